@@ -19,32 +19,43 @@ type backgroundCheck struct {
 	stop func()
 }
 
-// advanceCheck begins a check if one is due, and takes over the results of a check that has ended. The check runs until
-// ctx is done at most.
+// advanceCheck drives the periodic check of the repository, which runs in the background. It starts a check if one is
+// due. If a check has ended, it records the results and leaves the error in s.checkErr. Cancelling ctx aborts the
+// check.
 func (s *Service) advanceCheck(ctx context.Context, w *Writer) {
 	mayBegin := s.checking == nil && ctx.Err() == nil
 	if mayBegin && w.CheckDue() {
-		c := w.beginCheck()
-		done := make(chan struct{})
-		// The locks must suffice for all bases until the next check has ended. That check begins after one period, and
-		// is given half a period to run.
-		c.renewal = w.dueLocks(c.packs, w.checkPeriod()*3/2)
-		stop := ticks.Go(ctx, func(ctx context.Context) {
-			defer close(done)
-			c.run(ctx)
-		})
-		s.checking = &backgroundCheck{check: c, done: done, stop: stop}
-		ticks.Wait(ctx, checkHeadStart, done)
+		s.checking = w.startBackgroundCheck(ctx)
+		// The check of a small repository ends quickly. Wait a little, so that the coming backup round can already
+		// replace the damaged files or use the freed space.
+		ticks.Wait(ctx, checkHeadStart, s.checking.done)
 	}
 	if s.checking == nil {
 		return
 	}
+
 	select {
 	case <-s.checking.done:
 		s.checkErr = s.noteCheck(w, s.checking.check)
 		s.stopCheck()
-	default:
+	default: // still running
 	}
+}
+
+// startBackgroundCheck starts a check of the repository in a new goroutine. The check also extends the object locks
+// that will soon need renewal, so that the backup rounds need not spend time on them.
+func (w *Writer) startBackgroundCheck(ctx context.Context) *backgroundCheck {
+	c := w.beginCheck()
+	// The next check begins after one period, and is given half a period to run.
+	untilNextCheckEnds := w.checkPeriod() * 3 / 2
+	c.renewal = w.dueLocks(c.packs, untilNextCheckEnds)
+
+	done := make(chan struct{})
+	stop := ticks.Go(ctx, func(ctx context.Context) {
+		defer close(done)
+		c.run(ctx)
+	})
+	return &backgroundCheck{check: c, done: done, stop: stop}
 }
 
 // stopCheck gives up the check, if there is one.

@@ -11,11 +11,13 @@ import (
 // probeEvery is how often a bucket is tested between rounds. Each round tests the repository too.
 const probeEvery = 2 * time.Minute
 
-// awaitRound waits until the next round should begin, at most for the pause. It returns false if ctx ends first.
-// A folder is left alone meanwhile, so that its disk can sleep.
+// awaitRound waits for the pause between two backup rounds. The wait ends early on a signal from s.wake, or if a
+// periodic probe of the repository calls for a round. awaitRound returns false if ctx ends first.
 func (s *Service) awaitRound(ctx context.Context, pause time.Duration) bool {
 	due := time.Now().Add(pause)
-	for !backend.IsFolder(s.cfg.To) && time.Until(due) > probeEvery {
+	// A repository in a local folder is not probed, so that its disk can spin down between rounds.
+	shouldProbe := !backend.IsFolder(s.cfg.To)
+	for shouldProbe && time.Until(due) > probeEvery {
 		select {
 		case <-ctx.Done():
 			return false

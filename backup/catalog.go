@@ -15,8 +15,8 @@ const (
 	pieceSize = 8 << 20
 	// packSize is the largest pack: three whole pieces, with the checksums of the largest block.
 	packSize = 3 * (pieceSize + 32<<10)
-	// unit is the number of bytes that one checksum of a datanode covers.
-	unit = 256 << 10
+	// checksumUnit is the number of bytes that one checksum of a datanode covers.
+	checksumUnit = 256 << 10
 	// runPieces limits a run, so that a piece is found quickly.
 	runPieces = 256
 )
@@ -29,15 +29,15 @@ type piece struct {
 	number           uint64 // within the block
 }
 
-func piecesOf(blockLength uint64) uint64 { return (blockLength + pieceSize - 1) / pieceSize }
+func pieceCount(blockLength uint64) uint64 { return (blockLength + pieceSize - 1) / pieceSize }
 
 func (p piece) length() uint64 { return min(pieceSize, p.blockLength-p.number*pieceSize) }
 
 func (p piece) sumsLength() uint64 {
-	if p.blockLength <= unit {
+	if p.blockLength <= checksumUnit {
 		return 0
 	}
-	return 4 * ((p.blockLength + unit - 1) / unit)
+	return 4 * ((p.blockLength + checksumUnit - 1) / checksumUnit)
 }
 
 func (p piece) storedSize() uint64 { return p.sumsLength() + p.length() }
@@ -67,14 +67,14 @@ type run struct {
 	pack *backuppb.Pack
 }
 
-// located is a piece with its position in a pack.
-type located struct {
+// storedPiece is a piece with its position in a pack.
+type storedPiece struct {
 	piece
-	runs   []run // of the container
-	run    int   // among those
-	pack   *backuppb.Pack
-	offset uint64
-	crc    *uint32 // of the block; nil if the run has no checksums
+	runs     []run // of the container
+	runIndex int   // among those
+	pack     *backuppb.Pack
+	offset   uint64
+	crc      *uint32 // of the block; nil if the run has no checksums
 }
 
 // Catalog finds the pieces of blocks in packs. It needs about ten bytes of memory per piece.
@@ -109,38 +109,64 @@ func (c *Catalog) without(drop func(*backuppb.Pack) bool) *Catalog {
 	return NewCatalog(slices.DeleteFunc(slices.Clone(c.packs), drop))
 }
 
-// pieces returns the pieces of the blocks of a container with ids from first to last.
-func (c *Catalog) pieces(container, first, last uint64) iter.Seq[located] {
-	return func(yield func(located) bool) {
+// pieces yields where the backup stores the blocks of a container whose local ids are in the range [first, last]. A
+// large block is stored in several pieces, which are yielded separately.
+func (c *Catalog) pieces(container, first, last uint64) iter.Seq[storedPiece] {
+	return func(yield func(storedPiece) bool) {
+		// Each run describes adjacent pieces in one pack file. The runs are sorted by the id of their first block.
 		runs := c.runs[container]
-		for i, r := range runs {
-			if r.First > last {
+		for i, run := range runs {
+			if run.First > last {
 				return
 			}
-			if r.Last < first {
+			if run.Last < first {
 				continue
 			}
-			at := located{
-				piece: piece{container: container, local: r.First}, runs: runs, run: i, pack: r.pack, offset: r.Offset,
-			}
-			crcs := r.Crcs
-			rest := r.Pieces
-			for len(rest) > 0 { // decodes what appendPiece has written
-				at.local += takeUvarint(&rest)
-				at.blockLength = takeUvarint(&rest)
-				at.number = takeUvarint(&rest)
-				if len(crcs) > 0 {
-					at.crc = &crcs[0]
-					crcs = crcs[1:]
-				}
-				inRange := first <= at.local && at.local <= last
-				if inRange && !yield(at) {
-					return
-				}
-				at.offset += at.storedSize()
+			if !yieldFromRun(runs, i, first, last, yield) {
+				return
 			}
 		}
 	}
+}
+
+// yieldFromRun decodes the pieces of blocks that appendPiece has recorded in runs[index], and yields those with local
+// block ids in the range [first, last]. It returns false if yield asks to stop.
+func yieldFromRun(runs []run, index int, first, last uint64, yield func(storedPiece) bool) bool {
+	run := runs[index]
+	stored := storedPiece{
+		piece:    piece{container: run.Container, local: run.First},
+		runs:     runs,
+		runIndex: index,
+		pack:     run.pack,
+		offset:   run.Offset,
+	}
+
+	encoded := run.Pieces
+	for i := 0; len(encoded) > 0; i++ {
+		stored.local += takeUvarint(&encoded) // a block id is encoded as the difference from the previous id
+		stored.blockLength = takeUvarint(&encoded)
+		stored.number = takeUvarint(&encoded)
+		if i < len(run.Crcs) { // backups from release candidates have no CRCs
+			stored.crc = &run.Crcs[i]
+		}
+
+		inRange := first <= stored.local && stored.local <= last
+		if inRange && !yield(stored) {
+			return false
+		}
+		stored.offset += stored.storedSize() // the pieces of a run lie back to back in their pack file
+	}
+	return true
+}
+
+// liveBytes returns how many bytes of each pack belong to the blocks in pages. Packs with none of these blocks are
+// omitted.
+func (c *Catalog) liveBytes(pages []ombackup.BlockPage) map[*backuppb.Pack]uint64 {
+	live := map[*backuppb.Pack]uint64{}
+	for stored := range c.piecesOfBlocks(pages) {
+		live[stored.pack] += stored.storedSize()
+	}
+	return live
 }
 
 // takeUvarint removes a number from the start of encoded, and returns it.
@@ -150,10 +176,10 @@ func takeUvarint(encoded *[]byte) uint64 {
 	return value
 }
 
-// listed yields the pieces that have the id of a block in om's list, each with that block.
-func (c *Catalog) listed(pages []ombackup.BlockPage) iter.Seq2[located, ombackup.Block] {
+// piecesOfBlocks yields the pieces that have the id of a block in om's list, each with that block.
+func (c *Catalog) piecesOfBlocks(pages []ombackup.BlockPage) iter.Seq2[storedPiece, ombackup.Block] {
 	compare := func(b ombackup.Block, local uint64) int { return cmp.Compare(b.Local, local) }
-	return func(yield func(located, ombackup.Block) bool) {
+	return func(yield func(storedPiece, ombackup.Block) bool) {
 		for _, page := range pages {
 			blocks := page.Blocks()
 			for at := range c.pieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local) {
@@ -167,18 +193,18 @@ func (c *Catalog) listed(pages []ombackup.BlockPage) iter.Seq2[located, ombackup
 }
 
 // find returns a piece of a block.
-func (c *Catalog) find(container, local, number uint64) (located, bool) {
+func (c *Catalog) find(container, local, number uint64) (storedPiece, bool) {
 	for at := range c.pieces(container, local, local) {
 		if at.number == number {
 			return at, true
 		}
 	}
-	return located{}, false
+	return storedPiece{}, false
 }
 
 // Has reports whether all pieces of a block are in the packs.
 func (c *Catalog) Has(container, local, length uint64) bool {
-	for n := range piecesOf(length) {
+	for n := range pieceCount(length) {
 		if _, ok := c.find(container, local, n); !ok {
 			return false
 		}

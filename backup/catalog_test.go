@@ -49,7 +49,9 @@ func TestCatalog(t *testing.T) {
 		pack   *backuppb.Pack
 		offset uint64
 	}
-	sizes := rapid.SampledFrom([]uint64{1, 1, 1, 4 << 10, unit, unit + 1, pieceSize, pieceSize + 1, 5*pieceSize - 1})
+	sizes := rapid.SampledFrom([]uint64{
+		1, 1, 1, 4 << 10, checksumUnit, checksumUnit + 1, pieceSize, pieceSize + 1, 5*pieceSize - 1,
+	})
 	rapid.Check(t, func(t *rapid.T) {
 		lengths := rapid.SliceOfN(sizes, 1, 600).Draw(t, "lengths")
 		c, want := NewCatalog(nil), map[piece]where{}

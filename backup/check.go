@@ -27,26 +27,37 @@ type Checked struct {
 	Oldest     time.Time // of the points that remain
 }
 
-// CheckDue reports whether a check should begin before the next round. A check is due once a day, or four times
-// per retention period if that is more often, and before a chain is replaced because of its age. A check is
-// also due while rounds fail, because the repository may be full and need pruning.
+// CheckDue reports whether the repository should be checked (verified and pruned) before the next backup round. A check
+// is normally due once per checkPeriod, and sooner after a failure.
 func (w *Writer) CheckDue() bool {
 	period := w.checkPeriod()
-	pause := min(w.checkPause, period/24)       // at most an hour for a daily check
+
+	// A check is expensive, so keep a pause between attempts: at most an hour if the period is a day.
+	pause := min(w.checkPause, period/24)
 	if time.Since(w.checkBegan).Abs() < pause { // Abs, because the clock may have been set back
 		return false
 	}
-	checkFailed := w.verifiedAt.Before(w.checkBegan)
-	mayNeedPruning := w.lastRoundFailed && !w.lastPoint.Time.IsZero()
-	if checkFailed || mayNeedPruning {
+
+	lastCheckFailed := w.verifiedAt.Before(w.checkBegan) // only a check that passes advances verifiedAt
+	if lastCheckFailed {
 		return true
 	}
-	if w.header.Index == 0 { // there is no chain to continue, so a base comes first
-		return false
+	hasRestorePoint := !w.lastPoint.Time.IsZero()
+	if w.lastRoundFailed && hasRestorePoint {
+		return true // the repository may be full and need pruning
 	}
+	if w.header.Index == 0 {
+		return false // the next round must write a full restore point (a base), which goes first
+	}
+	return w.chainEndsUnverified() || time.Since(w.verifiedAt).Abs() > period
+}
+
+// chainEndsUnverified reports whether the current chain of restore points is old enough to be replaced by a new chain,
+// although no check has verified its last point yet.
+func (w *Writer) chainEndsUnverified() bool {
+	// A point with a wrong date in the future would look unverified after every check.
 	hasUnverifiedPoint := w.verifiedAt.Before(w.lastPoint.Time) && !w.lastPoint.InFuture()
-	chainEndsUnverified := hasUnverifiedPoint && time.Since(w.chainBegan()) >= period
-	return chainEndsUnverified || time.Since(w.verifiedAt).Abs() > period
+	return hasUnverifiedPoint && time.Since(w.chainBegan()) >= w.checkPeriod()
 }
 
 func (w *Writer) checkPeriod() time.Duration { return min(day, w.keep/4) }
@@ -66,13 +77,13 @@ type check struct {
 	renewal    renewal
 
 	Checked
-	damaged map[string]error // by the names of the files
-	err     error
-	passed  bool
+	damagedFiles map[string]error // by the names of the files
+	err          error
+	passed       bool
 }
 
-// Check verifies the newest point: that all its files exist, that its metadata can be
-// read, and a sample of its packs. If nothing is damaged or hidden, it prunes the backup.
+// Check verifies the newest restore point, if there is one: all its files must exist, and its metadata and a sample of
+// its packs must be readable. If Check finds no problem, it also deletes the expired parts of the backup.
 func (w *Writer) Check(ctx context.Context) (Checked, error) {
 	if w.lastPoint.Time.IsZero() {
 		return Checked{}, nil
@@ -82,25 +93,42 @@ func (w *Writer) Check(ctx context.Context) (Checked, error) {
 	return w.endCheck(c)
 }
 
+// beginCheck records that a check of the repository begins, and returns the check with its own copy of the Writer's
+// state. The caller runs the check, and then passes it to endCheck.
 func (w *Writer) beginCheck() *check {
 	w.checkBegan = time.Now()
-	// Each check reads many packs, so the pause doubles until endCheck resets it after a success.
-	w.checkPause = min(max(2*w.checkPause, 30*time.Second), day)
 	w.checking = true
-	return &check{store: w.store, repo: w.repo, keep: w.keep, lastPoint: w.lastPoint, knownSince: w.knownSince,
-		packs: slices.Clone(w.catalog.packs), incomplete: w.pointDamaged}
+
+	// A check downloads many files, so retries back off exponentially. CheckDue enforces the pause, and endCheck resets
+	// it after a success.
+	const shortestPause = 30 * time.Second
+	w.checkPause = min(max(2*w.checkPause, shortestPause), day)
+
+	return &check{
+		store:      w.store,
+		repo:       w.repo,
+		keep:       w.keep,
+		lastPoint:  w.lastPoint,
+		knownSince: w.knownSince,
+		packs:      slices.Clone(w.catalog.packs),
+		incomplete: w.pointDamaged,
+	}
 }
 
-// endCheck takes over the results of a check that has run.
+// endCheck applies the results of a finished check to the Writer, and returns them. The Writer learns which object
+// locks the check has renewed, and stops using the files that the check has found damaged.
 func (w *Writer) endCheck(c *check) (Checked, error) {
 	w.checking = false
 	c.renewal.record()
 	if len(c.Damage) > 0 {
-		w.dropDamaged(c.damaged)
+		w.dropDamaged(c.damagedFiles)
 	}
+
 	if c.passed {
 		w.verifiedAt = time.Now()
-		if !w.lastRoundFailed { // failing rounds make a check due all the time, so the pause must keep growing then
+		// Every failed backup round asks for another check. While rounds fail, keep the backoff, or the checks would
+		// run back to back.
+		if !w.lastRoundFailed {
 			w.checkPause = 0
 		}
 	}
@@ -115,43 +143,63 @@ func (c *check) run(ctx context.Context) {
 	}
 }
 
-// verifyAndPrune reads the metadata of the last point and a sample of its packs. It prunes, and sets c.passed, only if
-// nothing is damaged or hidden.
+// verifyAndPrune repairs the repository's key files, and verifies the metadata of the last restore point and a sample
+// of its packs. If all is well, it deletes the expired parts of the backup and sets c.passed. Damage is reported in
+// c.Damage, not as an error.
 func (c *check) verifyAndPrune(ctx context.Context) (err error) {
 	if c.MendedKeys, err = c.repo.MendKey(ctx, c.lastPoint.Name()); err != nil {
 		return err
 	}
-	files, packsErr := c.repo.List(ctx, packsFolder)
+
+	// backend.ErrHidden means that a listing has succeeded, but may be incomplete. Such a listing is good enough for
+	// verifying, so that error is held back until it comes to pruning.
+	packFiles, packsErr := c.repo.List(ctx, packsFolder)
 	points, pointsErr := Points(ctx, c.repo)
 	if err := cmp.Or(backend.UnlessHidden(packsErr), backend.UnlessHidden(pointsErr)); err != nil {
 		return err
 	}
+	incompleteListingErr := cmp.Or(pointsErr, packsErr)
+
 	metadata, err := c.verifyChain(ctx, points)
-	if err == nil {
-		err = c.findDamage(ctx, slices.Concat(c.sample(files), metadata))
-	}
-	// The errors of the listings can only be ErrHidden by now. Hidden files allow verifying, but not pruning.
-	if err = cmp.Or(err, pointsErr, packsErr); err != nil {
+	if err != nil {
 		return err
 	}
-	if c.incomplete || len(c.Damage) > 0 {
-		return nil // older points may be the last intact ones
+	if err := c.findDamage(ctx, slices.Concat(c.sample(packFiles), metadata)); err != nil {
+		return err
 	}
-	points, pruned, err := c.prune(ctx, points, files)
+
+	if incompleteListingErr != nil {
+		return incompleteListingErr
+	}
+	if c.incomplete || len(c.Damage) > 0 {
+		return nil // do not prune, because the old points may be the only intact ones
+	}
+	remaining, pruned, err := c.prune(ctx, points, packFiles)
 	if err != nil {
 		return err
 	}
 	c.passed = true
 	c.Pruned = pruned
-	if i := slices.IndexFunc(points, func(p Point) bool { return p.IsBase() && c.decrypts(ctx, p) }); i >= 0 {
-		c.Oldest = points[i].Time
-	}
+	c.Oldest = c.oldestRestorableTime(ctx, remaining)
 	return nil
 }
 
-// verifyChain reads the Writer's last point and the earlier points of its chain. It records damage in c.Damage, and
-// returns the metadata files of the intact points, for the caller to verify.
+// oldestRestorableTime returns how far back the sorted restore points reach: the time of the first readable base (a
+// point that builds on no earlier point). It returns the zero time if there is no such base.
+func (c *check) oldestRestorableTime(ctx context.Context, points []Point) time.Time {
+	for _, point := range points {
+		if point.IsBase() && c.decrypts(ctx, point) {
+			return point.Time
+		}
+	}
+	return time.Time{}
+}
+
+// verifyChain reads the restore point c.lastPoint and the earlier points on which it builds (its chain). It records
+// damage in c.Damage, and returns the metadata files of the intact points, for the caller to verify.
 func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pack, error) {
+	// Begin with the newest point in the repository, because loading it fails if another store has taken over the
+	// backup. Usually that point is ours, and nothing more needs to be read.
 	newest, err := c.store.loadNewestAsOwner(ctx, c.repo, points, withoutBlocks)
 	if err != nil {
 		return nil, err
@@ -159,13 +207,14 @@ func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pa
 	if newest != nil && newest.Name() == c.lastPoint.Name() {
 		return newest.Metadata(), nil
 	}
+
 	// Our point is not the newest intact one: it is missing or damaged, or a round has added another meanwhile.
 	own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == c.lastPoint.Name() })
 	if own < 0 {
 		c.Damage = append(c.Damage, fmt.Errorf("%s/%s is %w", c.repo, c.lastPoint.Name(), backend.ErrDamaged))
 		return nil, nil
 	}
-	intact, err := load(ctx, c.repo, points, points[own], withoutBlocks)
+	intact, err := loadChain(ctx, c.repo, points, points[own], withoutBlocks)
 	if errors.Is(err, backend.ErrDamaged) {
 		c.Damage = append(c.Damage, err)
 	} else if err != nil {
@@ -189,17 +238,17 @@ func (c *check) sample(listed backend.Files) (sample []*backuppb.Pack) {
 	return sample
 }
 
-// findDamage notes which of the files are damaged. It reads one at a time, because rounds need the memory and the
-// link too.
+// findDamage downloads the files, and records those that are missing or damaged. It reads one file at a time, to leave
+// memory and network bandwidth for the backup, which continues during the check.
 func (c *check) findDamage(ctx context.Context, files []*backuppb.Pack) error {
-	c.damaged = map[string]error{}
+	c.damagedFiles = map[string]error{}
 	for _, f := range files {
 		if _, err := c.repo.ReadAll(ctx, f.Name, int64(f.Size)); errors.Is(err, backend.ErrDamaged) {
-			c.damaged[f.Name] = err
+			c.damagedFiles[f.Name] = err
 		} else if err != nil {
 			return err
 		}
 	}
-	c.Damage = append(c.Damage, sortedErrors(c.damaged)...)
+	c.Damage = append(c.Damage, sortedErrors(c.damagedFiles)...)
 	return nil
 }

@@ -65,7 +65,7 @@ func TestJumpsOfTheClockExpireNoPoints(t *testing.T) {
 		"the clock was behind":  {[]int{21, 14, 999, 7}, 0},
 		"a point every 50 days": {[]int{300, 250, 200, 150, 100, 50, 0}, 2},
 	} {
-		if got := len(expired(daysAgo(now, 0, x.days...), now, 0, 30*day)); got != x.want {
+		if got := len(expiredPoints(daysAgo(now, 0, x.days...), now, 0, 30*day)); got != x.want {
 			t.Errorf("%s: %d points have expired, want %d", name, got, x.want)
 		}
 	}

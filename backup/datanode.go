@@ -34,7 +34,7 @@ type datanode struct {
 	repo    *backend.Backend
 	catalog atomic.Pointer[Catalog]
 	ahead   int                   // how many segments after a read are fetched too
-	failure atomic.Pointer[error] // of the last download, unless the file was only damaged
+	outage  atomic.Pointer[error] // of the last download, unless the file was only damaged
 
 	mu        sync.Mutex // guards the start of downloads
 	cache     *lru.Cache[segmentID, *segment]
@@ -72,143 +72,207 @@ func (d *datanode) wait() {
 	d.downloads.Wait()
 }
 
-// read answers a dnpb.ReadRequest. It returns ozerr.BlockNotFound only for missing or damaged data,
-// because that error makes om treat the block as lost.
+// read answers a dnpb.ReadRequest from the backup, and returns the payload in the memory of buf. It returns
+// ozerr.BlockNotFound only for missing or damaged data, because that error makes om treat the block as lost.
 func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
+	// The backup stores a block in pieces of pieceSize bytes. Find the piece in which the read begins.
 	id := req.GetBlock()
-	from := req.Offset / unit * unit // a response consists of whole checksum units
-	at, found := d.catalog.Load().find(id.GetContainer(), id.GetLocal(), from/pieceSize)
+	first, found := d.catalog.Load().find(id.GetContainer(), id.GetLocal(), req.Offset/pieceSize)
 	if !found || req.Shard != 0 { // the backup has whole blocks, and no shards
 		return nil, nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks block %d/%d", id.GetContainer(),
 			id.GetLocal())
 	}
-	end := req.Offset + min(req.Length, maxRead)
-	alignedEnd := (end + unit - 1) / unit * unit
-	to := min(alignedEnd, at.blockLength, from+maxRead)
-	resp := &dnpb.ReadResponse{PayloadOffset: from, BlockLength: at.blockLength, Unit: unit}
-	var sums []byte
-	var err error
-	if req.WantChecksums { // those of the whole block are stored in front of each piece
-		sums, err = d.appendStored(ctx, nil, at, 0, at.sumsLength())
-	}
-	data := buf[:0]
-	for from < to && err == nil {
-		if from/pieceSize != at.number { // the range continues in the next piece
-			if at, found = d.catalog.Load().find(at.container, at.local, from/pieceSize); !found {
-				return nil, nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks a piece of a block")
-			}
+	start, end := payloadRange(req, first.blockLength)
+	resp := &dnpb.ReadResponse{PayloadOffset: start, BlockLength: first.blockLength, Unit: checksumUnit}
+
+	var blockSums []byte
+	if req.WantChecksums { // asks for the checksums of the whole block, which are stored in front of each piece
+		var err error
+		if blockSums, err = d.appendStored(ctx, nil, first, 0, first.sumsLength()); err != nil {
+			return nil, nil, err
 		}
-		n := min(to-from, pieceSize-from%pieceSize)
-		data, err = d.appendStored(ctx, data, at, at.sumsLength()+from%pieceSize, n)
-		from += n
 	}
-	if len(sums) == 0 { // they were not wanted, or the block has only one unit
-		resp.Checksums = crc32c.Units(nil, data, unit)
+	payload, err := d.appendBlockRange(ctx, buf[:0], first, start, end)
+	if err != nil {
+		return nil, nil, err
 	}
-	for ; len(sums) >= 4; sums = sums[4:] {
-		resp.Checksums = append(resp.Checksums, binary.BigEndian.Uint32(sums))
-	}
-	return resp, data, err
+	resp.Checksums = responseChecksums(blockSums, payload)
+	return resp, payload, nil
 }
 
-// appendStored appends n bytes of a piece as it is stored, from an offset on.
-func (d *datanode) appendStored(ctx context.Context, to []byte, at located, offset, n uint64) ([]byte, error) {
-	offset += at.offset // from here on, it is an offset in the pack
-	for n > 0 {
-		s := d.segment(segmentID{at.pack, int64(offset / backend.Segment)})
-		if isFirstUse := !s.used.Swap(true); isFirstUse {
-			// The next segments are probably wanted soon if the block is large, or if the container is read in order.
-			if at.blockLength > backend.Segment || d.isScanned(at, offset) {
-				d.readAhead(at, offset)
+// payloadRange returns the bytes [start, end) of a block that answer a read. The requested range is widened to whole
+// checksum units, so that the client can verify it. It is then cut at the end of the block, and at maxRead bytes.
+func payloadRange(req *dnpb.ReadRequest, blockLength uint64) (start, end uint64) {
+	start = req.Offset / checksumUnit * checksumUnit
+	requestedEnd := req.Offset + min(req.Length, maxRead)
+	alignedEnd := (requestedEnd + checksumUnit - 1) / checksumUnit * checksumUnit
+	return start, min(alignedEnd, blockLength, start+maxRead)
+}
+
+// responseChecksums returns the checksums for a dnpb.ReadResponse: those of the whole block if the caller has read them
+// into blockSums, and otherwise those of the payload.
+func responseChecksums(blockSums, payload []byte) (checksums []uint32) {
+	if len(blockSums) == 0 {
+		return crc32c.Units(nil, payload, checksumUnit)
+	}
+	for rest := blockSums; len(rest) >= 4; rest = rest[4:] {
+		checksums = append(checksums, binary.BigEndian.Uint32(rest))
+	}
+	return checksums
+}
+
+// appendBlockRange appends the bytes [start, end) of a block to dst. The backup stores a block in pieces of pieceSize
+// bytes, and first is the piece that contains start.
+func (d *datanode) appendBlockRange(ctx context.Context, dst []byte, first storedPiece,
+	start, end uint64) (_ []byte, err error) {
+	current := first
+	for offset := start; offset < end; {
+		if number := offset / pieceSize; number != current.number {
+			next, found := d.catalog.Load().find(first.container, first.local, number)
+			if !found {
+				return nil, ozerr.New(ozerr.BlockNotFound, "the backup lacks a piece of a block")
 			}
+			current = next
 		}
-		if err := await(ctx, s.done); err != nil {
+
+		offsetInPiece := offset % pieceSize
+		length := min(end-offset, pieceSize-offsetInPiece)
+		storedOffset := current.sumsLength() + offsetInPiece // skips the checksums in front of the data
+		if dst, err = d.appendStored(ctx, dst, current, storedOffset, length); err != nil {
 			return nil, err
 		}
-		if errors.Is(s.err, backend.ErrDamaged) {
-			return nil, ozerr.New(ozerr.BlockNotFound, "%v", s.err)
-		} else if s.err != nil {
-			return nil, ozerr.New(ozerr.Unavailable, "%v", s.err)
-		}
-		part := s.data[offset%backend.Segment:]
-		part = part[:min(n, uint64(len(part)))]
-		to = append(to, part...)
-		offset += uint64(len(part))
-		n -= uint64(len(part))
+		offset += length
 	}
-	return to, nil
+	return dst, nil
 }
 
-// isScanned reports whether the container is being read sequentially, that is, whether the preceding segment was
-// read recently. Small blocks trigger read-ahead only then, so that one small GET does not fetch many megabytes.
-func (d *datanode) isScanned(at located, offset uint64) bool {
-	preceding := segmentID{at.pack, int64(offset/backend.Segment) - 1}
-	beginsRun := offset/backend.Segment == at.runs[at.run].Offset/backend.Segment
-	if beginsRun { // the container's preceding bytes end its previous run, which may be in another pack
-		previous := at.runs[max(at.run-1, 0)]
-		lastByte := previous.Offset + previous.Size - 1
-		preceding = segmentID{previous.pack, int64(lastByte / backend.Segment)}
+// appendStored appends length bytes of a stored piece of a block to dst, beginning at offset within the piece. The
+// piece is part of a larger file (a pack), which is downloaded and cached in segments of a fixed size.
+func (d *datanode) appendStored(ctx context.Context, dst []byte, stored storedPiece,
+	offset, length uint64) ([]byte, error) {
+	packOffset := stored.offset + offset
+	for length > 0 {
+		seg := d.segment(segmentAt(stored.pack, packOffset))
+		if isFirstUse := !seg.used.Swap(true); isFirstUse {
+			// Read ahead only if more reads are likely to follow. One small GET must not fetch many megabytes.
+			if stored.blockLength > backend.Segment || d.isReadSequentially(stored, packOffset) {
+				d.readAhead(stored, packOffset)
+			}
+		}
+
+		if err := await(ctx, seg.done); err != nil {
+			return nil, err
+		}
+		if errors.Is(seg.err, backend.ErrDamaged) {
+			return nil, ozerr.New(ozerr.BlockNotFound, "%v", seg.err)
+		} else if seg.err != nil {
+			return nil, ozerr.New(ozerr.Unavailable, "%v", seg.err)
+		}
+
+		available := seg.data[packOffset%backend.Segment:]
+		taken := min(length, uint64(len(available)))
+		dst = append(dst, available[:taken]...)
+		packOffset += taken
+		length -= taken
 	}
-	s, ok := d.cache.Peek(preceding)
-	return ok && s.used.Load()
+	return dst, nil
 }
 
-// readAhead begins to fetch the segments of the container that follow an offset in the pack of a piece.
-func (d *datanode) readAhead(at located, offset uint64) {
-	left := d.ahead
-	last := segmentID{}
-	for i, r := range at.runs[at.run:] {
-		if i > 0 { // the first run is read from the given offset, and the later runs from their starts
-			offset = r.Offset
+// segmentAt returns the id of the segment that contains the byte at an offset of a pack file.
+func segmentAt(pack *backuppb.Pack, offset uint64) segmentID {
+	return segmentID{pack, int64(offset / backend.Segment)}
+}
+
+// isReadSequentially guesses whether a read at packOffset is part of a scan through the whole container. The sign of a
+// scan is that the container's preceding data are in the cache, and have been read.
+func (d *datanode) isReadSequentially(stored storedPiece, packOffset uint64) bool {
+	preceding, cached := d.cache.Peek(precedingSegment(stored, packOffset))
+	return cached && preceding.used.Load()
+}
+
+// precedingSegment returns the segment (the unit of download) that a scan of a container reads just before the segment
+// at packOffset. A container is stored as a list of runs, each a contiguous byte range of some pack file.
+func precedingSegment(stored storedPiece, packOffset uint64) segmentID {
+	current := segmentAt(stored.pack, packOffset)
+	firstOfRun := segmentAt(stored.pack, stored.runs[stored.runIndex].Offset)
+	if current != firstOfRun {
+		return segmentID{current.pack, current.number - 1}
+	}
+
+	// The scan comes from the end of the previous run. Nothing precedes the first run, so its own end stands in.
+	previous := stored.runs[max(stored.runIndex-1, 0)]
+	return segmentAt(previous.pack, previous.Offset+previous.Size-1)
+}
+
+// readAhead starts to download the data that a sequential reader of a container will need next. The reader is now at
+// packOffset in the file stored.pack.
+//
+// A container is stored as a list of runs, each a contiguous byte range of some pack file. Files are downloaded in
+// segments of a fixed size. readAhead follows the runs until it has covered d.ahead segments.
+func (d *datanode) readAhead(stored storedPiece, packOffset uint64) {
+	covered := 0
+	var previous segmentID
+	for i, run := range stored.runs[stored.runIndex:] {
+		start := run.Offset
+		if i == 0 { // the reader is already within this run
+			start = packOffset
 		}
-		for n := offset / backend.Segment; n*backend.Segment < r.Offset+r.Size; n++ {
-			id := segmentID{r.pack, int64(n)}
-			if id == last { // neighbouring runs can share a segment
+		end := run.Offset + run.Size
+
+		for number := start / backend.Segment; number*backend.Segment < end; number++ {
+			id := segmentID{run.pack, int64(number)}
+			if id == previous { // neighbouring runs can share a segment
 				continue
 			}
-			if left <= 0 {
+			if covered >= d.ahead {
 				return
 			}
-			left--
-			last = id
 			d.segment(id) // starts the download, unless the segment is cached
+			covered++
+			previous = id
 		}
 	}
 }
 
-// segment returns a segment from the cache, or begins to fetch it. The download continues even if its
-// reader is cancelled.
+// segment returns a segment of a pack file from the cache, or starts to download it. The caller must wait for the
+// segment's done channel. The download continues even if the caller gives up.
 func (d *datanode) segment(id segmentID) *segment {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if s, ok := d.cache.Get(id); ok {
+	if cached, ok := d.cache.Get(id); ok {
 		// A damaged segment is cached too, but only for a short time, because a good file may be put back.
-		if at := s.failedAt.Load(); at == nil || time.Since(*at) < damagedFor {
-			return s
+		if failedAt := cached.failedAt.Load(); failedAt == nil || time.Since(*failedAt) < damagedFor {
+			return cached
 		}
 	}
-	s := &segment{done: make(chan struct{})}
-	if s.err = d.ctx.Err(); s.err != nil {
-		close(s.done)
-		return s
+
+	seg := &segment{done: make(chan struct{})}
+	if seg.err = d.ctx.Err(); seg.err != nil {
+		close(seg.done)
+		return seg
 	}
-	d.cache.Add(id, s)
-	d.downloads.Go(func() {
-		defer close(s.done)
-		s.data, s.err = d.repo.Read(d.ctx, id.pack.Name, int64(id.pack.Size), id.number)
-		if s.err != nil {
-			s.failedAt.Store(new(time.Now()))
-		}
-		if s.err == nil || errors.Is(s.err, backend.ErrDamaged) {
-			d.failure.Store(nil)
-			return
-		}
-		// Unlike damage, an outage is not cached, so that the next read tries again.
-		d.failure.Store(&s.err)
-		d.cache.Remove(id)
-	})
-	return s
+	d.cache.Add(id, seg)
+	d.downloads.Go(func() { d.download(id, seg) })
+	return seg
+}
+
+// download fills the cache entry seg from the repository, and wakes its readers. It also records in d.outage whether
+// the repository is unavailable, for the status report.
+func (d *datanode) download(id segmentID, seg *segment) {
+	defer close(seg.done)
+	seg.data, seg.err = d.repo.Read(d.ctx, id.pack.Name, int64(id.pack.Size), id.number)
+	if seg.err != nil {
+		seg.failedAt.Store(new(time.Now()))
+	}
+
+	// A damaged file is no outage, because the repository has answered.
+	if seg.err == nil || errors.Is(seg.err, backend.ErrDamaged) {
+		d.outage.Store(nil)
+		return
+	}
+	d.outage.Store(&seg.err)
+	d.cache.Remove(id) // so that the next read tries again
 }
 
 // trouble returns why the last download has failed, or nil.
-func (d *datanode) trouble() error { return *cmp.Or(d.failure.Load(), new(error)) }
+func (d *datanode) trouble() error { return *cmp.Or(d.outage.Load(), new(error)) }

@@ -13,8 +13,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// searchRest is the pause between two searches for missing keys, as a multiple of the duration of the last search.
-const searchRest = 9
+// searchPauseFactor is the pause between two searches for missing keys, as a multiple of the duration of the last
+// search.
+const searchPauseFactor = 9
 
 // lastSearchTimeout is how long a stop waits for a search for missing keys.
 const lastSearchTimeout = 5 * time.Second
@@ -34,18 +35,21 @@ func (s Store) CompareKeys(ctx context.Context) (gateways int, _ error) {
 	return s.compareFirstKeys(ctx, math.MaxInt)
 }
 
-// compareFirstKeys fails if the backup would not get one of the first n encryption keys of a running gateway. It
-// returns the number of running gateways.
-func (s Store) compareFirstKeys(ctx context.Context, n int) (gateways int, _ error) {
+// compareFirstKeys fails if a running gateway has an encryption key that is missing from s.Keyring, the keys that are
+// saved with the backup. It returns the number of running gateways.
+//
+// Only the first keysPerGateway keys of each gateway are compared. That lets a caller ask about just the first key,
+// with which a gateway encrypts new objects.
+func (s Store) compareFirstKeys(ctx context.Context, keysPerGateway int) (gateways int, _ error) {
 	state, err := s.Client.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})
 	if err != nil {
 		return 0, err
 	}
 	for _, gateway := range state.Gateways {
-		for _, key := range gateway.EncryptionKeys[:min(n, len(gateway.EncryptionKeys))] {
-			// Gateways announce fingerprints, which have the form ID:CHECKSUM.
-			if !slices.Contains(s.Keyring.Fingerprints(), key) {
-				id, _, _ := strings.Cut(key, ":")
+		count := min(keysPerGateway, len(gateway.EncryptionKeys))
+		for _, fingerprint := range gateway.EncryptionKeys[:count] {
+			if !slices.Contains(s.Keyring.Fingerprints(), fingerprint) {
+				id, _, _ := strings.Cut(fingerprint, ":") // a fingerprint is ID:CHECKSUM
 				return len(state.Gateways), ozerr.New(ozerr.InvalidArgument, "the backup does not get the key %q, "+
 					"which the store uses for server-side encryption: give OZONE_SSE_KEYS and ozone.s3g.sse.key.file "+
 					"the same values everywhere as at the gateway %s", id, gateway.Title())
@@ -90,42 +94,57 @@ type keySearch struct {
 	retryAt     time.Time // until then, that finding stands
 }
 
-// checkKeys fails if a restore would lack an encryption key. It tries the keys of the objects that have changed. In a
-// new chain, it tries all of them, because om may have returned to an earlier index.
+// checkKeys fails if the backup lacks an encryption key that an existing object needs, or that a gateway would use for
+// a new object. current is the chain of restore points that is being written.
 func (s *Service) checkKeys(ctx context.Context, current chain) error {
 	if time.Now().Before(s.keys.retryAt) { // a recent search has found a key missing, and that result still stands
 		return s.keys.missing
 	}
-	began := time.Now()
-	after := s.keys.checkedUpTo
-	if s.keys.chain != current {
-		after = 0
+	if err := s.searchForMissingKeys(ctx, current); err != nil {
+		return err
 	}
-	index, err := s.store.Client.EachDataKey(ctx, after, s.store.tryKey)
+
+	// A gateway encrypts new objects with its first key. Its other keys may differ while a key is being changed.
+	const keysPerGateway = 1
+	_, err := s.store.compareFirstKeys(ctx, keysPerGateway)
+	return err
+}
+
+// searchForMissingKeys fails if an object needs an encryption key that the backup lacks. It tests only the objects that
+// have changed since the last successful search, whose index in om's log it keeps in s.keys.
+func (s *Service) searchForMissingKeys(ctx context.Context, current chain) error {
+	began := time.Now()
+	startIndex := s.keys.checkedUpTo
+	if s.keys.chain != current {
+		// The backup has begun a new chain of restore points, perhaps because om was rolled back. The saved index would
+		// be meaningless then, so test all objects.
+		startIndex = 0
+	}
+
+	endIndex, err := s.store.Client.EachDataKey(ctx, startIndex, s.store.tryKey)
 	if isMissingKey(err) {
-		// The same rows must be searched until the key is back. The pause limits that to a tenth of the time.
+		// The same objects must be searched again until the key is back. Pause in proportion to the cost of a search.
 		s.keys.missing = err
-		s.keys.retryAt = time.Now().Add(searchRest * time.Since(began))
-		s.keys.checkedUpTo = after
-		s.updateStatus(func() { s.completeUpTo = time.Time{} })
+		s.keys.checkedUpTo = startIndex
+		s.keys.retryAt = time.Now().Add(searchPauseFactor * time.Since(began))
+		s.markIncomplete()
 	}
 	if err != nil {
 		return err
 	}
-	s.keys = keySearch{checkedUpTo: index, chain: current}
-	// A gateway encrypts new objects with its first key. Its other keys may differ while a key is being changed.
-	const keysPerGateway = 1
-	_, err = s.store.compareFirstKeys(ctx, keysPerGateway)
-	return err
+	s.keys = keySearch{checkedUpTo: endIndex, chain: current}
+	return nil
 }
 
-// checkKeysAtStop returns an error unless the backup has every encryption key that the final restore point needs.
-// A stop has little time, so objects that an earlier search has checked are skipped, even after a new base.
+// checkKeysAtStop fails unless the backup has every encryption key that the final restore point of a shutdown needs. A
+// shutdown has little time, so only the objects that have changed since the last test (s.keys) are tested.
+//
+// Each error wraps errAfterFinalPoint, and so begins with "the final restore point was made".
 func (s *Service) checkKeysAtStop(ctx context.Context, current chain) error {
 	ctx, cancel := context.WithTimeout(ctx, lastSearchTimeout)
 	defer cancel()
 	omWasRecovered := s.keys.chain.recovery != current.recovery
-	if omWasRecovered { // om may have returned to an earlier index, so all objects must be checked again
+	if omWasRecovered { // om's log may have been rolled back, so all objects must be tested again
 		s.keys = keySearch{}
 	}
 	_, err := s.store.Client.EachDataKey(ctx, s.keys.checkedUpTo, s.store.tryKey)
@@ -134,7 +153,7 @@ func (s *Service) checkKeysAtStop(ctx context.Context, current chain) error {
 		return nil
 	case isMissingKey(err):
 		return fmt.Errorf("%w, but a restore would refuse it: %w", errAfterFinalPoint, err)
-	default: // the search did not finish
+	default: // for example a timeout
 		return fmt.Errorf("%w, but it is unknown whether the backup has the encryption keys of all objects, "+
 			`so run "ozone backup verify": %w`, errAfterFinalPoint, err)
 	}

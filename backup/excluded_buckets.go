@@ -29,7 +29,7 @@ func (w *Writer) DescribeExcluded(ctx context.Context) string {
 	return strings.Join(text, ", and ")
 }
 
-// lacksBucket reports whether no bucket has a name, which is written as in S3 or as /volume/bucket.
+// lacksBucket reports whether the named bucket is known not to exist. name is an S3 bucket name, or /volume/bucket.
 func (w *Writer) lacksBucket(ctx context.Context, name string) bool {
 	ref := client.S3Bucket(name)
 	if strings.HasPrefix(name, "/") {

@@ -121,7 +121,7 @@ func TestNoPointReliesOnAPackThatARestoreFoundDamaged(t *testing.T) {
 
 func TestDamagedMetadataIsFoundAndReplaced(t *testing.T) {
 	f := newFixture(t)
-	f.metadata = metadataInPoint + 1
+	f.metadata = maxMetadataInPoint + 1
 	must(t, f.round(1))
 	f.damage(f.newest().Metadata()[0].Name)
 	if c, err := f.w.Check(t.Context()); len(c.Damage) != 1 || len(f.intact()) != 0 {

@@ -199,7 +199,8 @@ func (f *fixture) Read(_ context.Context, req *dnpb.ReadRequest, buf []byte) (*d
 		return nil, nil, ozerr.New(ozerr.BlockNotFound, "the block is lost")
 	}
 	data := append(buf[:0], f.content(req.Block.Local)...)
-	return &dnpb.ReadResponse{BlockLength: madeUpBlock, Unit: unit, Checksums: crc32c.Units(nil, data, unit)}, data, nil
+	sums := crc32c.Units(nil, data, checksumUnit)
+	return &dnpb.ReadResponse{BlockLength: madeUpBlock, Unit: checksumUnit, Checksums: sums}, data, nil
 }
 
 func (f *fixture) Submit(_ context.Context, req *ompb.Request) (resp *ompb.Response, err error) {
@@ -247,7 +248,7 @@ func (f *fixture) writeChanges(to io.Writer, after uint64) error {
 	return ombackup.Write(to, h, func(w io.Writer) error {
 		listed := ombackup.WriteBlocks(w, func(yield func(uint64, *ompb.ContainerBlock) bool) {
 			for _, id := range slices.Sorted(maps.Keys(f.blocks)) {
-				if crc := crc32c.Units(nil, f.content(id), unit)[0]; f.blocks[id] > after {
+				if crc := crc32c.Units(nil, f.content(id), checksumUnit)[0]; f.blocks[id] > after {
 					yield(1, &ompb.ContainerBlock{Local: id, Length: madeUpBlock, Crc32C: crc})
 				}
 			}

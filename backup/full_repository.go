@@ -17,70 +17,69 @@ import (
 
 // needs holds the files that restore points need. It is kept while rounds fail, so that each point is read once.
 type needs struct {
-	pointsRead map[string]bool
-	files      map[string]bool
-	unknown    stamp // a point of this chain cannot be read, and may need any file that is not of a later chain
+	pointsRead        map[string]bool
+	files             map[string]bool
+	damagedChainStart stamp // a point of this chain cannot be read, and may need any file that is not of a later chain
 }
 
-func (n *needs) includes(name string) bool { return n.files[name] || stampIn(name) <= n.unknown }
+func (n *needs) includes(name string) bool {
+	return n.files[name] || stampIn(name) <= n.damagedChainStart
+}
 
-// update adds the files that new restore points need to n.files. It repeats until a listing shows no further points.
+// update reads the restore points that n has not seen yet, and records which files they need. Another writer may add
+// points meanwhile, so update repeats until a listing shows no new point.
 func (n *needs) update(ctx context.Context, repo *backend.Backend) error {
-	points, err := Points(ctx, repo)
-	if err != nil {
-		return err
-	}
-	points = slices.DeleteFunc(points, func(p Point) bool { return n.pointsRead[p.Name()] })
-	if len(points) == 0 {
-		return nil
-	}
-	for _, p := range points {
-		file, err := readPoint(ctx, repo, p.Name(), p.size, withoutBlocks)
-		if errors.Is(err, backend.ErrDamaged) {
-			// An unreadable point may need any file of its own chain or of an earlier one.
-			n.unknown = max(n.unknown, p.chain.start)
-		} else if err != nil {
+	for {
+		points, err := Points(ctx, repo)
+		if err != nil {
 			return err
 		}
-		for _, f := range slices.Concat(file.GetPacks(), file.GetMetadata()) {
-			n.files[f.Name] = true
+		unread := slices.DeleteFunc(points, func(p Point) bool { return n.pointsRead[p.Name()] })
+		if len(unread) == 0 {
+			return nil
 		}
-		n.pointsRead[p.Name()] = true
+		for _, point := range unread {
+			if err := n.addPoint(ctx, repo, point); err != nil {
+				return err
+			}
+		}
 	}
-	return n.update(ctx, repo)
 }
 
-// freeUnneeded deletes the packs that no restore point lists, unless the next point can make good use of them. It
-// reports whether it has deleted any.
+// addPoint reads a restore point, and records which files it needs.
+func (n *needs) addPoint(ctx context.Context, repo *backend.Backend, point Point) error {
+	content, err := readPoint(ctx, repo, point.Name(), point.size, withoutBlocks)
+	if errors.Is(err, backend.ErrDamaged) {
+		// The point's files are unknown. To be safe, needs.includes will assume every file that was written for this
+		// chain of points or for an earlier chain.
+		n.damagedChainStart = max(n.damagedChainStart, point.chain.start)
+	} else if err != nil {
+		return err
+	}
+
+	for _, file := range slices.Concat(content.GetPacks(), content.GetMetadata()) {
+		n.files[file.Name] = true
+	}
+	n.pointsRead[point.Name()] = true
+	return nil
+}
+
+// freeUnneeded frees space in a full repository by deleting the pack files that failed backup rounds have left behind.
+// It reports whether it has deleted any.
 //
-// Invariant: the points are listed after the packs, and all of them are read, so a point of another Writer keeps its
-// packs. An unfinished round of another Writer may lose packs. That Writer looks for them after its point (commit).
+// This may also delete packs that another Writer has just uploaded. That is safe: the other Writer notices the loss
+// when it commits its restore point, and fails its round.
 func (w *Writer) freeUnneeded(ctx context.Context) (freed bool, err error) {
-	if w.checking { // the check would take deleted packs for damage
+	if w.checking { // the running check of the repository would report the deleted packs as damage
 		return false, nil
 	}
-	files, err := w.repo.List(ctx, packsFolder)
-	if err != nil {
+	orphans, err := w.findOrphanedPacks(ctx)
+	if err != nil || len(orphans) == 0 {
 		return false, err
 	}
-	if err := w.excludeUsefulPacks(ctx, files); err != nil {
-		return false, err
-	}
-	if w.needs == nil {
-		w.needs = &needs{pointsRead: map[string]bool{}, files: map[string]bool{}}
-	}
-	if err := w.needs.update(ctx, w.repo); err != nil {
-		return false, err
-	}
-	if !w.lastPoint.Time.IsZero() && !w.needs.pointsRead[w.lastPoint.Name()] { // the listing cannot be trusted
-		return false, errUnlisted
-	}
-	maps.DeleteFunc(files, func(name string, _ []int64) bool { return w.needs.includes(name) })
-	if len(files) == 0 {
-		return false, nil
-	}
-	w.forgetPacks(files)
-	for name := range files {
+
+	w.forgetPacks(orphans)
+	for name := range orphans {
 		removed, err := w.repo.Remove(ctx, name)
 		if err != nil {
 			return freed, err
@@ -90,17 +89,41 @@ func (w *Writer) freeUnneeded(ctx context.Context) (freed bool, err error) {
 	return freed, nil
 }
 
-// excludeUsefulPacks takes the useful packs out of files, the candidates for deletion. A pack is useful if the next
-// point needs more than two thirds of its bytes, which is the limit of Writer.retire.
-func (w *Writer) excludeUsefulPacks(ctx context.Context, files backend.Files) error {
+// findOrphanedPacks returns the pack files that no restore point refers to, and that are not worth keeping for the next
+// restore point.
+func (w *Writer) findOrphanedPacks(ctx context.Context) (backend.Files, error) {
+	candidates, err := w.repo.List(ctx, packsFolder)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.excludeUsefulPacks(ctx, candidates); err != nil {
+		return nil, err
+	}
+
+	// Collect the files that the restore points need. This must follow the listing of the packs, so that a point that
+	// another Writer has added in between keeps its packs.
+	if w.needs == nil {
+		w.needs = &needs{pointsRead: map[string]bool{}, files: map[string]bool{}}
+	}
+	if err := w.needs.update(ctx, w.repo); err != nil {
+		return nil, err
+	}
+	hasLastPoint := !w.lastPoint.Time.IsZero()
+	if hasLastPoint && !w.needs.pointsRead[w.lastPoint.Name()] {
+		return nil, errUnlisted // a listing that omits our own point may omit others too
+	}
+
+	maps.DeleteFunc(candidates, func(name string, _ []int64) bool { return w.needs.includes(name) })
+	return candidates, nil
+}
+
+// excludeUsefulPacks asks om which blocks are waiting to be backed up. It takes the packs that consist mostly of such
+// blocks out of deletionCandidates, because deleting them would only mean uploading the blocks again.
+func (w *Writer) excludeUsefulPacks(ctx context.Context, deletionCandidates backend.Files) error {
 	return w.withChanges(ctx, func(_ ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
-		live := map[*backuppb.Pack]uint64{}
-		for at := range w.catalog.listed(blocks) {
-			live[at.pack] += at.storedSize()
-		}
-		for p, bytes := range live {
-			if 3*bytes > 2*p.Size {
-				delete(files, p.Name)
+		for pack, liveBytes := range w.catalog.liveBytes(blocks) {
+			if isMostlyLive(pack, liveBytes) {
+				delete(deletionCandidates, pack.Name)
 			}
 		}
 		return nil

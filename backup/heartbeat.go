@@ -27,39 +27,48 @@ type heartbeat struct {
 	written time.Time
 }
 
-// startHeartbeats shows a restored copy that this store still runs, even while it makes no restore points. Until stop
-// is called, it keeps a heartbeat file in the repository whenever the backup is late. The first heartbeat is due
-// within one and a half intervals, because the copy takes two silent intervals for a stop.
+// startHeartbeats keeps writing heartbeat files to the repository whenever the backup is behind its schedule, until
+// stop is called.
+//
+// A store that was restored from this backup watches the repository. If nothing is written for two backup intervals, it
+// concludes that this store has stopped. The heartbeats prevent that mistake while backups are slow or fail.
 func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
-	var h heartbeat
-	// The backup counts as late one period after its interval, and the loop may need another period to notice that. A
-	// period is at most a quarter of an interval, which gives the one and a half intervals.
-	period := min(s.cfg.Interval/4, heartbeatEvery/2)
-	stopWriting := ticks.Go(ctx, func(ctx context.Context) {
-		failing := false
-		for ticks.Sleep(ctx, period) {
-			s.mu.Lock()
-			late := time.Since(s.completeUpTo) > s.cfg.Interval+period
-			s.mu.Unlock()
-			if !late {
-				h.remove(ctx)
-				continue
-			}
-			w := s.writer.Load()
-			if w == nil || time.Since(h.written) < heartbeatEvery {
-				continue
-			}
-			err := h.renew(ctx, w.repo)
-			beginsToFail := err != nil && !failing
-			if beginsToFail && ctx.Err() == nil {
-				s.log.Warn().Err(err).Msg("could not record in the backup that this store is still running")
-			}
-			failing = err != nil
-		}
-	})
+	var current heartbeat
+	stopWriting := ticks.Go(ctx, func(ctx context.Context) { s.writeHeartbeats(ctx, &current) })
 	return func() {
 		stopWriting()
-		h.remove(ctx)
+		current.remove(ctx)
+	}
+}
+
+// writeHeartbeats renews the heartbeat file regularly while the backup is late, and removes the file when the backup
+// has caught up. It returns when ctx ends.
+func (s *Service) writeHeartbeats(ctx context.Context, current *heartbeat) {
+	// After two silent backup intervals, this store would be presumed stopped. With at most a quarter of an interval as
+	// grace, and another quarter until the next poll, the first heartbeat comes well before that.
+	pollEvery := min(s.cfg.Interval/4, heartbeatEvery/2)
+	grace := pollEvery
+
+	wasFailing := false
+	for ticks.Sleep(ctx, pollEvery) {
+		s.mu.Lock()
+		late := time.Since(s.completeUpTo) > s.cfg.Interval+grace
+		s.mu.Unlock()
+		if !late {
+			current.remove(ctx)
+			continue
+		}
+		w := s.writer.Load() // nil while the repository is not open
+		if w == nil || time.Since(current.written) < heartbeatEvery {
+			continue
+		}
+
+		err := current.renew(ctx, w.repo)
+		beginsToFail := err != nil && !wasFailing
+		if beginsToFail && ctx.Err() == nil {
+			s.log.Warn().Err(err).Msg("could not record in the backup that this store is still running")
+		}
+		wasFailing = err != nil
 	}
 }
 

@@ -22,6 +22,9 @@ import (
 // inquiryTimeout is how long the gateways may take to say whether the original still writes.
 const inquiryTimeout = time.Minute
 
+// inquiryPollEvery is how often om is asked whether a gateway has answered.
+const inquiryPollEvery = offerEvery / 4
+
 func sameLineage(a, b Point) bool { return a.chain.recovery == b.chain.recovery }
 
 // lineages groups sorted restore points by lineage, oldest lineage first.
@@ -45,45 +48,54 @@ func LastPoints(ctx context.Context, repo *backend.Backend, points []Point) (las
 	return last, err
 }
 
-// supersededBy says which points of older lineages the next point replaces, so that a restore can pass them over.
-// The result maps the recovery number of a lineage to the serial number of its last replaced point.
+// supersededBy returns the Supersedes field for the new restore point next. The field tells a later restore which old
+// points it can pass over.
 //
-// A lineage begins in one of two ways. After a restore, it replaces the points that the restore has seen. After a
-// recovery of om's metadata, it replaces the store's own earlier points.
+// Whenever a store is restored, or om's metadata are recovered, the store gets a new recovery number and begins a new
+// series of points (a lineage). The new lineage supersedes the points that exist by then. The result maps the recovery
+// number of each older lineage to the serial number of its last superseded point.
 func (w *Writer) supersededBy(next Point, restored *ompb.RestoreInfo) map[uint64]uint64 {
-	serials := map[uint64]uint64{}
+	lastSerials := map[uint64]uint64{}
+
 	beganWithRestore := restored != nil && restored.Recovery == next.chain.recovery
-	if !beganWithRestore { // keep what the last point supersedes, and add that point if a recovery has followed it
-		maps.Copy(serials, w.supersedes)
-		if !sameLineage(w.lastPoint, next) {
-			serials[w.lastPoint.chain.recovery] = w.lastPoint.serial
+	if beganWithRestore { // the restore has recorded where each lineage ended
+		const unknownSize = 0
+		for _, name := range restored.LastPoints {
+			if last, ok := parsePoint(name, unknownSize); ok {
+				lastSerials[last.chain.recovery] = last.serial
+			}
 		}
-		return serials
+		return lastSerials
 	}
-	for _, name := range restored.LastPoints {
-		if p, ok := parsePoint(name, 0); ok {
-			serials[p.chain.recovery] = p.serial
-		}
+
+	// Inherit the field from the previous point. If om was recovered since, that point is now superseded too.
+	maps.Copy(lastSerials, w.supersedes)
+	if !sameLineage(w.lastPoint, next) {
+		lastSerials[w.lastPoint.chain.recovery] = w.lastPoint.serial
 	}
-	return serials
+	return lastSerials
 }
 
 // succession has backuppb.Point.Supersedes for each lineage, by its recovery.
 type succession map[uint64]map[uint64]uint64
 
-// readSuccession returns which points of older lineages each lineage supersedes, as its last point records. The oldest
-// lineage has nothing to supersede. There must be at least one point, and all points must be genuine.
+// readSuccession reads which restore points have been superseded by a restore of the store. Each restore begins a new
+// series of points (a lineage), identified by its recovery number. Every point records what its lineage supersedes, so
+// one point per lineage is read.
+//
+// points must be a non-empty result of Genuine.
 func readSuccession(ctx context.Context, repo *backend.Backend, points []Point) (succession, error) {
-	s := succession{}
-	for _, lineage := range lineages(points)[1:] {
+	order := succession{}
+	for _, lineage := range lineages(points)[1:] { // the oldest lineage has nothing to supersede
 		last := lineage[len(lineage)-1]
 		file, err := readPoint(ctx, repo, last.Name(), last.size, withoutBlocks)
+		// One damaged point must not prevent a restore from the others. Without a file, the lineage supersedes nothing.
 		if err != nil && !errors.Is(err, backend.ErrDamaged) {
 			return nil, err
 		}
-		s[last.chain.recovery] = file.GetSupersedes()
+		order[last.chain.recovery] = file.GetSupersedes()
 	}
-	return s, nil
+	return order, nil
 }
 
 // supersedes reports whether the lineage of young began when old had been written.
@@ -98,34 +110,46 @@ func (w *Writer) noticeSuccessor(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// A restored copy writes chains with a higher recovery number. Each chain has a folder RECOVERY-START-PARENT.
-	var younger []string
+
+	// The folders are named RECOVERY-START-PARENT, and a restored copy has a higher recovery number than this store.
+	var suspects []string
 	for _, name := range folders {
 		number, _, _ := strings.Cut(name, "-")
 		recovery, err := strconv.ParseUint(number, 10, 64)
 		isYounger := err == nil && recovery > w.lastPoint.chain.recovery
 		if isYounger && !w.examinedChains[name] {
-			younger = append(younger, name)
+			suspects = append(suspects, name)
 		}
 	}
-	if len(younger) == 0 {
+	if len(suspects) == 0 {
 		return nil
 	}
-	// Anybody with access to the bucket can create such a folder, so only a point that decrypts is proof.
-	points, err := Points(ctx, w.repo)
-	if backend.UnlessHidden(err) != nil {
+
+	// Anybody with access to the bucket can create such a folder, so only a restore point that decrypts is proof.
+	if err := w.checkOwnsNewestPoint(ctx); err != nil {
 		return err
 	}
-	if _, err := w.store.loadNewestAsOwner(ctx, w.repo, points, withoutBlocks); err != nil {
-		return err
-	}
-	for _, name := range younger {
+	for _, name := range suspects { // a false alarm, which need not be examined again
 		w.examinedChains[name] = true
 	}
 	return nil
 }
 
-// CheckOriginalStopped fails unless a gateway of a restored store confirms that no other store writes to the backup.
+// checkOwnsNewestPoint fails if the newest readable restore point in the repository belongs to another store.
+func (w *Writer) checkOwnsNewestPoint(ctx context.Context) error {
+	points, err := Points(ctx, w.repo)
+	if backend.UnlessHidden(err) != nil { // a listing that may be incomplete (ErrHidden) must not stop the backup
+		return err
+	}
+	_, err = w.store.loadNewestAsOwner(ctx, w.repo, points, withoutBlocks) // called only for its test of the owner
+	return err
+}
+
+// CheckOriginalStopped fails unless the original store, from whose backup the store behind c was restored, is known to
+// have stopped writing to that backup.
+//
+// Only the gateways know the repository and its password. So CheckOriginalStopped leaves a question with om, and polls
+// om until a gateway has answered (see Service.answerInquiries).
 func CheckOriginalStopped(ctx context.Context, c *client.Client) error {
 	question := &ompb.GetBackupState{Inquiry: &ompb.OriginalInquiry{Id: rand.Text()}}
 	for began := time.Now(); time.Since(began) < inquiryTimeout; {
@@ -139,18 +163,22 @@ func CheckOriginalStopped(ctx context.Context, c *client.Client) error {
 		case answer.GetAnswered():
 			return nil
 		}
-		if !ticks.Sleep(ctx, offerEvery/4) {
+		if !ticks.Sleep(ctx, inquiryPollEvery) {
 			return ctx.Err()
 		}
 	}
 	return errors.New("no gateway has read the backup, so it is unknown whether the original still writes")
 }
 
-// answerInquiries answers the question whether the original store still writes to the backup, until the restored store
-// is resumed. CheckOriginalStopped leaves that question with om, and collects the answer there.
+// answerInquiries is the gateway's side of CheckOriginalStopped. A restored store is paused at first. Before it is
+// resumed, the command line asks whether the original store still writes to the backup, and om holds that question for
+// the gateways.
+//
+// answerInquiries polls om for such questions, and answers them by inspecting the backup. It returns as soon as the
+// store is not paused.
 func (s *Service) answerInquiries(ctx context.Context) {
 	progress := progressWatch{}
-	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
+	for running := true; running; running = ticks.Sleep(ctx, offerEvery) {
 		state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{})
 		if err != nil {
 			continue // ask again after the sleep
@@ -158,46 +186,58 @@ func (s *Service) answerInquiries(ctx context.Context) {
 		if !state.GetRestore().GetPaused() {
 			return
 		}
-		if question := state.GetInquiry(); question != nil && !question.Answered {
-			answer := &ompb.OriginalInquiry{Id: question.Id, Answered: true}
-			if err := s.lookForOriginal(ctx, state.Restore, progress); err != nil {
-				answer.Objection = err.Error()
-			}
-			_, _ = s.store.Client.BackupState(ctx, &ompb.GetBackupState{Inquiry: answer}) // else the question stays
+		question := state.GetInquiry()
+		if question == nil || question.Answered {
+			continue
 		}
+
+		answer := &ompb.OriginalInquiry{Id: question.Id, Answered: true}
+		if err := s.checkOriginalSilent(ctx, state.Restore, progress); err != nil {
+			answer.Objection = err.Error()
+		}
+		// Despite its name, GetBackupState also delivers the answer. If it fails, the next poll finds the question
+		// still open.
+		_, _ = s.store.Client.BackupState(ctx, &ompb.GetBackupState{Inquiry: answer})
 	}
 }
 
-// lookForOriginal fails unless the backup shows that the original has stopped writing. The store may have
-// been restored from a copy of the backup, so the repository to which it will write is checked too.
-func (s *Service) lookForOriginal(ctx context.Context, restored *ompb.RestoreInfo, progress progressWatch) error {
+// checkOriginalSilent fails unless the original store, from whose backup this store was restored, has stopped writing
+// to the backup.
+func (s *Service) checkOriginalSilent(ctx context.Context, restored *ompb.RestoreInfo, progress progressWatch) error {
 	source, err := s.openSource(ctx, restored)
 	if err != nil {
 		return err
 	}
-	last, err := unchangedLastPoints(ctx, source, restored, progress)
+	lastPoints, err := checkUnchangedSinceRestore(ctx, source, restored, progress)
 	if err != nil {
 		return err
 	}
+
+	// The source may be only a copy of the backup, while the original writes to this store's future destination.
 	if s.cfg.To != "" && s.cfg.To != s.cfg.From {
-		destination, err := backend.Open(ctx, s.cfg.BackendOptions(s.cfg.To), false)
+		const create = false
+		destination, err := backend.Open(ctx, s.cfg.BackendOptions(s.cfg.To), create)
 		if err == nil {
-			_, err = unchangedLastPoints(ctx, destination, restored, progress)
+			_, err = checkUnchangedSinceRestore(ctx, destination, restored, progress)
 		}
-		if err != nil && !errors.Is(err, backend.ErrNotThere) {
+		if err != nil && !errors.Is(err, backend.ErrNotThere) { // a destination without a backup has no writer
 			return err
 		}
 	}
-	// No point was added since the restore, so the backup has been silent at least since this service began.
-	return checkNoPointFollows(ctx, source, last, time.Since(s.began))
+
+	// Nothing was added since the restore, and this service began after the restore.
+	silentFor := time.Since(s.began)
+	return checkWritersStopped(ctx, source, lastPoints, silentFor)
 }
 
-// unchangedLastPoints returns the last point of each lineage in a repository. It fails if any of these
-// points was not a last point at the time of the restore, or if a further point may be under way.
-func unchangedLastPoints(ctx context.Context, repo *backend.Backend, restored *ompb.RestoreInfo,
+// checkUnchangedSinceRestore fails if the original store, from whose backup this store was restored, has added a
+// restore point to repo since the restore, or seems to be working on one. Otherwise it returns the last restore point
+// of each store that has written to repo.
+func checkUnchangedSinceRestore(ctx context.Context, repo *backend.Backend, restored *ompb.RestoreInfo,
 	progress progressWatch) ([]Point, error) {
-	// The progress files are listed first, because a writer removes them after it has added a point.
-	left, err := progress.silenceLeft(ctx, repo)
+	// A writer keeps adding progress files while it works on a point, and removes them when the point is written. Look
+	// at these files first, so that a point that is finished right now shows in one of the two listings.
+	remainingWait, err := progress.silenceLeft(ctx, repo)
 	if err != nil {
 		return nil, err
 	}
@@ -205,23 +245,24 @@ func unchangedLastPoints(ctx context.Context, repo *backend.Backend, restored *o
 	if err != nil {
 		return nil, err
 	}
-	last, err := LastPoints(ctx, repo, points)
+	lastPoints, err := LastPoints(ctx, repo, points)
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range last {
-		if !slices.Contains(restored.LastPoints, p.Name()) {
+
+	for _, point := range lastPoints {
+		if !slices.Contains(restored.LastPoints, point.Name()) {
 			return nil, fmt.Errorf("it seems that the original has added restore points since the restore, because "+
 				"%s ends with another restore point, of %s: "+
 				"stop the original, and restore from there to get its changes",
-				repo, p.Time.Format(time.RFC3339))
+				repo, point.Time.Format(time.RFC3339))
 		}
 	}
-	if left > 0 {
+	if remainingWait > 0 { // a progress file is too recent to count as abandoned
 		return nil, fmt.Errorf("the original has begun another restore point in %s, so it may still write: "+
-			"stop the original, and try again in %s", repo, nextWholeSecond(left))
+			"stop the original, and try again in %s", repo, nextWholeSecond(remainingWait))
 	}
-	return last, nil
+	return lastPoints, nil
 }
 
 // nextWholeSecond rounds a waiting time up, so that a user who waits that long is not too early.
@@ -229,30 +270,35 @@ func nextWholeSecond(d time.Duration) time.Duration {
 	return (d + time.Second).Truncate(time.Second)
 }
 
-// checkNoPointFollows fails if a store may still add a restore point. last has the last point of each lineage, the
-// youngest at the end. A writer counts as gone if it made its point at a shutdown, or has been silent for two
-// intervals. "ozone backup run" has no interval, so it counts as gone only if a younger lineage follows.
+// checkWritersStopped fails if an earlier writer of the backup ("the original" in messages) may still be running.
+// lastPoints holds the last restore point of each writer, with the most recent writer at the end.
 //
-// silent is how long no point has been added. This process measures that time, because the writer's clock may be wrong.
-func checkNoPointFollows(ctx context.Context, repo *backend.Backend, last []Point, silent time.Duration) error {
-	for i, p := range last {
-		file, err := readPoint(ctx, repo, p.Name(), p.size, withoutBlocks)
+// silentFor is how long no point has been added. The caller measures that time, because a writer's clock may be wrong.
+func checkWritersStopped(ctx context.Context, repo *backend.Backend, lastPoints []Point,
+	silentFor time.Duration) error {
+	for i, point := range lastPoints {
+		file, err := readPoint(ctx, repo, point.Name(), point.size, withoutBlocks)
 		if err != nil {
 			return err
 		}
-		if file.Stopped {
+		if file.Stopped { // the writer made this point while it was shutting down
 			continue
 		}
-		// Within two intervals, a running writer adds a point or a heartbeat; see startHeartbeats.
-		left := 2*time.Duration(file.IntervalNs) - silent
-		switch {
-		case file.IntervalNs == 0 && i == len(last)-1:
+
+		interval := time.Duration(file.IntervalNs)
+		if interval == 0 {
+			// Without a schedule, silence proves nothing. The writer counts as stopped only if another has taken over.
+			if i < len(lastPoints)-1 {
+				continue
+			}
 			return errors.New(`the last restore point was made by "ozone backup run", ` +
-				`so the backup cannot show whether ` +
-				"the original still writes")
-		case left > 0:
+				"so the backup cannot show whether the original still writes")
+		}
+
+		// Within two intervals, a running writer adds a point or a heartbeat; see startHeartbeats.
+		if remainingWait := 2*interval - silentFor; remainingWait > 0 {
 			return fmt.Errorf("the backup does not show that the original has stopped, so it may still write: "+
-				"try again in %s", nextWholeSecond(left))
+				"try again in %s", nextWholeSecond(remainingWait))
 		}
 	}
 	return nil

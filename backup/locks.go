@@ -21,37 +21,47 @@ func (w *Writer) lockUntil() time.Time {
 	return time.Now().Add(2 * w.keep)
 }
 
-// forgetForeignLocks forgets the recorded locks of the packs if the backup was copied from another
-// bucket, because the copies do not have those locks.
+// forgetForeignLocks marks all packs as unlocked if the backup has been copied here from another bucket. The catalog
+// records until when each pack is under S3 object lock, but copies do not inherit those locks.
+//
+// Copied files get new S3 version ids. So the bucket is recognized by the version id of one file, the repository's key
+// file, which the Writer remembers in w.keyVersion.
 func (w *Writer) forgetForeignLocks(ctx context.Context) error {
-	versions, err := w.repo.KeyVersions(ctx)
+	versionIDs, err := w.repo.EnsureKeyVersions(ctx)
 	if err != nil {
 		return err
 	}
-	if slices.Contains(versions, w.keyVersion) {
-		return nil // this is the same bucket, because copied files get new version ids
+	if sameBucket := slices.Contains(versionIDs, w.keyVersion); sameBucket {
+		return nil
 	}
-	for _, p := range w.catalog.packs {
-		p.LockedUntilNs = 0
+
+	for _, pack := range w.catalog.packs {
+		pack.LockedUntilNs = 0
 	}
-	if len(versions) > 0 {
-		w.keyVersion = versions[0]
+	if len(versionIDs) > 0 {
+		w.keyVersion = versionIDs[0]
 	}
 	return nil
 }
 
-// renewLocks makes sure that the key and the packs of a new base stay locked while the points of its chain are kept.
-// In a continuous backup, the last check has normally left no pack to renew.
+// renewLocks extends the S3 object locks of the repository's key file and of the given data files (packs). A new full
+// restore point reuses these old files, so they must stay locked for as long as the point is kept. Usually few packs
+// are due, because the daily check renews their locks ahead of time.
 func (w *Writer) renewLocks(ctx context.Context, packs []*backuppb.Pack) error {
 	if !w.hasLocks {
 		return nil
 	}
+	// dueLocks relies on the recorded lock times, which are wrong if the backup was copied from another bucket.
 	if err := w.forgetForeignLocks(ctx); err != nil {
 		return err
 	}
-	r := w.dueLocks(packs, 0)
-	defer r.record()
-	return cmp.Or(w.repo.LockKey(ctx, r.until), r.run(ctx, w.repo))
+
+	const noLookahead = 0
+	due := w.dueLocks(packs, noLookahead)
+	defer due.record() // even after an error, some locks may have been extended
+	keyErr := w.repo.LockKey(ctx, due.until)
+	packsErr := due.run(ctx, w.repo)
+	return cmp.Or(keyErr, packsErr)
 }
 
 // renewal extends the locks of some packs.
@@ -61,22 +71,31 @@ type renewal struct {
 	done  []bool // for each pack
 }
 
-// dueLocks selects the packs whose locks must be extended for a base that is written up to the duration within from
-// now. The caller runs the returned renewal.
-func (w *Writer) dueLocks(packs []*backuppb.Pack, within time.Duration) renewal {
-	r := renewal{until: w.lockUntil()}
-	// A new lock lasts two retention periods. It is too short for a base once half a period has passed.
-	needed := r.until.Add(within - w.keep/2)
-	for _, p := range packs {
-		if w.hasLocks && p.LockedUntilNs < needed.UnixNano() {
-			r.packs = append(r.packs, p)
-			r.done = append(r.done, false)
+// dueLocks selects the packs whose S3 object locks are due for renewal now, or will be within lookahead. The caller
+// runs the returned renewal.
+//
+// A fresh lock lasts two retention periods (w.keep), and is due once half a period of it has been used up. With a
+// retention of 30 days, a lock is set to 60 days, and renewed when fewer than 45 are left. Those 45 days cover the time
+// until the next renewal, plus the retention of the restore points that are written until then.
+func (w *Writer) dueLocks(packs []*backuppb.Pack, lookahead time.Duration) renewal {
+	if !w.hasLocks {
+		return renewal{}
+	}
+	freshExpiry := w.lockUntil()
+	requiredExpiry := freshExpiry.Add(-w.keep / 2).Add(lookahead)
+
+	due := renewal{until: freshExpiry}
+	for _, pack := range packs {
+		if pack.LockedUntilNs < requiredExpiry.UnixNano() {
+			due.packs = append(due.packs, pack)
+			due.done = append(due.done, false)
 		}
 	}
-	return r
+	return due
 }
 
-// run extends the locks in the repository. A round may run meanwhile.
+// run extends the object locks of r.packs in the repository, and notes each success in r.done. It does not modify the
+// packs, because the Writer may be using them concurrently. renewal.record updates them afterwards.
 func (r renewal) run(ctx context.Context, repo *backend.Backend) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)

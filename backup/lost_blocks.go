@@ -31,21 +31,26 @@ func (w *Writer) allInUse(ctx context.Context, pieces []wanted) bool {
 	})
 }
 
-// retryLost tries a random sample of the pieces that the newest point lacks. If one is readable again or was deleted,
-// it makes the next point a base. Only a base looks at old blocks again, and so can be complete.
+// retryLost tests a random sample of the data that the backup has left out because the store could not read them. If a
+// sample has since been deleted or become readable, retryLost ends the chain of incremental restore points. The next
+// point then goes through all blocks again, and so has a chance to be complete.
 func (w *Writer) retryLost(ctx context.Context) {
 	for range min(len(w.lost), lostTried) {
-		p := w.lost[rand.IntN(len(w.lost))]
-		used, err := w.store.Client.BlockInUse(ctx, p.container, p.local)
+		sample := w.lost[rand.IntN(len(w.lost))]
+		inUse, err := w.store.Client.BlockInUse(ctx, sample.container, sample.local)
 		if err != nil {
+			return // the next backup round tries again
+		}
+		container, lookupErr := w.store.Client.ReadContainer(ctx, sample.container)
+		if !inUse { // deleted, so it does not matter whether the container was found
+			w.endChain()
 			return
 		}
-		from, err := w.store.Client.ReadContainer(ctx, p.container)
-		if used && err == nil {
-			err = readPiece(ctx, from, p, make([]byte, p.storedSize()))
+		if lookupErr != nil { // still lost
+			continue
 		}
-		stillLost := used && err != nil
-		if !stillLost {
+
+		if err := readPiece(ctx, container, sample, make([]byte, sample.storedSize())); err == nil {
 			w.endChain()
 			return
 		}

@@ -82,7 +82,8 @@ type madeUpStore struct {
 func (m *madeUpStore) Node(*commonpb.Node) client.Blocks { return m }
 
 func (m *madeUpStore) Read(_ context.Context, _ *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
-	return &dnpb.ReadResponse{BlockLength: madeUpBlock, Unit: unit, Checksums: crc32c.Units(nil, m.block, unit)},
+	sums := crc32c.Units(nil, m.block, checksumUnit)
+	return &dnpb.ReadResponse{BlockLength: madeUpBlock, Unit: checksumUnit, Checksums: sums},
 		append(buf[:0], m.block...), nil
 }
 
@@ -114,7 +115,7 @@ func (m *madeUpStore) part(req *ompb.GetBackup) (*ompb.BackupPart, error) {
 		if err := file.Truncate(0); err != nil { // a round that is repeated may get a shorter answer
 			return nil, err
 		}
-		first, crc := min(req.Have, 1)*m.before, crc32c.Units(nil, m.block, unit)[0]
+		first, crc := min(req.Have, 1)*m.before, crc32c.Units(nil, m.block, checksumUnit)[0]
 		h := ombackup.Header{Cluster: "c", Index: m.index, Term: 1, After: req.Have, Time: time.Now().Add(m.ahead), WithBlocks: true}
 		err = ombackup.Write(file, h, func(w io.Writer) error {
 			err := ombackup.WriteBlocks(w, func(yield func(uint64, *ompb.ContainerBlock) bool) {

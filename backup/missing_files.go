@@ -20,72 +20,98 @@ const listedPerRound = 5000
 // errUnlisted means that a file exists, but that a restore would not find it.
 var errUnlisted = errors.New("the repository does not list a file of the newest restore point")
 
-// confirmFiles fails if the repository lacks the newest point or a file that the point needs. The next round then
-// replaces the files. The listing also shows rivals and successors. A large repository is not listed after every
-// round, but a successor is noticed anyway.
+// confirmFiles checks after a backup round that the repository still has the files of the newest restore point, and
+// that no restored copy of this store (a successor) has taken over the backup.
+//
+// The full test, examineListing, needs a listing of the whole repository. When that would cost too much, confirmFiles
+// settles for the cheap tests: CheckSame for the most recent files, and noticeSuccessor.
 func (w *Writer) confirmFiles(ctx context.Context) error {
 	if err := w.repo.CheckSame(ctx); err != nil {
 		return err
 	}
-	w.sinceListing++
-	// A round may cost listedPerRound listed files on average.
-	listingDue := w.sinceListing*listedPerRound >= w.listedFiles // with 50,000 files, after every tenth round
-	if !listingDue && !w.finalRound {
+	w.roundsSinceListing++
+	if !w.listingDue() {
 		return w.noticeSuccessor(ctx)
 	}
-	listing := ctx
-	// A stop has little time. The listing of a large repository is cut short, so that it does not make every stop fail.
-	if w.finalRound && max(w.listedFiles, len(w.catalog.packs)) > listedPerRound {
+
+	// A shutdown has little time. Limit the listing of a large repository, or every shutdown would fail.
+	listCtx := ctx
+	isLarge := max(w.listedFiles, len(w.catalog.packs)) > listedPerRound
+	if w.finalRound && isLarge {
 		var cancel context.CancelFunc
-		listing, cancel = context.WithTimeout(ctx, lastRoundTimeout/3)
+		listCtx, cancel = context.WithTimeout(ctx, lastRoundTimeout/3)
 		defer cancel()
 	}
-	files, err := w.repo.Inventory(listing, w.lastPoint.Name(), packsFolder, pointsFolder)
-	if listing.Err() != nil { // if only the time for the listing is up, the cheap check must do
+	files, err := w.repo.Inventory(listCtx, w.lastPoint.Name(), packsFolder, pointsFolder)
+	if listCtx.Err() != nil { // out of time, which is an error only if ctx has ended too
 		return cmp.Or(ctx.Err(), w.noticeSuccessor(ctx))
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
+
 	w.listedFiles = len(files)
 	w.listedBytes = bytesOf(files)
-	w.sinceListing = 0
+	w.roundsSinceListing = 0
+	return w.examineListing(ctx, files)
+}
+
+// listingDue reports whether the whole repository should be listed after this backup round. Listings cost money, so
+// each round earns a budget of listedPerRound files. For example, a repository with ten times that many files is listed
+// after every tenth round. The final round before a shutdown always lists.
+func (w *Writer) listingDue() bool {
+	budget := w.roundsSinceListing * listedPerRound
+	return budget >= w.listedFiles || w.finalRound
+}
+
+// examineListing searches a listing of the whole repository for missing files and for signs of other writers.
+func (w *Writer) examineListing(ctx context.Context, files backend.Files) error {
+	// Fail if a restored copy of this store has taken over the backup. Its restore points would sort last, and belong
+	// to another lineage than ours.
 	points := pointsAmong(files)
-	// A newest point of another lineage suggests a successor: a restored copy of this store that writes here too.
 	if len(points) > 0 && !sameLineage(points[len(points)-1], w.lastPoint) {
 		if err := w.noticeSuccessor(ctx); err != nil {
 			return err
 		}
 	}
-	if err := w.dropUnlisted(ctx, files); err != nil {
+
+	// Fail if a file of our newest restore point is missing.
+	if err := w.checkListed(ctx, files); err != nil {
 		return err
 	}
+
+	// Record the points that others, such as a clone of this machine, have written in the name of this store.
 	return w.noticeRivals(ctx, points)
 }
 
-// dropUnlisted fails if a listing lacks files of the newest point. Unless the files are only hidden, it stops using
-// them, and returns backend.ErrDamaged.
-func (w *Writer) dropUnlisted(ctx context.Context, files backend.Files) error {
-	missing := slices.DeleteFunc(slices.Concat(w.chainFiles, w.catalog.packs), func(f *backuppb.Pack) bool {
-		return files.Has(f.Name, f.Size)
-	})
+// checkListed fails if a listing of the repository lacks files that the newest restore point needs:
+//   - If the files are gone, it returns backend.ErrDamaged, and has the next backup round replace them.
+//   - If the files exist but are not listed, it returns errUnlisted, because a restore would not find them.
+func (w *Writer) checkListed(ctx context.Context, listing backend.Files) error {
+	needed := slices.Concat(w.chainFiles, w.catalog.packs)
+	missing := slices.DeleteFunc(needed, func(file *backuppb.Pack) bool { return listing.Has(file.Name, file.Size) })
 	if len(missing) == 0 {
 		return nil
 	}
-	// Reading one of the files shows whether they are gone or only hidden.
-	_, err := w.repo.ReadAll(ctx, missing[0].Name, int64(missing[0].Size))
-	if err == nil { // sending hidden files again would never end
-		w.listedFiles = 0 // so the next round lists the files again
-		return fmt.Errorf(`%w, %s/%s: run "ozone backup verify"`, errUnlisted, w.repo, missing[0].Name)
-	}
-	if !errors.Is(err, backend.ErrDamaged) {
+
+	// Read one of the files to tell the two cases apart.
+	sample := missing[0]
+	_, err := w.repo.ReadAll(ctx, sample.Name, int64(sample.Size))
+	switch {
+	case errors.Is(err, backend.ErrDamaged):
+		damaged := map[string]error{}
+		for _, file := range missing {
+			damaged[file.Name] = err
+		}
+		w.dropDamaged(damaged)
+		return damageFound(err, len(missing))
+	case err != nil:
 		return err
+	default:
+		// The listing is at fault. Replacing the files would not help, because it could omit the replacements too.
+		w.listedFiles = 0 // makes listingDue true, so that the next round repeats this test
+		return fmt.Errorf(`%w, %s/%s: run "ozone backup verify"`, errUnlisted, w.repo, sample.Name)
 	}
-	damaged := map[string]error{}
-	for _, f := range missing {
-		damaged[f.Name] = err
-	}
-	w.dropDamaged(damaged)
-	return damageFound(err, len(missing))
 }
 
 // damageFound returns the error for a number of damaged files, given the error of the first.

@@ -28,17 +28,20 @@ const (
 	withoutBlocks detail = false
 )
 
-// readPoint reads the file of a point, or a progress file. A file that the bucket refuses counts as damaged.
+// readPoint downloads and decodes a file that holds a backuppb.Point. It returns backend.ErrDamaged if the file is
+// missing, does not decrypt, or is refused by the bucket.
 func readPoint(ctx context.Context, repo *backend.Backend, name string, size int64,
-	d detail) (p *backuppb.Point, _ error) {
+	level detail) (point *backuppb.Point, _ error) {
 	err := repo.Scan(ctx, name, size, func(content io.Reader) (err error) {
-		p, err = decodePoint(bufio.NewReader(content), d)
+		point, err = decodePoint(bufio.NewReader(content), level)
 		return err
 	})
-	if errors.Is(err, backend.ErrRefused) { // junk must not keep the other points from being read
+	if errors.Is(err, backend.ErrRefused) {
+		// Somebody else may have uploaded the file with their own server-side encryption key. Callers skip damaged
+		// files but give up on other errors, and such a file must not keep them from reading the real restore points.
 		return nil, fmt.Errorf("%w, so it counts as %w", err, backend.ErrDamaged)
 	}
-	return p, err
+	return point, err
 }
 
 // decodePoint decodes the file of a point one protobuf field at a time. Each pack is one field, so withoutBlocks can

@@ -9,6 +9,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -121,59 +122,97 @@ func Points(ctx context.Context, repo *backend.Backend) ([]Point, error) {
 
 // pointsAmong returns the restore points in a listing, newest last.
 func pointsAmong(files backend.Files) (points []Point) {
-	for name, sizes := range files {
-		if p, ok := parsePoint(name, slices.Min(sizes)); ok {
-			points = append(points, p)
+	for name, versionSizes := range files {
+		if point, ok := parsePoint(name, sizeHint(versionSizes)); ok {
+			points = append(points, point)
 		}
 	}
 	slices.SortFunc(points, comparePoints)
 	return points
 }
 
-// Genuine filters out files that are named like restore points but cannot be read or decrypted. junk
-// holds the error for each such file. To save requests, a point is accepted without being read if its
-// number is unique within its chain and the chain has a point with the next number.
+// sizeHint returns the size with which to read a listed file. A file has several S3 versions if somebody else has
+// overwritten it. Any of their sizes will do, because the backend tries every version if its first read fails. The
+// smallest size keeps that first read cheap.
+func sizeHint(versionSizes []int64) int64 { return slices.Min(versionSizes) }
+
+// Genuine filters out the files that are named like restore points, but cannot be read or decrypted. Such a file is
+// damaged, or was added by somebody without the password. junk holds the error for each such file.
+//
+// To save requests, Genuine reads only the files that suspectPoints selects.
 func Genuine(ctx context.Context, repo *backend.Backend, points []Point) (_ []Point, junk map[Point]error, _ error) {
-	var mu sync.Mutex
 	points = slices.Clone(points)
 	junk = map[Point]error{}
-	read := map[Point]bool{}
-	// A point may have been accepted only because junk follows it. So repeat until no more junk is found.
+	tested := map[Point]bool{}
+
+	// Removing a file can make the point before it a suspect, so repeat until no more junk is found.
 	for {
-		numbered := map[Point]int{} // how many files have each chain and number
-		for _, p := range points {
-			numbered[Point{chain: p.chain, number: p.number}]++
-		}
-		g, ctx := errgroup.WithContext(ctx)
-		g.SetLimit(parallel)
-		for _, p := range points {
-			alone := numbered[Point{chain: p.chain, number: p.number}] == 1
-			isContinued := numbered[Point{chain: p.chain, number: p.number + 1}] > 0
-			accepted := alone && isContinued
-			if read[p] || accepted {
-				continue
+		var untested []Point
+		for _, point := range suspectPoints(points) {
+			if !tested[point] {
+				tested[point] = true
+				untested = append(untested, point)
 			}
-			read[p] = true
-			g.Go(func() error {
-				_, err := repo.Read(ctx, p.Name(), p.size, 0)
-				mu.Lock()
-				defer mu.Unlock()
-				if errors.Is(err, backend.ErrDamaged) || errors.Is(err, backend.ErrRefused) {
-					junk[p] = err
-					return nil
-				}
-				return err
-			})
 		}
-		if err := g.Wait(); err != nil {
+		unreadable, err := findUnreadable(ctx, repo, untested)
+		if err != nil {
 			return nil, nil, err
 		}
-		before := len(points)
-		points = slices.DeleteFunc(points, func(p Point) bool { return junk[p] != nil })
-		if len(points) == before {
+		if len(unreadable) == 0 {
 			return points, junk, nil
 		}
+		maps.Copy(junk, unreadable)
+		points = slices.DeleteFunc(points, func(p Point) bool { return junk[p] != nil })
 	}
+}
+
+// suspectPoints returns the restore points that must be read to tell whether they are real.
+//
+// A writer numbers the points of a chain without gaps. So if there is a point 5, a point 4 was written too, and if only
+// one file has the number 4, that file is trusted. All other files are suspects.
+func suspectPoints(points []Point) (suspects []Point) {
+	type position struct {
+		chain  chain
+		number int
+	}
+	filesAt := map[position]int{}
+	for _, point := range points {
+		filesAt[position{point.chain, point.number}]++
+	}
+
+	for _, point := range points {
+		isUnique := filesAt[position{point.chain, point.number}] == 1
+		hasNext := filesAt[position{point.chain, point.number + 1}] > 0
+		if !isUnique || !hasNext {
+			suspects = append(suspects, point)
+		}
+	}
+	return suspects
+}
+
+// findUnreadable tries to decrypt the beginning of each restore point's file. It returns the errors of the files that
+// are damaged, or that the bucket refuses to serve. Any other error, such as an outage, fails the call.
+func findUnreadable(ctx context.Context, repo *backend.Backend, points []Point) (map[Point]error, error) {
+	const firstSegment = 0
+	var mu sync.Mutex
+	unreadable := map[Point]error{}
+
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallel)
+	for _, point := range points {
+		group.Go(func() error {
+			_, err := repo.Read(ctx, point.Name(), point.size, firstSegment)
+			mu.Lock()
+			defer mu.Unlock()
+			if errors.Is(err, backend.ErrDamaged) || errors.Is(err, backend.ErrRefused) {
+				unreadable[point] = err
+				return nil
+			}
+			return err
+		})
+	}
+	err := group.Wait()
+	return unreadable, err
 }
 
 // Loaded is a point with the files that it consists of.
@@ -207,25 +246,30 @@ func Newest(ctx context.Context, repo *backend.Backend, points []Point) (newest 
 	return loadNewest(ctx, repo, points, withBlocks)
 }
 
-// loadNewest implements Newest. It loads each chain at most once, as far as the chain is intact.
+// loadNewest loads the newest intact restore point among the sorted points, or returns nil if there is none. damage
+// says why newer points were skipped.
+//
+// Points form chains, in which each point builds on the one before. So a chain is intact only up to its first damaged
+// file.
 func loadNewest(ctx context.Context, repo *backend.Backend, points []Point,
-	d detail) (_ *Loaded, damage []error, _ error) {
-	tried := map[chain]*Loaded{}
+	level detail) (_ *Loaded, damage []error, _ error) {
 	ends := chainEnds(points)
-	for _, p := range slices.Backward(points) {
-		l, known := tried[p.chain]
-		if !known {
-			var err error
-			l, err = load(ctx, repo, points, ends[p.chain], d)
-			if errors.Is(err, backend.ErrDamaged) { // l is the intact start of the chain, or nil
+	lastIntactOf := map[chain]*Loaded{} // nil for a chain without an intact point
+	for _, point := range slices.Backward(points) {
+		if _, tried := lastIntactOf[point.chain]; !tried {
+			loaded, err := loadChain(ctx, repo, points, ends[point.chain], level)
+			if errors.Is(err, backend.ErrDamaged) {
 				damage = append(damage, err)
 			} else if err != nil {
 				return nil, nil, err
 			}
-			tried[p.chain] = l
+			lastIntactOf[point.chain] = loaded
 		}
-		if l != nil && l.Point == p { // p is the last intact point of its chain
-			return l, damage, nil
+
+		// Chains can overlap in time. If this chain is intact only up to an older point, keep walking until that point
+		// comes up, because another chain may have an intact point in between.
+		if lastIntact := lastIntactOf[point.chain]; lastIntact != nil && lastIntact.Point == point {
+			return lastIntact, damage, nil
 		}
 	}
 	return nil, damage, nil
@@ -242,43 +286,59 @@ func chainEnds(points []Point) map[chain]Point {
 	return ends
 }
 
-// load reads the chain of a point up to that point. If a file is damaged, load returns backend.ErrDamaged
-// together with the chain up to the preceding point, or nil if there is none.
-func load(ctx context.Context, repo *backend.Backend, all []Point, last Point, d detail) (*Loaded, error) {
+// loadChain loads the restore point last with all points on which it builds: those of the same chain with the numbers 0
+// to last.number.
+//
+// If one of them is missing or damaged, loadChain returns backend.ErrDamaged together with the last point before the
+// gap, or nil if there is none.
+func loadChain(ctx context.Context, repo *backend.Backend, all []Point, last Point, level detail) (*Loaded, error) {
 	points := slices.DeleteFunc(slices.Clone(all), func(p Point) bool {
 		return p.chain != last.chain || p.number > last.number
 	})
 	slices.SortStableFunc(points, func(a, b Point) int { return a.number - b.number })
+	files, err := readPoints(ctx, repo, points, level)
+	if err != nil {
+		return nil, err
+	}
+
+	// Take one readable file for each number. Anybody with access to the bucket can add a bogus file with the number of
+	// a real point, so an unreadable file matters only if it leaves a gap.
+	loaded := &Loaded{}
+	nextNumber := 0
+	for i, point := range points {
+		if files[i] != nil && point.number == nextNumber {
+			loaded.Point = point
+			loaded.Files = append(loaded.Files, files[i])
+			loaded.began = cmp.Or(loaded.began, point.Time)
+			nextNumber++
+		}
+	}
+	if nextNumber > last.number {
+		return loaded, nil
+	}
+
+	gapErr := fmt.Errorf("%s/%s/%06d-* is %w", repo, path.Dir(last.Name()), nextNumber, backend.ErrDamaged)
+	if nextNumber == 0 {
+		return nil, gapErr
+	}
+	return loaded, gapErr
+}
+
+// readPoints reads the files of restore points in parallel, and returns them in the same order. A missing or damaged
+// file is no error, and leaves its entry nil.
+func readPoints(ctx context.Context, repo *backend.Backend, points []Point, level detail) ([]*backuppb.Point, error) {
 	files := make([]*backuppb.Point, len(points))
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallel)
-	for i, p := range points {
-		g.Go(func() (err error) {
-			files[i], err = readPoint(ctx, repo, p.Name(), p.size, d)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallel)
+	for i, point := range points {
+		group.Go(func() (err error) {
+			files[i], err = readPoint(ctx, repo, point.Name(), point.size, level)
 			if errors.Is(err, backend.ErrDamaged) {
-				return nil // somebody else may have added this file; it matters only if it leaves a gap in the chain
+				return nil
 			}
 			return err
 		})
 	}
-	if err := g.Wait(); err != nil {
-		return nil, err
-	}
-	// Take one readable file for each number, from the base up to the first gap.
-	l := &Loaded{}
-	for i, p := range points {
-		if files[i] != nil && p.number == len(l.Files) {
-			l.Point = p
-			l.Files = append(l.Files, files[i])
-			l.began = cmp.Or(l.began, p.Time)
-		}
-	}
-	if len(l.Files) > last.number {
-		return l, nil
-	}
-	err := fmt.Errorf("%s/%s/%06d-* is %w", repo, path.Dir(last.Name()), len(l.Files), backend.ErrDamaged)
-	if l.Files == nil {
-		return nil, err
-	}
-	return l, err
+	err := group.Wait()
+	return files, err
 }

@@ -20,166 +20,230 @@ import (
 // tinyPacks is how many packs of less than a megabyte there must be before they are joined.
 const tinyPacks = 16
 
-// retire returns the packs that a new base with these blocks stops using. A piece is dead if no listed
-// block needs it. A pack is retired if at least a third of it is dead, or if it is one of many tiny packs.
-// So that deleted data do not stay forever, a pack with any dead piece is also retired after the retention
-// period, or at once after a purge. The live pieces of retired packs are sent again from the store.
+// retire returns the pack files that the next full restore point stops using, so that they can be deleted later. The
+// live blocks of a retired pack are uploaded again from the store. retire also updates DeadSinceNs in the packs that
+// hold deleted (dead) blocks.
 //
-// After a failed round, packs with live pieces are kept, because they may hold a block that the store has lost.
+// pages lists all live blocks. purged says that a user has purged data since the last full restore point.
 func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) map[*backuppb.Pack]bool {
-	live := map[*backuppb.Pack]uint64{}
-	tinyCount := 0
+	liveBytes := w.catalog.liveBytes(pages)
 	tinySize := w.packSize / 24 // about 1 MiB with packs of the usual size
-	for at := range w.catalog.listed(pages) {
-		live[at.pack] += at.storedSize()
-	}
-	for p := range live {
-		if p.Size < tinySize {
+	tinyCount := 0
+	for pack := range liveBytes {
+		if pack.Size < tinySize {
 			tinyCount++
 		}
 	}
+
 	retired := map[*backuppb.Pack]bool{}
-	for _, p := range w.catalog.packs {
-		hasDead := live[p] < p.Size
-		needsDate := p.DeadSinceNs == 0 || p.DeadSinceNs > now.UnixNano() // a future date is from a wrong clock
-		if hasDead && purged {
-			p.DeadSinceNs = 1 // 1970, so that the pack stays overdue if this round cannot replace it
-		} else if hasDead && needsDate {
-			p.DeadSinceNs = now.UnixNano()
+	for _, pack := range w.catalog.packs {
+		if liveBytes[pack] < pack.Size {
+			noteDeadData(pack, now, purged)
 		}
-		overdue := p.DeadSinceNs != 0 && now.Sub(time.Unix(0, p.DeadSinceNs)) > w.keep
-		isThirdDead := 3*live[p] <= 2*p.Size
-		worthJoining := p.Size < tinySize && tinyCount >= tinyPacks
-		wasteful := isThirdDead || worthJoining
-		if live[p] == 0 {
-			retired[p] = true
-		} else if !w.lastRoundFailed {
-			retired[p] = overdue || wasteful
+		switch {
+		case liveBytes[pack] == 0:
+			retired[pack] = true
+		case w.lastRoundFailed:
+			continue // keep the pack: it may have the only copy of a block that the store has lost
+		case !isMostlyLive(pack, liveBytes[pack]):
+			retired[pack] = true // wastes too much space
+		case pack.Size < tinySize && tinyCount >= tinyPacks:
+			retired[pack] = true // there are enough tiny packs to merge them
+		case pack.DeadSinceNs != 0 && now.Sub(time.Unix(0, pack.DeadSinceNs)) > w.keep:
+			retired[pack] = true // deleted data must not stay in the backup forever
 		}
 	}
 	return retired
 }
 
-// prune deletes the chains that were superseded longer ago than the retention period. Then it deletes the packs that
-// only those chains needed. It returns the remaining points, and the number of those packs.
-// files is a listing of the packs, which prune uses up. It must have been taken before points was listed.
+// isMostlyLive reports whether more than two thirds of a pack file are still needed.
+func isMostlyLive(pack *backuppb.Pack, liveBytes uint64) bool { return 3*liveBytes > 2*pack.Size }
+
+// noteDeadData records since when a pack file has held deleted data. Writer.retire replaces the pack one retention
+// period after that date.
+func noteDeadData(pack *backuppb.Pack, now time.Time, purged bool) {
+	if purged {
+		// Purged data must go at once. A date in 1970 makes the pack overdue now, and also in any later attempt.
+		pack.DeadSinceNs = 1
+		return
+	}
+	if pack.DeadSinceNs == 0 || pack.DeadSinceNs > now.UnixNano() { // a future date is from a wrong clock
+		pack.DeadSinceNs = now.UnixNano()
+	}
+}
+
+// prune deletes the restore points that are no longer needed to cover the retention period, and then the pack files
+// that no remaining point needs. It returns the remaining points and the number of unneeded packs.
+//
+// The caller must list packFiles before points. Otherwise the packs of a point that was added in between would seem to
+// belong to no point. prune modifies both listings.
 func (c *check) prune(ctx context.Context, points []Point,
-	files backend.Files) (remaining []Point, packs int, _ error) {
+	packFiles backend.Files) (remaining []Point, packs int, _ error) {
 	state, err := c.store.Client.BackupState(ctx, &ompb.GetBackupState{})
-	if err != nil || state.Restoring { // the restore may read from any point
+	if err != nil || state.Restoring { // a running restore may read from any point
 		return points, 0, err
 	}
-	oldest, err := c.oldestNeededBase(ctx, points)
+
+	// The cutoff is the first point to keep. It is zero, which keeps all points, if the backup is still too young.
+	cutoff, err := c.oldestNeededBase(ctx, points)
 	if err != nil {
 		return nil, 0, err
 	}
-	keepFrom := cmp.Or(oldest.chain.start, stampOf(time.Now().Add(-c.keep))) // oldest is zero if no base has expired
-	if remaining, err = c.pruneChains(ctx, points, oldest); err != nil {
+	// Recent packs stay even if no point refers to them, because their point may still be in the making.
+	keepPacksFrom := cutoff.chain.start
+	if keepPacksFrom == "" {
+		keepPacksFrom = stampOf(time.Now().Add(-c.keep))
+	}
+
+	if remaining, err = c.pruneChains(ctx, points, cutoff); err != nil {
 		return nil, 0, err
 	}
-	unneeded, err := c.unneededPacks(ctx, files, remaining, keepFrom)
+	unneeded, err := c.unneededPacks(ctx, packFiles, remaining, keepPacksFrom)
 	if err != nil {
 		return nil, 0, err
 	}
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallel)
-	for name := range unneeded {
-		g.Go(func() error {
-			_, err := c.repo.Remove(ctx, name) // a locked pack stays, which is no error
+	return remaining, len(unneeded), c.removeFiles(ctx, unneeded)
+}
+
+// removeFiles deletes files from the repository in parallel. A file under object lock stays, which is no error.
+func (c *check) removeFiles(ctx context.Context, files backend.Files) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallel)
+	for name := range files {
+		group.Go(func() error {
+			_, err := c.repo.Remove(ctx, name)
 			return err
 		})
 	}
-	err = g.Wait()
-	return remaining, len(unneeded), err
+	return group.Wait()
 }
 
-// unneededPacks reduces a listing of packs to those that may be deleted, and returns it. Such a pack is older than
-// keepFrom and than the chains of all points. Neither the points nor the Writer use it.
+// unneededPacks reduces candidates, a listing of pack files, to those that may be deleted, and returns it. It spares
+// the packs that the restore points or the Writer use, and all packs dated keepFrom or later.
 //
-// Invariant: a chain inherits old packs only from its parent. Its other packs were written for it, or after the start
-// of its parent. So a base need not be read if its parent remains. Usually only the oldest base is read.
-func (c *check) unneededPacks(ctx context.Context, files backend.Files, points []Point,
+// Restore points form chains. A chain uses packs that were written for it, and older packs that it has inherited. The
+// first point of a chain, its base, lists the inherited packs.
+func (c *check) unneededPacks(ctx context.Context, candidates backend.Files, points []Point,
 	keepFrom stamp) (backend.Files, error) {
 	bases := slices.DeleteFunc(slices.Clone(points), func(p Point) bool { return !p.IsBase() })
 	slices.SortFunc(bases, func(a, b Point) int { return cmp.Compare(a.chain.start, b.chain.start) })
-	covered := map[stamp]bool{} // by the start of a chain: its old packs are out of files already
-	for _, b := range bases {
-		keepFrom = min(keepFrom, b.chain.start)
-		if !covered[b.chain.parent] {
-			file, err := readPoint(ctx, c.repo, b.Name(), b.size, withoutBlocks)
-			// A base that genuine points are related to is probably genuine too. The bucket may hand it out again
-			// later, and until then it is unknown which packs it needs. Any other unreadable base keeps no packs.
-			if errors.Is(err, backend.ErrRefused) && c.hasRelative(ctx, b, points) {
-				return nil, fmt.Errorf("no packs are pruned: %w", err)
-			} else if errors.Is(err, backend.ErrDamaged) {
-				continue
-			} else if err != nil {
-				return nil, err
-			}
-			for _, p := range file.Packs {
-				delete(files, p.Name)
-			}
-		}
-		covered[b.chain.start] = true
+	if err := c.spareInheritedPacks(ctx, candidates, bases, points); err != nil {
+		return nil, err
 	}
-	for _, p := range c.packs { // the Writer may use these for its next point
-		delete(files, p.Name)
+
+	for _, pack := range c.packs { // the Writer may use these for its next point
+		delete(candidates, pack.Name)
 	}
-	maps.DeleteFunc(files, func(name string, _ []int64) bool { return stampIn(name) >= keepFrom })
-	return files, nil
+
+	// The packs that were written for the chains are spared by their date: none is older than the oldest chain.
+	if len(bases) > 0 {
+		keepFrom = min(keepFrom, bases[0].chain.start)
+	}
+	maps.DeleteFunc(candidates, func(name string, _ []int64) bool { return stampIn(name) >= keepFrom })
+	return candidates, nil
 }
 
-// hasRelative reports whether a genuine point continues a base or its chain, or has the same parent, as
-// after "ozone backup run" beside a gateway's backup. Such a base is probably genuine. If it is not, it
-// delays pruning only until the related point has expired.
+// spareInheritedPacks takes the old pack files that chains of restore points still use out of the candidates for
+// deletion. bases holds the first point of each chain, which lists those packs. The oldest base comes first.
+//
+// Invariant: a chain inherits old packs only from the chain before it, its parent. Its other packs were written after
+// the parent began, and the caller spares those. So usually only the oldest base needs to be read.
+func (c *check) spareInheritedPacks(ctx context.Context, candidates backend.Files, bases, allPoints []Point) error {
+	spared := map[stamp]bool{} // the chains that are done, identified by their start
+	for _, base := range bases {
+		if spared[base.chain.parent] {
+			spared[base.chain.start] = true
+			continue
+		}
+
+		file, err := readPoint(ctx, c.repo, base.Name(), base.size, withoutBlocks)
+		switch {
+		case errors.Is(err, backend.ErrRefused) && c.hasRelative(ctx, base, allPoints):
+			// The bucket denies access to a base that seems to be real. Access may return, and the base may need any of
+			// the candidates.
+			return fmt.Errorf("no packs are pruned: %w", err)
+		case errors.Is(err, backend.ErrDamaged):
+			continue // a damaged or bogus base cannot be restored, so it needs no packs
+		case err != nil:
+			return err
+		}
+		for _, pack := range file.Packs {
+			delete(candidates, pack.Name)
+		}
+		spared[base.chain.start] = true
+	}
+	return nil
+}
+
+// hasRelative guesses whether an unreadable restore point, base, is real rather than a file that a stranger has added.
+// The evidence is a related point that decrypts. A wrong "yes" lasts only until that point expires.
+//
+// Points form chains. A chain is identified by its start time, and names the chain before it as its parent.
 func (c *check) hasRelative(ctx context.Context, base Point, points []Point) bool {
-	return slices.ContainsFunc(points, func(p Point) bool {
-		sibling := p.chain.parent == base.chain.parent && p.chain.parent != noParent
-		continues := p.chain == base.chain || p.chain.parent == base.chain.start
-		related := continues || sibling
-		return related && c.decrypts(ctx, p)
+	return slices.ContainsFunc(points, func(other Point) bool {
+		isDescendant := other.chain == base.chain || other.chain.parent == base.chain.start
+		// Two chains share a parent if "ozone backup run" was used while a gateway was making backups too.
+		isSibling := other.chain.parent == base.chain.parent && other.chain.parent != noParent
+		isRelated := isDescendant || isSibling
+		return isRelated && c.decrypts(ctx, other)
 	})
 }
 
-// oldestNeededBase returns the last base that is older than the retention period, or the zero Point.
+// oldestNeededBase returns the restore point before which everything may be deleted, or the zero Point if there is
+// none.
+//
+// Each point builds on a preceding full point, its base. To cover the whole retention period, the backup must therefore
+// keep the newest base from before that period.
 func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, error) {
-	points, _, err := Genuine(ctx, c.repo, points)
+	readable, _, err := Genuine(ctx, c.repo, points) // the dates of bogus files must not count
 	if err != nil {
 		return Point{}, err
 	}
-	// A base must be old in two ways: by the estimate of expired, which allows for jumps of the clock, and by its date.
-	for _, p := range slices.Backward(expired(points, time.Now(), time.Since(c.knownSince), c.keep)) {
-		if !p.IsBase() || time.Since(p.Time) <= c.keep {
+
+	expired := expiredPoints(readable, time.Now(), time.Since(c.knownSince), c.keep)
+	for _, point := range slices.Backward(expired) {
+		if !point.IsBase() {
 			continue
 		}
-		// Everything before this base will be pruned. So the base must be readable, and its chain must not be newer
-		// than the verified one.
-		if p.chain.start <= c.lastPoint.chain.start && c.decrypts(ctx, p) {
-			return p, nil
+		if time.Since(point.Time) <= c.keep {
+			continue // expiredPoints only estimates ages, so the point's own date must agree
+		}
+		if point.chain.start > c.lastPoint.chain.start {
+			continue // never cut off c.lastPoint, the only point that this check has verified
+		}
+		if c.decrypts(ctx, point) {
+			return point, nil
 		}
 	}
 	return Point{}, nil
 }
 
-// expired returns the points that are older than keep even if a clock has jumped. waited is how much time has
-// certainly passed since the last point.
+// expiredPoints returns the restore points that are older than keep. points is sorted, oldest first. waited is how much
+// time has certainly passed since the last point.
 //
-// The age of a point is the sum of the gaps between it and all later points. A running store never leaves a gap of
-// more than keep/3, and a longer gap cannot be distinguished from a clock jump. The most recent long gap is
-// therefore ignored. Each earlier long gap counts as keep/3, so that infrequent backups are pruned too.
-func expired(points []Point, now time.Time, waited, keep time.Duration) []Point {
+// If ages were simply taken from the dates, a clock that jumps ahead by a year would expire the whole backup. So
+// expiredPoints walks back from the newest point and adds up the gaps between the dates. It distrusts any gap that is
+// longer than a running store would leave.
+//
+// For example, with keep = 30 days, gaps of 2, 365, 3 and 14 days (newest first) count as 2 + 0 + 3 + 10 days.
+func expiredPoints(points []Point, now time.Time, waited, keep time.Duration) []Point {
+	maxTrustedGap := keep / 3
+	sawLongGap := false
+
+	// The walk has gone back to the date reached, whose estimated age is age.
+	reached := now.Add(-waited)
 	age := waited
-	later := now.Add(-waited)
-	var longGap time.Duration // what the next long gap counts as; nothing for the most recent one
-	for i, p := range slices.Backward(points) {
-		switch gap := later.Sub(p.Time); {
-		case gap > keep/3:
-			age += longGap
-			later = p.Time
-			longGap = keep / 3
-		case gap > 0:
-			age += gap
-			later = p.Time
+	for i, point := range slices.Backward(points) {
+		if gap := reached.Sub(point.Time); gap > 0 { // a clock that was set back adds no age
+			reached = point.Time
+			switch {
+			case gap <= maxTrustedGap:
+				age += gap
+			case !sawLongGap:
+				sawLongGap = true // a single long gap may be a jump of the clock, and adds nothing
+			default:
+				age += maxTrustedGap // further long gaps must count, or infrequent backups would never expire
+			}
 		}
 		if age > keep {
 			return points[:i+1]
@@ -188,24 +252,33 @@ func expired(points []Point, now time.Time, waited, keep time.Duration) []Point 
 	return nil
 }
 
-// pruneChains deletes the chains that end before a base. Each chain is deleted newest point first, so that
-// a partly deleted chain can still be restored.
-func (c *check) pruneChains(ctx context.Context, points []Point, base Point) ([]Point, error) {
-	stays := map[chain]bool{c.lastPoint.chain: true}
-	for _, p := range points {
-		// A point made by a clone, or by the original of a restored store, may be newer than its sort order suggests.
-		hasLaterDate := p.Time.After(base.Time) && !p.InFuture()
-		later := comparePoints(p, base) >= 0 || hasLaterDate
-		stays[p.chain] = stays[p.chain] || later
-	}
-	for _, p := range slices.Backward(points) {
-		if !stays[p.chain] {
-			removed, err := c.repo.Remove(ctx, p.Name())
-			if err != nil {
-				return nil, err
-			}
-			stays[p.chain] = !removed // a locked point needs all points before it
+// pruneChains deletes the chains of restore points that lie entirely before cutoff, and returns the points of the
+// remaining chains. In a chain, each point builds on the one before. So points are deleted newest first, which keeps
+// the rest of a partly deleted chain restorable.
+func (c *check) pruneChains(ctx context.Context, points []Point, cutoff Point) ([]Point, error) {
+	needed := map[chain]bool{c.lastPoint.chain: true}
+	for _, point := range points {
+		// If several stores have written to the backup, a recent point can sort before cutoff. So its date counts too.
+		hasLaterDate := point.Time.After(cutoff.Time) && !point.InFuture()
+		if comparePoints(point, cutoff) >= 0 || hasLaterDate {
+			needed[point.chain] = true
 		}
 	}
-	return slices.DeleteFunc(points, func(p Point) bool { return !stays[p.chain] }), nil
+
+	locked := map[chain]bool{}
+	for _, point := range slices.Backward(points) {
+		if needed[point.chain] || locked[point.chain] {
+			continue
+		}
+		removed, err := c.repo.Remove(ctx, point.Name())
+		if err != nil {
+			return nil, err
+		}
+		if !removed { // the point is still under object lock, so keep the points on which it builds too
+			locked[point.chain] = true
+		}
+	}
+
+	wasDeleted := func(p Point) bool { return !needed[p.chain] && !locked[p.chain] }
+	return slices.DeleteFunc(points, wasDeleted), nil
 }

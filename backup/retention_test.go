@@ -14,7 +14,7 @@ import (
 
 func TestEveryFileOfANewPointIsLocked(t *testing.T) {
 	f := newFixture(t)
-	f.metadata = metadataInPoint + 1
+	f.metadata = maxMetadataInPoint + 1
 	roundIsLocked := func(block uint64) {
 		t.Helper()
 		must(t, f.round(block))

@@ -10,26 +10,32 @@ import (
 // examinedBases limits the files that BeforeRollback reads. Each start of a store writes a base.
 const examinedBases = 10
 
-// BeforeRollback returns an earlier restore point with changes that the chosen point lacks, because the store has gone
-// back in its log since. Only the operator knows whether that was a rollback, or an old disk that started by mistake.
-// points are sorted. Files that cannot be read are skipped.
+// BeforeRollback looks for a recent rollback of the store before the chosen restore point, and returns the last point
+// before the rollback. That point has changes that chosen lacks. Only the operator knows whether the rollback was
+// intended, or an old disk was started by mistake.
+//
+// A rollback shows as two consecutive points between which time advances, but the index of om's log goes back. points
+// must be sorted. Files that cannot be read are skipped.
 func BeforeRollback(ctx context.Context, repo *backend.Backend, points []Point, chosen Point) (_ Point, found bool) {
-	bases := 0
-	for i := slices.Index(points, chosen); i > 0 && bases < examinedBases; i-- {
+	examined := 0
+	for i := slices.Index(points, chosen); i > 0 && examined < examinedBases; i-- {
 		earlier := points[i-1]
 		later := points[i]
 		if !sameLineage(earlier, chosen) {
-			break
+			break // the remaining points are from before a restore or a recovery of the store
 		}
-		// Within a chain the index only grows, so a rollback shows only at a base.
-		if !later.IsBase() || earlier.Time.After(later.Time) {
-			continue
+		if !later.IsBase() {
+			continue // an incremental point always continues the log
 		}
-		bases++
-		before, errBefore := readPoint(ctx, repo, earlier.Name(), earlier.size, withoutBlocks)
-		after, errAfter := readPoint(ctx, repo, later.Name(), later.size, withoutBlocks)
-		readable := errBefore == nil && errAfter == nil
-		if readable && before.Index > after.Index {
+		if earlier.Time.After(later.Time) {
+			continue // the two were made in the opposite order, so a lower index would prove nothing
+		}
+
+		examined++
+		earlierFile, earlierErr := readPoint(ctx, repo, earlier.Name(), earlier.size, withoutBlocks)
+		laterFile, laterErr := readPoint(ctx, repo, later.Name(), later.size, withoutBlocks)
+		readable := earlierErr == nil && laterErr == nil
+		if readable && laterFile.Index < earlierFile.Index {
 			return earlier, true
 		}
 	}

@@ -34,9 +34,9 @@ const (
 	packPieces = 32 << 10
 	// saveProgress is the interval between progress files, which limits the work that is repeated after a crash.
 	saveProgress = time.Minute
-	// maxKept limits the pieces whose blocks om is asked to protect from deletion during a round. A larger round
+	// maxKeptPieces limits the pieces whose blocks om is asked to protect from deletion during a round. A larger round
 	// fails if a block is deleted meanwhile, but keeps its packs, so the next round is smaller.
-	maxKept = 100_000
+	maxKeptPieces = 100_000
 	// maxUnavailable is after how many failed reads a reader leaves the rest of a container to the next round.
 	maxUnavailable = 8
 )
@@ -53,25 +53,35 @@ type wanted struct {
 	crc uint32 // of its block
 }
 
-// lacking yields the pieces of the listed blocks that are in no pack, or only in retired packs.
+// lacking yields what must be uploaded so that the backup has all blocks in pages. Blocks are split into pieces, which
+// are stored in pack files. The retired packs are going out of use, so their content counts as lacking.
 func (c *Catalog) lacking(pages iter.Seq[ombackup.BlockPage], retired map[*backuppb.Pack]bool) iter.Seq[wanted] {
 	return func(yield func(wanted) bool) {
 		for page := range pages {
 			blocks := page.Blocks()
-			have := map[piece]bool{}
-			for at := range c.pieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local) {
-				have[at.piece] = have[at.piece] || !retired[at.pack]
-			}
-			for _, b := range blocks {
-				for n := range piecesOf(b.Length) {
-					p := piece{container: page.Container, local: b.Local, blockLength: b.Length, number: n}
-					if !have[p] && !yield(wanted{p, b.CRC}) {
+			present := c.presentPieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local, retired)
+			for _, block := range blocks {
+				for i := range pieceCount(block.Length) {
+					needed := piece{container: page.Container, local: block.Local, blockLength: block.Length, number: i}
+					if !present[needed] && !yield(wanted{needed, block.CRC}) {
 						return
 					}
 				}
 			}
 		}
 	}
+}
+
+// presentPieces returns the set of pieces that the backup has of a container's blocks with local ids in the range
+// [first, last], not counting the content of ignoredPacks.
+func (c *Catalog) presentPieces(container, first, last uint64, ignoredPacks map[*backuppb.Pack]bool) map[piece]bool {
+	present := map[piece]bool{}
+	for stored := range c.pieces(container, first, last) {
+		if !ignoredPacks[stored.pack] {
+			present[stored.piece] = true
+		}
+	}
+	return present
 }
 
 // drain yields each page and then releases its memory, so that om's list shrinks while the catalog grows.
@@ -101,37 +111,64 @@ type sending struct {
 	readError  error    // the first one
 }
 
-// sendBlocks uploads packs until the catalog has all blocks in pages. If the round accepts lost blocks,
-// unreadable pieces are skipped and returned. The caller must not use pages afterwards.
-func (w *Writer) sendBlocks(ctx context.Context, r round, p Point, pages []ombackup.BlockPage,
+// sendBlocks uploads the blocks in pages that the backup lacks, and adds the new pack files to the catalog. Blocks in
+// the retired packs are uploaded again, because those packs are going out of use. The caller must not use pages
+// afterwards.
+//
+// If the store cannot read some pieces of blocks, sendBlocks still uploads the rest. It then fails or, if r.acceptLost
+// allows that, returns the pieces as lost.
+func (w *Writer) sendBlocks(ctx context.Context, r round, point Point, pages []ombackup.BlockPage,
 	retired map[*backuppb.Pack]bool) (lost []wanted, err error) {
-	s := &sending{Writer: w, point: p, savedAt: time.Now()}
-	stopKeeping := w.keepBlocks(ctx, w.catalog.lacking(slices.Values(pages), retired), time.Duration(r.KeptNs))
+	upload := &sending{Writer: w, point: point, savedAt: time.Now()}
+
+	// The list of lacking pieces can be huge, so it is generated twice instead of being stored. The first pass measures
+	// the upload, and finds the blocks that om must not delete meanwhile.
+	blocksToKeep := w.prepareUpload(w.catalog.lacking(slices.Values(pages), retired))
+	stopKeeping := w.keepBlocks(ctx, blocksToKeep, time.Duration(r.KeptNs))
 	defer stopKeeping()
-	g, running := errgroup.WithContext(ctx)
-	plans := make(chan []wanted)
-	for range packers {
-		g.Go(func() error { return s.sendPacks(running, plans) })
+
+	// The second pass uploads, and frees the pages as it goes.
+	err = upload.sendPieces(ctx, w.catalog.lacking(drain(pages), retired))
+	w.catalog.add(upload.packs...) // also after an error, so that the next round need not send them again
+	w.newPacks += len(upload.packs)
+	if err != nil {
+		return nil, err
 	}
+	return upload.acceptedLosses(ctx, r.acceptLost)
+}
+
+// sendPieces groups pieces of blocks into pack files, and has several workers fill and upload the packs. It stops at
+// the first error of a worker.
+func (s *sending) sendPieces(ctx context.Context, pieces iter.Seq[wanted]) error {
+	workers, ctx := errgroup.WithContext(ctx)
+	plans := make(chan []wanted) // each plan lists the pieces for one pack
+	for range packers {
+		workers.Go(func() error { return s.sendPacks(ctx, plans) })
+	}
+
 planning:
-	for plan := range planPacks(w.catalog.lacking(drain(pages), retired), w.packSize) {
+	for plan := range planPacks(pieces, s.packSize) {
 		select {
 		case plans <- plan:
-		case <-running.Done():
+		case <-ctx.Done():
 			break planning
 		}
 	}
 	close(plans)
-	stopped := running.Err() // before Wait, which always cancels that context
-	err = cmp.Or(g.Wait(), stopped)
-	w.catalog.add(s.packs...) // also after an error, so that the next round need not send them again
-	w.newPacks += len(s.packs)
-	if err != nil || s.unreadable == 0 {
-		return nil, err
+
+	interrupted := ctx.Err() // must be read before Wait, which always cancels ctx
+	return cmp.Or(workers.Wait(), interrupted)
+}
+
+// acceptedLosses decides whether a restore point may be made without the pieces that the store could not read during
+// the upload. If so, it returns those pieces. Otherwise it returns ErrUnreadable.
+func (s *sending) acceptedLosses(ctx context.Context, acceptLost bool) ([]wanted, error) {
+	if s.unreadable == 0 {
+		return nil, nil
 	}
-	mayOmit := r.acceptLost && s.unreadable <= maxLost
-	// An unreadable piece that no object uses any more was deleted, not lost. The next round succeeds without it.
-	if mayOmit && w.allInUse(ctx, s.lost) {
+	mayOmit := acceptLost && s.unreadable <= maxLost
+	// A piece is really lost only if an object still uses it. Otherwise it was just deleted during the upload.
+	if mayOmit && s.allInUse(ctx, s.lost) {
 		return s.lost, nil
 	}
 	return nil, fmt.Errorf(`no restore point was made, because %d %w, such as %v. `+
@@ -142,23 +179,36 @@ planning:
 // ErrUnreadable is wrapped by the error of a round that could not read some blocks, but has sent the rest.
 var ErrUnreadable = errors.New("pieces of objects could not be read")
 
-// keepBlocks counts the bytes to send, and keeps om from deleting the blocks until stop is called.
-// kept is for how long om keeps a block after each request.
-func (w *Writer) keepBlocks(ctx context.Context, lacking iter.Seq[wanted], kept time.Duration) (stop func()) {
-	var blocks []*commonpb.Block
+// prepareUpload sets the progress counters for an upload of the given pieces, and returns the blocks that om should
+// protect from deletion during the upload.
+//
+// An upload of more than maxKeptPieces gets no protection. If a deletion makes it fail, the uploaded data stay in the
+// repository, so the next attempt is smaller.
+func (w *Writer) prepareUpload(pieces iter.Seq[wanted]) (blocksToKeep []*commonpb.Block) {
 	w.sent.Store(0)
 	w.needed.Store(0)
-	for p := range lacking {
-		w.needed.Add(p.length())
-		if len(blocks) <= maxKept {
-			blocks = append(blocks, &commonpb.Block{Id: &commonpb.BlockID{Container: p.container, Local: p.local}})
+	count := 0
+	for piece := range pieces {
+		w.needed.Add(piece.length())
+		count++
+		if count <= maxKeptPieces {
+			id := &commonpb.BlockID{Container: piece.container, Local: piece.local}
+			blocksToKeep = append(blocksToKeep, &commonpb.Block{Id: id})
 		}
 	}
-	// A very large round protects no blocks. If a deletion makes it fail, its packs stay, so the next round is smaller.
-	if len(blocks) == 0 || len(blocks) > maxKept {
+	if count > maxKeptPieces {
+		return nil
+	}
+	return blocksToKeep
+}
+
+// keepBlocks keeps om from deleting the blocks until stop is called. om honours each request for the duration ttl, so
+// the request is repeated in the background.
+func (w *Writer) keepBlocks(ctx context.Context, blocks []*commonpb.Block, ttl time.Duration) (stop func()) {
+	if len(blocks) == 0 {
 		return func() {}
 	}
-	return ticks.Go(ctx, func(ctx context.Context) { w.store.Client.KeepBlocks(ctx, blocks, kept) })
+	return ticks.Go(ctx, func(ctx context.Context) { w.store.Client.KeepBlocks(ctx, blocks, ttl) })
 }
 
 // planPacks groups pieces into packs of up to limit bytes.
@@ -184,108 +234,129 @@ func planPacks(pieces iter.Seq[wanted], limit uint64) iter.Seq[[]wanted] {
 	}
 }
 
-// sendPacks fills and uploads a pack for each plan. It uses one buffer, which grows as needed.
+// sendPacks fills and uploads a pack file for each plan, which lists the pieces of blocks that go into the pack. It
+// uses one buffer, which grows as needed.
 func (s *sending) sendPacks(ctx context.Context, plans <-chan []wanted) error {
 	var buffer []byte
 	var capacity uint64
 	for plan := range plans {
 		var size uint64
-		for _, p := range plan {
-			size += p.storedSize()
+		for _, piece := range plan {
+			size += piece.storedSize()
 		}
 		if size > capacity {
 			withReserve := min(2*size, s.packSize) // so that a slightly larger plan needs no new buffer
 			capacity = max(size, withReserve)
 			buffer = backend.Buffer(int(capacity))
 		}
+
 		pack := s.fill(ctx, plan, buffer[:size])
-		lock := s.lockUntil()
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		if pack.Size == 0 { // no piece could be read
 			continue
 		}
-		if err := s.repo.Write(ctx, pack.Name, buffer[:pack.Size], lock); err != nil {
-			return err
-		}
-		s.sent.Add(pack.Size)
-		if s.hasLocks {
-			pack.LockedUntilNs = lock.UnixNano()
-		}
-		if err := s.recordPack(ctx, pack); err != nil {
+		if err := s.uploadPack(ctx, pack, buffer[:pack.Size]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// fill reads pieces into the memory of a pack. It leaves out those that cannot be read.
-func (s *sending) fill(ctx context.Context, plan []wanted, data []byte) *backuppb.Pack {
-	slots := make([][]byte, len(plan))
-	rest := data
-	for i, p := range plan {
-		slots[i] = rest[:p.storedSize()]
-		rest = rest[p.storedSize():]
+// uploadPack writes a pack file to the repository, and records the upload.
+func (s *sending) uploadPack(ctx context.Context, pack *backuppb.Pack, content []byte) error {
+	lockExpiry := s.lockUntil() // zero if the repository has no object lock
+	if err := s.repo.Write(ctx, pack.Name, content, lockExpiry); err != nil {
+		return err
 	}
-	var reading sync.WaitGroup
-	var taken atomic.Int64 // the readers take turns, so the disk sees the pieces almost in order
-	readers := min(fewestReaders+len(plan)/readerPieces, mostReaders, len(plan))
-	// Only one pack is filled at a time. Otherwise all packers would read at once, and leave the network idle
-	// meanwhile.
-	s.filling.Lock()
-	for range readers {
-		reading.Go(func() { s.read(ctx, plan, slots, &taken) })
+	s.sent.Add(pack.Size)
+	if !lockExpiry.IsZero() {
+		pack.LockedUntilNs = lockExpiry.UnixNano()
 	}
-	reading.Wait()
-	s.filling.Unlock()
+	return s.recordPack(ctx, pack)
+}
+
+// fill builds a pack file from the pieces of blocks in plan, leaving out those that the store cannot read. It returns
+// the description of the pack, whose content is then in buffer[:pack.Size].
+func (s *sending) fill(ctx context.Context, plan []wanted, buffer []byte) *backuppb.Pack {
+	contents := s.readPlan(ctx, plan, buffer)
+
 	pack := &backuppb.Pack{Name: newName(packsFolder, s.point)}
-	count := 0
-	for i, p := range plan {
-		if slots[i] != nil { // read has set the slots of unreadable pieces to nil
-			copy(data[pack.Size:], slots[i]) // closes the gaps
-			appendPiece(pack, p, count)
-			count++
+	piecesInPack := 0
+	for i, piece := range plan {
+		if contents[i] == nil { // unreadable
+			continue
 		}
+		copy(buffer[pack.Size:], contents[i])  // closes the gaps that unreadable pieces have left in buffer
+		appendPiece(pack, piece, piecesInPack) // advances pack.Size
+		piecesInPack++
 	}
-	for _, r := range pack.Runs {
-		// Cloning drops the spare capacity, which would cost the catalog a third more memory.
-		r.Pieces = slices.Clone(r.Pieces)
-		r.Crcs = slices.Clone(r.Crcs)
+
+	// The pack's index stays in memory. Cloning drops its spare capacity, which would cost a third more.
+	for _, run := range pack.Runs {
+		run.Pieces = slices.Clone(run.Pieces)
+		run.Crcs = slices.Clone(run.Crcs)
 	}
 	return pack
 }
 
-// read repeatedly claims the next piece of the plan, and reads it into its slot. If a read fails, the slot
-// is set to nil.
-func (s *sending) read(ctx context.Context, plan []wanted, slots [][]byte, taken *atomic.Int64) {
-	var from *client.ContainerReader
-	var broken error // of the whole container
-	unavailable := 0
+// readPlan reads the pieces of blocks in plan from the store, in parallel, into consecutive slots of buffer. It returns
+// the slot of each piece, or nil for a piece that could not be read.
+func (s *sending) readPlan(ctx context.Context, plan []wanted, buffer []byte) (slots [][]byte) {
+	slots = make([][]byte, len(plan))
+	rest := buffer
+	for i, piece := range plan {
+		slots[i] = rest[:piece.storedSize()]
+		rest = rest[piece.storedSize():]
+	}
+
+	// Only one upload worker reads at a time. Otherwise all would read at once, and leave the network idle meanwhile.
+	s.filling.Lock()
+	defer s.filling.Unlock()
+
+	var readers sync.WaitGroup
+	var nextIndex atomic.Int64 // shared by the readers, so that the disk sees the pieces almost in order
+	readerCount := min(fewestReaders+len(plan)/readerPieces, mostReaders, len(plan))
+	for range readerCount {
+		readers.Go(func() { s.readPieces(ctx, plan, slots, &nextIndex) })
+	}
+	readers.Wait()
+	return slots
+}
+
+// readPieces is one of several goroutines that read the pieces of plan from the store. It repeatedly claims an index i
+// from nextIndex, and reads plan[i] into slots[i]. If the read fails, it sets the slot to nil and records the failure.
+func (s *sending) readPieces(ctx context.Context, plan []wanted, slots [][]byte, nextIndex *atomic.Int64) {
+	var container *client.ContainerReader
+	var containerErr error // once set, the remaining pieces of the current container fail without being tried
+	unavailableReads := 0  // counted across all containers
 	for {
-		i := taken.Add(1) - 1
+		i := nextIndex.Add(1) - 1
 		if i >= int64(len(plan)) {
 			return
 		}
-		p := plan[i]
-		if from == nil || from.ID != p.container {
-			from, broken = s.store.Client.ReadContainer(ctx, p.container)
+		piece := plan[i]
+		if container == nil || container.ID != piece.container {
+			container, containerErr = s.store.Client.ReadContainer(ctx, piece.container)
 		}
-		err := cmp.Or(ctx.Err(), broken)
+
+		err := cmp.Or(ctx.Err(), containerErr)
 		if err == nil {
-			err = readPiece(ctx, from, p, slots[i])
+			err = readPiece(ctx, container, piece, slots[i])
 		}
 		if err == nil {
 			continue
 		}
+
 		slots[i] = nil
+		s.noteUnreadable(piece, err)
 		if errors.Is(err, ozerr.Unavailable) {
-			unavailable++
-			if unavailable >= maxUnavailable { // leave the rest of the container to the next round
-				broken = err
+			unavailableReads++
+			if unavailableReads >= maxUnavailable { // leave the rest of the container to the next backup round
+				containerErr = err
 			}
 		}
-		s.noteUnreadable(p, err)
 	}
 }
 
@@ -326,34 +397,37 @@ func (s *sending) recordPack(ctx context.Context, pack *backuppb.Pack) error {
 	return writePoint(ctx, s.repo, name, file, time.Time{})
 }
 
-// loadProgress adds the packs of unfinished rounds to the catalog. Packs from before the newest chain may
-// be pruned at any time, and are left out.
+// loadProgress resumes interrupted uploads. A long upload periodically writes a progress file, which lists the packs
+// that it has stored. loadProgress adds these packs to the catalog, so that their blocks are not sent again.
 func (w *Writer) loadProgress(ctx context.Context) error {
+	// Overlooking a progress file only costs a repeated upload. So an incomplete listing (ErrHidden) is tolerated here,
+	// and a damaged file below.
 	files, err := w.repo.List(ctx, progressFolder)
 	if backend.UnlessHidden(err) != nil {
 		return err
 	}
-	known := map[string]bool{}
-	for _, p := range w.catalog.packs {
-		known[p.Name] = true
+	inCatalog := map[string]bool{}
+	for _, pack := range w.catalog.packs {
+		inCatalog[pack.Name] = true
 	}
-	var packs []*backuppb.Pack
-	for name, sizes := range files {
-		w.progressFiles = append(w.progressFiles, name) // to be deleted after the next point
+
+	var resumed []*backuppb.Pack
+	for name, versionSizes := range files {
+		w.progressFiles = append(w.progressFiles, name) // to be deleted after the next restore point
 		if stampIn(name) < w.lastPoint.chain.start {
-			continue
+			continue // the upload predates the last full restore point, so its packs may be pruned at any time
 		}
-		file, err := readPoint(ctx, w.repo, name, slices.Min(sizes), withBlocks)
+		file, err := readPoint(ctx, w.repo, name, sizeHint(versionSizes), withBlocks)
 		if err != nil && !errors.Is(err, backend.ErrDamaged) {
 			return err
 		}
-		for _, p := range file.GetPacks() {
-			if !known[p.Name] {
-				packs = append(packs, p)
+		for _, pack := range file.GetPacks() {
+			if !inCatalog[pack.Name] {
+				resumed = append(resumed, pack)
 			}
 		}
 	}
-	w.catalog.add(packs...)
+	w.catalog.add(resumed...)
 	return nil
 }
 

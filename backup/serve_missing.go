@@ -12,66 +12,90 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// serveMissing serves the packs of the Writer, and those of the point from which the store was restored. It returns
-// when no block is missing any more, or when this gateway has another Writer.
+// serveMissing lets datanodes fetch the blocks that the store has lost from the backup, for as long as
+// offerWhileMissing runs. There are two possible sources:
+//   - the current backup, if this gateway is the one that writes it;
+//   - the restore point from which the store was recently restored.
 func (s *Service) serveMissing(ctx context.Context, state *ompb.BackupState) {
 	w := s.writer.Load()
 	if w == nil && !s.servesRestoredPoint(state) {
-		return
+		return // this gateway has neither source
 	}
 	address, closeServer, err := s.listen(ctx)
 	if err != nil {
 		s.log.Error().Err(err).Msg("lost data cannot be fetched from the backup, will retry")
 		return
 	}
-	defer s.closeSources()
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	defer closeServer()
+	ctx, cancelDownloads := context.WithCancel(ctx)
+	defer func() {
+		closeServer()
+		cancelDownloads()
+		s.closeSources() // waits for the downloads
+	}()
+
 	if s.servesRestoredPoint(state) {
-		restored := state.Restore
-		stopKeepingOpen := ticks.Go(ctx, func(ctx context.Context) { s.keepPointOpen(ctx, restored) })
-		defer stopKeepingOpen()
+		closePoint := ticks.Go(ctx, func(ctx context.Context) { s.keepPointOpen(ctx, state.Restore) })
+		defer closePoint()
 	}
-	var served *[]*backuppb.Pack
+	s.offerWhileMissing(ctx, w, address, state)
+}
+
+// offerWhileMissing periodically tells om that lost blocks can be fetched from address, and keeps the served blocks up
+// to date with the backup that w writes. w is nil if this gateway writes no backup. offerWhileMissing returns when no
+// block is missing any more, or when w is no longer the gateway's Writer.
+func (s *Service) offerWhileMissing(ctx context.Context, w *Writer, address string, state *ompb.BackupState) {
+	var servedPacks *[]*backuppb.Pack
 	for state.Lacking && ticks.Sleep(ctx, offerEvery) {
 		if s.writer.Load() != w {
 			return
 		}
-		if w != nil && w.packs.Load() != served { // a round has ended, and may have changed the packs
-			served = w.packs.Load()
-			s.serveNewest(ctx, w, NewCatalog(*served))
+		if w != nil && w.packs.Load() != servedPacks { // w publishes a new list of its files after each backup round
+			servedPacks = w.packs.Load()
+			s.serveNewest(ctx, w, NewCatalog(*servedPacks))
 		}
-		// The request always fetches the new state. It names our address only once there is something to serve.
-		offer := &ompb.GetBackupState{}
-		hasRestoredPoint := s.restoredNode.Load() != nil && s.servesRestoredPoint(state)
-		if w != nil || hasRestoredPoint {
-			offer.Address = address
+
+		// The request always fetches the new state. It names our address only if there is something to serve: the
+		// backup of w, or the point from which the store was restored.
+		request := &ompb.GetBackupState{}
+		restoredPointIsOpen := s.restoredNode.Load() != nil
+		offersRestoredPoint := restoredPointIsOpen && s.servesRestoredPoint(state)
+		if w != nil || offersRestoredPoint {
+			request.Address = address
 		}
-		if next, err := s.store.Client.BackupState(ctx, offer); err == nil {
-			state = next
+		if newState, err := s.store.Client.BackupState(ctx, request); err == nil {
+			state = newState
 		}
 	}
 }
 
-// servesRestoredPoint reports whether the store was restored within the retention period, and this gateway is to serve
-// that point. Once the store makes backups, only the gateway with the lease does, because it knows the newer packs too.
+// servesRestoredPoint reports whether this gateway should answer reads of lost blocks from the restore point from which
+// the store was restored. That point is used for one retention period after the restore.
 func (s *Service) servesRestoredPoint(state *ompb.BackupState) bool {
-	recent := state.Restore != nil && time.Since(time.UnixMicro(int64(state.Recovery))) <= s.cfg.Keep
-	if !recent {
+	if state.Restore == nil { // the store was never restored
 		return false
 	}
+	restoredAt := time.UnixMicro(int64(state.Recovery)) // the id of a recovery is its time
+	if time.Since(restoredAt) > s.cfg.Keep {
+		return false
+	}
+
+	// A restored store makes no backups until it is resumed. Once it does, the reads are left to the gateway with the
+	// backup lease, because that gateway knows the newer blocks too.
 	makesBackups := !state.Restore.Paused && s.cfg.To != ""
-	return !makesBackups || s.leased.Load()
+	if makesBackups {
+		return s.leased.Load()
+	}
+	return true
 }
 
-// keepPointOpen tries to open the restored point, and then serves the point until ctx is done.
+// keepPointOpen opens the restore point from which the store was restored, and makes its blocks available to
+// Service.Read. It retries until the point opens, and returns only when ctx ends.
 func (s *Service) keepPointOpen(ctx context.Context, restored *ompb.RestoreInfo) {
 	for pause := time.Duration(0); ticks.Sleep(ctx, pause); pause = watchEvery {
-		d, err := s.openPoint(ctx, restored)
+		node, err := s.openPoint(ctx, restored)
 		if err == nil {
-			s.restoredNode.Store(d)
-			d.wait()
+			s.restoredNode.Store(node)
+			node.wait() // until ctx has ended and the node's downloads have finished
 			return
 		}
 		isFirstAttempt := pause == 0

@@ -27,8 +27,10 @@ const (
 	watchEvery = 10 * time.Second
 )
 
-// Read implements client.Blocks for ompb.BackupNode. Just after a start, it waits until the backup is open.
+// Read reads a block from the backup, as if the backup were a datanode. It implements client.Blocks for
+// ompb.BackupNode. Just after a start, it waits until the backup is open.
 func (s *Service) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (*dnpb.ReadResponse, []byte, error) {
+	// The client wants a sign of life after ProgressMs. InProgress tells it to ask again, while the download goes on.
 	if req.ProgressMs > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, time.Duration(req.ProgressMs)*time.Millisecond,
@@ -38,20 +40,22 @@ func (s *Service) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) (
 	if err := await(ctx, s.readsUnblocked); err != nil {
 		return nil, nil, err
 	}
-	// There are two sources, and each may be nil: the point from which the store was restored, and the newest packs.
-	restored := s.restoredNode.Load()
-	newest := s.newestNode.Load()
-	if newest != nil {
-		resp, data, err := newest.read(ctx, req, buf)
-		failed := err != nil && !errors.Is(err, ozerr.InProgress)
-		if !failed || restored == nil { // otherwise the restored point may still have the block
-			return resp, data, err
-		}
+
+	restored := s.restoredNode.Load() // reads the restore point from which the store was restored
+	newest := s.newestNode.Load()     // reads the backup that this gateway is writing
+	if newest == nil && restored == nil {
+		return nil, nil, ozerr.New(ozerr.Unavailable, `the backup is not open; "ozone admin status" says why`)
 	}
-	if restored != nil {
+	if newest == nil {
 		return restored.read(ctx, req, buf)
 	}
-	return nil, nil, ozerr.New(ozerr.Unavailable, `the backup is not open; "ozone admin status" says why`)
+
+	resp, data, err := newest.read(ctx, req, buf)
+	failed := err != nil && !errors.Is(err, ozerr.InProgress)
+	if failed && restored != nil { // the older source may still have the block
+		return restored.read(ctx, req, buf)
+	}
+	return resp, data, err
 }
 
 // await waits until done is closed. If the read's time limit expires first, await returns
@@ -73,47 +77,57 @@ func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
 	return ozerr.New(ozerr.NotSupported, "a backup is only read")
 }
 
-// serveRestore serves the blocks of the backup whenever om needs them: during a restore, and while blocks are missing.
+// serveRestore polls om until ctx ends, and serves the blocks of the backup whenever om needs them: during a restore,
+// and while the store has lost blocks.
 func (s *Service) serveRestore(ctx context.Context) {
-	request := &ompb.GetBackupState{}
-	// After a start, Read and AwaitOffer wait for this function. They must also go on if there is nothing to serve.
+	// After a start, Read and AwaitOffer block until the backup is served, or turns out not to be needed.
 	unblockReads := sync.OnceFunc(func() { close(s.readsUnblocked) })
 	defer unblockReads()
-	defer s.noteOffered()
-	if s.cfg.From == "" {
+	defer s.unblockAwaitOffer()
+	if s.cfg.From == "" { // no backup is configured
 		return
 	}
-	for pause := time.Duration(0); ticks.Sleep(ctx, pause); {
-		state, err := s.store.Client.BackupState(ctx, request)
-		pause = offerEvery
-		if err != nil {
-			continue
-		}
-		if !state.Restoring {
+
+	lastFailure := "" // why the last attempt to serve a restore failed; each poll reports it to om
+	var untilNextPoll time.Duration
+	for ticks.Sleep(ctx, untilNextPoll) {
+		state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{Error: lastFailure})
+		switch {
+		case err != nil:
+			untilNextPoll = offerEvery
+
+		case state.Restoring:
+			// Back off here, after the poll, so that om learns of a failure without delay.
+			if lastFailure != "" && !ticks.Sleep(ctx, reopenAfter) {
+				return
+			}
+			lastFailure = s.tryServePoint(ctx, state.Restore, unblockReads, lastFailure)
+			untilNextPoll = 0
+
+		default: // normal operation, with no restore to wait for
 			unblockReads()
-			s.noteOffered()
-			pause = watchEvery
+			s.unblockAwaitOffer()
 			if state.Lacking {
 				s.serveMissing(ctx, state)
 			}
-			continue
+			untilNextPoll = watchEvery
 		}
-		// If the last attempt has failed, the request above has just told om why. Only now wait before the next one.
-		if request.Error != "" && !ticks.Sleep(ctx, max(pause, reopenAfter)) {
-			return
-		}
-		pause = 0
-		err = s.servePoint(ctx, state.Restore, unblockReads)
-		if err == nil || ctx.Err() != nil {
-			request.Error = ""
-			continue
-		}
-		unblockReads()
-		if request.Error != err.Error() {
-			s.log.Error().Err(err).Msg("the restore cannot read the backup, will retry")
-		}
-		request.Error = err.Error()
 	}
+}
+
+// tryServePoint calls servePoint, and returns the text of its error, or "" if it has succeeded or was cancelled. The
+// error is logged, unless it only repeats lastFailure.
+func (s *Service) tryServePoint(ctx context.Context, restored *ompb.RestoreInfo, unblockReads func(),
+	lastFailure string) (failure string) {
+	err := s.servePoint(ctx, restored, unblockReads)
+	if err == nil || ctx.Err() != nil {
+		return ""
+	}
+	unblockReads() // reads that wait for the backup should fail rather than hang
+	if err.Error() != lastFailure {
+		s.log.Error().Err(err).Msg("the restore cannot read the backup, will retry")
+	}
+	return err.Error()
 }
 
 // AwaitOffer waits a few seconds at most until om knows where the backup is served, or does not need it. Before that,
@@ -129,80 +143,104 @@ func (s *Service) openSource(ctx context.Context, restored *ompb.RestoreInfo) (*
 	return backend.Open(ctx, where, false)
 }
 
-// openPoint returns a datanode with the blocks of the restored point, which works until ctx ends.
+// openPoint opens the restore point from which the store was restored. It returns a simulated datanode, which answers
+// reads of the point's blocks from the backup until ctx ends.
 func (s *Service) openPoint(ctx context.Context, restored *ompb.RestoreInfo) (*datanode, error) {
 	repo, err := s.openSource(ctx, restored)
 	if err != nil {
 		return nil, err
 	}
-	points, err := Points(ctx, repo)
-	if backend.UnlessHidden(err) != nil {
-		return nil, err
+
+	// ErrHidden means that the listing may be incomplete. That matters only if our point is not in it.
+	points, listErr := Points(ctx, repo)
+	if listErr != nil && !errors.Is(listErr, backend.ErrHidden) {
+		return nil, listErr
 	}
 	i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == restored.GetPoint() })
-	if i < 0 { // err is nil or ErrHidden, which would explain why the point is missing
-		return nil, cmp.Or(err,
-			fmt.Errorf("%s lacks %s, from which this store was restored", repo, restored.GetPoint()))
+	if i < 0 {
+		if listErr != nil {
+			return nil, listErr
+		}
+		return nil, fmt.Errorf("%s lacks %s, from which this store was restored", repo, restored.GetPoint())
 	}
-	point, err := load(ctx, repo, points, points[i], withBlocks)
+
+	point, err := loadChain(ctx, repo, points, points[i], withBlocks)
 	if err != nil {
 		return nil, err
 	}
 	return newDatanode(ctx, repo, NewCatalog(point.Packs()), s.cfg.buffers()), nil
 }
 
-// servePoint serves a restore point until om no longer needs it. It calls opened once the attempt to
-// open the point has finished, to release waiting reads.
-func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, opened func()) error {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
+// servePoint runs a server from which the cluster reads the blocks of the restore point that is being restored. It
+// returns when the restore has ended.
+//
+// Reads that arrive early wait for unblockReads. servePoint calls it once the point is open, or has failed to open.
+func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, unblockReads func()) error {
+	ctx, cancelDownloads := context.WithCancel(ctx)
+	defer cancelDownloads()
 	address, closeServer, err := s.listen(ctx)
 	if err != nil {
 		return err
 	}
-	stopOffering := func() {}
-	// Each attempt calls noteOffered, which cancels the context s.offered.
-	isFirstAttempt := s.offered.Err() == nil
-	if isFirstAttempt { // reads wait for this attempt, so the address can be offered before the backup is open
-		stopOffering = ticks.Go(ctx, func(ctx context.Context) { s.offer(ctx, address, func() error { return nil }) })
-	}
-	d, err := s.openPoint(ctx, restored)
+
+	stopOffering := s.offerDuringStartup(ctx, address)
+	node, err := s.openPoint(ctx, restored)
 	stopOffering()
 	if err != nil {
-		s.noteOffered()
-		opened() // first, because closeServer waits for the reads
+		s.unblockAwaitOffer() // the gateway's startup must not wait for a backup that does not open
+		unblockReads()        // before closeServer, which waits for the reads
 		closeServer()
 		return err
 	}
-	s.restoredNode.Store(d)
-	opened()
-	s.offer(ctx, address, d.trouble) // returns when the restore has ended
+
+	// Let Service.Read answer from the point, and keep telling om our address until the restore has ended.
+	s.restoredNode.Store(node)
+	unblockReads()
+	s.offer(ctx, address, node.trouble)
+
 	s.restoredNode.Store(nil)
 	closeServer()
-	stop() // cancels the downloads of d
-	d.wait()
+	cancelDownloads()
+	node.wait()
 	return nil
 }
 
-// offer tells om periodically where the backup is served, until the restore has ended.
+// offerDuringStartup tells om that the backup is served at address, although the backup is not open yet. It does so in
+// the background until stop is called.
+//
+// That is safe only while the gateway starts, because reads then wait for the backup to open. Later they would fail, so
+// offerDuringStartup then does nothing.
+func (s *Service) offerDuringStartup(ctx context.Context, address string) (stop func()) {
+	if startupIsOver := s.offered.Err() != nil; startupIsOver {
+		return func() {}
+	}
+	noTrouble := func() error { return nil }
+	return ticks.Go(ctx, func(ctx context.Context) { s.offer(ctx, address, noTrouble) })
+}
+
+// offer tells om periodically that the backup is served at address, until the restore or ctx has ended.
 // trouble returns why the backup cannot be read at present, or nil. om gets that error with each offer.
 func (s *Service) offer(ctx context.Context, address string, trouble func() error) {
+	// For a backup in a folder, name the machine and the disk. om needs them to judge which failures the data survive.
 	var folder *ompb.BackupFolder
 	if backend.IsFolder(s.cfg.From) {
 		folder = &ompb.BackupFolder{BootId: bootid.Read()}
 		folder.Path, folder.Device = backend.Locate(ctx, s.cfg.From)
 	}
-	for ok := true; ok; ok = ticks.Sleep(ctx, offerEvery) {
-		offer := &ompb.GetBackupState{Address: address, Folder: folder}
+
+	for {
+		// One request both delivers the offer and fetches the state of the restore. If it fails, it is just repeated.
+		request := &ompb.GetBackupState{Address: address, Folder: folder}
 		if err := trouble(); err != nil {
-			offer.Error = err.Error()
+			request.Error = err.Error()
 		}
-		state, err := s.store.Client.BackupState(ctx, offer)
-		if err != nil {
-			continue
+		if state, err := s.store.Client.BackupState(ctx, request); err == nil {
+			s.unblockAwaitOffer()
+			if !state.Restoring {
+				return
+			}
 		}
-		s.noteOffered()
-		if !state.Restoring {
+		if !ticks.Sleep(ctx, offerEvery) {
 			return
 		}
 	}

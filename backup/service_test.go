@@ -252,7 +252,7 @@ func TestStopWithAFailedSearchSaysThatThePointWasMade(t *testing.T) {
 		s := f.service()
 		wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
 		f.searchError = searchError
-		s.cfg.To, s.stop, s.finish, s.finished = "repository", func() {}, func() {}, make(chan error, 1)
+		s.cfg.To, s.stop, s.requestFinalRound, s.finished = "repository", func() {}, func() {}, make(chan error, 1)
 		s.leased.Store(true)
 		s.finished <- f.stop(s)
 		if err := s.Shutdown(); err == nil || !strings.HasPrefix(err.Error(), "the final restore point was made") {
@@ -266,7 +266,7 @@ func TestStopWithoutTheLeaseFailsIfTheBackupDoes(t *testing.T) {
 		f := newFixture(t)
 		for _, f.otherError = range []string{"", "the repository is gone"} {
 			s := f.service()
-			s.cfg.To, s.stop, s.finish = "repository", func() {}, func() {}
+			s.cfg.To, s.stop, s.requestFinalRound = "repository", func() {}, func() {}
 			if err := s.Shutdown(); (err == nil) != (f.otherError == "") {
 				t.Errorf("the other gateway reports %q, and the stop returns %v", f.otherError, err)
 			}

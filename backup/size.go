@@ -9,16 +9,21 @@ import (
 // leastChurn is how many bytes of history a bucket must have to be named. Below that, metadata may outweigh them.
 const leastChurn = 1 << 20
 
+// bytesOf returns the total size of the files in a listing. In an S3 bucket, a file can have several versions, and all
+// of them count.
 func bytesOf(files backend.Files) (total uint64) {
-	for _, sizes := range files {
-		for _, size := range sizes {
-			total += uint64(max(size, 0))
+	for _, versionSizes := range files {
+		for _, size := range versionSizes {
+			total += uint64(size)
 		}
 	}
 	return total
 }
 
 // describeSize returns the size of the repository for the status, or "" if the size is not known yet.
+//
+// A backup can be much larger than its store, because it retains deleted and overwritten objects (churn). If they take
+// up most of the space, the text says so, and names the bucket that has recently had the most churn.
 func (w *Writer) describeSize() string {
 	if w.listedBytes == 0 {
 		return ""
@@ -31,21 +36,28 @@ func (w *Writer) describeSize() string {
 	return text
 }
 
-// churnDominates reports whether the deleted and overwritten objects of one bucket (its churn) fill most of the
-// repository. om knows the churn only for one undo window, so it is scaled up to the retention period. For example,
-// 1 GiB in a window of one day becomes 31 GiB in a backup that keeps 30 days.
+// churnDominates estimates whether the deleted and overwritten objects of one bucket (its churn) fill more than half of
+// the repository.
 func (w *Writer) churnDominates() bool {
-	churn := w.header.Churn
-	kept := w.keep
-	windows := 1.0 // how many undo windows of churn the repository holds: the current one, and those within kept
+	churn := w.header.Churn // om's figures for the bucket with the most churn
+	halfOfRepository := w.listedBytes / 2
+	if churn.LiveBytes >= halfOfRepository { // LiveBytes counts the current objects of all backed-up buckets
+		return false
+	}
+	if churn.Bytes < leastChurn {
+		return false
+	}
+
+	retention := w.keep
 	if w.hasLocks {
-		kept *= 2 // files cannot be pruned before their locks end, see lockUntil
+		retention *= 2 // files are locked against deletion for two retention periods
 	}
+
+	// om counts only the churn of a recent time window. The backup holds that window and the retention before it, so
+	// extrapolate: 1 GiB in a window of one day becomes 31 GiB with a retention of 30 days.
+	windowsInBackup := 1.0
 	if churn.Window > 0 {
-		windows += float64(kept) / float64(churn.Window)
+		windowsInBackup += float64(retention) / float64(churn.Window)
 	}
-	half := w.listedBytes / 2
-	mostlyGone := churn.LiveBytes < half
-	bucketExplainsIt := churn.Bytes >= leastChurn && float64(churn.Bytes)*windows > float64(half)
-	return mostlyGone && bucketExplainsIt
+	return float64(churn.Bytes)*windowsInBackup > float64(halfOfRepository)
 }

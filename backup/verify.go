@@ -24,32 +24,36 @@ func (w *Writer) dropDamaged(damaged map[string]error) {
 	w.pointDamaged = true
 }
 
-// verifySuspectPacks keeps a restored store from reusing damaged packs. If the store lacks a block, the
-// restore has probably found its pack damaged. So each such pack is read once, and dropped if it is damaged.
+// verifySuspectPacks keeps a restored store from building new restore points on damaged pack files.
+//
+// A restored store got its blocks from the backup. If it lacks a block, the likely cause is that the pack with that
+// block could not be read. So each such pack is read once, and dropped from the catalog if it is damaged.
 func (w *Writer) verifySuspectPacks(ctx context.Context) error {
 	suspects := map[*backuppb.Pack]bool{}
-	note := func(o client.MissingObject) error {
-		for at := range w.catalog.pieces(o.Container, o.Local, o.Local) {
-			if !w.verifiedPacks[at.pack] {
-				suspects[at.pack] = true
+	addSuspects := func(missing client.MissingObject) error {
+		for stored := range w.catalog.pieces(missing.Container, missing.Local, missing.Local) { // a range of one block
+			if !w.verifiedPacks[stored.pack] {
+				suspects[stored.pack] = true
 			}
 		}
 		return nil
 	}
-	c := w.store.Client
-	objectsErr := c.MissingObjects(ctx, note)
-	pastErr := c.MissingPastVersions(ctx, note)
+	objectsErr := w.store.Client.MissingObjects(ctx, addSuspects)
+	pastErr := w.store.Client.MissingPastVersions(ctx, addSuspects)
 	if err := cmp.Or(objectsErr, pastErr); err != nil {
 		return err
 	}
-	damaged, err := verifyFiles(ctx, w.repo, slices.Collect(maps.Keys(suspects)), func(int) {})
-	if len(damaged) > 0 {
+
+	ignoreProgress := func(int) {}
+	damaged, err := verifyFiles(ctx, w.repo, slices.Collect(maps.Keys(suspects)), ignoreProgress)
+	if len(damaged) > 0 { // also if an error has cut the verification short
 		w.dropDamaged(damaged)
 	}
-	if err == nil {
-		maps.Copy(w.verifiedPacks, suspects)
+	if err != nil {
+		return err
 	}
-	return err
+	maps.Copy(w.verifiedPacks, suspects) // whether intact or dropped, none of them needs to be read again
+	return nil
 }
 
 // decrypts reports whether a point's file can be read and decrypted. Its name proves nothing, because
@@ -66,19 +70,23 @@ func sortedErrors(byName map[string]error) (all []error) {
 	return all
 }
 
-// withoutForeign tells damaged points from files that somebody else has added. A chain has only one point with each
-// number. So an unreadable file is foreign if a genuine point has its number. withoutForeign returns the other points,
-// and the errors of the foreign files.
-func withoutForeign(points, genuine []Point, unreadable map[Point]error) (own []Point, foreign []error) {
-	for _, p := range points {
-		hasItsNumber := func(g Point) bool { return g.chain == p.chain && g.number == p.number }
-		if unreadable[p] != nil && slices.ContainsFunc(genuine, hasItsNumber) {
-			foreign = append(foreign, unreadable[p])
+// withoutForeign filters out the foreign files in a listing of restore points: files that somebody else has added to
+// the repository. It returns the rest of the listing, and the read errors of the foreign files. The caller has already
+// divided the listing into readable and unreadable points.
+//
+// An unreadable file is either foreign or a damaged point. The backup never uses a number twice in a chain of points.
+// So the file is known to be foreign if a readable point has the same chain and number.
+func withoutForeign(listing, readable []Point, unreadable map[Point]error) (rest []Point, foreignErrs []error) {
+	for _, point := range listing {
+		hasSameNumber := func(other Point) bool { return other.chain == point.chain && other.number == point.number }
+		isForeign := unreadable[point] != nil && slices.ContainsFunc(readable, hasSameNumber)
+		if isForeign {
+			foreignErrs = append(foreignErrs, unreadable[point])
 		} else {
-			own = append(own, p)
+			rest = append(rest, point)
 		}
 	}
-	return own, foreign
+	return rest, foreignErrs
 }
 
 // countIntact returns how many points of a chain can be restored. Each point builds on the points before it, so the
@@ -135,61 +143,88 @@ func (v Verdict) Chains() [][]Point {
 	return slices.SortedFunc(maps.Values(chains), func(a, b []Point) int { return comparePoints(b[0], a[0]) })
 }
 
-// Verify reads every file that the points need. It calls progress with the size of each.
+// Verify reads every file that the restore points need, and reports which points can be restored. It calls progress
+// with the size of each file.
 func Verify(ctx context.Context, repo *backend.Backend, points []Point,
-	progress func(bytes int)) (v Verdict, err error) {
-	listed, err := repo.List(ctx, packsFolder)
+	progress func(bytes int)) (verdict Verdict, err error) {
+	listing, err := repo.List(ctx, packsFolder)
 	if err != nil {
-		return v, err
+		return verdict, err
 	}
-	genuine, junk, err := Genuine(ctx, repo, points)
+
+	// Some unreadable files were evidently added by somebody else, and are only reported as junk. The other unreadable
+	// files stay in points, and count as broken below.
+	readable, unreadable, err := Genuine(ctx, repo, points)
 	if err != nil {
-		return v, err
+		return verdict, err
 	}
-	points, v.Junk = withoutForeign(points, genuine, junk)
-	intact := map[chain]int{} // how many points, from the base on
-	read := map[string]bool{} // chains share packs, which are read only once
-	damaged := map[string]error{}
-	for c, p := range chainEnds(points) {
-		l, err := load(ctx, repo, points, p, withBlocks)
-		if errors.Is(err, backend.ErrDamaged) {
-			damaged[p.Name()] = err
-		} else if err != nil {
-			return v, err
-		}
-		if l == nil { // even the base is damaged; otherwise l has the points before the damage
-			continue
-		}
-		var unread []*backuppb.Pack
-		for _, f := range append(l.Packs(), l.Metadata()...) {
-			if !read[f.Name] {
-				read[f.Name] = true
-				unread = append(unread, f)
-			}
-			if !listed.Has(f.Name, f.Size) { // a restore goes by the listing
-				damaged[f.Name] = fmt.Errorf("%s/%s is %w", repo, f.Name, backend.ErrDamaged)
-			}
-		}
-		found, err := verifyFiles(ctx, repo, unread, func(n int) {
-			v.Bytes += uint64(n)
-			progress(n)
-		})
-		if err != nil {
-			return v, err
-		}
-		maps.Copy(damaged, found)
-		intact[c] = countIntact(l.Files, damaged)
+	points, verdict.Junk = withoutForeign(points, readable, unreadable)
+
+	// In a chain, each point builds on the one before. Find out how far each chain is intact.
+	files := verifier{repo: repo, listing: listing, seen: map[string]bool{}, damaged: map[string]error{}}
+	files.progress = func(bytes int) {
+		verdict.Bytes += uint64(bytes)
+		progress(bytes)
 	}
-	for _, p := range points {
-		if junk[p] != nil {
-			v.Broken = append(v.Broken, p)
-			damaged[p.Name()] = junk[p]
-		} else if p.number < intact[p.chain] {
-			v.Intact = append(v.Intact, p)
-		} else {
-			v.Broken = append(v.Broken, p)
+	intactLength := map[chain]int{}
+	for _, last := range chainEnds(points) {
+		if intactLength[last.chain], err = files.verifyChain(ctx, points, last); err != nil {
+			return verdict, err
 		}
 	}
-	v.Damage = sortedErrors(damaged)
-	return v, nil
+
+	for _, point := range points {
+		switch {
+		case unreadable[point] != nil:
+			verdict.Broken = append(verdict.Broken, point)
+			files.damaged[point.Name()] = unreadable[point]
+		case point.number < intactLength[point.chain]:
+			verdict.Intact = append(verdict.Intact, point)
+		default:
+			verdict.Broken = append(verdict.Broken, point)
+		}
+	}
+	verdict.Damage = sortedErrors(files.damaged)
+	return verdict, nil
+}
+
+// verifier holds what Verify has learned about the files of a repository.
+type verifier struct {
+	repo     *backend.Backend
+	listing  backend.Files    // of the packs folder
+	progress func(bytes int)  // is called for each file that was read
+	seen     map[string]bool  // the names of the files that need not be read again
+	damaged  map[string]error // by file name
+}
+
+// verifyChain reads the files of the chain of restore points that ends with last, and records damage in v.damaged. It
+// returns how many points, counted from the start of the chain, can be restored.
+func (v *verifier) verifyChain(ctx context.Context, points []Point, last Point) (intact int, _ error) {
+	loaded, err := loadChain(ctx, v.repo, points, last, withBlocks)
+	if errors.Is(err, backend.ErrDamaged) {
+		v.damaged[last.Name()] = err // loaded still has the points before the damage, if there are any
+	} else if err != nil {
+		return 0, err
+	}
+	if loaded == nil {
+		return 0, nil
+	}
+
+	var unread []*backuppb.Pack
+	for _, file := range append(loaded.Packs(), loaded.Metadata()...) {
+		if !v.seen[file.Name] { // chains share files
+			v.seen[file.Name] = true
+			unread = append(unread, file)
+		}
+		if !v.listing.Has(file.Name, file.Size) { // a restore treats an unlisted file as missing, even if it exists
+			v.damaged[file.Name] = fmt.Errorf("%s/%s is %w", v.repo, file.Name, backend.ErrDamaged)
+		}
+	}
+
+	damaged, err := verifyFiles(ctx, v.repo, unread, v.progress)
+	if err != nil {
+		return 0, err
+	}
+	maps.Copy(v.damaged, damaged)
+	return countIntact(loaded.Files, v.damaged), nil
 }

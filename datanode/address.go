@@ -17,30 +17,42 @@ func (s *Server) hostname() (string, error) {
 	return os.Hostname()
 }
 
-// node returns how clients reach this datanode.
+// node describes this datanode, including the addresses at which clients can reach it.
 func (s *Server) node(ctx context.Context) (*commonpb.Node, error) {
-	n := &commonpb.Node{Id: s.id.node, Host: s.host, Machine: s.cfg.Machine, Rack: s.cfg.Rack}
-	if s.rpcAddr == "" { // it is called only in this process
-		return n, nil
+	node := &commonpb.Node{Id: s.id.node, Host: s.host, Machine: s.cfg.Machine, Rack: s.cfg.Rack}
+	if s.rpcAddr == "" {
+		// A datanode without a listener serves only clients in its own process, and they need no address.
+		return node, nil
+	}
+
+	host, err := s.advertisedHost(ctx)
+	if err != nil {
+		return nil, err
+	}
+	node.Address = joinPort(host, s.rpcAddr)
+	if httpAddr := s.HTTPAddr(); httpAddr != "" {
+		node.HttpAddress = joinPort(host, httpAddr)
+	}
+	return node, nil
+}
+
+// advertisedHost returns the host name or IP address that clients should use. The first successful lookup is cached.
+func (s *Server) advertisedHost(ctx context.Context) (string, error) {
+	s.mu.Lock()
+	cached := s.cachedHost
+	s.mu.Unlock()
+	if cached != "" {
+		return cached, nil
+	}
+
+	host, err := s.findAdvertisedHost(ctx)
+	if err != nil {
+		return "", err
 	}
 	s.mu.Lock()
-	advertisedHost := s.address
-	s.mu.Unlock()
-	if advertisedHost == "" {
-		host, err := s.advertised(ctx)
-		if err != nil {
-			return nil, err
-		}
-		advertisedHost = host
-		s.mu.Lock()
-		s.address = host
-		s.mu.Unlock()
-	}
-	n.Address = joinPort(advertisedHost, s.rpcAddr)
-	if a := s.HTTPAddr(); a != "" {
-		n.HttpAddress = joinPort(advertisedHost, a)
-	}
-	return n, nil
+	defer s.mu.Unlock()
+	s.cachedHost = host
+	return host, nil
 }
 
 func joinPort(host, listener string) string {
@@ -48,9 +60,9 @@ func joinPort(host, listener string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// advertised returns the host name or address for clients: the configured name, the address
+// findAdvertisedHost returns the host name or address for clients: the configured name, the address
 // that the server listens on, or the local address of the route to om.
-func (s *Server) advertised(ctx context.Context) (string, error) {
+func (s *Server) findAdvertisedHost(ctx context.Context) (string, error) {
 	if s.cfg.Hostname != "" {
 		return s.cfg.Hostname, nil
 	}

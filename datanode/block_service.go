@@ -20,7 +20,7 @@ func (s *Server) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte)
 	ctx, span := tracing.Start(ctx, "datanode write")
 	err := s.guard.allowWrite(ctx, req, len(data))
 	if err == nil {
-		err = s.set.Write(ctx, req, data)
+		err = s.store.Write(ctx, req, data)
 	}
 	span.SetInt("bytes", len(data))
 	span.End(err)
@@ -55,7 +55,7 @@ func (s *Server) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte) (r
 	start := time.Now()
 	ctx, span := tracing.Start(ctx, "datanode read")
 	if err = s.guard.allow(ctx, req.GetToken(), blocktoken.Use{Block: req.GetBlock()}); err == nil {
-		r, err = s.set.Read(ctx, req, mem)
+		r, err = s.store.Read(ctx, req, mem)
 	}
 	span.SetInt("bytes", len(r.Payload))
 	span.End(err)
@@ -86,7 +86,9 @@ func (s *Server) register(r *rpc.Server) {
 }
 
 // TestSpeed implements client.TestedBlocks.
-func (s *Server) TestSpeed(ctx context.Context, bytes int) error { return s.set.TestSpeed(ctx, bytes) }
+func (s *Server) TestSpeed(ctx context.Context, bytes int) error {
+	return s.store.TestSpeed(ctx, bytes)
+}
 
 // testSpeedRemote answers with as many bytes as it has got, because a link can be slow in one direction only.
 func (s *Server) testSpeedRemote(ctx context.Context, req *dnpb.ProbeRequest,
@@ -112,12 +114,12 @@ func (s *Server) ListBlocks(ctx context.Context, req *dnpb.ListBlocksRequest) (*
 	var damage, mended string
 	if req.GetInspect() != dnpb.ListBlocksRequest_NONE {
 		var err error
-		damage, mended, err = s.set.Inspect(ctx, logOf(req), req.Inspect == dnpb.ListBlocksRequest_RECORDS)
+		damage, mended, err = s.store.Inspect(ctx, logOf(req), req.Inspect == dnpb.ListBlocksRequest_RECORDS)
 		if err != nil {
 			return nil, err
 		}
 	}
-	resp, err := s.set.List(ctx, req)
+	resp, err := s.store.List(ctx, req)
 	if err != nil {
 		return resp, err
 	}

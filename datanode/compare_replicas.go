@@ -26,12 +26,12 @@ type comparison struct {
 	s    *Server
 	wake chan struct{} // capacity 1
 
-	mu             sync.Mutex
-	mustCompareAll bool          // all containers have to be compared
-	created        []store.LogID // these logs have to be compared
-	running        bool
-	leader         leadership
-	incomplete     map[uint64]bool // containers
+	mu                 sync.Mutex
+	mustCompareAll     bool          // all containers have to be compared
+	newLogs            []store.LogID // these logs have to be compared
+	fullPassUnfinished bool
+	leader             leadership
+	incomplete         map[uint64]bool // containers
 }
 
 // leadership is one term of one om.
@@ -53,7 +53,7 @@ func newComparison(s *Server) *comparison {
 func (c *comparison) addCreated(log store.LogID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.created = append(c.created, log)
+	c.newLogs = append(c.newLogs, log)
 }
 
 // noResponse records that an om did not answer a heartbeat.
@@ -64,30 +64,37 @@ func (c *comparison) noResponse() {
 	c.mustCompareAll = c.mustCompareAll || lostAllOMs
 }
 
-// handleResponse starts the comparisons that are due when the leader answers a heartbeat. A leader that wants a full
-// report has restarted, possibly with other metadata, so all containers are compared again.
-func (c *comparison) handleResponse(l *link, response *dnpb.HeartbeatResponse) {
+// handleResponse reacts to the leader's answer to a heartbeat. It tells a new leader which replicas are known to be
+// incomplete. It also wakes the loop that compares our replicas with om's block lists, if that loop has work to do.
+func (c *comparison) handleResponse(om *link, response *dnpb.HeartbeatResponse) {
 	if !response.GetLeader() {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.mustCompareAll = c.mustCompareAll || response.GetWantFullReport()
-	leader := leadership{om: l, term: response.GetTerm()}
+
+	// A leader asks for a full report after it has restarted, and its block lists may be different now.
+	if response.GetWantFullReport() {
+		c.mustCompareAll = true
+	}
+
+	leader := leadership{om: om, term: response.GetTerm()}
 	if c.leader != leader { // a new leader does not know what the old one was told
 		c.leader = leader
-		for id := range c.incomplete {
-			c.report(id)
+		for container := range c.incomplete {
+			c.report(container)
 		}
 	}
-	if c.mustCompareAll || len(c.created) > 0 {
+
+	hasUncheckedReplicas := c.mustCompareAll || len(c.newLogs) > 0
+	if hasUncheckedReplicas {
 		signal(c.wake)
 	}
 }
 
 // report tells om that a replica is incomplete, in the form of a bad block without a local id.
 func (c *comparison) report(container uint64) {
-	if c.s.bad.add(&commonpb.BlockID{Container: container}, errIncomplete) {
+	if c.s.badBlocks.add(&commonpb.BlockID{Container: container}, errIncomplete) {
 		c.s.heartbeatSoon()
 	}
 }
@@ -116,12 +123,13 @@ func (c *comparison) rememberIncomplete(container uint64) {
 func (c *comparison) progress() (comparing bool, term uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.mustCompareAll || c.running, c.leader.term
+	return c.mustCompareAll || c.fullPassUnfinished, c.leader.term
 }
 
-// run compares the containers that are due, until ctx ends.
+// run is the background loop that compares this datanode's logs (its replicas and shards) with om's block lists. Each
+// time it is woken, it compares either all logs or just the newly created ones. It returns when ctx ends.
 func (c *comparison) run(ctx context.Context) {
-	if c.s.cfg.Leader == nil {
+	if c.s.cfg.Leader == nil { // there is no om to ask for the lists
 		return
 	}
 	for {
@@ -130,32 +138,43 @@ func (c *comparison) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		c.mu.Lock()
-		all := c.mustCompareAll
-		created := c.created
-		c.mustCompareAll = false
-		c.created = nil
-		c.running = all // heartbeats tell om only of a comparison of all containers
-		c.mu.Unlock()
-		if all {
-			c.allContainers(ctx)
+
+		fullPass, newLogs := c.takeWork()
+		if fullPass {
+			c.compareAllLogs(ctx) // includes the new logs
 			continue
 		}
-		for _, log := range created {
-			c.compareLog(ctx, log)
+		for _, id := range newLogs {
+			c.compareLog(ctx, id)
 		}
 	}
 }
 
-// allContainers compares every replica and shard of this datanode with om's lists of blocks.
-func (c *comparison) allContainers(ctx context.Context) {
-	reports, _, _ := c.s.set.Reports(0)
-	start := time.Now()
-	for _, r := range reports {
-		c.compareLog(ctx, store.LogID{Container: r.GetId(), Shard: dnpb.Shard(r.GetShard())})
-	}
+// takeWork returns and clears the pending work: whether a full pass over all logs is due, and which logs were created
+// since the last call.
+func (c *comparison) takeWork() (fullPass bool, newLogs []store.LogID) {
 	c.mu.Lock()
-	c.running = ctx.Err() != nil // an interrupted comparison must not be reported as finished
+	defer c.mu.Unlock()
+	fullPass = c.mustCompareAll
+	newLogs = c.newLogs
+	c.mustCompareAll = false
+	c.newLogs = nil
+	// Heartbeats tell om that a full pass is under way, until compareAllLogs clears this flag.
+	c.fullPassUnfinished = fullPass
+	return fullPass, newLogs
+}
+
+// compareAllLogs makes a full pass: it compares every replica and shard of this datanode with om's block lists.
+func (c *comparison) compareAllLogs(ctx context.Context) {
+	reports, _, _ := c.s.store.Reports(sinceBeginning)
+	start := time.Now()
+	for _, report := range reports {
+		c.compareLog(ctx, store.LogID{Container: report.GetId(), Shard: dnpb.Shard(report.GetShard())})
+	}
+
+	c.mu.Lock()
+	wasInterrupted := ctx.Err() != nil
+	c.fullPassUnfinished = wasInterrupted // heartbeats must not report an interrupted pass as finished
 	c.mu.Unlock()
 	c.s.log.Info().Int("containers", len(reports)).
 		Dur("took", time.Since(start)).Msg("containers compared with the metadata server's list")
@@ -187,35 +206,47 @@ func (c *comparison) compareLog(ctx context.Context, log store.LogID) {
 	}
 }
 
-// lacksBlocks reports whether a replica or shard lacks a block that om lists. om lists a block only after it
-// was durable here, so blocks that are being written do not count.
-func (c *comparison) lacksBlocks(ctx context.Context, log store.LogID) (bool, error) {
-	id := log.Container
+// lacksBlocks reports whether a replica or shard lacks a block that om lists for its container. Writes in progress
+// cause no false alarms, because om lists a block only once it is durable here.
+func (c *comparison) lacksBlocks(ctx context.Context, id store.LogID) (bool, error) {
+	// Each page covers a range of block ids. The range of the final page ends at MaxUint64.
 	for after := uint64(0); after < math.MaxUint64; {
 		start := time.Now()
-		page, err := listBlocksAtOM(ctx, c.s.cfg.Leader, id, after, defaultPageSize)
+		page, err := listBlocksAtOM(ctx, c.s.cfg.Leader, id.Container, after, defaultPageSize)
 		if err != nil {
 			return false, err
 		}
-		if !c.s.isInReplicaSet(page.GetContainer(), log.Shard) { // om does not count on this log
+		if !c.s.isInReplicaSet(page.GetContainer(), id.Shard) { // om does not count on our copy
 			return false, nil
 		}
-		took := time.Since(start)
-		stored, err := c.s.storedBlocks(ctx, log, after, lastOf(page))
-		if err != nil {
-			return false, err
-		}
-		absent, err := usedButAbsent(ctx, c.s.cfg.Leader, id, after, page, func(b *ompb.ContainerBlock) bool {
-			own, here := stored[b.GetLocal()]
-			return !here || !fromList(b).matches(own, log.Shard)
-		})
-		if err != nil || len(absent) > 0 {
-			return len(absent) > 0, err
+		responseTime := time.Since(start)
+
+		if lacks, err := c.lacksBlocksOfPage(ctx, id, after, page); lacks || err != nil {
+			return lacks, err
 		}
 		after = lastOf(page)
-		if !ticks.Sleep(ctx, took) { // leaves om half of its time for other work
+
+		// Pausing for as long as om took to respond leaves it half of its time for other work.
+		if !ticks.Sleep(ctx, responseTime) {
 			return false, ctx.Err()
 		}
 	}
 	return false, nil
+}
+
+// lacksBlocksOfPage reports whether a block on one page of om's list is missing from a replica or shard, or is stored
+// with different content. The page lists the block ids above after.
+func (c *comparison) lacksBlocksOfPage(ctx context.Context, id store.LogID, after uint64,
+	page *ompb.ContainerBlocks) (bool, error) {
+	stored, err := c.s.storedBlocks(ctx, id, after, lastOf(page))
+	if err != nil {
+		return false, err
+	}
+	isAbsent := func(listed *ompb.ContainerBlock) bool {
+		ownCopy, ok := stored[listed.GetLocal()]
+		return !ok || !fromList(listed).matches(ownCopy, id.Shard)
+	}
+	// An absent block may simply have been deleted since om listed it, so usedButAbsent asks om to confirm.
+	absent, err := usedButAbsent(ctx, c.s.cfg.Leader, id.Container, after, page, isAbsent)
+	return len(absent) > 0, err
 }

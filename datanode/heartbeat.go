@@ -26,6 +26,9 @@ const (
 	heartbeatTimeout = 5 * time.Second
 )
 
+// sinceBeginning makes store.Set.Reports describe all replicas and shards, not just those that have changed.
+const sinceBeginning = 0
+
 // link sends heartbeats to one om. Each om has its own, so that one that is down or slow
 // does not delay the others.
 type link struct {
@@ -68,8 +71,8 @@ func (l *link) acknowledge(order uint64) {
 	l.beatSoon()
 }
 
-// unreported reports whether an order has ended, and om does not know it yet.
-func (l *link) unreported(order uint64) bool {
+// hasUnreportedResult reports whether an order has ended, and om does not know it yet.
+func (l *link) hasUnreportedResult(order uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Contains(l.doneOrders, order) ||
@@ -98,36 +101,44 @@ func (l *link) reportFailure(order uint64, err error) {
 	l.beatSoon()
 }
 
-// run sends heartbeats until ctx ends.
+// run sends heartbeats to one om until ctx ends. After a failure it retries with backoff.
 func (l *link) run(ctx context.Context) {
 	backoff := ticks.Backoff{First: firstRetry, Longest: longestRetry}
-	warned := false
+	hasWarned := false
 	for ctx.Err() == nil {
-		again, err := l.sendHeartbeat(ctx)
-		if err != nil {
-			wait := backoff.Next()
-			wasAlive := l.alive.Swap(false)
-			// An om that has never answered may be starting too, so that warning waits for the longest pause.
-			staysSilent := wait == longestRetry && !warned
-			if wasAlive || staysSilent {
-				warned = true
-				l.s.log.Warn().Err(err).Msg("no answer from the metadata server that this datanode can use")
-			}
-			l.s.compare.noResponse()
-			ticks.Sleep(ctx, wait)
+		urgent, err := l.sendHeartbeat(ctx)
+		if err == nil {
+			backoff.Reset()
+			l.alive.Store(true)
+			l.waitForNextHeartbeat(ctx, urgent)
 			continue
 		}
-		backoff.Reset()
-		l.alive.Store(true)
-		if again { // om wants the next heartbeat at once
-			ticks.Wait(ctx, coalesceTime, l.wake)
-			continue
+
+		// Warn at once if om stops answering. An om that has never answered may still be starting, so give it until the
+		// backoff reaches its maximum.
+		retryDelay := backoff.Next()
+		wasAlive := l.alive.Swap(false)
+		firstWarningIsDue := !hasWarned && retryDelay == longestRetry
+		if wasAlive || firstWarningIsDue {
+			hasWarned = true
+			l.s.log.Warn().Err(err).Msg("no answer from the metadata server that this datanode can use")
 		}
-		stillRunning := ticks.Wait(ctx, untilHeartbeat(l.s.cfg.Heartbeat), l.wake)
-		if stillRunning {
-			ticks.Sleep(ctx, coalesceTime) // so that a burst of changes shares one heartbeat
-		}
+		l.s.comparison.noResponse()
+		ticks.Sleep(ctx, retryDelay)
 	}
+}
+
+// waitForNextHeartbeat waits until the next regular heartbeat is due, or until l.wake signals a change to report. If
+// the next heartbeat is urgent, it waits only briefly.
+func (l *link) waitForNextHeartbeat(ctx context.Context, urgent bool) {
+	if urgent {
+		ticks.Wait(ctx, coalesceTime, l.wake)
+		return
+	}
+	if !ticks.Wait(ctx, untilHeartbeat(l.s.cfg.Heartbeat), l.wake) {
+		return // ctx has ended
+	}
+	ticks.Sleep(ctx, coalesceTime) // lets a burst of changes share one heartbeat
 }
 
 // untilHeartbeat returns the pause before a regular heartbeat, which is at most interval. The pause ends at a third of
@@ -151,8 +162,10 @@ func (l *link) setForeignErr(why error) {
 	l.foreign = why
 }
 
-// sendHeartbeat sends one heartbeat and handles the response. again reports that om wants
-// another one at once.
+// sendHeartbeat sends one heartbeat and acts on the response. again reports that om needs another heartbeat at once.
+//
+// A datanode follows one version of one cluster's metadata. Each restore of the metadata begins a new version, called a
+// recovery. An om from another cluster or recovery is "foreign", and its response is rejected with an error.
 func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
@@ -160,8 +173,10 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	wasForeign := l.foreignErr() != nil // this om had other metadata at its last response
-	lastProbe := l.s.probes.latest()    // first, because the heartbeat covers only probes that began before it
+
+	wasForeign := l.foreignErr() != nil
+	// Health probes wait for a heartbeat that is built after they began, so note beforehand which ones qualify.
+	lastProbe := l.s.probes.latest()
 	hb, changesUpTo := l.newHeartbeat(node, wasForeign)
 	response, err := l.om.Heartbeat(ctx, hb)
 	if errors.Is(err, ozerr.DuplicateNode) { // another datanode has the same id, so this one stops
@@ -170,35 +185,58 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	err = l.s.checkOM(ctx, l, response)
-	if errors.Is(err, errForeignOM) {
-		l.setForeignErr(err)
-		if l.s.cfg.Cluster == nil { // the only om is the one in this process
-			l.s.fail(err) // no other om can answer
-		}
-	}
-	if err != nil {
+
+	if err := l.followOrReject(ctx, response); err != nil {
 		return false, err
 	}
-	// The datanode follows this om now, but did not when it built the heartbeat. So the om has not taken the reports,
-	// and gets a full report at once.
-	if wasForeign || hb.Recovery != l.s.latest.get().recovery {
+	justBeganToFollow := wasForeign || hb.Recovery != l.s.latestOM.get().recovery
+	if justBeganToFollow {
+		// We follow this om now, but did not when we built the heartbeat, so om has ignored our container reports.
+		// Send all of them again.
 		l.setForeignErr(nil)
-		l.reportedUpTo = 0
+		l.reportedUpTo = sinceBeginning
 		return true, nil
 	}
-	l.s.guard.addKeys(response.GetTokenKeys())
+
+	l.s.guard.addKeys(response.GetTokenKeys()) // for verifying the block tokens of clients
 	l.markReported(hb, changesUpTo, response)
-	reported := omState{recovery: response.GetRecovery(), acknowledged: response.GetAcknowledged()}
-	if response.GetLeader() && l.s.latest.acceptLeader(reported) {
-		l.s.rebuild.note(response)
-		l.s.bad.markDelivered(hb.BadBlocks, response.GetTerm())
-		l.s.set.KeepQuarantine(response.GetDeletionsStopped())
-		l.s.orders.add(response.GetOrders(), l)
+	if response.GetLeader() {
+		l.obeyLeader(hb, response)
 	}
-	l.s.compare.handleResponse(l, response)
+	l.s.comparison.handleResponse(l, response)
 	l.s.probes.handleResponse(lastProbe, hb, response)
 	return response.GetWantFullReport(), nil
+}
+
+// followOrReject returns nil if this datanode follows the om that has sent response, or begins to follow it now.
+// checkOM makes that decision. If om turns out to be foreign, as when it belongs to another cluster, the link remembers
+// the reason.
+func (l *link) followOrReject(ctx context.Context, response *dnpb.HeartbeatResponse) error {
+	err := l.s.checkOM(ctx, l, response)
+	if !errors.Is(err, errForeignOM) {
+		return err
+	}
+
+	l.setForeignErr(err)
+	if l.s.cfg.Cluster == nil {
+		// The only om is the one in this process. No other will ever answer, so the datanode stops.
+		l.s.fail(err)
+	}
+	return err
+}
+
+// obeyLeader acts on the parts of a response that only om's leader sends, above all its orders. hb is the heartbeat
+// that the leader has answered.
+func (l *link) obeyLeader(hb *dnpb.Heartbeat, response *dnpb.HeartbeatResponse) {
+	leaderState := omState{recovery: response.GetRecovery(), acknowledged: response.GetAcknowledged()}
+	if !l.s.latestOM.acceptLeader(leaderState) {
+		return // the datanode has just switched to restored metadata, which this leader does not have
+	}
+	l.s.rebuild.note(response)
+	l.s.badBlocks.markDelivered(hb.BadBlocks, response.GetTerm())
+	// While om has stopped all deletions, quarantined blocks must not expire either.
+	l.s.store.KeepQuarantine(response.GetDeletionsStopped())
+	l.s.orders.add(response.GetOrders(), l)
 }
 
 // markReported notes that om has received hb, so that the next heartbeat carries only what is new. hb has covered the
@@ -218,51 +256,80 @@ func (l *link) markReported(hb *dnpb.Heartbeat, changesUpTo uint64, response *dn
 	l.mu.Unlock()
 }
 
-// newHeartbeat returns the next heartbeat, and the store's counter of changes up to which it reports the containers.
-// foreign says that the om has other metadata than this datanode follows. Such an om gets no container reports.
-func (l *link) newHeartbeat(node *commonpb.Node, foreign bool) (*dnpb.Heartbeat, uint64) {
+// newHeartbeat builds the next heartbeat. The store numbers its changes, and changesUpTo is the last change that the
+// heartbeat covers. omIsForeign says that the datanode does not follow this om, as when it belongs to another cluster.
+func (l *link) newHeartbeat(node *commonpb.Node, omIsForeign bool) (hb *dnpb.Heartbeat, changesUpTo uint64) {
+	l.sent++
+	hb = &dnpb.Heartbeat{Node: node, Process: l.process, Sequence: l.sent, Version: l.version}
+
 	since := l.reportedUpTo
-	if time.Since(l.lastFull) > l.s.cfg.FullReport {
-		since = 0 // all containers, not only the changed ones
+	if time.Since(l.lastFull) > l.s.cfg.FullReport { // the periodic report of all containers is due
+		since = sinceBeginning
 	}
-	// Orders are read first, so that the reports show the effect of every finished order.
+
+	// Read the finished orders before the containers, so that the container reports show the effect of each such order.
 	l.mu.Lock()
-	done := slices.Clone(l.doneOrders)
-	fails := slices.Clone(l.failedOrders)
+	hb.DoneOrders = slices.Clone(l.doneOrders)
+	hb.FailedOrders = slices.Clone(l.failedOrders)
 	l.mu.Unlock()
-	reports, changesUpTo, full := l.s.set.Reports(since)
-	var replicas, shards []*dnpb.ContainerReport
-	if foreign {
-		reports = nil // om ignores them
-		full = false
+
+	reports, changesUpTo, isFull := l.s.store.Reports(since)
+	if !omIsForeign { // a foreign om would ignore the reports
+		hb.Containers, hb.Shards = splitReports(reports)
+		hb.FullReport = isFull
 	}
-	for _, r := range reports {
-		if r.Shard == 0 {
-			replicas = append(replicas, r)
+
+	followed := l.s.latestOM.get() // lets om check that its own metadata is not out of date
+	hb.Recovery = followed.recovery
+	hb.Acknowledged = followed.acknowledged
+
+	l.s.addDamageReport(hb)
+	l.s.addStatus(hb)
+	return hb, changesUpTo
+}
+
+// splitReports separates the reports about whole replicas from those about erasure-coded shards.
+func splitReports(reports []*dnpb.ContainerReport) (replicas, shards []*dnpb.ContainerReport) {
+	for _, report := range reports {
+		if report.Shard == 0 {
+			replicas = append(replicas, report)
 		} else {
-			shards = append(shards, r)
+			shards = append(shards, report)
 		}
 	}
-	l.sent++
-	latest := l.s.latest.get()
-	// The comparison with om's lists reports its findings as bad blocks. Its progress is read first, so that no
-	// heartbeat calls it finished without carrying the findings.
-	comparing, term := l.s.compare.progress()
-	hb := &dnpb.Heartbeat{
-		Process: l.process, Sequence: l.sent, Shards: shards,
-		DoneOrders: done, FailedOrders: fails, BadBlocks: l.s.bad.next(),
-		Node: node, ClusterId: l.s.cluster(), Version: l.version,
-		FullReport: full, Containers: replicas, Disks: l.s.set.Disks(), Copying: l.s.orders.copying(),
-		Recovery: latest.recovery, Acknowledged: latest.acknowledged, LedNs: int64(l.s.latest.sinceLed()),
-		OldBackupNs: int64(l.s.backup.ageIfOverdue()), Backup: l.s.describeBackup(),
-		TimeNs: time.Now().UnixNano(), BootId: l.s.bootID,
-		AwaitsRebuild: l.s.rebuild.pending() != nil, FeatureLevel: ompb.FeatureLevel,
-	}
-	hb.Comparing = comparing || len(hb.BadBlocks) == maxBadSent // a full list may have left some out
-	hb.ReportedTerm = term
-	hb.Capacity, hb.Used, hb.Remaining = l.s.space(hb.Disks)
-	hb.MetadataBytes = l.s.set.IndexBytes() + l.s.backupBytes.Load()
-	return hb, changesUpTo
+	return replicas, shards
+}
+
+// addDamageReport adds the unreported bad blocks to a heartbeat. It sets hb.Comparing if om should expect more.
+func (s *Server) addDamageReport(hb *dnpb.Heartbeat) {
+	// A background task compares our replicas with om's block lists, and queues what it finds as bad blocks. Read its
+	// progress first, or the heartbeat could declare the task finished and yet miss its last findings.
+	stillComparing, leaderTerm := s.comparison.progress()
+	hb.BadBlocks = s.badBlocks.next()
+
+	mayBeTruncated := len(hb.BadBlocks) == maxBadSent
+	hb.Comparing = stillComparing || mayBeTruncated
+	hb.ReportedTerm = leaderTerm
+}
+
+// addStatus fills in the fields of a heartbeat that describe the datanode as a whole.
+func (s *Server) addStatus(hb *dnpb.Heartbeat) {
+	hb.ClusterId = s.joinedCluster()
+	hb.Disks = s.store.Disks()
+	hb.Copying = s.orders.copying()
+	hb.LedNs = int64(s.latestOM.sinceLeaderAnswered())
+
+	// The backup of om's metadata that this datanode keeps.
+	hb.OldBackupNs = int64(s.backupAge.ageIfOverdue())
+	hb.Backup = s.describeBackup()
+
+	hb.TimeNs = time.Now().UnixNano()
+	hb.BootId = s.bootID
+	hb.AwaitsRebuild = s.rebuild.pending() != nil
+	hb.FeatureLevel = ompb.FeatureLevel
+
+	hb.Capacity, hb.Used, hb.Remaining = s.space(hb.Disks)
+	hb.MetadataBytes = s.store.IndexBytes() + s.backupBytes.Load()
 }
 
 // space returns the space of the disks that work.

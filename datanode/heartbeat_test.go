@@ -53,7 +53,7 @@ func withOneBlock(t *testing.T, leader client.Submitter) (*Server, func(fixedAns
 		noError(t, err)
 	}
 	write := &dnpb.WriteRequest{Block: &commonpb.BlockID{Container: 1, Local: 1}, Commit: true}
-	noError(t, s.set.Write(t.Context(), write, nil))
+	noError(t, s.store.Write(t.Context(), write, nil))
 	return s, beat
 }
 
@@ -62,22 +62,22 @@ func TestBadBlocksAreReportedUntilALeaderAnswers(t *testing.T) {
 	s.badBlock(&commonpb.BlockID{Container: 1, Local: 1}, errors.New("damage"))
 	for _, om := range []fixedAnswer{{}, {leader: true}} {
 		beat(om)
-		if (len(s.bad.next()) == 0) != om.leader {
-			t.Errorf("after the answer %+v, the next heartbeat has %v", om, s.bad.next())
+		if (len(s.badBlocks.next()) == 0) != om.leader {
+			t.Errorf("after the answer %+v, the next heartbeat has %v", om, s.badBlocks.next())
 		}
 	}
 }
 
 func TestOnlyALeaderResumesTheExpiryOfQuarantine(t *testing.T) {
 	s, beat := withOneBlock(t, nil)
-	repair, err := s.set.Repair(t.Context(), store.LogID{Container: 1}, nil)
+	repair, err := s.store.Repair(t.Context(), store.LogID{Container: 1}, nil)
 	noError(t, err)
 	repair.Quarantine(1)
 	noError(t, repair.Finish(t.Context()))
 	for _, om := range []fixedAnswer{{leader: true, deletionsStopped: true}, {}} {
 		beat(om)
-		noError(t, s.set.Maintain(t.Context(), time.Now().AddDate(1, 0, 0)))
-		if reports, _, _ := s.set.Reports(0); len(reports) != 1 || reports[0].Quarantined != 1 {
+		noError(t, s.store.Maintain(t.Context(), time.Now().AddDate(1, 0, 0)))
+		if reports, _, _ := s.store.Reports(0); len(reports) != 1 || reports[0].Quarantined != 1 {
 			t.Errorf("after the answer %+v, the reports are %v", om, reports)
 		}
 	}

@@ -75,67 +75,103 @@ func claimIdentity(fsys vfs.FS, dirs []string, timeout time.Duration, log zerolo
 	return id, nil
 }
 
-// readIdentity reads the files of directories that are read-only. It needs no lock, because nobody can change them.
+// readIdentity reads the ids of the datanode and of its cluster from read-only data directories. It does not lock the
+// directories, because nobody can change them.
 func readIdentity(fsys vfs.FS, dirs []string, log zerolog.Logger) (*identity, error) {
 	id := &identity{fs: fsys, log: log, dirs: dirs}
 	for _, dir := range dirs {
-		if isNew, err := id.examine(dir); err != nil {
+		isNew, err := id.loadIDs(dir)
+		if err != nil {
 			return nil, err
-		} else if isNew {
+		}
+		if isNew { // a new directory would have to be initialized
 			return nil, refused(dir, "it is read-only, and has no %s", nodeFile)
 		}
 	}
 	return id, nil
 }
 
-// watch terminates the process when another disk is mounted over a directory in use.
+// watch starts a background watcher for each data directory in use. If another disk is mounted over the directory, the
+// watcher exits the process, because further writes would damage the data on that disk.
 func (id *identity) watch() {
+	exitProcess := dirlock.End
 	for dir, lock := range id.locks {
-		file, onDisk := lock.(*os.File)
-		if _, excluded := id.excluded[dir]; onDisk && !excluded {
-			id.watches = append(id.watches, dirlock.Watch(file, dirlock.End))
+		if _, isExcluded := id.excluded[dir]; isExcluded { // the directory is locked, but not in use
+			continue
 		}
+		file, isRealFile := lock.(*os.File)
+		if !isRealFile { // a simulated file system has no mounts to watch
+			continue
+		}
+		stopWatching := dirlock.Watch(file, exitProcess)
+		id.watches = append(id.watches, stopWatching)
 	}
 }
 
-// claimAll locks the directories, divides them into id.dirs and id.excluded, and initializes the new ones.
-func (id *identity) claimAll(dirs []string, timeout time.Duration) error {
-	var fresh []string
-	for _, dir := range dirs {
-		isNew := false
-		err := id.checkResponds(dir, timeout)
-		if err == nil {
-			isNew, err = id.claim(dir)
-		}
-		switch {
-		// A directory of another datanode or of an older format stops the start. One that merely fails is left out.
-		case errors.Is(err, errRefused), errors.Is(err, dataformat.ErrOlder):
-			return err
-		case err != nil:
-			id.exclude(dir, err)
-			continue
-		case isNew:
-			fresh = append(fresh, dir)
-		}
-		id.dirs = append(id.dirs, dir)
-	}
-	// A directory that looks new, but that the others list as used before, has lost its disk.
-	known, err := id.knownDirs()
+// claimAll takes over the configured data directories at startup, and initializes the new ones. Afterwards id.dirs
+// holds the usable directories, and id.excluded the rest.
+func (id *identity) claimAll(configured []string, timeout time.Duration) error {
+	emptyDirs, err := id.claimOrExclude(configured, timeout)
 	if err != nil {
 		return err
 	}
-	if fresh, err = id.excludeMissing(fresh, known); err != nil {
+
+	// An empty directory is not necessarily new. If it was used before, its disk is missing, and it is excluded too.
+	usedBefore, err := id.knownDirs()
+	if err != nil {
 		return err
 	}
-	id.warnRemoved(dirs, known)
-	switch {
-	case len(id.dirs) == 0:
-		return fmt.Errorf("no usable data directory: %w", errors.Join(slices.Collect(maps.Values(id.excluded))...))
-	case id.node == "" && len(id.excluded) > 0:
-		return fmt.Errorf("the id of this datanode is unknown, because all working directories are new: %w",
-			errors.Join(slices.Collect(maps.Values(id.excluded))...))
+	newDirs, err := id.excludeMissing(emptyDirs, usedBefore)
+	if err != nil {
+		return err
 	}
-	return id.initialize(fresh, known)
+	id.warnRemoved(configured, usedBefore)
+
+	if err := id.checkCanStart(); err != nil {
+		return err
+	}
+	return id.initialize(newDirs, usedBefore)
+}
+
+// claimOrExclude locks each directory, loads its ids, and adds it to id.dirs. A directory that fails or does not
+// respond within timeout is excluded instead. The result lists the claimed directories that hold no data yet.
+func (id *identity) claimOrExclude(dirs []string, timeout time.Duration) (emptyDirs []string, err error) {
+	for _, dir := range dirs {
+		if err := id.checkResponds(dir, timeout); err != nil {
+			id.exclude(dir, err)
+			continue
+		}
+
+		isEmpty, err := id.claim(dir)
+		if errors.Is(err, errRefused) || errors.Is(err, dataformat.ErrOlder) {
+			// The disk works, but has the wrong content, such as the data of another datanode. Refuse to start.
+			return nil, err
+		}
+		if err != nil {
+			id.exclude(dir, err)
+			continue
+		}
+
+		id.dirs = append(id.dirs, dir)
+		if isEmpty {
+			emptyDirs = append(emptyDirs, dir)
+		}
+	}
+	return emptyDirs, nil
+}
+
+// checkCanStart returns an error if the datanode cannot start without the data directories that were excluded.
+func (id *identity) checkCanStart() error {
+	whyExcluded := errors.Join(slices.Collect(maps.Values(id.excluded))...)
+	if len(id.dirs) == 0 {
+		return fmt.Errorf("no usable data directory: %w", whyExcluded)
+	}
+	// An excluded directory may hold the datanode's id, so it would be wrong to generate a new one.
+	if id.node == "" && len(id.excluded) > 0 {
+		return fmt.Errorf("the id of this datanode is unknown, because all working directories are new: %w",
+			whyExcluded)
+	}
+	return nil
 }
 
 func (id *identity) exclude(dir string, err error) {
@@ -213,14 +249,14 @@ func (id *identity) isDeclaredNew(dir string) (bool, error) {
 	return true, f.Close()
 }
 
-// warnRemoved logs directories that were in use and are not configured any more.
-func (id *identity) warnRemoved(configured []string, known map[string]bool) {
-	// If there was only one directory, the list was read from that directory. So it is still here, perhaps at a new
-	// path.
-	if len(known) == 1 {
+// warnRemoved logs an error for each data directory that was used before but is no longer configured. usedBefore comes
+// from a list that is stored in the data directories themselves.
+func (id *identity) warnRemoved(configured []string, usedBefore map[string]bool) {
+	// A sole directory cannot have been removed, since we have just read the list from it. At most it has moved.
+	if len(usedBefore) == 1 {
 		return
 	}
-	for _, dir := range slices.Sorted(maps.Keys(known)) {
+	for _, dir := range slices.Sorted(maps.Keys(usedBefore)) {
 		if !slices.Contains(configured, dir) {
 			id.log.Error().Str("dir", dir).
 				Msg("a directory with blocks was removed from hdds.datanode.dir, its blocks are missing")
@@ -244,11 +280,12 @@ func (id *identity) claim(dir string) (isNew bool, err error) {
 		return false, err
 	}
 	id.locks[dir] = lock
-	return id.examine(dir)
+	return id.loadIDs(dir)
 }
 
-// examine reads the files of a directory. It reports whether the directory is new.
-func (id *identity) examine(dir string) (isNew bool, err error) {
+// loadIDs reads the id files of a data directory. If they agree with the directories read so far, check stores the ids
+// in id.node and id.cluster. isNew reports that the directory has no datanode id yet.
+func (id *identity) loadIDs(dir string) (isNew bool, err error) {
 	version, err := id.read(dir, versionFile)
 	if err != nil {
 		return false, err
@@ -296,37 +333,46 @@ func (id *identity) check(dir, version, node, cluster string) error {
 	return nil
 }
 
-// initialize writes our id to new directories. The version is first, so that a directory
-// with an id always has one. Then it updates the list of directories in all of them.
-// known are the directories that were in use before this start.
-func (id *identity) initialize(fresh []string, known map[string]bool) error {
-	if id.node == "" {
+// initialize brings the id files up to date in all usable data directories (id.dirs). newDirs are those among them that
+// have no id files yet. usedBefore holds the directories of the datanode's previous run.
+func (id *identity) initialize(newDirs []string, usedBefore map[string]bool) error {
+	if id.node == "" { // this is the datanode's first start
 		id.node = uuid.NewString()
 	}
-	for _, dir := range fresh {
-		if err := id.write(dir, versionFile, strconv.Itoa(dataformat.Version)); err != nil {
-			return err
-		}
-		if err := id.write(dir, nodeFile, id.node); err != nil {
+	for _, dir := range newDirs {
+		if err := id.initializeDir(dir); err != nil {
 			return err
 		}
 	}
-	if err := id.writeDirs(known); err != nil {
+
+	// Every directory holds a list of all directories, and a checksummed copy of each id file.
+	if err := id.writeDirs(usedBefore); err != nil {
 		return err
 	}
 	for _, dir := range id.dirs {
-		id.restoreCopies(dir)
+		id.restoreIDFileCopies(dir)
 	}
-	for _, dir := range fresh {
-		// With this file an operator allows the use of an empty directory. The permission is used up now.
+
+	// An operator creates newFile to allow the reuse of an emptied directory. That permission is good only once.
+	for _, dir := range newDirs {
 		if err := id.fs.Remove(path.Join(dir, newFile)); err != nil && !isNotExist(err) {
 			return err
 		}
 	}
-	if id.cluster != "" {
-		return id.join(id.cluster) // writes the cluster's id to the directories that lack it
+
+	if id.cluster == "" { // the datanode has not joined a cluster yet
+		return nil
 	}
-	return nil
+	return id.join(id.cluster) // writes the cluster's id to the directories that lack it
+}
+
+// initializeDir writes the format version and the datanode's id to a new directory. It writes them in that order, so
+// that a crash cannot leave an id without a version.
+func (id *identity) initializeDir(dir string) error {
+	if err := id.write(dir, versionFile, strconv.Itoa(dataformat.Version)); err != nil {
+		return err
+	}
+	return id.write(dir, nodeFile, id.node)
 }
 
 // writeDirs writes the list of data directories to each directory in use. An excluded directory stays on the list if it

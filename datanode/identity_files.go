@@ -41,34 +41,47 @@ func peek(dir, name string) (string, error) {
 	return id.read(dir, name)
 }
 
-// read returns the trimmed content of an id file. Such a file can have a copy with a checksum. If the file is missing,
-// unreadable or different, it is restored from that copy. If neither exists, the result is "".
+// read returns the trimmed content of an id file, or "" if there is no such file.
 //
-// An empty file without a copy is an error, because no crash can leave one. Only the list of directories may be empty.
+// Most id files have a copy with a checksum. An intact copy takes precedence: if the file is missing or damaged, read
+// restores it from the copy.
 func (id *identity) read(dir, name string) (string, error) {
-	b, err := vfs.ReadFile(id.fs, path.Join(dir, name), maxIDFile)
-	missing := isNotExist(err)
-	ofCopy := id.readCopy(dir, name)
-	mayBeEmpty := missing || name == dirsFile
-	if err != nil && !missing {
-		// A bad sector costs only this file. Any other error may be a failure of the disk.
-		replaceable := ofCopy != "" || name == dirsFile // each start writes the list of directories anew
-		if !replaceable || !id.hasBadSector(dir, name) {
+	content, err := vfs.ReadFile(id.fs, path.Join(dir, name), maxIDFile)
+	exists := !isNotExist(err)
+	copyText := id.readCopy(dir, name)
+	hasCopy := copyText != ""
+	isDispensable := name == dirsFile // every start writes the list of directories anew
+
+	if err != nil && exists {
+		// A bad sector affects only this file, so we can go on if we do not need it. Any other error may mean that the
+		// whole disk is failing.
+		canDoWithout := hasCopy || isDispensable
+		canGoOn := canDoWithout && id.hasBadSector(dir, name)
+		if !canGoOn {
 			return "", err
 		}
 	}
-	text := strings.TrimSpace(strings.Trim(string(b), "\x00"))
-	switch {
-	case ofCopy != "" && ofCopy != text: // the copy wins, because only the copy has a checksum
-		err := id.put(dir, name, ofCopy+"\n")
-		id.log.Error().AnErr("error", err).Str("dir", dir).Str("file", name).Str("had", fmt.Sprintf("%.60q", text)).
-			Str("has", ofCopy).
-			Msg("restored a damaged file from its copy")
-		return ofCopy, nil
-	case text == "" && !mayBeEmpty:
+
+	text := strings.TrimSpace(strings.Trim(string(content), "\x00")) // a file that damage has zeroed counts as empty
+	if hasCopy && copyText != text {
+		id.restoreFromCopy(dir, name, text, copyText)
+		return copyText, nil
+	}
+
+	isEmpty := exists && text == ""
+	if isEmpty && !isDispensable { // no crash can leave an empty file, so this is damage
 		return "", refused(dir, "%s is empty; %s", name, remedy)
 	}
 	return text, nil
+}
+
+// restoreFromCopy overwrites a damaged id file with the text of its intact copy, and logs the damage. A failed write is
+// only logged, because the copy can still be used.
+func (id *identity) restoreFromCopy(dir, name, damagedText, copyText string) {
+	err := id.put(dir, name, copyText+"\n")
+	id.log.Error().AnErr("error", err).Str("dir", dir).Str("file", name).
+		Str("had", fmt.Sprintf("%.60q", damagedText)).Str("has", copyText).
+		Msg("restored a damaged file from its copy")
 }
 
 func (id *identity) hasBadSector(dir, name string) bool {
@@ -105,9 +118,9 @@ func (id *identity) put(dir, name, content string) error {
 	return vfs.WriteFile(id.fs, path.Join(dir, name), []byte(content))
 }
 
-// restoreCopies writes the checksummed copies of the id files in dir that are missing or damaged. Errors are only
+// restoreIDFileCopies writes the checksummed copies of the id files in dir that are missing or damaged. Errors are only
 // logged, because the datanode works without the copies.
-func (id *identity) restoreCopies(dir string) {
+func (id *identity) restoreIDFileCopies(dir string) {
 	for _, name := range copiedFiles {
 		text, err := id.read(dir, name)
 		exists := err == nil && text != ""

@@ -10,7 +10,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-func (s *Server) cluster() string {
+func (s *Server) joinedCluster() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.id.cluster
@@ -41,7 +41,7 @@ func (s *Server) checkOM(ctx context.Context, l *link, response *dnpb.HeartbeatR
 			return err
 		}
 	}
-	switch own := s.latest.get().recovery; {
+	switch own := s.latestOM.get().recovery; {
 	case recovery > own:
 		return fmt.Errorf("%w: the metadata of %s was recovered or restored; if it is the right one, run: %s",
 			errForeignOM, l, ompb.AdoptCommand)
@@ -52,42 +52,54 @@ func (s *Server) checkOM(ctx context.Context, l *link, response *dnpb.HeartbeatR
 	return nil
 }
 
-// joinCluster makes a new datanode join the given cluster, durably. It returns the cluster that the datanode should
-// follow. That can be another one: the datanode has joined a cluster before, or most of the configured oms belong to
-// another. Nothing is recorded then.
-func (s *Server) joinCluster(ctx context.Context, cluster string, recovery uint64) (string, error) {
-	if own := s.cluster(); own != "" {
-		return own, nil
+// joinCluster makes a new datanode join the cluster that an om has offered in its response. recovery identifies the
+// last restore of that cluster's metadata, and is recorded along with the cluster's id.
+//
+// The result is the id of the cluster that the datanode should follow. If it differs from offered, nothing was
+// recorded, and the caller must ignore that om.
+func (s *Server) joinCluster(ctx context.Context, offered string, recovery uint64) (string, error) {
+	if joined := s.joinedCluster(); joined != "" {
+		return joined, nil
 	}
-	if s.cfg.Cluster != nil {
-		ofMajority, err := s.cfg.Cluster.Cluster(ctx)
-		if err != nil {
-			return ofMajority, err
-		}
-		if ofMajority != cluster {
-			return ofMajority, nil // the caller then ignores the om that has named cluster
+
+	// A single om can belong to the wrong cluster, for example after its machine was reinstalled. Go with the majority.
+	if allOMs := s.cfg.Cluster; allOMs != nil {
+		majorityCluster, err := allOMs.Cluster(ctx)
+		if err != nil || majorityCluster != offered {
+			return majorityCluster, err
 		}
 	}
+
 	if s.joining.LockContext(ctx) != nil {
 		return "", ozerr.Ended(ctx, "recording the cluster in a data directory")
 	}
 	defer s.joining.Unlock()
-	if own := s.cluster(); own != "" { // the response of another om came first
-		return own, nil
+	if joined := s.joinedCluster(); joined != "" { // the response of another om got here first
+		return joined, nil
 	}
-	if err := s.followRecovery(recovery); err != nil {
+	if err := s.recordCluster(offered, recovery); err != nil {
 		return "", err
 	}
-	if err := s.onAnyDisk(func(dir string) error { return s.id.record(dir, cluster) }); err != nil {
-		return "", fmt.Errorf("recording the cluster: %w", err)
+	return offered, nil
+}
+
+// recordCluster binds the datanode to a cluster, first on disk and then in memory. recovery identifies the last restore
+// of the cluster's metadata. The caller holds s.joining.
+func (s *Server) recordCluster(clusterID string, recovery uint64) error {
+	if err := s.followRecovery(recovery); err != nil {
+		return err
 	}
-	if s.cfg.Cluster != nil {
-		s.cfg.Cluster.Join(cluster) // from now on, requests go only to oms of this cluster
+	if err := s.onAnyDisk(func(dir string) error { return s.id.record(dir, clusterID) }); err != nil {
+		return fmt.Errorf("recording the cluster: %w", err)
+	}
+
+	if omClient := s.cfg.Cluster; omClient != nil {
+		omClient.Join(clusterID) // from now on, requests go only to oms of this cluster
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.id.cluster = cluster
-	return cluster, nil
+	s.id.cluster = clusterID
+	return nil
 }
 
 // onAnyDisk calls write for all data directories at once, and returns when one call has succeeded or all have failed.

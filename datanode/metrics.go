@@ -133,7 +133,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) { prometheus.DescribeByC
 
 // Collect implements prometheus.Collector with the current state of the containers, disks and scrubbers.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
-	if c.s.set == nil { // the collector is registered, and thereby called, before the store is open
+	if c.s.store == nil { // the collector is registered, and thereby called, before the store is open
 		return
 	}
 	gauge := func(name, help string, v uint64, labels ...string) { // name and value of each label
@@ -148,7 +148,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	var blocks, used, logs uint64
 	states := map[dnpb.ContainerState]uint64{dnpb.ContainerState_OPEN: 0}
 	var healthyShards, damagedShards, shardBytes uint64
-	reports, _, _ := c.s.set.Reports(0)
+	reports, _, _ := c.s.store.Reports(0)
 	for _, r := range reports {
 		states[r.State]++
 		if r.Shard != 0 {
@@ -172,7 +172,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	gauge("shards", "Shards of encoded containers by state.", healthyShards, "state", "HEALTHY")
 	gauge("shards", "Shards of encoded containers by state.", damagedShards, "state", "DAMAGED")
 	gauge("shard_bytes", "Bytes of the files of shards.", shardBytes)
-	for _, d := range c.s.set.Disks() {
+	for _, d := range c.s.store.Disks() {
 		for kind, n := range map[string]uint64{"capacity": d.Capacity, "used": d.Used, "remaining": d.Remaining} {
 			gauge("disk_bytes", "Space of a data directory's disk.", n, "dir", d.Path, "kind", kind)
 		}

@@ -126,7 +126,7 @@ func (s *Server) storedBlocks(ctx context.Context, id store.LogID,
 	blocks := map[uint64]store.Block{}
 	for {
 		req := &dnpb.ListBlocksRequest{Container: id.Container, Shard: uint32(id.Shard), AfterLocal: after}
-		page, err := s.set.List(ctx, req)
+		page, err := s.store.List(ctx, req)
 		if err != nil {
 			return nil, err
 		}

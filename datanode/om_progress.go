@@ -52,8 +52,8 @@ func (l *latestOM) get() omState {
 	return l.state
 }
 
-// sinceLed returns how long ago a leader answered, 0 if none has since the start.
-func (l *latestOM) sinceLed() time.Duration {
+// sinceLeaderAnswered returns how long ago a leader answered, 0 if none has since the start.
+func (l *latestOM) sinceLeaderAnswered() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.leaderHeard.IsZero() {
@@ -62,17 +62,22 @@ func (l *latestOM) sinceLed() time.Duration {
 	return max(time.Since(l.leaderHeard), time.Nanosecond) // 0 would mean never
 }
 
-// acceptLeader records how far a leader's metadata has got, and when the leader has answered. It returns false if the
-// datanode has just begun to follow another recovery of the metadata. The leader's orders must then not be carried out.
-func (l *latestOM) acceptLeader(reported omState) bool {
+// acceptLeader reports whether the datanode may obey the leader that has just answered a heartbeat. If so, it records
+// the time of the answer and the leader's position in the raft log.
+//
+// Each time om's metadata is restored, it gets a new recovery id. The datanode obeys only leaders whose recovery id
+// matches its own.
+func (l *latestOM) acceptLeader(leader omState) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if reported.recovery != l.state.recovery {
+	if leader.recovery != l.state.recovery {
 		return false
 	}
+
 	l.leaderHeard = time.Now()
-	if l.state.before(reported) { // a new leader may not have applied everything yet
-		l.state = reported
+	// The recorded position only moves forward, although a new leader can briefly lag behind its predecessor.
+	if l.state.before(leader) {
+		l.state = leader
 	}
 	return true
 }
@@ -109,13 +114,13 @@ func RecoveryOf(dir string) uint64 {
 // loaded at the start.
 func (s *Server) keepOMState(ctx context.Context, written omState) {
 	saveIfChanged := func() {
-		current := s.latest.get()
+		current := s.latestOM.get()
 		if current == written {
 			return
 		}
 		if err := s.saveOMState(); err != nil {
 			s.log.Warn().Err(err).Msg("could not write how far the metadata has got, will retry")
-			s.set.NoteError(err) // has the disks checked after an I/O error
+			s.store.NoteError(err) // has the disks checked after an I/O error
 			return
 		}
 		written = current
@@ -128,32 +133,37 @@ func (s *Server) keepOMState(ctx context.Context, written omState) {
 
 // saveOMState writes the latest state to the first disk that works.
 func (s *Server) saveOMState() error {
-	s.latest.writing.Lock()
-	defer s.latest.writing.Unlock()
-	for _, d := range s.set.Disks() {
+	s.latestOM.writing.Lock()
+	defer s.latestOM.writing.Unlock()
+	for _, d := range s.store.Disks() {
 		if !d.Failed {
-			return within(s.cfg.DiskCheck.Timeout, d.Path, func() error { return s.latest.get().write(s.id, d.Path) })
+			return within(s.cfg.DiskCheck.Timeout, d.Path, func() error { return s.latestOM.get().write(s.id, d.Path) })
 		}
 	}
 	return nil
 }
 
-// followRecovery makes this datanode follow the given recovery of its cluster, unless it follows a later one. The
-// change is durable first, because the datanode must not return to the older metadata after a restart.
+// followRecovery switches the datanode over to restored om metadata.
+//
+// Each restore of the metadata gets a higher recovery id, which works like an epoch: the datanode obeys only oms with
+// the id that it has recorded. followRecovery raises that id, and never lowers it.
 func (s *Server) followRecovery(recovery uint64) error {
-	s.latest.writing.Lock()
-	defer s.latest.writing.Unlock()
-	if recovery <= s.latest.get().recovery {
+	s.latestOM.writing.Lock()
+	defer s.latestOM.writing.Unlock()
+	if recovery <= s.latestOM.get().recovery {
 		return nil
 	}
+
+	// Write to disk first, so that a restart cannot take the datanode back to the older metadata.
 	next := omState{recovery: recovery}
 	if err := s.onAnyDisk(func(dir string) error { return next.write(s.id, dir) }); err != nil {
 		return fmt.Errorf("recording the recovery of the metadata: %w", err)
 	}
-	s.latest.mu.Lock()
-	defer s.latest.mu.Unlock()
-	s.latest.state = next
-	s.latest.leaderHeard = time.Time{} // no leader of this recovery has answered yet
+
+	s.latestOM.mu.Lock()
+	defer s.latestOM.mu.Unlock()
+	s.latestOM.state = next
+	s.latestOM.leaderHeard = time.Time{} // no leader with the new id has answered yet
 	return nil
 }
 

@@ -23,10 +23,10 @@ const (
 // parallel. om repeats an order until it is reported as done. So an order that is queued or
 // running is not added again. A failed order is reported, and om may repeat it.
 type orders struct {
-	s      *Server
-	small  chan *dnpb.Order
-	copies chan *dnpb.Order
-	rate   *rate.Limiter // of all copies together
+	s           *Server
+	quickQueue  chan *dnpb.Order
+	repairQueue chan *dnpb.Order
+	rate        *rate.Limiter // of all copies together
 
 	mu              sync.Mutex
 	queued          map[uint64]bool        // waiting or running
@@ -38,8 +38,8 @@ type orders struct {
 func newOrders(s *Server) *orders {
 	return &orders{
 		s:               s,
-		small:           make(chan *dnpb.Order, maxOrders),
-		copies:          make(chan *dnpb.Order, maxOrders),
+		quickQueue:      make(chan *dnpb.Order, maxOrders),
+		repairQueue:     make(chan *dnpb.Order, maxOrders),
 		rate:            limiter(s.cfg.CopyRate),
 		queued:          map[uint64]bool{},
 		lastRepairOrder: map[store.LogID]uint64{},
@@ -47,25 +47,30 @@ func newOrders(s *Server) *orders {
 	}
 }
 
-// add queues the orders from an om that are not queued yet. It skips those that have ended since the heartbeat
-// was sent.
-func (o *orders) add(list []*dnpb.Order, from *link) {
+// add queues the orders that om has sent in a heartbeat response.
+//
+// om repeats an order until it hears the result. So add skips the orders that are already queued or running, and those
+// whose result is still on its way to om.
+func (o *orders) add(received []*dnpb.Order, om *link) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, order := range list {
-		if o.queued[order.GetId()] || from.unreported(order.GetId()) {
+	for _, order := range received {
+		orderID := order.GetId()
+		if o.queued[orderID] || om.hasUnreportedResult(orderID) {
 			continue
 		}
-		queue := o.small
-		if r := order.GetReconcileContainer(); r != nil {
-			queue = o.copies
-			log := logOf(r)
-			// From now on, older orders to remove the log are refused.
-			o.lastRepairOrder[log] = max(o.lastRepairOrder[log], order.GetId())
+
+		queue := o.quickQueue
+		if repair := order.GetReconcileContainer(); repair != nil {
+			queue = o.repairQueue // repairs can take hours, and must not hold up the other orders
+			// Remember the repair, so that remove can refuse an older order to delete the same replica.
+			replica := logOf(repair)
+			o.lastRepairOrder[replica] = max(o.lastRepairOrder[replica], orderID)
 		}
+
 		select {
 		case queue <- order:
-			o.queued[order.GetId()] = true
+			o.queued[orderID] = true
 		default: // the queue is full, and om will repeat the order
 		}
 	}
@@ -74,9 +79,9 @@ func (o *orders) add(list []*dnpb.Order, from *link) {
 // run carries out orders until ctx ends.
 func (o *orders) run(ctx context.Context) {
 	var wg sync.WaitGroup
-	wg.Go(func() { o.work(ctx, o.small, orderTimeout) })
+	wg.Go(func() { o.work(ctx, o.quickQueue, orderTimeout) })
 	for range min(o.s.cfg.Copies, o.s.cfg.Memory.Repairs()) {
-		wg.Go(func() { o.work(ctx, o.copies, copyTimeout) })
+		wg.Go(func() { o.work(ctx, o.repairQueue, copyTimeout) })
 	}
 	wg.Wait()
 }
@@ -127,9 +132,9 @@ func (o *orders) execute(ctx context.Context, order *dnpb.Order, timeout time.Du
 func (o *orders) do(ctx context.Context, order *dnpb.Order) error {
 	switch what := order.GetWhat().(type) {
 	case *dnpb.Order_DeleteBlocks:
-		return o.s.set.Delete(ctx, what.DeleteBlocks.GetBlocks())
+		return o.s.store.Delete(ctx, what.DeleteBlocks.GetBlocks())
 	case *dnpb.Order_CloseContainer:
-		return o.s.set.CloseContainer(ctx, what.CloseContainer.GetContainer())
+		return o.s.store.CloseContainer(ctx, what.CloseContainer.GetContainer())
 	case *dnpb.Order_DeleteContainer:
 		return o.remove(ctx, order.GetId(), logOf(what.DeleteContainer))
 	case *dnpb.Order_ReconcileContainer:

@@ -14,7 +14,7 @@ func (s *Server) probe(ctx context.Context, req *dnpb.ProbeRequest) (*dnpb.Probe
 	if err := s.checkNode(req.GetNode()); err != nil {
 		return nil, err
 	}
-	if err := s.set.ProbeDisks(ctx, req.GetWrite()); err != nil {
+	if err := s.store.ProbeDisks(ctx, req.GetWrite()); err != nil {
 		return nil, err
 	}
 	number := s.probes.begin()
@@ -57,9 +57,11 @@ func (p *probes) latest() uint64 {
 	return p.begun
 }
 
-// pending returns nil if the leader of the term has received a heartbeat that was built after the probe with this
-// number began. Otherwise it returns a channel that is closed at a leader's next response, when the caller should ask
-// again.
+// pending returns nil if the probe with this number is done. Otherwise it returns a channel on which the caller should
+// wait before asking again. The channel is closed when a leader next answers a heartbeat.
+//
+// A probe is a health check by om. It is done once the leader of the given term has received a fresh heartbeat. Probes
+// are numbered in order, and p.reported is the last one for which such a heartbeat has arrived.
 func (p *probes) pending(number, term uint64) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -72,24 +74,34 @@ func (p *probes) pending(number, term uint64) <-chan struct{} {
 	return p.next
 }
 
-// handleResponse wakes the waiting probes when the leader has answered the heartbeat hb. A probe waits until the
-// leader knows the current state of this datanode. Probes are numbered, and number is the last one that began before hb
-// was built. If hb has told the leader everything, the probes up to that number are done.
-func (p *probes) handleResponse(number uint64, hb *dnpb.Heartbeat, response *dnpb.HeartbeatResponse) {
+// handleResponse wakes the waiting probes when the leader has answered the heartbeat hb.
+//
+// A probe is a health check that waits until the leader knows the current state of this datanode. Probes are numbered
+// in the order in which they begin. Those up to lastProbe began before hb was built, so they are done if hb has told
+// the leader everything.
+func (p *probes) handleResponse(lastProbe uint64, hb *dnpb.Heartbeat, response *dnpb.HeartbeatResponse) {
 	if !response.GetLeader() {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// The first heartbeat to a new leader still has the old term, and lacks the damage that only the old leader was
-	// told. A full list of bad blocks may have left some out.
-	knowsAllDamage := hb.ReportedTerm == response.Term && len(hb.BadBlocks) < maxBadSent
-	if knowsAllDamage && !response.WantFullReport {
-		p.reported = number
+	if leaderKnowsEverything(hb, response) {
+		p.reported = lastProbe
 		p.term = response.Term
 	}
 	if p.next != nil {
 		close(p.next)
 		p.next = nil
 	}
+}
+
+// leaderKnowsEverything reports whether the leader has a complete picture of this datanode after receiving hb.
+func leaderKnowsEverything(hb *dnpb.Heartbeat, response *dnpb.HeartbeatResponse) bool {
+	if hb.ReportedTerm != response.Term {
+		return false // hb was built for the previous leader, and omits the damage that was already reported there
+	}
+	if len(hb.BadBlocks) >= maxBadSent {
+		return false // there may be more bad blocks than fit into one heartbeat
+	}
+	return !response.WantFullReport
 }

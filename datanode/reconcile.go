@@ -49,26 +49,32 @@ func (o *orders) reconcile(ctx context.Context, what *dnpb.ReconcileContainer) e
 	if removing {
 		return ozerr.New(ozerr.Unavailable, "container %d is being removed", what.GetContainer())
 	}
-	return o.repairAndHeal(ctx, what)
+	return o.repairWithFallback(ctx, what)
 }
 
-// repairLog repairs the blocks that the order names, or all blocks if it names none. A healthy log is repaired in
-// place. Otherwise a new log is built.
-func (o *orders) repairLog(ctx context.Context, what *dnpb.ReconcileContainer) error {
-	log := logOf(what)
+// repairLog carries out om's order to repair a log, the file that holds a replica or shard. It repairs the blocks that
+// the order names, or all blocks if it names none.
+func (o *orders) repairLog(ctx context.Context, order *dnpb.ReconcileContainer) error {
+	id := logOf(order)
 	start := time.Now()
-	repair, err := o.s.set.Repair(ctx, log, o.throttle)
+
+	// The store decides where the repaired blocks go: into the existing log if it is healthy, or else into a new one.
+	destination, err := o.s.store.Repair(ctx, id, o.throttle)
 	if err != nil {
 		return err
 	}
-	err = o.newReconcile(what, repair).run(ctx)
-	if len(what.GetLocals()) == 0 {
-		err = o.concludeFullRepair(ctx, what, err)
+	// The reconciliation compares the log with om's block list, and fetches whatever is missing or damaged.
+	err = o.newReconcile(order, destination).run(ctx)
+
+	namedBlocks := order.GetLocals()
+	if len(namedBlocks) == 0 {
+		err = o.concludeFullRepair(ctx, order, err)
 	} else if err == nil {
-		o.s.bad.repaired(what.GetContainer(), what.GetLocals())
+		o.s.badBlocks.repaired(id.Container, namedBlocks)
 	}
-	o.s.log.Info().Err(err).Uint64("container", log.Container).Stringer("log", log.Shard).
-		Bool("new_log", repair.WritesNewLog()).Dur("took", time.Since(start)).Msg("container reconciled")
+
+	o.s.log.Info().Err(err).Uint64("container", id.Container).Stringer("log", id.Shard).
+		Bool("new_log", destination.WritesNewLog()).Dur("took", time.Since(start)).Msg("container reconciled")
 	return err
 }
 
@@ -81,17 +87,17 @@ func (o *orders) concludeFullRepair(ctx context.Context, what *dnpb.ReconcileCon
 	log := logOf(what)
 	// om orders a full repair only for closed containers. Yet this replica may be open if om did not know of it, for
 	// example because the datanode came back with another id.
-	closeErr := o.s.set.CloseLog(ctx, log)
+	closeErr := o.s.store.CloseLog(ctx, log)
 	err := cmp.Or(closeErr, repairErr)
 	if errors.Is(err, ozerr.BlockNotFound) {
-		o.s.compare.rememberIncomplete(what.GetContainer()) // a later leader must be told too
+		o.s.comparison.rememberIncomplete(what.GetContainer()) // a later leader must be told too
 	}
 	if err != nil {
 		return err
 	}
-	o.s.bad.repaired(what.GetContainer(), what.GetLocals())
-	o.s.compare.setIncomplete(what.GetContainer(), false)
-	if err := o.s.set.RemoveSpares(log); err != nil {
+	o.s.badBlocks.repaired(what.GetContainer(), what.GetLocals())
+	o.s.comparison.setIncomplete(what.GetContainer(), false)
+	if err := o.s.store.RemoveSpares(log); err != nil {
 		o.s.log.Warn().Err(err).Uint64("container", what.GetContainer()).Msg("removing a spare log failed")
 	}
 	return nil
@@ -99,6 +105,9 @@ func (o *orders) concludeFullRepair(ctx context.Context, what *dnpb.ReconcileCon
 
 // reconcile is a running ReconcileContainer order of om/repair. It copies blocks from other datanodes until the
 // replica or shard has everything that om lists.
+//
+// The datanodes that it copies from are its sources. A replica or shard is stored in one log file. A healthy log is
+// repaired in place. Otherwise the repair builds a new log, which replaces the old log at the end.
 type reconcile struct {
 	order    *dnpb.ReconcileContainer
 	shard    dnpb.Shard // of the order
@@ -113,17 +122,17 @@ type reconcile struct {
 	converts    bool // the log is of another scheme than the container
 	fenced      bool // no writer could commit a further block when om listed the current page
 
-	mu         sync.Mutex
-	slow       map[string]bool      // sources that failed to answer, which are asked last
-	lost       []uint64             // listed by om, without good bytes at any source that answered
-	suspicions map[uint64]suspicion // by the id of a lost block, or anyUnlisted
-	retryable  error                // the first error that may not occur again
+	mu           sync.Mutex
+	slow         map[string]bool       // sources that failed to answer, which are asked last
+	lost         []uint64              // listed by om, without good bytes at any source that answered
+	keepReasons  map[uint64]keepReason // by the id of a lost block, or anyUnlisted
+	transientErr error                 // the first error that may not occur again
 }
 
 func (o *orders) newReconcile(what *dnpb.ReconcileContainer, repair *store.Repair) *reconcile {
 	return &reconcile{
 		order: what, leader: o.s.cfg.Leader, nodes: sourceNodes{o.s}, repair: repair, slow: map[string]bool{},
-		suspicions: map[uint64]suspicion{}, shard: logOf(what).Shard, reader: o.s.reader,
+		keepReasons: map[uint64]keepReason{}, shard: logOf(what).Shard, reader: o.s.reader,
 		throttle: o.throttle, fetched: o.s.metrics.fetched, indexFailed: repair.MayLackRows(),
 	}
 }
@@ -149,22 +158,27 @@ func (r *reconcile) run(ctx context.Context) error {
 	return nil
 }
 
-// repairBlocks repairs the blocks of the order. Blocks without a good copy end up in r.lost. If a new log is being
-// written, nil means that it may replace the old one.
+// repairBlocks repairs the blocks that om has asked for, and returns an error if the repair must not be completed.
+// A block that has no good copy anywhere is not an error by itself. Such blocks are collected in r.lost.
 func (r *reconcile) repairBlocks(ctx context.Context) error {
 	err := r.reconcileAll(ctx)
 	if err != nil {
 		return err
 	}
-	// A block that no source has is not lost if it was deleted meanwhile.
+
+	// A block that nobody has may simply have been deleted meanwhile. It is lost only if om still uses it.
 	if r.lost, err = stillUsed(ctx, r.leader, r.order.GetContainer(), r.lost); err != nil {
 		return err
 	}
-	if r.retryable != nil { // a temporary failure of one block, which has not stopped the others
-		return r.retryable
+
+	// reconcileAll does not stop when a single block fails for a transient reason. It saves the error for us instead.
+	if r.transientErr != nil {
+		return r.transientErr
 	}
+
+	// If the blocks went into a new log file, completing the repair will destroy the old one.
 	if r.repair.WritesNewLog() {
-		return r.checkOldLogMayGo()
+		return r.checkOldLogReplaceable()
 	}
 	return nil
 }
@@ -222,99 +236,150 @@ func (r *reconcile) list(ctx context.Context, after uint64, limit uint32) (*ompb
 	return listBlocksAtOM(ctx, r.leader, r.order.GetContainer(), after, limit)
 }
 
-// reconcilePage makes the log agree with one page of om's list of blocks. The page covers the ids in (after, last].
-// There are three kinds of blocks:
-//   - Used blocks are kept or fetched.
-//   - Freed blocks are still listed, but await their deletion. Only a conversion copies them.
-//   - Unlisted blocks are kept too. They go into quarantine once om has fenced the container.
+// reconcilePage makes the replica agree with one page of om's block list, which covers the ids in (after, last].
+// With verify, the blocks that are already here are read and checked.
+//
+// Blocks that om does not list are preserved too, because their writers may yet commit them. That possibility ends when
+// om "fences" the container.
 func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlocks, after, last uint64,
 	verify bool) error {
-	// The order is a conversion if this log has another scheme than the container, such as a shard made from replicas.
+	// The repair is a conversion if it changes the container's encoding, for example from replicas to shards.
 	r.converts = page.GetContainer().Stripes() != ompb.SchemeOfShard(r.shard)
 	stored, err := r.storedBlocks(ctx, after, last)
 	if err != nil {
 		return err
 	}
 	r.fenced = page.GetContainer().GetFenced()
-	g, gctx := errgroup.WithContext(ctx)
-	g.SetLimit(fetchers)
-	var freed []uint64
-	for _, b := range page.GetBlocks() {
-		own, inOldLog := stored[b.GetLocal()]
-		delete(stored, b.GetLocal()) // what remains are the blocks that om does not list
-		if b.GetFreed() {
-			// A freed block may still have readers. om orders its deletion after the grace period.
-			switch {
-			case r.converts && !inOldLog: // the readers need a copy, because the logs of the old scheme will go
-				g.Go(func() error { return r.copyUnlisted(gctx, fromList(b), nil) })
-			case !r.converts && r.repair.WritesNewLog(): // not copied, but recorded as deleted in the new log
-				freed = append(freed, b.GetLocal())
+
+	workers, workerCtx := errgroup.WithContext(ctx)
+	workers.SetLimit(fetchers)
+	r.startListedBlocks(workerCtx, workers, page, stored, verify)
+
+	ownUnlisted := withoutListed(stored, page)
+	unlistedToCopy, err := r.unlistedBlocks(ctx, after, last, page, ownUnlisted)
+	if err != nil {
+		return errors.Join(err, workers.Wait())
+	}
+	for _, block := range unlistedToCopy {
+		_, isStored := ownUnlisted[block.Local]
+		workers.Go(func() error { return r.copyUnused(workerCtx, block, isStored) })
+	}
+	if err := workers.Wait(); err != nil {
+		return err
+	}
+
+	if r.fenced { // the unlisted blocks are garbage now, and will be deleted after a time in quarantine
+		for blockID := range ownUnlisted {
+			r.repair.Quarantine(blockID)
+		}
+	}
+	return r.recordFreedAsDeleted(ctx, page)
+}
+
+// startListedBlocks hands the blocks on a page of om's list to workers for repair. stored holds the blocks that this
+// datanode already has. With verify, those are read and checked.
+func (r *reconcile) startListedBlocks(ctx context.Context, workers *errgroup.Group, page *ompb.ContainerBlocks,
+	stored map[uint64]store.Block, verify bool) {
+	for _, entry := range page.GetBlocks() {
+		block := fromList(entry)
+		ownCopy, isStored := stored[block.Local]
+
+		if entry.GetFreed() {
+			// A freed block only awaits its deletion, so it is normally not worth copying. But it may still have
+			// readers, and a conversion to another encoding is about to remove the replicas that they read from.
+			if r.converts && !isStored {
+				workers.Go(func() error { return r.copyUnused(ctx, block, isStored) })
 			}
 			continue
 		}
-		// om lists the block, so it counts as live. Only a partial copy stays in quarantine until it is repaired.
-		if !r.repair.HasRemains(b.GetLocal()) {
-			r.repair.EndQuarantine(b.GetLocal())
+
+		// An object uses the block, so it must not expire in quarantine. A partial copy from an earlier repair is the
+		// exception: it stays there until it is complete, so that om does not take it for a good copy.
+		isPartialCopy := r.repair.HasRemains(block.Local)
+		if !isPartialCopy {
+			r.repair.EndQuarantine(block.Local)
 		}
-		g.Go(func() error { return r.reconcileBlock(gctx, fromList(b), own, inOldLog, verify) })
+		hasOwnCopy := isStored && block.matches(ownCopy, r.shard)
+		workers.Go(func() error { return r.reconcileBlock(ctx, block, hasOwnCopy, verify) })
 	}
-	unlistedToCopy, err := r.unlistedBlocks(ctx, after, last, page, stored)
-	if err != nil {
-		return errors.Join(err, g.Wait())
+}
+
+// withoutListed returns a copy of blocks, which is keyed by block id, without those on a page of om's list.
+func withoutListed(blocks map[uint64]store.Block, page *ompb.ContainerBlocks) map[uint64]store.Block {
+	rest := maps.Clone(blocks)
+	for _, entry := range page.GetBlocks() {
+		delete(rest, entry.GetLocal())
 	}
-	for _, b := range unlistedToCopy {
-		g.Go(func() error { return r.copyUnlisted(gctx, b, stored) })
+	return rest
+}
+
+// recordFreedAsDeleted handles the freed blocks on a page of om's list, which no object uses any more. A repair that
+// builds a new log leaves them out, and records them there as deleted.
+func (r *reconcile) recordFreedAsDeleted(ctx context.Context, page *ompb.ContainerBlocks) error {
+	// A repair in place and a conversion keep freed blocks for their last readers. om orders the deletion later.
+	if !r.repair.WritesNewLog() || r.converts {
+		return nil
 	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	if r.fenced { // no object can claim the unlisted blocks any more
-		for local := range stored {
-			r.repair.Quarantine(local)
+	var freed []uint64
+	for _, entry := range page.GetBlocks() {
+		if entry.GetFreed() {
+			freed = append(freed, entry.GetLocal())
 		}
 	}
 	return r.repair.Delete(ctx, freed)
 }
 
-// storedBlocks returns the blocks of the old log with ids in (after, last]. If the start could not read the log, or a
-// failed disk cannot read the index, a new log is filled from the sources alone.
+// storedBlocks returns the blocks with ids in (after, last] that the replica under repair already has. If the replica's
+// index is unreadable but the repair can do without it, storedBlocks sets r.indexFailed and returns what it could read.
 func (r *reconcile) storedBlocks(ctx context.Context, after, last uint64) (map[uint64]store.Block, error) {
 	stored, err := r.repair.Blocks(ctx, after, last)
 	if errors.Is(err, ozerr.DiskFailed) && r.repair.MayDoWithoutIndex() {
+		// The blocks that we could not list will look missing, and be fetched from other datanodes.
 		r.indexFailed = true
 		return stored, nil
 	}
 	return stored, err
 }
 
-// reconcileBlock makes sure that the replica holds the block w of om's list. It uses the local copy if that is good,
-// and otherwise fetches the block from the sources. own describes the local copy, and is valid only with inOldLog.
-func (r *reconcile) reconcileBlock(ctx context.Context, w wantedBlock, own store.Block, inOldLog, verify bool) error {
-	hasOwnCopy := inOldLog && w.matches(own, r.shard)
+// reconcileBlock gives the repaired replica a good copy of a block that om lists. It uses this datanode's own copy if
+// there is one and it is intact, and otherwise fetches the block from other datanodes. A good copy is released from
+// quarantine, where a partial copy from an earlier repair may have been.
+//
+// An error aborts the whole repair. Failures that affect only this block are recorded in r instead.
+func (r *reconcile) reconcileBlock(ctx context.Context, block wantedBlock, hasOwnCopy, verify bool) error {
 	if hasOwnCopy {
-		err := r.useOwnCopy(ctx, w.Local, verify)
+		err := r.useOwnCopy(ctx, block.Local, verify)
 		if err == nil {
-			r.repair.EndQuarantine(w.Local)
+			r.repair.EndQuarantine(block.Local)
 			return nil
 		}
 		if ctx.Err() != nil || !isUnreadable(err) {
 			return err
 		}
+		// Our copy is damaged, but fetch can still use its intact parts.
 	}
-	err := r.fetch(ctx, w, hasOwnCopy, r.put) // a damaged own copy can still contribute its intact units
+
+	err := r.fetch(ctx, block, hasOwnCopy, r.storeBlock)
 	switch {
 	case err == nil:
-		r.repair.EndQuarantine(w.Local)
+		r.repair.EndQuarantine(block.Local)
 		return nil
 	case ctx.Err() != nil, errors.Is(err, errLocalStore):
 		return err
-	case isLost(err): // no source has the whole block intact
-		return r.keepRemains(ctx, w, hasOwnCopy)
+	case isLost(err): // nobody has the whole block intact, so save what is left of it
+		return r.keepRemains(ctx, block, hasOwnCopy)
+	default:
+		r.noteTransientError(err)
+		return nil
 	}
+}
+
+// noteTransientError remembers the first failure of a block that a retry may cure. The repair goes on with the other
+// blocks, and fails with this error at the end.
+func (r *reconcile) noteTransientError(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.retryable = cmp.Or(r.retryable, err) // the order fails in the end, but the other blocks go on
-	return nil
+	r.transientErr = cmp.Or(r.transientErr, err)
 }
 
 // useOwnCopy keeps this datanode's copy of a block, or returns why it cannot. A new log gets a verified copy. A repair
@@ -329,32 +394,50 @@ func (r *reconcile) useOwnCopy(ctx context.Context, local uint64, verify bool) e
 	return nil
 }
 
-// keepRemains records a block as lost, and saves its intact units (its remains). A repair in place leaves them where
-// they are. A new log gets them from the old log, or else from the sources.
+// keepRemains handles a block that cannot be made whole. It saves the parts that are still intact (the remains), and
+// records the block as lost.
 //
-// Invariant: a unit of a listed block that could be read here before a repair can be read after it.
-func (r *reconcile) keepRemains(ctx context.Context, w wantedBlock, inOldLog bool) error {
-	local := w.Local
-	var err error
-	if inOldLog {
-		if err = r.repair.KeepDamaged(ctx, local); err != nil && !isUnreadable(err) {
+// A repair must never make things worse: whatever could be read on this datanode before must stay readable. So the
+// remains of our own copy are preferred to those of other datanodes.
+func (r *reconcile) keepRemains(ctx context.Context, block wantedBlock, hasOwnCopy bool) error {
+	var ownCopyErr error
+	if hasOwnCopy {
+		ownCopyErr = r.repair.KeepDamaged(ctx, block.Local)
+		if ownCopyErr != nil && !isUnreadable(ownCopyErr) {
+			return ownCopyErr
+		}
+	}
+
+	keptOwnCopy := hasOwnCopy && ownCopyErr == nil
+	if !keptOwnCopy {
+		if err := r.fetchRemains(ctx, block); err != nil {
 			return err
 		}
 	}
-	keptOwnRemains := inOldLog && err == nil
-	newLogLacksRemains := !keptOwnRemains && r.repair.WritesNewLog()
-	if newLogLacksRemains && w.Length > format.Unit { // a lost block of one unit has no good unit left
-		const withOwnCopy = false
-		if err := r.fetch(ctx, w, withOwnCopy, r.putRemains); err != nil && !isLost(err) {
-			return err
-		}
-	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.lost = append(r.lost, local)
-	// If the old log may still hide bytes of the block, checkOldLogMayGo will refuse to replace it.
-	r.suspicions[local] = r.suspicionAbout(keptOwnRemains, err)
+	r.lost = append(r.lost, block.Local)
+	// The log file under repair may hold more of the block than we could read. If so, it must not be replaced.
+	r.keepReasons[block.Local] = r.reasonToKeepOldLog(keptOwnCopy, ownCopyErr)
 	return nil
+}
+
+// fetchRemains copies the intact parts of a lost block from other datanodes into the new log that the repair is
+// building. It does nothing in a repair in place. Finding no intact part is not an error.
+func (r *reconcile) fetchRemains(ctx context.Context, block wantedBlock) error {
+	if !r.repair.WritesNewLog() {
+		return nil
+	}
+	if block.Length <= format.Unit { // one checksum covers the whole block, so no part of it can be verified alone
+		return nil
+	}
+	const withOwnCopy = false
+	err := r.fetch(ctx, block, withOwnCopy, r.storeRemains)
+	if isLost(err) {
+		return nil
+	}
+	return err
 }
 
 // isUnreadable reports whether err means that the stored bytes of a block are bad.
@@ -367,38 +450,54 @@ func isLost(err error) bool {
 	return errors.Is(err, ozerr.ChecksumMismatch) || errors.Is(err, ozerr.BlockNotFound)
 }
 
-// unlistedBlocks returns the blocks to copy in addition to om's page, with ids in (after, last]. There are two kinds.
-// A new log takes over the unlisted blocks of the old log (stored). And the sources may have blocks that a writer has
-// yet to commit at om.
+// unlistedBlocks returns the blocks with ids in (after, last] that the repair should copy although om does not list
+// them, sorted by id. page is om's list for that range. ownUnlisted holds this datanode's blocks that are not on it.
 func (r *reconcile) unlistedBlocks(ctx context.Context, after, last uint64, page *ompb.ContainerBlocks,
-	stored map[uint64]store.Block) ([]wantedBlock, error) {
-	all := map[uint64]wantedBlock{}
-	if r.repair.WritesNewLog() {
-		for _, b := range stored {
-			all[b.Local] = unlisted(b, r.shard)
+	ownUnlisted map[uint64]store.Block) ([]wantedBlock, error) {
+	var toCopy []wantedBlock
+	if r.repair.WritesNewLog() { // our own blocks have to move to the new file
+		for _, block := range ownUnlisted {
+			toCopy = append(toCopy, unlisted(block, r.shard))
 		}
 	}
-	// Until om has fenced the container, a writer may still commit a block that only the sources have. This replica
-	// would then lack it for a long time, so such blocks are copied too, unless the order is only about single blocks.
-	coversWholeLog := r.repair.WritesNewLog() || len(r.order.GetLocals()) == 0
-	if coversWholeLog && !r.fenced {
-		listed := make(map[uint64]bool, len(page.GetBlocks()))
-		for _, b := range page.GetBlocks() {
-			listed[b.GetLocal()] = true
-		}
-		addIfUnknown := func(b store.Block, in dnpb.Shard) {
-			_, isAdded := all[b.Local]
-			_, isStored := stored[b.Local]
-			isKnown := isStored || listed[b.Local]
-			if !isAdded && !isKnown {
-				all[b.Local] = unlisted(b, in)
-			}
-		}
-		if err := r.listSources(ctx, after, last, addIfUnknown); err != nil {
+
+	// Other datanodes may hold a block that its writer has yet to commit at om. Unless we copy it now, this replica
+	// will lack it for a long time.
+	omAcceptsCommits := !r.fenced
+	namedBlocks := r.order.GetLocals()
+	repairsWholeReplica := r.repair.WritesNewLog() || len(namedBlocks) == 0
+	if omAcceptsCommits && repairsWholeReplica {
+		remote, err := r.blocksOnlyAtSources(ctx, after, last, page, ownUnlisted)
+		if err != nil {
 			return nil, err
 		}
+		toCopy = append(toCopy, remote...)
 	}
-	return slices.SortedFunc(maps.Values(all), func(a, b wantedBlock) int { return cmp.Compare(a.Local, b.Local) }), nil
+
+	slices.SortFunc(toCopy, func(a, b wantedBlock) int { return cmp.Compare(a.Local, b.Local) })
+	return toCopy, nil
+}
+
+// blocksOnlyAtSources returns the blocks with ids in (after, last] that other datanodes have, but that are neither on
+// the page of om's list nor among our own blocks. Each block is returned once.
+func (r *reconcile) blocksOnlyAtSources(ctx context.Context, after, last uint64, page *ompb.ContainerBlocks,
+	own map[uint64]store.Block) ([]wantedBlock, error) {
+	seen := make(map[uint64]bool, len(page.GetBlocks()))
+	for _, entry := range page.GetBlocks() {
+		seen[entry.GetLocal()] = true
+	}
+	for blockID := range own {
+		seen[blockID] = true
+	}
+
+	var found []wantedBlock
+	err := r.listSources(ctx, after, last, func(block store.Block, shard dnpb.Shard) {
+		if !seen[block.Local] {
+			seen[block.Local] = true
+			found = append(found, unlisted(block, shard))
+		}
+	})
+	return found, err
 }
 
 // unlisted describes a block that om does not list. A shard reveals only the block's id, not its length or checksum.
@@ -418,45 +517,79 @@ func (r *reconcile) hasShards() bool {
 // isDatanode reports whether a source is not the backup, which has only some of the blocks that om lists.
 func isDatanode(source *commonpb.Node) bool { return source.GetId() != ompb.BackupNode }
 
-// listSources calls visit with the blocks of the sources with ids in (after, last]. A source is a datanode or the
-// backup, and only datanodes can be listed. It returns an error if too few have answered. With replicas, one answer is
-// enough. With shards, all datanodes must answer, or a block could end up with too few pieces.
+// listSources asks the datanodes that this repair copies from for their blocks with ids in (after, last], and calls
+// visit for each block. It returns an error if too few datanodes have answered for the repair to go on.
 func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit func(store.Block, dnpb.Shard)) error {
-	var noAnswerErr, diskErr error
-	nobodyToAsk := !slices.ContainsFunc(r.order.GetSources(), isDatanode)
-	answered := nobodyToAsk
-	for i, n := range r.order.GetSources() {
-		if !isDatanode(n) {
+	answers := r.listEachSource(ctx, after, last, visit)
+
+	// If our own index is unreadable too, the log under repair may hold blocks that nobody has told us about.
+	// Replacing that log would lose them.
+	if r.indexFailed && !answers.isComplete() {
+		r.keepOldLogForUnlisted()
+	}
+	return r.checkEnoughAnswers(answers)
+}
+
+// sourceAnswers sums up how the sources of a repair have responded when asked for their blocks.
+type sourceAnswers struct {
+	anyListed   bool  // at least one datanode has listed its blocks
+	diskErr     error // from the last datanode that has reported a failed disk
+	noAnswerErr error // from the last datanode that has failed in any other way
+}
+
+// isComplete reports whether there were datanodes to ask, and all of them have listed their blocks.
+func (a sourceAnswers) isComplete() bool {
+	anyFailed := a.diskErr != nil || a.noAnswerErr != nil
+	return a.anyListed && !anyFailed
+}
+
+// listEachSource calls visit for the blocks with ids in (after, last] on each datanode that this repair copies from.
+// It carries on after a failure, and returns a summary of the results.
+func (r *reconcile) listEachSource(ctx context.Context, after, last uint64,
+	visit func(store.Block, dnpb.Shard)) (answers sourceAnswers) {
+	for i, node := range r.order.GetSources() {
+		if !isDatanode(node) { // the cluster's backup can be a source too, but cannot be listed
 			continue
 		}
-		src, ok := r.nodes.Node(n).(lister)
+		source, ok := r.nodes.Node(node).(lister)
 		if !ok {
-			noAnswerErr = ozerr.New(ozerr.Unavailable, "datanode %s does not support listing its blocks", n.GetId())
+			answers.noAnswerErr = ozerr.New(ozerr.Unavailable, "datanode %s does not support listing its blocks",
+				node.GetId())
 			continue
 		}
-		switch err := r.listSource(ctx, src, n.GetId(), r.sourceShard(i), after, last, visit); {
+
+		err := r.listSource(ctx, source, node.GetId(), r.sourceShard(i), after, last, visit)
+		switch {
 		case err == nil:
-			answered = true
+			answers.anyListed = true
 		case errors.Is(err, ozerr.DiskFailed):
-			diskErr = err
+			answers.diskErr = err
 		default:
-			noAnswerErr = err
+			answers.noAnswerErr = err
 		}
 	}
-	mayHaveMissedBlocks := cmp.Or(noAnswerErr, diskErr) != nil || nobodyToAsk
-	if r.indexFailed && mayHaveMissedBlocks {
-		r.suspectUnlisted() // only the old log, whose index is unreadable, may have them, so it may have to stay
+	return answers
+}
+
+// checkEnoughAnswers decides whether the repair can go on although some datanodes may have failed to list their blocks.
+// If it cannot, the result is the error of such a datanode.
+//
+// A datanode with a failed disk is tolerated whenever another source can stand in for it. Waiting for that datanode
+// would be futile, since this very repair may be meant to replace it.
+func (r *reconcile) checkEnoughAnswers(answers sourceAnswers) error {
+	if answers.anyListed {
+		if r.hasShards() {
+			// An erasure-coded block needs pieces from several datanodes, so every working datanode must answer.
+			return answers.noAnswerErr
+		}
+		return nil // one whole replica is enough
 	}
-	hasBackup := slices.ContainsFunc(r.order.GetSources(), func(n *commonpb.Node) bool { return !isDatanode(n) })
-	switch {
-	case !answered && !hasBackup:
-		return cmp.Or(noAnswerErr, diskErr)
-	case !answered || r.hasShards():
-		// The backup or the other shards can stand in for a failed disk. So diskErr is ignored: this order may be the
-		// one that replaces that source.
-		return noAnswerErr
+
+	isBackup := func(source *commonpb.Node) bool { return !isDatanode(source) }
+	if slices.ContainsFunc(r.order.GetSources(), isBackup) {
+		return answers.noAnswerErr // the cluster's backup stands in for failed disks
 	}
-	return nil
+	return cmp.Or(answers.noAnswerErr, answers.diskErr)
 }
 
 // listSource calls visit with the blocks of one source with ids in (after, last]. A source without the log has none.
@@ -492,40 +625,56 @@ func listBlocks(ctx context.Context, src lister, req *dnpb.ListBlocksRequest) (*
 	return src.ListBlocks(ctx, req)
 }
 
-// copyUnlisted tries to copy a block that no object uses now. It reads the old log first, and then the sources. stored
-// are the blocks of the old log.
+// copyUnused tries to copy a block that no object uses at present. Such a block can still matter: its writer may be
+// about to commit it, or a client may still be reading a deleted object. The block comes from this datanode's own copy
+// if possible, and otherwise from other datanodes.
 //
-// An unreadable block is normally skipped. It is an error only if a later attempt may still save the block.
-func (r *reconcile) copyUnlisted(ctx context.Context, w wantedBlock, stored map[uint64]store.Block) error {
-	_, inOldLog := stored[w.Local]
-	var oldLogErr error
-	if inOldLog {
-		oldLogErr = r.repair.Keep(ctx, w.Local)
-		if oldLogErr == nil {
+// A block that cannot be read anywhere is usually skipped, because it was never acknowledged or has been deleted.
+func (r *reconcile) copyUnused(ctx context.Context, block wantedBlock, hasOwnCopy bool) error {
+	var ownCopyErr error
+	if hasOwnCopy {
+		ownCopyErr = r.repair.Keep(ctx, block.Local)
+		if ownCopyErr == nil {
 			return nil
 		}
-		if ctx.Err() != nil || !isUnreadable(oldLogErr) {
-			return oldLogErr
+		if ctx.Err() != nil || !isUnreadable(ownCopyErr) {
+			return ownCopyErr
 		}
 	}
-	err := r.fetch(ctx, w, inOldLog, r.put)
-	if err == nil {
+
+	fetchErr := r.fetch(ctx, block, hasOwnCopy, r.storeBlock)
+	if fetchErr == nil {
 		return nil
 	}
-	if r.indexFailed || errors.Is(oldLogErr, ozerr.DiskFailed) {
-		r.suspectUnlisted() // the old log may have good bytes that are only unreadable now, so it may have to stay
+
+	// If our disk is failing, the log under repair may have a good copy that is only unreadable for now.
+	ownDiskFailed := r.indexFailed || errors.Is(ownCopyErr, ozerr.DiskFailed)
+	if ownDiskFailed {
+		r.keepOldLogForUnlisted()
 	}
-	isSourceSilent := errors.Is(err, ozerr.Unavailable) || errors.Is(err, ozerr.Timeout)
-	// A conversion to another scheme removes its sources afterwards, and without a fence the block may yet be
-	// committed.
-	isLastChance := r.converts && !r.fenced
-	switch {
-	case ctx.Err() != nil, errors.Is(err, errLocalStore):
-		return err
-	case isSourceSilent && r.hasShards(): // the other sources may have too few pieces
-		return err
-	case isLastChance && errors.Is(err, ozerr.DiskFailed):
-		return err
+	if ctx.Err() == nil && r.maySkipUnused(fetchErr) {
+		return nil
 	}
-	return nil // it was never acknowledged, or is deleted
+	return fetchErr
+}
+
+// maySkipUnused reports whether the repair may go on without a block that no object uses, after failing to fetch it.
+// The risk is that the block's writer commits it later. If the result is false, the repair fails, and om can retry it.
+func (r *reconcile) maySkipUnused(fetchErr error) bool {
+	if errors.Is(fetchErr, errLocalStore) { // the problem is this datanode, not the block
+		return false
+	}
+
+	// With erasure coding, the block could end up with too few pieces. So wait for the source to come back.
+	sourceIsUnreachable := errors.Is(fetchErr, ozerr.Unavailable) || errors.Is(fetchErr, ozerr.Timeout)
+	if sourceIsUnreachable && r.hasShards() {
+		return false
+	}
+
+	// A conversion to another encoding removes its sources afterwards, so a skipped block is gone for good. That is
+	// acceptable only if om has fenced the container, which rules out further commits.
+	if r.converts && errors.Is(fetchErr, ozerr.DiskFailed) {
+		return r.fenced
+	}
+	return true
 }

@@ -31,7 +31,7 @@ type blockSource interface {
 	ReadAt(ctx context.Context, dst []byte, off uint64) error
 }
 
-// putter is put or putRemains.
+// putter is storeBlock or storeRemains.
 type putter func(context.Context, blockSource, *store.Block) error
 
 // fetch reads a block from the sources, and stores it with put. It tries the replicas first, and then the shards.
@@ -43,7 +43,7 @@ func (r *reconcile) fetch(ctx context.Context, w wantedBlock, withOwnCopy bool, 
 	replicas, shards := r.sources(withOwnCopy)
 	if len(replicas) > 0 {
 		src := r.readReplicas(w, replicas)
-		err := put(ctx, src, &src.w.Block)
+		err := put(ctx, src, &src.block.Block)
 		if err == nil || !otherSourceMayHelp(ctx, err) {
 			return withBlockID(err)
 		}
@@ -86,31 +86,34 @@ func (r *reconcile) fetchPieces(ctx context.Context, w wantedBlock, s ompb.Schem
 	return put(ctx, src, &store.Block{Local: w.Local, Length: b.BlockLength, CRC: b.Crc32C})
 }
 
-// sources returns the sources with replicas, and those with shards by their scheme. Replicas that failed to answer
-// are last, so that not every block waits for them. withOwn adds the log that is being repaired.
-func (r *reconcile) sources(withOwn bool) (replicas []*commonpb.Node, shards map[ompb.Scheme][]client.Holder) {
+// sources returns the nodes from which the repair can fetch a block, in two groups: those that hold a whole replica,
+// and those that hold an erasure-coded shard, keyed by coding scheme. withOwnCopy includes this datanode itself.
+func (r *reconcile) sources(withOwnCopy bool) (replicas []*commonpb.Node, shards map[ompb.Scheme][]client.Holder) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var slow []*commonpb.Node
+
+	var slowReplicas []*commonpb.Node
 	shards = map[ompb.Scheme][]client.Holder{}
-	add := func(n *commonpb.Node, shard dnpb.Shard) {
+	add := func(node *commonpb.Node, shard dnpb.Shard) {
 		switch {
-		case shard != 0:
+		case shard != 0: // 0 stands for a whole replica
 			scheme := ompb.SchemeOfShard(shard)
-			shards[scheme] = append(shards[scheme], client.Holder{Node: n, Number: shard.Number()})
-		case r.slow[n.GetId()]:
-			slow = append(slow, n)
+			shards[scheme] = append(shards[scheme], client.Holder{Node: node, Number: shard.Number()})
+		case r.slow[node.GetId()]:
+			slowReplicas = append(slowReplicas, node)
 		default:
-			replicas = append(replicas, n)
+			replicas = append(replicas, node)
 		}
 	}
-	for i, n := range r.order.GetSources() {
-		add(n, r.sourceShard(i))
+	for i, node := range r.order.GetSources() {
+		add(node, r.sourceShard(i))
 	}
-	if withOwn {
+	if withOwnCopy {
 		add(&commonpb.Node{Id: ownNode}, r.shard)
 	}
-	return append(replicas, slow...), shards
+
+	// Replicas that have failed to answer before go last, so that they do not delay every block.
+	return append(replicas, slowReplicas...), shards
 }
 
 // sourceShard returns the shard that source i holds, or 0 for a replica.
@@ -127,52 +130,72 @@ func (r *reconcile) setSlow(node string, slow bool) {
 	r.slow[node] = slow
 }
 
-// put stores a block, or the shard's piece of it. src.Sums fills in any fields of b that are still unknown.
-func (r *reconcile) put(ctx context.Context, src blockSource, b *store.Block) error {
+// storeBlock reads a block from src and stores it in the replica or shard under repair. If this datanode is to blame
+// for a failure, the error wraps errLocalStore, which tells the caller not to try other sources.
+//
+// block may point to src's own description of the block, whose length and checksum are known only after src.Sums.
+func (r *reconcile) storeBlock(ctx context.Context, src blockSource, block *store.Block) error {
 	sums, err := src.Sums(ctx)
 	if err != nil {
 		return err
 	}
-	// An order that names blocks or verifies them is about damage, which may be beyond repair. A block of several
-	// chunks is then read once without being stored, so that futile attempts do not grow the log.
-	repairsDamage := len(r.order.GetLocals()) > 0 || r.verifiesInPlace()
-	if repairsDamage && b.Length > fetchStep {
-		if err := r.dryRun(ctx, src, b.Length, sums); err != nil {
+
+	// A copy that fails halfway leaves its first chunks behind as wasted space. So if the block may be beyond repair,
+	// make sure that all of it is readable before writing any of it.
+	hasSeveralChunks := block.Length > fetchStep
+	if r.expectsDamage() && hasSeveralChunks {
+		if err := r.dryRun(ctx, src, block.Length, sums); err != nil {
 			return err
 		}
 	}
+
 	var sourceFailed atomic.Bool
-	length, next := r.bytesToStore(ctx, b.Length, sums, func(dst []byte, off uint64) error {
+	readSource := func(dst []byte, off uint64) error {
 		err := src.ReadAt(ctx, dst, off)
 		sourceFailed.Store(err != nil)
 		return err
-	})
-	if r.shard == 0 {
-		err = r.repair.Put(ctx, *b, func(_ uint64, n int) ([]byte, error) { return next(n) })
-	} else {
-		err = r.repair.PutPiece(ctx, b.Local, length, next)
 	}
-	// Any other error is this datanode's own, and errLocalStore tells the caller not to try further sources.
-	isFaultOfSource := sourceFailed.Load() || errors.Is(err, ozerr.ChecksumMismatch)
-	if err != nil && !isFaultOfSource {
+	length, nextChunk := r.bytesToStore(ctx, block.Length, sums, readSource)
+	err = r.writeChunks(ctx, *block, length, nextChunk)
+	switch {
+	case err == nil:
+		r.fetched(int(length))
+		return nil
+	case sourceFailed.Load(), errors.Is(err, ozerr.ChecksumMismatch): // the source is to blame
+		return err
+	default:
 		return errors.Join(errLocalStore, err)
 	}
-	if err == nil {
-		r.fetched(int(length))
-	}
-	return err
 }
 
-func (r *reconcile) verifiesInPlace() bool { return r.order.GetVerify() && !r.repair.WritesNewLog() }
+// writeChunks stores the length bytes that successive calls of nextChunk return. For a replica, these bytes are the
+// block itself. For an erasure-coded shard, they are the shard's piece of the block.
+func (r *reconcile) writeChunks(ctx context.Context, block store.Block, length uint64,
+	nextChunk func(n int) ([]byte, error)) error {
+	if r.shard != 0 {
+		return r.repair.PutPiece(ctx, block.Local, length, nextChunk)
+	}
+	// Put reads in order, so its offset can be ignored.
+	return r.repair.Put(ctx, block, func(_ uint64, n int) ([]byte, error) { return nextChunk(n) })
+}
 
-// dryRun reads all that put needs, and stores nothing. A block that is beyond repair is reported again and again, and
-// each attempt would otherwise append its beginning to the log.
+// expectsDamage reports whether this repair is about damaged blocks, as opposed to a replica that is merely missing.
+func (r *reconcile) expectsDamage() bool {
+	namesBadBlocks := len(r.order.GetLocals()) > 0
+	verifiesInPlace := r.order.GetVerify() && !r.repair.WritesNewLog()
+	return namesBadBlocks || verifiesInPlace
+}
+
+// dryRun checks that a block can be copied from src. It does all the reads of a real copy, but discards the bytes.
+//
+// A real copy appends each chunk to the replica's file as it arrives. A block that is beyond repair is retried again
+// and again, so without this check its readable first chunks would pile up in the file.
 func (r *reconcile) dryRun(ctx context.Context, src blockSource, blockLength uint64, sums []uint32) error {
-	length, next := r.bytesToStore(ctx, blockLength, sums, func(dst []byte, off uint64) error {
-		return src.ReadAt(ctx, dst, off)
-	})
+	readSource := func(dst []byte, off uint64) error { return src.ReadAt(ctx, dst, off) }
+	length, nextChunk := r.bytesToStore(ctx, blockLength, sums, readSource)
 	for off := uint64(0); off < length; off += fetchStep {
-		if _, err := next(int(min(fetchStep, length-off))); err != nil {
+		chunkSize := int(min(fetchStep, length-off))
+		if _, err := nextChunk(chunkSize); err != nil {
 			return err
 		}
 	}
@@ -207,41 +230,48 @@ func (r *reconcile) bytesToStore(ctx context.Context, length uint64, sums []uint
 // sourceReader reads a block from one replica. It verifies each unit against its checksum, the
 // list of these checksums against the block's checksum, and the latter against om's.
 type sourceReader struct {
-	r     *reconcile
-	node  *commonpb.Node
-	w     wantedBlock
-	sums  []uint32 // of the whole block
-	first []byte   // its first bytes, which came with the checksums
+	reconcile  *reconcile
+	node       *commonpb.Node
+	block      wantedBlock
+	sums       []uint32 // of the whole block
+	firstChunk []byte   // its first bytes, which came with the checksums
 }
 
-// Sums implements blockSource. It fills in the length and the checksum of s.w, if om has not listed them.
+// Sums implements blockSource. It fetches the block's checksums, one per format.Unit bytes, and checks them against the
+// length and the CRC in s.block. If either of those is still unknown, it takes the replica's value.
 func (s *sourceReader) Sums(ctx context.Context) ([]uint32, error) {
-	// The checksums come with the first chunk, which is kept in s.first for ReadAt.
-	resp, data, err := s.ask(ctx, 0, make([]byte, min(fetchStep, s.w.Length)))
+	// Any read can return the checksums, so we read the first chunk and keep it for ReadAt. If the block's length is
+	// unknown (0), the read is empty and returns only the checksums.
+	resp, firstChunk, err := s.ask(ctx, 0, make([]byte, min(fetchStep, s.block.Length)))
 	if err != nil {
 		return nil, err
 	}
-	s.w.Length = cmp.Or(s.w.Length, resp.GetBlockLength())
-	units := int((s.w.Length + format.Unit - 1) / format.Unit)
-	hasAllSums := resp.GetUnit() == format.Unit && len(resp.GetChecksums()) == units
-	if resp.GetBlockLength() != s.w.Length || !hasAllSums {
-		return nil, s.mismatch("has %d bytes in %d units, not %d in %d", resp.GetBlockLength(),
-			len(resp.GetChecksums()), s.w.Length, units)
+	if s.block.Length == 0 {
+		s.block.Length = resp.GetBlockLength()
 	}
-	crc := crc32c.Whole(resp.GetChecksums(), format.Unit, int64(s.w.Length))
-	if s.w.hasCRC && crc != s.w.CRC {
-		return nil, s.mismatch("sums to %08x, not %08x", crc, s.w.CRC)
+
+	sums := resp.GetChecksums()
+	units := int((s.block.Length + format.Unit - 1) / format.Unit)
+	hasAllSums := resp.GetUnit() == format.Unit && len(sums) == units
+	if resp.GetBlockLength() != s.block.Length || !hasAllSums {
+		return nil, s.mismatch("has %d bytes in %d units, not %d in %d", resp.GetBlockLength(), len(sums),
+			s.block.Length, units)
 	}
-	s.sums = slices.Clone(resp.GetChecksums())
-	s.first = data
-	s.w.CRC = crc
+	crc := crc32c.Whole(sums, format.Unit, int64(s.block.Length))
+	if s.block.hasCRC && crc != s.block.CRC {
+		return nil, s.mismatch("sums to %08x, not %08x", crc, s.block.CRC)
+	}
+
+	s.sums = slices.Clone(sums)
+	s.firstChunk = firstChunk
+	s.block.CRC = crc
 	return s.sums, nil
 }
 
 // ReadAt fills dst with the block's bytes from off on, and verifies each unit. Sums must have been called before.
 func (s *sourceReader) ReadAt(ctx context.Context, dst []byte, off uint64) (err error) {
 	for part := range slices.Chunk(dst, fetchStep) {
-		data := s.first // came with the checksums, and saves a call for the beginning of the block
+		data := s.firstChunk // came with the checksums, and saves a call for the beginning of the block
 		if off > 0 || len(data) != len(part) {
 			if _, data, err = s.ask(ctx, off, part); err != nil {
 				return err
@@ -261,9 +291,9 @@ func (s *sourceReader) ReadAt(ctx context.Context, dst []byte, off uint64) (err 
 // ask reads len(buf) bytes of the block at off from the source, without verifying them. Until s.sums is known, it also
 // asks for the checksums of the whole block.
 func (s *sourceReader) ask(ctx context.Context, off uint64, buf []byte) (*dnpb.ReadResponse, []byte, error) {
-	resp, data, err := s.r.reader.ReadBlock(ctx, s.node, &dnpb.ReadRequest{
-		Block:  &commonpb.BlockID{Container: s.r.order.GetContainer(), Local: s.w.Local},
-		Offset: off, Length: uint64(len(buf)), WantChecksums: s.sums == nil, Token: s.r.order.GetToken(),
+	resp, data, err := s.reconcile.reader.ReadBlock(ctx, s.node, &dnpb.ReadRequest{
+		Block:  &commonpb.BlockID{Container: s.reconcile.order.GetContainer(), Local: s.block.Local},
+		Offset: off, Length: uint64(len(buf)), WantChecksums: s.sums == nil, Token: s.reconcile.order.GetToken(),
 		Node: s.node.GetId(), Background: true,
 	}, buf[:len(buf):len(buf)])
 	isRequestedRange := resp.GetPayloadOffset() == off && len(data) == len(buf)
@@ -275,5 +305,5 @@ func (s *sourceReader) ask(ctx context.Context, off uint64, buf []byte) (*dnpb.R
 
 func (s *sourceReader) mismatch(format string, args ...any) error {
 	return ozerr.Wrap(ozerr.ChecksumMismatch, ozerr.New(ozerr.ChecksumMismatch, format, args...),
-		"block %d at datanode %s", s.w.Local, s.node.GetId())
+		"block %d at datanode %s", s.block.Local, s.node.GetId())
 }

@@ -4,7 +4,6 @@
 package datanode
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -15,8 +14,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// healing is the result of healInPlace. The zero value means that nothing is known about the blocks.
-type healing struct {
+// blockFindings is the result of repairDamagedInPlace. The zero value means that nothing is known about the blocks.
+type blockFindings struct {
 	lost     []uint64
 	readable bool // the log has good bytes of all blocks that om lists
 }
@@ -26,62 +25,83 @@ type readableError struct{ error }
 
 func (e *readableError) Unwrap() error { return e.error }
 
-// repairAndHeal repairs a log. Normally repairLog is enough, which replaces a damaged log with a new one. But the
-// damaged log may have to stay: if no other datanode has the container, or if the disk is full. In these two cases,
-// healInPlace also repairs the blocks inside the damaged log.
-func (o *orders) repairAndHeal(ctx context.Context, what *dnpb.ReconcileContainer) error {
-	isOnlyLog := !slices.ContainsFunc(what.GetSources(), isDatanode)
-	// No other datanode has the container. The repair in place comes first, and shows whether the log may be given up.
-	if isOnlyLog {
-		healed, err := o.healInPlace(ctx, what)
-		if err != nil {
-			return err
-		}
-		err = o.repairLog(ctx, what)
-		return healed.attachTo(err)
+// repairWithFallback repairs a log, the file that holds a replica or shard.
+//
+// Normally repairLog is enough, which replaces a damaged log with a new one. But the damaged log may have to stay,
+// because it is the only copy or because the disk is full. In those cases its blocks are repaired in place.
+func (o *orders) repairWithFallback(ctx context.Context, order *dnpb.ReconcileContainer) error {
+	otherDatanodeHasCopy := slices.ContainsFunc(order.GetSources(), isDatanode)
+	if !otherDatanodeHasCopy {
+		return o.repairOnlyCopy(ctx, order)
 	}
-	err := o.repairLog(ctx, what)
-	if !errors.Is(err, ozerr.DiskFull) {
+
+	repairErr := o.repairLog(ctx, order)
+	if !errors.Is(repairErr, ozerr.DiskFull) {
+		return repairErr
+	}
+
+	// There is no space for a new log, but there may be enough for the bad blocks alone.
+	findings, err := o.repairDamagedInPlace(ctx, order)
+	if err != nil {
 		return err
 	}
-	// There is no space for a new log, but there may be enough for the bad blocks.
-	healed, healErr := o.healInPlace(ctx, what)
-	return cmp.Or(healErr, healed.attachTo(err))
+	// The log was not replaced, so the order has still failed. The error also tells om whether any blocks are lost.
+	return findings.attachTo(repairErr)
 }
 
-// healInPlace verifies and repairs the blocks inside a damaged log, and returns what it has found. It does nothing for
-// other logs. An error tells the caller not to replace the log. So most failures of the repair are not returned: a new
-// log is the remedy for them.
-func (o *orders) healInPlace(ctx context.Context, what *dnpb.ReconcileContainer) (healing, error) {
-	repair, err := o.s.set.RepairDamagedInPlace(ctx, logOf(what), o.throttle)
-	if repair == nil { // there is no damaged log here, or err says why its repair cannot begin
-		return healing{}, err
+// repairOnlyCopy repairs a log whose container no other datanode has. Replacing such a log could destroy the last copy
+// of a block, so the log is repaired in place first.
+func (o *orders) repairOnlyCopy(ctx context.Context, order *dnpb.ReconcileContainer) error {
+	findings, err := o.repairDamagedInPlace(ctx, order)
+	if err != nil {
+		return err // it is not safe to replace the log
 	}
-	// All blocks are verified, whichever the order names.
-	whole := proto.CloneOf(what)
-	whole.Locals = nil
-	whole.Verify = true
-	r := o.newReconcile(whole, repair)
-	err = r.run(ctx)
-	// With lost blocks, the old log must stay if it may still hide their bytes.
-	if _, hasLostBlocks := errors.AsType[*lostError](err); hasLostBlocks {
-		return healing{lost: r.lost}, r.checkOldLogMayGo()
+	if err := o.repairLog(ctx, order); err != nil {
+		return findings.attachTo(err) // lets om know whether any blocks are lost
 	}
-	return healing{readable: err == nil}, ctx.Err()
+	return nil
 }
 
-// attachTo attaches what the repair in place has found to err, the failure to build a new log, so that om learns it:
-// which blocks are lost, or that all are readable. nil stays nil, and so does an error that names lost blocks itself.
-func (h healing) attachTo(err error) error {
-	_, namesLostBlocks := errors.AsType[*lostError](err)
-	switch {
-	case err == nil || namesLostBlocks:
-		return err
-	case len(h.lost) > 0:
-		return &lostError{h.lost, err}
-	// Only after a full disk are the blocks sure to be still readable. Other errors may come from new damage.
-	case h.readable && errors.Is(err, ozerr.DiskFull):
-		return &readableError{err}
+// repairDamagedInPlace makes a best effort to repair all blocks of a damaged log without replacing its file, and
+// returns what it has learned about them. It does nothing if the log is healthy or missing.
+//
+// It returns an error only if the caller must not go on to replace the log.
+func (o *orders) repairDamagedInPlace(ctx context.Context, order *dnpb.ReconcileContainer) (blockFindings, error) {
+	repair, err := o.s.store.RepairDamagedInPlace(ctx, logOf(order), o.throttle)
+	if err != nil {
+		return blockFindings{}, err
 	}
-	return err
+	if repair == nil { // there is no damaged log here
+		return blockFindings{}, nil
+	}
+
+	// Verify every block, even if om has asked for only a few.
+	verifyAll := proto.CloneOf(order)
+	verifyAll.Locals = nil
+	verifyAll.Verify = true
+	job := o.newReconcile(verifyAll, repair)
+	repairErr := job.run(ctx)
+
+	if _, hasLostBlocks := errors.AsType[*lostError](repairErr); hasLostBlocks {
+		// The lost blocks may still be somewhere in the damaged file, in which case it has to stay.
+		return blockFindings{lost: job.lost}, job.checkOldLogReplaceable()
+	}
+	// Any other repairErr is dropped, because replacing the log is the remedy for it.
+	return blockFindings{readable: repairErr == nil}, ctx.Err()
+}
+
+// attachTo adds the findings to the error of a failed repair. om then learns from the error which blocks are lost, or
+// that all blocks are readable. If there is nothing to add, repairErr is returned unchanged. It must not be nil.
+func (f blockFindings) attachTo(repairErr error) error {
+	if _, alreadyListsLostBlocks := errors.AsType[*lostError](repairErr); alreadyListsLostBlocks {
+		return repairErr
+	}
+	if len(f.lost) > 0 {
+		return &lostError{f.lost, repairErr}
+	}
+	// A full disk leaves readable blocks readable. Any other error may come from new damage, so we promise nothing.
+	if f.readable && errors.Is(repairErr, ozerr.DiskFull) {
+		return &readableError{repairErr}
+	}
+	return repairErr
 }

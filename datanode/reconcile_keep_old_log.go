@@ -9,57 +9,77 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// suspicion says why the old log may have bytes of a block that the new log lacks.
+// keepReason says why the old log may have bytes of a block that the new log lacks.
 // A later value outweighs an earlier one.
-type suspicion int
+type keepReason int
 
 const (
-	noSuspicion   suspicion = iota
-	behindDamage            // the bytes may be behind a damaged record
-	unreadableNow           // a read has failed, and may succeed later
+	noReasonToKeep keepReason = iota
+	behindDamage              // the bytes may be behind a damaged record
+	unreadableNow             // a read has failed, and may succeed later
 )
 
 // anyUnlisted stands for the ids of all blocks that om does not list. No block has this id.
 const anyUnlisted = 0
 
-// suspicionAbout returns why the old log may still have bytes of a lost block. kept says that the new log has the
-// remains from the old log, and readErr is the error of that attempt.
-func (r *reconcile) suspicionAbout(kept bool, readErr error) suspicion {
-	isOnlyLog := !slices.ContainsFunc(r.order.GetSources(), isDatanode) && !r.repair.Missing()
-	switch {
-	case r.indexFailed || errors.Is(readErr, ozerr.DiskFailed):
-		return unreadableNow
-	case !kept && isOnlyLog:
-		return behindDamage // a damaged record may hide the bytes, and no other datanode has them
+// reasonToKeepOldLog decides whether a lost block is a reason to keep the old, damaged log instead of replacing it.
+// That is the case if the old log may hold bytes of the block that the repair could not get at.
+//
+// The caller has tried to salvage the block's intact parts from the old log. salvaged says whether that has worked, and
+// salvageErr is the read error, if there was one.
+func (r *reconcile) reasonToKeepOldLog(salvaged bool, salvageErr error) keepReason {
+	if r.indexFailed || errors.Is(salvageErr, ozerr.DiskFailed) {
+		return unreadableNow // the disk may deliver the bytes later
 	}
-	return noSuspicion
+
+	hasOldLog := !r.repair.Missing()
+	if salvaged || !hasOldLog {
+		return noReasonToKeep
+	}
+
+	// We could not locate the block, but it may lie behind a damaged record. That chance is worth preserving if no
+	// other datanode has the container.
+	otherDatanodeHasCopy := slices.ContainsFunc(r.order.GetSources(), isDatanode)
+	if !otherDatanodeHasCopy {
+		return behindDamage
+	}
+	return noReasonToKeep
 }
 
-// suspectUnlisted records that a read of the old log has failed, and that the sources could not make up for the
+// keepOldLogForUnlisted records that a read of the old log has failed, and that the sources could not make up for the
 // unlisted blocks of the current page. Only the fence of that page counts, because a writer may commit before a later
 // fence.
-func (r *reconcile) suspectUnlisted() {
+func (r *reconcile) keepOldLogForUnlisted() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.fenced && !r.repair.LeavesFailedDisk() {
-		r.suspicions[anyUnlisted] = unreadableNow
+		r.keepReasons[anyUnlisted] = unreadableNow
 	}
 }
 
-// checkOldLogMayGo returns an error if the old log may have needed bytes that the new log lacks.
-// The error names the lost blocks, unless a read may yet succeed.
-func (r *reconcile) checkOldLogMayGo() error {
-	worst := r.suspicions[anyUnlisted] // one entry for all blocks that om does not list
-	for _, local := range r.lost {
-		worst = max(worst, r.suspicions[local])
+// checkOldLogReplaceable returns an error if replacing the old, damaged log could destroy data that the repair was
+// unable to copy.
+func (r *reconcile) checkOldLogReplaceable() error {
+	reason := r.strongestKeepReason()
+	if reason == noReasonToKeep {
+		return nil
 	}
+
 	err := ozerr.New(ozerr.DiskFailed, "container %d has blocks that no source has, and that are unreadable now",
 		r.order.GetContainer())
-	switch worst {
-	case unreadableNow: // a read of the old log has failed, and may succeed later
-		return err
-	case behindDamage: // the bytes may be in the old log, but the record that locates them is damaged
-		return &lostError{r.lost, err}
+	if reason == unreadableNow {
+		return err // a later read may succeed, so the blocks are not reported as lost yet
 	}
-	return nil
+	// The records that locate the blocks are damaged. A retry will not help, so tell om which blocks are lost.
+	return &lostError{r.lost, err}
+}
+
+// strongestKeepReason returns the strongest reason that any block gives for keeping the old log instead of replacing
+// it. The values of keepReason are ordered from weakest to strongest.
+func (r *reconcile) strongestKeepReason() keepReason {
+	strongest := r.keepReasons[anyUnlisted] // the blocks that om does not list share this entry
+	for _, blockID := range r.lost {
+		strongest = max(strongest, r.keepReasons[blockID])
+	}
+	return strongest
 }

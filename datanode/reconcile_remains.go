@@ -11,38 +11,50 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 )
 
-// putRemains is like put, but stores zeros for the units that src has lost. It leaves out a block of which both
-// ends are lost, because such a block is most likely lost as a whole.
-//
-// Invariant: whatever is stored in place of lost bytes fails its checksum.
-func (r *reconcile) putRemains(ctx context.Context, src blockSource, b *store.Block) error {
-	sums, err := src.Sums(ctx)
+// storeRemains copies a partly lost block from src into the replica or shard under repair. The lost parts are stored as
+// zeros, with checksums that do not match, so that no reader can mistake them for data.
+func (r *reconcile) storeRemains(ctx context.Context, src blockSource, block *store.Block) error {
+	originalSums, err := src.Sums(ctx)
 	if err != nil {
 		return err
 	}
-	if err := readEitherEnd(ctx, src, b.Length); err != nil {
+	// A block that has lost both ends is most likely lost entirely, and not worth copying.
+	if err := readEitherEnd(ctx, src, block.Length); err != nil {
 		return err
 	}
+
 	remains := remainsReader{src: src}
-	length, next := r.bytesToStore(ctx, b.Length, sums, func(dst []byte, off uint64) error {
-		return remains.readAt(ctx, dst, off)
-	})
-	return r.repair.PutRemains(ctx, b.Local, length, func(off uint64, n int) ([]byte, []uint32, error) {
-		remains.gap = false
-		data, err := next(n)
+	readRemains := func(dst []byte, off uint64) error { return remains.readAt(ctx, dst, off) }
+	length, nextChunk := r.bytesToStore(ctx, block.Length, originalSums, readRemains)
+
+	nextChunkWithSums := func(off uint64, n int) ([]byte, []uint32, error) {
+		// nextChunk reads through remains, which sets the flag again if this chunk has a lost part.
+		remains.filledWithZeros = false
+		chunk, err := nextChunk(n)
 		if err != nil {
 			return nil, nil, err
 		}
-		storedSums := crc32c.Units(nil, data, format.Unit)
-		if r.shard == 0 { // a replica keeps the original checksums, which the zeros fail
-			copy(storedSums, sums[off/format.Unit:])
-		} else if remains.gap { // this part of the shard was computed from zeros, so its checksums are inverted
-			for i := range storedSums {
-				storedSums[i] = ^storedSums[i]
-			}
+		return chunk, r.sumsForRemains(chunk, off, originalSums, remains.filledWithZeros), nil
+	}
+	return r.repair.PutRemains(ctx, block.Local, length, nextChunkWithSums)
+}
+
+// sumsForRemains returns the checksums to store with the chunk at offset off of a partly lost block, one for each
+// format.Unit bytes. filledWithZeros says that zeros have replaced lost bytes. Such data must fail its checksum.
+func (r *reconcile) sumsForRemains(chunk []byte, off uint64, originalSums []uint32, filledWithZeros bool) []uint32 {
+	sums := crc32c.Units(nil, chunk, format.Unit)
+	isReplica := r.shard == 0
+	switch {
+	case isReplica:
+		// Use the block's original checksums instead. The intact bytes match them, and the zeros do not.
+		copy(sums, originalSums[off/format.Unit:])
+	case filledWithZeros:
+		// A shard's bytes are computed from the block, so the original checksums do not apply. Spoil the new ones.
+		for i := range sums {
+			sums[i] = ^sums[i]
 		}
-		return data, storedSums, nil
-	})
+	}
+	return sums
 }
 
 // readEitherEnd returns nil if the first or the last unit of a block can be read.
@@ -57,11 +69,11 @@ func readEitherEnd(ctx context.Context, src blockSource, length uint64) error {
 
 // remainsReader reads a block with zeros in place of lost units.
 type remainsReader struct {
-	src blockSource
-	gap bool // it has met a lost unit
+	src             blockSource
+	filledWithZeros bool // it has met a lost unit
 }
 
-// readAt fills dst with the block's bytes from off on. For a lost unit it gives zeros, and sets r.gap.
+// readAt fills dst with the block's bytes from off on. For a lost unit it gives zeros, and sets r.filledWithZeros.
 func (r *remainsReader) readAt(ctx context.Context, dst []byte, off uint64) error {
 	if err := r.src.ReadAt(ctx, dst, off); !isLost(err) {
 		return err
@@ -70,7 +82,7 @@ func (r *remainsReader) readAt(ctx context.Context, dst []byte, off uint64) erro
 	for unit := range slices.Chunk(dst, format.Unit) {
 		if err := r.src.ReadAt(ctx, unit, off); isLost(err) {
 			clear(unit)
-			r.gap = true
+			r.filledWithZeros = true
 		} else if err != nil {
 			return err
 		}

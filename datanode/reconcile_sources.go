@@ -42,26 +42,26 @@ func (o ownSource) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 
 // replicasReader reads each unit of a block from a replica that has good bytes of that unit.
 type replicasReader struct {
-	r        *reconcile
-	w        wantedBlock
-	replicas []*sourceReader // the one that has last succeeded is first
-	damaged  bool            // a replica has had bad bytes
+	reconcile *reconcile
+	block     wantedBlock
+	replicas  []*sourceReader // the one that has last succeeded is first
+	sawDamage bool            // a replica has had bad bytes
 }
 
 func (r *reconcile) readReplicas(w wantedBlock, nodes []*commonpb.Node) *replicasReader {
-	all := &replicasReader{r: r, w: w}
+	all := &replicasReader{reconcile: r, block: w}
 	for _, n := range nodes {
-		all.replicas = append(all.replicas, &sourceReader{r: r, node: n})
+		all.replicas = append(all.replicas, &sourceReader{reconcile: r, node: n})
 	}
 	return all
 }
 
-// Sums implements blockSource. It completes a.w, with which all other replicas must then agree.
+// Sums implements blockSource. It completes a.block, with which all other replicas must then agree.
 func (a *replicasReader) Sums(ctx context.Context) ([]uint32, error) {
 	if err := a.readFromOne(ctx, nil, 0); err != nil { // an empty read fetches the checksums
 		return nil, err
 	}
-	a.w = wantedBlock{a.replicas[0].w.Block, true}
+	a.block = wantedBlock{a.replicas[0].block.Block, true}
 	return a.replicas[0].sums, nil
 }
 
@@ -69,7 +69,7 @@ func (a *replicasReader) Sums(ctx context.Context) ([]uint32, error) {
 func (a *replicasReader) ReadAt(ctx context.Context, dst []byte, off uint64) error {
 	err := a.readFromOne(ctx, dst, off)
 	// If no replica has the whole range intact, each unit may still be intact on one of them.
-	mayCombineUnits := a.damaged && len(dst) > format.Unit
+	mayCombineUnits := a.sawDamage && len(dst) > format.Unit
 	if err == nil || !mayCombineUnits {
 		return err
 	}
@@ -82,32 +82,53 @@ func (a *replicasReader) ReadAt(ctx context.Context, dst []byte, off uint64) err
 	return nil
 }
 
-// readFromOne fills dst from the first replica that can do so. If all replicas fail, it returns a
-// transient error in preference to a permanent one.
-func (a *replicasReader) readFromOne(ctx context.Context, dst []byte, off uint64) (failure error) {
-	for i, s := range a.replicas {
-		var err error
-		if s.sums == nil { // the first use of this replica: its checksums must agree with the wanted block
-			s.w = a.w
-			_, err = s.Sums(ctx)
-		}
+// readFromOne fills dst with the block's bytes at off, from the first replica that can supply them.
+//
+// If all replicas fail, a transient error is returned in preference to one that says the bytes are lost. The block must
+// not be given up while a retry may succeed.
+func (a *replicasReader) readFromOne(ctx context.Context, dst []byte, off uint64) error {
+	var failure error
+	for i, replica := range a.replicas {
+		err := a.readFrom(ctx, replica, dst, off)
 		if err == nil {
-			err = s.ReadAt(ctx, dst, off)
-		}
-		if err == nil {
-			// The next read asks this replica first.
-			a.replicas = slices.Insert(slices.Delete(a.replicas, i, i+1), 0, s)
+			// Move this replica to the front, so that the next read tries it first.
+			a.replicas = slices.Insert(slices.Delete(a.replicas, i, i+1), 0, replica)
 			return nil
 		}
 		if ctx.Err() != nil {
 			return err
 		}
-		// A replica that has failed for another reason than bad or missing bytes is asked last for later blocks.
-		a.r.setSlow(s.node.GetId(), !isLost(err))
-		a.damaged = a.damaged || isUnreadable(err) // makes ReadAt try again unit by unit
+
+		a.noteFailure(replica, err)
 		if failure == nil || isLost(failure) {
-			failure = ozerr.Wrap(ozerr.Unavailable, err, "from datanode %s", s.node.GetId())
+			// Wrap keeps the code of err. Unavailable is only the default for an error without a code.
+			failure = ozerr.Wrap(ozerr.Unavailable, err, "from datanode %s", replica.node.GetId())
 		}
 	}
 	return failure
+}
+
+// readFrom fills dst from one replica. On the first use of a replica, it fetches the replica's checksums, which must
+// agree with the block that we expect.
+func (a *replicasReader) readFrom(ctx context.Context, replica *sourceReader, dst []byte, off uint64) error {
+	if replica.sums == nil {
+		replica.block = a.block
+		if _, err := replica.Sums(ctx); err != nil {
+			return err
+		}
+	}
+	return replica.ReadAt(ctx, dst, off)
+}
+
+// noteFailure records what a failed read from a replica means for later reads.
+func (a *replicasReader) noteFailure(replica *sourceReader, err error) {
+	// A corrupt or missing block says nothing about the datanode's other blocks. After any other error, the datanode is
+	// marked as slow, so that it is asked last.
+	affectsOnlyThisBlock := isLost(err)
+	a.reconcile.setSlow(replica.node.GetId(), !affectsOnlyThisBlock)
+
+	// Bad bytes or a disk error may affect only a part of the range, so ReadAt will try again in smaller pieces.
+	if isUnreadable(err) {
+		a.sawDamage = true
+	}
 }

@@ -11,34 +11,50 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// remove carries out a DeleteContainer order, unless the order is out of date. It may come from a deposed leader, or
-// may have waited for a long time. So the log stays in two cases:
-//   - om says that this datanode is in the container's replica set.
-//   - A later order repairs the log, which may then join that set. Later orders have higher ids, even across leaders.
-func (o *orders) remove(ctx context.Context, orderID uint64, id store.LogID) error {
-	c, err := o.containerAtOM(ctx, id.Container)
+// remove carries out om's order to delete a replica or shard, unless the order is out of date.
+//
+// The order may come from a deposed leader, or may have waited for a long time. So remove first makes sure that om does
+// not count on the replica now, and has not ordered its repair since.
+func (o *orders) remove(ctx context.Context, orderID uint64, replica store.LogID) error {
+	container, err := o.containerAtOM(ctx, replica.Container)
 	if err != nil {
 		return err
 	}
-	if o.s.isInReplicaSet(c, id.Shard) {
-		return ozerr.New(ozerr.InvalidRequest, "%v is not removed: this datanode is in its replica set", id)
+	if o.s.isInReplicaSet(container, replica.Shard) {
+		return ozerr.New(ozerr.InvalidRequest, "%v is not removed: this datanode is in its replica set", replica)
 	}
-	o.mu.Lock()
-	stale := orderID < o.lastRepairOrder[id]
-	o.removing[id] = !stale // no repair begins during the removal
-	o.mu.Unlock()
-	if stale {
-		err = ozerr.New(ozerr.InvalidRequest, "%v is not removed: a later order was to repair it", id)
-	} else {
-		err = o.s.set.DeleteContainer(ctx, id)
+	if !o.tryBeginRemoval(orderID, replica) {
+		return ozerr.New(ozerr.InvalidRequest, "%v is not removed: a later order was to repair it", replica)
 	}
+
+	err = o.s.store.DeleteContainer(ctx, replica)
+	o.endRemoval(orderID, replica, err)
+	return err
+}
+
+// tryBeginRemoval marks a replica as being removed, which keeps repairs from starting until endRemoval. It returns
+// false if om has ordered a repair after the removal, because om may be about to count on the repaired replica.
+func (o *orders) tryBeginRemoval(removalOrderID uint64, replica store.LogID) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	delete(o.removing, id)
-	if err == nil && o.lastRepairOrder[id] < orderID {
-		delete(o.lastRepairOrder, id)
+	if o.lastRepairOrder[replica] > removalOrderID { // later orders have higher ids, even across leaders
+		return false
 	}
-	return err
+	o.removing[replica] = true
+	return true
+}
+
+// endRemoval allows repairs of a replica again. removalErr is the result of the removal.
+func (o *orders) endRemoval(removalOrderID uint64, replica store.LogID, removalErr error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	delete(o.removing, replica)
+
+	// Once the replica is gone, its earlier repairs can be forgotten. A repair that was ordered meanwhile still counts.
+	repairWasEarlier := o.lastRepairOrder[replica] < removalOrderID
+	if removalErr == nil && repairWasEarlier {
+		delete(o.lastRepairOrder, replica)
+	}
 }
 
 // containerAtOM asks om for the current description of a container, with its replica set. The result is nil if om has

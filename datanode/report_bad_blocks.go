@@ -19,7 +19,7 @@ type blockKey struct{ container, local uint64 }
 // badBlock reports a bad block to om soon.
 func (s *Server) badBlock(id *commonpb.BlockID, why error) {
 	s.metrics.bad.Inc()
-	if s.bad.add(id, why) {
+	if s.badBlocks.add(id, why) {
 		s.heartbeatSoon()
 	}
 }
@@ -62,23 +62,29 @@ func (b *badBlocks) next() (out []*dnpb.BadBlock) {
 	return out
 }
 
-// markDelivered notes that the leader of a term has received a heartbeat with these blocks.
-func (b *badBlocks) markDelivered(list []*dnpb.BadBlock, term uint64) {
+// markDelivered records that the leader of the given term has received a heartbeat with these bad blocks. The blocks
+// move from b.unreported to b.reported, where they are kept in case the leader changes.
+func (b *badBlocks) markDelivered(delivered []*dnpb.BadBlock, term uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if term != b.term || b.reported == nil {
-		maps.Copy(b.unreported, b.reported) // a new leader must be told what the old one knew
+
+	isNewLeader := term != b.term || b.reported == nil
+	if isNewLeader {
+		maps.Copy(b.unreported, b.reported) // the new leader must be told what the old one knew
 		b.reported = map[blockKey]string{}
 		b.term = term
 	}
-	for _, x := range list {
-		key := blockKey{x.GetBlock().GetContainer(), x.GetBlock().GetLocal()}
+
+	for _, bad := range delivered {
+		key := blockKey{bad.GetBlock().GetContainer(), bad.GetBlock().GetLocal()}
 		delete(b.unreported, key)
-		// Blocks are kept for the next leader. The id 0 stands for an incomplete replica, which the comparison with
-		// om's lists reports again by itself.
-		isWholeReplica := key.local == 0
-		if !isWholeReplica && len(b.reported) < maxBad {
-			b.reported[key] = x.Reason
+		if key.local == 0 {
+			// This is not a real block, but a notice that the replica is incomplete. There is no need to keep it:
+			// comparison.handleResponse repeats such notices for each new leader.
+			continue
+		}
+		if len(b.reported) < maxBad {
+			b.reported[key] = bad.Reason
 		}
 	}
 }

@@ -23,7 +23,7 @@ func (s *Server) startUpkeep(ctx context.Context) {
 			continue
 		}
 		x := &scrubbing{dir: dir, rate: rate.NewLimiter(rate.Limit(max(s.cfg.ScrubRate, 1)), fetchStep)}
-		x.Scrubber = s.set.Scrubber(dir, x.throttle)
+		x.Scrubber = s.store.Scrubber(dir, x.throttle)
 		s.scrubs = append(s.scrubs, x)
 		s.wg.Go(func() { s.scrub(ctx, x) })
 	}
@@ -72,9 +72,9 @@ func (s *Server) compact(ctx context.Context, dir string) {
 	tick := min(time.Second, s.cfg.CompactInterval)
 	last := time.Now() // of the last regular compaction
 	for ticks.Sleep(ctx, ticks.UntilNext(tick)) {
-		compact := s.set.CompactIfShort
+		compact := s.store.CompactIfShort
 		if time.Since(last) >= s.cfg.CompactInterval {
-			compact = s.set.Compact
+			compact = s.store.Compact
 			last = time.Now()
 		}
 		freed, err := compact(ctx, dir, s.cfg.Compact, s.orders.throttle)
@@ -97,7 +97,7 @@ func (s *Server) checkDisks(ctx context.Context) {
 	lastCheckFailed := false
 	for {
 		wait := s.cfg.DiskCheckInterval
-		requests := s.set.CheckRequests()
+		requests := s.store.CheckRequests()
 		if lastCheckFailed {
 			wait = min(wait, recheckAfter)
 			requests = nil // the next check is soon anyway
@@ -105,7 +105,7 @@ func (s *Server) checkDisks(ctx context.Context) {
 		if !ticks.Wait(ctx, wait, requests) {
 			return
 		}
-		lastCheckFailed = s.set.CheckDisks(ctx)
+		lastCheckFailed = s.store.CheckDisks(ctx)
 	}
 }
 
@@ -113,7 +113,7 @@ func (s *Server) checkDisks(ctx context.Context) {
 func (s *Server) watchDisks(ctx context.Context) {
 	tick := min(hangCheckTick, s.cfg.DiskCheck.Timeout/4+time.Nanosecond) // several in each timeout, and never 0
 	for now := range ticks.Every(ctx, tick) {
-		s.set.IsolateHanging(now)
+		s.store.IsolateHanging(now)
 		if err := s.enoughDisks(); err != nil {
 			s.fail(err) // the loop goes on, because a disk that is still read may begin to hang
 		}
@@ -122,9 +122,9 @@ func (s *Server) watchDisks(ctx context.Context) {
 
 // enoughDisks returns an error if more disks have failed than the datanode tolerates.
 func (s *Server) enoughDisks() error {
-	failed, total := s.set.FailedDisks()
+	failed, total := s.store.FailedDisks()
 	if failed == 1 && total == 1 {
-		return fmt.Errorf("the disk has failed: %s", s.set.Disks()[0].Reason)
+		return fmt.Errorf("the disk has failed: %s", s.store.Disks()[0].Reason)
 	}
 	exceedsLimit := s.cfg.FailedTolerated >= 0 && failed > s.cfg.FailedTolerated // a negative value is no limit
 	if failed == total || exceedsLimit {
@@ -137,7 +137,7 @@ func (s *Server) enoughDisks() error {
 // maintain maintains the containers every second.
 func (s *Server) maintain(ctx context.Context) {
 	for now := range ticks.Every(ctx, time.Second) {
-		if err := s.set.Maintain(ctx, now); err != nil && ctx.Err() == nil {
+		if err := s.store.Maintain(ctx, now); err != nil && ctx.Err() == nil {
 			s.log.Warn().Err(err).Msg("maintaining containers failed, will retry")
 		}
 	}

@@ -23,8 +23,10 @@ const (
 	backupsDir = "om-backup"
 	// keptBackups is how many bases are kept: one may be damaged.
 	keptBackups = 2
-	// backupShare limits the copying of bases to 1/10 of the time. A base is also continued for this many intervals.
-	backupShare = 10
+	// baseRestFactor limits the copying of bases to 1/10 of the time: each copy is followed by a rest 9 times as long.
+	baseRestFactor = 9
+	// minIntervalsPerBase is the least number of backup intervals for which changes are added to the same base.
+	minIntervalsPerBase = 10
 	// sharedBackup limits the age of a backup that om made for another datanode and that is used
 	// here too: 1/10 of the interval. Backups are made that much earlier, so that none is older
 	// than the interval.
@@ -44,7 +46,7 @@ type backupAge struct {
 	every   time.Duration // between two attempts
 }
 
-func (a *backupAge) set(current time.Time, every time.Duration) {
+func (a *backupAge) reset(current time.Time, every time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.current = current
@@ -61,116 +63,158 @@ func (a *backupAge) ageIfOverdue() time.Duration {
 	return 0
 }
 
-// keepBackups copies the changes of om's metadata to this datanode at each interval, so that a cluster
-// that has lost every om can be restored from its datanodes. Copying a new base (a full export) can
-// take hours, so changes are still added to the old base meanwhile.
+// keepBackups keeps a backup of om's metadata on this datanode until ctx ends, so that a cluster that has lost every om
+// can be restored from its datanodes.
+//
+// A backup is a full export, called the base, followed by files of changes. This loop adds the changes. Copying a new
+// base can take hours, so it is left to a second goroutine.
 func (s *Server) keepBackups(ctx context.Context) {
-	// om may hand out a backup that it made for another datanode up to a tenth of the interval ago. The pause is
-	// shorter by that tenth, so that the backup here never gets older than the interval.
-	pause := s.cfg.OMBackup - s.cfg.OMBackup/sharedBackup
-	s.backup.set(time.Now(), pause) // whether the backup is overdue counts from this start
+	interval := s.effectiveBackupInterval()
+	s.backupAge.reset(time.Now(), interval) // a datanode that has just started is not late with its backup
 	if chain, err := ombackup.Newest(s.backupsDir()); err == nil {
-		s.lastBackup.CompareAndSwap(nil, &chain)
+		s.lastBackup.CompareAndSwap(nil, &chain) // left by an earlier run
 	}
 	s.measureBackups()
-	baseDue := make(chan struct{})
-	baseCopied := make(chan struct{}, 1)
-	var bases sync.WaitGroup
-	defer bases.Wait()
-	bases.Go(func() { s.keepBases(ctx, pause, baseDue, baseCopied) })
-	for ticks.Wait(ctx, pause, baseCopied) {
+
+	requestBase := make(chan struct{})   // unbuffered: requests are dropped while keepBases is busy
+	baseCopied := make(chan struct{}, 1) // wakes the loop below, to add the changes made during the copy
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { s.keepBases(ctx, interval, requestBase, baseCopied) })
+
+	for ticks.Wait(ctx, interval, baseCopied) {
 		isBaseDue, err := s.copyChanges(ctx)
-		if isBaseDue || errors.Is(err, ombackup.ErrNeedsBase) {
-			signal(baseDue) // unless one is being copied
+		if errors.Is(err, ombackup.ErrNeedsBase) {
+			// There is no base to add changes to. keepBases will copy one, and record the result of this round.
+			signal(requestBase)
+			continue
 		}
-		if !errors.Is(err, ombackup.ErrNeedsBase) { // otherwise keepBases records the result
-			s.noteBackup(ctx, pause, err)
+		if isBaseDue {
+			signal(requestBase)
 		}
+		s.noteBackup(ctx, interval, err)
 	}
 }
 
-// keepBases copies a base (a full export of om's metadata) when due receives, or when the periodic verification finds
-// the backup damaged or missing. It signals each new base on copied. pause is the time between two backups.
-func (s *Server) keepBases(ctx context.Context, pause time.Duration, due <-chan struct{}, copied chan<- struct{}) {
-	// The first verification comes early, because the datanode may be restarted more often than the regular one is due.
-	verifyAfter := pause
-	rest := time.Duration(0)
+// effectiveBackupInterval returns the time between two backups of om's metadata.
+//
+// om may hand out a slightly stale backup that it has made for another datanode. We make up for that by asking earlier,
+// so that our backup never gets older than the configured interval.
+func (s *Server) effectiveBackupInterval() time.Duration {
+	configured := s.cfg.OMBackup
+	maxStaleness := configured / sharedBackup
+	return configured - maxStaleness
+}
+
+// keepBases copies a new base (a full export of om's metadata) whenever one is requested, or a periodic verification
+// finds the backup damaged or missing. It announces each new base on copied, and returns when ctx ends.
+func (s *Server) keepBases(ctx context.Context, backupInterval time.Duration, requests <-chan struct{},
+	copied chan<- struct{}) {
+	// The first verification comes early. Otherwise a datanode that restarts often would never get to it.
+	verifyAfter := backupInterval
+	var rest time.Duration // keeps one copy from following right after another
 	for ticks.Sleep(ctx, rest) {
-		verifyDue := time.After(verifyAfter)
-		verifyAfter = backupVerifyInterval
 		select {
 		case <-ctx.Done():
 			return
-		case <-due:
-		case <-verifyDue:
-			if s.verifyBackup() == nil {
+		case <-requests:
+			rest = s.renewBase(ctx, backupInterval, copied)
+		case <-time.After(verifyAfter):
+			if err := s.verifyBackup(); err != nil {
+				rest = s.renewBase(ctx, backupInterval, copied)
+			} else {
 				rest = 0
-				continue
 			}
 		}
-		start := time.Now()
-		path, err := s.copyBase(ctx)
-		s.noteBackup(ctx, pause, err)
-		// Bases take at most a tenth of the time: a copy of one minute is followed by nine minutes of rest.
-		rest = max(pause/2, (backupShare-1)*time.Since(start))
-		if path == "" { // no base was copied, so the next attempt must not be too far away
-			rest = min(rest, longestBackOff)
-		} else {
-			s.log.Debug().Str("file", path).Dur("took", time.Since(start)).Msg("copied the metadata")
-			signal(copied)
-		}
+		verifyAfter = backupVerifyInterval
 	}
 }
 
-// scrubBackup answers "dn.ScrubBackup". It verifies this datanode's backup of om's metadata, and copies a new base if
-// the backup is damaged or missing.
+// renewBase makes one attempt to copy a full export of om's metadata, and signals copied if it gets one. It returns how
+// long the caller must rest before the next attempt.
+func (s *Server) renewBase(ctx context.Context, backupInterval time.Duration, copied chan<- struct{}) time.Duration {
+	start := time.Now()
+	path, err := s.copyBase(ctx)
+	s.noteBackup(ctx, backupInterval, err)
+
+	// Exports may take up a tenth of the time, so a copy of one minute is followed by nine minutes of rest.
+	minRest := backupInterval / 2 // applies however quick the attempt was
+	rest := max(minRest, baseRestFactor*time.Since(start))
+
+	// Only the path tells whether we got an export: copyBase returns no error if the disks are too full to try.
+	if path == "" {
+		return min(rest, longestBackOff)
+	}
+	s.log.Debug().Str("file", path).Dur("took", time.Since(start)).Msg("copied the metadata")
+	signal(copied)
+	return rest
+}
+
+// scrubBackup answers "dn.ScrubBackup". It verifies this datanode's backup of om's metadata, and copies a new full
+// export if the backup is damaged or missing.
 func (s *Server) scrubBackup(ctx context.Context, req *dnpb.ScrubBackupRequest) (*dnpb.ScrubBackupResponse, error) {
-	// This call needs a token for container 0, which does not exist.
-	use := blocktoken.Use{Block: &commonpb.BlockID{}, Container: true}
+	// Every token is issued for some container, but this request concerns none. By convention, om authorizes it with a
+	// token for the unused container id 0.
+	use := blocktoken.Use{Block: &commonpb.BlockID{Container: 0}, Container: true}
 	if err := cmp.Or(s.checkNode(req.GetNode()), s.guard.allow(ctx, req.GetToken(), use)); err != nil {
 		return nil, err
 	}
-	damage := s.verifyBackup()
-	if damage == nil {
+
+	verifyErr := s.verifyBackup()
+	if verifyErr == nil {
 		return &dnpb.ScrubBackupResponse{}, nil
 	}
-	_, err := s.copyBase(ctx)
-	if err == nil && errors.Is(damage, errNoBackup) { // the first backup was not due yet
+
+	_, copyErr := s.copyBase(ctx)
+	if copyErr == nil && errors.Is(verifyErr, errNoBackup) {
+		// Nothing was damaged. The first backup had simply not been due yet.
 		return &dnpb.ScrubBackupResponse{}, nil
 	}
-	replaced := err == nil && s.verifyBackup() == nil
-	return &dnpb.ScrubBackupResponse{Damage: errors.Join(damage, err).Error(), Replaced: replaced}, nil
+	replaced := copyErr == nil && s.verifyBackup() == nil
+	return &dnpb.ScrubBackupResponse{Damage: errors.Join(verifyErr, copyErr).Error(), Replaced: replaced}, nil
 }
 
 // errNoBackup means that this datanode has had no backup since its start.
 var errNoBackup = errors.New("there is no backup")
 
-// verifyBackup reads the newest base and all its changes. It returns the damage, or errNoBackup.
+// verifyBackup reads all files of the newest backup of om's metadata, and returns an error that describes any damage.
+// It returns errNoBackup if no backup has been made yet.
 func (s *Server) verifyBackup() error {
 	dir := s.backupsDir()
-	if dir == "" || s.cfg.OMBackup == 0 {
+	if dir == "" || s.cfg.OMBackup == 0 { // no disk has space for backups, or they are switched off
 		return nil
 	}
+
 	lastSeen := s.lastBackup.Load()
-	chain, err := ombackup.Newest(dir)
+	newest, err := ombackup.Newest(dir)
 	if err == nil {
-		err = chain.Verify()
+		err = newest.Verify()
 	}
-	// If the newest files were deleted, the rest still looks like a valid backup. So the files last seen must exist.
-	if lastSeen != nil && filepath.Dir(lastSeen.Base.Path) == dir {
-		_, baseErr := os.Stat(lastSeen.Base.Path)
-		_, changesErr := os.Stat(lastSeen.Last.Path)
-		err = cmp.Or(baseErr, changesErr, err)
+	// If someone has deleted the latest files, the rest still looks like a valid backup. So check for that separately.
+	err = cmp.Or(checkBackupStillExists(lastSeen, dir), err)
+	if err == nil {
+		s.lastBackup.CompareAndSwap(lastSeen, &newest)
+		return nil
 	}
-	switch {
-	case err == nil:
-		s.lastBackup.CompareAndSwap(lastSeen, &chain)
-	case errors.Is(err, ombackup.ErrNeedsBase) && !errors.Is(err, ombackup.ErrDamaged):
+
+	// Newest returns ErrNeedsBase both for an empty folder and for a damaged backup. Only the latter adds ErrDamaged.
+	isFolderEmpty := errors.Is(err, ombackup.ErrNeedsBase) && !errors.Is(err, ombackup.ErrDamaged)
+	if isFolderEmpty {
 		return errNoBackup
-	default:
-		s.log.Error().Err(err).Msg("this datanode's backup of the metadata is damaged, so it copies a new one")
 	}
+	s.log.Error().Err(err).Msg("this datanode's backup of the metadata is damaged, so it copies a new one")
 	return err
+}
+
+// checkBackupStillExists returns an error if the first or the last file of a backup has disappeared from dir. It
+// ignores a backup that is nil or was stored in another folder.
+func checkBackupStillExists(backup *ombackup.Chain, dir string) error {
+	if backup == nil || filepath.Dir(backup.Base.Path) != dir {
+		return nil
+	}
+	_, firstErr := os.Stat(backup.Base.Path)
+	_, lastErr := os.Stat(backup.Last.Path)
+	return cmp.Or(firstErr, lastErr)
 }
 
 // describeBackup returns the newest backup for heartbeats, or nil.
@@ -186,7 +230,7 @@ func (s *Server) describeBackup() *dnpb.MetadataBackup {
 // measureBackups records the size of the backups for heartbeats, which must not wait for a disk.
 func (s *Server) measureBackups() {
 	var bytes uint64
-	for _, d := range s.set.Disks() {
+	for _, d := range s.store.Disks() {
 		if !d.Failed {
 			bytes += dirsize.Of(filepath.Join(d.Path, backupsDir))
 		}
@@ -194,47 +238,58 @@ func (s *Server) measureBackups() {
 	s.backupBytes.Store(bytes)
 }
 
-// noteBackup records the result of an attempt to copy the metadata, for heartbeats and the log.
-func (s *Server) noteBackup(ctx context.Context, pause time.Duration, err error) {
+// noteBackup records the result of an attempt to back up om's metadata. It updates the size and the age of the backup,
+// which heartbeats report. interval is the time between two backups, and determines when the backup is overdue.
+func (s *Server) noteBackup(ctx context.Context, interval time.Duration, backupErr error) {
 	s.measureBackups()
-	if err == nil {
-		s.backup.set(time.Now(), pause)
-	} else if ctx.Err() == nil {
-		s.log.Warn().Err(err).Msg("copy the metadata to this datanode, will retry")
-		s.set.NoteError(err)
+	if backupErr == nil {
+		s.backupAge.reset(time.Now(), interval)
+		return
 	}
+	if ctx.Err() != nil { // the datanode is stopping
+		return
+	}
+	s.log.Warn().Err(backupErr).Msg("copy the metadata to this datanode, will retry")
+	s.store.NoteError(backupErr) // after an I/O error, the store checks its disks
 }
 
-// copyChanges brings the backup of om's metadata up to date. A backup is a chain: a base (a full export), followed by
-// files of changes. copyChanges adds such files until the chain has all that om had acknowledged before the call. It
-// reports whether a new base is due. It does nothing if no disk has space for backups.
+// copyChanges brings the backup of om's metadata up to date.
+//
+// A backup is a chain of files: a base (a full export), followed by files of changes. copyChanges adds files until the
+// chain has everything that om had acknowledged before the call. isBaseDue reports that the chain has grown so long
+// that a new one should be started.
 func (s *Server) copyChanges(ctx context.Context) (isBaseDue bool, err error) {
 	dir := s.backupsDir()
-	if dir == "" {
+	if dir == "" { // no disk has space for backups
 		return false, nil
 	}
 	chain, err := ombackup.Newest(dir)
 	if err != nil {
 		return false, err
 	}
+
 	oms, acknowledged := s.backupSources(ctx)
 	for {
-		want := &ompb.GetBackup{AtLeast: acknowledged, Have: chain.Last.Index, Term: chain.Last.Term,
+		request := &ompb.GetBackup{AtLeast: acknowledged, Have: chain.Last.Index, Term: chain.Last.Term,
 			Cluster: chain.Last.Cluster, Recovery: chain.Last.Recovery}
-		path, h, err := s.fetchBackup(ctx, oms, want, chain.Dir())
+		path, header, err := s.fetchBackup(ctx, oms, request, chain.Dir())
 		if err != nil {
 			return false, err
 		}
 		if path == "" { // there is nothing new
 			return false, nil
 		}
-		chain.Last = ombackup.File{Path: path, Header: h}
+		chain.Last = ombackup.File{Path: path, Header: header}
 		s.lastBackup.Store(new(chain))
-		if h.Index >= acknowledged {
-			// A base is continued for at least backupShare intervals.
-			return chain.NewBaseDue(backupShare * s.cfg.OMBackup), nil
+		if header.Index >= acknowledged {
+			break
 		}
 	}
+
+	// A chain must span a minimum time before it is replaced, so that an operator can go back that far.
+	backupInterval := s.cfg.OMBackup
+	minSpan := minIntervalsPerBase * backupInterval
+	return chain.NewBaseDue(minSpan), nil
 }
 
 // copyBase fetches a full export of om's metadata, and returns its path, or "" if no disk has space for backups.
@@ -261,16 +316,19 @@ func (s *Server) copyBase(ctx context.Context) (string, error) {
 	return path, ombackup.Prune(dir, keptBackups)
 }
 
-// backupSources returns the oms that answer, and the raft index that the leader has acknowledged.
-func (s *Server) backupSources(ctx context.Context) ([]ombackup.Source, uint64) {
-	var oms []ombackup.Source
-	for _, l := range s.links {
-		if om, ok := l.om.(ombackup.Source); ok {
-			oms = append(oms, om)
+// backupSources asks all oms for their state, and returns those that can serve a backup now. It also returns the raft
+// index that the leader has acknowledged, which an up-to-date backup must reach.
+func (s *Server) backupSources(ctx context.Context) (available []ombackup.Source, acknowledged uint64) {
+	var candidates []ombackup.Source
+	for _, link := range s.links {
+		if om, ok := link.om.(ombackup.Source); ok {
+			candidates = append(candidates, om)
 		}
 	}
-	oms, acknowledged, _ := ombackup.Sources(ctx, oms)
-	return oms, acknowledged
+	// The third result says whether a leader has answered. If none has, acknowledged is 0, and the backup simply takes
+	// what the followers have.
+	available, acknowledged, _ = ombackup.Sources(ctx, candidates)
+	return available, acknowledged
 }
 
 // fetchBackup fetches a file from the first om that can give it.
@@ -292,7 +350,7 @@ func (s *Server) fetchBackup(ctx context.Context, oms []ombackup.Source, want *o
 
 // backupsDir returns the folder for backups on the first disk that works and has space, "" if there is none.
 func (s *Server) backupsDir() string {
-	for _, d := range s.set.Disks() {
+	for _, d := range s.store.Disks() {
 		if !d.Failed && d.Remaining >= ombackup.MinFree {
 			return filepath.Join(d.Path, backupsDir)
 		}

@@ -12,7 +12,7 @@ func TestOldBackup(t *testing.T) {
 		t.Error("a datanode that keeps no backups reports an old one")
 	}
 	for age, late := range map[time.Duration]bool{5 * time.Minute: false, 14 * time.Minute: false, time.Hour: true} {
-		a.set(time.Now().Add(-age), 5*time.Minute)
+		a.reset(time.Now().Add(-age), 5*time.Minute)
 		if got := a.ageIfOverdue(); (got > 0) != late || late && got < age {
 			t.Errorf("after %v: %v", age, got)
 		}

@@ -25,7 +25,7 @@ func (s *Server) statusPage() http.HandlerFunc {
 
 // status returns the data of the page.
 func (s *Server) status() map[string]any {
-	containers, _, _ := s.set.Reports(0)
+	containers, _, _ := s.store.Reports(0)
 	slices.SortStableFunc(containers, func(a, b *dnpb.ContainerReport) int {
 		return strings.Compare(b.State.String(), a.State.String()) // reverse alphabetical: UNHEALTHY comes first
 	})
@@ -34,8 +34,8 @@ func (s *Server) status() map[string]any {
 		notReady = err.Error()
 	}
 	return map[string]any{
-		"Node": s.id.node, "Cluster": s.cluster(), "Host": s.host, "Address": s.rpcAddr, "NotReady": notReady,
-		"Version": version.Get().Version, "Disks": s.set.Disks(), "Total": len(containers),
+		"Node": s.id.node, "Cluster": s.joinedCluster(), "Host": s.host, "Address": s.rpcAddr, "NotReady": notReady,
+		"Version": version.Get().Version, "Disks": s.store.Disks(), "Total": len(containers),
 		"Containers": containers[:min(len(containers), maxShown)],
 		"Kind":       func(shard uint32) string { return dnpb.Shard(shard).String() },
 	}

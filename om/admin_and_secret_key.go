@@ -22,30 +22,45 @@ const secretKeyName = "secret.key"
 // keys were lost. A path is "" if its file already existed or its key has been verified.
 type newKeyFiles struct{ admin, secret string }
 
-// openKeyFiles reads or creates the admin key and the secret key of secure mode. In any mode, it notes the content of
-// the SSE key file, so that scrubFiles can detect damage later.
+// openKeyFiles loads the two keys of secure mode, the admin key and the secret key, and generates them if their files
+// are missing. In any mode, it remembers the content of the SSE key file, so that scrubFiles can detect damage later.
 func (s *Server) openKeyFiles() error {
-	err := s.rememberKeyFile(s.cfg.SSEKeyFile)
-	if err != nil || !s.cfg.Secure {
+	if err := s.rememberKeyFile(s.cfg.SSEKeyFile); err != nil {
 		return err
 	}
-	s.admin, s.newKeyFiles.admin, err = readKeyFile(s, s.cfg.AdminKeyFile, adminkey.FileName, keyfile.LoadOrCreate)
-	if err != nil {
+	if !s.cfg.Secure {
+		return nil
+	}
+	if err := s.loadAdminKey(); err != nil {
 		return fmt.Errorf("om: admin key: %w", err)
 	}
-	if len(s.cfg.Peers) > 1 {
-		// newKeyFiles lists generated keys that have yet to be verified, because they may stand in for lost ones. In a
-		// group, the admin key needs no such test: peers connect only with the right key, so an election proves it.
-		s.newKeyFiles.admin = ""
-	}
+
+	// There are several secret keys while the key is being rotated. The first one encrypts, the others only decrypt.
 	keys, err := s.secretKeys()
 	if err != nil {
 		return fmt.Errorf("om: secret key: %w", err)
 	}
-	s.secret = slices.Concat(keys...)
-	// The first key encrypts. The others only decrypt.
+	s.rawSecretKeys = slices.Concat(keys...)
 	s.secrets.Sealer, err = secrets.NewSealer(keys[0], keys[1:]...)
 	return err
+}
+
+// loadAdminKey reads the admin key into s.adminKey, and generates the key if its file is missing.
+//
+// Generating a key is right for a new cluster, but wrong if the file was merely lost. So the path of a generated file
+// is noted in s.newKeyFiles, and checkKeyFiles later finds out which is the case.
+func (s *Server) loadAdminKey() error {
+	key, generatedFile, err := readKeyFile(s, s.cfg.AdminKeyFile, adminkey.FileName, keyfile.LoadOrCreate)
+	s.adminKey = key
+	s.newKeyFiles.admin = generatedFile
+	if err != nil {
+		return err
+	}
+	if len(s.cfg.Peers) > 1 {
+		// A group needs no such check: peers connect only with the right key, so winning an election proves the key.
+		s.newKeyFiles.admin = ""
+	}
+	return nil
 }
 
 func (s *Server) secretKeys() (keys [][]byte, err error) {

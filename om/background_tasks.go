@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
@@ -15,87 +16,122 @@ import (
 // never is the interval of a task that runs only once per term, and whenever its Due function returns true.
 const never = time.Duration(math.MaxInt64 / 4)
 
+// The lanes that several tasks share. The tasks of one lane run one after the other.
+const (
+	containersLane = "containers"
+	rowsLane       = "rows"
+	expiryLane     = "lifecycle"
+)
+
 // backgroundTasks returns all background work of the leader, except the delivery of events.
+//
+// Tasks with the same Lane take turns, and different lanes run in parallel. A task runs at the interval Every (by
+// default at every tick), and also whenever Due returns true. Long exempts a task from the usual deadline.
 func (s *Server) backgroundTasks() []*tasks.Task {
-	// The tasks of one lane run one after the other.
-	const (
-		containers = "containers"
-		rows       = "rows"
-		rules      = "lifecycle"
-		missing    = "missing objects"
-	)
-	cleanup := s.cfg.Lifecycle.UploadInterval
+	countMissing := func(ctx context.Context, leader *leaderState) error { return leader.repair.WatchMissing(ctx) }
+	// checkStore itself decides whether a scheduled check is due, so it is polled at least once a minute.
+	checkPollInterval := min(time.Minute, cmp.Or(s.cfg.CheckInterval, never))
+
+	otherTasks := []*tasks.Task{
+		{
+			Name: "count missing objects", Lane: "missing objects", Batch: s.asLeader(countMissing),
+			Every: time.Second, Long: true,
+		},
+		{
+			Name: "delete freed blocks", Lane: containersLane, Batch: s.asLeader(s.deleteFreed),
+			Every: s.cfg.Blocks.DeleteInterval, Due: s.deletionIsUrgent, Oldest: s.deletionBacklog,
+		},
+		{
+			Name: "check the store", Lane: "check", Batch: s.asLeader(s.checkStore),
+			Every: checkPollInterval, Due: s.checkIsRequested, Long: true,
+		},
+		{Name: "count uses of keys", Lane: "keys", Batch: s.asLeader(s.countKeyUses), Long: true},
+		{Name: "keep history", Lane: rowsLane, Batch: s.history.Batch},
+		{Name: "measure shared history", Lane: rowsLane, Batch: s.history.MeasureSharing, Long: true},
+		{
+			Name: "trim events", Lane: rowsLane, Batch: s.asLeader(s.trimEvents),
+			Every: s.cfg.Blocks.DeleteInterval,
+		},
+	}
+	return slices.Concat(s.datanodeTasks(), otherTasks, s.expiryTasks())
+}
+
+// datanodeTasks returns the background tasks that keep the datanodes and their containers usable. The tasks share a
+// lane, which means that they take turns. All but the repair run at every tick.
+func (s *Server) datanodeTasks() []*tasks.Task {
+	closeContainers := func(ctx context.Context, leader *leaderState) error {
+		return leader.blocks.CloseContainers(ctx)
+	}
+	renewTokenKeys := func(ctx context.Context, leader *leaderState) error { return leader.tokens.Renew(ctx) }
+
+	return []*tasks.Task{
+		{Name: "watch datanodes", Lane: containersLane, Batch: s.asLeader(s.watchDatanodes)},
+		{Name: "close containers", Lane: containersLane, Batch: s.asLeader(closeContainers)},
+		{Name: "renew token keys", Lane: containersLane, Batch: s.asLeader(renewTokenKeys)},
+		{
+			Name: "repair replicas", Lane: containersLane, Batch: s.asLeader(s.repairReplicas),
+			Every: never, Due: s.repairIsDue, // no fixed interval: the repair manager says when to run
+			Oldest: s.oldestRepair,
+		},
+	}
+}
+
+// expiryTasks returns the background tasks that delete things because of their age. The tasks share a lane, which means
+// that they take turns.
+func (s *Server) expiryTasks() []*tasks.Task {
+	cleanupInterval := s.cfg.Lifecycle.UploadInterval
+	// If uploads expire quickly, look for them more often: four times per expiry period, up to once a minute.
+	abortInterval := min(cleanupInterval, max(s.cfg.Lifecycle.UploadExpiry/4, time.Minute))
+
 	all := []*tasks.Task{
-		{Name: "watch datanodes", Lane: containers, Batch: s.inTerm(s.watchDatanodes)},
-		{Name: "close containers", Lane: containers, Batch: s.inTerm(func(ctx context.Context, t *leaderState) error {
-			return t.blocks.CloseContainers(ctx)
-		})},
-		{Name: "renew token keys", Lane: containers, Batch: s.inTerm(func(ctx context.Context, t *leaderState) error {
-			return t.tokens.Renew(ctx)
-		})},
 		{
-			Name: "repair replicas", Lane: containers, Batch: s.inTerm(s.repairReplicas),
-			Every: never, Due: s.repairIsDue, Oldest: s.oldestRepair,
+			Name: "abort expired uploads", Lane: expiryLane, Every: abortInterval,
+			Batch: s.whenSafeToExpire(s.lifecycle.AbortExpiredUploads),
 		},
 		{
-			Name: "count missing objects", Lane: missing, Every: time.Second, Long: true,
-			Batch: s.inTerm(func(ctx context.Context, t *leaderState) error { return t.repair.WatchMissing(ctx) }),
+			Name: "prune results", Lane: expiryLane, Every: cleanupInterval,
+			Batch: s.whenSafeToExpire(s.pruneResults),
 		},
-		{
-			Name: "delete freed blocks", Lane: containers, Batch: s.inTerm(s.deleteFreed),
-			Every: s.cfg.Blocks.DeleteInterval, Due: s.deletionIsUrgent, Oldest: s.oldestFreed,
-		},
-		{
-			Name: "check the store", Lane: "check", Batch: s.inTerm(s.checkStore), Long: true,
-			Every: min(time.Minute, cmp.Or(s.cfg.CheckInterval, never)), Due: s.checkIsRequested,
-		},
-		{Name: "count uses of keys", Lane: "keys", Batch: s.inTerm(s.countKeyUses), Long: true},
-		{Name: "keep history", Lane: rows, Batch: s.history.Batch},
-		{Name: "measure shared history", Lane: rows, Batch: s.history.MeasureSharing, Long: true},
-		{Name: "trim events", Lane: rows, Batch: s.inTerm(s.trimEvents), Every: s.cfg.Blocks.DeleteInterval},
-		{
-			Name: "abort expired uploads", Lane: rules, Batch: s.byDate(s.lifecycle.AbortExpiredUploads),
-			Every: min(cleanup, max(s.cfg.Lifecycle.UploadExpiry/4, time.Minute)),
-		},
-		{Name: "prune results", Lane: rules, Batch: s.byDate(s.pruneResults), Every: cleanup},
 	}
 	if s.cfg.Lifecycle.Enabled {
 		all = append(all, &tasks.Task{
-			Name: "apply lifecycle rules", Lane: rules, Batch: s.byDate(s.applyRules), Every: s.cfg.Lifecycle.Period(),
-			Long: true,
+			Name: "apply lifecycle rules", Lane: expiryLane, Every: s.cfg.Lifecycle.Period(),
+			Batch: s.whenSafeToExpire(s.applyRules),
+			Long:  true, // exempt from the usual deadline
 		})
 	}
 	return all
 }
 
-// batch is tasks.Task.Batch.
-type batch = func(context.Context) (more bool, err error)
+// taskFunc is tasks.Task.Batch.
+type taskFunc = func(context.Context) (more bool, err error)
 
-// inTerm returns a batch that calls f once the leader has prepared its term.
-func (s *Server) inTerm(f func(context.Context, *leaderState) error) batch {
-	return func(ctx context.Context) (bool, error) {
-		t, err := s.leader(ctx)
+// asLeader adapts a function that needs the leader's in-memory state to the signature of a background task. The
+// function does all its work in one call, so the task never reports that there is more to do.
+func (s *Server) asLeader(work func(context.Context, *leaderState) error) taskFunc {
+	return func(ctx context.Context) (more bool, err error) {
+		leader, err := s.leader(ctx)
 		if err != nil {
 			return false, err
 		}
-		return false, f(ctx, t)
+		return false, work(ctx, leader)
 	}
 }
 
-// byDate wraps a task that deletes what has expired. The task waits while the clock may be wrong, and does nothing
-// while the store is paused after a restore.
-func (s *Server) byDate(f func(context.Context, *raftnode.Node) (bool, error)) batch {
-	return func(ctx context.Context) (bool, error) {
+// whenSafeToExpire wraps a background task that deletes expired things. The task runs only if this om leads, its clock
+// can be trusted, and the store is not paused after a restore. The result more says that further expired things remain.
+func (s *Server) whenSafeToExpire(expire func(context.Context, *raftnode.Node) (more bool, err error)) taskFunc {
+	return func(ctx context.Context) (more bool, err error) {
 		if _, err := s.leader(ctx); err != nil {
 			return false, err
 		}
-		if !s.member.Clocks.Good() {
+		if !s.member.Clocks.Good() { // a wrong clock could delete things before their time
 			return false, tasks.ErrNotYet
 		}
 		if paused, err := raftnode.Read(s.node, state.Paused); paused || err != nil {
 			return false, err
 		}
-		return f(ctx, s.node)
+		return expire(ctx, s.node)
 	}
 }
 
@@ -133,25 +169,27 @@ func (s *Server) deleteFreed(ctx context.Context, t *leaderState) error {
 	return t.blocks.DeleteFreed(ctx, time.Now(), s.member.Clocks.Lag())
 }
 
-// oldestFreed returns how long ago the grace period of the oldest freed block has ended. The time before this
-// term does not count, because the store may have been switched off. Nor does time that the clocks have not confirmed.
-func (s *Server) oldestFreed() time.Duration {
-	t := s.currentTerm()
-	if t == nil {
+// deletionBacklog returns for how long the deletion of the oldest freed block has been overdue. A freed block is due
+// when its grace period ends. The result is zero or negative if no block is overdue.
+func (s *Server) deletionBacklog() time.Duration {
+	leader := s.currentTerm()
+	if leader == nil {
 		return 0
 	}
-	age, _ := raftnode.Read(s.node, func(tx *table.Txn) time.Duration { // 0 after an error
-		for _, row := range table.Deleted.Scan(tx, nil, nil) {
-			// The oldest row comes first. A block that is still in use is never deleted, so it is skipped here; the
-			// status reports it as a contradiction.
-			if !state.UseOf(tx, row.Id).InUse() {
-				return time.Since(time.Unix(0, row.DeletedNs)) - s.cfg.Blocks.DeleteGrace
+	overdue, _ := raftnode.Read(s.node, func(tx *table.Txn) time.Duration { // 0 after an error
+		for _, freed := range table.Deleted.Scan(tx, nil, nil) { // oldest first
+			if state.UseOf(tx, freed.Id).InUse() {
+				continue // such a block is never deleted, and the status reports it separately
 			}
+			return time.Since(time.Unix(0, freed.DeletedNs)) - s.cfg.Blocks.DeleteGrace
 		}
 		return 0
 	})
-	// Lag is how far this om's clock may be ahead.
-	return min(age-s.member.Clocks.Lag(), time.Since(t.since))
+
+	// The true time may lag behind this machine's clock. Deletions wait that much longer, to be safe.
+	overdue -= s.member.Clocks.Lag()
+	// The time before this om became the leader does not count, because the store may have been switched off.
+	return min(overdue, time.Since(leader.since))
 }
 
 func (s *Server) trimEvents(ctx context.Context, _ *leaderState) error {

@@ -49,23 +49,30 @@ func (s *Server) completeReplication(ctx context.Context, replication, scheme *s
 	return nil
 }
 
-// catchUpWithGrowth gives the default redundancy to an undeleted bucket that has missed the growth of its store from
-// one disk to several. A single copy that somebody has chosen has the scheme "none", and stays.
-func (s *Server) catchUpWithGrowth(ctx context.Context, b *ompb.BucketInfo) error {
-	hasOneCopyByDefault := b.Replication == ompb.ReplicationOne && b.Scheme != ompb.SchemeNone
+// catchUpWithGrowth raises a bucket that has just been undeleted from a single copy to the store's default redundancy.
+//
+// When a store grows from one disk to several, its buckets are made redundant. A bucket that was deleted at that time
+// has missed the change.
+func (s *Server) catchUpWithGrowth(ctx context.Context, bucket *ompb.BucketInfo) error {
+	// SchemeNone means that somebody has chosen the single copy on purpose.
+	hasOneCopyByDefault := bucket.Replication == ompb.ReplicationOne && bucket.Scheme != ompb.SchemeNone
 	if !hasOneCopyByDefault || s.cfg.Blocks.Replication == 1 {
 		return nil
 	}
-	config := &ompb.ReplicationConfig{Scheme: cmp.Or(b.Scheme, s.cfg.Repair.Scheme)}
+
+	// Replication is left empty, so that s.write fills in the store's default number of copies.
+	config := &ompb.ReplicationConfig{Scheme: cmp.Or(bucket.Scheme, s.cfg.Repair.Scheme)}
 	req := ompb.New(&ompb.SetBucket{
-		Ref:    &ompb.BucketRef{Volume: b.Volume, Bucket: b.Name},
+		Ref:    &ompb.BucketRef{Volume: bucket.Volume, Bucket: bucket.Name},
 		Change: &ompb.SetBucket_ReplicationConfig{ReplicationConfig: config},
 	})
 	req.User = ompb.StoreActor
 	resp, err := s.write(ctx, req)
 	if err = cmp.Or(err, ozerr.FromProto(resp.GetError())); err != nil {
+		// A bucket is undeleted without its objects. Bringing those back is a later step, which this error prevents.
 		return ozerr.Wrap(ozerr.CodeOf(err), err, `bucket %s is back, but is empty and has only one copy: `+
-			`run "ozone sh bucket set-replication-config /%s/%[1]s -t EC -r auto" and "ozone undo"`, b.Name, b.Volume)
+			`run "ozone sh bucket set-replication-config /%s/%[1]s -t EC -r auto" and "ozone undo"`,
+			bucket.Name, bucket.Volume)
 	}
 	return nil
 }

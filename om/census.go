@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/rpc"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
@@ -42,8 +41,8 @@ func (a answers) silentServers() (ids []string) {
 	return ids
 }
 
-// mayFail returns how many disks, machines and racks may fail now, and what the servers have answered.
-func (s *Server) mayFail(ctx context.Context, t *leaderState) (*ompb.Safety, answers, error) {
+// faultTolerance returns how many disks, machines and racks may fail now, and what the servers have answered.
+func (s *Server) faultTolerance(ctx context.Context, t *leaderState) (*ompb.Safety, answers, error) {
 	began := time.Now()
 	for attempt := 1; ; attempt++ {
 		census, oms, err := s.takeCensus(ctx, t, withoutTestWrites)
@@ -64,133 +63,184 @@ func (s *Server) mayFail(ctx context.Context, t *leaderState) (*ompb.Safety, ans
 	}
 }
 
-// mayFailForMetrics returns how many disks, machines and racks may fail now, or nil if this om does not lead.
-func (s *Server) mayFailForMetrics() *ompb.Safety {
+// faultToleranceForMetrics returns how many disks, machines and racks may fail now, or nil if this om does not lead.
+func (s *Server) faultToleranceForMetrics() *ompb.Safety {
 	t := s.currentTerm()
 	if t == nil || !s.isOpen() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, 2*probeTimeout)
 	defer cancel()
-	result, _, err := s.mayFail(ctx, t)
+	result, _, err := s.faultTolerance(ctx, t)
 	if err != nil {
 		return safety.Unknown()
 	}
 	return result
 }
 
-// checkStop answers CheckStop.
-func (s *Server) checkStop(ctx context.Context, t *leaderState, req *ompb.CheckStop) (*ompb.Response, error) {
+// checkStop tells an operator whether the servers in req.Names can be stopped now without making data or a service
+// unavailable. It decides on the basis of a census: a fresh survey of which servers work, and which copies they hold.
+func (s *Server) checkStop(ctx context.Context, leader *leaderState, req *ompb.CheckStop) (*ompb.Response, error) {
+	// takeCensus probes only oms and datanodes. Meanwhile, wait for the running gateways to announce themselves.
 	var gateways []safety.Server
-	var waiting sync.WaitGroup
-	waiting.Go(func() { gateways = t.gateways.Await(ctx, t.since) })
-	census, _, err := s.takeCensus(ctx, t, withTestWrites)
-	waiting.Wait()
+	var wg sync.WaitGroup
+	wg.Go(func() { gateways = leader.gateways.Await(ctx, leader.since) })
+	census, _, err := s.takeCensus(ctx, leader, withTestWrites)
+	wg.Wait()
 	if err != nil {
 		return nil, err
 	}
+
 	census.AddGateways(gateways)
-	census.UsableWithout = func(ids ...string) uint64 { return s.usableSpace(t, nil, ids...).Free }
+	census.UsableWithout = func(stopped ...string) uint64 {
+		return s.usableSpace(leader, nil /* default redundancy */, stopped...).Free
+	}
 	answer, err := census.MayStop(req.Names)
 	return &ompb.Response{Result: &ompb.Response_StopAnswer{StopAnswer: answer}}, err
 }
 
-// The values for the parameter write of takeCensus.
+// The values for the parameter testWrites of takeCensus.
 const (
 	withTestWrites    = true
 	withoutTestWrites = false
 )
 
-// takeCensus asks all oms and datanodes, and then counts the copies. With write, all of them test their disks.
-func (s *Server) takeCensus(ctx context.Context, t *leaderState,
-	write bool) (c *safety.Census, oms []membership.Standing, err error) {
-	nodes := t.nodes.All()
-	c = &safety.Census{Servers: make([]safety.Server, len(nodes))}
-	var asking sync.WaitGroup
-	for i, n := range nodes {
-		if n.Node.Id == ompb.BackupNode {
-			c.Servers[i] = s.describeBackup(t)
-			continue
-		}
-		asking.Go(func() {
-			c.Servers[i] = s.probeDatanode(ctx, n.Node, &dnpb.ProbeRequest{Node: n.Node.Id, Term: t.term, Write: write})
-		})
-	}
-	// testIndex is the log index of the test write, which every om with a working disk has applied.
-	oms, testIndex, err := s.probeOMs(ctx, t, write)
-	asking.Wait()
+// takeCensus probes all oms and datanodes, and returns a census: which servers work right now, and which of them the
+// data, the metadata and new writes depend on. It also returns the answers of the oms. If testWrites is set, each
+// server has to prove that it can write to its disks.
+func (s *Server) takeCensus(ctx context.Context, leader *leaderState,
+	testWrites bool) (*safety.Census, []membership.Standing, error) {
+	awaitDatanodes := s.startDatanodeProbes(ctx, leader, testWrites)
+	oms, testIndex, err := s.probeOMs(ctx, leader, testWrites)
+	datanodes := awaitDatanodes()
 	if err != nil {
 		return nil, nil, err
 	}
-	// A deposed leader would not know of the latest writes, so a majority must confirm that this om still leads.
-	if err := s.node.ReadIndex(ctx); err != nil {
-		return nil, nil, err
-	} else if s.currentTerm() != t {
-		return nil, nil, ozerr.New(ozerr.NotLeader, "leadership changed")
-	}
-	fresh := map[string]bool{} // the datanodes that have answered, and whose reports are therefore up to date
-	for _, n := range c.Servers {
-		fresh[n.ID] = n.Condition == safety.Good
-	}
-	// LeastReplicas(3) is how many of three replicas have acknowledged each block at least.
-	if c.Data, err = t.repair.Copies(fresh, s.cfg.Blocks.LeastReplicas(3)); err != nil {
+	// A deposed leader would not know of the latest writes.
+	if err := s.confirmLeadership(ctx, leader); err != nil {
 		return nil, nil, err
 	}
-	c.Services = append(c.Services, s.writeService(t, c.Servers), leaderService(oms))
-	s.countOMs(c, oms, t.term, testIndex)
+
+	containers, err := s.findContainerCopies(leader, datanodes)
+	if err != nil {
+		return nil, nil, err
+	}
+	census := &safety.Census{
+		Servers:  datanodes,
+		Data:     containers,
+		Services: []safety.Service{s.uploadService(leader, datanodes), leadershipService(oms)},
+	}
+	s.addOMsToCensus(census, oms, leader.term, testIndex)
+
 	if s.cfg.DiskSet != nil { // the store is one server with several disks
-		set, err := s.cfg.DiskSet()
+		disks, err := s.cfg.DiskSet()
 		if err != nil {
 			return nil, nil, err
 		}
-		c.UseDisks(set)
+		census.UseDisks(disks)
 	}
-	return c, oms, nil
+	return census, oms, nil
 }
 
-// probeOMs asks the oms. With write, it first logs an empty change and gives the followers time to apply it, because an
-// idle om does not notice that its disk has failed. logged is the index that an om with a working disk has reached.
-func (s *Server) probeOMs(ctx context.Context, t *leaderState,
-	write bool) (oms []membership.Standing, logged uint64, err error) {
-	if write && len(s.node.Roles()) > 1 {
-		if _, err := s.node.Change(ctx, ompb.New(&ompb.ReleaseBlocks{})); err != nil {
+// startDatanodeProbes begins to probe all registered datanodes in parallel. The returned function waits for the
+// results.
+func (s *Server) startDatanodeProbes(ctx context.Context, leader *leaderState,
+	testWrites bool) (await func() []safety.Server) {
+	registered := leader.nodes.All()
+	results := make([]safety.Server, len(registered))
+	var wg sync.WaitGroup
+	for i, info := range registered {
+		if info.Node.Id == ompb.BackupNode { // not a real datanode: it stands for the backup during a restore
+			results[i] = s.describeBackup(leader)
+			continue
+		}
+		wg.Go(func() {
+			req := &dnpb.ProbeRequest{Node: info.Node.Id, Term: leader.term, Write: testWrites}
+			results[i] = s.probeDatanode(ctx, info.Node, req)
+		})
+	}
+	return func() []safety.Server {
+		wg.Wait()
+		return results
+	}
+}
+
+// findContainerCopies returns for each container in use where its copies are, and how far they can be trusted.
+// datanodes are the results of probing the datanodes just now.
+func (s *Server) findContainerCopies(leader *leaderState, datanodes []safety.Server) ([]safety.Group, error) {
+	hasFreshReport := map[string]bool{}
+	for _, datanode := range datanodes {
+		hasFreshReport[datanode.ID] = datanode.Condition == safety.Good
+	}
+	// A write succeeds once a quorum of the replicas has it, so the remaining replicas may lack blocks.
+	const replicationFactor = 3
+	writeQuorum := s.cfg.Blocks.LeastReplicas(replicationFactor)
+	return leader.repair.Copies(hasFreshReport, writeQuorum)
+}
+
+// probeOMs asks every om for its state, such as its raft term and how far it has applied the log.
+//
+// An idle om does not notice that its disk has failed. So if testWrites is set, probeOMs first commits a test entry,
+// and gives the followers time to apply it. Every om with a working disk has then reached testIndex. Without a test
+// entry, testIndex is 0.
+func (s *Server) probeOMs(ctx context.Context, leader *leaderState,
+	testWrites bool) (oms []membership.Standing, testIndex uint64, err error) {
+	if testWrites && len(s.node.Roles()) > 1 {
+		noOp := ompb.New(&ompb.ReleaseBlocks{}) // releases no blocks, and so changes nothing
+		if _, err := s.node.Change(ctx, noOp); err != nil {
 			return nil, 0, err
 		}
-		logged = s.node.Applied()
+		testIndex = s.node.Applied()
 	}
-	behind := func(m membership.Standing) bool { return keepsUp(m, t.term) && m.Info.Applied < logged }
+
+	isWorthWaitingFor := func(om membership.Standing) bool {
+		return isHealthyFollower(om, leader.term) && om.Info.Applied < testIndex
+	}
 	began := time.Now()
 	for {
 		oms = s.member.Standings(ctx)
-		if !slices.ContainsFunc(oms, behind) || time.Since(began) >= writeProbeTimeout {
-			return oms, logged, nil
+		if !slices.ContainsFunc(oms, isWorthWaitingFor) || time.Since(began) >= writeProbeTimeout {
+			return oms, testIndex, nil
 		}
 		if !ticks.Sleep(ctx, 50*time.Millisecond) {
-			return oms, logged, nil
+			return oms, testIndex, nil
 		}
 	}
 }
 
-// probeDatanode describes a datanode. The datanode counts as good only if it answers a probe now, because
-// its last heartbeat may be from just before it was stopped.
-func (s *Server) probeDatanode(ctx context.Context, n *commonpb.Node, req *dnpb.ProbeRequest) safety.Server {
-	st := s.view.Status(n.Id)
-	host, _, _ := net.SplitHostPort(n.Address) // after an error, host is "", which matches no name
-	server := safety.Server{ID: n.Id, Kind: safety.Datanode, Title: fmt.Sprintf("datanode %s (%s)", n.Host, n.Id),
-		Names: []string{n.Id, n.Host, n.Address, host}, Machine: fleet.DomainOf(n).Machine, Rack: knownRack(n)}
-	// Just after om's start, a running datanode looks stale until its first heartbeat.
-	justStarted := s.view.Now().Sub(s.view.Listening()) < s.cfg.Placement.StaleAfter
-	if st.Health == fleet.Healthy || justStarted {
+// probeDatanode finds out whether a datanode works right now, and describes where it runs. Heartbeats alone cannot
+// tell, because the last one may be from just before the datanode was stopped.
+//
+// The resulting Condition is Good if the datanode answers the probe, and Unconfirmed if it does not. A datanode whose
+// heartbeats have ceased is Gone, and is not probed.
+func (s *Server) probeDatanode(ctx context.Context, node *commonpb.Node, req *dnpb.ProbeRequest) safety.Server {
+	reported := s.view.Status(node.Id)
+	host, _, _ := net.SplitHostPort(node.Address) // after an error, host is "", which matches no name
+	server := safety.Server{
+		ID:        node.Id,
+		Kind:      safety.Datanode,
+		Title:     fmt.Sprintf("datanode %s (%s)", node.Host, node.Id),
+		Names:     []string{node.Id, node.Host, node.Address, host}, // by which an operator may refer to it
+		Machine:   fleet.DomainOf(node).Machine,
+		Rack:      knownRack(node),
+		Condition: safety.Gone,
+	}
+
+	// Just after om's start, a running datanode may not have sent its first heartbeat yet.
+	omJustStarted := s.view.Now().Sub(s.view.Listening()) < s.cfg.Placement.StaleAfter
+	if reported.Health == fleet.Healthy || omJustStarted {
 		server.Condition = safety.Unconfirmed
-		if resp, err := s.probe(ctx, n.Address, req); err == nil {
+		if resp, err := s.probe(ctx, node.Address, req); err == nil {
 			server.Condition = safety.Good
 			server.Names = append(server.Names, resp.Hostname)
 		}
-		st = s.view.Status(n.Id) // the probe has brought a new heartbeat
+		// A datanode sends a fresh heartbeat before it answers a probe, so read its report again.
+		reported = s.view.Status(node.Id)
 	}
-	server.BootID = st.Machine // the view identifies a machine by its boot id
-	for _, d := range st.Disks {
-		server.Disks = append(server.Disks, safety.Disk{Path: d.Path, Device: d.Device})
+
+	server.BootID = reported.BootID
+	for _, disk := range reported.Disks {
+		server.Disks = append(server.Disks, safety.Disk{Path: disk.Path, Device: disk.Device})
 	}
 	return server
 }
@@ -202,7 +252,7 @@ func (s *Server) probe(ctx context.Context, address string, req *dnpb.ProbeReque
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	client := rpc.NewClient(address, rpc.ClientOptions{Dial: s.cfg.Raft.Network.Dial, Key: s.admin, Conns: 1})
+	client := rpc.NewClient(address, rpc.ClientOptions{Dial: s.cfg.Raft.Network.Dial, Key: s.adminKey, Conns: 1})
 	defer client.Close()
 	resp := &dnpb.ProbeResponse{}
 	return resp, client.Call(ctx, "dn.Probe", req, resp)
@@ -224,69 +274,100 @@ func (s *Server) leastReplicas() int {
 	return 1 // a mirror
 }
 
-// writeService describes for a census what uploads need: how many datanodes, which ones take new blocks, and which ones
-// work but are full.
-func (s *Server) writeService(t *leaderState, datanodes []safety.Server) safety.Service {
-	replicas := safety.Group{Need: s.leastReplicas(), Wanted: t.blocks.NodesPerWrite()}
-	service := safety.Service{Group: replicas, Outage: "Too few disks could take new objects, so uploads would fail."}
-	service.AcrossMachines = s.cfg.Blocks.AcrossMachines && s.cfg.Blocks.Replication > 1
-	for _, n := range datanodes {
-		if s.view.AllUsable([]string{n.ID}, s.cfg.Blocks.MinFree) {
-			service.Copies = append(service.Copies, safety.Copy{Server: n.ID, Condition: safety.Good})
-		} else if s.view.AllUsable([]string{n.ID}, fleet.EvenIfFull) {
-			service.Full = append(service.Full, safety.Copy{Server: n.ID})
+// uploadService describes which datanodes must keep running for uploads to work.
+//
+// Package safety models a service like replicated data: each server that can provide the service is one of its Copies,
+// and the service survives as long as Need of them do.
+func (s *Server) uploadService(leader *leaderState, datanodes []safety.Server) safety.Service {
+	uploads := safety.Service{
+		Group:          safety.Group{Need: s.leastReplicas(), Wanted: leader.blocks.NodesPerWrite()},
+		Outage:         "Too few disks could take new objects, so uploads would fail.",
+		AcrossMachines: s.cfg.Blocks.AcrossMachines && s.cfg.Blocks.Replication > 1,
+	}
+	for _, datanode := range datanodes {
+		thisNode := []string{datanode.ID}
+		if s.view.AllUsable(thisNode, s.cfg.Blocks.MinFree) {
+			uploads.Copies = append(uploads.Copies, safety.Copy{Server: datanode.ID, Condition: safety.Good})
+		} else if s.view.AllUsable(thisNode, fleet.EvenIfFull) {
+			uploads.Full = append(uploads.Full, safety.Copy{Server: datanode.ID})
 		}
 	}
-	return service
+	return uploads
 }
 
-// leaderService returns the oms that would take changes as the leader. An om with a full disk only votes.
-func leaderService(oms []membership.Standing) safety.Service {
-	var withSpace []string
-	for _, m := range oms {
-		hasSpace := m.Disk == "" // Disk says what is wrong with the disk
-		if m.Voter && hasSpace {
-			withSpace = append(withSpace, "om "+m.ID)
+// leadershipService describes the requirement that at least one voting om with free disk space keeps running. An om
+// with a full disk can still vote, but as the leader it would refuse writes.
+//
+// Package safety models a service like replicated data: each server that can provide the service is one of its Copies.
+func leadershipService(oms []membership.Standing) safety.Service {
+	var possibleLeaders []string
+	for _, om := range oms {
+		hasSpace := om.DiskTrouble == ""
+		if om.Voter && hasSpace {
+			possibleLeaders = append(possibleLeaders, "om "+om.ID)
 		}
 	}
-	return safety.Service{Group: safety.Group{Copies: safety.GoodCopies(withSpace), Need: 1},
-		Outage: "No metadata server with space on its disk would be left, so changes would fail."}
+	return safety.Service{
+		Group:  safety.Group{Copies: safety.GoodCopies(possibleLeaders), Need: 1},
+		Outage: "No metadata server with space on its disk would be left, so changes would fail.",
+	}
 }
 
-// countOMs adds the oms to a census. A committed entry may be on only a bare majority of the oms, so a
-// majority must survive. An om counts as good if it follows this leader in term, and has applied the log up to
-// testIndex.
-func (s *Server) countOMs(c *safety.Census, oms []membership.Standing, term, testIndex uint64) {
-	voters := 0
-	for _, m := range oms {
-		address := s.withAddress(m.Role).RPCAddress
-		host, _, _ := net.SplitHostPort(cmp.Or(address, m.RaftAddress)) // after an error, "" matches no name
-		location := m.Info.GetPlace()
-		node := &commonpb.Node{Host: location.GetHostname(), Address: address}
-		s.racks.Locate(node)
-		server := safety.Server{ID: "om " + m.ID, Kind: safety.OM, Title: "metadata server " + m.ID,
-			Names: []string{m.ID, address, host, node.Host}, BootID: cmp.Or(m.Info.GetBootId(), node.Host),
-			Machine: m.Machine, Rack: knownRack(node)}
-		if location != nil {
-			server.Disks = []safety.Disk{{Path: location.Directory, Device: location.Device}}
-		}
-		isUpToDate := keepsUp(m, term) && m.Info.Applied >= testIndex
-		if m.ID == s.cfg.ID || isUpToDate {
+// addOMsToCensus adds each om to the census as a server, and each voting om also as a copy of the metadata. A follower
+// counts as good only if it is in the leader's term, and has applied the log up to testIndex.
+func (s *Server) addOMsToCensus(census *safety.Census, oms []membership.Standing, term, testIndex uint64) {
+	var voters []string
+	for _, om := range oms {
+		server := s.locateOM(om)
+		isLeader := om.ID == s.cfg.ID
+		isUpToDate := isHealthyFollower(om, term) && om.Info.Applied >= testIndex
+		if isLeader || isUpToDate {
 			server.Condition = safety.Good
 		}
-		if m.Voter {
-			voters++
-			// A copy never counts as better than its server, so Good is right even for an om that is behind.
-			c.Metadata.Copies = append(c.Metadata.Copies, safety.Copy{Server: server.ID, Condition: safety.Good})
+		census.Servers = append(census.Servers, server)
+		if om.Voter {
+			voters = append(voters, server.ID)
 		}
-		c.Servers = append(c.Servers, server)
 	}
-	c.Metadata.Need = voters/2 + 1
-	c.Metadata.Wanted = len(oms)
+
+	census.Metadata = safety.Group{
+		// The census downgrades each copy to the condition of its server, so all copies can start out as good.
+		Copies: safety.GoodCopies(voters),
+		// A committed entry may be on only a bare majority of the oms, so a majority must survive.
+		Need:   len(voters)/2 + 1,
+		Wanted: len(oms),
+	}
 }
 
-// keepsUp reports whether an om follows the leader of a term, has a vote, and could take over at once.
-func keepsUp(m membership.Standing, term uint64) bool {
+// locateOM describes an om by its names, and by the disk, machine and rack on which it runs. The caller sets the
+// Condition.
+func (s *Server) locateOM(om membership.Standing) safety.Server {
+	rpcAddress := s.withAddress(om.Role).RPCAddress
+	dialledHost, _, _ := net.SplitHostPort(cmp.Or(rpcAddress, om.RaftAddress)) // after an error, "" matches no name
+	location := om.Info.GetPlace()                                             // nil if the om has not answered
+
+	// The lookup of racks is made for datanodes, so it takes a Node, and stores the rack there.
+	node := &commonpb.Node{Host: location.GetHostname(), Address: rpcAddress}
+	s.racks.Locate(node)
+
+	server := safety.Server{
+		ID:      "om " + om.ID,
+		Kind:    safety.OM,
+		Title:   "metadata server " + om.ID,
+		Names:   []string{om.ID, rpcAddress, dialledHost, node.Host},
+		Machine: om.Machine,
+		Rack:    knownRack(node),
+		// Equal boot ids show that servers share a machine. Without a boot id, the host name has to do.
+		BootID: cmp.Or(om.Info.GetBootId(), node.Host),
+	}
+	if location != nil {
+		server.Disks = []safety.Disk{{Path: location.Directory, Device: location.Device}}
+	}
+	return server
+}
+
+// isHealthyFollower reports whether an om follows the leader of a term, has a vote, and could take over at once.
+func isHealthyFollower(m membership.Standing, term uint64) bool {
 	if !m.Answers || m.Differs != "" {
 		return false
 	}

@@ -16,8 +16,8 @@ func TestLastOMWithRoomMayNotStop(t *testing.T) {
 		census.Servers = append(census.Servers, server)
 	}
 	for i, want := range []bool{true, false} {
-		oms[i].Disk = "only 10 MiB left"
-		census.Services = []safety.Service{leaderService(oms)}
+		oms[i].DiskTrouble = "only 10 MiB left"
+		census.Services = []safety.Service{leadershipService(oms)}
 		if answer, err := census.MayStop([]string{"om3"}); err != nil || answer.Ok != want {
 			t.Errorf("with %d full oms: %v, %v", i+1, answer, err)
 		}

@@ -50,11 +50,16 @@ func (c *checkedStore) View(ctx context.Context, read func(check.Rows) error) er
 	return c.s.node.View(func(tx *table.Txn) error { return read(tx) })
 }
 
+// OMs asks the oms of the raft group for their state, and returns for each whether its metadata agrees with this om's.
+// It leaves out oms that have not joined the group yet, or are not in the configuration.
 func (c *checkedStore) OMs(ctx context.Context) (all []check.OM) {
-	for _, m := range c.s.member.Standings(ctx) {
-		if m.Joined && m.Configured {
-			all = append(all, check.OM{ID: m.ID, Silent: !m.Answers || m.Empty, Differs: m.Differs})
+	for _, om := range c.s.member.Standings(ctx) {
+		if !om.Joined || !om.Configured {
+			continue
 		}
+		// An om that has lost its metadata (Empty) has nothing to compare, just like an om that does not answer.
+		cannotBeCompared := !om.Answers || om.Empty
+		all = append(all, check.OM{ID: om.ID, Silent: cannotBeCompared, Differs: om.Differs})
 	}
 	return all
 }
@@ -120,22 +125,32 @@ func (c *checkedStore) Replicas(info *ompb.ContainerInfo) int {
 }
 
 func (c *checkedStore) IsCompleting(container uint64) bool {
-	return c.t.repair.IsCompleting(container) || c.closesToGetReplicas(container)
+	return c.t.repair.IsCompleting(container) || c.getsReplicasOnceClosed(container)
 }
 
-// closesToGetReplicas reports whether a container was opened with too few replicas while datanodes were away, and
-// enough are back. om closes such a container, and makes the copies when the writers have finished their blocks.
-func (c *checkedStore) closesToGetReplicas(id uint64) bool {
+// getsReplicasOnceClosed reports whether a container has too few replicas, but will get the rest as soon as it is
+// closed.
+//
+// A container that is opened while datanodes are down may get fewer replicas than wanted. Once enough datanodes are
+// healthy again, om closes the container, waits for the writers to finish their blocks, and then copies it.
+func (c *checkedStore) getsReplicasOnceClosed(id uint64) bool {
 	info, err := raftnode.Read(c.s.node, func(tx *table.Txn) *ompb.ContainerInfo { return state.Container(tx, id) })
 	if err != nil || info == nil {
 		return false
 	}
-	if info.Encoding != nil || info.State == dnpb.ContainerState_CLOSED {
+	isErasureCoded := info.Encoding != nil
+	if isErasureCoded || info.State == dnpb.ContainerState_CLOSED {
 		return false
 	}
-	healthy := slices.DeleteFunc(c.s.view.Nodes(), func(n fleet.Status) bool { return n.Health != fleet.Healthy })
-	wanted := c.Replicas(info)
-	return len(info.Nodes) < wanted && len(healthy) >= wanted
+
+	healthyNodes := 0
+	for _, node := range c.s.view.Nodes() {
+		if node.Health == fleet.Healthy {
+			healthyNodes++
+		}
+	}
+	wantedReplicas := c.Replicas(info)
+	return len(info.Nodes) < wantedReplicas && healthyNodes >= wantedReplicas
 }
 
 func (c *checkedStore) ListBlocks(ctx context.Context, node *commonpb.Node,
@@ -153,6 +168,7 @@ func (c *checkedStore) ListBlocks(ctx context.Context, node *commonpb.Node,
 	return resp, err
 }
 
+// Read reads block data from a datanode into buf, for a check of the store.
 func (c *checkedStore) Read(ctx context.Context, node *commonpb.Node, req *dnpb.ReadRequest,
 	buf []byte) (*dnpb.ReadResponse, []byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -162,7 +178,8 @@ func (c *checkedStore) Read(ctx context.Context, node *commonpb.Node, req *dnpb.
 	resp := &dnpb.ReadResponse{}
 	payload, err := c.client(node).CallBulk(ctx, "dn.Read", req, nil, resp, buf)
 	if err == nil && resp.DiskHasClients {
-		// The check slows down while this counter grows. A client's long transfer sends no requests to om itself.
+		// The check yields to clients, whose activity it sees in om's request counter. But a client in a long transfer
+		// talks only to datanodes. So when a datanode says that clients use its disk, count that as a request too.
 		c.s.clientRequests.Add(1)
 	}
 	return resp, payload, err
@@ -171,7 +188,7 @@ func (c *checkedStore) Read(ctx context.Context, node *commonpb.Node, req *dnpb.
 func (c *checkedStore) client(node *commonpb.Node) *rpc.Client {
 	node = c.s.view.Dialable(node)
 	if c.datanodes[node.Address] == nil {
-		options := rpc.ClientOptions{Dial: c.s.cfg.Raft.Network.Dial, Key: c.s.admin, Conns: 1}
+		options := rpc.ClientOptions{Dial: c.s.cfg.Raft.Network.Dial, Key: c.s.adminKey, Conns: 1}
 		c.datanodes[node.Address] = rpc.NewClient(node.Address, options)
 	}
 	return c.datanodes[node.Address]

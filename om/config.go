@@ -31,8 +31,8 @@ type Config struct {
 	Address     string `conf:"ozone.om.address"` // port 0 picks one
 	HTTPAddress string `conf:"ozone.om.http-address"`
 	Machine     string `conf:"mini.machine.name"`
-	// ScaledService says that the datanodes are one service of Compose. Only advice depends on it.
-	ScaledService bool `conf:"mini.datanode.dir.slots"`
+	// IsComposeService says that the datanodes are one service of Compose. Only advice depends on it.
+	IsComposeService bool `conf:"mini.datanode.dir.slots"`
 
 	// Peers are all oms of the group, including this one. Without peers, this om is alone.
 	Peers      []raftnode.Peer
@@ -52,9 +52,9 @@ type Config struct {
 
 	CheckInterval time.Duration `conf:"mini.om.check.interval"` // 0: only on request
 
-	Secure       bool   `conf:"ozone.security.enabled"`
-	ChosenMode   bool   // the status does not warn of open mode, see conf.Config.AcceptsOpenMode
-	AdminKeyFile string `conf:"ozone.admin.key.file"`
+	Secure          bool   `conf:"ozone.security.enabled"`
+	AcceptsOpenMode bool   // the status does not warn of open mode, see conf.Config.AcceptsOpenMode
+	AdminKeyFile    string `conf:"ozone.admin.key.file"`
 	// SecretKey encrypts S3 secrets. If it is "", it is in SecretKeyFile.
 	SecretKey     string `conf:"ozone.om.s3.secret.key"`
 	SecretKeyFile string `conf:"ozone.om.s3.secret.key.file"`
@@ -69,11 +69,11 @@ type Config struct {
 	// DiskSpace returns the size and the free space of the disk of Dir, in bytes; nil: statfs(2).
 	DiskSpace func() (capacity, free uint64, err error)
 
-	Pprof         bool                  `conf:"hdds.profiler.endpoint.enabled"`
-	WebHosts      []string              `conf:"mini.web.hosts"`
-	PublicMetrics bool                  `conf:"mini.metrics.public"`
-	Conf          func(io.Writer) error // writes /conf; nil: none
-	Traces        trace.TracerProvider  // of requests from other processes; nil: none
+	Pprof            bool                  `conf:"hdds.profiler.endpoint.enabled"`
+	WebHosts         []string              `conf:"mini.web.hosts"`
+	PublicMetrics    bool                  `conf:"mini.metrics.public"`
+	WriteSettingsXML func(io.Writer) error // writes /conf; nil: none
+	Traces           trace.TracerProvider  // of requests from other processes; nil: none
 
 	// DiskSet describes the disks of a store on several disks of one machine; nil in other stores.
 	DiskSet func() (safety.DiskSet, error)
@@ -134,22 +134,27 @@ func (c *Config) Validate() error {
 	return c.Tokens.Validate()
 }
 
-// FromConf reads the settings of om.
-func FromConf(k *conf.Config) (Config, error) {
-	c := DefaultConfig()
-	k.Fill(&c)
-	c.Raft.Memory = memory.FromConf(k)
-	c.ChosenMode = k.AcceptsOpenMode()
-	c.History.WindowIsDefault = !k.IsSet("mini.om.undo.window")
-	c.Conf = k.WriteXML
-	if base := k.String("ozone.metadata.dirs"); c.Dir == "" && base != "" {
-		c.Dir = filepath.Join(base, "om")
+// FromConf builds om's Config from the settings, and validates it.
+func FromConf(settings *conf.Config) (Config, error) {
+	cfg := DefaultConfig()
+	settings.Fill(&cfg) // sets the fields that have a conf tag
+
+	cfg.Raft.Memory = memory.FromConf(settings)
+	cfg.AcceptsOpenMode = settings.AcceptsOpenMode()
+	cfg.History.WindowIsDefault = !settings.IsSet("mini.om.undo.window")
+	cfg.WriteSettingsXML = settings.WriteXML
+	if base := settings.String("ozone.metadata.dirs"); cfg.Dir == "" && base != "" {
+		cfg.Dir = filepath.Join(base, "om")
 	}
-	if err := c.addressesFrom(k); err != nil {
-		return c, fmt.Errorf("om: %w", err)
+	if err := cfg.addressesFrom(settings); err != nil {
+		return cfg, fmt.Errorf("om: %w", err)
 	}
-	return c, c.Validate()
+	return cfg, cfg.Validate()
 }
+
+// isInMultiDiskServer reports whether this om is part of a single server with several disks. Only such a server gives
+// its om a journal, which keeps copies of the log on these disks.
+func (c *Config) isInMultiDiskServer() bool { return c.Raft.Journal != nil }
 
 // addressesFrom reads the addresses of all oms, and those on which this one listens.
 func (c *Config) addressesFrom(k *conf.Config) error {

@@ -207,7 +207,7 @@ func (n *fakeNode) answerProbes() {
 		n.t.Fatal(err)
 	}
 	server := rpc.NewServer(zerolog.Nop())
-	server.Key = n.s.admin
+	server.Key = n.s.adminKey
 	rpc.Unary(server, "dn.Probe", func(context.Context, *dnpb.ProbeRequest) (*dnpb.ProbeResponse, error) {
 		return &dnpb.ProbeResponse{}, nil
 	})

@@ -76,7 +76,7 @@ func TestTakingRightsAwayNeverFails(t *testing.T) {
 	}
 	send := func(actor string, free uint64, op proto.Message) error {
 		disk.free.Store(free)
-		s.lookAtSpace()
+		s.handOverIfDiskFull()
 		req := ompb.New(proto.Clone(op))
 		req.Actor = actor
 		if change := req.GetChangeIam(); change != nil {

@@ -12,21 +12,21 @@ func TestOMServesOnlyUndisputedMetadata(t *testing.T) {
 		t.Fatal(err)
 	}
 	for bits := range 1 << 8 {
-		f := following{ofOriginal: strings.Repeat("dn1", bits&1), ofOther: strings.Repeat("dn1", bits>>1&1)}
-		flags := []*bool{&f.isFollowed, &f.isTrial, &f.isAlone, &f.isRecovered, &f.isOneServer, &f.hasListened}
+		f := following{conflictWithOriginal: strings.Repeat("dn1", bits&1), foreignDatanode: strings.Repeat("dn1", bits>>1&1)}
+		flags := []*bool{&f.isFollowed, &f.isPausedAfterRestore, &f.isRestoredWithoutNodes, &f.isRecovered, &f.adoptsAutomatically, &f.hasWaitedForDatanodes}
 		for i, flag := range flags {
 			*flag = bits>>(2+i)&1 == 1
 		}
 		row, refusal := f.decide()
 		serves := refusal == ""
-		isUnfollowedCluster := !f.isFollowed && !f.isOneServer
-		isOnlyMetadata := f.isRecovered && !f.isAlone
+		isUnfollowedCluster := !f.isFollowed && !f.adoptsAutomatically
+		isOnlyMetadata := f.isRecovered && !f.isRestoredWithoutNodes
 		for promise, c := range map[string]struct{ given, then bool }{
-			"a trial yields to its original":          {f.isTrial && f.ofOriginal != "", !serves},
-			"the datanodes decide between two oms":    {f.ofOther != "" && !f.isFollowed, !serves},
+			"a trial yields to its original":          {f.isPausedAfterRestore && f.conflictWithOriginal != "", !serves},
+			"the datanodes decide between two oms":    {f.foreignDatanode != "" && !f.isFollowed, !serves},
 			"a drill answers no client":               {isUnfollowedCluster && isOnlyMetadata, !serves},
-			"a restore first listens for an original": {isUnfollowedCluster && f.isAlone, !serves || f.hasListened},
-			"a stray datanode stops no store":         {f.isFollowed && !f.isTrial, serves},
+			"a restore first listens for an original": {isUnfollowedCluster && f.isRestoredWithoutNodes, !serves || f.hasWaitedForDatanodes},
+			"a stray datanode stops no store":         {f.isFollowed && !f.isPausedAfterRestore, serves},
 			"the reference page has the row":          {true, strings.Contains(string(page), "| `"+row+"` |")},
 		} {
 			if c.given && !c.then {

@@ -100,8 +100,9 @@ func isForeign(hb *dnpb.Heartbeat, own raftnode.Identity) bool {
 	return bothHaveIdentity && identityOf(hb) != own
 }
 
-// answerForeign answers a datanode that follows other metadata. The response contains only this om's
-// identity and, if the datanode is being adopted, the permission to switch to that identity.
+// answerForeign handles the heartbeat of a foreign datanode: one that belongs to another cluster, or to another
+// recovery of this cluster's metadata. Such a datanode gets no orders. The response only names this om's identity, and
+// says whether the datanode is adopted, which means that it should switch to this om.
 func (s *Server) answerForeign(hb *dnpb.Heartbeat, own raftnode.Identity) (*dnpb.HeartbeatResponse, error) {
 	registered, err := s.isRegistered(hb.Node.Id)
 	if err != nil {
@@ -109,24 +110,40 @@ func (s *Server) answerForeign(hb *dnpb.Heartbeat, own raftnode.Identity) (*dnpb
 	}
 	sameCluster := hb.ClusterId == own.Cluster
 	followsLaterRecovery := sameCluster && hb.Recovery > own.Recovery
-	if registered && followsLaterRecovery { // this om's metadata has been replaced
-		return nil, s.supersede(hb)
+	if registered && followsLaterRecovery { // one of our own datanodes has moved on, so our metadata is obsolete
+		return nil, s.exitAsSuperseded(hb)
 	}
+
+	adoptedByOperator := s.recordForeign(hb, sameCluster)
+	adopt := adoptedByOperator || s.mayAdoptAutomatically(hb)
+	return &dnpb.HeartbeatResponse{ClusterId: own.Cluster, Recovery: own.Recovery, Adopt: adopt}, nil
+}
+
+// recordForeign remembers the heartbeat of a datanode that obeys an om with other metadata. It reports whether an
+// operator is adopting that datanode right now, in order to switch it to this om.
+func (s *Server) recordForeign(hb *dnpb.Heartbeat, sameCluster bool) (isBeingAdopted bool) {
 	if sameCluster {
 		// An operator may have allowed this om to serve without datanodes. That ends, because there are some after all.
 		s.servesWithoutDatanodes.Store(false)
 	}
-	isNew, invited := s.foreign.add(hb)
-	isExpected := sameCluster && s.cfg.AdoptAutomatically
-	if isNew && !isExpected {
+
+	isNew, isBeingAdopted := s.foreign.add(hb)
+	resolvesItself := sameCluster && s.cfg.AdoptAutomatically
+	if isNew && !resolvesItself {
 		s.log.Warn().Str("node", hb.Node.Id).Str("address", hb.Node.Address).Stringer("cluster", identityOf(hb)).
 			Msg("a datanode of another cluster")
 	}
-	s.reported.Store(true) // requests no longer wait for the first heartbeat
-	adopt := invited
-	if !invited && s.cfg.AdoptAutomatically {
-		// A restored store would delete the blocks that its original has written since the backup.
-		adopt = !s.restoredStore().isOriginal(hb)
+	s.hasHeardDatanode.Store(true) // a starting om waits for the first heartbeat, and this one counts too
+	return isBeingAdopted
+}
+
+// mayAdoptAutomatically reports whether this om may take over the sender of hb without an operator's command. The
+// cluster id needs no check here, because a datanode ignores an adoption by another cluster.
+func (s *Server) mayAdoptAutomatically(hb *dnpb.Heartbeat) bool {
+	if !s.cfg.AdoptAutomatically {
+		return false
 	}
-	return &dnpb.HeartbeatResponse{ClusterId: own.Cluster, Recovery: own.Recovery, Adopt: adopt}, nil
+	// A store that was restored from a backup must never take over a datanode of the original store. It does not know
+	// the blocks that were written there after the backup, and would delete them.
+	return !s.lookUpRestore().belongsToOriginal(hb)
 }

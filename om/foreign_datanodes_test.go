@@ -57,7 +57,7 @@ func TestFollowersOfANewCluster(t *testing.T) {
 				response, _ := s.Heartbeat(testContext(t), old)
 				return response.GetClusterId() != "" // a change can come before the cluster has its id
 			})
-			if err := s.checkAbandoned(); !errors.Is(err, ozerr.Unavailable) {
+			if err := s.checkMetadataNotLost(); !errors.Is(err, ozerr.Unavailable) {
 				t.Errorf("%s: %v", id, err)
 			}
 		}

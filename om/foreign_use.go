@@ -22,78 +22,92 @@ type foreignUse struct {
 	metadata history.DiskUse // as last measured
 }
 
-func (f *foreignUse) ofMetadataDisk() history.DiskUse {
+func (f *foreignUse) metadataSample() history.DiskUse {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.metadata
 }
 
+func (f *foreignUse) setMetadataSample(sample history.DiskUse) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.metadata = sample
+}
+
 func (s *Server) foreignUseFile() string { return filepath.Join(s.cfg.Dir, "foreign-use") }
 
-// watchForeignUse looks at all disks, and saves the result for the next start.
-func (s *Server) watchForeignUse() {
-	// Both calls record their measurements in s.foreignUse.
-	s.takenOfMetadataDisk()
-	s.withoutForeignUse(s.view.Nodes())
+// sampleUseByOtherPrograms samples how much space other programs take on the disks of om and of the datanodes. The
+// samples accumulate in s.foreignUse, which is then saved for the next start.
+func (s *Server) sampleUseByOtherPrograms() {
+	s.sampleMetadataDisk()
+	s.sampleDatanodeDisks(s.view.Nodes())
 	if err := s.foreignUse.Save(s.foreignUseFile()); err != nil {
 		s.log.Warn().Err(err).Msg("the space that other programs use is not remembered across a restart")
 	}
 }
 
-// withoutForeignUse tells apart the recent and the lasting use of the disks by other programs. The recent use is added
-// to the free space of the returned nodes. foreign is the lasting use, as a part of the capacity between 0 and 1.
-// Each call also records the state of the disks, for later calls to compare with.
-func (s *Server) withoutForeignUse(nodes []fleet.Status) (_ []fleet.Status, foreign float64) {
-	all := s.view.Nodes()
-	nodes = slices.Clone(nodes)
-	var capacity, ofStore uint64
-	for i, n := range nodes {
-		if n.Capacity == 0 {
+// sampleDatanodeDisks records the current state of the nodes' disks, and works out how much of them other programs
+// use.
+//
+// Another program may fill a disk only briefly. om must not react by evicting past versions, which cannot be undone. So
+// in adjusted, a copy of nodes, the space that other programs have taken recently still counts as free. lastingShare
+// is the fraction of the total capacity that other programs have held for longer.
+func (s *Server) sampleDatanodeDisks(nodes []fleet.Status) (adjusted []fleet.Status, lastingShare float64) {
+	allNodes := s.view.Nodes()
+	adjusted = slices.Clone(nodes)
+	var capacity, availableToStore uint64
+	for i, node := range nodes {
+		if node.Capacity == 0 {
 			continue
 		}
-		use := diskUseOf(n, all)
-		use.Metadata = s.foreignUse.ofMetadataDisk().Own
-		takenLately := s.foreignUse.Note(time.Now(), n.ID, use)
-		free := use.Free + takenLately
-		nodes[i].Remaining = max(n.Remaining, free)
-		capacity += n.Capacity
-		// Whatever is not free, the store's files or the datanode's reserve belongs to other programs.
-		ofStore += free + use.Own + reserveOf(n)
+		sample := diskUseOf(node, allNodes)
+		// om's files may be on the same disk, and their growth must not be blamed on another program.
+		sample.Metadata = s.foreignUse.metadataSample().Own
+		takenRecently := s.foreignUse.Note(time.Now(), node.ID, sample)
+
+		free := sample.Free + takenRecently
+		adjusted[i].Remaining = max(node.Remaining, free)
+		capacity += node.Capacity
+		availableToStore += free + sample.Own + reserveOf(node)
 	}
-	ofOtherPrograms := capacity - min(capacity, ofStore)
-	return nodes, float64(ofOtherPrograms) / float64(max(capacity, 1))
+	heldByOthers := capacity - min(capacity, availableToStore)
+	return adjusted, float64(heldByOthers) / float64(max(capacity, 1))
 }
 
-// noteEmptyDatanode looks at a datanode before it gets its first block. Afterwards, the files that other programs have
-// had on its disk all along would count as new.
-func (s *Server) noteEmptyDatanode(id string) {
+// sampleDiskIfEmpty records the state of a datanode's disk if the datanode has no blocks yet. Without this early
+// sample, the files that other programs have had on the disk all along would later count as new.
+func (s *Server) sampleDiskIfEmpty(id string) {
 	if n := s.view.Status(id); usedBy(n) == 0 {
-		s.withoutForeignUse([]fleet.Status{n})
+		s.sampleDatanodeDisks([]fleet.Status{n})
 	}
 }
 
-// diskUseOf returns the state of a datanode's file system, which other datanodes may use too.
-func diskUseOf(n fleet.Status, all []fleet.Status) history.DiskUse {
-	use := history.DiskUse{Free: n.Remaining, Own: usedBy(n)}
-	for _, other := range fleet.Neighbours(n, all) {
-		use.Own += usedBy(other)
-		// The neighbour's report may be newer than that of n. What it has written since is in Own, and must not count
-		// as free too.
-		if other.Health == fleet.Healthy {
-			use.Free = min(use.Free, other.Remaining)
+// diskUseOf returns how much of a datanode's file system is free, and how much the store's own files take. om compares
+// such samples over time to notice when another program takes space.
+func diskUseOf(node fleet.Status, allNodes []fleet.Status) history.DiskUse {
+	use := history.DiskUse{Free: node.Remaining, Own: usedBy(node)}
+
+	// Other datanodes on the same file system belong to the store too.
+	for _, neighbour := range fleet.Neighbours(node, allNodes) {
+		use.Own += usedBy(neighbour)
+		// The neighbour's report may be the newer one. Its latest writes must not count as both used and free.
+		if neighbour.Health == fleet.Healthy {
+			use.Free = min(use.Free, neighbour.Remaining)
 		}
 	}
-	// Without an earlier measurement, the store is presumed to have had the whole disk, so that space taken by another
-	// program is noticed and costs no history. An empty datanode has no history to lose.
-	if usedBy(n) > 0 {
-		use.Presumed = n.Capacity - reserveOf(n)
+
+	// The very first sample of a disk has no predecessor, and is compared with Presumed instead. Presume that the store
+	// had the whole disk. All files of other programs then look new, and om waits for them to go away before it evicts
+	// past versions to gain space. An empty datanode has no past versions to protect.
+	if usedBy(node) > 0 {
+		use.Presumed = node.Capacity - reserveOf(node)
 	}
 	return use
 }
 
 // reserveOf returns the reserve of a datanode with default settings. om does not know the real ones.
 func reserveOf(n fleet.Status) uint64 {
-	return diskspace.Disk{Settings: diskspace.Defaults(), Capacity: n.Capacity}.FreeAt(diskspace.Reserve)
+	return diskspace.Disk{Settings: diskspace.Defaults(), Capacity: n.Capacity}.Threshold(diskspace.Reserve)
 }
 
 // usedBy returns the bytes of a datanode from the same heartbeat as its free space. Reports of containers come later.
@@ -104,22 +118,22 @@ func usedBy(n fleet.Status) (bytes uint64) {
 	return bytes
 }
 
-// takenOfMetadataDisk returns the bytes of om's disk that something else has taken lately.
-func (s *Server) takenOfMetadataDisk() uint64 {
+// sampleMetadataDisk records the current state of om's disk. By comparison with the samples of the last minutes, it
+// returns how many bytes other programs have recently taken there.
+func (s *Server) sampleMetadataDisk() (takenRecently uint64) {
 	_, free, _ := s.space.figures()
-	f := &s.foreignUse
-	use := f.ofMetadataDisk() // the last measurement
-	// Measuring om's files may wake the disk, so that is done only after a considerable change.
-	change := max(free, use.Free) - min(free, use.Free)
-	neverMeasured := use.Own == 0
+
+	// Measuring om's files may wake a sleeping disk, so reuse the last sample unless the free space has really changed.
+	sample := s.foreignUse.metadataSample()
+	change := max(free, sample.Free) - min(free, sample.Free)
+	neverMeasured := sample.Own == 0
 	if change > diskspace.Negligible(free) || neverMeasured {
-		use = history.DiskUse{Free: free, Own: s.ownBytes()}
-		f.mu.Lock()
-		f.metadata = use
-		f.mu.Unlock()
+		sample = history.DiskUse{Free: free, Own: s.ownBytes()}
+		s.foreignUse.setMetadataSample(sample)
 	}
-	// Note records the measurement, and compares it with the earlier ones.
-	return f.Note(time.Now(), "metadata", use)
+
+	takenRecently = s.foreignUse.Note(time.Now(), "metadata", sample)
+	return takenRecently
 }
 
 // ownBytes returns the size of om's files. om's directory may be a whole disk, with files of other programs too.

@@ -117,15 +117,15 @@ func (d *space) figures() (capacity, free uint64, low bool) {
 	return d.capacity, d.free, d.low
 }
 
-// spare returns the free space beyond the reserve, which is unlimited until it is known, and whether the disk is
-// low on space. The bytes in taken count as free.
-func (d *space) spare(taken uint64) (bytes uint64, low bool) {
+// freeBeyondReserve returns by how many bytes the free space exceeds the reserve, and whether the disk is low on space.
+// expectedBack is added to the free space first. It is for bytes that another program has probably taken only briefly.
+func (d *space) freeBeyondReserve(expectedBack uint64) (bytes uint64, low bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.capacity == 0 {
+	if d.capacity == 0 { // the disk has not been measured yet, so impose no limit
 		return math.MaxUint64, false
 	}
-	free := d.free + taken
+	free := d.free + expectedBack
 	return free - min(free, d.reserve()), d.low
 }
 
@@ -157,13 +157,13 @@ func (s *Server) diskTrouble() string {
 	return "only " + humanize.IBytes(free) + " left"
 }
 
-// watchSpace checks the free space regularly, and transfers leadership when the disk is full. It also
-// removes old backups.
+// watchSpace runs the periodic chores that concern disk space, on leaders and followers alike, until om closes.
 func (s *Server) watchSpace() {
 	for range ticks.Every(s.ctx, spaceTick) {
-		s.noteGrowth()
-		s.lookAtSpace()
-		s.watchForeignUse() // also in a follower, because a full disk moves the leadership
+		s.recordUsedSpace()
+		s.handOverIfDiskFull()
+		// Only the leader uses these samples. But when its disk fills up, a follower takes over and needs them at once.
+		s.sampleUseByOtherPrograms()
 		if err := s.spool.Tidy(); err != nil {
 			s.log.Warn().Err(err).Msg("remove backups that are no longer read")
 		}
@@ -188,8 +188,9 @@ func (s *Server) measureSpace() {
 	}
 }
 
-// lookAtSpace measures the free space. A leader whose disk is full hands over to an om with space, if there is one.
-func (s *Server) lookAtSpace() {
+// handOverIfDiskFull measures the free space. A leader whose disk is full hands over to an om with space, if there is
+// one.
+func (s *Server) handOverIfDiskFull() {
 	s.measureSpace()
 	_, _, low := s.space.figures()
 	_, leads := s.node.Leading()
@@ -205,7 +206,7 @@ func (s *Server) lookAtSpace() {
 		isOtherVoter := m.ID != s.cfg.ID && m.Voter
 		isUpToDate := m.Answers && m.Info.GetCaughtUp()
 		canLead := isOtherVoter && isUpToDate
-		hasSpace := m.Disk == "" // Disk says what is wrong with the disk
+		hasSpace := m.DiskTrouble == ""
 		return canLead && hasSpace
 	})
 	s.space.noSuccessor.Store(successor < 0)
@@ -217,28 +218,45 @@ func (s *Server) lookAtSpace() {
 	}
 }
 
-// checkSpace returns an error if a change would make the metadata grow and om's disk has no space. Some changes may use
-// the disk's reserve. But every change first takes space in the log. So at the level Critical, only an administrator's
-// requests to free history are accepted, and those that take rights away.
+// checkSpace returns an error if om's disk is too full for a request.
+//
+// om keeps a reserve of free space. Once the disk is down to that reserve, om refuses requests that make the metadata
+// grow. An attacker may be the one who has filled the disk, so requests that fight an attack are exempt.
 func (s *Server) checkSpace(req *ompb.Request) error {
-	if rewritesVersions(req) { // a few pages of versions can use up a small reserve within a second
-		s.measureSpace()
+	if rewritesVersions(req) {
+		s.measureSpace() // such requests can use up a small reserve between two periodic measurements
 	}
 	if _, _, low := s.space.figures(); !low {
+		// Only the fork of a bucket, which copies all its keys, can still be too large.
 		return s.checkSpaceForFork(req.GetForkBucket())
 	}
+
+	// The disk is critically full when so little of the reserve is left that even deletions have to stop.
 	isCritical := !s.space.allows(diskspace.Deletion)
-	releasesLocks := req.GetReplaceLocks() != nil && s.space.allows(diskspace.LockRelease)
-	mayRescue := rescues(req) && !isCritical
-	if releasesLocks || mayRescue { // the recovery from an attack may use a part of the reserve
+	if s.mayUseReserveAfterAttack(req, isCritical) {
 		return nil
 	}
 	if _, leads := s.node.Leading(); !leads {
-		return nil // the proposal will fail with NotLeader and the leader's address
+		return nil // let the request fail later with NotLeader, which tells the client the leader's address
 	}
-	if s.takesRightsAway(req) { // the access key that has filled the disk must be shut out
-		return nil
+	if s.takesRightsAway(req) {
+		return nil // it must always be possible to lock an attacker out
 	}
+	return s.refuseGrowth(req, isCritical)
+}
+
+// mayUseReserveAfterAttack reports whether a request repairs the damage of an attack, and enough of the disk's reserve
+// is left for that kind of repair. isCritical says that the reserve is nearly used up.
+func (s *Server) mayUseReserveAfterAttack(req *ompb.Request, isCritical bool) bool {
+	if req.GetReplaceLocks() != nil { // releases the object locks that an attacker has set
+		return s.space.allows(diskspace.LockRelease)
+	}
+	return restoresOrProtectsObjects(req) && !isCritical
+}
+
+// refuseGrowth returns the error for a full disk if a request would make the metadata grow. The caller has found that
+// the disk is down to its reserve. isCritical says that the reserve is nearly used up too.
+func (s *Server) refuseGrowth(req *ompb.Request, isCritical bool) error {
 	grows := false
 	err := s.node.View(func(tx *table.Txn) error {
 		// In a bucket with an undo window, even a deletion adds rows. Deleting without keeping the past versions would
@@ -249,21 +267,28 @@ func (s *Server) checkSpace(req *ompb.Request) error {
 	if err != nil || !grows {
 		return err
 	}
-	hasSuccessor := s.member.Voters() > 1 && !s.space.noSuccessor.Load()
-	return s.space.errorIfFull(hasSuccessor)
+
+	// If an om with free space is about to take over, the error tells the client to retry.
+	anotherOMCanLead := s.member.Voters() > 1 && !s.space.noSuccessor.Load()
+	return s.space.errorIfFull(anotherOMCanLead)
 }
 
-// countsAsGrowth reports whether a request takes more space than a full disk can spare. isCritical says that the disk
-// has reached the level Critical. Even an entry in the log is too much then.
+// countsAsGrowth reports whether a request takes too much space for a disk that is nearly full. Normally that is true
+// only of requests that make the tables grow. isCritical says that the disk is so full that even the request's entry in
+// the raft log is too much.
 func countsAsGrowth(tx *table.Txn, req *ompb.Request, isCritical bool) bool {
 	if state.ChangesOnlyRights(tx, req) {
-		return isCritical // a change of rights may use the reserve until then
+		return isCritical // access rights can be changed for as long as possible, even if that adds rows
 	}
 	if rewritesVersions(req) || addsMetadata(req) {
 		return true
 	}
-	isOrdinaryChange := req.Operation().GetKind() == ompb.Operation_CHANGE && !freesHistory(req)
-	return isCritical && isOrdinaryChange
+	if !isCritical {
+		return false
+	}
+	// Dropping past versions stays allowed, because that is how an administrator frees space.
+	writesToLog := req.Operation().GetKind() == ompb.Operation_CHANGE
+	return writesToLog && !freesHistory(req)
 }
 
 // rewritesVersions reports whether a request writes a whole page of versions again.
@@ -287,9 +312,9 @@ func (s *Server) takesRightsAway(req *ompb.Request) bool {
 	return err == nil && takes
 }
 
-// rescues reports whether a change restores or protects objects after an attack, which may have filled the disk.
-// The deletions of an exact undo restore nothing, and would copy the attacker's rows into the history.
-func rescues(req *ompb.Request) bool {
+// restoresOrProtectsObjects reports whether a change restores or protects objects after an attack, which may have
+// filled the disk. The deletions of an exact undo restore nothing, and would copy the attacker's rows into the history.
+func restoresOrProtectsObjects(req *ompb.Request) bool {
 	if undo := req.GetRestoreKeys(); undo != nil {
 		return undo.ByAdministrator && !slices.ContainsFunc(undo.Keys, (*ompb.KeyToRestore).GetDelete)
 	}
@@ -299,16 +324,23 @@ func rescues(req *ompb.Request) bool {
 // forkRowBytes is the space that a key of a fork is expected to take, with a margin for badger's compactions.
 const forkRowBytes = 2048
 
-// checkSpaceForFork returns an error if om's disk has no space for the keys that a fork will copy. fork may be nil.
+// checkSpaceForFork returns an error if om's disk has no space for the keys that the fork of a bucket will copy. fork
+// may be nil.
 func (s *Server) checkSpaceForFork(fork *ompb.ForkBucket) error {
 	if fork == nil {
 		return nil
 	}
-	rows, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.RowsOfForks(tx, fork.Source) })
-	if spare, _ := s.space.spare(0); err == nil && rows > spare/forkRowBytes {
+	rowsToCopy, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.RowsOfForks(tx, fork.Source) })
+	if err != nil {
+		return err
+	}
+
+	const expectedBack = 0 // count only the space that is free right now
+	freeBytes, _ := s.space.freeBeyondReserve(expectedBack)
+	if rowsToCopy > freeBytes/forkRowBytes {
 		return ozerr.New(ozerr.DiskFull, "the metadata disk has no space for the keys of another fork of this bucket")
 	}
-	return err
+	return nil
 }
 
 // freesHistory reports whether a change drops past versions, and cannot come through S3 in secure mode.

@@ -40,7 +40,7 @@ func TestFullDiskOfOM(t *testing.T) {
 	submit(t, s, setUser("mallory", "{}"))
 
 	disk.free.Store(1<<30 - 1)
-	s.lookAtSpace()
+	s.handOverIfDiskFull()
 	submit(t, s, setUser("mallory", `{"disabled":true}`))
 	if err := s.checkSpace(ompb.New(&ompb.SetUser{Name: "mallory", SealedSecret: []byte{}})); err != nil {
 		t.Errorf("revoking a secret: %v", err)
@@ -105,19 +105,19 @@ func TestFullDiskOfOM(t *testing.T) {
 	if undo(false) == nil {
 		t.Error("an undo does not notice at once that it has used half of the reserve")
 	}
-	s.lookAtSpace()
+	s.handOverIfDiskFull()
 	if _, err := s.Submit(testContext(t), deletion); !errors.Is(err, ozerr.DiskFull) {
 		t.Errorf("a deletion in the second half of the reserve: %v", err)
 	}
 	submit(t, s, ompb.New(&ompb.PurgeHistory{Ref: ref}))
 
 	disk.free.Store(1<<30 + 1) // slightly more than the reserve is not enough, or the status would flap
-	s.lookAtSpace()
+	s.handOverIfDiskFull()
 	if _, err := s.Submit(testContext(t), createVolume); !errors.Is(err, ozerr.DiskFull) {
 		t.Errorf("with a little space: %v", err)
 	}
 	disk.free.Store(2 << 30)
-	s.lookAtSpace()
+	s.handOverIfDiskFull()
 	submit(t, s, createVolume)
 	leaseBlocks(t, s, 1, "THREE")
 	if err := get("b"); err != nil {

@@ -18,8 +18,8 @@ type gauges struct{ *Server }
 
 // registerGauges registers all gauges. The state must be open.
 func (s *Server) registerGauges() {
-	s.metrics.registry.MustRegister(&usage.Collector{Node: s.node}, leases.Collector(s.jobStatus),
-		safety.Collector(s.mayFailForMetrics))
+	s.metrics.registry.MustRegister(&usage.Collector{Node: s.node}, leases.Collector(s.refreshJobStatus),
+		safety.Collector(s.faultToleranceForMetrics))
 	g := gauges{s}
 	g.raft()
 	g.machine()

@@ -26,10 +26,10 @@ func (s *Server) addReported(tx *table.Txn, resp *ompb.Response) {
 		}
 	case *ompb.Response_Containers:
 		const withReplicas = false
-		s.addContainers(tx, r.Containers.Containers, withReplicas)
+		s.fillUsageAndHealth(tx, r.Containers.Containers, withReplicas)
 	case *ompb.Response_Container:
 		const withReplicas = true
-		s.addContainers(tx, []*ompb.ContainerInfo{r.Container}, withReplicas)
+		s.fillUsageAndHealth(tx, []*ompb.ContainerInfo{r.Container}, withReplicas)
 	case *ompb.Response_Bucket:
 		s.subtractSharedHistory(r.Bucket)
 	case *ompb.Response_Buckets:
@@ -46,12 +46,14 @@ func (s *Server) subtractSharedHistory(buckets ...*ompb.BucketInfo) {
 	}
 }
 
-func (s *Server) addContainers(tx *table.Txn, list []*ompb.ContainerInfo, replicas bool) {
-	for _, c := range list {
-		c.UsedBytes, c.Blocks = s.view.Usage(c.Id, c.Nodes)
+// fillUsageAndHealth fills in the size of each container, as the datanodes have reported it. On the leader it also
+// fills in the container's health and, if withReplicas is set, the list of its replicas.
+func (s *Server) fillUsageAndHealth(tx *table.Txn, containers []*ompb.ContainerInfo, withReplicas bool) {
+	for _, container := range containers {
+		container.UsedBytes, container.Blocks = s.view.Usage(container.Id, container.Nodes)
 	}
-	if t := s.currentTerm(); t != nil {
-		t.repair.AddHealth(tx, list, replicas)
+	if leader := s.currentTerm(); leader != nil {
+		leader.repair.AddHealth(tx, containers, withReplicas)
 	}
 }
 

@@ -18,9 +18,8 @@ import (
 // maxOrders is the largest number of orders in one response.
 const maxOrders = 8
 
-// Heartbeat handles the heartbeat of a datanode ("om.Heartbeat"). Datanodes send it to every om. The
-// leader registers a new or moved datanode in the log before it answers, and adds orders to the response.
-// A datanode that follows other metadata gets only the identity of this one.
+// Heartbeat handles the heartbeat of a datanode ("om.Heartbeat"). Datanodes send their heartbeats to every om, so that
+// each om knows their state. Only the leader registers datanodes, and gives them orders.
 func (s *Server) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
 	if hb.GetNode().GetId() == "" || hb.GetNode().GetAddress() == "" {
 		return nil, ozerr.New(ozerr.InvalidArgument, "a heartbeat needs the node's id and address")
@@ -30,125 +29,180 @@ func (s *Server) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.Heart
 		ctx, cancel = context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 	}
+
 	if !s.isOpen() {
 		return nil, ozerr.New(ozerr.Unavailable, "%s is not ready: %s", s.cfg.ID, s.member.Status())
 	}
-	if err := s.admit(ctx, hb); err != nil { // refuses a second process of the same datanode
+	if err := s.refuseDuplicateProcess(ctx, hb); err != nil {
 		return nil, err
 	}
 	if s.view.Late(hb) { // the datanode no longer waits for the response
 		return nil, ozerr.New(ozerr.Unavailable, "a newer heartbeat of %s came before this one", hb.Node.Id)
 	}
-	hb = proto.CloneOf(hb) // the view keeps it
+
+	hb = proto.CloneOf(hb) // om adds the rack to the heartbeat, and keeps it after the call
 	s.racks.Locate(hb.Node)
-	if why := s.superseded.Load(); why != nil { // a later recovery has replaced this om's metadata
-		return nil, *why
+	return s.dispatchHeartbeat(ctx, hb)
+}
+
+// dispatchHeartbeat checks that the sender of a heartbeat belongs to this om's metadata, and then handles the heartbeat
+// as the leader or as a follower.
+func (s *Server) dispatchHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
+	if exitReason := s.superseded.Load(); exitReason != nil { // a later recovery has replaced this om's metadata
+		return nil, *exitReason
 	}
 	own := s.node.Identity()
-	if isForeign(hb, own) {
+	if isForeign(hb, own) { // of another cluster, or of another recovery of this cluster
 		return s.answerForeign(hb, own)
 	}
-	if hb.ClusterId == "" { // a new datanode must not choose metadata that the others do not follow
-		if err := s.checkFollowed(); err != nil && !s.hasJoinedRestoredStore(hb.Node.Id) {
+	if isNewDatanode := hb.ClusterId == ""; isNewDatanode {
+		if err := s.checkMayJoin(hb.Node.Id); err != nil {
 			return nil, err
 		}
 	}
-	// This records what other programs have on the disk of a new datanode. It runs once the view has the heartbeat.
-	defer s.noteEmptyDatanode(hb.Node.Id)
+
+	// Deferred, because the sample uses the disk figures that the calls below take from the heartbeat.
+	defer s.sampleDiskIfEmpty(hb.Node.Id)
 	if _, leads := s.node.Leading(); !leads {
 		return s.followerHeartbeat(hb, own)
 	}
 	return s.leaderHeartbeat(ctx, hb)
 }
 
-// leaderHeartbeat registers the datanode if necessary, takes its reports, and gives it orders.
+// checkMayJoin returns an error if a datanode that has no cluster id yet must not join this om. A new datanode binds
+// itself to the first om that answers, so an om must not answer while the other datanodes may use different metadata.
+func (s *Server) checkMayJoin(nodeID string) error {
+	err := s.checkDatanodesFollow()
+	if err != nil && s.hasJoinedRestoredStore(nodeID) {
+		// The datanode has joined before, but stopped before it could save the cluster id. It may be the only datanode
+		// of this restored store, so it must be let back in.
+		return nil
+	}
+	return err
+}
+
+// leaderHeartbeat handles a heartbeat on the leader. It registers the datanode if necessary, processes the datanode's
+// reports, and responds with its next orders.
 func (s *Server) leaderHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.HeartbeatResponse, error) {
-	t, err := s.leader(ctx)
+	leader, err := s.leader(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// The caller has tested this too, but a new cluster may have got its id only now, in s.leader.
-	if isForeign(hb, t.identity) {
-		return s.answerForeign(hb, t.identity)
+	// The caller has compared the cluster ids too, but a new cluster may have got its id only now, in s.leader.
+	if isForeign(hb, leader.identity) {
+		return s.answerForeign(hb, leader.identity)
 	}
-	if err := s.compareLogs(ctx, t, hb); err != nil {
+	if err := s.checkMetadataNotOutdated(ctx, leader, hb); err != nil {
 		return nil, err
 	}
-	s.accept(hb)
-	if !t.nodes.IsCurrent(hb.Node) {
-		if err := s.registerDatanode(ctx, t, hb); err != nil {
+	s.markAsOwnDatanode(hb)
+
+	if !leader.nodes.IsCurrent(hb.Node) { // the datanode is new, or has moved
+		if err := s.registerDatanode(ctx, leader, hb); err != nil {
 			return nil, err
 		}
 		s.log.Info().Str("node", hb.Node.Id).Str("address", hb.Node.Address).Msg("datanode registered")
 	}
-	response := &dnpb.HeartbeatResponse{ClusterId: t.identity.Cluster, Recovery: t.identity.Recovery,
-		Leader: true, Term: t.term, Acknowledged: s.node.Applied()}
-	response.WantFullReport = s.view.Heartbeat(hb) // before Done, which may look at the results of the orders
-	t.orders.Done(hb.Node.Id, hb.DoneOrders)
-	t.orders.Fail(hb.Node.Id, hb.FailedOrders)
-	if hb.Copying {
-		t.repair.ReportProgress(hb.Node.Id)
+
+	response := &dnpb.HeartbeatResponse{
+		ClusterId:    leader.identity.Cluster,
+		Recovery:     leader.identity.Recovery,
+		Leader:       true,
+		Term:         leader.term,
+		Acknowledged: s.node.Applied(), // later heartbeats repeat this log index, which reveals a rollback of om
 	}
-	for _, b := range hb.BadBlocks {
-		s.badBlock(t, hb.Node.Id, b)
-	}
-	// For each new leader, a datanode compares its containers with om's list. Only after that is all its damage known.
-	hasReportedAll := !response.WantFullReport && hb.ReportedTerm == t.term
-	t.repair.ReportCompared(hb.Node.Id, hasReportedAll && !hb.Comparing)
-	if hb.AwaitsRebuild {
-		response.RebuildWaitsFor = t.repair.RebuildWaitsFor(hb.Node.Id)
+	response.WantFullReport = s.processReports(leader, hb)
+	if hb.AwaitsRebuild { // the datanode has started, and asks whether the cluster has full redundancy again
+		response.RebuildWaitsFor = leader.repair.RebuildWaitsFor(hb.Node.Id)
 		response.Rebuilt = response.RebuildWaitsFor == ""
 	}
-	lastCheck := t.lastCheck.Load()
-	response.Orders = withoutUnsafeDeletions(t.orders.Pending(hb.Node.Id, time.Now(), maxOrders), lastCheck)
-	response.DeletionsStopped = lastCheck.GetDeletionsStopped()
-	t.tokens.SignOrders(response.Orders)
+	leader.addOrders(response, hb.Node.Id)
 	response.TokenKeys, err = s.tokenKeys.Valid()
 	return response, err
 }
 
-// accept notes the heartbeat of a datanode that follows this metadata.
-func (s *Server) accept(hb *dnpb.Heartbeat) {
+// processReports records what a heartbeat says about the datanode's containers, the results of its orders, and its
+// damaged blocks. It returns true if the datanode should list all its containers in the next heartbeat.
+func (s *Server) processReports(leader *leaderState, hb *dnpb.Heartbeat) (wantFullReport bool) {
+	nodeID := hb.Node.Id
+
+	// Record the containers first, because the completion of an order may look at them to see the order's effect.
+	wantFullReport = s.view.Heartbeat(hb)
+	leader.orders.Done(nodeID, hb.DoneOrders)
+	leader.orders.Fail(nodeID, hb.FailedOrders)
+	if hb.Copying { // the datanode is busy copying blocks, so its remaining orders must not time out
+		leader.repair.ReportProgress(nodeID)
+	}
+
+	for _, block := range hb.BadBlocks {
+		s.handleBadBlock(leader, nodeID, block)
+	}
+	// For each new leader, a datanode compares its containers with om's lists to find missing blocks. The leader knows
+	// all damage on the datanode only when that comparison has finished.
+	hasFinishedComparing := hb.ReportedTerm == leader.term && !hb.Comparing
+	leader.repair.ReportCompared(nodeID, hasFinishedComparing && !wantFullReport)
+	return wantFullReport
+}
+
+// addOrders adds a datanode's pending orders to the response to its heartbeat. It holds back deletions if the last
+// check of the store has found them to be unsafe.
+func (t *leaderState) addOrders(response *dnpb.HeartbeatResponse, nodeID string) {
+	lastCheck := t.lastCheck.Load()
+	pending := t.orders.Pending(nodeID, time.Now(), maxOrders)
+	response.Orders = withoutUnsafeDeletions(pending, lastCheck)
+	response.DeletionsStopped = lastCheck.GetDeletionsStopped()
+	t.tokens.SignOrders(response.Orders)
+}
+
+// markAsOwnDatanode notes the heartbeat of a datanode that follows this metadata.
+func (s *Server) markAsOwnDatanode(hb *dnpb.Heartbeat) {
 	s.foreign.remove(hb.Node.Id)
-	s.followed.Store(true)
-	s.reported.Store(true)
+	s.hasOwnDatanode.Store(true)
+	s.hasHeardDatanode.Store(true)
 	s.member.Heard(hb)
 }
 
-// compareLogs returns an error if a datanode has seen newer metadata than this leader has. That
-// happens without any command if machines are rolled back to older snapshots, or cloned.
-//
-// If the datanode is registered here, this om is outdated and exits. Any other datanode may come from a
-// clone of the cluster, so it is only refused: the registered ones tell whether this om is outdated.
-//
-// The changes may also be those of a later leader, of which this om has not heard yet. So this om exits
-// only if a majority confirms, after the heartbeat has arrived, that it still leads in the term of t.
-func (s *Server) compareLogs(ctx context.Context, t *leaderState, hb *dnpb.Heartbeat) error {
-	// hb.Acknowledged is the highest log index that any leader has told the datanode.
-	stranger := !t.nodes.Has(hb.Node.Id) && !t.nodes.Empty()
-	switch {
-	case t.isFollowedBy(hb.Node.Id): // compared earlier in this term
-	case stranger && hb.Acknowledged > s.node.Applied():
-		// With a lower index, the stranger may just have followed this om under another id.
-		s.foreign.add(hb)
-		return ozerr.New(ozerr.Unavailable, "this datanode has worked for a copy of this cluster, with newer "+
-			"metadata: correct the addresses of the metadata servers, or empty its directories to use it here")
-	case !stranger && hb.Acknowledged > t.startIndex: // it knows of entries that this log lacked when the term began
-		if err := s.node.ReadIndex(ctx); err != nil {
-			return err
-		}
-		if s.currentTerm() != t {
-			return ozerr.New(ozerr.NotLeader, "leadership changed")
-		}
-		return s.member.Outdated(hb, t.startIndex)
-	default:
-		t.met.Store(hb.Node.Id, nil) // from now on, t.isFollowedBy is true
+// checkMetadataNotOutdated returns an error if a datanode has seen newer metadata than this leader has. That happens
+// when om's machine is rolled back to a snapshot, or the cluster is cloned. The evidence is hb.Acknowledged, the
+// highest raft index that any leader has told the datanode. Each datanode has to pass the check once per term.
+func (s *Server) checkMetadataNotOutdated(ctx context.Context, leader *leaderState, hb *dnpb.Heartbeat) error {
+	// Only registered datanodes are trusted to prove this om outdated. If there are none, any datanode is.
+	isTrusted := leader.nodes.Has(hb.Node.Id) || leader.nodes.Empty()
+	if leader.hasAccepted(hb.Node.Id) {
+		return nil // checked earlier in this term
 	}
+
+	if isTrusted {
+		// This leader has told the datanode nothing yet, so the index must be from before the start of its term.
+		if hb.Acknowledged > leader.startIndex {
+			return s.exitAsOutdated(ctx, leader, hb)
+		}
+	} else {
+		// An unknown datanode may have talked to this leader under another id, so any index up to the current one is
+		// plausible. A higher index must come from a clone of the cluster.
+		if hb.Acknowledged > s.node.Applied() {
+			s.foreign.add(hb)
+			return ozerr.New(ozerr.Unavailable, "this datanode has worked for a copy of this cluster, with newer "+
+				"metadata: correct the addresses of the metadata servers, or empty its directories to use it here")
+		}
+	}
+	leader.acceptedNodes.Store(hb.Node.Id, nil)
 	return nil
 }
 
-// badBlock handles a datanode's report of a damaged block, or of a replica that lacks blocks.
-func (s *Server) badBlock(t *leaderState, node string, b *dnpb.BadBlock) {
+// exitAsOutdated makes this om exit, because the sender of hb knows of log entries that this om lacks. It always
+// returns an error.
+func (s *Server) exitAsOutdated(ctx context.Context, leader *leaderState, hb *dnpb.Heartbeat) error {
+	// There is a harmless explanation: the entries may be from a newer leader, of which this om has not heard yet. So
+	// exit only if a majority confirms, after the heartbeat has arrived, that this om still leads.
+	if err := s.confirmLeadership(ctx, leader); err != nil {
+		return err
+	}
+	return s.member.FailAsOutdated(hb, leader.startIndex)
+}
+
+// handleBadBlock handles a datanode's report of a damaged block, or of a replica that lacks blocks.
+func (s *Server) handleBadBlock(t *leaderState, node string, b *dnpb.BadBlock) {
 	log := s.log.Warn().Uint64("container", b.GetBlock().GetContainer()).EmbedObject(s.view.Status(node)).
 		Str("reason", b.Reason)
 	if b.GetBlock().GetLocal() == 0 { // the report is about the whole replica
@@ -161,10 +215,10 @@ func (s *Server) badBlock(t *leaderState, node string, b *dnpb.BadBlock) {
 	t.repair.ReportBadBlock(node, b.Block)
 }
 
-// admit refuses a second process of a datanode. Only the leader returns DuplicateNode, which makes that
-// process exit. Followers return Unavailable, because oms that started at different times may disagree on
+// refuseDuplicateProcess refuses a second process of a datanode. Only the leader returns DuplicateNode, which makes
+// that process exit. Followers return Unavailable, because oms that started at different times may disagree on
 // which process was first.
-func (s *Server) admit(ctx context.Context, hb *dnpb.Heartbeat) error {
+func (s *Server) refuseDuplicateProcess(ctx context.Context, hb *dnpb.Heartbeat) error {
 	err := s.admitted.Admit(hb, rpc.ConnClosed(ctx))
 	if !errors.Is(err, ozerr.DuplicateNode) {
 		return err
@@ -176,20 +230,23 @@ func (s *Server) admit(ctx context.Context, hb *dnpb.Heartbeat) error {
 	return err
 }
 
-// followerHeartbeat updates the view, so that it is complete when this om becomes the leader. It leaves
-// out datanodes that the leader has not registered yet, because containers cannot be placed on them.
+// followerHeartbeat handles a heartbeat on an om that does not lead. A follower gives no orders. It records the
+// datanode's health and containers in s.view, so that it knows them at once if it becomes the leader.
 func (s *Server) followerHeartbeat(hb *dnpb.Heartbeat, own raftnode.Identity) (*dnpb.HeartbeatResponse, error) {
 	registered, err := s.isRegistered(hb.Node.Id)
 	if err != nil {
 		return nil, err
 	}
-	response := &dnpb.HeartbeatResponse{ClusterId: own.Cluster, Recovery: own.Recovery, WantFullReport: true}
+
+	response := &dnpb.HeartbeatResponse{ClusterId: own.Cluster, Recovery: own.Recovery}
 	if registered {
-		s.accept(hb)
+		s.markAsOwnDatanode(hb)
 		response.WantFullReport = s.view.Heartbeat(hb)
 	} else {
-		// This om may be too far behind to know the datanode. The heartbeat still tells it the time, and how far the
-		// cluster's log has got.
+		// Containers cannot be placed on an unregistered datanode, so keep it out of s.view, and have it report again.
+		response.WantFullReport = true
+		// This om may merely be too far behind to know the datanode. So it still notes the datanode's clock, and the
+		// latest log index that the datanode has seen.
 		s.member.Heard(hb)
 	}
 	response.TokenKeys, err = s.tokenKeys.Valid()

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/leases"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
@@ -23,11 +22,8 @@ func (s *Server) newJobBoard() *leases.Board {
 
 // leaseJob answers LeaseJob. An om that has been deposed without noticing it must not give out leases.
 func (s *Server) leaseJob(ctx context.Context, t *leaderState, req *ompb.LeaseJob) (*ompb.Response, error) {
-	if err := s.node.ReadIndex(ctx); err != nil {
+	if err := s.confirmLeadership(ctx, t); err != nil {
 		return nil, err
-	}
-	if s.currentTerm() != t {
-		return nil, ozerr.New(ozerr.NotLeader, "leadership changed")
 	}
 	if paused, err := raftnode.Read(s.node, state.Paused); paused || err != nil { // paused after a restore
 		return &ompb.Response{}, err
@@ -46,32 +42,44 @@ func (s *Server) leaseJob(ctx context.Context, t *leaderState, req *ompb.LeaseJo
 	return resp, nil
 }
 
-// backupNeeds returns nil if om has not recorded any, or the store is paused.
+// backupNeeds returns what the store expects of its backup, for example that a continuous backup is running. It returns
+// nil if no expectations have been recorded.
 func (s *Server) backupNeeds() *ompb.BackupNeeds {
 	needs, _ := raftnode.Read(s.node, func(tx *table.Txn) *ompb.BackupNeeds { // fails only during shutdown
 		if state.Paused(tx) {
-			return nil
+			return nil // a restored store runs no jobs until an operator resumes it, so no backup can be expected
 		}
 		return table.Backup.Get(tx, nil)
 	})
 	return needs
 }
 
-// jobStatus returns the progress of the jobs, or nil if this om does not lead. Job reports are kept only in memory. The
-// tables record whether a backup is expected, so that a stopped backup is still reported after a restart.
-func (s *Server) jobStatus() []*ompb.JobStatus {
-	t := s.currentTerm()
-	if t == nil {
+// refreshJobStatus brings the list of the jobs that gateways run up to date, and returns the progress of each job. It
+// returns nil if this om does not lead.
+func (s *Server) refreshJobStatus() []*ompb.JobStatus {
+	leader := s.currentTerm()
+	if leader == nil {
 		return nil
 	}
-	if needs := s.backupNeeds(); needs.GetContinuous() {
-		t.jobs.Expect(ompb.BackupJob, &ompb.JobReport{Title: "Backup", LateAfterNs: int64(2 * leases.Period),
-			Error: `no gateway has begun the backup yet; if this lasts, ` +
-				`start the store with OZONE_BACKUP_TO again, or run "ozone backup forget"`})
-	} else if needs != nil { // the tables say that no continuous backup is expected
-		t.jobs.Forget(time.Now(), ompb.BackupJob)
+	s.reconcileBackupJob(leader.jobs)
+	return s.withReplications(leader.jobs.Status(time.Now()))
+}
+
+// reconcileBackupJob adds the backup job to jobs or removes it, depending on whether the tables say that a continuous
+// backup is expected. Jobs are kept only in memory, so a restart of om would otherwise hide a backup that has stopped.
+func (s *Server) reconcileBackupJob(jobs *leases.Board) {
+	needs := s.backupNeeds()
+	if needs == nil { // nothing is known either way
+		return
 	}
-	return s.withReplications(t.jobs.Status(time.Now()))
+	if !needs.Continuous {
+		jobs.Forget(time.Now(), ompb.BackupJob)
+		return
+	}
+	// This report is shown until a gateway sends a real one.
+	jobs.Expect(ompb.BackupJob, &ompb.JobReport{Title: "Backup", LateAfterNs: int64(2 * leases.Period),
+		Error: `no gateway has begun the backup yet; if this lasts, ` +
+			`start the store with OZONE_BACKUP_TO again, or run "ozone backup forget"`})
 }
 
 func (s *Server) reportedJobs() []*ompb.JobStatus {

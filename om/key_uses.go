@@ -18,13 +18,14 @@ func (s *Server) countKeyUses(ctx context.Context, t *leaderState) error {
 	return t.keyUses.CountIfDue(ctx, s.node, t.gateways.Heard())
 }
 
-// pollKeyUses answers CountKeyUses.
-func (s *Server) pollKeyUses(t *leaderState, req *ompb.CountKeyUses) *ompb.Response {
-	count, ok := t.keyUses.Poll(req.Id)
-	if !ok {
+// pollKeyUses answers a request to count what still uses each encryption key. The count runs in the background. Until
+// it is ready, the response is empty, and the client repeats its request with the same id.
+func (s *Server) pollKeyUses(leader *leaderState, req *ompb.CountKeyUses) *ompb.Response {
+	count, isReady := leader.keyUses.Poll(req.Id)
+	if !isReady {
 		return &ompb.Response{}
 	}
-	uses := &ompb.KeyUses{Keys: count.Keys, Descriptions: s.describeKeys(t, count)}
+	uses := &ompb.KeyUses{Keys: count.Keys, Descriptions: s.describeKeys(leader, count)}
 	return &ompb.Response{Result: &ompb.Response_KeyUses{KeyUses: uses}}
 }
 

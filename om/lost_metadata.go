@@ -10,53 +10,50 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// checkMetadata refuses a client's request while this om's metadata may not match the datanodes. Wrongly
-// reporting that an object does not exist would make synchronisation tools delete the object from other
-// stores. Followers refuse too, because any of them can become the leader at any time.
+// checkMetadata refuses a client's request while this om's metadata may not match the data on the datanodes.
+//
+// With the wrong metadata, om would report that objects do not exist, and synchronisation tools would then delete these
+// objects from other stores. Followers refuse too, because any of them can become the leader at any time.
 func (s *Server) checkMetadata(req *ompb.Request) error {
 	if req.GetGetStatus() != nil || req.GetAdoptDatanodes() != nil {
-		return nil // an operator needs these to see the problem and to end it
+		return nil // an operator needs these to see the problem and to fix it
 	}
-	if err := cmp.Or(s.checkFollowed(), s.checkReported()); err != nil && req.GetListNodes() == nil {
-		return err
+
+	// The metadata may be an outdated version until a datanode has confirmed it. Listing the datanodes is allowed
+	// meanwhile, since the list says nothing about objects.
+	unconfirmedErr := cmp.Or(s.checkDatanodesFollow(), s.checkAnyDatanodeReported())
+	if unconfirmedErr != nil && req.GetListNodes() == nil {
+		return unconfirmedErr
 	}
-	return s.checkAbandoned()
+
+	// If om has lost its metadata and started afresh, even its list of datanodes is wrong.
+	return s.checkMetadataNotLost()
 }
 
-// checkReported returns an error until the first datanode has reported, however long that takes, because only datanodes
-// know whether the metadata is outdated. The code is NotLeader, after which clients retry any request.
-func (s *Server) checkReported() error {
+// checkAnyDatanodeReported returns an error until the first datanode has reported, however long that takes, because
+// only datanodes know whether the metadata is outdated. The code is NotLeader, after which clients retry any request.
+func (s *Server) checkAnyDatanodeReported() error {
 	expectsNoDatanode := s.servesWithoutDatanodes.Load() || s.cfg.DatanodeWait == 0
-	if s.reported.Load() || expectsNoDatanode {
+	if s.hasHeardDatanode.Load() || expectsNoDatanode {
 		return nil
 	}
 	return ozerr.New(ozerr.NotLeader, "%s waits for the first datanode: start the datanodes, or if all are lost, "+
 		"run: %s --without-datanodes", s.cfg.ID, ompb.AdoptCommand)
 }
 
-// checkAbandoned returns an error if the oms have probably lost their metadata and started anew. The sign is that
-// datanodes of another cluster report, while this cluster looks unused. It looks unused if it has no datanodes. It also
-// does if it has no buckets, and the other datanodes outnumber its own.
-func (s *Server) checkAbandoned() error {
-	// The foreign datanodes include those of this cluster that follow another recovery, which do not count here.
-	ofOtherClusters := len(s.foreign.list()) - len(s.foreign.ofCluster(s.node.Identity().Cluster))
-	if ofOtherClusters <= 0 {
+// checkMetadataNotLost returns an error if the oms have probably lost their metadata, and started a new cluster by
+// mistake. The sign is that datanodes with another cluster id send heartbeats here, while this cluster looks unused.
+func (s *Server) checkMetadataNotLost() error {
+	// s.foreign has all datanodes that do not obey this om, including some with the right cluster id.
+	nodesOfOtherClusters := len(s.foreign.list()) - len(s.foreign.ofCluster(s.node.Identity().Cluster))
+	if nodesOfOtherClusters <= 0 {
 		return nil
 	}
-	abandoned, err := raftnode.Read(s.node, func(tx *table.Txn) bool {
-		own := 0
-		for range table.Nodes.Scan(tx, nil, nil) {
-			own++
-			if own >= ofOtherClusters || state.HasBuckets(tx) {
-				return false
-			}
-		}
-		return true
-	})
+	isUnused, err := raftnode.Read(s.node, func(tx *table.Txn) bool { return looksUnused(tx, nodesOfOtherClusters) })
 	if err != nil {
 		return err
 	}
-	if !abandoned {
+	if !isUnused {
 		return nil
 	}
 	return ozerr.New(ozerr.Unavailable,
@@ -64,4 +61,20 @@ func (s *Server) checkAbandoned() error {
 			"(docs/guides/metadata-recovery.md); "+
 			"otherwise correct the settings of the metadata server or of the datanodes",
 		s.node.Identity())
+}
+
+// looksUnused reports whether the cluster shows no sign of real use. nodesOfOtherClusters is the number of datanodes
+// that send heartbeats here with another cluster id.
+func looksUnused(tx *table.Txn, nodesOfOtherClusters int) bool {
+	ownNodes := 0
+	for range table.Nodes.Scan(tx, nil, nil) {
+		ownNodes++
+		if ownNodes >= nodesOfOtherClusters {
+			return false // at least half of all datanodes belong to this cluster
+		}
+		if state.HasBuckets(tx) {
+			return false // buckets are a sign of use, but only in a cluster with at least one datanode
+		}
+	}
+	return true
 }

@@ -30,10 +30,10 @@ import (
 // leaderState holds what a leader keeps in memory for one term. In each term, the leader builds it from
 // the tables, so it contains nothing from an earlier term.
 type leaderState struct {
-	term       uint64
-	identity   raftnode.Identity
-	startIndex uint64   // index at which the log ended when the term began
-	met        sync.Map // ids of the datanodes that have sent a heartbeat in this term
+	term          uint64
+	identity      raftnode.Identity
+	startIndex    uint64   // index at which the log ended when the term began
+	acceptedNodes sync.Map // ids of the datanodes that have sent a heartbeat in this term
 
 	since     time.Time // when the term began
 	checks    check.Queue
@@ -58,9 +58,9 @@ type leaderState struct {
 	meter       status.Meter
 }
 
-// isFollowedBy reports whether a datanode has accepted this leader.
-func (t *leaderState) isFollowedBy(node string) bool {
-	_, met := t.met.Load(node)
+// hasAccepted reports whether this leader has accepted a heartbeat of the datanode in this term.
+func (t *leaderState) hasAccepted(node string) bool {
+	_, met := t.acceptedNodes.Load(node)
 	return met
 }
 
@@ -98,45 +98,61 @@ func (s *Server) currentTerm() *leaderState {
 	return nil
 }
 
-// newLeaderState prepares a term: it makes the changes that a new leader has to make before it serves, and loads the
-// leader's memory from the tables.
+// confirmLeadership has a majority of the oms confirm that this om still leads, and in the same term to which leader
+// belongs. Otherwise it returns an error.
+func (s *Server) confirmLeadership(ctx context.Context, leader *leaderState) error {
+	if err := s.node.ReadIndex(ctx); err != nil {
+		return err
+	}
+	if s.currentTerm() != leader {
+		return ozerr.New(ozerr.NotLeader, "leadership changed")
+	}
+	return nil
+}
+
+// newLeaderState prepares a newly elected leader to serve. It commits the changes that must precede all requests, and
+// builds the leader's in-memory state from the tables.
 func (s *Server) newLeaderState(ctx context.Context) (*leaderState, error) {
-	// After this, the tables have all changes of earlier leaders, even if this om has only just been elected.
+	// Wait until the tables have all changes of earlier leaders.
 	if err := s.node.ReadIndex(ctx); err != nil {
 		return nil, err
 	}
-	term, ok := s.node.Leading()
-	if !ok {
+	term, leads := s.node.Leading()
+	if !leads {
 		return nil, ozerr.New(ozerr.NotLeader, "leadership changed")
 	}
 	failpoint.Hit("om/new-leader")
 	if err := s.checkKeyFiles(); err != nil {
-		s.member.Fail(err)
+		s.member.Fail(err) // an om without the cluster's keys has to exit
 		return nil, err
 	}
-	t := &leaderState{term: term, since: time.Now(), startIndex: s.node.LastIndex(), jobs: s.newJobBoard()}
-	if err := s.nameCluster(ctx); err != nil {
+
+	leader := &leaderState{term: term, since: time.Now(), startIndex: s.node.LastIndex(), jobs: s.newJobBoard()}
+	if err := s.ensureClusterID(ctx); err != nil {
 		return nil, err
 	}
-	t.identity = s.node.Identity()
-	if err := s.member.RaiseAlone(ctx); err != nil { // a single om raises its feature level by itself
+	leader.identity = s.node.Identity()
+	// After an upgrade, an om without peers enables the new features without waiting for an operator.
+	if err := s.member.RaiseAlone(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.skipIDs(ctx, term); err != nil {
+	if err := s.skipPossiblyUsedIDs(ctx, term); err != nil {
 		return nil, err
 	}
-	if err := s.history.Configure(ctx); err != nil { // before the first block is allocated
+	// Commit the configured undo window now, so that it already applies to the first upload.
+	if err := s.history.Configure(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.loadTerm(t); err != nil {
+
+	if err := s.loadTerm(leader); err != nil {
 		return nil, fmt.Errorf("load the metadata database: %w", err)
 	}
-	if err := t.tokens.Renew(ctx); err != nil {
+	if err := leader.tokens.Renew(ctx); err != nil {
 		return nil, err
 	}
-	s.log.Info().Uint64("term", term).Stringer("cluster", t.identity).Int("nodes", len(t.nodes.All())).
-		Int("open_containers", t.blocks.OpenContainers()).Msg("leader is ready")
-	return t, nil
+	s.log.Info().Uint64("term", term).Stringer("cluster", leader.identity).Int("nodes", len(leader.nodes.All())).
+		Int("open_containers", leader.blocks.OpenContainers()).Msg("leader is ready")
+	return leader, nil
 }
 
 // loadTerm creates the managers of a leaderState, with the datanodes and containers in the tables.
@@ -171,25 +187,27 @@ func (s *Server) loadTerm(t *leaderState) error {
 	})
 }
 
-// skipIDs raises the id counters to the number of the raft term. Metadata that has gone back to an older state could
-// otherwise give out ids again that are known only to absent servers, or to an om with a newer history
-// (raftnode.ErrDiverged). A restarted group derives its term from the clock, which makes the term larger than all ids
-// of its earlier histories.
-func (s *Server) skipIDs(ctx context.Context, term uint64) error {
-	next, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.NextID(tx, "container") })
+// skipPossiblyUsedIDs advances the id counters past all ids that this cluster may ever have given out.
+//
+// If the metadata has been rolled back, so have its counters, and the later ids may still be in use on servers that are
+// down or have diverged. The raft term offers a safe new starting point: a restarted group derives its term from the
+// clock, which makes the term larger than every earlier id.
+func (s *Server) skipPossiblyUsedIDs(ctx context.Context, term uint64) error {
+	// SkipIDs raises all counters together, so one counter shows whether that has been done.
+	nextID, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.NextID(tx, "container") })
 	if err != nil {
 		return err
 	}
-	isTimedTerm := term >= raftnode.FirstTimedTerm // only a term that follows from the clock exceeds all earlier ids
-	if next >= term || !isTimedTerm {
+	isTermFromClock := term >= raftnode.FirstTimedTerm
+	if nextID >= term || !isTermFromClock {
 		return nil
 	}
 	_, err = s.node.Change(ctx, ompb.New(&ompb.SkipIDs{To: term}))
 	return err
 }
 
-// nameCluster gives a new cluster its id.
-func (s *Server) nameCluster(ctx context.Context) error {
+// ensureClusterID gives a new cluster its id.
+func (s *Server) ensureClusterID(ctx context.Context) error {
 	if id, err := s.member.ClusterID(); err != nil || id != "" {
 		return err
 	}

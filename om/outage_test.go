@@ -104,7 +104,7 @@ func TestSurvivorAlone(t *testing.T) {
 		}
 		g.configure("om1", func(c *Config) { c.AdoptAutomatically = true })
 		g.start("om1")
-		g.until("the datanode follows om1", g.servers["om1"].followed.Load)
+		g.until("the datanode follows om1", g.servers["om1"].hasOwnDatanode.Load)
 		if !g.hasProblem("2 metadata servers down", "om2 has not joined the others\nom3 has not joined the others") {
 			t.Error("the status does not name the missing oms")
 		}

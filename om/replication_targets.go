@@ -36,19 +36,34 @@ func (s *Server) sealTarget(req *ompb.Request) *ompb.Request {
 	return req
 }
 
-// completeTargets adds to the replication targets in a response what is not in the tables. A list of targets gets the
-// errors that the sending gateways have reported. The target of unsent changes gets its decrypted secret, which the
-// gateway needs to send them.
-func (s *Server) completeTargets(resp *ompb.Response) (err error) {
-	if all := resp.GetTargets().GetTargets(); len(all) > 0 {
-		reports := s.reportedJobs()
-		for _, t := range all {
-			t.Trouble = jobOf(t, reports).Report.Error
-		}
+// completeTargets fills in the details of replication targets that the tables cannot supply. Two kinds of responses
+// contain targets; all other responses are left unchanged.
+func (s *Server) completeTargets(resp *ompb.Response) error {
+	if list := resp.GetTargets(); list != nil {
+		s.addSenderErrors(list.Targets)
 	}
-	t := resp.GetUnsent().GetTarget() // nil in any other response
-	address := t.GetAddress()
-	if !t.Enabled() || address.SealedSecret == nil {
+	if unsent := resp.GetUnsent(); unsent != nil {
+		// A gateway has asked for the changes to send, and needs the secret to sign in to the target.
+		return s.unsealTarget(unsent.Target)
+	}
+	return nil
+}
+
+// addSenderErrors adds to each replication target the last error, if any, of the gateway that sends to it.
+func (s *Server) addSenderErrors(targets []*ompb.ReplicationTarget) {
+	if len(targets) == 0 {
+		return
+	}
+	reports := s.reportedJobs()
+	for _, target := range targets {
+		target.Trouble = jobOf(target, reports).Report.Error
+	}
+}
+
+// unsealTarget decrypts the secret of an enabled replication target, if the secret is stored encrypted.
+func (s *Server) unsealTarget(target *ompb.ReplicationTarget) (err error) {
+	address := target.GetAddress()
+	if !target.Enabled() || address.SealedSecret == nil {
 		return nil
 	}
 	if !s.cfg.Secure {
@@ -85,41 +100,66 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 	return all
 }
 
-// replicationStatus describes how far the replication to a target lags behind, and why.
-// It returns the target's job from reports, with a new report in place of the gateway's.
-func replicationStatus(t *ompb.ReplicationTarget, reports []*ompb.JobStatus) *ompb.JobStatus {
-	j := jobOf(t, reports)
-	failure := t.Failure
-	outage := int64(0) // for how long the sender has been unable to use the target
-	if j.Report.Error != "" {
-		outage = j.Report.GetAgeNs()
-		failure = "nothing can be sent: " + j.Report.Error
-	}
-	age := outage // of the oldest unsent change, but at least as long as the outage
-	if t.OldestNs != 0 {
-		age = max(time.Now().UnixNano()-t.OldestNs, outage)
-	}
-	// The scan for existing objects advances only while a gateway sends. Without one, the age of the scan counts.
-	if t.Scan != nil && !j.Running {
-		age = max(age, time.Now().UnixNano()-t.ScanBeganNs)
-	}
-	isBehind := age > int64(replicationLate) || outage > int64(outageTolerated)
+// replicationStatus describes how far the replication to a target lags behind, and why. It finds the target's job in
+// reports, and returns that job with a fuller report in place of the one that the sending gateway has made.
+func replicationStatus(target *ompb.ReplicationTarget, reports []*ompb.JobStatus) *ompb.JobStatus {
+	job := jobOf(target, reports)
+	lag := replicationLag(target, job)
+	isBehind := lag > replicationLate || outageOf(job) > outageTolerated
 	// After a recovery or an undo, the target may lack versions that count as sent.
-	isUnchecked := t.Unchecked != 0
-	if isUnchecked {
-		failure = strings.TrimSuffix(t.UncheckedWarning()+"; "+failure, "; ")
+	isUnchecked := target.Unchecked != 0
+
+	report := &ompb.JobReport{
+		Title:       "Replication",
+		Text:        describeReplication(target),
+		Error:       replicationError(target, job),
+		LateAfterNs: int64(replicationLate),
+		Waiting:     target.Waiting - target.Failed, // the target's count includes the failed versions
+		Failed:      target.Failed,
+	}
+	// Operators take AgeNs to mean that everything older has reached the target. So set it only if that is certain.
+	if !sendsExisting(target) && !isUnchecked {
+		report.AgeNs = proto.Int64(int64(lag))
 	}
 
-	j.Late = isBehind || isUnchecked
-	j.Report = &ompb.JobReport{
-		Title: "Replication", Text: describeReplication(t), Error: failure,
-		LateAfterNs: int64(replicationLate), Waiting: t.Waiting - t.Failed, Failed: t.Failed,
+	job.Late = isBehind || isUnchecked
+	job.Report = report
+	return job
+}
+
+// outageOf returns for how long the gateway that runs a replication job has been unable to use the target, or 0.
+func outageOf(job *ompb.JobStatus) time.Duration {
+	if job.Report.Error == "" {
+		return 0
 	}
-	// An age promises that the target has all older versions, so it is left out while some of them may be lacking.
-	if !sendsExisting(t) && !isUnchecked {
-		j.Report.AgeNs = &age
+	return time.Duration(job.Report.GetAgeNs()) // with an error, a gateway reports how long the error has lasted
+}
+
+// replicationLag returns how far a target is behind its source bucket. That is the longest of three times: the
+// current outage of the target, the age of the oldest unsent change, and the age of a stalled scan.
+func replicationLag(target *ompb.ReplicationTarget, job *ompb.JobStatus) time.Duration {
+	lag := outageOf(job)
+	if target.OldestNs != 0 {
+		lag = max(lag, time.Since(time.Unix(0, target.OldestNs)))
 	}
-	return j
+	// The scan for existing objects advances only while a gateway runs the job.
+	isScanStalled := target.Scan != nil && !job.Running
+	if isScanStalled {
+		lag = max(lag, time.Since(time.Unix(0, target.ScanBeganNs)))
+	}
+	return lag
+}
+
+// replicationError says what is wrong with the replication to a target, or returns "".
+func replicationError(target *ompb.ReplicationTarget, job *ompb.JobStatus) string {
+	failure := target.Failure
+	if job.Report.Error != "" { // an outage of the whole target matters more than the failure of single versions
+		failure = "nothing can be sent: " + job.Report.Error
+	}
+	if target.Unchecked != 0 { // the target may lack versions that count as sent
+		return strings.TrimSuffix(target.UncheckedWarning()+"; "+failure, "; ")
+	}
+	return failure
 }
 
 // describeReplication names a target for the status, and says how it may differ from the bucket.
@@ -148,28 +188,36 @@ func sendsExisting(t *ompb.ReplicationTarget) bool {
 	return t.Scan != nil || hasRest
 }
 
-// resyncs returns the progress of the targets that get existing versions, after a resync or a new rule.
+// resyncs returns the progress of each running resync. Replication normally sends only new changes. In a resync, which
+// an operator or a new rule starts, the bucket is scanned and its existing versions are sent to the target too.
 func resyncs(tx *table.Txn, reports []*ompb.JobStatus) (all []*ompb.Work) {
-	for _, t := range state.Read(tx, ompb.New(&ompb.ListTargets{})).GetTargets().GetTargets() {
-		if !t.Enabled() || !sendsExisting(t) {
+	targets := state.Read(tx, ompb.New(&ompb.ListTargets{})).GetTargets().GetTargets()
+	for _, target := range targets {
+		if !target.Enabled() || !sendsExisting(target) {
 			continue
 		}
-		w := &ompb.Work{
+
+		stillToSend := target.Waiting - target.Failed // Waiting includes the failed versions
+		total := target.Sent + stillToSend
+		if target.Scan != nil {
+			// The scan is still finding versions, so the total is unknown. Assume that the whole bucket will be sent.
+			objectsInBucket := state.BucketUsage(tx, &ompb.BucketInfo{Id: target.BucketId}).GetObjects()
+			total = max(total, objectsInBucket)
+		}
+
+		work := &ompb.Work{
 			Kind:     ompb.WorkResync,
-			Job:      t.Job(),
-			Subjects: map[string]string{t.Job(): describeTarget(t)},
-			Done:     t.Sent,
-			Total:    t.Sent + t.Waiting - t.Failed,
+			Job:      target.Job(),
+			Subjects: map[string]string{target.Job(): describeTarget(target)},
+			Done:     target.Sent,
+			Total:    total,
 		}
-		if t.Scan != nil { // the rules may select all versions that the scan has not reached
-			w.Total = max(w.Total, state.BucketUsage(tx, &ompb.BucketInfo{Id: t.BucketId}).GetObjects())
+		if job := jobOf(target, reports); !job.Running {
+			work.WaitsFor = "a gateway to send the objects"
+		} else if job.Report.Error != "" {
+			work.WaitsFor = "the target: " + job.Report.Error
 		}
-		if j := jobOf(t, reports); !j.Running {
-			w.WaitsFor = "a gateway to send the objects"
-		} else if j.Report.Error != "" {
-			w.WaitsFor = "the target: " + j.Report.Error
-		}
-		all = append(all, w)
+		all = append(all, work)
 	}
 	return all
 }

@@ -19,51 +19,64 @@ import (
 // reporting within Config.DatanodeWait after the start.
 type restoredStore struct {
 	*ompb.RestoreInfo        // nil: the store was never restored as a whole
-	latest            uint64 // the recovery of this om, which may have been recovered again since
-	alone             bool   // it was restored, and no datanode has registered since
+	currentRecovery   uint64 // the recovery of this om, which may have been recovered again since
+	hasNoDatanodesYet bool   // it was restored, and no datanode has registered since
 }
 
-// restoredStore returns whether the store was restored from a backup, and whether it is still alone, which means that
-// no real datanode has registered since. If the tables cannot be read, the result is that of a store that was never
-// restored.
-func (s *Server) restoredStore() restoredStore {
-	r, _ := raftnode.Read(s.node, func(tx *table.Txn) restoredStore {
-		row := table.Restore.Get(tx, nil)
-		for id := range table.Nodes.Scan(tx, nil, nil) {
-			if string(id) != ompb.BackupNode {
-				return restoredStore{RestoreInfo: row}
-			}
-		}
-		return restoredStore{RestoreInfo: row, alone: row != nil}
+// lookUpRestore looks up whether this store was restored from a backup, and what has happened to it since. The
+// result's RestoreInfo is nil if the store was never restored, or if the tables cannot be read.
+func (s *Server) lookUpRestore() restoredStore {
+	restored, _ := raftnode.Read(s.node, func(tx *table.Txn) restoredStore {
+		info := table.Restore.Get(tx, nil)
+		return restoredStore{RestoreInfo: info, hasNoDatanodesYet: !hasRealDatanode(tx) && info != nil}
 	})
-	r.latest = s.node.Identity().Recovery
-	return r
+	// Each restore or recovery gives the metadata a new recovery id, so the current id may differ from the restore's.
+	restored.currentRecovery = s.node.Identity().Recovery
+	return restored
 }
 
-// hasJoinedRestoredStore reports whether this metadata has registered a datanode since it was restored. That datanode
-// follows the metadata even if it stopped before it could record so, and it may be the only one.
-func (s *Server) hasJoinedRestoredStore(node string) bool {
-	r := s.restoredStore()
-	registered, err := s.isRegistered(node)
+// hasRealDatanode reports whether a datanode is registered, other than the pseudo datanode that stands for the backup
+// during a restore.
+func hasRealDatanode(tx *table.Txn) bool {
+	for id := range table.Nodes.Scan(tx, nil, nil) {
+		if string(id) != ompb.BackupNode {
+			return true
+		}
+	}
+	return false
+}
+
+// hasJoinedRestoredStore reports whether this store was restored from a backup, and the datanode is known to have
+// registered with the current metadata since then.
+func (s *Server) hasJoinedRestoredStore(nodeID string) bool {
+	restored := s.lookUpRestore()
+	registered, err := s.isRegistered(nodeID)
 	if err != nil || !registered {
 		return false
 	}
-	// After a later recovery, the datanode may have registered with other metadata than this.
-	return r.RestoreInfo != nil && r.Recovery == r.latest
+	if restored.RestoreInfo == nil { // never restored
+		return false
+	}
+
+	// A restored store starts without datanodes, so the datanode has registered after the restore. But if the metadata
+	// was recovered once more since then, the registration may be inherited from the previous version of the metadata.
+	wasRecoveredAgain := restored.currentRecovery != restored.Recovery
+	return !wasRecoveredAgain
 }
 
-// isOriginal reports whether a datanode of this cluster follows the original of the restored store.
-func (r restoredStore) isOriginal(hb *dnpb.Heartbeat) bool {
+// belongsToOriginal reports whether a datanode of this cluster follows the original of the restored store.
+func (r restoredStore) belongsToOriginal(hb *dnpb.Heartbeat) bool {
 	if r.RestoreInfo == nil {
 		return false
 	}
 	// The recoveries from the restore up to the latest one are this store's own.
-	return hb.Recovery < r.Recovery || hb.Recovery > r.latest
+	return hb.Recovery < r.Recovery || hb.Recovery > r.currentRecovery
 }
 
-// objection returns what an operator has to do if one of the datanodes follows the original, and otherwise "".
-func (r restoredStore) objection(datanodes []*dnpb.Heartbeat) string {
-	i := slices.IndexFunc(datanodes, r.isOriginal)
+// conflictWithOriginal returns what an operator has to do if one of the datanodes follows the original, and otherwise
+// "".
+func (r restoredStore) conflictWithOriginal(datanodes []*dnpb.Heartbeat) string {
+	i := slices.IndexFunc(datanodes, r.belongsToOriginal)
 	if i < 0 {
 		return ""
 	}

@@ -46,33 +46,46 @@ func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
 	return s.runScheduledCheck(ctx, t)
 }
 
-// runRequestedCheck runs a check for an operator, who gets its progress and its result through r.
-func (s *Server) runRequestedCheck(ctx context.Context, t *leaderState, r *check.Requested, began time.Time) error {
-	throttle := &check.Throttle{Requests: s.clientRequests.Load} // rests only while clients are active
-	report, err := s.runCheck(ctx, t, r.CheckStore, func(done float64) error {
-		r.Advance(began, done)
+// runRequestedCheck runs a check of the store for an operator, who gets the progress and the result through request.
+// If the check finds om's own tables corrupt, om then exits so that they are rebuilt.
+func (s *Server) runRequestedCheck(ctx context.Context, leader *leaderState, request *check.Requested,
+	began time.Time) error {
+	// The operator is waiting, so the check pauses between its steps only while clients are active.
+	throttle := &check.Throttle{CountRequests: s.clientRequests.Load}
+	report, err := s.runCheck(ctx, leader, request.CheckStore, func(done float64) error {
+		request.Advance(began, done)
 		throttle.Rest(ctx)
 		return nil
 	})
-	if ctx.Err() != nil || s.node.Failed() { // the next om begins again
-		report = nil
-		err = ozerr.New(ozerr.Unavailable, "the metadata server has stopped during the check")
+	if ctx.Err() != nil || s.node.Failed() {
+		// After Unavailable, the operator's command starts the check again on the next leader.
+		request.End(nil, ozerr.New(ozerr.Unavailable, "the metadata server has stopped during the check"))
+		return nil
 	}
-	r.End(report, err) // the operator gets the error
-	return s.replaceWrongRows(ctx, report)
+
+	request.End(report, err)
+	if err != nil {
+		return nil // the error has gone to the operator
+	}
+	return s.exitIfTablesCorrupt(ctx, report)
 }
 
-// runScheduledCheck runs the regular check in the background.
-func (s *Server) runScheduledCheck(ctx context.Context, t *leaderState) error {
-	throttle := &check.Throttle{} // always rests
-	report, err := s.runCheck(ctx, t, &ompb.CheckStore{}, func(float64) error {
+// runScheduledCheck runs the periodic check of the store. If the check finds om's own tables corrupt, om then exits so
+// that they are rebuilt.
+func (s *Server) runScheduledCheck(ctx context.Context, leader *leaderState) error {
+	// Nobody waits for this check. The zero Throttle makes it pause between its steps even while no client is active.
+	throttle := &check.Throttle{}
+	report, err := s.runCheck(ctx, leader, &ompb.CheckStore{}, func(float64) error {
 		throttle.Rest(ctx)
-		if t.checks.Next() != nil {
-			return tasks.ErrNotYet // the scheduled check yields to one that an operator waits for
+		if leader.checks.Next() != nil {
+			return tasks.ErrNotYet // give way to a check that an operator has requested
 		}
 		return nil
 	})
-	return errors.Join(err, s.replaceWrongRows(ctx, report))
+	if err != nil {
+		return err
+	}
+	return s.exitIfTablesCorrupt(ctx, report)
 }
 
 // isSettled reports whether all servers answer, and no repair is left. Datanodes that were replaced do not count.
@@ -91,7 +104,7 @@ func (s *Server) isSettled(ctx context.Context, t *leaderState) bool {
 // checkIsDue reports whether the scheduled check is due, or a failed check should be repeated early.
 func (s *Server) checkIsDue(ctx context.Context, t *leaderState) (bool, error) {
 	settled := func() bool { return s.isSettled(ctx, t) }
-	if s.cfg.CheckInterval > 0 && t.retry.Due(t.lastCheck.Load(), time.Now(), settled) {
+	if s.cfg.CheckInterval > 0 && t.retry.TryBegin(t.lastCheck.Load(), time.Now(), settled) {
 		return true, nil
 	}
 	if s.cfg.CheckInterval == 0 || time.Since(t.since) < min(checkAfterStart, s.cfg.CheckInterval) {
@@ -150,38 +163,49 @@ func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckSt
 	return report, nil
 }
 
-// isAccepted reports whether a scheduled check has found exactly the errors that an operator has already
-// accepted by resuming deletions.
-func isAccepted(last, now *ompb.CheckReport, req *ompb.CheckStore) bool {
-	isScheduled := req.Id == ""
-	// Such errors stop the deletions. If the last report has them and deletions ran, an operator has accepted them.
-	deletionsWereRunning := last != nil && !last.DeletionsStopped
-	if !isScheduled || !deletionsWereRunning {
-		return false
+// isAccepted reports whether a scheduled check has found exactly the metadata errors that an operator has already
+// accepted.
+//
+// A check that finds errors in the metadata stops the deletion of blocks. An operator can accept the errors and resume
+// the deletions. The next scheduled check finds the same errors again, and must not overrule that decision.
+func isAccepted(previous, current *ompb.CheckReport, req *ompb.CheckStore) bool {
+	if isRequested := req.Id != ""; isRequested {
+		return false // an operator's request says itself whether to resume the deletions
 	}
-	errorsOf := func(r *ompb.CheckReport) (texts []string) {
-		for _, f := range shorten(r).Findings {
-			if check.SuspectsMetadata(f) {
-				texts = append(texts, f.Text)
-			}
-		}
-		return texts
+	if previous == nil || previous.DeletionsStopped {
+		return false // nothing has been accepted
 	}
-	return len(errorsOf(now)) > 0 && slices.Equal(errorsOf(last), errorsOf(now))
+	currentErrors := metadataErrors(current)
+	return len(currentErrors) > 0 && slices.Equal(metadataErrors(previous), currentErrors)
 }
 
-// recordCheck logs a result and stores it in the metadata. A failure to store it is only logged, so
-// that a read-only store can still be checked.
+// metadataErrors returns the texts of the findings that suggest wrong metadata. Reports are shortened when they are
+// stored, so it looks only at the shortened report. That makes a fresh report comparable with a stored one.
+func metadataErrors(report *ompb.CheckReport) (texts []string) {
+	for _, finding := range shorten(report).Findings {
+		if check.SuspectsMetadata(finding) {
+			texts = append(texts, finding.Text)
+		}
+	}
+	return texts
+}
+
+// recordCheck logs the result of a check, and stores the result and the bad blocks found in the metadata. A failure to
+// store them is not an error, so that a read-only store can still be checked.
 func (s *Server) recordCheck(ctx context.Context, report *ompb.CheckReport) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	short := shorten(report)
-	for _, f := range short.Findings {
-		s.log.Warn().Stringer("severity", f.Severity).Strs("objects", f.Objects).Msg("check: " + f.Text)
+	for _, finding := range short.Findings {
+		s.log.Warn().Stringer("severity", finding.Severity).Strs("objects", finding.Objects).
+			Msg("check: " + finding.Text)
 	}
 	s.log.Info().Bool("passed", report.Passed).Uint64("versions", report.Versions).Msg("the store was checked")
-	if t := s.currentTerm(); t != nil {
-		_ = t.repair.SaveBadBlocks(ctx) // the next round of repairs tries again, and logs an error
+
+	// So far the bad blocks may be only in the leader's memory, where a restart would lose them.
+	if leader := s.currentTerm(); leader != nil {
+		_ = leader.repair.SaveBadBlocks(ctx) // the next round of repairs tries again, and logs an error
 	}
 	if _, err := s.node.Change(ctx, ompb.New(&ompb.RecordCheck{Report: short})); err != nil {
 		s.log.Warn().Err(err).Msg("the result of the check could not be recorded")
@@ -209,9 +233,9 @@ func shorten(r *ompb.CheckReport) *ompb.CheckReport {
 	return short
 }
 
-// replaceWrongRows makes om exit if the check found that its rows do not match their checksum, so that the tables are
-// rebuilt from the journal or from the other oms. It does so by running an export, which detects the same mismatch.
-func (s *Server) replaceWrongRows(ctx context.Context, report *ompb.CheckReport) error {
+// exitIfTablesCorrupt makes om exit if the check found that its rows do not match their checksum, so that the tables
+// are rebuilt from the journal or from the other oms. It does so by running an export, which detects the same mismatch.
+func (s *Server) exitIfTablesCorrupt(ctx context.Context, report *ompb.CheckReport) error {
 	if !slices.ContainsFunc(report.GetFindings(), func(f *ompb.Finding) bool { return f.Kind == check.KindRowSum }) {
 		return nil
 	}
@@ -219,14 +243,18 @@ func (s *Server) replaceWrongRows(ctx context.Context, report *ompb.CheckReport)
 	return s.node.View(func(tx *table.Txn) error { return tx.Export(io.Discard) })
 }
 
-// withoutUnsafeDeletions removes the deletions that are unsafe after the last check. They stay pending. If the
-// metadata is suspect, nothing is deleted. A damaged container only keeps its surplus replicas and shards, because
-// they may have the last good copy of a block.
-func withoutUnsafeDeletions(orders []*dnpb.Order, last *ompb.CheckReport) []*dnpb.Order {
-	return slices.DeleteFunc(orders, func(o *dnpb.Order) bool {
-		if removal := o.GetDeleteContainer(); removal != nil {
-			return last.GetDeletionsStopped() || check.FoundDamage(last, removal.Container)
+// withoutUnsafeDeletions filters the orders that are about to be sent to a datanode. It leaves out deletions that could
+// destroy needed data, given the findings of the last check. These orders remain queued, and can be sent later.
+func withoutUnsafeDeletions(orders []*dnpb.Order, lastCheck *ompb.CheckReport) []*dnpb.Order {
+	isMetadataSuspect := lastCheck.GetDeletionsStopped()
+	return slices.DeleteFunc(orders, func(order *dnpb.Order) bool {
+		if order.GetDeleteBlocks() != nil {
+			return isMetadataSuspect
 		}
-		return last.GetDeletionsStopped() && o.GetDeleteBlocks() != nil
+		if deletion := order.GetDeleteContainer(); deletion != nil {
+			// If a container is damaged, even a surplus replica or shard may have the last good copy of a block.
+			return isMetadataSuspect || check.FoundDamage(lastCheck, deletion.Container)
+		}
+		return false
 	})
 }

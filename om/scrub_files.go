@@ -9,15 +9,21 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// rememberKeyFile notes the content of a file with a key that is in use, for scrubFiles. A store on several disks
-// compares the copies of its keys instead.
+// rememberKeyFile keeps the content of a key file in memory, so that scrubFiles can later detect damage to the file.
+// It does nothing if path is "".
 func (s *Server) rememberKeyFile(path string) error {
-	if path == "" || s.cfg.Raft.Journal != nil {
+	if path == "" {
 		return nil
 	}
+	if s.cfg.isInMultiDiskServer() {
+		return nil // such a server detects damage by comparing the copies of the key on its disks
+	}
 	content, err := keyfile.Read(path)
+	if err != nil {
+		return err
+	}
 	s.keysInUse = append(s.keysInUse, keyInUse{path, content})
-	return err
+	return nil
 }
 
 // keyInUse is a key file as it was at the start.

@@ -26,20 +26,26 @@ const backupHolders = 3
 // backupLag is how long a backup waits for an om that lags. Then the caller asks another one.
 const backupLag = 10 * time.Second
 
-// getBackup answers GetBackup. Followers answer it too, to take load off the leader. They wait for
-// the changes up to GetBackup.at_least, so a backup contains everything acknowledged before the call.
+// getBackup returns the next part of a backup of the metadata. Followers serve backups too, to take load off the
+// leader.
 func (s *Server) getBackup(ctx context.Context, req *ompb.GetBackup) (*ompb.Response, error) {
-	waiting, cancel := context.WithTimeout(ctx, backupLag)
+	// The backup must contain everything that was acknowledged before the call, so a follower may have to catch up.
+	waitCtx, cancel := context.WithTimeout(ctx, backupLag)
 	defer cancel()
-	if err := s.node.WaitApplied(waiting, req.AtLeast); err != nil {
+	if err := s.node.WaitApplied(waitCtx, req.AtLeast); err != nil {
 		return nil, ozerr.Wrap(ozerr.Unavailable, err, "%s lags behind the leader", s.cfg.ID)
 	}
-	if req.Id == "" && req.Node != "" { // a datanode asks for a new backup, but only a few are to keep one
-		if keeps, err := s.keepsBackups(req.Node); err != nil || !keeps {
-			// An empty part tells the datanode that there is nothing new.
+
+	// Every datanode asks for backups, but om chooses only a few datanodes to store them. The others get an empty part,
+	// which means that there is nothing new.
+	isFromDatanode := req.Node != ""
+	isFirstPart := req.Id == "" // requests for further parts name the backup that they continue
+	if isFromDatanode && isFirstPart {
+		if isChosen, err := s.keepsBackups(req.Node); err != nil || !isChosen {
 			return &ompb.Response{Result: &ompb.Response_Backup{Backup: &ompb.BackupPart{}}}, err
 		}
 	}
+
 	part, err := s.backupPart(ctx, req)
 	if err != nil {
 		return nil, err
@@ -47,36 +53,60 @@ func (s *Server) getBackup(ctx context.Context, req *ompb.GetBackup) (*ompb.Resp
 	return &ompb.Response{Result: &ompb.Response_Backup{Backup: part}}, nil
 }
 
-// backupPart returns a part of a full backup (a base), or the changes that continue the caller's backup. req.Have and
-// req.Term identify the last log entry in that backup.
+// backupPart returns the next part of whichever kind of backup the request asks for.
 func (s *Server) backupPart(ctx context.Context, req *ompb.GetBackup) (*ompb.BackupPart, error) {
-	own := s.node.Identity()
-	isOfOtherMetadata := own.Cluster != req.Cluster || own.Recovery != req.Recovery
-	if req.WithBlocks && isOfOtherMetadata {
-		// This log does not continue the caller's backup. Without the caller's position, the request gets a new base.
+	if req.WithBlocks {
+		return s.wholeStoreBackupPart(ctx, req)
+	}
+	hasPreviousBackup := req.Term != 0 // the raft term in which that backup ends
+	if hasPreviousBackup {
+		return s.incrementalBackup(req)
+	}
+	// A full backup of the metadata is large, so the spool writes it to a file, and serves that file in parts.
+	return s.spool.Read(ctx, req, s.node.Stats().Applied)
+}
+
+// wholeStoreBackupPart returns a part of the file that a backup of the whole store needs from om. The file has the list
+// of the blocks to copy, followed by the metadata.
+func (s *Server) wholeStoreBackupPart(ctx context.Context, req *ompb.GetBackup) (*ompb.BackupPart, error) {
+	previous := raftnode.Identity{Cluster: req.Cluster, Recovery: req.Recovery}
+	if previous != s.node.Identity() {
+		// The caller's previous backup is of another cluster, or from before a disaster recovery, so this om's log does
+		// not continue it. Drop the fields that describe that backup, which makes this a request for a full backup.
 		req = &ompb.GetBackup{WithBlocks: true, Id: req.Id, Offset: req.Offset, ExcludedBuckets: req.ExcludedBuckets}
 	}
-	// A base (no term), and anything for a backup of the whole store (WithBlocks), is served in parts from a file.
-	if req.Term == 0 || req.WithBlocks {
-		return s.spool.Read(ctx, req, s.node.Stats().Applied)
+	return s.spool.Read(ctx, req, s.node.Stats().Applied)
+}
+
+// needsFullBackup is the id of a BackupPart which tells the caller that its backup cannot be continued.
+const needsFullBackup = "none"
+
+// incrementalBackup returns the entries of the raft log that follow the caller's previous backup of the metadata. That
+// backup ends at the index req.Have, in the term req.Term.
+func (s *Server) incrementalBackup(req *ompb.GetBackup) (*ompb.BackupPart, error) {
+	changes, lastIndex, lastTerm, changesErr := s.node.Changes(req.Node, req.Have, req.Term)
+
+	// A disaster recovery gives the metadata a new identity, and a backup cannot be continued across it. Read the
+	// identity after the changes, so that a recovery among these very changes is noticed too.
+	header, err := raftnode.Read(s.node, s.backupHeader)
+	if err != nil {
+		return nil, err
 	}
-	changes, index, term, changesErr := s.node.Changes(req.Node, req.Have, req.Term)
-	// The header is read after the changes, so that a recovery among them shows as a mismatch below.
-	h, headerErr := raftnode.Read(s.node, s.backupHeader)
-	switch {
-	case headerErr != nil:
-		return nil, headerErr
-	case errors.Is(changesErr, raftnode.ErrNoChanges), h.Cluster != req.Cluster, h.Recovery != req.Recovery:
-		return &ompb.BackupPart{Id: "none"}, nil // the caller needs a new base
-	case changesErr != nil:
-		return &ompb.BackupPart{Index: index}, ozerr.Wrap(ozerr.Unavailable, changesErr, "read the log")
-	case len(changes) == 0:
-		return &ompb.BackupPart{Index: index}, nil
+	hasOtherIdentity := header.Cluster != req.Cluster || header.Recovery != req.Recovery
+	if hasOtherIdentity || errors.Is(changesErr, raftnode.ErrCannotContinueBackup) {
+		return &ompb.BackupPart{Id: needsFullBackup}, nil
 	}
-	h.After = req.Have
-	h.Index = index
-	h.Term = term
-	return ombackup.ChangesPart(h, changes)
+	if changesErr != nil {
+		return &ompb.BackupPart{Index: lastIndex}, ozerr.Wrap(ozerr.Unavailable, changesErr, "read the log")
+	}
+	if len(changes) == 0 { // the caller is up to date
+		return &ompb.BackupPart{Index: lastIndex}, nil
+	}
+
+	header.After = req.Have
+	header.Index = lastIndex
+	header.Term = lastTerm
+	return ombackup.ChangesPart(header, changes)
 }
 
 // keepsBackups reports whether a datanode should keep copies of the metadata.
@@ -114,37 +144,58 @@ func (s *Server) backupKeepers(tx *table.Txn) (ids []string) {
 	return append(ids, neighbours[:min(len(neighbours), backupHolders-len(ids))]...)
 }
 
-// makeBackup writes a backup of the current state. It does not block new changes. write stores the backup, given its
-// header and a function that writes its body.
-func (s *Server) makeBackup(req *ompb.GetBackup, write func(ombackup.Header, func(io.Writer) error) error) error {
+// makeBackup writes a backup of the current state, without blocking new changes. It passes the backup's header, and a
+// function that writes the body, to save.
+func (s *Server) makeBackup(req *ompb.GetBackup, save func(ombackup.Header, func(io.Writer) error) error) error {
 	return s.node.View(func(tx *table.Txn) error {
-		h := s.backupHeader(tx)
-		if h.Cluster == "" {
+		header := s.backupHeader(tx)
+		if header.Cluster == "" {
 			return ozerr.New(ozerr.Unavailable, "%s has no metadata yet", s.cfg.ID)
 		}
 		if !req.WithBlocks { // a backup of the metadata alone
-			return write(h, tx.Export)
+			return save(header, tx.Export)
 		}
-		// If the log still reaches back to the caller's last backup, the changes since then replace a full export.
-		writeMetadata := tx.Export
-		if _, _, _, err := s.node.ChangesUpTo(storeBackup, req.Have, req.Term, h.Index, h.Term); err == nil {
-			h.After = req.Have
-			writeMetadata = func(w io.Writer) error { return s.writeChanges(w, req, h) }
+
+		// This is a backup of the whole store. If possible, it has only what is new since the caller's previous one.
+		isIncremental := s.logContinuesBackup(req, header)
+		if isIncremental {
+			header.After = req.Have
 		}
-		// This empty read makes om keep its log from here on, for the changes after this backup.
-		_, _, _, _ = s.node.ChangesUpTo(storeBackup+" next", h.Index, h.Term, h.Index, h.Term)
+		s.retainLogAfter(header) // so that the next backup can be incremental
+
 		excluded := state.ExcludedBuckets(tx, req.ExcludedBuckets)
-		h.WithBlocks = true
-		h.Excluded = excluded.Hash()
-		h.Churn = largestChurn(tx, excluded)
-		// A backup of the whole store begins with the list of the new blocks that the caller has to copy.
-		return write(h, func(w io.Writer) error {
-			if err := cmp.Or(ombackup.WriteBlocks(w, excluded.OtherBlocksSince(tx, h.After)), tx.Err()); err != nil {
+		header.WithBlocks = true
+		header.Excluded = excluded.Hash()
+		header.Churn = largestChurn(tx, excluded) // names the bucket whose past versions take the most space
+
+		// The body lists the blocks that the caller has to copy, and then has the metadata.
+		return save(header, func(w io.Writer) error {
+			newBlocks := excluded.OtherBlocksSince(tx, header.After)
+			if err := cmp.Or(ombackup.WriteBlocks(w, newBlocks), tx.Err()); err != nil {
 				return err
 			}
-			return writeMetadata(w)
+			if isIncremental {
+				return s.writeChanges(w, req, header)
+			}
+			return tx.Export(w)
 		})
 	})
+}
+
+// logContinuesBackup reports whether the raft log still has the entries between the caller's previous backup, which req
+// describes, and the new backup with the given header. It finds out by trying to read the first of these entries.
+func (s *Server) logContinuesBackup(req *ompb.GetBackup, header ombackup.Header) bool {
+	_, _, _, err := s.node.ChangesUpTo(storeBackup, req.Have, req.Term, header.Index, header.Term)
+	return err == nil
+}
+
+// retainLogAfter keeps the raft log from being trimmed beyond the end of the backup with the given header.
+//
+// The log is retained from the position at which each named reader has last read. So it is enough to read an empty
+// range at that position, which cannot fail.
+func (s *Server) retainLogAfter(header ombackup.Header) {
+	const reader = storeBackup + " next" // a second reader, because the current backup may still need older entries
+	_, _, _, _ = s.node.ChangesUpTo(reader, header.Index, header.Term, header.Index, header.Term)
 }
 
 // largestChurn finds the bucket with the most bytes of past versions, among those that the backup includes. LiveBytes
@@ -190,13 +241,20 @@ func (s *Server) backupHeader(tx *table.Txn) ombackup.Header {
 		Time: time.Now().UTC(), Recovery: state.Recovery(tx), Secure: s.cfg.Secure}
 }
 
-// spaceForBackups returns how many bytes backups may use. Like compactions, backups leave what om needs. Uploads leave
-// more than that, so a full store can still be backed up if its compressed metadata fit into the difference.
+// spaceForBackups returns how many bytes the temporary files of backups may take on om's disk. That is all free space
+// except what om needs to keep accepting requests.
+//
+// Uploads stop well before the disk is that full. So even a store that is too full for uploads can be backed up, as
+// long as its compressed metadata fits.
 func (s *Server) spaceForBackups() (uint64, error) {
 	capacity, free, err := s.diskSpace()
 	if err != nil {
 		return 0, err
 	}
-	reserve := levelsOf(s.space.min, capacity).MetadataResumesAt()
-	return free - min(reserve, free), nil
+	// With this much free space, even an om that has run out of space resumes its normal work.
+	neededByOM := levelsOf(s.space.min, capacity).MetadataResumesAt()
+	if free < neededByOM {
+		return 0, nil
+	}
+	return free - neededByOM, nil
 }

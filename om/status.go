@@ -28,105 +28,152 @@ const shownMissing = 20
 // shownSamples is how many points a chart of the used space has.
 const shownSamples = 100
 
-// Status returns the problems of the cluster and how full it is. Only the leader knows them; other oms
-// return NotLeader.
+// Status returns the problems of the cluster and how full it is. It gathers the facts, and has package status judge
+// them. Only the leader knows the facts; other oms return NotLeader.
 func (s *Server) Status(ctx context.Context) (*ompb.ClusterStatus, error) {
-	t, err := s.leader(ctx)
+	leader, err := s.leader(ctx)
 	if err != nil {
 		return nil, err
 	}
-	mayFail, answered, err := s.mayFail(ctx, t)
+	facts, runningRepairs, err := s.gatherFacts(ctx, leader)
 	if err != nil {
 		return nil, err
 	}
-	report, err := t.repair.CompleteStatus()
-	if err != nil {
-		return nil, err
-	}
-	f := &status.Facts{
-		Now:            time.Now(),
-		OutOfService:   map[string]bool{},
-		Leaving:        map[string]bool{},
-		Left:           map[string]bool{},
-		Silent:         answered.silent,
-		Refusal:        t.blocks.CheckUploads(answered.silentServers()),
-		Offsets:        map[string]time.Duration{},
-		Replicas:       s.view.Copies(s.cfg.Blocks.Replication),
-		Least:          s.leastReplicas(),
-		MinFree:        s.cfg.Blocks.MinFree,
-		Usable:         s.usableSpace(t, nil),
-		Containers:     report.ByHealth,
-		Safety:         mayFail,
-		EnoughReported: report.LeaderReady,
-		Encoding:       report.Encoding,
-		Clock:          s.member.Clocks.Trouble(),
-		Unconfirmed:    s.member.Clocks.Status().Late(),
-		OpenTo:         s.openTo(),
-		Unpatched:      !table.Patched(),
-		Gateways:       t.gateways.Heard(),
-		Growth:         s.growth.Rate(),
-		Reported:       s.reports.Current(time.Now()),
-		Jobs:           s.jobStatus(),
-		UntilRebuild:   t.repair.UntilRebuild(answered.silent),
-		UndoShortage:   s.history.Shortage(),
-		UndoHeld:       s.history.Held(),
-		SpaceTaken:     s.freeSpace().WaitsForOthers(),
-		MassChanges:    s.history.MassChanges(),
-		Freeing:        t.blocks.IsFreeing(s.expectedSpace(t, 0)),
-		Balancing:      report.GetBalancer().GetRunning(),
-		LateTasks:      s.tasks.Late(),
-		OfCompose:      s.cfg.ScaledService,
-		OfMachines:     s.cfg.Blocks.AcrossMachines,
-		DisksNamed:     s.cfg.Raft.Journal != nil,
-	}
-	f.Backlogs = t.repair.Backlogs(f.UntilRebuild)
-	_, _, f.OMFull = s.space.figures()
-	if f.Backup, err = s.backupState(ctx, t, &ompb.GetBackupState{}); err != nil {
-		return nil, err
-	}
-	if f.Space, err = s.measureUse(t); err != nil {
-		return nil, err
-	}
-	s.describeOMs(answered.oms, f)
-	s.describeForeignNodes(t, f)
-	err = s.node.View(func(tx *table.Txn) error {
-		s.describeStore(tx, f)
-		f.Resyncs = resyncs(tx, t.jobs.Status(f.Now))
-		f.Check = table.Check.Get(tx, nil)
-		f.LackingKeys = t.keyUses.Lacking(tx, f.Gateways)
-		f.Contradictions = t.blocks.Contradictions(tx)
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	const presentObjects, pastVersions = false, true
-	if f.Missing, f.MoreMissing, err = t.missingPaths(ctx, presentObjects); err != nil {
-		return nil, err
-	}
-	// With many missing objects, past versions are left out: the search for them would read the row of every missing
-	// object, which can take minutes.
-	if !f.MoreMissing {
-		if f.MissingPast, _, err = t.missingPaths(ctx, pastVersions); err != nil {
-			return nil, err
-		}
-	}
-	response := status.Assess(f)
-	response.Notes = append(status.Limits(f.Datanodes, f.Gateways), s.keyNotes(t)...)
-	response.Notes = append(response.Notes, status.OutOfService(f)...)
-	response.History = s.growth.Samples(shownSamples)
-	response.Copies = uint32(report.Orders)
-	t.meter.Measure(time.Now(), response.Work)
+
+	response := status.Assess(facts)
+	response.Notes = append(status.Limits(facts.Datanodes, facts.Gateways), s.keyNotes(leader)...)
+	response.Notes = append(response.Notes, status.OutOfService(facts)...)
+	response.History = s.growth.Samples(shownSamples) // the used space over time, for charts
+	response.Copies = uint32(runningRepairs)          // containers that are being copied or repaired
+	leader.meter.Measure(time.Now(), response.Work)   // tracks the progress of long-running work from call to call
+
 	if s.problems != nil {
-		s.problems.Observe(response)
+		s.problems.Observe(response) // keeps the log and the metrics up to date
 	}
 	return response, nil
 }
 
-// watchProblems begins to export and to log the problems of the status. Every om does that, so that neither an alert
-// nor a log has a gap when the leader changes.
+// gatherFacts probes all servers, and collects everything else that the status is based on. It also returns how many
+// copies and repairs of containers are in progress.
+func (s *Server) gatherFacts(ctx context.Context,
+	leader *leaderState) (facts *status.Facts, runningRepairs uint64, err error) {
+	tolerance, probed, err := s.faultTolerance(ctx, leader)
+	if err != nil {
+		return nil, 0, err
+	}
+	repairs, err := leader.repair.CompleteStatus()
+	if err != nil {
+		return nil, 0, err
+	}
+	facts = &status.Facts{
+		Now:            time.Now(),
+		Safety:         tolerance,
+		Silent:         probed.silent,
+		Containers:     repairs.ByHealth,
+		EnoughReported: repairs.LeaderReady, // the leader has heard from enough datanodes to judge containers
+		Encoding:       repairs.Encoding,
+		Balancing:      repairs.GetBalancer().GetRunning(),
+	}
+
+	s.describeUploads(leader, probed.silentServers(), facts)
+	s.describeSetup(facts)
+	s.describeActivity(leader, facts)
+	_, _, facts.LeaderDiskFull = s.space.figures()
+	if facts.Backup, err = s.pollBackupState(ctx, leader, &ompb.GetBackupState{}); err != nil {
+		return nil, 0, err
+	}
+	if facts.Space, err = s.measureUse(leader); err != nil {
+		return nil, 0, err
+	}
+	s.describeOMs(probed.oms, facts)
+	s.describeForeignNodes(leader, facts)
+	if err := s.describeTables(leader, facts); err != nil {
+		return nil, 0, err
+	}
+	if err := leader.describeMissingObjects(ctx, facts); err != nil {
+		return nil, 0, err
+	}
+	return facts, repairs.Orders, nil
+}
+
+// describeUploads adds to facts whether an upload would succeed now, what it needs, and how much space is left.
+// silentServers are the servers that have just failed to answer a probe.
+func (s *Server) describeUploads(leader *leaderState, silentServers []string, facts *status.Facts) {
+	facts.Refusal = leader.blocks.CheckUploads(silentServers)
+	facts.Replicas = s.view.Copies(s.cfg.Blocks.Replication)
+	facts.LeastReplicas = s.leastReplicas()
+	facts.MinFree = s.cfg.Blocks.MinFree
+	facts.Usable = s.usableSpace(leader, nil /* default redundancy */)
+}
+
+// describeSetup adds to facts how this om is installed, and what is wrong with its clock, its security or its build.
+func (s *Server) describeSetup(facts *status.Facts) {
+	facts.Clock = s.member.Clocks.Trouble()
+	// Late means that om has started long after the last change, and no other clock confirms the date.
+	facts.DateUnconfirmed = s.member.Clocks.Status().Late()
+	facts.UnprotectedAddress = s.unprotectedAddress()
+	facts.Unpatched = !table.Patched() // built without our patch of badger
+
+	// The advice for a problem depends on the kind of installation.
+	facts.IsComposeService = s.cfg.IsComposeService
+	facts.IsServerCluster = s.cfg.Blocks.AcrossMachines
+	facts.IsMultiDiskServer = s.cfg.isInMultiDiskServer()
+}
+
+// describeActivity adds to facts what the gateways and the leader's background work are doing. facts.Silent must
+// already name the servers that do not answer.
+func (s *Server) describeActivity(leader *leaderState, facts *status.Facts) {
+	facts.Gateways = leader.gateways.Heard()
+	facts.Growth = s.growth.Rate()
+	facts.Reported = s.reports.Current(time.Now()) // problems that other servers have reported
+	facts.Jobs = s.refreshJobStatus()
+	facts.UntilRebuild = leader.repair.UntilRebuild(facts.Silent)
+
+	// Past versions are kept for undo, and evicted when space is short.
+	facts.UndoShortage = s.history.Shortage()
+	facts.UndoHeld = s.history.Held()
+	facts.SpaceTaken = s.freeSpace().WaitsForOthers() // eviction waits, because another program has taken the space
+	facts.MassChanges = s.history.MassChanges()
+	const noWaitingWriter = 0 // so only blocks that are already freed count, and no future evictions
+	facts.Freeing = leader.blocks.IsFreeing(s.expectedSpace(leader, noWaitingWriter))
+
+	facts.LateTasks = s.tasks.Late()
+	facts.Backlogs = leader.repair.Backlogs(facts.UntilRebuild)
+}
+
+// describeTables adds the facts that are read from the tables, all in one transaction. facts.Gateways must be set.
+func (s *Server) describeTables(leader *leaderState, facts *status.Facts) error {
+	return s.node.View(func(tx *table.Txn) error {
+		s.describeStore(tx, facts)
+		facts.Resyncs = resyncs(tx, leader.jobs.Status(facts.Now))
+		facts.Check = table.Check.Get(tx, nil)
+		facts.LackingKeys = leader.keyUses.Lacking(tx, facts.Gateways)
+		facts.Contradictions = leader.blocks.Contradictions(tx)
+		return nil
+	})
+}
+
+// describeMissingObjects adds to facts the paths of the first objects and past versions that cannot be read.
+func (t *leaderState) describeMissingObjects(ctx context.Context, facts *status.Facts) (err error) {
+	const currentVersions, pastVersions = false, true
+	facts.Missing, facts.MoreMissing, err = t.missingPaths(ctx, currentVersions)
+	if err != nil {
+		return err
+	}
+	if facts.MoreMissing {
+		// The search for past versions reads the row of every missing object. With so many, that can take minutes.
+		return nil
+	}
+	facts.MissingPast, _, err = t.missingPaths(ctx, pastVersions)
+	return err
+}
+
+// watchProblems starts a goroutine that polls the cluster's status, logs its problems, and exports them as metrics.
+// Followers do this too, so that neither alerts nor logs have a gap when the leader changes.
 func (s *Server) watchProblems() {
-	if s.cfg.Raft.Journal != nil { // a server with several disks knows more than its om, and outlives it
+	if s.cfg.isInMultiDiskServer() {
+		// The enclosing server watches the problems instead. It knows more about its disks, and keeps running when its
+		// om has stopped.
 		return
 	}
 	s.problems = problems.NewWatch(s.log)
@@ -147,18 +194,20 @@ func (t *leaderState) missingPaths(ctx context.Context, past bool) (paths []stri
 	return paths, len(missing.GetNext()) > 0, err
 }
 
-// getStatus answers GetStatus. A request for only the free space skips the expensive census, because
-// any reader of a bucket can trigger such a request.
-func (s *Server) getStatus(ctx context.Context, t *leaderState, req *ompb.GetStatus) (*ompb.ClusterStatus, error) {
+// getStatus answers the three forms of GetStatus: a test of all disks, a query for only the free space, and a query for
+// the full status.
+func (s *Server) getStatus(ctx context.Context, leader *leaderState, req *ompb.GetStatus) (*ompb.ClusterStatus, error) {
 	if req.TestDisks {
-		_, _, err := s.takeCensus(ctx, t, withTestWrites)
+		// Have every server write to its disks. The response is empty: failed disks show up in the next full status.
+		_, _, err := s.takeCensus(ctx, leader, withTestWrites)
 		return &ompb.ClusterStatus{}, err
 	}
-	if req.RoomFor == nil {
-		return s.Status(ctx)
+	if redundancy := req.RoomFor; redundancy != nil {
+		// Any reader of a bucket can ask for the free space, so avoid the full status, which probes every server.
+		usable := s.usableSpace(leader, redundancy)
+		return &ompb.ClusterStatus{RoomBytes: usable.Free, RoomWhenEmptyBytes: usable.Capacity}, nil
 	}
-	usable := s.usableSpace(t, req.RoomFor)
-	return &ompb.ClusterStatus{RoomBytes: usable.Free, RoomWhenEmptyBytes: usable.Capacity}, nil
+	return s.Status(ctx)
 }
 
 // usableSpace returns the space on the datanodes that take blocks now, apart from those with the ids in without. A nil
@@ -174,6 +223,10 @@ func (s *Server) usableSpace(t *leaderState, redundancy *ompb.ReplicationConfig,
 // describeStore adds the facts that come from the tables: the registered datanodes, the last recovery, the secrets that
 // cannot be decrypted, and the size of all buckets.
 func (s *Server) describeStore(tx *table.Txn, f *status.Facts) {
+	f.OutOfService = map[string]bool{}
+	f.Leaving = map[string]bool{}
+	f.Left = map[string]bool{}
+	f.Offsets = map[string]time.Duration{}
 	for _, n := range table.Nodes.Scan(tx, nil, nil) {
 		id := n.GetNode().GetId()
 		if id == ompb.BackupNode {
@@ -200,24 +253,32 @@ func (s *Server) describeStore(tx *table.Txn, f *status.Facts) {
 	f.Past = s.history.PastBytes(tx)
 }
 
-// describeForeignNodes adds the datanodes that follow other metadata: those that could be adopted, and all others.
-func (s *Server) describeForeignNodes(t *leaderState, f *status.Facts) {
-	restored := s.restoredStore()
-	for _, n := range s.foreign.list() {
-		isFromBeforeRecovery := n.ClusterId == t.identity.Cluster && n.Recovery < t.identity.Recovery
-		if isFromBeforeRecovery && !restored.isOriginal(n.Heartbeat) {
-			f.Unadopted = append(f.Unadopted, describeNode(n.Node))
+// describeForeignNodes adds to facts the datanodes that send heartbeats to this om, but do not obey it.
+//
+// After a recovery of the metadata, the cluster's datanodes stay with the old metadata until an operator has this om
+// adopt them. Such datanodes are listed as Unadopted. Datanodes that cannot be adopted are listed as Foreign.
+func (s *Server) describeForeignNodes(leader *leaderState, facts *status.Facts) {
+	own := leader.identity
+	restored := s.lookUpRestore()
+	for _, node := range s.foreign.list() {
+		name := describeNode(node.Node)
+		isFromBeforeRecovery := node.ClusterId == own.Cluster && node.Recovery < own.Recovery
+		// A store that was restored from a backup never adopts datanodes of the original store, because it would delete
+		// the blocks that were written after the backup.
+		isAdoptable := isFromBeforeRecovery && !restored.belongsToOriginal(node.Heartbeat)
+		if isAdoptable {
+			facts.Unadopted = append(facts.Unadopted, name)
 		} else {
-			f.Foreign = append(f.Foreign, fmt.Sprintf("%s: %v", describeNode(n.Node), identityOf(n.Heartbeat)))
+			facts.Foreign = append(facts.Foreign, fmt.Sprintf("%s: %v", name, identityOf(node.Heartbeat)))
 		}
 	}
-	f.Unused = s.checkFollowed() // why this om's metadata is not in use, or nil
+	facts.NotServingErr = s.checkDatanodesFollow() // such datanodes may keep this om from serving clients
 }
 
 func (s *Server) describeOMs(oms []membership.Standing, f *status.Facts) {
 	for _, m := range oms {
-		om := status.OM{ID: m.ID, Member: m.Joined, Configured: m.Configured, Reachable: m.Answers, Disk: m.Disk,
-			Replaced: m.Replaced, Differs: m.Differs}
+		om := status.OM{ID: m.ID, Member: m.Joined, Configured: m.Configured, Reachable: m.Answers,
+			DiskShortage: m.DiskTrouble, Replaced: m.Quarantined, Differs: m.Differs}
 		om.Host, _, _ = net.SplitHostPort(m.RaftAddress) // "" if the om has not joined
 		om.Foreign = s.member.ForeignCluster(m.ID)
 		if m.Answers { // otherwise the last report of its clock is old
@@ -227,9 +288,10 @@ func (s *Server) describeOMs(oms []membership.Standing, f *status.Facts) {
 	}
 }
 
-// openTo returns the address of this om if the cluster is in open mode by default, and other machines may reach it.
-func (s *Server) openTo() string {
-	if s.cfg.Secure || s.cfg.ChosenMode {
+// unprotectedAddress returns this om's address if the status should warn that other machines can use it without
+// credentials. It returns "" in secure mode, if the operator has accepted open mode, or if om listens only locally.
+func (s *Server) unprotectedAddress() string {
+	if s.cfg.Secure || s.cfg.AcceptsOpenMode {
 		return ""
 	}
 	host, _, err := net.SplitHostPort(s.RPCAddr())
@@ -239,8 +301,8 @@ func (s *Server) openTo() string {
 	return s.RPCAddr()
 }
 
-// noteGrowth records how full the datanodes are.
-func (s *Server) noteGrowth() {
+// recordUsedSpace records how full the datanodes are.
+func (s *Server) recordUsedSpace() {
 	used := uint64(0)
 	for _, n := range s.view.Nodes() {
 		if n.Health != fleet.Dead { // the rebuilt copies would count twice

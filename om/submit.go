@@ -68,8 +68,8 @@ func (s *Server) SubmitToLeader(ctx context.Context, req *ompb.Request) (*ompb.R
 	return resp, err
 }
 
-// dispatch answers the requests about the group of oms and its backups. It passes all others to answerClient, but only
-// if this om's metadata is the one that the datanodes follow.
+// dispatch routes a request to its handler. Requests about the raft group of oms and about backups are handled here.
+// All other requests go to answerClient, unless this om's metadata may be outdated, as it can be after a recovery.
 func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if !s.isOpen() {
 		return s.member.EarlyResponse(req)
@@ -84,11 +84,11 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	case *ompb.Request_GetRoles:
 		return s.roles(ctx)
 	case *ompb.Request_GetGroup:
-		return s.group(op.GetGroup)
+		return s.answerGetGroup(op.GetGroup)
 	case *ompb.Request_GetBackup:
-		// Metadata that the datanodes do not follow must not be backed up, because that backup would count as the
-		// newest.
-		if err := s.checkFollowed(); err != nil {
+		// After a recovery, several versions of the metadata can exist, and the datanodes obey (follow) only one.
+		// A backup of any other version would wrongly count as the newest backup.
+		if err := s.checkDatanodesFollow(); err != nil {
 			return nil, err
 		}
 		return s.getBackup(ctx, op.GetBackup)
@@ -97,14 +97,17 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	case *ompb.Request_ChangeGroup:
 		return s.changeGroup(ctx, op.ChangeGroup)
 	}
+
+	// Metadata that does not match the data on the datanodes would tell clients that existing objects are gone.
 	if err := s.checkMetadata(req); err != nil {
 		return nil, err
 	}
 	return s.answerClient(ctx, req)
 }
 
-// group answers GetGroup with this om's state in the raft group, and on request with the damage in its files.
-func (s *Server) group(req *ompb.GetGroup) (resp *ompb.Response, err error) {
+// answerGetGroup returns this om's state in the raft group. If the request asks for a scrub, the om first verifies its
+// files, and the response lists any damage.
+func (s *Server) answerGetGroup(req *ompb.GetGroup) (resp *ompb.Response, err error) {
 	var damage []*ompb.Finding
 	if req.GetScrub() {
 		if damage, err = s.scrubFiles(); err != nil {
@@ -116,8 +119,9 @@ func (s *Server) group(req *ompb.GetGroup) (resp *ompb.Response, err error) {
 	}
 	info := resp.GetGroup()
 	info.Damage = damage
-	// After a recovery of the metadata, the datanodes follow this om only once they have been adopted.
-	info.Unadopted = info.Recovery != 0 && s.checkFollowed() != nil
+	// After a recovery of the metadata, the datanodes keep obeying the old oms until this om takes them over (adopts
+	// them). Unadopted tells the operator that this step is still missing.
+	info.Unadopted = info.Recovery != 0 && s.checkDatanodesFollow() != nil
 	return resp, nil
 }
 
@@ -164,76 +168,101 @@ func (s *Server) answerClient(ctx context.Context, req *ompb.Request) (*ompb.Res
 	return nil, ozerr.New(ozerr.NotSupported, "not an operation of this metadata server")
 }
 
-// answerAsLeader answers a request from the leader's memory.
+// answerAsLeader routes the requests that only the leader can handle, mostly because they read or change state that it
+// keeps in memory, such as open containers and running repairs. On a follower, s.leader fails with NotLeader.
 func (s *Server) answerAsLeader(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if err := s.checkSpace(req); err != nil {
 		return nil, err
 	}
-	t, err := s.leader(ctx)
+	leader, err := s.leader(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	switch op := req.Op.(type) {
 	case *ompb.Request_AllocateBlocks:
-		arrival := s.node.Applied()
-		expected := func() uint64 { return s.expectedSpace(t, arrival) }
-		leases, err := t.blocks.AllocateOrWait(ctx, op.AllocateBlocks, expected)
-		if err != nil {
-			return nil, s.adviseIfFull(t, err)
-		}
-		t.tokens.SignLeases(leases, req.User)
-		return &ompb.Response{Result: &ompb.Response_Leases{Leases: leases}}, nil
+		return s.answerAllocateBlocks(ctx, leader, op.AllocateBlocks, req.User)
 	case *ompb.Request_GetBackupState:
-		state, err := s.answerBackupState(ctx, t, op.GetBackupState)
+		state, err := s.answerBackupState(ctx, leader, op.GetBackupState)
 		return &ompb.Response{Result: &ompb.Response_BackupState{BackupState: state}}, err
 	case *ompb.Request_KeepBlocks:
-		return &ompb.Response{}, t.blocks.Keep(op.KeepBlocks)
+		return &ompb.Response{}, leader.blocks.Keep(op.KeepBlocks)
 	case *ompb.Request_ReportBadReplica:
-		return &ompb.Response{}, s.reportBadReplica(ctx, t, op.ReportBadReplica)
+		return &ompb.Response{}, s.reportBadReplica(ctx, leader, op.ReportBadReplica)
 	case *ompb.Request_GetReplication, *ompb.Request_ControlReplication, *ompb.Request_CloseContainerNow:
-		return s.replication(ctx, t, req)
+		return s.replication(ctx, leader, req)
 	case *ompb.Request_ListMissingObjects:
-		return t.repair.MissingObjects(ctx, op.ListMissingObjects)
+		return leader.repair.MissingObjects(ctx, op.ListMissingObjects)
 	case *ompb.Request_GetStatus:
-		status, err := s.getStatus(ctx, t, op.GetStatus)
+		status, err := s.getStatus(ctx, leader, op.GetStatus)
 		return &ompb.Response{Result: &ompb.Response_Status{Status: status}}, err
 	case *ompb.Request_CheckStop:
-		return s.checkStop(ctx, t, op.CheckStop)
+		return s.checkStop(ctx, leader, op.CheckStop)
 	case *ompb.Request_AnnounceGateway:
-		t.gateways.Announce(op.AnnounceGateway)
-		nextTrial := t.keyTrials.Exchange(op.AnnounceGateway) // also records the gateway's answer to an earlier trial
-		return &ompb.Response{Result: &ompb.Response_KeyTrial{KeyTrial: nextTrial}}, nil
+		return answerAnnounceGateway(leader, op.AnnounceGateway), nil
 	case *ompb.Request_CountKeyUses:
-		return s.pollKeyUses(t, op.CountKeyUses), nil
+		return s.pollKeyUses(leader, op.CountKeyUses), nil
 	case *ompb.Request_ResealSecrets:
 		return s.resealSecrets(ctx)
 	case *ompb.Request_CheckStore:
-		report, err := t.checks.Poll(ctx, op.CheckStore)
+		report, err := leader.checks.Poll(ctx, op.CheckStore)
 		return &ompb.Response{Result: &ompb.Response_Check{Check: report}}, err
 	case *ompb.Request_AdoptDatanodes:
-		return s.adoptDatanodes(ctx, t, op.AdoptDatanodes)
+		return s.adoptDatanodes(ctx, leader, op.AdoptDatanodes)
 	case *ompb.Request_ReportProblems:
 		s.reports.Set(time.Now(), op.ReportProblems)
 		return &ompb.Response{}, nil
 	case *ompb.Request_LeaseJob:
-		return s.leaseJob(ctx, t, op.LeaseJob)
+		return s.leaseJob(ctx, leader, op.LeaseJob)
 	case *ompb.Request_RelayTargetTest:
-		tests, err := t.targetTests.relay(time.Now(), op.RelayTargetTest.GetTest())
+		tests, err := leader.targetTests.relay(time.Now(), op.RelayTargetTest.GetTest())
 		return &ompb.Response{Result: &ompb.Response_TargetTests{TargetTests: tests}}, err
-	case *ompb.Request_ChangeDisks: // package standalone answers it
-		return nil, ozerr.New(ozerr.NotSupported, "this store was not started with several folders. "+
-			`To move it to a bigger disk, stop the server, copy its folder with "cp -a", `+
-			"rename the old folder, and start with the copy. "+
-			"For redundancy, start it with further folders: a second disk becomes a mirror, and adds no space. "+
-			"Separate datanodes have the setting hdds.datanode.dir instead")
+	case *ompb.Request_ChangeDisks:
+		return nil, refuseChangeDisks()
 	case *ompb.Request_ListenEvents:
+		// Only the leader is sure to have applied every change that has been acknowledged.
 		return s.listenEvents(ctx, op.ListenEvents)
 	}
 	return nil, ozerr.New(ozerr.NotSupported, "not an operation of this metadata server")
 }
 
-// write validates a change, proposes it to the raft log, and updates the leader's memory once it is committed.
+// answerAllocateBlocks leases new blocks to a writer, with the tokens that allow the user to write them.
+func (s *Server) answerAllocateBlocks(ctx context.Context, leader *leaderState, req *ompb.AllocateBlocks,
+	user string) (*ompb.Response, error) {
+	// If the disks are full, the writer waits for as long as space is about to be freed. The estimate of that space
+	// depends on whether the eviction of past versions has caught up with the raft index at which the writer arrived.
+	arrivalIndex := s.node.Applied()
+	bytesAboutToBeFreed := func() uint64 { return s.expectedSpace(leader, arrivalIndex) }
+	leases, err := leader.blocks.AllocateOrWait(ctx, req, bytesAboutToBeFreed)
+	if err != nil {
+		return nil, s.adviseIfFull(leader, err)
+	}
+
+	leader.tokens.SignLeases(leases, user)
+	return &ompb.Response{Result: &ompb.Response_Leases{Leases: leases}}, nil
+}
+
+// answerAnnounceGateway records that a gateway is running. The same messages carry key trials, which test whether the
+// gateway can use the encryption keys: the request has the result of the last trial, and the response the next trial.
+func answerAnnounceGateway(leader *leaderState, req *ompb.AnnounceGateway) *ompb.Response {
+	leader.gateways.Announce(req)
+	nextTrial := leader.keyTrials.Exchange(req)
+	return &ompb.Response{Result: &ompb.Response_KeyTrial{KeyTrial: nextTrial}}
+}
+
+// refuseChangeDisks returns the error for a ChangeDisks request that reaches om. In a store that supports the request,
+// package standalone answers it before it gets here.
+func refuseChangeDisks() error {
+	return ozerr.New(ozerr.NotSupported, "this store was not started with several folders. "+
+		`To move it to a bigger disk, stop the server, copy its folder with "cp -a", `+
+		"rename the old folder, and start with the copy. "+
+		"For redundancy, start it with further folders: a second disk becomes a mirror, and adds no space. "+
+		"Separate datanodes have the setting hdds.datanode.dir instead")
+}
+
+// write validates a change, commits it through the raft log, and then carries out its side effects.
 func (s *Server) write(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	// The state machine does not know the configuration, so a bucket's default replication is filled in beforehand.
 	req, err := s.withReplication(ctx, req)
 	if err != nil {
 		return nil, err
@@ -244,39 +273,53 @@ func (s *Server) write(ctx context.Context, req *ompb.Request) (*ompb.Response, 
 	if err := s.chargeSettings(req); err != nil { // limits how often a user may change settings
 		return nil, err
 	}
+
 	if req.GetSetNodeState() != nil {
+		// This change has its own path, which updates the leader's registry of datanodes together with the log.
 		return s.proposeNodeState(ctx, req)
 	}
-	req = blocks.WithoutTokens(req)
+	req = blocks.WithoutTokens(req) // access tokens do not belong in the log
 	resp, err := s.node.Propose(ctx, req)
 	if err != nil || resp.Error != nil {
 		return resp, err
 	}
-	// The change is committed, so the leader's memory has to follow.
-	if t := s.current.Load(); t != nil {
-		t.blocks.Committed(req)
-		if op := req.GetForgetNode(); op != nil {
-			t.repair.NodeForgotten(op.Node)
-		}
-		if req.GetSetBucket().GetReplicationConfig() != nil {
-			s.schemeChanged(ctx, t)
-		}
-	}
-	s.events.SendTests(req)
-	if req.GetUndeleteBucket() != nil {
-		// The store may have grown from one disk to several while the bucket was deleted.
-		err = s.catchUpWithGrowth(ctx, resp.GetBucket())
-	}
-	return resp, err
+	return resp, s.afterCommit(ctx, req, resp)
 }
 
-// read answers from the tables, which then contain every change acknowledged before the call.
+// afterCommit carries out the effects that a committed change has outside the replicated tables.
+func (s *Server) afterCommit(ctx context.Context, req *ompb.Request, resp *ompb.Response) error {
+	// Bring the leader's in-memory state up to date.
+	if leader := s.current.Load(); leader != nil {
+		leader.blocks.Committed(req)
+		if op := req.GetForgetNode(); op != nil {
+			leader.repair.NodeForgotten(op.Node)
+		}
+		if req.GetSetBucket().GetReplicationConfig() != nil {
+			s.schemeChanged(ctx, leader)
+		}
+	}
+
+	// If the change configures bucket notifications, each of their targets gets a test event, as on AWS.
+	s.events.SendTests(req)
+
+	if req.GetUndeleteBucket() != nil {
+		// If the store has grown from one disk to several while the bucket was deleted, the bucket lacks redundancy.
+		return s.catchUpWithGrowth(ctx, resp.GetBucket())
+	}
+	return nil
+}
+
+// read answers a read-only request from the tables. The response reflects every change that was acknowledged before
+// the call.
 func (s *Server) read(ctx context.Context, req *ompb.Request) (resp *ompb.Response, err error) {
 	if err := s.node.ReadIndex(ctx); err != nil {
 		return nil, err
 	}
 	err = s.node.View(func(tx *table.Txn) error {
 		resp = state.Read(tx, req)
+
+		// Add what the tables cannot supply: first what heartbeats have reported, such as the health of datanodes,
+		// then the recent errors or the decrypted secret of any replication target in the response.
 		s.addReported(tx, resp)
 		return s.completeTargets(resp)
 	})
@@ -313,8 +356,7 @@ func (s *Server) addTokens(ctx context.Context, req *ompb.Request, resp *ompb.Re
 	return nil
 }
 
-// listenEvents waits for events of a bucket. Only the leader answers, because it has all changes
-// that have been acknowledged.
+// listenEvents waits for events of the requested bucket, and returns them. It fails if the bucket does not exist.
 func (s *Server) listenEvents(ctx context.Context, req *ompb.ListenEvents) (*ompb.Response, error) {
 	var bucket *ompb.Response
 	err := s.node.View(func(tx *table.Txn) error {

@@ -26,28 +26,42 @@ type relayedTest struct {
 	at   time.Time
 }
 
-// relay passes tests of replication targets between the client that asks and the gateway that runs them. With a nil
-// test, it returns the tests that have no result yet. Otherwise it stores the test or its result, and returns what is
-// stored. The first result of a test is never replaced.
+// relay acts as a mailbox between a client that wants a replication target tested and the gateway that runs the test.
+//
+// The gateway passes nil to fetch all tests that have no result yet. Every other call is about one test: the client
+// submits or polls it, or the gateway delivers its result. Such a call returns the latest state of that test.
 func (t *targetTests) relay(now time.Time, test *ompb.TargetTest) (*ompb.TargetTests, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.byID, func(_ string, r relayedTest) bool { return now.Sub(r.at) > targetTestKept })
+
+	isAbandoned := func(_ string, entry relayedTest) bool { return now.Sub(entry.at) > targetTestKept }
+	maps.DeleteFunc(t.byID, isAbandoned)
+
 	if test == nil {
 		return t.pending(), nil
 	}
+	latest, err := t.store(now, test)
+	if err != nil {
+		return nil, err
+	}
+	return &ompb.TargetTests{Tests: []*ompb.TargetTest{latest}}, nil
+}
+
+// store adds or updates a test, postpones its expiry, and returns the test as it is now stored. The caller holds mu.
+func (t *targetTests) store(now time.Time, test *ompb.TargetTest) (*ompb.TargetTest, error) {
 	if t.byID == nil {
 		t.byID = map[string]relayedTest{}
 	}
-	known := t.byID[test.Id].test
-	switch {
-	case known.GetDone():
-		test = known
-	case known == nil && len(t.byID) >= maxTargetTests:
+	existing := t.byID[test.Id].test
+	if existing == nil && len(t.byID) >= maxTargetTests {
 		return nil, ozerr.New(ozerr.Unavailable, "too many targets are being tested")
 	}
-	t.byID[test.Id] = relayedTest{test, now}
-	return &ompb.TargetTests{Tests: []*ompb.TargetTest{test}}, nil
+	if existing.GetDone() {
+		// The first result is final. The client polls by resending the unfinished test, which must not overwrite it.
+		test = existing
+	}
+	t.byID[test.Id] = relayedTest{test: test, at: now}
+	return test, nil
 }
 
 func (t *targetTests) pending() *ompb.TargetTests {

@@ -35,7 +35,8 @@ const shownContainers = 50
 // webHandler serves the page at / beside health, metrics and configuration.
 func (s *Server) webHandler() http.Handler {
 	mux := daemon.DebugMux(daemon.DebugOptions{
-		Ready: s.Ready, Registry: s.metrics.registry, Conf: s.cfg.Conf, Pprof: s.cfg.Pprof, Secure: s.cfg.Secure,
+		Ready: s.Ready, Registry: s.metrics.registry, Conf: s.cfg.WriteSettingsXML, Pprof: s.cfg.Pprof,
+		Secure: s.cfg.Secure,
 	})
 	mux.HandleFunc("GET /api/status", s.serveStatus)
 	content := webui.NewPage(pageSource)
@@ -49,7 +50,7 @@ func (s *Server) webHandler() http.Handler {
 	})
 	return daemon.Guard(mux, daemon.Access{
 		Secure:        s.cfg.Secure,
-		Token:         adminkey.PagesToken(s.admin),
+		Token:         adminkey.PagesToken(s.adminKey),
 		PublicMetrics: s.cfg.PublicMetrics,
 		Hosts:         s.cfg.WebHosts,
 	})
@@ -138,14 +139,18 @@ func (*page) Ago(ns int64) string { return humanize.Time(time.Unix(0, ns)) }
 // Usable returns the used and the free space, in bytes, without the data of other programs on the disks.
 func (p *page) Usable() uint64 { return p.Used + p.Free }
 
-// statusOrOutage returns the status of the cluster. If there is no leader, that is the only problem.
+// statusOrOutage returns the status of the cluster. If the status cannot be fetched, it returns a placeholder that
+// lists the cause as a problem.
 func (s *Server) statusOrOutage(ctx context.Context) *ompb.ClusterStatus {
 	status, err := s.clusterStatus(ctx)
-	if err != nil {
-		unknown := problems.StatusUnknown.Of(cmp.Or(s.member.Outage(), err).Error())
-		return &ompb.ClusterStatus{Safety: safety.Unknown(), Problems: []*ompb.Problem{unknown}}
+	if err == nil {
+		return status
 	}
-	return status
+
+	// While the oms have no leader, Outage says why and what to do, which helps more than err. Otherwise it is nil.
+	cause := cmp.Or(s.member.Outage(), err)
+	problem := problems.StatusUnknown.Of(cause.Error())
+	return &ompb.ClusterStatus{Safety: safety.Unknown(), Problems: []*ompb.Problem{problem}}
 }
 
 // pageHealths returns the number of containers by health, with the CSS class that marks bad ones.

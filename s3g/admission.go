@@ -18,50 +18,58 @@ import (
 // A short document can ask for a response that is many times as long, but not for more than a listing.
 func documentMemory(n int64) int64 { return min(100*n, 16*n+frontend.ListingMemory) }
 
-// reserveMemory reserves the memory that an authenticated request needs for its response.
+// reserveMemory waits until the memory for the response to r is available, and reserves it.
 //
-// The memory for a request body is reserved later, so that a silent client holds none. The first read of the body
-// releases the reservation. Once the first bytes have arrived, admitWithBody reserves for both body and response.
+// If r has a body, reserveMemory also arranges for the reservation to change while the body is read. A client that
+// never sends its body must not tie up memory. So the reservation is released before the gateway waits for the body.
+// Once the first bytes have arrived, the request gets a new reservation that covers both body and response.
 func (g *gateway) reserveMemory(r *request.Request) error {
 	// MinIO's admin API makes S3 requests of its own, and has reserved their memory already. If they waited for memory
-	// too, they could wait for the admin request that waits for them.
+	// too, they could deadlock with the admin request that waits for them.
 	if g.minIO.HasSent(r) {
 		return nil
 	}
+
 	ctx := r.Context()
 	w := r.Writer
-	response := g.responseDemand(r)
-	if r.Incoming != nil {
-		forBody := bodyMemory(r)
-		admitWithBody := func(receiving bool) error {
-			if forBody == 0 { // a large upload, whose memory package client manages
-				return nil
+	responseDemand := g.responseDemand(r)
+	if body := r.Incoming; body != nil {
+		bodyBytes := bodyMemory(r)
+		reserveWithBody := func(stillReceiving bool) error {
+			if bodyBytes == reservedByStore {
+				return nil // a large upload, whose short response needs no reservation either
 			}
-			whole := response
-			whole.Bytes += forBody
-			whole.Receiving = receiving
-			return g.admission.Admit(ctx, w, whole)
+			demand := responseDemand
+			demand.Bytes += bodyBytes
+			demand.Receiving = stillReceiving
+			return g.admission.Admit(ctx, w, demand)
 		}
-		r.Incoming.SetMemory(w.ReleaseMemory, admitWithBody)
+		body.SetMemory(w.ReleaseMemory, reserveWithBody)
 	}
-	return g.admission.Admit(ctx, w, response)
+	return g.admission.Admit(ctx, w, responseDemand)
 }
 
-// bodyMemory returns the memory for the body of r. It is 0 for a large upload, whose memory package client manages.
+// reservedByStore is the bodyMemory of a large upload. The gateway reserves nothing for such a body, because the
+// store's client library reserves memory for each piece that it writes.
+const reservedByStore = 0
+
+// bodyMemory returns how many bytes of memory the gateway must reserve to process the body of r.
 func bodyMemory(r *request.Request) int64 {
-	isUpload := r.Op == "PutObject" || r.Op == "UploadPart" || r.Op == "PostObject"
 	unknownLength := r.ContentLength < 0
-	mayBeLarge := unknownLength || r.ContentLength > client.SmallBody
-	switch {
-	case isUpload && mayBeLarge:
-		return 0
-	case isUpload:
+	switch r.Op {
+	case "PutObject", "UploadPart", "PostObject":
+		if unknownLength || r.ContentLength > client.SmallBody {
+			return reservedByStore // a large upload is streamed, and the store's client library reserves the buffers
+		}
 		return r.ContentLength
-	case unknownLength:
+	}
+
+	// Any other body is a document, which takes a multiple of its length when it is parsed.
+	if unknownLength {
 		return documentMemory(request.MaxXML)
 	}
-	// A client can claim any length, which must not overflow the multiplication.
-	return documentMemory(min(r.ContentLength, 1<<30))
+	const maxLength = 1 << 30 // a client can claim any length, and a huge one would overflow in documentMemory
+	return documentMemory(min(r.ContentLength, maxLength))
 }
 
 // isShortIAMRequest reports whether r is a request to IAM or STS whose body can be read without a charge.
@@ -79,24 +87,28 @@ func (g *gateway) takeConnectionShare(r *request.Request) (leave func(), err err
 	return g.admission.Enter(client.QueueUser(r.Context()))
 }
 
-// readIAMBody returns the body of a request to IAM or STS. The signature covers the body, so the caller is still
-// anonymous. If anonymous callers have used up their share of the connections, a short body that arrives at once is
-// read nevertheless: the request may be the one that revokes a compromised key.
+// readIAMBody reads the whole body of a request to IAM or STS.
+//
+// The signature cannot be verified without the body, so the caller is still anonymous. While its body arrives, the
+// request therefore counts towards the share of the connections that anonymous callers may occupy.
 func (g *gateway) readIAMBody(w http.ResponseWriter, r *request.Request) ([]byte, error) {
-	// For a long body, perform has already counted the request towards that share.
+	// Only a request with a short body is counted here. All others were counted before their handler was called.
 	if isShortIAMRequest(r) {
-		if leave, err := g.takeConnectionShare(r); err == nil {
-			defer leave()
+		release, err := g.takeConnectionShare(r)
+		if err == nil {
+			defer release()
 		} else {
-			r.Incoming.ExpectAtOnce() // the share is used up, so this client must not keep the gateway waiting
+			// The anonymous share is used up, but this may be the request that revokes a compromised key. Read the body
+			// anyway, as long as the client sends it without delay.
+			r.Incoming.ExpectAtOnce()
 		}
 	}
 	return io.ReadAll(http.MaxBytesReader(w, r.Body, maxQuery))
 }
 
-// admitIAM waits for the memory of a response of IAM, whose operation and caller are known only after the body. A long
-// body keeps its charge, which covers a listing, because it must not wait uncharged.
-func (g *gateway) admitIAM(r *request.Request, action string) error {
+// reserveIAMResponseMemory waits for the memory of a response of IAM, whose operation and caller are known only after
+// the body. A long body keeps its charge, which covers a listing, because it must not wait uncharged.
+func (g *gateway) reserveIAMResponseMemory(r *request.Request, action string) error {
 	if !iam.Lists(action) || bodyMemory(r) >= frontend.ListingMemory {
 		return nil
 	}

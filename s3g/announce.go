@@ -39,16 +39,21 @@ func (s *Server) announce(ctx context.Context) {
 	_ = answering.Wait() // never fails
 }
 
-// sendAnnouncement adds the gateway's present state to an announcement and sends it. It returns the encryption keys
-// that om wants tried, if any. Errors are ignored: om does not count on a silent gateway, and repeats a trial until it
-// has the answer.
+// sendAnnouncement completes an announcement with the gateway's current state, and sends it to om.
+//
+// om may reply with a key trial: a list of data keys that the gateway should unwrap, to prove that it has the master
+// keys. sendAnnouncement returns that trial, which is empty if om asks for none.
 func (s *Server) sendAnnouncement(ctx context.Context, announcement client.Announcement) client.KeyTrial {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+
 	announcement.FailingKeys = s.gateway.encryption.MissingKeys()
 	announcement.KeyFileChanged = s.gateway.encryption.FileLacksKeys()
 	announcement.RootName, announcement.RootPasswordChanged = s.gateway.access.IAM.RootPasswordChange()
 	announcement.Waits = s.waits()
+
+	// A lost announcement does no harm. At worst om regards the gateway as unavailable until the next one arrives, and
+	// om repeats a trial until it has the answer.
 	trial, _ := s.store.AnnounceGateway(ctx, announcement)
 	return trial
 }

@@ -11,76 +11,114 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/security/redact"
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// audit writes the line of the audit log for a request in secure mode: who did what to which
-// names, and why that was allowed or not. Administrative changes, and a limited number of the
-// denials of users, are recorded at every log level.
-func (g *gateway) audit(o *request.Outcome) {
+// auditRecord is what the audit log says about one request.
+type auditRecord struct {
+	outcome  *request.Outcome
+	verdict  *request.Verdict // never nil, unlike outcome.Verdict
+	decision string           // "allowed", "denied" or "failed"
+	caller   *iam.Caller      // nil if the request was not authenticated
+	user     string           // the name of caller, or identity.Anonymous
+}
+
+// audit records a finished request in the audit log: who did what to which resource, and why that was allowed or
+// denied. Only secure mode has an audit log.
+func (g *gateway) audit(outcome *request.Outcome) {
 	if !g.cfg.Secure {
 		return
 	}
-	// Operations such as CORS preflights are recorded only if a permission was decided.
-	if o.Verdict == nil && g.auditedOnlyIfDecided[o.Request.Op] {
+	r := outcome.Request
+	// Operations such as CORS preflights are recorded only if they have led to a permission check.
+	if outcome.Verdict == nil && g.auditedOnlyIfDecided[r.Op] {
 		return
 	}
-	r := o.Request
-	v := completeVerdict(o)
-	decision := auditDecision(o)
-	if decision == "denied" && r.Client.UntrustedProxy {
+
+	record := newAuditRecord(outcome)
+	if record.decision == "denied" && r.Client.UntrustedProxy {
 		g.proxyWarning.Do(func() {
 			g.log.Warn().Str("remote", r.Remote()).Msg("a denied request came from a proxy that is not in " +
 				"mini.s3g.proxies.trusted: conditions on aws:SourceIp refuse all its clients")
 		})
 	}
-	user := identity.Anonymous
-	caller := cmp.Or(v.Caller, r.Caller)
-	if caller != nil {
-		user = caller.String()
-	}
-	isRefusedStranger := !v.Allowed && user == identity.Anonymous
-	// Anyone can send these, so their rate is limited.
+
+	// Anyone could flood the log with refused anonymous requests, so their records are rate-limited.
+	isRefusedStranger := !record.verdict.Allowed && record.user == identity.Anonymous
 	if isRefusedStranger && !g.strangerLogLimit.Allow(time.Now(), g.log) {
 		return
 	}
+
 	log := g.auditLog
-	if g.auditsAtAnyLevel(r, v, caller != nil, user, decision) {
-		log = log.Level(zerolog.InfoLevel) // the level of the records
+	if g.auditsAtAnyLevel(&record) {
+		log = log.Level(zerolog.InfoLevel)
 	}
-	line := log.Info().Str("log", "audit").Str("user", user)
-	if caller != nil && caller.WebIdentity != "" {
-		line.Str("web_identity", caller.WebIdentity).Str("person", caller.Actor())
+	record.write(log.Info())
+}
+
+// newAuditRecord returns the audit record of a finished request.
+func newAuditRecord(outcome *request.Outcome) auditRecord {
+	verdict := completeVerdict(outcome)
+	decision := auditDecision(outcome)
+
+	// The caller is usually the signer of the request. But a handler may have identified the caller in another way, as
+	// STS does with the token of an identity provider. The verdict then names the caller.
+	caller := cmp.Or(verdict.Caller, outcome.Request.Caller)
+	user := identity.Anonymous
+	if caller != nil {
+		user = caller.String()
 	}
-	// Only an access key that exists is logged: an unknown one may be a secret that was typed into the wrong field.
-	if r.Caller != nil || v.Reason == s3err.SignatureDoesNotMatch.Code {
-		line.Str("access_key", r.Auth.AccessKey)
+	return auditRecord{outcome: outcome, verdict: verdict, decision: decision, caller: caller, user: user}
+}
+
+// write adds the fields of the record to a log event, and sends the event.
+func (a *auditRecord) write(event *zerolog.Event) {
+	r := a.outcome.Request
+	verdict := a.verdict
+
+	event.Str("log", "audit").Str("user", a.user)
+	if a.caller != nil && a.caller.WebIdentity != "" {
+		event.Str("web_identity", a.caller.WebIdentity).Str("person", a.caller.Actor())
 	}
-	line.Str("op", cmp.Or(v.Op, r.Operation())).Str("action", v.Action).Str("resource", v.Resource)
+	// An unknown access key is not logged, because it may be a secret that was typed into the wrong field. Signatures
+	// are compared only after the access key has been found, so even a mismatch proves that the key exists.
+	accessKeyExists := r.Caller != nil || verdict.Reason == s3err.SignatureDoesNotMatch.Code
+	if accessKeyExists {
+		event.Str("access_key", r.Auth.AccessKey)
+	}
+
+	event.Str("op", cmp.Or(verdict.Op, r.Operation())).Str("action", verdict.Action).Str("resource", verdict.Resource)
 	if id := r.Query.Get("versionId"); id != "" {
-		line.Str("version_id", id)
+		event.Str("version_id", id)
 	}
-	if names := o.Names(); len(names) > 0 {
-		line.Strs("names", names)
+	if names := a.outcome.Names(); len(names) > 0 {
+		event.Strs("names", names)
 	}
-	line.Str("decision", decision).Str("reason", v.Reason).Int("status", o.Response.Status).
+
+	event.Str("decision", a.decision).Str("reason", verdict.Reason).Int("status", a.outcome.Response.Status).
 		Str("remote", r.Remote()).Str("request_id", r.ID).Msg("audit")
 }
 
-// auditsAtAnyLevel reports whether a request must be recorded even if the log level hides the audit log. That holds
-// for administrative operations, and for the denials of users up to a rate limit, which this call counts against.
-func (g *gateway) auditsAtAnyLevel(r *request.Request, v *request.Verdict, callerIsKnown bool,
-	user, decision string) bool {
-	isKnownOrAllowed := callerIsKnown || v.Allowed
-	if isKnownOrAllowed && g.rowOf[r.Op].administrative(r, v) {
+// auditsAtAnyLevel reports whether a record must be written even if the log level hides the audit log. That is the case
+// for administrative operations, and for a limited rate of denials. A call for a denial counts towards that rate.
+//
+// Refused requests without valid credentials never qualify, because internet scanners would fill the log with them.
+func (g *gateway) auditsAtAnyLevel(record *auditRecord) bool {
+	r := record.outcome.Request
+	isRefusedStranger := record.caller == nil && !record.verdict.Allowed
+	if !isRefusedStranger && g.routeOf[r.Op].administrative(r, record.verdict) {
 		return true
 	}
-	if user == identity.Anonymous { // scanners of the internet would fill the default log
+
+	isDenialOfUser := record.decision == "denied" && record.user != identity.Anonymous
+	if !isDenialOfUser {
 		return false
 	}
-	isHiddenDenial := decision == "denied" && g.auditLog.GetLevel() > zerolog.InfoLevel
-	return isHiddenDenial && g.denialLogLimit.Allow(time.Now(), g.log)
+	// A denial that is logged anyway must not use up the rate limit.
+	hiddenByLevel := g.auditLog.GetLevel() > zerolog.InfoLevel
+	return hiddenByLevel && g.denialLogLimit.Allow(time.Now(), g.log)
 }
 
 // completeVerdict returns the verdict on a request, or a substitute if the request failed before the decision. A
@@ -116,12 +154,12 @@ func auditDecision(o *request.Outcome) string {
 	return "failed"
 }
 
-// administrative reports whether the audit log records a request for this row, which may be nil, at every log level.
-func (row *row) administrative(r *request.Request, v *request.Verdict) bool {
-	if row == nil || row.handle == nil { // the operation is unknown or not implemented
+// administrative reports whether the audit log records a request for this route, which may be nil, at every log level.
+func (route *route) administrative(r *request.Request, v *request.Verdict) bool {
+	if route == nil || route.handle == nil { // the operation is unknown or not implemented
 		return false
 	}
-	return row.routine == nil || !row.routine(r, v)
+	return route.auditAsRoutine == nil || !route.auditAsRoutine(r, v)
 }
 
 // changesNoIdentity reports whether a request to IAM or STS only reads, or begins a session.

@@ -17,43 +17,54 @@ func (c *Config) admitsAnybody() bool {
 	return !c.Secure || c.RootSecretKey == identity.DefaultCredential
 }
 
-// checkBrowser keeps pages of other websites from using the store through the browser of a visitor. They could do so
-// if the store is in open mode or has the default password.
-func (g *gateway) checkBrowser(w *frontend.Writer, r *request.Request, on *request.Resource) error {
-	// w.Isolate is set at the console's address. A service worker there could replace what the console shows.
-	if w.Isolate && r.Header.Get("Service-Worker") != "" {
+// checkBrowser refuses requests with which a malicious web page could abuse the store through a visitor's browser.
+func (g *gateway) checkBrowser(w *frontend.Writer, r *request.Request, resource *request.Resource) error {
+	// A stored script that became a service worker at the console's address could replace what the console shows.
+	atConsoleAddress := w.Isolate
+	if atConsoleAddress && r.Header.Get("Service-Worker") != "" {
 		return s3err.AccessDenied.With("Objects at the address of the web console cannot be service workers.")
 	}
-	if !g.cfg.admitsAnybody() { // other websites do not know the credentials
+
+	// The other attacks need credentials, which a page has only in open mode or with the default password.
+	if !g.cfg.admitsAnybody() {
 		return nil
 	}
-	if r.Method == http.MethodOptions || !browser.Sends(r.Header) { // a CORS preflight, or no browser
+	isPreflight := r.Method == http.MethodOptions
+	if isPreflight || !browser.IsBrowserRequest(r.Header) {
 		return nil
 	}
+
 	// A website can point its own host name at the store (DNS rebinding). With TLS, the certificate prevents that.
-	why := browser.RefuseHost(r.Header, r.Host, slices.Concat(g.cfg.WebHosts, g.cfg.Domains))
-	if why != "" && !r.Client.TLS {
-		return s3err.AccessForbidden.With(why)
+	refusal := browser.RefuseHost(r.Header, r.Host, slices.Concat(g.cfg.WebHosts, g.cfg.Domains))
+	if refusal != "" && !r.Client.TLS {
+		return s3err.AccessForbidden.With(refusal)
 	}
-	if r.Target.Level == request.Site { // other pages may use a website
+	return g.checkCrossSite(r, resource)
+}
+
+// checkCrossSite protects a store without secret credentials from cross-site requests. It refuses a browser's request
+// if a page of another website could use it to read or change data, unless the CORS rules allow that page.
+func (g *gateway) checkCrossSite(r *request.Request, resource *request.Resource) error {
+	if r.Target.Level == request.Site { // the static website of a bucket is meant for the public
 		return nil
 	}
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	if reads && r.Target.Level == request.Query { // a link could change something
+	isGetOrHead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if isGetOrHead && r.Target.Level == request.IAM { // in IAM even a GET, and thus a mere link, can make changes
 		return s3err.AccessForbidden.With("Browsers must send requests to IAM and STS with POST.")
 	}
-	page := browser.Page(r.Header, r.Host)
-	if page == "" { // no other website has sent the request
+
+	origin := browser.CrossSiteOrigin(r.Header, r.Host)
+	if origin == "" { // the request is not cross-site
 		return nil
 	}
 	// A link or an image is harmless, because the browser does not let the page read the response.
-	harmlessRead := reads && !exposedToPage(r.Header)
-	if harmlessRead || g.allowsPage(r, on, page) {
+	harmlessRead := isGetOrHead && !exposedToPage(r.Header)
+	if harmlessRead || g.allowsPage(r, resource, origin) {
 		return nil
 	}
 	return s3err.AccessForbidden.Withf("This store is in open mode or has the default password, "+
 		"so pages of other websites cannot use it. "+
-		"To allow it for pages from %s, add a CORS rule to the bucket, or set mini.s3g.cors.origins.", page)
+		"To allow it for pages from %s, add a CORS rule to the bucket, or set mini.s3g.cors.origins.", origin)
 }
 
 // exposedToPage reports whether the response becomes part of a page, which can then read it. Browsers do not

@@ -162,13 +162,18 @@ func FromConf(c *conf.Config) (cfg Config, err error) {
 	return cfg, cfg.Validate()
 }
 
-// ClusterKeysFromConf returns the configured keys of server-side encryption, or nil. It leaves a pipe unread.
-func ClusterKeysFromConf(c *conf.Config) (*sse.Keyring, error) {
-	var cfg Config
-	if info, _ := os.Stat(c.String("ozone.s3g.sse.key.file")); info != nil && !info.Mode().IsRegular() {
+// ClusterKeysFromConf returns the configured master keys of server-side encryption, or nil if there are none.
+//
+// It also returns nil if the key file is not a regular file. Such a file may be a pipe, which can be read only once,
+// and reading it here would leave no keys for the gateway.
+func ClusterKeysFromConf(settings *conf.Config) (*sse.Keyring, error) {
+	info, _ := os.Stat(settings.String("ozone.s3g.sse.key.file")) // readClusterKeys deals with a missing file
+	if info != nil && !info.Mode().IsRegular() {
 		return nil, nil
 	}
-	err := cfg.readClusterKeys(c)
+
+	var cfg Config
+	err := cfg.readClusterKeys(settings)
 	return cfg.ClusterKeys, err
 }
 

@@ -13,32 +13,34 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
-// consolePage returns the handler of a request for the web console, nil for all other requests. The
-// console is only available at the domain of the service. If the host name contains a bucket, every
-// path is a key.
+// consolePage returns a handler that serves the web console or redirects to it, or nil if r is not meant for the
+// console.
 func (g *gateway) consolePage(r *http.Request) http.Handler {
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	if !g.cfg.Console || !reads {
 		return nil
 	}
+	// Any client may fetch the console's files, but only browsers are redirected from other URLs.
 	isConsoleFile := strings.HasPrefix(r.URL.Path, console.Path)
 	if !isConsoleFile && !fromBrowser(r) {
 		return nil
 	}
+
 	host := g.cfg.Proxies.Client(r).Host
-	if request.WebsiteBucket(host) != "" {
+	if request.WebsiteBucket(host) != "" { // all paths belong to the bucket's static website
 		return nil
 	}
 	bucket := request.VirtualBucket(r.Context(), host, g.cfg.Domains)
 	if bucket == "" {
 		return g.consolePageByPath(r, host, isConsoleFile)
 	}
+
+	// The host is BUCKET.DOMAIN, where every path except "/" is an object key. The console is served at DOMAIN.
 	if r.URL.Path != "/" {
 		return nil
 	}
-	// With Ozone's parameter ?browser, a bucket's URL leads to its page in the console. Otherwise the result is nil.
 	domain := host[len(bucket)+len("."):]
-	return toBucketPage(r, "//"+domain, bucket)
+	return bucketPageIfRequested(r, "//"+domain, bucket)
 }
 
 // consolePageByPath returns the console, or a redirect to it, for a request whose host name has no bucket. It returns
@@ -57,12 +59,12 @@ func (g *gateway) consolePageByPath(r *http.Request, host string, isConsoleFile 
 	case r.URL.Path == "/" && r.URL.RawQuery == "":
 		return http.RedirectHandler(console.Path, http.StatusSeeOther)
 	}
-	return toBucketPage(r, "", strings.Trim(r.URL.Path, "/")) // nil except for /BUCKET?browser
+	return bucketPageIfRequested(r, "", strings.Trim(r.URL.Path, "/")) // nil except for /BUCKET?browser
 }
 
-// toBucketPage redirects a request for a bucket with Ozone's parameter ?browser to the bucket's page in the console.
-// It returns nil for other requests. service is "//HOST" if the console has another host name than r, else "".
-func toBucketPage(r *http.Request, service, bucket string) http.Handler {
+// bucketPageIfRequested redirects a request for a bucket with Ozone's parameter ?browser to the bucket's page in the
+// console. It returns nil for other requests. service is "//HOST" if the console has another host name than r, else "".
+func bucketPageIfRequested(r *http.Request, service, bucket string) http.Handler {
 	query := r.URL.Query()
 	if !request.PlausibleBucket(bucket) || !query.Has("browser") {
 		return nil

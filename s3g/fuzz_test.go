@@ -48,7 +48,7 @@ func FuzzRequest(f *testing.F) {
 	}
 	g := stub(f, noBuckets{})
 	f.Fuzz(func(t *testing.T, method, path, query, name, value string) {
-		if !request.HeaderName(method) || !request.HeaderName(name) || strings.ContainsAny(path+query, " \x00\n\r\t#?") || !strings.HasPrefix(path, "/") {
+		if !request.IsValidHeaderName(method) || !request.IsValidHeaderName(name) || strings.ContainsAny(path+query, " \x00\n\r\t#?") || !strings.HasPrefix(path, "/") {
 			return // net/http refuses all of these
 		}
 		if strings.HasPrefix(path, console.Path) {

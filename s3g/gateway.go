@@ -51,8 +51,8 @@ type gateway struct {
 	metrics    *metrics
 	optional
 
-	rows                 []row
-	rowOf                map[string]*row // by operation
+	routes               []route
+	routeOf              map[string]*route // by operation
 	selectors            map[string]bool
 	auditedOnlyIfDecided map[string]bool // operations that the audit log records only if there was a decision
 	router               *router
@@ -68,17 +68,17 @@ type gateway struct {
 }
 
 // newGateway creates the services that handle requests, and the routes to them. It does not listen yet.
-func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger) (*gateway, error) {
+func newGateway(cfg Config, base storage.Store, metrics *metrics, log zerolog.Logger) (*gateway, error) {
 	// Handlers get a wrapped store, which adds virtual keys: the folders below .snapshot/, and Veeam's documents.
-	base := store
-	store = &history.Store{Store: withOptionalObjects(base), Base: base}
+	store := &history.Store{Store: withOptionalObjects(base), Base: base}
 	cfg.CacheBytes = cfg.Memory.Documents()
 	control, err := access.New(cfg.Security, store, guessing.NewBrake(cfg.MaxDelayed(), log))
 	if err != nil {
 		return nil, err
 	}
+
 	g := &gateway{
-		cfg: cfg, store: store, log: log, auditLog: log, metrics: m, access: control,
+		cfg: cfg, store: store, log: log, auditLog: log, metrics: metrics, access: control,
 		encryption:       encryption.New(cfg.MasterKeys, store, control),
 		admission:        frontend.NewAdmission(cfg.Config),
 		health:           &health{},
@@ -91,41 +91,49 @@ func newGateway(cfg Config, store storage.Store, m *metrics, log zerolog.Logger)
 		Aborted: objects.NewAbortedUploads(), Classes: cfg.Classes}
 	g.consoleAPI = &api.Service{Store: store, Access: control, Encryption: g.encryption}
 	g.history = &history.Service{Store: base, Access: control, DefaultOwnership: cfg.ObjectOwnership}
-	g.optional = newOptional(g)
+	optional := newOptional(g)
+	g.optional = optional
+
+	// The routes and hooks refer to the services above, so they come last.
 	g.buildRouteTable()
 	g.endpoints = []request.Endpoint{
-		g.websites.Endpoint(), g.bucketTagsAPI(), g.minIO.Endpoint(), g.minIO.MetricsEndpoint(), g.iamAPI(),
+		optional.websites.Endpoint(),
+		g.s3ControlAPI(),
+		optional.minIO.Endpoint(),
+		optional.minIO.MetricsEndpoint(),
+		g.iamAPI(),
 	}
 	g.afterResponse = []func(*request.Outcome){
-		g.count, endSpan, g.logRequest, g.accessLogs.AddRequest, g.audit, g.noteUse, g.minIO.AddRequest,
+		g.count, endSpan, g.logRequest, optional.accessLogs.AddRequest, g.audit, g.noteUse, optional.minIO.AddRequest,
 	}
-	g.selectors = selectors(g.rows)
-	g.router = newRouter(g.rows)
 	return g, nil
 }
 
-// buildRouteTable creates the rows and their metrics, and settles how each operation identifies its caller.
+// buildRouteTable creates the routes, their metrics and the router. It also settles how each operation identifies its
+// caller.
 func (g *gateway) buildRouteTable() {
-	g.rows = g.routes()
-	g.rowOf = map[string]*row{}
+	g.routes = g.allRoutes()
+	g.routeOf = map[string]*route{}
 	g.auditedOnlyIfDecided = map[string]bool{}
-	for i := range g.rows {
-		row := &g.rows[i]
-		g.metrics.add(row.op)
-		g.rowOf[row.op] = row
-		if row.level == request.Scrape && g.cfg.PublicMetrics {
-			row.public = true
+	for i := range g.routes {
+		route := &g.routes[i]
+		g.metrics.add(route.op)
+		g.routeOf[route.op] = route
+		if route.level == request.Scrape && g.cfg.PublicMetrics {
+			route.public = true
 		}
-		bySignature := !row.public && row.identify == nil
+		bySignature := !route.public && route.identify == nil
 		// The audit log records all requests that are identified by their signature. It records the others only if they
 		// get as far as a decision about permissions.
-		g.auditedOnlyIfDecided[row.op] = !bySignature
+		g.auditedOnlyIfDecided[route.op] = !bySignature
 		if bySignature {
-			row.identify = g.access.Authenticate
-		} else if row.public {
-			row.identify = skipIdentify
+			route.identify = g.access.Authenticate
+		} else if route.public {
+			route.identify = skipIdentify
 		}
 	}
+	g.selectors = selectors(g.routes)
+	g.router = newRouter(g.routes)
 }
 
 // ServeHTTP responds to an S3 request, or to a request for the web console.
@@ -169,17 +177,19 @@ func (g *gateway) serveRequest(hw http.ResponseWriter, hr *http.Request, b *fron
 	}
 }
 
-// serve finds the operation of a request, and performs it. on collects what is looked up on the way.
-func (g *gateway) serve(w *frontend.Writer, r *request.Request, on *request.Resource) error {
+// serve parses the URL of a request, finds its route, and performs the operation. The steps share resource, which
+// caches the bucket, object and upload that they look up.
+func (g *gateway) serve(w *frontend.Writer, r *request.Request, resource *request.Resource) error {
 	err := g.locate(r)
-	g.buckets.AllowOrigin(w, r, on) // also for errors
+	g.buckets.AllowOrigin(w, r, resource) // an error response needs the CORS headers too
 	if err != nil {
 		return err
 	}
-	if err := g.checkBrowser(w, r, on); err != nil {
+	if err := g.checkBrowser(w, r, resource); err != nil {
 		return err
 	}
-	row, err := g.router.find(r)
+
+	route, err := g.router.find(r)
 	if err != nil {
 		// Wrong credentials are reported before an unknown operation.
 		if authErr := g.access.Authenticate(r); authErr != nil {
@@ -187,70 +197,91 @@ func (g *gateway) serve(w *frontend.Writer, r *request.Request, on *request.Reso
 		}
 		return err
 	}
-	r.Op = row.op
-	r.Action = row.action
-	return g.perform(w, r, row, on)
+	r.Op = route.op
+	r.Action = route.action
+	return g.perform(w, r, route, resource)
 }
 
-// perform runs the operation of a route: it authenticates the caller, waits for memory, authorizes the request, and
-// calls the handler.
-func (g *gateway) perform(w http.ResponseWriter, r *request.Request, row *row, on *request.Resource) error {
-	if err := row.identify(r); err != nil {
+// perform runs the operation of a route: it authenticates the caller, applies the limits on connections and memory,
+// authorizes the request, and calls the handler.
+func (g *gateway) perform(w http.ResponseWriter, r *request.Request, route *route, resource *request.Resource) error {
+	if err := route.identify(r); err != nil {
 		return err
 	}
-	if row.handle == nil { // the operation is not implemented
-		if g.cfg.Secure && r.Auth.Kind == sigv4.Anonymous {
-			return s3err.AccessDenied
-		}
-		return request.NotImplemented(row.op, row.sub)
-	}
-	if err := cmp.Or(row.checkParams(r.Query, r.Request), request.CheckHeaders(r)); err != nil {
+	if err := g.checkImplemented(r, route); err != nil {
 		return err
 	}
-	// For a short request to IAM or STS, serveIAM takes these two steps, because the caller is known only after the
-	// body has been read.
+
+	// The limits are per user, but the user of an IAM request is unknown until the body has been read. If that body is
+	// short, the handler reads it first, and then applies the limits itself.
 	if !isShortIAMRequest(r) {
-		leave, err := g.takeConnectionShare(r)
+		release, err := g.takeConnectionShare(r)
 		if err != nil {
 			return err
 		}
-		defer leave()
+		defer release()
 		if err := g.reserveMemory(r); err != nil {
 			return err
 		}
 	}
+
 	// A path below .snapshot/ becomes the real key and a point in time, which is what policies must see.
 	if err := g.history.Locate(r); err != nil {
 		return err
 	}
-	// The caller's rights are checked again while a slow body arrives. authorize reads some bodies before it decides,
-	// so these checks must know whether there is a decision to repeat.
-	decided := false
-	if g.cfg.Secure {
-		r.Confirm = func(r *request.Request) error { return g.access.Confirm(r, on, decided) }
-		r.Revoked = func(r *request.Request) error { return g.access.Revoked(*r, *on, decided) }
-	}
-	if err := g.authorize(r, row, on); err != nil {
+	if err := g.authorizeWithRechecks(r, route, resource); err != nil {
 		return err
 	}
-	decided = row.authorizedByGateway()
-	err := row.handle(w, r, on)
+
+	err := route.handle(w, r, resource)
 	if errors.Is(err, ozerr.EncryptionRequired) {
-		// The cache of buckets without default encryption is out of date. The client's next attempt is encrypted.
+		// The cache wrongly says that the bucket has no default encryption. Drop the entry, so that the client's retry
+		// is encrypted.
 		g.encryption.Plain.Remove(r.Bucket)
 	}
 	return err
 }
 
-// authorize returns an error if the caller may not use the operation of row on the resource.
-func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) error {
-	if !row.authorizedByGateway() {
+// checkImplemented returns an error unless the gateway implements the operation of the route, with all the query
+// parameters and headers that r has.
+func (g *gateway) checkImplemented(r *request.Request, route *route) error {
+	if route.handle == nil {
+		if g.cfg.Secure && r.Auth.Kind == sigv4.Anonymous {
+			return s3err.AccessDenied
+		}
+		return request.NotImplemented(route.op, route.subresource)
+	}
+	return cmp.Or(route.checkParams(r.Query, r.Request), request.CheckHeaders(r))
+}
+
+// authorizeWithRechecks authorizes r, and installs two hooks that check the caller's rights again if the body is slow.
+// r.Revoked is polled while the body arrives, and r.Confirm runs at its end. Without them, a client could hold a
+// request open until long after its rights were revoked.
+func (g *gateway) authorizeWithRechecks(r *request.Request, route *route, resource *request.Resource) error {
+	// The hooks are installed first, because authorize itself reads some bodies. The operation has not been allowed
+	// yet at that point, so the hooks leave it out of their check until operationAllowed is set below.
+	operationAllowed := false
+	if g.cfg.Secure {
+		r.Confirm = func(r *request.Request) error { return g.access.Confirm(r, resource, operationAllowed) }
+		r.Revoked = func(r *request.Request) error { return g.access.Revoked(*r, *resource, operationAllowed) }
+	}
+
+	if err := g.authorize(r, route, resource); err != nil {
+		return err
+	}
+	operationAllowed = route.authorizedByGateway() // authorize checks nothing for the other routes
+	return nil
+}
+
+// authorize returns an error if the caller may not use the operation of route on the resource.
+func (g *gateway) authorize(r *request.Request, route *route, on *request.Resource) error {
+	if !route.authorizedByGateway() {
 		return nil
 	}
 	// Policies can have conditions on what the request's document sets, such as tags, so the document is read first.
 	var documentErr error
-	if row.gives != nil {
-		on.Gives, documentErr = row.gives(r)
+	if route.readProperties != nil {
+		on.NewProperties, documentErr = route.readProperties(r)
 	}
 	if g.cfg.Secure {
 		if err := g.access.AllowOperation(r, on); err != nil {
@@ -262,7 +293,7 @@ func (g *gateway) authorize(r *request.Request, row *row, on *request.Resource) 
 
 // authorizedByGateway reports whether the gateway checks the caller's permission before it calls the handler.
 // Otherwise the operation is public, or its handler checks the permission.
-func (row *row) authorizedByGateway() bool { return !row.public && row.decides == "" }
+func (route *route) authorizedByGateway() bool { return !route.public && route.handlerAuthorizes == "" }
 
 // finish ends a request: it turns a panic into a 500 response, and updates metrics and logs. It must be deferred.
 func (g *gateway) finish(o *request.Outcome) {

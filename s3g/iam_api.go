@@ -19,7 +19,7 @@ const maxQuery = 256 << 10
 // iamAPI returns the endpoint of IAM and STS, which share the path "/" with S3. A signed request is recognised by the
 // service in its Authorization header, and any other by its parameters.
 func (g *gateway) iamAPI() request.Endpoint {
-	return request.Endpoint{Level: request.Query, Recognises: func(r *request.Request) (bool, error) {
+	return request.Endpoint{Level: request.IAM, Recognises: func(r *request.Request) (bool, error) {
 		if r.URL.Path != "/" || r.Method == http.MethodOptions {
 			return false, nil
 		}
@@ -59,49 +59,60 @@ func iamParameters(body []byte, query url.Values) (url.Values, error) {
 
 // serveIAM handles requests to IAM and STS: POST /, or GET / with the parameter Action. It reads the body before it
 // authenticates the caller, because the signature covers the hash of the body, and most clients do not send that hash.
-func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, _ *request.Resource) error {
 	body, err := g.readIAMBody(w, r)
 	if err != nil {
 		return err
 	}
-	r.Writer.KeepMemory(2 * int64(len(body))) // the parsed form lives until the response ends
-	sum := sha256.Sum256(body)
-	// A refusal is sent only after the form has been parsed, because the error document depends on its Version.
-	refusal := g.access.AuthenticateQuery(r, hex.EncodeToString(sum[:]))
-	// perform has not admitted a short request yet. Now that the caller is known, the request waits for memory in that
-	// caller's queue, and not behind anonymous requests.
+	r.Writer.KeepMemory(2 * int64(len(body))) // the parsed form stays in memory until the response ends
+
+	// authErr is reported only after the form has been parsed, because the form's Version selects the error format.
+	bodyHash := sha256.Sum256(body)
+	authErr := g.access.AuthenticateQuery(r, hex.EncodeToString(bodyHash[:]))
+
+	// A request with a short body has been exempt from the per-user limits on connections and memory, so that it does
+	// not queue behind anonymous requests. Apply the limits now that the user is known.
 	if isShortIAMRequest(r) {
-		leave, err := g.takeConnectionShare(r)
+		release, err := g.takeConnectionShare(r)
 		if err != nil {
 			return err
 		}
-		defer leave()
+		defer release()
 		if err := g.admission.Admit(r.Context(), r.Writer, frontend.Demand{Bytes: bodyMemory(r)}); err != nil {
 			return err
 		}
 	}
+
 	form, err := iamParameters(body, r.Query)
 	if err != nil {
 		return err
 	}
-	if refusal != nil {
-		r.Record.Failed(refusal)
-		iam.WriteError(w, r.ID, form.Get("Version"), refusal)
+	if authErr != nil {
+		r.Record.Failed(authErr)
+		iam.WriteError(w, r.ID, form.Get("Version"), authErr)
 		return nil
 	}
-	// The memory for the response depends on the action.
-	if err := g.admitIAM(r, form.Get("Action")); err != nil {
+	return g.performIAMAction(w, r, form)
+}
+
+// performIAMAction passes an authenticated request with the parameters in form to the IAM service, and records the
+// outcome for the logs. It returns an error only if no response has been sent.
+func (g *gateway) performIAMAction(w http.ResponseWriter, r *request.Request, form url.Values) error {
+	if err := g.reserveIAMResponseMemory(r, form.Get("Action")); err != nil {
 		return err
 	}
-	q := &iam.Request{
+
+	call := &iam.Request{
 		ID: r.ID, Form: form, ConditionKeys: &access.ConditionKeys{R: r}, Open: !g.cfg.Secure,
 		Caller: r.Caller, AccessKey: r.Auth.AccessKey, Secret: r.Secret, Token: r.Token,
 	}
-	// Serve sends the response, also after an error. Its result, nil for a success, is only for the logs.
-	err = g.access.IAM.Serve(r.Context(), w, q)
-	r.Record.Failed(err)
-	// Serve has filled in its decision in q. For a user of an identity provider, it has also set the caller.
-	r.Record.Decided(request.Verdict{Action: q.Action, Resource: q.Resource, Decision: q.Decision, Caller: q.Caller,
-		Names: q.Names()})
+	if err := g.access.IAM.Serve(r.Context(), w, call); err != nil {
+		r.Record.Failed(err) // Serve has sent the error response itself
+	}
+
+	// Serve has stored its access decision in call. For a user of an identity provider, it has also set call.Caller.
+	r.Record.Decided(request.Verdict{
+		Action: call.Action, Resource: call.Resource, Decision: call.Decision, Caller: call.Caller, Names: call.Names(),
+	})
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // optional are the parts of the gateway that the operations of S3 do not know. This file joins them to the gateway,
-// and routes.go contains their rows.
+// and routes.go contains their routes.
 type optional struct {
 	minIO      *admin.Service
 	websites   *website.Service
@@ -60,8 +60,8 @@ func newOptional(g *gateway) optional {
 	}
 }
 
-// acceptsVersion reports whether a write may name a version although its operation does not: imports do.
-func acceptsVersion(r *http.Request) bool { return imported.IsImport(r.Header) }
+// isImport reports whether r imports a version from another store.
+func isImport(r *http.Request) bool { return imported.IsImport(r.Header) }
 
 // adminOperations returns the paths of the operations of MinIO's admin API.
 func adminOperations() iter.Seq[string] { return maps.Keys(admin.Operations()) }

@@ -82,22 +82,27 @@ func isCopy(r *request.Request) bool {
 	return hasSource && writesObjectOrPart
 }
 
-// bucketPath returns the escaped path in path style, with the bucket from the host name if there
-// is one.
+// bucketPath returns the path of r in the form /BUCKET/KEY, even if the client has put the bucket in the host name.
+// The caller must percent-decode the result exactly once.
 func (g *gateway) bucketPath(r *http.Request) (string, error) {
-	// The caller will decode the result, but r.URL.Path is decoded already. If it has no percent sign, decoding it
-	// twice is harmless, and saves the work of escaping it.
-	path := r.URL.Path
-	if r.URL.RawPath != "" || strings.IndexByte(path, '%') >= 0 {
-		path = r.URL.EscapedPath()
-	}
-	if !strings.HasPrefix(path, "/") { // OPTIONS *
+	path := decodablePath(r.URL)
+	if !strings.HasPrefix(path, "/") { // as in "OPTIONS *"
 		return "", s3err.InvalidURI
 	}
-	if b := request.VirtualBucket(r.Context(), r.Host, g.cfg.Domains); b != "" {
-		return "/" + url.PathEscape(b) + path, nil
+	if bucket := request.VirtualBucket(r.Context(), r.Host, g.cfg.Domains); bucket != "" {
+		return "/" + url.PathEscape(bucket) + path, nil
 	}
 	return path, nil
+}
+
+// decodablePath is a cheaper substitute for URL.EscapedPath, for a caller that splits the path at slashes and then
+// decodes it. It skips the escaping where that makes no difference to such a caller.
+func decodablePath(target *url.URL) string {
+	hasUnusualEscapes := target.RawPath != "" // such as %2F, which Path shows as an ordinary slash
+	if hasUnusualEscapes || strings.Contains(target.Path, "%") {
+		return target.EscapedPath()
+	}
+	return target.Path // without a percent sign, decoding leaves it unchanged
 }
 
 // selector returns the query parameter that selects the operation, "" if there is none.
@@ -119,31 +124,47 @@ func (g *gateway) selector(q url.Values) (string, error) {
 		"Conflicting query string parameters: "+strings.Join(found, ", "))
 }
 
-// checkParams refuses query parameters that the operation does not accept. Reads ignore them, as
-// on AWS, because web pages add parameters to bypass caches. A write must not ignore the name of
-// an operation that AWS adds in the future.
-func (row *row) checkParams(q url.Values, r *http.Request) error {
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	isOtherAPI := row.level == request.Query || row.level == request.MinIOAdmin // one row for many operations
-	ignoresUnknown := reads || isOtherAPI
-	for name, values := range q {
-		switch {
-		case name == row.sub, slices.Contains(row.params, name), ignoredParam(name):
+// checkParams returns an error if the query has a parameter that the route's operation neither accepts nor may ignore,
+// or a malformed version id.
+func (route *route) checkParams(query url.Values, r *http.Request) error {
+	for name, values := range query {
+		accepted := name == route.subresource || slices.Contains(route.params, name)
+		if accepted || ignoredParam(name) {
 			continue
-		case name == "versionId":
-			tolerated := ignoresUnknown || acceptsVersion(r)
-			// Only objects have versions, so for anything else even a read is refused.
-			if row.level != request.Object || !tolerated {
+		}
+		if name == "versionId" {
+			if !route.toleratesVersionID(r) {
 				return s3err.Argument(name, values[0], "This operation does not accept a version-id.")
 			}
-		case !ignoresUnknown:
-			return s3err.NotImplemented.Withf("The query parameter %q of %s is not implemented.", name, row.op)
+		} else if !route.toleratesUnknownParams(r) {
+			return s3err.NotImplemented.Withf("The query parameter %q of %s is not implemented.", name, route.op)
 		}
 	}
-	if v, ok := q["versionId"]; ok {
-		return request.CheckVersion(v[0])
+
+	if ids, ok := query["versionId"]; ok {
+		return request.CheckVersion(ids[0])
 	}
 	return nil
+}
+
+// toleratesUnknownParams reports whether r may have query parameters that the route does not list.
+func (route *route) toleratesUnknownParams(r *http.Request) bool {
+	// Each of these APIs has a single route for all its operations, so the route does not know their parameters.
+	if route.level == request.IAM || route.level == request.MinIOAdmin {
+		return true
+	}
+	// Reads ignore unknown parameters, as on AWS, because web pages add them to bypass caches. Writes must not: the
+	// parameter may select an operation that AWS adds in the future, which would be taken for a plain PUT or DELETE.
+	return r.Method == http.MethodGet || r.Method == http.MethodHead
+}
+
+// toleratesVersionID reports whether r may have the parameter versionId although the route does not list it.
+func (route *route) toleratesVersionID(r *http.Request) bool {
+	if route.level != request.Object { // only objects have versions
+		return false
+	}
+	// An import from another store uses the parameter for the id that the new version should keep.
+	return route.toleratesUnknownParams(r) || isImport(r)
 }
 
 // ignoredParam reports whether every operation ignores a query parameter: those of signatures,

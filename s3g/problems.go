@@ -27,9 +27,9 @@ const (
 // reportProblems sends the problems of this gateway to om, which shows them in the status of the
 // cluster. It ignores errors: the next report may succeed.
 func (s *Server) reportProblems(ctx context.Context) {
-	s.found = s.problems(time.Now())
-	s.expiring = s.expiringKeys(ctx, time.Now())
-	found := slices.Concat(s.found, s.expiring)
+	s.lastProblems = s.problems(time.Now())
+	s.lastExpiringKeys = s.expiringKeys(ctx, time.Now())
+	found := slices.Concat(s.lastProblems, s.lastExpiringKeys)
 	if len(found) == 0 && !s.omListsProblems { // an empty report only serves to withdraw an earlier one
 		return
 	}
@@ -44,10 +44,10 @@ func (s *Server) reportProblems(ctx context.Context) {
 // problemsChanged reports whether the last report is outdated, for example because a certificate was replaced. Looking
 // at the access keys takes a request to om, so they are only looked at while the report names some.
 func (s *Server) problemsChanged(ctx context.Context, now time.Time) bool {
-	if !reflect.DeepEqual(s.problems(now), s.found) {
+	if !reflect.DeepEqual(s.problems(now), s.lastProblems) {
 		return true
 	}
-	return s.expiring != nil && !reflect.DeepEqual(s.expiringKeys(ctx, now), s.expiring)
+	return s.lastExpiringKeys != nil && !reflect.DeepEqual(s.expiringKeys(ctx, now), s.lastExpiringKeys)
 }
 
 // name returns the address of S3 with the name of this host.
@@ -80,8 +80,8 @@ func (s *Server) problems(now time.Time) (all []problems.Found) {
 		all = append(all, problems.Found{Kind: kind, Items: []string{file + " on " + s.name() + " " + when}})
 	}
 	all = slices.Concat(all, s.encryptionProblems(), s.vaultProblems(now), s.loadProblems(now), s.signOnProblems())
-	if losses := s.losses.Load(); losses != nil {
-		all = append(all, *losses...)
+	if regressions := s.regressions.Load(); regressions != nil {
+		all = append(all, *regressions...)
 	}
 	return append(all, s.openModeProblems()...)
 }
@@ -153,7 +153,7 @@ func (s *Server) expiringKeys(ctx context.Context, now time.Time) []problems.Fou
 	const anyVersion = 0 // a state that is a few seconds old will do
 	state, err := s.gateway.access.IAM.Directory().State(ctx, anyVersion)
 	if err != nil { // om does not respond, and would not take the report
-		return s.expiring // the previous result
+		return s.lastExpiringKeys // the previous result
 	}
 	p := problems.Found{Kind: problems.AccessKeysExpiring}
 	for _, k := range state.ExpiringAccessKeys(now) {

@@ -13,54 +13,54 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// router finds the row of a request. The URL has been parsed already (locate), because S3 keys are opaque and mux must
-// neither clean nor decode them. So the target selects a mux.Router, which matches the method.
+// router finds the route of a request. The URL has been parsed already (locate), because S3 keys are opaque and mux
+// must neither clean nor decode them. So the target selects a mux.Router, which matches the method.
 type router struct {
 	targets map[request.Target]*mux.Router
-	rows    map[*mux.Route]*row
+	routes  map[*mux.Route]*route
 }
 
-// newRouter returns a router with a route for each row.
-func newRouter(rows []row) *router {
-	t := &router{targets: map[request.Target]*mux.Router{}, rows: map[*mux.Route]*row{}}
-	// Some operations differ only in a second query parameter, row.with: ?annotation&annotationName is not ?annotation.
-	// The first route that matches wins, so the rows with such a parameter are added first.
-	for i := range rows {
-		if rows[i].with != "" {
-			t.add(&rows[i]).MatcherFunc(func(r *http.Request, _ *mux.RouteMatch) bool {
-				return r.URL.Query().Has(rows[i].with)
+// newRouter returns a router for the given routes.
+func newRouter(routes []route) *router {
+	t := &router{targets: map[request.Target]*mux.Router{}, routes: map[*mux.Route]*route{}}
+	// Some operations differ only in a second query parameter, route.with: ?annotation&annotationName is not
+	// ?annotation. The first route that matches wins, so the routes with such a parameter are added first.
+	for i := range routes {
+		if routes[i].with != "" {
+			t.add(&routes[i]).MatcherFunc(func(r *http.Request, _ *mux.RouteMatch) bool {
+				return r.URL.Query().Has(routes[i].with)
 			})
 		}
 	}
-	for i := range rows {
-		if rows[i].with == "" {
-			t.add(&rows[i])
+	for i := range routes {
+		if routes[i].with == "" {
+			t.add(&routes[i])
 		}
 	}
 	return t
 }
 
-// add returns a new route for the target and the methods of a row.
-func (t *router) add(row *row) *mux.Route {
-	target := request.Target{Level: row.level, Sub: row.sub, Copy: row.copy}
+// add registers a route with mux, and returns the matcher for its target and its methods.
+func (t *router) add(route *route) *mux.Route {
+	target := request.Target{Level: route.level, Sub: route.subresource, Copy: route.copy}
 	if t.targets[target] == nil {
 		t.targets[target] = mux.NewRouter()
 	}
-	route := t.targets[target].Methods(strings.Fields(row.method)...)
-	t.rows[route] = row
-	return route
+	matcher := t.targets[target].Methods(strings.Fields(route.method)...)
+	t.routes[matcher] = route
+	return matcher
 }
 
-// find returns the row that r matches, or the error for a request that matches none.
-func (t *router) find(r *request.Request) (*row, error) {
+// find returns the route that r matches, or the error for a request that matches none.
+func (t *router) find(r *request.Request) (*route, error) {
 	if methods := t.targets[r.Target]; methods != nil {
 		var m mux.RouteMatch
 		if !methods.Match(r.Request, &m) {
 			return nil, s3err.MethodNotAllowed
 		}
-		return t.rows[m.Route], nil
+		return t.routes[m.Route], nil
 	}
-	// No row has this target, with any method.
+	// No route has this target, with any method.
 	sub := r.Target.Sub
 	if r.Target.Level == request.Object && t.implementsForBuckets(sub) { // such as GET /bucket/key?policy
 		return nil, s3err.InvalidRequest.Withf("There is no such thing as the ?%s sub-resource for a key", sub)
@@ -70,9 +70,9 @@ func (t *router) find(r *request.Request) (*row, error) {
 
 // implementsForBuckets reports whether the query parameter sub selects an implemented operation on buckets.
 func (t *router) implementsForBuckets(sub string) bool {
-	for _, row := range t.rows {
-		selected := row.level == request.Bucket && row.sub == sub
-		if selected && row.handle != nil {
+	for _, route := range t.routes {
+		selected := route.level == request.Bucket && route.subresource == sub
+		if selected && route.handle != nil {
 			return true
 		}
 	}
@@ -80,11 +80,11 @@ func (t *router) implementsForBuckets(sub string) bool {
 }
 
 // selectors returns the query parameters that select an operation, at any level.
-func selectors(rows []row) map[string]bool {
+func selectors(routes []route) map[string]bool {
 	set := map[string]bool{}
-	for _, r := range rows {
-		if r.sub != "" {
-			set[r.sub] = true
+	for _, r := range routes {
+		if r.subresource != "" {
+			set[r.subresource] = true
 		}
 	}
 	return set
@@ -95,18 +95,18 @@ func selectors(rows []row) map[string]bool {
 func Operations() []string {
 	var names []string
 	g := &gateway{buckets: &buckets.Service{}} // no handler is called
-	for _, row := range g.routes() {
+	for _, route := range g.allRoutes() {
 		switch {
-		case row.level == request.Query:
+		case route.level == request.IAM:
 			for _, name := range iam.Operations() {
 				names = append(names, "iam:"+name)
 			}
-		case row.level == request.MinIOAdmin:
+		case route.level == request.MinIOAdmin:
 			for path := range adminOperations() {
 				names = append(names, "admin:"+path)
 			}
-		case row.handle != nil:
-			names = append(names, row.op)
+		case route.handle != nil:
+			names = append(names, route.op)
 		}
 	}
 	slices.Sort(names)

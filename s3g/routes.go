@@ -1,7 +1,6 @@
 package s3g
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -16,39 +15,40 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/website"
 )
 
-// row is one line of the route table: an S3 operation, how requests for it are recognised, and
+// route is one entry of the route table: an S3 operation, how requests for it are recognised, and
 // its handler.
-type row struct {
+type route struct {
 	level  request.Level
 	method string // or several, such as "GET HEAD"
-	// sub is the query parameter that selects the operation, "" for none. A request with any
-	// parameter that is a sub in this table only matches rows with that sub. Therefore an
+	// subresource is the query parameter that selects the operation, "" for none. A request with any
+	// parameter that is a subresource in this table only matches routes with that subresource. Therefore an
 	// operation that is not implemented is never taken for another one.
-	sub string
-	// with is a second query parameter that selects the operation, if another row has the same sub and method.
+	subresource string
+	// with is a second query parameter that selects the operation, if another route has the same subresource and
+	// method.
 	with string
-	// copy reports whether the row is for requests with the header x-amz-copy-source, or for those
+	// copy reports whether the route is for requests with the header x-amz-copy-source, or for those
 	// without. It is false for all methods other than PUT.
 	copy   bool
 	op     string   // AWS's name of the operation, for metrics, logs and errors
-	params []string // query parameters that the operation accepts besides sub and the common ones
+	params []string // query parameters that the operation accepts besides subresource and the common ones
 	// action is the permission that the operation needs; "": the action in the table of bucket settings, or else s3:
 	// and the name of the operation. With a version id, "s3:GetObject" and similar names mean
 	// "s3:GetObjectVersion" and so on.
 	action string
-	// gives reads what the document gives an object, because policies can have conditions on that. Only
-	// authorized callers get its error.
-	gives  func(r *request.Request) (*request.Gives, error)
-	handle request.Handler // nil: 501 NotImplemented
+	// readProperties reads the properties that the request's body sets, such as tags. It runs before authorization,
+	// because policies can have conditions on them. Only authorized callers get its error.
+	readProperties func(r *request.Request) (*request.Properties, error)
+	handle         request.Handler // nil: 501 NotImplemented
 	// public operations are for everyone: their requests are neither authenticated nor authorized.
 	public bool
-	// decides is the reason why the handler decides about permissions, and authorize does nothing.
-	decides string
+	// handlerAuthorizes is set if the handler checks permissions in place of the gateway. The text only documents why.
+	handlerAuthorizes string
 	// identify finds out who sends the request; nil: authenticate does, by the signature.
 	identify func(r *request.Request) error
-	// routine reports whether a request only reads, or only works with objects. All other requests are administrative,
-	// and the audit log records them at every log level. nil: every request is administrative.
-	routine func(*request.Request, *request.Verdict) bool
+	// auditAsRoutine reports whether a request only reads, or only works with objects. All other requests are
+	// administrative, and the audit log records them at every log level. nil: every request is administrative.
+	auditAsRoutine func(*request.Request, *request.Verdict) bool
 }
 
 // always is for operations that are never administrative.
@@ -71,392 +71,430 @@ var (
 	versionParam = []string{"versionId"}
 )
 
-// at sets the level of the rows, and returns them. A row without an action gets that of its bucket setting, or else
-// the one named after its operation.
-func at(l request.Level, rows []row) []row {
-	for i := range rows {
-		if l == request.Bucket && rows[i].action == "" {
-			rows[i].action = bucketsetting.OfQuery(rows[i].sub).Action(rows[i].method)
+// routesAt completes a group of routes in place, and returns it. It sets their level, which is the kind of resource
+// that they address. It also fills in the policy action of each route that names none.
+func routesAt(level request.Level, routes []route) []route {
+	for i := range routes {
+		route := &routes[i]
+		route.level = level
+		if route.action == "" {
+			route.action = route.defaultAction()
 		}
-		rows[i].level = l
-		rows[i].action = cmp.Or(rows[i].action, "s3:"+rows[i].op)
 	}
-	return rows
+	return routes
 }
 
-// routes returns the route table: every operation of AWS S3.
-func (g *gateway) routes() []row {
+// defaultAction returns the policy action for a route that names none. Most actions are named after their operation,
+// such as s3:GetObject. The actions for bucket settings, such as ?cors, come from the table of those settings.
+func (route *route) defaultAction() string {
+	if route.level == request.Bucket {
+		if action := bucketsetting.OfQuery(route.subresource).Action(route.method); action != "" {
+			return action
+		}
+	}
+	return "s3:" + route.op
+}
+
+// allRoutes returns the route table: every operation of AWS S3.
+func (g *gateway) allRoutes() []route {
 	return slices.Concat(
-		g.objectRows(), g.objectPropertyRows(),
-		g.bucketRows(), g.bucketAccessRows(), g.bucketSettingRows(), g.bucketExtensionRows(), g.absentSettingRows(),
-		g.replicationRows(), g.serviceRows(), g.endpointRows(),
+		g.objectRoutes(), g.objectPropertyRoutes(),
+		g.bucketRoutes(), g.bucketAccessRoutes(), g.bucketSettingRoutes(), g.bucketExtensionRoutes(),
+		g.unsupportedSettingRoutes(), g.replicationRoutes(), g.serviceRoutes(), g.endpointRoutes(),
 	)
 }
 
-// objectRows read and write objects, also in parts.
-func (g *gateway) objectRows() []row {
+// objectRoutes returns the routes that read, write and delete objects, including multipart uploads. All of them are
+// routine for the audit log, which means that the log level may hide them.
+func (g *gateway) objectRoutes() []route {
 	o := g.objects
-	// These wrappers let replication and imports keep the date and the id that a version has in another store.
-	im := imported.Handlers{Service: g.objects}
-	return at(request.Object, []row{
-		{method: "GET", op: "GetObject", params: getParams, routine: always, handle: o.GetObject},
-		{method: "HEAD", op: "HeadObject", params: getParams, action: "s3:GetObject",
-			routine: always, handle: o.GetObject},
-		{method: "PUT", op: "PutObject", routine: always, handle: im.KeepsOriginal("s3:ReplicateObject", o.PutObject)},
-		{method: "DELETE", op: "DeleteObject", params: versionParam, routine: always,
-			handle: im.KeepsOriginal("s3:ReplicateDelete", o.DeleteObject)},
-		{method: "PUT", sub: "uploadId", op: "UploadPart", params: []string{"partNumber"}, routine: always,
-			action: "s3:PutObject", handle: o.UploadPart},
-		{method: "PUT", sub: "uploadId", copy: true, op: "UploadPartCopy", params: []string{"partNumber"},
-			action: "s3:PutObject", routine: always, handle: o.UploadPartCopy},
-		{method: "PUT", copy: true, op: "CopyObject", routine: always,
-			action: "s3:PutObject", handle: im.ChangesInPlace(o.CopyObject)},
-		{method: "PUT", sub: "renameObject", op: "RenameObject", action: "s3:PutObject",
-			routine: always, handle: o.RenameObject},
-		{method: "POST", sub: "uploads", op: "CreateMultipartUpload", routine: always,
-			action: "s3:PutObject", handle: im.KeepsOriginal("s3:ReplicateObject", o.CreateMultipartUpload)},
-		{method: "POST", sub: "uploadId", op: "CompleteMultipartUpload", routine: always,
-			action: "s3:PutObject", handle: im.KeepsOriginal("s3:ReplicateObject", o.CompleteMultipartUpload)},
-		{method: "DELETE", sub: "uploadId", op: "AbortMultipartUpload",
-			routine: always, handle: o.AbortMultipartUpload},
-		{method: "GET", sub: "uploadId", op: "ListParts", routine: always,
-			params: []string{"max-parts", "part-number-marker", "encoding-type"},
-			action: "s3:ListMultipartUploadParts", handle: o.ListParts},
+	// These wrappers add support for requests that import a version from another store. WithImport lets the version
+	// keep its date and id, if the caller has the given permission. WithPropertyImport handles the copy of a version
+	// onto itself, with which the other store sends changed tags and locks.
+	imports := imported.Handlers{Service: g.objects}
+	return routesAt(request.Object, []route{
+		{method: "GET", op: "GetObject", params: getParams, auditAsRoutine: always, handle: o.GetObject},
+		{method: "HEAD", op: "HeadObject", params: getParams, action: "s3:GetObject", auditAsRoutine: always,
+			handle: o.GetObject},
+		{method: "PUT", op: "PutObject", auditAsRoutine: always,
+			handle: imports.WithImport("s3:ReplicateObject", o.PutObject)},
+		{method: "DELETE", op: "DeleteObject", params: versionParam, auditAsRoutine: always,
+			handle: imports.WithImport("s3:ReplicateDelete", o.DeleteObject)},
+		{method: "PUT", subresource: "uploadId", op: "UploadPart", params: []string{"partNumber"},
+			auditAsRoutine: always, action: "s3:PutObject", handle: o.UploadPart},
+		{method: "PUT", subresource: "uploadId", copy: true, op: "UploadPartCopy", params: []string{"partNumber"},
+			action: "s3:PutObject", auditAsRoutine: always, handle: o.UploadPartCopy},
+		{method: "PUT", copy: true, op: "CopyObject", auditAsRoutine: always, action: "s3:PutObject",
+			handle: imports.WithPropertyImport(o.CopyObject)},
+		{method: "PUT", subresource: "renameObject", op: "RenameObject", action: "s3:PutObject", auditAsRoutine: always,
+			handle: o.RenameObject},
+		{method: "POST", subresource: "uploads", op: "CreateMultipartUpload", auditAsRoutine: always,
+			action: "s3:PutObject", handle: imports.WithImport("s3:ReplicateObject", o.CreateMultipartUpload)},
+		{method: "POST", subresource: "uploadId", op: "CompleteMultipartUpload", auditAsRoutine: always,
+			action: "s3:PutObject", handle: imports.WithImport("s3:ReplicateObject", o.CompleteMultipartUpload)},
+		{method: "DELETE", subresource: "uploadId", op: "AbortMultipartUpload", auditAsRoutine: always,
+			handle: o.AbortMultipartUpload},
+		{method: "GET", subresource: "uploadId", op: "ListParts", auditAsRoutine: always,
+			params: []string{"max-parts", "part-number-marker", "encoding-type"}, action: "s3:ListMultipartUploadParts",
+			handle: o.ListParts},
 	})
 }
 
-// objectPropertyRows are about the tags, ACLs and locks of objects.
-func (g *gateway) objectPropertyRows() []row {
+// objectPropertyRoutes returns the routes for the tags, ACLs, locks and other properties of objects. A route has
+// readProperties if policies can have conditions on the values in its body, which is then read before authorization.
+func (g *gateway) objectPropertyRoutes() []route {
 	a := g.access
 	o := g.objects
 	b := g.buckets
-	// These wrappers handle changes that replication copies from another store.
-	im := imported.Handlers{Service: g.objects}
-	return at(request.Object, []row{
-		{method: "GET", sub: "tagging", op: "GetObjectTagging", params: versionParam, routine: always,
-			handle: a.OfObject(o.GetObjectTagging)},
-		{method: "PUT", sub: "tagging", op: "PutObjectTagging", params: versionParam, routine: always,
-			gives: objects.ReadObjectTags, handle: im.KeepsOriginal("s3:ReplicateTags", o.PutObjectTagging)},
-		{method: "DELETE", sub: "tagging", op: "DeleteObjectTagging", params: versionParam, routine: always,
-			handle: o.DeleteObjectTagging},
-		{method: "GET", sub: "acl", op: "GetObjectAcl", params: versionParam,
-			routine: always, handle: a.OfObject(o.GetObjectACL)},
-		{method: "PUT", sub: "acl", op: "PutObjectAcl", params: versionParam, routine: always, handle: o.PutObjectACL},
-		{method: "GET", sub: "attributes", op: "GetObjectAttributes", params: versionParam, routine: always,
-			handle: o.GetObjectAttributes},
-		{method: "GET", sub: "annotation", op: "ListObjectAnnotations", routine: always,
+	// WithImport adds support for changes that are replicated from another store. Those need a further permission,
+	// s3:ReplicateTags, which covers locks as well as tags.
+	imports := imported.Handlers{Service: g.objects}
+	return routesAt(request.Object, []route{
+		{method: "GET", subresource: "tagging", op: "GetObjectTagging", params: versionParam, auditAsRoutine: always,
+			handle: a.WithObject(o.GetObjectTagging)},
+		{method: "PUT", subresource: "tagging", op: "PutObjectTagging", params: versionParam, auditAsRoutine: always,
+			readProperties: objects.ReadObjectTags, handle: imports.WithImport("s3:ReplicateTags", o.PutObjectTagging)},
+		{method: "DELETE", subresource: "tagging", op: "DeleteObjectTagging", params: versionParam,
+			auditAsRoutine: always, handle: o.DeleteObjectTagging},
+		{method: "GET", subresource: "acl", op: "GetObjectAcl", params: versionParam, auditAsRoutine: always,
+			handle: a.WithObject(o.GetObjectACL)},
+		{method: "PUT", subresource: "acl", op: "PutObjectAcl", params: versionParam, auditAsRoutine: always,
+			handle: o.PutObjectACL},
+		{method: "GET", subresource: "attributes", op: "GetObjectAttributes", params: versionParam,
+			auditAsRoutine: always, handle: o.GetObjectAttributes},
+		{method: "GET", subresource: "annotation", op: "ListObjectAnnotations", auditAsRoutine: always,
 			params: []string{"versionId", "annotation-prefix", "max-annotation-results", "continuation-token"},
 			handle: o.ListObjectAnnotations},
-		{method: "GET", sub: "retention", op: "GetObjectRetention", params: versionParam, routine: always,
-			handle: o.GetObjectRetention},
-		{method: "PUT", sub: "retention", op: "PutObjectRetention", params: versionParam, routine: always,
-			gives: objects.ReadRetention, handle: im.KeepsOriginal("s3:ReplicateTags", o.PutObjectRetention)},
-		{method: "GET", sub: "legal-hold", op: "GetObjectLegalHold", params: versionParam, routine: always,
-			handle: o.GetObjectLegalHold},
-		{method: "PUT", sub: "legal-hold", op: "PutObjectLegalHold", params: versionParam, routine: always,
-			gives: objects.ReadLegalHold, handle: im.KeepsOriginal("s3:ReplicateTags", o.SetLock)},
+		{method: "GET", subresource: "retention", op: "GetObjectRetention", params: versionParam,
+			auditAsRoutine: always, handle: o.GetObjectRetention},
+		{method: "PUT", subresource: "retention", op: "PutObjectRetention", params: versionParam,
+			auditAsRoutine: always, readProperties: objects.ReadRetention,
+			handle: imports.WithImport("s3:ReplicateTags", o.PutObjectRetention)},
+		{method: "GET", subresource: "legal-hold", op: "GetObjectLegalHold", params: versionParam,
+			auditAsRoutine: always, handle: o.GetObjectLegalHold},
+		{method: "PUT", subresource: "legal-hold", op: "PutObjectLegalHold", params: versionParam,
+			auditAsRoutine: always, readProperties: objects.ReadLegalHold,
+			handle: imports.WithImport("s3:ReplicateTags", o.SetLock)},
 
 		// Preflight requests of browsers.
-		{method: "OPTIONS", op: "CORSPreflight", public: true, routine: always, handle: b.Preflight},
+		{method: "OPTIONS", op: "CORSPreflight", public: true, auditAsRoutine: always, handle: b.Preflight},
 
 		// Operations that are not implemented.
-		{method: "PUT", sub: "encryption", op: "UpdateObjectEncryption", params: versionParam},
-		{method: "GET", sub: "annotation", with: "annotationName", op: "GetObjectAnnotation"},
-		{method: "PUT", sub: "annotation", op: "PutObjectAnnotation"},
-		{method: "DELETE", sub: "annotation", op: "DeleteObjectAnnotation"},
-		{method: "GET", sub: "torrent", op: "GetObjectTorrent"},
-		{method: "POST", sub: "restore", op: "RestoreObject", params: versionParam},
-		{method: "POST", sub: "select", op: "SelectObjectContent", params: []string{"select-type"}},
+		{method: "PUT", subresource: "encryption", op: "UpdateObjectEncryption", params: versionParam},
+		{method: "GET", subresource: "annotation", with: "annotationName", op: "GetObjectAnnotation"},
+		{method: "PUT", subresource: "annotation", op: "PutObjectAnnotation"},
+		{method: "DELETE", subresource: "annotation", op: "DeleteObjectAnnotation"},
+		{method: "GET", subresource: "torrent", op: "GetObjectTorrent"},
+		{method: "POST", subresource: "restore", op: "RestoreObject", params: versionParam},
+		{method: "POST", subresource: "select", op: "SelectObjectContent", params: []string{"select-type"}},
 	})
 }
 
-// bucketRows returns the routes that create, delete and list a bucket, and those for objects that are sent to the
-// bucket's URL. With "decides", the handler checks the permissions itself, and the text says why.
-func (g *gateway) bucketRows() []row {
+// bucketRoutes returns the routes that create, delete and list a bucket. It includes DeleteObjects and PostObject,
+// whose URLs name only the bucket because the keys are in the body.
+func (g *gateway) bucketRoutes() []route {
 	a := g.access
 	o := g.objects
 	b := g.buckets
-	return at(request.Bucket, []row{
-		{method: "GET", op: "ListObjects", params: listParams, action: "s3:ListBucket",
-			routine: always, handle: o.ListObjects},
-		{method: "GET", sub: "list-type", op: "ListObjectsV2", params: listParams, routine: always,
+	return routesAt(request.Bucket, []route{
+		{method: "GET", op: "ListObjects", params: listParams, action: "s3:ListBucket", auditAsRoutine: always,
+			handle: o.ListObjects},
+		{method: "GET", subresource: "list-type", op: "ListObjectsV2", params: listParams, auditAsRoutine: always,
 			action: "s3:ListBucket", handle: o.ListObjectsV2},
-		{method: "HEAD", op: "HeadBucket", action: "s3:ListBucket", routine: always, handle: a.OfBucket(b.HeadBucket)},
-		{method: "PUT", op: "CreateBucket", gives: buckets.ReadNewBucket, handle: b.CreateBucket},
+		{method: "HEAD", op: "HeadBucket", action: "s3:ListBucket", auditAsRoutine: always,
+			handle: a.WithBucket(b.HeadBucket)},
+		{method: "PUT", op: "CreateBucket", readProperties: buckets.ReadNewBucket, handle: b.CreateBucket},
 		{method: "DELETE", op: "DeleteBucket", handle: b.DeleteBucket},
-		{method: "GET", sub: "location", op: "GetBucketLocation",
-			routine: always, handle: a.OfBucket(b.GetBucketLocation)},
-		{method: "POST", sub: "delete", op: "DeleteObjects", routine: always,
-			action: "s3:DeleteObject", decides: "about each key", handle: o.DeleteObjects},
-		{method: "GET", sub: "uploads", op: "ListMultipartUploads", params: uploadParams, routine: always,
-			action: "s3:ListBucketMultipartUploads", handle: o.ListMultipartUploads},
-		{method: "GET", sub: "versions", op: "ListObjectVersions", params: versionsParams, routine: always,
-			action: "s3:ListBucketVersions", handle: o.ListObjectVersions},
-		{method: "POST", op: "PostObject", routine: always,
-			action: "s3:PutObject", identify: skipIdentify, decides: "the form has the credentials",
-			handle: o.PostObject},
+		{method: "GET", subresource: "location", op: "GetBucketLocation", auditAsRoutine: always,
+			handle: a.WithBucket(b.GetBucketLocation)},
+		{method: "POST", subresource: "delete", op: "DeleteObjects", auditAsRoutine: always, action: "s3:DeleteObject",
+			handlerAuthorizes: "each key needs its own decision", handle: o.DeleteObjects},
+		{method: "GET", subresource: "uploads", op: "ListMultipartUploads", params: uploadParams,
+			auditAsRoutine: always, action: "s3:ListBucketMultipartUploads", handle: o.ListMultipartUploads},
+		{method: "GET", subresource: "versions", op: "ListObjectVersions", params: versionsParams,
+			auditAsRoutine: always, action: "s3:ListBucketVersions", handle: o.ListObjectVersions},
+		{method: "POST", op: "PostObject", auditAsRoutine: always, action: "s3:PutObject", identify: skipIdentify,
+			handlerAuthorizes: "the form has the credentials", handle: o.PostObject},
+
+		// Preflight requests of browsers.
+		{method: "OPTIONS", op: "CORSPreflight", public: true, auditAsRoutine: always, handle: b.Preflight},
 	})
 }
 
-// bucketAccessRows are about who may use a bucket.
-func (g *gateway) bucketAccessRows() []row {
+// bucketAccessRoutes returns the routes for the settings that control who may use a bucket. Reads are routine for the
+// audit log, whereas changes are logged at every log level. WithBucket adapts the handlers that take the looked-up
+// bucket as an argument.
+func (g *gateway) bucketAccessRoutes() []route {
 	a := g.access
 	b := g.buckets
-	return at(request.Bucket, []row{
-		{method: "GET", sub: "acl", op: "GetBucketAcl", routine: always, handle: a.OfBucket(b.GetBucketACL)},
-		{method: "PUT", sub: "acl", op: "PutBucketAcl", handle: b.PutBucketACL},
-		{method: "GET", sub: "policy", op: "GetBucketPolicy", routine: always,
+	return routesAt(request.Bucket, []route{
+		{method: "GET", subresource: "acl", op: "GetBucketAcl", auditAsRoutine: always,
+			handle: a.WithBucket(b.GetBucketACL)},
+		{method: "PUT", subresource: "acl", op: "PutBucketAcl", handle: b.PutBucketACL},
+		{method: "GET", subresource: "policy", op: "GetBucketPolicy", auditAsRoutine: always,
 			handle: b.GetDocument(client.DocumentPolicy, request.JSONType, s3err.NoSuchBucketPolicy)},
-		{method: "PUT", sub: "policy", op: "PutBucketPolicy", handle: b.PutBucketPolicy},
-		{method: "DELETE", sub: "policy", op: "DeleteBucketPolicy", handle: b.DeleteDocument(client.DocumentPolicy)},
-		{method: "GET", sub: "policyStatus", op: "GetBucketPolicyStatus", routine: always,
-			handle: a.OfBucket(b.GetBucketPolicyStatus)},
-		{method: "GET", sub: "publicAccessBlock", op: "GetPublicAccessBlock", routine: always,
-			handle: a.OfBucket(b.GetPublicAccessBlock)},
-		{method: "PUT", sub: "publicAccessBlock", op: "PutPublicAccessBlock", handle: b.PutPublicAccessBlock},
-		{method: "DELETE", sub: "publicAccessBlock", op: "DeletePublicAccessBlock", handle: b.DeletePublicAccessBlock},
-		{method: "GET", sub: "ownershipControls", op: "GetBucketOwnershipControls", routine: always,
-			handle: a.OfBucket(b.GetOwnershipControls)},
-		{method: "PUT", sub: "ownershipControls", op: "PutBucketOwnershipControls", handle: b.PutOwnershipControls},
-		{method: "DELETE", sub: "ownershipControls", op: "DeleteBucketOwnershipControls",
+		{method: "PUT", subresource: "policy", op: "PutBucketPolicy", handle: b.PutBucketPolicy},
+		{method: "DELETE", subresource: "policy", op: "DeleteBucketPolicy",
+			handle: b.DeleteDocument(client.DocumentPolicy)},
+		{method: "GET", subresource: "policyStatus", op: "GetBucketPolicyStatus", auditAsRoutine: always,
+			handle: a.WithBucket(b.GetBucketPolicyStatus)},
+		{method: "GET", subresource: "publicAccessBlock", op: "GetPublicAccessBlock", auditAsRoutine: always,
+			handle: a.WithBucket(b.GetPublicAccessBlock)},
+		{method: "PUT", subresource: "publicAccessBlock", op: "PutPublicAccessBlock", handle: b.PutPublicAccessBlock},
+		{method: "DELETE", subresource: "publicAccessBlock", op: "DeletePublicAccessBlock",
+			handle: b.DeletePublicAccessBlock},
+		{method: "GET", subresource: "ownershipControls", op: "GetBucketOwnershipControls", auditAsRoutine: always,
+			handle: a.WithBucket(b.GetOwnershipControls)},
+		{method: "PUT", subresource: "ownershipControls", op: "PutBucketOwnershipControls",
+			handle: b.PutOwnershipControls},
+		{method: "DELETE", subresource: "ownershipControls", op: "DeleteBucketOwnershipControls",
 			handle: b.DeleteOwnershipControls},
 	})
 }
 
-// bucketSettingRows returns the routes for the settings of buckets, except those about access and replication.
-func (g *gateway) bucketSettingRows() []row {
+// bucketSettingRoutes returns the routes for the settings of buckets, except those about access and replication. Reads
+// are routine for the audit log, whereas changes are logged at every log level. WithBucket adapts the handlers that
+// take the looked-up bucket as an argument.
+func (g *gateway) bucketSettingRoutes() []route {
 	a := g.access
 	b := g.buckets
-	return at(request.Bucket, []row{
-		{method: "GET", sub: "encryption", op: "GetBucketEncryption", routine: always,
-			handle: a.OfBucket(b.GetBucketEncryption)},
-		{method: "PUT", sub: "encryption", op: "PutBucketEncryption", handle: b.PutBucketEncryption},
-		{method: "DELETE", sub: "encryption", op: "DeleteBucketEncryption", handle: b.DeleteBucketEncryption},
-		{method: "GET", sub: "cors", op: "GetBucketCors", routine: always,
+	return routesAt(request.Bucket, []route{
+		{method: "GET", subresource: "encryption", op: "GetBucketEncryption", auditAsRoutine: always,
+			handle: a.WithBucket(b.GetBucketEncryption)},
+		{method: "PUT", subresource: "encryption", op: "PutBucketEncryption", handle: b.PutBucketEncryption},
+		{method: "DELETE", subresource: "encryption", op: "DeleteBucketEncryption", handle: b.DeleteBucketEncryption},
+		{method: "GET", subresource: "cors", op: "GetBucketCors", auditAsRoutine: always,
 			handle: b.GetDocument(client.DocumentCORS, request.XMLType, s3err.NoSuchCORSConfiguration)},
-		{method: "PUT", sub: "cors", op: "PutBucketCors",
+		{method: "PUT", subresource: "cors", op: "PutBucketCors",
 			handle: buckets.PutDocument(b, client.DocumentCORS, cors.MaxDocument, cors.Parse)},
-		{method: "DELETE", sub: "cors", op: "DeleteBucketCors", handle: b.DeleteDocument(client.DocumentCORS)},
-		{method: "GET", sub: "versioning", op: "GetBucketVersioning",
-			routine: always, handle: a.OfBucket(b.GetBucketVersioning)},
-		{method: "PUT", sub: "versioning", op: "PutBucketVersioning", handle: b.PutBucketVersioning},
-		{method: "GET", sub: "object-lock", op: "GetObjectLockConfiguration", routine: always,
-			handle: a.OfBucket(b.GetObjectLockConfiguration)},
-		{method: "PUT", sub: "object-lock", op: "PutObjectLockConfiguration", handle: b.PutObjectLockConfiguration},
-		{method: "GET", sub: "tagging", op: "GetBucketTagging", routine: always, handle: b.GetBucketTagging},
-		{method: "PUT", sub: "tagging", op: "PutBucketTagging", handle: b.PutBucketTagging},
-		{method: "DELETE", sub: "tagging", op: "DeleteBucketTagging", handle: b.DeleteDocument(client.DocumentTagging)},
-		{method: "GET", sub: "lifecycle", op: "GetBucketLifecycleConfiguration", routine: always,
+		{method: "DELETE", subresource: "cors", op: "DeleteBucketCors", handle: b.DeleteDocument(client.DocumentCORS)},
+		{method: "GET", subresource: "versioning", op: "GetBucketVersioning", auditAsRoutine: always,
+			handle: a.WithBucket(b.GetBucketVersioning)},
+		{method: "PUT", subresource: "versioning", op: "PutBucketVersioning", handle: b.PutBucketVersioning},
+		{method: "GET", subresource: "object-lock", op: "GetObjectLockConfiguration", auditAsRoutine: always,
+			handle: a.WithBucket(b.GetObjectLockConfiguration)},
+		{method: "PUT", subresource: "object-lock", op: "PutObjectLockConfiguration",
+			handle: b.PutObjectLockConfiguration},
+		{method: "GET", subresource: "tagging", op: "GetBucketTagging", auditAsRoutine: always,
+			handle: b.GetBucketTagging},
+		{method: "PUT", subresource: "tagging", op: "PutBucketTagging", handle: b.PutBucketTagging},
+		{method: "DELETE", subresource: "tagging", op: "DeleteBucketTagging",
+			handle: b.DeleteDocument(client.DocumentTagging)},
+		{method: "GET", subresource: "lifecycle", op: "GetBucketLifecycleConfiguration", auditAsRoutine: always,
 			handle: b.GetBucketLifecycle},
-		{method: "PUT", sub: "lifecycle", op: "PutBucketLifecycleConfiguration", handle: b.PutBucketLifecycle},
-		{method: "DELETE", sub: "lifecycle", op: "DeleteBucketLifecycleConfiguration",
+		{method: "PUT", subresource: "lifecycle", op: "PutBucketLifecycleConfiguration", handle: b.PutBucketLifecycle},
+		{method: "DELETE", subresource: "lifecycle", op: "DeleteBucketLifecycleConfiguration",
 			handle: b.DeleteDocument(client.DocumentLifecycle)},
-		{method: "GET", sub: "website", op: "GetBucketWebsite", routine: always,
+		{method: "GET", subresource: "website", op: "GetBucketWebsite", auditAsRoutine: always,
 			handle: b.GetDocument(client.DocumentWebsite, request.XMLType, s3err.NoSuchWebsiteConfiguration)},
-		{method: "PUT", sub: "website", op: "PutBucketWebsite",
+		{method: "PUT", subresource: "website", op: "PutBucketWebsite",
 			handle: buckets.PutDocument(b, client.DocumentWebsite, website.MaxDocument, website.Parse)},
-		{method: "DELETE", sub: "website", op: "DeleteBucketWebsite", handle: b.DeleteDocument(client.DocumentWebsite)},
-		{method: "GET", sub: "notification", op: "GetBucketNotificationConfiguration", routine: always,
+		{method: "DELETE", subresource: "website", op: "DeleteBucketWebsite",
+			handle: b.DeleteDocument(client.DocumentWebsite)},
+		{method: "GET", subresource: "notification", op: "GetBucketNotificationConfiguration", auditAsRoutine: always,
 			handle: b.GetBucketNotification},
-		{method: "PUT", sub: "notification", op: "PutBucketNotificationConfiguration", handle: b.PutBucketNotification},
-		{method: "GET", sub: "logging", op: "GetBucketLogging", routine: always, handle: g.accessLogs.GetBucketLogging},
-		{method: "PUT", sub: "logging", op: "PutBucketLogging", handle: g.accessLogs.PutBucketLogging},
+		{method: "PUT", subresource: "notification", op: "PutBucketNotificationConfiguration",
+			handle: b.PutBucketNotification},
+		{method: "GET", subresource: "logging", op: "GetBucketLogging", auditAsRoutine: always,
+			handle: g.accessLogs.GetBucketLogging},
+		{method: "PUT", subresource: "logging", op: "PutBucketLogging", handle: g.accessLogs.PutBucketLogging},
 	})
 }
 
-// bucketExtensionRows are the operations on buckets that AWS does not have.
-func (g *gateway) bucketExtensionRows() []row {
+// bucketExtensionRoutes returns the routes of the operations on buckets that AWS does not have.
+func (g *gateway) bucketExtensionRoutes() []route {
 	b := g.buckets
 	c := g.consoleAPI
 	h := g.history
-	return at(request.Bucket, []row{
+	return routesAt(request.Bucket, []route{
 		// MinIO's stream of events.
-		{method: "GET", sub: "events", op: "ListenBucketNotification", params: []string{"prefix", "suffix", "ping"},
-			action: "s3:ListenBucketNotification", routine: always, handle: b.ListenBucketNotification},
+		{method: "GET", subresource: "events", op: "ListenBucketNotification",
+			params: []string{"prefix", "suffix", "ping"}, action: "s3:ListenBucketNotification", auditAsRoutine: always,
+			handle: b.ListenBucketNotification},
 
 		// What the web console needs beyond S3, with JSON.
-		{method: "GET", sub: "ozone-public", op: "GetPublicAccess", params: []string{"prefix", "propose"},
-			action: "s3:GetBucketPolicy", routine: always, handle: g.access.OfBucket(c.GetPublicAccess)},
-		{method: "GET", sub: "ozone-quota", op: "GetBucketUsage", routine: always,
+		{method: "GET", subresource: "ozone-public", op: "GetPublicAccess", params: []string{"prefix", "propose"},
+			action: "s3:GetBucketPolicy", auditAsRoutine: always, handle: g.access.WithBucket(c.GetPublicAccess)},
+		{method: "GET", subresource: "ozone-quota", op: "GetBucketUsage", auditAsRoutine: always,
 			action: "s3:ListBucket", handle: c.GetBucketUsage},
-		{method: "PUT", sub: "ozone-quota", op: "SetBucketQuota",
-			action: "admin:SetBucketQuota", handle: c.SetBucketQuota},
-		{method: "GET", sub: "ozone-replication", op: "GetReplicationConfig", routine: always,
+		{method: "PUT", subresource: "ozone-quota", op: "SetBucketQuota", action: "admin:SetBucketQuota",
+			handle: c.SetBucketQuota},
+		{method: "GET", subresource: "ozone-replication", op: "GetReplicationConfig", auditAsRoutine: always,
 			action: "s3:GetReplicationConfiguration", handle: c.GetReplicationConfig},
-		{method: "PUT", sub: "ozone-replication", op: "SetReplicationConfig",
-			action: "admin:ConfigUpdate", handle: c.SetReplicationConfig},
-		{method: "POST", sub: "ozone-zip", op: "DownloadArchive", routine: always,
-			action: "s3:GetObject", decides: "about each object", handle: c.DownloadArchive},
+		{method: "PUT", subresource: "ozone-replication", op: "SetReplicationConfig", action: "admin:ConfigUpdate",
+			handle: c.SetReplicationConfig},
+		{method: "POST", subresource: "ozone-zip", op: "DownloadArchive", auditAsRoutine: always,
+			action: "s3:GetObject", handlerAuthorizes: "each object needs its own decision", handle: c.DownloadArchive},
 
-		// The past of buckets, with JSON. Quotas do not count what it keeps, so only administrators decide that.
-		{method: "GET", sub: "ozone-history", op: "GetBucketHistory", routine: always,
+		// The history of a bucket, with JSON. History and snapshots take space that no quota counts, so only
+		// administrators may configure them.
+		{method: "GET", subresource: "ozone-history", op: "GetBucketHistory", auditAsRoutine: always,
 			action: "s3:ListBucket", handle: h.GetBucketHistory},
-		{method: "PUT", sub: "ozone-history", op: "SetBucketHistory",
-			action: "admin:SetBucketHistory", handle: h.SetBucketHistory},
-		{method: "PUT", sub: "ozone-snapshot", op: "CreateSnapshot",
-			action: "admin:SetBucketHistory", handle: h.CreateSnapshot},
-		{method: "DELETE", sub: "ozone-snapshot", op: "DeleteSnapshot",
-			action: "admin:SetBucketHistory", handle: h.DeleteSnapshot},
-		{method: "GET", sub: "ozone-accidents", op: "ListAccidents", params: []string{"prefix"}, routine: always,
-			action: "s3:ListBucket", handle: h.ListChangeSets},
-		{method: "POST", sub: "ozone-undo", op: "UndoChanges",
+		{method: "PUT", subresource: "ozone-history", op: "SetBucketHistory", action: "admin:SetBucketHistory",
+			handle: h.SetBucketHistory},
+		{method: "PUT", subresource: "ozone-snapshot", op: "CreateSnapshot", action: "admin:SetBucketHistory",
+			handle: h.CreateSnapshot},
+		{method: "DELETE", subresource: "ozone-snapshot", op: "DeleteSnapshot", action: "admin:SetBucketHistory",
+			handle: h.DeleteSnapshot},
+		{method: "GET", subresource: "ozone-accidents", op: "ListAccidents", params: []string{"prefix"},
+			auditAsRoutine: always, action: "s3:ListBucket", handle: h.ListChangeSets},
+		// s3:ListBucket is only the first check. The handler also requires ozone:Undo, and authorizes each object.
+		{method: "POST", subresource: "ozone-undo", op: "UndoChanges",
 			params: []string{
 				"prefix", "by", "until", "exact", "all", "deleted", "deleted-by", "keep-settings",
 				"after", "dry-run",
 			},
 			action: "s3:ListBucket", handle: h.UndoChanges},
-		{
-			method: "POST",
-			sub:    "ozone-undelete",
-			op:     "UndeleteBucket",
-			action: "s3:CreateBucket",
-			handle: h.UndeleteBucket,
-		},
+		{method: "POST", subresource: "ozone-undelete", op: "UndeleteBucket", action: "s3:CreateBucket",
+			handle: h.UndeleteBucket},
 	})
 }
 
-// replicationRows are about the replication of a bucket to other stores.
-func (g *gateway) replicationRows() []row {
+// replicationRoutes returns the routes that manage the replication of a bucket to other stores. Reads are routine for
+// the audit log, whereas changes are logged at every log level.
+func (g *gateway) replicationRoutes() []route {
 	a := g.access
 	o := g.replicationAPI
-	return at(request.Bucket, []row{
-		{method: "GET", sub: "replication", op: "GetBucketReplication", routine: always,
+	return routesAt(request.Bucket, []route{
+		{method: "GET", subresource: "replication", op: "GetBucketReplication", auditAsRoutine: always,
 			handle: o.GetBucketReplication(g.buckets.GetDocument(client.DocumentReplication, request.XMLType,
 				s3err.ReplicationConfigurationNotFound))},
-		{method: "PUT", sub: "replication", op: "PutBucketReplication", handle: o.PutBucketReplication},
-		{method: "DELETE", sub: "replication", op: "DeleteBucketReplication",
-			handle: a.OfBucket(o.DeleteBucketReplication)},
+		{method: "PUT", subresource: "replication", op: "PutBucketReplication", handle: o.PutBucketReplication},
+		{method: "DELETE", subresource: "replication", op: "DeleteBucketReplication",
+			handle: a.WithBucket(o.DeleteBucketReplication)},
 
-		// MinIO's operations.
-		{method: "GET", sub: "replication-metrics", op: "GetBucketReplicationMetrics", routine: always,
-			action: "s3:GetReplicationConfiguration", handle: a.OfBucket(o.GetMetrics)},
-		{method: "PUT", sub: "replication-reset", op: "ResetBucketReplication", params: []string{"arn", "reset-id"},
-			action: "s3:PutReplicationConfiguration", handle: a.OfBucket(o.Resync)},
-		{method: "GET", sub: "replication-reset-status", op: "GetBucketResyncStatus", params: []string{"arn"},
-			action: "s3:GetReplicationConfiguration", routine: always, handle: a.OfBucket(o.Resync)},
+		// MinIO's operations. The handler Resync starts a resync on PUT, and only reports its status on GET.
+		{method: "GET", subresource: "replication-metrics", op: "GetBucketReplicationMetrics", auditAsRoutine: always,
+			action: "s3:GetReplicationConfiguration", handle: a.WithBucket(o.GetMetrics)},
+		{method: "PUT", subresource: "replication-reset", op: "ResetBucketReplication",
+			params: []string{"arn", "reset-id"}, action: "s3:PutReplicationConfiguration",
+			handle: a.WithBucket(o.Resync)},
+		{method: "GET", subresource: "replication-reset-status", op: "GetBucketResyncStatus", params: []string{"arn"},
+			action: "s3:GetReplicationConfiguration", auditAsRoutine: always, handle: a.WithBucket(o.Resync)},
 
-		// For the web console. A target makes gateways call an address, so only administrators register one.
-		{method: "GET", sub: "ozone-targets", op: "ListBucketTargets", routine: always,
-			action: "admin:GetBucketTarget", handle: a.OfBucket(o.ListTargets)},
-		{method: "POST", sub: "ozone-targets", op: "ChangeBucketTargets",
-			action: "admin:SetBucketTarget", handle: o.ChangeTargets},
+		// For the web console. Gateways connect to whatever address a target has, so targets are for administrators.
+		{method: "GET", subresource: "ozone-targets", op: "ListBucketTargets", auditAsRoutine: always,
+			action: "admin:GetBucketTarget", handle: a.WithBucket(o.ListTargets)},
+		{method: "POST", subresource: "ozone-targets", op: "ChangeBucketTargets", action: "admin:SetBucketTarget",
+			handle: o.ChangeTargets},
 	})
 }
 
-// absentSettingRows are about settings that no bucket can have here, or that always have the same value.
-func (g *gateway) absentSettingRows() []row {
+// unsupportedSettingRoutes returns the routes for AWS's bucket settings that this store does not support. Two of the
+// settings can be read, and always have the same value.
+func (g *gateway) unsupportedSettingRoutes() []route {
 	b := g.buckets
-	return at(request.Bucket, []row{
-		{method: "GET", sub: "requestPayment", op: "GetBucketRequestPayment", routine: always,
+	return routesAt(request.Bucket, []route{
+		{method: "GET", subresource: "requestPayment", op: "GetBucketRequestPayment", auditAsRoutine: always,
 			handle: b.FixedConfiguration(&s3xml.RequestPaymentConfiguration{Payer: "BucketOwner"})},
-		{method: "GET", sub: "accelerate", op: "GetBucketAccelerateConfiguration", routine: always,
-			action: "s3:GetAccelerateConfiguration",
-			handle: b.FixedConfiguration(&s3xml.AccelerateConfiguration{})},
-
-		// Preflight requests of browsers.
-		{method: "OPTIONS", op: "CORSPreflight", public: true, routine: always, handle: b.Preflight},
+		{method: "GET", subresource: "accelerate", op: "GetBucketAccelerateConfiguration", auditAsRoutine: always,
+			action: "s3:GetAccelerateConfiguration", handle: b.FixedConfiguration(&s3xml.AccelerateConfiguration{})},
 
 		// Operations that are not implemented.
-		{method: "GET", sub: "abac", op: "GetBucketAbac"},
-		{method: "PUT", sub: "abac", op: "PutBucketAbac"},
-		{method: "PUT", sub: "accelerate", op: "PutBucketAccelerateConfiguration"},
-		{method: "GET", sub: "analytics", op: "GetBucketAnalyticsConfiguration"},
-		{method: "PUT", sub: "analytics", op: "PutBucketAnalyticsConfiguration"},
-		{method: "DELETE", sub: "analytics", op: "DeleteBucketAnalyticsConfiguration"},
-		{method: "GET", sub: "intelligent-tiering", op: "GetBucketIntelligentTieringConfiguration"},
-		{method: "PUT", sub: "intelligent-tiering", op: "PutBucketIntelligentTieringConfiguration"},
-		{method: "DELETE", sub: "intelligent-tiering", op: "DeleteBucketIntelligentTieringConfiguration"},
-		{method: "GET", sub: "inventory", op: "GetBucketInventoryConfiguration"},
-		{method: "PUT", sub: "inventory", op: "PutBucketInventoryConfiguration"},
-		{method: "DELETE", sub: "inventory", op: "DeleteBucketInventoryConfiguration"},
-		{method: "GET", sub: "metadataConfiguration", op: "GetBucketMetadataConfiguration"},
-		{method: "DELETE", sub: "metadataConfiguration", op: "DeleteBucketMetadataConfiguration"},
-		{method: "GET", sub: "metadataTable", op: "GetBucketMetadataTableConfiguration"},
-		{method: "DELETE", sub: "metadataTable", op: "DeleteBucketMetadataTableConfiguration"},
-		{method: "GET", sub: "metrics", op: "GetBucketMetricsConfiguration"},
-		{method: "PUT", sub: "metrics", op: "PutBucketMetricsConfiguration"},
-		{method: "DELETE", sub: "metrics", op: "DeleteBucketMetricsConfiguration"},
-		{method: "PUT", sub: "requestPayment", op: "PutBucketRequestPayment"},
-		{method: "GET", sub: "session", op: "CreateSession"},
-		{method: "POST", sub: "metadataConfiguration", op: "CreateBucketMetadataConfiguration"},
-		{method: "POST", sub: "metadataTable", op: "CreateBucketMetadataTableConfiguration"},
-		{method: "PUT", sub: "metadataAnnotationTable", op: "UpdateBucketMetadataAnnotationTableConfiguration"},
-		{method: "PUT", sub: "metadataInventoryTable", op: "UpdateBucketMetadataInventoryTableConfiguration"},
-		{method: "PUT", sub: "metadataJournalTable", op: "UpdateBucketMetadataJournalTableConfiguration"},
+		{method: "GET", subresource: "abac", op: "GetBucketAbac"},
+		{method: "PUT", subresource: "abac", op: "PutBucketAbac"},
+		{method: "PUT", subresource: "accelerate", op: "PutBucketAccelerateConfiguration"},
+		{method: "GET", subresource: "analytics", op: "GetBucketAnalyticsConfiguration"},
+		{method: "PUT", subresource: "analytics", op: "PutBucketAnalyticsConfiguration"},
+		{method: "DELETE", subresource: "analytics", op: "DeleteBucketAnalyticsConfiguration"},
+		{method: "GET", subresource: "intelligent-tiering", op: "GetBucketIntelligentTieringConfiguration"},
+		{method: "PUT", subresource: "intelligent-tiering", op: "PutBucketIntelligentTieringConfiguration"},
+		{method: "DELETE", subresource: "intelligent-tiering", op: "DeleteBucketIntelligentTieringConfiguration"},
+		{method: "GET", subresource: "inventory", op: "GetBucketInventoryConfiguration"},
+		{method: "PUT", subresource: "inventory", op: "PutBucketInventoryConfiguration"},
+		{method: "DELETE", subresource: "inventory", op: "DeleteBucketInventoryConfiguration"},
+		{method: "GET", subresource: "metadataConfiguration", op: "GetBucketMetadataConfiguration"},
+		{method: "DELETE", subresource: "metadataConfiguration", op: "DeleteBucketMetadataConfiguration"},
+		{method: "GET", subresource: "metadataTable", op: "GetBucketMetadataTableConfiguration"},
+		{method: "DELETE", subresource: "metadataTable", op: "DeleteBucketMetadataTableConfiguration"},
+		{method: "GET", subresource: "metrics", op: "GetBucketMetricsConfiguration"},
+		{method: "PUT", subresource: "metrics", op: "PutBucketMetricsConfiguration"},
+		{method: "DELETE", subresource: "metrics", op: "DeleteBucketMetricsConfiguration"},
+		{method: "PUT", subresource: "requestPayment", op: "PutBucketRequestPayment"},
+		{method: "GET", subresource: "session", op: "CreateSession"},
+		{method: "POST", subresource: "metadataConfiguration", op: "CreateBucketMetadataConfiguration"},
+		{method: "POST", subresource: "metadataTable", op: "CreateBucketMetadataTableConfiguration"},
+		{method: "PUT", subresource: "metadataAnnotationTable", op: "UpdateBucketMetadataAnnotationTableConfiguration"},
+		{method: "PUT", subresource: "metadataInventoryTable", op: "UpdateBucketMetadataInventoryTableConfiguration"},
+		{method: "PUT", subresource: "metadataJournalTable", op: "UpdateBucketMetadataJournalTableConfiguration"},
 	})
 }
 
-// serviceRows returns the routes of the operations whose URL names no bucket.
-func (g *gateway) serviceRows() []row {
+// serviceRoutes returns the routes of the operations whose URL names no bucket. Those that change nothing are routine
+// for the audit log, which means that the log level may hide them.
+func (g *gateway) serviceRoutes() []route {
 	b := g.buckets
 	c := g.consoleAPI
 	h := g.history
-	return at(request.Service, []row{
+	return routesAt(request.Service, []route{
 		// What the web console needs beyond S3, with JSON.
-		{method: "GET", sub: "ozone-status", op: "GetClusterStatus", routine: always,
+		{method: "GET", subresource: "ozone-status", op: "GetClusterStatus", auditAsRoutine: always,
 			action: "admin:ServerInfo", handle: c.GetClusterStatus},
-		{method: "POST", sub: "ozone-disks", op: "ChangeDisks", params: []string{"add", "remove"},
+		{method: "POST", subresource: "ozone-disks", op: "ChangeDisks", params: []string{"add", "remove"},
 			action: "admin:Decommission", handle: c.ChangeDisks},
-		{method: "GET", sub: "ozone-buckets", op: "DescribeBuckets", params: []string{"actions"}, routine: always,
-			action: "s3:ListAllMyBuckets", handle: c.DescribeBuckets},
-		{method: "GET", sub: "ozone-rights", op: "ListOwnRights", params: []string{"bucket", "prefix", "actions"},
-			action: "s3:ListAllMyBuckets", decides: "all users may know their own rights", routine: always,
-			handle: c.ListOwnRights},
-		{method: "GET", sub: "ozone-deleted", op: "ListDeletedBuckets", routine: always,
+		{method: "GET", subresource: "ozone-buckets", op: "DescribeBuckets", params: []string{"actions"},
+			auditAsRoutine: always, action: "s3:ListAllMyBuckets", handle: c.DescribeBuckets},
+		{method: "GET", subresource: "ozone-rights", op: "ListOwnRights",
+			params: []string{"bucket", "prefix", "actions"}, action: "s3:ListAllMyBuckets",
+			handlerAuthorizes: "all users may know their own rights", auditAsRoutine: always, handle: c.ListOwnRights},
+		{method: "GET", subresource: "ozone-deleted", op: "ListDeletedBuckets", auditAsRoutine: always,
 			action: "s3:ListAllMyBuckets", handle: h.ListDeletedBuckets},
-		{method: "GET", sub: "ozone-explain", op: "ExplainAccess", params: []string{"user", "action", "resource"},
-			action: "admin:GetPolicy", routine: always, handle: c.ExplainAccess},
-		{method: "GET", sub: "ozone-signin", op: "ListSignInPages", public: true,
-			routine: always, handle: c.ListSignInPages},
-		{method: "POST", sub: "ozone-signin", op: "RedeemSignIn", public: true,
-			routine: always, handle: c.RedeemSignIn},
+		{method: "GET", subresource: "ozone-explain", op: "ExplainAccess",
+			params: []string{"user", "action", "resource"}, action: "admin:GetPolicy", auditAsRoutine: always,
+			handle: c.ExplainAccess},
+		{method: "GET", subresource: "ozone-signin", op: "ListSignInPages", public: true, auditAsRoutine: always,
+			handle: c.ListSignInPages},
+		{method: "POST", subresource: "ozone-signin", op: "RedeemSignIn", public: true, auditAsRoutine: always,
+			handle: c.RedeemSignIn},
 
-		{method: "GET", op: "ListBuckets", routine: always,
+		{method: "GET", op: "ListBuckets", auditAsRoutine: always,
 			params: []string{"max-buckets", "continuation-token", "prefix", "bucket-region"},
 			action: "s3:ListAllMyBuckets", handle: b.ListBuckets},
 
 		// Preflight requests of browsers.
-		{method: "OPTIONS", op: "CORSPreflight", public: true, routine: always, handle: b.Preflight},
+		{method: "OPTIONS", op: "CORSPreflight", public: true, auditAsRoutine: always, handle: b.Preflight},
 
 		// Operations that are not implemented.
-		{method: "GET", sub: "max-directory-buckets", op: "ListDirectoryBuckets",
+		{method: "GET", subresource: "max-directory-buckets", op: "ListDirectoryBuckets",
 			params: []string{"continuation-token"}},
 	})
 }
 
-// endpointRows returns the routes of the other APIs that share the address of S3. With skipIdentify, the handler
-// identifies the caller itself. With "decides", it also checks the permissions itself, and the text says why.
-func (g *gateway) endpointRows() []row {
+// endpointRoutes returns the routes of the other APIs that share the address of S3. With skipIdentify, the handler
+// identifies the caller itself. auditAsRoutine selects the requests whose audit records the log level may hide.
+func (g *gateway) endpointRoutes() []route {
 	b := g.buckets
 	return slices.Concat(
-		at(request.Control, []row{
+		routesAt(request.Control, []route{
 			// Tags of buckets.
-			{method: "GET", op: "ListTagsForResource", routine: always, handle: b.ListTagsForResource},
+			{method: "GET", op: "ListTagsForResource", auditAsRoutine: always, handle: b.ListTagsForResource},
 			{method: "POST", op: "TagResource", handle: b.TagResource},
-			{method: "DELETE", op: "UntagResource", params: []string{"tagKeys"},
-				action: "s3:UntagResource", handle: b.UntagResource},
+			{method: "DELETE", op: "UntagResource", params: []string{"tagKeys"}, action: "s3:UntagResource",
+				handle: b.UntagResource},
 		}),
-		at(request.Site, []row{
+		routesAt(request.Site, []route{
 			// Websites in buckets.
-			{method: "GET HEAD", op: "GetWebsite", routine: always,
-				action: "s3:GetObject", identify: skipIdentify, decides: "about each page", handle: g.websites.Serve},
+			{method: "GET HEAD", op: "GetWebsite", auditAsRoutine: always, action: "s3:GetObject",
+				identify: skipIdentify, handlerAuthorizes: "only the handler knows which object it serves",
+				handle: g.websites.Serve},
 
 			// Preflight requests of browsers.
-			{method: "OPTIONS", op: "CORSPreflight", public: true, routine: always, handle: b.Preflight},
+			{method: "OPTIONS", op: "CORSPreflight", public: true, auditAsRoutine: always, handle: b.Preflight},
 		}),
-		at(request.Query, []row{
+		routesAt(request.IAM, []route{
 			// IAM and STS, whose operations are in package iam.
-			{method: "GET POST", op: "IAM", identify: skipIdentify, decides: "package iam does",
-				routine: changesNoIdentity, handle: g.serveIAM},
+			{method: "GET POST", op: "IAM", identify: skipIdentify,
+				handlerAuthorizes: "the action is among the parameters", auditAsRoutine: changesNoIdentity,
+				handle: g.serveIAM},
 		}),
-		at(request.MinIOAdmin, []row{
+		routesAt(request.MinIOAdmin, []route{
 			// MinIO's admin API, whose operations are in package admin.
-			{method: "GET PUT POST DELETE", op: "MinIOAdmin", decides: "package admin does",
-				routine: readsWithoutExport, handle: g.minIO.Serve},
+			{method: "GET PUT POST DELETE", op: "MinIOAdmin", handlerAuthorizes: "each path has its own action",
+				auditAsRoutine: readsWithoutExport, handle: g.minIO.Serve},
 		}),
-		at(request.Scrape, []row{
-			{method: "GET", op: "GetMetrics", routine: always,
-				action: "admin:Prometheus", identify: g.minIO.IdentifyScraper, handle: g.minIO.GetMetrics},
+		routesAt(request.Scrape, []route{
+			{method: "GET", op: "GetMetrics", auditAsRoutine: always, action: "admin:Prometheus",
+				identify: g.minIO.IdentifyScraper, handle: g.minIO.GetMetrics},
 		}),
 	)
 }

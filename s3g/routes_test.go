@@ -25,7 +25,7 @@ import (
 )
 
 // table returns the route table.
-func table() []row { return gatewayWithoutStore().rows }
+func table() []route { return gatewayWithoutStore().routes }
 
 func gatewayWithoutStore() *gateway {
 	g, err := newGateway(DefaultConfig(), down{}, newMetrics(prometheus.NewRegistry()), zerolog.Nop())
@@ -39,7 +39,7 @@ func gatewayWithoutStore() *gateway {
 func TestRoutesAreDistinct(t *testing.T) {
 	seen := map[string]string{}
 	for _, r := range table() {
-		id := fmt.Sprint(r.level, r.method, " ", r.sub, " ", r.with, " ", r.copy)
+		id := fmt.Sprint(r.level, r.method, " ", r.subresource, " ", r.with, " ", r.copy)
 		if other, twice := seen[id]; twice {
 			t.Errorf("%s and %s are both %s", r.op, other, id)
 		}
@@ -54,10 +54,10 @@ func stub(t testing.TB, store storage.Store) *gateway {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range g.rows {
-		g.rows[i].gives = nil // the requests have no documents
-		if op := g.rows[i].op; g.rows[i].handle != nil {
-			g.rows[i].handle = func(w http.ResponseWriter, _ *request.Request, _ *request.Resource) error {
+	for i := range g.routes {
+		g.routes[i].readProperties = nil // the requests have no documents
+		if op := g.routes[i].op; g.routes[i].handle != nil {
+			g.routes[i].handle = func(w http.ResponseWriter, _ *request.Request, _ *request.Resource) error {
 				_, err := w.Write([]byte(op))
 				return err
 			}
@@ -69,8 +69,8 @@ func stub(t testing.TB, store storage.Store) *gateway {
 // Every row matches its own request and no other.
 func TestRoutesLead(t *testing.T) {
 	g := stub(t, down{})
-	var rows []row
-	for _, row := range g.rows {
+	var rows []route
+	for _, row := range g.routes {
 		for row.method = range strings.FieldsSeq(row.method) {
 			rows = append(rows, row)
 		}
@@ -78,8 +78,8 @@ func TestRoutesLead(t *testing.T) {
 	for _, row := range rows {
 		path := [...]string{"/", "/bucket", "/bucket/key", "/v20180820/tags/arn%3Aaws%3As3%3A%3A%3Abucket", "/?Action=GetUser", "/minio/admin/v3/info", "/minio/v2/metrics/cluster", "/page"}[row.level]
 		for _, query := range []string{"", "=", "=1"} {
-			if row.sub != "" {
-				query = "?" + row.sub + query
+			if row.subresource != "" {
+				query = "?" + row.subresource + query
 			} else if query != "" {
 				continue
 			}
@@ -147,8 +147,8 @@ func TestRoutesDoNotFallThrough(t *testing.T) {
 		subs = append(subs, s)
 	}
 	plain := map[string]bool{}
-	for _, row := range g.rows {
-		if row.sub == "" {
+	for _, row := range g.routes {
+		if row.subresource == "" {
 			plain[row.op] = true
 		}
 	}
@@ -170,13 +170,13 @@ func TestRoutesDoNotFallThrough(t *testing.T) {
 // handler authorizes itself.
 func TestRoutesHaveActions(t *testing.T) {
 	g := gatewayWithoutStore()
-	for _, r := range g.rows {
+	for _, r := range g.routes {
 		switch {
 		case r.handle == nil || r.op == "IAM" || r.op == "MinIOAdmin":
-		case r.public != (r.op == "CORSPreflight" || r.sub == "ozone-signin"): // the latter gives no rights
+		case r.public != (r.op == "CORSPreflight" || r.subresource == "ozone-signin"): // the latter gives no rights
 			t.Errorf("%s is public: %t", r.op, r.public)
 		case r.public:
-		case g.auditedOnlyIfDecided[r.op] && r.decides == "" && r.op != "GetMetrics":
+		case g.auditedOnlyIfDecided[r.op] && r.handlerAuthorizes == "" && r.op != "GetMetrics":
 			t.Errorf("%s skips authentication, and its handler does not decide", r.op)
 		case r.action == "s3:ListAllMyBuckets", strings.HasPrefix(r.action, "admin:"): // only identity policies can name these
 		case !authz.Action(r.action):
@@ -188,9 +188,9 @@ func TestRoutesHaveActions(t *testing.T) {
 // Only reads and the work with objects are left out of the default audit log.
 func TestRoutesThatAreRoutine(t *testing.T) {
 	others := strings.Fields("DeleteObjects PostObject DownloadArchive RedeemSignIn CORSPreflight HeadBucket")
-	for _, r := range gatewayWithoutStore().rows {
+	for _, r := range gatewayWithoutStore().routes {
 		want := r.level == request.Object || strings.HasPrefix(r.method, "GET") || slices.Contains(others, r.op)
-		if r.handle != nil && (r.routine != nil) != want {
+		if r.handle != nil && (r.auditAsRoutine != nil) != want {
 			t.Errorf("%s can be routine: %t", r.op, !want)
 		}
 	}
@@ -210,7 +210,7 @@ func Routes() []Route {
 	for _, r := range table() {
 		out = append(out, Route{
 			Level:  [...]string{"service", "bucket", "object", "control", "query", "minioAdmin", "scrape", "site"}[r.level],
-			Method: r.method, Sub: r.sub, With: r.with, Op: r.op, Copy: r.copy,
+			Method: r.method, Sub: r.subresource, With: r.with, Op: r.op, Copy: r.copy,
 			Implemented: r.handle != nil, Versions: slices.Contains(r.params, "versionId"),
 		})
 	}

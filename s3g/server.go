@@ -34,78 +34,99 @@ var adminHTML string
 
 // Server is a running gateway.
 type Server struct {
-	cfg             Config
-	log             zerolog.Logger
-	store           storage.Store
-	gateway         *gateway
-	front           *frontend.Server
-	audit           *audit.Sink  // nil: records go to the log
-	admin           *daemon.HTTP // nil without an address
-	cancel          context.CancelFunc
-	found           []problems.Found // by the last call of reportProblems; only watch, and then flush, use it
-	expiring        []problems.Found // likewise, those of access keys
-	omListsProblems bool             // om lists problems of this gateway; only watch uses it
-	watcher         sync.WaitGroup
+	cfg              Config
+	log              zerolog.Logger
+	store            storage.Store
+	gateway          *gateway
+	front            *frontend.Server
+	audit            *audit.Sink  // nil: records go to the log
+	admin            *daemon.HTTP // nil without an address
+	cancel           context.CancelFunc
+	lastProblems     []problems.Found // by the last call of reportProblems; only watch, and then flush, use it
+	lastExpiringKeys []problems.Found // likewise, those of access keys
+	omListsProblems  bool             // om lists problems of this gateway; only watch uses it
+	watcher          sync.WaitGroup
 
 	saturation saturation
 	refusals   refusals // only watch uses it
 
 	stopAnnouncing func() // nil until the gateway has started
 
-	losses atomic.Pointer[[]problems.Found] // see watchLosses
+	regressions atomic.Pointer[[]problems.Found] // see watchRegressions
 }
 
-// Open starts the S3 listeners, the admin pages and the regular checks over any store. Close stops them. Start adds
-// the backup.
+// Open starts a gateway for store: the S3 listeners, the admin pages and the background tasks. Close stops them.
 func Open(cfg Config, store storage.Store, log zerolog.Logger) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	reg := prometheus.NewRegistry()
-	m := newMetrics(reg)
+	registry := prometheus.NewRegistry()
+	metrics := newMetrics(registry)
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Server{cfg: cfg, log: log, store: store, cancel: cancel}
 	s.omListsProblems = true // om may still list problems of the previous process at this address
-	var err error
-	if s.gateway, err = newGateway(cfg, store, m, log); err != nil {
+
+	err := s.setUpGateway(ctx, registry, metrics)
+	if err != nil {
 		cancel()
 		return nil, err
 	}
-	if s.audit, err = audit.Open(cfg.Audit, log); err != nil {
-		cancel()
-		return nil, fmt.Errorf("s3g: %w", err)
-	}
-	if s.audit != nil {
-		s.gateway.auditLog = zerolog.New(s.audit).With().Timestamp().Logger()
-		s.watcher.Go(func() { s.audit.Run(ctx) })
-	}
-	s.gateway.health = startingHealth()
-	// The console's load charts do not count the two operations with which the console fetches its figures.
-	s.gateway.consoleAPI.Load = loadchart.New(reg, "GetClusterStatus", "DescribeBuckets")
-	s.gateway.accessLogs.Enable(cfg.LogInterval, cfg.Memory.AccessLogs(), m.unlogged.Add, log)
-	if s.front, err = frontend.Open(cfg.Config, s.gateway.admission, s.gateway, m.countShed, log); err != nil {
+
+	if s.front, err = frontend.Open(cfg.Config, s.gateway.admission, s.gateway, metrics.countShed, log); err != nil {
+		// Close needs s.front, so it cannot be used yet. Only the logs have to be stopped and flushed.
 		cancel()
 		return nil, errors.Join(err, s.flush())
 	}
-	m.observe(reg, s.front)
-	reg.MustRegister(prometheus.CollectorFunc(s.gateway.collectQueues))
-	if s.admin, err = daemon.ListenHTTP(cfg.Network, cfg.AdminAddress, s.adminMux(reg), log); err != nil {
+	metrics.observe(registry, s.front)
+	registry.MustRegister(prometheus.CollectorFunc(s.gateway.collectQueues))
+
+	if s.admin, err = daemon.ListenHTTP(cfg.Network, cfg.AdminAddress, s.adminMux(registry), log); err != nil {
 		return nil, errors.Join(fmt.Errorf("s3g: %w", err), s.Close())
 	}
-	s.gateway.health.check(ctx, store) // so that a store that responds is ready on return
+
+	s.gateway.health.check(ctx, store) // if the store responds, the gateway is ready as soon as Open returns
+	s.startBackgroundTasks(ctx)
+	log.Info().Str("s3", s.HTTPAddr()).Str("s3_tls", s.HTTPSAddr()).Str("admin", s.AdminAddr()).
+		Str("console", s.ConsoleAddr()).Bool("secure", cfg.Secure).Msg("s3g started")
+	s.warnIfOpenMode()
+	return s, nil
+}
+
+// setUpGateway creates s.gateway, the handler of S3 requests, with its audit log, health state, load charts and access
+// logs. If it fails, it leaves nothing running.
+func (s *Server) setUpGateway(ctx context.Context, registry *prometheus.Registry, metrics *metrics) (err error) {
+	if s.gateway, err = newGateway(s.cfg, s.store, metrics, s.log); err != nil {
+		return err
+	}
+
+	if s.audit, err = audit.Open(s.cfg.Audit, s.log); err != nil {
+		return fmt.Errorf("s3g: %w", err)
+	}
+	if s.audit != nil { // the audit log has a destination of its own
+		s.gateway.auditLog = zerolog.New(s.audit).With().Timestamp().Logger()
+		s.watcher.Go(func() { s.audit.Run(ctx) })
+	}
+
+	s.gateway.health = startingHealth()
+	// The console's load charts do not count the two operations with which the console fetches its figures.
+	s.gateway.consoleAPI.Load = loadchart.New(registry, "GetClusterStatus", "DescribeBuckets")
+	s.gateway.accessLogs.Enable(s.cfg.LogInterval, s.cfg.Memory.AccessLogs(), metrics.unlogged.Add, s.log)
+	return nil
+}
+
+// startBackgroundTasks starts the goroutines that do the server's periodic work until ctx ends.
+func (s *Server) startBackgroundTasks(ctx context.Context) {
 	s.watcher.Go(func() { s.watch(ctx) })
 	s.watcher.Go(func() { s.watchSignIn(ctx) })
-	s.watcher.Go(func() { s.watchLosses(ctx) })
+	s.watcher.Go(func() { s.watchRegressions(ctx) })
 	s.watcher.Go(func() { s.gateway.accessLogs.Run(ctx) })
-	if !cfg.WithoutReplication {
+	if !s.cfg.WithoutReplication {
 		s.watcher.Go(func() { s.gateway.replication.Run(ctx) })
 	}
 	s.watcher.Go(func() { s.gateway.encryption.Watch(ctx) })
+
+	// The announcements tell om that the gateway takes requests, so Close stops them ahead of the other tasks.
 	s.stopAnnouncing = ticks.Go(ctx, s.announce)
-	log.Info().Str("s3", s.HTTPAddr()).Str("s3_tls", s.HTTPSAddr()).Str("admin", s.AdminAddr()).
-		Str("console", s.ConsoleAddr()).Bool("secure", cfg.Secure).Msg("s3g started")
-	s.warnOpen()
-	return s, nil
 }
 
 // Handler returns a gateway without listeners, for tests and for embedding in another server.
@@ -180,16 +201,16 @@ const (
 	lastLogTimeout = 10 * time.Second // to store the access logs of buckets at the end
 )
 
-// watch does the regular work of the server. It checks whether the store responds (for the readiness probe), and
-// whether the TLS certificate expires. It records the load for the console, and reports problems to
-// om. It logs how many log lines were omitted and, every hour, that the gateway is in open mode.
+// watch runs the server's periodic housekeeping until ctx ends. Above all, it checks the gateway's health, and keeps om
+// informed of the gateway's problems.
 func (s *Server) watch(ctx context.Context) {
-	probe := time.Tick(probeEvery)
-	report := time.Tick(reportEvery)
-	warn := time.Tick(warnEvery)
-	chart := time.Tick(loadchart.Step)
-	save := time.Tick(saveEvery)
-	repeat := time.Tick(repeatEvery)
+	probeTick := time.Tick(probeEvery)
+	reportTick := time.Tick(reportEvery)
+	resendTick := time.Tick(repeatEvery)
+	chartTick := time.Tick(loadchart.Step)
+	saveTick := time.Tick(saveEvery)
+	warnTick := time.Tick(warnEvery)
+
 	s.gateway.health.awaitStart(ctx, s.store)
 	s.reportProblems(ctx)
 	for {
@@ -197,30 +218,43 @@ func (s *Server) watch(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-probe:
-			s.gateway.health.check(ctx, s.store)
-			s.gateway.denialLogLimit.Report(now, s.log)
-			s.gateway.strangerLogLimit.Report(now, s.log)
-			if s.problemsChanged(ctx, now) {
-				s.reportProblems(ctx)
-			}
-		case <-chart:
-			s.gateway.chartLoad()
-		case <-report:
+		case now := <-probeTick:
+			s.runFrequentChecks(ctx, now)
+		case <-reportTick: // the full search for problems, every few minutes
 			s.reportProblems(ctx)
-		case <-repeat: // a new leader of om does not know the earlier reports
-			if s.omListsProblems || len(s.found)+len(s.expiring) > 0 {
+		case <-resendTick: // known problems are sent more often, because a new leader of om has no earlier reports
+			if s.hasProblemsToResend() {
 				s.reportProblems(ctx)
 			}
-		case <-save:
-			s.saveUses(ctx) // when each access key was last used
-		case <-warn:
-			s.warnOpen()
+		case <-chartTick:
+			s.gateway.chartLoad()
+		case <-saveTick:
+			s.saveAccessKeyUses(ctx)
+		case <-warnTick:
+			s.warnIfOpenMode()
 		}
 	}
 }
 
-func (s *Server) warnOpen() {
+// runFrequentChecks checks whether the store responds, logs how many log lines the rate limits have suppressed, and
+// tells om if the gateway's problems have changed.
+func (s *Server) runFrequentChecks(ctx context.Context, now time.Time) {
+	s.gateway.health.check(ctx, s.store)
+	s.gateway.denialLogLimit.Report(now, s.log)
+	s.gateway.strangerLogLimit.Report(now, s.log)
+	if s.problemsChanged(ctx, now) {
+		s.reportProblems(ctx)
+	}
+}
+
+// hasProblemsToResend reports whether the last search has found problems, or om still lists earlier problems that a new
+// report must withdraw.
+func (s *Server) hasProblemsToResend() bool {
+	hasProblems := len(s.lastProblems) > 0 || len(s.lastExpiringKeys) > 0
+	return hasProblems || s.omListsProblems
+}
+
+func (s *Server) warnIfOpenMode() {
 	if !s.cfg.Secure {
 		s.log.Warn().Msg("authentication is off (open mode): any access key has full access")
 	}
@@ -250,17 +284,17 @@ func (s *Server) flush() error {
 	ctx, cancel := context.WithTimeout(context.Background(), lastLogTimeout)
 	defer cancel()
 	s.gateway.accessLogs.Flush(ctx)
-	s.saveUses(ctx) // when each access key was last used
+	s.saveAccessKeyUses(ctx)
 	// Problems such as "HTTPS no longer works" are reported to om under this gateway's address. They are withdrawn
 	// now, because the next start may have another port, and could then not withdraw them.
-	s.withdrawLosses(ctx)
+	s.withdrawRegressions(ctx)
 	if s.audit == nil {
 		return nil
 	}
 	return s.audit.Close(ctx)
 }
 
-func (s *Server) saveUses(ctx context.Context) {
+func (s *Server) saveAccessKeyUses(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if err := s.gateway.access.IAM.SaveUses(ctx); err != nil {

@@ -8,35 +8,47 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/problems"
 )
 
-// watchSignIn records the secrets with which the gateway has started, and watches the provider of single sign-on. It
-// has its own goroutine, because a provider can take long to respond.
+// watchSignIn does the periodic work for authentication until ctx ends:
+//   - It records hashes of the gateway's secrets once, so that the next start notices if they have changed.
+//   - It checks whether the provider of single sign-on works.
+//   - It tracks whether all gateways have the same root password.
+//
+// It needs a goroutine of its own, because the provider can be slow to respond.
 func (s *Server) watchSignIn(ctx context.Context) {
 	if !s.cfg.Secure && s.cfg.SingleSignOn.ConfigURL == "" {
 		return
 	}
-	service := s.gateway.access.IAM
-	probe := time.Tick(probeEvery)
-	recorded := !s.cfg.Secure // open mode has no secrets to record
-	agreed := false           // all gateways had the same root password at the last comparison
-	failing := false          // single sign-on failed at the last check
+
+	tick := time.Tick(probeEvery)
+	secretsRecorded := !s.cfg.Secure // open mode has no secrets to record
+	signOnFailing := false
+	passwordsAgree := false
 	for {
-		if !recorded && s.ready() == nil {
-			recorded = service.RecordSecrets(ctx) == nil
+		if !secretsRecorded && s.ready() == nil {
+			err := s.gateway.access.IAM.RecordSecrets(ctx)
+			secretsRecorded = err == nil // a failure is retried in the next round
 		}
-		failing = s.probeSignOn(ctx, failing)
-		if recorded && service.HasHadSeveralRootPasswords() {
-			// After a change of root's password, the former one works until the last gateway has the new one. So the
-			// gateways are compared until they agree, and again whenever IAM says that another password is in use.
-			if !agreed || service.RootPasswordsDiffer(ctx) {
-				agreed = s.compareRootPasswords(ctx)
-			}
+		signOnFailing = s.probeSignOn(ctx, signOnFailing)
+		if secretsRecorded && s.shouldCompareRootPasswords(ctx, passwordsAgree) {
+			passwordsAgree = s.compareRootPasswords(ctx)
 		}
+
 		select {
 		case <-ctx.Done():
 			return
-		case <-probe:
+		case <-tick:
 		}
 	}
+}
+
+// shouldCompareRootPasswords reports whether the gateways may have different root passwords. After a change of the
+// password, they are compared until they agree, and again whenever IAM says that another password is in use.
+func (s *Server) shouldCompareRootPasswords(ctx context.Context, agreedLastTime bool) bool {
+	service := s.gateway.access.IAM
+	if !service.HasHadSeveralRootPasswords() {
+		return false
+	}
+	return !agreedLastTime || service.RootPasswordsDiffer(ctx)
 }
 
 // probeSignOn reports whether the provider of single sign-on fails. It logs a warning when a failure begins.
@@ -53,18 +65,21 @@ func (s *Server) probeSignOn(ctx context.Context, wasFailing bool) (failing bool
 	return true
 }
 
-// compareRootPasswords records and reports whether all gateways have this gateway's root password. A revocation of root
-// needs to know until when the former password has worked.
+// compareRootPasswords reports whether all gateways have the same root password as this one, and records the answer in
+// IAM. After an error it returns false, so that the caller tries again.
 func (s *Server) compareRootPasswords(ctx context.Context) bool {
 	service := s.gateway.access.IAM
-	// Passwords are compared by the time at which they were set.
+	// A password is identified by the time at which it was set.
 	_, changedAt := service.RootPasswordChange()
 	agree, err := s.store.GatewaysShareRootPassword(ctx, changedAt)
 	if err != nil {
 		return false
 	}
+
+	// An old password works until the last gateway has the new one. IAM notes when the gateways came to agree, which
+	// tells how long an attacker could have used the old password.
 	if err := service.RecordRootAgreement(ctx, agree); err != nil {
-		return false // so that the caller tries again
+		return false
 	}
 	return agree
 }

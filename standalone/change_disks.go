@@ -24,32 +24,38 @@ func (s *diskStore) changeDisks(ctx context.Context, op *ompb.ChangeDisks) error
 	if isRelative || namesNoDisk {
 		return ozerr.New(ozerr.InvalidArgument, "name the folder of a disk with its absolute path")
 	}
+
 	if err := s.disksMu.LockContext(ctx); err != nil {
 		return ozerr.Ended(ctx, "waiting for another change of the disks")
 	}
 	defer s.disksMu.Unlock()
-	if err := s.recommissionReturned(ctx); err != nil { // if this ran after a removal, it would undo the removal
+
+	// When a former disk is plugged in again, a background task soon puts its datanode back into service. If the
+	// operator is removing that very disk, the task would undo the removal. So finish any such pending work first.
+	if err := s.recommissionReturned(ctx); err != nil {
 		return err
 	}
-	add := op.Add
-	if add != "" {
-		add = filepath.Clean(add)
+
+	newPath := op.Add
+	if newPath != "" {
+		newPath = filepath.Clean(newPath)
 	}
 	if op.Remove == "" {
-		return s.addDisk(ctx, add, op.Force)
+		return s.addDisk(ctx, newPath, op.Force)
 	}
+
 	old, err := s.findDisk(op.Remove)
 	if err != nil {
 		return err
 	}
-	if err := s.checkRemovable(ctx, old, add); err != nil {
+	if err := s.checkRemovable(ctx, old, newPath); err != nil {
 		return err
 	}
-	if add != "" {
-		if err := s.addDisk(ctx, add, op.Force); err != nil {
+	if newPath != "" {
+		if err := s.addDisk(ctx, newPath, op.Force); err != nil {
 			return err
 		}
-		if add == old.Path { // a disk at the same path has replaced the old one already
+		if newPath == old.Path { // adding a disk at the same path has already removed the old one
 			return nil
 		}
 	}
@@ -75,55 +81,63 @@ func (s *diskStore) findDisk(name string) (disks.Info, error) {
 		`which "ozone admin disk list" shows`, name)
 }
 
-// checkRemovable returns an error unless the store can do without the disk old. replacement is the folder that is added
-// in the same command, or "". The check comes before any change, so that a refused command can be repeated.
-func (s *diskStore) checkRemovable(ctx context.Context, old disks.Info, replacement string) error {
+// checkRemovable returns an error unless the store can do without the disk old. newPath is the folder of the disk that
+// the same command adds, or "". The check comes before any change, so that a refused command can be repeated.
+func (s *diskStore) checkRemovable(ctx context.Context, old disks.Info, newPath string) error {
 	nodes, err := s.c.client.ListNodes(ctx)
 	if err != nil {
 		return err
 	}
-	name := old.Path
-	if sharesPath(old, s.memberDisks()) {
-		name = old.ID
+	oldName := old.Path
+	if sharesPath(old, s.memberDisks()) { // the path would be ambiguous in the advice below
+		oldName = old.ID
 	}
-	var staying []string
-	for _, d := range s.memberDisks() {
-		if d.Path == replacement && d.Trouble == nil {
+
+	// Collect the paths of the disks that the store would have after the command.
+	var remaining []string
+	for _, disk := range s.memberDisks() {
+		switch {
+		case disk.Path == newPath && disk.Trouble == nil:
 			return ozerr.New(ozerr.InvalidRequest, "%s is in use and works; name the folder of the new disk. "+
-				"If the new disk has joined the store already, run: ozone admin disk remove %s", replacement, name)
-		}
-		isReplaced := d.ID == old.ID || d.Path == replacement
-		if !isReplaced && !isLeaving(d, nodes) {
-			staying = append(staying, d.Path)
+				"If the new disk has joined the store already, run: ozone admin disk remove %s", newPath, oldName)
+		case disk.Path == newPath: // a lost disk, whose mount point the new disk takes over
+		case disk.ID == old.ID || isLeaving(disk, nodes): // removed by this command, or by an earlier one
+		default:
+			remaining = append(remaining, disk.Path)
 		}
 	}
-	if replacement != "" {
-		staying = append(staying, replacement)
+	if newPath != "" {
+		remaining = append(remaining, newPath)
 	}
-	if err := s.set.CheckEnough(len(staying)); err != nil {
+	if err := s.set.CheckEnough(len(remaining)); err != nil {
 		return err
 	}
-	isNamed := func(path string) bool { return slices.Contains(s.folders(), path) }
-	// A start finds added disks only through the label of a disk on the command line, so one of those must stay.
-	if !slices.ContainsFunc(staying, isNamed) {
-		return errLastNamed(old.Path, staying, replacement)
+
+	// At startup, the server opens the folders on its command line, and learns from them about disks that were added
+	// later. So at least one disk from the command line must remain.
+	isOnCommandLine := func(path string) bool { return slices.Contains(s.folders(), path) }
+	if !slices.ContainsFunc(remaining, isOnCommandLine) {
+		return errLastDiskOnCommandLine(old.Path, remaining, newPath)
 	}
 	return nil
 }
 
-// errLastNamed refuses to remove old, the last disk that the server's command line names, and advises a restart that
-// also names the disks that stay. If only the replacement stays, that restart adds it, and just the removal is left to
-// do.
-func errLastNamed(old string, staying []string, replacement string) error {
-	then := "repeat the command"
-	others := slices.DeleteFunc(staying, func(path string) bool { return path == replacement })
-	if len(others) == 0 {
-		others = []string{replacement}
-		then = "run: ozone admin disk remove " + old
+// errLastDiskOnCommandLine refuses to remove the disk at oldPath, because the server's command line names no other
+// disk. It advises a restart with more folders on the command line.
+//
+// remaining has the disks that would be left. That includes newPath, if the refused command was to add a disk.
+func errLastDiskOnCommandLine(oldPath string, remaining []string, newPath string) error {
+	foldersToName := slices.DeleteFunc(remaining, func(path string) bool { return path == newPath })
+	nextStep := "repeat the command"
+	if len(foldersToName) == 0 {
+		// There is only the new disk to name. The restart will add it to the store, which leaves just the removal.
+		foldersToName = []string{newPath}
+		nextStep = "run: ozone admin disk remove " + oldPath
 	}
+
+	commandLine := oldPath + " " + strings.Join(foldersToName, " ")
 	return ozerr.New(ozerr.InvalidRequest, "%s stays, because the command line of the server names no other disk. "+
-		"Nothing was changed. Restart the server with the folders %[1]s %s, then %s",
-		old, strings.Join(others, " "), then)
+		"Nothing was changed. Restart the server with the folders %s, then %s", oldPath, commandLine, nextStep)
 }
 
 // memberDisks returns the disks of the store, including lost ones, but no unused folders.
@@ -183,18 +197,22 @@ func (s *diskStore) addDisk(ctx context.Context, path string, force bool) error 
 	return nil
 }
 
-// removeDisk removes a disk at once if it is lost or has no datanode. Otherwise it only begins to move the data away,
-// and removeEmptied does the rest.
-func (s *diskStore) removeDisk(ctx context.Context, old disks.Info) error {
-	nodes, err := s.c.client.ListNodes(ctx)
+// removeDisk begins to remove a disk from the store. It decommissions the disk's datanodes, so that om moves their data
+// elsewhere; removeEmptied completes the removal later. A disk that is unusable or has no datanode cannot be drained,
+// and is removed at once.
+func (s *diskStore) removeDisk(ctx context.Context, disk disks.Info) error {
+	allNodes, err := s.c.client.ListNodes(ctx)
 	if err != nil {
 		return err
 	}
-	if old.Trouble != nil || len(nodesOf(old, nodes)) == 0 {
-		return s.set.Remove(ctx, old.ID)
+	nodesOnDisk := nodesOf(disk, allNodes)
+	isUnusable := disk.Trouble != nil
+	if isUnusable || len(nodesOnDisk) == 0 {
+		return s.set.Remove(ctx, disk.ID)
 	}
-	for _, n := range nodesOf(old, nodes) {
-		if err := s.c.client.SetNodeState(ctx, n.ID, string(ompb.Decommissioning), time.Time{}); err != nil {
+
+	for _, node := range nodesOnDisk {
+		if err := s.c.client.SetNodeState(ctx, node.ID, string(ompb.Decommissioning), time.Time{}); err != nil {
 			return err
 		}
 	}
@@ -220,54 +238,76 @@ func machineLeaves(memberDisks []disks.Info, nodes []client.NodeInfo) bool {
 	return !slices.ContainsFunc(memberDisks, func(d disks.Info) bool { return !isLeaving(d, nodes) })
 }
 
-// removeEmptied removes the disks whose datanodes are decommissioned.
+// removeEmptied completes the removal of each disk whose data om has moved elsewhere. It is called periodically.
 func (s *diskStore) removeEmptied(ctx context.Context, nodes []client.NodeInfo, owner diskOwner) {
-	needed := func(n client.NodeInfo) bool { return n.OpState != string(ompb.Decommissioned) }
 	memberDisks := s.memberDisks()
 	if machineLeaves(memberDisks, nodes) {
-		return
+		return // a machine that is decommissioned as a whole keeps its disks, because it may be recommissioned
 	}
-	for _, d := range memberDisks {
-		isEmptied := isLeaving(d, nodes) && !slices.ContainsFunc(nodesOf(d, nodes), needed)
-		if isEmptied && owner.vacate(d.Path) {
-			err := s.set.Remove(ctx, d.ID)
-			s.c.opts.Log.Warn().AnErr("error", err).Str("folder", d.Path).
-				Msg("the store no longer needs the data of this disk, and removes it")
+
+	isStillNeeded := func(node client.NodeInfo) bool { return node.OpState != string(ompb.Decommissioned) }
+	for _, disk := range memberDisks {
+		isEmptied := isLeaving(disk, nodes) && !slices.ContainsFunc(nodesOf(disk, nodes), isStillNeeded)
+		if !isEmptied {
+			continue
 		}
+
+		// The disk may also hold om's database. Ask om to move it, and leave the disk to a later call until om has.
+		omIsElsewhere := owner.vacate(disk.Path)
+		if !omIsElsewhere {
+			continue
+		}
+		err := s.set.Remove(ctx, disk.ID) // after an error, the next call tries again
+		s.c.opts.Log.Warn().AnErr("error", err).Str("folder", disk.Path).
+			Msg("the store no longer needs the data of this disk, and removes it")
 	}
 }
 
-// retireNodes takes the datanodes of removed and replaced disks out of service, so that they do not affect
-// the choice of the erasure coding scheme, and asks om to forget them.
+// retireNodes cleans up the datanodes that om still lists although their disks were removed or replaced. Left in
+// service, they would affect om's choice of the erasure coding scheme. It is called periodically, and each call takes
+// such a datanode one step further.
 func (s *diskStore) retireNodes(ctx context.Context, nodes []client.NodeInfo, owner diskOwner) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	memberDisks := s.memberDisks()
-	if slices.ContainsFunc(memberDisks, func(d disks.Info) bool { return d.Nodes == nil }) {
+	if slices.ContainsFunc(memberDisks, func(disk disks.Info) bool { return disk.Nodes == nil }) {
 		return // the datanodes of a disk are not recorded yet, so any datanode may be on that disk
 	}
-	for _, n := range nodes {
-		if !owner.mayRetire(n) {
+
+	for _, node := range nodes {
+		if !owner.mayRetire(node) { // in a cluster, the datanode may be another machine's business
 			continue
 		}
-		_, runs := s.c.nodes.byID.Load(n.ID)
-		isWritable := runs && !onlyReads(n)
-		hasThisNode := func(d disks.Info) bool { return slices.Contains(d.Nodes, n.ID) }
-		if isWritable || slices.ContainsFunc(memberDisks, hasThisNode) {
+		if s.isNodeInUse(node, memberDisks) {
 			continue
 		}
-		var err error
-		switch {
-		case n.OpState == string(ompb.InService):
-			err = s.c.client.SetNodeState(ctx, n.ID, string(ompb.Decommissioning), time.Time{})
-		case n.Health == "DEAD" && n.OpState == string(ompb.Decommissioned):
-			err = s.c.client.ForgetNode(ctx, n.ID)
-		}
-		if err != nil {
-			s.c.opts.Log.Debug().Err(err).Str("node", n.ID).
+		if err := s.advanceRetirement(ctx, node); err != nil {
+			s.c.opts.Log.Debug().Err(err).Str("node", node.ID).
 				Msg("the metadata server still has the datanode of a former disk")
 		}
 	}
+}
+
+// isNodeInUse reports whether a datanode is recorded on one of the store's disks, or is running here and taking writes.
+// Merely running is not enough: the datanode of a replaced read-only disk goes on serving reads while it is retired.
+func (s *diskStore) isNodeInUse(node client.NodeInfo, memberDisks []disks.Info) bool {
+	if _, isRunning := s.c.nodes.byID.Load(node.ID); isRunning && !onlyReads(node) {
+		return true
+	}
+	return slices.ContainsFunc(memberDisks, func(disk disks.Info) bool { return slices.Contains(disk.Nodes, node.ID) })
+}
+
+// advanceRetirement takes the next step in retiring a datanode. The first step is to decommission it, so that om
+// rebuilds its data elsewhere. Once that is complete and the datanode has stopped, om is told to forget it. In between
+// there is nothing to do.
+func (s *diskStore) advanceRetirement(ctx context.Context, node client.NodeInfo) error {
+	switch {
+	case node.OpState == string(ompb.InService):
+		return s.c.client.SetNodeState(ctx, node.ID, string(ompb.Decommissioning), time.Time{})
+	case node.Health == "DEAD" && node.OpState == string(ompb.Decommissioned):
+		return s.c.client.ForgetNode(ctx, node.ID)
+	}
+	return nil
 }
 
 // wasRemoved reports whether a datanode is on a disk that has left this machine.

@@ -68,7 +68,7 @@ type Cluster struct {
 	s3g    *gateway.Service
 	failed chan error
 
-	copyNotes sync.Map // has the paths of the files which say that this store is a copy
+	copyMarkerFiles sync.Map // has the paths of the files which say that this store is a copy
 
 	parts daemon.Closers // the servers and their connections, in the order of their start
 	locks daemon.Closers // of the folders, which are released after all parts have stopped

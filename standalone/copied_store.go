@@ -19,41 +19,51 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// noteCopy remembers whether the folder with the directory of a datanode is marked as a copy.
-func (c *Cluster) noteCopy(dir string) error {
-	note := filepath.Join(filepath.Dir(dir), disks.CopyFile)
-	_, err := os.Stat(note)
+// detectCopiedFolder checks whether a datanode lives in a data folder that was copied from another store, for example
+// for a test. Package disks puts a marker file into such a folder. The file's path is remembered for
+// isolateIfStoreIsCopy.
+func (c *Cluster) detectCopiedFolder(datanodeDir string) error {
+	dataFolder := filepath.Dir(datanodeDir)
+	markerFile := filepath.Join(dataFolder, disks.CopyFile)
+	_, err := os.Stat(markerFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err == nil {
-		c.copyNotes.Store(note, true)
+	if err != nil {
+		return err
 	}
-	return err
+	c.copyMarkerFiles.Store(markerFile, true)
+	return nil
 }
 
-// isolateCopy turns off the backup and the replication if the store is a copy, and has the status say so. Otherwise a
-// test with the copy would change the backup and the replicas of the original.
-func (c *Cluster) isolateCopy(cfg *gateway.Config) {
+// isolateIfStoreIsCopy turns off backup and replication in cfg if any data folder is marked as copied from another
+// store. A copy inherits the destinations of the original, so a test with the copy would change the original's backup
+// and replicas. The operator is told in the log and in the status.
+func (c *Cluster) isolateIfStoreIsCopy(cfg *gateway.Config) {
 	var markerFiles []string
-	for note := range c.copyNotes.Range {
-		markerFiles = append(markerFiles, note.(string))
+	for path := range c.copyMarkerFiles.Range {
+		markerFiles = append(markerFiles, path.(string))
 	}
 	if len(markerFiles) == 0 {
 		return
 	}
 	slices.Sort(markerFiles)
-	found := problems.Found{Kind: problems.StoreIsACopy, Items: markerFiles}
-	problem := found.Problem()
-	c.opts.Log.Warn().Strs("files", markerFiles).Msg(problem.Title + ". " + problem.Meaning + " " + problem.Action)
-	hasBackup := cfg.Backup.To != ""
+
+	hadBackup := cfg.Backup.To != ""
 	cfg.Backup.To = ""
 	cfg.WithoutReplication = true
+
+	finding := problems.Found{Kind: problems.StoreIsACopy, Items: markerFiles}
+	problem := finding.Problem()
+	c.opts.Log.Warn().Strs("files", markerFiles).Msg(problem.Title + ". " + problem.Meaning + " " + problem.Action)
+
+	// om drops a reported problem from the status after a few minutes, so the report has to be renewed.
 	c.background(func(ctx context.Context) {
-		for ctx.Err() == nil { // errors are left to the next round
-			targets, _ := c.client.ListTargets(ctx, client.BucketRef{})
-			if hasBackup || len(targets) > 0 { // otherwise the isolation has turned nothing off
-				_ = c.client.ReportProblems(ctx, "copy in "+markerFiles[0], []problems.Found{found})
+		var allBuckets client.BucketRef
+		for ctx.Err() == nil { // errors are ignored, because the next iteration tries again
+			targets, _ := c.client.ListTargets(ctx, allBuckets)
+			if hadBackup || len(targets) > 0 { // otherwise nothing was turned off, and there is no problem
+				_ = c.client.ReportProblems(ctx, "copy in "+markerFiles[0], []problems.Found{finding})
 			}
 			ticks.Sleep(ctx, noticeInterval)
 		}

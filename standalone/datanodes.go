@@ -34,7 +34,7 @@ func (c *Cluster) datanodeConfig(dir string, i int, own map[string]string) (data
 	cfg.Network = c.opts.Host.Network
 	cfg.Files = c.opts.Host.Files
 	cfg.BootID = c.opts.Host.BootID
-	cfg.Address = c.freePort()
+	cfg.Address = c.anyPortAddress()
 	cfg.Leader = c.om
 	cfg.Nodes = c.nodes
 	// The datanodes share the memory. There is one for each disk, or Options.Datanodes in a single folder.
@@ -45,7 +45,7 @@ func (c *Cluster) datanodeConfig(dir string, i int, own map[string]string) (data
 // openDatanode starts a datanode, which the servers of this process then call directly. name is for logs and metrics.
 func (c *Cluster) openDatanode(cfg datanode.Config, name string) (*datanode.Server, error) {
 	// If the folder is marked as a copy of a store, the gateway must later turn off backup and replication.
-	if err := c.noteCopy(cfg.Dirs[0]); err != nil {
+	if err := c.detectCopiedFolder(cfg.Dirs[0]); err != nil {
 		return nil, err
 	}
 	d, err := datanode.Open(cfg, c.om.heartbeats, c.log(name))
@@ -83,8 +83,8 @@ func (c *Cluster) countDatanodes(dir string, want int) (int, error) {
 	return max(n, want), nil
 }
 
-// waitDatanodes waits until om has heard from all datanodes that run.
-func (c *Cluster) waitDatanodes(ctx context.Context) error {
+// awaitDatanodeHeartbeats waits until om has heard from all datanodes that run.
+func (c *Cluster) awaitDatanodeHeartbeats(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for {
@@ -128,13 +128,17 @@ func (n *nodes) all() (list []namedNode) {
 	return list
 }
 
+// Node returns the means to read and write the blocks of a datanode. A datanode in this process is called directly,
+// without the network.
 func (n *nodes) Node(node *commonpb.Node) client.Blocks {
-	if b, ok := n.byID.Load(node.GetId()); ok {
-		return b.(namedNode).Server
+	if local, ok := n.byID.Load(node.GetId()); ok {
+		return local.(namedNode).Server
 	}
-	if b := n.backup.Load(); b != nil && node.GetId() == ompb.BackupNode {
-		return *b
+	// While a store is being restored, its backup poses as a datanode with a reserved id.
+	if backup := n.backup.Load(); backup != nil && node.GetId() == ompb.BackupNode {
+		return *backup
 	}
+	// In a cluster, this is a client for another machine. On a single server, it is a stub whose calls all fail.
 	return n.elsewhere.Node(node)
 }
 

@@ -40,7 +40,7 @@ type diskStore struct {
 	disksMu       ticks.Mutex             // held while datanodes or disks change; guards the rest
 	running       map[string]*diskServers // by path
 	seenPaths     []string                // paths in the order of their first use, which names their datanodes
-	triedReadOnly []*disks.Disk           // the read-only disks that tendReadOnly has seen
+	triedReadOnly []*disks.Disk           // the read-only disks that startOnReadOnlyDisks has tried
 }
 
 // diskServers are the datanodes of one disk. A disk has one datanode, unless its folder used to be a
@@ -63,18 +63,23 @@ func (s *diskStore) diskOptions() disks.Options {
 	}
 }
 
-// openSet locks the folders, identifies the disks by their labels, and gives each disk the key files.
-func (s *diskStore) openSet(ctx context.Context, o disks.Options) (err error) {
-	if s.set, err = disks.Open(ctx, o); err != nil {
+// openSet opens the disks, and initializes the diskStore so that datanodes can be started on them. The disks stay
+// locked until the store is closed.
+func (s *diskStore) openSet(ctx context.Context, opts disks.Options) (err error) {
+	if s.set, err = disks.Open(ctx, opts); err != nil {
 		return err
 	}
 	s.c.locks = append(s.c.locks, s.set.Close)
-	disk := s.set.MostFreeSpace("")
+
+	// The servers read the key files from DataDir. disks.Open has put them on every disk, so any working disk will do.
+	const avoidNoDisk = ""
+	disk := s.set.MostFreeSpace(avoidNoDisk)
 	if disk == nil {
 		return ozerr.New(ozerr.Unavailable, "all disks have failed during the start")
 	}
-	// Every disk has the key files, so any working disk can serve as the data directory from which they are read.
 	s.c.opts.DataDir = disk.Path
+
+	// Prepare for the datanodes, none of which is running yet.
 	s.reserve = s.c.opts.Conf.Size("hdds.datanode.volume.min.free.space")
 	s.running = map[string]*diskServers{}
 	return nil
@@ -105,26 +110,34 @@ func (s *diskStore) gatewayConfig() (gateway.Config, error) {
 	return cfg, nil
 }
 
-// awaitDatanodes waits until om has heard from the datanodes, except those that are much slower than the first.
+// awaitDatanodes waits until the datanodes can take data. First they have to open their disks, and then om has to
+// receive a heartbeat from each datanode that has succeeded.
 func (s *diskStore) awaitDatanodes(ctx context.Context) error {
-	var firstReady time.Time
-	for {
-		if !ticks.Sleep(ctx, 2*time.Millisecond) {
-			return ctx.Err()
-		}
-		if firstReady.IsZero() && s.c.Datanodes() > 0 {
-			firstReady = time.Now()
-		}
-		hasWaitedEnough := !firstReady.IsZero() && time.Since(firstReady) >= slowStart
-		if hasWaitedEnough || !s.isAnyDatanodeStarting() {
-			break
-		}
+	if err := s.awaitDatanodesOpened(ctx); err != nil {
+		return err
 	}
-	if s.c.Datanodes() == 0 {
+	if numOpen := s.c.Datanodes(); numOpen == 0 {
 		return ozerr.New(ozerr.Unavailable, "no disk can be used: %s",
 			strings.Join(troubles(s.set.Status().Disks), "; "))
 	}
-	return s.c.waitDatanodes(ctx)
+	return s.c.awaitDatanodeHeartbeats(ctx)
+}
+
+// awaitDatanodesOpened waits until every datanode has either opened its disk or failed. One slow disk must not hold up
+// the store, so once the first datanode is open, the wait for the rest is limited to slowStart. Stragglers join later.
+func (s *diskStore) awaitDatanodesOpened(ctx context.Context) error {
+	const pollInterval = 2 * time.Millisecond
+	var firstOpenedAt time.Time
+	for ticks.Sleep(ctx, pollInterval) {
+		if firstOpenedAt.IsZero() && s.c.Datanodes() > 0 { // Datanodes counts only the open ones
+			firstOpenedAt = time.Now()
+		}
+		hasWaitedEnough := !firstOpenedAt.IsZero() && time.Since(firstOpenedAt) >= slowStart
+		if hasWaitedEnough || !s.isAnyDatanodeStarting() {
+			return nil
+		}
+	}
+	return ctx.Err()
 }
 
 func (s *diskStore) isAnyDatanodeStarting() bool {
@@ -167,56 +180,91 @@ func (s *diskStore) reconcileDatanodes() {
 	}
 }
 
-// startOn starts the datanodes of a disk in the background.
-func (s *diskStore) startOn(d *disks.Disk, readOnly bool) {
-	// A path keeps its position in this list, so its datanode has the same name in logs after a disk swap.
-	if !slices.Contains(s.seenPaths, d.Path) {
-		s.seenPaths = append(s.seenPaths, d.Path)
+// startOn starts the datanodes of a disk in the background, and registers them in s.running. readOnly says that the
+// disk is already known to refuse writes.
+func (s *diskStore) startOn(disk *disks.Disk, readOnly bool) {
+	logName := s.datanodeNameFor(disk.Path)
+
+	// A datanode gets separate signals for "stop" and "your disk has failed". They differ for a disk that has only
+	// turned read-only: superviseDatanode then keeps the datanode serving reads until the stop.
+	untilStopped, stop := context.WithCancel(context.Background())
+	untilDiskFails, signalDiskFailure := context.WithCancel(untilStopped)
+	servers := &diskServers{
+		disk:       disk,
+		readOnly:   readOnly,
+		stop:       stop,
+		diskFailed: signalDiskFailure,
+		started:    make(chan struct{}),
+		closed:     make(chan struct{}),
 	}
-	// stop ends the datanodes in any case. diskFailed ends them too, unless the disk is only read-only.
-	ctx, stop := context.WithCancel(context.Background())
-	untilDiskFails, diskFailed := context.WithCancel(ctx)
-	servers := &diskServers{disk: d, readOnly: readOnly, stop: stop, diskFailed: diskFailed,
-		started: make(chan struct{}), closed: make(chan struct{})}
-	s.running[d.Path] = servers
-	name := datanodeName(slices.Index(s.seenPaths, d.Path) + 1)
-	go s.runDatanodes(ctx, untilDiskFails, servers, name) // stopDatanodes waits for it, through servers.closed
+	s.running[disk.Path] = servers
+	go s.runDatanodes(untilStopped, untilDiskFails, servers, logName) // stopDatanodes waits for servers.closed
 }
 
-// runDatanodes runs the datanodes of a disk. The context untilDiskFails ends when the disk fails, and that stops them.
-// If the disk has only become read-only, they serve reads until ctx ends. If a datanode fails, the disk is marked as
-// failed.
-func (s *diskStore) runDatanodes(ctx, untilDiskFails context.Context, servers *diskServers, name string) {
-	// The deferred calls run backwards: report the start, wait until all datanodes have stopped, and report that.
-	defer close(servers.closed)
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer close(servers.started)
-	n, err := s.c.countDatanodes(servers.disk.Path, 1) // one, unless the folder was once a store with more
-	for i := 1; i <= n && err == nil; i++ {
-		var d *datanode.Server
-		if d, err = s.openDatanode(servers, i, name); err != nil {
-			break
-		}
-		servers.nodes = append(servers.nodes, d.ID())
-		running.Go(func() {
-			select {
-			case err := <-d.Failed():
-				servers.disk.Fail(err)
-			case <-untilDiskFails.Done():
-			}
-			s.serveReads(ctx, servers.disk, d) // returns at once unless the disk is read-only
-			if err := s.c.closeDatanode(d); err != nil && servers.disk.Ended() == nil {
-				s.c.opts.Log.Error().Err(err).Str("folder", servers.disk.Path).Msg("could not close the datanode")
-			}
-		})
+// datanodeNameFor returns the name that the datanode at a path has in logs and metrics, such as "datanode-3". Paths are
+// numbered in the order of their first use, so the name survives a swap of the disk.
+func (s *diskStore) datanodeNameFor(path string) string {
+	if !slices.Contains(s.seenPaths, path) {
+		s.seenPaths = append(s.seenPaths, path)
 	}
+	return datanodeName(slices.Index(s.seenPaths, path) + 1)
+}
+
+// runDatanodes opens the datanodes of one disk, and returns when they have all stopped. If a datanode cannot be opened,
+// the whole disk is marked as failed. The two contexts are for superviseDatanode, which decides when a datanode stops.
+func (s *diskStore) runDatanodes(untilStopped, untilDiskFails context.Context, servers *diskServers, logName string) {
+	var supervisors sync.WaitGroup
+	err := s.openEachDatanode(servers, logName, func(node *datanode.Server) {
+		servers.nodes = append(servers.nodes, node.ID())
+		supervisors.Go(func() { s.superviseDatanode(untilStopped, untilDiskFails, servers.disk, node) })
+	})
 	if err != nil {
-		servers.nodes = nil
+		servers.nodes = nil // an incomplete list must not be recorded
 		servers.disk.Fail(err)
+		if servers.readOnly { // such a disk counts as failed already, so Fail does not report this error
+			s.c.opts.Log.Error().Err(err).Str("folder", servers.disk.Path).Msg("could not read the read-only disk")
+		}
 	}
-	if err != nil && servers.readOnly {
-		s.c.opts.Log.Error().Err(err).Str("folder", servers.disk.Path).Msg("could not read the read-only disk")
+	close(servers.started)
+
+	supervisors.Wait()
+	close(servers.closed)
+}
+
+// openEachDatanode opens the datanodes of a disk in turn, and passes each to onOpened. It stops at the first error. A
+// disk has one datanode, unless its folder used to be a whole store with several.
+func (s *diskStore) openEachDatanode(servers *diskServers, logName string, onOpened func(*datanode.Server)) error {
+	const atLeast = 1
+	count, err := s.c.countDatanodes(servers.disk.Path, atLeast)
+	if err != nil {
+		return err
+	}
+	for i := 1; i <= count; i++ {
+		node, err := s.openDatanode(servers, i, logName)
+		if err != nil {
+			return err
+		}
+		onOpened(node)
+	}
+	return nil
+}
+
+// superviseDatanode waits until a datanode or its disk fails, or the datanode is told to stop, and then closes the
+// datanode. untilDiskFails is derived from untilStopped, so it also ends at a stop.
+func (s *diskStore) superviseDatanode(untilStopped, untilDiskFails context.Context, disk *disks.Disk,
+	node *datanode.Server) {
+	select {
+	case err := <-node.Failed():
+		disk.Fail(err)
+	case <-untilDiskFails.Done():
+	}
+
+	// A disk that has only turned read-only can still deliver its data. For any other disk, this returns at once.
+	s.serveReads(untilStopped, disk, node)
+
+	err := s.c.closeDatanode(node)
+	if err != nil && disk.Ended() == nil { // on a disk that has failed, an error is to be expected
+		s.c.opts.Log.Error().Err(err).Str("folder", disk.Path).Msg("could not close the datanode")
 	}
 }
 

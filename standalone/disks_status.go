@@ -40,7 +40,7 @@ func (s *severalDisks) statusOrOutage(ctx context.Context) *ompb.ClusterStatus {
 
 // askForStatus returns om's status with the disks added, or only the status of the disks if om is known to be down.
 func (s *severalDisks) askForStatus(ctx context.Context, req *ompb.Request) (*ompb.ClusterStatus, error) {
-	if down := s.om.trouble(); down != nil {
+	if down := s.om.whyDown(); down != nil {
 		return s.statusWithoutOM(down), nil
 	}
 	resp, err := s.om.Submit(ctx, req)
@@ -58,27 +58,32 @@ func (s *severalDisks) statusWithoutOM(why error) *ompb.ClusterStatus {
 	return s.withDisks(&ompb.ClusterStatus{Safety: safety.Unknown()}, nil, why)
 }
 
-// withDisks adds the disks and their problems to a status. down is why om does not answer, or nil.
-func (s *severalDisks) withDisks(st *ompb.ClusterStatus, nodes []client.NodeInfo, down error) *ompb.ClusterStatus {
-	st.Notes = append(st.Notes, s.om.restarts.notes()...)
-	now := s.set.Status()
-	if st.Use != nil {
-		st.Use.Metadata += now.JournalBytes
+// withDisks completes om's status with what only this process knows: the disks and their problems, the size of the
+// journal, and om's restarts. It modifies status and returns it. whyOMDown is nil if om answers.
+func (s *severalDisks) withDisks(status *ompb.ClusterStatus, nodes []client.NodeInfo,
+	whyOMDown error) *ompb.ClusterStatus {
+	status.Notes = append(status.Notes, s.om.restarts.notes()...)
+	diskStatus := s.set.Status()
+	if status.Use != nil {
+		status.Use.Metadata += diskStatus.JournalBytes
 	}
-	for _, d := range now.Disks {
-		st.Disks = append(st.Disks, describeDisk(d, nodes))
+	for _, disk := range diskStatus.Disks {
+		status.Disks = append(status.Disks, describeDisk(disk, nodes))
 	}
-	ofDisks := s.problems(now, st.Disks, rebuildingPaths(now, nodes),
-		omCondition{down: down, displaced: s.om.displaced()})
-	st.Disks = withNeededDisks(st.Disks, now, nodes)
-	for _, found := range ofDisks {
-		st.Problems = append(st.Problems, found.Problem())
+
+	rebuilding := rebuildingPaths(diskStatus, nodes)
+	om := omCondition{down: whyOMDown, outsideTablesDir: s.om.displaced()}
+	for _, finding := range s.problems(diskStatus, status.Disks, rebuilding, om) {
+		status.Problems = append(status.Problems, finding.Problem())
 	}
-	for _, w := range st.Work {
-		nameDisks(w, now)
+	status.Problems = problems.Arrange(status.Problems...)
+
+	// Former disks are added only now, because s.problems needs status.Disks to match diskStatus.Disks one to one.
+	status.Disks = showFormerDisksAsLeaving(status.Disks, diskStatus, nodes)
+	for _, backgroundWork := range status.Work {
+		nameDisks(backgroundWork, diskStatus)
 	}
-	st.Problems = problems.Arrange(st.Problems...)
-	return st
+	return status
 }
 
 // nameDisks makes a report of om's background work show the path of each datanode's disk. om itself knows no path of a
@@ -160,71 +165,99 @@ func rebuildingPaths(now disks.Status, nodes []client.NodeInfo) (paths []string)
 
 // omCondition is what the problems of the disks say about the om on this machine.
 type omCondition struct {
-	down      error // why om does not answer, if the store depends on this om
-	displaced bool  // om works outside the folder that the user has chosen with Options.TablesDir
+	down             error // why om does not answer, if the store depends on this om
+	outsideTablesDir bool  // om works outside the folder that the user has chosen with Options.TablesDir
 }
 
-// itemsByState describes the disks for the items of problems. list describes now.Disks, in the same order.
-func itemsByState(now disks.Status, list []*ompb.StoreDisk) map[string][]string {
-	items := map[string][]string{}
-	for i, d := range list {
-		if d.Reason == "" { // the disk works
-			items[d.State] = append(items[d.State], d.Path)
-		} else if sharesPath(now.Disks[i], now.Disks) { // the path would be ambiguous in the advised command
-			items[d.State] = append(items[d.State], fmt.Sprintf("%s (use this id as OLD), last seen at %s: %s",
-				d.Id, d.Path, d.Reason))
-		} else if !now.Disks[i].Removed() { // a disk that was removed on purpose is no problem
-			items[d.State] = append(items[d.State], d.Path+": "+d.Reason)
+// diskLinesByState returns a line of text for each disk, such as "/mnt/a: input/output error", for use in problem
+// reports. The lines are grouped by the state of the disk, such as client.DiskLost.
+//
+// descriptions[i] must be the result of describeDisk for status.Disks[i].
+func diskLinesByState(status disks.Status, descriptions []*ompb.StoreDisk) map[string][]string {
+	lines := map[string][]string{}
+	for i, disk := range descriptions {
+		info := status.Disks[i]
+		var line string
+		switch {
+		case disk.Reason == "": // the disk works
+			line = disk.Path
+		case sharesPath(info, status.Disks):
+			// The report will advise "ozone admin disk replace OLD NEW". OLD is normally a path, but this path is
+			// ambiguous.
+			line = fmt.Sprintf("%s (use this id as OLD), last seen at %s: %s", disk.Id, disk.Path, disk.Reason)
+		case info.Removed():
+			continue // a disk that was removed on purpose is no problem
+		default:
+			line = disk.Path + ": " + disk.Reason
 		}
+		lines[disk.State] = append(lines[disk.State], line)
 	}
-	return items
+	return lines
 }
 
-// problems returns the problems of the disks. list describes current.Disks, in the same order. filling has the paths of
-// the disks whose data are being rebuilt.
-func (s *diskStore) problems(current disks.Status, list []*ompb.StoreDisk, filling []string,
+// problems returns what "ozone admin status" should report about this machine's disks, its om and its journal.
+//
+// descriptions[i] must describe status.Disks[i]. rebuilding has the paths of the disks whose data om is rebuilding.
+func (s *diskStore) problems(status disks.Status, descriptions []*ompb.StoreDisk, rebuilding []string,
 	om omCondition) []problems.Found {
-	items := itemsByState(current, list)
-	lost := problems.Found{Kind: problems.TooManyDisksLost, Items: items[client.DiskLost]}
-	for _, d := range list {
-		if d.State == client.DiskLost {
-			lost.Hosts = append(lost.Hosts, d.Path)
-		}
+	lines := diskLinesByState(status, descriptions)
+	candidates := []problems.Found{
+		lostDisksProblem(status, descriptions, lines[client.DiskLost]),
+		{Kind: problems.DisksRebuilding, Items: rebuilding, Hosts: rebuilding}, // within one server, Hosts are disks
+		{Kind: problems.FoldersUnused, Items: lines[client.DiskUnused]},
+		{Kind: problems.DisksLeaving, Items: lines[client.DiskLeaving]},
+		{Kind: problems.DisksNotNamed, Items: status.HardToFind},
 	}
-	if len(lost.Items) <= current.ToleratedLosses { // the store survives this many losses, so the problem is milder
-		lost.Kind = problems.DisksLost
-		lost.Then = adviceForReadOnlyMirror(current)
-	}
-	all := []problems.Found{
-		lost,
-		{Kind: problems.DisksRebuilding, Items: filling, Hosts: filling},
-		{Kind: problems.FoldersUnused, Items: items[client.DiskUnused]},
-		{Kind: problems.DisksLeaving, Items: items[client.DiskLeaving]},
-		{Kind: problems.DisksNotNamed, Items: current.Unnamed},
-	}
-	all = slices.DeleteFunc(all, func(found problems.Found) bool { return len(found.Items) == 0 })
+	affectsNoDisk := func(candidate problems.Found) bool { return len(candidate.Items) == 0 }
+	findings := slices.DeleteFunc(candidates, affectsNoDisk)
+
 	if om.down != nil {
-		all = append(all, problems.Found{
+		findings = append(findings, problems.Found{
 			Kind:   problems.MetadataUnavailable,
 			Detail: fmt.Sprintf("The reason: %v.", om.down),
-			First:  s.adviceForFullDisks(current),
+			First:  s.adviceForFullDisks(status), // shown before the standard advice
 		})
 	}
-	if om.displaced {
-		all = append(all, problems.Found{Kind: problems.TablesDisplaced, Items: []string{s.c.opts.TablesDir}})
+	if om.outsideTablesDir { // om's database is not in the folder that the user has chosen for it
+		findings = append(findings, problems.Found{Kind: problems.TablesDisplaced, Items: []string{s.c.opts.TablesDir}})
 	}
-	working := slices.Concat(items[client.DiskOK], items[client.DiskLeaving])
-	return append(all, current.JournalProblems(working)...)
+
+	workingPaths := slices.Concat(lines[client.DiskOK], lines[client.DiskLeaving])
+	return append(findings, status.JournalProblems(workingPaths)...)
 }
 
-// adviceForReadOnlyMirror says how to swap a read-only disk of two, which cannot be unmounted while the server reads
-// it. The other disk starts alone only if the store has gone on writing with it.
-func adviceForReadOnlyMirror(now disks.Status) string {
-	memberDisks := slices.DeleteFunc(slices.Clone(now.Disks), func(d disks.Info) bool { return d.ID == "" })
-	isReadOnly := func(d disks.Info) bool { return errors.Is(d.Trouble, syscall.EROFS) }
-	isMirror := len(memberDisks) == 2 && now.ToleratedLosses == 1
-	writesToOtherDisk := now.Stuck == nil && slices.ContainsFunc(memberDisks, isReadOnly)
-	if !isMirror || !writesToOtherDisk {
+// lostDisksProblem builds the report about lost disks, from a line of text for each. Its kind depends on whether the
+// store can survive that many losses.
+func lostDisksProblem(status disks.Status, allDisks []*ompb.StoreDisk, lostLines []string) problems.Found {
+	var lostPaths []string
+	for _, disk := range allDisks {
+		if disk.State == client.DiskLost {
+			lostPaths = append(lostPaths, disk.Path)
+		}
+	}
+
+	// Hosts says which parts of the store are affected. Within one server, those are disks rather than machines.
+	if len(lostLines) > status.ToleratedLosses {
+		return problems.Found{Kind: problems.TooManyDisksLost, Items: lostLines, Hosts: lostPaths}
+	}
+	extraAdvice := adviceForReadOnlyMirror(status) // "" unless one of only two disks has turned read-only
+	return problems.Found{Kind: problems.DisksLost, Items: lostLines, Hosts: lostPaths, Then: extraAdvice}
+}
+
+// adviceForReadOnlyMirror tells the operator how to swap the bad disk when a store has two mirrored disks and one has
+// turned read-only. In any other situation it returns "".
+func adviceForReadOnlyMirror(status disks.Status) string {
+	isUnusedFolder := func(disk disks.Info) bool { return disk.ID == "" }
+	memberDisks := slices.DeleteFunc(slices.Clone(status.Disks), isUnusedFolder)
+	isMirror := len(memberDisks) == 2 && status.ToleratedLosses == 1
+	isReadOnly := func(disk disks.Info) bool { return errors.Is(disk.Trouble, syscall.EROFS) }
+	if !isMirror || !slices.ContainsFunc(memberDisks, isReadOnly) {
+		return ""
+	}
+
+	// The advice involves a restart with only the good disk. That works only if the store has already switched to
+	// writing to that disk alone. If writes are blocked, it has not.
+	if writesAreBlocked := status.Stuck != nil; writesAreBlocked {
 		return ""
 	}
 	return "A read-only disk cannot be unmounted while the server reads it. Without a free drive bay, wait " +

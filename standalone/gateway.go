@@ -47,15 +47,18 @@ func (c *Cluster) localPeers() gateway.Peers {
 	}
 }
 
-// openGateway starts the backup and S3, and then announces the store.
+// openGateway starts the gateway, which serves S3 and also runs the backup and the replication. It then announces the
+// store, so that commands on this machine can find it.
 func (c *Cluster) openGateway(cfg gateway.Config, peers gateway.Peers) (err error) {
-	c.isolateCopy(&cfg)
+	// A store that runs on copied folders must not write to the backup and the replicas of the original.
+	c.isolateIfStoreIsCopy(&cfg)
 	if c.s3g, err = gateway.Start(cfg, peers, c.log("s3g")); err != nil {
 		return err
 	}
 	c.onClose(c.s3g.Close)
-	withdraw := c.announce(cfg.AdminKey, c.Endpoint())
-	c.onClose(withdraw)
+
+	withdrawAnnouncement := c.announce(cfg.AdminKey, c.Endpoint())
+	c.onClose(withdrawAnnouncement)
 	return nil
 }
 

@@ -46,19 +46,24 @@ type journalOM struct {
 	tables         tablesLocation
 }
 
-// startJournalOM starts om and waits until it is ready, or has failed with both its existing and rebuilt tables.
-func startJournalOM(ctx context.Context, c *Cluster, set *disks.Set, key []byte) (p *journalOM, err error) {
-	p = &journalOM{c: c, set: set, log: c.log("om"), began: time.Now(), conns: map[net.Conn]bool{}}
-	// The address "om" is a placeholder, because p.dial connects to whichever om runs at the time.
-	p.client, err = omclient.New([]string{"om"}, omclient.Options{RPC: rpc.ClientOptions{Key: key, Dial: p.dial},
-		Progress: set.SlowProgress, Log: c.log("client")})
+// startJournalOM starts om as a child process that is restarted whenever it exits, and waits until om is ready for the
+// first time. It fails if keepRunning gives up before that.
+func startJournalOM(ctx context.Context, c *Cluster, set *disks.Set, adminKey []byte) (om *journalOM, err error) {
+	om = &journalOM{c: c, set: set, log: c.log("om"), began: time.Now(), conns: map[net.Conn]bool{}}
+	// The address "om" is a placeholder, because om.dial connects to whichever process runs at the time.
+	om.client, err = omclient.New([]string{"om"}, omclient.Options{
+		RPC:      rpc.ClientOptions{Key: adminKey, Dial: om.dial},
+		Progress: set.SlowProgress,
+		Log:      c.log("client"),
+	})
 	if err != nil {
 		return nil, err
 	}
-	c.awaitMetadataFolder(ctx)
+
+	c.awaitMetadataFolder(ctx) // its disk may be mounted late
 	started := make(chan error, 1)
-	c.background(func(ctx context.Context) { p.keepRunning(ctx, started) })
-	c.onClose(p.client.Close)
+	c.background(func(ctx context.Context) { om.keepRunning(ctx, started) })
+	c.onClose(om.client.Close)
 	select {
 	case err = <-started:
 	case <-ctx.Done():
@@ -67,60 +72,92 @@ func startJournalOM(ctx context.Context, c *Cluster, set *disks.Set, key []byte)
 	if err != nil {
 		return nil, err
 	}
-	group, err := p.Submit(ctx, ompb.New(&ompb.GetGroup{})) // waits for the next om if this one has failed already
-	cluster := group.GetGroup().GetClusterId()              // "" without a response
-	p.client.Join(cluster)                                  // from now on, the client accepts only this cluster
-	return p, err
+
+	// Ask om for its cluster id, and have the client accept no other cluster from now on. If om has already exited
+	// again, Submit waits for its successor. After an error the id is empty, which is harmless: the startup fails.
+	resp, err := om.Submit(ctx, ompb.New(&ompb.GetGroup{}))
+	om.client.Join(resp.GetGroup().GetClusterId())
+	return om, err
 }
 
-// keepRunning restarts om whenever it exits, until ctx is done. After the first failure, om reuses its tables if their
-// disk works. After further failures, the tables are rebuilt, on another disk if possible. started gets nil when the
-// first om is ready, or the error if the start is given up.
+// How keepRunning escalates when om fails several times in a row.
+const (
+	failuresUntilRebuild = 2                        // from here on, chooseLocation does not reuse the tables
+	maxStartupFailures   = failuresUntilRebuild + 1 // rebuilt tables have not helped either
+)
+
+// keepRunning runs om, and restarts it whenever it exits, until ctx is done. If om keeps failing, chooseLocation has
+// its tables (its database) rebuilt from the journal, on another disk if possible.
+//
+// started receives nil when om is ready for the first time, or an error if keepRunning gives up before that.
 func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
-	var tables tablesLocation
-	var wasReady atomic.Bool
-	reportReady := sync.OnceFunc(func() {
-		wasReady.Store(true)
+	var hasBeenReady atomic.Bool
+	onReady := sync.OnceFunc(func() {
+		hasBeenReady.Store(true)
 		started <- nil
 	})
-	failures := 0 // in a row
+
+	var tables tablesLocation
+	var failuresInARow int
 	var pause time.Duration
 	for ticks.Sleep(ctx, pause) {
 		began := time.Now()
 		var err error
-		if tables, err = p.chooseLocation(ctx, tables, failures); err == nil {
-			err = p.run(ctx, tables, reportReady)
+		if tables, err = p.chooseLocation(ctx, tables, failuresInARow); err == nil {
+			err = p.run(ctx, tables, onReady) // returns when om has exited
 		}
-		if time.Since(began) > longestPause && wasReady.Load() {
-			failures = 0
-		}
-		failures++
-		if errors.Is(err, errTablesFull) || errors.Is(err, errDiskLeaves) {
-			failures = max(failures, 2) // skip the second try with the same tables
-		}
-		isRefused := errors.Is(err, ErrMetadataRefused)
-		if isRefused {
-			err = ozerr.New(ozerr.Unavailable, "the metadata is older than the data: %v. Mount the disks with the "+
-				`newer metadata. If they are lost for good, see "Too many disks are lost" in docs/guides/disks.md`, err)
-			p.c.fail(err)
-		}
-		isHopeless := isRefused || failures > 2 // two tries with the same tables, and one with rebuilt ones
-		switch {
-		case ctx.Err() != nil:
+		isStartingUp := !hasBeenReady.Load()
+
+		if errors.Is(err, ErrMetadataRefused) { // no restart can help, so the whole server fails
+			fatal := errMetadataTooOld(err)
+			p.c.fail(fatal)
+			if ctx.Err() == nil && isStartingUp {
+				started <- fatal
+			}
 			return
-		case !wasReady.Load() && isHopeless:
+		}
+		if ctx.Err() != nil {
+			return
+		}
+
+		if !isStartingUp && time.Since(began) > longestPause {
+			failuresInARow = 0 // om has run for a good while, so earlier failures no longer count
+		}
+		failuresInARow = countOMFailure(failuresInARow, err)
+		if isStartingUp && failuresInARow >= maxStartupFailures {
 			started <- err
 			return
-		case isRefused:
-			return
-		case errors.Is(err, errDiskLeaves): // the operator has asked for that
-			p.log.Info().Str("folder", tables.dir).Msg(err.Error())
-			pause = 0
-		default:
-			p.restarts.add(err)
-			pause = pauseAfterFailure(p.log, err, tables.dir, failures)
 		}
+		pause = p.reportExit(err, tables, failuresInARow)
 	}
+}
+
+// countOMFailure returns the new number of consecutive failures after om has exited with exitErr.
+//
+// After a first failure, om is normally retried with the same tables. That is pointless if their disk is full or is
+// being removed. The count then jumps ahead to the value at which the tables are rebuilt elsewhere.
+func countOMFailure(earlierFailures int, exitErr error) int {
+	failures := earlierFailures + 1
+	if errors.Is(exitErr, errTablesFull) || errors.Is(exitErr, errDiskLeaves) {
+		return max(failures, failuresUntilRebuild)
+	}
+	return failures
+}
+
+// reportExit logs why om has exited, and returns how long to wait before the restart.
+func (p *journalOM) reportExit(exitErr error, tables tablesLocation, failuresInARow int) (pause time.Duration) {
+	if errors.Is(exitErr, errDiskLeaves) { // not a fault: the operator is removing om's disk
+		p.log.Info().Str("folder", tables.dir).Msg(exitErr.Error())
+		return 0
+	}
+	p.restarts.add(exitErr) // for "ozone admin status"
+	return pauseAfterFailure(p.log, exitErr, tables.dir, failuresInARow)
+}
+
+// errMetadataTooOld adds advice for the operator to om's refusal to run with outdated metadata.
+func errMetadataTooOld(refusal error) error {
+	return ozerr.New(ozerr.Unavailable, "the metadata is older than the data: %v. Mount the disks with the "+
+		`newer metadata. If they are lost for good, see "Too many disks are lost" in docs/guides/disks.md`, refusal)
 }
 
 // run runs one om until it exits, its disk fails, or ctx is done. It calls report when om is ready.
@@ -138,54 +175,63 @@ func (p *journalOM) run(ctx context.Context, tables tablesLocation, report func(
 	return superviseOM(ctx, process, func(ctx context.Context) error { return p.watchDisk(ctx, tables) })
 }
 
-// settings returns the settings of an om with its tables at a location. om reads its key files from the same disk,
-// unless the tables are in Options.TablesDir, which has no keys.
+// settings returns the configuration for an om process that keeps its tables (its database) at the given location.
 func (p *journalOM) settings(tables tablesLocation) (*conf.Config, error) {
-	keyDisk := p.set.MostFreeSpace("")
-	if keyDisk == nil {
+	const avoidNoDisk = ""
+	anyWorkingDisk := p.set.MostFreeSpace(avoidNoDisk)
+	if anyWorkingDisk == nil {
 		return nil, errNoDisk
 	}
-	if tables.disk.ID() != "" { // a disk of the store; Options.TablesDir has no id
-		keyDisk = tables.disk
+
+	// Every data disk has the key files, so om normally reads them from the disk with its tables. But the user can give
+	// the tables a separate folder (Options.TablesDir), which has neither key files nor a disk id.
+	keyDisk := tables.disk
+	if keyDisk.ID() == "" {
+		keyDisk = anyWorkingDisk
 	}
 	settings, err := p.c.omSettings(tables.dir, keyDisk.Path, map[string]string{
 		"ozone.om.s3.secret.key.file": filepath.Join(keyDisk.Path, disks.SecretKey),
 		"mini.om.encoding.default":    p.c.scheme(),
-		"mini.log.level":              "error",
+		"mini.log.level":              "error", // om need not repeat this server's warnings about the settings
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	// om gets a free port, because this process listens at the configured address and passes the requests on.
-	err = settings.Set(omAddressKey, p.c.freePort(), "local")
+	err = settings.Set(omAddressKey, p.c.anyPortAddress(), "local")
 	return settings, err
 }
 
-// connect serves the journal to a new om process over its links. When that om says that it is ready, its tables are
-// recorded in the labels, it gets the clients' requests, and onReady is called. After disconnect, the om gets no
-// requests and cannot write.
+// connect lets a newly launched om process read and write the journal over links, the sockets that it shares with this
+// process. When that om reports that it is ready, connect routes the clients' requests to it, and calls onReady.
+//
+// After disconnect has returned, the om gets no more requests, and cannot write to the journal.
 func (p *journalOM) connect(links []net.Conn, tables tablesLocation, onReady func()) (disconnect func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	var serving sync.WaitGroup
-	disconnect = func() {
-		cancel()
-		serving.Wait()
-		p.switchTo("", "", tables) // no address, until the next om is ready
-	}
-	handleReady := func(address, pages string) error {
+	handleReady := func(rpcAddress, webAddress string) error {
+		// om's database is complete now. Record its folder on the disks, so that the next startup reuses the folder,
+		// and dropOldTables spares it.
 		if err := p.set.SetTables(ctx, filepath.Base(tables.dir)); err != nil {
 			return err
 		}
-		p.switchTo(address, pages, tables)
+		p.switchTo(rpcAddress, webAddress, tables)
 		p.dropOldTables(tables)
 		onReady()
 		return nil
 	}
+
+	var serving sync.WaitGroup
 	for _, conn := range links {
-		context.AfterFunc(ctx, func() { _ = conn.Close() })
+		context.AfterFunc(ctx, func() { _ = conn.Close() }) // makes serveJournal return
 		serving.Go(func() { serveJournal(conn, p.set.Journal(ctx), p.set, handleReady) })
 	}
-	return disconnect
+
+	return func() {
+		cancel()
+		serving.Wait()
+		p.switchTo("", "", tables) // no addresses until the next om is ready
+	}
 }
 
 // switchTo sends all further requests to the om at an address. It closes the connections to the previous
@@ -224,27 +270,34 @@ func (p *journalOM) dial(ctx context.Context, _ string) (net.Conn, error) {
 	return conn, nil
 }
 
-// Submit sends a request to om, and repeats it while om is replaced.
+// Submit sends a request to om, and notes a success for the code that watches the health of om and its disk.
 func (p *journalOM) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
-	resp, err := p.client.Submit(ctx, req)
-	if err == nil && req.Operation().GetKind() == ompb.Operation_READ {
+	resp, err := p.client.Submit(ctx, req) // retries while om is being restarted
+	if err != nil {
+		return resp, err
+	}
+
+	switch req.Operation().GetKind() {
+	case ompb.Operation_READ:
+		// The server sends a read every few seconds, so the answers serve as om's heartbeat.
 		p.answered.Store(int64(time.Since(p.began)))
-	} else if err == nil && req.Operation().GetKind() == ompb.Operation_CHANGE {
+	case ompb.Operation_CHANGE:
+		// om has written to its disk, which tells watchDisk that the disk has not spun down.
 		p.changed.Store(true)
 	}
-	return resp, err
+	return resp, nil
 }
 
-// quiet returns the time since om last answered a read.
-func (p *journalOM) quiet() time.Duration {
+// sinceLastAnswer returns the time since om last answered a read.
+func (p *journalOM) sinceLastAnswer() time.Duration {
 	return time.Since(p.began) - time.Duration(p.answered.Load())
 }
 
-// trouble returns why om does not answer, nil if it does.
-func (p *journalOM) trouble() error {
+// whyDown returns why om does not answer, nil if it does.
+func (p *journalOM) whyDown() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch quiet := p.quiet(); {
+	switch quiet := p.sinceLastAnswer(); {
 	case p.address == "":
 		return errStarting
 	case quiet > silence:

@@ -55,25 +55,28 @@ func (f *oneFolder) updateKeyCopies(inUse *sse.Keyring) {
 	}
 }
 
-// updateKeyCopy makes spare a copy of the key file at path, or deletes it if the operator has moved the key elsewhere.
-//
-// Only master keys need more care: om refuses a wrong secret key, and no data depends on the admin key.
-func (f *oneFolder) updateKeyCopy(path, spare string, inUse *sse.Keyring) error {
-	if filepath.Base(path) == disks.SSEKey {
-		return f.updateMasterKeyCopy(path, inUse)
+// updateKeyCopy brings the spare copy of a key file up to date. If the operator has moved the key file out of the
+// folder, the copy is deleted too.
+func (f *oneFolder) updateKeyCopy(keyPath, sparePath string, masterKeysInUse *sse.Keyring) error {
+	// Losing a master key makes encrypted objects unreadable, so that copy is never blindly overwritten or deleted.
+	if filepath.Base(keyPath) == disks.SSEKey {
+		return f.updateMasterKeyCopy(keyPath, masterKeysInUse)
 	}
-	if isMovedAway(path) {
-		return os.RemoveAll(spare)
+
+	// The copies of the other two keys can simply follow the original: om would have refused a wrong secret key, and no
+	// data depends on the admin key.
+	if isMovedAway(keyPath) {
+		return os.RemoveAll(sparePath)
 	}
-	content, err := keyfile.Read(path)
+	key, err := keyfile.Read(keyPath)
 	if err != nil {
 		return err
 	}
-	old, _ := keyfile.Read(spare) // a damaged copy is replaced
-	if bytes.Equal(old, content) {
+	spareKey, _ := keyfile.Read(sparePath) // a missing or damaged copy is replaced
+	if bytes.Equal(spareKey, key) {
 		return nil
 	}
-	return atomicfile.ReplaceFile(spare, content, atomicfile.Sync)
+	return atomicfile.ReplaceFile(sparePath, key, atomicfile.Sync)
 }
 
 // updateMasterKeyCopy updates the spare copy of the master keys from the file at path. If the operator has moved the

@@ -58,19 +58,23 @@ func (c *Cluster) checkSSEKey(hasFile func(name string) bool) error {
 		filepath.Join(c.Folders()[0], disks.SSEKey), disks.KeyCopy(disks.SSEKey), strings.Join(markerFiles, " "))
 }
 
-// checkConfiguredSSEKeys returns an error if the store's own key file has a key that the configured keys lack.
-// Configured keys take the place of that file. So objects with the missing key could not be read, and the backup would
-// lose the key.
+// checkConfiguredSSEKeys checks that master keys from the settings include every key in the store's own key file.
+// Configured keys are used instead of that file. If they lacked one of its keys, the objects encrypted with that key
+// could not be read, and the backup would lose the key.
 func (c *Cluster) checkConfiguredSSEKeys(configured *sse.Keyring) error {
 	if !c.sseKeyConfigured() {
 		return nil
 	}
+
 	path := filepath.Join(c.DataDir(), disks.SSEKey)
-	text, err := presence.ReadFile(path)
-	if err != nil && c.HasOneFolder() { // one failing disk of several does not stop the store
-		return err
+	text, readErr := presence.ReadFile(path) // a missing file is no error
+	// A store on several disks must start even if one disk fails. It treats an unreadable file like a missing one.
+	if readErr != nil && c.HasOneFolder() {
+		return readErr
 	}
-	if inFile, err := sse.ParseKeyring(text); err == nil && !configured.Includes(inFile) {
+	keysInFile, parseErr := sse.ParseKeyring(text)
+	hasUsableKeys := parseErr == nil // a missing or damaged file has no keys to compare
+	if hasUsableKeys && !configured.Includes(keysInFile) {
 		return ozerr.New(ozerr.InvalidRequest, "%s has a key that the configured keys lack, and encrypted objects may "+
 			"need it. Append its lines to the configured keys (in MINIO_KMS_SECRET_KEY, after a comma). "+
 			"If no object needs it, move %s out of every folder of the store", path, disks.SSEKey)

@@ -16,29 +16,44 @@ func isNeeded(f disks.Former, nodes []client.NodeInfo) bool {
 	})
 }
 
-// withNeededDisks shows removed and replaced disks as leaving until their data are rebuilt elsewhere. If they were
-// shown as unused or not at all, a user might unplug them too early. list describes now.Disks, in the same order. nodes
-// is empty if om does not answer.
-func withNeededDisks(list []*ompb.StoreDisk, now disks.Status, nodes []client.NodeInfo) []*ompb.StoreDisk {
+// showFormerDisksAsLeaving adjusts the table of disks that the operator sees, and returns it. A former disk, one that
+// was removed or replaced, is still needed until om has rebuilt its data elsewhere. If it were shown as unused or not
+// at all, the operator might unplug it too early. So it is shown as leaving.
+//
+// rows[i] must describe status.Disks[i]. nodes is empty if om does not answer.
+func showFormerDisksAsLeaving(rows []*ompb.StoreDisk, status disks.Status, nodes []client.NodeInfo) []*ompb.StoreDisk {
 	const notRebuilt = "its data are not rebuilt yet; keep the disk"
-	needed := slices.DeleteFunc(slices.Clone(now.Former), func(f disks.Former) bool { return !isNeeded(f, nodes) })
-	for i, d := range now.Disks {
-		isHere := func(f disks.Former) bool { return f.Path == d.Path || slices.Contains(f.Nodes, d.FoundNode) }
+	var stillNeeded []disks.Former
+	for _, former := range status.Former {
+		if isNeeded(former, nodes) {
+			stillNeeded = append(stillNeeded, former)
+		}
+	}
+
+	// A former disk that is still mounted has a row as an unused folder. Correct that row.
+	for i, folder := range status.Disks {
+		if isPartOfStore := folder.ID != ""; isPartOfStore {
+			continue
+		}
+		// The disk is recognized by its old path or, if it has moved, by the id of the datanode found in the folder.
+		isInFolder := func(former disks.Former) bool {
+			return former.Path == folder.Path || slices.Contains(former.Nodes, folder.FoundNode)
+		}
 		switch {
-		case d.ID != "":
-			continue // the disk is still part of the store
-		case slices.ContainsFunc(needed, isHere):
-			list[i].State = client.DiskLeaving
-			list[i].Reason = notRebuilt
-		case len(nodes) == 0 && d.Removed():
-			list[i].State = client.DiskLeaving
-			list[i].Reason = "keep the disk while the metadata is not available"
+		case slices.ContainsFunc(stillNeeded, isInFolder):
+			rows[i].State = client.DiskLeaving
+			rows[i].Reason = notRebuilt
+		case len(nodes) == 0 && folder.Removed(): // only om could tell whether the disk is needed
+			rows[i].State = client.DiskLeaving
+			rows[i].Reason = "keep the disk while the metadata is not available"
 		}
 	}
-	for _, f := range needed {
-		if !slices.ContainsFunc(list, func(d *ompb.StoreDisk) bool { return d.Path == f.Path }) {
-			list = append(list, &ompb.StoreDisk{Path: f.Path, State: client.DiskLeaving, Reason: notRebuilt})
+
+	// Add a row for each needed disk whose path is not in the table.
+	for _, former := range stillNeeded {
+		if !slices.ContainsFunc(rows, func(row *ompb.StoreDisk) bool { return row.Path == former.Path }) {
+			rows = append(rows, &ompb.StoreDisk{Path: former.Path, State: client.DiskLeaving, Reason: notRebuilt})
 		}
 	}
-	return list
+	return rows
 }

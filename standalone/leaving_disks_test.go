@@ -19,7 +19,7 @@ func TestNeededDiskIsLeavingWhereverItIsMounted(t *testing.T) {
 	} {
 		var got []string
 		nodes := []client.NodeInfo{{ID: "node", OpState: string(state)}}
-		for _, d := range withNeededDisks([]*ompb.StoreDisk{describeDisk(now.Disks[0], nodes)}, now, nodes) {
+		for _, d := range showFormerDisksAsLeaving([]*ompb.StoreDisk{describeDisk(now.Disks[0], nodes)}, now, nodes) {
 			got = append(got, d.Path+":"+d.State)
 		}
 		if !slices.Equal(got, want) {

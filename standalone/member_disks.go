@@ -14,7 +14,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
 
-// submit answers "ozone admin disk" for the disks of this machine, and passes other requests on to the leader.
+// submit handles a request that a command has sent to this machine. It forwards the request to the leading om, except
+// for what concerns the disks, which each machine manages itself: it carries out changes of the disks, and adds the
+// list of its disks to a status response.
 func (m *clusterMember) submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if !m.started.Load() {
 		return nil, ozerr.New(ozerr.Unavailable, "%s waits for its cluster; its log says why", m.Self.Host)
@@ -22,14 +24,24 @@ func (m *clusterMember) submit(ctx context.Context, req *ompb.Request) (*ompb.Re
 	if op := req.GetChangeDisks(); op != nil {
 		return &ompb.Response{}, m.changeDisks(ctx, op)
 	}
+
 	resp, err := m.c.om.Submit(ctx, req)
-	if err != nil || resp.GetStatus() == nil {
+	if err != nil {
 		return resp, err
 	}
-	nodes, err := m.c.client.ListNodes(ctx)
-	now := m.set.Status()
-	resp.GetStatus().Disks = withNeededDisks(m.describeDisks(now, nodes), now, nodes)
+	if status := resp.GetStatus(); status != nil {
+		status.Disks, err = m.listDisks(ctx)
+	}
 	return resp, err
+}
+
+// listDisks describes this machine's disks, including removed ones whose data are still needed. If om cannot list the
+// datanodes, listDisks returns that error, along with what is known about the disks without om.
+func (m *clusterMember) listDisks(ctx context.Context) ([]*ompb.StoreDisk, error) {
+	nodes, listErr := m.c.client.ListNodes(ctx)
+	diskStatus := m.set.Status()
+	descriptions := m.describeDisks(diskStatus, nodes)
+	return showFormerDisksAsLeaving(descriptions, diskStatus, nodes), listErr
 }
 
 func (m *clusterMember) describeDisks(now disks.Status, nodes []client.NodeInfo) (list []*ompb.StoreDisk) {
@@ -50,24 +62,31 @@ func (m *clusterMember) beginRound(ctx context.Context, nodes []client.NodeInfo)
 
 func (m *clusterMember) vacate(path string) bool { return m.om.vacate(path) }
 
-// reportDisks adds the problems of this machine's disks to the status of the cluster. The disks of a machine that is
-// being decommissioned need no attention, and om reports the data that still have to move. But a machine with
-// an om cannot be removed, so its decommissioning is a problem itself.
+// reportDisks sends om this machine's problems, chiefly those of its disks, so that they appear in the status of the
+// cluster. It is called periodically.
 func (m *clusterMember) reportDisks(ctx context.Context, nodes []client.NodeInfo) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	now := m.set.Status()
+	diskStatus := m.set.Status()
 	report := &ompb.ReportProblems{Source: "disks of " + m.Self.Host, Problems: m.servingProblems()}
-	switch {
-	case !machineLeaves(m.memberDisks(), nodes):
-		om := omCondition{displaced: m.om.displaced()}
-		for _, found := range m.problems(now, m.describeDisks(now, nodes), rebuildingPaths(now, nodes), om) {
-			report.Problems = append(report.Problems, m.onThisMachine(found).Problem())
+
+	if machineLeaves(m.memberDisks(), nodes) {
+		// The whole machine is being decommissioned, so its disks need no attention, and om reports the data that still
+		// have to move. But a machine that runs an om cannot be removed, and the operator has to know that.
+		if runsOM := m.om.id != ""; runsOM {
+			report.Problems = append(report.Problems, problems.MachineDecommissioned.Of(m.Self.Host))
 		}
-	case m.om.id != "": // the machine is being decommissioned, and has an om
-		report.Problems = append(report.Problems, problems.MachineDecommissioned.Of(m.Self.Host))
+	} else {
+		localOM := omCondition{outsideTablesDir: m.om.displaced()}
+		descriptions := m.describeDisks(diskStatus, nodes)
+		rebuilding := rebuildingPaths(diskStatus, nodes)
+		for _, finding := range m.problems(diskStatus, descriptions, rebuilding, localOM) {
+			withHostName := m.onThisMachine(finding)
+			report.Problems = append(report.Problems, withHostName.Problem())
+		}
 	}
-	_, _ = m.leader.Submit(ctx, ompb.New(report)) // the next round reports again
+
+	_, _ = m.leader.Submit(ctx, ompb.New(report)) // after an error, the next call reports again
 }
 
 // onThisMachine adds the name of this machine to a problem of its disks.

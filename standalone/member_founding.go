@@ -13,108 +13,154 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
 
-// foundCluster makes this machine the first of a new cluster, and returns its role. The cluster begins with the store
-// that the disks already have, or else with a new store in the first folder. That store briefly runs alone,
-// without a gateway, which verifies or creates its keys and its metadata.
+// bootstrapCluster creates a new cluster with this machine as its first, and returns the machine's role.
 //
-// Invariant: until the labels have the role, the store can start with its old command line, and the founding begins
-// anew.
-func (m *clusterMember) foundCluster(ctx context.Context, onDisks disks.Findings) (role *machines.Role, err error) {
-	if len(onDisks.Absent) > 0 { // a start would change the labels, or take a single folder for the whole store
+// A cluster grows out of a single-server store, the seed. That is the store already on the disks, or else a new one in
+// the first folder. The seed is started briefly, without serving S3, to create or verify its keys and its metadata.
+//
+// An interruption is harmless. Until the role has been written to the disks, the seed can still start as a single
+// server, and the next bootstrap begins anew.
+func (m *clusterMember) bootstrapCluster(ctx context.Context, onDisks disks.Findings) (role *machines.Role, err error) {
+	// Do not start the seed while a disk is missing. The start would record the disk as lost, or mistake the only
+	// remaining folder for the whole store.
+	if len(onDisks.Absent) > 0 {
 		return nil, errLacksDisk(onDisks.Absent[0])
 	}
+
 	opts := m.c.opts
-	alone := newCluster(Options{Host: opts.Host, Conf: m.given, Log: opts.Log})
-	if err := alone.opts.Conf.Set(omAddressKey, m.c.freePort(), conf.SourceDefault); err != nil {
+	seed := newCluster(Options{Host: opts.Host, Conf: m.userSettings, Log: opts.Log})
+	if err := seed.opts.Conf.Set(omAddressKey, m.c.anyPortAddress(), conf.SourceDefault); err != nil {
 		return nil, err
 	}
-	switch len(onDisks.WithData) {
+
+	switch usedFolders := onDisks.WithData; len(usedFolders) {
 	case 0:
-		role, err = m.foundInFolder(ctx, alone, opts.DataDirs[0])
+		role, err = m.bootstrapFromOneFolder(ctx, seed, opts.DataDirs[0])
 	case 1:
-		role, err = m.foundInFolder(ctx, alone, onDisks.WithData[0])
+		role, err = m.bootstrapFromOneFolder(ctx, seed, usedFolders[0])
 	default:
-		role, err = m.foundOnDisks(ctx, alone, onDisks.WithData)
+		role, err = m.bootstrapFromDisks(ctx, seed, usedFolders)
 	}
-	return role, errors.Join(err, alone.Close())
+	return role, errors.Join(err, seed.Close())
 }
 
-// foundInFolder runs the store in one folder. Its om has a raft log already, as an om in a cluster needs.
-func (m *clusterMember) foundInFolder(ctx context.Context, alone *Cluster, dir string) (_ *machines.Role, err error) {
-	alone.opts.DataDir = dir
-	if err := alone.opts.Conf.Set(replicationKey, "1", conf.SourceDefault); err != nil {
+// bootstrapFromOneFolder creates a cluster from the single-folder store in dir, which may be new, and returns this
+// machine's role. It runs that store in seed, a temporary server that the caller closes. Nothing has to be converted,
+// because the om of such a store already has the raft log that a cluster needs.
+func (m *clusterMember) bootstrapFromOneFolder(ctx context.Context, seed *Cluster,
+	dir string) (_ *machines.Role, err error) {
+	seed.opts.DataDir = dir
+	// The user's settings are meant for the cluster, and may ask for three replicas. The seed has too few datanodes for
+	// that, and would refuse to start.
+	if err := seed.opts.Conf.Set(replicationKey, "1", conf.SourceDefault); err != nil {
 		return nil, err
 	}
-	if alone.layout, err = newOneFolder(alone); err != nil {
+	if seed.layout, err = newOneFolder(seed); err != nil {
 		return nil, err
 	}
-	return m.runAlone(ctx, alone)
+	return m.startSeedStore(ctx, seed)
 }
 
-// foundOnDisks runs the store on several disks, replaces its journal by a raft log, and writes the role to the labels.
-// The disks stay locked throughout.
-func (m *clusterMember) foundOnDisks(ctx context.Context, alone *Cluster, folders []string) (*machines.Role, error) {
-	alone.opts.DataDirs = folders
-	alone.opts.TablesDir = m.c.opts.TablesDir
-	store, err := newSeveralDisks(alone)
+// bootstrapFromDisks creates a cluster from an existing store on several disks, and returns this machine's role. Such a
+// store logs its metadata in a journal, which has to be converted to the raft log that a cluster needs.
+//
+// seed is a temporary server for the store. It keeps the disks locked until the caller closes it.
+func (m *clusterMember) bootstrapFromDisks(ctx context.Context, seed *Cluster,
+	folders []string) (*machines.Role, error) {
+	store, err := m.configureSeedOnDisks(seed, folders)
 	if err != nil {
 		return nil, err
 	}
-	alone.layout = store
-	// Name only the folders of the command line. Disks from "ozone admin disk add" are found through the labels. A
-	// start that named them would clear their mark as added, and later starts would no longer look for them.
-	isAddedDisk := func(dir string) bool { return !slices.Contains(m.folders(), dir) }
-	alone.opts.DataDirs = slices.DeleteFunc(alone.opts.DataDirs, isAddedDisk)
-	role, err := m.runAlone(ctx, alone)
+
+	// Run the store once. That brings om's database up to date with the journal, and shows whether all disks work.
+	role, err := m.startSeedStore(ctx, seed)
 	if err != nil {
 		return nil, err
 	}
 	if lost := troubles(store.memberDisks()); len(lost) > 0 {
 		return nil, errLacksDisk(lost[0])
 	}
-	if err := alone.stopServers(); err != nil {
+
+	// The conversion moves om's database, so om must stop first.
+	if err := seed.stopServers(); err != nil {
 		return nil, err
 	}
 	if err := store.convertJournalToRaftLog(ctx); err != nil {
 		return nil, err
 	}
+
+	// Writing the role to the disks commits the conversion.
 	return role, store.set.JoinCluster(ctx, role)
 }
 
-// runAlone starts the founder's store as a single server, and checks that a gateway would accept its keys. It returns
-// this machine's role in the new cluster. The cluster takes over the id of the store and the id of its only om.
-func (m *clusterMember) runAlone(ctx context.Context, single *Cluster) (*machines.Role, error) {
-	if err := single.layout.startStore(ctx); err != nil {
-		return nil, err
-	}
-	if _, err := single.gatewayConfig(single.DataDir()); err != nil {
-		return nil, err
-	}
-	resp, err := single.om.Submit(ctx, ompb.New(&ompb.GetRoles{}))
+// configureSeedOnDisks sets up seed, a server that has not started yet, to run the existing store whose disks are at
+// allFolders. It returns the layout that it has given seed.
+func (m *clusterMember) configureSeedOnDisks(seed *Cluster, allFolders []string) (*severalDisks, error) {
+	// newSeveralDisks insists on a minimum number of folders, so it has to see all of them.
+	seed.opts.DataDirs = allFolders
+	seed.opts.TablesDir = m.c.opts.TablesDir
+	store, err := newSeveralDisks(seed)
 	if err != nil {
 		return nil, err
 	}
-	roles := resp.GetRoles()
-	return machines.FounderRole(m.Topology, roles.ClusterId, machines.OM{ID: roles.Roles[0].Id, Host: m.Self.Host}), nil
+	seed.layout = store
+
+	// The start itself must get only the folders on the command line. The others came from "ozone admin disk add", and
+	// the store finds them because it has them marked as added. Passing them would clear that mark, and later starts
+	// would no longer look for them.
+	isAddedDisk := func(dir string) bool { return !slices.Contains(m.folders(), dir) }
+	seed.opts.DataDirs = slices.DeleteFunc(seed.opts.DataDirs, isAddedDisk)
+	return store, nil
 }
 
-// convertJournalToRaftLog prepares the metadata of a stopped store for a cluster. It moves the tables into a new om
-// directory on the same disk, and gives that directory a raft log. The journal is not deleted. So after a crash, the
-// store can still start alone, and rebuilds its tables from the journal.
-func (s *severalDisks) convertJournalToRaftLog(ctx context.Context) error {
-	// The start of the store deletes old om directories in the background, which must not hit the new one. The
-	// operations of a disk run in order, so a check of each disk waits for that deletion.
-	for _, d := range s.set.InUse() {
-		if err := checkDisk(ctx, s.set, d); err != nil {
-			return err
-		}
+// startSeedStore starts seed, the single-server store from which a new cluster is created, and returns this machine's
+// role as the first machine of that cluster. The cluster inherits the id of the store and the id of its only om.
+func (m *clusterMember) startSeedStore(ctx context.Context, seed *Cluster) (*machines.Role, error) {
+	if err := seed.layout.startStore(ctx); err != nil {
+		return nil, err
 	}
+	// No gateway is started. Its configuration is built only because that loads and validates the store's keys.
+	if _, err := seed.gatewayConfig(seed.DataDir()); err != nil {
+		return nil, err
+	}
+
+	resp, err := seed.om.Submit(ctx, ompb.New(&ompb.GetRoles{}))
+	if err != nil {
+		return nil, err
+	}
+	raftGroup := resp.GetRoles()
+	firstOM := machines.OM{ID: raftGroup.Roles[0].Id, Host: m.Self.Host}
+	return machines.FounderRole(m.Topology, raftGroup.ClusterId, firstOM), nil
+}
+
+// convertJournalToRaftLog prepares the metadata of a stopped store for a cluster. It moves om's tables (its database)
+// into a new om directory on the same disk, and gives that directory a raft log.
+//
+// The journal is kept. So after a crash, the store can still start as a single server, and rebuild its tables.
+func (s *severalDisks) convertJournalToRaftLog(ctx context.Context) error {
+	// When the store started, it queued the deletion of leftover om directories. If that were still pending, it could
+	// delete the directory that we are about to create.
+	if err := s.drainDiskQueues(ctx); err != nil {
+		return err
+	}
+
 	tables := s.om.tables
-	budget := s.c.memory.Budget.OM()
-	if err := raftnode.MoveToRaftLog(s.set.Journal(ctx), tables.dir, omDir(tables.disk), budget); err != nil {
+	memoryBudget := s.c.memory.Budget.OM()
+	if err := raftnode.MoveToRaftLog(s.set.Journal(ctx), tables.dir, omDir(tables.disk), memoryBudget); err != nil {
 		return err
 	}
 	deleteTablesIfUnused(tables.dir) // the tables have moved out, so the folder has only leftovers
+	return nil
+}
+
+// drainDiskQueues waits until each working disk has finished the operations queued for it so far. A disk runs its
+// operations in order, so it is enough to queue one more, a test write, and wait for that.
+func (s *severalDisks) drainDiskQueues(ctx context.Context) error {
+	for _, disk := range s.set.InUse() {
+		if err := checkDisk(ctx, s.set, disk); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

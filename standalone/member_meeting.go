@@ -14,65 +14,98 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
 
-// meet opens the port for greetings and commands, and waits for the decision how this machine starts.
-func (m *clusterMember) meet(ctx context.Context, found disks.Findings) (machines.Decision, error) {
+// meet finds out whether this machine joins an existing cluster or creates a new one.
+//
+// The machines exchange greetings, in which each describes its settings and what is on its disks. Every machine decides
+// for itself from the greetings that it receives. meet blocks until enough machines have answered.
+func (m *clusterMember) meet(ctx context.Context, onDisks disks.Findings) (machines.Decision, error) {
 	listener, err := m.c.opts.Host.Network.Listen(m.Self.Listener(machines.GreetingPort))
 	if err != nil {
 		return machines.Decision{}, err
 	}
 	m.greeter.Network = rpc.ClientOptions{Key: m.AdminKey, Dial: m.c.opts.Host.Network.Dial, Conns: 1}
-	m.publish(found, nil)
+
+	// Serve our own greeting, as yet without key files to share. The same port takes the requests of admin commands.
+	m.publishGreeting(onDisks, nil)
 	m.c.serve(listener, m.AdminKey, func(server *rpc.Server) {
 		m.greeter.Register(server)
 		rpc.Unary(server, "om.Submit", m.submit)
 	})
-	return m.greeter.Meet(ctx, m.notice)
+
+	return m.greeter.Meet(ctx, m.logWaiting)
 }
 
-// publish sets the greeting that the other machines get. keys is nil until the disks have recorded the role.
-func (m *clusterMember) publish(found disks.Findings, keys map[string][]byte) {
-	own := machines.Greeting{Host: m.Self.Host, Topology: m.Topology, Cluster: found.Cluster, Role: found.Role,
-		Keys: keys, MarkedNew: found.MarkedNew, Nearby: found.Nearby, HasOwnDisks: found.HasOwnDisks,
-		HTTPS: m.given.String("mini.s3g.tls.cert.file") != ""}
-	if len(found.WithData) > 0 {
-		own.Data = found.WithData[0]
+// publishGreeting sets how this machine describes itself to the others: what is on its disks, and the settings on which
+// all machines must agree.
+//
+// keyFiles has the cluster's key files by name, for new machines to copy. It is nil until this machine has durably
+// joined the cluster and opened its disks.
+func (m *clusterMember) publishGreeting(onDisks disks.Findings, keyFiles map[string][]byte) {
+	greeting := machines.Greeting{
+		Host:     m.Self.Host,
+		Topology: m.Topology,
+		Keys:     keyFiles,
+
+		Cluster:     onDisks.Cluster,
+		Role:        onDisks.Role,
+		MarkedNew:   onDisks.MarkedNew,
+		Nearby:      onDisks.Nearby,
+		HasOwnDisks: onDisks.HasOwnDisks,
+
+		HTTPS:       m.userSettings.String("mini.s3g.tls.cert.file") != "",
+		Credentials: m.hashRootCredentials(),
+		MasterKeys:  m.masterKeys(onDisks.SSEKey),
 	}
-	if m.given.IsSet(rootPasswordKey) { // the machines compare their credentials without sending them
-		hash := hmac.New(sha256.New, m.AdminKey)
-		hash.Write([]byte(m.given.String("mini.s3g.root.access.key") + "\x00" + m.given.String(rootPasswordKey)))
-		own.Credentials = hex.EncodeToString(hash.Sum(nil))
+	if len(onDisks.WithData) > 0 {
+		greeting.Data = onDisks.WithData[0] // one used folder is enough to show that the machine is not empty
 	}
-	own.MasterKeys = m.masterKeys(found.SSEKey)
-	m.greeter.Publish(own)
+	m.greeter.Publish(greeting)
+}
+
+// hashRootCredentials returns a keyed hash of the root user's name and password, so that the machines can compare their
+// credentials without sending them. It returns "" if the user has set no password.
+func (m *clusterMember) hashRootCredentials() string {
+	if !m.userSettings.IsSet(rootPasswordKey) {
+		return ""
+	}
+	name := m.userSettings.String("mini.s3g.root.access.key")
+	password := m.userSettings.String(rootPasswordKey)
+	hash := hmac.New(sha256.New, m.AdminKey)
+	hash.Write([]byte(name + "\x00" + password))
+	return hex.EncodeToString(hash.Sum(nil))
 }
 
 // masterKeys returns the fingerprints of the configured keys, or else of those in the text of the store's key file. It
 // returns nil for unusable keys, with which the gateway does not start.
 func (m *clusterMember) masterKeys(text []byte) []string {
 	if m.c.sseKeyConfigured() {
-		keys, _ := s3g.ClusterKeysFromConf(m.given)
+		keys, _ := s3g.ClusterKeysFromConf(m.userSettings)
 		return keys.Fingerprints()
 	}
 	keys, _ := sse.ParseKeyring(text)
 	return keys.Fingerprints()
 }
 
-// completeKeys adds the key files that this machine lacks from those of another machine. Only the founder makes keys.
-func (m *clusterMember) completeKeys(keys, offered map[string][]byte) error {
-	settings := m.c.opts.Conf
-	if settings.String("ozone.admin.key.file") == "" {
-		keys[disks.AdminKey] = []byte(hex.EncodeToString(m.AdminKey) + "\n")
+// completeKeys fills in keysOnDisks, the key files that this machine's disks should have, by file name. All machines of
+// a cluster must use the same keys. So a missing key is never generated here, but copied from keysFromPeer, the key
+// files of a machine that is already running.
+func (m *clusterMember) completeKeys(keysOnDisks, keysFromPeer map[string][]byte) error {
+	// The admin key is known already, because the machines need it to talk to each other. Put it on the disks, unless
+	// the user keeps it in a file elsewhere.
+	if m.c.opts.Conf.String("ozone.admin.key.file") == "" {
+		keysOnDisks[disks.AdminKey] = []byte(hex.EncodeToString(m.AdminKey) + "\n")
 	}
-	isConfigured := map[string]bool{
+
+	comesFromSettings := map[string]bool{ // such a key needs no file on the disks
 		disks.SSEKey:    m.c.sseKeyConfigured(),
 		disks.SecretKey: m.c.secretKeyConfigured(),
 	}
 	for _, name := range []string{disks.SecretKey, disks.SSEKey} {
-		if isConfigured[name] || keys[name] != nil {
+		if comesFromSettings[name] || keysOnDisks[name] != nil {
 			continue
 		}
-		keys[name] = offered[name]
-		if keys[name] == nil {
+		keysOnDisks[name] = keysFromPeer[name]
+		if keysOnDisks[name] == nil {
 			return ozerr.New(ozerr.InvalidRequest, "the disks have no usable %s, and no running machine has that "+
 				"file. Start the other machines. If their settings have the key, give this machine the same", name)
 		}

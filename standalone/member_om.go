@@ -35,9 +35,9 @@ type memberOM struct {
 	id  string // "" if this machine has no om
 	log zerolog.Logger
 
-	preferred *metadataFolder
-	disk      atomic.Pointer[disks.Disk] // with the om's directory
-	leaving   atomic.Pointer[disks.Disk] // see vacate
+	userFolder *metadataFolder
+	disk       atomic.Pointer[disks.Disk] // with the om's directory
+	leaving    atomic.Pointer[disks.Disk] // see vacate
 }
 
 // joinWait is how long an om may take to join its group from an empty directory while another disk has metadata.
@@ -46,112 +46,164 @@ const joinWait = 15 * time.Second
 // omDir returns the directory of an om on a disk.
 func omDir(d *disks.Disk) string { return filepath.Join(d.Path, "om") }
 
-// keepRunning restarts the om whenever it exits, until ctx is done.
+// keepRunning runs this machine's om, and restarts it whenever it exits, until ctx is done. An om that was stopped in
+// order to move to another disk restarts at once. After a failure, the restart is delayed.
 func (p *memberOM) keepRunning(ctx context.Context) {
-	p.preferred = p.m.c.metadataFolder(p.m.set)
+	// The user may have chosen a folder for the metadata, which chooseDisk considers. Its disk may be mounted late.
+	p.userFolder = p.m.c.metadataFolder(p.m.set)
 	p.m.c.awaitMetadataFolder(ctx)
-	var moveTo *disks.Disk // set if the last om was stopped in order to move there, which is no failure
+
+	var moveTo *disks.Disk // set if the last om was stopped in order to move to this disk
 	var pause time.Duration
-	failures := 0 // in a row
+	consecutiveFailures := 0
 	for ticks.Sleep(ctx, pause) {
 		began := time.Now()
 		err := errNoDisk
-		// Prefer the target of a move, then the disk with the newest metadata, then an empty directory.
-		if disk := cmp.Or(moveTo, p.lastJoined(ctx), p.forNewDirectory(ctx, "")); disk != nil {
+		if disk := p.chooseDisk(ctx, moveTo); disk != nil {
 			moveTo, err = p.run(ctx, disk)
 		}
-		// A long run or a planned move ends a series of failures.
-		if time.Since(began) > longestPause || moveTo != nil {
-			failures = 0
+
+		isMoving := moveTo != nil
+		hasRunLong := time.Since(began) > longestPause
+		if isMoving || hasRunLong {
+			consecutiveFailures = 0
 			pause = 0
 		}
-		if moveTo == nil && ctx.Err() == nil {
-			failures++
-			pause = pauseAfterFailure(p.log, err, p.folder(), failures)
+		if !isMoving && ctx.Err() == nil {
+			consecutiveFailures++
+			pause = pauseAfterFailure(p.log, err, p.folder(), consecutiveFailures)
 		}
 	}
 }
 
-// run runs the om on a disk until it fails or ctx ends. If the om was stopped in order to move, next is its new disk.
-func (p *memberOM) run(ctx context.Context, disk *disks.Disk) (next *disks.Disk, err error) {
+// chooseDisk returns the disk on which to start the om, or nil if no disk works. The first choice is moveTo, the target
+// of a planned move, which may be nil. Otherwise the om continues with its newest metadata. If no disk has any, the om
+// starts in an empty directory, and gets the metadata from the other oms.
+func (p *memberOM) chooseDisk(ctx context.Context, moveTo *disks.Disk) *disks.Disk {
+	const avoidNone = ""
+	return cmp.Or(moveTo, p.diskWithNewestMetadata(ctx), p.diskForNewDirectory(ctx, avoidNone))
+}
+
+// run starts an om process with its directory on the given disk, and supervises it until it fails, has to move, or ctx
+// ends. If the om was stopped in order to move, moveTo is its new disk. err says why the process has ended.
+func (p *memberOM) run(ctx context.Context, disk *disks.Disk) (moveTo *disks.Disk, err error) {
 	p.disk.Store(disk)
 	settings, err := p.settings(disk)
 	if err != nil {
 		return nil, err
 	}
-	const noLinks = 0 // an om in a cluster has its own log, and needs no sockets to a journal
-	process, err := p.m.c.launchOM(ctx, settings, noLinks)
+
+	// On a single machine, om sends its log entries to this process over sockets. An om in a cluster writes its raft
+	// log itself, and needs no such sockets.
+	const socketCount = 0
+	process, err := p.m.c.launchOM(ctx, settings, socketCount)
 	if err != nil {
 		return nil, err
 	}
 	err = superviseOM(ctx, process, func(ctx context.Context) (err error) {
-		next, err = p.watch(ctx, disk)
+		moveTo, err = p.watch(ctx, disk)
 		return err
 	})
+
+	// The om may have exited because of its disk. A failed check takes the disk out of use, so the restart avoids it.
 	if ctx.Err() == nil {
-		_ = checkDisk(ctx, p.m.set, disk) // takes a failed disk out of use
+		_ = checkDisk(ctx, p.m.set, disk)
 	}
-	return next, err
+	return moveTo, err
 }
 
 // settings returns the settings of this machine's om, with its directory on the given disk.
 func (p *memberOM) settings(disk *disks.Disk) (*conf.Config, error) {
-	c := p.m.c
+	// Every data disk has the key files, but a separate folder that the user has chosen for the metadata does not.
 	keyDisk := disk
-	if disk == p.preferred.disk { // Options.TablesDir has no key files
+	if p.isUserChosenFolder(disk) {
 		if keyDisk = p.m.set.MostFreeSpace(""); keyDisk == nil {
 			return nil, errNoDisk
 		}
 	}
-	own := p.m.role.Settings(p.m.Topology)
-	own["ozone.om.db.dirs"] = omDir(disk)
-	own["ozone.om.s3.secret.key.file"] = filepath.Join(keyDisk.Path, disks.SecretKey)
-	own["mini.om.encoding.default"] = c.scheme()
-	own["mini.log.level"] = "error"
-	settings, err := c.settings(keyDisk.Path, own)
+
+	c := p.m.c
+	defaults := p.m.role.Settings(p.m.Topology)
+	defaults["ozone.om.db.dirs"] = omDir(disk)
+	defaults["ozone.om.s3.secret.key.file"] = filepath.Join(keyDisk.Path, disks.SecretKey)
+	defaults["mini.om.encoding.default"] = c.scheme()
+	defaults["mini.log.level"] = "error" // om need not repeat this server's warnings about the settings
+	settings, err := c.settings(keyDisk.Path, defaults)
 	if err != nil {
 		return nil, err
 	}
+
+	// The id is not among the defaults, because a setting of the user would then override it.
 	err = settings.Set("ozone.om.node.id", p.id, "local")
 	return settings, err
 }
 
-// watch runs beside the om, and returns when the om must leave its disk. If the disk has failed, it returns an error.
-// If the om should move, it returns the new disk. When ctx ends, both results are nil. Meanwhile, it deletes outdated
+// isUserChosenFolder reports whether disk stands for the folder that the user has chosen for the metadata
+// (Options.TablesDir), rather than for a data disk.
+func (p *memberOM) isUserChosenFolder(disk *disks.Disk) bool { return disk == p.userFolder.disk }
+
+// watch runs beside the om, and returns when the om must leave its current disk: with an error if that disk has failed,
+// or with the disk on which to restart the om. When ctx ends, both results are nil. Meanwhile, watch deletes outdated
 // metadata from the other disks.
 //
-// Invariant: a directory with metadata is left or deleted only while all three oms keep up, and one om
-// moves at a time.
-func (p *memberOM) watch(ctx context.Context, disk *disks.Disk) (*disks.Disk, error) {
+// A move copies nothing: the om restarts in an empty directory, and fetches the metadata from the other oms. So a move
+// begins, and metadata is deleted, only while all three oms are up to date. Only one om moves at a time.
+func (p *memberOM) watch(ctx context.Context, current *disks.Disk) (restartOn *disks.Disk, _ error) {
 	var usableAtLastCleanup []*disks.Disk
-	began := time.Now()
+	startedAt := time.Now()
 	for range ticks.Every(ctx, watchInterval) {
-		if err := disk.Ended(); err != nil {
+		if err := current.Ended(); err != nil {
 			return nil, fmt.Errorf("the disk of the metadata is lost: %w", err)
 		}
-		target := p.target(ctx, disk)
+
+		target := p.desiredDisk(ctx, current)
 		usable := p.usable(ctx)
-		if target == disk && slices.Equal(usableAtLastCleanup, usable) { // no move is due, and no disk has come or gone
+		needsMove := target != current
+		needsCleanup := !slices.Equal(usableAtLastCleanup, usable) // a disk that appears may have old metadata
+		if !needsMove && !needsCleanup {
 			continue
 		}
+
 		if !p.m.allOMsKeepUp(ctx) {
-			withNewestMetadata := p.lastJoined(ctx)
-			isMetadataElsewhere := withNewestMetadata != nil && withNewestMetadata != disk
-			if isMetadataElsewhere && time.Since(began) > joinWait {
-				return withNewestMetadata, nil // that disk was mounted late, or a move has found no leader
+			// Moves and deletions must wait. But the om that lags may be this one, and a return to newer metadata on
+			// another disk loses nothing.
+			if fallback := p.fallbackDisk(ctx, current, startedAt); fallback != nil {
+				return fallback, nil
 			}
 			continue
 		}
-		if err := p.deleteOutdatedMetadata(ctx, disk, usable); err != nil && ctx.Err() == nil {
+
+		if err := p.deleteOutdatedMetadata(ctx, current, usable); err != nil && ctx.Err() == nil {
 			p.log.Warn().Err(err).Msg("could not delete outdated metadata")
 		}
 		usableAtLastCleanup = usable
-		hasEmptyTarget := target != disk && p.joinedAt(ctx, target).IsZero()
-		if hasEmptyTarget && p.hasTurn(time.Now()) {
+
+		if needsMove && p.mayMoveNow(ctx, target) {
 			return target, nil
 		}
 	}
 	return nil, nil
+}
+
+// fallbackDisk returns a disk with newer metadata than the om's current disk, once the om has had joinWait to catch up
+// with the other oms. Otherwise it returns nil.
+//
+// Such a disk exists in two cases: it was mounted only after the om had started elsewhere, or the om has moved from it
+// to an empty directory, and has found no raft leader from which to fetch the metadata.
+func (p *memberOM) fallbackDisk(ctx context.Context, current *disks.Disk, omStartedAt time.Time) *disks.Disk {
+	newest := p.diskWithNewestMetadata(ctx)
+	isNewestElsewhere := newest != nil && newest != current
+	if isNewestElsewhere && time.Since(omStartedAt) > joinWait {
+		return newest
+	}
+	return nil
+}
+
+// mayMoveNow reports whether the om may begin its move to the target disk. The target must be free of metadata, and it
+// must be this om's turn, so that no two oms of the cluster move at once.
+func (p *memberOM) mayMoveNow(ctx context.Context, target *disks.Disk) bool {
+	isTargetEmpty := p.joinedAt(ctx, target).IsZero() // no om has ever joined the raft group from there
+	return isTargetEmpty && p.hasTurn(time.Now())
 }
 
 // hasTurn reports whether this om may begin a move. The oms take turns by the clock, and in the second half of a turn
@@ -167,29 +219,34 @@ func (p *memberOM) hasTurn(now time.Time) bool {
 // usable returns the disks on which the om can have its directory.
 func (p *memberOM) usable(ctx context.Context) []*disks.Disk {
 	list := p.m.set.InUse()
-	if preferred := p.preferred.usable(ctx); preferred != nil {
+	if preferred := p.userFolder.usable(ctx); preferred != nil {
 		list = append(list, preferred)
 	}
 	return list
 }
 
-// forNewDirectory returns the best disk for an empty directory, if possible not the one at the path avoid, or nil.
-func (p *memberOM) forNewDirectory(ctx context.Context, avoid string) *disks.Disk {
-	return cmp.Or(p.preferred.usable(ctx), p.m.set.MostFreeSpace(avoid))
+// diskForNewDirectory returns the best disk for an empty directory, if possible not the one at the path avoid, or nil.
+func (p *memberOM) diskForNewDirectory(ctx context.Context, avoid string) *disks.Disk {
+	return cmp.Or(p.userFolder.usable(ctx), p.m.set.MostFreeSpace(avoid))
 }
 
-// target returns the disk to which the om should move, or its present disk.
-func (p *memberOM) target(ctx context.Context, disk *disks.Disk) *disks.Disk {
-	other := p.forNewDirectory(ctx, disk.Path)
-	shouldMove := other == p.preferred.disk || disk == p.leaving.Load()
-	if other != nil && shouldMove {
-		return other
+// desiredDisk returns the disk on which the om should run. That is its current disk, unless there is a reason to move:
+// the folder that the user has chosen for the metadata has become usable, or the current disk is being removed.
+func (p *memberOM) desiredDisk(ctx context.Context, current *disks.Disk) *disks.Disk {
+	// The alternative is the user's folder if that is usable, or else the emptiest other disk.
+	alternative := p.diskForNewDirectory(ctx, current.Path)
+	if alternative == nil {
+		return current
 	}
-	return disk
+	isBeingRemoved := current == p.leaving.Load()
+	if p.isUserChosenFolder(alternative) || isBeingRemoved {
+		return alternative
+	}
+	return current
 }
 
-// lastJoined returns the disk whose directory has joined the group last, or nil if no disk has metadata.
-func (p *memberOM) lastJoined(ctx context.Context) (last *disks.Disk) {
+// diskWithNewestMetadata returns the disk whose directory has joined the group last, or nil if no disk has metadata.
+func (p *memberOM) diskWithNewestMetadata(ctx context.Context) (last *disks.Disk) {
 	var latest time.Time
 	for _, d := range p.usable(ctx) {
 		if at := p.joinedAt(ctx, d); at.After(latest) {
@@ -214,12 +271,11 @@ func (p *memberOM) joinedAt(ctx context.Context, d *disks.Disk) time.Time {
 	return at
 }
 
-// deleteOutdatedMetadata frees the space of metadata that this machine no longer needs: the journal from its time as a
-// single server, and the om's earlier directories. current is the om's present disk. Metadata of another cluster, or
-// from before a recovery, is kept.
+// deleteOutdatedMetadata deletes from all given disks the metadata that this machine no longer needs: the journal from
+// its time as a single server, and the directories that its om used before it moved to the current disk.
 func (p *memberOM) deleteOutdatedMetadata(ctx context.Context, current *disks.Disk, all []*disks.Disk) error {
 	set := p.m.set
-	identity := raftnode.Identity{}
+	var identity raftnode.Identity // tells this om's earlier directories from foreign ones
 	err := set.Do(ctx, current, func() error {
 		identity = raftnode.NotedIdentity(omDir(current))
 		return nil
@@ -227,23 +283,30 @@ func (p *memberOM) deleteOutdatedMetadata(ctx context.Context, current *disks.Di
 	if err != nil {
 		return err
 	}
+
 	var errs []error
-	for _, d := range all {
-		if d != p.preferred.disk { // Options.TablesDir never had a journal
-			errs = append(errs, set.EraseJournal(ctx, d))
+	for _, disk := range all {
+		if !p.isUserChosenFolder(disk) { // only data disks had a journal
+			errs = append(errs, set.EraseJournal(ctx, disk))
 		}
-		errs = append(errs, set.Do(ctx, d, func() error {
-			if d.Path == current.Path {
-				return nil
-			}
-			hasSameIdentity := identity.Cluster != "" && raftnode.NotedIdentity(omDir(d)) == identity
-			if !hasSameIdentity {
-				return nil
-			}
-			return raftnode.DiscardState(omDir(d))
-		}))
+		discard := func() error { return discardEarlierOMDir(disk, current, identity) }
+		errs = append(errs, set.Do(ctx, disk, discard))
 	}
 	return errors.Join(errs...)
+}
+
+// discardEarlierOMDir deletes the metadata on disk if it was left behind by the om that now runs on the disk current,
+// with the given identity. Metadata of another cluster, or from before a disaster recovery, has a different identity
+// and is kept.
+func discardEarlierOMDir(disk, current *disks.Disk, identity raftnode.Identity) error {
+	if disk.Path == current.Path {
+		return nil
+	}
+	hasSameIdentity := identity.Cluster != "" && raftnode.NotedIdentity(omDir(disk)) == identity
+	if !hasSameIdentity {
+		return nil
+	}
+	return raftnode.DiscardState(omDir(disk))
 }
 
 // vacate asks the om to leave the disk at a path, and reports whether the om is elsewhere.

@@ -9,27 +9,46 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
 
-// setDefaults derives the settings that all servers of this machine share.
+// setDefaults derives the default addresses and host names of this machine's servers from the command line.
 func (m *clusterMember) setDefaults() error {
 	c := m.c
-	c.ip = "127.0.0.1" // for the listeners on free ports, which other machines do not use
-	if key := "hdds.datanode.hostname"; m.given.IsSet(key) && m.given.String(key) != m.Self.Host {
-		return ozerr.New(ozerr.InvalidArgument, "%s: remove %s, because host names come from the command line",
-			m.given.Source(key), key)
+	// Other machines connect only to fixed ports. So the listeners on arbitrary ports, whose address anyPortAddress
+	// builds from c.ip, stay on the loopback interface.
+	c.ip = "127.0.0.1"
+	if err := m.checkAddressSettings(); err != nil {
+		return err
 	}
-	// No warning for localhost:9862: the Debian package sets that address, and local commands still work with it.
-	if m.given.IsSet(omAddressKey) && m.given.Dial(omAddressKey) != "localhost:9862" {
-		c.opts.Log.Warn().Msgf("%s: %s has no effect, because the command line has the addresses of a cluster",
-			m.given.Source(omAddressKey), omAddressKey)
-	}
+
+	const s3Port = 0 // like the port constants of package machines, an offset from the port on the command line
 	return c.opts.Conf.SetDefaults(map[string]string{
 		"ozone.om.http-address":           m.Self.Listener(machines.OMPagesPort),
-		"ozone.s3g.http-address":          m.Self.Listener(0),
-		"ozone.s3g.webadmin.http-address": c.freePort(),
+		"ozone.s3g.http-address":          m.Self.Listener(s3Port),
+		"ozone.s3g.webadmin.http-address": c.anyPortAddress(),
 		"mini.backup.address":             m.Self.Listener(machines.BackupPort),
 		"hdds.datanode.hostname":          m.Self.Host,
 		"mini.machine.name":               m.Self.Host,
 	})
+}
+
+// checkAddressSettings looks for settings of the user that compete with the addresses on the command line. A different
+// host name is an error. An address for om is ignored, and causes a warning.
+func (m *clusterMember) checkAddressSettings() error {
+	const hostKey = "hdds.datanode.hostname"
+	if m.userSettings.IsSet(hostKey) && m.userSettings.String(hostKey) != m.Self.Host {
+		return ozerr.New(ozerr.InvalidArgument, "%s: remove %s, because host names come from the command line",
+			m.userSettings.Source(hostKey), hostKey)
+	}
+
+	if !m.userSettings.IsSet(omAddressKey) {
+		return nil
+	}
+	// The Debian package sets this address, and local commands still work with it, so it deserves no warning.
+	const packagedAddress = "localhost:9862"
+	if omAddress := m.userSettings.Dial(omAddressKey); omAddress != packagedAddress {
+		m.c.opts.Log.Warn().Msgf("%s: %s has no effect, because the command line has the addresses of a cluster",
+			m.userSettings.Source(omAddressKey), omAddressKey)
+	}
+	return nil
 }
 
 func (m *clusterMember) adaptDatanode(cfg *datanode.Config) {

@@ -23,52 +23,83 @@ const (
 	completeWait = 20 * time.Second
 )
 
-// join takes the steps that need the other machines, and begins to watch the disks. It returns when clients can use the
-// cluster through this machine. isNew says that the machine has not been a member before. nameChecked says that other
-// machines have already confirmed that they reach this one under its name.
+// join runs the steps of the startup that depend on the other machines, and retries each until it succeeds. It returns
+// when this machine may start its gateway. The machine's om and datanodes are already running.
+//
+// isNew says that the machine joins the cluster for the first time. nameChecked says that other machines have already
+// confirmed that they reach this one under its host name.
 func (m *clusterMember) join(ctx context.Context, isNew, nameChecked bool) error {
+	if err := m.startManagingDisks(ctx, nameChecked); err != nil {
+		return err
+	}
+	if err := m.awaitRedundancy(ctx, isNew); err != nil {
+		return err
+	}
+	// The gateway must agree with the other machines on the root password, the master keys and HTTPS. This wait holds
+	// up only the gateway: om and the datanodes go on working for the cluster.
+	if err := m.await(ctx, m.checkMayServe); err != nil {
+		return err
+	}
+
+	if m.c.Replication() == 1 { // the user wants no redundancy
+		return ctx.Err()
+	}
+	// If the cluster has grown out of a store on one disk, the buckets of that store have a single replica. Every start
+	// looks for such buckets, because the machine that created the cluster may have been killed before this step.
+	return m.await(ctx, m.c.replicateOldBuckets)
+}
+
+// startManagingDisks takes charge of the datanodes that om lists under this machine's host name, and begins to watch
+// the disks. Unless nameChecked is set, it first makes sure that no other machine has taken over that name.
+func (m *clusterMember) startManagingDisks(ctx context.Context, nameChecked bool) error {
 	if !nameChecked {
 		if err := m.await(ctx, m.checkNameInCluster); err != nil {
 			return err
 		}
 	}
+	// A temporary replacement of this machine may have taken its datanodes out of service.
 	if err := m.await(ctx, m.reclaimDatanodes); err != nil {
 		return err
 	}
-	// The interval grows with the number of machines, because each of them lists the datanodes of all.
-	m.watchDisks(m, watchInterval*time.Duration(1+len(m.Topology)/5))
-	m.started.Store(true)
+
+	// In each round of the watch, every machine lists all datanodes of the cluster. So larger clusters look less often.
+	interval := watchInterval * time.Duration(1+len(m.Topology)/5)
+	m.watchDisks(m, interval)
+	m.started.Store(true) // "ozone admin disk" is answered from now on
+	return nil
+}
+
+// awaitRedundancy waits until a second om has the metadata. A machine that is new to the cluster then gives the
+// remaining oms and machines a limited time to come up.
+func (m *clusterMember) awaitRedundancy(ctx context.Context, isNew bool) error {
 	if err := m.await(ctx, m.checkMetadataCopied); err != nil {
 		return err
 	}
 	if isNew {
 		limited, cancel := context.WithTimeout(ctx, completeWait)
 		defer cancel()
-		_ = m.await(limited, m.checkComplete) // the status names what is missing
+		// A timeout is no error: the cluster can work without some machines, and its status names them.
+		_ = m.await(limited, m.checkAllMachinesUp)
 	}
-	// Meanwhile the om and the datanodes, which need no master key and no certificate, work for the other machines.
-	if err := m.await(ctx, m.checkMayServe); err != nil {
-		return err
-	}
-	if m.c.Replication() == 1 {
-		return ctx.Err()
-	}
-	// Buckets from the time of a single folder need three copies. Every start looks for them, because the founder may
-	// have been killed before this step.
-	return m.await(ctx, m.c.replicateOldBuckets)
+	return nil
 }
 
-// checkMayServe returns an error while the gateway must not start, and keeps that error for the status.
+// checkMayServe returns an error while this machine must not serve S3, because it disagrees with the other machines
+// about the root password, the master keys or HTTPS. It records the result for "ozone admin status".
 func (m *clusterMember) checkMayServe(ctx context.Context) error {
-	// InvalidRequest means that this machine has an outdated root password. The greeter checks master keys and HTTPS.
-	err := m.checkPasswordNotReplaced(ctx)
-	if err == nil {
-		err = m.greeter.CheckMayServe(ctx)
-	} else if !errors.Is(err, ozerr.InvalidRequest) {
-		return err // om has not answered, which says nothing about the settings
+	passwordErr := m.checkPasswordNotReplaced(ctx)
+	if errors.Is(passwordErr, ozerr.InvalidRequest) { // the password is outdated
+		m.whyNotServing.Store(&passwordErr)
+		return passwordErr
 	}
-	m.whyNotServing.Store(&err)
-	return err
+	if passwordErr != nil {
+		return passwordErr // om has not answered, so there is no result to record
+	}
+
+	// Ask the other machines for their master keys and their use of HTTPS. A nil result clears the recorded error.
+	mismatch := m.greeter.CheckMayServe(ctx)
+	m.whyNotServing.Store(&mismatch)
+	return mismatch
 }
 
 // servingProblems returns a problem while the settings of this machine keep its gateway from starting.
@@ -103,7 +134,7 @@ func (m *clusterMember) await(ctx context.Context, step func(context.Context) er
 			return ctx.Err()
 		}
 		if time.Now().After(nextNotice) {
-			m.notice(err.Error())
+			m.logWaiting(err.Error())
 			nextNotice = time.Now().Add(noticeInterval)
 		}
 	}
@@ -121,8 +152,8 @@ func (m *clusterMember) checkMetadataCopied(ctx context.Context) error {
 	return fmt.Errorf("the metadata is not yet copied to %s or %s", m.role.OMs[1].Host, m.role.OMs[2].Host)
 }
 
-// checkComplete returns an error unless all oms keep up, and the disks of all machines have reported.
-func (m *clusterMember) checkComplete(ctx context.Context) error {
+// checkAllMachinesUp returns an error unless all oms keep up, and the disks of all machines have reported.
+func (m *clusterMember) checkAllMachinesUp(ctx context.Context) error {
 	if !m.allOMsKeepUp(ctx) {
 		return errors.New("a metadata server has not caught up")
 	}

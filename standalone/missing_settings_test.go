@@ -25,7 +25,7 @@ func TestDefaultPasswordDoesNotReplaceAChosenOne(t *testing.T) {
 		testenv.Eventually(t, "the password is recorded", func() bool {
 			own, err := c.lookUpRootPassword(t.Context())
 			other, _ := iam.NewDirectory(c.client, time.Now).LookUpRootPassword(t.Context(), "never used")
-			return err == nil && !own.IsChange && other.IsChange
+			return err == nil && !own.DiffersFromLastStart && other.DiffersFromLastStart
 		})
 		if err := c.Close(); err != nil {
 			t.Fatal(err)

@@ -29,14 +29,16 @@ const (
 	firstLink = 3
 )
 
-// OMCommand returns a launcher for child processes. Each command must call RunOM with its environment.
-func OMCommand(command func() *exec.Cmd) OMLauncher {
-	return func(settings *conf.Config, links int, log zerolog.Logger) (OMProcess, error) {
-		child := &childOM{cmd: command(), output: &omOutput{log: log}}
+// OMCommand returns a launcher that runs om as a child process. newCommand must return a command whose program calls
+// RunOM. The child gets its settings through the environment, and inherits the requested number of links: sockets that
+// connect it to this process.
+func OMCommand(newCommand func() *exec.Cmd) OMLauncher {
+	return func(settings *conf.Config, linkCount int, log zerolog.Logger) (OMProcess, error) {
+		child := &childOM{cmd: newCommand(), output: &omOutput{log: log}}
 		child.cmd.Env = slices.Concat(child.cmd.Env, settings.Environ())
 		child.cmd.Stderr = child.output
-		if err := child.start(links); err != nil {
-			closeSockets(child.links)
+		if err := child.start(linkCount); err != nil {
+			closeSockets(child.links) // start may have opened some before it failed
 			return nil, err
 		}
 		return child, nil

@@ -36,27 +36,42 @@ func (s *severalDisks) Submit(ctx context.Context, req *ompb.Request) (*ompb.Res
 	case *ompb.Request_GetBackup: // bypass the client's retries, because an export can outlast their timeout
 		return s.om.client.OMs()[0].Submit(ctx, req)
 	case *ompb.Request_GetGroup: // clients ask this first, and must reach the status even while om is down
-		if s.om.trouble() != nil {
+		if s.om.whyDown() != nil {
 			return &ompb.Response{Result: &ompb.Response_Group{Group: &ompb.GroupInfo{ClusterId: s.set.Cluster()}}}, nil
 		}
 	}
+	// Refuse an erasure coding scheme with which the objects would survive more disk losses than their metadata.
 	if scheme, ok := ompb.ParseScheme(chosenScheme(req)); ok {
 		if err := s.set.CheckScheme(scheme); err != nil {
 			return nil, err
 		}
 	}
-	// Grows marks the requests that make the metadata larger. If the journal is stuck, no change is possible. If it
-	// only lacks space for a further copy, other changes such as deletions stay allowed.
-	changes := req.Operation().GetGrows() || req.Operation().GetKind() == ompb.Operation_CHANGE
-	switch noSpaceForCopy, stuck := s.set.Limits(); {
-	case changes && errors.Is(stuck, disks.ErrFull):
-		return nil, ozerr.New(ozerr.DiskFull, `the store is read-only: %v; see "ozone admin status"`, stuck)
-	case changes && stuck != nil:
-		return nil, ozerr.New(ozerr.Unavailable, `the store is read-only: %v; see "ozone admin status"`, stuck)
-	case noSpaceForCopy && req.Operation().GetGrows():
-		return nil, ozerr.New(ozerr.DiskFull, "no disk has space for another copy of the metadata")
+	if err := s.checkJournalAccepts(req.Operation()); err != nil {
+		return nil, err
 	}
 	return s.om.Submit(ctx, req)
+}
+
+// checkJournalAccepts returns an error if an operation must be refused because the journal, om's log on the disks,
+// cannot store it safely. Reads are always accepted.
+func (s *severalDisks) checkJournalAccepts(op *ompb.Operation) error {
+	// AllocateBlocks is not of the kind CHANGE, but prepares an upload. So it is marked as growing the metadata, and
+	// counts as a write.
+	growsMetadata := op.GetGrows()
+	isWrite := growsMetadata || op.GetKind() == ompb.Operation_CHANGE
+
+	noSpaceForCopy, whyReadOnly := s.set.Limits()
+	switch {
+	case !isWrite:
+		return nil
+	case errors.Is(whyReadOnly, disks.ErrFull):
+		return ozerr.New(ozerr.DiskFull, `the store is read-only: %v; see "ozone admin status"`, whyReadOnly)
+	case whyReadOnly != nil:
+		return ozerr.New(ozerr.Unavailable, `the store is read-only: %v; see "ozone admin status"`, whyReadOnly)
+	case noSpaceForCopy && growsMetadata: // other writes, such as deletions, stay allowed
+		return ozerr.New(ozerr.DiskFull, "no disk has space for another copy of the metadata")
+	}
+	return nil
 }
 
 // chosenScheme returns the name of the scheme that a request chooses for a bucket or an object, "" if there is none.

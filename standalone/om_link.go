@@ -145,23 +145,30 @@ func (j linkedJournal) Scrub() ([]*ompb.Finding, error) {
 	return r.Damage, err
 }
 
-// openLinkedOM opens an om on the journal, and tells the server where that om listens.
+// openLinkedOM opens the om of a store on several disks. It runs in om's child process. The parent process owns the
+// disks and the journal (om's log and snapshots), and links are three sockets to that process. Once om is open, the
+// parent is told where om listens.
 func openLinkedOM(cfg om.Config, links []net.Conn, log zerolog.Logger) (*om.Server, error) {
-	// New entries, bases and the state of the disks each have their own link, so that none waits behind another.
-	journal := linkedJournal{log: newLink(links[0]), base: newLink(links[1])}
-	cfg.Raft.Journal = journal
-	cfg.Raft.TrailingLogs = 1 // raft's log is in memory, and no follower needs it
-	cfg.Placement.Mirror = true
-	cfg.DiskSet = newLink(links[2]).diskSet
+	// Each kind of call has its own link, so that none waits behind another.
+	appendLink := newLink(links[0])
+	snapshotLink := newLink(links[1]) // also for reads and other rare calls
+	diskStateLink := newLink(links[2])
+	cfg.Raft.Journal = linkedJournal{log: appendLink, base: snapshotLink}
+	cfg.DiskSet = diskStateLink.diskSet
+
+	cfg.Placement.Mirror = true // with only two disks, two replicas are enough
+	cfg.Raft.TrailingLogs = 1   // raft's own log is in memory, and no follower needs it
 	// This om has no peers, so short election timeouts would only cause needless wake-ups.
 	cfg.Raft.ElectionTiming = raftnode.ElectionTiming{HeartbeatTimeout: 8 * time.Second,
 		ElectionTimeout: 8 * time.Second, LeaseTimeout: 5 * time.Second}
-	s, err := om.Open(cfg, log)
+	server, err := om.Open(cfg, log)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := journal.base.do(call{Method: "Ready", Addresses: [2]string{s.RPCAddr(), s.HTTPAddr()}}); err != nil {
-		return nil, errors.Join(err, s.Close())
+
+	ready := call{Method: "Ready", Addresses: [2]string{server.RPCAddr(), server.HTTPAddr()}}
+	if _, err := snapshotLink.do(ready); err != nil {
+		return nil, errors.Join(err, server.Close())
 	}
-	return s, nil
+	return server, nil
 }

@@ -36,36 +36,56 @@ func (o *omOutput) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// forward logs one line of om, and remembers it as the possible reason for an exit.
+// forward copies one line of om's output to the server's log. In case om exits, it also remembers what may explain the
+// exit: the first line of a panic in o.panic, and the latest message in o.last.
 func (o *omOutput) forward(line string) {
 	text := strings.TrimSpace(line)
-	if o.panic != "" { // the stack traces that follow a panic
-		o.last = text
-		o.log.Debug().Msg(text)
+	if o.panic != "" { // only stack traces follow a panic
+		o.forwardText(text, zerolog.DebugLevel)
 		return
 	}
 	if strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:") {
 		o.panic = text
 	}
-	var entry struct{ Level, Message, Error, Lib string }
-	if json.Unmarshal([]byte(line), &entry) != nil { // plain text, such as the output of Go's runtime
-		o.last = text
-		o.log.Warn().Msg(text)
+
+	var entry omLogEntry
+	if err := json.Unmarshal([]byte(line), &entry); err != nil { // not from om's logger, but from Go's runtime, say
+		o.forwardText(text, zerolog.WarnLevel)
 		return
 	}
-	level := zerolog.WarnLevel
-	switch {
-	case entry.Lib == "raft": // its lines about elections and retries are routine, and om reports what lasts
-		level = zerolog.InfoLevel
-	case entry.Level != "":
-		level, _ = zerolog.ParseLevel(entry.Level) // zerolog has written the name
-	}
-	if entry.Message != "ended" { // om's last line is left out, because keepRunning logs the exit with its reason
-		withFieldsOf(line, o.log.WithLevel(level)).Msg(entry.Message)
+	o.forwardEntry(entry, line)
+}
+
+// forwardText logs a line of plain text, and remembers it as the possible reason for an exit of om.
+func (o *omOutput) forwardText(text string, level zerolog.Level) {
+	o.last = text
+	o.log.WithLevel(level).Msg(text)
+}
+
+// forwardEntry logs an entry that was parsed from jsonLine, and remembers it as the possible reason for an exit of om.
+func (o *omOutput) forwardEntry(entry omLogEntry, jsonLine string) {
+	if entry.Message != "ended" { // om's final message is redundant, because the server logs the exit itself
+		withFieldsOf(jsonLine, o.log.WithLevel(entry.forwardedLevel())).Msg(entry.Message)
 	}
 	if entry.Level != zerolog.LevelWarnValue { // a warning does not explain an exit
 		o.last = cmp.Or(entry.Error, entry.Message)
 	}
+}
+
+// omLogEntry has the fields of om's JSON log lines that omOutput needs.
+type omLogEntry struct{ Level, Message, Error, Lib string }
+
+// forwardedLevel returns the level at which the server logs an entry of om's log.
+func (e omLogEntry) forwardedLevel() zerolog.Level {
+	if e.Lib == "raft" {
+		// The raft library complains about routine elections and retries. If a problem persists, om itself reports it.
+		return zerolog.InfoLevel
+	}
+	if e.Level == "" {
+		return zerolog.WarnLevel
+	}
+	level, _ := zerolog.ParseLevel(e.Level) // cannot fail, because zerolog has written the name
+	return level
 }
 
 // withFieldsOf adds the fields of one of om's JSON lines to an event, except those that the event has anyway.

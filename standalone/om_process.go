@@ -53,24 +53,35 @@ func (c *Cluster) launchOM(ctx context.Context, settings *conf.Config, links int
 	return c.opts.Host.LaunchOM(settings, links, c.log("om"))
 }
 
-// superviseOM runs watch beside an om process, and ends the process when watch returns. If watch returns an error, the
-// process is killed, and that error is the result. Otherwise the process is asked to stop, and the result is the reason
-// for its exit. The context of watch ends with ctx, or when the process exits by itself.
+// superviseOM runs watch beside an om process, and ends the process when watch returns.
+//
+// If watch returns an error, the process is killed, and superviseOM returns that error. Otherwise the process is asked
+// to stop, and the result is the reason for its exit. If the process does not exit within slowStop, it is killed, and
+// the result is nil.
 func superviseOM(ctx context.Context, process OMProcess, watch func(context.Context) error) error {
-	// The context alive ends when the process exits, and has the reason as its cause.
-	alive, reportExit := context.WithCancelCause(context.Background())
-	go func() { reportExit(process.Wait()) }() // never ends if om hangs in the kernel
-	defer process.Kill()                       // does nothing if the process has exited
-	watching, stopWatching := context.WithCancel(ctx)
-	unregister := context.AfterFunc(alive, stopWatching)
+	processCtx := contextUntilExit(process)
+	defer process.Kill() // does nothing if the process has exited
+
+	// The watch ends with ctx, and also when the process exits by itself.
+	watchCtx, stopWatch := context.WithCancel(ctx)
+	unregister := context.AfterFunc(processCtx, stopWatch)
 	defer unregister()
-	defer stopWatching()
-	if err := watch(watching); err != nil {
+	defer stopWatch()
+	if err := watch(watchCtx); err != nil {
 		return err
 	}
+
 	process.Stop()
-	ticks.Sleep(alive, slowStop) // ends as soon as the process exits
-	return context.Cause(alive)
+	ticks.Sleep(processCtx, slowStop) // returns as soon as the process exits
+	return context.Cause(processCtx)
+}
+
+// contextUntilExit returns a context that is cancelled when the process exits, with the reason for the exit as its
+// cause. That never happens if the process hangs in the kernel.
+func contextUntilExit(process OMProcess) context.Context {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	go func() { cancel(process.Wait()) }()
+	return ctx
 }
 
 // longestPause is the maximum delay before a failed om is restarted. If om ran for longer than this, the count of

@@ -33,52 +33,80 @@ var (
 	errDiskLeaves = errors.New("the disk of the metadata database is being removed, so the database moves")
 )
 
-// chooseLocation decides where the next om keeps its tables. failures counts the consecutive failures of om. previous
-// is the location that the previous om used.
+// chooseLocation decides where the om process that is about to start keeps its tables (its database). The tables are
+// only a cache: in a new folder, om rebuilds them from the journal. But a rebuild is slow, so existing tables are
+// reused unless om keeps failing with them.
+//
+// previous is the location of the last attempt, or zero at the server's startup. failures counts the attempts that have
+// failed in a row. If no disk works, the result is previous, with errNoDisk.
 func (p *journalOM) chooseLocation(ctx context.Context, previous tablesLocation, failures int) (tablesLocation, error) {
-	works := func(d *disks.Disk) bool { return d.Trouble() == nil && checkDisk(ctx, p.set, d) == nil }
-	isFirstOM := previous.disk == nil
-	getsSecondTry := failures == 1 && !isFirstOM // a rebuild takes long, so one failure does not justify it
-	if getsSecondTry && works(previous.disk) {
-		return previous, nil
-	}
-	p.dropOldTables(previous) // those of a failed attempt
-	// The first om looks for the tables of the server's last run: in the user's metadata folder if that is usable, and
-	// otherwise on all disks. In any other case, the tables are rebuilt under a new name.
-	candidates := p.set.InUse()
-	var rebuildOn *disks.Disk // for rebuilt tables
-	if failures <= 2 {        // the user's folder is given up when rebuilt tables have failed too
-		if rebuildOn = p.c.metadataFolder(p.set).usable(ctx); rebuildOn != nil {
-			candidates = []*disks.Disk{rebuildOn}
+	isRestart := previous.disk != nil
+	if isRestart {
+		if failures == 1 && p.diskWorks(ctx, previous.disk) { // a single failure does not justify a rebuild
+			return previous, nil
 		}
+		p.dropOldTables(previous) // a failed rebuild may have left a folder behind
 	}
-	if isFirstOM {
+
+	dataDisks := p.set.InUse()
+	userFolder := p.userChosenFolder(ctx, failures) // if not nil, it is used instead of the data disks
+	if !isRestart {
+		candidates := dataDisks
+		if userFolder != nil {
+			candidates = []*disks.Disk{userFolder}
+		}
 		if tables, found := p.findTablesOfLastRun(ctx, candidates); found {
 			return tables, nil
 		}
 	}
-	if rebuildOn == nil {
-		avoid := filepath.Dir(previous.dir)
-		rebuildOn = p.set.MostFreeSpace(avoid)
+
+	// The tables have to be rebuilt.
+	if userFolder != nil {
+		return newTablesLocation(userFolder), nil
 	}
-	if rebuildOn == nil {
-		return previous, errNoDisk
+	diskToAvoid := filepath.Dir(previous.dir) // it may be the reason why om has failed
+	if disk := p.set.MostFreeSpace(diskToAvoid); disk != nil {
+		return newTablesLocation(disk), nil
 	}
-	newName := disks.TablesPrefix + strings.ToLower(rand.Text()[:8])
-	return tablesLocation{rebuildOn, filepath.Join(rebuildOn.Path, newName)}, nil
+	return previous, errNoDisk
 }
 
-// findTablesOfLastRun searches some disks for the tables from the server's last run. The labels record the name of
-// their folder, but not its disk.
+// diskWorks reports whether a disk has no known fault, and passes a test write.
+func (p *journalOM) diskWorks(ctx context.Context, disk *disks.Disk) bool {
+	return disk.Trouble() == nil && checkDisk(ctx, p.set, disk) == nil
+}
+
+// userChosenFolder returns the folder that the user has chosen for om's tables (Options.TablesDir). It returns nil if
+// there is none, if it is unusable, or if om has failed so often in a row that the folder is given up.
+func (p *journalOM) userChosenFolder(ctx context.Context, failures int) *disks.Disk {
+	const maxAttempts = 3 // two with the existing tables, and one with rebuilt tables
+	if failures >= maxAttempts {
+		return nil
+	}
+	return p.c.metadataFolder(p.set).usable(ctx)
+}
+
+// newTablesLocation returns a location for om's tables on a disk, in a folder with a new random name.
+func newTablesLocation(disk *disks.Disk) tablesLocation {
+	name := disks.TablesPrefix + strings.ToLower(rand.Text()[:8])
+	return tablesLocation{disk: disk, dir: filepath.Join(disk.Path, name)}
+}
+
+// findTablesOfLastRun searches the candidate disks for the tables that om used during the server's last run. The store
+// records the name of their folder, but not which disk has it.
 func (p *journalOM) findTablesOfLastRun(ctx context.Context, candidates []*disks.Disk) (_ tablesLocation, found bool) {
-	for _, d := range candidates {
-		dir := filepath.Join(d.Path, p.set.Tables())
+	folderName := p.set.TablesFolderName()
+	if folderName == "" { // the store is new, or has just been recovered
+		return tablesLocation{}, false
+	}
+	for _, disk := range candidates {
+		dir := filepath.Join(disk.Path, folderName)
 		checkExists := func() error {
 			_, err := os.Stat(dir)
 			return err
 		}
-		if p.set.Tables() != "" && p.set.Do(ctx, d, checkExists) == nil {
-			return tablesLocation{d, dir}, true
+		if p.set.Do(ctx, disk, checkExists) == nil { // Do gives up on a disk that hangs
+			return tablesLocation{disk: disk, dir: dir}, true
 		}
 	}
 	return tablesLocation{}, false
@@ -101,47 +129,82 @@ func checkDisk(ctx context.Context, set *disks.Set, d *disks.Disk) error {
 	})
 }
 
-// watchDisk returns an error when om must leave the disk with its tables: the disk fails, hangs, is full or is being
-// removed. It returns nil when ctx is done. It tests the disk rather than om, because om may merely be slow.
-//
-// The disk of an idle om is not accessed, so that it can spin down. A disk that counts as asleep gets extra time to
-// answer. So while om makes changes, an occasional check marks the disk as awake, and a hang is noticed sooner.
+// watchDisk runs beside om, and returns an error when om must leave the disk with its tables. It returns nil when ctx
+// is done. Whenever the set of working disks changes, watchDisk also deletes outdated tables, which a returning disk
+// may have brought along.
 func (p *journalOM) watchDisk(ctx context.Context, tables tablesLocation) error {
-	inUse := p.set.InUse()
+	disksAtLastCleanup := p.set.InUse()
 	for range ticks.Every(ctx, watchInterval) {
-		if now := p.set.InUse(); !slices.Equal(now, inUse) && p.trouble() == nil {
-			inUse = now
-			p.dropOldTables(tables) // a disk that returns may have old tables
+		working := p.set.InUse()
+		needsCleanup := !slices.Equal(working, disksAtLastCleanup)
+		// Until om is up, the tables that it is building are not recorded yet, and would count as outdated.
+		if needsCleanup && p.whyDown() == nil {
+			disksAtLastCleanup = working
+			p.dropOldTables(tables)
 		}
-		if p.leaving.Swap(nil) == tables.disk { // vacate has asked om to leave this disk
-			return errDiskLeaves
-		}
-		err := tables.disk.Ended()
-		hasMadeChanges := p.changed.Swap(false)
-		mayHang := p.trouble() != nil || p.quiet() > shortSilence
-		wronglyCountsAsAsleep := hasMadeChanges && p.set.Asleep(tables.disk)
-		needsCheck := mayHang || wronglyCountsAsAsleep
-		if err == nil && needsCheck {
-			err = checkDisk(ctx, p.set, tables.disk)
-		} else if err == nil && p.shouldMove(ctx, tables) {
-			return errTablesFull
-		}
-		if err != nil && ctx.Err() == nil {
-			return fmt.Errorf("the disk of the metadata database is lost: %w", err)
+
+		if err := p.checkTablesMayStay(ctx, tables); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// vacate asks om to leave the disk at a path, and reports whether om works elsewhere.
+// checkTablesMayStay returns an error if om's tables must leave their disk, because the disk is being removed, has
+// failed, hangs or is full.
+func (p *journalOM) checkTablesMayStay(ctx context.Context, tables tablesLocation) error {
+	if diskToVacate := p.leaving.Swap(nil); diskToVacate == tables.disk {
+		return errDiskLeaves
+	}
+
+	knownFailure := tables.disk.Ended()
+	needsTestWrite := p.needsTestWrite(tables.disk)
+	switch {
+	case knownFailure != nil:
+		return wrapTablesDiskError(ctx, knownFailure)
+	case needsTestWrite: // the free space is left to a later call
+		return wrapTablesDiskError(ctx, checkDisk(ctx, p.set, tables.disk))
+	case p.shouldMoveForSpace(ctx, tables):
+		return errTablesFull
+	}
+	return nil
+}
+
+// needsTestWrite reports whether there is a reason to test the disk with om's tables. The disk is not tested all the
+// time, because it could then never spin down.
+func (p *journalOM) needsTestWrite(disk *disks.Disk) bool {
+	hasWrittenSinceLastCall := p.changed.Swap(false)
+
+	// If om does not answer, only a test shows whether the disk hangs or om is merely slow.
+	if p.whyDown() != nil || p.sinceLastAnswer() > shortSilence {
+		return true
+	}
+
+	// This process does not see om's disk accesses, so it may believe that a busy disk is asleep. It would then allow
+	// the disk extra time to spin up, and notice a hang late. A test marks the disk as awake.
+	return hasWrittenSinceLastCall && p.set.Asleep(disk)
+}
+
+// wrapTablesDiskError reports err as the loss of the disk with om's tables. It returns nil if err is nil. It also
+// returns nil once ctx has ended, because a cancelled test says nothing about the disk.
+func wrapTablesDiskError(ctx context.Context, err error) error {
+	if err == nil || ctx.Err() != nil {
+		return nil
+	}
+	return fmt.Errorf("the disk of the metadata database is lost: %w", err)
+}
+
+// vacate asks om to move its tables off the disk at path, and does not wait for the move. It reports whether om is
+// already up and running on another disk.
 func (p *journalOM) vacate(path string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.tables.disk.Path == path {
-		p.leaving.Store(p.tables.disk)
+		p.leaving.Store(p.tables.disk) // watchDisk sees the request, and has om restarted elsewhere
 		return false
 	}
-	return p.address != ""
+	isReady := p.address != "" // om has an address only while it accepts requests
+	return isReady
 }
 
 // omReserve returns how many bytes om keeps free on a disk with this capacity.
@@ -149,69 +212,104 @@ func (c *Cluster) omReserve(capacity uint64) uint64 {
 	return om.Reserve(uint64(c.opts.Conf.Size("mini.om.min.free.space")), capacity)
 }
 
-// shouldMove reports whether om's tables should move to another disk because their disk is full. The other disk needs
-// space for twice their size. The old disk has less than that after the move, so the tables do not move back. Tables in
-// Options.TablesDir never move for lack of space, because that folder's free space is not tracked.
-func (p *journalOM) shouldMove(ctx context.Context, tables tablesLocation) bool {
-	// headroom returns the free bytes beyond what om needs to accept writes. It is negative on a full disk.
-	headroom := func(d *disks.Disk) int64 {
-		capacity, free := d.Space()
-		reserve := p.c.omReserve(capacity)
-		return int64(free) - int64(reserve+reserve/8) // once om refuses writes, it goes on only with an eighth more
-	}
-	target := p.set.MostFreeSpace(tables.disk.Path)
-	if _, stuck := p.set.Limits(); stuck != nil || target == nil {
+// shouldMoveForSpace reports whether om's tables should move because their disk is full and another has enough space.
+func (p *journalOM) shouldMoveForSpace(ctx context.Context, tables tablesLocation) bool {
+	target := p.set.MostFreeSpace(tables.disk.Path) // prefers any other disk
+	if target == nil {
 		return false
 	}
-	if headroom(tables.disk) >= 0 || headroom(target) <= 0 {
+	if _, whyReadOnly := p.set.Limits(); whyReadOnly != nil {
+		return false // a move restarts om, which cannot start while its journal is read-only
+	}
+	isFull := p.headroom(tables.disk) < 0
+	if !isFull || p.headroom(target) <= 0 {
 		return false
 	}
-	var tablesBytes int64
-	err := p.set.Do(ctx, tables.disk, func() error {
-		return filepath.Walk(tables.dir, func(_ string, info os.FileInfo, err error) error {
-			if err == nil {
-				tablesBytes += info.Sys().(*syscall.Stat_t).Blocks * 512 // stat counts the allocated sectors
-			}
-			return err
-		})
-	})
-	return err == nil && headroom(target) > 2*tablesBytes
+
+	tablesBytes, err := p.sizeOnDisk(ctx, tables)
+	if err != nil {
+		return false
+	}
+	// The factor of two keeps the tables from moving back and forth: the space that they free on the old disk is not
+	// enough to make that disk a target.
+	return p.headroom(target) > 2*tablesBytes
 }
 
-// dropOldTables deletes outdated folders of tables from all disks, in the background. It keeps the folder that the
-// labels name, and any folder that an om has locked.
-func (p *journalOM) dropOldTables(current tablesLocation) {
-	if current.disk == nil { // no om has run yet
-		return
+// headroom returns how many bytes a disk has free beyond those that om needs to accept writes. The result is negative
+// for a full disk.
+func (p *journalOM) headroom(disk *disks.Disk) int64 {
+	// Only data disks are measured. For Options.TablesDir both values are 0, so that folder never counts as full.
+	capacity, free := disk.Space()
+	reserve := p.c.omReserve(capacity)
+	needed := reserve + reserve/8 // om stops writes below its reserve, and resumes them only an eighth above it
+	return int64(free) - int64(needed)
+}
+
+// sizeOnDisk returns how many bytes the file system has allocated for om's tables.
+func (p *journalOM) sizeOnDisk(ctx context.Context, tables tablesLocation) (int64, error) {
+	const statBlockBytes = 512
+	var total int64
+	addFile := func(_ string, info os.FileInfo, err error) error {
+		if err == nil {
+			total += info.Sys().(*syscall.Stat_t).Blocks * statBlockBytes
+		}
+		return err
 	}
-	for _, d := range append(p.set.InUse(), current.disk) { // current may be in Options.TablesDir, outside the set
-		var lockFiles []string
-		findLocks := func() (err error) { // a folder without the lock file is not om's
-			lockFiles, err = filepath.Glob(filepath.Join(d.Path, disks.TablesPrefix+"????????", "in_use.lock"))
-			return err
-		}
-		if d.Trouble() != nil {
-			continue
-		}
-		if err := p.set.Do(context.Background(), d, findLocks); err != nil {
-			continue
-		}
-		for _, lock := range lockFiles {
-			if dir := filepath.Dir(lock); filepath.Base(dir) != p.set.Tables() {
-				go deleteTablesIfUnused(dir) // it may hang like any use of a disk
+	if err := p.set.Do(ctx, tables.disk, func() error { return filepath.Walk(tables.dir, addFile) }); err != nil {
+		return 0, err
+	}
+	return total, nil
+}
+
+// dropOldTables deletes, in the background, the tables that earlier om processes have left behind. It keeps the folder
+// that the store has recorded as the valid one, and any folder that an om still has locked.
+//
+// Besides the data disks, it searches the disk of lastUsed, which may be a separate folder (Options.TablesDir).
+func (p *journalOM) dropOldTables(lastUsed tablesLocation) {
+	for _, disk := range append(p.set.InUse(), lastUsed.disk) {
+		for _, dir := range p.listTablesFolders(disk) {
+			if filepath.Base(dir) != p.set.TablesFolderName() {
+				go deleteTablesIfUnused(dir) // not waited for, because the disk may hang
 			}
 		}
 	}
 }
 
-// deleteTablesIfUnused deletes a folder with tables, unless an om still holds its lock.
+// listTablesFolders returns the paths of the folders with om's tables on a disk, or nil if the disk fails or hangs.
+func (p *journalOM) listTablesFolders(disk *disks.Disk) (dirs []string) {
+	if disk.Trouble() != nil {
+		return nil
+	}
+
+	// The name of such a folder ends in eight random characters. A folder without the lock file is not om's.
+	pattern := filepath.Join(disk.Path, disks.TablesPrefix+"????????", "in_use.lock")
+	var lockFiles []string
+	findLocks := func() (err error) {
+		lockFiles, err = filepath.Glob(pattern)
+		return err
+	}
+	if err := p.set.Do(context.Background(), disk, findLocks); err != nil {
+		return nil
+	}
+
+	for _, lockFile := range lockFiles {
+		dirs = append(dirs, filepath.Dir(lockFile))
+	}
+	return dirs
+}
+
+// deleteTablesIfUnused deletes a folder with om's tables, unless an om holds its lock or it has an older data format.
 func deleteTablesIfUnused(dir string) {
-	if dataformat.CheckDir(dir) != nil { // an older store has the same folder for its tables
+	// This build never writes the older format. So such tables belong to another store, which shares the parent folder.
+	hasOlderFormat := dataformat.CheckDir(dir) != nil
+	if hasOlderFormat {
 		return
 	}
-	if lock, err := dirlock.Acquire(dir); err == nil {
-		_ = errors.Join(os.RemoveAll(dir), lock.Release()) // the next om tries again
+	lock, err := dirlock.Acquire(dir)
+	if err != nil {
+		return
 	}
+	_ = errors.Join(os.RemoveAll(dir), lock.Release()) // the deletion is retried when om next starts
 }
 
 // displaced reports whether the tables are outside the folder that the user chose with Options.TablesDir.

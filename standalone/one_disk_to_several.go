@@ -30,26 +30,18 @@ func (c *Cluster) replicateOldBuckets(ctx context.Context) error {
 	}
 }
 
-// replicateVolume gives redundancy to the buckets of a volume that still have the single replica of a store in one
-// folder. It skips those for which a user has chosen one replica (SchemeNone).
+// replicateVolume gives redundancy to the buckets of a volume that were created with a single replica because the store
+// had only one disk at the time.
 func (c *Cluster) replicateVolume(ctx context.Context, volume string) error {
-	o := client.ListBucketsOptions{Volume: volume}
+	listing := client.ListBucketsOptions{Volume: volume}
 	for {
-		buckets, more, err := c.client.ListBuckets(ctx, o)
+		buckets, more, err := c.client.ListBuckets(ctx, listing)
 		if err != nil {
 			return err
 		}
-		for _, b := range buckets {
-			o.After = b.NameIn(volume)
-			if b.Replication != client.One || b.Scheme == client.SchemeNone {
-				continue
-			}
-			// om converts existing data with one replica only if their bucket has a scheme of its own.
-			change := client.BucketChange{
-				ReplicationConfig: &client.ReplicationConfig{Scheme: cmp.Or(b.Scheme, c.scheme())},
-			}
-			ref := b.Ref()
-			if _, err := c.client.SetBucket(client.WithCaller(ctx, ompb.StoreActor), ref, change, ""); err != nil {
+		for _, bucket := range buckets {
+			listing.After = bucket.NameIn(volume)
+			if err := c.replicateBucket(ctx, bucket); err != nil {
 				return err
 			}
 		}
@@ -57,6 +49,25 @@ func (c *Cluster) replicateVolume(ctx context.Context, volume string) error {
 			return nil
 		}
 	}
+}
+
+// replicateBucket gives a bucket with a single replica the store's default redundancy, unless a user has asked for a
+// single replica. A bucket has two settings for redundancy: Replication is the number of replicas of new data, and
+// Scheme is the erasure coding to which om converts the data later.
+func (c *Cluster) replicateBucket(ctx context.Context, bucket client.Bucket) error {
+	isUsersChoice := bucket.Scheme == client.SchemeNone // without a choice, the scheme would be ""
+	if bucket.Replication != client.One || isUsersChoice {
+		return nil
+	}
+
+	const defaultReplication = "" // om fills in its default, which is three replicas now that there are several disks
+	change := client.BucketChange{ReplicationConfig: &client.ReplicationConfig{
+		Replication: defaultReplication,
+		// The scheme must not stay empty: om converts existing single replicas only if their bucket names a scheme.
+		Scheme: cmp.Or(bucket.Scheme, c.scheme()),
+	}}
+	_, err := c.client.SetBucket(client.WithCaller(ctx, ompb.StoreActor), bucket.Ref(), change, "")
+	return err
 }
 
 // scheme returns the default scheme of erasure coding of a store on several disks.

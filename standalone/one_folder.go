@@ -74,27 +74,40 @@ func (f *oneFolder) startStore(ctx context.Context) error {
 		return err
 	}
 	f.openClient()
-	return c.waitDatanodes(ctx)
+	return c.awaitDatanodeHeartbeats(ctx)
 }
 
+// startGateway starts the S3 gateway, and takes precautions against the loss of the store's key files.
 func (f *oneFolder) startGateway() error {
 	c := f.c
 	cfg, err := c.gatewayConfig(c.DataDir())
 	if err != nil {
 		return err
 	}
-	f.noteSSEKey()
-	if path := filepath.Join(c.DataDir(), disks.SecretKey); !isMovedAway(path) {
-		inUse, _ := os.ReadFile(path) // after a failure, the watch warns and tries again
-		c.watchSecretKey("this server", inUse, f.folders)
-	}
+	f.markSSEKeyNeeded() // if the key that encrypts objects gets lost, later starts must not silently create another
+	f.watchSecretKey()
 	if err := c.openGateway(cfg, c.localPeers()); err != nil {
 		return err
 	}
+
+	// The gateway is the last server to start, so every key file has now been loaded successfully. Any earlier, a bad
+	// file could have overwritten its good spare copy.
 	if !c.opts.Ephemeral {
-		f.updateKeyCopies(cfg.ClusterKeys) // only now, when all servers have accepted the keys
+		f.updateKeyCopies(cfg.ClusterKeys)
 	}
 	return nil
+}
+
+// watchSecretKey begins to watch the file with the key that encrypts the users' S3 secrets, so that the operator is
+// warned if the key disappears from it.
+func (f *oneFolder) watchSecretKey() {
+	path := filepath.Join(f.c.DataDir(), disks.SecretKey)
+	if isMovedAway(path) { // the operator keeps the key outside the store's folder, so there is no file to watch
+		return
+	}
+	keyInUse, _ := os.ReadFile(path) // after a failure, the watch warns and reads the file again
+	const machineName = "this server"
+	f.c.watchSecretKey(machineName, keyInUse, f.folders)
 }
 
 func (f *oneFolder) folders() []string        { return []string{f.c.DataDir()} }
@@ -167,33 +180,49 @@ func (f *oneFolder) checkAlone() error {
 		"name the folders of all of them, also of those that are lost", f.c.DataDir())
 }
 
-// checkHasMetadata returns an error if the folder has data but no om, which would begin another store.
+// checkHasMetadata returns an error if the folder has the data of a store, but lacks om's directory with the metadata.
+// Without this check, om would create a new, empty store beside the old data.
 func (f *oneFolder) checkHasMetadata() error {
 	dir := f.c.DataDir()
-	if cluster, _ := datanode.ClusterOf(filepath.Join(dir, datanodeName(1))); cluster == "" || f.has("om") {
-		return nil // the datanode reports an unreadable id
+	// The error is ignored here, because the datanode reports an unreadable id when it starts.
+	clusterID, _ := datanode.ClusterOf(filepath.Join(dir, datanodeName(1)))
+	hasData := clusterID != "" // the datanode has been part of a store
+	if !hasData || f.has("om") {
+		return nil
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s has objects, but their metadata in %[1]s/om is missing. Nothing was "+
 		"changed. If the folder is a copy, complete the copy. If the metadata is lost, run: "+
 		"ozone admin om restore %[1]s/datanode-1/om-backup --to %[1]s/om", dir)
 }
 
-// checkRestoredMetadata returns an error if the operator has restored older metadata than the folder's own backup has.
-// A start would adopt the restored metadata, and the datanode would then overwrite the newer backup.
+// checkRestoredMetadata returns an error if the operator has just restored om's metadata from an old backup, although
+// the datanode keeps a newer backup. If the store started, the datanode would overwrite that newer backup.
+//
+// Only the first start after a restore is checked. Each restore gives the metadata a higher recovery id, and the
+// datanode records that id once it has run with the metadata.
 func (f *oneFolder) checkRestoredMetadata() error {
-	metadata := filepath.Join(f.c.DataDir(), "om")
-	// Only the first result is needed: the id of the last recovery or restore. Later ones have higher ids.
-	recoveryID, _ := raftnode.OriginLacks(metadata, 0, 0)
-	nodeDir := filepath.Join(f.c.DataDir(), datanodeName(1))
-	if recoveryID <= datanode.RecoveryOf(nodeDir) {
-		return nil // nothing was restored, or the datanode follows the restored metadata already
+	metadataDir := filepath.Join(f.c.DataDir(), "om")
+	datanodeDir := filepath.Join(f.c.DataDir(), datanodeName(1))
+	recoveryID := lastRecoveryID(metadataDir)
+	if recoveryID <= datanode.RecoveryOf(datanodeDir) {
+		return nil // nothing was restored since the datanode last ran
 	}
-	// A backup of the restored metadata shows that the datanode has followed that metadata before.
-	_, last, _, err := ombackup.Find(filepath.Join(nodeDir, "om-backup"))
-	if err == nil && last.Recovery == recoveryID {
-		return nil // the datanode has only lost its record of the recovery
+
+	// The datanode may have lost its record. A backup with the same id also proves that it has run since the restore.
+	_, newestBackup, _, err := ombackup.Find(filepath.Join(datanodeDir, "om-backup"))
+	if err == nil && newestBackup.Recovery == recoveryID {
+		return nil
 	}
-	return disks.CheckNoNewerBackup(f.folders(), metadata)
+	return disks.CheckNoNewerBackup(f.folders(), metadataDir)
+}
+
+// lastRecoveryID returns the id of the last recovery or restore of the metadata in dir, or 0 if there was none.
+func lastRecoveryID(dir string) uint64 {
+	// OriginLacks reads the id, and also compares the metadata with a given state. The comparison is not needed here.
+	const anyRecovery = 0
+	const anyIndex = 0
+	id, _ := raftnode.OriginLacks(dir, anyRecovery, anyIndex)
+	return id
 }
 
 // lookForFiles records which of the files that decide about the start are in the folder.
@@ -211,8 +240,8 @@ func (f *oneFolder) lookForFiles() (err error) {
 // has reports whether lookForFiles has found a file.
 func (f *oneFolder) has(name string) bool { return f.files[name] }
 
-// noteSSEKey records that a store with one folder has cluster keys for SSE-S3.
-func (f *oneFolder) noteSSEKey() {
+// markSSEKeyNeeded records that a store with one folder has cluster keys for SSE-S3.
+func (f *oneFolder) markSSEKeyNeeded() {
 	if !f.has(disks.SSEKeyNeeded) { // if the disk is full, the next start tries again
 		_, _ = atomicfile.CreateFile(filepath.Join(f.c.DataDir(), disks.SSEKeyNeeded), nil)
 	}

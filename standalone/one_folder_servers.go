@@ -10,36 +10,57 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
-// startOM opens om in this process. At the first start, it creates the key files.
+// startOM opens om in this process, and makes it available to the other servers. At the first start, it also creates
+// the key file for server-side encryption, unless the user has configured such keys.
 func (f *oneFolder) startOM() error {
 	c := f.c
-	dir := c.DataDir()
-	settings, err := c.omSettings(filepath.Join(dir, "om"), dir, map[string]string{})
+	cfg, err := f.omConfig()
 	if err != nil {
 		return err
 	}
-	cfg, err := c.opts.Host.OMConfig(settings)
-	if err != nil {
-		return err
-	}
-	cfg.Fatal = f.omFailed
-	cfg.WallClock = c.opts.WallClock
-	cfg.Backups = filepath.Join(dir, datanodeName(1), "om-backup")
-	cfg.SSEKeyFile = c.sseKeyIn(dir)
 	if cfg.SSEKeyFile != "" {
-		if err := sse.CreateKeyFile(cfg.SSEKeyFile); err != nil {
+		if err := sse.CreateKeyFile(cfg.SSEKeyFile); err != nil { // keeps an existing file
 			return err
 		}
 	}
 	if f.om, err = om.Open(cfg, c.log("om")); err != nil {
 		return err
 	}
-	c.om = metadata{Submitter: f.om, heartbeats: []datanode.OM{f.om}, address: f.om.RPCAddr(), pages: f.om.HTTPAddr,
-		metrics: withServerLabel("om", f.om.Metrics())}
+
+	// The gateway and the datanodes use om through c.om, which hides whether om runs in this process.
+	c.om = metadata{
+		Submitter:  f.om,
+		heartbeats: []datanode.OM{f.om},
+		address:    f.om.RPCAddr(),
+		pages:      f.om.HTTPAddr,
+		metrics:    withServerLabel("om", f.om.Metrics()),
+	}
 	f.omRuns.Store(true)
 	f.watch("om", f.om.Failed())
 	c.onClose(f.stopOM)
 	return nil
+}
+
+// omConfig returns the configuration of the om of a store in one folder.
+func (f *oneFolder) omConfig() (om.Config, error) {
+	c := f.c
+	dir := c.DataDir()
+	noExtraSettings := map[string]string{}
+	settings, err := c.omSettings(filepath.Join(dir, "om"), dir, noExtraSettings)
+	if err != nil {
+		return om.Config{}, err
+	}
+	cfg, err := c.opts.Host.OMConfig(settings)
+	if err != nil {
+		return om.Config{}, err
+	}
+
+	cfg.Fatal = f.omFailed
+	cfg.WallClock = c.opts.WallClock
+	// The first datanode keeps backups of the metadata. om points the operator to them if its own files are damaged.
+	cfg.Backups = filepath.Join(dir, datanodeName(1), "om-backup")
+	cfg.SSEKeyFile = c.sseKeyIn(dir)
+	return cfg, nil
 }
 
 func (f *oneFolder) stopOM() error {

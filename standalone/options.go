@@ -65,9 +65,10 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// completeForOneFolder checks the options, and makes the path absolute.
+// completeForOneFolder validates the options of a store in one folder, and returns them with DataDir made absolute.
 func (o Options) completeForOneFolder() (Options, error) {
 	if o.TablesDir != "" {
+		// TablesDir is a separate folder for the metadata, which only a store on several disks can have.
 		return o, ozerr.New(ozerr.InvalidArgument, "a store with one folder keeps its metadata there")
 	}
 	if o.Datanodes < 1 || o.Datanodes > maxDatanodes {
@@ -76,7 +77,7 @@ func (o Options) completeForOneFolder() (Options, error) {
 	if o.DataDir == "" && !o.Ephemeral {
 		return o, errors.New("a data directory must be given, or ephemeral")
 	}
-	if o.DataDir != "" { // datanodes store the names of their directories
+	if o.DataDir != "" { // datanodes record their paths, which must not depend on the working directory
 		dir, err := filepath.Abs(o.DataDir)
 		if err != nil {
 			return o, err
@@ -86,12 +87,16 @@ func (o Options) completeForOneFolder() (Options, error) {
 	return o, nil
 }
 
-// completeForDisks checks that the options name at least fewest folders, and makes the paths absolute.
-func (o Options) completeForDisks(fewest int) (_ Options, err error) {
-	if n := len(o.DataDirs); n < fewest || n > disks.Most {
+// completeForDisks validates the number of folders in DataDirs, and returns the options with all paths made absolute.
+// minFolders is 1 for a machine of a cluster, and disks.MinDisks for a store on several disks.
+func (o Options) completeForDisks(minFolders int) (_ Options, err error) {
+	if count := len(o.DataDirs); count < minFolders || count > disks.MaxDisks {
+		// The message lists all that the command line accepts. That includes a store in one folder, which uses DataDir
+		// and does not get here.
 		return o, ozerr.New(ozerr.InvalidArgument, "%d folders: name one, or %d to %d on different disks",
-			n, disks.Fewest, disks.Most)
+			count, disks.MinDisks, disks.MaxDisks)
 	}
+
 	o.DataDirs = slices.Clone(o.DataDirs)
 	for i, dir := range o.DataDirs {
 		if o.DataDirs[i], err = filepath.Abs(dir); err != nil {

@@ -39,38 +39,52 @@ func onlyReads(n client.NodeInfo) bool {
 	return len(n.Disks) > 0 && !slices.ContainsFunc(n.Disks, func(d client.DiskInfo) bool { return !d.Failed })
 }
 
-// tendReadOnly starts the datanode of each disk that was found to be read-only, if om still needs its data.
-// It stops the datanodes of lost disks once om no longer needs them, so that the disks can be unmounted.
-func (s *diskStore) tendReadOnly(nodes []client.NodeInfo) {
-	isNeeded := func(id string) bool {
-		return slices.ContainsFunc(nodes, func(n client.NodeInfo) bool {
-			return n.ID == id && n.OpState != string(ompb.Decommissioned)
+// reconcileReadOnlyDisks runs the datanodes of read-only disks for just as long as om needs their data. nodes are the
+// datanodes that om knows.
+//
+// A disk whose file system has turned read-only counts as failed, but om can still read from it while it rebuilds the
+// data elsewhere. Afterwards the datanode must stop, so that the disk can be unmounted.
+func (s *diskStore) reconcileReadOnlyDisks(nodes []client.NodeInfo) {
+	isNeeded := func(nodeID string) bool {
+		return slices.ContainsFunc(nodes, func(node client.NodeInfo) bool {
+			return node.ID == nodeID && node.OpState != string(ompb.Decommissioned)
 		})
 	}
-	for _, r := range s.running {
-		runsOnLostDisk := r.disk.Ended() != nil && isClosed(r.started)
-		if runsOnLostDisk && !slices.ContainsFunc(r.nodes, isNeeded) {
-			r.stop()
+
+	for _, servers := range s.running {
+		hasDiskFailed := servers.disk.Ended() != nil
+		hasStarted := isClosed(servers.started) // only then are the ids of the datanodes known
+		if !hasDiskFailed || !hasStarted {
+			continue
+		}
+		if !slices.ContainsFunc(servers.nodes, isNeeded) {
+			servers.stop()
 		}
 	}
 	s.startOnReadOnlyDisks(isNeeded)
 }
 
-// startOnReadOnlyDisks starts the needed datanodes of read-only disks. Each Disk gets one attempt. A folder gets
-// another attempt when it is examined again, because that creates a new Disk.
-func (s *diskStore) startOnReadOnlyDisks(isNeeded func(node string) bool) {
-	var tried []*disks.Disk // built anew, so that outdated Disks drop out
-	for d, node := range s.set.FoundReadOnly() {
-		if slices.Contains(s.triedReadOnly, d) {
-			tried = append(tried, d)
+// startOnReadOnlyDisks starts the datanode of each read-only disk, if that datanode is needed and is not running yet.
+//
+// The function is called periodically, but tries each disk only once. From time to time, s.set examines a failed disk
+// again and returns a new *disks.Disk for it, which allows another attempt.
+func (s *diskStore) startOnReadOnlyDisks(isNeeded func(nodeID string) bool) {
+	var tried []*disks.Disk // rebuilt in each call, to forget the disks that s.set no longer returns
+	for disk, nodeID := range s.set.FoundReadOnly() {
+		if slices.Contains(s.triedReadOnly, disk) {
+			tried = append(tried, disk)
 			continue
 		}
-		_, runs := s.c.nodes.byID.Load(node)
-		isStopped := s.running[d.Path] == nil && !runs
-		if isStopped && isNeeded(node) {
+
+		_, isNodeRunning := s.c.nodes.byID.Load(nodeID) // perhaps at another path
+		isPathBusy := s.running[disk.Path] != nil       // perhaps with a datanode that is still stopping
+		if isNodeRunning || isPathBusy {
+			continue
+		}
+		if isNeeded(nodeID) {
 			const readOnly = true
-			s.startOn(d, readOnly)
-			tried = append(tried, d)
+			s.startOn(disk, readOnly)
+			tried = append(tried, disk)
 		}
 	}
 	s.triedReadOnly = tried

@@ -17,29 +17,47 @@ func (c *Cluster) lookUpRootPassword(ctx context.Context) (iam.RootPasswordPast,
 	return iam.NewDirectory(c.client, time.Now).LookUpRootPassword(ctx, c.opts.Conf.String(rootPasswordKey))
 }
 
-// checkDefaultPassword returns an error if the default password would replace a chosen one.
+// checkDefaultPassword refuses to start with the well-known default root password if the store last ran with another
+// password. Otherwise a forgotten setting would open the store to everybody.
 func (c *Cluster) checkDefaultPassword(ctx context.Context) error {
 	settings := c.opts.Conf
-	usesDefault := !settings.IsSet(rootPasswordKey) && settings.String(rootPasswordKey) != ""
-	if !c.Secure() || !usesDefault {
+	if !c.Secure() || settings.IsSet(rootPasswordKey) {
 		return nil
 	}
-	past, err := c.lookUpRootPassword(ctx)
-	if err != nil || !past.IsChange { // IsChange: the last start had another password
+	// The user has set no password, so the setting has its default value, if there is one.
+	if defaultPassword := settings.String(rootPasswordKey); defaultPassword == "" {
+		return nil
+	}
+
+	history, err := c.lookUpRootPassword(ctx)
+	if err != nil {
 		return err
+	}
+	if !history.DiffersFromLastStart {
+		return nil
 	}
 	return ozerr.New(ozerr.InvalidRequest, "this store has had a root password of its own, and the default "+
 		"credentials would open it to everybody: set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD, to old or new values")
 }
 
-// checkPasswordNotReplaced returns an InvalidRequest while a minority of machines would return to an earlier root
-// password. If a machine still serves with that password, the change is incomplete or a typing error, and the status
-// says so.
+// checkPasswordNotReplaced returns an InvalidRequest error if this machine has a root password that the rest of the
+// cluster has replaced, for example while the machine was off. Its gateway would make the old password valid again.
 func (m *clusterMember) checkPasswordNotReplaced(ctx context.Context) error {
-	past, err := m.c.lookUpRootPassword(ctx)
-	wasReplaced := past.HasSuccessor && past.IsChange
-	if !wasReplaced || !m.greeter.HasOutvotedCredentials(ctx) {
+	history, err := m.c.lookUpRootPassword(ctx)
+	if err != nil {
 		return err
+	}
+	// The password is old if the cluster has switched from it to a newer one, and has not switched back since.
+	isOldPassword := history.HasSuccessor && history.DiffersFromLastStart
+	if !isOldPassword {
+		return nil
+	}
+
+	// An old password is accepted unless the other machines outvote this one. They do not if most running machines have
+	// the old password too, or if any still serves S3 with it. The change is then unfinished or a typing error, which
+	// "ozone admin status" reports.
+	if !m.greeter.HasOutvotedCredentials(ctx) {
+		return nil
 	}
 	return ozerr.New(ozerr.InvalidRequest, "the other machines have replaced the root password of %s: set the same "+
 		"MINIO_ROOT_USER and MINIO_ROOT_PASSWORD on every machine", m.Self.Host)

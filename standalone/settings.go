@@ -34,15 +34,18 @@ func WhyUnused(key string) string {
 	return ""
 }
 
-// useIPOf makes all servers share the IP address in omAddress. It listens there briefly, to prove that the address is
-// one of this machine.
+// useIPOf sets c.ip, on which all servers of the store listen by default, to the IP address in omAddress. It returns an
+// error if that address does not belong to this machine.
 func (c *Cluster) useIPOf(omAddress string) error {
 	resolved, err := net.ResolveTCPAddr("tcp", omAddress)
 	if err != nil {
 		return err
 	}
-	c.ip, _, _ = net.SplitHostPort(resolved.String())
-	probe, err := c.opts.Host.Network.Listen(c.freePort())
+	c.ip, _, _ = net.SplitHostPort(resolved.String()) // a resolved address is well-formed
+
+	// Listening succeeds only on an address of this machine.
+	const anyPort = "0"
+	probe, err := c.opts.Host.Network.Listen(net.JoinHostPort(c.ip, anyPort))
 	if err != nil {
 		return err
 	}
@@ -50,52 +53,57 @@ func (c *Cluster) useIPOf(omAddress string) error {
 	return nil
 }
 
-// setLocalDefaults adds the defaults that all servers of a store on one machine share. The datanodes can hold
-// mostCopies of an object.
-func (c *Cluster) setLocalDefaults(mostCopies int) error {
+// setLocalDefaults sets the defaults that all servers of a store on one machine share. maxReplication is the highest
+// replication factor that the store's datanodes allow, 1 or 3. It becomes the default, and a higher setting is an
+// error.
+func (c *Cluster) setLocalDefaults(maxReplication int) error {
+	// om's address comes first, because the other servers listen on the same IP address.
+	const defaultOMAddress = "127.0.0.1:0"
 	settings := c.opts.Conf
-	if err := settings.SetDefaults(map[string]string{omAddressKey: "127.0.0.1:0"}); err != nil {
+	if err := settings.SetDefaults(map[string]string{omAddressKey: defaultOMAddress}); err != nil {
 		return err
 	}
-	omAddress := cmp.Or(settings.String(omAddressKey), "127.0.0.1:0")
+	omAddress := cmp.Or(settings.String(omAddressKey), defaultOMAddress) // the user may have set an empty value
 	if err := c.useIPOf(omAddress); err != nil {
 		return fmt.Errorf("%s: %s must be an address of this machine, or not be set: %w",
 			settings.Source(omAddressKey), omAddressKey, err)
 	}
+
 	err := settings.SetDefaults(map[string]string{
-		"ozone.om.http-address":           c.freePort(),
-		"ozone.s3g.http-address":          c.freePort(),
+		"ozone.om.http-address":           c.anyPortAddress(),
+		"ozone.s3g.http-address":          c.anyPortAddress(),
 		"ozone.s3g.https-address":         net.JoinHostPort(c.ip, "9879"),
-		"ozone.s3g.webadmin.http-address": c.freePort(),
-		"mini.backup.address":             c.freePort(),
+		"ozone.s3g.webadmin.http-address": c.anyPortAddress(),
+		"mini.backup.address":             c.anyPortAddress(),
 		"hdds.datanode.hostname":          c.ip,
-		"mini.om.recovery.adopt":          "true",
-		replicationKey:                    strconv.Itoa(mostCopies),
+		replicationKey:                    strconv.Itoa(maxReplication),
+		// The datanodes accept metadata that was restored from a backup, without a confirmation by the operator.
+		"mini.om.recovery.adopt": "true",
 		// Check each disk only once a day, so that an idle disk can spin down. A busy disk is checked after any error.
 		"hdds.datanode.periodic.disk.check.interval.minutes": "1440",
 	})
 	if err != nil {
 		return err
 	}
-	if c.Replication() > mostCopies {
+
+	if c.Replication() > maxReplication {
 		return fmt.Errorf("%s: replication 3 (%s) needs several disks, or three datanodes or more",
 			settings.Source(replicationKey), replicationKey)
 	}
 	return nil
 }
 
-// freePort returns the address of a listener on any port of om's interface. Whoever reaches om also needs the others.
-func (c *Cluster) freePort() string { return net.JoinHostPort(c.ip, "0") }
+// anyPortAddress returns the address of a listener on any port of om's interface. Whoever reaches om also needs the
+// others.
+func (c *Cluster) anyPortAddress() string { return net.JoinHostPort(c.ip, "0") }
 
-// settings returns the settings for one server of the store, whose key files are in dir. It adds storeValues to the
-// user's settings. If both have a key, the user's value wins. The exceptions are the keys that WhyUnused lists.
-func (c *Cluster) settings(dir string, storeValues map[string]string) (*conf.Config, error) {
+// settings returns the settings for one server of the store: those of the user, combined with storeValues and with the
+// path of the admin key in keysDir. Where both have a value, userValueWins decides.
+func (c *Cluster) settings(keysDir string, storeValues map[string]string) (*conf.Config, error) {
 	combined := c.opts.Conf.Clone()
-	storeValues["ozone.admin.key.file"] = c.adminKeyIn(dir)
+	storeValues["ozone.admin.key.file"] = c.adminKeyIn(keysDir)
 	for key, value := range storeValues {
-		isKeyFileUnnamed := strings.HasSuffix(key, ".key.file") && combined.String(key) == ""
-		isChosenByUser := combined.IsSet(key) && !isKeyFileUnnamed
-		if isChosenByUser && WhyUnused(key) == "" {
+		if userValueWins(combined, key) {
 			continue
 		}
 		if err := combined.Set(key, value, "local"); err != nil {
@@ -103,4 +111,13 @@ func (c *Cluster) settings(dir string, storeValues map[string]string) (*conf.Con
 		}
 	}
 	return combined, nil
+}
+
+// userValueWins reports whether the user has given a setting a value that takes precedence over the store's own value.
+func userValueWins(settings *conf.Config, key string) bool {
+	if strings.HasSuffix(key, ".key.file") && settings.String(key) == "" {
+		return false // an empty path for a key file counts as not set
+	}
+	isConfigurable := WhyUnused(key) == "" // the store dictates some settings, such as the directories of its servers
+	return settings.IsSet(key) && isConfigurable
 }

@@ -26,106 +26,153 @@ type severalDisks struct {
 	watch *problems.Watch
 }
 
+// newSeveralDisks returns the layout of a store on several disks of one machine. It validates c.opts, and completes
+// them with the defaults of this layout. It does not access the disks.
 func newSeveralDisks(c *Cluster) (_ *severalDisks, err error) {
-	if c.opts, err = c.opts.completeForDisks(disks.Fewest); err != nil {
+	const minFolders = disks.MinDisks
+	if c.opts, err = c.opts.completeForDisks(minFolders); err != nil {
 		return nil, err
 	}
-	const mostCopies = 3
+
+	keepConfig := func(*datanode.Config) {} // only a cluster has to adapt the configuration of its datanodes
 	s := &severalDisks{
-		diskStore: diskStore{c: c, adapt: func(*datanode.Config) {}},
+		diskStore: diskStore{c: c, adapt: keepConfig},
 		watch:     problems.NewWatch(c.opts.Log),
 	}
-	return s, c.setLocalDefaults(mostCopies)
+	const maxReplication = 3 // the factor is either 1 or 3; on only two disks, om treats 3 as a mirror
+	return s, c.setLocalDefaults(maxReplication)
 }
 
+// startStore opens the disks, and starts om, the datanodes and the background tasks. It returns when objects can be
+// written.
 func (s *severalDisks) startStore(ctx context.Context) error {
 	c := s.c
-	c.divideMemory(memory.Budget.OM)
+	c.divideMemory(memory.Budget.OM) // om is a child process, and gets its own share of the memory
 	if err := s.openDisks(ctx); err != nil {
 		return err
 	}
 	if err := s.startOM(ctx); err != nil {
 		return err
 	}
-	c.onClose(s.stopDatanodes) // also those that start later, when a disk is added
+	c.onClose(s.stopDatanodes) // also stops the datanodes of disks that are added later
 	c.onClose(c.client.Close)
 	if err := s.startFirstDatanodes(ctx); err != nil {
 		return err
 	}
-	if s.set.Grown() {
-		if err := c.replicateOldBuckets(ctx); err != nil {
-			return err
-		}
+	if err := s.finishGrowthFromOneFolder(ctx); err != nil {
+		return err
 	}
-	s.set.DropOldOM()
-	s.watchDisks(s, watchInterval)
+
+	var owner diskOwner = s // the disk watch calls back for the decisions that differ in a cluster
+	s.watchDisks(owner, watchInterval)
 	c.background(s.renewDamagedJournal)
 	c.background(func(ctx context.Context) { s.watch.Run(ctx, s.statusOrOutage) })
 	return nil
 }
 
+// finishGrowthFromOneFolder completes the conversion of a store that had a single folder before this start. The old
+// buckets get redundancy, and om's old directory, whose content is now in the journal on the disks, is deleted. For
+// other stores there is nothing to do.
+func (s *severalDisks) finishGrowthFromOneFolder(ctx context.Context) error {
+	if s.set.Grown() {
+		if err := s.c.replicateOldBuckets(ctx); err != nil {
+			return err
+		}
+	}
+	s.set.DropOldOM() // comes last, because after a crash the old directory shows that the conversion is unfinished
+	return nil
+}
+
+// startGateway starts the S3 gateway, and a watch that warns the operator if the secret key disappears from the disks.
 func (s *severalDisks) startGateway() error {
 	cfg, err := s.gatewayConfig()
 	if err != nil {
 		return err
 	}
-	ofProblems := prometheus.NewRegistry()
-	ofProblems.MustRegister(s.watch)
-	cfg.Metrics = append(cfg.Metrics,
-		withServerLabel("om", s.om.restarts.metrics()), withServerLabel("om", ofProblems))
 	cfg.ReadOnly = func() bool {
-		_, whyStuck := s.set.Limits()
-		return whyStuck != nil
+		_, whyReadOnly := s.set.Limits()
+		return whyReadOnly != nil
 	}
-	s.watchSecretKey("this server")
+
+	// This process counts om's restarts and tracks the store's problems. The gateway exports both as metrics of om.
+	problemMetrics := prometheus.NewRegistry()
+	problemMetrics.MustRegister(s.watch)
+	cfg.Metrics = append(cfg.Metrics,
+		withServerLabel("om", s.om.restarts.metrics()), withServerLabel("om", problemMetrics))
+
+	const machineName = "this server" // for the text of the warning
+	s.watchSecretKey(machineName)
 	return s.c.openGateway(cfg, s.c.localPeers())
 }
 
 func (s *severalDisks) drainTime() time.Duration { return 0 }
 
-// openDisks opens the labels and the journal, and begins to look after them.
+// openDisks opens the disks with om's journal on them, starts their background maintenance, and sets space aside for
+// the metadata.
 func (s *severalDisks) openDisks(ctx context.Context) error {
 	c := s.c
-	o := s.diskOptions()
-	scheme, _ := client.ParseScheme(c.scheme()) // SchemeAuto and SchemeNone name no parity
-	o.Parity = scheme.Parity
-	o.Keys = c.completeKeys
-	if err := s.openSet(ctx, o); err != nil {
+	opts := s.diskOptions()
+	// The journal must survive as many disk losses as the objects. The schemes "auto" and "none" do not parse, which
+	// leaves the parity at 0, for the default.
+	scheme, _ := client.ParseScheme(c.scheme())
+	opts.Parity = scheme.Parity
+	opts.Keys = c.completeKeys
+	if err := s.openSet(ctx, opts); err != nil {
 		return err
 	}
 	c.background(s.set.Run)
-	journal, err := s.set.JournalBytes(ctx)
-	// Datanodes must leave space for the tables, which are three times as large as the journal, and for a new base.
-	s.reserve += 4 * journal
-	return err
+
+	journalBytes, err := s.set.JournalBytes(ctx)
+	if err != nil {
+		return err
+	}
+	// The datanodes must leave enough space to rebuild om's tables, and to add a new snapshot of them to the journal.
+	tablesBytes := 3 * journalBytes
+	snapshotBytes := journalBytes
+	s.reserve += tablesBytes + snapshotBytes
+	return nil
 }
 
-// startOM starts the om of a store on several disks, and opens the port for commands. They connect to this process
+// startOM starts om as a child process, and opens the port for "ozone" commands. The commands connect to this process
 // rather than to om, because this process handles the requests about disks and keeps its port when om restarts.
 func (s *severalDisks) startOM(ctx context.Context) error {
 	c := s.c
-	key, err := fromAnyFolder(s.keyFolders(), func(dir string) ([]byte, error) {
-		if !c.Secure() {
-			return nil, nil
-		}
-		return adminkey.Read(c.adminKeyIn(dir))
-	})
+	adminKey, err := s.readAdminKey()
 	if err != nil {
 		return err
 	}
-	listener, err := c.opts.Host.Network.Listen(cmp.Or(c.opts.Conf.String(omAddressKey), c.freePort()))
+	listener, err := c.opts.Host.Network.Listen(cmp.Or(c.opts.Conf.String(omAddressKey), c.anyPortAddress()))
 	if err != nil {
 		return err
 	}
-	if s.om, err = startJournalOM(ctx, c, s.set, key); err != nil {
+	if s.om, err = startJournalOM(ctx, c, s.set, adminKey); err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	c.om = metadata{Submitter: s, heartbeats: datanode.OMsOf(s.om.client), address: listener.Addr().String(),
-		pages: s.om.pagesAddress, metrics: withServerLabel("om", s.om.metrics(key))}
-	s.leader = s.om.client
-	s.openClient() // the answers to commands need the client
-	c.serve(listener, key, func(server *rpc.Server) { rpc.Unary(server, "om.Submit", s.Submit) })
+
+	// The gateway and the datanodes use om through c.om. Their requests pass through s.Submit, like those of commands.
+	// Only heartbeats go directly to the child process.
+	c.om = metadata{
+		Submitter:  s,
+		heartbeats: datanode.OMsOf(s.om.client),
+		address:    listener.Addr().String(),
+		pages:      s.om.pagesAddress,
+		metrics:    withServerLabel("om", s.om.metrics(adminKey)),
+	}
+	s.leader = s.om.client // for the disk management, which is shared with clusters
+
+	s.openClient() // s.Submit needs the store's client to answer commands
+	c.serve(listener, adminKey, func(server *rpc.Server) { rpc.Unary(server, "om.Submit", s.Submit) })
 	return nil
+}
+
+// readAdminKey returns the admin key from the first disk on which it is readable, or nil if security is off.
+func (s *severalDisks) readAdminKey() ([]byte, error) {
+	if !s.c.Secure() {
+		return nil, nil
+	}
+	return fromAnyFolder(s.keyFolders(), func(dir string) ([]byte, error) {
+		return adminkey.Read(s.c.adminKeyIn(dir))
+	})
 }
 
 func (s *severalDisks) openClient() {
@@ -137,33 +184,46 @@ func (s *severalDisks) openClient() {
 	s.set.ShareOutlierWatch(s.c.client.Outliers())
 }
 
-// startFirstDatanodes starts the datanodes, waits until om has heard from them, and writes their ids to the labels.
+// startFirstDatanodes starts the datanodes of the disks that are present at startup, and waits until om has heard from
+// them. It then records which datanode is on which disk, so that this is still known after a disk is lost.
 func (s *severalDisks) startFirstDatanodes(ctx context.Context) error {
 	if err := s.disksMu.LockContext(ctx); err != nil {
 		return err
 	}
 	defer s.disksMu.Unlock()
-	s.reconcileDatanodes()
+
+	s.reconcileDatanodes() // none runs yet, so this starts a datanode on every working disk
+
+	// The datanode of a read-only disk starts only if om's list shows that its data is still needed.
 	nodes, err := s.c.client.ListNodes(ctx)
 	if err != nil {
 		return err
 	}
-	s.tendReadOnly(nodes)
+	s.reconcileReadOnlyDisks(nodes)
+
 	if err := s.awaitDatanodes(ctx); err != nil {
 		return err
 	}
 	return s.recordNodes(ctx)
 }
 
-// renewDamagedJournal submits empty changes while a file of the journal is damaged on all disks, until ctx ends. The
-// journal can request a new base only in its response to an entry.
+// renewDamagedJournal makes sure that a damaged journal is repaired even if the store is idle. It runs until ctx ends.
+//
+// If a file of the journal is damaged on all disks, om has to supersede it with a new snapshot of its tables. But the
+// journal can ask for a snapshot only in its reply to a write by om. So while the damage lasts, this function makes om
+// write, by sending it changes that have no effect.
 func (s *severalDisks) renewDamagedJournal(ctx context.Context) {
 	for range ticks.Every(ctx, watchInterval) {
-		if status := s.set.Status(); status.Damaged && status.Stuck == nil {
-			limited, cancel := context.WithTimeout(ctx, roundTimeout)
-			_, _ = s.om.Submit(limited, ompb.New(&ompb.ReleaseBlocks{})) // the next round tries again
-			cancel()
+		status := s.set.Status()
+		isWritable := status.Stuck == nil
+		if !status.Damaged || !isWritable {
+			continue
 		}
+
+		emptyChange := ompb.New(&ompb.ReleaseBlocks{}) // releases no blocks
+		limited, cancel := context.WithTimeout(ctx, roundTimeout)
+		_, _ = s.om.Submit(limited, emptyChange) // the next round tries again
+		cancel()
 	}
 }
 

@@ -206,7 +206,7 @@ func TestOMIsKilledAndItsDiskIsLost(t *testing.T) {
 	lost := filepath.Dir(m.tables())
 	m.unplug(lost)
 	testenv.Eventually(t, "om has moved", func() bool {
-		return filepath.Dir(m.tables()) != lost && m.disks().om.trouble() == nil
+		return filepath.Dir(m.tables()) != lost && m.disks().om.whyDown() == nil
 	})
 	m.put()
 	m.check()
@@ -231,7 +231,7 @@ func TestTablesLeaveAFullDisk(t *testing.T) {
 	m.must(syscall.Statfs(full, &st))
 	m.must(os.WriteFile(full+"/other", make([]byte, st.Bavail*uint64(st.Bsize)-10<<20), 0o600))
 	testenv.Eventually(t, "om has moved", func() bool {
-		return filepath.Dir(m.tables()) != full && m.disks().om.trouble() == nil
+		return filepath.Dir(m.tables()) != full && m.disks().om.whyDown() == nil
 	})
 	m.put()
 	m.restart(func() {})
@@ -261,7 +261,7 @@ func TestAFullStoreLosesItsTables(t *testing.T) {
 	lost := filepath.Dir(m.tables())
 	m.unplug(lost)
 	testenv.Eventually(t, "om has moved", func() bool {
-		return filepath.Dir(m.tables()) != lost && m.disks().om.trouble() == nil
+		return filepath.Dir(m.tables()) != lost && m.disks().om.whyDown() == nil
 	})
 	m.check()
 	do(t, http.MethodDelete, m.Endpoint()+"/bucket/large0", nil)
@@ -502,7 +502,7 @@ func TestPlannedMoveOfOMIsNoFailure(t *testing.T) {
 	removed := filepath.Dir(m.tables())
 	m.must(m.client.ChangeDisks(t.Context(), "", removed, false))
 	testenv.Eventually(t, "om has moved", func() bool {
-		return filepath.Dir(m.tables()) != removed && m.disks().om.trouble() == nil
+		return filepath.Dir(m.tables()) != removed && m.disks().om.whyDown() == nil
 	})
 	m.put()
 	if notes := m.disks().om.restarts.notes(); notes != nil {

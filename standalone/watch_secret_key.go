@@ -24,8 +24,11 @@ func (s *diskStore) watchSecretKey(machine string) {
 	}
 }
 
-// watchSecretKey has the status warn while none of the folders has the secret key with which the machine has started.
-// If inUse is empty, the first content that can be read stands for that key.
+// watchSecretKey starts a background check of the files with the secret key, which encrypts the users' S3 secrets. If
+// the key in use disappears from all folders, the next start would lack it, so the check reports a problem to om for
+// "ozone admin status". No check is needed if security is off, or if the key comes from the settings.
+//
+// inUse is the key with which the machine has started. If it is empty, the first key that can be read is used instead.
 func (c *Cluster) watchSecretKey(machine string, inUse []byte, folders func() []string) {
 	if !c.Secure() || c.secretKeyConfigured() {
 		return
@@ -93,27 +96,31 @@ type secretKeyFile struct {
 	answer     chan bool
 
 	// Only check uses the rest.
-	inUse []byte
-	good  os.FileInfo // the file when it had the key last; it is not read again, so that its disk can sleep
+	inUse        []byte
+	lastGoodStat os.FileInfo // the file when it had the key last; it is not read again, so that its disk can sleep
 }
 
-// check reports whether the file has the key in use. It reads the file only if that has changed since the last success.
+// check reports whether the file still contains the key in use. So that the disk can sleep, the file is read only if it
+// has changed since the last successful check.
 func (f *secretKeyFile) check() bool {
 	info, err := os.Stat(f.path)
 	if err != nil {
 		return false
 	}
-	if os.SameFile(info, f.good) && info.ModTime().Equal(f.good.ModTime()) {
+	isUnchanged := os.SameFile(info, f.lastGoodStat) && info.ModTime().Equal(f.lastGoodStat.ModTime())
+	if isUnchanged {
 		return true
 	}
+
 	content, err := os.ReadFile(f.path)
-	hasContent := err == nil && len(content) > 0
-	if !hasContent || !keyfile.Keeps(content, f.inUse) {
+	if err != nil || len(content) == 0 {
 		return false
 	}
-	if len(f.inUse) == 0 { // the key could not be read at the start, so the first content stands for it
-		f.inUse = content
+	if len(f.inUse) == 0 {
+		f.inUse = content // the key was unreadable at startup, so assume that this is the one in use
+	} else if !keyfile.Keeps(content, f.inUse) { // the file may gain keys, but must not lose any
+		return false
 	}
-	f.good = info
+	f.lastGoodStat = info
 	return true
 }

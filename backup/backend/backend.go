@@ -56,6 +56,9 @@ type version struct {
 	void           bool  // it is a delete marker, or was stored after the attack
 }
 
+// currentVersion is the version id with which storage.get reads the newest version of a file.
+const currentVersion = ""
+
 var errLocked = errors.New("the file is locked")
 
 // Temporary is the folder for files that another writer may delete at any time.
@@ -75,24 +78,29 @@ type Options struct {
 
 // Backend gives access to a backup repository whose key is known. It is safe for concurrent use.
 type Backend struct {
-	files   storage
-	keys    [][]byte // the first is used for writing; see readKeys
-	keyFile []byte   // the content of the file with the first
-	written witnesses
+	files         storage
+	keys          [][]byte // the first is used for writing; see tryKeyFile
+	ownKeyContent []byte   // the content of the file with the first
+	written       witnesses
 }
 
 // String returns the address without credentials.
 func (be *Backend) String() string { return be.files.String() }
 
-// IsIn reports whether the backup is in a store, for whose objects etag returns the ETag or "".
-func (be *Backend) IsIn(ctx context.Context, etag func(bucket, key string) string) (bool, error) {
-	b, ok := be.files.(*s3Bucket)
-	if !ok {
+// IsIn reports whether the repository is located in a particular S3 store. etagInStore looks up an object in that
+// store, and returns its ETag, or "" if there is no such object.
+//
+// Every repository has a key file with random content. So if the store has that file under the same name and with the
+// same ETag, the store holds the repository.
+func (be *Backend) IsIn(ctx context.Context, etagInStore func(bucket, key string) string) (bool, error) {
+	remote, isBucket := be.files.(*s3Bucket)
+	if !isBucket {
 		return false, nil
 	}
-	own := etag(b.bucket, b.prefix+keyFile)
-	versions, err := be.storedVersions(ctx, keyFile)
-	return own != "" && slices.ContainsFunc(versions, func(v version) bool { return v.etag == own }), err
+	etag := etagInStore(remote.bucket, remote.prefix+keyFile)
+	keyVersions, err := be.storedVersions(ctx, keyFile)
+	hasSameETag := func(v version) bool { return v.etag == etag }
+	return etag != "" && slices.ContainsFunc(keyVersions, hasSameETag), err
 }
 
 // IsFolder reports whether an address names a folder.
@@ -116,7 +124,7 @@ func Open(ctx context.Context, o Options, create bool) (*Backend, error) {
 		return nil, err
 	}
 	be := &Backend{files: files}
-	if err = be.readKeys(ctx, o.Password, likelyKeys); errors.Is(err, fs.ErrNotExist) {
+	if err = be.unlockKeys(ctx, o.Password, likelyKeyVersions); errors.Is(err, fs.ErrNotExist) {
 		// At MinIO, the key files may only be hidden. No new backup must begin then.
 		err = cmp.Or(be.checkPrefix(ctx), err)
 	}
@@ -178,54 +186,68 @@ func (be *Backend) Read(ctx context.Context, name string, size, i int64) ([]byte
 	})
 }
 
-// ReadAll returns a whole file. size is that with which it was written, or one from List.
+// ReadAll downloads and decrypts a whole file. size is the length of the plaintext, as List reports it.
 func (be *Backend) ReadAll(ctx context.Context, name string, size int64) ([]byte, error) {
-	return be.read(ctx, name, size, func(id string, size int64) ([]byte, error) {
-		// A huge file may be junk that would fill the memory, so its first segment must decrypt before the rest is
-		// fetched. Packs are below this limit, and need only one request.
+	// If somebody has overwritten the file, be.read tries each of its S3 versions, whose sizes may differ.
+	return be.read(ctx, name, size, func(versionID string, versionSize int64) ([]byte, error) {
+		// A huge version may be junk that would fill the memory, so its first segment must decrypt before the rest is
+		// fetched. Ordinary data files are below this limit, and need only one request.
 		const maxUntestedSegments = 32
-		if segments(size) > maxUntestedSegments {
-			if _, err := be.readSegments(ctx, name, id, size, 0, 1); err != nil {
+		segmentCount := segments(versionSize)
+		if segmentCount > maxUntestedSegments {
+			if _, err := be.readSegments(ctx, name, versionID, versionSize, 0, 1); err != nil {
 				return nil, err
 			}
 		}
-		return be.readSegments(ctx, name, id, size, 0, segments(size))
+		return be.readSegments(ctx, name, versionID, versionSize, 0, segmentCount)
 	})
 }
 
-// read returns the content of the first version of a file that decrypts. It tries the current version, and then all
-// others, because somebody else may have overwritten the file. If none decrypts, the error is, in this order:
-//   - that of an outage, if some version could not be reached;
-//   - ErrRefused, if the bucket refuses to hand out some version;
-//   - ErrDamaged.
+// read returns the content of the first S3 version of a file that readVersion can fetch and decrypt. Normally that is
+// the current version. But somebody else may have overwritten the file, so after a failure read tries all versions.
 func (be *Backend) read(ctx context.Context, name string, size int64,
-	try func(versionID string, size int64) ([]byte, error)) ([]byte, error) {
-	data, err := try("", size)
-	if err == nil {
+	readVersion func(versionID string, size int64) ([]byte, error)) ([]byte, error) {
+	if data, err := readVersion(currentVersion, size); err == nil {
 		return data, nil
 	}
-	versions, failure := be.versions(ctx, name) // failure is an outage or a refusal, never damage
+
+	var requestErrs []error
+	versions, err := be.versions(ctx, name)
+	if err != nil { // the versions that were listed before the error are still worth a try
+		requestErrs = append(requestErrs, err)
+	}
 	for _, v := range versions {
-		if data, err = try(v.id, plainSize(v.size)); err == nil {
+		data, err := readVersion(v.id, plainSize(v.size))
+		if err == nil {
 			return data, nil
 		}
-		// An outage outweighs a refusal, because the version that was not reached may be ours.
-		hadOutage := failure != nil && !isRefusal(failure)
-		if !hadOutage && !errors.Is(err, ErrDamaged) {
-			failure = err
+		if !errors.Is(err, ErrDamaged) { // with ErrDamaged, the request worked, but the content is bad
+			requestErrs = append(requestErrs, err)
 		}
 	}
-	if failure != nil && !isRefusal(failure) {
-		return nil, be.explain("read", name, failure)
+	return nil, be.whyUnreadable(ctx, name, requestErrs)
+}
+
+// whyUnreadable returns the error for a file of which no version could be read. requestErrs are the errors of the
+// requests that failed in the attempt. Callers give up on a file after ErrRefused or ErrDamaged, so temporary causes
+// are ruled out first.
+func (be *Backend) whyUnreadable(ctx context.Context, name string, requestErrs []error) error {
+	var refusal error
+	for _, err := range requestErrs {
+		if !isRefusal(err) { // an outage, which may have kept us from an intact version
+			return be.explain("read", name, err)
+		}
+		refusal = err
 	}
 	// The file is to blame only if the repository itself is still there.
 	if err := be.checkThere(ctx); err != nil {
-		return nil, err
+		return err
 	}
-	if failure != nil { // a refusal
-		return nil, be.explain("read", name, fmt.Errorf("%w: %w", ErrRefused, failure))
+
+	if refusal != nil {
+		return be.explain("read", name, fmt.Errorf("%w: %w", ErrRefused, refusal))
 	}
-	return nil, fmt.Errorf("%s/%s is %w", be, name, ErrDamaged)
+	return fmt.Errorf("%s/%s is %w", be, name, ErrDamaged)
 }
 
 // readSegments returns the decrypted segments [first, end) of a version, or ErrDamaged if no key decrypts them.

@@ -32,59 +32,95 @@ const pageTimeout = 2 * time.Minute
 type s3Bucket struct {
 	s3             *minio.Client
 	bucket, prefix string // the prefix is "" or ends with a slash
-	attacked       time.Time
+	attackTime     time.Time
 	transport      http.RoundTripper
 	isMinIO        atomic.Bool // known after the first response
 }
 
-// RoundTrip sends a request, and recognizes MinIO. Proxies often replace the name of the server, but not its id of the
-// host, which has the length of a SHA-256 in hex.
+// RoundTrip implements http.RoundTripper. It lets b inspect each response before the S3 client library does.
 func (b *s3Bucket) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := b.transport.RoundTrip(r)
-	if err == nil {
-		id, notHex := hex.DecodeString(resp.Header.Get("X-Amz-Id-2"))
-		hasMinIOHostID := notHex == nil && len(id) == sha256.Size
-		if strings.HasPrefix(resp.Header.Get("Server"), "MinIO") || hasMinIOHostID {
-			b.isMinIO.Store(true)
-		}
-		resp.Header.Del("Expires") // whoever uploads a file chooses it, and the library fails if it is not a date
+	if err != nil {
+		return resp, err
 	}
-	return resp, err
+	if isFromMinIO(resp.Header) {
+		b.isMinIO.Store(true)
+	}
+	// Whoever uploads a file can set this header to anything, and the library fails if the value is not a date.
+	resp.Header.Del("Expires")
+	return resp, nil
 }
 
-// openBucket parses an address such as https://KEY:SECRET@HOST/BUCKET/PREFIX. If the address has no credentials, they
-// come from AWS's environment variables.
-func openBucket(o Options) (*s3Bucket, error) {
-	scheme, rest, _ := strings.Cut(o.Address, "://")
-	keys := credentials.NewEnvAWS()
-	if at := strings.LastIndex(rest, "@"); at >= 0 { // secrets often contain slashes, which package url refuses
-		id, secret, _ := strings.Cut(rest[:at], ":")
-		if plain, err := url.PathUnescape(secret); err == nil {
-			secret = plain
-		}
-		keys = credentials.NewStaticV4(id, secret, "")
-		rest = rest[at+1:]
+// isFromMinIO reports whether the headers of a response come from a MinIO server.
+func isFromMinIO(header http.Header) bool {
+	if strings.HasPrefix(header.Get("Server"), "MinIO") {
+		return true
 	}
-	host, path, _ := strings.Cut(rest, "/")
+	// Proxies often replace the Server header, but they pass on the host id. MinIO's looks like a SHA-256 in hex.
+	hostID, err := hex.DecodeString(header.Get("X-Amz-Id-2"))
+	return err == nil && len(hostID) == sha256.Size
+}
+
+// openBucket sets up an S3 client for an address such as https://KEY:SECRET@HOST/BUCKET/PREFIX. It sends no request.
+func openBucket(opts Options) (*s3Bucket, error) {
+	scheme, rest, _ := strings.Cut(opts.Address, "://")
+	creds, location := cutCredentials(rest)
+	host, path, _ := strings.Cut(location, "/")
 	// The added slash ends the prefix: "photos/a/b" gives the prefix "a/b/", and "photos" gives "".
 	bucket, prefix, _ := strings.Cut(strings.Trim(path, "/")+"/", "/")
-	b := &s3Bucket{bucket: bucket, prefix: prefix, attacked: o.Attacked, transport: o.Transport}
-	if b.transport == nil {
-		network, err := minio.DefaultTransport(false)
-		if err != nil {
-			return nil, err
-		}
-		network.TLSClientConfig = authorities.TLS(o.Authorities)
-		b.transport = network
+
+	transport, err := opts.httpTransport()
+	if err != nil {
+		return nil, err
 	}
-	var err error
-	b.s3, err = minio.New(host, &minio.Options{Creds: keys, Secure: scheme == "https", Transport: b, MaxRetries: 4})
 	isHTTP := scheme == "http" || scheme == "https"
-	isValid := isHTTP && bucket != ""
-	if err != nil || !isValid { // err is not shown, because it may quote a part of the secret
-		return nil, errors.New("the address of a backup is a folder, or https://KEY:SECRET@HOST/BUCKET/PREFIX")
+	if !isHTTP || bucket == "" {
+		return nil, errBadAddress
+	}
+
+	b := &s3Bucket{
+		bucket: bucket, prefix: prefix, transport: transport,
+		attackTime: opts.Attacked, // if set, files stored since then may be an attacker's, and are ignored
+	}
+	b.s3, err = minio.New(host, &minio.Options{
+		Creds: creds, Secure: scheme == "https", MaxRetries: 4,
+		Transport: b, // b.RoundTrip wraps the real transport, to inspect the responses
+	})
+	if err != nil {
+		return nil, errBadAddress // err itself may quote a part of the secret
 	}
 	return b, nil
+}
+
+var errBadAddress = errors.New("the address of a backup is a folder, or https://KEY:SECRET@HOST/BUCKET/PREFIX")
+
+// cutCredentials splits "KEY:SECRET@HOST/PATH" into the credentials and "HOST/PATH". If the address has no credentials,
+// they come from AWS's environment variables. Package url is no help here: it rejects the slashes in many secrets.
+func cutCredentials(address string) (_ *credentials.Credentials, location string) {
+	at := strings.LastIndex(address, "@")
+	if at < 0 {
+		return credentials.NewEnvAWS(), address
+	}
+	accessKey, secret, _ := strings.Cut(address[:at], ":")
+	if unescaped, err := url.PathUnescape(secret); err == nil { // percent-encoding is optional
+		secret = unescaped
+	}
+	const noSessionToken = ""
+	return credentials.NewStaticV4(accessKey, secret, noSessionToken), address[at+1:]
+}
+
+// httpTransport returns o.Transport, or else a default transport that trusts the certificate authorities in o.
+func (o Options) httpTransport() (http.RoundTripper, error) {
+	if o.Transport != nil {
+		return o.Transport, nil
+	}
+	const withDefaultTLS = false
+	transport, err := minio.DefaultTransport(withDefaultTLS)
+	if err != nil {
+		return nil, err
+	}
+	transport.TLSClientConfig = authorities.TLS(o.Authorities)
+	return transport, nil
 }
 
 func (b *s3Bucket) String() string { return strings.TrimSuffix(b.address(b.prefix), "/") }
@@ -107,7 +143,7 @@ func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil 
 
 // get returns up to n bytes of a version, from offset off on. The versionID "" stands for the current version.
 func (b *s3Bucket) get(ctx context.Context, name, versionID string, off, n int64) (data []byte, err error) {
-	if versionID == "" && !b.attacked.IsZero() {
+	if versionID == "" && !b.attackTime.IsZero() {
 		// The current version may be the attacker's. After this error, the caller tries those from before the attack.
 		return nil, fs.ErrNotExist
 	}
@@ -157,13 +193,16 @@ func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name 
 	return err
 }
 
-// list returns all versions with a prefix. It marks those as void that must not be read as files of the backup.
+// list returns all S3 versions whose names begin with prefix. Entries that are not part of the backup, such as delete
+// markers, are included, but marked as void.
 func (b *s3Bucket) list(ctx context.Context, prefix string) (files []version, err error) {
-	err = b.versions(ctx, prefix, func(name string, v minio.ObjectInfo) {
-		isFile := !v.IsDeleteMarker && name != ""
-		afterAttack := !b.attacked.IsZero() && !v.LastModified.Before(b.attacked)
+	err = b.versions(ctx, prefix, func(name string, info minio.ObjectInfo) {
+		isFile := !info.IsDeleteMarker && name != "" // "" is the backup's folder itself
+		// The operator can name the time at which an attacker gained access. Anything stored since may be forged.
+		mayBeForged := !b.attackTime.IsZero() && !info.LastModified.Before(b.attackTime)
 		files = append(files, version{
-			name: name, id: v.VersionID, etag: strings.Trim(v.ETag, `"`), size: v.Size, void: !isFile || afterAttack,
+			name: name, id: info.VersionID, etag: strings.Trim(info.ETag, `"`), size: info.Size,
+			void: !isFile || mayBeForged,
 		})
 	})
 	return files, err
@@ -183,20 +222,22 @@ func (b *s3Bucket) folders(ctx context.Context, parent string) (names []string, 
 	return names, ctx.Err()
 }
 
-// hasKey reports whether a key outside the prefix has a version or a delete marker. If the bucket refuses to list
-// versions or cannot do so, the result is false.
+// hasKey reports whether the bucket has a version or a delete marker with exactly this object key. The key is relative
+// to the root of the bucket, not to the backup's folder. If the server will not list versions, the result is false.
 func (b *s3Bucket) hasKey(ctx context.Context, key string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	o := minio.ListObjectsOptions{Prefix: key, WithVersions: true, MaxKeys: 1}
-	// If the key exists, it is the first one with this prefix.
-	for first := range b.s3.ListObjectsIter(ctx, b.bucket, o) {
-		if isRefusal(first.Err) || minio.ToErrorResponse(first.Err).StatusCode == http.StatusNotImplemented {
-			break
+
+	// A key sorts before all longer keys that begin with it, so only the first entry of the listing matters.
+	query := minio.ListObjectsOptions{Prefix: key, WithVersions: true, MaxKeys: 1}
+	for first := range b.s3.ListObjectsIter(ctx, b.bucket, query) {
+		isUnsupported := minio.ToErrorResponse(first.Err).StatusCode == http.StatusNotImplemented
+		if isRefusal(first.Err) || isUnsupported {
+			return false, ctx.Err()
 		}
 		return first.Key == key, first.Err
 	}
-	return false, ctx.Err()
+	return false, ctx.Err() // the listing was empty, or was canceled
 }
 
 func (b *s3Bucket) remove(ctx context.Context, name string) error {
@@ -235,33 +276,40 @@ func (b *s3Bucket) removeVersion(ctx context.Context, v version) error {
 	return err
 }
 
-// lock extends the lock of a version, in COMPLIANCE mode if the bucket allows that.
+// lock extends the S3 object lock of a version. It prefers COMPLIANCE mode, which nobody can lift. It settles for an
+// existing GOVERNANCE lock only if our access key, which might get stolen, is unable to bypass that lock.
 func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	extend := func(mode minio.RetentionMode, bypass bool) error {
+	const withBypass, withoutBypass = true, false
+	setLock := func(mode minio.RetentionMode, bypass bool) error {
 		return b.s3.PutObjectRetention(ctx, b.bucket, b.prefix+v.name, minio.PutObjectRetentionOptions{
 			Mode: &mode, RetainUntilDate: &until, VersionID: v.id, GovernanceBypass: bypass})
 	}
-	err := extend(minio.Compliance, false)
-	if err == nil {
+
+	refusal := setLock(minio.Compliance, withoutBypass)
+	if refusal == nil {
 		return nil
 	}
-	// The bucket has refused. The lock that the version already has may be the reason. If that lock cannot be read,
-	// both results are nil, and the refusal is returned.
+
+	// An existing lock may be in the way. If it cannot be read, both values are nil, and we return the refusal.
 	mode, lockedUntil, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id)
-	isGovernance := mode != nil && *mode == minio.Governance
-	// If our access key may bypass a GOVERNANCE lock, it could also delete the version. So the mode must change.
-	if isGovernance && extend(minio.Compliance, true) == nil {
+	lastsLongEnough := lockedUntil != nil && lockedUntil.After(until)
+	if mode != nil && *mode == minio.Governance {
+		// Changing the mode takes a bypass. Try that however long the lock lasts.
+		if setLock(minio.Compliance, withBypass) == nil {
+			return nil
+		}
+		// We cannot bypass the lock, so GOVERNANCE mode is protection enough.
+		if lastsLongEnough {
+			return nil
+		}
+		return setLock(minio.Governance, withoutBypass)
+	}
+	if lastsLongEnough { // the bucket has only refused to shorten the lock
 		return nil
 	}
-	if lockedUntil != nil && lockedUntil.After(until) { // the bucket has only refused to shorten a longer lock
-		return nil
-	}
-	if isGovernance { // our access key cannot bypass this mode, so it protects enough
-		return extend(minio.Governance, false)
-	}
-	return err
+	return refusal
 }
 
 // isLockedAt reports whether a version is known to have a lock at that time which nobody can lift.

@@ -13,8 +13,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
-// rememberedKeys is how many earlier key files a key file names, and how many versions are searched for them.
-const rememberedKeys = 64
+// maxKeyHistory is how many earlier key files a key file names, and how many versions are searched for them.
+const maxKeyHistory = 64
 
 // ChangePassword encrypts the key of the backup with another password, and locks it until a time if the repository has
 // locks. It reports whether locked versions of the key files remain that the old password opens. If it is interrupted,
@@ -25,14 +25,14 @@ func (be *Backend) ChangePassword(ctx context.Context, password string,
 		return false, fmt.Errorf("%s has the key files of several backups, so its password cannot be changed", be)
 	}
 	// The new key file names its predecessors by their salts, so that they can be found without their passwords.
-	old := parseKey(be.keyFile)
+	old := parseKey(be.ownKeyContent)
 	earlier := append([][]byte{old.Salt}, old.Replaces...)
-	content, err := newKeyFile(be.keys[0], password, earlier[:min(len(earlier), rememberedKeys)])
+	content, err := newKeyFile(be.keys[0], password, earlier[:min(len(earlier), maxKeyHistory)])
 	if err != nil {
 		return false, err
 	}
-	be.keyFile = content
-	if err := be.writeKey(ctx, keyFile, keyCopy); err != nil {
+	be.ownKeyContent = content
+	if err := be.writeKeyFiles(ctx, keyFile, keyCopy); err != nil {
 		return false, err
 	}
 	locks, err := be.HasLocks(ctx)
@@ -67,18 +67,20 @@ func replaces(newer, older *backuppb.Key) bool {
 	return slices.ContainsFunc(newer.GetReplaces(), isOlder)
 }
 
-// removeReplacedKeys deletes the versions of the key files with earlier passwords, and returns those that are locked.
+// removeReplacedKeys deletes the old S3 versions of the key files that earlier passwords would still open. It returns
+// the versions that it could not delete because they are under object lock.
 func (be *Backend) removeReplacedKeys(ctx context.Context) (locked []version, _ error) {
-	own := parseKey(be.keyFile)
-	if len(own.Replaces) == 0 {
+	current := parseKey(be.ownKeyContent)
+	if len(current.Replaces) == 0 { // the password has never been changed
 		return nil, nil
 	}
-	contents, err := be.keyFiles(ctx, rememberedKeys)
-	if err != nil && !isRefusal(err) { // somebody else may have added a version that cannot be read
+	contents, err := be.readKeyFiles(ctx, maxKeyHistory)
+	if err != nil && !isRefusal(err) { // somebody else may have added a version that we are not allowed to read
 		return nil, be.explain("read", keyFile, err)
 	}
+
 	for v, content := range contents {
-		if !replaces(own, parseKey(content)) {
+		if !replaces(current, parseKey(content)) {
 			continue
 		}
 		if err := be.files.removeVersion(ctx, v); errors.Is(err, errLocked) {
@@ -90,14 +92,15 @@ func (be *Backend) removeReplacedKeys(ctx context.Context) (locked []version, _ 
 	return locked, nil
 }
 
-// checkPassword fails if the password has been changed since the repository was opened. The new key files must not be
-// taken for damaged ones.
-func (be *Backend) checkPassword(ctx context.Context) error {
-	contents, err := be.keyFiles(ctx, rememberedKeys)
+// checkPasswordUnchanged fails if another process has changed the password since we opened the repository. Such a
+// change leaves a key file that names ours as its predecessor.
+func (be *Backend) checkPasswordUnchanged(ctx context.Context) error {
+	// One readable file is enough to prove a change, so a read error matters only if we find no such file.
+	contents, readErr := be.readKeyFiles(ctx, maxKeyHistory)
 	for _, content := range contents {
-		if replaces(parseKey(content), parseKey(be.keyFile)) {
+		if replaces(parseKey(content), parseKey(be.ownKeyContent)) {
 			return fmt.Errorf("the password of %s has been changed: restart with the new OZONE_BACKUP_PASSWORD", be)
 		}
 	}
-	return be.explain("read", keyFile, err)
+	return be.explain("read", keyFile, readErr) // nil if readErr is nil
 }

@@ -129,7 +129,8 @@ func (f folder) folders(ctx context.Context, parent string) (names []string, _ e
 	return names, err
 }
 
-// walk returns the files whose names begin with a prefix. It ignores files and folders that vanish meanwhile.
+// walk returns the files of the backup whose paths begin with prefix. It ignores files and folders that vanish during
+// the walk.
 func (f folder) walk(prefix string) (files []version, err error) {
 	root := path.Dir(prefix)
 	err = fs.WalkDir(os.DirFS(string(f)), root, func(name string, e fs.DirEntry, err error) error {
@@ -146,9 +147,7 @@ func (f folder) walk(prefix string) (files []version, err error) {
 			}
 			return fs.SkipDir
 		}
-		// A new backup begins only in an empty folder, so the rest of an interrupted attempt must not count.
-		isUnfinishedKey := strings.HasSuffix(name, keyFile+".tmp")
-		if !wanted || isUnfinishedKey {
+		if !wanted || isHalfWrittenKeyFile(name) {
 			return nil
 		}
 		info, err := e.Info()
@@ -160,6 +159,10 @@ func (f folder) walk(prefix string) (files []version, err error) {
 	})
 	return files, err
 }
+
+// isHalfWrittenKeyFile recognizes the temporary file that remains if a process crashes while it creates a repository.
+// Listings omit this file. Otherwise the next attempt to create the repository would reject the folder as not empty.
+func isHalfWrittenKeyFile(name string) bool { return strings.HasSuffix(name, keyFile+".tmp") }
 
 func unlessMissing(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {

@@ -23,14 +23,16 @@ import (
 const (
 	// Nothing can be read without the key file, so there are two equal ones.
 	keyFile, keyCopy = "key", "key.copy"
+	// keyFilesPrefix selects both files in a listing.
+	keyFilesPrefix = keyFile
 
 	keySize     = 32 // bytes, for AES-256
 	maxKeyFile  = 4 << 10
 	minPassword = 8
 
-	// likelyKeys is how many versions of a key file are tried before all others. Anyone with the key of the bucket can
-	// add versions, and each costs a request and a tenth of a second to try.
-	likelyKeys = 8
+	// likelyKeyVersions is how many versions of a key file are tried before all others. Anyone with the key of the
+	// bucket can add versions, and each costs a request and a tenth of a second to try.
+	likelyKeyVersions = 8
 )
 
 func (v version) isKeyFile() bool { return v.name == keyFile || v.name == keyCopy }
@@ -40,125 +42,165 @@ func passwordCipher(password string, salt []byte) cipher.AEAD {
 	return newCipher(passwordkey.Derive(password, salt, 3))
 }
 
-// keyFiles returns the contents of the oldest versions of both key files, at most this many of each, and an error if
-// any could not be read.
-func (be *Backend) keyFiles(ctx context.Context, most int) (contents map[version][]byte, failure error) {
-	versions, failure := be.storedVersions(ctx, keyFile)
+// readKeyFiles downloads the key file and its copy, up to maxVersions S3 versions of each. It begins with the oldest
+// versions, because anybody with access to the bucket can pile further ones on top of ours.
+//
+// It continues after an error. A version that cannot be read still gets an entry in contents, so that callers can tell
+// how many versions there are.
+func (be *Backend) readKeyFiles(ctx context.Context, maxVersions int) (contents map[version][]byte, lastErr error) {
+	newestFirst, lastErr := be.storedVersions(ctx, keyFilesPrefix)
 	contents = map[version][]byte{}
-	seen := map[string]int{}
-	for _, v := range slices.Backward(versions) {
-		seen[v.name]++
-		if v.isKeyFile() && seen[v.name] <= most {
-			content, err := be.files.get(ctx, v.name, v.id, 0, maxKeyFile)
-			contents[v] = content
-			if err != nil && !errors.Is(err, fs.ErrNotExist) { // a bucket also reports an empty file as missing
-				failure = err
-			}
+	versionCount := map[string]int{}
+	for _, v := range slices.Backward(newestFirst) {
+		versionCount[v.name]++
+		if !v.isKeyFile() || versionCount[v.name] > maxVersions {
+			continue
+		}
+		content, err := be.files.get(ctx, v.name, v.id, 0, maxKeyFile)
+		contents[v] = content
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a bucket reports an empty file as missing
+			lastErr = err
 		}
 	}
-	return contents, failure
+	return contents, lastErr
 }
 
-// readKeys finds the keys that the password opens. There are several if somebody has added the key file of another
-// backup with the same password, or if two writers have begun the backup at the same time.
-// It stores the keys in be.keys. most is how many versions of each key file it tries at first.
-func (be *Backend) readKeys(ctx context.Context, password string, most int) error {
-	contents, err := be.keyFiles(ctx, most) // an unreadable file matters only if no other one yields a key
+// unlockKeys decrypts the repository's key files with the password, and stores the keys in be.keys. It tries up to
+// maxVersions S3 versions of each file, and further versions only if the password opens none of those.
+func (be *Backend) unlockKeys(ctx context.Context, password string, maxVersions int) error {
+	contents, readErr := be.readKeyFiles(ctx, maxVersions) // readErr matters only if no file yields a key
 	if len(contents) == 0 {
-		return cmp.Or(err, fs.ErrNotExist)
+		return cmp.Or(readErr, fs.ErrNotExist)
 	}
+
 	// Trying a password is slow, so equal files are tried only once.
 	sorted := slices.SortedFunc(maps.Values(contents), bytes.Compare)
-	var older, current bool // the formats of the files
-	for _, content := range slices.CompactFunc(sorted, bytes.Equal) {
-		var k backuppb.Key
-		if proto.Unmarshal(content, &k) != nil {
-			continue
-		}
-		if k.Format != dataformat.Version {
-			older = older || k.Format == dataformat.Older
-			continue
-		}
-		current = true
-		if key, ok := unseal(passwordCipher(password, k.Salt), k.Sealed, 0, keySize); ok {
-			be.keys = append([][]byte{key}, be.keys...)
-			be.keyFile = content
-		}
+	distinct := slices.CompactFunc(sorted, bytes.Equal)
+	for _, content := range distinct {
+		be.tryKeyFile(content, password)
 	}
+
 	switch {
 	case be.keys != nil:
 		return nil
-	case len(contents) >= most: // there may be further versions, so widen the search
-		return be.readKeys(ctx, password, 8*most)
-	case older && !current:
-		return cmp.Or(err, dataformat.ErrOlder)
+	case len(contents) >= maxVersions: // there may be further versions, so widen the search
+		return be.unlockKeys(ctx, password, 8*maxVersions)
+	case readErr != nil:
+		return readErr
+	case anyHasFormat(distinct, dataformat.Older) && !anyHasFormat(distinct, dataformat.Version):
+		return dataformat.ErrOlder
 	}
-	return cmp.Or(err, fmt.Errorf("the password is wrong, or %s and %s are both damaged", keyFile, keyCopy))
+	return fmt.Errorf("the password is wrong, or %s and %s are both damaged", keyFile, keyCopy)
 }
 
-// newKeyFile returns the content of a key file. For replaces, see backuppb.Key.
-func newKeyFile(key []byte, password string, replaces [][]byte) ([]byte, error) {
+// tryKeyFile adds the key in a key file to be.keys, if the file is valid and the password opens it.
+//
+// A repository can have several keys: two writers may have begun the backup at the same time, or somebody may have
+// added the key file of another backup with the same password. All keys are tried for reading.
+func (be *Backend) tryKeyFile(content []byte, password string) {
+	file := parseKey(content)
+	if file == nil || file.Format != dataformat.Version {
+		return
+	}
+	const firstSegment = 0
+	key, ok := unseal(passwordCipher(password, file.Salt), file.Sealed, firstSegment, keySize)
+	if !ok {
+		return
+	}
+	// be.keys[0] is the key for writing, and be.ownKeyContent must always be the file with that key.
+	be.keys = append([][]byte{key}, be.keys...)
+	be.ownKeyContent = content
+}
+
+// anyHasFormat reports whether one of the key files is in the given version of the data format.
+func anyHasFormat(keyFiles [][]byte, format uint32) bool {
+	return slices.ContainsFunc(keyFiles, func(content []byte) bool {
+		file := parseKey(content)
+		return file != nil && file.Format == format
+	})
+}
+
+// newKeyFile returns the content of a key file, which holds the backup's key, encrypted with the password.
+//
+// Each key file has a random salt, which also identifies the file. After a change of the password, replacedSalts names
+// the earlier key files that the new one makes obsolete.
+func newKeyFile(key []byte, password string, replacedSalts [][]byte) ([]byte, error) {
 	if len(password) < minPassword {
 		return nil, fmt.Errorf("the password needs at least %d characters", minPassword)
 	}
-	k := &backuppb.Key{Format: dataformat.Version, Salt: []byte(rand.Text()), Replaces: replaces}
-	k.Sealed = seal(passwordCipher(password, k.Salt), slices.Clone(key))
-	return proto.Marshal(k)
+	file := &backuppb.Key{Format: dataformat.Version, Salt: []byte(rand.Text()), Replaces: replacedSalts}
+	file.Sealed = seal(passwordCipher(password, file.Salt), slices.Clone(key)) // seal overwrites its input
+	return proto.Marshal(file)
 }
 
-// createKey begins a new backup in an empty repository: it writes the key files with a random key.
+// createKey begins a new backup. It generates a random key and, provided that the repository is empty, stores the key
+// there under the password.
 func (be *Backend) createKey(ctx context.Context, password string) (err error) {
 	key := make([]byte, keySize)
 	_, _ = rand.Read(key) // never fails, see crypto/rand
-	if be.keyFile, err = newKeyFile(key, password, nil); err != nil {
+	if be.ownKeyContent, err = newKeyFile(key, password, nil); err != nil {
 		return err
 	}
-	switch files, err := be.storedVersions(ctx, ""); {
-	case err != nil:
+
+	// Existing files may be a backup that has lost its key file. A new key would not decrypt them.
+	existing, err := be.storedVersions(ctx, "")
+	if err != nil {
 		return err
-	case len(files) > 0:
+	}
+	if len(existing) > 0 {
 		return errors.New(`it has no file "key", but is not empty: put that file back, ` +
 			"or choose an empty backup repository")
 	}
+
 	be.keys = [][]byte{key}
-	return be.writeKey(ctx, keyFile, keyCopy)
+	return be.writeKeyFiles(ctx, keyFile, keyCopy)
 }
 
-// writeKey stores the content of our key file under each of the names.
-func (be *Backend) writeKey(ctx context.Context, names ...string) error {
+// writeKeyFiles stores the content of our key file under each of the names.
+func (be *Backend) writeKeyFiles(ctx context.Context, names ...string) error {
 	for _, name := range names {
-		locks, err := be.HasLocks(ctx)
+		lockUntil, err := be.initialKeyLock(ctx)
 		if err != nil {
 			return err
 		}
-		var until time.Time
-		if locks {
-			// The file gets its own lock, because the bucket's default lock may have a mode that can be lifted.
-			// The next base extends the file's lock.
-			until = time.Now().Add(7 * 24 * time.Hour)
-		}
-		if _, err := be.files.put(ctx, name, be.keyFile, until); err != nil {
+		if _, err := be.files.put(ctx, name, be.ownKeyContent, lockUntil); err != nil {
 			return be.explain("write", name, err)
 		}
 	}
 	return nil
 }
 
-// badKeys returns the names of the key files that do not have the key in use, and whether both are missing.
-func (be *Backend) badKeys(ctx context.Context) (bad []string, empty bool, err error) {
+// initialKeyLock returns until when a new key file is to be locked, or the zero time if the repository has no S3 object
+// lock. We do not rely on the bucket's default lock, because its mode may allow the lock to be lifted.
+func (be *Backend) initialKeyLock(ctx context.Context) (time.Time, error) {
+	hasLocks, err := be.HasLocks(ctx)
+	if err != nil || !hasLocks {
+		return time.Time{}, err
+	}
+	// This only has to bridge the time until the next full backup, which extends the lock with LockKey.
+	const week = 7 * 24 * time.Hour
+	return time.Now().Add(week), nil
+}
+
+// badKeyFiles checks the key file and its copy, and returns the names of those that are missing or differ from the
+// content with which we opened the repository.
+//
+// In a bucket, somebody else may have overwritten a file. The file is still good if any of its S3 versions matches.
+func (be *Backend) badKeyFiles(ctx context.Context) (bad []string, bothMissing bool, err error) {
 	bad = []string{keyFile, keyCopy}
-	// Widen the search until both files are found, or all their versions have been read.
-	for most := likelyKeys; ; most *= 8 {
-		contents, readErr := be.keyFiles(ctx, most) // readErr matters only if a file has no good version
+	// Read a few versions first, and widen the search only if necessary.
+	for maxVersions := likelyKeyVersions; ; maxVersions *= 8 {
+		contents, readErr := be.readKeyFiles(ctx, maxVersions)
 		for v, content := range contents {
-			if bytes.Equal(content, be.keyFile) {
+			if bytes.Equal(content, be.ownKeyContent) {
 				bad = slices.DeleteFunc(bad, func(name string) bool { return name == v.name })
 			}
 		}
-		if len(bad) == 0 {
+
+		if len(bad) == 0 { // it does not matter whether other versions were unreadable
 			return nil, false, nil
 		}
-		if len(contents) < most { // the limit has left out no version
+		if sawAllVersions := len(contents) < maxVersions; sawAllVersions {
 			return bad, len(contents) == 0, be.explain("read", keyFile, readErr)
 		}
 	}
@@ -166,7 +208,7 @@ func (be *Backend) badKeys(ctx context.Context) (bad []string, empty bool, err e
 
 // VerifyKeyFiles returns an error with advice if one of the two key files is missing or damaged.
 func (be *Backend) VerifyKeyFiles(ctx context.Context) error {
-	bad, _, err := be.badKeys(ctx)
+	bad, _, err := be.badKeyFiles(ctx)
 	if err != nil || len(bad) == 0 {
 		return err
 	}
@@ -176,84 +218,108 @@ func (be *Backend) VerifyKeyFiles(ctx context.Context) error {
 }
 
 // checkThere returns nil if the repository is still the one that was opened. Callers use it to tell a missing file from
-// a disk that is not mounted (ErrNotThere) or has been swapped (ErrSwapped).
+// a disk that is not mounted (ErrNotThere) or has been swapped (ErrSwapped). The repository is recognized by its two
+// identical key files.
 func (be *Backend) checkThere(ctx context.Context) error {
-	switch bad, empty, err := be.badKeys(ctx); {
-	case err != nil:
+	bad, bothMissing, err := be.badKeyFiles(ctx)
+	if err != nil {
 		return err
-	case len(bad) < 2: // one of the two key files is ours
-		return be.Probe(ctx)
-	case empty:
+	}
+	if bothMissing {
 		return be.notThere()
 	}
-	// There are other key files: those of a new password, or of another backup.
-	if err := be.checkPassword(ctx); err != nil {
-		return err
+
+	if neitherIsOurs := len(bad) == 2; neitherIsOurs {
+		// Either the password has been changed, or this is another backup. Find out which error to report.
+		if err := be.checkPasswordUnchanged(ctx); err != nil {
+			return err
+		}
+		return fmt.Errorf("%s %w", be, ErrSwapped)
 	}
-	return fmt.Errorf("%s %w", be, ErrSwapped)
+
+	// An older copy of the repository has our key too, so also look for the files that we wrote last.
+	return be.Probe(ctx)
 }
 
-// MendKey writes the key files again if they are damaged, and returns their names. If both are, the file with the name
-// witness must show that this is still the same backup.
-func (be *Backend) MendKey(ctx context.Context, witness string) (mended []string, err error) {
-	bad, _, err := be.badKeys(ctx)
+// MendKey repairs the repository's two identical key files. It rewrites those that are missing or damaged, and returns
+// their names. It fails if the repository is no longer the one that was opened.
+//
+// knownFile is the name of any encrypted file that the backup should have.
+func (be *Backend) MendKey(ctx context.Context, knownFile string) (mended []string, err error) {
+	bad, _, err := be.badKeyFiles(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// Our key must not be written into another backup. If the witness decrypts with that key, the backup is ours.
-	if len(bad) == 2 {
-		_, err = be.ReadAll(ctx, witness, 0) // with a wrong size, ReadAll takes the size from a listing
+
+	if bothBad := len(bad) == 2; bothBad {
+		// This may be another backup, whose key we must not overwrite. It is ours if our key decrypts knownFile.
+		const unknownSize = 0 // ReadAll falls back on the size in a listing
+		_, err = be.ReadAll(ctx, knownFile, unknownSize)
 	} else {
+		// The key is ours, but this may be an older copy of the backup. Look for the files that we wrote last.
 		err = be.Probe(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	// Key files also differ from ours after a change of the password, and must not be overwritten then.
-	if len(bad) > 0 {
-		if err := be.checkPassword(ctx); err != nil {
-			return nil, err
-		}
+	if len(bad) == 0 {
+		return nil, nil
 	}
-	return bad, be.writeKey(ctx, bad...)
+
+	// Key files with a new password differ from ours too, and must not be mistaken for damaged ones.
+	if err := be.checkPasswordUnchanged(ctx); err != nil {
+		return nil, err
+	}
+	return bad, be.writeKeyFiles(ctx, bad...)
 }
 
-// LockKey extends the locks of the key files until a time. To keep extensions rare, it skips a file whose lock
-// already covers three quarters of the time from now until then. Key files with earlier passwords get no extension,
-// and are deleted once their locks have ended. It tries each listed file even after an error, and returns the first.
+// LockKey extends the S3 object locks of the key files to until. Versions that belong to earlier passwords are left to
+// expire instead, and are deleted once they have.
 func (be *Backend) LockKey(ctx context.Context, until time.Time) error {
-	replaced, err := be.removeReplacedKeys(ctx)
+	obsolete, err := be.removeReplacedKeys(ctx) // returns the versions that cannot be deleted yet
 	if err != nil {
 		return err
 	}
-	versions, err := be.storedVersions(ctx, keyFile)
-	enough := until.Add(-time.Until(until) / 4)
+
+	// Lock as many versions as possible, even if the listing breaks off or one of the requests fails.
+	versions, listErr := be.storedVersions(ctx, keyFilesPrefix)
+	// To keep extensions rare, accept a lock that covers three quarters of the period, such as 45 of 60 days.
+	longEnough := until.Add(-time.Until(until) / 4)
+	var firstLockErr error
 	for _, v := range versions {
-		inUse := v.isKeyFile() && !slices.Contains(replaced, v)
-		if inUse && !be.isLockedAt(ctx, v, enough) {
-			err = cmp.Or(err, be.files.lock(ctx, v, until))
+		inUse := v.isKeyFile() && !slices.Contains(obsolete, v)
+		if inUse && !be.isLockedAt(ctx, v, longEnough) {
+			err := be.files.lock(ctx, v, until)
+			firstLockErr = cmp.Or(firstLockErr, err)
 		}
 	}
-	return be.explain("lock", keyFile, err)
+	return be.explain("lock", keyFile, cmp.Or(listErr, firstLockErr))
 }
 
-// KeyVersions returns the ids of the versions of the key files in a bucket with object lock, the oldest first. A copy
-// of the backup has other ones. Files from before the bucket had versions have no id, so then it adds a version.
-func (be *Backend) KeyVersions(ctx context.Context) (ids []string, err error) {
-	ids, err = be.keyVersionIDs(ctx)
-	if ids == nil && err == nil {
-		if err = be.writeKey(ctx, keyCopy); err == nil {
-			ids, err = be.keyVersionIDs(ctx)
-		}
+// EnsureKeyVersions makes sure that the key files have at least one S3 version id, and returns all their ids, oldest
+// first. The repository must be a bucket with object lock.
+//
+// Copied files get new version ids, so the caller can tell from the result whether the backup has moved to another
+// bucket.
+func (be *Backend) EnsureKeyVersions(ctx context.Context) ([]string, error) {
+	ids, err := be.keyVersionIDs(ctx)
+	if err != nil || len(ids) > 0 {
+		return ids, be.explain("list", keyFile, err) // explain passes nil through
 	}
+
+	// The files were written before versioning was turned on. Write one of them again to give it an id.
+	if err := be.writeKeyFiles(ctx, keyCopy); err != nil {
+		return nil, be.explain("list", keyFile, err)
+	}
+	ids, err = be.keyVersionIDs(ctx)
 	return ids, be.explain("list", keyFile, err)
 }
 
-// keyVersionIDs returns the ids of those versions of the key files that have one, the oldest first.
+// keyVersionIDs returns the S3 version ids of the key files, oldest first.
 func (be *Backend) keyVersionIDs(ctx context.Context) (ids []string, _ error) {
-	versions, err := be.storedVersions(ctx, keyFile)
-	for _, v := range slices.Backward(versions) {
-		if v.id != "" && v.id != "null" {
+	newestFirst, err := be.storedVersions(ctx, keyFilesPrefix)
+	for _, v := range slices.Backward(newestFirst) {
+		if v.id != "" && v.id != "null" { // a file that was written without versioning has no real id
 			ids = append(ids, v.id)
 		}
 	}

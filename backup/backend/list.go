@@ -31,38 +31,51 @@ type Files map[string][]int64
 // Has reports whether a file exists with this size.
 func (f Files) Has(name string, size uint64) bool { return slices.Contains(f[name], int64(size)) }
 
-// List returns the files below a folder, such as "packs/". They are in subfolders, whose names begin with a digit. If
-// some may be hidden, it returns the others and ErrHidden. One listing decides both, because a delete marker can be
-// added and removed at any moment.
+// List returns the files below a folder, such as "packs/".
+//
+// MinIO omits the content of a folder from listings if an object or a delete marker has the same name as the folder. An
+// attacker can hide files that way. If List finds such an object, it returns the visible files together with ErrHidden.
 func (be *Backend) List(ctx context.Context, folder string) (Files, error) {
-	name := strings.TrimSuffix(folder, "/")
-	versions, err := be.files.list(ctx, name)
+	// Without the slash, the listing also shows an object that is named like the folder. A separate request for that
+	// object could be fooled, because the attacker can add and remove a delete marker at any time.
+	versions, err := be.files.list(ctx, strings.TrimSuffix(folder, "/"))
 	if err != nil {
 		return nil, be.explain("list", folder, err)
 	}
+
 	files := Files{}
-	var hidden error
+	var hiddenErr error
 	for _, v := range versions {
-		rest, inside := strings.CutPrefix(v.name, folder)
-		// MinIO does not list the content of a folder if an object or a delete marker has the folder's name.
-		shadowsSubfolder := inside && isSubfolderName(rest)
-		if v.name == name || shadowsSubfolder {
-			hidden = hiddenBy(be.String() + "/" + v.name)
-		} else if inside && !v.void {
+		if isNamedLikeFolder(v.name, folder) {
+			hiddenErr = hiddenBy(be.String() + "/" + v.name)
+		} else if strings.HasPrefix(v.name, folder) && !v.void { // void: a delete marker, or an untrusted version
 			files[v.name] = append(files[v.name], plainSize(v.size))
 		}
 	}
+
 	// The repository may be gone, or its disk swapped. That must not look like a loss of files.
 	if len(files) == 0 || be.OnDisk() {
 		if err := be.checkThere(ctx); err != nil {
 			return nil, err
 		}
 	}
-	mayHide := be.AtMinIO() || be.OnDisk() // a folder may be a copy of a bucket at MinIO
-	if hidden != nil && mayHide {
-		return files, hidden
+
+	isVulnerable := be.AtMinIO() || be.OnDisk() // the files on a disk may have been copied from MinIO
+	if hiddenErr != nil && isVulnerable {
+		return files, hiddenErr
 	}
+	// The same trick works on the parent folders, which our listing did not cover.
 	return files, be.checkPrefix(ctx)
+}
+
+// isNamedLikeFolder reports whether an object has the name of folder, or a name that the backup could give to a direct
+// subfolder. For "packs/", examples are "packs" and "packs/20270101T120000.000000Z".
+func isNamedLikeFolder(objectName, folder string) bool {
+	if objectName == strings.TrimSuffix(folder, "/") {
+		return true
+	}
+	rest, isInside := strings.CutPrefix(objectName, folder)
+	return isInside && isSubfolderName(rest)
 }
 
 // isSubfolderName reports whether a name begins with a digit and has no slash.
@@ -106,7 +119,8 @@ func (be *Backend) checkPrefix(ctx context.Context) error {
 	return nil
 }
 
-// WithPrefix returns the files whose names begin with one of the prefixes. It does not look for hidden files.
+// WithPrefix returns the files whose names begin with one of the prefixes. Unlike List, it does not check whether
+// somebody has tampered with the bucket to keep files out of the listing.
 func (be *Backend) WithPrefix(ctx context.Context, prefixes ...string) (Files, error) {
 	files := Files{}
 	for _, prefix := range prefixes {
@@ -121,19 +135,22 @@ func (be *Backend) WithPrefix(ctx context.Context, prefixes ...string) (Files, e
 	return files, nil
 }
 
-// Inventory returns at least the files below some folders, with one listing of a bucket. If a key file is missing, it
-// writes that file again. witness names a file of the backup, which must decrypt if both key files are missing.
-func (be *Backend) Inventory(ctx context.Context, witness string, folders ...string) (Files, error) {
-	prefixes := []string{""}
-	if be.OnDisk() { // a disk may have other folders that cannot be read
-		prefixes = append([]string{keyFile}, folders...)
+// Inventory lists the files below the given folders. The result may include other files of the repository.
+//
+// The listing also reveals whether the key file or its copy has been lost. Nothing can be restored without the key, so
+// Inventory repairs such a loss at once. knownFile names any file of the backup, by which MendKey can recognize it.
+func (be *Backend) Inventory(ctx context.Context, knownFile string, folders ...string) (Files, error) {
+	prefixes := []string{""} // in a bucket, a single listing covers everything
+	if be.OnDisk() {         // a disk may have unrelated folders that we cannot read
+		prefixes = append([]string{keyFilesPrefix}, folders...)
 	}
 	files, err := be.WithPrefix(ctx, prefixes...)
 	if err != nil {
 		return nil, err
 	}
+
 	if files[keyFile] == nil || files[keyCopy] == nil {
-		_, err = be.MendKey(ctx, witness)
+		_, err = be.MendKey(ctx, knownFile)
 	}
 	return files, err
 }

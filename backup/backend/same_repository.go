@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,72 +37,101 @@ func (be *Backend) Forget(files Files) {
 	be.written.sinceCheck = nil
 }
 
-// CheckSame fails with ErrSwapped if the repository was emptied, rolled back or replaced. It notices that by looking
-// for recently written files, always one call late. For example, in the sequence "write A, CheckSame, write B,
-// CheckSame", the second call looks for A, and a third would look for B.
+// CheckSame fails with ErrSwapped if the repository was emptied, rolled back or replaced. It verifies that a batch of
+// files that we wrote earlier still exists, and then selects the batch for the next call.
 //
-// Invariant: each file is looked for after later files were written, and the next call looks for those. A rollback
-// that removes a file after its check also removes the later files, so it is always noticed.
+// If a bucket turns out to have been emptied, CheckSame also puts the key files back, so that the backup can start
+// over.
 func (be *Backend) CheckSame(ctx context.Context) error {
-	err := be.Probe(ctx)
+	err := be.Probe(ctx) // looks for the files of the current batch
 	if errors.Is(err, ErrSwapped) && !be.OnDisk() {
-		// If the bucket was emptied during a round, it now has new packs but no key file. It could neither be opened
-		// nor take a new backup, so the key files are written again.
-		bad, empty, readErr := be.badKeys(ctx)
-		if readErr == nil && empty {
-			writeErr := be.writeKey(ctx, bad...)
-			return cmp.Or(writeErr, err)
+		if writeErr := be.rewriteKeysIfEmptied(ctx); writeErr != nil {
+			return writeErr
 		}
 	}
-	be.written.mu.Lock()
-	defer be.written.mu.Unlock()
-	if err == nil && be.written.sinceCheck != nil {
-		be.written.expected = be.written.sinceCheck
-		be.written.sinceCheck = nil
+	if err != nil {
+		return err
 	}
-	return err
+	be.written.nextBatch()
+	return nil
 }
 
-// Probe fails with ErrSwapped if the repository has lost a recently written file. It looks for the same files as the
-// next CheckSame, but does not move on to newer ones.
+// rewriteKeysIfEmptied writes the key file and its copy again if both are known to be gone.
+//
+// If somebody empties the bucket during a backup, our remaining uploads still arrive. The bucket then has files but no
+// key, so it could neither be opened nor be used for a new backup.
+func (be *Backend) rewriteKeysIfEmptied(ctx context.Context) error {
+	names, bothMissing, err := be.badKeyFiles(ctx)
+	if err == nil && bothMissing {
+		return be.writeKeyFiles(ctx, names...)
+	}
+	return nil // even after a read error, because the caller has a more telling error to report
+}
+
+// nextBatch makes the newly written files, if there are any, the ones that the next check looks for. So the checks lag
+// one batch behind the writes:
+//
+//	write A, check, write B, check (looks for A), write C, check (looks for B)
+//
+// Thanks to this lag, each file needs only one check. A rollback that removes A after its check also removes B, which
+// had been written by then, and so the following check fails.
+func (w *witnesses) nextBatch() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.sinceCheck != nil {
+		w.expected = w.sinceCheck
+		w.sinceCheck = nil
+	}
+}
+
+// Probe verifies that a batch of recently written files still exists. A missing file means that the repository was
+// emptied, rolled back or replaced, and yields ErrSwapped. Probe has no side effects.
 func (be *Backend) Probe(ctx context.Context) error {
 	be.written.mu.Lock()
 	expected := be.written.expected
 	be.written.mu.Unlock()
-	listed := map[string][]version{}
-	for _, want := range expected {
-		if err := be.lookFor(ctx, want, listed); errors.Is(err, fs.ErrNotExist) {
+
+	listingCache := map[string][]version{} // lets lookFor find many files with one request
+	for _, file := range expected {
+		err := be.lookFor(ctx, file, listingCache)
+		if errors.Is(err, fs.ErrNotExist) {
 			swapped := fmt.Errorf("%s %w", be, ErrSwapped) // "REPOSITORY does not have the same files as before ..."
-			return fmt.Errorf("%s is missing or damaged, so %w", want.name, swapped)
-		} else if err != nil {
-			return be.explain("look for", want.name, err)
+			return fmt.Errorf("%s is missing or damaged, so %w", file.name, swapped)
+		}
+		if err != nil {
+			return be.explain("look for", file.name, err)
 		}
 	}
 	return nil
 }
 
-// lookFor returns fs.ErrNotExist if a version is missing. listed has the results of earlier requests, by name.
-func (be *Backend) lookFor(ctx context.Context, want version, listed map[string][]version) error {
-	if be.OnDisk() { // this happens before each write, for which a listing would be too slow
-		_, err := be.files.get(ctx, want.name, "", 0, 1)
+// lookFor returns fs.ErrNotExist if the repository lacks the wanted version of a file. listingCache holds the versions
+// that earlier calls have listed, by file name, and lookFor adds to it.
+func (be *Backend) lookFor(ctx context.Context, want version, listingCache map[string][]version) error {
+	if be.OnDisk() {
+		// A disk is checked before every write, so a listing would be too slow. Read one byte of the file instead.
+		const offset, length = 0, 1
+		_, err := be.files.get(ctx, want.name, currentVersion, offset, length)
 		return err
 	}
-	if listed[want.name] == nil {
-		// The packs of a round differ only after the last dash, so one request lists them all.
-		versions, err := be.storedVersions(ctx, want.name[:strings.LastIndex(want.name, "-")+1])
+
+	if listingCache[want.name] == nil {
+		// The names of the data files of one backup round differ only after the last dash, so list them all at once.
+		sharedPrefix := want.name[:strings.LastIndex(want.name, "-")+1]
+		versions, err := be.storedVersions(ctx, sharedPrefix)
 		if err != nil {
 			return err
 		}
 		for _, v := range versions {
-			listed[v.name] = append(listed[v.name], v)
+			listingCache[v.name] = append(listingCache[v.name], v)
 		}
 	}
-	same := func(v version) bool {
-		idUnknown := want.id == "" || v.id == "" // some stores have no ids, and others do not list them
-		return idUnknown || v.id == want.id
+
+	for _, v := range listingCache[want.name] {
+		idUnknown := want.id == "" || v.id == "" // some servers have no version ids, and others do not list them
+		if idUnknown || v.id == want.id {
+			return nil
+		}
 	}
-	if !slices.ContainsFunc(listed[want.name], same) {
-		return fs.ErrNotExist
-	}
-	return nil
+	return fs.ErrNotExist
 }

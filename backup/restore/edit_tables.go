@@ -48,47 +48,101 @@ func (e *edit) emptyExcluded(tx *table.Txn) error {
 	return raftnode.ErrEditAgain
 }
 
-// apply replaces all datanodes by the backup, fits the redundancy to the new disks, and marks the store as a trial.
+// apply turns the metadata of the original store into those of the restored store, which at first reads all its blocks
+// from the backup. It collects figures for the operator in e.Result.
 func (e *edit) apply(tx *table.Txn) {
-	nodes := keysOf(table.Nodes.Iter(tx, nil))
-	e.hadFewNodes = len(nodes) < 3 // too few for three copies, so single copies were not the user's choice
-	for _, id := range nodes {
+	originalNodes := keysOf(table.Nodes.Iter(tx, nil))
+	for _, id := range originalNodes {
 		table.Nodes.Delete(tx, id)
 	}
-	// A restored store gets a new admin key, and om refuses that if it has handed out tokens before.
+	forgetTokenKeys(tx)
+	e.registerBackupAsNode(tx)
+
+	// The next two steps adapt the redundancy. They need to know whether the original could keep three copies at all.
+	e.hadFewNodes = len(originalNodes) < 3
+	e.adaptBuckets(tx)
+	e.adaptContainers(tx)
+
+	const sinceFirstIndex = 0
+	_, e.Objects = state.TotalUsage(tx)
+	info := e.restoreInfo(tx)
+	e.MissingKeys = missingKeys(tx, sinceFirstIndex, e.Keyrings)
+	table.Restore.Put(tx, nil, info)
+	forgetPassedChecks(tx)
+}
+
+// forgetTokenKeys deletes the keys with which the original store signed its tokens. The restored store gets a new admin
+// key, and om does not accept a new admin key while it has token keys from before.
+func forgetTokenKeys(tx *table.Txn) {
 	for _, name := range keysOf(table.TokenKeys.Iter(tx, nil)) {
 		table.TokenKeys.Delete(tx, name)
 	}
-	node := &ompb.NodeInfo{Node: &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode},
-		OpState: string(ompb.InMaintenance), RegisteredNs: e.now.UnixNano()}
-	table.Nodes.Put(tx, []byte(ompb.BackupNode), node)
-	for _, name := range keysOf(table.Buckets.Iter(tx, nil)) {
-		b := table.Buckets.Get(tx, name)
-		if e.fitRedundancy(&b.Replication, &b.Scheme) {
-			e.Changed = append(e.Changed, "/"+b.Volume+"/"+b.Name)
-		}
-		b.Replication = e.liftForcedSingleCopy(b.Replication)
-		table.Buckets.Put(tx, name, b)
-	}
-	for _, id := range keysOf(table.Containers.Iter(tx, nil)) {
-		c := table.Containers.Get(tx, id)
-		e.moveToBackup(tx, c)
-		table.Containers.Put(tx, id, c)
-	}
-	_, e.Objects = state.TotalUsage(tx)
-	// Paused makes the store a trial. Recovery numbers the new lineage, and must grow even if the clock is behind.
-	row := &ompb.RestoreInfo{Point: e.point.Name(), TimeNs: e.point.Time.UnixNano(), Bytes: e.Bytes, Paused: true,
-		Recovery: max(uint64(e.now.UnixMicro()), state.Recovery(tx)+1)}
-	for _, p := range e.lastPoints {
-		row.LastPoints = append(row.LastPoints, p.Name())
-	}
-	if !e.Attacked.IsZero() {
-		row.AttackedNs = e.Attacked.UnixNano()
-	}
-	e.MissingKeys = missingKeys(tx, 0, e.Keyrings)
-	table.Restore.Put(tx, nil, row)
-	forgetPassedChecks(tx)
 }
+
+// registerBackupAsNode adds a virtual datanode that stands for the backup. The node starts in maintenance. It is
+// decommissioned later, which makes om copy its blocks to the real disks.
+func (e *edit) registerBackupAsNode(tx *table.Txn) {
+	table.Nodes.Put(tx, []byte(ompb.BackupNode), &ompb.NodeInfo{
+		Node:         &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode},
+		OpState:      string(ompb.InMaintenance),
+		RegisteredNs: e.now.UnixNano(),
+	})
+}
+
+// adaptBuckets adapts the redundancy settings of all buckets to the disks of the new store. It lists in e.Changed the
+// buckets for whose setting there are too few disks.
+func (e *edit) adaptBuckets(tx *table.Txn) {
+	for _, name := range keysOf(table.Buckets.Iter(tx, nil)) {
+		bucket := table.Buckets.Get(tx, name)
+		if e.fitRedundancy(&bucket.Replication, &bucket.Scheme) {
+			e.Changed = append(e.Changed, "/"+bucket.Volume+"/"+bucket.Name)
+		}
+		bucket.Replication = e.resetForcedSingleCopy(bucket.Replication)
+		table.Buckets.Put(tx, name, bucket)
+	}
+}
+
+// adaptContainers rewrites all containers for the new store, and adds their sizes to e.Result.
+func (e *edit) adaptContainers(tx *table.Txn) {
+	for _, id := range keysOf(table.Containers.Iter(tx, nil)) {
+		container := table.Containers.Get(tx, id)
+		moveToBackup(container)
+		if changed := e.fitRedundancy(&container.Replication, &container.Scheme); changed {
+			container.FixedScheme = false // the erasure coding scheme that the writer had asked for is gone
+		}
+		container.Replication = e.resetForcedSingleCopy(container.Replication)
+
+		e.recountBlocks(tx, container)
+		e.addToResult(container)
+		table.Containers.Put(tx, id, container)
+	}
+}
+
+// restoreInfo returns the row that tells the new store how it was restored.
+func (e *edit) restoreInfo(tx *table.Txn) *ompb.RestoreInfo {
+	info := &ompb.RestoreInfo{
+		Point:  e.point.Name(),
+		TimeNs: e.point.Time.UnixNano(),
+		Bytes:  e.Bytes,
+		Paused: true, // until the operator runs "ozone backup resume"
+		// This timestamp ranks the new store's backups after the original's, so it must grow even if our clock is
+		// behind.
+		Recovery: max(uint64(e.now.UnixMicro()), state.Recovery(tx)+1),
+	}
+	for _, point := range e.lastPoints {
+		info.LastPoints = append(info.LastPoints, point.Name())
+	}
+	if !e.Attacked.IsZero() { // the store must keep ignoring the files that an attacker may have written since then
+		info.AttackedNs = e.Attacked.UnixNano()
+	}
+	return info
+}
+
+// diskCount returns the number of disks of a new store on one machine, or 0 for a cluster.
+func (o *Options) diskCount() int { return len(o.Free) }
+
+// isCluster reports whether the new store spans several machines, whose disks are unknown during the restore.
+func (o *Options) isCluster() bool { return o.Free == nil }
 
 // forgetPassedChecks removes the results that prove nothing about the new store. A failed check still stops deletions.
 func forgetPassedChecks(tx *table.Txn) {
@@ -107,97 +161,115 @@ func keysOf(rows *table.Iter) (keys [][]byte) {
 	return keys
 }
 
-// fitRedundancy lowers the redundancy of a bucket or container if the new machine has too few disks for it. One disk
-// gets a single copy, and a scheme with more shards than disks gives way to the default. It reports whether it has
-// changed its arguments.
-func (e *edit) fitRedundancy(replication, scheme *string) bool {
-	s, _ := ompb.ParseScheme(*scheme)
-	disks := len(e.Free) // 0 for a cluster, whose redundancy stays
+// fitRedundancy replaces the redundancy setting of a bucket or container if the new machine has too few disks for it.
+// scheme names an erasure coding scheme, or is "" for the store's default.
+func (e *edit) fitRedundancy(replication, scheme *string) (changed bool) {
+	disks := e.diskCount() // 0 for a cluster, whose settings are left alone
+
 	isSingleCopy := *replication == ompb.ReplicationOne && *scheme == ""
-	switch {
-	case disks == 1 && !isSingleCopy:
+	if disks == 1 && !isSingleCopy {
 		*replication = ompb.ReplicationOne
 		*scheme = ""
-	case disks > 1 && s.Shards() > disks:
+		return true
+	}
+
+	coding, _ := ompb.ParseScheme(*scheme) // has no shards unless a specific scheme is named
+	if disks > 1 && coding.Shards() > disks {
+		// Fall back on the default. THREE also suits two disks, on which om keeps two copies until a third is added.
 		*replication = ompb.ReplicationThree
 		*scheme = ""
-	default:
-		return false
+		return true
 	}
-	return true
+	return false
 }
 
-// liftForcedSingleCopy returns the replication in the new store. A single copy that nobody has chosen becomes "",
+// resetForcedSingleCopy returns the replication in the new store. A single copy that nobody has chosen becomes "",
 // which stands for the default of that store.
-func (e *edit) liftForcedSingleCopy(replication string) string {
+func (e *edit) resetForcedSingleCopy(replication string) string {
 	wasForced := e.hadFewNodes && replication == ompb.ReplicationOne
-	if wasForced && len(e.Free) != 1 {
+	if wasForced && e.diskCount() != 1 {
 		return ""
 	}
 	return replication
 }
 
-// moveToBackup makes the backup the only replica of a container. It counts the container's live blocks again, and
-// records those that the backup lacks.
-func (e *edit) moveToBackup(tx *table.Txn, c *ompb.ContainerInfo) {
-	c.State = dnpb.ContainerState_CLOSED
-	c.Fenced = true     // no writer of the original store can commit a block here
-	c.Preserved = false // needless for the same reason, and it would prevent encoding
-	c.Nodes = []string{ompb.BackupNode}
-	c.Encoding = nil
-	c.UsedBytes = 0
-	c.Blocks = 0
-	lowered := e.fitRedundancy(&c.Replication, &c.Scheme)
-	if lowered {
-		c.FixedScheme = false
-	}
-	c.Replication = e.liftForcedSingleCopy(c.Replication)
-	missing := &ompb.SetMissingBlocks{Container: c.Id}
-	for b := range state.BlocksOf(tx, c.Id, 0) {
-		if !b.Freed {
-			c.UsedBytes += b.Length
-			c.Blocks++
-			if !e.catalog.Has(c.Id, b.Local, b.Length) {
-				missing.Locals = append(missing.Locals, b.Local)
-			}
+// moveToBackup closes a container, and makes the virtual datanode that stands for the backup its only replica.
+func moveToBackup(container *ompb.ContainerInfo) {
+	container.State = dnpb.ContainerState_CLOSED
+	container.Nodes = []string{ompb.BackupNode}
+	container.Encoding = nil // the backup holds whole blocks, not erasure-coded shards
+
+	// Fenced means that no further block can be committed. That holds, because the original's writers are not here.
+	container.Fenced = true
+	// Preserved protects blocks that datanodes have but om does not know. The new store has no such blocks, and the
+	// flag would prevent erasure coding.
+	container.Preserved = false
+}
+
+// recountBlocks recomputes the size of a container from its live blocks, and records which of them the backup lacks.
+func (e *edit) recountBlocks(tx *table.Txn, container *ompb.ContainerInfo) {
+	container.UsedBytes = 0
+	container.Blocks = 0
+	var missing []uint64
+	for block := range state.BlocksOf(tx, container.Id, 0) {
+		if block.Freed {
+			continue
+		}
+		container.UsedBytes += block.Length
+		container.Blocks++
+		if !e.catalog.Has(container.Id, block.Local, block.Length) {
+			missing = append(missing, block.Local)
 		}
 	}
-	e.Lacking += uint64(len(missing.Locals))
-	if missing.Locals != nil {
-		table.Missing.Put(tx, table.U64(c.Id), missing)
-	} else if table.Missing.Get(tx, table.U64(c.Id)) != nil { // the backup has what the original had lost
-		table.Missing.Delete(tx, table.U64(c.Id))
+	e.Lacking += uint64(len(missing))
+
+	row := table.U64(container.Id)
+	if len(missing) > 0 {
+		table.Missing.Put(tx, row, &ompb.SetMissingBlocks{Container: container.Id, Locals: missing})
+	} else if table.Missing.Get(tx, row) != nil { // the original store had lost blocks, but the backup has them
+		table.Missing.Delete(tx, row)
 	}
-	e.addToResult(c)
 }
 
-// addToResult counts the bytes of a container, and estimates how much of the new disks they will fill. For a cluster,
-// it notes instead whether the container has only one copy.
-func (e *edit) addToResult(c *ompb.ContainerInfo) {
-	e.Bytes += c.UsedBytes
-	if c.Blocks == 0 {
+// addToResult adds a container to the summary that the operator sees after the restore.
+func (e *edit) addToResult(container *ompb.ContainerInfo) {
+	e.Bytes += container.UsedBytes
+	if container.Blocks == 0 {
 		return
 	}
-	if e.Free == nil { // a cluster, whose disks are not known yet
-		e.SingleCopies = e.SingleCopies || c.Replication == ompb.ReplicationOne
+
+	// The disks of a multi-machine cluster are not known yet, so its summary only warns of data without redundancy.
+	if e.isCluster() {
+		if container.Replication == ompb.ReplicationOne {
+			e.SingleCopies = true
+		}
 		return
 	}
-	// The container takes this share of what the disks could hold with its scheme.
-	e.Load += float64(c.UsedBytes) / float64(max(e.schemeOf(c).UsableSpace(e.Free), 1))
+
+	// On a single machine, estimate which fraction of the free space the container will fill.
+	usableBytes := e.schemeOf(container).UsableSpace(e.Free)
+	e.Load += float64(container.UsedBytes) / float64(max(usableBytes, 1))
 }
 
-// schemeOf estimates how a container will be stored. Copies count as a scheme with one data shard.
-func (e *edit) schemeOf(c *ompb.ContainerInfo) ompb.Scheme {
-	s := ompb.ResolveScheme("", c.Scheme, ompb.SchemeAuto, func() ompb.Scheme {
+// schemeOf predicts with how many data and parity shards the new store will keep a container, which must not be empty.
+// Replication is expressed in the same terms: three copies are one data shard and two parity shards.
+func (e *edit) schemeOf(container *ompb.ContainerInfo) ompb.Scheme {
+	chooseForDisks := func() ompb.Scheme {
 		// The new disks are not registered yet, so each is represented by an empty candidate.
-		return fleet.AutoScheme(make([]fleet.Candidate, len(e.Free)))
-	})
-	if c.UsedBytes/c.Blocks <= ompb.SmallBlock { // small objects are not encoded
-		s = s.Copies()
+		return fleet.AutoScheme(make([]fleet.Candidate, e.diskCount()))
 	}
-	if s.Shards() == 0 { // no erasure coding
-		copies := min(len(e.Free), 3)
+	const defaultReplication, defaultScheme = "", ompb.SchemeAuto
+	scheme := ompb.ResolveScheme(defaultReplication, container.Scheme, defaultScheme, chooseForDisks)
+
+	// Small blocks are not split into shards. They get enough whole copies to survive as many failures.
+	if averageBlock := container.UsedBytes / container.Blocks; averageBlock <= ompb.SmallBlock {
+		scheme = scheme.Copies()
+	}
+
+	// Both ResolveScheme and Copies return the zero Scheme for ordinary three-way replication.
+	if scheme.Shards() == 0 {
+		copies := min(e.diskCount(), 3)
 		return ompb.Scheme{Data: 1, Parity: copies - 1}
 	}
-	return s
+	return scheme
 }

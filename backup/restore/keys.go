@@ -28,35 +28,44 @@ func (e *MissingKeysError) Error() string {
 	return fmt.Sprintf("restore point %d of its chain lacks the encryption keys %q", e.Number, e.IDs)
 }
 
-// TryKeys tries the encryption keys of every point in a chain, up to the given one. It returns a *MissingKeysError for
-// the first point that lacks some. It unpacks the metadata into a temporary folder.
+// TryKeys verifies that the keyrings can decrypt the objects of the restore point last, and of all earlier points on
+// which it builds. It returns a *MissingKeysError for the first point that needs a further key.
+//
+// To see the objects, it replays the backed-up metadata into a temporary database.
 func TryKeys(ctx context.Context, repo *backend.Backend, last *backup.Loaded, keyrings []backup.Keyring) (err error) {
 	dir, err := os.MkdirTemp("", "ozone-verify-")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	z, err := zstd.NewReader(&metadata{ctx: ctx, repo: repo, points: last.Files, progress: func(int) {}})
+
+	points := last.Files // one file per restore point, oldest first
+	stream, err := zstd.NewReader(&metadata{ctx: ctx, repo: repo, points: points, progress: func(int) {}})
 	if err != nil {
 		return err
 	}
-	defer z.Close()
-	number := 0        // of the next point to try
-	tried := uint64(0) // the log index up to which all rows have their keys
-	_, _, err = raftnode.UnpackInSteps(filepath.Join(dir, "table"), z, func(tx *table.Txn) error {
-		// The tables are now at the log index tx.Index(). Try the points that this step has reached.
-		for ; number < len(last.Files) && last.Files[number].Index <= tx.Index(); number++ {
-			if ids := missingKeys(tx, tried, keyrings); len(ids) > 0 {
-				return &MissingKeysError{number, ids}
+	defer stream.Close()
+
+	nextPoint := 0
+	checkedUpTo := uint64(0) // a raft index; rows that have not changed since need no second check
+	checkReachedPoints := func(tx *table.Txn) error {
+		// When the replay reaches the raft index of a point, tx shows the objects of that point.
+		for nextPoint < len(points) && points[nextPoint].Index <= tx.Index() {
+			if ids := missingKeys(tx, checkedUpTo, keyrings); len(ids) > 0 {
+				return &MissingKeysError{Number: nextPoint, IDs: ids}
 			}
-			tried = tx.Index()
+			checkedUpTo = tx.Index()
+			nextPoint++
 		}
 		return tx.Err()
-	})
-	if err == nil && number < len(last.Files) {
-		return fmt.Errorf("the metadata end before entry %d of the log", last.Files[number].Index)
 	}
-	return err
+	if _, _, err := raftnode.UnpackInSteps(filepath.Join(dir, "table"), stream, checkReachedPoints); err != nil {
+		return err
+	}
+	if nextPoint < len(points) {
+		return fmt.Errorf("the metadata end before entry %d of the log", points[nextPoint].Index)
+	}
+	return nil
 }
 
 // missingKeys returns the ids of the encryption keys that no keyring has, and that versions, past versions or uploads

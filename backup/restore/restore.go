@@ -4,6 +4,7 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -51,55 +52,81 @@ type Result struct {
 }
 
 // Restore creates om's directory from the metadata of a restore point, edited so that the new store reads its blocks
-// from the backup. It refuses a point that lacks blocks or keys, unless o.Incomplete is set. After a failure, the
+// from the backup. It refuses a point that lacks blocks or keys, unless opts.Incomplete is set. After a failure, the
 // directory is empty.
-func Restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded, o Options) (Result, error) {
-	files, listErr := repo.List(ctx, "packs/")
-	if err := backend.UnlessHidden(listErr); err != nil {
-		return Result{}, err
-	}
-	var present []*backuppb.Pack
-	// why is the explanation for the user, in case the point turns out to lack blocks.
-	why := "the store could not read them when the restore point was made"
-	for _, p := range point.Packs() {
-		if files.Has(p.Name, p.Size) {
-			present = append(present, p)
-		} else if listErr != nil { // ErrHidden: the listing may have left the pack out
-			why = listErr.Error()
-		} else {
-			why = fmt.Sprintf("files such as %s/%s are missing or have the wrong size", repo, p.Name)
-		}
-	}
-	last, err := backup.LastPoints(ctx, repo, o.Points)
+func Restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded, opts Options) (Result, error) {
+	packs, whyLacking, err := availablePacks(ctx, repo, point)
 	if err != nil {
 		return Result{}, err
 	}
-	z, err := zstd.NewReader(&metadata{ctx: ctx, repo: repo, points: point.Files, progress: o.Progress})
+	// The new store remembers where the backup ends now, so that it can tell later whether the original still writes.
+	lastPoints, err := backup.LastPoints(ctx, repo, opts.Points)
 	if err != nil {
 		return Result{}, err
 	}
-	defer z.Close()
-	e := &edit{Options: o, point: point, lastPoints: last, now: lineageStart(last), catalog: backup.NewCatalog(present)}
-	err = raftnode.Restore(o.Dir, o.ID, z, e.now, func(tx *table.Txn) error {
-		if err := e.emptyExcluded(tx); err != nil {
+	stream, err := zstd.NewReader(&metadata{ctx: ctx, repo: repo, points: point.Files, progress: opts.Progress})
+	if err != nil {
+		return Result{}, err
+	}
+	defer stream.Close()
+
+	now := restoreTimestamp(lastPoints) // the current time, but later than every earlier restore
+	editor := &edit{Options: opts, point: point, lastPoints: lastPoints, now: now, catalog: backup.NewCatalog(packs)}
+	err = raftnode.Restore(opts.Dir, opts.ID, stream, now, func(tx *table.Txn) error {
+		if err := editor.emptyExcluded(tx); err != nil {
 			return err
 		}
-		e.apply(tx)
-		e.IAM = readIAM(tx)
-		switch {
-		case tx.Err() != nil:
-			return tx.Err()
-		case e.Lacking > 0 && !o.Incomplete:
-			return fmt.Errorf("this restore point lacks %d blocks: %s. "+
-				"Choose another restore point with --at, or restore the rest with --incomplete", e.Lacking, why)
-		case len(e.MissingKeys) > 0 && !o.Incomplete:
-			return fmt.Errorf("this restore point lacks encryption keys that its objects need: %s. Name all keys with "+
-				"OZONE_SSE_KEYS or ozone.s3g.sse.key.file, here and for the new store, "+
-				"or restore the rest with --incomplete", strings.Join(e.MissingKeys, ", "))
+		editor.apply(tx)
+		editor.IAM = readIAM(tx)
+		if err := tx.Err(); err != nil {
+			return err
 		}
-		return nil
+		if opts.Incomplete {
+			return nil
+		}
+		return editor.checkComplete(whyLacking)
 	})
-	return e.Result, err
+	return editor.Result, err
+}
+
+// availablePacks returns the data files (packs) of a restore point that the repository still has. whyLacking is the
+// explanation for the user, in case the point turns out to lack blocks.
+func availablePacks(ctx context.Context, repo *backend.Backend,
+	point *backup.Loaded) (packs []*backuppb.Pack, whyLacking string, _ error) {
+	// ErrHidden only warns that the listing may be incomplete. The packs that we need may still be in it.
+	files, err := repo.List(ctx, "packs/")
+	mayBeIncomplete := errors.Is(err, backend.ErrHidden)
+	if err != nil && !mayBeIncomplete {
+		return nil, "", err
+	}
+
+	whyLacking = "the store could not read them when the restore point was made" // unless a pack is missing
+	for _, pack := range point.Packs() {
+		switch {
+		case files.Has(pack.Name, pack.Size):
+			packs = append(packs, pack)
+		case mayBeIncomplete:
+			whyLacking = err.Error()
+		default:
+			whyLacking = fmt.Sprintf("files such as %s/%s are missing or have the wrong size", repo, pack.Name)
+		}
+	}
+	return packs, whyLacking, nil
+}
+
+// checkComplete fails if the restored store would lack blocks or encryption keys. whyLacking tells the user why blocks
+// are missing.
+func (r *Result) checkComplete(whyLacking string) error {
+	if r.Lacking > 0 {
+		return fmt.Errorf("this restore point lacks %d blocks: %s. "+
+			"Choose another restore point with --at, or restore the rest with --incomplete", r.Lacking, whyLacking)
+	}
+	if len(r.MissingKeys) > 0 {
+		return fmt.Errorf("this restore point lacks encryption keys that its objects need: %s. Name all keys with "+
+			"OZONE_SSE_KEYS or ozone.s3g.sse.key.file, here and for the new store, "+
+			"or restore the rest with --incomplete", strings.Join(r.MissingKeys, ", "))
+	}
+	return nil
 }
 
 func readIAM(tx *table.Txn) *iam.State {
@@ -114,15 +141,19 @@ func readIAM(tx *table.Txn) *iam.State {
 	return iam.StateOf(documents)
 }
 
-// lineageStart returns the time that numbers the new lineage. It follows the other lineages even if a clock is wrong.
-func lineageStart(last []backup.Point) time.Time {
-	now := time.Now()
-	for _, p := range last {
-		if next := p.Recovery().Add(time.Microsecond); next.After(now) {
-			now = next
+// restoreTimestamp returns the time to record for this restore, which is normally the current time.
+//
+// Restore points are ordered first by when the store that wrote them was itself restored. The points of the new store
+// must come last, so the result is later than that time for all existing points, even if a clock was wrong.
+func restoreTimestamp(existing []backup.Point) time.Time {
+	timestamp := time.Now()
+	for _, point := range existing {
+		writerRestoredAt := point.Recovery()
+		if justAfter := writerRestoredAt.Add(time.Microsecond); justAfter.After(timestamp) {
+			timestamp = justAfter
 		}
 	}
-	return now
+	return timestamp
 }
 
 // metadata reads the compressed metadata of consecutive points.

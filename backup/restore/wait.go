@@ -36,7 +36,7 @@ func Wait(ctx context.Context, c *client.Client, notices io.Writer) error {
 		case state.Restore == nil:
 			return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
 		case !state.Restoring:
-			return checkEnd(ctx, notices, c)
+			return verifyRestored(ctx, notices, c)
 		case worked.IsZero() || state.Trouble == "":
 			worked = time.Now()
 		case time.Since(worked) > patience:
@@ -82,8 +82,9 @@ func (w *spaceWatch) check(ctx context.Context, c statusSource, left uint64) err
 		humanize.IBytes(left), humanize.IBytes(status.RoomBytes))
 }
 
-// awaitChecks returns when om knows which blocks are missing. After a start or an election it has to find out again.
-func awaitChecks(ctx context.Context, notices io.Writer, c *client.Client) (waited bool, err error) {
+// awaitMissingBlocksKnown returns when om knows which blocks are missing. After a start or an election it has to find
+// out again.
+func awaitMissingBlocksKnown(ctx context.Context, notices io.Writer, c *client.Client) (waited bool, err error) {
 	for polls := 0; ; polls++ {
 		waited = polls > 0
 		state, err := c.BackupState(ctx, &ompb.GetBackupState{})
@@ -141,8 +142,24 @@ func awaitCopies(ctx context.Context, notices io.Writer, c statusSource) error {
 	}
 }
 
-// checkEnd fails if the restore has ended without some objects.
-func checkEnd(ctx context.Context, notices io.Writer, c *client.Client) error {
+// verifyRestored confirms that a store can do without the backup once its restore has ended. Every object must be on
+// the disks, have all its redundant copies, and have an encryption key that the gateways can use.
+func verifyRestored(ctx context.Context, notices io.Writer, c *client.Client) error {
+	// A disk may have failed unnoticed. Have the datanodes test their disks, so that the checks below see the failure.
+	if err := c.TestDisks(ctx); err != nil {
+		return err
+	}
+	if err := checkNoObjectMissing(ctx, notices, c); err != nil {
+		return err
+	}
+	if err := awaitCopies(ctx, notices, c); err != nil {
+		return err
+	}
+	return checkKeys(ctx, c)
+}
+
+// checkNoObjectMissing fails if an object, or a past version of an object, lacks blocks after the restore.
+func checkNoObjectMissing(ctx context.Context, notices io.Writer, c *client.Client) error {
 	failAtFirst := func(client.MissingObject) error {
 		return ozerr.New(ozerr.BlockNotFound, "the restore has ended, but some objects cannot be read: "+
 			`"ozone admin container report" lists them. If a disk has failed, the store fetches them again: keep `+
@@ -150,29 +167,21 @@ func checkEnd(ctx context.Context, notices io.Writer, c *client.Client) error {
 			"the damaged files. Put good copies back: the store reads them within an hour, or within a minute "+
 			"of a restart")
 	}
-	if err := c.TestDisks(ctx); err != nil {
-		return err
-	}
-	if _, err := awaitChecks(ctx, notices, c); err != nil {
+
+	// After a start or an election, om needs some time to learn from the datanodes which blocks are missing.
+	if _, err := awaitMissingBlocksKnown(ctx, notices, c); err != nil {
 		return err
 	}
 	for {
 		if err := cmp.Or(c.MissingObjects(ctx, failAtFirst), c.MissingPastVersions(ctx, failAtFirst)); err != nil {
 			return err
 		}
-		// A new leader may have answered before it knew which blocks are missing. Then ask again.
-		wasChecking, err := awaitChecks(ctx, notices, c)
-		if err != nil {
+		// If we have to wait again, a new leader has taken over. Its empty answers prove nothing, so ask once more.
+		hadToWait, err := awaitMissingBlocksKnown(ctx, notices, c)
+		if err != nil || !hadToWait {
 			return err
 		}
-		if !wasChecking {
-			break
-		}
 	}
-	if err := awaitCopies(ctx, notices, c); err != nil {
-		return err
-	}
-	return checkKeys(ctx, c)
 }
 
 // checkKeys fails unless every running gateway can use each encryption key that the objects need.

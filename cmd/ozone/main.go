@@ -17,11 +17,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/security/publicroots"
 )
 
+// main picks the program to run by the name under which the binary was called, as BusyBox does. In the container image,
+// tools such as sh, curl and mc are links to this binary. Any other name runs the ozone command line.
 func main() {
-	publicroots.Trust()
-	code, ok := image.Run(filepath.Base(os.Args[0]), os.Args[1:])
-	if !ok {
-		code = root.Main(os.Args[1:])
+	publicroots.Trust() // lets TLS work even on a system without CA certificates
+
+	calledAs := filepath.Base(os.Args[0])
+	args := os.Args[1:]
+	if exitCode, isTool := image.Run(calledAs, args); isTool {
+		os.Exit(exitCode)
 	}
-	os.Exit(code)
+	os.Exit(root.Main(args))
 }

@@ -33,14 +33,16 @@ const (
 	// maxBatch limits the size of a write into which records are copied. Larger payloads are
 	// written without a copy.
 	maxBatch = 128 << 10
-	// smallRecords is the initial size of the scratch buffer: a small block and its
+	// largePayload is the size above which a written payload is later dropped from the page cache.
+	largePayload = maxBatch
+	// scratchSize is the initial size of the scratch buffer: a small block and its
 	// header.
-	smallRecords = 16 << 10
+	scratchSize = 16 << 10
 )
 
-// append writes records at the end of the log and returns their offsets and the new end. On
-// failure none of them remains. The caller holds appendLock.
-func (c *container) append(recs ...record) ([]int64, int64, error) {
+// append writes records at the end of the log, and returns their offsets and the new end. If it fails, none of the
+// records is added. The caller holds appendLock.
+func (c *container) append(recs ...record) (offs []int64, end int64, err error) {
 	c.mu.RLock()
 	start := c.end
 	durable := c.durable
@@ -50,18 +52,23 @@ func (c *container) append(recs ...record) ([]int64, int64, error) {
 	if !state.isWritable() {
 		return nil, 0, writeErr
 	}
-	if err := c.checkLength(); err != nil { // the append would hide the loss behind zeros
+	// If another program has truncated the file, writing at the old end would fill the gap with zeros and hide it.
+	if err := c.checkLength(); err != nil {
 		c.markDamaged(err)
 		return nil, 0, ozerr.Wrap(ozerr.DiskFailed, err, "container %d", c.id)
 	}
-	offs := make([]int64, len(recs))
-	end := start
+
+	// Lay out the records. Each one states how much of the log is synced, which lets crash recovery tell damage from
+	// an interrupted write.
+	offs = make([]int64, len(recs))
+	end = start
 	for i := range recs {
-		recs[i].Durable = uint64(durable) // lets a recovery tell damage from an interrupted write
+		recs[i].Durable = uint64(durable)
 		offs[i] = end
 		end = recs[i].End(end)
 	}
-	err := c.writeAll(recs, offs)
+
+	err = c.writeAll(recs, offs)
 	// If the log ends inside a bad sector, overwriting that whole sector lets a second attempt succeed.
 	if errors.Is(err, sectors.ErrBad) && c.renewLastSector(start, err) {
 		err = c.writeAll(recs, offs)
@@ -69,52 +76,63 @@ func (c *container) append(recs ...record) ([]int64, int64, error) {
 	if err != nil {
 		return nil, 0, c.undoAppend(start, err)
 	}
+
+	c.noteAppended(recs, offs, end)
+	return offs, end, nil
+}
+
+// noteAppended updates the container after recs were written at the offsets offs. end is the new end of the log.
+func (c *container) noteAppended(recs []record, offs []int64, end int64) {
 	c.mu.Lock()
 	c.end = end
-	// Large payloads are remembered, so that the sync loop can drop them from the page cache later.
-	for i := range recs { // by index: copying records would grow the small stack of each caller
-		if r := &recs[i]; len(r.payload) > maxBatch {
-			c.cached.add(format.Piece{Off: r.PayloadAt(offs[i]), Length: r.PayloadLen})
+	// Remember the large payloads, so that the sync loop can drop them from the page cache later.
+	for i := range recs {
+		rec := &recs[i] // a copy would make every writer's goroutine grow its stack
+		if len(rec.payload) > largePayload {
+			c.cached.add(format.Piece{Off: rec.PayloadAt(offs[i]), Length: rec.PayloadLen})
 		}
 	}
 	c.mu.Unlock()
 	c.sizeStale.Store(true) // Maintain will measure the file again
-	return offs, end, nil
 }
 
-// writeAll writes each record at its offset in offs. Headers and small payloads are collected in a buffer, so that
-// they share a system call.
+// writeAll writes each record at its offset in offs. To save system calls, it gathers headers and small payloads into
+// batches of about maxBatch bytes at most.
 func (c *container) writeAll(recs []record, offs []int64) error {
-	scratch, ok := c.disk.scratch.Get().(*[smallRecords]byte)
+	// The batch starts out in a small pooled buffer, which is enough for most calls, and grows if necessary.
+	scratch, ok := c.disk.scratch.Get().(*[scratchSize]byte)
 	if !ok {
-		scratch = new([smallRecords]byte)
+		scratch = new([scratchSize]byte)
 	}
 	defer c.disk.scratch.Put(scratch)
-	buf := scratch[:0] // grown for a call that needs more
-	at := offs[0]      // where buf begins in the log
-	for i, r := range recs {
-		padding := offs[i] - at - int64(len(buf)) // records are aligned
-		buf = append(buf, make([]byte, padding)...)
-		buf = r.Append(buf, c.salt, offs[i])
-		if len(buf)+len(r.payload) <= maxBatch {
-			buf = append(buf, r.payload...)
+	batch := scratch[:0]
+	batchOff := offs[0] // where the batch goes in the log
+
+	for i, rec := range recs {
+		padding := offs[i] - batchOff - int64(len(batch)) // records are aligned
+		batch = append(batch, make([]byte, padding)...)
+		batch = rec.Append(batch, c.salt, offs[i]) // encodes everything but the payload
+		if len(batch)+len(rec.payload) <= maxBatch {
+			batch = append(batch, rec.payload...)
 			continue
 		}
-		// This payload is too large to copy. The buffer is written first, and then the payload from its own memory.
-		if _, err := c.file.WriteAt(buf, at); err != nil {
+
+		// The payload does not fit. Flush the batch, and write the payload straight from the caller's memory.
+		if _, err := c.file.WriteAt(batch, batchOff); err != nil {
 			return err
 		}
-		at += int64(len(buf))
-		buf = buf[:0]
-		if _, err := c.file.WriteAt(r.payload, at); err != nil {
+		payloadOff := batchOff + int64(len(batch))
+		if _, err := c.file.WriteAt(rec.payload, payloadOff); err != nil {
 			return err
 		}
-		at += int64(len(r.payload))
+		batch = batch[:0]
+		batchOff = payloadOff + int64(len(rec.payload))
 	}
-	if len(buf) == 0 {
+
+	if len(batch) == 0 {
 		return nil
 	}
-	_, err := c.file.WriteAt(buf, at)
+	_, err := c.file.WriteAt(batch, batchOff)
 	return err
 }
 

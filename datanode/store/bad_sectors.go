@@ -23,25 +23,31 @@ func (f zeroingFile) FoundBadSector() bool { return f.reader.FoundBadSector() }
 func WithZerosForBadSectors(f vfs.File) vfs.File { return zeroingFile{f, sectors.NewReader(f)} }
 
 // renewLastSector makes appends possible again when the log ends in a bad sector, and reports whether that has worked.
-// It rewrites the whole sector, which makes the disk replace it. Appends matter because even a damaged log must record
-// deletions.
+// Even a damaged log needs appends, to record deletions.
 //
-// Invariant: every byte of the log reads the same before and after. The caller holds appendLock.
+// A disk replaces a bad sector when the sector is overwritten as a whole. Every byte of the log reads the same before
+// and after. The caller holds appendLock.
 func (c *container) renewLastSector(end int64, cause error) bool {
 	c.mu.RLock()
-	// Unsynced bytes may lie in the bad sector, so their writers must fail. An unfinished new log is given up instead.
-	mayRenew := c.durable == end && !c.state.isNewLog()
+	hasUnsyncedBytes := c.durable != end
+	isBeingBuilt := c.state.isNewLog()
 	c.mu.RUnlock()
-	if !mayRenew {
-		return false
+	if hasUnsyncedBytes {
+		return false // those bytes may lie in the bad sector, so their writers must get an error
+	}
+	if isBeingBuilt {
+		return false // the repair or compaction discards its unfinished log instead
 	}
 	c.markDamaged(cause)
-	// A bad sector reads as zeros. What was read is written back as a whole sector, and the surplus is cut off again.
-	start := end - end%sectors.Size
+
+	// c.file returns zeros for a bad sector instead of an error. So this read fails only if the disk itself does.
+	sectorStart := end - end%sectors.Size
 	sector := make([]byte, sectors.Size)
-	if _, err := c.file.ReadAt(sector[:end-start], start); err != nil && err != io.EOF {
+	if _, err := c.file.ReadAt(sector[:end-sectorStart], sectorStart); err != nil && err != io.EOF {
 		return false
 	}
-	_, err := c.file.WriteAt(sector, start)
-	return err == nil && c.file.Truncate(end) == nil
+	if _, err := c.file.WriteAt(sector, sectorStart); err != nil {
+		return false
+	}
+	return c.file.Truncate(end) == nil // writing the whole sector has extended the file
 }

@@ -14,67 +14,91 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// checkpoint makes the whole log durable and writes the index file. The rows then leave the memory. The
-// caller holds appendLock.
+// checkpoint syncs the whole log, and saves the index and the given state in the checkpoint file. Lookups then read the
+// index rows from that file instead of keeping them in memory. The caller holds appendLock.
 func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) error {
 	if err := c.syncAll(ctx); err != nil {
 		return err
 	}
 	c.mu.RLock()
 	cp := checkpoint{FileHeader: format.FileHeader{Container: c.id, Salt: c.salt}, covered: c.durable, state: state}
-	old := c.index.stored // the previous checkpoint, or nil
+	previous := c.index.stored
 	rowCount := c.index.length()
 	c.mu.RUnlock()
-	content := make([]byte, indexHeader, indexHeader+rowSize*rowCount)
+
+	content := make([]byte, indexHeader, indexHeader+rowSize*rowCount) // the header is filled in last
 	for r, err := range c.allRows(0) {
 		if err != nil {
 			return err
 		}
 		content = appendRows(content, r)
 	}
-	if old != nil {
-		// If both the previous checkpoint and the log are damaged, rows may be missing. A new file would hide that.
-		if old.hasFailed.Load() && !c.healthy() {
-			return ozerr.New(ozerr.DiskFailed, "container %d has become unhealthy", c.id)
-		}
-		old.fileMu.Lock() // a lookup that finds the file changed waits here, until superseded is set
-		defer old.fileMu.Unlock()
+
+	if previous == nil {
+		return c.writeCheckpoint(cp, content)
 	}
+	// If both the previous checkpoint and the log are damaged, rows may be missing. A new file would hide that.
+	if previous.hasFailed.Load() && !c.healthy() {
+		return ozerr.New(ozerr.DiskFailed, "container %d has become unhealthy", c.id)
+	}
+	return c.replaceCheckpoint(previous, cp, content)
+}
+
+// replaceCheckpoint writes a new checkpoint file over the previous one.
+//
+// A concurrent lookup may still rely on the previous checkpoint, and find that the file no longer matches. Such a
+// lookup waits for previous.fileMu, sees that the checkpoint was superseded, and starts over with the new one.
+func (c *container) replaceCheckpoint(previous *storedIndex, cp checkpoint, content []byte) error {
+	previous.fileMu.Lock()
+	defer previous.fileMu.Unlock()
+	if err := c.writeCheckpoint(cp, content); err != nil {
+		return err
+	}
+	previous.superseded = true
+
+	// Free the rows and pages of the previous checkpoint that are cached in memory.
+	previous.rebuilt.Store(nil)
+	c.pages.forget(previous)
+	return nil
+}
+
+// writeCheckpoint writes the checkpoint file, and switches lookups over to it. content consists of space for the
+// header, which seal fills in from cp, followed by the encoded index rows.
+func (c *container) writeCheckpoint(cp checkpoint, content []byte) error {
 	if err := vfs.WriteFile(c.disk.FS, fileName(c.disk, c.name, ".idx"), cp.seal(content)); err != nil {
 		return ozerr.Wrap(ozerr.DiskFailed, err, "checkpoint of container %d", c.id)
 	}
 	c.useCheckpoint(cp, content)
-	c.indexHasBadSector.Store(false)
-	if old != nil {
-		old.superseded = true // lookups that still use the old pages begin again
-		old.rebuilt.Store(nil)
-		c.pages.forget(old)
-	}
+	c.indexHasBadSector.Store(false) // any bad sector was in the file that has just been replaced
 	return nil
 }
 
-// useCheckpoint makes lookups use the checkpoint that was just written with the content file, and drops its rows
-// from memory.
-func (c *container) useCheckpoint(cp checkpoint, file []byte) {
+// useCheckpoint switches lookups over to a checkpoint that has just been written, and drops the index rows from memory.
+// content holds the bytes of the checkpoint file.
+func (c *container) useCheckpoint(cp checkpoint, content []byte) {
+	encodedRows := content[indexHeader:]
 	stored := &storedIndex{covered: cp.covered}
-	for page := range slices.Chunk(file[indexHeader:], pageBytes) {
-		stored.add(page)
+	for page := range slices.Chunk(encodedRows, pageBytes) {
+		stored.add(page) // keeps only a summary, by which a lookup finds the page in the file
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.checkpointed = cp.covered
-	// An index of one page, as for a few large blocks, is cached at once. That saves their reads a seek.
+	// A container with a few large blocks has just one page. Caching it now saves their readers a seek.
 	if len(stored.pages) == 1 {
-		c.pages.Add(pageKey{stored, 0}, parseRows(nil, file[indexHeader:]))
+		c.pages.Add(pageKey{stored, 0}, parseRows(nil, encodedRows))
 	}
-	// Rows of blocks in quarantine stay, because the index needs them for its totals and never reads the disk.
-	var inQuarantine []row
+
+	// The rows of quarantined blocks stay in memory. They are needed to update the container's totals, which has to
+	// work without disk access.
+	var quarantinedRows []row
 	for _, r := range c.index.rows {
 		if _, ok := c.index.quarantined[r.local]; ok {
-			inQuarantine = append(inQuarantine, r)
+			quarantinedRows = append(quarantinedRows, r)
 		}
 	}
-	c.index.rows = inQuarantine
+	c.index.rows = quarantinedRows
 	c.index.stored = stored
 }
 
@@ -86,33 +110,44 @@ func (c *container) canCheckpoint() bool {
 	return hasNoWriters && c.state.isWritable()
 }
 
-// saveChangedRows writes the checkpoint again if the file has failed, or if a closed container has many rows in memory.
-// The caller holds appendLock.
+// saveChangedRows writes a new checkpoint if the container needs one and now is a good time. It is a part of the
+// periodic maintenance, and ctx ends with the current round. The caller holds appendLock.
 func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
-	const retryAfter = time.Minute
 	c.mu.RLock()
-	x := &c.index
 	state := c.state
-	hasFailed := x.stored != nil && x.stored.hasFailed.Load()
-	wastesMemory := state.isClosed() && x.hasManyChanges()
-	isWanted := hasFailed || wastesMemory
-	isDue := isWanted && c.canCheckpoint()
+	isDue := c.needsNewCheckpoint() && c.canCheckpoint()
 	c.mu.RUnlock()
-	if !isDue || c.disk.isolationErr() != nil {
+	if !isDue {
 		return nil
 	}
+	if c.disk.isolationErr() != nil { // the disk has failed, and takes no more writes
+		return nil
+	}
+
+	const retryAfter = time.Minute
 	if now.Sub(c.checkpointFailed) < retryAfter {
 		return nil
 	}
-	// ctx ends with this round of Maintain. No checkpoint begins after the first quarter of the round.
-	if end, ok := ctx.Deadline(); ok && time.Until(end) < maintainTimeout*3/4 {
-		return nil // the rest of this round belongs to the open containers
+	// This checkpoint can wait, so leave most of the round for the maintenance of open containers.
+	const reservedForOpenContainers = maintainTimeout * 3 / 4
+	if roundEnd, ok := ctx.Deadline(); ok && time.Until(roundEnd) < reservedForOpenContainers {
+		return nil
 	}
+
 	err := c.checkpoint(ctx, state.reported())
 	if err != nil {
 		c.checkpointFailed = now
 	}
 	return err
+}
+
+// needsNewCheckpoint reports whether a read of the checkpoint file has failed, or a closed container holds many changed
+// index rows in memory, which a new checkpoint would free. c.mu is held.
+func (c *container) needsNewCheckpoint() bool {
+	if current := c.index.stored; current != nil && current.hasFailed.Load() {
+		return true
+	}
+	return c.state.isClosed() && c.index.hasManyChanges()
 }
 
 // readCheckpoint reads and verifies the checkpoint file, passes each page of rows to visit, and returns the header.

@@ -99,7 +99,7 @@ func scanCheckpoint(f io.ReaderAt, size int64, visit pageVisitor) (checkpoint, e
 			visit(page)
 		}
 	}
-	if err := checkpointPreamble.CheckSum(header, sum); err != nil {
+	if err := checkpointPreamble.CheckWithCRC(header, sum); err != nil {
 		return c, err
 	}
 	endsAtRecord := c.covered >= format.FileHeaderSize && c.covered == format.AlignUp(c.covered)

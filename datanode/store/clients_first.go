@@ -51,25 +51,30 @@ func (d *disk) yieldToClients(ctx context.Context) error {
 	return ozerr.Ended(ctx, "waiting for client requests to finish")
 }
 
-// prefetchRun saves a background read seeks on a disk with clients, who would move the disk's head away after each
-// chunk. When the read reaches the beginning of a run (runBytes of a block), the whole run is loaded into the page
-// cache. Errors are ignored, because the read itself reports them.
+// prefetchRun reads ahead for a background task, such as a repair, that shares the disk with clients.
+//
+// The task reads a block chunk by chunk. Clients move the disk's head in between, so every chunk would cost a seek. To
+// avoid that, blocks are divided into runs of runBytes, and a request for the start of a run loads the whole run into
+// the page cache. Errors are ignored, because the actual read will report them.
 func (c *container) prefetchRun(ctx context.Context, req *dnpb.ReadRequest) {
-	from := req.GetOffset()
-	beginsRun := from%runBytes == 0 && req.GetLength() > 0
+	offset := req.GetOffset()
+	beginsRun := offset%runBytes == 0 && req.GetLength() > 0
 	if !c.disk.hasClients() || !beginsRun {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, prefetchWait)
 	defer cancel()
-	r, err := c.awaitLookup(ctx, req.GetBlock().GetLocal())
+	block, err := c.awaitLookup(ctx, req.GetBlock().GetLocal())
 	if err != nil {
 		return
 	}
-	isLastChunk := from+copyStep >= uint64(r.length) // then no seek is saved
-	if isLastChunk {
+	const chunkSize = copyStep
+	if offset+chunkSize >= uint64(block.length) { // this is the last chunk, so there is nothing to read ahead
 		return
 	}
+
+	// Queue for the disk like any other background read.
 	grant, err := c.disk.awaitRead(ctx, req, runBytes)
 	if err != nil {
 		return
@@ -78,13 +83,18 @@ func (c *container) prefetchRun(ctx context.Context, req *dnpb.ReadRequest) {
 	if c.disk.yieldToClients(ctx) != nil {
 		return
 	}
-	_ = c.disk.do(ctx, func() error {
-		m, err := c.rememberedManifest(c.file, r)
-		for _, p := range rangesOf(m.Pieces, int64(from)) {
-			_ = c.file.Prefetch(p.Off, int64(p.Length))
-		}
-		return err
-	})
+	_ = c.disk.do(ctx, func() error { return c.loadRunIntoCache(block, int64(offset)) })
+}
+
+// loadRunIntoCache asks the kernel to load runBytes of a block, starting at offset, into the page cache.
+func (c *container) loadRunIntoCache(block row, offset int64) error {
+	// The manifest says where the block lies in the file. A prefetch is only a hint, so it does no harm if an error has
+	// left the manifest empty or wrong, or if the prefetch itself fails.
+	manifest, err := c.rememberedManifest(c.file, block)
+	for _, fileRange := range rangesToPrefetch(manifest.Pieces, offset) {
+		_ = c.file.Prefetch(fileRange.Off, int64(fileRange.Length))
+	}
+	return err
 }
 
 // importStep runs step, which copies a chunk to this disk, when there are few enough others.

@@ -12,19 +12,23 @@ import (
 // closes by itself when these are committed, or have been idle for too long.
 var ErrClosing = errors.New("the container waits for unfinished blocks")
 
-// CloseContainer makes a container accept no new blocks, even if it does not exist here yet. It
-// returns nil when everything in its logs is durable and the checkpoints are written. An empty one is
-// removed. The error is ErrClosing while unfinished blocks are accepted; Maintain then closes
-// the container when they are done.
+// CloseContainer closes all logs (the replica and any shards) that this datanode has of a container, so that they
+// accept no new blocks. It returns nil once the logs are durable and checkpointed. CloseLog removes empty logs.
+//
+// Writers that are in the middle of a block may still finish it. In that case CloseContainer returns ErrClosing, and
+// Maintain completes the closing later.
 func (s *Set) CloseContainer(ctx context.Context, container uint64) error {
+	// "New logs", which a repair is still building, are skipped because they are closed from the start.
 	if len(s.logsOf(container, withoutNewLogs)) == 0 {
-		// A tombstone keeps a late write from creating the container.
+		// The container does not exist here yet. Leave a tombstone, so that a late write cannot create it.
 		if err := s.forbid(ctx, LogID{Container: container}); err != nil {
 			return err
 		}
 	}
+
+	// List the logs again, because a write may have created one just before the tombstone.
 	var errs []error
-	for _, id := range s.logsOf(container, withoutNewLogs) { // one may have been created in the meantime
+	for _, id := range s.logsOf(container, withoutNewLogs) {
 		errs = append(errs, s.CloseLog(ctx, id))
 	}
 	return errors.Join(errs...)
@@ -120,38 +124,58 @@ func (c *container) finishClose(ctx context.Context) error {
 	return nil
 }
 
-// stop ends the sync loop and closes the file. It writes a checkpoint first if the log is
-// writable. The checkpoint keeps the state CLOSING, so that the next start finishes
-// closing.
+// stop shuts the container down when the datanode stops. It saves what the next start needs, and then closes the log
+// file, even if saving has failed.
 func (c *container) stop(ctx context.Context) error {
 	if err := c.lockAppend(ctx); err != nil {
 		return err
 	}
 	defer c.unlockAppend()
-	var err error
+
+	saveErr := c.saveForNextStart(ctx)
+	releaseErr := c.release(ozerr.New(ozerr.Unavailable, "the datanode is stopping"))
+	return errors.Join(saveErr, releaseErr)
+}
+
+// saveForNextStart writes a final checkpoint, if the container needs one and is fit to write it. It returns an error if
+// the next start will not find the log file at all. The caller holds appendLock.
+func (c *container) saveForNextStart(ctx context.Context) error {
 	c.mu.RLock()
 	state := c.state
-	needsCheckpoint := c.checkpointed < c.end
+	hasNewRecords := c.checkpointed < c.end
 	c.mu.RUnlock()
-	if state.isClosing() {
-		needsCheckpoint = true // the state is stored in the checkpoint only
-	}
-	mayCheckpoint := state.isWritable() && !state.isUnhealthy()
-	// A file that was deleted while it was open is lost for good when it is closed, so the stop reports an error.
-	isFileGone := c.disk.isolationErr() == nil && c.isFileGone()
-	// If the data directory is gone as a whole, the logs are safe on their unmounted disk.
-	if isFileGone && c.disk.checkMounted() == nil {
-		err = ozerr.New(ozerr.DiskFailed,
+
+	if c.willLoseFileOnClose() {
+		return ozerr.New(ozerr.DiskFailed,
 			"blocks of %v may be lost: the disk was unmounted, or another program has deleted or replaced %s",
 			c.name, fileName(c.disk, c.name, ".log"))
-	} else if needsCheckpoint && mayCheckpoint {
-		err = c.checkpoint(ctx, state.reported())
-		if isFull(err) { // the next start reads the log instead, as after a crash
-			err = nil
-		}
 	}
-	releaseErr := c.release(ozerr.New(ozerr.Unavailable, "the datanode is stopping"))
-	return errors.Join(err, releaseErr)
+
+	// Only a checkpoint records the state CLOSING, which tells the next start to finish closing the container.
+	needsCheckpoint := hasNewRecords || state.isClosing()
+	mayCheckpoint := state.isWritable() && !state.isUnhealthy()
+	if !needsCheckpoint || !mayCheckpoint {
+		return nil
+	}
+	err := c.checkpoint(ctx, state.reported())
+	if isFull(err) { // the next start replays the log instead, as it would after a crash
+		return nil
+	}
+	return err
+}
+
+// willLoseFileOnClose reports whether the open log file has disappeared from its directory. A deleted file keeps
+// working while it is open, but is lost for good once it is closed.
+func (c *container) willLoseFileOnClose() bool {
+	if c.disk.isolationErr() != nil { // the disk is already known to have failed, so it is not examined
+		return false
+	}
+	if !c.isFileGone() {
+		return false
+	}
+	// If the whole data directory has disappeared too, the file was not deleted. It is safe on an unmounted disk.
+	isDataDirPresent := c.disk.checkMounted() == nil
+	return isDataDirPresent
 }
 
 // release waits for the sync loop and closes the file. Later writes fail with cause. The

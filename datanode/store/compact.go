@@ -32,44 +32,58 @@ const (
 	fenceTimeout = 5 * time.Second
 )
 
-// forDisk returns the rule for a disk with free bytes above its reserve. The less space is left, the more copying a
-// freed byte is worth. Small disks have small containers, so fewer dead bytes count there.
+// forDisk adapts the thresholds for compaction to a disk's free space. The less space is left, the lower they get, so
+// that logs are compacted sooner. They never exceed the configured values in r.
+//
+// For example, with 1 GB of 10 GB free, a log is compacted once at least 2 MB and 20% of it are dead.
 func (r Compaction) forDisk(capacity, free uint64) Compaction {
-	// For example, with 1 GB of 10 GB free, a log is rewritten once 2 MB and a fifth of it are dead.
+	// Dead bytes are worth reclaiming once they amount to 1/500 of the free space. This also suits small disks, whose
+	// containers are small.
+	const freeBytesPerDeadByte = 500
+	minDead := max(int64(free/freeBytesPerDeadByte), leastDead)
+
+	// The dead fraction of a log may grow to twice the free fraction of the disk.
 	freeFraction := float64(free) / float64(max(capacity, 1))
+	deadRatio := max(2*freeFraction, leastRatio)
+
 	return Compaction{
-		MinDead:    min(r.MinDead, max(int64(free/500), leastDead)),
-		Ratio:      min(r.Ratio, max(2*freeFraction, leastRatio)),
-		needsSpace: isBackfillFull(capacity, free),
+		MinDead:    min(r.MinDead, minDead),
+		Ratio:      min(r.Ratio, deadRatio),
+		needsSpace: isShortOfSpace(capacity, free),
 	}
 }
 
-// isBackfillFull reports whether a disk is so full that repairs wait. A compaction then does not wait for its interval.
+// isShortOfSpace reports whether a disk is so full that repairs wait. A compaction then does not wait for its interval.
 // The files of other programs count as used, because dead bytes are worth freeing whoever has filled the disk.
-func isBackfillFull(capacity, remaining uint64) bool {
+func isShortOfSpace(capacity, remaining uint64) bool {
 	return diskspace.Datanode{Capacity: capacity, Used: capacity, Remaining: remaining}.Available(diskspace.Repair) < 0
 }
 
-// worthCompacting reports whether a container should be compacted. It must be closed and healthy. And the compaction
-// must gain one of three things: free space, a much shorter file, or a much smaller index. ratio is the fraction of the
-// log that is dead.
-func (c *container) worthCompacting(rule Compaction) (ratio float64, worth bool) {
+// worthCompacting reports whether a container should be compacted. The container must be closed and healthy, and the
+// compaction must gain one of three things: free space, a much shorter file, or a much smaller index. deadRatio is the
+// fraction of the log's disk space that a compaction would free.
+func (c *container) worthCompacting(rule Compaction) (deadRatio float64, worth bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if !c.state.isClosedReplica() {
 		return 0, false
 	}
+
 	dead := c.deadSize()
-	ratio = float64(dead) / float64(max(c.allocated, 1))
-	hasDeadBytes := dead >= rule.MinDead && ratio >= rule.Ratio
-	if hasDeadBytes {
-		return ratio, true
+	deadRatio = float64(dead) / float64(max(c.allocated, 1))
+	freesSpace := dead >= rule.MinDead && deadRatio >= rule.Ratio
+	if freesSpace {
+		return deadRatio, true
 	}
-	// Holes take no space, so removing them has to wait while the disk is short of space.
+
+	// Rewriting a sparse file makes it shorter, but frees nothing and needs space for the copy. So it is not done on a
+	// disk that is short of space.
 	shrinksFile := c.isMostlyHoles(rule) && !rule.needsSpace
-	// Until om has fenced the container, the rows of deleted blocks must stay, or a repair could bring the blocks back.
+
+	// The index keeps a row for each deleted block, so that no repair brings the block back. These rows can go once the
+	// container is fenced, meaning that om accepts no more blocks for it.
 	shrinksIndex := c.fenced.Load() && c.hasManyDeletedRows(rule)
-	return ratio, shrinksFile || shrinksIndex
+	return deadRatio, shrinksFile || shrinksIndex
 }
 
 // isMostlyHoles reports whether a copy of the log that fills its holes would be over twice as large as necessary.
@@ -88,9 +102,11 @@ func (c *container) hasManyDeletedRows(rule Compaction) bool {
 	return float64(bytes) >= rule.Ratio*float64(c.liveSize())
 }
 
-// noteFences asks om which containers of a disk are fenced. In a fenced container, no object can claim a further block.
-// So its compaction may drop the rows of deleted blocks. om is asked only where the answer matters: a compaction is due
-// anyway, or there are many such rows.
+// noteFences asks om which containers on a disk are fenced, and records the answers for the compactions that follow.
+// A container is fenced once om accepts no more blocks for it.
+//
+// Until then, a repair copies every block that it finds on other replicas, so the index must remember deleted blocks to
+// keep them from coming back. After the fence, a repair copies only what om lists, and a compaction may forget them.
 func (s *Set) noteFences(ctx context.Context, dir string, rule Compaction) {
 	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
@@ -98,17 +114,23 @@ func (s *Set) noteFences(ctx context.Context, dir string, rule Compaction) {
 		if c.disk.Dir != dir || c.fenced.Load() {
 			continue
 		}
-		_, isDue := c.worthCompacting(rule.forDisk(c.disk.lastSpace()))
-		c.mu.RLock()
-		matters := false
-		if c.state.isClosed() {
-			matters = isDue || c.hasManyDeletedRows(rule)
-		}
-		c.mu.RUnlock()
-		if matters && ctx.Err() == nil {
+		// Each question is a request to om, so ask only where the answer matters.
+		if c.isCompactionCandidate(rule) && ctx.Err() == nil {
 			c.fenced.Store(s.opt.IsFenced(ctx, c.id))
 		}
 	}
+}
+
+// isCompactionCandidate reports whether a container is due for compaction, or would be if it were allowed to drop the
+// index rows of its deleted blocks.
+func (c *container) isCompactionCandidate(rule Compaction) bool {
+	_, isDue := c.worthCompacting(rule.forDisk(c.disk.lastSpace()))
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if !c.state.isClosed() {
+		return false
+	}
+	return isDue || c.hasManyDeletedRows(rule)
 }
 
 // liveSize estimates the size of the log without dead bytes. The estimate is not too low, so that a new log is never
@@ -150,32 +172,37 @@ func (s *Set) CompactIfShort(ctx context.Context, dir string, rule Compaction,
 	return s.compactAll(ctx, s.dueForCompaction(dir, rule, true), throttle)
 }
 
-// dueForCompaction returns the containers to compact. The emptiest come first, because they free space for the others.
-// With onlyIfShort, there are none unless the disk is short of space. The rule is adapted to the disk: the fuller it
-// is, the fewer dead bytes make a compaction worthwhile.
+// dueForCompaction returns the containers in the data directory dir that are worth compacting. The emptiest come first,
+// because they free space for the others.
+//
+// onlyIfShort is for the quick check that runs every second between the regular compactions. That check finds nothing
+// unless the disk is short of space.
 func (s *Set) dueForCompaction(dir string, rule Compaction, onlyIfShort bool) (due []*container) {
 	i := slices.IndexFunc(s.disks, func(d *disk) bool { return d.Dir == dir && d.isolationErr() == nil })
-	if i < 0 {
+	if i < 0 { // the disk is unknown or has failed
 		return nil
 	}
-	capacity, free := s.disks[i].lastSpace()
-	if onlyIfShort && !isBackfillFull(capacity, free) {
+	disk := s.disks[i]
+	capacity, free := disk.lastSpace()
+	if onlyIfShort && !isShortOfSpace(capacity, free) {
 		return nil
 	}
-	rule = rule.forDisk(capacity, free)
-	ratios := map[*container]float64{}
+	rule = rule.forDisk(capacity, free) // the fuller the disk, the lower the thresholds
+
+	deadRatios := map[*container]float64{}
 	for _, c := range s.containers() {
-		// Calls with onlyIfShort come every second, which is too often to repeat a compaction that has failed.
-		waitsForInterval := onlyIfShort && c.compactionFailed.Load()
-		if c.disk != s.disks[i] || waitsForInterval {
+		if c.disk != disk {
 			continue
 		}
-		if ratio, worth := c.worthCompacting(rule); worth {
+		if onlyIfShort && c.compactionFailed.Load() {
+			continue // do not retry every second, but leave it to the next regular compaction
+		}
+		if deadRatio, worth := c.worthCompacting(rule); worth {
 			due = append(due, c)
-			ratios[c] = ratio // the dead fraction of the log
+			deadRatios[c] = deadRatio
 		}
 	}
-	slices.SortStableFunc(due, func(a, b *container) int { return cmp.Compare(ratios[b], ratios[a]) })
+	slices.SortStableFunc(due, func(a, b *container) int { return cmp.Compare(deadRatios[b], deadRatios[a]) })
 	return due
 }
 
@@ -208,45 +235,66 @@ func (s *Set) compactAll(ctx context.Context, containers []*container,
 	return freed, errors.Join(errs...)
 }
 
-// compact replaces c with a new log on the same disk that has only the live blocks.
-func (s *Set) compact(ctx context.Context, c *container,
+// compact replaces a log with a copy on the same disk that has only the live blocks. It returns the bytes freed.
+func (s *Set) compact(ctx context.Context, old *container,
 	throttle func(context.Context, int) error) (freed int64, err error) {
-	if err := c.tryLockRebuild(); err != nil {
-		return 0, nil // it is being repaired
+	if err := old.tryLockRebuild(); err != nil {
+		return 0, nil // the log is being repaired, so skip it this time
 	}
-	defer c.unlockRebuild()
-	if err := c.recheckBadBlock(ctx); err != nil {
+	defer old.unlockRebuild()
+
+	// Do not begin a copy that is bound to fail, either at the same bad block as last time or for lack of space.
+	if err := old.recheckBadBlock(ctx); err != nil {
 		return 0, err
 	}
-	if err := c.checkSpaceForRewrite(); err != nil {
+	if err := old.checkSpaceForRewrite(); err != nil {
 		return 0, err
 	}
+
+	sizeBefore := old.allocatedBytes()
+	creationTime := s.birthTimeAfter(old)
+	compacted, err := s.startRewrite(ctx, old.name, creationTime, old.disk)
+	if err != nil {
+		return 0, err
+	}
+	// The copy inherits the flag that says whether it may forget deleted blocks; see noteFences.
+	compacted.fenced.Store(old.fenced.Load())
+
+	// Each disk keeps a reserve of free space that ordinary writes cannot use. The copy may borrow from it until the
+	// compaction ends, because removing the old log gives the space back.
+	compacted.borrowLimit = math.MaxInt64
+	defer old.disk.borrowed.Store(0)
+
+	err = s.copyAndInstall(ctx, compacted, old, throttle)
+	// The copy can have replaced the old log despite an error, and must then be kept.
+	wasInstalled := !compacted.isNewLog()
+	if !wasInstalled {
+		err = errors.Join(err, s.discardRewrite(compacted))
+	}
+	if err != nil {
+		return 0, err
+	}
+	return sizeBefore - compacted.allocatedBytes(), nil
+}
+
+// copyAndInstall copies the live blocks and the list of quarantined blocks from old to compacted, and then replaces old
+// with compacted.
+func (s *Set) copyAndInstall(ctx context.Context, compacted, old *container,
+	throttle func(context.Context, int) error) error {
+	if err := s.copyLive(ctx, compacted, old, throttle); err != nil {
+		return err
+	}
+	if err := compacted.setQuarantine(ctx, old.quarantinedBlocks()); err != nil {
+		return err
+	}
+	return s.install(ctx, compacted, old)
+}
+
+// allocatedBytes returns how much disk space the log took when it was last measured.
+func (c *container) allocatedBytes() int64 {
 	c.mu.RLock()
-	before := c.allocated
-	c.mu.RUnlock()
-	to, err := s.startRewrite(ctx, c.name, s.nextBorn(c), c.disk)
-	if err != nil {
-		return 0, err
-	}
-	to.borrowLimit = math.MaxInt64   // the whole copy may lie in the reserve, because the old log is freed afterwards
-	to.fenced.Store(c.fenced.Load()) // a fenced log may omit the rows of deleted blocks
-	defer c.disk.borrowed.Store(0)   // the loan from the reserve ends with this compaction
-	err = s.copyLive(ctx, to, c, throttle)
-	if err == nil {
-		err = to.setQuarantine(ctx, c.quarantine())
-	}
-	if err == nil {
-		err = s.install(ctx, to, c)
-	}
-	if to.isNewLog() { // it was not installed
-		err = errors.Join(err, s.discardRewrite(to))
-	}
-	if err != nil {
-		return 0, err
-	}
-	to.mu.RLock()
-	defer to.mu.RUnlock()
-	return before - to.allocated, nil
+	defer c.mu.RUnlock()
+	return c.allocated
 }
 
 // checkSpaceForRewrite returns DiskFull if a copy of the live blocks does not fit on the disk of the log. The attempt

@@ -97,26 +97,30 @@ type commit struct {
 	repair bool // replaces a committed block
 }
 
-// newContainer returns the container for the open log f, in the state of a log without blocks: all offsets are at the
-// end of the header. Clients cannot find the container yet.
-func (s *Set) newContainer(h format.FileHeader, d *disk, f vfs.File) *container {
+// newContainer returns a container for an open log file, initialized as if the log had no blocks. It registers the
+// log's shard number with the Set, but not the container itself, so clients cannot find the container yet.
+func (s *Set) newContainer(header format.FileHeader, disk *disk, file vfs.File) *container {
+	name := logOf(header)
 	c := &container{
-		id: h.Container, name: logOf(h), disk: d, file: f, opt: &s.opt, clock: s.clock, pages: s.pages,
-		logPath:      fileName(d, logOf(h), ".log"),
-		appendLock:   make(chan struct{}, 1),
-		rebuildLock:  make(chan struct{}, 1),
-		pending:      map[uint64]*pending{},
+		id: header.Container, name: name, disk: disk, file: file, opt: &s.opt, clock: s.clock, pages: s.pages,
+		logPath:     fileName(disk, name, ".log"),
+		appendLock:  make(chan struct{}, 1),
+		rebuildLock: make(chan struct{}, 1),
+		pending:     map[uint64]*pending{},
+		syncDone:    make(chan struct{}),
+
+		// In an empty log, all offsets point just past the header.
 		end:          format.NewLogSize,
 		durable:      format.NewLogSize,
 		marked:       format.NewLogSize,
 		checkpointed: format.NewLogSize,
 		writebackEnd: format.NewLogSize,
-		syncDone:     make(chan struct{}),
 	}
-	c.setHeader(h)
-	c.index.isShard = h.Shard != 0
-	// logsOf finds the logs of a container by trying every shard number in this set.
-	s.shards.Store(c.name.Shard, nil)
+	c.setHeader(header)
+	c.index.isShard = header.Shard != 0
+
+	// The keys of s.shards are all shard numbers seen so far. To find the logs of a container, logsOf tries each one.
+	s.shards.Store(name.Shard, nil)
 	_, _ = rand.Read(c.cacheKey[:]) // never fails
 	return c
 }

@@ -115,9 +115,8 @@ type Set struct {
 	closed    bool
 }
 
-// Open reads the containers of all disks. It isolates disks that fail, and returns an
-// error if none works. If a container is on two disks, one log is used and the other kept
-// as a spare.
+// Open loads the containers of all disks. A disk that fails is isolated, that is, taken out of use. Open returns an
+// error if no disk works.
 func Open(disks []Disk, opt Options) (*Set, error) {
 	s := &Set{
 		opt: opt, clock: new(atomic.Uint64), checkSoon: make(chan struct{}, 1), pages: newPageCache(opt.IndexMemory),
@@ -126,38 +125,57 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 	}
 	// The clock counts changes. It begins at 1, because Reports takes 0 as a request for all containers.
 	s.clock.Store(1)
-	for _, d := range disks {
-		s.disks = append(s.disks, newDisk(d, opt, len(disks), s.checkSoon,
-			func(err error) { s.diskFailed(d.Dir, err) }))
+	for _, config := range disks {
+		onFailure := func(err error) { s.diskFailed(config.Dir, err) }
+		s.disks = append(s.disks, newDisk(config, opt, len(disks), s.checkSoon, onFailure))
 	}
-	// A disk may hang while it is read, and the caller can watch for that only once it has the Set.
+
+	// Watching for disks that hang is normally the caller's job, but the caller does not have the Set yet.
 	stopWatching := ticks.Start(max(opt.Check.Timeout/4, time.Millisecond), s.IsolateHanging)
 	defer stopWatching()
+	if opened, err := s.openAllDisks(); opened == 0 {
+		return nil, errors.Join(err, s.Close(context.Background()))
+	}
+
+	// After a disk has failed and come back, a container can be on two disks, with one copy set aside as a spare. If
+	// the spare is the only copy that we have found, put it back into use.
+	s.restoreSpares()
+	// A returning disk can also bring back a container that was removed meanwhile. It must not accept new blocks.
+	s.closeReappeared()
+	return s, nil
+}
+
+// openAllDisks loads the containers of each disk, and isolates the disks that fail. It returns how many disks it has
+// opened. If none works, or the process runs out of file descriptors, it returns 0 and the reason.
+//
+// Disks are isolated here with diskResponds, which means that they do not hang: they take no more writes, but can still
+// serve reads.
+func (s *Set) openAllDisks() (int, error) {
 	opened := 0
 	var lastErr error
-	for _, d := range s.disks {
-		err := d.isolationErr()
+	for _, disk := range s.disks {
+		err := disk.isolationErr() // set if the disk was already known to have failed
 		if err == nil {
-			err = d.do(context.Background(), func() error { return s.openDisk(d) })
+			err = disk.do(context.Background(), func() error { return s.openDisk(disk) })
 		}
-		if lacksDescriptors(err) { // the disk works, and its containers must not look absent
-			return nil, errors.Join(err, s.Close(context.Background()))
-		} else if err != nil {
-			d.isolate(err, diskResponds)
+		if lacksDescriptors(err) { // the disk is fine, and going on would make its containers look lost
+			return 0, err
+		}
+		if err != nil {
+			disk.isolate(err, diskResponds)
 			lastErr = err
 			continue
 		}
+
 		opened++
-		if d.ReadOnly { // an isolated disk gets no writes, but still serves reads
-			d.isolate(syscall.EROFS, diskResponds)
+		if disk.ReadOnly {
+			disk.isolate(syscall.EROFS, diskResponds)
 		}
 	}
 	if opened == 0 {
-		return nil, errors.Join(ozerr.Wrap(ozerr.DiskFailed, lastErr, "no usable disk"), s.Close(context.Background()))
+		return 0, ozerr.Wrap(ozerr.DiskFailed, lastErr, "no usable disk")
 	}
-	s.restoreSpares()
-	s.closeReappeared()
-	return s, nil
+	return opened, nil
 }
 
 // diskFailed makes the next report a full one, in which the containers of the failed disk

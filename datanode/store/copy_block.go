@@ -42,49 +42,87 @@ const (
 	crcUnknown = false
 )
 
-// importBlock copies a block into this log, chunk by chunk, from another log or datanode. The copy replaces any block
-// with the same id, but only after the next sync. With hasCRC, the bytes must match b.CRC. A block that is deleted here
-// stays deleted, which is not an error.
-func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read reader) error {
-	p := &pending{local: b.Local}
-	var isLastChunk bool // the last chunk has been read
-	var isDeleted bool   // the block is deleted here, so the copy ends without an error
-	copyNextChunk := func() error {
-		n := int(min(copyStep, b.Length-p.length))
-		data, sums, err := read(p.length, n)
-		if err != nil {
+// importBlock copies a block into this log from another log or datanode. The copy replaces any block with the same id,
+// but only after the next sync. With hasCRC, the bytes must match block.CRC. A block that was deleted here stays
+// deleted, which is not an error.
+func (c *container) importBlock(ctx context.Context, block Block, hasCRC bool, read reader) error {
+	job := blockImport{to: c, block: block, hasCRC: hasCRC, read: read, written: &pending{local: block.Local}}
+	for !job.isComplete && !job.isDeleted {
+		if err := job.copyNextRun(ctx); err != nil {
 			return err
 		}
-		if len(data) != n {
-			return ozerr.New(ozerr.ChecksumMismatch, "block %d: got %d bytes, want %d", b.Local, len(data), n)
-		}
-		isLastChunk = p.length+uint64(n) == b.Length
-		in := importedChunk(b, p.length, data, sums, isLastChunk)
-		if !hasCRC { // the commit then expects the checksum of the bytes that were read
-			b.CRC = crc32c.Combine(b.CRC, in.crc, int64(n))
-			in.blockCRC = b.CRC
-		}
-		if err := c.disk.yieldToClients(ctx); err != nil {
+	}
+	return nil
+}
+
+// blockImport is the state of one call of importBlock.
+type blockImport struct {
+	to     *container
+	block  Block
+	hasCRC bool // if false, block.CRC is computed as the bytes are read
+	read   reader
+
+	written    *pending // the part of the block that is in the log so far
+	isComplete bool     // the last chunk has been written
+	isDeleted  bool     // the destination has deleted the block, so the copy was abandoned
+}
+
+// copyNextRun copies the next runBytes of the block, or as much as is left, chunk by chunk. If the copy fails or the
+// block turns out to be deleted, everything written so far is discarded.
+func (b *blockImport) copyNextRun(ctx context.Context) error {
+	// Copies of large blocks take turns at the disk. Otherwise their chunks would be interleaved, which costs seeks.
+	disk := b.to.disk
+	hasSeveralChunks := b.block.Length > copyStep
+	if hasSeveralChunks {
+		endTurn := disk.takeTurn(ctx)
+		defer endTurn()
+	}
+
+	runEnd := b.written.length + runBytes
+	for !b.isComplete && b.written.length < runEnd {
+		// importStep limits the number of chunks in flight to this disk, including those of small blocks.
+		err := disk.importStep(ctx, func() error { return b.copyNextChunk(ctx) })
+		if err != nil || b.isDeleted {
+			b.to.discardPending(b.written)
 			return err
 		}
-		isDeleted, err = c.importChunk(ctx, &p, in) // replaces p, which advances p.length
+		b.to.startWriteback(ctx)
+	}
+	return nil
+}
+
+// copyNextChunk reads the next chunk of the block, appends it to the destination log, and records the progress in b.
+func (b *blockImport) copyNextChunk(ctx context.Context) error {
+	offset := b.written.length
+	size := int(min(copyStep, b.block.Length-offset))
+	data, sums, err := b.read(offset, size)
+	if err != nil {
 		return err
 	}
-	endTurn := func() {}
-	defer func() { endTurn() }()
-	for !isLastChunk {
-		// Large blocks take turns at the disk, one run at a time, so that their chunks are not interleaved.
-		if p.length%runBytes == 0 && b.Length > copyStep {
-			endTurn()
-			endTurn = c.disk.takeTurn(ctx)
-		}
-		// importStep limits how many chunks are copied to this disk at a time.
-		if err := c.disk.importStep(ctx, copyNextChunk); err != nil || isDeleted {
-			c.discardPending(p)
-			return err
-		}
-		c.startWriteback(ctx)
+	if len(data) != size {
+		return ozerr.New(ozerr.ChecksumMismatch, "block %d: got %d bytes, want %d", b.block.Local, len(data), size)
 	}
+
+	isLast := offset+uint64(size) == b.block.Length
+	chunk := importedChunk(b.block, offset, data, sums, isLast)
+	if !b.hasCRC { // committing the block requires a CRC, so compute it as we go
+		b.block.CRC = crc32c.Combine(b.block.CRC, chunk.crc, int64(size))
+		chunk.blockCRC = b.block.CRC
+	}
+
+	if err := b.to.disk.yieldToClients(ctx); err != nil {
+		return err
+	}
+	written, isDeleted, err := b.to.importChunk(ctx, b.written, chunk)
+	if err != nil {
+		return err
+	}
+	if isDeleted {
+		b.isDeleted = true
+		return nil
+	}
+	b.written = written
+	b.isComplete = isLast
 	return nil
 }
 
@@ -92,58 +130,73 @@ func (c *container) importBlock(ctx context.Context, b Block, hasCRC bool, read 
 func importedChunk(b Block, off uint64, data []byte, sums []uint32, last bool) *incoming {
 	return &incoming{
 		local: b.Local, offset: off, data: data, sums: sums, crc: crc32c.Whole(sums, format.Unit, int64(len(data))),
-		commit: last, length: b.Length, blockCRC: b.CRC,
+		commit: last, blockLength: b.Length, blockCRC: b.CRC,
 	}
 }
 
-// discardPending marks the bytes of an incomplete import as dead.
-func (c *container) discardPending(p *pending) {
-	if len(p.pieces) == 0 {
+// discardPending gives up a partly written block. Its bytes are marked as dead, so that their space is freed later by
+// punching holes into the log.
+func (c *container) discardPending(block *pending) {
+	if len(block.pieces) == 0 {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.dead = append(c.dead, deadRange{pieces: p.pieces, until: c.end})
+	// The holes have to wait until a checkpoint covers the log up to its current end. Before that, crash recovery would
+	// read these records, and mistake a hole for a torn write.
+	c.dead = append(c.dead, deadRange{pieces: block.pieces, minCheckpoint: c.end})
 }
 
-// importChunk appends a chunk of importBlock, and replaces *p with the new state of the block. gone reports that the
-// block is deleted here, so that nothing was written.
-func (c *container) importChunk(ctx context.Context, p **pending, in *incoming) (gone bool, err error) {
+// importChunk appends one chunk of a block that is being copied into this log. soFar describes the chunks written
+// before, and updated also includes this one. If the block was deleted here, importChunk writes nothing and reports
+// isDeleted.
+func (c *container) importChunk(ctx context.Context, soFar *pending,
+	chunk *incoming) (updated *pending, isDeleted bool, err error) {
 	if err := c.lockAppend(ctx); err != nil {
-		return false, err
+		return nil, false, err
 	}
 	defer c.unlockAppend()
-	if err := c.pinRows(in.local); err != nil {
-		return false, err
+
+	// The block's index row may be on disk. Load it, because index.get sees only the rows in memory.
+	if err := c.pinRows(chunk.local); err != nil {
+		return nil, false, err
 	}
 	c.mu.RLock()
-	old, known := c.index.get(in.local)
+	existing, isIndexed := c.index.get(chunk.local)
 	state := c.state
 	writeErr := c.writeErr
 	c.mu.RUnlock()
-	// A write that replaces damaged bytes of the same log may use more of the disk's reserve. That is the case if the
-	// log has the block already, or is unhealthy and may have lost the block's row too.
-	replacesDamage := known || state.isUnhealthy()
-	in.heals = replacesDamage && !state.isNewLog()
-	if known && old.deleted() {
-		return true, nil
+	if isIndexed && existing.deleted() {
+		return nil, true, nil
 	}
 	if !state.isWritable() {
-		return false, writeErr
+		return nil, false, writeErr
 	}
-	next, _, err := c.appendBlock(ctx, *p, in)
+
+	chunk.heals = replacesDamagedBlock(state, isIndexed) // such a write may use more of the disk's reserved space
+	updated, _, err = c.appendBlock(ctx, soFar, chunk)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
-	*p = next
-	if next.commit != nil {
-		// This was the last chunk. After the next sync, the block takes the place of any old one in the index.
-		next.commit.repair = true
+
+	if updated.commit != nil {
+		// This was the last chunk. After the next sync, the block replaces any existing one in the index.
+		updated.commit.repair = true
 		c.mu.Lock()
-		c.committing = append(c.committing, next.commit)
+		c.committing = append(c.committing, updated.commit)
 		c.mu.Unlock()
 	}
-	return false, nil
+	return updated, false, nil
+}
+
+// replacesDamagedBlock reports whether a block that is copied into a log in the given state replaces a damaged copy in
+// the same log. isIndexed says that the log's index already has the block.
+func replacesDamagedBlock(state containerState, isIndexed bool) bool {
+	if state.isNewLog() { // a log that is being built from scratch has nothing to replace
+		return false
+	}
+	// An unhealthy log may have lost the block's index row along with its bytes.
+	return isIndexed || state.isUnhealthy()
 }
 
 // verify reads a committed block from the disk, checks every unit, and passes the bytes to
@@ -204,29 +257,36 @@ func (c *container) readRemains(m format.Manifest, off uint64, data []byte) erro
 // unitReader is readVerified or readRemains.
 type unitReader func(m format.Manifest, off uint64, data []byte) error
 
-// copyBlock copies a block from another log of the same container. The units keep their checksums, so a damaged unit
-// stays recognizable.
-func (c *container) copyBlock(ctx context.Context, from *container, r row, read unitReader,
+// copyBlock copies the block with the given index row from another log of the same container into c. read fetches the
+// bytes from that log.
+//
+// A block has one checksum for each unit of format.Unit bytes. These checksums are copied instead of recomputed, so
+// that damaged bytes can still be recognized in the copy.
+func (c *container) copyBlock(ctx context.Context, from *container, indexRow row, read unitReader,
 	throttle func(context.Context, int) error) error {
-	var m format.Manifest
+	var manifest format.Manifest // says where the block's bytes are, and holds their checksums
 	err := from.disk.do(ctx, func() (err error) {
-		m, err = from.rememberedManifest(from.file, r)
+		manifest, err = from.rememberedManifest(from.file, indexRow)
 		return err
 	})
 	if err != nil {
 		return from.readError(err)
 	}
-	buf := make([]byte, min(copyStep, m.Length))
-	b := Block{r.local, uint64(r.length), r.crc}
-	return c.importBlock(ctx, b, crcKnown, func(off uint64, n int) ([]byte, []uint32, error) {
-		throttleErr := throttle(ctx, n)
+
+	buf := make([]byte, min(copyStep, manifest.Length))
+	readChunk := func(off uint64, size int) (data []byte, sums []uint32, err error) {
+		throttleErr := throttle(ctx, size)
 		yieldErr := from.disk.yieldToClients(ctx)
 		if err := cmp.Or(throttleErr, yieldErr); err != nil {
 			return nil, nil, err
 		}
-		units := (n + format.Unit - 1) / format.Unit
-		sums := m.Sums[off/format.Unit:][:units]
-		err := from.disk.do(ctx, func() error { return read(m, off, buf[:n]) })
-		return buf[:n], sums, err
-	})
+		firstUnit := off / format.Unit
+		unitCount := (size + format.Unit - 1) / format.Unit
+		sums = manifest.Sums[firstUnit:][:unitCount]
+		err = from.disk.do(ctx, func() error { return read(manifest, off, buf[:size]) })
+		return buf[:size], sums, err
+	}
+
+	block := Block{Local: indexRow.local, Length: uint64(indexRow.length), CRC: indexRow.crc}
+	return c.importBlock(ctx, block, crcKnown, readChunk)
 }

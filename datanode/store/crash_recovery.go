@@ -27,32 +27,41 @@ func (s *Set) openDisk(d *disk) error {
 	return g.Wait()
 }
 
-// openOne adds to the Set what the files of one log stand for: a container, a spare, or an id that was removed.
-func (s *Set) openOne(id LogID, d *disk, has foundFiles) error {
+// openOne loads one replica or shard into the Set at startup. has says which of its files were found on the disk.
+func (s *Set) openOne(id LogID, disk *disk, has foundFiles) error {
+	// A spare is a second copy of the log, which was set aside because another disk had a better one.
 	if has.spare {
-		s.addSpare(id, d)
+		s.addSpare(id, disk)
 	}
-	switch {
-	case has.gone: // a tombstone
-		s.mu.Lock()
-		s.gone[id] = true
-		s.mu.Unlock()
-		hasLeftovers := has.log || has.idx || has.bad // of a removal that was interrupted
-		if hasLeftovers && !d.ReadOnly {
-			return erase(d, id)
+	if has.gone {
+		return s.loadTombstone(id, disk, has)
+	}
+	if !has.log {
+		if !has.spare { // it is normal for a spare to be alone on its disk
+			s.opt.Log.Warn().Stringer("log", id).Str("dir", disk.Dir).Msg("files of a container without its log")
 		}
 		return nil
-	case !has.log && has.spare: // the log in use is on another disk, or restoreSpares will use this one
-		return nil
-	case !has.log:
-		s.opt.Log.Warn().Stringer("log", id).Str("dir", d.Dir).Msg("files of a container without its log")
-		return nil
 	}
-	c, err := s.openContainer(id, d, has)
+
+	c, err := s.openContainer(id, disk, has)
 	if err != nil {
 		return err
 	}
 	s.addOpened(c)
+	return nil
+}
+
+// loadTombstone records that an earlier run has removed a log. If that removal was interrupted, loadTombstone erases
+// the files that are left.
+func (s *Set) loadTombstone(id LogID, disk *disk, has foundFiles) error {
+	s.mu.Lock()
+	s.gone[id] = true
+	s.mu.Unlock()
+
+	hasLeftovers := has.log || has.idx || has.bad
+	if hasLeftovers && !disk.ReadOnly {
+		return erase(disk, id)
+	}
 	return nil
 }
 
@@ -134,8 +143,13 @@ func (s *Set) openContainer(id LogID, d *disk, has foundFiles) (*container, erro
 	return c, nil
 }
 
-// saveReplayedRows writes a checkpoint if many rows came from the log. Otherwise a start without checkpoints would hold
-// the rows of all containers, because they count as open until om closes them again. Nobody else uses c yet.
+// saveReplayedRows writes a checkpoint at startup if replaying the log has left many index rows in memory.
+//
+// Rows normally move from memory to disk when a container is closed. But a container that has lost its checkpoint
+// counts as open until om closes it again. If all checkpoints were lost, the datanode would have to hold every index in
+// memory at once.
+//
+// No locks are needed, because nobody else uses c yet.
 func (c *container) saveReplayedRows() {
 	mayWrite := !c.disk.ReadOnly && c.canCheckpoint()
 	if !mayWrite || !c.index.hasManyChanges() {
@@ -146,102 +160,134 @@ func (c *container) saveReplayedRows() {
 	}
 }
 
-// load restores the container from its files: the index from the checkpoint, if that is usable, and the later changes
-// from the log. After a read error the log may still be intact. leaveUnread then makes lookups fail, so that no block
-// is reported as absent.
+// load restores the container at startup. It takes the index from the checkpoint, if that is usable, and replays the
+// later records of the log.
+//
+// A file that cannot be read now may still be intact, so its blocks must not be reported as absent. In that case load
+// calls leaveUnread, which makes all lookups fail instead.
 func (c *container) load(has foundFiles) error {
-	headerRecovered, err := c.loadHeader()
-	if errors.Is(err, format.ErrHeaderLost) { // beyond recovery
-		return err
-	} else if err != nil {
+	headerWasLost, err := c.loadHeader() // reconstructs a lost header if it can
+	if errors.Is(err, format.ErrHeaderLost) {
+		return err // this damage is permanent, so the blocks really are gone
+	}
+	if err != nil {
 		return c.leaveUnread(err)
 	}
-	c.checkpointed = format.FileHeaderSize
+
+	c.checkpointed = format.FileHeaderSize // a usable checkpoint advances this offset
 	var checkpointErr error
 	if has.idx {
 		checkpointErr = c.restoreFromCheckpoint()
 		if lacksDescriptors(checkpointErr) {
-			return checkpointErr
+			return checkpointErr // too many open files: the container is not at fault, and the caller aborts the start
 		}
 	}
-	from := c.checkpointed
-	res, err := c.replay(from)
+
+	replayFrom := c.checkpointed
+	scan, err := c.replay(replayFrom)
 	if err != nil {
 		return c.leaveUnread(err)
 	}
-	// An unreadable checkpoint matters only if the log has lost records, which that checkpoint may still know.
-	hasLostRecords := len(res.Corrupt) > 0 || res.End < res.Size
+
+	// An intact log makes up for an unreadable checkpoint. But if the log has lost records, the checkpoint may be the
+	// only file that still knows their blocks.
+	hasLostRecords := len(scan.Corrupt) > 0 || scan.End < scan.Size
 	if hasLostRecords && checkpointErr != nil {
 		return c.leaveUnread(checkpointErr)
 	}
-	return c.finishLoad(res, from, headerRecovered, has)
+	return c.finishLoad(scan, replayFrom, headerWasLost, has)
 }
 
-// restoreFromCheckpoint takes the index and the state from the checkpoint at a start. A damaged checkpoint is skipped,
-// because the caller then reads the whole log. An error means that the file is unreadable now, but may be intact.
+// restoreFromCheckpoint loads the index and the state from the checkpoint at startup. If the checkpoint is unusable,
+// the container is left as it is, and the caller replays the whole log.
+//
+// An error means that the checkpoint cannot be read now, but may be intact.
 func (c *container) restoreFromCheckpoint() error {
-	cp, saved, err := c.loadCheckpoint()
-	if lacksDescriptors(err) { // too many open files, which says nothing about the checkpoint
+	cp, savedIndex, err := c.loadCheckpoint()
+	if lacksDescriptors(err) { // too many open files: the caller aborts the start instead of replaying the log
 		return err
 	}
 	if err != nil {
 		c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
 		if isDamage(err) {
-			return nil
+			return nil // a damaged checkpoint is as good as none
 		}
+		// The caller replays the log in this case too. It uses the error only if the log turns out to be incomplete.
 		return err
 	}
-	c.index = saved
+
+	c.index = savedIndex
 	c.state.condition = storedCondition(cp.state)
 	c.checkpointed = cp.covered
 	return nil
 }
 
-// finishLoad prepares a log for use at a start. res is the result of its replay, which began at the offset from.
-// A damaged log becomes unhealthy, and keeps all its bytes. From any other log, an interrupted write is cut off.
-func (c *container) finishLoad(res format.Result, from int64, headerLost bool, has foundFiles) error {
-	res = c.withOtherDamage(res, headerLost)
-	if has.quar { // there is a file with blocks in quarantine
+// finishLoad makes a log ready for use at startup. scan is the result of replaying the log from checkpointEnd, the
+// offset up to which the checkpoint covers it.
+//
+// A damaged log becomes unhealthy, and keeps all its bytes. In any other log, an interrupted last write is cut off.
+func (c *container) finishLoad(scan format.Result, checkpointEnd int64, headerLost bool, has foundFiles) error {
+	scan = c.withOtherDamage(scan, headerLost)
+	if has.quar { // there is a file that lists quarantined blocks
 		if err := c.loadQuarantine(); err != nil {
 			return c.leaveUnread(err)
 		}
 	}
-	c.end = res.End
-	c.writebackEnd = res.End
-	// Up to res.Checked, the checkpoint or the records themselves show that the log was durable.
-	c.marked = min(res.Checked, res.End)
-	if len(res.Corrupt) > 0 {
-		c.durable = res.End
-		c.markDamaged(fmt.Errorf("%w: damage at %v of %d bytes", format.ErrInvalid, res.Corrupt, res.Size))
-		// If the file is shorter than its checkpoint says, an append would hide that from the next start. So appends
-		// are safe only if markDamaged has written the .bad file. Without that file, applyBadFile forbids them.
-		if res.Size < from {
-			c.applyBadFile()
-		}
+
+	c.end = scan.End
+	c.writebackEnd = scan.End
+	// c.marked is the offset up to which the files themselves prove that the log was synced. The scan has found such
+	// proof up to scan.Checked.
+	c.marked = min(scan.Checked, scan.End)
+
+	if len(scan.Corrupt) > 0 {
+		c.keepAsDamaged(scan, checkpointEnd)
 		return nil
 	}
-	if err := c.truncateTail(res); err != nil {
+	if err := c.truncateTail(scan); err != nil {
 		return err
 	}
-	if has.bad { // an earlier run has found the log unhealthy
+	if has.bad { // the log looks fine, but an earlier run has declared it unhealthy in a .bad file
 		c.applyBadFile()
 	}
 	return nil
 }
 
-// withOtherDamage adds to the result of a scan the damage that the scan cannot see: a lost header, and a bad sector in
-// the checkpoint. A damaged log is never truncated, so its end moves behind all its bytes (UncutEnd).
-func (c *container) withOtherDamage(res format.Result, headerLost bool) format.Result {
+// keepAsDamaged marks a log as unhealthy because the scan at startup has found damage. checkpointEnd is the length of
+// the log according to its checkpoint.
+func (c *container) keepAsDamaged(scan format.Result, checkpointEnd int64) {
+	c.durable = scan.End
+	// markDamaged also tries to record the damage in a .bad file, for the next start.
+	c.markDamaged(fmt.Errorf("%w: damage at %v of %d bytes", format.ErrInvalid, scan.Corrupt, scan.Size))
+
+	wasTruncated := scan.Size < checkpointEnd
+	if wasTruncated {
+		// Appends would make the log long enough again, leaving the .bad file as the only evidence. So read that file
+		// back. If it is not there, applyBadFile forbids all appends.
+		c.applyBadFile()
+	}
+}
+
+// withOtherDamage adds to the result of a log scan the damage that the scan cannot see for itself: a lost header, and
+// an invalid tail that may have held acknowledged data.
+//
+// scan.End is where the next record will go, and normally any bytes beyond it are cut off. A damaged log must keep all
+// its bytes, so End then moves to scan.UncutEnd, which lies past them.
+func (c *container) withOtherDamage(scan format.Result, headerLost bool) format.Result {
 	if headerLost {
-		res.Corrupt = append(res.Corrupt, format.Gap{End: format.FileHeaderSize})
-		res.End = res.UncutEnd
+		scan.Corrupt = append(scan.Corrupt, format.Gap{Off: 0, End: format.FileHeaderSize})
+		scan.End = scan.UncutEnd
 	}
-	seemsTorn := res.End < res.Size && len(res.Corrupt) == 0
-	if seemsTorn && c.indexHasBadSector.Load() { // the unreadable checkpoint may show that the tail was durable
-		res.Corrupt = []format.Gap{{Off: res.End, End: res.Size}}
-		res.End = res.UncutEnd
+
+	// An invalid tail in an otherwise intact log normally counts as an interrupted write. But if a bad sector has made
+	// the checkpoint unreadable, we may have lost the proof that the tail was synced. So assume that it was.
+	fileSize := scan.Size
+	onlyTailIsInvalid := scan.End < fileSize && len(scan.Corrupt) == 0
+	if onlyTailIsInvalid && c.indexHasBadSector.Load() {
+		scan.Corrupt = []format.Gap{{Off: scan.End, End: fileSize}}
+		scan.End = scan.UncutEnd
 	}
-	return res
+	return scan
 }
 
 // isDamage reports whether an error shows that the content of a file is lost. After any other error, the file may be
@@ -260,28 +306,34 @@ func (c *container) leaveUnread(cause error) error {
 	return c.unreadErr
 }
 
-// replay applies the records from an offset on to the index.
+// replay scans the log from the offset from to its end, and applies the records to the index. After an error, the
+// caller must discard the index.
 func (c *container) replay(from int64) (format.Result, error) {
-	b := builder{isShard: c.index.isShard}
-	res, err := format.Scan(c.file, c.salt, from, b.add)
-	// Without a checkpoint, the records are the whole index. After an error, the caller discards the index.
-	if err != nil || c.index.stored == nil {
-		c.index = b.build()
-		return res, err
+	records := builder{isShard: c.index.isShard}
+	scan, err := format.Scan(c.file, c.salt, from, records.add)
+	if err != nil {
+		return scan, err
 	}
-	// The records are changes to the checkpoint, whose rows must be in memory to be changed.
-	changes := b.build().rows
-	if err := c.pinRows(localsOf(changes)...); err != nil {
-		return res, err
+	replayed := records.build()
+
+	hasCheckpoint := c.index.stored != nil
+	if !hasCheckpoint { // we have read the whole log
+		c.index = replayed
+		return scan, nil
 	}
-	for _, r := range changes {
-		if r.deleted() {
-			c.index.remove(r.local)
+
+	// The records are changes on top of the checkpoint. The rows that they affect must be loaded into memory first.
+	if err := c.pinRows(localsOf(replayed.rows)...); err != nil {
+		return scan, err
+	}
+	for _, change := range replayed.rows {
+		if change.deleted() {
+			c.index.remove(change.local)
 		} else {
-			c.index.replace(r)
+			c.index.replace(change)
 		}
 	}
-	return res, nil
+	return scan, nil
 }
 
 // truncateTail cuts off an incomplete end of the log and syncs the rest. The blocks found

@@ -68,23 +68,28 @@ func (s *Set) createOn(d *disk, id LogID) error {
 	return nil
 }
 
-// createLog creates a container and returns when its log, which has the suffix in its name, is durable.
-func (s *Set) createLog(d *disk, suffix string, h format.FileHeader) (*container, error) {
-	h.Salt = rand.Uint64()
-	// The file gets its name when the header is complete: a shorter log is always damage.
-	name := fileName(d, logOf(h), suffix)
-	err := vfs.WriteFile(d.FS, name, h.NewLog())
-	if notExist(err) && d.checkMounted() == nil { // the disk is mounted, but another program has deleted the folder
+// createLog durably creates an empty log file on the disk d, and returns a container for it. suffix is the extension of
+// the file: ".log", or ".new" for a log that a repair or a compaction is going to fill.
+func (s *Set) createLog(d *disk, suffix string, header format.FileHeader) (*container, error) {
+	header.Salt = rand.Uint64()
+	name := fileName(d, logOf(header), suffix)
+
+	// WriteFile is atomic, so a crash cannot leave a partial header. Recovery relies on this: it treats a log without a
+	// complete header as damaged.
+	err := vfs.WriteFile(d.FS, name, header.NewLog())
+	if notExist(err) && d.checkMounted() == nil {
+		// The disk is there, so another program must have deleted the directory. Recreate it and try again.
 		if err = vfs.MkdirSynced(d.FS, d.containersDir()); err == nil {
-			err = vfs.WriteFile(d.FS, name, h.NewLog())
+			err = vfs.WriteFile(d.FS, name, header.NewLog())
 		}
 	}
 	if err != nil {
-		return nil, ozerr.Wrap(diskCode(err), err, "creating a log for container %d", h.Container)
+		return nil, ozerr.Wrap(diskCode(err), err, "creating a log for container %d", header.Container)
 	}
-	f, err := d.FS.OpenWrite(name)
+
+	file, err := d.FS.OpenWrite(name)
 	if err != nil {
-		return nil, ozerr.Wrap(diskCode(err), err, "opening the new log of container %d", h.Container)
+		return nil, ozerr.Wrap(diskCode(err), err, "opening the new log of container %d", header.Container)
 	}
-	return s.newContainer(h, d, f), nil
+	return s.newContainer(header, d, file), nil
 }

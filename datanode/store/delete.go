@@ -104,7 +104,7 @@ func (s *Set) removeLocked(c *container) error {
 	s.removedAt = s.clock.Add(1) // the next report is a full one, from which om learns of the removal
 	s.mu.Unlock()
 	s.opt.OnChange()
-	s.retire(c, ozerr.New(ozerr.ContainerClosed, "container %d was removed", c.id))
+	s.stopAndClose(c, ozerr.New(ozerr.ContainerClosed, "container %d was removed", c.id))
 	return s.RemoveSpares(c.name)
 }
 
@@ -131,28 +131,33 @@ func writeTombstone(d *disk, id LogID) error {
 	return d.FS.SyncDir(d.containersDir())
 }
 
-// DeleteContainer removes a log and all its blocks. It returns nil if the log does not
-// exist. A repair that is creating it fails.
+// DeleteContainer removes a replica or shard with all its blocks, or cancels the repair that is creating it. It is not
+// an error if there is nothing to remove.
 func (s *Set) DeleteContainer(ctx context.Context, id LogID) error {
-	release, err := s.lockID(ctx, id.Container)
+	unlockID, err := s.lockID(ctx, id.Container)
 	if err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	c := s.byID[id]
-	// A repair may be creating the log. Without this entry, it fails at its end and removes its file.
+	// Cancel the repair, if there is one. In its last step it will find its entry gone, and discard its file.
 	delete(s.building, id)
 	s.mu.Unlock()
+
 	if c == nil {
-		release()
+		unlockID()
 		return nil
 	}
 	if err := c.disk.hangErr(); err != nil {
-		release()
+		unlockID()
 		return err
 	}
+
+	// disk.do always runs the function, but may stop waiting for it. The id has to stay locked until the removal is
+	// really over, so the function takes over the lock.
 	return c.disk.do(ctx, func() error {
-		defer release()
+		defer unlockID()
 		if err := c.lockAppend(ctx); err != nil {
 			return err
 		}
@@ -161,22 +166,21 @@ func (s *Set) DeleteContainer(ctx context.Context, id LogID) error {
 	})
 }
 
-// delete deletes blocks permanently and returns when that is durable. Unknown ids are
-// remembered too, so that a write that arrives later is refused.
+// delete durably records the deletion of the blocks with the given ids, and then frees their disk space. Unknown ids
+// are recorded too, so that a write that arrives after the deletion is refused.
 func (c *container) delete(ctx context.Context, locals []uint64) error {
-	rows, end, err := c.appendDeletes(ctx, locals)
+	deleted, syncEnd, err := c.appendDeletes(ctx, locals)
 	if err != nil {
 		return err
 	}
-	if err := c.syncTo(ctx, end); err != nil {
+	if err := c.syncTo(ctx, syncEnd); err != nil {
 		return err
 	}
+
 	failpoint.Hit("dn/delete-before-punch")
-	for _, r := range rows {
-		c.punchBlock(r)
-		// The size must shrink in step with the freed space. om attributes any change of free space that the sizes of
-		// the logs do not explain to another program. When writers fill the disk again, om would blame that program,
-		// and would not evict history to make space for them.
+	for _, block := range deleted {
+		c.punchBlock(block)
+		// Measure after every block, so that a heartbeat's size of the log agrees with its free space of the disk.
 		c.measureSize()
 	}
 	return nil
@@ -189,36 +193,41 @@ func (c *container) appendDeletes(ctx context.Context, locals []uint64) ([]row, 
 		return nil, 0, err
 	}
 	defer c.unlockAppend()
-	rows, err := c.deleteLocked(locals)
+	rows, err := c.recordDeletions(locals)
 	return rows, c.logEnd(), err
 }
 
-// deleteLocked appends delete records, and marks the blocks as deleted in the index. It returns the rows of those that
-// were committed, whose bytes the caller can free after a sync. The caller holds appendLock.
-func (c *container) deleteLocked(locals []uint64) ([]row, error) {
+// recordDeletions appends delete records for the given block ids, and marks the blocks as deleted in the index. It
+// returns the former index rows of the committed blocks among them, so that the caller can free their bytes after a
+// sync. The caller holds appendLock, but not c.mu.
+func (c *container) recordDeletions(locals []uint64) ([]row, error) {
+	// Index rows can be changed only in memory, so load any that are still in the checkpoint file.
 	if err := c.pinRows(locals...); err != nil {
 		return nil, err
 	}
+
 	toDelete := c.undeleted(locals)
 	for ids := range slices.Chunk(toDelete, format.MaxDelete) {
 		if _, _, err := c.append(record{Record: format.NewDelete(ids)}); err != nil {
 			return nil, err
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var rows []row
+	var committed []row
 	for _, local := range toDelete {
-		p := c.pending[local]
-		c.dropPending(p)
+		inProgress := c.pending[local] // nil unless the block is still being written
+		c.dropPending(inProgress)
 		if old, existed := c.index.remove(local); existed {
-			rows = append(rows, old)
-		} else if p != nil && p.commit != nil { // committed, and waiting for the sync
-			rows = append(rows, p.commit.row)
+			committed = append(committed, old)
+		} else if inProgress != nil && inProgress.commit != nil {
+			// The commit is in the log, but is not synced yet, and so has not reached the index.
+			committed = append(committed, inProgress.commit.row)
 		}
 	}
 	c.markForReport()
-	return rows, nil
+	return committed, nil
 }
 
 // undeleted returns those ids that have no delete record yet, sorted and without duplicates. It looks only in memory,

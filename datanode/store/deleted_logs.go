@@ -16,20 +16,25 @@ import (
 var errDeleted = errors.New("its disk was unmounted, or another program has deleted or replaced its file; " +
 	"it can be read only until the next stop")
 
-// isFileGone reports whether another program has deleted or replaced the log. A lookup that fails says nothing about
-// that, and is left to the checks of the disk.
+// isFileGone reports whether another program has deleted or replaced the log file while we have it open.
 func (c *container) isFileGone() bool {
 	path := c.logPath
-	if c.isNewLog() {
+	if c.isNewLog() { // a repair or a compaction is still building it
 		path = fileName(c.disk, c.name, ".new")
 	}
-	has, err := c.file.HasName(path)
-	if err != nil || has {
+	isAtPath, err := c.file.HasName(path)
+	if err != nil {
+		return false // we cannot tell; a failing disk is left to the disk checks
+	}
+	if isAtPath {
 		return false
 	}
-	// This datanode may have removed the name itself. It changes the role first, so the role is read after the lookup.
+
+	// The file is gone, but we may have removed it ourselves. We always set roleRetiring before we do so. Reading the
+	// state only now, after the lookup, therefore cannot miss a concurrent removal.
 	state := c.currentState()
-	return state.role != roleRetiring && !state.isStopped()
+	removedByUs := state.role == roleRetiring || state.isStopped()
+	return !removedByUs
 }
 
 // checkFileExists returns errDeleted if a log that counts as healthy has lost its name.
@@ -80,18 +85,23 @@ func (d *disk) findsLostLog(all []*container, now time.Time) bool {
 	return slices.ContainsFunc(all, func(c *container) bool { return c.disk == d && c.checkFileExists() != nil })
 }
 
-// markLostLogs makes all containers of a disk unhealthy whose files another program has deleted, replaced or truncated.
-// They take no new blocks then, and a repair copies the old blocks from the open file to a new log.
+// markLostLogs looks for log files on the disk d that another program has deleted, replaced or truncated, and marks
+// their containers as damaged. Such a container takes no new blocks, and a repair will rescue its blocks through the
+// file handle that is still open.
 func (s *Set) markLostLogs(ctx context.Context, d *disk) error {
-	if err := d.checkMounted(); err != nil { // an unmounted disk still has its logs
+	// The files of an unmounted disk seem to be gone, but are not lost. That case is left to the disk check.
+	if err := d.checkMounted(); err != nil {
 		d.requestCheck()
 		return err
 	}
-	// The whole folder may have been deleted, and the new logs need it.
+
+	// If the whole directory was deleted, recreate it for the repairs. The containers must be marked even if this
+	// fails, so the error is returned last.
 	var mkdirErr error
 	if _, err := d.FS.List(d.containersDir()); err != nil {
 		mkdirErr = vfs.MkdirSynced(d.FS, d.containersDir())
 	}
+
 	for _, c := range s.containers() {
 		if c.disk != d {
 			continue
@@ -99,8 +109,8 @@ func (s *Set) markLostLogs(ctx context.Context, d *disk) error {
 		if err := c.lockAppend(ctx); err != nil {
 			return err
 		}
-		if err := cmp.Or(c.checkFileExists(), c.checkLength()); err != nil {
-			c.markDamaged(err)
+		if damage := cmp.Or(c.checkFileExists(), c.checkLength()); damage != nil {
+			c.markDamaged(damage)
 		}
 		c.unlockAppend()
 	}

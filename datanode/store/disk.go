@@ -83,7 +83,7 @@ type disk struct {
 	tasks        int           // running goroutines of start
 	idle         chan struct{} // closed when there are none; nil: no caller waits
 
-	scratch sync.Pool // of *[smallRecords]byte, for encoding records; idle containers hold none
+	scratch sync.Pool // of *[scratchSize]byte, for encoding records; idle containers hold none
 }
 
 // newDisk returns d with all its operations monitored. The disk gets an equal share of the memory of diskCount disks.

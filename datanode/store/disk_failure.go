@@ -223,8 +223,8 @@ func (d *disk) failure() error {
 	return ozerr.Wrap(ozerr.DiskFailed, d.failed, "disk %s has failed", d.Dir)
 }
 
-// hangErr returns an error if the disk is known to hang. An isolated disk that responds
-// can still be read.
+// hangErr returns an error if the disk is known to hang. It returns nil for a disk that has failed in any other way,
+// because such a disk can still be read.
 func (d *disk) hangErr() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

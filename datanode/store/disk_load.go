@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// loadMemory is the time after which work counts only 1/e as much for the load of a disk.
-const loadMemory = 10 * time.Second
+// loadTimeConstant is the time after which work counts only 1/e as much for the load of a disk.
+const loadTimeConstant = 10 * time.Second
 
 // load holds a moving average of the work of a disk. It is guarded by disk.opsMu.
 type load struct {
@@ -14,13 +14,16 @@ type load struct {
 	busy    float64 // the share of the time with an operation running
 }
 
-// advance accounts for the time since the last call, during which the disk was either busy or idle.
-func (l *load) advance(now time.Time, busy bool) {
-	kept := math.Exp(-now.Sub(l.updated).Seconds() / loadMemory.Seconds())
+// advance updates l.busy, an exponential moving average of the fraction of time in which the disk is busy. wasBusy
+// says whether the disk has been busy (a sample of 1) or idle (a sample of 0) since the previous call.
+func (l *load) advance(now time.Time, wasBusy bool) {
+	elapsed := now.Sub(l.updated)
 	l.updated = now
-	l.busy *= kept
-	if busy {
-		l.busy += 1 - kept
+
+	oldWeight := math.Exp(-elapsed.Seconds() / loadTimeConstant.Seconds())
+	l.busy *= oldWeight
+	if wasBusy {
+		l.busy += 1 - oldWeight
 	}
 }
 

@@ -31,8 +31,11 @@ type usageQuery struct {
 	reserved uint64 // since it began, so its result may lack these bytes
 }
 
-// askDisk is the argument of space for a fresh value.
-const askDisk = true
+// Values of the parameter fresh of space.
+const (
+	askDisk     = true
+	allowCached = false
+)
 
 // space returns the space of the disk, and what is free above the reserve. With fresh set
 // it asks the disk first. If the disk does not answer soon, the last known values are
@@ -69,16 +72,26 @@ func (d *disk) lastSpace() (capacity, free uint64) {
 	return d.usage.Capacity, d.usage.Free - min(d.usage.Free, d.reserveOf(d.usage))
 }
 
-// workOf returns the kind of work to which a write belongs. That decides how much of the disk's reserve it may use.
-func (c *container) workOf(p *pending, in *incoming) diskspace.Work {
-	endsBegunBlock := in.commit && p.length > 0
-	endsPiece := c.name.Shard != 0 && endsBegunBlock
-	switch {
-	case c.isNewLog() && c.logEnd() < c.borrowLimit: // the old log will give this much space back
+// workOf classifies a write to the given block. The class decides how much of the disk's reserved space the write may
+// use when the disk is nearly full.
+func (c *container) workOf(block *pending, in *incoming) diskspace.Work {
+	// A new log that is built to replace an old one may borrow up to borrowLimit bytes from the reserve, because
+	// removing the old log will pay them back.
+	if c.isNewLog() && c.logEnd() < c.borrowLimit {
 		return diskspace.Compaction
-	case in.heals, c.isNewLog(): // any repair counts as urgent, because om decides which ones a full disk gets
+	}
+
+	// Every repair counts as urgent here. om has already weighed its urgency against the free space before ordering it.
+	isRepair := in.heals || c.isNewLog()
+	if isRepair {
 		return diskspace.UrgentRepair
-	case endsPiece: // the last chunk of a shard's piece of a block
+	}
+
+	// The last write to an erasure-coded block gets extra space, because other datanodes may already have committed
+	// their shards of the block.
+	isShard := c.name.Shard != 0
+	endsBegunBlock := in.commit && block.length > 0
+	if isShard && endsBegunBlock {
 		return diskspace.EndOfUpload
 	}
 	return diskspace.BegunUpload
@@ -111,21 +124,25 @@ func (d *disk) queryUsage() error {
 	return ozerr.New(ozerr.DiskFailed, "disk %s does not answer", d.Dir)
 }
 
-// readUsage runs the query, and stores its result in d.usage.
+// readUsage asks the file system for the size and the free space of the disk, stores them in d.usage, and wakes the
+// callers that are waiting for query.
 func (d *disk) readUsage(query *usageQuery) {
-	u, err := d.FS.Usage(d.Dir)
+	usage, err := d.FS.Usage(d.Dir)
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	query.err = err
-	if err == nil {
-		// The file system may not have counted two kinds of accepted bytes yet: those that writers have reserved during
-		// the call, and the chunks that wait in memory to be appended as a run.
-		u.Free -= min(u.Free, query.reserved+uint64(d.inRuns.Load()))
-		d.usage = u
-		d.usageAt = time.Now()
-	} else {
+	if err != nil {
 		d.requestCheck() // the directory may be gone
+	} else {
+		// Subtract the space that we have promised to writers, but that the file system may not have seen used yet.
+		reservedDuringQuery := query.reserved
+		bufferedInMemory := uint64(d.inRuns.Load())
+		usage.Free -= min(usage.Free, reservedDuringQuery+bufferedInMemory)
+		d.usage = usage
+		d.usageAt = time.Now()
 	}
+
+	query.err = err
 	d.query = nil
 	close(query.done)
 }
@@ -151,24 +168,25 @@ func (d *disk) takeSpace(n int64, work diskspace.Work) error {
 	return nil
 }
 
-// checkSpaceFor returns DiskFull if n more bytes would cut into the reserve for this kind of work. It trusts the
-// remembered free space if that is ample, and otherwise asks the disk.
-func (d *disk) checkSpaceFor(n uint64, work diskspace.Work) error {
-	remembered, _, err := d.space(!askDisk)
-	if err != nil && err != errOldUsage { // with errOldUsage, the disk is only slow and the last values count
+// checkSpaceFor returns DiskFull if writing size bytes would cut into the reserve that this kind of work must leave
+// free. It trusts the cached free space if that is ample, and otherwise asks the disk.
+func (d *disk) checkSpaceFor(size uint64, work diskspace.Work) error {
+	cached, _, err := d.space(allowCached)
+	if err != nil && err != errOldUsage { // errOldUsage means that the disk is slow; its last known values will do
 		return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 	}
-	// Twice the reserve, because other datanodes on this file system may have written since. Together they could
-	// otherwise take the space that om needs.
-	if remembered.Free >= 2*d.reserveFor(work, remembered)+n {
+	// Other datanodes on this file system may have written since the value was cached. Doubling the reserve leaves a
+	// margin for them, so that together we do not take the space that om needs.
+	if cached.Free >= 2*d.reserveFor(work, cached)+size {
 		return nil
 	}
+
 	current, _, err := d.space(askDisk)
 	if err != nil && err != errOldUsage {
 		return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 	}
 	reserve := d.reserveFor(work, current)
-	if current.Free >= reserve+n {
+	if current.Free >= reserve+size {
 		return nil
 	}
 	return fmt.Errorf("disk %s: %w", d.Dir, ozerr.New(ozerr.DiskFull, "only the reserve of %d bytes is left", reserve))

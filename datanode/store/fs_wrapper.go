@@ -144,16 +144,21 @@ func (f monitoredFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, f.noteChangeError(err, off)
 }
 
-// noteChangeError handles the error of a write, a truncation or a hole that begins or ends at the offsets edges. An I/O
-// error isolates the disk, unless an edge lies inside a bad sector. The kernel has to read a sector of which only a
-// part changes, so that sector alone explains the error.
-func (f monitoredFile) noteChangeError(err error, edges ...int64) error {
+// noteChangeError handles the error of an operation that modifies a range of the file. boundaries are the offsets at
+// which that range begins or ends.
+//
+// An I/O error normally takes the whole disk out of use. But if a single bad sector explains the error, the disk stays
+// in use, and the result is sectors.ErrBad.
+func (f monitoredFile) noteChangeError(err error, boundaries ...int64) error {
 	if err == nil || !isDiskError(err) {
 		return err
 	}
-	for _, off := range edges {
+
+	// To modify only a part of a sector, the kernel has to read the sector first, which fails if the sector is bad.
+	for _, off := range boundaries {
 		sectorStart := off - off%sectors.Size
-		if off != sectorStart && sectors.IsBad(f, sectorStart) {
+		splitsSector := off != sectorStart
+		if splitsSector && sectors.IsBad(f, sectorStart) {
 			return fmt.Errorf("byte %d: %w", off, sectors.ErrBad)
 		}
 	}

@@ -67,6 +67,11 @@ func (x *storedIndex) lastOf(n int) uint64 {
 	return x.pages[n+1].first - 1
 }
 
+// rowsOnPage returns the subslice of sorted whose block ids fall into the range of page n.
+func (x *storedIndex) rowsOnPage(sorted []row, n int) []row {
+	return between(sorted, x.pages[n].first, x.lastOf(n))
+}
+
 // pageKey names a page in the cache.
 type pageKey struct {
 	index  *storedIndex
@@ -103,35 +108,48 @@ const (
 // errSuperseded tells a lookup to begin again, with the newer checkpoint.
 var errSuperseded = errors.New("the checkpoint was written again")
 
-// page returns the rows of page n of the checkpoint x.
-//
-// Invariant: the rows have the checksum of the page, unless the container has become unhealthy.
-func (c *container) page(x *storedIndex, n int, from source) ([]row, error) {
-	if x.rows == 0 {
+// page returns the index rows on page n of a checkpoint file. It prefers a copy in memory. If there is none, from
+// decides whether it reads the disk or returns vfs.ErrNotCached.
+func (c *container) page(stored *storedIndex, n int, from source) ([]row, error) {
+	if stored.rows == 0 {
 		return nil, nil
 	}
-	if all := x.rebuilt.Load(); all != nil { // the file has failed, and its rows were rebuilt from the log
-		return between(*all, x.pages[n].first, x.lastOf(n)), nil
+	// If an earlier lookup has found the file unusable, it has left the whole index in memory.
+	if all := stored.rebuilt.Load(); all != nil {
+		return stored.rowsOnPage(*all, n), nil
 	}
-	if rows, ok := c.pages.Get(pageKey{x, n}); ok {
+	if rows, ok := c.pages.Get(pageKey{stored, n}); ok {
 		return rows, nil
 	}
 	if from == fromMemory {
 		return nil, vfs.ErrNotCached
 	}
-	rows, err := c.readPage(x, n)
+
+	rows, err := c.readOrRebuildPage(stored, n)
 	if err != nil {
-		// The log has the same rows. They are cloned, so that a cached page does not keep the whole index in memory.
-		all, rebuildErr := c.rebuildIndex(x, err)
-		if rebuildErr != nil {
-			return nil, rebuildErr
-		}
-		rows = slices.Clone(between(all, x.pages[n].first, x.lastOf(n)))
+		return nil, err
 	}
-	if from == fromDisk { // not with fromDiskOnce: a pass over all pages would flood the cache
-		c.pages.Add(pageKey{x, n}, rows)
+	if from != fromDiskOnce { // a single pass over all pages would only flood the cache
+		c.pages.Add(pageKey{stored, n}, rows)
 	}
 	return rows, nil
+}
+
+// readOrRebuildPage reads page n of a checkpoint file. If the page is unreadable or damaged, it gets the same index
+// rows by rebuilding the index from the log.
+//
+// Invariant: the rows match the checksum of the page, unless rebuildIndex has marked the container as damaged.
+func (c *container) readOrRebuildPage(stored *storedIndex, n int) ([]row, error) {
+	rows, readErr := c.readPage(stored, n)
+	if readErr == nil {
+		return rows, nil
+	}
+	all, err := c.rebuildIndex(stored, readErr)
+	if err != nil {
+		return nil, err
+	}
+	// Copy the rows, so that caching this one page does not keep the whole index in memory.
+	return slices.Clone(stored.rowsOnPage(all, n)), nil
 }
 
 // readPage reads page n of the checkpoint x from its file, and verifies it. Only the last page may have fewer rows than

@@ -37,47 +37,56 @@ func (r *rebuilds) keep(x *storedIndex, rows []row) {
 	r.kept = append(r.kept, x)
 }
 
-// rebuildIndex returns the rows of a checkpoint from the log, because a page has failed with cause. Maintain then
-// writes the checkpoint again.
-func (c *container) rebuildIndex(x *storedIndex, cause error) (rows []row, err error) {
-	x.fileMu.Lock()
-	defer x.fileMu.Unlock()
-	switch rebuilt := x.rebuilt.Load(); {
-	case x.superseded:
+// rebuildIndex is the fallback for a lookup that could not read the checkpoint file. It reconstructs all index rows of
+// the checkpoint from the log, and keeps them in memory for later lookups. readErr is the error of the failed read.
+func (c *container) rebuildIndex(stored *storedIndex, readErr error) ([]row, error) {
+	stored.fileMu.Lock()
+	defer stored.fileMu.Unlock()
+
+	// Reading the whole log is expensive, so first rule out the cases in which that is needless or futile.
+	switch rebuilt := stored.rebuilt.Load(); {
+	case stored.superseded: // a newer checkpoint has replaced the file
 		return nil, errSuperseded
-	case rebuilt != nil: // another lookup has rebuilt the rows already
+	case rebuilt != nil: // another lookup has done the work already
 		return *rebuilt, nil
-	case c.isStopped(): // the file may be that of a new log by now
+	case c.isStopped(): // the file may belong to the successor of this log by now
 		return nil, c.closedError()
-	case lacksDescriptors(cause): // too many open files, so the checkpoint may be intact
-		return nil, ozerr.Wrap(ozerr.Unavailable, cause, "reading the index of container %d", c.id)
-	case x.rebuildErr != nil && time.Since(x.rebuildEnd) < rebuildPause: // a rebuild has only just failed
-		return nil, x.rebuildErr
+	case lacksDescriptors(readErr): // too many open files, so the checkpoint may be intact
+		return nil, ozerr.Wrap(ozerr.Unavailable, readErr, "reading the index of container %d", c.id)
+	case stored.rebuildErr != nil && time.Since(stored.rebuildEnd) < rebuildPause: // a rebuild has only just failed
+		return nil, stored.rebuildErr
 	}
-	x.hasFailed.Store(true)
-	c.opt.Log.Warn().Err(cause).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
+
+	stored.hasFailed.Store(true) // tells Maintain to write a new checkpoint
+	c.opt.Log.Warn().Err(readErr).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
+
 	// A whole index takes much memory, so a disk rebuilds one at a time, and keeps only the latest few.
 	c.disk.rebuilds.mu.Lock()
 	defer c.disk.rebuilds.mu.Unlock()
-	if rows, err = c.rebuildRows(x); err == nil {
-		c.disk.rebuilds.keep(x, rows)
+	rows, err := c.rebuildRows(stored)
+	if err == nil {
+		c.disk.rebuilds.keep(stored, rows)
 	}
-	x.rebuildErr = err
-	x.rebuildEnd = time.Now()
+	stored.rebuildErr = err
+	stored.rebuildEnd = time.Now()
 	return rows, err
 }
 
-// rebuildRows reads the part of the log that a checkpoint covers, and returns the rows that the checkpoint should have.
-func (c *container) rebuildRows(x *storedIndex) ([]row, error) {
-	logged, err := c.loggedRows(x.covered)
-	if c.isStopped() {
+// rebuildRows reconstructs the index rows of a damaged checkpoint by scanning the part of the log that it covers.
+func (c *container) rebuildRows(stored *storedIndex) ([]row, error) {
+	fromLog, err := c.loggedRows(stored.covered)
+	if c.isStopped() { // the log may have been closed during the scan, which is no failure of the disk
 		return nil, c.closedError()
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, ozerr.Wrap(ozerr.DiskFailed, err, "rebuilding the index of container %d", c.id)
 	}
-	all := make([]row, 0, x.rows)
-	for n := range x.pages {
-		rows, err := c.bestRows(x, n, between(logged, x.pages[n].first, x.lastOf(n)))
+
+	// The log may be damaged too. We still know the checksum of each page of the checkpoint, so recoverPage can verify
+	// the rows from the log, and fall back on the checkpoint's own page where they are wrong.
+	all := make([]row, 0, stored.rows)
+	for n := range stored.pages {
+		rows, err := c.recoverPage(stored, n, stored.rowsOnPage(fromLog, n))
 		if err != nil {
 			return nil, err
 		}
@@ -102,13 +111,13 @@ func (c *container) loggedRows(end int64) ([]row, error) {
 	return b.build().rows, err
 }
 
-// bestRows returns the rows of page n of the checkpoint x, from the first intact source:
+// recoverPage returns the rows of page n of the checkpoint x, from the first intact source:
 //  1. logged, the rows that a scan of the log has found for this page
 //  2. the cached page
 //  3. the page in the checkpoint file
 //
 // If none is intact, it makes the container unhealthy, and returns logged all the same.
-func (c *container) bestRows(x *storedIndex, n int, logged []row) ([]row, error) {
+func (c *container) recoverPage(x *storedIndex, n int, logged []row) ([]row, error) {
 	if crc32c.Sum(appendRows(nil, logged...)) == x.pages[n].crc {
 		return logged, nil
 	}

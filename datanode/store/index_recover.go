@@ -7,26 +7,38 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// recoverRows reads a damaged log and its checkpoint again if they have had bad sectors, and adds the blocks that the
-// index lacks. A weak sector may be readable by now, and a new log gets only the blocks of the index.
+// recoverRows tries to find blocks that are missing from the index of a damaged container because of bad sectors.
+//
+// A repair copies only the blocks that the index lists, and would leave the others behind. But a sector that failed
+// earlier may be readable by now. So recoverRows reads the log and the checkpoint again, and adds what it finds.
 func (c *container) recoverRows(ctx context.Context) error {
-	log, ok := c.file.(zeroingFile)
-	logHadBadSector := ok && log.FoundBadSector()
-	hadBadSector := logHadBadSector || c.indexHasBadSector.Load()
-	if !hadBadSector || c.healthy() {
+	if !c.hasSeenBadSector() || c.healthy() {
 		return nil
 	}
-	// A log that the start could not read has no index to add to, and an isolated disk is not read again.
-	if c.isUnread() || c.disk.isolationErr() != nil {
-		return nil
+	if c.isUnread() {
+		return nil // the log could not be loaded at startup, so there is no index to add to
 	}
+	if c.disk.isolationErr() != nil {
+		return nil // the whole disk has failed, not just a sector
+	}
+
 	return c.disk.do(ctx, func() error {
 		rows, err := c.rereadRows()
 		if err != nil {
 			return ozerr.Wrap(ozerr.DiskFailed, err, "reading container %d again", c.id)
 		}
-		return c.addUnknownRows(ctx, slices.DeleteFunc(rows, row.deleted))
+		live := slices.DeleteFunc(rows, row.deleted)
+		return c.addUnknownRows(ctx, live)
 	})
+}
+
+// hasSeenBadSector reports whether a read of the log or of its checkpoint has hit a bad sector.
+func (c *container) hasSeenBadSector() bool {
+	// zeroingFile is the wrapper that returns zeros for bad sectors, and remembers having done so.
+	if log, ok := c.file.(zeroingFile); ok && log.FoundBadSector() {
+		return true
+	}
+	return c.indexHasBadSector.Load()
 }
 
 // rereadRows reads the durable part of the log and the checkpoint again, and returns their merged rows.

@@ -13,42 +13,57 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// Inspect looks at a log on its disk, for a check of the store, and returns what is wrong with it, or "". A damaged log
-// becomes unhealthy, so that it is repaired. With records, Inspect reads the headers of all records, and the
-// checkpoint. mended says what Inspect has repaired without harm to any block.
-func (s *Set) Inspect(ctx context.Context, id LogID, records bool) (damage, mended string, err error) {
-	for {
-		c, err := s.find(id)
-		if err != nil {
-			return "", "", err
-		}
-		if err := c.disk.isolationErr(); err != nil {
-			return err.Error(), "", nil
-		}
-		if !c.healthy() {
-			return "the datanode has found damage in its file, or has failed to write to it", "", nil
-		}
-		err = c.disk.do(ctx, func() error { return c.inspect(ctx, records) })
-		switch {
-		case err == nil:
-			return "", "", nil
-		case errors.Is(err, errCheckpointRestored): // only mended: the checkpoint merely repeats what the log has
-			return "", err.Error(), nil
-		case errors.Is(err, errHeaderRestored): // repaired too, but it was damage to the log itself
-			return err.Error(), "", nil
-		case ctx.Err() != nil:
-			return "", "", ozerr.Ended(ctx, "inspecting a container")
-		}
-		// The error shows damage only if the log was not replaced or removed during the inspection.
-		if current, _ := s.find(id); current != c {
-			continue
-		}
-		if c.isStopped() {
-			return "", "", ozerr.New(ozerr.Unavailable, "container %d is being replaced or removed", c.id)
-		}
-		c.markDamaged(err)
-		return err.Error(), "", nil
+// Inspect examines the files of a replica or shard, as part of a check of the whole store. With withRecords, it also
+// reads the header of every record, and the checkpoint. Damage that Inspect cannot fix makes the container unhealthy,
+// so that om has it repaired.
+//
+// damage describes what was wrong with the log, and mended describes a harmless defect that Inspect has fixed. Both
+// are "" if all is well. An error means that the inspection could not be completed.
+func (s *Set) Inspect(ctx context.Context, id LogID, withRecords bool) (damage, mended string, err error) {
+	c, err := s.find(id)
+	if err != nil {
+		return "", "", err
 	}
+	if damage = c.knownDamage(); damage != "" {
+		return damage, "", nil
+	}
+
+	// inspect returns every finding as an error, even a defect that it has fixed.
+	finding := c.disk.do(ctx, func() error { return c.inspect(ctx, withRecords) })
+	switch {
+	case finding == nil:
+		return "", "", nil
+	case errors.Is(finding, errCheckpointRestored): // harmless, because the checkpoint only repeats what the log has
+		mended = finding.Error()
+		return "", mended, nil
+	case errors.Is(finding, errHeaderRestored): // fixed as well, but the log itself was hit
+		damage = finding.Error()
+		return damage, "", nil
+	case ctx.Err() != nil:
+		return "", "", ozerr.Ended(ctx, "inspecting a container")
+	}
+
+	// The finding means nothing if the log was replaced or removed while we were reading it.
+	if current, _ := s.find(id); current != c {
+		return s.Inspect(ctx, id, withRecords)
+	}
+	if c.isStopped() {
+		return "", "", ozerr.New(ozerr.Unavailable, "container %d is being replaced or removed", c.id)
+	}
+
+	c.markDamaged(finding)
+	return finding.Error(), "", nil
+}
+
+// knownDamage describes what is already known to be wrong with the container or its disk. It returns "" if nothing is.
+func (c *container) knownDamage() string {
+	if diskFailure := c.disk.isolationErr(); diskFailure != nil {
+		return diskFailure.Error()
+	}
+	if !c.healthy() {
+		return "the datanode has found damage in its file, or has failed to write to it"
+	}
+	return ""
 }
 
 // inspect checks the name, the length and the header of the log; with records, also its records and its checkpoint.
@@ -77,23 +92,29 @@ func (c *container) inspect(ctx context.Context, records bool) error {
 	return c.restoreHeader() // checkHeader accepts one good copy of two, so the other may need a repair
 }
 
-// inspectContent checks the log's header, the records before the offset end, and the checkpoint. It returns the first
-// damage, or errHeaderRestored or errCheckpointRestored for damage that it has repaired.
+// inspectContent checks the log's header, its records up to the offset end, and the checkpoint. It returns the first
+// defect as an error, even if it was able to fix the defect.
 func (c *container) inspectContent(ctx context.Context, end int64) error {
+	// Look for serious damage first, so that a fixable defect does not hide it.
 	if err := c.checkHeader(); err != nil {
 		return err
 	}
 	if err := c.inspectRecords(ctx, end); err != nil {
 		return err
 	}
-	// checkHeader accepts one good copy of two, so the other may need a repair.
+
+	// The header is stored twice, and checkHeader is content with one good copy. If the other copy is bad,
+	// restoreHeader rewrites it and returns errHeaderRestored.
 	if err := c.restoreHeader(); err != nil {
 		return err
 	}
+
 	repaired, err := c.repairCheckpoint(ctx)
 	if repaired {
 		return errCheckpointRestored
-	} else if err != nil {
+	}
+	if err != nil {
+		// Returning this error would get the log marked as damaged, but a log is complete without its checkpoint.
 		c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("could not verify the checkpoint")
 	}
 	return nil

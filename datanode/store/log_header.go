@@ -63,25 +63,29 @@ func (c *container) recoverSalt() (uint64, error) {
 	return salt, logErr
 }
 
-// saltOfCheckpoint recovers the salt of a log whose header is lost. The checkpoint has a copy of the salt, but may
-// belong to an earlier log. So the salt counts only if it fits the checksum of a record in this log.
+// saltOfCheckpoint returns the checkpoint's copy of the salt, the random value that seeds the checksums of the log's
+// records. It is needed when the log's header, which holds the original, is lost.
 func (c *container) saltOfCheckpoint() (uint64, error) {
 	var rows []row
-	cp, err := c.readCheckpoint(func(page []byte) { rows = parseRows(rows, page) })
-	// In a file of one sector, a temporary failure of the disk looks like a bad sector. So the error is not wrapped
-	// (%v), and the caller does not take the checkpoint for lost.
+	saved, err := c.readCheckpoint(func(page []byte) { rows = parseRows(rows, page) })
 	if errors.Is(err, sectors.ErrBad) {
+		// This may be just an outage of the disk, which sectors.Reader cannot rule out for a small file. Use %v instead
+		// of %w, so that the caller does not see permanent damage in the error and give up on the log.
 		return 0, fmt.Errorf("the salt of the checkpoint cannot be read: %v", err)
 	}
 	if err != nil {
 		return 0, err
 	}
+
+	// The checkpoint may be left over from an earlier log. Trust its salt only if some record is valid with it.
 	live := slices.DeleteFunc(rows, row.deleted)
-	for _, r := range slices.Backward(live) {
-		// One valid record confirms the salt, and a damaged one is skipped. An I/O error ends the search, because each
-		// further attempt could take seconds.
-		if _, err := format.ReadRecord(c.file, cp.Salt, r.off()); err == nil || isDiskError(err) {
-			return cp.Salt, err
+	for _, block := range slices.Backward(live) {
+		_, err := format.ReadRecord(c.file, saved.Salt, block.off())
+		if err == nil {
+			return saved.Salt, nil
+		}
+		if isDiskError(err) {
+			return saved.Salt, err // give up, because each further read could take seconds
 		}
 	}
 	return 0, fmt.Errorf("%w: no record has the salt of the checkpoint", format.ErrInvalid)

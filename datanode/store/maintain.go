@@ -48,29 +48,34 @@ func (s *Set) maintainDisk(ctx context.Context, d *disk, all []*container, now t
 	return errors.Join(errs...)
 }
 
-// maintain drops idle blocks, continues with closing, and marks the end of a log without
-// new writes as durable. It reports whether the container has closed.
+// maintain does the periodic housekeeping of one container. It reports whether this call has closed the container.
 func (c *container) maintain(ctx context.Context, now time.Time) (closed bool, err error) {
 	if err := c.lockAppend(ctx); err != nil {
 		return false, err
 	}
 	defer c.unlockAppend()
 	state := c.currentState()
-	unfinished := c.dropIdle(now)
-	switch {
-	case !state.isWritable():
+
+	// Give up on uncommitted blocks whose writers have gone silent.
+	stillBeingWritten := c.dropIdle(now)
+	if !state.isWritable() {
 		return false, nil
-	case state.isClosing() && unfinished == 0:
+	}
+
+	// A closing container is only waiting for its last writers.
+	if state.isClosing() && stillBeingWritten == 0 {
 		err = c.finishClose(ctx)
 		return err == nil, err
 	}
-	// Each step acts only if it is due: a new checkpoint, a record of the durable length, and holes for unused bytes.
-	err = errors.Join(c.saveChangedRows(ctx, now), c.appendMark())
-	c.punchDead()
+
+	// The remaining steps are independent, and each does nothing unless it is due.
+	checkpointErr := c.saveChangedRows(ctx, now)
+	markErr := c.appendMark() // records how much of the log is synced, for crash recovery
+	c.punchDead()             // frees the disk space of bytes that nobody needs
 	if c.sizeStale.Swap(false) {
 		c.measureSize()
 	}
-	return false, err
+	return false, errors.Join(checkpointErr, markErr)
 }
 
 // dropIdle drops uncommitted blocks that were not written to for Options.Idle, or

@@ -2,9 +2,9 @@ package store
 
 import "github.com/mini-ozone/mini-ozone/datanode/store/format"
 
-// maxCached is how many bytes of the latest large writes to a log stay in the page cache,
+// maxCachedBytes is how many bytes of the latest large writes to a log stay in the page cache,
 // for readers of new objects.
-const maxCached = 128 << 20
+const maxCachedBytes = 128 << 20
 
 // cachedWrites lists the large writes that are still in the page cache, oldest first.
 type cachedWrites struct {
@@ -17,19 +17,22 @@ func (k *cachedWrites) add(p format.Piece) {
 	k.size += int64(p.Length)
 }
 
-// evict removes and returns the oldest writes beyond maxCached, as far as they are durable.
-func (k *cachedWrites) evict(durable int64) []format.Piece {
-	n := 0
-	for ; n < len(k.writes) && k.size > maxCached; n++ {
-		p := k.writes[n]
-		if p.Off+int64(p.Length) > durable {
+// evict removes the oldest writes from the list until at most maxCachedBytes remain, and returns the removed writes.
+// durableEnd is the offset up to which the log is synced. Writes beyond that offset are never evicted.
+func (k *cachedWrites) evict(durableEnd int64) []format.Piece {
+	count := 0
+	for _, write := range k.writes {
+		isDurable := write.Off+int64(write.Length) <= durableEnd
+		if k.size <= maxCachedBytes || !isDurable {
 			break
 		}
-		k.size -= int64(p.Length)
+		k.size -= int64(write.Length)
+		count++
 	}
-	old := k.writes[:n:n]
-	k.writes = k.writes[n:]
-	return old
+
+	evicted := k.writes[:count:count]
+	k.writes = k.writes[count:]
+	return evicted
 }
 
 // dropCached frees the page cache of older large writes, so that the next ones can reuse

@@ -83,8 +83,8 @@ func (s *Set) freeSpaces() ([]uint64, error) {
 	return freeOf, nil
 }
 
-// countActiveLogs counts for each disk the logs that are open or being built. A disk that was just picked counts as
-// having one, because its log may not exist yet. s.picking is held.
+// countActiveLogs returns how many log files are being written on each disk. There is one for every open container,
+// and one for every container that a repair is creating. The caller holds s.picking.
 func (s *Set) countActiveLogs() map[*disk]int {
 	counts := map[*disk]int{}
 	for _, c := range s.containers() {
@@ -92,15 +92,21 @@ func (s *Set) countActiveLogs() map[*disk]int {
 			counts[c.disk]++
 		}
 	}
+
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, c := range s.building {
 		counts[c.disk]++
 	}
+
+	// A disk that was just picked for a new log must not look idle merely because that log does not exist yet.
 	for _, d := range s.disks {
-		if s.opt.Now().Sub(d.picked) < usageWait {
+		if s.opt.Now().Sub(d.picked) < logCreationTime {
 			counts[d] = max(counts[d], 1)
 		}
 	}
 	return counts
 }
+
+// logCreationTime is how long we allow for a new log to appear on the disk that was picked for it.
+const logCreationTime = usageWait

@@ -31,66 +31,82 @@ func (c *container) punchPieces(pieces []format.Piece) {
 }
 
 // deadRange is a range of the log that no reader needs. It can be punched once the checkpoint
-// covers the log up to until: the next start reads everything after the checkpoint, and would
+// covers the log up to minCheckpoint: the next start reads everything after the checkpoint, and would
 // mistake a hole for a torn write.
 type deadRange struct {
-	row    row            // a block that was replaced; or
-	pieces []format.Piece // of a block that was never committed, or truncated
-	until  int64
+	row           row            // a block that was replaced; or
+	pieces        []format.Piece // of a block that was never committed, or truncated
+	minCheckpoint int64
 }
 
-// dropPending forgets a block that was being written; p may be nil. It frees the chunks in memory, and lists those in
-// the log as dead, to be punched later. If the block has a commit record already, its bytes are left to the caller.
-// c.mu is held.
-func (c *container) dropPending(p *pending) {
-	if p == nil {
+// dropPending abandons a block that is being written, and gives up the memory and the disk space of its chunks. block
+// may be nil. The caller holds c.mu.
+func (c *container) dropPending(block *pending) {
+	if block == nil {
 		return
 	}
-	delete(c.pending, p.local)
-	c.freeRun(p, len(p.run))
-	if p.commit == nil && len(p.pieces) > 0 {
-		c.dead = append(c.dead, deadRange{pieces: p.pieces, until: c.end})
+	delete(c.pending, block.local)
+	c.freeRun(block, len(block.run)) // the chunks that are still buffered in memory
+
+	if block.commit != nil {
+		return // the caller frees the disk space of a committed block
+	}
+	// The chunks that have reached the log are freed later, once a checkpoint covers everything written so far.
+	if len(block.pieces) > 0 {
+		c.dead = append(c.dead, deadRange{pieces: block.pieces, minCheckpoint: c.end})
 	}
 }
 
-// punchDead frees the space of the dead ranges that the checkpoint covers. The others must wait, because a start scans
-// the log behind the checkpoint, and would take a hole there for an interrupted write.
+// punchDead frees disk space by punching holes into those unused ranges of the log for which that is safe by now.
 func (c *container) punchDead() {
-	c.mu.Lock()
-	var covered []deadRange
-	// One pass moves the covered ranges out of c.dead. They are punched without the lock.
-	c.dead = slices.DeleteFunc(c.dead, func(d deadRange) bool {
-		if d.until > c.checkpointed {
-			return false
-		}
-		covered = append(covered, d)
-		return true
-	})
-	c.mu.Unlock()
-	for _, d := range covered {
-		if d.pieces != nil { // bytes that were never committed, and so have no row
-			c.punchPieces(d.pieces)
+	for _, dead := range c.takePunchableRanges() {
+		if dead.pieces != nil { // bytes that were never committed, and so have no index row
+			c.punchPieces(dead.pieces)
 		} else {
-			c.punchBlock(d.row)
+			c.punchBlock(dead.row)
 		}
 	}
 }
 
-// punchReplaced frees the space of the blocks that a repair in place has replaced, if the
-// container is closed. In an open one this happens when it closes.
+// takePunchableRanges removes from c.dead the ranges that the checkpoint covers, and returns them. The other ranges
+// have to wait: crash recovery scans everything written since the checkpoint, and would mistake a hole there for a torn
+// write.
+func (c *container) takePunchableRanges() []deadRange {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	isCovered := func(dead deadRange) bool { return dead.minCheckpoint <= c.checkpointed }
+
+	var covered []deadRange
+	for _, dead := range c.dead {
+		if isCovered(dead) {
+			covered = append(covered, dead)
+		}
+	}
+	c.dead = slices.DeleteFunc(c.dead, isCovered)
+	return covered
+}
+
+// punchReplaced frees the disk space of bad blocks after a repair has appended good copies to the same log. It does
+// nothing for an open container, whose space is freed when it closes.
 func (c *container) punchReplaced(ctx context.Context) error {
 	if err := c.lockAppend(ctx); err != nil {
 		return err
 	}
 	defer c.unlockAppend()
+
 	c.mu.RLock()
-	mayPunch := c.state.isClosed() && c.state.isWritable()
-	hasWork := mayPunch && len(c.dead) > 0
+	state := c.state
+	hasDeadRanges := len(c.dead) > 0
 	c.mu.RUnlock()
-	if !hasWork {
+	if !state.isClosed() || !hasDeadRanges {
 		return nil
 	}
-	// Holes are allowed only in what a checkpoint covers. The next start would take any other for an interrupted write.
+	if state.isStopped() { // the log was removed or replaced, or the datanode is shutting down
+		return nil
+	}
+
+	// Write a checkpoint first. Crash recovery scans everything written since the last checkpoint, and would mistake a
+	// hole there for a torn write.
 	if err := c.checkpoint(ctx, dnpb.ContainerState_CLOSED); err != nil {
 		return err
 	}

@@ -57,11 +57,13 @@ func readQuarantine(d *disk, id LogID) (map[uint64]int64, error) {
 	return since, nil
 }
 
-// loadQuarantine reads the .quar file. If the file is damaged, its blocks count as live again, until a repair puts them
-// in quarantine or the scrub finds their damage.
+// loadQuarantine restores the list of quarantined blocks from the .quar file at startup. These blocks are kept on the
+// disk, but do not count as live.
 func (c *container) loadQuarantine() error {
-	since, err := readQuarantine(c.disk, c.name)
+	timeByBlock, err := readQuarantine(c.disk, c.name)
 	if isDamage(err) {
+		// It is safe to go on without the list. A repair will quarantine the blocks again, or the scrubber will find
+		// their damage.
 		c.opt.Log.Warn().Err(err).Uint64("container", c.id).
 			Msg("quarantine file is unreadable, its blocks count as live again")
 		return nil
@@ -69,43 +71,53 @@ func (c *container) loadQuarantine() error {
 	if err != nil {
 		return err
 	}
-	if err := c.pinRows(slices.Collect(maps.Keys(since))...); err != nil {
+
+	// The index needs the rows of these blocks in memory, to subtract them from its totals.
+	blockIDs := slices.Collect(maps.Keys(timeByBlock))
+	if err := c.pinRows(blockIDs...); err != nil {
 		return err
 	}
-	c.index.quarantine(since)
+	c.index.quarantine(timeByBlock)
 	return nil
 }
 
-// setQuarantine durably sets which blocks do not count as live, and since when.
-func (c *container) setQuarantine(ctx context.Context, since map[uint64]int64) error {
+// setQuarantine replaces the list of quarantined blocks, which are kept but do not count as live. timeByBlock maps the
+// id of each block to the Unix time at which its quarantine began.
+func (c *container) setQuarantine(ctx context.Context, timeByBlock map[uint64]int64) error {
 	if err := c.lockAppend(ctx); err != nil {
 		return err
 	}
 	defer c.unlockAppend()
+
 	c.mu.RLock()
-	same := maps.Equal(c.index.quarantined, since)
+	isUnchanged := maps.Equal(c.index.quarantined, timeByBlock)
 	c.mu.RUnlock()
-	if same {
+	if isUnchanged {
 		return nil
 	}
-	// The index needs the rows of these blocks in memory, to take them out of its totals.
-	if err := c.pinRows(slices.Collect(maps.Keys(since))...); err != nil {
+
+	// The index needs the rows of these blocks in memory, to subtract them from its totals.
+	blockIDs := slices.Collect(maps.Keys(timeByBlock))
+	if err := c.pinRows(blockIDs...); err != nil {
 		return err
 	}
-	if !c.isNewLog() { // a new log gets the file when it is complete
-		if err := writeQuarantine(c.disk, c.name, since); err != nil {
-			return c.readError(err)
+
+	// Save the list, unless a repair or a compaction is still building this log. In that case finishLog saves it.
+	if !c.isNewLog() {
+		if err := writeQuarantine(c.disk, c.name, timeByBlock); err != nil {
+			return c.readError(err) // a failed write gets the same error code as a failed read
 		}
 	}
+
 	c.mu.Lock()
-	c.index.quarantine(since)
+	c.index.quarantine(timeByBlock)
 	c.mu.Unlock()
 	c.reportSoon()
 	return nil
 }
 
-// quarantine returns the blocks in quarantine, and when they were put there.
-func (c *container) quarantine() map[uint64]int64 {
+// quarantinedBlocks returns the blocks in quarantine, and when they were put there.
+func (c *container) quarantinedBlocks() map[uint64]int64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if c.index.quarantined == nil {
@@ -117,13 +129,13 @@ func (c *container) quarantine() map[uint64]int64 {
 // KeepQuarantine sets whether blocks stay in quarantine when their time is over.
 func (s *Set) KeepQuarantine(keep bool) { s.keepQuarantine.Store(keep) }
 
-// expireQuarantine deletes the blocks that have been in quarantine for Options.Quarantine. It need not ask om again. A
-// block enters the quarantine only if one linearizable response has said that om does not know it, and that its
-// container is fenced (datanode.TestReconcileInPlace). The fence means that no object can ever claim such a block
-// (state.TestAFencedContainerTakesNoNewBlocks).
+// expireQuarantine deletes the blocks of c that have been in quarantine for at least Options.Quarantine.
+//
+// There is no need to ask om first. Before a block was quarantined, om confirmed that no object uses it, and that no
+// object ever can. DESIGN.md has the details.
 func (s *Set) expireQuarantine(ctx context.Context, c *container, now time.Time) error {
-	c.mu.RLock()
 	var expired []uint64
+	c.mu.RLock()
 	isWritable := c.state.isWritable()
 	for local, since := range c.index.quarantined {
 		if now.Sub(time.Unix(since, 0)) >= s.opt.Quarantine {
@@ -131,13 +143,17 @@ func (s *Set) expireQuarantine(ctx context.Context, c *container, now time.Time)
 		}
 	}
 	c.mu.RUnlock()
-	mayDelete := isWritable && !s.keepQuarantine.Load() // set while om has stopped all deletions
-	if len(expired) == 0 || !mayDelete {
+
+	if len(expired) == 0 || !isWritable {
 		return nil
 	}
+	if s.keepQuarantine.Load() { // om has stopped all deletions
+		return nil
+	}
+
 	slices.Sort(expired)
 	s.opt.Log.Info().Uint64("container", c.id).Int("blocks", len(expired)).
 		Msg("removing blocks whose quarantine has expired")
-	// The .quar file is not rewritten, because a start ignores the deleted blocks in it.
+	// The quarantine file can stay as it is, because deleted blocks are ignored when it is loaded.
 	return s.deleteIn(ctx, c.name, expired)
 }

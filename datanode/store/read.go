@@ -49,85 +49,106 @@ const (
 	withoutWaiting = false
 )
 
-// read reads from the current log of the container, and begins again if that log is replaced meanwhile.
+// read makes one attempt at a request on behalf of Read. The first attempt has mayWait false, and fails with
+// errMustWait unless it can be served from memory. Read then makes a second attempt, with mayWait and a time limit.
 func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWait bool) (Response, error) {
+	isFirstAttempt := !mayWait
 	for {
 		c, err := s.findResponding(logFor(req))
 		if err != nil {
 			return Response{}, err
 		}
-		switch {
-		case req.GetThrottled(): // a check of the store, which pauses for clients by itself
-		case !req.GetBackground(): // a client, for which background work will pause
-			c.noteClient()
-		// A background read pauses for clients. It does so on its first try (the one without mayWait), because the
-		// second try has a time limit, under which the pause would look like a disk that hangs.
-		case !mayWait:
-			c.prefetchRun(ctx, req)
-			if err := c.disk.yieldToClients(ctx); err != nil {
-				return Response{}, err
-			}
+		if err := c.prioritizeClients(ctx, req, isFirstAttempt); err != nil {
+			return Response{}, err
 		}
-		r, err := c.read(ctx, req, mem, mayWait)
-		if !errors.Is(err, errReplaced) {
-			return r, err
+		response, err := c.read(ctx, req, mem, mayWait)
+		if errors.Is(err, errReplaced) {
+			continue // a repair or a compaction has replaced the log, so read from the new one
 		}
+		return response, err
 	}
 }
 
-// read answers a request from the page cache if it can, and otherwise from the disk. Only a cached read uses the
-// caller's memory mem, because a read from a hanging disk may go on after the call has returned. Without mayWait, read
-// returns errMustWait instead of waiting for the disk or for a buffer.
-func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWait bool) (Response, error) {
-	r, err := c.lookupForRead(ctx, req, mayWait)
+// prioritizeClients is called before a read, to give clients priority over background work on the same disk. A client's
+// read marks the disk as in use. A background read of such a disk pauses until it is the turn of background work.
+func (c *container) prioritizeClients(ctx context.Context, req *dnpb.ReadRequest, isFirstAttempt bool) error {
+	if req.GetThrottled() {
+		return nil // the sender is a check of the store, which makes its own pauses
+	}
+	if !req.GetBackground() {
+		c.noteClient()
+		return nil
+	}
+
+	// The second attempt at a read has a time limit, under which a pause would look like a hanging disk.
+	if !isFirstAttempt {
+		return nil
+	}
+	c.prefetchRun(ctx, req) // read ahead, so that the clients do not cost us a seek for every chunk
+	return c.disk.yieldToClients(ctx)
+}
+
+// read answers a read request, from the page cache if possible and otherwise from the disk. callerMem is optional
+// memory for the payload. If mayWait is false, read returns errMustWait wherever it might otherwise block.
+func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, callerMem []byte, mayWait bool) (Response, error) {
+	block, err := c.lookupForRead(ctx, req, mayWait)
 	if err != nil {
 		return Response{}, err
 	}
-	from, to, err := alignRange(req.GetOffset(), req.GetLength(), uint64(r.length))
+	from, to, err := alignRange(req.GetOffset(), req.GetLength(), uint64(block.length))
 	if err != nil {
 		return Response{}, err
 	}
-	n := int(to - from)
-	if len(mem) < n && !mayWait {
+	size := int(to - from)
+
+	// Use the caller's memory if it is large enough. Otherwise we need a buffer from the pool, which can block.
+	if len(callerMem) < size && !mayWait {
 		return Response{}, errMustWait
 	}
-	buf, err := c.disk.buffers.orMemory(ctx, mem, n)
+	buf, err := c.disk.buffers.wrapOrGet(ctx, callerMem, size)
 	if err != nil {
 		return Response{}, err
 	}
-	m, err := c.readBlock(cached{c.file}, r, from, buf.bytes[:n])
+
+	manifest, err := c.readBlock(pageCacheOnly{c.file}, block, from, buf.bytes[:size])
 	if err == vfs.ErrNotCached {
+		// A read from a hanging disk can outlive this call, so it must not write to the caller's memory.
+		// readFromDisk takes a buffer of its own.
 		buf.release()
 		if !mayWait {
 			return Response{}, errMustWait
 		}
-		buf, m, err = c.readFromDisk(ctx, req, r, from, n)
+		buf, manifest, err = c.readFromDisk(ctx, req, block, from, size)
 	}
 	if err != nil {
-		buf.release()
+		buf.release() // safe on a nil buffer
 		return Response{}, err
 	}
-	response := newResponse(req, m, from, to, buf)
+
+	response := newResponse(req, manifest, from, to, buf)
 	// A caller that throttles itself needs to know whether there are clients to pause for.
 	response.DiskHasClients = req.GetThrottled() && c.disk.hasClients()
 	return response, nil
 }
 
-// lookupForRead returns the row of the requested block. A page of the index waits for the disk like any other read.
+// lookupForRead returns the index row of the requested block. If the row is not in memory and mayWait is false, it
+// returns errMustWait.
 func (c *container) lookupForRead(ctx context.Context, req *dnpb.ReadRequest, mayWait bool) (row, error) {
-	r, err := c.lookup(req.GetBlock().GetLocal(), fromMemory)
-	if err != vfs.ErrNotCached {
-		return r, err
+	local := req.GetBlock().GetLocal()
+	if block, err := c.lookup(local, fromMemory); err != vfs.ErrNotCached {
+		return block, err
 	}
 	if !mayWait {
 		return row{}, errMustWait
 	}
+
+	// We have to read a page of the index file, so we queue for the disk like any other reader.
 	grant, err := c.disk.awaitRead(ctx, req, pageBytes)
 	if err != nil {
 		return row{}, err
 	}
 	defer grant.Release()
-	return c.awaitLookup(ctx, req.GetBlock().GetLocal())
+	return c.awaitLookup(ctx, local)
 }
 
 // newResponse returns the response to req, with the bytes from..to of the block m in buf.
@@ -139,10 +160,10 @@ func newResponse(req *dnpb.ReadRequest, m format.Manifest, from, to uint64, buf 
 	return Response{ReadResponse: resp, Payload: buf.bytes[:to-from], Release: buf.release}
 }
 
-// cached is a file of which only the bytes in the page cache can be read.
-type cached struct{ vfs.File }
+// pageCacheOnly is a file of which only the bytes in the page cache can be read.
+type pageCacheOnly struct{ vfs.File }
 
-func (f cached) ReadAt(p []byte, off int64) (int, error) { return f.ReadCached(p, off) }
+func (f pageCacheOnly) ReadAt(p []byte, off int64) (int, error) { return f.ReadCached(p, off) }
 
 // readFromDisk returns n bytes of the block from offset from on.
 func (c *container) readFromDisk(ctx context.Context, req *dnpb.ReadRequest, r row, from uint64,
@@ -194,7 +215,7 @@ func (c *container) readBlock(file io.ReaderAt, r row, from uint64, buf []byte) 
 
 // sourceOf returns from where the reader of a file may take pages of the index.
 func sourceOf(file io.ReaderAt) source {
-	if _, isCached := file.(cached); isCached {
+	if _, isCached := file.(pageCacheOnly); isCached {
 		return fromMemory
 	}
 	return fromDisk

@@ -63,8 +63,8 @@ func (b *buffer) release() {
 	}
 }
 
-// orMemory is like get, but returns the caller's memory if that holds n bytes.
-func (b *buffers) orMemory(ctx context.Context, mem []byte, n int) (*buffer, error) {
+// wrapOrGet is like get, but returns the caller's memory if that holds n bytes.
+func (b *buffers) wrapOrGet(ctx context.Context, mem []byte, n int) (*buffer, error) {
 	if len(mem) >= n {
 		return &buffer{bytes: mem}, nil
 	}

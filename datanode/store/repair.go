@@ -32,8 +32,10 @@ type Repair struct {
 func (s *Set) Repair(ctx context.Context, id LogID, throttle func(context.Context, int) error) (*Repair, error) {
 	old, err := s.find(id)
 	if err != nil {
-		// If the log was not found, it is created. Any other error is passed on.
-		return s.repairMissing(ctx, id, err, throttle)
+		if ozerr.CodeOf(err) == ozerr.ContainerNotFound {
+			return s.repairMissing(ctx, id, throttle)
+		}
+		return nil, err
 	}
 	r, err := s.beginRepair(ctx, old, throttle)
 	if err != nil || old.healthy() {
@@ -47,91 +49,106 @@ func (s *Set) Repair(ctx context.Context, id LogID, throttle func(context.Contex
 	return r, nil
 }
 
-// RepairDamagedInPlace is like Repair for an unhealthy log, but builds no new log. The log stays unhealthy. The result
-// is nil if there is no such log.
+// RepairDamagedInPlace starts a repair that appends good copies of blocks to a damaged log, for when the log cannot be
+// replaced. The blocks become readable again, but the file keeps its damage, and so is still reported as unhealthy.
+//
+// It returns nil, nil if there is no damaged log that could be repaired in this way.
 func (s *Set) RepairDamagedInPlace(ctx context.Context, id LogID,
 	throttle func(context.Context, int) error) (*Repair, error) {
 	old, err := s.find(id)
-	isDamaged := err == nil && !old.healthy()
-	if isDamaged && old.disk.isolationErr() == nil {
-		return s.beginRepair(ctx, old, throttle)
+	if err != nil {
+		return nil, nil // the log does not exist, or the Set is closed
 	}
-	return nil, nil
+	if old.healthy() {
+		return nil, nil
+	}
+	if old.disk.isolationErr() != nil {
+		return nil, nil // the disk has failed, and takes no more writes
+	}
+	return s.beginRepair(ctx, old, throttle)
 }
 
-// beginRepair locks old against other repairs and compactions. The returned Repair appends to old itself, unless the
-// caller gives it a new log.
+// beginRepair starts the repair of an existing container, and locks out other repairs and compactions until it ends.
+// The repair writes to old itself, unless the caller then points Repair.to at a replacement.
 func (s *Set) beginRepair(ctx context.Context, old *container,
 	throttle func(context.Context, int) error) (*Repair, error) {
 	if err := old.tryLockRebuild(); err != nil {
 		return nil, err
 	}
-	r := &Repair{s: s, old: old, to: old, throttle: throttle, quarantine: old.quarantine()}
-	// Blocks that bad sectors have hidden from the index may be readable by now.
+	repair := &Repair{s: s, old: old, to: old, throttle: throttle, quarantine: old.quarantinedBlocks()}
+
+	// The index has one row for each block, but bad sectors may have cost it some rows. Try to get them back. If that
+	// fails, the repair goes on in the knowledge that the index may be incomplete.
 	if err := old.recoverRows(ctx); err != nil {
 		s.opt.Log.Warn().Err(err).Uint64("container", old.id).Msg("repairing a log that could not be read again")
-		r.mayLackRows = true
+		repair.mayLackRows = true
 	}
-	return r, nil
+	return repair, nil
 }
 
-// startReplacement creates the new log for an unhealthy one. On the same disk, the new log may borrow from the reserve
-// about as much as the old log will give back.
+// startReplacement picks a disk, and creates on it the empty log that will replace the unhealthy log old.
+//
+// If both logs are on the same disk, the replacement may borrow from the disk's reserved space, because removing the
+// old log will give the space back.
 func (s *Set) startReplacement(ctx context.Context, old *container) (*container, error) {
 	old.mu.RLock()
 	oldSize := max(old.allocated, old.liveSize())
-	writable := old.state.isWritable()
+	oldIsWritable := old.state.isWritable()
 	old.mu.RUnlock()
-	d, err := s.pickDisk()
+
+	target, err := s.pickDisk()
 	if errors.Is(err, ozerr.DiskFull) && old.disk.isolationErr() == nil {
-		d = old.disk // all disks are full, but the reserve of this one may hold the copy
+		target = old.disk // all disks are full, but this one still works, and here we can borrow
 	} else if err != nil {
 		return nil, err
 	}
-	if d != old.disk {
-		return s.startRewrite(ctx, old.name, s.nextBorn(old), d)
-	}
-	// An unwritable log could not record its deletions, so the check would overestimate the size of its copy.
-	if writable {
+	isSameDisk := target == old.disk
+
+	// Fail early if the copy would not fit even with the reserve. We cannot tell for an unwritable log: it could not
+	// record deletions, so its copy may be smaller than its index suggests.
+	if isSameDisk && oldIsWritable {
 		if err := old.checkSpaceForRewrite(); err != nil {
 			return nil, err
 		}
 	}
-	to, err := s.startRewrite(ctx, old.name, s.nextBorn(old), d)
+
+	replacement, err := s.startRewrite(ctx, old.name, s.birthTimeAfter(old), target)
 	if err != nil {
 		return nil, err
 	}
-	to.borrowLimit = oldSize + copyStep
-	return to, nil
+	if isSameDisk {
+		const margin = copyStep // one chunk of the copy
+		replacement.borrowLimit = oldSize + margin
+	}
+	return replacement, nil
 }
 
-// repairMissing handles findErr, the failure to find a log. If the log does not exist, it starts a repair that creates
-// the log. Any other error is returned as it is.
-func (s *Set) repairMissing(ctx context.Context, id LogID, findErr error,
-	throttle func(context.Context, int) error) (*Repair, error) {
-	if ozerr.CodeOf(findErr) != ozerr.ContainerNotFound {
-		return nil, findErr
-	}
-	release, err := s.lockID(ctx, id.Container)
+// repairMissing starts a repair that creates a replica or shard which this datanode does not have.
+func (s *Set) repairMissing(ctx context.Context, id LogID, throttle func(context.Context, int) error) (*Repair, error) {
+	unlockID, err := s.lockID(ctx, id.Container)
 	if err != nil {
 		return nil, err
 	}
-	defer release()
-	if other, _ := s.findOrBuilding(id); other != nil {
+	defer unlockID()
+	if other, _ := s.findOrBuilding(id); other != nil { // a write or another repair got here first
 		return nil, errBusy(id.Container)
 	}
-	d, err := s.pickDisk()
+
+	target, err := s.pickDisk()
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.startRewrite(ctx, id, s.nextBorn(nil), d)
+	// There is no old log, but we build the new one just as in a rewrite: hidden from clients until it is complete.
+	birthTime := uint64(s.opt.Now().UnixMilli())
+	newLog, err := s.startRewrite(ctx, id, birthTime, target)
 	if err != nil {
 		return nil, err
 	}
+
 	s.mu.Lock()
-	s.building[id] = c
+	s.building[id] = newLog
 	s.mu.Unlock()
-	return &Repair{s: s, to: c, throttle: throttle, quarantine: map[uint64]int64{}}, nil
+	return &Repair{s: s, to: newLog, throttle: throttle, quarantine: map[uint64]int64{}}, nil
 }
 
 func errBusy(id uint64) error {
@@ -157,7 +174,7 @@ func (r *Repair) WritesNewLog() bool { return r.old != r.to }
 // MayDoWithoutIndex reports whether a new log is built even if the index of the old log cannot be read.
 func (r *Repair) MayDoWithoutIndex() bool {
 	replacesLog := r.old != nil && r.WritesNewLog()
-	return replacesLog && r.old.mayLeaveWithoutIndex(r.to.disk)
+	return replacesLog && r.old.isReplaceableWithoutIndex(r.to.disk)
 }
 
 // MayLackRows reports whether the old log may have blocks that Blocks omits, because the log could not be read again.
@@ -172,9 +189,9 @@ func (c *container) leavesFailedDisk(target *disk) bool {
 	return c.disk != target && c.disk.isolationErr() != nil
 }
 
-// mayLeaveWithoutIndex reports whether waiting for the index is useless for a new log on the disk target: the start
-// could not read this log, or the new log leaves an isolated disk.
-func (c *container) mayLeaveWithoutIndex(target *disk) bool {
+// isReplaceableWithoutIndex reports whether waiting for the index is useless for a new log on the disk target: the
+// start could not read this log, or the new log leaves an isolated disk.
+func (c *container) isReplaceableWithoutIndex(target *disk) bool {
 	return c.isUnread() || c.leavesFailedDisk(target)
 }
 
@@ -194,19 +211,22 @@ func (r *Repair) Blocks(ctx context.Context, after, last uint64) (map[uint64]Blo
 	return out, err
 }
 
-// Verify reads a block of the current replica and checks every byte. If the damage includes the header of the
-// log, the replica becomes unhealthy, because the next start might not find blocks that are repaired in place.
+// Verify reads the block with the id local from the old log, the one under repair, and checks every byte. It returns
+// ChecksumMismatch if the block is damaged.
 func (r *Repair) Verify(ctx context.Context, local uint64) error {
-	x, err := r.old.awaitLookup(ctx, local)
+	block, err := r.old.awaitLookup(ctx, local)
 	if err != nil {
 		return err
 	}
 	return r.old.disk.do(ctx, func() error {
-		buf := make([]byte, min(copyStep, x.length))
-		err := r.old.verify(ctx, x, buf, func(_ uint64, p []byte) error { return r.throttle(ctx, len(p)) })
+		buf := make([]byte, min(copyStep, block.length))
+		throttleChunk := func(_ uint64, chunk []byte) error { return r.throttle(ctx, len(chunk)) }
+		err := r.old.verify(ctx, block, buf, throttleChunk)
 		if errors.Is(err, ozerr.ChecksumMismatch) {
-			if damage := r.old.checkHeader(); errors.Is(damage, format.ErrInvalid) {
-				r.old.markDamaged(damage)
+			// The damage may extend to the header of the file. Appending a good copy of the block is not enough then,
+			// because the log might be unreadable after a restart. Marking the log as damaged gets it replaced.
+			if headerErr := r.old.checkHeader(); errors.Is(headerErr, format.ErrInvalid) {
+				r.old.markDamaged(headerErr)
 			}
 		}
 		return err
@@ -215,35 +235,40 @@ func (r *Repair) Verify(ctx context.Context, local uint64) error {
 
 // Keep copies a block of the current replica to the new log, if all its bytes are good.
 func (r *Repair) Keep(ctx context.Context, local uint64) error {
-	return r.keep(ctx, local, r.old.readVerified)
+	return r.copyToNewLog(ctx, local, r.old.readVerified)
 }
 
-// KeepDamaged copies a block to the new log as it is, with its good and its bad units. A repair in place has nothing to
-// copy, and only checks that the block's manifest, which locates the units, is readable. The error is ChecksumMismatch
-// if the units cannot be located.
+// KeepDamaged preserves a block that cannot be repaired, so that its intact parts stay readable. It returns
+// ChecksumMismatch if the block's bytes cannot even be located in the old log.
 func (r *Repair) KeepDamaged(ctx context.Context, local uint64) error {
 	if r.WritesNewLog() {
-		return r.keep(ctx, local, r.old.readRemains)
+		readUnverified := r.old.readRemains
+		return r.copyToNewLog(ctx, local, readUnverified)
 	}
-	x, err := r.old.awaitLookup(ctx, local)
+
+	// The old log stays, so there is nothing to copy. Just confirm that readers can still locate the bytes, for which
+	// they need the block's manifest.
+	block, err := r.old.awaitLookup(ctx, local)
 	if err != nil {
 		return err
 	}
 	return r.old.disk.do(ctx, func() error {
-		if _, err := r.old.rememberedManifest(r.old.file, x); err != nil {
+		if _, err := r.old.rememberedManifest(r.old.file, block); err != nil {
 			return r.old.readError(err)
 		}
 		return nil
 	})
 }
 
-func (r *Repair) keep(ctx context.Context, local uint64, read unitReader) error {
+// copyToNewLog looks up the block with the id local in the old log, and copies it to the new log. read fetches the
+// bytes from the old log, with or without verifying them.
+func (r *Repair) copyToNewLog(ctx context.Context, local uint64, read unitReader) error {
 	failpoint.Hit("dn/reconcile-mid")
-	x, err := r.old.awaitLookup(ctx, local)
+	block, err := r.old.awaitLookup(ctx, local)
 	if err != nil {
 		return err
 	}
-	return r.to.disk.do(ctx, func() error { return r.to.copyBlock(ctx, r.old, x, read, r.throttle) })
+	return r.to.disk.do(ctx, func() error { return r.to.copyBlock(ctx, r.old, block, read, r.throttle) })
 }
 
 // Put stores a block from another datanode, in place of the current one. read returns n
@@ -264,16 +289,20 @@ func (r *Repair) PutPiece(ctx context.Context, local, length uint64, read func(n
 	})
 }
 
-// remainsTime is the time of quarantine that marks the remains of a block. It is so far ahead that they never expire.
-const remainsTime = 1 << 40
+// remainsTimestamp is the time of quarantine that marks the remains of a block. It is so far ahead that they never
+// expire.
+const remainsTimestamp = 1 << 40
 
-// PutRemains stores in a new log what is left of a damaged block or piece. read returns the bytes, and the checksums to
-// store for their units. The remains can be read, but stay in quarantine, so om never takes them for a good copy.
+// PutRemains stores what could be salvaged of a damaged block in the new log. read returns n bytes of the block from
+// the offset off, together with the checksums to store for them.
 func (r *Repair) PutRemains(ctx context.Context, local, length uint64,
 	read func(off uint64, n int) ([]byte, []uint32, error)) error {
+	// Quarantine the block: it stays readable, but om never counts it as a good copy. The map holds the time at which
+	// each quarantine began. remainsTimestamp lies in the far future, so this quarantine never expires.
 	r.mu.Lock()
-	r.quarantine[local] = remainsTime
+	r.quarantine[local] = remainsTimestamp
 	r.mu.Unlock()
+
 	return r.to.disk.do(ctx, func() error {
 		return r.to.importBlock(ctx, Block{Local: local, Length: length}, crcUnknown, read)
 	})
@@ -283,7 +312,7 @@ func (r *Repair) PutRemains(ctx context.Context, local, length uint64,
 func (r *Repair) HasRemains(local uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.quarantine[local] == remainsTime
+	return r.quarantine[local] == remainsTimestamp
 }
 
 // Delete deletes blocks permanently.
@@ -298,7 +327,7 @@ func (r *Repair) Delete(ctx context.Context, locals []uint64) error {
 func (r *Repair) Quarantine(local uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if since, was := r.quarantine[local]; !was || since == remainsTime {
+	if since, was := r.quarantine[local]; !was || since == remainsTimestamp {
 		r.quarantine[local] = r.s.opt.Now().Unix()
 	}
 }
@@ -315,29 +344,33 @@ func (r *Repair) Finish(ctx context.Context) error {
 	return r.to.disk.do(ctx, func() error { return r.finish(ctx) })
 }
 
-// finish makes the repair durable. Then a new log takes the place of the old one, or a log that was repaired in place
-// frees the bytes of its replaced blocks.
+// finish puts the repair into effect and ends it. If the changes cannot be applied, it aborts the repair.
 func (r *Repair) finish(ctx context.Context) error {
-	if err := r.to.syncTo(ctx, r.to.logEnd()); err != nil {
-		return r.abortWith(err)
-	}
-	if err := r.to.setQuarantine(ctx, r.quarantine); err != nil {
-		return r.abortWith(err)
-	}
-	if r.WritesNewLog() {
-		if err := r.s.install(ctx, r.to, r.old); err != nil {
-			return r.abortWith(err)
-		}
-	} else if err := r.to.punchReplaced(ctx); err != nil {
-		return r.abortWith(err)
+	if err := r.applyChanges(ctx); err != nil {
+		r.Abort()
+		return err
 	}
 	r.release()
+
+	// The repair may have deleted the last block, and a closed container without blocks is not kept.
 	return r.s.removeIfEmpty(ctx, r.to)
 }
 
-func (r *Repair) abortWith(err error) error {
-	r.Abort()
-	return err
+// applyChanges makes the work of the repair durable, and visible to clients.
+func (r *Repair) applyChanges(ctx context.Context) error {
+	if err := r.to.syncTo(ctx, r.to.logEnd()); err != nil {
+		return err
+	}
+	// So far, the repair has changed only its own copy of the list of quarantined blocks.
+	if err := r.to.setQuarantine(ctx, r.quarantine); err != nil {
+		return err
+	}
+
+	if r.WritesNewLog() {
+		return r.s.install(ctx, r.to, r.old)
+	}
+	// The good copies were appended to the old log, so the space of the bad ones can be freed.
+	return r.to.punchReplaced(ctx)
 }
 
 // Abort ends the repair without Finish. Changes made in place remain; a new log is removed. On a disk that
@@ -357,11 +390,15 @@ func (r *Repair) Abort() {
 	r.release()
 }
 
-// release lets the next repair or compaction begin.
+// release gives up what the repair holds, so that the next repair or compaction can begin.
 func (r *Repair) release() {
-	if r.WritesNewLog() && r.to.borrowLimit > 0 {
+	// While the old and the new log shared a disk, the new log could borrow from the disk's reserved space. Only one of
+	// the two remains now, so the loan is over.
+	mayHaveBorrowed := r.WritesNewLog() && r.to.borrowLimit > 0
+	if mayHaveBorrowed {
 		r.to.disk.borrowed.Store(0)
 	}
+
 	if r.old != nil {
 		r.old.unlockRebuild()
 	}

@@ -7,20 +7,24 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// Reports describes the replicas and shards that have changed since an earlier call. now is a counter of changes, which
-// the caller passes as since next time; 0 asks for all logs. full reports that out has all logs. That is also the case
-// after a removal, which shows only by the absence of the log.
-func (s *Set) Reports(since uint64) (out []*dnpb.ContainerReport, now uint64, full bool) {
-	now = s.clock.Load() // read first, so that concurrent changes are reported again
+// Reports describes the containers that have changed since an earlier call, for a heartbeat. since and now are values
+// of a change counter: pass 0 in the first call, and afterwards the now of the previous call.
+//
+// If isFull is true, the result lists every container, whether it has changed or not.
+func (s *Set) Reports(since uint64) (reports []*dnpb.ContainerReport, now uint64, isFull bool) {
+	now = s.clock.Load() // read first, so that the next call includes any concurrent change
+
+	// The only way to report a removed container is to leave it out of a full list.
 	s.mu.RLock()
-	full = since == 0 || s.removedAt > since
+	isFull = since == 0 || s.removedAt > since
 	s.mu.RUnlock()
+
 	for _, c := range s.containers() {
-		if full || c.changed.Load() > since {
-			out = append(out, c.report())
+		if isFull || c.changed.Load() > since {
+			reports = append(reports, c.report())
 		}
 	}
-	return out, now, full
+	return reports, now, isFull
 }
 
 // report describes the container for a heartbeat.
@@ -47,8 +51,11 @@ func (c *container) reportSoon() {
 	c.opt.OnChange()
 }
 
-// measureSize updates the space that the log uses on the disk. An error changes nothing,
-// because the value is only reported.
+// measureSize updates c.allocated, the space that the log takes on the disk. After an error it keeps the old value,
+// which is good enough for reports.
+//
+// Call it promptly after freeing space. If the free space of a disk changes and the sizes of the logs do not, om
+// concludes that another program uses the disk. om does not evict history for a disk that another program has filled.
 func (c *container) measureSize() {
 	end := c.logEnd()
 	n, err := c.file.Allocated()

@@ -14,47 +14,51 @@ import (
 // a replica. The new log is named ID.new, which a start removes, and gets its final name by
 // one rename when everything in it is durable. So a power loss never leaves half of it.
 
-// startRewrite creates a new log for container id on d. Clients do not find the returned
-// container until install.
-// born is the time of creation in Unix milliseconds, by which a start tells the later of two logs.
-func (s *Set) startRewrite(ctx context.Context, id LogID, born uint64, d *disk) (*container, error) {
-	h := id.header()
-	h.State = uint32(dnpb.ContainerState_CLOSED)
-	h.Born = born
-	var c *container
+// startRewrite creates an empty log on the disk d, for a repair or a compaction to fill. Clients cannot see the log
+// until it is passed to install.
+//
+// birthTime is the creation time in Unix milliseconds. If the datanode finds two logs of a container after a restart,
+// their birth times show which is newer.
+func (s *Set) startRewrite(ctx context.Context, id LogID, birthTime uint64, d *disk) (*container, error) {
+	header := id.header()
+	header.Born = birthTime
+	// The log holds only copies of existing blocks. It is closed to clients' writes from the beginning.
+	header.State = uint32(dnpb.ContainerState_CLOSED)
+
+	var newLog *container
 	err := d.do(ctx, func() (err error) {
-		if c, err = s.createLog(d, ".new", h); err == nil {
-			c.state.role = roleBuilding // needs no lock, because nobody else knows c yet
+		newLog, err = s.createLog(d, ".new", header)
+		if err != nil {
+			return err
 		}
-		return err
+		newLog.state.role = roleBuilding // needs no lock, because the log is not shared yet
+		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	return c, nil
+	return newLog, nil
 }
 
-// nextBorn returns a time of birth later than that of old, which may be nil.
-func (s *Set) nextBorn(old *container) uint64 {
-	born := uint64(s.opt.Now().UnixMilli())
-	if old != nil {
-		born = max(born, old.born+1)
-	}
-	return born
+// birthTimeAfter returns the creation time, in Unix milliseconds, to store in the log that replaces old. The result is
+// later than old's creation time even if the clock has gone back.
+func (s *Set) birthTimeAfter(old *container) uint64 {
+	now := uint64(s.opt.Now().UnixMilli())
+	return max(now, old.born+1)
 }
 
 // discardRewrite removes a new log that will not be used.
 func (s *Set) discardRewrite(c *container) error {
 	c.appendLock <- struct{}{} // free soon: a new log has no clients
 	defer c.unlockAppend()
-	s.retire(c, ozerr.New(ozerr.ContainerNotFound, "the new log of container %d was discarded", c.id))
+	s.stopAndClose(c, ozerr.New(ozerr.ContainerNotFound, "the new log of container %d was discarded", c.id))
 	return removeFiles(c.disk, c.name, ".new")
 }
 
-// retire stops a container that clients no longer find. Its file is closed in the
+// stopAndClose stops a container that clients no longer find. Its file is closed in the
 // background, because the disk may hang; only Close waits for that. The caller holds
 // appendLock.
-func (s *Set) retire(c *container, cause error) {
+func (s *Set) stopAndClose(c *container, cause error) {
 	c.stopWrites(cause)
 	c.disk.start(func() {
 		c.loops.Wait()
@@ -64,75 +68,101 @@ func (s *Set) retire(c *container, cause error) {
 	})
 }
 
-// install replaces old, which is nil if there was no replica, with the new log c. It first
-// copies the deletions that old received in the meantime. On failure old is unchanged, and
-// the caller discards c. The exception is an error after the rename: either log may be on
-// the disk then, and c replaces old as an unhealthy container.
-func (s *Set) install(ctx context.Context, c, old *container) error {
-	release, err := s.lockID(ctx, c.id)
+// install completes newLog, which a repair or a compaction has built, and puts it into service instead of old. old is
+// nil if there was no replica.
+//
+// After an error, old is normally unchanged, and the caller must discard newLog. But once swapLogs has renamed the
+// file, newLog stays installed despite an error, as an unhealthy container.
+func (s *Set) install(ctx context.Context, newLog, old *container) error {
+	// Keep the container from being removed, and both logs from changing, until the swap is over.
+	unlockID, err := s.lockID(ctx, newLog.id)
 	if err != nil {
 		return err
 	}
-	defer release()
+	defer unlockID()
 	if old != nil {
 		if err := old.lockAppend(ctx); err != nil {
 			return err
 		}
 		defer old.unlockAppend()
 	}
-	if err := c.lockAppend(ctx); err != nil {
+	if err := newLog.lockAppend(ctx); err != nil {
 		return err
 	}
-	defer c.unlockAppend()
-	if err := s.checkCurrent(c, old); err != nil {
+	defer newLog.unlockAppend()
+
+	if err := s.checkCurrent(newLog, old); err != nil {
 		return err
 	}
-	if err := s.finishLog(ctx, c, old); err != nil {
+	if err := s.finishLog(ctx, newLog, old); err != nil {
 		return err
 	}
+	return s.swapLogs(ctx, newLog, old)
+}
+
+// swapLogs gives the file of newLog its final name, and switches over to it from old, which may be nil. The caller has
+// locked the container's id, and holds appendLock of both logs.
+func (s *Set) swapLogs(ctx context.Context, newLog, old *container) error {
 	if old != nil {
-		// While the old log is retiring, the loss of its file is not taken for the work of another program.
+		// Announce that the old file is about to disappear, so that isFileGone does not raise a false alarm.
 		old.transition(eventBeginRetire)
-		defer old.transition(eventAbortRetire) // has an effect only if the rename fails
+		// Withdraw the announcement if the rename fails. Otherwise old is stopped by then, and ignores the event.
+		defer old.transition(eventAbortRetire)
 	}
+
 	failpoint.Hit("dn/before-swap")
-	if err := c.disk.FS.Rename(fileName(c.disk, c.name, ".new"), fileName(c.disk, c.name, ".log")); err != nil {
-		return ozerr.Wrap(diskCode(err), err, "naming the new log of container %d", c.id)
+	temporaryName := fileName(newLog.disk, newLog.name, ".new")
+	finalName := fileName(newLog.disk, newLog.name, ".log")
+	if err := newLog.disk.FS.Rename(temporaryName, finalName); err != nil {
+		return ozerr.Wrap(diskCode(err), err, "naming the new log of container %d", newLog.id)
 	}
-	c.transition(eventInstall)
-	// There is no way back now. removeReplaced also makes the rename durable, and its error is handled below.
-	err = s.removeReplaced(c, old)
-	s.register(c)
-	if old != nil { // before the checkpoint replaces the file from which old reads its index
-		s.retire(old, errReplaced)
-	}
-	// If the rename is not durable, a power loss may bring the old log back. So c must not acknowledge any deletion.
-	if err != nil {
-		err = c.fail(err)
-	} else {
-		failpoint.Hit("dn/after-swap")
-		if cerr := c.checkpoint(ctx, dnpb.ContainerState_CLOSED); cerr != nil {
-			s.opt.Log.Warn().Err(cerr).Uint64("container", c.id).Msg("new log without a checkpoint")
-		}
-		c.punchDead() // the blocks that were deleted during the rewrite
-	}
-	c.measureSize()
-	c.reportSoon()
+	newLog.transition(eventInstall)
+
+	// newLog is the replica from here on, so om must hear of it even after an error.
+	err := s.switchToLog(ctx, newLog, old)
+	newLog.measureSize()
+	newLog.reportSoon()
 	return err
 }
 
-// checkCurrent returns an error if the container was removed or replaced since the rewrite
-// began.
-// c is the new log, and old the log that it is to replace, or nil.
-func (s *Set) checkCurrent(c, old *container) error {
+// switchToLog directs all requests to newLog, whose file has just been renamed to its final name, and disposes of old,
+// which may be nil. The rename cannot be undone, so the switch happens even if there is an error.
+func (s *Set) switchToLog(ctx context.Context, newLog, old *container) error {
+	diskErr := s.removeReplaced(newLog, old) // also makes the rename durable
+	s.register(newLog)
+	if old != nil {
+		s.stopAndClose(old, errReplaced)
+	}
+	if diskErr != nil {
+		// A power loss might still bring the old log back, and undo any deletion that newLog has acknowledged. So
+		// newLog must refuse all writes.
+		return newLog.fail(diskErr)
+	}
+
+	failpoint.Hit("dn/after-swap")
+	// The checkpoint overwrites the index file of old, which is why old was stopped first. A failure is harmless,
+	// because the index can be rebuilt from the log.
+	if err := newLog.checkpoint(ctx, dnpb.ContainerState_CLOSED); err != nil {
+		s.opt.Log.Warn().Err(err).Uint64("container", newLog.id).Msg("new log without a checkpoint")
+	}
+	newLog.punchDead() // frees the blocks that were deleted after they had been copied
+	return nil
+}
+
+// checkCurrent returns an error if the container was removed or replaced while newLog was being built. old is the log
+// that was in service when the building began, or nil if there was none.
+func (s *Set) checkCurrent(newLog, old *container) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	wasCanceled := old == nil && s.building[c.name] != c // by DeleteContainer
-	switch {
-	case s.closed:
+	if s.closed {
 		return errStopping
-	case s.byID[c.name] != old || wasCanceled:
-		return ozerr.New(ozerr.ContainerNotFound, "container %d was removed or replaced", c.id)
+	}
+
+	inService := s.byID[newLog.name]
+	// Without an old log, a removal leaves no trace in s.byID. DeleteContainer takes newLog out of s.building instead.
+	removedWhileBuilding := old == nil && s.building[newLog.name] != newLog
+	if inService != old || removedWhileBuilding {
+		return ozerr.New(ozerr.ContainerNotFound, "container %d was removed or replaced", newLog.id)
 	}
 	return nil
 }
@@ -154,8 +184,8 @@ func (s *Set) finishLog(ctx context.Context, c, old *container) error {
 	return c.syncAll(ctx)
 }
 
-// copyDeletions records in the new log c the deletions that old knows, so that no late write or repair can bring those
-// blocks back. The caller holds appendLock of both.
+// copyDeletions repeats the deletions of the log old in its replacement c, so that no late write or repair can bring
+// the deleted blocks back. The caller holds appendLock of both logs.
 //
 // Invariant: a compaction forgets a deleted block only if nothing can store the block again.
 func (c *container) copyDeletions(ctx context.Context, old *container) error {
@@ -163,33 +193,47 @@ func (c *container) copyDeletions(ctx context.Context, old *container) error {
 	if err != nil {
 		return err
 	}
-	// Once om has fenced the container, nothing can store a deleted block again: the new log is closed to writes, and
-	// repairs copy only what om lists. So only blocks that were copied to c before their deletion need a record.
+
+	// A container is fenced once om accepts no more blocks for it. Repairs then copy only blocks that om lists, and c
+	// is closed to clients, so a deleted block cannot return. We need to delete only the blocks that c really has.
 	if c.fenced.Load() {
-		deletions = slices.DeleteFunc(deletions, func(r row) bool { return c.isGone(r.local) })
+		isAbsentFromNewLog := func(deletion row) bool { return c.isGone(deletion.local) }
+		deletions = slices.DeleteFunc(deletions, isAbsentFromNewLog)
 	}
-	copiedInVain, err := c.deleteLocked(localsOf(deletions)) // returns no rows if it fails
+	alreadyCopied, err := c.recordDeletions(localsOf(deletions))
+	if err != nil {
+		return err
+	}
+
+	// Some blocks were deleted only after they had been copied to c. Their disk space is freed later, once a checkpoint
+	// covers everything written so far.
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// The bytes of the blocks that were copied in vain are punched later.
-	for _, r := range copiedInVain {
-		c.dead = append(c.dead, deadRange{row: r, until: c.end})
+	for _, block := range alreadyCopied {
+		c.dead = append(c.dead, deadRange{row: block, minCheckpoint: c.end})
 	}
-	return err
+	return nil
 }
 
-// deletedRows returns the rows of the deleted blocks, for a new log on the disk target.
+// deletedRows returns the index rows of c's deleted blocks, so that they can be carried over to a log that replaces c.
+// target is the disk of that replacement.
 func (c *container) deletedRows(ctx context.Context, target *disk) ([]row, error) {
-	rows, err := c.selectRows(ctx, 0, math.MaxUint64, math.MaxInt, row.deleted)
-	isIndexUnreadable := err != nil && ctx.Err() == nil
-	if !isIndexUnreadable || !c.mayLeaveWithoutIndex(target) {
-		return rows, err
+	const noLimit = math.MaxInt
+	rows, err := c.selectRows(ctx, 0, math.MaxUint64, noLimit, row.deleted)
+	if err == nil {
+		return rows, nil
 	}
-	// The start could not read this log, or its disk has failed. It must be replaceable without its index, so the rows
-	// in memory have to do. They include all deletions since the failure.
+	if ctx.Err() != nil || !c.isReplaceableWithoutIndex(target) {
+		return nil, err
+	}
+
+	// The part of the index that is on the disk is unreadable, and retrying would not help: the log could not be loaded
+	// at startup, or we are moving it off a failed disk. Make do with the part in memory, which includes all deletions
+	// since the failure.
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return slices.DeleteFunc(slices.Clone(c.index.rows), row.exists), nil
+	inMemory := slices.Clone(c.index.rows)
+	return slices.DeleteFunc(inMemory, row.exists), nil
 }
 
 // removeReplaced cleans up after c has replaced old, which may be nil. It removes the files that would mislead the next

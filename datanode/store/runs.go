@@ -19,39 +19,56 @@ const runBytes = 8 << 20
 // Invariant: pending.run follows pending.pieces, and is empty before a commit or a truncation is looked at. Its bytes
 // count as used space of the disk, so that they find space. Only the holder of appendLock uses it.
 
-// joinsRun reports whether a chunk of the block p should wait in memory. The waiting chunks of a block (its run) are
-// later appended together. Otherwise concurrent blocks would alternate in the log, and their readers would have to
-// seek.
-func (c *container) joinsRun(p *pending, in *incoming) bool {
-	runLength := len(in.data)
-	// A commit must reach the disk now, and the memory for the runs of a disk is limited.
-	if in.commit || c.disk.inRuns.Load()+int64(runLength) > c.disk.runMemory {
-		return false
+// joinsRun reports whether the chunk of a write should be buffered in memory instead of being appended to the log now.
+//
+// When several blocks are written at once, their chunks would alternate in the log, and readers would have to seek. So
+// we collect consecutive chunks of each block, called a run, and append them together.
+func (c *container) joinsRun(block *pending, in *incoming) bool {
+	if in.commit {
+		return false // a commit must reach the disk now
 	}
-	for _, r := range p.run {
-		runLength += len(r.payload)
+	chunkSize := int64(len(in.data))
+	if c.disk.inRuns.Load()+chunkSize > c.disk.runMemory {
+		return false // the memory for runs is used up
 	}
+	if !c.isWritingOtherBlock(block) {
+		return false // the chunks will be adjacent in the log anyway
+	}
+
+	runSize := chunkSize
+	for _, buffered := range block.run {
+		runSize += int64(len(buffered.payload))
+	}
+	// The window is how many bytes the disk syncs in about a second. A longer run would tie up a slow disk.
+	return runSize < min(runBytes, c.disk.window.Load())
+}
+
+// isWritingOtherBlock reports whether the container has an uncommitted block besides the given one.
+func (c *container) isWritingOtherBlock(block *pending) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	// Without another unfinished block, the chunks follow each other in the log anyway.
 	for _, other := range c.pending {
-		if other != p && other.commit == nil {
-			// The window is what the disk syncs in about a second. A longer run would block a slow disk.
-			return int64(runLength) < min(runBytes, c.disk.window.Load())
+		if other != block && other.commit == nil {
+			return true
 		}
 	}
 	return false
 }
 
-// copyForRun returns a copy of r for a run.
-func (d *disk) copyForRun(r record) *record {
-	held, ok := d.spareRecords.Get().(*record)
-	if !ok || cap(held.payload) >= 2*len(r.payload) { // the whole capacity counts as used
-		held = new(record)
+// copyForRun copies a record and its payload, so that the record can stay buffered after its request has returned. (A
+// run is the buffered records of one block.) The memory counts against the disk's budget for runs until freeRun.
+func (d *disk) copyForRun(original record) *record {
+	// Reuse a record from the pool, unless its buffer is far too large. The budget is charged for the capacity of the
+	// buffer, so a small payload in a large buffer would waste it.
+	clone, ok := d.spareRecords.Get().(*record)
+	if !ok || cap(clone.payload) >= 2*len(original.payload) {
+		clone = new(record)
 	}
-	*held = record{r.Record, append(held.payload[:0], r.payload...)}
-	d.inRuns.Add(int64(cap(held.payload)))
-	return held
+
+	clone.Record = original.Record
+	clone.payload = append(clone.payload[:0], original.payload...)
+	d.inRuns.Add(int64(cap(clone.payload)))
+	return clone
 }
 
 // writeRun appends the chunks of a block that wait in memory (its run) to the log, and frees them one by one.
@@ -77,43 +94,56 @@ func (c *container) freeRun(p *pending, n int) {
 	p.run = slices.Delete(p.run, 0, n)
 }
 
-// rangesOf returns the ranges of the log that hold the bytes [from, from+runBytes) of the block with these pieces.
-// Pieces that are less than a unit apart in the log are joined, so chunks that were appended together give one range.
-func rangesOf(pieces []format.Piece, from int64) (ranges []format.Piece) {
-	end := int64(0) // of the piece, in the block
-	for _, p := range pieces {
-		start := end
-		end += int64(p.Length)
-		if end <= from || start >= from+runBytes {
-			continue
+// rangesToPrefetch translates a section of a block into ranges of the log file. The section begins at byte sectionStart
+// of the block, and is runBytes long. pieces are the file ranges that make up the whole block, in the block's order.
+func rangesToPrefetch(pieces []format.Piece, sectionStart int64) (ranges []format.Piece) {
+	sectionEnd := sectionStart + runBytes
+	startInBlock := int64(0)
+	for _, piece := range pieces {
+		endInBlock := startInBlock + int64(piece.Length)
+		overlapsSection := startInBlock < sectionEnd && endInBlock > sectionStart
+		if overlapsSection {
+			ranges = appendOrExtend(ranges, piece)
 		}
-		if n := len(ranges); n > 0 {
-			last := &ranges[n-1]
-			gap := p.Off - (last.Off + int64(last.Length))
-			if p.Off > last.Off && gap < format.Unit {
-				last.Length = uint32(p.Off-last.Off) + p.Length
-				continue
-			}
-		}
-		ranges = append(ranges, p)
+		startInBlock = endInBlock
 	}
 	return ranges
+}
+
+// appendOrExtend adds next to a list of file ranges. If only a small gap, such as a record header, separates next from
+// the last range, it extends the last range to cover both.
+func appendOrExtend(ranges []format.Piece, next format.Piece) []format.Piece {
+	const gapLimit = format.Unit
+	if len(ranges) > 0 {
+		last := &ranges[len(ranges)-1]
+		gap := next.Off - (last.Off + int64(last.Length))
+		if next.Off > last.Off && gap < gapLimit {
+			last.Length = uint32(next.Off-last.Off) + next.Length
+			return ranges
+		}
+	}
+	return append(ranges, next)
 }
 
 // longTurn is the time after which a copy lets the next one begin, because its source is slow or has clients.
 const longTurn = 100 * time.Millisecond
 
-// takeTurn waits until no other large block is being copied to the disk. A copy takes a turn for each runBytes, so that
-// neither this disk nor its source has to seek within them.
-func (d *disk) takeTurn(ctx context.Context) (end func()) {
-	// No turn is taken if runs are switched off, or if ctx has ended.
-	if d.runMemory == 0 || d.copyTurn.LockContext(ctx) != nil {
+// takeTurn waits until it is the caller's turn to copy a part of a large block to this disk. The turn lasts until the
+// caller calls endTurn, but no longer than longTurn.
+//
+// Without turns, concurrent copies would interleave their chunks, and both the source and this disk would keep seeking.
+func (d *disk) takeTurn(ctx context.Context) (endTurn func()) {
+	if d.runMemory == 0 { // this setting turns off all efforts to keep the chunks of a block together
 		return func() {}
 	}
+	if d.copyTurn.LockContext(ctx) != nil { // ctx has ended, which the caller will notice by itself
+		return func() {}
+	}
+
 	unlock := sync.OnceFunc(d.copyTurn.Unlock)
-	late := time.AfterFunc(longTurn, unlock) // a copy with a slow source must not hold up the others
+	timeout := time.AfterFunc(longTurn, unlock) // a copy with a slow source must not hold up the others
 	return func() {
-		late.Stop()
+		timeout.Stop()
 		unlock()
 	}
 }

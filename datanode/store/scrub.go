@@ -209,100 +209,129 @@ func (x *Scrubber) save() error {
 	return vfs.WriteFile(x.disk.FS, path.Join(x.disk.Dir, scrubFile), b)
 }
 
-// verifyContainer verifies the blocks that were committed behind the offset after, and then the container's files.
-// It skips a container that is removed or replaced in the meantime: a new log was verified when it was written.
+// verifyContainer verifies the blocks of a container, and then its file header and checkpoint. verifiedUpTo is the log
+// offset at which an interrupted pass has stopped, or 0.
 //
-// Invariant: a block counts as verified only if walk has found all its records intact, or verifyBlock has judged it.
-func (x *Scrubber) verifyContainer(ctx context.Context, c *container, after int64) error {
-	rows, err := c.selectRows(ctx, 0, math.MaxUint64, math.MaxInt, func(r row) bool { return r.off() > after })
-	if isFileClosed(err) {
+// A log that is removed or replaced in the meantime is skipped. Its replacement was verified while it was written.
+func (x *Scrubber) verifyContainer(ctx context.Context, c *container, verifiedUpTo int64) error {
+	isUnverified := func(block row) bool { return block.off() > verifiedUpTo }
+	blocks, err := c.selectRows(ctx, 0, math.MaxUint64, math.MaxInt, isUnverified)
+	switch {
+	case isFileClosed(err): // removed or replaced
 		return nil
-	} else if errors.Is(err, ozerr.DiskFailed) && x.disk.hangErr() == nil {
+	case errors.Is(err, ozerr.DiskFailed) && x.disk.hangErr() == nil:
 		c.markDamaged(err) // only this index is unreadable, so the pass goes on with the next container
 		return nil
-	} else if err != nil {
+	case err != nil:
 		return err
 	}
-	// In file order, so that the log is read only once.
-	slices.SortFunc(rows, func(a, b row) int { return cmp.Compare(a.location, b.location) })
+	// Sort the blocks into file order, so that one sequential walk through the log covers them all.
+	slices.SortFunc(blocks, func(a, b row) int { return cmp.Compare(a.location, b.location) })
+
 	c.mu.RLock()
-	durable := c.durable
+	durableEnd := c.durable
 	c.mu.RUnlock()
-	_ = c.file.DropCache(0, durable) // verify what is on the disk, not in memory; a hint
-	// The walk reads all records in order, and stops at the one that has committed r. It only raises suspicions.
-	// verifyBlock then reads the block again through the index, and decides.
-	w := &walk{x: x, c: c, after: after, off: format.FileHeaderSize, suspect: map[uint64]bool{}}
-	for _, r := range rows {
-		failpoint.Hit("dn/scrub-mid")
-		if err := w.advanceThrough(ctx, r.off()); err != nil {
-			return err
-		}
-		isSuspect := w.broken || w.suspect[r.local]
-		recordMatchesRow := w.record.Local == r.local && w.record.BlockCRC == r.crc
-		if isSuspect || !recordMatchesRow {
-			if gone, err := x.verifyBlock(ctx, c, r); err != nil || gone {
-				return err
-			}
-		}
-		if err := x.advance(c, r); err != nil {
-			return err
-		}
-	}
-	// The records behind the last block, such as deletions, must be readable too.
-	if err := w.advanceThrough(ctx, durable-1); err != nil {
+	// We want to verify the disk, not the page cache. Dropping the cache is best effort.
+	_ = c.file.DropCache(0, durableEnd)
+
+	logWalk := x.newWalk(c, verifiedUpTo)
+	if logIsGone, err := x.verifyBlocks(ctx, logWalk, blocks); err != nil || logIsGone {
 		return err
 	}
-	_ = c.file.DropCache(0, durable) // no client needs these pages; a hint
-	return x.verifyFiles(ctx, c, w.broken)
+	// The records that follow the last block, such as deletions, must be readable too.
+	if err := logWalk.advanceThrough(ctx, durableEnd-1); err != nil {
+		return err
+	}
+
+	_ = c.file.DropCache(0, durableEnd) // no client needs the pages that we have just read
+	return x.verifyFiles(ctx, c, logWalk.broken)
 }
 
-// advance moves the position behind a block, and saves it from time to time.
-func (x *Scrubber) advance(c *container, r row) error {
-	x.update(func(st *ScrubState) {
-		st.Container = c.id
-		st.Shard = c.name.Shard
-		st.Offset = r.off()
-		st.Bytes += uint64(r.length)
+// verifyBlocks verifies the given blocks, which must be in file order, while logWalk reads their log sequentially. It
+// stops with logIsGone if the log is removed or replaced in the meantime.
+//
+// Invariant: a block counts as verified only if the walk has found all its records intact, or verifyBlock has judged
+// it.
+func (x *Scrubber) verifyBlocks(ctx context.Context, logWalk *walk, blocks []row) (logIsGone bool, err error) {
+	for _, block := range blocks {
+		failpoint.Hit("dn/scrub-mid")
+		// block.off() is the offset of the block's last record, so the walk passes all of the block's bytes.
+		if err := logWalk.advanceThrough(ctx, block.off()); err != nil {
+			return false, err
+		}
+
+		// A bad record does not prove that the block is bad, because a repair may have replaced that record.
+		// verifyBlock decides, by reading the block through the index.
+		if !logWalk.foundIntact(block) {
+			if logIsGone, err := x.verifyBlock(ctx, logWalk.c, block); err != nil || logIsGone {
+				return logIsGone, err
+			}
+		}
+
+		if err := x.recordProgress(logWalk.c, block); err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// recordProgress notes that a block has been verified. From time to time it saves the progress to the disk, so that the
+// pass can resume after a restart.
+func (x *Scrubber) recordProgress(c *container, block row) error {
+	x.update(func(state *ScrubState) {
+		state.Container = c.id
+		state.Shard = c.name.Shard
+		state.Offset = block.off() // a resumed pass verifies only blocks with a greater offset
+		state.Bytes += uint64(block.length)
 	})
-	x.unsaved += uint64(r.length)
+
+	x.unsaved += uint64(block.length)
 	if x.unsaved >= scrubSaveStep || time.Since(x.saved) > scrubSaveTime {
 		return x.save()
 	}
 	return nil
 }
 
-// verifyBlock verifies one block. It reads a bad one again before it reports it.
-// gone reports that the whole log was removed or replaced.
-func (x *Scrubber) verifyBlock(ctx context.Context, c *container, r row) (gone bool, err error) {
-	// The throttle is charged once in advance, which covers a short last step, and then for each full step.
-	if err := x.throttle(ctx, int(min(copyStep, r.length))); err != nil {
+// verifyBlock reads a block and checks its checksums. A block that fails twice in a row is reported as bad, which is
+// not an error. logIsGone means that the whole log was removed or replaced in the meantime.
+func (x *Scrubber) verifyBlock(ctx context.Context, c *container, block row) (logIsGone bool, err error) {
+	// Wait for the throttle before reading the first chunk. throttleNextChunk does so for the later chunks.
+	if err := x.throttle(ctx, int(min(copyStep, block.length))); err != nil {
 		return false, err
 	}
-	for isSecondRead := false; ; isSecondRead = true {
-		err := c.verify(ctx, r, x.buf, func(_ uint64, p []byte) error {
-			if len(p) < copyStep {
-				return nil // throttled above
-			}
-			return x.throttle(ctx, len(p))
-		})
+	throttleNextChunk := func(_ uint64, justRead []byte) error {
+		if len(justRead) < copyStep {
+			return nil // a short chunk is the last one
+		}
+		return x.throttle(ctx, len(justRead))
+	}
+
+	const attempts = 2
+	var readErr error
+	for range attempts {
+		readErr = c.verify(ctx, block, x.buf, throttleNextChunk)
 		// A failed read shows damage only if the index still points to the same bytes.
-		current, lookupErr := c.lookup(r.local, fromDisk)
-		isBad := errors.Is(err, ozerr.ChecksumMismatch) || errors.Is(err, ozerr.DiskFailed)
+		current, lookupErr := c.lookup(block.local, fromDisk)
+		wasDeleted := errors.Is(lookupErr, ozerr.BlockNotFound)
+		wasRepaired := lookupErr == nil && current != block
+		suggestsDamage := errors.Is(readErr, ozerr.ChecksumMismatch) || errors.Is(readErr, ozerr.DiskFailed)
+
 		switch {
-		case err == nil:
+		case readErr == nil:
 			return false, nil
-		case isFileClosed(err), isFileClosed(lookupErr):
+		case isFileClosed(readErr) || isFileClosed(lookupErr):
 			return true, nil
-		case ctx.Err() != nil, !isBad:
-			return false, err // says nothing about the block
-		case errors.Is(lookupErr, ozerr.BlockNotFound), lookupErr == nil && current != r:
-			return false, nil // deleted or repaired in the meantime
-		case isSecondRead:
-			c.opt.reportBadBlock(c.id, r.local, err)
-			x.update(func(st *ScrubState) { st.Bad++ })
+		case ctx.Err() != nil || !suggestsDamage:
+			return false, readErr
+		case wasDeleted || wasRepaired:
 			return false, nil
 		}
 	}
+
+	// Every attempt has failed, and nothing but damage explains that.
+	c.opt.reportBadBlock(c.id, block.local, readErr)
+	x.update(func(state *ScrubState) { state.Bad++ })
+	return false, nil
 }
 
 // verifyFiles checks that the next start could read a closed container. It reads the log's header, and repairs a

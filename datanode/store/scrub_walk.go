@@ -11,9 +11,9 @@ import (
 // walk reads a log for the scrubber in file order, so that the head of a hard disk does not jump, even if
 // blocks are interleaved. It only raises suspicions: a bad record may be one that a repair has replaced.
 type walk struct {
-	x     *Scrubber
-	c     *container
-	after int64 // blocks that were committed up to this offset are verified already
+	scrubber     *Scrubber
+	c            *container
+	verifiedUpTo int64 // blocks that were committed up to this offset are verified already
 
 	off     int64           // of the next record
 	record  format.Record   // the one that was read last
@@ -21,28 +21,57 @@ type walk struct {
 	broken  bool            // the record at off is unreadable, so the walk has ended
 }
 
-// advanceThrough advances the walk over the records that begin up to the offset end, and checks the payloads of live
-// blocks. Damage is no error: an unreadable record ends the walk with w.broken, and a bad payload puts its block in
-// w.suspect.
-func (w *walk) advanceThrough(ctx context.Context, end int64) (err error) {
-	for ; !w.broken && w.off <= end; w.off = w.record.End(w.off) {
+// newWalk returns a walk that begins at the first record of c's log. It skips the payloads of blocks that were
+// committed at or before the offset verifiedUpTo.
+func (x *Scrubber) newWalk(c *container, verifiedUpTo int64) *walk {
+	return &walk{scrubber: x, c: c, verifiedUpTo: verifiedUpTo, off: format.FileHeaderSize, suspect: map[uint64]bool{}}
+}
+
+// advanceThrough reads and checks the next records of the log, up to and including the record at the offset last.
+//
+// Damage is not returned as an error. An unreadable record sets w.broken, which ends the walk for good. A block whose
+// payload cannot be verified is added to w.suspect.
+func (w *walk) advanceThrough(ctx context.Context, last int64) (err error) {
+	for !w.broken && w.off <= last {
 		if err := cmp.Or(ctx.Err(), w.c.disk.yieldToClients(ctx)); err != nil {
 			return err
 		}
 		if w.record, err = format.ReadRecord(w.c.file, w.c.salt, w.off); err != nil {
 			w.broken = true
-			break
+			return nil
 		}
-		r, known, err := w.c.rowOf(w.record.Local, fromDisk)
-		if err != nil {
-			w.suspect[w.record.Local] = true
-		} else if known && r.off() > w.after { // neither deleted (offset 0), nor verified earlier in this pass
-			if err := w.checkPayload(ctx); err != nil {
-				return err
-			}
+		if err := w.checkPayloadIfNeeded(ctx); err != nil {
+			return err
 		}
+		w.off = w.record.End(w.off)
 	}
 	return nil
+}
+
+// checkPayloadIfNeeded checks the payload of the record that was just read, provided that it belongs to a live block
+// which this pass has not verified yet.
+func (w *walk) checkPayloadIfNeeded(ctx context.Context) error {
+	block, isInIndex, err := w.c.rowOf(w.record.Local, fromDisk) // may have to read the index file
+	if err != nil {
+		// We cannot tell whether the payload matters. As a suspect, the block is verified separately later.
+		w.suspect[w.record.Local] = true
+		return nil
+	}
+
+	isLive := isInIndex && !block.deleted()
+	if !isLive || block.off() <= w.verifiedUpTo {
+		return nil
+	}
+	return w.checkPayload(ctx)
+}
+
+// foundIntact reports whether the walk has found all records of a block intact. Call it right after advancing through
+// the record that commits the block, because it also compares that record with the block's index row.
+func (w *walk) foundIntact(block row) bool {
+	if w.broken || w.suspect[block.local] {
+		return false
+	}
+	return w.record.Local == block.local && w.record.BlockCRC == block.crc
 }
 
 // checkPayload compares the payload of the last record with its checksum.
@@ -52,8 +81,8 @@ func (w *walk) checkPayload(ctx context.Context) error {
 	start := w.record.PayloadAt(w.off)
 	end := start + int64(w.record.PayloadLen)
 	for at := start; at < end; at += copyStep {
-		p := w.x.buf[:min(copyStep, end-at)]
-		if err := w.x.throttle(ctx, len(p)); err != nil {
+		p := w.scrubber.buf[:min(copyStep, end-at)]
+		if err := w.scrubber.throttle(ctx, len(p)); err != nil {
 			return err
 		}
 		if format.ReadFull(w.c.file, p, at) != nil {

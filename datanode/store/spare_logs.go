@@ -36,34 +36,42 @@ func (s *Set) demoteToSpare(worse, used *container) {
 		Str("spare", worse.disk.Dir).Msg("a container is on two disks, keeping one log as a spare")
 }
 
-// isBetterLog reports whether a is the better log: the healthy one, else an unread one, else the later one, else
-// the one with more blocks.
+// isBetterLog chooses between two logs of the same container that were found on different disks at startup. It reports
+// whether a should be used rather than b. The other log is kept as a spare.
 func isBetterLog(a, b *container) bool {
 	if aIsHealthy := a.healthy(); aIsHealthy != b.healthy() {
 		return aIsHealthy
 	}
-	// A log that the start could not read may be intact. It is preferred, because a repair takes care not to lose the
-	// blocks of the log in use, but does not look into a spare.
-	if a.isUnread() != b.isUnread() {
-		return a.isUnread()
+
+	// A log that merely failed to load may still be intact, so it beats a log that is known to be damaged. As a spare
+	// it could be lost, because a repair protects only the blocks of the log in use.
+	if aFailedToLoad := a.isUnread(); aFailedToLoad != b.isUnread() {
+		return aFailedToLoad
 	}
+
 	if a.born != b.born {
-		return a.born > b.born
+		return a.born > b.born // the newer log
 	}
 	return a.index.blocks > b.index.blocks
 }
 
-// moveToSpare sets aside the unused log of a container that is on two disks: it renames the log to ID.aside, and
-// removes its other files.
+// moveToSpare sets aside c, the unused log of a container that was found on two disks. It renames the log to ID.aside,
+// and removes the files that accompany it.
 func (s *Set) moveToSpare(c *container) error {
-	if c.isUnread() { // this start could not read it, and the next one may find it to be the better log
+	if c.isUnread() {
+		// The log failed to load, but may be intact. Leave it alone: after a restart it may prove to be the better one.
 		return nil
 	}
+
+	// Remember to look for a spare on this disk, whether that ends up being this log or an earlier one.
 	s.addSpare(c.name, c.disk)
-	if f, err := c.disk.FS.Open(fileName(c.disk, c.name, ".aside")); err == nil {
-		return f.Close() // an earlier spare must not be overwritten
+
+	spareName := fileName(c.disk, c.name, ".aside")
+	if earlierSpare, err := c.disk.FS.Open(spareName); err == nil {
+		// Renaming would destroy the earlier spare, so this log stays unused under its present name.
+		return earlierSpare.Close()
 	}
-	if err := c.disk.FS.Rename(fileName(c.disk, c.name, ".log"), fileName(c.disk, c.name, ".aside")); err != nil {
+	if err := c.disk.FS.Rename(fileName(c.disk, c.name, ".log"), spareName); err != nil {
 		return err
 	}
 	return removeFiles(c.disk, c.name, replicaFiles...)
@@ -113,7 +121,10 @@ func (s *Set) RemoveSpares(id LogID) error {
 	return errors.Join(errs...)
 }
 
-// closeReappeared closes containers that were removed on one disk and came back with another.
+// closeReappeared begins to close every container for which startup has found both a log and a tombstone (s.gone).
+//
+// This happens if a container was closed or removed while the disk with its log was missing, and that disk is now back.
+// The log may still say that it is open, but the tombstone shows that the container must take no new blocks.
 func (s *Set) closeReappeared() {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -32,38 +32,49 @@ const (
 // that becomes slow.
 func syncStep(window int64) int64 { return min(max(window/4, 4<<20), 8<<20) }
 
-// nextWindow returns the new window after a sync of n bytes that took this long.
-func nextWindow(window, n int64, took time.Duration) int64 {
-	switch {
-	case took > longSync: // aim at half of longSync: after a sync of 2 s, the window shrinks to a quarter
-		return max(window/int64(2*took/longSync), minWindow)
-	case took < longSync/4 && n >= window/2: // a quick sync of few bytes says nothing about the disk
+// nextWindow adapts the window, the limit on a log's unsynced bytes, to the speed of the disk. The goal is that no sync
+// takes more than longSync. syncedBytes and took describe the latest sync.
+func nextWindow(window, syncedBytes int64, took time.Duration) int64 {
+	if took > longSync {
+		// Aim well below the limit. A sync that took four times the target shrinks the window to a quarter.
+		const target = longSync / 2
+		timesTooSlow := int64(took / target)
+		return max(window/timesTooSlow, minWindow)
+	}
+
+	// A quick sync shows that the disk is fast only if there was much to write.
+	wasQuick := took < longSync/4
+	wasLarge := syncedBytes >= window/2
+	if wasQuick && wasLarge {
 		return min(2*window, maxWindow)
 	}
 	return window
 }
 
-// syncTo returns when the log is durable up to off, and the blocks that are committed there can be read. One sync runs
-// at a time, for all callers whose records were written before it began. If ctx ends first, the outcome is unknown.
+// syncTo waits until the log is durable up to the offset off, and the blocks committed up to there are visible to
+// readers. The syncs run in a background loop, and concurrent callers share them. If ctx ends first, the bytes may or
+// may not become durable.
 func (c *container) syncTo(ctx context.Context, off int64) error {
 	for {
 		c.mu.Lock()
 		if c.durable >= off {
-			// The sync loop makes committed blocks visible. But it has missed the caller's block if the sync ended
-			// between the append of the commit and its entry in c.committing.
+			// The sync loop has usually published the caller's block already. But a writer first appends its commit,
+			// and only then queues it for publishing. A sync that ends between these two steps misses the block.
 			c.publish()
 			c.mu.Unlock()
 			return nil
 		}
 		if !c.state.isWritable() {
-			defer c.mu.Unlock()
-			return c.writeErr
+			err := c.writeErr
+			c.mu.Unlock()
+			return err
 		}
 		c.requestSync(off)
-		round := c.syncDone
+		syncDone := c.syncDone
 		c.mu.Unlock()
+
 		select {
-		case <-round:
+		case <-syncDone: // check again, because this sync may have begun before our bytes were written
 		case <-c.disk.hung:
 			return c.disk.hangErr()
 		case <-ctx.Done():
@@ -140,46 +151,66 @@ func (c *container) wakeSyncWaiters() {
 	c.syncDone = make(chan struct{})
 }
 
-// sync makes the log durable from offset from, including what is appended meanwhile, and returns up to where. All but
-// the last step bytes are first written out one step at a time. A single long sync would show no progress, so a slow
-// disk would seem to hang.
-func (c *container) sync(from, step int64) (target int64, err error) {
-	for ; ; from += step {
-		target = c.logEnd()
-		if target-from <= step {
-			return target, c.syncFile()
+// sync makes the log durable, and returns the offset up to which it has done so. from is where the unsynced bytes
+// begin.
+//
+// A large fsync shows no progress until it ends, so a slow disk would seem to hang. We therefore flush the bytes in
+// steps of stepSize, and call fsync only when at most one step is left.
+func (c *container) sync(from, stepSize int64) (durableEnd int64, err error) {
+	for off := from; ; off += stepSize {
+		end := c.logEnd() // grows while writers keep appending
+		if end-off <= stepSize {
+			return end, c.syncFile()
 		}
-		_ = c.file.Writeback(from+step, step) // starts the next step already, to keep the disk busy
-		if err := c.file.WriteOut(from, step); err != nil {
+
+		// Start the next step in the background, to keep the disk busy. Any error will show up in the fsync.
+		_ = c.file.Writeback(off+stepSize, stepSize)
+		// Flush the current step, and wait for it.
+		if err := c.file.WriteOut(off, stepSize); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// publish makes the blocks visible whose commit is durable, and returns how many. c.mu is
-// held.
-func (c *container) publish() (n int) {
-	for n < len(c.committing) && c.committing[n].end <= c.durable {
-		cm := c.committing[n]
-		c.committing[n] = nil
-		if cm.repair { // a copy, which may replace a bad block whose bytes are then dead
-			if old, replaced := c.index.replace(cm.row); replaced {
-				c.dead = append(c.dead, deadRange{row: old, until: cm.end})
-			}
-		} else if p := c.pending[cm.row.local]; p != nil && p.commit == cm { // otherwise it was deleted meanwhile
-			delete(c.pending, cm.row.local)
-			c.index.put(cm.row)
+// publish takes the commits that have become durable off the queue c.committing, and makes their blocks visible to
+// readers. It returns the number of these commits. The caller holds c.mu.
+func (c *container) publish() (count int) {
+	for i, queued := range c.committing {
+		if queued.end > c.durable {
+			break // the queue is in log order, so the rest is not durable either
 		}
-		n++
+		c.committing[i] = nil // for the garbage collector
+		c.addToIndex(queued)
+		count++
 	}
-	c.committing = c.committing[n:]
+
+	c.committing = c.committing[count:]
 	if len(c.committing) == 0 {
-		c.committing = nil // frees the array, which can have a slot for each block of a new log
+		c.committing = nil // frees the array, which can be large after a repair or a compaction
 	}
-	if n > 0 {
+	if count > 0 {
 		c.markForReport()
 	}
-	return n
+	return count
+}
+
+// addToIndex enters the block of a durable commit in the index, where readers find it. The caller holds c.mu.
+func (c *container) addToIndex(synced *commit) {
+	if synced.repair {
+		// A repair may have written this block to replace a damaged copy. The disk space of the damaged copy is freed
+		// later, once a checkpoint covers the new commit.
+		if damaged, replaced := c.index.replace(synced.row); replaced {
+			c.dead = append(c.dead, deadRange{row: damaged, minCheckpoint: synced.end})
+		}
+		return
+	}
+
+	block := c.pending[synced.row.local]
+	if block == nil || block.commit != synced {
+		return // the block was deleted while its commit was waiting for the sync
+	}
+	delete(c.pending, synced.row.local)
+	c.index.put(synced.row)
 }
 
 // waitForWindow waits if the log has as many unsynced bytes as the disk's window allows. That keeps each sync short.

@@ -20,7 +20,7 @@ func (c *container) fail(err error) error {
 	c.state.apply(eventFail)
 	c.mu.Unlock()
 	if first {
-		c.writeReason(noteFailed, err)
+		c.announceUnhealthy(noteFailed, err)
 	}
 	return err
 }
@@ -29,7 +29,7 @@ func (c *container) fail(err error) error {
 // read, and blocks can be deleted.
 func (c *container) markDamaged(err error) {
 	if c.transition(eventDamage) {
-		c.writeReason(noteSuspect, err)
+		c.announceUnhealthy(noteSuspect, err)
 	}
 }
 
@@ -39,19 +39,25 @@ const (
 	noteSuspect = "suspect: " // blocks can be deleted
 )
 
-// writeReason announces that the container is unhealthy because of err: in the server's log, in the next heartbeat, and
-// in the .bad file, which keeps it unhealthy after a restart. kind is noteFailed or noteSuspect. A failure to write the
-// file is only logged, because the disk may be broken.
-func (c *container) writeReason(kind string, err error) {
+// announceUnhealthy makes it known that the container has become unhealthy. It writes cause to the .bad file, which
+// keeps the container unhealthy after a restart, logs an error, and has om told. prefix is the first word of the file:
+// noteFailed or noteSuspect.
+func (c *container) announceUnhealthy(prefix string, cause error) {
 	if c.isNewLog() {
-		return // the file would be about the log that is being replaced
+		// c is the unfinished copy of a repair or a compaction. It shares its id with the original, so any announcement
+		// would be taken to be about the original.
+		return
 	}
-	var werr error
-	// A log that was moved away, or that this start could not read, gets no file: the next start may find it intact.
-	if !errors.Is(err, errDeleted) && !c.isUnread() {
-		werr = vfs.WriteFile(c.disk.FS, fileName(c.disk, c.name, ".bad"), []byte(kind+err.Error()+"\n"))
+
+	// A file that seems deleted may be moved back, and a file that failed to load may load next time. Neither gets a
+	// .bad file, so that a restart can find the container healthy.
+	mayBeIntact := errors.Is(cause, errDeleted) || c.isUnread()
+	var writeErr error // only logged, because the disk may well be broken
+	if !mayBeIntact {
+		writeErr = vfs.WriteFile(c.disk.FS, fileName(c.disk, c.name, ".bad"), []byte(prefix+cause.Error()+"\n"))
 	}
-	c.opt.Log.Error().Err(err).AnErr("note", werr).Uint64("container", c.id).Msg("container is unhealthy")
+
+	c.opt.Log.Error().Err(cause).AnErr("note", writeErr).Uint64("container", c.id).Msg("container is unhealthy")
 	c.reportSoon()
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
@@ -54,17 +55,17 @@ var errReplaced = ozerr.New(ozerr.Unavailable, "the container was rewritten")
 
 // incoming is a write request with a verified payload.
 type incoming struct {
-	local      uint64
-	offset     uint64
-	data       []byte
-	crc        uint32
-	sums       []uint32 // of data's units
-	commit     bool
-	truncate   bool
-	length     uint64 // of the block, with commit
-	blockCRC   uint32
-	waitsInRun bool // see joinsRun
-	heals      bool // the bytes replace damaged ones of the same log
+	local       uint64
+	offset      uint64
+	data        []byte
+	crc         uint32
+	sums        []uint32 // of data's units
+	commit      bool
+	truncate    bool
+	blockLength uint64 // set with commit
+	blockCRC    uint32
+	waitsInRun  bool // see joinsRun
+	heals       bool // the bytes replace damaged ones of the same log
 }
 
 // parseWrite checks everything in a request that does not depend on the container.
@@ -72,7 +73,7 @@ func parseWrite(req *dnpb.WriteRequest, data []byte) (*incoming, error) {
 	in := &incoming{
 		local: req.GetBlock().GetLocal(), offset: req.GetOffset(), data: data, crc: req.GetCrc32C(),
 		commit: req.GetCommit() || req.GetTruncate(), truncate: req.GetTruncate(),
-		length: req.GetBlockLength(), blockCRC: req.GetBlockCrc32C(),
+		blockLength: req.GetBlockLength(), blockCRC: req.GetBlockCrc32C(),
 	}
 	switch {
 	case req.GetBlock().GetContainer() == 0 || in.local == 0:
@@ -115,53 +116,64 @@ func (c *container) write(ctx context.Context, in *incoming) error {
 	return nil
 }
 
-// appendChunk checks the request against the state of the block and appends its bytes. It
-// returns up to where the caller must sync the log; 0 if there is nothing to wait for.
+// appendChunk applies a client's write request to its block, if the states of the block and the container allow that.
+// For a commit, syncEnd is the offset up to which the caller must sync the log before it acknowledges the request.
+// syncEnd is 0 if there is nothing to wait for.
 func (c *container) appendChunk(ctx context.Context, in *incoming) (syncEnd int64, err error) {
 	if err := c.lockAppend(ctx); err != nil {
 		return 0, err
 	}
 	defer c.unlockAppend()
+
 	c.mu.RLock()
-	old, known := c.index.get(in.local)
-	p := c.pending[in.local]
+	indexRow, isInIndex := c.index.get(in.local)
+	block := c.pending[in.local]
 	state := c.state
 	writeErr := c.writeErr
 	hasCheckpoint := c.index.stored != nil
 	c.mu.RUnlock()
-	// The block's row may be only in the checkpoint, as when a commit is repeated after the container has closed.
+
+	// index.get sees only the rows in memory. If there is a checkpoint file, we need the slower lookup that covers the
+	// file too. This matters when a client repeats its commit after the container has closed.
 	if hasCheckpoint {
-		if old, known, err = c.awaitRow(ctx, in.local); err != nil {
+		if indexRow, isInIndex, err = c.awaitRow(ctx, in.local); err != nil {
 			return 0, err
 		}
 	}
 
+	hasBegun := block != nil
 	switch {
-	case known: // committed or deleted; only a repetition of the same commit succeeds
-		return 0, in.compareCommitted(old)
-	case p != nil && p.commit != nil: // a repeated commit waits for the sync of the first one
-		return p.commit.end, in.compareCommitted(p.commit.row)
+	case isInIndex: // committed or deleted; only a repetition of the same commit succeeds
+		return 0, in.compareCommitted(indexRow)
+	case hasBegun && block.commit != nil: // a repeated commit waits for the sync of the first one
+		return block.commit.end, in.compareCommitted(block.commit.row)
 	case !state.isWritable():
 		return 0, writeErr
-	case !state.acceptsChunk(p != nil): // a closing container takes only blocks that have begun
+	case !state.acceptsChunk(hasBegun):
 		return 0, ozerr.New(ozerr.ContainerClosed, "container %d is %s", c.id, state.reported())
 	}
-	if p == nil {
-		p = &pending{local: in.local}
+	if !hasBegun {
+		block = &pending{local: in.local}
 	}
-	in.waitsInRun = c.joinsRun(p, in)
-	next, changed, err := c.appendBlock(ctx, p, in)
+
+	// Decide whether to buffer the chunk in memory, so that it reaches the log together with the block's next chunks.
+	in.waitsInRun = c.joinsRun(block, in)
+	updated, changed, err := c.appendBlock(ctx, block, in)
 	if err != nil || !changed {
 		return 0, err
 	}
-	next.touched = new(c.opt.Now())
-	return c.setPending(next), nil
+	c.setPending(updated, c.opt.Now())
+
+	if updated.commit == nil {
+		return 0, nil
+	}
+	return updated.commit.end, nil
 }
 
 // compareCommitted answers a request for a block that is already committed as r: a repeated
 // commit succeeds.
 func (in *incoming) compareCommitted(r row) error {
-	hasSameContent := in.length == uint64(r.length) && in.blockCRC == r.crc
+	hasSameContent := in.blockLength == uint64(r.length) && in.blockCRC == r.crc
 	switch {
 	case r.deleted():
 		return ozerr.New(ozerr.BlockNotFound, "block %d was deleted", in.local)
@@ -172,145 +184,218 @@ func (in *incoming) compareCommitted(r row) error {
 		r.crc)
 }
 
-// appendBlock adds the request's chunk to the unfinished block p, and commits the block if asked. It first waits if the
-// log has too many unsynced bytes. It returns the new state of the block; changed is false for a repeated chunk without
-// a commit. The caller holds appendLock.
-func (c *container) appendBlock(ctx context.Context, p *pending, in *incoming) (_ *pending, changed bool, err error) {
-	if err := c.waitForWindow(ctx); err != nil {
+// appendBlock applies a write request to an unfinished block. The request brings a chunk of data, commits the block, or
+// does both. appendBlock returns the new state of the block. changed is false if the request only repeats the previous
+// chunk. The caller holds appendLock.
+func (c *container) appendBlock(ctx context.Context, block *pending,
+	in *incoming) (updated *pending, changed bool, err error) {
+	if err := c.prepareAppend(ctx, block, in); err != nil {
 		return nil, false, err
 	}
-	// If this chunk goes to the log now, the earlier chunks that wait in memory (the run) must go first.
-	if !in.waitsInRun {
-		if err := c.writeRun(p); err != nil {
-			return nil, false, err
-		}
-	}
-	err = c.disk.takeSpace(int64(len(in.data))+format.RecordHeaderSize, c.workOf(p, in))
-	commitsOnFullDisk := len(in.data) == 0 && errors.Is(err, ozerr.DiskFull) // a begun block can still be committed
-	if err != nil && !commitsOnFullDisk {
-		return nil, false, err
-	}
-	// A truncation may bring new bytes for the end of the block. p then goes back to where these begin.
-	p, replaced := p.rewound(in)
-	addsNoBytes, err := p.checkNext(in)
+
+	// A commit may overwrite the end of the block. Cutting that end off first turns it into an ordinary append.
+	block, overwritten := block.rewound(in)
+	addsNoBytes, err := block.checkNext(in)
 	if err != nil {
 		return nil, false, err
 	}
-	next := p.withChunk(in, addsNoBytes)
-	var manifest format.Manifest
-	if in.commit {
-		if manifest, err = c.checkCommit(next, in); err != nil {
-			return nil, false, err
-		}
-	}
-	isFirstChunk := p.length == 0 && !addsNoBytes
-	commitsOwnBytes := in.commit && in.length == uint64(len(in.data))
-	whole := isFirstChunk && commitsOwnBytes // one record then holds the bytes and the commit
-	var recs []record
+	updated = block.withChunk(in, addsNoBytes)
+
 	switch {
-	case whole:
-		recs = append(recs, record{format.NewWhole(in.local, len(in.data), in.crc, in.sums), in.data})
-	case !addsNoBytes:
-		r := record{format.NewData(in.local, in.offset, len(in.data), in.crc, in.sums), in.data}
-		if in.waitsInRun {
-			next.run = append(next.run, c.disk.copyForRun(r))
-			return next, true, nil
-		}
-		recs = append(recs, r)
-		next.pieces = append(next.pieces, format.Piece{Off: c.nextPayloadOffset(r), Length: uint32(len(in.data))})
+	case in.commit:
+		err = c.commitBlock(updated, in, addsNoBytes, overwritten)
+	case addsNoBytes:
+		return block, false, nil
+	default:
+		err = c.storeChunk(updated, in)
 	}
-	if in.commit && !whole {
-		// The commit record lists the block's ranges in the log. What a truncation has cut off is punched later.
-		manifest.Pieces, next.excess = splitPieces(next.pieces, in.length)
-		next.excess = append(next.excess, replaced...)
-		recs = append(recs, record{Record: format.NewCommit(in.local, manifest)})
-	}
-	if len(recs) == 0 {
-		return p, false, nil
-	}
-	failpoint.Hit("dn/before-write")
-	offs, end, err := c.append(recs...)
 	if err != nil {
 		return nil, false, err
+	}
+	return updated, true, nil
+}
+
+// prepareAppend gets the log ready for a write request to the given block, and reserves disk space for the request.
+// The caller holds appendLock.
+func (c *container) prepareAppend(ctx context.Context, block *pending, in *incoming) error {
+	// Hold the writer back while the log has too many unsynced bytes.
+	if err := c.waitForWindow(ctx); err != nil {
+		return err
+	}
+
+	// Earlier chunks of the block (its run) may still be buffered in memory. Unless this chunk is buffered as well,
+	// they have to reach the log first.
+	if !in.waitsInRun {
+		if err := c.writeRun(block); err != nil {
+			return err
+		}
+	}
+
+	err := c.disk.takeSpace(int64(len(in.data))+format.RecordHeaderSize, c.workOf(block, in))
+	if len(in.data) == 0 && errors.Is(err, ozerr.DiskFull) {
+		return nil // the request only commits bytes that are stored already, which even a full disk allows
+	}
+	return err
+}
+
+// storeChunk stores the chunk of a request that does not commit its block. The caller holds appendLock.
+func (c *container) storeChunk(block *pending, in *incoming) error {
+	chunk := in.dataRecord()
+	if in.waitsInRun {
+		// Buffer the chunk in memory. writeRun will append it together with the block's next chunks.
+		block.run = append(block.run, c.disk.copyForRun(chunk))
+		return nil
+	}
+
+	block.pieces = append(block.pieces, c.nextPayloadRange(chunk))
+	_, _, err := c.appendWithFailpoints(chunk)
+	return err
+}
+
+// commitBlock verifies a commit request, appends its records to the log, and sets block.commit. Unless addsNoBytes is
+// true, the request also brings the last chunk of the block. overwritten lists the log ranges of any earlier bytes that
+// this chunk replaces. The caller holds appendLock.
+func (c *container) commitBlock(block *pending, in *incoming, addsNoBytes bool, overwritten []format.Piece) error {
+	manifest, err := c.checkCommit(block, in)
+	if err != nil {
+		return err
+	}
+
+	bringsFirstChunk := !addsNoBytes && in.offset == 0
+	bringsWholeBlock := bringsFirstChunk && in.blockLength == uint64(len(in.data))
+	var records []record
+	if bringsWholeBlock {
+		// A single record serves as both the data and the commit.
+		records = append(records, record{format.NewWhole(in.local, len(in.data), in.crc, in.sums), in.data})
+	} else {
+		if !addsNoBytes {
+			lastChunk := in.dataRecord()
+			records = append(records, lastChunk)
+			block.pieces = append(block.pieces, c.nextPayloadRange(lastChunk))
+		}
+		// The commit record lists the ranges of the log that make up the block. A writer may commit fewer bytes than it
+		// has sent. The unused ranges go to block.excess, so that their disk space is freed later.
+		manifest.Pieces, block.excess = splitPieces(block.pieces, in.blockLength)
+		block.excess = append(block.excess, overwritten...)
+		records = append(records, record{Record: format.NewCommit(in.local, manifest)})
+	}
+
+	offsets, end, err := c.appendWithFailpoints(records...)
+	if err != nil {
+		return err
+	}
+	commitOffset := offsets[len(offsets)-1]
+	block.commit = &commit{end: end, row: newRow(in.local, commitOffset, bringsWholeBlock, in.blockLength, in.blockCRC)}
+	return nil
+}
+
+// dataRecord returns the log record for the request's chunk. The record shares its payload with the request.
+func (in *incoming) dataRecord() record {
+	return record{format.NewData(in.local, in.offset, len(in.data), in.crc, in.sums), in.data}
+}
+
+// appendWithFailpoints is like append, but lets tests crash the datanode just before or just after the write.
+func (c *container) appendWithFailpoints(records ...record) (offsets []int64, end int64, err error) {
+	failpoint.Hit("dn/before-write")
+	offsets, end, err = c.append(records...)
+	if err != nil {
+		return nil, 0, err
 	}
 	failpoint.Hit("dn/after-write")
-	if in.commit {
-		next.commit = &commit{end: end, row: newRow(in.local, offs[len(offs)-1], whole, in.length, in.blockCRC)}
-	}
-	return next, true, nil
+	return offsets, end, nil
 }
 
-// nextPayloadOffset returns the offset of the payload of the next record.
-func (c *container) nextPayloadOffset(r record) int64 {
+// nextPayloadRange returns the range of the log that the payload of r will occupy if r is the next record appended.
+func (c *container) nextPayloadRange(r record) format.Piece {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return r.PayloadAt(c.end)
+	return format.Piece{Off: r.PayloadAt(c.end), Length: uint32(len(r.payload))}
 }
 
-// setPending publishes the new state of a block to the sync loop. It returns up to where
-// the caller must sync the log.
-func (c *container) setPending(p *pending) (syncEnd int64) {
+// setPending stores the new state of a block after a write. If the write has committed the block, it queues the commit,
+// so that the next sync makes the block visible.
+func (c *container) setPending(block *pending, now time.Time) {
+	block.touched = new(now) // keeps the block from being dropped as abandoned
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pending[p.local] = p
-	c.writerHeard = *p.touched // a planned stop waits for writers that were heard recently
+	c.pending[block.local] = block
+	c.writerHeard = now // a graceful shutdown waits for writers that were active recently
 	c.markForReport()
-	if p.commit == nil {
-		return 0
+	if block.commit == nil {
+		return
 	}
-	c.committing = append(c.committing, p.commit)
-	if len(p.excess) > 0 { // bytes that a truncation has cut off, to be punched later
-		c.dead = append(c.dead, deadRange{pieces: p.excess, until: p.commit.end})
-		p.excess = nil
+
+	c.committing = append(c.committing, block.commit)
+	// The writer may have committed fewer bytes than it sent. The disk space of the excess is freed later, once a
+	// checkpoint covers the commit.
+	if len(block.excess) > 0 {
+		c.dead = append(c.dead, deadRange{pieces: block.excess, minCheckpoint: block.commit.end})
+		block.excess = nil
 	}
-	return p.commit.end
 }
 
-// rewound handles a truncation whose payload replaces the end of the block. It returns p cut back to the offset of that
-// payload, and the ranges of the log that were cut off. For any other request it returns p itself. The writer of a
-// shard sends such a truncation when it has to end a block at an earlier stripe.
+// rewound prepares for a request that overwrites the end of the unfinished block p. It returns a copy of p that is cut
+// back to the offset of the request, and the log ranges that were cut off. For any other request it returns p and nil.
+//
+// The writer of an erasure-coded block sometimes has to end the block at an earlier stripe. The block still needs its
+// trailer, so the writer sends one request that both truncates the block and brings its new last bytes.
 func (p *pending) rewound(in *incoming) (*pending, []format.Piece) {
 	if !in.truncate || len(in.data) == 0 {
 		return p, nil
 	}
-	beginsInside := in.offset > 0 && in.offset < p.length
-	beginsAtWrittenUnit := beginsInside && in.offset%format.Unit == 0
-	endsBlock := in.offset+uint64(len(in.data)) == in.length
-	if !beginsAtWrittenUnit || !endsBlock {
-		return p, nil
+
+	startsInsideBlock := in.offset > 0 && in.offset < p.length
+	reachesNewEnd := in.offset+uint64(len(in.data)) == in.blockLength
+	overwritesEnd := startsInsideBlock && reachesNewEnd
+	isAligned := in.offset%format.Unit == 0 // each checksum covers one unit, so we can only cut between units
+	if !overwritesEnd || !isAligned {
+		return p, nil // checkNext will accept or reject the request as an ordinary chunk
 	}
-	kept, replaced := splitPieces(p.pieces, in.offset)
-	sums := slices.Clone(p.sums[:in.offset/format.Unit])
-	return &pending{local: p.local, length: in.offset, sums: sums, pieces: kept}, replaced
+
+	kept, cutOff := splitPieces(p.pieces, in.offset)
+	keptSums := slices.Clone(p.sums[:in.offset/format.Unit])
+	return &pending{local: p.local, length: in.offset, sums: keptSums, pieces: kept}, cutOff
 }
 
-// checkNext returns an error unless the request continues the unfinished block p. addsNoBytes is true for a commit
-// without a payload, and for a repetition of the last chunk.
+// checkNext returns an error unless the request is a valid next step for the unfinished block p. addsNoBytes is true if
+// the request is valid, but has no new data to store.
 func (p *pending) checkNext(in *incoming) (addsNoBytes bool, err error) {
-	mayEndBlock := in.truncate || in.offset == p.length
-	isAtLastChunk := p.length > 0 && in.offset == p.lastOff
-	equalsLastChunk := uint32(len(in.data)) == p.lastLen && in.crc == p.lastCRC
-	switch {
-	case len(in.data) == 0 && mayEndBlock:
-		if p.length == 0 && in.length > 0 {
+	// A request without data commits the block, either at its current end or truncated to a shorter length.
+	hasValidEnd := in.offset == p.length || in.truncate
+	if len(in.data) == 0 && hasValidEnd {
+		if p.length == 0 && in.blockLength > 0 {
 			return false, ozerr.New(ozerr.BlockNotFound, "no bytes of block %d were written", in.local)
 		}
-		return true, nil // no bytes to add
-	case isAtLastChunk && equalsLastChunk:
 		return true, nil
-	case in.offset == p.length && p.length%format.Unit == 0: // the next chunk; only the last may end inside a unit
-		return false, nil
-	case in.offset == p.length:
-		return false, ozerr.New(ozerr.InvalidRequest, "block %d: the length of the chunk before offset %d is not a "+
-			"multiple of %d", in.local, in.offset, format.Unit)
-	case p.length == 0:
-		return false, ozerr.New(ozerr.BlockNotFound, "block %d: write at offset %d, but no earlier bytes are stored",
+	}
+
+	// A client that retries sends its last chunk again.
+	isAtLastChunk := p.length > 0 && in.offset == p.lastOff
+	equalsLastChunk := uint32(len(in.data)) == p.lastLen && in.crc == p.lastCRC
+	if isAtLastChunk && equalsLastChunk {
+		return true, nil
+	}
+
+	return false, p.checkChunkOffset(in)
+}
+
+// checkChunkOffset returns an error unless the request's chunk can be appended directly to the bytes that p has so far.
+func (p *pending) checkChunkOffset(in *incoming) error {
+	switch {
+	case in.offset < p.length:
+		return ozerr.New(ozerr.BlockConflict, "block %d has different bytes at offset %d", in.local, in.offset)
+	case in.offset > 0 && p.length == 0:
+		return ozerr.New(ozerr.BlockNotFound, "block %d: write at offset %d, but no earlier bytes are stored",
 			in.local, in.offset)
 	case in.offset > p.length:
-		return false, ozerr.New(ozerr.InvalidRequest, "block %d has %d bytes, got a write at offset %d",
+		return ozerr.New(ozerr.InvalidRequest, "block %d has %d bytes, got a write at offset %d",
 			in.local, p.length, in.offset)
+	case in.offset%format.Unit != 0: // each checksum covers one unit, and must not span two chunks
+		return ozerr.New(ozerr.InvalidRequest, "block %d: the length of the chunk before offset %d is not a "+
+			"multiple of %d", in.local, in.offset, format.Unit)
 	}
-	return false, ozerr.New(ozerr.BlockConflict, "block %d has different bytes at offset %d", in.local, in.offset)
+	return nil
 }
 
 // withChunk returns a copy of p whose length and checksums include the request's chunk, unless that is a repeat. The
@@ -331,10 +416,11 @@ func (p *pending) withChunk(in *incoming, addsNoBytes bool) *pending {
 // checkCommit checks a commit against the bytes of p and returns the block's manifest,
 // without pieces.
 func (c *container) checkCommit(p *pending, in *incoming) (format.Manifest, error) {
-	m := format.Manifest{Length: in.length, CRC: in.blockCRC, Sums: p.sums}
-	if in.length != p.length {
-		if !in.truncate || in.length > p.length {
-			return m, ozerr.New(ozerr.BlockConflict, "block %d has %d bytes, not %d", in.local, p.length, in.length)
+	m := format.Manifest{Length: in.blockLength, CRC: in.blockCRC, Sums: p.sums}
+	if in.blockLength != p.length {
+		if !in.truncate || in.blockLength > p.length {
+			return m, ozerr.New(ozerr.BlockConflict, "block %d has %d bytes, not %d",
+				in.local, p.length, in.blockLength)
 		}
 		var err error
 		if m.Sums, err = c.truncateSums(p, in); err != nil {
@@ -347,33 +433,49 @@ func (c *container) checkCommit(p *pending, in *incoming) (format.Manifest, erro
 	return m, nil
 }
 
-// truncateSums returns the unit checksums of the first in.length bytes of p. If that ends
-// inside a unit, the unit is read back, verified, and summed again.
-func (c *container) truncateSums(p *pending, in *incoming) ([]uint32, error) {
-	wholeUnits := in.length / format.Unit
-	sums := slices.Clone(p.sums[:wholeUnits])
-	rest := in.length % format.Unit
-	if rest == 0 {
+// truncateSums returns the checksums that an unfinished block has once it is truncated to in.blockLength bytes. A block
+// has one checksum for each unit of format.Unit bytes.
+func (c *container) truncateSums(block *pending, in *incoming) ([]uint32, error) {
+	wholeUnits := in.blockLength / format.Unit
+	bytesInLastUnit := in.blockLength % format.Unit
+	sums := slices.Clone(block.sums[:wholeUnits])
+	if bytesInLastUnit == 0 {
 		return sums, nil
 	}
-	unitStart := wholeUnits * format.Unit
-	unit := make([]byte, min(format.Unit, p.length-unitStart))
-	// p already counts the chunk of this request, if there is one, although that chunk is not in the log yet.
-	chunkStart := p.length - uint64(len(in.data))
-	bringsLastChunk := len(in.data) > 0 && p.lastOff == chunkStart
-	if bringsLastChunk && unitStart >= chunkStart {
-		copy(unit, in.data[unitStart-chunkStart:]) // from this request, not in the log yet
-	} else if err := readPieces(c.file, p.pieces, unitStart, unit); err != nil {
-		err = c.readError(err)
+
+	// The cut goes through a unit, which therefore needs a new checksum. Verify the unit against its old checksum
+	// first, or the new one could make damaged bytes look valid.
+	lastUnit, err := c.readPendingUnit(block, in, wholeUnits*format.Unit)
+	if err != nil {
 		c.markDamaged(err)
 		return nil, err
 	}
-	if crc32c.Sum(unit) != p.sums[wholeUnits] {
-		err := ozerr.New(ozerr.ChecksumMismatch, "container %d: uncommitted block %d is damaged", c.id, p.local)
+	if crc32c.Sum(lastUnit) != block.sums[wholeUnits] {
+		err := ozerr.New(ozerr.ChecksumMismatch, "container %d: uncommitted block %d is damaged", c.id, block.local)
 		c.markDamaged(err)
 		return nil, err
 	}
-	return append(sums, crc32c.Sum(unit[:rest])), nil
+	return append(sums, crc32c.Sum(lastUnit[:bytesInLastUnit])), nil
+}
+
+// readPendingUnit returns the checksum unit that begins at byte unitStart of an unfinished block.
+//
+// block already includes the chunk of the current request, although that chunk may not be in the log yet. Chunks begin
+// at unit boundaries, so the unit comes either entirely from the request or entirely from the log.
+func (c *container) readPendingUnit(block *pending, in *incoming, unitStart uint64) ([]byte, error) {
+	unit := make([]byte, min(format.Unit, block.length-unitStart))
+
+	lastChunkStart := block.lastOff
+	requestHasLastChunk := len(in.data) > 0 && lastChunkStart+uint64(len(in.data)) == block.length
+	if requestHasLastChunk && unitStart >= lastChunkStart {
+		copy(unit, in.data[unitStart-lastChunkStart:])
+		return unit, nil
+	}
+
+	if err := readPieces(c.file, block.pieces, unitStart, unit); err != nil {
+		return nil, c.readError(err)
+	}
+	return unit, nil
 }
 
 // splitPieces returns the pieces of the first length bytes, and those of the rest.

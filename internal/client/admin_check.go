@@ -14,19 +14,25 @@ type CheckOptions struct {
 	Progress        func(done float64) // gets a number from 0 to 1, several times a second; may be nil
 }
 
-// Check asks om's leader to check the whole store, and returns the report. Findings are part of the report,
-// not errors. If ctx is cancelled, the check continues, and "ozone admin status" reports its result.
-func (c *Client) Check(ctx context.Context, o CheckOptions) (*ompb.CheckReport, error) {
-	req := &ompb.CheckStore{Id: rand.Text(), ReadData: o.ReadData, ResumeDeletions: o.ResumeDeletions}
-	for { // requests with the same id ask for the progress of the same check
+// Check asks om's leader to check the whole store, waits for the check to end, and returns the report. Findings are
+// part of the report, not errors. If ctx is cancelled, the check continues, and "ozone admin status" reports its
+// result.
+func (c *Client) Check(ctx context.Context, opts CheckOptions) (*ompb.CheckReport, error) {
+	req := &ompb.CheckStore{Id: rand.Text(), ReadData: opts.ReadData, ResumeDeletions: opts.ResumeDeletions}
+
+	// The first request starts the check, and repeating it with the same id polls for progress. The loop needs no
+	// pause, because om holds each request for a short time while the check is running.
+	for {
 		resp, err := c.submit(ctx, ompb.New(req))
 		if err != nil {
 			return nil, err
 		}
-		if report := resp.GetCheck(); report.GetFinishedNs() != 0 {
+		report := resp.GetCheck()
+		if report.GetFinishedNs() != 0 {
 			return report, nil
-		} else if o.Progress != nil {
-			o.Progress(report.GetProgress())
+		}
+		if opts.Progress != nil {
+			opts.Progress(report.GetProgress())
 		}
 	}
 }

@@ -47,15 +47,21 @@ func (c *Client) Roles(ctx context.Context) (Roles, error) {
 // transferAttempts is the number of requests after which TransferLeadership gives up.
 const transferAttempts = 5
 
-// TransferLeadership transfers the leadership to the om id, and returns when that om has answered as the leader. With
-// "", the leader steps down in favour of the most up-to-date follower.
+// TransferLeadership makes the om with the given id the leader, and returns once that om has answered as the leader. If
+// id is "", the leader steps down in favour of the most up-to-date follower.
 func (c *Client) TransferLeadership(ctx context.Context, id string) error {
 	for range transferAttempts {
 		resp, err := c.submit(ctx, ompb.New(&ompb.ChangeGroup{Action: ompb.ChangeGroup_TRANSFER, Id: id}))
-		// A response names the om that has sent it. The request is repeated until that is the new leader.
-		done := id == "" || resp.GetGroup().GetId() == id
-		failed := err != nil && !namesNewLeader(err)
-		if done || failed {
+		if id == "" {
+			return err // never repeat this request, because the new leader would step down in turn
+		}
+		// Requests go to the leader, so an answer from the chosen om confirms the transfer.
+		if answeredBy := resp.GetGroup().GetId(); answeredBy == id {
+			return err
+		}
+		// An old leader with a slow disk may be replaced before it can answer. Its error then names the new leader, and
+		// the next attempt shows whether that is the chosen om. Any other error is final.
+		if err != nil && !namesNewLeader(err) {
 			return err
 		}
 	}

@@ -70,35 +70,52 @@ func (c *Client) checkStop(ctx context.Context, names []string) (*ompb.StopAnswe
 	return resp.GetStopAnswer(), err
 }
 
-// checkStopWithKeys checks that all encrypted objects stay readable if the named servers stop. It adds a reason against
-// the stop for each needed key that no remaining gateway can use. before is om's earlier answer about the stop. Trying
-// the keys takes long in a large store, so om is asked again afterwards.
+// checkStopWithKeys is like checkStop, but also objects to the stop if the remaining gateways could not decrypt some
+// objects. earlier is the answer that checkStop has already given for the same names.
 func (c *Client) checkStopWithKeys(ctx context.Context, names []string,
-	before *ompb.StopAnswer) (*ompb.StopAnswer, error) {
+	earlier *ompb.StopAnswer) (*ompb.StopAnswer, error) {
 	failures, err := c.UnusableKeys(ctx)
 	if err != nil {
 		return nil, err
 	}
-	a, err := c.checkStop(ctx, names)
+
+	// Testing the keys takes long in a large store, so the earlier answer may be out of date.
+	answer, err := c.checkStop(ctx, names)
 	if err != nil {
 		return nil, err
 	}
-	if !a.GetOk() || len(a.StoppingGateways) == 0 {
-		return a, nil
+	if !answer.GetOk() || len(answer.StoppingGateways) == 0 {
+		return answer, nil
 	}
-	if !slices.Equal(a.RemainingGateways, before.RemainingGateways) {
-		a.Reasons = append(a.Reasons, "A gateway has started or stopped while the encryption keys were tried.")
+
+	if !slices.Equal(answer.RemainingGateways, earlier.RemainingGateways) {
+		reason := "A gateway has started or stopped while the encryption keys were tried."
+		answer.Reasons = append(answer.Reasons, reason)
 	}
 	for _, failure := range failures {
-		decrypts := func(gateway string) bool { return !slices.Contains(failure.Gateways, gateway) }
-		// Vault may fail only for the moment, so a failure does not show that a gateway is dispensable.
-		needed := failure.Key.InVault() || slices.ContainsFunc(a.StoppingGateways, decrypts)
-		if needed && !slices.ContainsFunc(a.RemainingGateways, decrypts) {
-			a.Reasons = append(a.Reasons, fmt.Sprintf("Some objects could not be read, because %s.", failure.Text()))
+		if stopMayLoseKey(answer, failure) {
+			reason := fmt.Sprintf("Some objects could not be read, because %s.", failure.Text())
+			answer.Reasons = append(answer.Reasons, reason)
 		}
 	}
-	a.Ok = len(a.Reasons) == 0
-	return a, nil
+	answer.Ok = len(answer.Reasons) == 0
+	return answer, nil
+}
+
+// stopMayLoseKey reports whether a stop may take away the last gateway that can use an encryption key. failure names
+// the key, and the gateways that have failed to use it in a test.
+func stopMayLoseKey(stop *ompb.StopAnswer, failure *ompb.KeyFailure) bool {
+	canUseKey := func(gateway string) bool { return !slices.Contains(failure.Gateways, gateway) }
+	if slices.ContainsFunc(stop.RemainingGateways, canUseKey) {
+		return false
+	}
+	if slices.ContainsFunc(stop.StoppingGateways, canUseKey) {
+		return true
+	}
+
+	// No gateway can use the key, so the stop normally makes nothing worse. A key in Vault is the exception: Vault may
+	// just be down, and once it is back, the stopping gateways may be the only ones with access.
+	return failure.Key.InVault()
 }
 
 // TestDisks has all datanodes write to their disks and look for deleted files. A later Status includes their findings.
@@ -142,24 +159,45 @@ type KeyTrial struct {
 	RewrapFrom RewrapPosition
 }
 
-// AnnounceGateway tells om that a gateway takes requests. The returned trial may ask the gateway to try or to rewrap
-// some data keys. A later announcement must carry the results.
-func (c *Client) AnnounceGateway(ctx context.Context, a Announcement) (KeyTrial, error) {
-	op := &ompb.AnnounceGateway{Name: a.Name, Machine: a.Machine, BootId: a.BootID, FeatureLevel: ompb.FeatureLevel,
-		Ip: a.IP, HasVault: a.HasVault, FailingKeys: a.FailingKeys, KeyFileChanged: a.KeyFileChanged,
-		WaitsForMemory: a.Waits.Memory, WaitsForDatanodes: a.Waits.Datanodes, HasLocalDatanodes: a.Waits.Local,
-		WaitsForProcessors: a.Waits.Processors,
+// AnnounceGateway tells om that a gateway is serving requests, and reports the gateway's state.
+//
+// om may reply with a task for the gateway, called a KeyTrial: to test whether it can decrypt the data keys of some
+// objects, or to re-encrypt such keys. The gateway sends the results in a later announcement. If there is no task, the
+// trial's ID is "".
+func (c *Client) AnnounceGateway(ctx context.Context, gateway Announcement) (KeyTrial, error) {
+	op := &ompb.AnnounceGateway{
+		Name:         gateway.Name,
+		Ip:           gateway.IP,
+		Machine:      gateway.Machine,
+		BootId:       gateway.BootID,
+		FeatureLevel: ompb.FeatureLevel,
+
+		// What slows the gateway down.
+		WaitsForMemory:     gateway.Waits.Memory,
+		WaitsForProcessors: gateway.Waits.Processors,
+		WaitsForDatanodes:  gateway.Waits.Datanodes,
+		HasLocalDatanodes:  gateway.Waits.Local,
 		SlowDatanodes:      c.Outliers().Slow(),
-		RootName:           a.RootName,
-		RootPasswordNs:     toNS(a.RootPasswordChanged),
-		EncryptionKeys:     a.Keys,
-		Answer:             &ompb.KeyTrialAnswer{Id: a.TrialID, Errors: a.TrialErrors, Rewrap: a.Rewrap}}
+
+		// Its credentials and encryption keys.
+		RootName:       gateway.RootName,
+		RootPasswordNs: toNS(gateway.RootPasswordChanged),
+		HasVault:       gateway.HasVault,
+		EncryptionKeys: gateway.Keys,
+		FailingKeys:    gateway.FailingKeys,
+		KeyFileChanged: gateway.KeyFileChanged,
+
+		// The results of its previous task.
+		Answer: &ompb.KeyTrialAnswer{Id: gateway.TrialID, Errors: gateway.TrialErrors, Rewrap: gateway.Rewrap},
+	}
 	resp, err := c.submit(ctx, ompb.New(op))
 	if err != nil {
 		return KeyTrial{}, err
 	}
-	trial := KeyTrial{ID: resp.GetKeyTrial().GetId(), RewrapFrom: resp.GetKeyTrial().GetRewrapFrom()}
-	for _, key := range resp.GetKeyTrial().GetKeys() {
+
+	task := resp.GetKeyTrial()
+	trial := KeyTrial{ID: task.GetId(), RewrapFrom: task.GetRewrapFrom()}
+	for _, key := range task.GetKeys() {
 		trial.Keys = append(trial.Keys, dataKeyFrom(key))
 	}
 	return trial, nil

@@ -61,32 +61,45 @@ func (c *Client) ReadContainer(ctx context.Context, id uint64) (*ContainerReader
 		replicas: &ompb.Replicas{Nodes: page.GetNodes(), Encoding: page.GetContainer().Stripes().Encoding()}}, err
 }
 
-// ReadAt fills dst with bytes of a block, which are verified against its length and CRC32C. off must be a multiple of
-// 4 MiB. It returns the CRC32C of each 256 KiB of the whole block.
+// ReadAt fills dst with bytes of the block with the id local, starting at off, which must be a multiple of 4 MiB.
+// length and crc describe the whole block, and serve to verify what the datanodes send.
+//
+// It returns the checksums of the whole block, not just of dst: one CRC32C for every 256 KiB.
 func (r *ContainerReader) ReadAt(ctx context.Context, local, length uint64, crc uint32, dst []byte,
 	off uint64) ([]uint32, error) {
-	f := &r.fetcher
-	block := &commonpb.Block{Id: &commonpb.BlockID{Container: r.ID, Local: local},
-		BlockLength: length, Crc32C: crc, Token: r.token}
-	f.beginBlock(block)
+	block := &commonpb.Block{
+		Id:          &commonpb.BlockID{Container: r.ID, Local: local},
+		BlockLength: length,
+		Crc32C:      crc,
+		Token:       r.token,
+	}
+	r.fetcher.beginBlock(block)
+
 	for len(dst) > 0 {
-		n := min(len(dst), f.c.cfg.ChunkSize)
-		ch, err := f.fetch(ctx, piece{block: block, replicas: r.replicas, from: off, to: off + uint64(n)})
+		size := min(len(dst), r.fetcher.c.cfg.ChunkSize)
+		end := off + uint64(size)
+		fetched, err := r.fetcher.fetch(ctx, piece{block: block, replicas: r.replicas, from: off, to: end})
 		if err != nil {
 			return nil, err
 		}
-		copy(dst, ch.data)
-		ch.release()
-		dst = dst[n:]
-		off += uint64(n)
+		copy(dst, fetched.data)
+		fetched.release()
+		dst = dst[size:]
+		off = end
 	}
-	switch {
-	case f.stripes != nil:
+	return r.fetcher.blockChecksums(ctx)
+}
+
+// blockChecksums returns one CRC32C for every 256 KiB of the current block. It must follow a successful fetch, which
+// sets f.stripes for an erasure-coded block, and keeps the datanode's checksums in f.checksums for a replicated one.
+func (f *fetcher) blockChecksums(ctx context.Context) ([]uint32, error) {
+	if f.stripes != nil {
 		return f.stripes.Sums(ctx)
-	case f.list == nil || f.list.unit != usualUnit:
+	}
+	if f.checksums == nil || f.checksums.unit != checksumUnit {
 		return nil, ozerr.New(ozerr.Internal, "the datanode has sent no checksums of 256 KiB")
 	}
-	return f.list.sums, nil
+	return f.checksums.sums, nil
 }
 
 // BlockInUse reports whether a version, a past version or a part refers to a block.

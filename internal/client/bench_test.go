@@ -33,7 +33,7 @@ func (n *benchNode) Write(_ context.Context, req *dnpb.WriteRequest, data []byte
 	defer n.mu.Unlock()
 	id := req.Block.Local
 	n.blocks[id] = append(n.blocks[id], data...)
-	n.sums[id] = crc32c.Units(n.sums[id], data, usualUnit)
+	n.sums[id] = crc32c.Units(n.sums[id], data, checksumUnit)
 	return nil
 }
 
@@ -42,11 +42,11 @@ func (n *benchNode) Read(_ context.Context, req *dnpb.ReadRequest, buf []byte) (
 	block, sums := n.blocks[req.Block.Local], n.sums[req.Block.Local]
 	n.mu.Unlock()
 	length := uint64(len(block))
-	from, to := req.Offset/usualUnit*usualUnit, min((req.Offset+req.Length+usualUnit-1)/usualUnit*usualUnit, length)
+	from, to := req.Offset/checksumUnit*checksumUnit, min((req.Offset+req.Length+checksumUnit-1)/checksumUnit*checksumUnit, length)
 	if !req.WantChecksums {
-		sums = sums[from/usualUnit : (to+usualUnit-1)/usualUnit]
+		sums = sums[from/checksumUnit : (to+checksumUnit-1)/checksumUnit]
 	}
-	resp := &dnpb.ReadResponse{PayloadOffset: from, BlockLength: length, Unit: usualUnit, Checksums: sums}
+	resp := &dnpb.ReadResponse{PayloadOffset: from, BlockLength: length, Unit: checksumUnit, Checksums: sums}
 	return resp, append(buf[:0], block[from:to]...), nil
 }
 

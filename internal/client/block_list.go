@@ -15,12 +15,12 @@ import (
 
 // blockList lists the blocks with an object's bytes, and where they are stored.
 type blockList struct {
-	c         *Client
-	blocks    []*commonpb.Block
-	locations map[uint64]*ompb.Replicas // by container
-	layout    *ompb.Layout              // stands for blocks and locations if the list is long
-	renewal   *ompb.GetKey              // request that returns the list again, with new block tokens
-	keptFor   time.Duration             // how long om keeps the blocks of a deleted object without a call of KeepBlocks
+	c              *Client
+	blocks         []*commonpb.Block
+	locations      map[uint64]*ompb.Replicas // by container
+	layout         *ompb.Layout              // stands for blocks and locations if the list is long
+	renewalRequest *ompb.GetKey              // request that returns the list again, with new block tokens
+	keptFor        time.Duration             // how long om keeps a deleted object's blocks without KeepBlocks
 }
 
 // locatedBlock is a block with its offset in an object, and its datanodes.
@@ -29,6 +29,12 @@ type locatedBlock struct {
 	start    uint64 // stored bytes of the object before the block
 	replicas *ompb.Replicas
 }
+
+// isPaged reports whether the list was too long to come with the object, and is fetched from om page by page instead.
+func (l *blockList) isPaged() bool { return l.layout != nil }
+
+// hasTokens reports whether the blocks that came with the object carry access tokens, as all blocks do in secure mode.
+func (l *blockList) hasTokens() bool { return len(l.blocks) > 0 && len(l.blocks[0].GetToken()) > 0 }
 
 // size returns how many bytes the blocks have.
 func (l *blockList) size() uint64 {

@@ -74,20 +74,28 @@ type CreateBucketOptions struct {
 
 // CreateBucket creates a bucket.
 func (c *Client) CreateBucket(ctx context.Context, o CreateBucketOptions) (Bucket, error) {
-	resp, err := c.submitOnce(ctx, ompb.New(newBucketTo(o)))
+	resp, err := c.submitOnce(ctx, ompb.New(createBucketRequest(o)))
 	return bucketFrom(resp.GetBucket()), err
 }
 
-func newBucketTo(o CreateBucketOptions) *ompb.CreateBucket {
-	op := &ompb.CreateBucket{
-		Volume: o.Volume, Bucket: o.Bucket, Owner: o.Owner, S3: o.S3,
-		Replication: o.Replication, Scheme: o.Scheme, Location: o.Location,
-		ObjectLock: o.ObjectLock, Acl: aclTo(o.ACL), ObjectOwnership: o.Ownership,
+// createBucketRequest returns the request that asks om to create a bucket with the given options.
+func createBucketRequest(opts CreateBucketOptions) *ompb.CreateBucket {
+	req := &ompb.CreateBucket{
+		Volume:          opts.Volume,
+		Bucket:          opts.Bucket,
+		Owner:           opts.Owner,
+		S3:              opts.S3,
+		Replication:     opts.Replication,
+		Scheme:          opts.Scheme,
+		Location:        opts.Location,
+		ObjectLock:      opts.ObjectLock,
+		Acl:             aclTo(opts.ACL),
+		ObjectOwnership: opts.Ownership,
 	}
-	for _, d := range o.Documents {
-		op.Documents = append(op.Documents, &ompb.BucketDocument{Kind: d.Kind, Content: d.Content})
+	for _, document := range opts.Documents {
+		req.Documents = append(req.Documents, &ompb.BucketDocument{Kind: document.Kind, Content: document.Content})
 	}
-	return op
+	return req
 }
 
 // DeleteBucket removes an empty bucket. expectedOwner "" accepts any owner.
@@ -131,25 +139,47 @@ func bucketRefTo(r BucketRef) *ompb.BucketRef {
 	return &ompb.BucketRef{Volume: r.Volume, Bucket: r.Bucket}
 }
 
-func bucketFrom(b *ompb.BucketInfo) Bucket {
-	source := ""
-	if b.GetLink() != "" {
-		source = b.GetName()
+// bucketFrom converts om's description of a bucket to a Bucket.
+func bucketFrom(info *ompb.BucketInfo) Bucket {
+	// A link makes a bucket appear in S3 under another name. Name is then the name of the link, and LinkSource is the
+	// bucket's own name in its volume.
+	linkSource := ""
+	if info.GetLink() != "" {
+		linkSource = info.GetName()
 	}
+	// A fork is a copy of another bucket. om sets the Fork field only while it is still copying the keys.
+	isCopying := info.GetFork() != nil
+
 	return Bucket{
-		Volume: b.GetVolume(), Name: b.S3Name(), LinkSource: source, Owner: b.GetOwner(),
-		Created: fromNS(b.GetCreatedNs()), Modified: fromNS(b.GetModifiedNs()),
-		Replication: b.GetReplication(), Scheme: b.GetScheme(), Location: b.GetLocation(), S3: b.GetS3(),
-		ID: b.GetId(), Versioning: b.GetVersioning(), ObjectLock: objectLockFrom(b.GetObjectLock()),
-		ObjectOwnership: b.GetObjectOwnership(), PublicAccessBlock: publicAccessFrom(b.GetPublicAccessBlock()),
-		ACL: aclFrom(b.GetAcl()), Encryption: defaultEncryptionFrom(b.GetEncryption()), Documents: b.GetDocuments(),
-		BlocksCustomerKeys: b.GetBlocksCustomerKeys(),
-		Usage:              usageFrom(b.GetUsage()), History: historyFrom(b.GetHistory()), Copying: b.GetFork() != nil,
+		ID:         info.GetId(),
+		Volume:     info.GetVolume(),
+		Name:       info.S3Name(),
+		LinkSource: linkSource,
+		S3:         info.GetS3(),
+		Owner:      info.GetOwner(),
+		Created:    fromNS(info.GetCreatedNs()),
+		Modified:   fromNS(info.GetModifiedNs()),
+
+		Replication:        info.GetReplication(),
+		Scheme:             info.GetScheme(),
+		Location:           info.GetLocation(),
+		Versioning:         info.GetVersioning(),
+		ObjectLock:         objectLockFrom(info.GetObjectLock()),
+		ObjectOwnership:    info.GetObjectOwnership(),
+		PublicAccessBlock:  publicAccessFrom(info.GetPublicAccessBlock()),
+		ACL:                aclFrom(info.GetAcl()),
+		Encryption:         defaultEncryptionFrom(info.GetEncryption()),
+		BlocksCustomerKeys: info.GetBlocksCustomerKeys(),
+		Documents:          info.GetDocuments(),
+
+		Usage:   usageFrom(info.GetUsage()),
+		History: historyFrom(info.GetHistory()),
+		Copying: isCopying,
 	}
 }
 
-// failures returns how many datanodes may fail without the loss of an object of the bucket.
-func (b *Bucket) failures() int {
+// toleratedFailures returns how many datanodes may fail without the loss of an object of the bucket.
+func (b *Bucket) toleratedFailures() int {
 	if s, chosen := ompb.ParseScheme(b.Scheme); chosen {
 		return s.Parity
 	}

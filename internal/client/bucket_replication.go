@@ -152,14 +152,22 @@ func (c *Client) ListUnsent(ctx context.Context, t *Target, failed bool, after [
 	return targetFrom(resp.GetUnsent().GetTarget()), rows, err
 }
 
-// FinishUnsent removes up to 1000 changes from a target's queue. Changes with an Error are marked as failed
-// instead. The call also advances any scan of existing objects.
-func (c *Client) FinishUnsent(ctx context.Context, t *Target, done []Unsent) error {
-	const maxError = 200 // bytes
-	op := &ompb.FinishUnsent{BucketId: t.SourceID, Target: t.ID}
-	for _, u := range done {
-		op.Results = append(op.Results, &ompb.FinishUnsent_Result{Position: u.Position, Bytes: u.Bytes,
-			Error: strings.ToValidUTF8(u.Error[:min(len(u.Error), maxError)], "?")})
+// FinishUnsent tells om the outcome of trying to send queued changes to a replication target. om removes the successful
+// changes from the target's queue, and marks the changes that have an Error as failed. om accepts at most 1000 changes
+// in one call.
+//
+// The same request refills the queue: if om is still scanning the bucket for existing objects to replicate, it queues
+// the next batch of them.
+func (c *Client) FinishUnsent(ctx context.Context, target *Target, attempted []Unsent) error {
+	const maxErrorBytes = 200
+	op := &ompb.FinishUnsent{BucketId: target.SourceID, Target: target.ID}
+	for _, change := range attempted {
+		shortError := change.Error[:min(len(change.Error), maxErrorBytes)]
+		op.Results = append(op.Results, &ompb.FinishUnsent_Result{
+			Position: change.Position,
+			Bytes:    change.Bytes,
+			Error:    strings.ToValidUTF8(shortError, "?"), // protobuf rejects invalid UTF-8
+		})
 	}
 	_, err := c.submitOnce(ctx, ompb.New(op))
 	return err
@@ -196,16 +204,26 @@ type TargetTest struct {
 	Failure string
 }
 
-// RelayTargetTest leaves a test or its result with om for some seconds, and returns the present state of the test.
-func (c *Client) RelayTargetTest(ctx context.Context, t TargetTest) (TargetTest, error) {
+// RelayTargetTest posts a connection test for a new replication target to om, and returns the test's current state.
+//
+// Before a command registers a target, a gateway must confirm that it can use the target. om acts as a mailbox between
+// the two, and keeps each test for some seconds. The command posts the test repeatedly until it comes back Done. A
+// gateway finds the test with PendingTargetTests, runs it, and posts the result, also with this method.
+func (c *Client) RelayTargetTest(ctx context.Context, test TargetTest) (TargetTest, error) {
 	resp, err := c.submit(ctx, ompb.New(&ompb.RelayTargetTest{Test: &ompb.TargetTest{
-		Id: t.ID, Source: bucketRefTo(t.Source), Address: targetAddressTo(t.Address),
-		Done: t.Done, Failure: strings.ToValidUTF8(t.Failure, "?"),
+		Id:      test.ID,
+		Source:  bucketRefTo(test.Source),
+		Address: targetAddressTo(test.Address),
+		Done:    test.Done,
+		Failure: strings.ToValidUTF8(test.Failure, "?"), // protobuf rejects invalid UTF-8
 	}}))
-	if tests := resp.GetTargetTests().GetTests(); len(tests) > 0 {
-		t = targetTestFrom(tests[0])
+	if err != nil {
+		return test, err
 	}
-	return t, err
+	if current := resp.GetTargetTests().GetTests(); len(current) > 0 {
+		return targetTestFrom(current[0]), nil
+	}
+	return test, nil
 }
 
 // PendingTargetTests returns the tests that no gateway has done yet.

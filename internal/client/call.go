@@ -26,25 +26,25 @@ const lateFactor = 4
 
 // call is one request to a datanode, with its repetitions.
 type call struct {
-	c     *Client
-	node  *commonpb.Node
-	peer  *peer
-	kind  direction
-	bytes int // sent or expected
+	client *Client
+	node   *commonpb.Node
+	peer   *peer
+	kind   direction
+	bytes  int // sent or expected
 	// abandon, if it is not nil, gets the error when the datanode is silent, even if the request never returns.
 	abandon func(error)
 
-	begun, heard time.Time // guarded by peer.mu; zero while the call waits in the queue
+	begun, lastProgress time.Time // guarded by peer.mu; zero while the call waits in the queue
 
-	mu       sync.Mutex
-	window   *fairqueue.Grant
-	timer    *time.Timer
-	measured outlier.Call
-	ended    bool
+	mu          sync.Mutex
+	windowShare *fairqueue.Grant
+	timer       *time.Timer
+	measured    outlier.Call
+	ended       bool
 }
 
 func (c *Client) newCall(n *commonpb.Node, d direction, bytes int) *call {
-	return &call{c: c, node: n, peer: c.peerOf(n, d), kind: d, bytes: bytes}
+	return &call{client: c, node: n, peer: c.peerOf(n, d), kind: d, bytes: bytes}
 }
 
 // ReadBlock is Blocks.Read on a datanode, however slow that is. It returns ozerr.Timeout if the datanode is silent.
@@ -66,47 +66,76 @@ func (c *Client) progressMs() uint32 { return uint32(max(c.cfg.Silence*9/10/time
 func (k *call) start(ctx context.Context, send func(context.Context) error, done func(error)) {
 	var once sync.Once
 	k.abandon = func(err error) { once.Do(func() { done(err) }) }
-	k.c.start(func() { k.abandon(k.run(ctx, send)) })
+	k.client.start(func() { k.abandon(k.run(ctx, send)) })
 }
 
-// run waits for capacity in the window, and calls send until the datanode gives a final answer or is silent.
-func (k *call) run(caller context.Context, send func(context.Context) error) (err error) {
-	if k.window, err = k.peer.await(caller, k.bytes); err != nil {
+// run performs the call: it waits until the datanode has capacity for the call's bytes, and then invokes send,
+// repeatedly if the datanode needs more time. There is no deadline, because a slow datanode has not failed. Instead,
+// run returns ozerr.Timeout if the datanode makes no progress at all for too long.
+func (k *call) run(callerCtx context.Context, send func(context.Context) error) (err error) {
+	if k.windowShare, err = k.peer.awaitWindow(callerCtx, k.bytes); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancelCause(caller)
+
+	ctx, cancel := context.WithCancelCause(callerCtx)
 	defer cancel(nil)
-	limit := k.c.cfg.Silence
-	maySpinUp := k.peer.begin(k)
-	if maySpinUp && k.c.cfg.SpinUp > 0 {
-		// This call is not measured, because a disk that spins up would look like an outlier.
-		limit = max(limit, k.c.cfg.SpinUp)
-	} else {
-		k.measured = k.c.Outliers().Begin(outlier.Source{Node: k.node.GetId(), Kind: k.kind})
+	k.startWatchdog(cancel)
+	defer func() {
+		success := err == nil
+		k.end(success, nil /* silence */)
+	}()
+
+	if err = k.sendUntilFinal(ctx, send); err == nil {
+		return nil
 	}
+	canceledByWatchdog := ctx.Err() != nil && callerCtx.Err() == nil
+	if canceledByWatchdog {
+		return context.Cause(ctx) // says more than the "canceled" that send has returned
+	}
+	if rpc.IsUnreachable(err) {
+		k.client.health.machineFailed(k.node)
+	}
+	return err
+}
+
+// startWatchdog registers the call as running, and starts a timer that invokes cancel if the datanode stays silent for
+// too long. It also starts timing the call, for the detection of unusually slow datanodes.
+func (k *call) startWatchdog(cancel context.CancelCauseFunc) {
+	cfg := &k.client.cfg
+	silenceLimit := cfg.Silence
+	diskMayBeAsleep := k.peer.begin(k)
+	if diskMayBeAsleep && cfg.SpinUp > 0 {
+		// Give the disk time to spin up. Do not time this call, or the datanode would look unusually slow.
+		silenceLimit = max(silenceLimit, cfg.SpinUp)
+	} else {
+		k.measured = k.client.Outliers().Begin(outlier.Source{Node: k.node.GetId(), Kind: k.kind})
+	}
+
 	k.mu.Lock()
-	k.timer = time.AfterFunc(limit, func() { k.checkSilence(limit, cancel) })
-	k.mu.Unlock()
-	defer func() { k.end(err == nil, nil) }()
+	defer k.mu.Unlock()
+	k.timer = time.AfterFunc(silenceLimit, func() { k.checkSilence(silenceLimit, cancel) })
+}
+
+// sendUntilFinal repeats send for as long as the datanode answers that it is not done yet, or until ctx ends. It
+// returns the result of the last attempt.
+func (k *call) sendUntilFinal(ctx context.Context, send func(context.Context) error) error {
 	for {
 		err := send(ctx)
-		working := errors.Is(err, ozerr.InProgress) || isBusy(err)
-		if err == nil || working {
+		switch {
+		case err == nil:
 			k.peer.answered(k)
+			return nil
+		case errors.Is(err, ozerr.InProgress) || isBusy(err):
+			k.peer.answered(k) // the datanode is slow but working, which counts as progress
+		case errors.Is(err, ozerr.Timeout):
+			// The datanode's disk has completed nothing. Ask again, but record no progress, so that the watchdog
+			// cancels ctx if the disk stays stuck.
+		default:
+			return err
 		}
-		// With ozerr.Timeout, the datanode says that its disk has completed nothing. The clock keeps running then.
-		askAgain := working || errors.Is(err, ozerr.Timeout)
-		if askAgain && ticks.Sleep(ctx, k.c.cfg.Hiccup) {
-			continue
+		if !ticks.Sleep(ctx, k.client.cfg.RetryPause) {
+			return err
 		}
-		canceled := err != nil && ctx.Err() != nil
-		if canceled && caller.Err() == nil { // by checkSilence, whose error says more
-			return context.Cause(ctx)
-		}
-		if rpc.IsUnreachable(err) {
-			k.c.health.machineFailed(k.node)
-		}
-		return err
 	}
 }
 
@@ -139,25 +168,29 @@ func (k *call) end(success bool, silence error) {
 		k.timer.Stop()
 		k.peer.end(k, silence)
 		k.measured.End(k.bytes, success)
-		k.window.Release()
+		k.windowShare.Release()
 	}
 }
 
-// silence returns for how long the call has made no progress, and the latency of recent calls.
-func (k *call) silence() (silent, latency time.Duration) {
-	heard, latency := k.peer.lastHeard(k)
-	silent = time.Since(heard)
-	if link, ok := k.c.nodes.Node(k.node).(RemoteBlocks); ok {
-		silent = min(silent, time.Since(link.LastSlowTransfer()))
+// silence returns how long the call has gone without progress, and the latency of recent calls to the same datanode.
+func (k *call) silence() (silentFor, latency time.Duration) {
+	lastProgress, latency := k.peer.lastProgress(k)
+	silentFor = time.Since(lastProgress)
+
+	// On a slow network, a large payload can hold up all answers for a long time. The datanode is alive as long as
+	// bytes of such a payload keep moving, so that counts as progress too.
+	datanode := k.client.nodes.Node(k.node)
+	if remote, ok := datanode.(RemoteBlocks); ok {
+		silentFor = min(silentFor, time.Since(remote.LastSlowTransfer()))
 	}
-	return silent, latency
+	return silentFor, latency
 }
 
 // untilLate returns how much longer to wait for a read before another datanode is asked too. A datanode that is merely
 // busy keeps answering at its own rate, so its reads are not late, and hedging adds no load to saturated disks.
 func (k *call) untilLate() time.Duration {
 	silent, latency := k.silence()
-	return max(k.c.cfg.HedgeAfter, lateFactor*latency) - silent
+	return max(k.client.cfg.HedgeAfter, lateFactor*latency) - silent
 }
 
 // isAnyOf reports whether errors.Is holds for one of the targets.

@@ -23,10 +23,18 @@ type chunk struct {
 	home *sync.Pool
 }
 
+// unpooledChunk wraps memory that does not come from the pool. Like a pooled chunk, the result starts with one
+// reference, which belongs to the caller.
+func unpooledChunk(mem []byte) *chunk {
+	wrapped := &chunk{mem: mem}
+	wrapped.hold()
+	return wrapped
+}
+
 // unitSums returns the checksum of each unit of data. Several checks need them, but the bytes are read only once.
 func (c *chunk) unitSums() []uint32 {
 	if c.sums == nil {
-		c.sums = crc32c.Units(nil, c.data, usualUnit)
+		c.sums = crc32c.Units(nil, c.data, checksumUnit)
 	}
 	return c.sums
 }

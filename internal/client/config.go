@@ -17,7 +17,7 @@ type Config struct {
 	SpinUp     time.Duration // replaces Silence for a disk that was idle; 0: disks do not spin down
 	HedgeAfter time.Duration // the shortest silence after which a read is also sent to another datanode
 	AvoidFor   time.Duration // how long a datanode that failed is avoided
-	Hiccup     time.Duration // wait before a call is retried on a datanode whose connection broke
+	RetryPause time.Duration // wait before a call is retried on a datanode whose connection broke
 	LeaseBatch int           // block leases fetched at once, per kind of block
 	Attempts   int           // attempts to write a chunk before the write fails
 	OMTimeout  time.Duration // for requests whose ctx has no deadline
@@ -35,7 +35,7 @@ func DefaultConfig() Config {
 		Silence:    10 * time.Second,
 		HedgeAfter: 500 * time.Millisecond,
 		AvoidFor:   30 * time.Second,
-		Hiccup:     100 * time.Millisecond,
+		RetryPause: 100 * time.Millisecond,
 		LeaseBatch: 64,
 		Attempts:   4,
 		OMTimeout:  15 * time.Second,

@@ -23,7 +23,7 @@ func TestEveryByteOfAnAnswerIsVerified(t *testing.T) {
 	const unit = 16
 	data := testBytes(4*unit+5, 1)
 	block := &commonpb.Block{BlockLength: uint64(len(data)), Crc32C: crc32c.Sum(data)}
-	for _, known := range []*unitList{nil, {unit: unit, sums: crc32c.Units(nil, data, unit)}} {
+	for _, known := range []*blockChecksums{nil, {unit: unit, sums: crc32c.Units(nil, data, unit)}} {
 		for _, start := range []uint64{0, unit, 4 * unit} {
 			p := piece{block: block, from: start, to: block.BlockLength}
 			accepts := func(sent, summed []byte) bool {
@@ -80,14 +80,14 @@ func (w *stripeWorld) holders(id *commonpb.BlockID) (all []Holder) {
 // TestPiecesOfAnotherBlockAreNeverReturned: such pieces agree with their checksums and their trailers. One of them does
 // no harm, and more of them lead at most to an error.
 func TestPiecesOfAnotherBlockAreNeverReturned(t *testing.T) {
-	data := testBytes(3*usualUnit+7, 1)
+	data := testBytes(3*checksumUnit+7, 1)
 	inStripeWorld(t, 4, nil, func(t *testing.T, w *stripeWorld, c *Client) {
 		mustPut(t, c, "k", data)
 		mustPut(t, c, "other", testBytes(len(data), 2))
 		block, other, scheme := w.keys["k"].Blocks[0], w.keys["other"].Blocks[0], Scheme{Data: 2, Parity: 2}
 		for forged := range 1 << scheme.Shards() {
 			reader, harmless := New(w, forgedPieces{w, forged, other.Id}, DefaultConfig()), forged&(forged-1) == 0
-			for _, part := range [][2]int{{0, len(data)}, {0, 2 * usualUnit}, {usualUnit, len(data)}} {
+			for _, part := range [][2]int{{0, len(data)}, {0, 2 * checksumUnit}, {checksumUnit, len(data)}} {
 				got := make([]byte, part[1]-part[0])
 				err := reader.ReadStripes(block, scheme, w.holders(block.Id)).ReadAt(t.Context(), got, uint64(part[0]))
 				if (err == nil && !bytes.Equal(got, data[part[0]:part[1]])) || (err != nil && harmless) {
@@ -113,7 +113,7 @@ func TestPiecesOfAnotherBlockAreNeverReturned(t *testing.T) {
 
 // A repair gives a block up after BlockNotFound or ChecksumMismatch. So a datanode that is only away decides the error.
 func TestABlockIsNotLostWhileAShardIsAway(t *testing.T) {
-	data := testBytes(usualUnit, 1)
+	data := testBytes(checksumUnit, 1)
 	inStripeWorld(t, 4, nil, func(t *testing.T, w *stripeWorld, c *Client) {
 		mustPut(t, c, "k", data)
 		block := w.keys["k"].Blocks[0]

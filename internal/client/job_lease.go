@@ -43,32 +43,32 @@ const (
 	maxReportText  = 1000 // bytes
 )
 
-// RunWithLease waits until this client has the lease on a job, calls work once, and gives the lease
-// back. Nobody else has the lease until some seconds after the context of work has ended. That
-// context's Err method checks the clock, so even a process that was frozen notices at once that the
-// lease has expired. report is called every few seconds, concurrently with work, and at the end.
+// RunWithLease runs work while holding om's exclusive lease on a job, so that only one process does the job at a time.
+// It waits for the lease, also while om is unavailable, calls work once, and releases the lease. report supplies the
+// job's progress for om. It is called every few seconds, concurrently with work, and once more at the end.
 //
-// RunWithLease returns the error of work, or ErrJobLeaseLost. It waits while om is unavailable, but
-// fails if om refuses the request.
+// If the lease cannot be renewed, the context of work is canceled some seconds before om may give the lease to another
+// process, and the result is ErrJobLeaseLost. Otherwise the result is the error of work, or om's refusal of the lease.
 func (c *Client) RunWithLease(ctx context.Context, job string, report func() JobReport,
 	work func(context.Context) error) error {
-	l := &jobLease{c: c, job: job, report: report}
-	period, err := l.acquire(ctx)
+	lease := &jobLease{c: c, job: job, report: report}
+	period, err := lease.acquire(ctx)
 	if err != nil {
 		return err
 	}
-	l.Context, l.cancel = context.WithCancelCause(ctx)
-	// The lease is renewed until work has returned, even if ctx is cancelled earlier.
-	stop := ticks.Go(context.WithoutCancel(ctx), func(ctx context.Context) { l.renew(ctx, period/jobRenewals) })
-	err = work(l)
-	stop()
-	l.cancel(nil)
-	if errors.Is(context.Cause(l.Context), ErrJobLeaseLost) {
+
+	workCtx := lease.newWorkContext(ctx)
+	// Keep renewing until work has returned, even if ctx is canceled earlier.
+	stopRenewing := ticks.Go(context.WithoutCancel(ctx), func(ctx context.Context) {
+		lease.renew(ctx, period/jobRenewals)
+	})
+	err = work(workCtx)
+	stopRenewing()
+
+	if wasLost := lease.endWorkContext(); wasLost {
 		return ErrJobLeaseLost
 	}
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), askForJobEvery)
-	defer cancel()
-	_, _ = l.ask(last, &ompb.LeaseJob{Held: true, Release: true}) // otherwise the lease ends by itself
+	lease.release(ctx)
 	return err
 }
 
@@ -82,6 +82,20 @@ type jobLease struct {
 	until       atomic.Pointer[time.Time] // when the work must stop
 }
 
+// newWorkContext returns a context that ends when parent ends or the lease is lost.
+func (l *jobLease) newWorkContext(parent context.Context) context.Context {
+	l.Context, l.cancel = context.WithCancelCause(parent)
+	return l // wraps l.Context, with an Err method that also checks the lease's expiry
+}
+
+// endWorkContext cancels the context of the work. It reports whether the loss of the lease had canceled it already.
+func (l *jobLease) endWorkContext() (wasLost bool) {
+	l.cancel(nil) // keeps an earlier cause
+	return errors.Is(context.Cause(l.Context), ErrJobLeaseLost)
+}
+
+// Err implements context.Context. It checks the clock itself, so that even a process that was frozen notices at once
+// that the lease has expired.
 func (l *jobLease) Err() error {
 	if time.Now().After(*l.until.Load()) {
 		l.cancel(ErrJobLeaseLost)
@@ -89,24 +103,37 @@ func (l *jobLease) Err() error {
 	return l.Context.Err()
 }
 
-// acquire asks for the lease until om grants it, and returns for how long the lease is valid.
+// acquire polls om until it grants the lease, and returns how long the lease is valid. It gives up if ctx ends, or if
+// om rejects the request for a reason that waiting cannot cure.
 func (l *jobLease) acquire(ctx context.Context) (period time.Duration, err error) {
-	l.holder = rand.Text()
+	// The lease period starts when the request is sent. A very late answer would bring a lease that has almost
+	// expired, so it is better to time out and ask again.
+	const requestTimeout = 3 * askForJobEvery
+
+	l.holder = rand.Text() // identifies this holder to om
 	for {
-		// A lease counts from the request, so little of it would be left after a slow answer.
-		limited, cancel := context.WithTimeout(ctx, 3*askForJobEvery)
-		period, err = l.ask(limited, &ompb.LeaseJob{})
+		requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
+		period, err = l.ask(requestCtx, &ompb.LeaseJob{})
 		cancel()
-		if period > 0 {
+		if granted := period > 0; granted {
 			return period, nil
 		}
 		if isAnyOf(err, ozerr.InvalidArgument, ozerr.InvalidRequest, ozerr.NotSupported, ozerr.PermissionDenied) {
 			return 0, fmt.Errorf("ask for the job %s: %w", l.job, err)
 		}
+
+		// Another process has the lease, or om is unavailable.
 		if !ticks.Sleep(ctx, askForJobEvery) {
 			return 0, ctx.Err()
 		}
 	}
+}
+
+// release makes one brief attempt to give the lease back to om, even if ctx is canceled.
+func (l *jobLease) release(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askForJobEvery)
+	defer cancel()
+	_, _ = l.ask(ctx, &ompb.LeaseJob{Held: true, Release: true}) // after a failure, the lease simply expires
 }
 
 // renew renews the lease until ctx is done. If the lease is lost, renew cancels the work.

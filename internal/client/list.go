@@ -86,17 +86,23 @@ type VersionListing struct {
 	NextVersion    string // "" when NextKey is a common prefix
 }
 
-// ListVersions returns a page of a bucket's versions and delete markers. A truncated page is never empty.
-func (c *Client) ListVersions(ctx context.Context, ref BucketRef, o VersionListOptions) (VersionListing, error) {
+// ListVersions returns a page of a bucket's versions and delete markers. om can return empty pages in the middle of the
+// listing of a forked bucket that is still being copied. ListVersions skips such pages.
+func (c *Client) ListVersions(ctx context.Context, ref BucketRef, opts VersionListOptions) (VersionListing, error) {
 	for {
-		page, err := c.listVersions(ctx, ref, o)
-		isEmpty := len(page.Versions)+len(page.CommonPrefixes) == 0
-		continues := page.Truncated && page.NextKey > o.AfterKey
-		if !isEmpty || !continues {
-			return page, err
+		page, err := c.listVersions(ctx, ref, opts)
+		if err != nil {
+			return VersionListing{}, err
 		}
-		o.AfterKey = page.NextKey
-		o.AfterVersion = page.NextVersion
+		hasEntries := len(page.Versions)+len(page.CommonPrefixes) > 0
+		if hasEntries || !page.Truncated {
+			return page, nil
+		}
+		if page.NextKey <= opts.AfterKey {
+			return page, nil // om has not advanced, so asking again could loop forever
+		}
+		opts.AfterKey = page.NextKey
+		opts.AfterVersion = page.NextVersion
 	}
 }
 

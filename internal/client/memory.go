@@ -20,7 +20,7 @@ const smallTransfer = 1 << 20
 // isSlowCaller reports whether a caller that needs this long to supply or consume n bytes is slower than 4 MiB/s. Such
 // a caller gains nothing from spare memory.
 func isSlowCaller(n int, took time.Duration) bool {
-	return took > time.Duration(max(n, usualUnit))*time.Second/(4<<20)
+	return took > time.Duration(max(n, checksumUnit))*time.Second/(4<<20)
 }
 
 // classOf returns the queue in which a transfer of this size waits. A size below 1 is unknown.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/partsums"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -171,34 +172,54 @@ func (c *Client) PutPart(ctx context.Context, ref UploadRef, number int, body io
 	return partInfoFrom(resp.GetPart()), nil
 }
 
-// SharePart turns a range of the object from, starting at offset, into a part of an upload without copying the
-// bytes. part holds the size, the digests and the part number. Neither the object nor the upload may be encrypted.
-// The error is ozerr.InvalidRequest if the range does not consist of whole blocks or has been deleted.
-func (c *Client) SharePart(ctx context.Context, ref UploadRef, from *Object, offset int64, part Part) (Part, error) {
-	op := &ompb.CommitPart{
-		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, UploadId: ref.ID, ExpectedOwner: ref.ExpectedOwner, Shared: true,
-		Number: limit32(part.Number), Size: uint64(part.Size), Etag: part.ETag,
-		Checksums: mapSlice(part.Checksums, checksumTo),
+// SharePart adds a part to a multipart upload without copying any bytes: the part refers to the blocks that hold
+// part.Size bytes of source, starting at offset. part also supplies the part number and the digests. Neither source nor
+// the upload may be encrypted.
+//
+// The error is ozerr.InvalidRequest if the range does not consist of whole blocks, has too many, or has been deleted.
+func (c *Client) SharePart(ctx context.Context, ref UploadRef, source *Object, offset int64, part Part) (Part, error) {
+	blocks, err := source.shareableBlocks(ctx, uint64(offset), uint64(offset+part.Size))
+	if err != nil {
+		return Part{}, err
 	}
-	start := uint64(offset)
-	end := uint64(offset + part.Size)
-	for b, err := range from.blocks.inRange(ctx, start, end) {
-		if err != nil {
-			return Part{}, err
-		}
-		isInside := start <= b.start && b.start+b.Length <= end
-		if !isInside || len(op.Blocks) == ompb.MaxPartBlocks {
-			break // om refuses blocks that do not add up to the size
-		}
-		shared := proto.CloneOf(b.Block)
-		shared.Token = nil
-		op.Blocks = append(op.Blocks, shared)
-	}
-	resp, err := c.submitOnce(ctx, ompb.New(op))
+
+	// There is no need to check that the blocks cover the range, because om rejects a part unless they add up to Size.
+	resp, err := c.submitOnce(ctx, ompb.New(&ompb.CommitPart{
+		Ref:           bucketRefTo(ref.BucketRef),
+		Key:           ref.Key,
+		UploadId:      ref.ID,
+		ExpectedOwner: ref.ExpectedOwner,
+		Number:        limit32(part.Number),
+		Size:          uint64(part.Size),
+		Etag:          part.ETag,
+		Checksums:     mapSlice(part.Checksums, checksumTo),
+		Blocks:        blocks,
+		Shared:        true,
+	}))
 	if err != nil {
 		return Part{}, err
 	}
 	return partInfoFrom(resp.GetPart()), nil
+}
+
+// shareableBlocks returns the blocks that hold the bytes [start, end) of the object, without their access tokens, for
+// use in a part of an upload. The result falls short of the range if a block lies partly outside the range, or if there
+// are more blocks than a part may have.
+func (o *Object) shareableBlocks(ctx context.Context, start, end uint64) ([]*commonpb.Block, error) {
+	var blocks []*commonpb.Block
+	for block, err := range o.blocks.inRange(ctx, start, end) {
+		if err != nil {
+			return nil, err
+		}
+		isInside := start <= block.start && block.start+block.Length <= end
+		if !isInside || len(blocks) == ompb.MaxPartBlocks {
+			break
+		}
+		shared := proto.CloneOf(block.Block)
+		shared.Token = nil
+		blocks = append(blocks, shared)
+	}
+	return blocks, nil
 }
 
 // CompleteUpload creates an object from the parts, in order of their numbers. For a day, a
@@ -305,30 +326,34 @@ func partInfoFrom(p *ompb.PartInfo) Part {
 	}
 }
 
-func uploadFrom(u *ompb.UploadInfo) Upload {
-	out := Upload{
-		ID:                u.GetUploadId(),
-		Key:               u.GetKey(),
-		Initiated:         fromNS(u.GetInitiatedNs()),
-		Owner:             u.GetOwner(),
-		Initiator:         u.GetInitiator(),
-		VersionID:         u.GetVersionId(),
-		Meta:              metaFrom(u.GetMeta()),
-		ChecksumAlgorithm: u.GetChecksumAlgorithm(),
-		ChecksumType:      u.GetChecksumType(),
-		Bucket:            bucketFrom(u.GetBucket()),
+// uploadFrom converts om's description of a multipart upload.
+func uploadFrom(info *ompb.UploadInfo) Upload {
+	upload := Upload{
+		ID:                info.GetUploadId(),
+		Key:               info.GetKey(),
+		Initiated:         fromNS(info.GetInitiatedNs()),
+		Owner:             info.GetOwner(),
+		Initiator:         info.GetInitiator(),
+		VersionID:         info.GetVersionId(),
+		Meta:              metaFrom(info.GetMeta()),
+		ChecksumAlgorithm: info.GetChecksumAlgorithm(),
+		ChecksumType:      info.GetChecksumType(),
+		Bucket:            bucketFrom(info.GetBucket()),
 		Protection: Protection{
-			ACL: aclFrom(u.GetAcl()), Retention: retentionFrom(u.GetRetention()), LegalHold: u.GetLegalHold(),
+			ACL: aclFrom(info.GetAcl()), Retention: retentionFrom(info.GetRetention()), LegalHold: info.GetLegalHold(),
 		},
-		Encryption: encryptionFrom(u.GetEncryption()),
+		Encryption: encryptionFrom(info.GetEncryption()),
 	}
-	if by := u.GetCreatedBy(); by != nil {
-		out.CreatedBy = by.User
-		out.CreatedIndex = by.Index()
+	if author := info.GetCreatedBy(); author != nil {
+		upload.CreatedBy = author.User
+		upload.CreatedIndex = author.Index()
 	}
-	if name := u.GetGatewayChecksum(); name != "" {
-		out.ChecksumAlgorithm = name
-		out.ChecksumType = "COMPOSITE"
+
+	// If om cannot compute the upload's checksum algorithm, CreateUpload has stored the name in GatewayChecksum, and
+	// has left the usual fields empty. All such algorithms support only the composite type.
+	if algorithm := info.GetGatewayChecksum(); algorithm != "" {
+		upload.ChecksumAlgorithm = algorithm
+		upload.ChecksumType = partsums.Composite
 	}
-	return out
+	return upload
 }

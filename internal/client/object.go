@@ -88,9 +88,8 @@ func (c *Client) PutObject(ctx context.Context, ref KeyRef, body io.Reader, o Pu
 	return objectFrom(resp.GetKey()), nil
 }
 
-// GetObject returns an object without its bytes; ReadObject reads them. expectedOwner "" accepts
-// any bucket owner. For a delete marker, GetObject returns the marker and ozerr.KeyNotFound. Long lists of
-// blocks and parts are fetched only when they are used.
+// GetObject looks up an object's metadata; pass the result to ReadObject to read its bytes. An empty expectedOwner
+// accepts any bucket owner. For a delete marker, GetObject returns both the marker and ozerr.KeyNotFound.
 func (c *Client) GetObject(ctx context.Context, ref KeyRef, expectedOwner string) (Object, error) {
 	if !ref.At.IsZero() {
 		return c.getPast(ctx, ref, expectedOwner)
@@ -100,26 +99,28 @@ func (c *Client) GetObject(ctx context.Context, ref KeyRef, expectedOwner string
 		Key:           ref.Key,
 		VersionId:     ref.VersionID,
 		ExpectedOwner: expectedOwner,
-		Paged:         true,
+		Paged:         true, // long lists of blocks and parts are fetched only when they are used
 	}
-	o, err := c.lookUp(ctx, op)
+	object, err := c.lookUp(ctx, op)
 	if err != nil {
 		return Object{}, err
 	}
-	if blocks := o.blocks.blocks; len(blocks) > 0 && len(blocks[0].GetToken()) > 0 {
-		// Block tokens may expire during a long read. This request gets new ones for the same version.
-		o.blocks.renewal = &ompb.GetKey{
+
+	if object.blocks.hasTokens() {
+		// The blocks' access tokens may expire during a long read. Save a request that the reader can then send to get
+		// new tokens. It names the version that was found, because the key may have a newer version by then.
+		object.blocks.renewalRequest = &ompb.GetKey{
 			Ref:           op.Ref,
 			Key:           op.Key,
-			VersionId:     cmp.Or(o.VersionID, "null"),
+			VersionId:     cmp.Or(object.VersionID, "null"), // S3's id for an unversioned object
 			ExpectedOwner: op.ExpectedOwner,
 			Paged:         true,
 		}
 	}
-	if o.DeleteMarker {
-		return o, ozerr.New(ozerr.KeyNotFound, "version %q of the key is a delete marker", o.VersionID)
+	if object.DeleteMarker {
+		return object, ozerr.New(ozerr.KeyNotFound, "version %q of the key is a delete marker", object.VersionID)
 	}
-	return o, nil
+	return object, nil
 }
 
 // lookUp returns an object with its lists of blocks and parts.
@@ -257,15 +258,21 @@ type CopyOptions struct {
 	Checksums []Checksum
 }
 
-// WeakerThan reports whether the bytes of o survive fewer failures than those of a new object in b. A copy in b must
-// not share them.
-func (o *Object) WeakerThan(b *Bucket) bool {
-	// om converts single replicas if their bucket gets a scheme.
-	converted := o.Bucket.Scheme != "" && o.Bucket.Scheme != SchemeNone
-	if o.Replication == One && !converted {
-		return b.failures() > 0
+// WeakerThan reports whether the object is stored with less redundancy than a new object in target would get. If so,
+// copying the object to target must rewrite its bytes, instead of sharing them as CopyObject does.
+func (o *Object) WeakerThan(target *Bucket) bool {
+	return o.toleratedFailures() < target.toleratedFailures()
+}
+
+// toleratedFailures returns how many datanodes may fail without the loss of the object.
+func (o *Object) toleratedFailures() int {
+	// An object that was written with a single replica tolerates no failure. The exception is a bucket that has been
+	// given an erasure coding scheme, because om then re-encodes such objects with that scheme.
+	bucketHasScheme := o.Bucket.Scheme != "" && o.Bucket.Scheme != SchemeNone
+	if o.Replication == One && !bucketHasScheme {
+		return 0
 	}
-	return o.Bucket.failures() < b.failures()
+	return o.Bucket.toleratedFailures()
 }
 
 // CopyObject creates the object dst with the content of src. Both share the stored bytes, so the copy has the

@@ -35,38 +35,50 @@ func (c *Client) DisableInIAM(ctx context.Context, ifVersion uint64, documents [
 	return resp.GetIam().GetVersion(), err
 }
 
-// VisitOpenings calls visit for each page of what suspects have changed in a bucket. It sets the bucket and the
-// position in the query. No policy is checked, so gateways must not offer this operation.
+// VisitOpenings lists the openings in a bucket, and calls visit for each page. An opening is a change that was made
+// with compromised credentials (query.Suspects) and is still in effect, such as a public ACL. VisitOpenings modifies
+// query.
+//
+// om checks no access policy for this request, so gateways must not offer it to their clients.
 func (c *Client) VisitOpenings(ctx context.Context, ref BucketRef, query *ompb.ListOpenings,
 	visit func(*ompb.Openings)) error {
-	query.ComparesBytes = true
 	query.Ref = bucketRefTo(ref)
-	query.From = nil
+	query.From = nil // the first page
+	// This flag serves as a protocol version. The meaning of the response has changed since release 1.0.0, and only an
+	// om that uses the new meaning echoes the flag.
+	query.ComparesBytes = true
+
 	for {
 		resp, err := c.submit(ctx, ompb.New(query))
 		if err != nil {
 			return err
 		}
-		if !resp.GetOpenings().GetComparesBytes() { // an older om has ignored the option
+		page := resp.GetOpenings()
+		if !page.GetComparesBytes() {
 			return ozerr.New(ozerr.NotSupported, "upgrade all metadata servers first")
 		}
-		visit(resp.GetOpenings())
-		query.From = resp.GetOpenings().GetNext()
+		visit(page)
+		query.From = page.GetNext()
 		if len(query.From) == 0 {
 			return nil
 		}
 	}
 }
 
-// RestoreSetting gives a setting the value that it had before the change with an OpenSetting.ChangeIndex. No policy is
-// checked, so gateways must not offer this operation.
-func (c *Client) RestoreSetting(ctx context.Context, ref BucketRef, name string, change uint64) error {
-	resp, err := c.submit(ctx, ompb.New(&ompb.UndoSettings{Ref: bucketRefTo(ref), Setting: name, ChangeIndex: change}))
+// RestoreSetting resets one setting of a bucket to the value that it had before a certain change. changeIndex is the
+// raft index of that change, as reported by VisitOpenings.
+//
+// om checks no access policy for this request, so gateways must not offer it to their clients.
+func (c *Client) RestoreSetting(ctx context.Context, ref BucketRef, setting string, changeIndex uint64) error {
+	op := &ompb.UndoSettings{Ref: bucketRefTo(ref), Setting: setting, ChangeIndex: changeIndex}
+	resp, err := c.submit(ctx, ompb.New(op))
 	if err != nil {
 		return err
 	}
+
+	// om reports the outcome as a single step. An older om does not know the field Setting, and returns no step.
 	steps := resp.GetSettingsUndo().GetSteps()
-	if len(steps) == 0 { // an older om has ignored the name of the setting
+	if len(steps) == 0 {
 		return ozerr.New(ozerr.NotSupported, "upgrade all metadata servers first")
 	}
 	return ozerr.FromProto(steps[0].Error)

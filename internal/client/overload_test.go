@@ -143,7 +143,7 @@ func TestSlowSendersGiveWayToOtherUploadsOfTheirUser(t *testing.T) {
 	data := testBytes(6*mib+1, 1)
 	inStripeWorld(t, 6, withLittleMemory, func(t *testing.T, w *stripeWorld, c *Client) {
 		var slow sync.WaitGroup
-		quickAtFirst := []int{0, 0, 0, 100, usualUnit, mib + 1, 4 * mib, 5*mib + 1}
+		quickAtFirst := []int{0, 0, 0, 100, checksumUnit, mib + 1, 4 * mib, 5*mib + 1}
 		for i, n := range quickAtFirst {
 			slow.Go(func() {
 				body := io.MultiReader(bytes.NewReader(data[:n]),

@@ -43,47 +43,66 @@ type peer struct {
 	queue *fairqueue.Queue              // bytes in flight
 	node  atomic.Pointer[commonpb.Node] // with the latest address
 
-	mu       sync.Mutex
-	window   int64 // the capacity of queue
-	running  map[*call]struct{}
-	heard    time.Time     // the last answer, or the end of the last idle time
-	spinUp   bool          // there has been no answer since a long idle time
-	latency  time.Duration // of the slower recent calls
-	alive    context.Context
-	silenced context.CancelCauseFunc // ends alive, and so the calls that wait in queue
+	mu              sync.Mutex
+	window          int64 // the capacity of queue
+	running         map[*call]struct{}
+	lastAnswer      time.Time     // the last answer, or the end of the last idle time
+	maySpinUp       bool          // there has been no answer since a long idle time
+	latency         time.Duration // of the slower recent calls
+	untilSilent     context.Context
+	failQueuedCalls context.CancelCauseFunc // cancels untilSilent, which the calls in queue watch
 }
 
-// peerOf returns the state of the calls on a datanode.
-func (c *Client) peerOf(n *commonpb.Node, d direction) *peer {
-	key := peerKey{n.GetId(), d}
-	known, ok := c.peers.Load(key)
-	if !ok {
-		p := &peer{queue: fairqueue.New(minWindow), window: minWindow, running: map[*call]struct{}{}, heard: c.started}
-		p.alive, p.silenced = context.WithCancelCause(context.Background())
-		p.node.Store(n)
-		known, _ = c.peers.LoadOrStore(key, p)
+// peerOf returns the state that is shared by all reads from a datanode, or by all writes to it, depending on dir. The
+// state is created on first use.
+func (c *Client) peerOf(node *commonpb.Node, dir direction) *peer {
+	key := peerKey{node.GetId(), dir}
+	if existing, ok := c.peers.Load(key); ok {
+		return existing.(*peer)
 	}
-	return known.(*peer)
+
+	created := &peer{
+		queue:   fairqueue.New(minWindow),
+		window:  minWindow,
+		running: map[*call]struct{}{},
+		// lastAnswer tells whether the disk has been idle for long enough to spin down. No answer has come yet, but
+		// every disk was in use when the store started.
+		lastAnswer: c.started,
+	}
+	created.untilSilent, created.failQueuedCalls = context.WithCancelCause(context.Background())
+	created.node.Store(node)
+
+	stored, _ := c.peers.LoadOrStore(key, created) // a concurrent call may have been first
+	return stored.(*peer)
 }
 
-// await waits until n more bytes may be in flight. It fails if the datanode falls silent in the meantime.
-func (p *peer) await(ctx context.Context, n int) (*fairqueue.Grant, error) {
-	if n <= SmallBody { // small calls wait in no queue
+// awaitWindow blocks until a call of size bytes fits into the window, which limits the bytes in flight to the datanode.
+// The caller must release the grant when the call ends. Tiny calls bypass the window and get a nil grant, which is safe
+// to release.
+//
+// If a running call finds the datanode unresponsive in the meantime, awaitWindow fails with that call's error.
+func (p *peer) awaitWindow(ctx context.Context, size int) (*fairqueue.Grant, error) {
+	if size <= SmallBody {
 		return nil, nil
 	}
+
+	// Stop waiting as soon as the datanode is found unresponsive.
 	p.mu.Lock()
-	alive := p.alive // is canceled and replaced when a call finds the datanode silent
+	untilSilent := p.untilSilent
 	p.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stopWatching := context.AfterFunc(alive, func() { cancel(context.Cause(alive)) })
+	stopWatching := context.AfterFunc(untilSilent, func() { cancel(context.Cause(untilSilent)) })
 	defer stopWatching()
-	grant, err := p.queue.Acquire(ctx, fairqueue.Class{User: QueueUser(ctx), Small: n < usualUnit}, int64(n))
-	switch {
-	case alive.Err() != nil:
-		grant.Release()
-		return nil, context.Cause(alive)
-	case err != nil:
+
+	mayOvertakeLargeCalls := size < checksumUnit
+	class := fairqueue.Class{User: QueueUser(ctx), Small: mayOvertakeLargeCalls}
+	grant, err := p.queue.Acquire(ctx, class, int64(size))
+	if untilSilent.Err() != nil {
+		grant.Release() // in case Acquire succeeded anyway
+		return nil, context.Cause(untilSilent)
+	}
+	if err != nil {
 		return nil, ozerr.Ended(ctx, "waiting for a busy datanode")
 	}
 	return grant, nil
@@ -95,36 +114,46 @@ func (p *peer) begin(k *call) (spinUp bool) {
 	defer p.mu.Unlock()
 	now := time.Now()
 	if len(p.running) == 0 { // an idle time ends, which must not count as silence
-		p.spinUp = now.Sub(p.heard) > spinDownAfter
-		p.heard = now
+		p.maySpinUp = now.Sub(p.lastAnswer) > spinDownAfter
+		p.lastAnswer = now
 	}
 	p.node.Store(k.node)
 	k.begun = now
-	k.heard = now
+	k.lastProgress = now
 	p.running[k] = struct{}{}
-	return p.spinUp
+	return p.maySpinUp
 }
 
-// answered records that the datanode has completed a call, or has said that it is working on the call.
-func (p *peer) answered(k *call) {
+// answered records a sign of life from the datanode: it has completed a call, or has said that it is still working on
+// the call. The response time also adjusts the latency estimate and the limit on the bytes in flight.
+func (p *peer) answered(answeredCall *call) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	took := now.Sub(k.begun)
-	p.heard = now
-	k.heard = now
-	p.spinUp = false
+	p.lastAnswer = now
+	p.maySpinUp = false // the disk is evidently awake
+	answeredCall.lastProgress = now
+
+	took := now.Sub(answeredCall.begun)
 	load := p.queue.Stats()
-	p.updateLatency(k, took, load)
+	p.updateLatency(answeredCall, took, load)
 	if took > targetLatency {
-		// This answer counts as progress for the calls that began after k or shortly before, so they do not time out.
-		for other := range p.running {
-			if other.begun.Add(targetLatency).After(k.begun) { // other may have been waiting behind k
-				other.heard = now
-			}
+		// A slow call may have held up other calls, which must not time out because of it. A quick call has held up
+		// nobody, so it is no excuse for their silence.
+		p.creditCallsBehind(answeredCall, now)
+	}
+	p.adaptWindow(answeredCall, took, load)
+}
+
+// creditCallsBehind records progress for the running calls that may be queued behind slowCall on the datanode. These
+// are the calls that began after slowCall, or so shortly before that slowCall may have overtaken them. p.mu is held.
+func (p *peer) creditCallsBehind(slowCall *call, now time.Time) {
+	shortlyBefore := slowCall.begun.Add(-targetLatency)
+	for other := range p.running {
+		if other.begun.After(shortlyBefore) {
+			other.lastProgress = now
 		}
 	}
-	p.adaptWindow(k, took, load)
 }
 
 // updateLatency adds a call to the estimate of how long the slower calls take. The estimate falls by only a sixteenth
@@ -153,27 +182,33 @@ func (p *peer) resize(by int) {
 	p.queue.Resize(p.window)
 }
 
-// end stops the clock of a call. If the datanode was silent, the calls in the queue fail with the same error.
-func (p *peer) end(k *call, silence error) {
+// end removes a call from the set of running calls. silenceErr is non-nil if the call was given up because the datanode
+// stopped responding. The calls that are still queued for that datanode then fail with the same error, rather than each
+// waiting for a timeout of its own.
+func (p *peer) end(ended *call, silenceErr error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.running, k)
-	if silence != nil {
-		p.silenced(silence)
-		p.alive, p.silenced = context.WithCancelCause(context.Background())
+	delete(p.running, ended)
+	if silenceErr != nil {
+		p.failQueuedCalls(silenceErr) // cancels p.untilSilent
+		// Future calls may try the datanode again, so they need a fresh context.
+		p.untilSilent, p.failQueuedCalls = context.WithCancelCause(context.Background())
 	}
 }
 
-// lastHeard returns when the datanode last made progress on behalf of a call, and the latency of recent calls. For
-// a call that waits in the queue, every answer is progress.
-func (p *peer) lastHeard(k *call) (time.Time, time.Duration) {
+// lastProgress returns when a call last made progress, which is the time from which the datanode counts as silent. It
+// also returns the latency of recent calls to the datanode.
+func (p *peer) lastProgress(pending *call) (at time.Time, latency time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch {
-	case !k.begun.IsZero(): // the call has left the queue
-		return k.heard, p.latency
-	case len(p.running) == 0: // the datanode owes no answer
-		return time.Now(), p.latency
+	if wasSent := !pending.begun.IsZero(); wasSent {
+		return pending.lastProgress, p.latency
 	}
-	return p.heard, p.latency
+
+	// The call is still in the client's queue. An answer to any running call brings its turn closer.
+	if len(p.running) > 0 {
+		return p.lastAnswer, p.latency
+	}
+	// The datanode has no request to answer, so it has not been silent for any time at all.
+	return time.Now(), p.latency
 }

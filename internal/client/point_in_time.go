@@ -27,7 +27,14 @@ const emptiedSuffix = "-emptied"
 // IsZero reports whether m is the present.
 func (m PointInTime) IsZero() bool { return m.Time.IsZero() && m.Snapshot == "" && m.Index == 0 }
 
-// String returns the time in the format of RFC 3339, the name of the snapshot, or "@" and the index.
+// String formats the point in time in one of the forms that ParsePointInTime accepts:
+//
+//	2026-01-31T12:00:00Z   a time
+//	@1234-emptied          the raft index just before a bucket was emptied and then deleted
+//	@1234                  any other raft index
+//	nightly                the name of a snapshot
+//
+// The zero value, which stands for the present, yields "".
 func (m PointInTime) String() string {
 	switch {
 	case !m.Time.IsZero():
@@ -79,6 +86,6 @@ func (c *Client) getPast(ctx context.Context, ref KeyRef, expectedOwner string) 
 	if ref.VersionID != "" && ref.VersionID != cmp.Or(o.VersionID, "null") {
 		return Object{}, ozerr.New(ozerr.VersionNotFound, "the key had another version at %s", ref.At)
 	}
-	o.blocks.renewal = op // gets new block tokens if they expire during a long read
+	o.blocks.renewalRequest = op // gets new block tokens if they expire during a long read
 	return o, nil
 }

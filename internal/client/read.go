@@ -21,57 +21,69 @@ type Reader interface {
 	Ready() error
 }
 
-// ReadObject returns a Reader of n stored bytes of an object from offset off. If n is negative
-// or too large, it reads to the end. The object must come from GetObject. ReadObject itself
-// reads nothing. The Reader returns ozerr.Unavailable if no replica can be reached, and
-// ozerr.ChecksumMismatch if none is valid.
-func (c *Client) ReadObject(ctx context.Context, o Object, off, n int64) Reader {
-	o.blocks.c = c
-	r := &objectReader{c: c, list: o.blocks, cursor: blockCursor{blockList: o.blocks}}
+// ReadObject returns a Reader of length stored bytes of an object, starting at offset. If length is negative or too
+// large, the Reader continues to the end. The object must come from GetObject.
+//
+// ReadObject itself does no I/O, so all errors come from the Reader: ozerr.Unavailable if no replica can be reached,
+// and ozerr.ChecksumMismatch if no replica is valid.
+func (c *Client) ReadObject(ctx context.Context, object Object, offset, length int64) Reader {
+	size := object.StoredSize()
+	offset = min(max(offset, 0), size)
+	if length < 0 || length > size-offset {
+		length = size - offset
+	}
+	r := c.newObjectReader(ctx, object.blocks, offset, length)
+
+	// Catch an object from a listing or from StatObject, which has a size but no blocks.
+	if inBlocks := object.blocks.size(); inBlocks != uint64(size) && length > 0 {
+		r.err = ozerr.New(ozerr.Internal, "object %q of %d stored bytes has blocks of %d", object.Key, size, inBlocks)
+	}
+	return r
+}
+
+// newObjectReader returns a reader of length bytes, starting at offset, of the object that consists of blocks.
+func (c *Client) newObjectReader(ctx context.Context, blocks blockList, offset, length int64) *objectReader {
+	blocks.c = c // the list's requests to om go through this client, whichever client looked the object up
+	r := &objectReader{
+		c:      c,
+		size:   length,
+		pos:    uint64(offset),
+		end:    uint64(offset + length),
+		list:   blocks,                         // stays complete, to tell om which blocks are being read
+		cursor: blockCursor{blockList: blocks}, // is consumed as the read advances
+	}
 	for i := range r.fetchers {
-		r.fetchers[i] = fetcher{c: c, object: o.blocks}
+		r.fetchers[i] = fetcher{c: c, object: blocks} // needs the list to renew expired block tokens
 	}
 	r.ctx, r.cancel = context.WithCancel(ctx)
-	size := o.StoredSize()
-	off = min(max(off, 0), size)
-	r.pos = uint64(off)
-	r.end = uint64(size)
-	if n >= 0 && n < size-off {
-		r.end = r.pos + uint64(n)
-	}
-	r.size = int64(r.end - r.pos)
-	// An object from a listing or from StatObject has no blocks. The first read returns this error.
-	if total := r.list.size(); total != uint64(size) && r.pos < r.end {
-		r.err = ozerr.New(ozerr.Internal, "object %q of %d stored bytes has blocks of %d", o.Key, size, total)
-	}
 	return r
 }
 
 // objectReader is a Reader. read_ahead.go fetches its pieces.
 type objectReader struct {
-	c        *Client
-	ctx      context.Context
-	cancel   context.CancelFunc
-	size     int64 // of the range
-	list     blockList
-	fetchers [2]fetcher
-	fetching [2]chan struct{} // closed when the latest piece of that fetcher has arrived
-	wg       sync.WaitGroup
+	c             *Client
+	ctx           context.Context
+	cancel        context.CancelFunc
+	size          int64 // of the range
+	list          blockList
+	fetchers      [2]fetcher
+	lastFetchDone [2]chan struct{} // closed when the latest piece of that fetcher has arrived
+	wg            sync.WaitGroup
 
-	mu       sync.Mutex      // excludes watch
+	mu       sync.Mutex      // excludes watchForPauses
 	cursor   blockCursor     // at the block of pos
 	pos, end uint64          // the range that is not in pending yet
 	pending  []*pendingPiece // in order; the first one begins with the next byte for the caller
-	rest     []byte          // of the first pending piece; empty if that piece has yet to be fetched
+	unread   []byte          // of the first pending piece; empty if that piece has yet to be fetched
 	err      error           // sticky
 
 	// The speed of the caller.
-	watched  bool      // watch is running
-	filledAt time.Time // when rest was last filled
-	consumed int       // bytes since then
-	paused   bool      // at some time since then
-	slow     bool
-	lastRead time.Time
+	backgroundStarted bool      // watchForPauses is running
+	filledAt          time.Time // when unread was last filled
+	consumed          int       // bytes since then
+	callerPaused      bool      // at some time since then
+	callerIsSlow      bool
+	lastRead          time.Time
 }
 
 // nextPiece returns the next piece to fetch, or false if there is none.
@@ -96,39 +108,55 @@ func (r *objectReader) nextPiece() (piece, bool) {
 	return p, true
 }
 
-// advance fills r.rest with the next piece if it is empty, and returns io.EOF after the last piece. r.mu is held.
+// advance makes sure that r.unread has bytes for the caller, by waiting for the next piece of the object if necessary.
+// It returns io.EOF after the last piece. Any error is permanent. r.mu is held.
 func (r *objectReader) advance() error {
-	if len(r.rest) == 0 && r.err == nil {
-		if r.consumed > 0 { // the previous piece shows whether reading ahead is worth its memory
-			r.slow = isSlowCaller(r.consumed, time.Since(r.filledAt))
+	if len(r.unread) == 0 && r.err == nil {
+		// Reading ahead is only worth its memory for a quick caller. Judge the caller by the previous piece, if any.
+		if r.consumed > 0 {
+			r.callerIsSlow = isSlowCaller(r.consumed, time.Since(r.filledAt))
 		}
-		if hasPiece := r.ensurePending(0); hasPiece {
-			r.err = r.fetchFirst()
-		} else {
-			r.err = io.EOF
-		}
-		if r.err == nil {
-			r.rest = r.pending[0].chunk.data
-		}
+
+		r.err = r.fillUnread()
+
+		// Start the next measurement only now, so that the wait for the datanodes is not blamed on the caller.
 		r.filledAt = time.Now()
 		r.consumed = 0
-		r.paused = false
+		r.callerPaused = false
 	}
-	r.lastRead = time.Now()
+	r.lastRead = time.Now() // shows freeIfPaused that the caller is active
 	return r.err
 }
 
-// consume removes n bytes from rest. If that ends a piece, consume returns the piece, which the caller must drop.
-func (r *objectReader) consume(n int) (ended *pendingPiece) {
-	first := r.pending[0]
-	first.from += uint64(n) // if the piece is dropped during a pause, only its rest is fetched again
+// fillUnread waits for the next piece of the object, and points r.unread at its bytes. It returns io.EOF if no piece is
+// left. r.mu is held.
+func (r *objectReader) fillUnread() error {
+	const first = 0 // the index in r.pending of the piece that the caller needs next
+	if exists := r.ensurePending(first); !exists {
+		return io.EOF
+	}
+	if err := r.fetchFirst(); err != nil {
+		return err
+	}
+	r.unread = r.pending[first].chunk.data
+	return nil
+}
+
+// consume marks the next n bytes of the current piece as read. It returns nil while the piece has unread bytes left.
+// Otherwise it removes the piece from r.pending and returns it, and the caller must free the piece.
+func (r *objectReader) consume(n int) (finished *pendingPiece) {
+	current := r.pending[0]
+	r.unread = r.unread[n:]
 	r.consumed += n
-	if r.rest = r.rest[n:]; len(r.rest) > 0 {
+	// When memory is short, a half-read piece may be evicted and fetched again. That fetch must skip these bytes.
+	current.from += uint64(n)
+	if len(r.unread) > 0 {
 		return nil
 	}
-	r.rest = nil
+
+	r.unread = nil // an empty slice would still refer to the piece's memory
 	r.pending = slices.Delete(r.pending, 0, 1)
-	return first
+	return current
 }
 
 // Ready implements Reader.
@@ -155,9 +183,9 @@ func (r *objectReader) Read(p []byte) (int, error) {
 }
 
 func (r *objectReader) copyTo(p []byte) int {
-	n := copy(p, r.rest)
+	n := copy(p, r.unread)
 	if ended := r.consume(n); ended != nil {
-		ended.drop()
+		ended.free()
 	}
 	return n
 }
@@ -184,24 +212,25 @@ func (r *objectReader) WriteTo(w io.Writer) (written int64, err error) {
 // sliceSize is how many bytes of a download are out of reach while a slow client receives them: one TLS record.
 const sliceSize = 16 << 10
 
-// lend returns the next bytes. The caller may keep them as long as it likes, and then calls release. A slow caller must
-// not hold memory for which other transfers queue. So lend hands over a whole piece only if its memory is outside that
-// queue, and otherwise a short copy.
+// lend returns the next bytes of the object, without copying them if possible. The bytes stay valid until the caller
+// calls release, which can take very long if they are being sent over a slow connection.
 func (r *objectReader) lend() (data []byte, release func(), err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.advance(); err != nil {
 		return nil, nil, err
 	}
-	first := r.pending[0]
-	if first.memory.Borrowed() || first.memory == nil { // spare memory, or a small object that is in no queue
-		data = r.rest
-		ended := r.consume(len(data))
-		return data, ended.drop, nil
+
+	if r.pending[0].holdsScarceMemory() {
+		// Other transfers may need this memory, and it could not be reclaimed while it is lent. Lend a short copy.
+		buffer := r.c.chunks.get(sliceSize)
+		n := r.copyTo(buffer.mem)
+		return buffer.mem[:n], buffer.release, nil
 	}
-	ch := r.c.chunks.get(sliceSize)
-	n := r.copyTo(ch.mem)
-	return ch.mem[:n], ch.release, nil
+
+	data = r.unread
+	finishedPiece := r.consume(len(data)) // not nil, because all its bytes are consumed
+	return data, finishedPiece.free, nil
 }
 
 // Close stops reading ahead and frees the memory. It always returns nil.
@@ -211,10 +240,10 @@ func (r *objectReader) Close() error {
 	defer r.mu.Unlock()
 	r.wg.Wait()
 	for _, p := range r.pending {
-		p.drop()
+		p.free()
 	}
 	r.pending = nil
-	r.rest = nil
+	r.unread = nil
 	r.err = errReaderClosed
 	return nil
 }

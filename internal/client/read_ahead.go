@@ -27,13 +27,21 @@ type pendingPiece struct {
 	fetchErr error
 }
 
-// drop frees the memory of a piece that is not being fetched.
-func (p *pendingPiece) drop() {
+// free frees the memory of a piece that is not being fetched.
+func (p *pendingPiece) free() {
 	if p.chunk != nil {
 		p.chunk.release()
 	}
 	p.memory.Release()
 	*p = pendingPiece{piece: p.piece}
+}
+
+// holdsScarceMemory reports whether the piece occupies memory for which transfers have to queue.
+func (p *pendingPiece) holdsScarceMemory() bool {
+	if p.memory == nil { // small reads are exempt from the memory budget
+		return false
+	}
+	return !p.memory.Borrowed() // only memory that nobody else needs can be borrowed
 }
 
 // ensurePending makes sure that r.pending[i] exists, by adding the next piece if necessary. It returns false if the
@@ -47,37 +55,54 @@ func (r *objectReader) ensurePending(i int) bool {
 	return i < len(r.pending)
 }
 
-// fetchFirst returns when the first pending piece is in memory.
+// fetchFirst blocks until the first pending piece, which the caller needs next, is in memory. It also starts reading
+// ahead.
 func (r *objectReader) fetchFirst() (err error) {
 	first := r.pending[0]
-	// r.watched is false until a piece is fetched in the background, and r.pos is the end of the pending pieces.
-	isOnlyPiece := !r.watched && r.pos == r.end
-	if isOnlyPiece && first.payloadSize() <= SmallBody { // needs neither a queue nor a goroutine
-		first.chunk, err = r.fetchers[0].fetchRenewing(r.ctx, first.piece)
-		return err
-	}
-	if !r.watched {
-		r.watched = true
-		r.wg.Go(r.watch)                       // frees memory while the caller pauses
-		r.wg.Go(func() { r.list.keep(r.ctx) }) // keeps the blocks even if the object is deleted
-	}
-	// A piece that was not read ahead, and finds no spare memory, has to queue for its memory.
-	if first.done == nil && !r.startInSpareMemory(first) {
-		if r.slow && r.paused { // most of a large piece would be dropped at the caller's next pause
-			r.splitFirst()
+	if !r.backgroundStarted { // this is the very first piece of the read
+		isLastPiece := r.pos == r.end
+		if isLastPiece && first.payloadSize() <= SmallBody {
+			// Fast path: such a small read needs neither a memory reservation nor background work.
+			first.chunk, err = r.fetchers[0].fetchRenewing(r.ctx, first.piece)
+			return err
 		}
-		first.memory, err = r.c.inTransit.Acquire(r.ctx, classOf(r.ctx, r.size), r.c.memoryToFetch(first.piece))
-		if err != nil {
-			return ozerr.Ended(r.ctx, "waiting for memory")
+		r.backgroundStarted = true
+		r.wg.Go(r.watchForPauses)
+		r.wg.Go(func() { r.list.keep(r.ctx) }) // has om keep the blocks even if the object is deleted
+	}
+
+	if wasReadAhead := first.done != nil; !wasReadAhead {
+		if err := r.startFirst(); err != nil {
+			return err
 		}
-		r.start(first)
 	}
 	r.readAhead()
-	<-first.done
-	if r.ctx.Err() != nil { // every fetch ends soon after r.ctx
+
+	<-first.done // no select is needed, because every fetch ends soon after r.ctx
+	if r.ctx.Err() != nil {
 		return ozerr.Ended(r.ctx, "reading")
 	}
 	return first.fetchErr
+}
+
+// startFirst starts fetching the first pending piece. The caller cannot continue without this piece, so if there is no
+// memory to spare, startFirst queues for memory along with the other transfers.
+func (r *objectReader) startFirst() (err error) {
+	first := r.pending[0]
+	if started := r.startInSpareMemory(first); started {
+		return nil
+	}
+
+	if r.callerIsSlow && r.callerPaused {
+		// This caller will probably pause again, and its unread bytes will then be evicted. Fetch as few as possible.
+		r.splitFirst()
+	}
+	first.memory, err = r.c.inTransit.Acquire(r.ctx, classOf(r.ctx, r.size), r.c.memoryToFetch(first.piece))
+	if err != nil {
+		return ozerr.Ended(r.ctx, "waiting for memory")
+	}
+	r.startFetch(first)
+	return nil
 }
 
 func (r *objectReader) readAhead() {
@@ -88,88 +113,108 @@ func (r *objectReader) readAhead() {
 	}
 }
 
-// splitFirst ends the first piece with its first checksum unit, which is the least that can be verified.
+// splitFirst splits the first pending piece in two, so that the next fetch needs as little memory as possible. The cut
+// is at the next multiple of checksumUnit, because bytes can only be verified in whole units. A piece that lies within
+// a single unit is left alone.
 func (r *objectReader) splitFirst() {
 	first := r.pending[0]
-	rest := &pendingPiece{piece: r.pending[0].piece}
-	if end := first.from/usualUnit*usualUnit + usualUnit; end < first.to {
-		first.to = end
-		rest.from = end
-		r.pending = slices.Insert(r.pending, 1, rest)
+	cut := (first.from/checksumUnit + 1) * checksumUnit
+	if cut >= first.to {
+		return
 	}
+	second := &pendingPiece{piece: first.piece}
+	first.to = cut
+	second.from = cut
+	r.pending = slices.Insert(r.pending, 1, second)
 }
 
 // startInSpareMemory begins to fetch a piece if the caller is quick and memory is spare. It reports whether it did.
 func (r *objectReader) startInSpareMemory(p *pendingPiece) bool {
-	if r.slow {
+	if r.callerIsSlow {
 		return false
 	}
 	if p.memory = r.c.inTransit.Borrow(r.c.memoryToFetch(p.piece)); p.memory != nil {
-		r.start(p)
+		r.startFetch(p)
 	}
 	return p.memory != nil
 }
 
-// start fetches a piece in the background. Each fetcher works on one piece at a time. For stripes, the fetchers take
-// turns, because neighbouring pieces are on different disks.
-func (r *objectReader) start(p *pendingPiece) {
-	turn := 0
-	if p.encoded() {
-		turn = int(p.from/uint64(r.c.cfg.ChunkSize)) % len(r.fetchers)
+// startFetch fetches a piece in the background, and closes pending.done when the result is stored in pending. The
+// memory for the fetch must already be reserved in pending.memory.
+func (r *objectReader) startFetch(pending *pendingPiece) {
+	// Neighbouring pieces of an erasure-coded block are on different disks. They alternate between the fetchers, so
+	// that they are read in parallel. All other pieces use the first fetcher.
+	fetcherIndex := 0
+	if pending.encoded() {
+		pieceNumber := int(pending.from / uint64(r.c.cfg.ChunkSize))
+		fetcherIndex = pieceNumber % len(r.fetchers)
 	}
-	previous := r.fetching[turn]
+
+	// A fetcher handles one piece at a time, so each fetch waits for the previous fetch of the same fetcher.
+	previousDone := r.lastFetchDone[fetcherIndex]
 	done := make(chan struct{})
-	p.done = done
-	r.fetching[turn] = done
+	r.lastFetchDone[fetcherIndex] = done
+	pending.done = done
+
 	r.wg.Go(func() {
 		defer close(done)
-		if previous != nil {
-			<-previous
+		if previousDone != nil {
+			<-previousDone
 		}
-		p.chunk, p.fetchErr = r.fetchers[turn].fetchRenewing(r.ctx, p.piece)
-		p.memory.Shrink(chunkMemory(p.payloadSize())) // the ranges of shards are no longer needed
+		pending.chunk, pending.fetchErr = r.fetchers[fetcherIndex].fetchRenewing(r.ctx, pending.piece)
+		// The reservation may include scratch space for erasure decoding. From now on, only the result takes memory.
+		pending.memory.ShrinkTo(chunkMemory(pending.payloadSize()))
 	})
 }
 
-// memoryToFetch returns the memory for a piece, and for the ranges of shards from which the piece is copied or decoded.
-func (c *Client) memoryToFetch(p piece) int64 {
-	memory := chunkMemory(p.payloadSize())
-	switch {
-	case !p.encoded():
-		return memory
-	case slices.ContainsFunc(p.replicas.GetNodes(), c.health.isSlow): // decoding needs a range of Data shards
-		return memory * int64(1+p.replicas.GetEncoding().GetData())
+// memoryToFetch estimates the memory needed to fetch a piece: a buffer for the result and, if the block is
+// erasure-coded, scratch buffers for the bytes that arrive from the shards.
+func (c *Client) memoryToFetch(wanted piece) int64 {
+	buffer := chunkMemory(wanted.payloadSize())
+	if !wanted.encoded() {
+		return buffer
 	}
-	return 2 * memory // the cells, and the chunk in which they are joined
+
+	// Normally the bytes are received once, and are copied into the result.
+	scratchBuffers := int64(1)
+	if slices.ContainsFunc(wanted.replicas.GetNodes(), c.health.isSlow) {
+		// Reads avoid a slow or failed datanode by reconstructing its bytes from other shards. With a 4+2 scheme,
+		// that takes the same number of bytes from each of 4 shards.
+		scratchBuffers = int64(wanted.replicas.GetEncoding().GetData())
+	}
+	return buffer + scratchBuffers*buffer
 }
 
-// watch looks for pauses of the caller until the reader is closed.
-func (r *objectReader) watch() {
+// watchForPauses periodically checks whether the caller has stopped reading, so that a stalled download does not sit on
+// buffers that other transfers need. It runs until the reader is closed.
+func (r *objectReader) watchForPauses() {
 	for ticks.Sleep(r.ctx, pauseAfter) {
-		if r.mu.TryLock() { // otherwise the caller is reading
-			r.dropIfPaused()
-			r.mu.Unlock()
+		if !r.mu.TryLock() {
+			continue // the caller is in the middle of a read, so it has not paused
 		}
+		r.freeIfPaused()
+		r.mu.Unlock()
 	}
 }
 
-// dropIfPaused frees the pieces that have arrived, if the caller pauses while other transfers wait for memory. They are
-// fetched again when the caller continues. r.mu is held.
-func (r *objectReader) dropIfPaused() {
+// freeIfPaused evicts the buffered pieces of the object if the caller has stopped reading while other transfers are
+// waiting for memory. The pieces stay in r.pending, and are fetched again when the caller continues. r.mu is held.
+func (r *objectReader) freeIfPaused() {
 	if time.Since(r.lastRead) < pauseAfter {
 		return
 	}
-	r.paused = true
+	r.callerPaused = true // startFirst fetches smaller pieces for a caller that tends to pause
+
 	if r.c.inTransit.Stats().Waiting == 0 {
-		return
+		return // nobody needs the memory
 	}
-	r.slow = true // stops reading ahead
-	for _, p := range r.pending {
+	r.callerIsSlow = true // turns off read-ahead, which would take the memory right back
+	for _, pending := range r.pending {
 		select {
-		case <-p.done:
-			p.drop()
-			r.rest = nil
-		default:
+		case <-pending.done:
+			pending.free()
+			r.unread = nil // may point into the buffer that was just freed
+		default: // not fetched yet, so there is nothing that can be freed
 		}
 	}
 }

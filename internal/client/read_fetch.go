@@ -18,29 +18,29 @@ const readRounds = 3
 
 // fetcher reads the pieces of one object, one after the other.
 type fetcher struct {
-	c       *Client
-	object  blockList       // to which the blocks belong
-	block   *commonpb.Block // the block that list belongs to
-	list    *unitList
-	movedTo map[uint64]*ompb.Replicas // current replicas of containers for which om was asked again
+	c         *Client
+	object    blockList       // to which the blocks belong
+	block     *commonpb.Block // the block that checksums belongs to
+	checksums *blockChecksums
+	movedTo   map[uint64]*ompb.Replicas // current replicas of containers for which om was asked again
 
-	stripes *StripeReader // of block, if its container is encoded
-	renewed locatedBlock  // the last block that has needed a new token
+	stripes      *StripeReader // of block, if its container is encoded
+	renewedBlock locatedBlock  // the last block that has needed a new token
 }
 
 // response is the result of a read from one replica.
 type response struct {
-	node  *commonpb.Node
-	chunk *chunk // holds the verified bytes
-	list  *unitList
-	took  time.Duration
-	err   error
+	node      *commonpb.Node
+	chunk     *chunk // holds the verified bytes
+	checksums *blockChecksums
+	took      time.Duration
+	err       error
 }
 
 // beginBlock forgets the checksums and the stripe reader of the previous block.
 func (f *fetcher) beginBlock(block *commonpb.Block) {
 	f.block = block
-	f.list = nil
+	f.checksums = nil
 	f.stripes = nil
 }
 
@@ -56,12 +56,12 @@ func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 	}
 	var err error
 	for round := range readRounds {
-		if round > 0 && !ticks.Sleep(ctx, f.c.cfg.Hiccup) {
+		if round > 0 && !ticks.Sleep(ctx, f.c.cfg.RetryPause) {
 			break
 		}
 		var a response
 		if a, err = f.tryReplicas(ctx, p); err == nil {
-			f.list = a.list // the verified checksums, for the next pieces of the block
+			f.checksums = a.checksums // the verified checksums, for the next pieces of the block
 			return a.chunk, nil
 		}
 		if ctx.Err() != nil {
@@ -79,52 +79,65 @@ func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
 	return nil, err
 }
 
-// tryReplicas tries the replicas in turn. If one fails, or is late, it also tries the next one. The first
-// good response wins. Each call has its own goroutine, even on the only replica: a datanode in the same
-// process may not return while its disk hangs.
-func (f *fetcher) tryReplicas(ctx context.Context, p piece) (response, error) {
-	if p.encoded() {
-		return f.readStripes(ctx, p)
+// tryReplicas makes one attempt to read a piece from the datanodes that store its block, whether as erasure-coded
+// shards or as full copies.
+func (f *fetcher) tryReplicas(ctx context.Context, wanted piece) (response, error) {
+	if wanted.encoded() {
+		return f.readStripes(ctx, wanted)
 	}
-	order := f.c.readOrder(p.replicas.GetNodes())
-	if len(order) == 0 {
+	replicas := f.c.readOrder(wanted.replicas.GetNodes())
+	if len(replicas) == 0 {
 		return response{}, ozerr.New(ozerr.Unavailable, "block %d/%d has no known replica",
-			p.block.GetId().GetContainer(), p.block.GetId().GetLocal())
+			wanted.block.GetId().GetContainer(), wanted.block.GetId().GetLocal())
 	}
+	return f.readHedged(ctx, wanted, replicas)
+}
+
+// readHedged reads a piece from the first of replicas. Whenever the most recent read fails or is late, it also asks the
+// next replica, and leaves the earlier reads running. The first good response wins.
+func (f *fetcher) readHedged(ctx context.Context, wanted piece, replicas []*commonpb.Node) (response, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // ends the other reads
-	responses := make(chan response, len(order))
-	latest := f.c.startRead(ctx, order[0], p, f.list, responses)
+	defer cancel() // ends the reads that have lost
+
+	// Even a sole replica is read in the background, because an in-process datanode may block on a hanging disk.
+	responses := make(chan response, len(replicas))
+	newestRead := f.c.startRead(ctx, replicas[0], wanted, f.checksums, responses)
 	asked := 1
 	hedge := time.NewTimer(f.c.cfg.HedgeAfter)
 	defer hedge.Stop()
+	askNextReplica := func() {
+		if asked < len(replicas) {
+			newestRead = f.c.startRead(ctx, replicas[asked], wanted, f.checksums, responses)
+			asked++
+			hedge.Reset(f.c.cfg.HedgeAfter)
+		}
+	}
+
 	var failure *ozerr.Error
-	for failed := 0; failed < len(order); {
+	for failed := 0; failed < len(replicas); {
 		select {
-		case a := <-responses:
-			if a.err == nil {
-				f.noteSlower(order[:asked], a)
-				return a, nil
+		case resp := <-responses:
+			if resp.err == nil {
+				f.noteSlower(replicas[:asked], resp)
+				return resp, nil
 			}
 			failed++
-			if failure == nil || failure.Code != ozerr.Unavailable { // that code stays, so that the caller tries again
-				failure = readError(a.node, a.err)
+			// Never overwrite Unavailable, which tells the caller that another attempt may succeed.
+			if failure == nil || failure.Code != ozerr.Unavailable {
+				failure = readError(resp.node, resp.err)
 			}
-			if a.node != latest.node { // this replica was late, so the next one has been asked already
-				continue
+			if resp.node == newestRead.node { // an older read got its successor when it became late
+				askNextReplica()
 			}
 		case <-hedge.C:
-			if wait := latest.untilLate(); wait > 0 {
-				hedge.Reset(wait)
-				continue
+			// The timer is only a lower bound: a datanode that is busy but making progress gets more time.
+			if extraTime := newestRead.untilLate(); extraTime > 0 {
+				hedge.Reset(extraTime)
+			} else {
+				askNextReplica()
 			}
 		case <-ctx.Done():
 			return response{}, ozerr.Ended(ctx, "reading")
-		}
-		if asked < len(order) {
-			latest = f.c.startRead(ctx, order[asked], p, f.list, responses)
-			asked++
-			hedge.Reset(f.c.cfg.HedgeAfter)
 		}
 	}
 	return response{}, failure
@@ -150,67 +163,86 @@ func readError(n *commonpb.Node, err error) *ozerr.Error {
 	return e
 }
 
-// startRead reads p from one replica in the background. It sends the verified response to a channel, which must not
-// block. If the replica fails, the client remembers the fault and reports it to om.
-// known has the verified checksums of the block's units, or is nil if they have yet to be fetched.
-func (c *Client) startRead(ctx context.Context, n *commonpb.Node, p piece, known *unitList, to chan<- response) *call {
-	wantList := known == nil && p.block.GetBlockLength() > usualUnit // for one unit, om's checksum is enough
+// startRead reads and verifies a piece from one replica in the background, and returns the running call. It sends
+// exactly one response to results, which must have buffer space for it. known holds the block's checksums if an earlier
+// read has fetched them, and is nil otherwise.
+func (c *Client) startRead(ctx context.Context, node *commonpb.Node, wanted piece, known *blockChecksums,
+	results chan<- response) *call {
 	begun := time.Now()
-	var got response
+	var got response // set by read; onDone may use it only after a success, because a failed read may still be running
 	read := func(ctx context.Context) error {
-		got = c.readVerified(ctx, n, p, known, wantList)
-		if got.err == errNeedList { // the datanode has another checksum unit than expected
-			got = c.readVerified(ctx, n, p, nil, true)
-		}
-		if got.err == errNeedList {
-			return ozerr.New(ozerr.ChecksumMismatch, "the replica did not send the checksums of the whole block")
-		}
+		got = c.readReplica(ctx, node, wanted, known)
 		return got.err
 	}
-	k := c.newCall(n, reading, p.payloadSize())
-	k.start(ctx, read, func(err error) {
+	onDone := func(err error) {
 		switch {
 		case ctx.Err() != nil: // another replica was faster, or the caller gave up
-			to <- response{node: n, err: ozerr.Ended(ctx, "reading")}
+			results <- response{node: node, err: ozerr.Ended(ctx, "reading")}
 		case err != nil:
-			c.blameRead(p.block.GetId(), n, err)
-			to <- response{node: n, err: err}
+			c.blameRead(wanted.block.GetId(), node, err)
+			results <- response{node: node, err: err}
 		default:
-			to <- response{node: n, chunk: got.chunk, list: got.list, took: time.Since(begun)}
+			results <- response{node: node, chunk: got.chunk, checksums: got.checksums, took: time.Since(begun)}
 		}
-	})
-	return k
+	}
+
+	readCall := c.newCall(node, reading, wanted.payloadSize())
+	readCall.start(ctx, read, onDone)
+	return readCall
 }
 
-// readVerified reads p from one replica, and verifies it. wantList also asks for the checksums of the whole block.
-func (c *Client) readVerified(ctx context.Context, n *commonpb.Node, p piece, known *unitList, wantList bool) response {
+// readReplica reads and verifies a piece from one replica, and fetches the block's checksums along with it if needed.
+//
+// om stores one checksum for the whole block, whereas a datanode stores one for every checksumUnit bytes. Verifying a
+// part of a block takes the datanode's complete list. known is that list, or nil if no earlier read has fetched it.
+func (c *Client) readReplica(ctx context.Context, node *commonpb.Node, wanted piece, known *blockChecksums) response {
+	hasSeveralChecksums := wanted.block.GetBlockLength() > checksumUnit
+	wantChecksums := known == nil && hasSeveralChecksums
+	resp := c.readVerified(ctx, node, wanted, known, wantChecksums)
+	if resp.err != errNeedChecksums {
+		return resp
+	}
+
+	// This datanode computes its checksums over units of an unexpected size. Ask again, for its own list.
+	resp = c.readVerified(ctx, node, wanted, nil /* known */, true /* wantChecksums */)
+	if resp.err == errNeedChecksums {
+		resp.err = ozerr.New(ozerr.ChecksumMismatch, "the replica did not send the checksums of the whole block")
+	}
+	return resp
+}
+
+// readVerified sends one read request to a replica, and verifies the bytes that come back. known holds the block's
+// checksums from an earlier read, or is nil. wantChecksums asks the replica to send all checksums of the block. On
+// success, the caller must release the chunk of the response.
+func (c *Client) readVerified(ctx context.Context, node *commonpb.Node, wanted piece, known *blockChecksums,
+	wantChecksums bool) response {
 	req := &dnpb.ReadRequest{
-		Block:         p.block.GetId(),
-		Offset:        p.from,
-		Length:        p.to - p.from,
-		WantChecksums: wantList,
-		Token:         p.block.GetToken(),
+		Block:         wanted.block.GetId(),
+		Offset:        wanted.from,
+		Length:        wanted.to - wanted.from,
+		WantChecksums: wantChecksums,
+		Token:         wanted.block.GetToken(),
 		ProgressMs:    c.progressMs(),
 	}
-	size := p.payloadSize()
-	ch := c.chunks.get(size)
-	resp, payload, err := c.nodes.Node(n).Read(ctx, req, ch.mem[:size:size])
+	buffer := c.chunks.get(wanted.payloadSize())
+	resp, payload, err := c.nodes.Node(node).Read(ctx, req, slices.Clip(buffer.mem))
 	if err != nil {
-		ch.release()
+		buffer.release()
 		return response{err: err}
 	}
-	data, list, err := p.verify(resp, payload, known)
+	data, checksums, err := wanted.verify(resp, payload, known)
 	if err != nil {
-		ch.release()
+		buffer.release()
 		return response{err: err}
 	}
-	if &payload[0] != &ch.mem[0] { // Read has not used the buffer, so wrap its memory in a chunk
-		ch.release()
-		ch = &chunk{mem: payload}
-		ch.hold()
+
+	// Read allocates its own memory if the payload does not fit. The pooled buffer is then not needed.
+	if isInBuffer := &payload[0] == &buffer.mem[0]; !isInBuffer {
+		buffer.release()
+		buffer = unpooledChunk(payload)
 	}
-	ch.data = data
-	return response{chunk: ch, list: list}
+	buffer.data = data
+	return response{chunk: buffer, checksums: checksums}
 }
 
 // blameRead records why a read failed, and reports a bad replica to om.

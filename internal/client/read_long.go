@@ -51,69 +51,94 @@ func hasMoved(old, now *ompb.Replicas) bool {
 	return reordered || !proto.Equal(now.Encoding, old.GetEncoding())
 }
 
-// locateContainer returns the datanodes of a container, or nil if om does not answer.
-func (c *Client) locateContainer(ctx context.Context, container uint64) *ompb.Replicas {
+// locateContainer asks om which datanodes store a container now. If the container is erasure-coded, the datanodes are
+// in the order of its shards. The result is nil if om does not answer.
+func (c *Client) locateContainer(ctx context.Context, containerID uint64) *ompb.Replicas {
 	ctx, cancel := context.WithTimeout(ctx, movedTimeout)
 	defer cancel()
-	op := &ompb.GetContainer{Container: container}
-	info, err := c.submit(ctx, ompb.New(op))
+	containerResp, err := c.submit(ctx, ompb.New(&ompb.GetContainer{Container: containerID}))
 	if err != nil {
 		return nil
 	}
-	list, err := c.submit(ctx, ompb.New(&ompb.ListNodes{}))
+	container := containerResp.GetContainer()
+
+	// The container only has the ids of its datanodes. Their addresses take a second request.
+	nodesResp, err := c.submit(ctx, ompb.New(&ompb.ListNodes{}))
 	if err != nil {
 		return nil
 	}
-	nodes := map[string]*commonpb.Node{}
-	for _, n := range list.GetNodes().GetNodes() {
-		nodes[n.GetNode().GetId()] = n.GetNode()
+	nodesByID := map[string]*commonpb.Node{}
+	for _, info := range nodesResp.GetNodes().GetNodes() {
+		nodesByID[info.GetNode().GetId()] = info.GetNode()
 	}
-	out := &ompb.Replicas{Encoding: info.GetContainer().Stripes().Encoding()}
-	for _, id := range info.GetContainer().GetNodes() { // in the order of the shards
-		if nodes[id] != nil {
-			out.Nodes = append(out.Nodes, nodes[id])
+
+	// om never forgets a datanode that has a replica, so an id is unknown only if the container has moved again between
+	// the two requests. The resulting shift of the shards can fail a read but not corrupt it, because every read names
+	// the shard that it expects.
+	replicas := &ompb.Replicas{Encoding: container.Stripes().Encoding()}
+	for _, id := range container.GetNodes() {
+		if node := nodesByID[id]; node != nil {
+			replicas.Nodes = append(replicas.Nodes, node)
 		}
 	}
-	return out
+	return replicas
 }
 
-// fetchRenewing is like fetch. If the block tokens have expired during a long read, it asks om for new ones.
-func (f *fetcher) fetchRenewing(ctx context.Context, p piece) (*chunk, error) {
-	if p.err != nil {
-		return nil, p.err
+// fetchRenewing returns the verified bytes of a piece in a chunk, which the caller must release. The token that grants
+// access to the block can expire during a long download. If the datanodes refuse the token, fetchRenewing gets a new
+// token from om, and tries once more.
+func (f *fetcher) fetchRenewing(ctx context.Context, wanted piece) (*chunk, error) {
+	if wanted.err != nil { // the piece's block could not be looked up
+		return nil, wanted.err
 	}
-	// om can be asked again with the stored request for the object, or with the layout that stands for a long list.
-	renewable := f.object.renewal != nil || f.object.layout != nil
-	for renewed := false; ; renewed = true {
-		if f.renewed.Block != nil && f.renewed.start == p.start { // this block has a newer token than p knows
-			p.block = f.renewed.Block
-			p.replicas = f.renewed.replicas
-		}
-		ch, err := f.fetch(ctx, p)
-		mayRenew := renewable && !renewed
-		if !mayRenew || !errors.Is(err, ozerr.BlockTokenRefused) {
-			return ch, err
-		}
-		if f.renewed, err = f.object.renew(ctx, p.block, p.start); err != nil {
-			return nil, err
-		}
+	wanted = f.withLatestToken(wanted)
+	fetched, err := f.fetch(ctx, wanted)
+	if !f.object.canRenew() || !errors.Is(err, ozerr.BlockTokenRefused) {
+		return fetched, err
 	}
+
+	if f.renewedBlock, err = f.object.renew(ctx, wanted.block, wanted.start); err != nil {
+		return nil, err
+	}
+	return f.fetch(ctx, f.withLatestToken(wanted))
 }
 
-// renew asks om again for a block, which begins at the stored byte start of the object. Only the token and the
-// replicas may have changed.
-func (l blockList) renew(ctx context.Context, old *commonpb.Block, start uint64) (locatedBlock, error) {
-	if l.layout == nil { // a short list comes with the object; inRange fetches a long one anyway
-		o, err := l.c.lookUp(ctx, l.renewal)
+// withLatestToken returns the piece with the new token and replicas of its block, if that block is the one whose token
+// the fetcher has last renewed. Otherwise it returns the piece unchanged.
+func (f *fetcher) withLatestToken(wanted piece) piece {
+	renewed := f.renewedBlock
+	isSameBlock := renewed.Block != nil && renewed.start == wanted.start
+	if isSameBlock {
+		wanted.block = renewed.Block
+		wanted.replicas = renewed.replicas
+	}
+	return wanted
+}
+
+// canRenew reports whether there is a way to get new block tokens from om: either by repeating the lookup of the
+// object, or by fetching a page of the block list again.
+func (l *blockList) canRenew() bool { return l.renewalRequest != nil || l.isPaged() }
+
+// renew looks up a block of the object again, and returns it with a fresh token and its current replicas. offset is the
+// position of the block in the object. The error is ozerr.KeyNotFound if the object now has other data there.
+func (l *blockList) renew(ctx context.Context, expired *commonpb.Block, offset uint64) (locatedBlock, error) {
+	// A paged list fetches its blocks from om whenever it is iterated, so its tokens are always fresh. Any other list
+	// came with the object, which must therefore be looked up again.
+	fresh := *l
+	if !l.isPaged() {
+		object, err := l.c.lookUp(ctx, l.renewalRequest)
 		if err != nil {
 			return locatedBlock{}, err
 		}
-		l = o.blocks
+		fresh = object.blocks
 	}
-	for b, err := range l.inRange(ctx, start, start+1) {
-		same := b.start == start && sameBytes(b.Block, old)
-		if same || err != nil {
-			return b, err
+
+	for block, err := range fresh.inRange(ctx, offset, offset+1) { // at most one block contains this byte
+		if err != nil {
+			return locatedBlock{}, err
+		}
+		if block.start == offset && sameBytes(block.Block, expired) {
+			return block, nil
 		}
 	}
 	return locatedBlock{}, ozerr.New(ozerr.KeyNotFound, "the object was replaced while it was read")

@@ -42,77 +42,128 @@ type shardAnswer struct {
 	err   error
 }
 
+// timeliness says whether a running read is still expected to answer soon.
+type timeliness uint8
+
+const (
+	readOnTime timeliness = iota
+	readLate              // the read continues, but another holder may be asked in its stead
+)
+
 // shardRead is one call of readOrDecode.
 type shardRead struct {
 	shardRange
 	c              *Client
-	asked          int          // holders
-	running        map[int]bool // by index of the holder; true: the answer is late, and may be replaced
-	calls          []*call      // by index of the holder
-	got            []*chunk     // by shard
+	asked          int                // holders
+	running        map[int]timeliness // the unanswered reads, by index of the holder
+	calls          []*call            // by index of the holder
+	received       []*chunk           // by shard
 	answers        chan shardAnswer
 	failure        error
 	usedLateAnswer bool // if so, the datanodes that have not answered are not unusually slow
 }
 
-// readOrDecode returns the range, from its own shard if possible. If that read fails or is late (see
-// call.untilLate), it also reads other shards. The caller must release the chunk.
-// Each call has its own memory, so a late one cannot change the result.
-// The error is BlockNotFound or ChecksumMismatch only if another attempt with these holders is futile.
-func (c *Client) readOrDecode(ctx context.Context, r shardRange) (*chunk, error) {
-	r.Holders = c.bestFirst(r)
-	s := &shardRead{
-		shardRange: r, c: c, running: map[int]bool{}, got: make([]*chunk, r.Scheme.Shards()),
-		answers: make(chan shardAnswer, len(r.Holders)), calls: make([]*call, len(r.Holders)),
+// readOrDecode returns a range of one shard of an erasure-coded block. It reads the range from that shard if possible.
+// If that read fails or is late, it reads the same range of other shards, and reconstructs the bytes from them. The
+// caller must release the chunk.
+//
+// The error is BlockNotFound or ChecksumMismatch only if another attempt with the same datanodes would be futile.
+func (c *Client) readOrDecode(ctx context.Context, wanted shardRange) (*chunk, error) {
+	wanted.Holders = c.bestFirst(wanted)
+	read := &shardRead{
+		shardRange: wanted,
+		c:          c,
+		running:    map[int]timeliness{},
+		received:   make([]*chunk, wanted.Scheme.Shards()),
+		answers:    make(chan shardAnswer, len(wanted.Holders)),
+		calls:      make([]*call, len(wanted.Holders)),
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()             // ends the other reads
-	own, err := s.collect(ctx) // own is nil if the range must be decoded from the other shards in s.got
-	ranges := make([][]byte, len(s.got))
-	for i, ch := range s.got {
-		if ch != nil {
-			ranges[i] = ch.data
-			defer ch.release()
-		}
-	}
+	defer cancel() // ends the reads that are no longer needed
+
+	wantedShard, err := read.collect(ctx)
+	defer read.releaseReceived()
 	if err != nil {
 		return nil, err
 	}
-	// Later reads avoid the datanodes that are still late, unless the others were no quicker.
-	for i, late := range s.running {
-		if late && !s.usedLateAnswer {
-			c.health.nodeSlow(r.Holders[i].Node.GetId())
+	read.noteSlowHolders()
+
+	if wantedShard == nil { // enough other shards arrived first
+		return read.decode()
+	}
+	wantedShard.hold() // the caller's reference, which outlives releaseReceived
+	return wantedShard, nil
+}
+
+// releaseReceived releases the buffers of all shards that have arrived.
+func (s *shardRead) releaseReceived() {
+	for _, buffer := range s.received {
+		if buffer != nil {
+			buffer.release()
 		}
 	}
-	if own != nil {
-		own.hold() // for the caller, because the deferred calls release all chunks
-		return own, nil
+}
+
+// noteSlowHolders marks the datanodes whose answers are still overdue as slow, so that later reads avoid them.
+func (s *shardRead) noteSlowHolders() {
+	if s.usedLateAnswer {
+		return // a datanode that did answer was late too, so the others are not unusually slow
 	}
-	decoded := c.chunks.get(r.Length)
+	for holderIndex, state := range s.running {
+		if state == readLate {
+			s.c.health.nodeSlow(s.Holders[holderIndex].Node.GetId())
+		}
+	}
+}
+
+// decode reconstructs the wanted range from the other shards that have arrived. The caller must release the chunk.
+func (s *shardRead) decode() (*chunk, error) {
+	shards := make([][]byte, len(s.received)) // nil for a missing shard
+	for i, buffer := range s.received {
+		if buffer != nil {
+			shards[i] = buffer.data
+		}
+	}
+	decoded := s.c.chunks.get(s.Length)
 	decoded.data = decoded.mem
-	if err := stripe.Decode(r.Scheme, ranges, r.Want, decoded.data); err != nil {
+	if err := stripe.Decode(s.Scheme, shards, s.Want, decoded.data); err != nil {
 		return nil, ozerr.Wrap(ozerr.Internal, err, "decoding")
 	}
 	return decoded, nil
 }
 
-// bestFirst returns the holders in the order in which to ask them: those of the wanted shard, then the others. Slow
-// ones come last, if the rest are enough.
-func (c *Client) bestFirst(r shardRange) []Holder {
-	slow := func(h Holder) bool { return c.health.isSlow(h.Node) }
-	quick := len(slices.DeleteFunc(slices.Clone(r.Holders), slow))
-	canDecodeQuickly := quick >= r.Scheme.Data
-	rank := func(h Holder) (n int) { // 0: wanted, 1: other, 2: wanted but slow, 3: other and slow
-		if h.Number != r.Want {
-			n++
+// bestFirst returns the datanodes that hold the shards of a block, in the order in which to ask them for a range. A
+// holder of the wanted shard comes first, because its bytes need no decoding. But if that holder is slow, and there are
+// enough quick holders to decode the range, the quick holders are preferred.
+func (c *Client) bestFirst(request shardRange) []Holder {
+	quickHolders := 0
+	for _, holder := range request.Holders {
+		if !c.health.isSlow(holder.Node) {
+			quickHolders++
 		}
-		avoidable := h.Number != r.Want || canDecodeQuickly
-		if slow(h) && avoidable {
-			n += 2
-		}
-		return n
 	}
-	return slices.SortedStableFunc(slices.Values(r.Holders), func(a, b Holder) int { return rank(a) - rank(b) })
+	canDecodeQuickly := quickHolders >= request.Scheme.Data
+
+	const ( // the ranks, best first
+		wantedShard = iota
+		otherShard
+		slowWantedShard
+		slowOtherShard
+	)
+	rank := func(holder Holder) int {
+		isSlow := c.health.isSlow(holder.Node)
+		if hasWantedShard := holder.Number == request.Want; hasWantedShard {
+			if isSlow && canDecodeQuickly {
+				return slowWantedShard
+			}
+			return wantedShard
+		}
+		if isSlow {
+			return slowOtherShard
+		}
+		return otherShard
+	}
+	return slices.SortedStableFunc(slices.Values(request.Holders), func(a, b Holder) int { return rank(a) - rank(b) })
 }
 
 func (s *shardRead) isWanted(h Holder) bool { return s.Want == anyShard || s.Want == h.Number }
@@ -146,23 +197,24 @@ func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 	return nil, nil
 }
 
-// markLate marks the running reads that are late, and returns when to look again.
+// markLate marks the running reads that have become overdue, so that collect asks other datanodes as well. It returns
+// how long to wait before the next check.
 func (s *shardRead) markLate() time.Duration {
-	next := s.c.cfg.HedgeAfter
-	for i := range s.running {
-		if wait := s.calls[i].untilLate(); wait > 0 {
-			next = min(next, wait)
+	untilNextCheck := s.c.cfg.HedgeAfter
+	for holderIndex := range s.running { // the map has only the reads that are still unanswered
+		if timeLeft := s.calls[holderIndex].untilLate(); timeLeft > 0 {
+			untilNextCheck = min(untilNextCheck, timeLeft)
 		} else {
-			s.running[i] = true
+			s.running[holderIndex] = readLate
 		}
 	}
-	return next
+	return untilNextCheck
 }
 
 // canDecode reports whether enough shards have arrived to decode the range.
 func (s *shardRead) canDecode() bool {
 	arrived := 0
-	for _, ch := range s.got {
+	for _, ch := range s.received {
 		if ch != nil {
 			arrived++
 		}
@@ -174,13 +226,13 @@ func (s *shardRead) canDecode() bool {
 // arrived, and those whose reads are running and not late.
 func (s *shardRead) expectsEnough() bool {
 	have := map[int]bool{}
-	for number, ch := range s.got {
+	for number, ch := range s.received {
 		if ch != nil {
 			have[number] = true
 		}
 	}
-	for i, late := range s.running {
-		if !late {
+	for i, state := range s.running {
+		if state == readOnTime {
 			if s.isWanted(s.Holders[i]) { // the wanted shard needs no decoding, so it is enough alone
 				return true
 			}
@@ -190,40 +242,49 @@ func (s *shardRead) expectsEnough() bool {
 	return len(have) >= s.Scheme.Data
 }
 
-// askNext starts a read from the next holder, unless its shard has arrived already. The result goes to s.answers.
+// askNext starts a background read from the next datanode in s.Holders. The result goes to s.answers.
 func (s *shardRead) askNext(ctx context.Context) {
 	index := s.asked
-	h := s.Holders[s.asked]
+	holder := s.Holders[index]
 	s.asked++
-	if s.got[h.Number] != nil {
-		return
+	if s.received[holder.Number] != nil {
+		return // another datanode has already delivered the same shard
 	}
-	s.running[index] = false // not late yet
-	s.calls[index] = s.c.newCall(h.Node, reading, s.BufferSize)
+	s.running[index] = readOnTime
+	s.calls[index] = s.c.newCall(holder.Node, reading, s.BufferSize)
+
 	begun := time.Now()
-	var ch *chunk
-	read := func(ctx context.Context) (err error) {
-		ch = s.c.chunks.get(s.BufferSize)
-		if err = s.Read(ctx, h, ch); err != nil {
-			ch.release()
+	var buffer *chunk // every read has its own, so that a late answer cannot overwrite bytes that are in use
+	read := func(ctx context.Context) error {
+		buffer = s.c.chunks.get(s.BufferSize)
+		err := s.Read(ctx, holder, buffer)
+		if err != nil {
+			buffer.release()
 		}
 		return err
 	}
-	s.calls[index].start(ctx, read, func(err error) {
+	onDone := func(err error) {
 		if err == nil {
-			s.answers <- shardAnswer{index: index, chunk: ch, took: time.Since(begun)}
+			s.answers <- shardAnswer{index: index, chunk: buffer, took: time.Since(begun)}
 			return
 		}
-		if ctx.Err() == nil { // otherwise the read was canceled, and the datanode is not to blame
-			if code := ozerr.CodeOf(err); code == ozerr.Unavailable || code == ozerr.Timeout {
-				s.c.health.nodeFailed(h.Node.GetId())
-			}
-			if s.Failed != nil {
-				s.Failed(h, err)
-			}
+		if ctx.Err() == nil { // a canceled read is not the datanode's fault
+			s.blame(holder, err)
 		}
 		s.answers <- shardAnswer{index: index, err: err}
-	})
+	}
+	s.calls[index].start(ctx, read, onDone)
+}
+
+// blame passes a failed read to the optional callback s.Failed. If the datanode did not respond, blame also marks it as
+// failed, so that later calls avoid it.
+func (s *shardRead) blame(holder Holder, err error) {
+	if code := ozerr.CodeOf(err); code == ozerr.Unavailable || code == ozerr.Timeout {
+		s.c.health.nodeFailed(holder.Node.GetId())
+	}
+	if s.Failed != nil {
+		s.Failed(holder, err)
+	}
 }
 
 // take records an answer, and reports whether it has the wanted shard.
@@ -232,7 +293,7 @@ func (s *shardRead) take(a shardAnswer) bool {
 	delete(s.running, a.index)
 	if a.err == nil {
 		s.c.health.nodeWorks(h.Node.GetId())
-		s.got[h.Number] = a.chunk
+		s.received[h.Number] = a.chunk
 		s.usedLateAnswer = s.usedLateAnswer || a.took >= s.c.cfg.HedgeAfter
 		return s.isWanted(h)
 	}
@@ -255,6 +316,10 @@ func retryChance(err error) int {
 	}
 	return 1
 }
+
+// isMissingOrCorrupt reports whether a read failed because the stored bytes are gone or damaged. These are the only
+// errors for which a retry has no chance.
+func isMissingOrCorrupt(err error) bool { return err != nil && retryChance(err) == 0 }
 
 func (s *shardRead) tooFew() error {
 	err := cmp.Or(s.failure, error(ozerr.New(ozerr.BlockNotFound, "%d datanodes have one", len(s.Holders))))

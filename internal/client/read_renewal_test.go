@@ -41,7 +41,7 @@ func TestRenewalAcceptsOnlyTheSameBlocks(t *testing.T) {
 		"another checksum":  {changed(func(b *commonpb.Block) { b.Crc32C++ }), ozerr.KeyNotFound},
 	} {
 		c := &Client{om: test.renewed, cfg: DefaultConfig()}
-		list := blockList{c: c, blocks: []*commonpb.Block{block(1), block(2)}, renewal: &ompb.GetKey{Key: "k"}}
+		list := blockList{c: c, blocks: []*commonpb.Block{block(1), block(2)}, renewalRequest: &ompb.GetKey{Key: "k"}}
 		var want *commonpb.Block
 		if test.want == nil {
 			want = test.renewed[1]

@@ -61,7 +61,7 @@ func TestBlocksOfEveryLengthAreComparedWithOM(t *testing.T) {
 
 // The reader knows the right datanodes, but each of them has another shard by now.
 func TestShardsMoveUnderAReader(t *testing.T) {
-	data := testBytes(usualUnit+1, 1)
+	data := testBytes(checksumUnit+1, 1)
 	inStripeWorld(t, 4, nil, func(t *testing.T, w *stripeWorld, c *Client) {
 		mustPut(t, c, key.Key, data)
 		o := mustGetObject(t, c)

@@ -48,18 +48,21 @@ func (c *Client) stripesOf(block *commonpb.Block, where *ompb.Replicas) *StripeR
 	return r
 }
 
-// readStripes implements fetcher.tryReplicas for an encoded container.
-func (f *fetcher) readStripes(ctx context.Context, p piece) (response, error) {
-	if f.stripes == nil {
-		f.stripes = f.c.stripesOf(p.block, p.replicas)
+// readStripes reads and verifies a range of an erasure-coded block.
+func (f *fetcher) readStripes(ctx context.Context, wanted piece) (response, error) {
+	if f.stripes == nil { // the reader is kept for further ranges of the same block
+		f.stripes = f.c.stripesOf(wanted.block, wanted.replicas)
 	}
-	from := p.from / usualUnit * usualUnit // only whole units can be verified
-	ch, err := f.stripes.read(ctx, blockRange{off: from, n: p.payloadSize()})
+
+	// Only whole checksum units can be verified. So widen the range to unit boundaries, and trim the result.
+	excessAtStart := wanted.from % checksumUnit
+	widenedLength := wanted.payloadSize()
+	result, err := f.stripes.read(ctx, blockRange{off: wanted.from - excessAtStart, n: widenedLength})
 	if err != nil {
 		return response{}, err
 	}
-	ch.narrow(int(p.from-from), int(p.to-p.from))
-	return response{chunk: ch}, nil
+	result.narrow(int(excessAtStart), int(wanted.to-wanted.from))
+	return response{chunk: result}, nil
 }
 
 // ReadAt fills dst with whole units of the block from offset off on.
@@ -129,76 +132,102 @@ func (r *StripeReader) verifier(ctx context.Context, want blockRange) (func(*chu
 	}, err
 }
 
-// readCells reads, in parallel, all cells that overlap a range. A download asks for one cell at a time, and gets the
-// chunk into which that cell was received, without a copy.
+// readCells reads a range of the block from the given datanodes. An erasure-coded block is dealt out to its shards in
+// slices called cells, so the range may span several cells on different datanodes. The caller must release the chunk.
 func (r *StripeReader) readCells(ctx context.Context, holders []Holder, want blockRange) (*chunk, error) {
-	shard, at, inCell := stripe.Locate(r.scheme, r.block.GetBlockLength(), want.off)
-	// The chunk of an unaligned range would be larger than the memory that the download has reserved.
-	isAligned := at%usualUnit == 0 && want.n%usualUnit == 0
-	if isAligned && uint64(want.n) <= inCell {
-		return r.readCell(ctx, holders, shard, at, want.n)
+	shard, shardOffset, leftInCell := stripe.Locate(r.scheme, r.block.GetBlockLength(), want.off)
+	isInOneCell := uint64(want.n) <= leftInCell
+	isAligned := shardOffset%checksumUnit == 0 && want.n%checksumUnit == 0
+	if isInOneCell && isAligned {
+		// Fast path: return the receive buffer itself, without a copy. This requires alignment, because datanodes
+		// round a range up to whole checksum units, and the caller has not reserved memory for a larger buffer.
+		return r.readCell(ctx, holders, shard, shardOffset, want.n)
 	}
+
 	joined := &chunk{mem: want.scratch}
-	if want.scratch == nil {
+	if want.scratch == nil { // the caller has supplied no buffer
 		joined = r.c.chunks.get(want.n)
 	}
 	joined.data = joined.mem
-	g, ctx := errgroup.WithContext(ctx)
-	for done := 0; done < want.n; {
-		shard, at, inCell := stripe.Locate(r.scheme, r.block.GetBlockLength(), want.off+uint64(done))
-		part := joined.data[done:min(done+int(inCell), want.n)]
-		done += len(part)
-		g.Go(func() error {
-			cell, err := r.readCell(ctx, holders, shard, at, len(part))
-			if err == nil {
-				copy(part, cell.data)
-				cell.release()
-			}
-			return err
-		})
-	}
-	if err := g.Wait(); err != nil {
+	if err := r.copyCells(ctx, holders, joined.data, want.off); err != nil {
 		joined.release()
 		return nil, err
 	}
 	return joined, nil
 }
 
-// readCell returns n bytes of a shard's piece, from offset at on. It reads or decodes them in one go. If too many
-// pieces are damaged for that, it tries again one checksum unit at a time, because the pieces may be damaged in
-// different units.
-func (r *StripeReader) readCell(ctx context.Context, holders []Holder, shard int, at uint64, n int) (*chunk, error) {
-	cell, err := r.c.readOrDecode(ctx, r.rangeOf(holders, shard, at, n))
-	isDamaged := err != nil && retryChance(err) == 0
-	hasSeveralUnits := int(at%usualUnit)+n > usualUnit
-	if !isDamaged || !hasSeveralUnits {
-		return cell, err
-	}
-	cell = r.c.chunks.get(n)
-	cell.data = cell.mem[:0]
-	for len(cell.data) < n {
-		length := min(n-len(cell.data), int(usualUnit-at%usualUnit))
-		unit, err := r.c.readOrDecode(ctx, r.rangeOf(holders, shard, at, length))
-		if err != nil {
+// copyCells fills dst with the bytes of the block that start at blockOffset. It makes one read for each cell (a run of
+// consecutive bytes on one shard) that the range touches, all in parallel.
+func (r *StripeReader) copyCells(ctx context.Context, holders []Holder, dst []byte, blockOffset uint64) error {
+	reads, ctx := errgroup.WithContext(ctx)
+	for len(dst) > 0 {
+		shard, shardOffset, leftInCell := stripe.Locate(r.scheme, r.block.GetBlockLength(), blockOffset)
+		part := dst[:min(int(leftInCell), len(dst))]
+		reads.Go(func() error {
+			cell, err := r.readCell(ctx, holders, shard, shardOffset, len(part))
+			if err != nil {
+				return err
+			}
+			copy(part, cell.data)
 			cell.release()
-			return nil, err
-		}
-		cell.data = append(cell.data, unit.data...)
-		unit.release()
-		at += uint64(length)
+			return nil
+		})
+		dst = dst[len(part):]
+		blockOffset += uint64(len(part))
 	}
-	return cell, nil
+	return reads.Wait()
 }
 
-// rangeOf describes, for readOrDecode, how to read n bytes of a shard's piece from offset at on. It reads nothing.
-func (r *StripeReader) rangeOf(holders []Holder, shard int, at uint64, n int) shardRange {
-	length := stripe.PieceLength(r.scheme, r.block.GetBlockLength())
-	// p only serves to compute the size of the response, which is rounded to whole checksum units.
-	p := piece{block: &commonpb.Block{BlockLength: length}, from: at, to: at + uint64(n)}
+// readCell returns length bytes of one shard of the block, starting at offset within the shard. If necessary, the bytes
+// are reconstructed from other shards. The caller must release the chunk.
+func (r *StripeReader) readCell(ctx context.Context, holders []Holder, shard int, offset uint64,
+	length int) (*chunk, error) {
+	cell, err := r.c.readOrDecode(ctx, r.newShardRange(holders, shard, offset, length))
+
+	spansSeveralUnits := int(offset%checksumUnit)+length > checksumUnit
+	if isMissingOrCorrupt(err) && spansSeveralUnits {
+		// Too few shards are intact over the whole range. But they may be damaged in different checksum units, so
+		// that each unit on its own can still be reconstructed.
+		return r.readUnitByUnit(ctx, holders, shard, offset, length)
+	}
+	return cell, err
+}
+
+// readUnitByUnit returns length bytes of one shard, starting at offset within the shard. It reads or reconstructs each
+// checksum unit separately, so that each unit can come from a different set of shards. The caller must release the
+// chunk.
+func (r *StripeReader) readUnitByUnit(ctx context.Context, holders []Holder, shard int, offset uint64,
+	length int) (*chunk, error) {
+	result := r.c.chunks.get(length)
+	result.data = result.mem[:0]
+	for len(result.data) < length {
+		leftInUnit := int(checksumUnit - offset%checksumUnit)
+		readLength := min(length-len(result.data), leftInUnit)
+		unit, err := r.c.readOrDecode(ctx, r.newShardRange(holders, shard, offset, readLength))
+		if err != nil {
+			result.release()
+			return nil, err
+		}
+		result.data = append(result.data, unit.data...)
+		unit.release()
+		offset += uint64(readLength)
+	}
+	return result, nil
+}
+
+// newShardRange builds the request with which readOrDecode reads length bytes of one shard of the block, starting at
+// offset within the shard.
+func (r *StripeReader) newShardRange(holders []Holder, shard int, offset uint64, length int) shardRange {
+	shardLength := stripe.PieceLength(r.scheme, r.block.GetBlockLength()) // what each datanode stores of the block
 	return shardRange{
-		Scheme: r.scheme, Holders: holders, Want: shard, BufferSize: p.payloadSize(), Length: n, Failed: r.failed,
-		Read: func(ctx context.Context, h Holder, into *chunk) error {
-			return r.readPiece(ctx, h, length, at, n, into)
+		Scheme:     r.scheme,
+		Holders:    holders,
+		Want:       shard,
+		Length:     length,
+		BufferSize: responseSize(offset, offset+uint64(length), shardLength),
+		Failed:     r.failed,
+		Read: func(ctx context.Context, holder Holder, into *chunk) error {
+			return r.readPiece(ctx, holder, shardLength, offset, length, into)
 		},
 	}
 }
@@ -230,36 +259,45 @@ func (r *StripeReader) ask(ctx context.Context, h Holder, at uint64, n int,
 	}, buf)
 }
 
-// Sums returns the verified checksums of the block's units. It reads them once, from any piece.
+// Sums returns a checksum for every stripe.Unit bytes of the block. The list is verified against the checksum of the
+// whole block. It is read from a datanode on first use, and then cached.
 func (r *StripeReader) Sums(ctx context.Context) ([]uint32, error) {
-	length := r.block.GetBlockLength()
-	crc := r.block.GetCrc32C()
-	if length <= stripe.Unit {
-		return []uint32{crc}, nil
+	blockLength := r.block.GetBlockLength()
+	blockCRC := r.block.GetCrc32C()
+	if blockLength <= stripe.Unit {
+		return []uint32{blockCRC}, nil
 	}
 	if r.sums != nil {
 		return r.sums, nil
 	}
-	// The checksums are in the trailer, which follows the cells, and is the same in all pieces.
-	in := r.rangeOf(r.holders, anyShard, stripe.CellsLength(r.scheme, length), int(stripe.TrailerLength(length)))
-	// The trailer is verified as part of each read, so that readOrDecode tries another piece if it is wrong.
-	read := in.Read
-	in.Read = func(ctx context.Context, h Holder, into *chunk) error {
-		if err := read(ctx, h, into); err != nil {
-			return err
-		}
-		if _, ok := stripe.ParseTrailer(into.data, length, crc); !ok {
-			return ozerr.New(ozerr.ChecksumMismatch, "the checksums in the piece are not those of the block")
-		}
-		return nil
-	}
-	trailer, err := r.c.readOrDecode(ctx, in)
+
+	trailer, err := r.readTrailer(ctx, blockLength, blockCRC)
 	if err != nil {
 		return nil, err
 	}
 	defer trailer.release()
-	r.sums, _ = stripe.ParseTrailer(trailer.data, length, crc)
+	r.sums, _ = stripe.ParseTrailer(trailer.data, blockLength, blockCRC) // readTrailer has checked that it is valid
 	return r.sums, nil
+}
+
+// readTrailer returns the block's trailer, which lists its checksums. Every shard ends with a copy of the trailer, so
+// the first copy that matches blockLength and blockCRC will do. The caller must release the chunk.
+func (r *StripeReader) readTrailer(ctx context.Context, blockLength uint64, blockCRC uint32) (*chunk, error) {
+	trailerOffset := stripe.CellsLength(r.scheme, blockLength)
+	request := r.newShardRange(r.holders, anyShard, trailerOffset, int(stripe.TrailerLength(blockLength)))
+
+	// Make a wrong trailer count as a failed read, so that readOrDecode moves on to another datanode.
+	readUnchecked := request.Read
+	request.Read = func(ctx context.Context, holder Holder, into *chunk) error {
+		if err := readUnchecked(ctx, holder, into); err != nil {
+			return err
+		}
+		if _, ok := stripe.ParseTrailer(into.data, blockLength, blockCRC); !ok {
+			return ozerr.New(ozerr.ChecksumMismatch, "the checksums in the piece are not those of the block")
+		}
+		return nil
+	}
+	return r.c.readOrDecode(ctx, request)
 }
 
 // Describe fills in the length and the checksum of r's block, for a block that om does not know. It takes them from

@@ -10,20 +10,20 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// usualUnit is the checksum unit of datanodes. A larger block has several checksums, and the
+// checksumUnit is the checksum unit of datanodes. A larger block has several checksums, and the
 // first request asks for all of them. If a datanode has a different unit, its response contains
 // it, and a second request follows if necessary.
-const usualUnit = 256 << 10
+const checksumUnit = 256 << 10
 
-// unitList holds the checksums of all units of a block. They were verified against the block's
+// blockChecksums holds the checksums of all units of a block. They were verified against the block's
 // CRC32C in om.
-type unitList struct {
+type blockChecksums struct {
 	unit uint64
 	sums []uint32
 }
 
-// errNeedList means that the response cannot be verified without the checksums of the whole block.
-var errNeedList = errors.New("the block's checksum list is needed")
+// errNeedChecksums means that the response cannot be verified without the checksums of the whole block.
+var errNeedChecksums = errors.New("the block's checksum list is needed")
 
 // piece is a range of a stored block: the bytes from..to.
 type piece struct {
@@ -37,38 +37,52 @@ type piece struct {
 // encoded reports whether the block is stored in shards.
 func (p *piece) encoded() bool { return p.replicas.GetEncoding() != nil }
 
-// verify checks a datanode's response. known is the verified list of unit checksums. If it is nil,
-// verify first checks the list in the response against om's checksum of the block. It returns the
-// requested range of payload, and the verified list.
-func (p *piece) verify(resp *dnpb.ReadResponse, payload []byte, known *unitList) ([]byte, *unitList, error) {
-	unit := uint64(resp.GetUnit())
-	start := resp.GetPayloadOffset()
-	end := resp.GetPayloadOffset() + uint64(len(payload))
-	switch {
-	case resp.GetBlockLength() != p.block.GetBlockLength():
+// verify checks a datanode's response to a read of the piece. The payload consists of whole checksum units, so it may
+// be larger than the piece. verify returns just the bytes of the piece.
+//
+// known holds the block's checksums from an earlier read, or is nil. verify also returns the checksums that it has
+// used, for the next read of the same block.
+func (p *piece) verify(resp *dnpb.ReadResponse, payload []byte,
+	known *blockChecksums) (data []byte, checksums *blockChecksums, err error) {
+	blockLength := p.block.GetBlockLength()
+	if resp.GetBlockLength() != blockLength {
 		return nil, nil, ozerr.New(ozerr.ChecksumMismatch, "the replica has %d bytes, not %d", resp.GetBlockLength(),
-			p.block.GetBlockLength())
-	case start > p.from, end < p.to, !isWholeUnits(start, end, unit, p.block.GetBlockLength()):
+			blockLength)
+	}
+	unitSize := uint64(resp.GetUnit())
+	start := resp.GetPayloadOffset()
+	end := start + uint64(len(payload))
+	coversPiece := start <= p.from && p.to <= end
+	if !coversPiece || !isWholeUnits(start, end, unitSize, blockLength) {
 		return nil, nil, ozerr.New(ozerr.ChecksumMismatch, "asked for bytes %d to %d, got %d to %d in units of %d",
-			p.from, p.to, start, end, unit)
+			p.from, p.to, start, end, unitSize)
 	}
-	if known == nil || known.unit != unit {
-		list, err := p.verifiedList(resp)
-		if err != nil {
-			return nil, nil, err
+
+	// The known checksums are of no use if they came from a datanode with another unit size.
+	if known != nil && known.unit == unitSize {
+		checksums = known
+	} else if checksums, err = p.verifiedChecksums(resp); err != nil {
+		return nil, nil, err
+	}
+	if err := checksums.check(payload, start); err != nil {
+		return nil, nil, err
+	}
+	return payload[p.from-start : p.to-start], checksums, nil
+}
+
+// check compares each unit of payload with its checksum. offset is the position of payload in the block, and must be a
+// multiple of the unit size.
+func (c *blockChecksums) check(payload []byte, offset uint64) error {
+	for i := int(offset / c.unit); len(payload) > 0; i++ {
+		length := min(uint64(len(payload)), c.unit) // the last unit of a block may be short
+		if crc32c.Sum(payload[:length]) != c.sums[i] {
+			unitsFromBlockEnd := len(c.sums) - i
+			return ozerr.New(ozerr.ChecksumMismatch,
+				"bytes differ from their checksum in the unit %d before the end", unitsFromBlockEnd)
 		}
-		known = list
+		payload = payload[length:]
 	}
-	sums := known.sums[start/unit:]
-	for rest := payload; len(rest) > 0; sums = sums[1:] {
-		n := min(uint64(len(rest)), unit)
-		if crc32c.Sum(rest[:n]) != sums[0] {
-			return nil, nil, ozerr.New(ozerr.ChecksumMismatch,
-				"bytes differ from their checksum in the unit %d before the end", len(sums))
-		}
-		rest = rest[n:]
-	}
-	return payload[p.from-start : p.to-start], known, nil
+	return nil
 }
 
 // isWholeUnits reports whether the bytes [start, end) are whole checksum units of a block. Its last unit may be short.
@@ -80,27 +94,31 @@ func isWholeUnits(start, end, unit, blockLength uint64) bool {
 	return start%unit == 0 && endsUnit
 }
 
-// verifiedList returns the unit checksums in a datanode's response, once they can be trusted: they must cover the whole
-// block, and combine to the CRC32C that om has for it.
-func (p *piece) verifiedList(resp *dnpb.ReadResponse) (*unitList, error) {
+// verifiedChecksums returns the unit checksums in a datanode's response, once they can be trusted: they must cover the
+// whole block, and combine to the CRC32C that om has for it.
+func (p *piece) verifiedChecksums(resp *dnpb.ReadResponse) (*blockChecksums, error) {
 	unit := uint64(resp.GetUnit())
 	length := p.block.GetBlockLength()
 	sums := resp.GetChecksums()
 	switch units := (length + unit - 1) / unit; {
 	case uint64(len(sums)) < units:
-		return nil, errNeedList
+		return nil, errNeedChecksums
 	case uint64(len(sums)) > units:
 		return nil, ozerr.New(ozerr.ChecksumMismatch, "%d checksums for %d units", len(sums), units)
 	}
 	if crc32c.Whole(sums, int64(unit), int64(length)) != p.block.GetCrc32C() {
 		return nil, ozerr.New(ozerr.ChecksumMismatch, "the replica's checksums are not those of the block")
 	}
-	return &unitList{unit: unit, sums: sums}, nil
+	return &blockChecksums{unit: unit, sums: sums}, nil
 }
 
-// payloadSize returns the size of the response, which consists of whole units.
-func (p *piece) payloadSize() int {
-	from := p.from / usualUnit * usualUnit
-	to := min((p.to+usualUnit-1)/usualUnit*usualUnit, p.block.GetBlockLength())
-	return int(to - from)
+// payloadSize returns how many bytes a datanode sends in response to a read of the piece.
+func (p *piece) payloadSize() int { return responseSize(p.from, p.to, p.block.GetBlockLength()) }
+
+// responseSize returns how many bytes a datanode sends when it is asked for the range [from, to) of storedLength bytes.
+// The datanode widens the range to whole checksum units, so that the client can verify it.
+func responseSize(from, to, storedLength uint64) int {
+	roundedDown := from / checksumUnit * checksumUnit
+	roundedUp := (to + checksumUnit - 1) / checksumUnit * checksumUnit
+	return int(min(roundedUp, storedLength) - roundedDown)
 }

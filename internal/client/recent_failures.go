@@ -11,9 +11,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
-// closedFor is how long the client remembers that a container accepts no more writes. It is much
+// rememberClosedFor is how long the client remembers that a container accepts no more writes. It is much
 // longer than a lease can stay in the pool.
-const closedFor = 10 * time.Minute
+const rememberClosedFor = 10 * time.Minute
 
 // fullFor is how long a datanode without space is avoided: a heartbeat interval.
 const fullFor = 3 * time.Second
@@ -134,15 +134,21 @@ func (h *health) unreachableNodes() (ids []string) {
 	return ids
 }
 
-// failedAgo returns how many nanoseconds ago each of the nodes has failed. It leaves out those that are only full.
-func (h *health) failedAgo(nodes []string) map[string]int64 {
-	ago := make(map[string]int64, len(nodes))
-	for _, id := range nodes {
-		if !h.full.has(id) {
-			ago[id] = int64(h.avoidFor - h.failed.left(id))
+// failedAgo returns the nanoseconds since the last failure of each of failedIDs, which must come from h.failed. With
+// these ages, om can tell whether a datanode has restarted since it failed. Datanodes that merely ran out of space are
+// left out.
+func (h *health) failedAgo(failedIDs []string) map[string]int64 {
+	ages := make(map[string]int64, len(failedIDs))
+	for _, id := range failedIDs {
+		if h.full.has(id) {
+			continue
 		}
+		// The time of a failure is not stored, but its entry expires h.avoidFor later. If 20 of 30 seconds are left,
+		// the failure was 10 seconds ago.
+		untilExpiry := h.failed.left(id)
+		ages[id] = int64(h.avoidFor - untilExpiry)
 	}
-	return ago
+	return ages
 }
 
 // nodeFull records that the node has no space. The client avoids it only until om knows this from

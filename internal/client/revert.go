@@ -11,35 +11,48 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// UndoSettings restores the settings of a bucket to a point in time. It uses the options At, Until, By and
-// Exact. Without At, it only lists who has changed settings. With DeletedID, it only compares the bucket
-// with the deleted one. No policy is checked, so gateways must not offer this operation to clients.
-func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, o UndoOptions,
+// UndoSettings restores the settings of a bucket to the values that they had at opts.At. With dryRun, it only reports
+// what it would restore.
+//
+// Two variants of the request are pure queries, which restore nothing:
+//   - If opts.At is zero, the result's Users lists who has changed which settings.
+//   - If opts.DeletedID names a deleted bucket, the result's Differing lists the settings in which the buckets differ.
+//
+// om checks no access policy for this request, so gateways must not offer it to their clients.
+func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, opts UndoOptions,
 	dryRun bool) (*ompb.SettingsUndo, error) {
 	resp, err := c.submit(ctx, ompb.New(&ompb.UndoSettings{
-		Ref: bucketRefTo(ref), At: pointInTimeTo(o.At), Until: pointInTimeTo(o.Until), By: o.By, Exact: o.Exact,
-		DryRun: dryRun, DeletedId: o.DeletedID,
+		Ref:       bucketRefTo(ref),
+		At:        pointInTimeTo(opts.At),
+		Until:     pointInTimeTo(opts.Until), // if set, settings that have changed since then are left alone
+		By:        opts.By,                   // if set, only this user's changes are undone
+		Exact:     opts.Exact,                // allows turning versioning and object lock off again
+		DryRun:    dryRun,
+		DeletedId: opts.DeletedID,
 	}))
 	return resp.GetSettingsUndo(), err
 }
 
-// ChangedSettings returns the names of the settings that an undo of objects with these options leaves
-// changed. With DeletedID, it returns the settings in which the two buckets differ. For an undeleted bucket
-// that is being refilled, it returns every setting that has changed in the bucket's history.
-func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, o UndoOptions) ([]string, error) {
-	if o.At.Emptied { // an undeleted bucket; without At, om lists all changes of settings
-		o.At = PointInTime{}
+// ChangedSettings returns the sorted names of the bucket settings that have changed since the state that opts selects.
+// An undo of objects does not restore settings, so its user may want to know about them.
+func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, opts UndoOptions) ([]string, error) {
+	if refillsUndeletedBucket := opts.At.Emptied; refillsUndeletedBucket {
+		opts.At = PointInTime{} // report the changes of the bucket's whole history
 	}
-	const dryRun = true
-	found, err := c.UndoSettings(ctx, ref, o, dryRun)
+	report, err := c.UndoSettings(ctx, ref, opts, true /* dryRun */)
 	if err != nil {
 		return nil, err
 	}
-	names := found.GetDiffering()
-	for _, step := range found.GetSteps() {
+
+	// om answers in one of three lists, depending on the options:
+	//   - Differing, if the objects come from a deleted bucket: the settings in which the two buckets differ.
+	//   - Steps, if opts.At is set: the settings that had another value then.
+	//   - Users, otherwise: the settings that each user has ever changed.
+	names := report.GetDiffering()
+	for _, step := range report.GetSteps() {
 		names = append(names, step.Setting)
 	}
-	for _, user := range found.GetUsers() {
+	for _, user := range report.GetUsers() {
 		names = append(names, user.Settings...)
 	}
 	slices.Sort(names)
@@ -62,7 +75,7 @@ type ReleaseOptions struct {
 func (c *Client) ReleaseLocks(ctx context.Context, ref BucketRef, o ReleaseOptions) (*ompb.ReleasedLocks, error) {
 	sum := &ompb.ReleasedLocks{}
 	for {
-		page, err := c.releasePage(ctx, &ompb.ReleaseLocks{
+		page, err := c.releaseLocksPage(ctx, &ompb.ReleaseLocks{
 			Ref: bucketRefTo(ref), DeletedId: o.DeletedID, AccessKey: o.AccessKey, User: o.User,
 			SinceNs: toNS(o.Since), UntilNs: toNS(o.Until), DryRun: o.DryRun, From: sum.Next,
 		})
@@ -80,24 +93,30 @@ func (c *Client) ReleaseLocks(ctx context.Context, ref BucketRef, o ReleaseOptio
 	}
 }
 
-// releasePage sends one request. An older om would ignore the end of the period and release too much, so a request with
-// an end is first sent as a dry run.
-func (c *Client) releasePage(ctx context.Context, op *ompb.ReleaseLocks) (*ompb.ReleasedLocks, error) {
+// releaseLocksPage reverts one page of the changes to object locks (retentions and legal holds) that were made between
+// op.SinceNs and op.UntilNs.
+func (c *Client) releaseLocksPage(ctx context.Context, op *ompb.ReleaseLocks) (*ompb.ReleasedLocks, error) {
+	// An older om ignores UntilNs, and would release too many locks. Detect such an om with a harmless dry run first.
 	if op.UntilNs != 0 && !op.DryRun {
-		trial := proto.CloneOf(op)
-		trial.DryRun = true
-		if _, err := c.releasePage(ctx, trial); err != nil {
+		dryRun := proto.CloneOf(op)
+		dryRun.DryRun = true
+		if _, err := c.submitReleaseLocks(ctx, dryRun); err != nil {
 			return nil, err
 		}
 	}
+	return c.submitReleaseLocks(ctx, op)
+}
+
+// submitReleaseLocks sends op to om. It returns ozerr.NotSupported if om is so old that it has ignored op.UntilNs.
+func (c *Client) submitReleaseLocks(ctx context.Context, op *ompb.ReleaseLocks) (*ompb.ReleasedLocks, error) {
 	resp, err := c.submit(ctx, ompb.New(op))
 	if err != nil {
 		return nil, err
 	}
-	// An om that knows the end of the period repeats it in its response.
-	if resp.GetReleasedLocks().GetUntilNs() != op.UntilNs {
+	released := resp.GetReleasedLocks()
+	if released.GetUntilNs() != op.UntilNs { // an om that knows the field echoes it
 		return nil, ozerr.New(ozerr.NotSupported,
 			"the metadata server cannot limit a release of locks to a period: upgrade all metadata servers first")
 	}
-	return resp.GetReleasedLocks(), nil
+	return released, nil
 }

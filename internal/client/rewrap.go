@@ -24,35 +24,46 @@ func (c *Client) ResealSecrets(ctx context.Context) (*ompb.ResealedSecrets, erro
 	return resp.GetResealedSecrets(), err
 }
 
-// CountKeyUses returns what needs each encryption key at one point in time during the call. om reads the rows of all
-// objects in the background, and requests with the same id poll for the result.
+// CountKeyUses counts how many objects depend on each encryption key. The counts are a consistent snapshot, taken
+// during the call.
 func (c *Client) CountKeyUses(ctx context.Context) (*ompb.KeyUses, error) {
-	for id := rand.Text(); ; {
-		resp, err := c.submit(ctx, ompb.New(&ompb.CountKeyUses{Id: id}))
-		if err != nil || resp.GetKeyUses() != nil {
-			return resp.GetKeyUses(), err
+	// om has to scan all objects, which it does in the background. The first request starts the scan, and further
+	// requests with the same id poll for its result.
+	const pollInterval = 100 * time.Millisecond
+	scanID := rand.Text()
+	for {
+		resp, err := c.submit(ctx, ompb.New(&ompb.CountKeyUses{Id: scanID}))
+		if err != nil {
+			return nil, err
 		}
-		if !ticks.Sleep(ctx, 100*time.Millisecond) {
+		if uses := resp.GetKeyUses(); uses != nil {
+			return uses, nil
+		}
+		if !ticks.Sleep(ctx, pollInterval) {
 			return nil, ozerr.Ended(ctx, "counting the uses of encryption keys")
 		}
 	}
 }
 
-// Rewrap has a gateway wrap all data keys with the newest encryption keys, and returns how many have changed. uses is
-// the result of CountKeyUses. progress gets the number of data keys that the current pass has seen.
+// Rewrap has a gateway re-encrypt the data keys of all objects with the newest encryption keys. uses must be a result
+// of CountKeyUses. progress is called with the number of data keys that the current pass has seen. Rewrap returns how
+// many data keys it has changed, and the final result of CountKeyUses.
 //
-// A pass misses the rows that a rename, an undo or a fork writes behind its position. So Rewrap succeeds only after a
-// count has found no old key, and returns that count.
+// One pass over the objects may not be enough: a concurrent rename, undo or fork can put an object into the range that
+// the pass has already covered. So Rewrap recounts after each pass, and repeats until no old encryption key is in use.
 func (c *Client) Rewrap(ctx context.Context, uses *ompb.KeyUses,
-	progress func(seen uint64)) (rewrapped uint64, after *ompb.KeyUses, err error) {
-	last := &ompb.RewrapProgress{}
-	for passes := 0; !allCurrent(uses, last.Current); passes++ {
-		if last.Skipped != "" || passes == maxRewrapPasses {
+	progress func(seen uint64)) (rewrapped uint64, finalUses *ompb.KeyUses, err error) {
+	// Only a pass reveals which keys are current. So there is always a first pass, unless no object uses any key.
+	lastPass := &ompb.RewrapProgress{}
+	for passes := 0; !allCurrent(uses, lastPass.Current); passes++ {
+		skipReason := lastPass.Skipped // set if the gateway cannot use some key, which another pass would not cure
+		if skipReason != "" || passes == maxRewrapPasses {
 			return rewrapped, uses, ozerr.New(ozerr.InvalidRequest, "some objects still need an old key: %s",
-				cmp.Or(last.Skipped, "clients keep moving them, so try again"))
+				cmp.Or(skipReason, "clients keep moving them, so try again"))
 		}
-		last, err = c.rewrapPass(ctx, progress)
-		rewrapped += last.Rewrapped
+
+		lastPass, err = c.rewrapPass(ctx, progress)
+		rewrapped += lastPass.Rewrapped // a failed pass also reports what it has done
 		if err != nil {
 			return rewrapped, nil, err
 		}
@@ -63,10 +74,12 @@ func (c *Client) Rewrap(ctx context.Context, uses *ompb.KeyUses,
 	return rewrapped, uses, nil
 }
 
-// allCurrent reports whether objects need only the encryption keys in current, which a gateway has found to be newest.
+// allCurrent reports whether every encryption key that objects still use is up to date. A key is judged separately for
+// each kind of server-side encryption, such as SSE-S3 and SSE-KMS. So current is a set of pairs of a kind and a key.
 func allCurrent(uses *ompb.KeyUses, current map[string]bool) bool {
 	for _, key := range uses.Keys {
-		for kind := range key.Objects {
+		objectCountByKind := key.Objects
+		for kind := range objectCountByKind {
 			if !current[ompb.KindAndKey(kind, key.Fingerprint())] {
 				return false
 			}
@@ -75,24 +88,37 @@ func allCurrent(uses *ompb.KeyUses, current map[string]bool) bool {
 	return true
 }
 
-// rewrapPass goes through all rows once, and returns the sum of its steps, also after an error.
+// rewrapPass has a gateway rewrap the data keys of all objects once, in steps of a few seconds. It returns the combined
+// results of the steps, even after an error.
 func (c *Client) rewrapPass(ctx context.Context, progress func(seen uint64)) (*ompb.RewrapProgress, error) {
-	sum := &ompb.RewrapProgress{Current: map[string]bool{}}
-	for from := new(ompb.DataKeyPosition); from != nil; {
-		result, err := keytrial.Ask(ctx, &ompb.KeyTrial{RewrapFrom: from}, c.trialPoller(ctx))
+	total := &ompb.RewrapProgress{Current: map[string]bool{}}
+	position := &ompb.DataKeyPosition{} // the beginning
+	for position != nil {
+		step, err := c.askGatewayToRewrap(ctx, position)
 		if err != nil {
-			return sum, err
+			return total, err
 		}
-		step := result.GetRewrap()
-		sum.Seen += step.GetSeen()
-		sum.Rewrapped += step.GetRewrapped()
-		sum.Skipped = cmp.Or(sum.Skipped, step.GetSkipped())
-		maps.Copy(sum.Current, step.GetCurrent())
+
+		total.Seen += step.GetSeen()
+		total.Rewrapped += step.GetRewrapped()
+		maps.Copy(total.Current, step.GetCurrent())
+		if total.Skipped == "" { // keep the first message about why a data key was skipped
+			total.Skipped = step.GetSkipped()
+		}
 		if step.GetError() != "" {
-			return sum, ozerr.New(ozerr.InvalidRequest, "the rewrap is not finished: %s", step.Error)
+			return total, ozerr.New(ozerr.InvalidRequest, "the rewrap is not finished: %s", step.Error)
 		}
-		progress(sum.Seen)
-		from = step.GetNext()
+
+		progress(total.Seen)
+		position = step.GetNext()
 	}
-	return sum, nil
+	return total, nil
+}
+
+// askGatewayToRewrap has one gateway rewrap data keys for a few seconds, beginning at start, and waits for its report.
+func (c *Client) askGatewayToRewrap(ctx context.Context, start *ompb.DataKeyPosition) (*ompb.RewrapProgress, error) {
+	// A KeyTrial is a message that om relays to the gateways, normally to test their encryption keys. With RewrapFrom,
+	// the same message requests a real rewrap.
+	result, err := keytrial.Ask(ctx, &ompb.KeyTrial{RewrapFrom: start}, c.trialPoller(ctx))
+	return result.GetRewrap(), err
 }

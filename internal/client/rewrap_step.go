@@ -48,18 +48,26 @@ func (c *Client) RewrapStep(ctx context.Context, from RewrapPosition, rewrap Rew
 	return progress
 }
 
-// rewrapPage advances progress by one page. If the time is up earlier, it advances by at least one batch.
-func (c *Client) rewrapPage(ctx context.Context, progress RewrapProgress, until time.Time, rewrap Rewrapper) error {
-	from := &ompb.DataKeyPosition{Table: progress.Next.Table, Row: progress.Next.Row, WantPositions: true}
-	state, err := c.BackupState(ctx, &ompb.GetBackupState{DataKeysFrom: from})
+// rewrapPage fetches the page of data keys that starts at progress.Next, rewraps the keys in batches, and stores them
+// in om. It updates the counts in progress, and moves progress.Next to the first key that it has not handled. That key
+// is within the page if the deadline passes first.
+func (c *Client) rewrapPage(ctx context.Context, progress *ompb.RewrapProgress, deadline time.Time,
+	rewrap Rewrapper) error {
+	start := &ompb.DataKeyPosition{Table: progress.Next.Table, Row: progress.Next.Row, WantPositions: true}
+	state, err := c.BackupState(ctx, &ompb.GetBackupState{DataKeysFrom: start}) // this request also lists data keys
 	if err != nil {
 		return err
 	}
-	for batch := range slices.Chunk(state.DataKeys.GetKeys(), rewrapBatch) {
-		if progress.Seen > 0 && time.Now().After(until) {
+	page := state.DataKeys
+
+	for batch := range slices.Chunk(page.GetKeys(), rewrapBatch) {
+		// Ignore the deadline until at least one batch is done, on this page or an earlier one. Otherwise a slow om
+		// could keep the rewrap from ever advancing.
+		if progress.Seen > 0 && time.Now().After(deadline) {
 			progress.Next = batch[0].Position
 			return nil
 		}
+
 		replacements, err := rewrapAll(ctx, batch, progress, rewrap)
 		if err != nil {
 			return err
@@ -72,31 +80,43 @@ func (c *Client) rewrapPage(ctx context.Context, progress RewrapProgress, until 
 		progress.Seen += uint64(len(batch))
 		progress.Rewrapped += uint64(len(replacements))
 	}
-	progress.Next = state.DataKeys.GetNext()
+	progress.Next = page.GetNext()
 	return nil
 }
 
-// rewrapAll returns replacements for the data keys that need one. It notes current and unusable keys in progress.
-func rewrapAll(ctx context.Context, keys []*ompb.DataKey, progress RewrapProgress,
-	rewrap Rewrapper) (replacements []*ompb.ReplaceDataKeys_Replacement, _ error) {
-	var mu sync.Mutex
+// rewrapAll calls rewrap concurrently for all dataKeys, and returns a replacement for each data key that has changed.
+//
+// rewrap always wraps with an up-to-date encryption key, so rewrapAll adds those keys to the set report.Current. A data
+// key whose encryption key is unusable is skipped, with the reason in report.Skipped.
+func rewrapAll(ctx context.Context, dataKeys []*ompb.DataKey, report *ompb.RewrapProgress,
+	rewrap Rewrapper) ([]*ompb.ReplaceDataKeys_Replacement, error) {
+	var mu sync.Mutex // guards replacements and report
+	var replacements []*ompb.ReplaceDataKeys_Replacement
 	calls, ctx := errgroup.WithContext(ctx)
 	calls.SetLimit(rewrapCalls)
-	for _, old := range keys {
+	for _, old := range dataKeys {
 		calls.Go(func() error {
-			key, err := rewrap(ctx, dataKeyFrom(old))
+			rewrapped, err := rewrap(ctx, dataKeyFrom(old))
 			mu.Lock()
 			defer mu.Unlock()
 			if errors.Is(err, ErrUnusableKey) {
-				progress.Skipped = err.Error()
+				report.Skipped = err.Error()
 				return nil
-			} else if err != nil {
+			}
+			if err != nil {
 				return err
 			}
-			progress.Current[ompb.KindAndKey(key.Kind, key.KeyID+":"+key.KeyChecksum)] = true
-			if !bytes.Equal(key.Wrapped, old.Wrapped) {
-				replacements = append(replacements, &ompb.ReplaceDataKeys_Replacement{Position: old.Position,
-					OldWrapped: old.Wrapped, Wrapped: key.Wrapped, KeyId: key.KeyID, KeyChecksum: key.KeyChecksum})
+
+			fingerprint := rewrapped.KeyID + ":" + rewrapped.KeyChecksum
+			report.Current[ompb.KindAndKey(rewrapped.Kind, fingerprint)] = true
+			if !bytes.Equal(rewrapped.Wrapped, old.Wrapped) {
+				replacements = append(replacements, &ompb.ReplaceDataKeys_Replacement{
+					Position:    old.Position,
+					OldWrapped:  old.Wrapped,
+					Wrapped:     rewrapped.Wrapped,
+					KeyId:       rewrapped.KeyID,
+					KeyChecksum: rewrapped.KeyChecksum,
+				})
 			}
 			return nil
 		})

@@ -43,35 +43,47 @@ func (p watchedNodes) Test(ctx context.Context, id string) error {
 // errNodeSlow means that a block was given up before its first bytes were stored, because a datanode has become slow.
 var errNodeSlow = errors.New("a datanode is far slower than the others")
 
-// hasQuickerLease reports whether a datanode of l has become slow since l was granted, and the next lease has fewer
-// slow datanodes.
-func (w *writer) hasQuickerLease(ctx context.Context, l *lease) bool {
-	slow := w.c.Outliers().Slow()
-	slowReplicas := countAmong(l.replicas, slow)
-	if slowReplicas == 0 || slices.Equal(l.knownSlow, slow) {
+// hasQuickerLease reports whether the upload would gain from moving to a new block: the current block lease includes
+// slow datanodes, and the next lease from om includes fewer of them.
+func (w *writer) hasQuickerLease(ctx context.Context, current *lease) bool {
+	slowNodes := w.c.Outliers().Slow()
+	slowReplicas := countAmong(current.replicas, slowNodes)
+	if slowReplicas == 0 {
 		return false
 	}
+	if slices.Equal(current.slowNodesConsidered, slowNodes) {
+		return false // om has already been told about exactly these slow datanodes, and had nothing better
+	}
+
 	next, err := w.c.leases.peek(ctx, w.kind)
-	return err == nil && countAmong(next.replicas, slow) < slowReplicas
+	if err != nil {
+		return false // a slow lease is better than none
+	}
+	return countAmong(next.replicas, slowNodes) < slowReplicas
 }
 
-// leaveSlowNodes ends the open block if there is a quicker lease. The bytes so far keep all their copies.
+// leaveSlowNodes ends the open block early if some of its datanodes are slow and om offers a block on quicker
+// datanodes. The bytes written so far are committed on all replicas, including the slow replicas.
 func (w *writer) leaveSlowNodes() error {
 	if w.cur == nil {
 		return nil
 	}
-	slow := w.c.Outliers().Slow()
+
+	// Take the list before the check, so that a datanode that turns slow meanwhile is not recorded as considered.
+	slowNodes := w.c.Outliers().Slow()
 	if w.hasQuickerLease(w.ctx, &w.cur.lease) {
 		return w.endBlockEarly()
 	}
-	w.cur.knownSlow = slow // the next chunks need not ask om again
+
+	// There is nothing better. hasQuickerLease will not ask om again until the slow datanodes differ from this list.
+	w.cur.slowNodesConsidered = slowNodes
 	return nil
 }
 
-// untilQuickerLease returns the context for a write of n bytes to b. The context lets the writer escape from a slow
+// cancelOnQuickerLease returns the context for a write of n bytes to b. The context lets the writer escape from a slow
 // datanode: it ends with errNodeSlow once a lease on quicker datanodes is available. That applies only to a large
 // first write of a block. Later, the writer no longer has all bytes to start the block again elsewhere.
-func (w *writer) untilQuickerLease(b *openBlock, n int) (_ context.Context, stop func()) {
+func (w *writer) cancelOnQuickerLease(b *openBlock, n int) (_ context.Context, stop func()) {
 	if b.off > 0 || n <= SmallBody {
 		return w.ctx, func() {}
 	}

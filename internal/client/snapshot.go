@@ -151,7 +151,7 @@ type ForkOptions struct {
 func (c *Client) ForkBucket(ctx context.Context, source BucketRef, o ForkOptions) (Bucket, error) {
 	op := &ompb.ForkBucket{
 		Source: bucketRefTo(source), SourceExpectedOwner: o.SourceOwner, At: pointInTimeTo(o.At),
-		Bucket: newBucketTo(o.CreateBucketOptions), LifetimeNs: int64(o.Lifetime),
+		Bucket: createBucketRequest(o.CreateBucketOptions), LifetimeNs: int64(o.Lifetime),
 	}
 	if o.NoTags || len(o.Owners) > 0 {
 		op.Filter = &ompb.ForkFilter{NoTags: o.NoTags, Owners: o.Owners}

@@ -99,7 +99,7 @@ func TestSizesRoundTrip(t *testing.T) {
 // Objects are written and read with the real sizes of chunks and checksum units.
 func TestRealSizesRoundTrip(t *testing.T) {
 	w := newWorld(3, 3, 2)
-	w.blockSize, w.unit = 3<<20, usualUnit
+	w.blockSize, w.unit = 3<<20, checksumUnit
 	synctest.Test(t, func(t *testing.T) {
 		w.ended = make(chan struct{})
 		c := New(w, w, DefaultConfig())

@@ -134,7 +134,7 @@ func (n stripeNode) Read(ctx context.Context, req *dnpb.ReadRequest, buf []byte)
 		}
 	}
 	if f == flipStored {
-		resp.Checksums = crc32c.Units(nil, payload, usualUnit)
+		resp.Checksums = crc32c.Units(nil, payload, checksumUnit)
 	}
 	return resp, payload, nil
 }
@@ -149,7 +149,7 @@ func (w *stripeWorld) fail(faults map[int]fault) {
 func TestStripesAroundEveryBoundary(t *testing.T) {
 	all, rng := testBytes(7*mib, 1), rand.New(rand.NewPCG(1, 1))
 	inStripeWorld(t, 5, nil, func(t *testing.T, w *stripeWorld, c *Client) {
-		for _, boundary := range []int{ompb.SmallBlock, usualUnit, 3 * usualUnit, mib, 3 * mib, 6 * mib} {
+		for _, boundary := range []int{ompb.SmallBlock, checksumUnit, 3 * checksumUnit, mib, 3 * mib, 6 * mib} {
 			for _, n := range []int{boundary - 1, boundary, boundary + 1} {
 				w.fail(nil)
 				mustPut(t, c, "k", all[:n])
@@ -298,7 +298,7 @@ func TestRandomFaultsOfShards(t *testing.T) {
 	for seed := range uint64(testenv.Cases(30)) {
 		nodes, configure := 5, func(*Config) {}
 		if seed%2 == 1 { // the cells are copied from several chunks
-			nodes, configure = 4, func(cfg *Config) { cfg.ChunkSize = usualUnit }
+			nodes, configure = 4, func(cfg *Config) { cfg.ChunkSize = checksumUnit }
 		}
 		inStripeWorld(t, nodes, configure, func(t *testing.T, w *stripeWorld, c *Client) {
 			rng := rand.New(rand.NewPCG(seed, 0))

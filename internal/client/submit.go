@@ -31,20 +31,25 @@ func (c *Client) submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 	return resp, nil
 }
 
-// submitOnce submits a request that goes through om's log. A client id and a sequence number
-// identify it, so that it takes effect only once, even if it is sent again. An om in the same
-// process needs no such id, because the call is made only once.
+// submitOnce submits a request that changes om's state, and makes sure that the change is applied at most once. It also
+// tells om where the change comes from, as recorded in ctx.
 func (c *Client) submitOnce(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	origin := originOf(ctx)
 	req.ClientAddress = origin.Address
 	req.UserAgent = origin.UserAgent
 	req.Actor = origin.Actor
 	req.AccessKey = origin.AccessKey
-	// Replica says that AsReplica was called at all, and Replicated is its argument.
-	req.Replicated, req.Replica = ctx.Value(asReplicaKey{}).(bool)
-	if c.cfg.LocalOM {
+
+	// AsReplica marks the context of a change that is copied from another store, by bucket replication or by an import.
+	byReplication, isFromOtherStore := ctx.Value(asReplicaKey{}).(bool)
+	req.Replica = isFromOtherStore // om does not replicate such a change any further
+	req.Replicated = byReplication // false for an import
+
+	if c.cfg.LocalOM { // a call within the process is never repeated
 		return c.submit(ctx, req)
 	}
+
+	// Over the network, the request may be sent again. om recognizes a duplicate by its client id and sequence number.
 	req.ClientId = c.requestIDs.client
 	req.Sequence, req.AckedBelow = c.requestIDs.begin()
 	defer c.requestIDs.end(req.Sequence)

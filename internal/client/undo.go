@@ -30,18 +30,31 @@ type History struct {
 	Full      PointInTime // before the deletions that emptied the bucket
 }
 
-func historyFrom(h *ompb.HistoryInfo) *History {
-	if h == nil {
+// historyFrom converts om's description of a bucket's history. It returns nil for nil.
+func historyFrom(info *ompb.HistoryInfo) *History {
+	if info == nil {
 		return nil
 	}
-	return &History{
-		Window: time.Duration(h.GetWindowNs()), DefaultWindow: h.GetDefaultWindow(), Oldest: fromNS(h.GetOldestNs()),
-		Objects: h.GetObjects(), Bytes: h.GetBytes(), Snapshots: int(h.GetSnapshots()), ForkedFrom: h.GetForkedFrom(),
-		Schedule: SnapshotSchedule{Hourly: h.GetSchedule().GetHourly(), Daily: h.GetSchedule().GetDaily()},
-		Deleted:  fromNS(h.GetDeletedNs()), DeletedBy: h.GetDeletedBy(),
-		Full:    PointInTime{Index: h.GetEmptiedIndex(), Emptied: h.GetEmptiedIndex() != 0},
-		Expires: fromNS(h.GetExpiresNs()),
+	history := &History{
+		Window:        time.Duration(info.GetWindowNs()),
+		DefaultWindow: info.GetDefaultWindow(),
+		Oldest:        fromNS(info.GetOldestNs()),
+		Objects:       info.GetObjects(),
+		Bytes:         info.GetBytes(),
+		Snapshots:     int(info.GetSnapshots()),
+		Schedule:      SnapshotSchedule{Hourly: info.GetSchedule().GetHourly(), Daily: info.GetSchedule().GetDaily()},
+		ForkedFrom:    info.GetForkedFrom(),
+		Expires:       fromNS(info.GetExpiresNs()),
+		Deleted:       fromNS(info.GetDeletedNs()),
+		DeletedBy:     info.GetDeletedBy(),
 	}
+
+	// A bucket has to be emptied before it can be deleted. om records the raft index just before the emptying began,
+	// which is the last point at which the bucket was still full.
+	if beforeEmptying := info.GetEmptiedIndex(); beforeEmptying != 0 {
+		history.Full = PointInTime{Index: beforeEmptying, Emptied: true}
+	}
+	return history
 }
 
 // ChangeSet is a series of deletions and overwrites by one user, or a burst within such a series.
@@ -158,69 +171,109 @@ type UndoStep struct {
 	byAdministrator   bool
 }
 
-// Change returns what has happened to the key: "created", "overwritten", "deleted", or "unsent" for Resends.
-// That is the change which the step undoes: a step that deletes a key undoes its creation.
+// Change names the event that the step undoes: "created", "overwritten", "deleted" or "unsent".
 func (s *UndoStep) Change() string {
 	switch {
-	case s.Resends:
+	case s.Resends: // the step only tells replication targets about a deletion that they have missed
 		return "unsent"
-	case s.Deletes:
+	case s.Deletes: // deleting a key undoes its creation
 		return "created"
-	case s.Replaces && !s.Noncurrent:
+	case s.Noncurrent: // the step brings back an older version, and leaves the current version alone
+		return "deleted"
+	case s.Replaces: // the step replaces the current version
 		return "overwritten"
+	default: // the step brings back a key that no longer exists
+		return "deleted"
 	}
-	return "deleted"
 }
 
-// PlanUndo returns a page of what an undo would bring back. It changes nothing; Restore carries the steps out.
-func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, o UndoOptions) (UndoPlan, error) {
-	token, err := parseUndoToken(o)
+// PlanUndo returns one page of the steps that an undo would take. It changes nothing; Restore carries the steps out.
+//
+// An undo can leave restored files next to newer files, which corrupts a dataset whose files belong together. To warn
+// of this, PlanUndo collects the affected folders in the continuation token, from page to page. The last page then
+// reports how many newer objects remain in those folders.
+func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, opts UndoOptions) (UndoPlan, error) {
+	token, err := parseUndoToken(opts)
 	if err != nil {
 		return UndoPlan{}, err
 	}
-	op := &ompb.PlanUndo{
-		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, At: pointInTimeTo(o.At), Until: pointInTimeTo(o.Until),
-		Prefix: o.Prefix, By: o.By, After: token.Page, Limit: limit32(o.Limit), AcceptIncomplete: o.AcceptIncomplete,
-		LockFiles: o.LockFiles, Exact: o.Exact, DeletedId: o.DeletedID, LastVersions: o.At.Emptied,
-		DeletedBy: o.DeletedBy, SingleKey: o.SingleKey,
-	}
-	resp, err := c.submit(ctx, ompb.New(op))
+	request := planUndoRequest(ref, opts, token.Page)
+	resp, err := c.submit(ctx, ompb.New(request))
 	if err != nil {
 		return UndoPlan{}, err
 	}
 	page := resp.GetUndoPlan()
+
 	plan := UndoPlan{Began: PointInTime{Index: page.GetBeganIndex()}}
-	for _, s := range page.GetSteps() {
-		step := undoStepFrom(s, o.ByAdministrator)
+	for _, planned := range page.GetSteps() {
+		step := undoStepFrom(planned, opts.ByAdministrator)
 		plan.Steps = append(plan.Steps, step)
-		if step.restoresFolder() {
-			token.addFolder(o.Prefix, step.Version.Key)
+		if step.changesFolderContent() {
+			token.addFolder(opts.Prefix, step.Version.Key)
 		}
 	}
-	if plan.Warnings, err = c.undoWarnings(ctx, ref, o, page); err != nil {
+	if plan.Warnings, err = c.undoWarnings(ctx, ref, opts, page); err != nil {
 		return UndoPlan{}, err
 	}
+
 	token.Page = page.GetNext()
-	token.Incomplete = token.Incomplete || page.GetIncomplete()
-	if len(token.Page) > 0 {
+	token.Incomplete = token.Incomplete || page.GetIncomplete() // whether any page has found gaps in the history
+	if hasMorePages := len(token.Page) > 0; hasMorePages {
 		plan.Next, err = json.Marshal(token)
-	} else if o.canMixStates(token.Incomplete) {
-		plan.Folders, err = c.describeFolders(ctx, op, plan.Began.Index, token.Folders)
+		return plan, err
+	}
+	if opts.mayLeaveNewerObjects(token.Incomplete) {
+		plan.Folders, err = c.describeFolders(ctx, request, plan.Began.Index, token.Folders)
 	}
 	return plan, err
 }
 
-func undoStepFrom(s *ompb.UndoStep, byAdministrator bool) UndoStep {
-	restore := s.GetRestore()
-	step := UndoStep{
-		Version: keyFrom(s.GetVersion()), Replaces: s.GetReplaces(),
-		Noncurrent: restore.GetNoncurrent() || restore.GetCopyOrder() != nil,
-		Deletes:    restore.GetDelete(), Resends: restore.GetResend(),
-		Changed: fromNS(s.GetRemovedNs()), ChangedBy: s.GetRemovedBy(), Refusal: ozerr.FromProto(s.GetRefusal()),
-		restore: restore, fallback: s.GetOtherwise(), byAdministrator: byAdministrator,
+// planUndoRequest builds the request for one page of an undo plan. pageToken is om's continuation token from the
+// previous page, or empty for the first page.
+func planUndoRequest(ref BucketRef, opts UndoOptions, pageToken []byte) *ompb.PlanUndo {
+	refillsUndeletedBucket := opts.At.Emptied
+	return &ompb.PlanUndo{
+		Ref:              bucketRefTo(ref),
+		ExpectedOwner:    opts.ExpectedOwner,
+		At:               pointInTimeTo(opts.At),
+		Until:            pointInTimeTo(opts.Until),
+		Prefix:           opts.Prefix,
+		SingleKey:        opts.SingleKey,
+		By:               opts.By,
+		After:            pageToken,
+		Limit:            limit32(opts.Limit),
+		AcceptIncomplete: opts.AcceptIncomplete,
+		LockFiles:        opts.LockFiles,
+		Exact:            opts.Exact,
+		DeletedId:        opts.DeletedID,
+		DeletedBy:        opts.DeletedBy,
+		LastVersions:     refillsUndeletedBucket, // each missing key gets back the last version that it had
 	}
-	step.Version.Key = restore.GetKey()
-	return step
+}
+
+// undoStepFrom converts a step of om's undo plan. byAdministrator lets the step exceed quotas when it is carried out.
+func undoStepFrom(planned *ompb.UndoStep, byAdministrator bool) UndoStep {
+	restore := planned.GetRestore()
+	version := keyFrom(planned.GetVersion())
+	version.Key = restore.GetKey() // om names the key in the instruction, not necessarily in the version
+
+	// CopyOrder identifies a version that was copied from another store and is to be removed. UndoStep expresses the
+	// removal of a single version, as opposed to the whole key, as Deletes together with Noncurrent.
+	removesSingleVersion := restore.GetCopyOrder() != nil
+
+	return UndoStep{
+		Version:         version,
+		Replaces:        planned.GetReplaces(),
+		Noncurrent:      restore.GetNoncurrent() || removesSingleVersion,
+		Deletes:         restore.GetDelete(),
+		Resends:         restore.GetResend(),
+		Changed:         fromNS(planned.GetRemovedNs()),
+		ChangedBy:       planned.GetRemovedBy(),
+		Refusal:         ozerr.FromProto(planned.GetRefusal()),
+		restore:         restore,
+		fallback:        planned.GetOtherwise(),
+		byAdministrator: byAdministrator,
+	}
 }
 
 // Restored is the result of Restore.
@@ -234,25 +287,38 @@ type Restored struct {
 	By            string
 }
 
-// Restore carries out up to 1000 steps of a plan, in order. After an error, the result contains the
-// steps that were carried out before it. If a client has written a key since the plan, the key's
-// deleted version is restored as a noncurrent version.
+// Restore carries out up to 1000 steps of an undo plan, in order. The result has the outcome of each step that was
+// tried, even if Restore returns an error.
+//
+// If a client has written a key since the plan was made, the client's write wins, and the step fails with
+// ozerr.PreconditionFailed. Where the plan has a fallback, the old version still comes back, as a noncurrent version.
+// The step is reported as failed nevertheless, because the key does not have the planned content.
 func (c *Client) Restore(ctx context.Context, ref BucketRef, steps []UndoStep, expectedOwner string) (Restored, error) {
-	done, err := c.submitSteps(ctx, ref, steps, expectedOwner)
-	// A step fails its precondition if a client has written the key. Its fallback then restores the version below the
-	// client's.
-	var below []UndoStep
-	for i, failure := range done.Errs {
-		if s := steps[i]; errors.Is(failure, ozerr.PreconditionFailed) && s.fallback != nil {
-			below = append(below, UndoStep{restore: s.fallback, byAdministrator: s.byAdministrator})
+	result, err := c.submitSteps(ctx, ref, steps, expectedOwner)
+	if err != nil {
+		return result, err
+	}
+
+	var fallbacks []UndoStep
+	for i, stepErr := range result.Errs {
+		step := steps[i]
+		if errors.Is(stepErr, ozerr.PreconditionFailed) && step.fallback != nil {
+			fallbacks = append(fallbacks, UndoStep{restore: step.fallback, byAdministrator: step.byAdministrator})
 		}
 	}
-	if err != nil || len(below) == 0 {
-		return done, err
+	if len(fallbacks) == 0 {
+		return result, nil
 	}
-	more, err := c.submitSteps(ctx, ref, below, expectedOwner)
-	done.After = cmp.Or(more.After, done.After)
-	return done, cmp.Or(err, cmp.Or(more.Errs...))
+
+	fallbackResult, err := c.submitSteps(ctx, ref, fallbacks, expectedOwner)
+	if !fallbackResult.After.IsZero() {
+		// result.After marks the end of this call's changes in the bucket's history, so it must cover the fallbacks.
+		result.After = fallbackResult.After
+	}
+	if err != nil {
+		return result, err
+	}
+	return result, cmp.Or(fallbackResult.Errs...) // the first failure, if any
 }
 
 // submitSteps sends the steps to om, in as many requests as om needs.

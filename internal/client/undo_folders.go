@@ -45,29 +45,55 @@ func parseUndoToken(o UndoOptions) (token undoToken, err error) {
 	return token, nil
 }
 
-// addFolder adds the folder of a restored key to t.Folders. prefix is that of the undo. To keep the list short, folders
-// in the same tree are merged into their common parent. If the prefix is itself a folder, it stands for all of them.
+// addFolder records the folder of a restored key in t.Folders. Keys must be added in sorted order, and all of them
+// start with prefix, which selects the keys of the undo.
+//
+// The list has to stay short. Related folders are merged into their common parent, and as a last resort the list
+// collapses to the prefix alone, which covers every key.
 func (t *undoToken) addFolder(prefix, key string) {
 	folder := folderOf(key)
-	last := len(t.Folders) - 1 // the keys are sorted
-	switch {
-	case strings.HasSuffix(prefix, "/") || len(folder) <= len(prefix): // the latter: the key is in no subfolder
-		t.Folders = []string{prefix}
-	case last >= 0 && t.Folders[last] == prefix:
-		return // the prefix stands for all folders already
-	case last >= 0 && len(ompb.CommonFolder(t.Folders[last], folder)) > len(folderOf(prefix)):
-		// For example, sales/2026/jan/ and sales/2026/feb/ become sales/2026/.
-		t.Folders[last] = ompb.CommonFolder(t.Folders[last], folder)
-	case len(t.Folders) == maxFolders: // too many to name one by one
-		t.Folders = []string{prefix}
-	default:
-		t.Folders = append(t.Folders, folder)
+	prefixIsFolder := strings.HasSuffix(prefix, "/")
+	keyIsInSubfolder := len(folder) > len(prefix)
+	if prefixIsFolder || !keyIsInSubfolder {
+		t.Folders = []string{prefix} // the undo affects the prefix as a whole
+		return
 	}
+
+	if merged := t.mergeIntoLastFolder(prefix, folder); merged {
+		return
+	}
+	if len(t.Folders) == maxFolders {
+		t.Folders = []string{prefix}
+		return
+	}
+	t.Folders = append(t.Folders, folder)
 }
 
-// restoresFolder reports whether a step changes what a reader of its key's folder gets. The marker of a folder does not
-// count if it exists anyway: pyarrow rewrites the markers of all folders above a table.
-func (s *UndoStep) restoresFolder() bool {
+// mergeIntoLastFolder tries to make the last entry of t.Folders cover folder too, and reports whether it now does.
+// Folders arrive in sorted order, so no earlier entry can be a closer relative.
+//
+// Two folders are merged if they have a common parent below the undo's prefix. With an empty prefix, sales/jan/ and
+// sales/feb/ become sales/, whereas sales/ and stock/ stay apart.
+func (t *undoToken) mergeIntoLastFolder(prefix, folder string) bool {
+	if len(t.Folders) == 0 {
+		return false
+	}
+	last := len(t.Folders) - 1
+	if t.Folders[last] == prefix { // covers every folder of the undo already
+		return true
+	}
+
+	commonParent := ompb.CommonFolder(t.Folders[last], folder)
+	if isBelowPrefix := len(commonParent) > len(folderOf(prefix)); !isBelowPrefix {
+		return false
+	}
+	t.Folders[last] = commonParent
+	return true
+}
+
+// changesFolderContent reports whether a step changes what a reader of its key's folder gets. The marker of a folder
+// does not count if it exists anyway: pyarrow rewrites the markers of all folders above a table.
+func (s *UndoStep) changesFolderContent() bool {
 	replacesMarker := s.Replaces && strings.HasSuffix(s.Version.Key, "/")
 	becomesCurrent := !s.Deletes && !s.Noncurrent
 	return becomesCurrent && !replacesMarker
@@ -76,40 +102,47 @@ func (s *UndoStep) restoresFolder() bool {
 // folderOf returns a key up to its last slash, or "".
 func folderOf(key string) string { return key[:strings.LastIndexByte(key, '/')+1] }
 
-// canMixStates reports whether an undo can leave the files of a folder in different states. With an incomplete history,
-// even an exact undo keeps the objects that seem to be newer.
-func (o UndoOptions) canMixStates(isIncomplete bool) bool {
+// mayLeaveNewerObjects reports whether an undo can leave newer objects beside the restored objects of a folder. With an
+// incomplete history, even an exact undo keeps the objects that seem to be newer.
+func (o UndoOptions) mayLeaveNewerObjects(isIncomplete bool) bool {
 	deletesNewer := o.Exact && !isIncomplete
 	selectsAllChanges := o.Until.IsZero() && o.By == ""
 	revertsEverything := deletesNewer && selectsAllChanges
 	return !o.SingleKey && !revertsEverything
 }
 
-// describeFolders finds the folders in which an undo mixes restored objects with newer ones, which can break a table.
-// It counts the newer objects in each restored folder. op is a request for the undo's plan, and began is the raft
-// index at which the plan began.
+// describeFolders counts the newer objects that an undo leaves in each of the restored folders. Such a mix of old and
+// new files corrupts a dataset whose files belong together, such as a Parquet table. planRequest is the request that
+// planned the undo, and planIndex is the raft index at which the planning began.
 //
-// A table may also span several folders. So an enclosing folder is reported too if it has further newer objects.
-func (c *Client) describeFolders(ctx context.Context, op *ompb.PlanUndo, began uint64,
-	restored []string) (folders []undowarning.Folder, err error) {
-	counter := newerCounter{client: c, undo: op, began: began, pagesLeft: maxCountedPages}
-	inSubfolders := map[string]uint64{}
-	for _, name := range withEnclosingFolders(restored, op.Prefix) {
+// A dataset may span several folders. So the folders above the restored folders are examined too, up to the undo's
+// prefix. They are reported only if they add something to the reports of their subfolders.
+func (c *Client) describeFolders(ctx context.Context, planRequest *ompb.PlanUndo, planIndex uint64,
+	restored []string) ([]undowarning.Folder, error) {
+	prefix := planRequest.Prefix
+	counter := newerCounter{client: c, planRequest: planRequest, planIndex: planIndex, pagesLeft: maxCountedPages}
+	var reported []undowarning.Folder
+
+	// Subfolders come before their parent, so a folder's entry in this map is complete when the loop reaches it.
+	newerInSubfolders := map[string]uint64{}
+	for _, name := range withEnclosingFolders(restored, prefix) {
 		folder, err := counter.count(ctx, name)
 		if err != nil {
 			return nil, err
 		}
 		folder.Enclosing = !slices.Contains(restored, name)
-		hasFurther := folder.Newer > inSubfolders[name]
-		isOutermost := name == op.Prefix
-		mayHaveFurther := folder.Unfinished && isOutermost
-		addsInformation := hasFurther || mayHaveFurther
-		if !folder.Enclosing || addsInformation {
-			folders = append(folders, folder)
+
+		switch {
+		case !folder.Enclosing, folder.Newer > newerInSubfolders[name]:
+			reported = append(reported, folder)
+		case folder.Unfinished && name == prefix:
+			// The counter has run out of pages, and may have missed newer objects. Say so only once, for the
+			// outermost folder, which contains all the others.
+			reported = append(reported, folder)
 		}
-		inSubfolders[parentOf(name, op.Prefix)] += folder.Newer
+		newerInSubfolders[parentOf(name, prefix)] += folder.Newer
 	}
-	return folders, nil
+	return reported, nil
 }
 
 // withEnclosingFolders returns the restored folders, and then the folders around them up to the undo's prefix. Each
@@ -138,31 +171,34 @@ func parentOf(folder, prefix string) string {
 
 // newerCounter counts the newer objects that an undo keeps.
 type newerCounter struct {
-	client    *Client
-	undo      *ompb.PlanUndo
-	began     uint64
-	pagesLeft int // for all folders together
+	client      *Client
+	planRequest *ompb.PlanUndo
+	planIndex   uint64
+	pagesLeft   int // for all folders together
 }
 
-// count counts the objects in a folder that the undo keeps although they are newer than the restored state. It repeats
-// the request for the plan, with an option to count. The result is Unfinished if the budget of pages runs out.
-func (n *newerCounter) count(ctx context.Context, name string) (undowarning.Folder, error) {
-	folder := undowarning.Folder{Name: name}
-	op := proto.CloneOf(n.undo)
-	op.Prefix = name
-	op.After = nil
-	op.CountNewer = n.began
+// count counts the objects in a folder that are newer than the restored state, and that the undo will not remove. All
+// calls share a budget of pages. If the budget runs out, the result is a lower bound, and is marked as Unfinished.
+func (n *newerCounter) count(ctx context.Context, folderName string) (undowarning.Folder, error) {
+	// Repeat the request that planned the undo, for this folder only and from the first page. Setting CountNewer to
+	// the raft index of the original plan makes om return counts instead of steps.
+	request := proto.CloneOf(n.planRequest)
+	request.Prefix = folderName
+	request.After = nil
+	request.CountNewer = n.planIndex
+
+	folder := undowarning.Folder{Name: folderName}
 	for n.pagesLeft > 0 {
 		n.pagesLeft--
-		resp, err := n.client.submit(ctx, ompb.New(op))
+		resp, err := n.client.submit(ctx, ompb.New(request))
 		if err != nil {
 			return folder, err
 		}
 		page := resp.GetUndoPlan()
 		folder.Newer += page.GetNewer()
-		folder.First = cmp.Or(folder.First, page.GetFirstNewer())
-		op.After = page.GetNext()
-		if len(op.After) == 0 {
+		folder.First = cmp.Or(folder.First, page.GetFirstNewer()) // a key to show as an example
+		request.After = page.GetNext()
+		if len(request.After) == 0 {
 			return folder, nil
 		}
 	}

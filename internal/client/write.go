@@ -10,7 +10,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
-	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -28,44 +27,50 @@ func (c *Client) kindOf(ctx context.Context, ref BucketRef, o PutOptions) (block
 	return kind, err
 }
 
-// store writes body durably to datanodes, and then calls o.Finish.
+// store writes body durably to datanodes, and then calls opts.Finish, if it is set. It returns what om needs to commit
+// the object: the blocks, the size, and the digests from Finish. After an error, the blocks are given back.
 func (c *Client) store(ctx context.Context, bucket BucketRef, kind blockKind, body io.Reader,
-	o PutOptions) ([]*commonpb.Block, uint64, Digests, error) {
-	if o.Finish == nil {
-		// Hide the SharedReader interface, because only Finish could report the result of its check of the bytes.
+	opts PutOptions) ([]*commonpb.Block, uint64, Digests, error) {
+	if opts.Finish == nil {
+		// A body that is read as a SharedReader verifies its checksums in the background, and reports a mismatch only
+		// through Finish. Without Finish, a mismatch would go unnoticed, so expose only the plain Read method.
 		body = struct{ io.Reader }{body}
 	}
-	blocks, size, err := c.writeBody(ctx, bucket, kind, c.newBodySource(body, o.Size))
-	var digests Digests
-	if err == nil && o.Finish != nil {
-		digests, err = o.Finish(int64(size))
-		if o.Encryption != nil { // the size of an object is that of its plain bytes
-			size = uint64(max(digests.Size, 0))
-		}
+	blocks, size, err := c.writeBody(ctx, bucket, kind, c.newBodySource(body, opts.Size))
+	if err != nil {
+		return nil, 0, Digests{}, err // writeBody has given its blocks back
 	}
+	if opts.Finish == nil {
+		return blocks, size, Digests{}, nil
+	}
+
+	digests, err := opts.Finish(int64(size))
 	if err != nil {
 		c.release(blocks)
 		return nil, 0, Digests{}, err
 	}
+	if opts.Encryption != nil {
+		// The blocks hold ciphertext, but the size of an object is the size of its plaintext, which Finish reports.
+		size = uint64(max(digests.Size, 0)) // a negative value must not wrap around
+	}
 	return blocks, size, digests, nil
 }
 
-// writeBody writes a body into blocks.
+// writeBody writes a body to datanodes, and returns the committed blocks and their total size. A small body is read and
+// written in one go, and a larger body is streamed. Either way, a failed write gives its blocks back.
 func (c *Client) writeBody(ctx context.Context, bucket BucketRef, kind blockKind,
 	source *bodySource) ([]*commonpb.Block, uint64, error) {
 	w := &writer{c: c, ctx: ctx, kind: kind, class: classOf(ctx, source.expected)}
 	defer w.end()
-	small, err := source.readSmall()
-	switch {
-	case err != nil:
+
+	wholeBody, err := source.readSmall()
+	if err != nil {
 		return nil, 0, err
-	case small == nil: // the body is large
+	}
+	if wholeBody != nil {
+		err = w.writeWhole(wholeBody)
+	} else {
 		err = w.stream(bucket, source)
-	default:
-		w.kind.small = len(small.data) <= ompb.SmallBlock
-		if err = w.add(small); err != nil {
-			w.discard()
-		}
 	}
 	if err != nil {
 		return nil, 0, err
@@ -73,7 +78,18 @@ func (c *Client) writeBody(ctx context.Context, bucket BucketRef, kind blockKind
 	return w.blocks, w.size, nil
 }
 
-// stream writes a large body. After an error, it gives the blocks back without waiting for the sender of the body.
+// writeWhole writes a body that consists of a single chunk. After an error, it gives the blocks back.
+func (w *writer) writeWhole(body *chunk) error {
+	w.kind.small = len(body.data) <= ompb.SmallBlock // such tiny blocks are replicated rather than erasure-coded
+	if err := w.add(body); err != nil {
+		w.discard()
+		return err
+	}
+	return nil
+}
+
+// stream writes a large body chunk by chunk, after waiting for the buffer memory that the upload needs. After an error,
+// it gives the blocks back.
 func (w *writer) stream(bucket BucketRef, source *bodySource) error {
 	memory, err := w.c.admitUpload(w.ctx, w.kind, source)
 	if err != nil {
@@ -82,29 +98,44 @@ func (w *writer) stream(bucket BucketRef, source *bodySource) error {
 	w.memory.reserved = memory
 	w.memory.since = time.Now()
 	defer w.memory.release()
+
 	stopReading := source.start(w.ctx)
 	defer stopReading()
-	// While the writer waits, probes keep its block open. mustEnd receives a block that has to be committed at once.
-	w.alive.mustEnd = make(chan *commonpb.BlockID)
-	stopProbing := ticks.Go(w.ctx, func(ctx context.Context) { w.alive.run(ctx, w.c) })
-	defer stopProbing()
-	uncommitted := reservation{c: w.c, bucket: bucket} // counts the uncommitted bytes against the quotas
-	defer uncommitted.release()
+
+	// Datanodes give up on a block that stays idle, which could happen while the writer waits for a slow sender.
+	stopKeepAlive := w.startKeepAlive()
+	defer stopKeepAlive()
+
+	// om checks quotas only when the object is committed. Until then, the client accounts for the bytes.
+	quota := reservation{c: w.c, bucket: bucket}
+	defer quota.release()
+
 	for !w.bodyEnded {
-		ch, err := w.nextChunk(source)
-		if err == nil {
-			err = w.add(ch)
-		}
-		if err == nil && !w.bodyEnded {
-			err = uncommitted.grow(w.ctx, source.delivered-uncommitted.total)
-			failpoint.Hit("client/mid-body")
-		}
-		if err != nil {
-			w.discard()
+		if err := w.streamChunk(source, &quota); err != nil {
+			w.discard() // now, because stopReading may have to wait for a stalled sender
 			return err
 		}
 	}
 	return nil
+}
+
+// streamChunk reads the next chunk of the body, hands it to the writer, and charges its bytes to quota.
+func (w *writer) streamChunk(source *bodySource, quota *reservation) error {
+	next, err := w.nextChunk(source)
+	if err != nil {
+		return err
+	}
+	if err := w.add(next); err != nil {
+		return err
+	}
+	if w.bodyEnded {
+		return nil // the commit follows, at which om checks the quotas itself
+	}
+
+	unchargedBytes := source.delivered - quota.total
+	err = quota.grow(w.ctx, unchargedBytes)
+	failpoint.Hit("client/mid-body")
+	return err
 }
 
 // writer writes one body into blocks, one after the other.
@@ -194,100 +225,148 @@ func (w *writer) end() {
 	w.dropWaiting(w.waitingBytes)
 }
 
-// ensureBlock begins a block if there is none. It leaves out replicas on failed nodes if there are enough others.
+// ensureBlock opens a new block, unless a block is open already.
 func (w *writer) ensureBlock() error {
 	if w.cur != nil {
 		return nil
 	}
-	l, err := w.c.leases.take(w.ctx, w.kind)
+	granted, err := w.c.leases.take(w.ctx, w.kind)
 	if err != nil {
 		return err
 	}
-	// A full datanode is not left out, because there may be no space to replace its replica.
-	good := slices.DeleteFunc(slices.Clone(l.replicas), func(n *commonpb.Node) bool {
-		return w.c.health.hasFailed(n) && !w.c.health.full.has(n.GetId())
-	})
-	w.cur = &openBlock{lease: l, replicas: l.replicas}
+	w.cur = &openBlock{lease: granted, replicas: w.c.initialReplicas(&granted)}
 	failpoint.Hit("client/after-alloc")
-	// A striped block begins on all its datanodes: if one fails, om can offer a narrower scheme with the same parity.
-	if len(good) >= l.min && !l.striped() {
-		w.cur.replicas = good
-	}
 	return nil
 }
 
-// nextWrite returns how many of the waiting bytes go to b with one write, and whether they complete it.
-func (w *writer) nextWrite(b *openBlock) (n int, commit bool) {
-	n = len(w.waiting[0])
-	if b.striped() {
-		n = min(w.waitingBytes, b.stripeSize())
+// initialReplicas chooses which datanodes of a lease a new block is written to. It skips datanodes that have failed
+// recently, provided that enough others remain. om creates the missing replicas later.
+func (c *Client) initialReplicas(granted *lease) []*commonpb.Node {
+	if granted.striped() {
+		return granted.replicas // an erasure-coded block must start with all its shards; see checkAcks
 	}
-	if free := int(b.size - b.off); n >= free {
-		return free, true
+
+	// A datanode that is merely full is not skipped. The cluster may have no space for the missing replica either, so
+	// it is better that the write fails than that the block stays short of a replica.
+	isBroken := func(node *commonpb.Node) bool { return c.health.hasFailed(node) && !c.health.full.has(node.GetId()) }
+	working := slices.DeleteFunc(slices.Clone(granted.replicas), isBroken)
+	if len(working) < granted.min {
+		return granted.replicas
 	}
-	endsBody := w.bodyEnded && n == w.waitingBytes
-	isShortStripe := n < b.stripeSize() // only the last stripe of a block can be short
-	return n, endsBody || isShortStripe
+	return working
 }
 
-// write appends n of the waiting bytes to b on all its datanodes. It succeeds if enough of them acknowledge
-// it. The block then continues on those datanodes, and failed counts the others. If n is 0, write commits b
-// at its acknowledged length, even if datanodes have received more.
-func (w *writer) write(b *openBlock, n int, commit bool) (failed int, err error) {
+// nextWrite returns how many of the buffered bytes the next write to block should carry, and whether that write
+// completes the block. A write carries one chunk of the body, or one stripe if the block is erasure-coded.
+func (w *writer) nextWrite(block *openBlock) (length int, commit bool) {
+	length = len(w.waiting[0])
+	if block.striped() {
+		length = min(w.waitingBytes, block.stripeSize())
+	}
+
+	if spaceLeft := int(block.size - block.off); length >= spaceLeft {
+		return spaceLeft, true
+	}
+	if block.striped() && length < block.stripeSize() {
+		return length, true // the format allows a partial stripe only at the end of a block
+	}
+	endsBody := w.bodyEnded && length == w.waitingBytes
+	return length, endsBody
+}
+
+// write appends the first length buffered bytes to block on all its datanodes, and commits the block if commit is set.
+// A commit with length 0 ends the block at its acknowledged length, even if some datanodes have received more.
+//
+// The write succeeds if enough datanodes acknowledge it, and the block then continues on those datanodes only. After an
+// error, block keeps its previous length and checksums. In both cases, failed counts the datanodes that have failed.
+func (w *writer) write(block *openBlock, length int, commit bool) (failed int, err error) {
 	prepare := w.prepareCopies
-	if b.striped() {
+	if block.striped() {
 		prepare = w.prepareStripe
 	}
-	next := *b // b keeps its length and checksums until enough datanodes have acknowledged the write
-	out, err := prepare(&next, n, commit)
+	updated := *block // prepare advances the checksums, which must only take effect if the write succeeds
+	requests, err := prepare(&updated, length, commit)
 	if err != nil {
 		return 0, err
 	}
-	b.commitSent = b.commitSent || commit
-	w.alive.block.Store(new(*b)) // a copy for the goroutine that probes the block while the writer waits
-	ctx, stop := w.untilQuickerLease(b, n)
-	acked, lost := w.c.replicate(ctx, b.replicas, out)
-	stop()
-	if len(lost) > 0 && context.Cause(ctx) == errNodeSlow {
-		return len(lost), errNodeSlow
+
+	if commit { // a datanode may carry out the commit even if the write as a whole fails
+		block.commitSent = true
+		updated.commitSent = true
 	}
+	w.alive.track(block)
+	acked, failures, err := w.send(block, requests, length)
+	if err != nil {
+		return len(failures), err
+	}
+
+	updated.replicas = acked
+	updated.off += uint64(length)
+	*block = updated
+	return len(failures), nil
+}
+
+// send sends a prepared write of length bytes to the datanodes of block, and returns which of them have acknowledged it
+// and which have failed. The error is nil if the write counts as stored. The errors errNodeSlow, errLeaseClosed and
+// errNodeStopping are not faults: they ask the caller to continue in another block.
+func (w *writer) send(block *openBlock, requests outgoing,
+	length int) (acked []*commonpb.Node, failures []replicaError, err error) {
+	// The write is interrupted if one of its datanodes turns out to be slow, and om offers quicker datanodes.
+	ctx, stopWatching := w.cancelOnQuickerLease(block, length)
+	acked, failures = w.c.replicate(ctx, block.replicas, requests)
+	stopWatching()
+	if wasInterrupted := len(failures) > 0 && context.Cause(ctx) == errNodeSlow; wasInterrupted {
+		return acked, failures, errNodeSlow
+	}
+	w.recordHealth(block, acked, failures)
+
+	isFirstWrite := block.off == 0
+	if isFirstWrite && anyContainerClosed(failures) {
+		// Rather than do without a replica, start over in another container. All bytes are still at hand.
+		return acked, failures, errLeaseClosed
+	}
+	if !isFirstWrite && anyNodeStopping(failures) {
+		// A datanode that is shutting down still accepts a commit, so ending the block now keeps all its replicas.
+		return acked, failures, errNodeStopping
+	}
+	return acked, failures, checkAcks(block, len(acked), failures)
+}
+
+// recordHealth remembers which datanodes have acknowledged a write to block and which have failed it, so that later
+// writes can avoid the failed datanodes.
+func (w *writer) recordHealth(block *openBlock, acked []*commonpb.Node, failures []replicaError) {
 	for _, node := range acked {
 		w.c.health.nodeWorks(node.GetId())
 	}
-	if !w.discarding { // a replica may rightly refuse to cut short the block of a failed upload
-		for _, f := range lost {
-			w.c.blame(w.ctx, b.id, f)
-		}
+	if w.discarding {
+		// This write only cleans up after an aborted upload. A healthy datanode refuses it if the upload's last write
+		// has already committed the block.
+		return
 	}
-	if b.off == 0 && anyContainerClosed(lost) { // the whole block can still go to another container, with all replicas
-		return len(lost), errLeaseClosed
+	for _, failure := range failures {
+		w.c.blame(w.ctx, block.id, failure)
 	}
-	if b.off > 0 && anyNodeStopping(lost) { // all datanodes can still commit the earlier bytes
-		return len(lost), errNodeStopping
-	}
-	if err := checkAcks(b, len(acked), lost); err != nil {
-		return len(lost), err
-	}
-	next.replicas = acked
-	next.off = b.off + uint64(n)
-	next.commitSent = b.commitSent
-	*b = next
-	return len(lost), nil
 }
 
-// prepareCopies prepares the write of n waiting bytes to the replicas of b, and updates the checksum of b.
-func (w *writer) prepareCopies(b *openBlock, n int, commit bool) (outgoing, error) {
+// prepareCopies prepares a write that appends the first length buffered bytes to a replicated block. All replicas get
+// the same request. The bytes must lie within the first buffer. block.crc is advanced to include them.
+func (w *writer) prepareCopies(block *openBlock, length int, commit bool) (outgoing, error) {
 	var out outgoing
 	var data []byte
-	if n > 0 {
-		w.chunks[0].hold()
-		out.chunks = []*chunk{w.chunks[0]}
-		data = w.waiting[0][:n]
+	if length > 0 {
+		data = w.waiting[0][:length]
+		// data points into a pooled chunk. Take a reference, so that the chunk is not reused while it is being sent.
+		backing := w.chunks[0]
+		backing.hold()
+		out.chunks = []*chunk{backing}
 	}
+
 	added := extent{length: len(data), crc: crc32c.Sum(data)}
-	req := w.request(b, b.off, &b.crc, added, commit) // extends b.crc
-	// a commit without data drops the bytes after the acknowledged length
-	req.Truncate = n == 0
+	req := w.request(block, block.off, &block.crc, added, commit)
+	// An empty write only occurs as the commit that ends a block early. Some replicas may then hold extra bytes from a
+	// failed write. They must cut those bytes off, so that all replicas are equal.
+	req.Truncate = length == 0
+
 	out.to = func(*commonpb.Node) (*dnpb.WriteRequest, []byte) { return req, data }
 	return out, nil
 }
@@ -335,15 +414,18 @@ func (w *writer) abandon() {
 		w.c.release([]*commonpb.Block{{Id: b.id, BlockLength: b.off}})
 	}
 	w.cur = nil
-	w.alive.block.Store(nil)
+	w.alive.untrack()
 }
 
-// finishBlock adds the committed block to the list.
+// finishBlock moves the open block, which the datanodes have just committed, to the upload's list of finished blocks.
+// If the block has lost a replica on the way, om must schedule a repair, and finishBlock fails if om cannot be told.
 func (w *writer) finishBlock() error {
-	b := w.cur
+	block := w.cur
 	w.cur = nil
-	w.alive.block.Store(nil)
-	w.size += b.off
-	w.blocks = append(w.blocks, &commonpb.Block{Id: b.id, BlockLength: b.off, Crc32C: b.crc, Length: b.off})
-	return w.c.ensureRepair(w.ctx, b)
+	w.alive.untrack() // a committed block needs no keep-alive probes
+
+	length := block.off
+	w.size += length
+	w.blocks = append(w.blocks, &commonpb.Block{Id: block.id, BlockLength: length, Crc32C: block.crc, Length: length})
+	return w.c.ensureRepair(w.ctx, block)
 }

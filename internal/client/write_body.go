@@ -22,28 +22,28 @@ type SharedReader interface {
 // unsharedOverhead is the memory of a body that is not a SharedReader, in which it is hashed and encrypted.
 const unsharedOverhead = 256 << 10
 
-// bodySource splits a body into chunks, and marks the last one. A goroutine reads each chunk on order.
+// bodySource splits a body into chunks, and marks the last one. A goroutine reads each chunk on request.
 //
-// Invariant: a chunk is ordered either because the writer cannot continue without it, and is then covered by the
-// upload's own memory, or in advance, and is then covered by an element of borrowed.
+// Invariant: a chunk is requested either because the writer cannot continue without it, and is then covered by the
+// upload's own memory, or in advance, and is then covered by an element of readAheadGrants.
 type bodySource struct {
-	c        *Client
-	body     io.Reader
-	shared   SharedReader // body, if it is one
-	expected int64        // bytes, see PutOptions.Size
-	carry    []byte       // read from body, but not in a chunk yet
-	ended    bool         // body has returned io.EOF
-	hashing  sync.WaitGroup
+	c         *Client
+	body      io.Reader
+	shared    SharedReader // body, if it is one
+	expected  int64        // bytes, see PutOptions.Size
+	lookahead []byte       // read from body, but not in a chunk yet
+	ended     bool         // body has returned io.EOF
+	hashing   sync.WaitGroup
 
-	delivered int64 // bytes in the chunks that the writer has received
-	orders    chan chunkOrder
-	results   chan readResult
-	borrowed  []*fairqueue.Grant
+	delivered       int64 // bytes in the chunks that the writer has received
+	requests        chan chunkRequest
+	results         chan readResult
+	readAheadGrants []*fairqueue.Grant
 }
 
-type chunkOrder struct {
-	size      int
-	inAdvance bool
+type chunkRequest struct {
+	size        int
+	isReadAhead bool
 }
 
 type readResult struct {
@@ -57,32 +57,42 @@ func (c *Client) newBodySource(body io.Reader, expected int64) *bodySource {
 	return &bodySource{c: c, body: body, shared: shared, expected: expected}
 }
 
-// readSmall returns the whole body if it is small, and otherwise nil. It waits for the beginning of a large body, so
-// that a silent sender holds no memory.
+// readSmall tries to read the whole body into a single small chunk. If the body is too large for that, readSmall
+// returns a nil chunk, and the caller must stream the body. No bytes are lost in that case.
 func (s *bodySource) readSmall() (*chunk, error) {
 	if s.expected > SmallBody {
-		// A body that is no SharedReader is hashed and encrypted in buffers of its own. Reading even one byte would
-		// fill them before their memory is reserved.
-		if s.shared == nil {
-			return nil, nil
-		}
-		return nil, s.peek()
+		return nil, s.awaitFirstByte()
 	}
+
 	size := SmallBody
-	if s.expected > 0 {
+	if isSizeKnown := s.expected > 0; isSizeKnown {
 		size = int(s.expected)
 	}
-	ch := s.c.chunks.get(min(size+sizeSlack, s.c.cfg.ChunkSize))
-	n, err := s.fill(ch, 0)
-	ch.data = ch.mem[:n]
-	ch.last = s.ended
-	if ch.last || err != nil {
-		return ch, err
+	size += sizeSlack // encryption makes a body slightly longer than announced
+	buffer := s.c.chunks.get(min(size, s.c.cfg.ChunkSize))
+	length, err := s.fill(buffer, 0)
+	buffer.data = buffer.mem[:length]
+	buffer.last = s.ended
+	if s.ended || err != nil {
+		return buffer, err
 	}
-	// The body is large after all. These bytes begin its first chunk, and its size is unknown.
-	s.carry = ch.data
-	s.expected = 0
+
+	// The body is large after all. Keep the bytes for the first streamed chunk, and stop trusting the announced size.
+	const unknownSize = 0
+	s.lookahead = buffer.data
+	s.expected = unknownSize
 	return nil, nil
+}
+
+// awaitFirstByte waits until the sender of a large body begins to send. It is called before the upload reserves its
+// memory, so that a silent sender ties up none.
+func (s *bodySource) awaitFirstByte() error {
+	if s.shared == nil {
+		// Waiting would defeat its purpose here. Unlike a SharedReader, a plain reader hashes and encrypts in buffers
+		// of its own, and would fill them as soon as one byte is read.
+		return nil
+	}
+	return s.peek()
 }
 
 // sizeSlack is by how much a body of less than a chunk may exceed its expected size, because it is encrypted.
@@ -93,8 +103,8 @@ func (s *bodySource) chunkSize() int {
 	if s.expected <= 0 {
 		return s.c.cfg.ChunkSize
 	}
-	units := (s.expected+sizeSlack)/usualUnit + 1
-	return int(min(units*usualUnit, int64(s.c.cfg.ChunkSize)))
+	units := (s.expected+sizeSlack)/checksumUnit + 1
+	return int(min(units*checksumUnit, int64(s.c.cfg.ChunkSize)))
 }
 
 // memoryFor returns the memory that collecting a stripe takes. The size of a stripe is 0 for replicas.
@@ -118,88 +128,107 @@ func (s *bodySource) overhead() int64 {
 
 // start starts the goroutine that reads the body. stop waits until the body is no longer read.
 func (s *bodySource) start(ctx context.Context) (stop func()) {
-	s.orders = make(chan chunkOrder, s.c.cfg.Window+1)
+	s.requests = make(chan chunkRequest, s.c.cfg.Window+1)
 	s.results = make(chan readResult, s.c.cfg.Window+1)
 	stopReading := ticks.Go(ctx, s.run)
 	return func() {
 		stopReading()
-		for _, grant := range s.borrowed {
+		for _, grant := range s.readAheadGrants {
 			grant.Release()
 		}
 	}
 }
 
-// order returns the channel of the next chunk. The chunk has this size, unless it was ordered in advance.
-func (s *bodySource) order(size int) <-chan readResult {
-	if len(s.borrowed) == 0 {
-		s.orders <- chunkOrder{size: size}
+// requestChunk asks the reading goroutine for the next size bytes of the body, and returns the channel on which the
+// chunk will arrive. If readAhead has already requested the next chunk, size is ignored.
+func (s *bodySource) requestChunk(size int) <-chan readResult {
+	// readAhead holds one grant of extra memory for each chunk that it has requested.
+	if alreadyRequested := len(s.readAheadGrants) > 0; alreadyRequested {
+		// The oldest of those chunks now becomes the current chunk, which the upload's own reservation covers.
+		s.readAheadGrants[0].Release()
+		s.readAheadGrants = s.readAheadGrants[1:]
 	} else {
-		// The chunk was ordered in advance. From now on, the upload's own memory covers it.
-		s.borrowed[0].Release()
-		s.borrowed = s.borrowed[1:]
+		s.requests <- chunkRequest{size: size}
 	}
 	return s.results
 }
 
-// readAhead orders the chunks after r in advance, if the sender is quick and there is spare memory.
-func (s *bodySource) readAhead(r readResult) {
-	if r.err != nil || r.chunk.last {
+// readAhead requests up to Config.Window further chunks of the body, so that they are received while the writer stores
+// latest, the chunk that has just arrived. Each chunk needs extra memory, which is borrowed only if it is spare.
+func (s *bodySource) readAhead(latest readResult) {
+	if latest.err != nil || latest.chunk.last {
 		return
 	}
-	inUnits := s.delivered%int64(s.chunkSize()) != 0 // the writer reads less than whole chunks to save memory
-	if inUnits || isSlowCaller(len(r.chunk.data), r.took) {
-		return
+	chunkSize := s.chunkSize()
+	if atChunkBoundary := s.delivered%int64(chunkSize) == 0; !atChunkBoundary {
+		return // the writer is reading fractions of a chunk to save memory, which reading ahead would defeat
 	}
-	for len(s.borrowed) < s.c.cfg.Window {
-		grant := s.c.uploads.Borrow(2 * chunkMemory(s.chunkSize())) // an earlier chunk may still be being hashed
+	if isSlowCaller(len(latest.chunk.data), latest.took) {
+		return // the sender is the bottleneck, so there is nothing to gain
+	}
+
+	// A read ahead does not wait until an earlier chunk has been hashed and freed. So its grant covers two chunks.
+	grantSize := 2 * chunkMemory(chunkSize)
+	for len(s.readAheadGrants) < s.c.cfg.Window {
+		grant := s.c.uploads.Borrow(grantSize)
 		if grant == nil {
-			return
+			return // no memory is spare
 		}
-		s.borrowed = append(s.borrowed, grant)
-		s.orders <- chunkOrder{size: s.chunkSize(), inAdvance: true}
+		s.readAheadGrants = append(s.readAheadGrants, grant)
+		s.requests <- chunkRequest{size: chunkSize, isReadAhead: true}
 	}
 }
 
-// run reads one chunk of the body for each request in s.orders, and sends the chunk to s.results.
+// run reads one chunk of the body for each request in s.requests, and sends the chunk to s.results. It returns after
+// the last chunk, after an error, or when ctx ends.
 func (s *bodySource) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		var order chunkOrder
+		var request chunkRequest
 		select {
-		case order = <-s.orders:
-			if !order.inAdvance { // only a chunk that is read ahead has additional memory
-				s.hashing.Wait() // until the memory of the earlier chunks is free
-			}
+		case request = <-s.requests:
 		case <-ctx.Done():
 			return
 		}
+
+		if !request.isReadAhead {
+			// This chunk has no extra memory, and must fit into the upload's own reservation. Earlier chunks occupy
+			// that reservation until they have been hashed in the background.
+			s.hashing.Wait()
+		}
+
 		begun := time.Now()
-		ch, err := s.readChunk(order.size)
-		done := err != nil || ch.last // the chunk belongs to the writer once it is sent
-		s.results <- readResult{ch, time.Since(begun), err}
+		next, err := s.readChunk(request.size)
+		done := err != nil || next.last // look now, because the writer may recycle the chunk once it is sent
+		s.results <- readResult{chunk: next, took: time.Since(begun), err: err}
 		if done {
 			return
 		}
 	}
 }
 
-// readChunk reads a chunk and one more byte, because the last chunk must be known as such: it carries the commit.
+// readChunk reads the next size bytes of the body, or fewer if the body ends. The end of the body is not an error.
+// Instead, the final chunk is marked as last, so that the writer can send the commit along with it.
 func (s *bodySource) readChunk(size int) (*chunk, error) {
-	ch := s.c.chunks.get(size)
-	// s.carry has the bytes that were read beyond the previous chunk. peek replaces them by the byte after this chunk.
-	n, err := s.fill(ch, copy(ch.mem, s.carry))
+	next := s.c.chunks.get(size)
+
+	// Begin with any bytes that were taken from the body earlier, and read the rest.
+	alreadyRead := copy(next.mem, s.lookahead)
+	length, err := s.fill(next, alreadyRead)
+	next.data = next.mem[:length]
+
+	// Even a full chunk may be the last. To find out, try to read one more byte, which becomes the new s.lookahead.
 	if err == nil {
 		err = s.peek()
 	}
-	ch.data = ch.mem[:n]
-	ch.last = len(s.carry) == 0
-	return ch, err
+	next.last = len(s.lookahead) == 0
+	return next, err
 }
 
-// peek reads the next byte into carry, if there is one.
+// peek reads the next byte into s.lookahead, if there is one.
 func (s *bodySource) peek() error {
 	one := &chunk{mem: make([]byte, 1)}
 	n, err := s.fill(one, 0)
-	s.carry = one.mem[:n]
+	s.lookahead = one.mem[:n]
 	return err
 }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// maxClosed is how many containers in a row may refuse a block. om has several open containers,
+// maxRedirects is how many containers in a row may refuse a block. om has several open containers,
 // and all of them may close while the client has leases for them.
-const maxClosed = 16
+const maxRedirects = 16
 
 // maxSilent is how often one chunk may wait in vain for silent datanodes.
 const maxSilent = 2
@@ -31,85 +31,130 @@ var errNodeStopping = errors.New("a datanode is stopping")
 
 // failedWrites counts the vain attempts to write the same bytes.
 type failedWrites struct {
-	attempts int // those that count against Config.Attempts
-	closed   int // the block had to end, although no datanode failed
-	silent   int // a datanode did not answer
+	attempts  int // those that count against Config.Attempts
+	redirects int // the block had to end, although no datanode failed
+	silent    int // a datanode did not answer
+
+	begun   time.Time // of the first attempt
+	lastErr error     // of the most recent write
 }
 
 // allowAnother reports whether all counts are below their limits.
 func (f failedWrites) allowAnother(maxAttempts int) bool {
-	if f.closed >= maxClosed || f.silent >= maxSilent {
+	if f.redirects >= maxRedirects || f.silent >= maxSilent {
 		return false
 	}
 	return f.attempts < maxAttempts
 }
 
-// writeWithFailover writes some of the waiting bytes to the current block, and returns their number. If the block
-// fails, it is truncated at its last acknowledged length, and the bytes go to another block.
+// writeWithFailover stores the next chunk or stripe of the buffered bytes, and returns how many bytes that was. If the
+// write fails, it is retried a limited number of times, usually in a new block on other datanodes.
 func (w *writer) writeWithFailover() (int, error) {
-	var failure error
-	var count failedWrites
-	begun := time.Now()
-	for ; count.allowAnother(w.c.cfg.Attempts); count.attempts++ {
+	retries := failedWrites{begun: time.Now()}
+	for retries.allowAnother(w.c.cfg.Attempts) {
 		if err := w.ensureBlock(); err != nil {
-			// After a full disk, om delays the request for a lease while it frees space. A timeout then only means that
-			// om needs longer.
-			omFreesSpace := errors.Is(err, ozerr.Timeout) && errors.Is(failure, ozerr.DiskFull)
-			if omFreesSpace && w.ctx.Err() == nil {
+			// After a full disk, om holds back new blocks while it frees space. A timeout then only means that om
+			// needs longer.
+			omIsFreeingSpace := errors.Is(err, ozerr.Timeout) && errors.Is(retries.lastErr, ozerr.DiskFull)
+			if omIsFreeingSpace && w.ctx.Err() == nil {
+				retries.attempts++
 				continue
 			}
 			return 0, err
 		}
-		if w.cur.tokenExpiresSoon() {
-			if err := w.endBlockEarly(); err != nil {
-				return 0, err
-			}
-			if err := w.ensureBlock(); err != nil {
-				return 0, err
-			}
+		if err := w.replaceBlockIfExpiring(); err != nil {
+			return 0, err
 		}
-		n, commit := w.nextWrite(w.cur)
-		failed, err := w.write(w.cur, n, commit)
+
+		length, commit := w.nextWrite(w.cur)
+		failedReplicas, writeErr := w.write(w.cur, length, commit)
 		switch {
-		case err == nil && commit:
-			return n, w.finishBlock()
-		case err == nil && failed == 0:
-			return n, nil
+		case writeErr == nil && commit:
+			return length, w.finishBlock()
+		case writeErr == nil && failedReplicas == 0:
+			return length, nil
 		case w.ctx.Err() != nil:
 			return 0, ozerr.Ended(w.ctx, "writing")
-		case err == nil: // stored, but a replica was lost: continue in another block
-			return n, w.endBlockEarly()
+		case writeErr == nil: // stored, but a replica was lost, so further bytes should go to a new block
+			return length, w.endBlockEarly()
 		}
-		failure = err
-		if errors.Is(err, ozerr.Timeout) {
-			count.silent++
-		}
-		// Usually the block now ends at its old length. But a datanode that has just committed it cannot shorten it.
-		// If too many have, the only way is to repeat the write until the full datanodes accept it too.
-		tooManyCommitted := commit && failed < w.cur.min // only the failed ones could still commit it shorter
-		mustFinish := tooManyCommitted && w.cur.off > 0  // without earlier bytes, the block can simply be given up
-		mustWait := count.attempts > 0 || mustFinish     // after a first failure, another block is tried at once
-		if errors.Is(err, ozerr.DiskFull) && mustWait {
-			// Wait until om learns that the disk is full. om then either frees space or refuses the write.
-			if ticks.Sleep(w.ctx, fullFor/3) && time.Since(begun) < 4*fullFor {
-				// Other writers may take the space that om frees. So attempts do not count during the first four
-				// heartbeat intervals (fullFor each). This cancels the loop's increment.
-				count.attempts--
-			}
-			if mustFinish {
-				continue
-			}
-		}
-		if isAnyOf(err, errLeaseClosed, errNodeStopping, errNodeSlow) {
-			count.closed++
-			count.attempts-- // no datanode failed
-		}
-		if err := w.endBlockEarly(); err != nil {
+
+		canEndEarly := w.cur.canEndEarly(commit, failedReplicas)
+		if err := w.prepareRetry(&retries, writeErr, canEndEarly); err != nil {
 			return 0, err
 		}
 	}
-	return 0, ozerr.Wrap(ozerr.Unavailable, failure, "found no datanodes to write to in %v",
-		time.Since(begun).Round(time.Millisecond))
+	return 0, ozerr.Wrap(ozerr.Unavailable, retries.lastErr, "found no datanodes to write to in %v",
+		time.Since(retries.begun).Round(time.Millisecond))
+}
+
+// replaceBlockIfExpiring commits the open block and opens a new block, if the token that permits writing to the open
+// block is about to expire.
+func (w *writer) replaceBlockIfExpiring() error {
+	if !w.cur.tokenExpiresSoon() {
+		return nil
+	}
+	if err := w.endBlockEarly(); err != nil {
+		return err
+	}
+	return w.ensureBlock()
+}
+
+// canEndEarly reports whether the block can still be ended at the length that it had before a failed write. wasCommit
+// says whether that write included the commit, and failedReplicas is the number of datanodes that did not accept it.
+func (b *openBlock) canEndEarly(wasCommit bool, failedReplicas int) bool {
+	if b.off == 0 {
+		return true // an empty block is simply abandoned
+	}
+	if !wasCommit {
+		return true // uncommitted bytes can be cut off
+	}
+	// The datanodes that accepted the write have committed the longer block, which is final. Only the failed datanodes
+	// could still commit the shorter block, so they alone must reach the minimum number of replicas.
+	return failedReplicas >= b.min
+}
+
+// prepareRetry records a failed write in retries, and gets the writer ready for the next attempt. Normally it ends the
+// open block before the failed bytes, so that they go to a new block. canEndEarly says whether the datanodes can still
+// end the block there.
+func (w *writer) prepareRetry(retries *failedWrites, writeErr error, canEndEarly bool) error {
+	retries.lastErr = writeErr
+	if errors.Is(writeErr, ozerr.Timeout) {
+		retries.silent++
+	}
+
+	isDiskFull := errors.Is(writeErr, ozerr.DiskFull)
+	switch {
+	case isDiskFull && !canEndEarly:
+		// The only way to save the block is to repeat the same write until the full datanodes accept it too.
+		retries.waitForSpace(w.ctx)
+		return nil
+	case isDiskFull && retries.attempts > 0:
+		// Moving to another block at once has been tried already, and has not helped.
+		retries.waitForSpace(w.ctx)
+	case isAnyOf(writeErr, errLeaseClosed, errNodeStopping, errNodeSlow):
+		retries.redirects++ // no datanode has failed, so this does not use up an attempt
+	default:
+		retries.attempts++
+	}
+	return w.endBlockEarly()
+}
+
+// waitForSpace pauses after a write has hit a full disk. The pause gives om time to learn of the full disk from a
+// heartbeat, and then either to free space or to refuse further blocks.
+//
+// Other writers may grab the space that om frees, so many tries can be necessary. The failed write therefore uses up an
+// attempt only after a grace period, or if ctx has ended.
+func (f *failedWrites) waitForSpace(ctx context.Context) {
+	const (
+		heartbeatInterval = fullFor
+		pause             = heartbeatInterval / 3
+		gracePeriod       = 4 * heartbeatInterval
+	)
+	canceled := !ticks.Sleep(ctx, pause)
+	if canceled || time.Since(f.begun) >= gracePeriod {
+		f.attempts++
+	}
 }
 
 // endBlockEarly commits the block with its current length, so that the next byte goes to another block.
@@ -133,24 +178,36 @@ func (w *writer) endBlockEarly() error {
 	return w.finishBlock()
 }
 
-// ensureRepair makes sure that a block which lacks a replica gets it. om compares replicas only after their
-// container has closed, which can take a week. So the container must be closing before the write is acknowledged.
-// A report in the background is not enough, because it is lost if om is unreachable or this process exits.
-func (c *Client) ensureRepair(ctx context.Context, b *openBlock) error {
-	// b.lease.replicas are the datanodes that om has chosen, and b.replicas those that have acknowledged every write.
-	// The key names no datanode, because one confirmed report for each container is enough.
-	key := replicaKey{container: b.id.GetContainer()}
-	isMissing := func(n *commonpb.Node) bool { return !slices.Contains(b.replicas, n) }
-	missing := slices.IndexFunc(b.lease.replicas, isMissing)
-	if missing < 0 || c.health.reported.has(key) {
+// ensureRepair asks om to close the container of a committed block if the block lacks a replica. om repairs only closed
+// containers, and without this request the container could stay open for a week.
+//
+// ensureRepair waits for om's answer, so that an upload never succeeds with a missing replica that om is unaware of.
+func (c *Client) ensureRepair(ctx context.Context, block *openBlock) error {
+	intended := block.lease.replicas
+	written := block.replicas
+	firstMissing := slices.IndexFunc(intended, func(node *commonpb.Node) bool {
+		return !slices.Contains(written, node)
+	})
+	if firstMissing < 0 {
 		return nil
 	}
-	_, err := c.submit(ctx, ompb.New(&ompb.ReportBadReplica{Block: b.id, NodeId: b.lease.replicas[missing].GetId(),
-		Reason: "it lacks a new block", CloseContainer: true}))
-	if err == nil {
-		c.health.reported.add(key, closedFor)
+
+	// Closing the container repairs all its blocks, so one confirmed report for each container is enough.
+	wholeContainer := replicaKey{container: block.id.GetContainer()}
+	if c.health.reported.has(wholeContainer) {
+		return nil
 	}
-	return err
+	_, err := c.submit(ctx, ompb.New(&ompb.ReportBadReplica{
+		Block:          block.id,
+		NodeId:         intended[firstMissing].GetId(),
+		Reason:         "it lacks a new block",
+		CloseContainer: true,
+	}))
+	if err != nil {
+		return err
+	}
+	c.health.reported.add(wholeContainer, rememberClosedFor)
+	return nil
 }
 
 // anyContainerClosed reports whether a replica accepts no new blocks. The order to close a container
@@ -165,39 +222,43 @@ func anyNodeStopping(lost []replicaError) bool {
 	return slices.ContainsFunc(lost, func(f replicaError) bool { return errors.Is(f.err, ozerr.NodeStopping) })
 }
 
-// checkAcks decides whether a write counts as stored. There are three rules:
-//   - At least b.min datanodes must have acknowledged it.
-//   - The first stripe of a block needs all its datanodes. If one fails, om can still offer a narrower scheme with the
-//     same parity.
-//   - No datanode may be full, because there may be no space to replace its replica.
-//
-// If full disks are the only obstacle, the error is DiskFull, because a retry would not help soon.
-func checkAcks(b *openBlock, acked int, lost []replicaError) error {
-	need := b.min
-	full := 0
-	if b.striped() && b.off == 0 {
-		need = len(b.replicas)
+// checkAcks returns nil if a write to block counts as stored, given how many datanodes have acknowledged it and why the
+// others have failed. The error is ozerr.DiskFull if full disks are the only obstacle, and otherwise ozerr.Unavailable.
+func checkAcks(block *openBlock, acked int, failures []replicaError) error {
+	quorum := block.min
+	if block.striped() && block.off == 0 {
+		// Do not begin an erasure-coded block with a shard missing. It is safer to start over on fewer datanodes: a
+		// complete 3+2 block survives two failures, whereas a 4+2 block that lacks a shard survives only one.
+		quorum = len(block.replicas)
 	}
-	for _, f := range lost {
-		if errors.Is(f.err, ozerr.DiskFull) {
+	full := 0
+	for _, failure := range failures {
+		if errors.Is(failure.err, ozerr.DiskFull) {
 			full++
 		}
 	}
-	code := ozerr.Unavailable
-	switch {
-	case acked >= need && full == 0:
-		return nil
-	case acked+full >= need:
-		code = ozerr.DiskFull
+
+	if acked+full < quorum {
+		return tooFewAcks(ozerr.Unavailable, block, acked, quorum, failures)
 	}
-	required := max(need, acked+full) // by the third rule, the full datanodes had to acknowledge too
-	e := ozerr.New(code, "%d of %d replicas of container %d acknowledged, %d must", acked, len(b.replicas),
-		b.id.GetContainer(), required)
-	if len(lost) > 0 {
-		e.Message += ": " + lost[0].err.Error()
-		e.Err = lost[0].err
+	if full > 0 {
+		// A quorum normally suffices, because om rebuilds the missing replicas later. When disks are full, om may have
+		// no space to do so. The full datanodes must therefore acknowledge too.
+		return tooFewAcks(ozerr.DiskFull, block, acked, acked+full, failures)
 	}
-	return e
+	return nil
+}
+
+// tooFewAcks builds the error for a write to block that fewer datanodes have acknowledged than required. The first of
+// failures, if any, becomes its cause.
+func tooFewAcks(code ozerr.Code, block *openBlock, acked, required int, failures []replicaError) error {
+	err := ozerr.New(code, "%d of %d replicas of container %d acknowledged, %d must", acked, len(block.replicas),
+		block.id.GetContainer(), required)
+	if len(failures) > 0 {
+		err.Message += ": " + failures[0].err.Error()
+		err.Err = failures[0].err
+	}
+	return err
 }
 
 const (
@@ -211,7 +272,7 @@ func (c *Client) blame(ctx context.Context, id *commonpb.BlockID, f replicaError
 	if ctx.Err() != nil { // the caller gave up; the datanode is not to blame
 		return
 	}
-	c.health.closed.add(id.GetContainer(), closedFor)
+	c.health.closed.add(id.GetContainer(), rememberClosedFor)
 	switch ozerr.CodeOf(f.err) {
 	case ozerr.ContainerClosed, ozerr.BlockTokenRefused:
 		return // this is normal: containers close, and clocks differ

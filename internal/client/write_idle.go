@@ -5,7 +5,6 @@ package client
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -25,46 +24,69 @@ type keepAlive struct {
 	mustEnd chan *commonpb.BlockID    // receives a block that cannot wait for its next bytes
 }
 
-// run probes the block whenever it has not grown for a while, until ctx ends.
-// It sends the id of a block that cannot stay open to k.mustEnd, so that the writer commits the block.
-func (k *keepAlive) run(ctx context.Context, c *Client) {
+// startKeepAlive starts the goroutine that keeps the writer's block open on the datanodes while no bytes are written.
+func (w *writer) startKeepAlive() (stop func()) {
+	w.alive.mustEnd = make(chan *commonpb.BlockID)
+	return ticks.Go(w.ctx, func(ctx context.Context) { w.alive.run(ctx, w.c) })
+}
+
+// track tells the keep-alive goroutine that block is being written to. The goroutine gets a copy, because the writer
+// goes on changing the original.
+func (k *keepAlive) track(block *openBlock) { k.block.Store(new(*block)) }
+
+// untrack tells the keep-alive goroutine that no block is open.
+func (k *keepAlive) untrack() { k.block.Store(nil) }
+
+// run keeps the writer's unfinished block open, until ctx ends. Datanodes give up on a block that stays idle for too
+// long, so run sends them probes (empty writes) while the writer is not writing.
+//
+// If the block cannot stay open any longer, run sends its id to k.mustEnd, which asks the writer to commit the block.
+func (k *keepAlive) run(ctx context.Context, client *Client) {
 	for {
 		before := k.block.Load()
 		if !ticks.Sleep(ctx, probeEvery) {
 			return
 		}
-		b := k.block.Load()
-		isIdle := b != nil && b == before // each write stores a new copy
+		block := k.block.Load()
+		isIdle := block != nil && block == before // every write stores a new pointer
 		if !isIdle {
 			continue
 		}
-		if !c.probe(ctx, b) || b.tokenExpiresSoon() {
+
+		canStayOpen := client.probe(ctx, block)
+		if !canStayOpen || block.tokenExpiresSoon() {
 			select {
-			case k.mustEnd <- b.id:
-			default: // the writer is not waiting for its body or its turn
+			case k.mustEnd <- block.id:
+			default: // the writer is busy; if the block stays idle, the next round asks again
 			}
 		}
 	}
 }
 
-// probe reports whether b can stay open: no datanode is stopping, and the container is not closing. It ignores other
-// failures, which may be over at the next write. An answer to a probe does not show that a disk works, so probe
-// bypasses newCall, which would count the answer as progress.
-func (c *Client) probe(ctx context.Context, b *openBlock) bool {
+// probe tells the datanodes of an unfinished block that its writer is still alive. It reports whether the block can
+// stay open, which is the case unless a datanode is shutting down or the container is closing.
+func (c *Client) probe(ctx context.Context, block *openBlock) (canStayOpen bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeEvery)
 	defer cancel()
-	results := make(chan writeResult, len(b.replicas))
-	for i, n := range b.replicas {
-		req := &dnpb.WriteRequest{Block: b.id, Shard: b.shardOf(n), Token: b.token, Probe: true}
-		c.start(func() { results <- writeResult{i, c.nodes.Node(n).Write(ctx, req, nil)} })
+
+	// Call the datanodes directly, without the progress tracking of normal calls. Even a datanode with a hanging disk
+	// can answer a probe, so the answer must not count as progress.
+	results := make(chan writeResult, len(block.replicas))
+	for i, node := range block.replicas {
+		req := &dnpb.WriteRequest{Block: block.id, Shard: block.shardOf(node), Token: block.token, Probe: true}
+		c.start(func() { results <- writeResult{i, c.nodes.Node(node).Write(ctx, req, nil)} })
 	}
-	return !slices.ContainsFunc(awaitWrites(ctx, len(b.replicas), results), func(err error) bool {
-		return errors.Is(err, ozerr.NodeStopping) || errors.Is(err, ozerr.ContainerClosed)
-	})
+
+	for _, err := range awaitWrites(ctx, len(block.replicas), results) {
+		if errors.Is(err, ozerr.NodeStopping) || errors.Is(err, ozerr.ContainerClosed) {
+			return false
+		}
+	}
+	return true // any other failure may be over by the next write
 }
 
-// nextChunk waits for the next chunk of the body. Meanwhile, it commits the open block if that cannot wait, and gives
-// way to other uploads if its turn is over or the sender is slow.
+// nextChunk returns the next chunk of the body. When buffer memory is short, long uploads take turns using it, so
+// nextChunk may first pause this upload in favour of others.
 func (w *writer) nextChunk(source *bodySource) (*chunk, error) {
 	if w.turnIsOver(source) {
 		if err := w.awaitNextTurn(source); err != nil {
@@ -75,25 +97,37 @@ func (w *writer) nextChunk(source *bodySource) (*chunk, error) {
 	if err != nil {
 		return nil, err
 	}
-	ready := source.order(size)
+	return w.receiveChunk(source, size)
+}
+
+// receiveChunk requests the next size bytes of the body, and waits for them. The sender can take arbitrarily long, so
+// receiveChunk looks after the upload's memory and its open block in the meantime.
+func (w *writer) receiveChunk(source *bodySource, size int) (*chunk, error) {
+	arrived := source.requestChunk(size)
 	overdue := w.whenSlow(size)
 	for {
 		select {
-		case r := <-ready:
-			source.delivered += int64(len(r.chunk.data))
-			if !w.memory.slow {
-				source.readAhead(r)
+		case result := <-arrived:
+			source.delivered += int64(len(result.chunk.data))
+			if !w.memory.slow { // an upload that had to give up memory for being slow must not take more
+				source.readAhead(result)
 			}
-			return r.chunk, r.err
+			return result.chunk, result.err
+
 		case <-overdue:
+			// The sender is slow. If other uploads are waiting for memory, give up most of this upload's share.
 			if err := w.giveWay(source, size); err != nil {
 				return nil, err
 			}
 			overdue = w.whenSlow(size)
-		case id := <-w.alive.mustEnd:
-			if err := w.endBlockIfOpen(id); err != nil {
+
+		case blockID := <-w.alive.mustEnd:
+			// The block must be committed now: a datanode is stopping, the container is closing, or the block's token
+			// is about to expire.
+			if err := w.endBlockIfOpen(blockID); err != nil {
 				return nil, err
 			}
+
 		case <-w.ctx.Done():
 			return nil, ozerr.Ended(w.ctx, "reading the body")
 		}

@@ -28,9 +28,9 @@ type lease struct {
 	expires  time.Time
 	token    []byte    // sent with every write; secure mode only
 	commitBy time.Time // the block must be complete before this time; zero: no limit
-	// onFailedNodes allows replicas on nodes that failed recently: om had no leases without them.
-	onFailedNodes bool
-	knownSlow     []string // the nodes that were slow when om chose the replicas
+	// mayUseFailedNodes allows replicas on nodes that failed recently: om had no leases without them.
+	mayUseFailedNodes   bool
+	slowNodesConsidered []string // the nodes that were slow when om chose the replicas
 }
 
 // tokenExpiresSoon reports whether the block must be committed now, while its token is still valid.
@@ -128,17 +128,23 @@ func (p *leasePool) pop(kind blockKind) (lease, *leaseFetch) {
 	return lease{}, q.fetch
 }
 
-// usable reports whether a new block may still begin with a lease.
-func (p *leasePool) usable(l lease, now time.Time) bool {
-	if !now.Before(l.expires) || p.c.health.closed.has(l.id.GetContainer()) {
+// usable reports whether a lease, which may have been in the pool for a while, is still good for starting a block.
+func (p *leasePool) usable(candidate lease, now time.Time) bool {
+	expired := !now.Before(candidate.expires)
+	if expired || p.c.health.closed.has(candidate.id.GetContainer()) {
 		return false
 	}
-	// If other datanodes are slow by now, om may choose better replicas.
-	if !slices.Equal(l.knownSlow, p.c.Outliers().Slow()) {
+
+	// om chose the replicas in view of the datanodes that were slow at the time. If that set has changed, a new lease
+	// may have better replicas.
+	if !slices.Equal(candidate.slowNodesConsidered, p.c.Outliers().Slow()) {
 		return false
 	}
-	// Datanodes that have failed recently are accepted only if om had no lease without them.
-	return l.onFailedNodes || !slices.ContainsFunc(l.replicas, p.c.health.hasFailed)
+
+	if candidate.mayUseFailedNodes { // om had no lease without them
+		return true
+	}
+	return !slices.ContainsFunc(candidate.replicas, p.c.health.hasFailed)
 }
 
 // forget drops all leases, so that the next writes get new ones.
@@ -150,14 +156,17 @@ func (p *leasePool) forget() {
 	}
 }
 
-// avoidFailedNodes withdraws the permission to use failed nodes from the leases in the pool, after another failure. om
-// may have had no better leases only because it was electing a leader, so it is asked again.
+// avoidFailedNodes stops the pool from handing out the leases that it holds on failed datanodes. It is called whenever
+// a write to a datanode fails.
+//
+// The pool accepts such leases as a last resort, when om grants no others in time. But om may only have been busy with
+// an election. Once these leases are unusable, later writes fetch new leases, which may be better.
 func (p *leasePool) avoidFailedNodes() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, q := range p.queues {
-		for i := range q.ready {
-			q.ready[i].onFailedNodes = false
+	for _, queue := range p.queues {
+		for i := range queue.ready {
+			queue.ready[i].mayUseFailedNodes = false
 		}
 	}
 }
@@ -175,33 +184,52 @@ func (p *leasePool) fill(q *leaseQueue, kind blockKind, count int) {
 	q.fetch = nil
 }
 
-// allocate asks om for leases without recently failed nodes. If there are none, it asks for any leases.
+// allocate asks om for count block leases, preferably on datanodes that have not failed recently. If om cannot grant
+// such leases quickly, allocate accepts leases on any datanodes, because a failed datanode may be back by now.
 func (p *leasePool) allocate(ctx context.Context, kind blockKind, count int) ([]lease, error) {
-	nodes := p.c.health.failed.keys()
-	op := &ompb.AllocateBlocks{
-		Count: uint32(count), Replication: kind.Replication, Scheme: kind.Scheme, FixedScheme: kind.fixed,
-		ExcludeNodes: nodes, FailedAgoNs: p.c.health.failedAgo(nodes), ExcludeContainers: p.c.health.closed.keys(),
-		ExcludesFullNodes: slices.ContainsFunc(nodes, p.c.health.full.has), Small: kind.small,
-		UnreachableNodes: p.c.health.unreachableNodes(), SlowNodes: p.c.Outliers().Slow(),
-	}
-	if len(nodes) > 0 {
-		short, cancel := context.WithTimeout(ctx, excludeTimeout)
-		leases, err := p.request(short, op, false)
+	for {
+		op := p.newAllocateRequest(kind, count)
+		if len(op.ExcludeNodes) == 0 { // no datanode has failed, so there is nothing to fall back to
+			return p.request(ctx, op, false /* mayUseFailedNodes */)
+		}
+
+		briefCtx, cancel := context.WithTimeout(ctx, excludeTimeout)
+		leases, err := p.request(briefCtx, op, false /* mayUseFailedNodes */)
 		cancel()
-		if err == nil {
+		switch {
+		case err == nil:
 			return leases, nil
-		}
-		if err == errNoUsableLease && p.isOutdated(op) { // ask again, with the failures that became known meanwhile
-			return p.allocate(ctx, kind, count)
-		}
-		mayNeedFailedNodes := isAnyOf(err, ozerr.Unavailable, ozerr.Timeout, ozerr.DiskFull)
-		if !mayNeedFailedNodes {
+		case err == errNoUsableLease && p.isOutdated(op):
+			continue // further failures became known while om was answering, so ask again with an up-to-date request
+		case isAnyOf(err, ozerr.Unavailable, ozerr.Timeout, ozerr.DiskFull):
+			// The remaining datanodes may be too few or too full.
+			op.ExcludeNodes = nil
+			return p.request(ctx, op, true /* mayUseFailedNodes */)
+		default:
 			return nil, err
 		}
-		op.ExcludeNodes = nil
 	}
-	onFailedNodes := len(nodes) > 0
-	return p.request(ctx, op, onFailedNodes)
+}
+
+// newAllocateRequest builds a request for count block leases. The request tells om which datanodes and containers this
+// client has recently had trouble with, so that om can avoid them.
+func (p *leasePool) newAllocateRequest(kind blockKind, count int) *ompb.AllocateBlocks {
+	health := p.c.health
+	failedNodes := health.failed.keys()
+	return &ompb.AllocateBlocks{
+		Count:       uint32(count),
+		Replication: kind.Replication,
+		Scheme:      kind.Scheme,
+		FixedScheme: kind.fixed,
+		Small:       kind.small,
+
+		ExcludeNodes:      failedNodes,
+		FailedAgoNs:       health.failedAgo(failedNodes),
+		ExcludeContainers: health.closed.keys(),
+		ExcludesFullNodes: slices.ContainsFunc(failedNodes, health.full.has),
+		UnreachableNodes:  health.unreachableNodes(),
+		SlowNodes:         p.c.Outliers().Slow(),
+	}
 }
 
 // isOutdated reports whether the client has learnt more about the datanodes since it made a request.
@@ -220,42 +248,66 @@ func hasOthers[E comparable](now, before []E) bool {
 // errNoUsableLease also occurs if another writer has found a container closed while om was asked for blocks in it.
 var errNoUsableLease = ozerr.New(ozerr.Unavailable, "the metadata server grants no block that can be written")
 
-// request asks om for leases, and returns the usable ones. If there are none, the error is errNoUsableLease.
-func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, onFailedNodes bool) ([]lease, error) {
-	asked := time.Now()
+// request sends op to om, and returns those of the granted leases that are usable, or errNoUsableLease if none is. A
+// lease that includes a recently failed datanode counts as usable only if mayUseFailedNodes is set.
+func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, mayUseFailedNodes bool) ([]lease, error) {
+	requestedAt := time.Now()
 	resp, err := p.c.submit(ctx, ompb.New(op))
 	if err != nil {
 		return nil, err
 	}
-	granted := resp.GetLeases()
-	for _, id := range granted.GetRestartedNodes() {
+	batch := resp.GetLeases()
+	for _, id := range batch.GetRestartedNodes() { // om has seen these datanodes start again since they failed
 		p.c.health.nodeWorks(id)
 	}
-	var out []lease
+
 	now := time.Now()
-	size := granted.GetBlockSize()
-	if size > usualUnit {
-		size -= size % usualUnit // all chunks of a block but the last are whole units
+	startBy, commitBy := leaseDeadlines(requestedAt, time.Duration(batch.GetValidNs()),
+		time.Duration(batch.GetTokenValidNs()))
+	blockSize := batch.GetBlockSize()
+	if blockSize > checksumUnit {
+		blockSize -= blockSize % checksumUnit // keeps writes aligned when a body continues in the next block
 	}
-	for _, g := range granted.GetLeases() {
-		l := lease{
-			id: g.GetId(), replicas: g.GetReplicas(), size: size, scheme: ompb.SchemeOf(g.GetEncoding()),
-			min:     min(max(int(g.GetMinReplicas()), 1), len(g.GetReplicas())),
-			expires: asked.Add(time.Duration(granted.GetValidNs())), onFailedNodes: onFailedNodes, token: g.GetToken(),
-			knownSlow: op.SlowNodes,
+
+	var leases []lease
+	for _, granted := range batch.GetLeases() {
+		replicas := granted.GetReplicas()
+		minAcks := max(int(granted.GetMinReplicas()), 1)
+		candidate := lease{
+			id:                  granted.GetId(),
+			replicas:            replicas,
+			scheme:              ompb.SchemeOf(granted.GetEncoding()),
+			min:                 min(minAcks, len(replicas)),
+			size:                blockSize,
+			token:               granted.GetToken(),
+			expires:             startBy,
+			commitBy:            commitBy,
+			mayUseFailedNodes:   mayUseFailedNodes,
+			slowNodesConsidered: op.SlowNodes,
 		}
-		if valid := time.Duration(granted.GetTokenValidNs()); valid > 0 {
-			// A block begins in the first half of its token's life. The last quarter is spare, as clocks may differ.
-			l.expires = asked.Add(min(time.Duration(granted.GetValidNs()), valid/2))
-			l.commitBy = asked.Add(valid / 4 * 3)
-		}
-		wellFormed := len(l.replicas) >= max(l.scheme.Shards(), 1) && l.size > 0
-		if wellFormed && p.usable(l, now) {
-			out = append(out, l)
+		hasEnoughNodes := len(replicas) > 0 && len(replicas) >= candidate.scheme.Shards()
+		wellFormed := hasEnoughNodes && blockSize > 0
+		if wellFormed && p.usable(candidate, now) {
+			leases = append(leases, candidate)
 		}
 	}
-	if len(out) == 0 {
+	if len(leases) == 0 {
 		return nil, errNoUsableLease
 	}
-	return out, nil
+	return leases, nil
+}
+
+// leaseDeadlines returns by when a leased block must be started, and by when it must be committed.
+//
+// The lease itself limits only the start. In secure mode, every write also needs the block's access token, which has a
+// lifetime of its own. Without a token, tokenLifetime is 0, and commitBy is the zero time, which means no limit.
+func leaseDeadlines(requestedAt time.Time, leaseLifetime, tokenLifetime time.Duration) (startBy, commitBy time.Time) {
+	if tokenLifetime <= 0 {
+		return requestedAt.Add(leaseLifetime), time.Time{}
+	}
+	// Start within the first half of the token's life, to leave time for writing. Keep the last quarter as a margin,
+	// because the datanodes' clocks may differ.
+	startBy = requestedAt.Add(min(leaseLifetime, tokenLifetime/2))
+	commitBy = requestedAt.Add(tokenLifetime / 4 * 3)
+	return startBy, commitBy
 }

@@ -91,7 +91,7 @@ func (c *Client) writeTo(ctx context.Context, n *commonpb.Node, req *dnpb.WriteR
 	node := c.nodes.Node(n)
 	err := node.Write(ctx, req, data)
 	connectionBroke := errors.Is(err, ozerr.Unavailable) && !isBusy(err)
-	if connectionBroke && ticks.Sleep(ctx, c.cfg.Hiccup) {
+	if connectionBroke && ticks.Sleep(ctx, c.cfg.RetryPause) {
 		return node.Write(ctx, req, data)
 	}
 	return err

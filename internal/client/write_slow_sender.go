@@ -34,7 +34,7 @@ func (m *uploadMemory) release() {
 // memory. For a slow upload, it first waits until there is memory for those bytes.
 func (w *writer) nextChunkSize(source *bodySource) (int, error) {
 	size := source.chunkSize()
-	unit := min(size, usualUnit)
+	unit := min(size, checksumUnit)
 	if w.memory.slow {
 		if err := w.awaitMemoryForUnit(source, unit, size); err != nil {
 			return 0, err
@@ -51,22 +51,27 @@ func (w *writer) nextChunkSize(source *bodySource) (int, error) {
 	return size, nil
 }
 
-// awaitMemoryForUnit waits until a slow upload has the memory to read its next unit. Such an upload has given up its
-// reservation. Whenever it has stored all its bytes, it frees their memory and queues for another turn.
-func (w *writer) awaitMemoryForUnit(source *bodySource, unit, chunkSize int) (err error) {
-	if w.waitingBytes != 0 { // the current turn continues
+// awaitMemoryForUnit blocks until a slow upload has the memory to read the next unitSize bytes of its body.
+//
+// A normal upload reserves its buffer memory once, at the start. A slow upload would tie up that memory for too long.
+// Instead, it acquires just enough for one write (w.memory.turn), and queues again after each write.
+func (w *writer) awaitMemoryForUnit(source *bodySource, unitSize, chunkSize int) (err error) {
+	if w.waitingBytes != 0 { // still collecting bytes for a write, whose memory is already held
 		return nil
 	}
+
+	// Everything read so far is stored. Keep only the memory that the body's reader needs for itself.
 	w.memory.turn.Release()
-	w.memory.reserved.Shrink(source.overhead())
-	need := unit
-	// A slow upload is stored in copies. But more than three copies are written as stripes with one data cell, and
-	// the units must then be collected until they fill that cell.
+	w.memory.reserved.ShrinkTo(source.overhead())
+
+	writeSize := unitSize
 	if w.cur != nil && w.cur.striped() {
-		need = chunkSize
+		// Slow uploads are replicated, but a block with more than three copies still uses the striped format. That
+		// format can only be written a whole chunk at a time.
+		writeSize = chunkSize
 	}
 	class := fairqueue.Class{User: w.class.User, Small: true, Slow: true}
-	if w.memory.turn, err = w.c.uploads.Acquire(w.ctx, class, chunkMemory(need)); err != nil {
+	if w.memory.turn, err = w.c.uploads.Acquire(w.ctx, class, chunkMemory(writeSize)); err != nil {
 		return ozerr.Ended(w.ctx, "waiting for memory")
 	}
 	return nil
@@ -77,24 +82,31 @@ func (w *writer) whenSlow(size int) <-chan time.Time {
 	if w.memory.slow {
 		return nil
 	}
-	return time.After(time.Duration(max(size, usualUnit)) * time.Second / slowSender)
+	return time.After(time.Duration(max(size, checksumUnit)) * time.Second / slowSender)
 }
 
-// giveWay stores the collected bytes and frees their memory, if other uploads wait. The upload keeps the memory of the
-// chunk that is being read, which has this size.
-func (w *writer) giveWay(source *bodySource, size int) error {
+// giveWay frees most of the memory of an upload whose sender is slow, if other uploads are waiting for memory. It
+// writes out the buffered bytes, and marks the upload as slow, so that the rest of the body is read in small steps.
+// pendingReadSize is the size of the read from the body that is still in progress.
+func (w *writer) giveWay(source *bodySource, pendingReadSize int) error {
 	if w.c.uploads.Stats().Waiting == 0 {
 		return nil
 	}
 	w.memory.slow = true
-	// Without the memory for a stripe, the rest of the body goes into new blocks with copies, as small objects do.
+
+	// Erasure coding has to buffer a whole stripe, which the upload can no longer afford. Switch to the replicated
+	// blocks that small objects use.
 	w.kind.small = true
-	if w.cur != nil && w.cur.scheme.Data > 1 {
+	isErasureCoded := w.cur != nil && w.cur.scheme.Data > 1
+	if isErasureCoded {
 		if err := w.endBlockEarly(); err != nil {
 			return err
 		}
 	}
 	err := w.flush()
-	w.memory.reserved.Shrink(source.overhead() + chunkMemory(size) + int64(w.waitingBytes))
+
+	// Keep memory for the body's reader, for the pending read, and for any bytes that flush could not write.
+	stillInUse := source.overhead() + chunkMemory(pendingReadSize) + int64(w.waitingBytes)
+	w.memory.reserved.ShrinkTo(stillInUse)
 	return err
 }

@@ -30,86 +30,138 @@ func (w *writer) waitsForStripe() bool {
 	return !w.bodyEnded && w.waitingBytes < min(w.cur.stripeSize(), int(w.cur.size-w.cur.off))
 }
 
-// prepareStripe prepares the write of n waiting bytes as one stripe: a cell and a request for each shard of b. It
-// updates the checksums of b.
-func (w *writer) prepareStripe(b *openBlock, n int, commit bool) (outgoing, error) {
-	length := b.off + uint64(n)
-	rest := n
-	// Append the checksum of each unit of the n bytes. The parts can be summed one by one, because only the last part
-	// of a block can end within a unit.
-	for _, part := range w.waiting {
-		part = part[:min(rest, len(part))]
-		b.sums = crc32c.Units(b.sums, part, stripe.Unit)
-		rest -= len(part)
-	}
-	var trailer []byte
+// prepareStripe prepares a write that appends the first n buffered bytes to an erasure-coded block. The bytes are
+// encoded into one cell (a slice of data or parity) for each datanode, and each cell gets its own request. If commit is
+// set, the write also completes the block. Package stripe describes the format.
+//
+// The checksums in block are advanced as if the write had succeeded, so the caller passes a copy of the open block.
+func (w *writer) prepareStripe(block *openBlock, n int, commit bool) (outgoing, error) {
+	block.sums = w.appendUnitSums(block.sums, n)
+
+	var trailer []byte // ends the block on every datanode
 	if commit {
-		trailer = stripe.Trailer(b.sums, length)
-		b.crc = crc32c.Whole(b.sums, stripe.Unit, int64(length))
+		blockLength := block.off + uint64(n)
+		trailer = stripe.Trailer(block.sums, blockLength)
+		block.crc = crc32c.Whole(block.sums, stripe.Unit, int64(blockLength))
 	}
-	out, cells, err := w.cut(b.scheme, n, trailer)
+
+	out, cells, err := w.encodeStripe(block.scheme, n, trailer)
 	if err != nil {
 		return outgoing{}, err
 	}
-	reqs := make([]*dnpb.WriteRequest, len(cells))
-	// w.request extends the checksum of each piece. It gets a copy, because a failed write needs the old ones again.
-	pieceCRCs := make([]uint32, len(cells))
-	copy(pieceCRCs, b.pieceCRCs)
-	for i, cell := range cells {
-		data := extent{length: len(cell)}
-		if i < b.scheme.Data && !commit { // the cell consists of whole units of the block, which were just summed
-			const units = stripe.Cell / stripe.Unit
-			first := int(b.off/stripe.Unit) + i*units
-			data.crc = crc32c.Whole(b.sums[first:first+units], stripe.Unit, stripe.Cell)
-		} else {
-			data.crc = crc32c.Sum(cell)
-		}
-		reqs[i] = w.request(b, stripe.CellsLength(b.scheme, b.off), &pieceCRCs[i], data, commit)
-		reqs[i].Shard = uint32(b.scheme.Shard(i))
-		reqs[i].Truncate = n == 0 // a commit without data drops the bytes after the acknowledged length
-	}
-	b.pieceCRCs = pieceCRCs
+	requests := w.cellRequests(block, cells, n, commit)
 	out.to = func(node *commonpb.Node) (*dnpb.WriteRequest, []byte) {
-		i := slices.Index(b.lease.replicas, node)
-		return reqs[i], cells[i]
+		i := slices.Index(block.lease.replicas, node)
+		return requests[i], cells[i]
 	}
 	return out, nil
 }
 
-// cut turns the first n waiting bytes into the data and parity cells of one stripe, each followed by the trailer.
-// out holds the memory of the cells until they are sent. If each waiting chunk is exactly one data cell, the chunks are
-// used in place, and only the parity needs new memory.
-func (w *writer) cut(s Scheme, n int, trailer []byte) (out outgoing, cells [][]byte, err error) {
-	isPartial := func(part []byte) bool { return len(part) != stripe.Cell }
-	isPlainStripe := n == int(stripe.Size(s)) && trailer == nil
-	inPlace := isPlainStripe && !slices.ContainsFunc(w.waiting[:s.Data], isPartial)
-	if inPlace {
-		cells = slices.Clone(w.waiting[:s.Data])
-		out.chunks = slices.Clone(w.chunks[:s.Data])
-		for _, ch := range out.chunks {
-			ch.hold()
-		}
+// appendUnitSums checksums the first n buffered bytes in units of stripe.Unit bytes, and appends the results to sums.
+func (w *writer) appendUnitSums(sums []uint32, n int) []uint32 {
+	// The buffers can be summed separately, because only the last buffer of a block can end in the middle of a unit.
+	remaining := n
+	for _, buffer := range w.waiting {
+		buffer = buffer[:min(remaining, len(buffer))]
+		sums = crc32c.Units(sums, buffer, stripe.Unit)
+		remaining -= len(buffer)
 	}
-	// The remaining cells need new memory: the parity cells, and also the data cells unless the chunks serve as such.
-	size := int(stripe.CellsLength(s, uint64(n))) + len(trailer)
-	if n > 0 { // a trailer alone skips the queue, because a stopping datanode does not wait long for the commit
-		out.memory, err = w.c.inTransit.Acquire(w.ctx, w.class, int64(s.Shards()-len(cells))*chunkMemory(size))
-		if err != nil {
+	return sums
+}
+
+// cellRequests returns a write request for each cell of a stripe that holds n bytes of the block. Request i appends
+// cell i to piece i, which is the part of the block that one datanode stores. cellRequests also advances the running
+// checksums of the pieces, block.pieceCRCs.
+func (w *writer) cellRequests(block *openBlock, cells [][]byte, n int, commit bool) []*dnpb.WriteRequest {
+	// block is a shallow copy, and its original must keep the old checksums in case the write fails. So the shared
+	// slice is replaced rather than modified.
+	pieceCRCs := make([]uint32, len(cells))
+	copy(pieceCRCs, block.pieceCRCs)
+
+	offsetInPiece := stripe.CellsLength(block.scheme, block.off)
+	requests := make([]*dnpb.WriteRequest, len(cells))
+	for i, cell := range cells {
+		data := extent{length: len(cell), crc: block.cellCRC(i, cell, commit)}
+		requests[i] = w.request(block, offsetInPiece, &pieceCRCs[i], data, commit) // advances pieceCRCs[i]
+		requests[i].Shard = uint32(block.scheme.Shard(i))
+		requests[i].Truncate = n == 0 // a commit without data drops the bytes after the acknowledged length
+	}
+	block.pieceCRCs = pieceCRCs
+	return requests
+}
+
+// cellCRC returns the checksum of cell i of the stripe that begins at b.off. b.sums, which has a checksum for every
+// stripe.Unit bytes of the block, must already cover that stripe.
+func (b *openBlock) cellCRC(i int, cell []byte, isLastStripe bool) uint32 {
+	isParity := i >= b.scheme.Data
+	if isParity || isLastStripe { // b.sums covers neither parity nor the padding and trailer of the last stripe
+		return crc32c.Sum(cell)
+	}
+
+	// The cell is a plain range of the block. Combining the known checksums saves a second pass over its bytes.
+	const unitsPerCell = stripe.Cell / stripe.Unit
+	firstUnit := int(b.off/stripe.Unit) + i*unitsPerCell
+	return crc32c.Whole(b.sums[firstUnit:firstUnit+unitsPerCell], stripe.Unit, stripe.Cell)
+}
+
+// encodeStripe erasure-codes the first n buffered bytes into one cell for each datanode: the data cells, then the
+// parity cells. trailer is appended to every cell, and is nil unless this write commits the block. out owns the memory
+// of the cells until they have been sent.
+func (w *writer) encodeStripe(scheme Scheme, n int, trailer []byte) (out outgoing, cells [][]byte, err error) {
+	// If possible, the buffers themselves serve as the data cells, which saves copying them.
+	inPlace := trailer == nil && w.buffersAreDataCells(scheme, n)
+	if inPlace {
+		cells, out.chunks = w.shareBuffers(scheme.Data)
+	}
+
+	// Allocate the cells that are still missing. A write without data only commits the block. It must not wait for
+	// memory, because a datanode that is shutting down allows only a few seconds for that commit.
+	missingCells := scheme.Shards() - len(cells)
+	cellSize := int(stripe.CellsLength(scheme, uint64(n))) + len(trailer)
+	if n > 0 {
+		out.memory, err = w.c.inTransit.Acquire(w.ctx, w.class, int64(missingCells)*chunkMemory(cellSize))
+		if err != nil { // out.chunks are left to the garbage collector; releasing them would only allow their reuse
 			return outgoing{}, nil, ozerr.Ended(w.ctx, "waiting for memory")
 		}
 	}
-	for len(cells) < s.Shards() {
-		ch := w.c.chunks.get(size)
-		cells = append(cells, ch.mem)
-		out.chunks = append(out.chunks, ch)
+	for range missingCells {
+		fresh := w.c.chunks.get(cellSize)
+		cells = append(cells, fresh.mem)
+		out.chunks = append(out.chunks, fresh)
 	}
+
 	if inPlace {
-		err = stripe.Encode(s, cells)
+		err = stripe.Encode(scheme, cells) // fills only the parity cells
 	} else {
-		err = stripe.Cut(s, w.waiting, n, trailer, cells)
+		err = stripe.Cut(scheme, w.waiting, n, trailer, cells) // fills all cells
 	}
 	if err != nil {
 		out.memory.Release()
 	}
-	return out, cells, ozerr.Wrap(ozerr.Internal, err, "computing the parity of %v", s)
+	return out, cells, ozerr.Wrap(ozerr.Internal, err, "computing the parity of %v", scheme)
+}
+
+// buffersAreDataCells reports whether the first n buffered bytes make a full stripe, and are already split into
+// buffers of exactly the size of a cell.
+func (w *writer) buffersAreDataCells(scheme Scheme, n int) bool {
+	if n != int(stripe.Size(scheme)) {
+		return false
+	}
+	for _, buffer := range w.waiting[:scheme.Data] {
+		if len(buffer) != stripe.Cell {
+			return false
+		}
+	}
+	return true
+}
+
+// shareBuffers returns the first count buffers of unwritten bytes, and the pooled chunks that back them. It takes a
+// reference to each chunk, so that the memory is not reused before the caller releases the chunk.
+func (w *writer) shareBuffers(count int) (buffers [][]byte, chunks []*chunk) {
+	buffers = slices.Clone(w.waiting[:count])
+	chunks = slices.Clone(w.chunks[:count])
+	for _, shared := range chunks {
+		shared.hold()
+	}
+	return buffers, chunks
 }

@@ -16,22 +16,26 @@ const uploadTurn = 2 * time.Second
 // turnIsOver reports whether the upload should yield its reservation now. It can do so only between two stripes, when
 // it holds no chunk. A slow upload has given up its reservation already.
 func (w *writer) turnIsOver(source *bodySource) bool {
-	holdsChunks := w.waitingBytes != 0 || len(source.borrowed) > 0
+	holdsChunks := w.waitingBytes != 0 || len(source.readAheadGrants) > 0
 	if w.memory.slow || holdsChunks {
 		return false
 	}
 	return time.Since(w.memory.since) >= uploadTurn && w.c.uploads.Stats().Waiting > 0
 }
 
-// awaitNextTurn lets other uploads use the reservation, and returns when the upload has it again. Meanwhile, it commits
-// the open block if that cannot wait.
+// awaitNextTurn pauses a long upload, so that waiting uploads can use its buffer memory for a while. It returns when
+// the upload has the memory back.
 func (w *writer) awaitNextTurn(source *bodySource) error {
-	source.hashing.Wait() // until the memory of the earlier chunks is free
+	source.hashing.Wait() // chunks that are still being hashed occupy the memory
+
+	// Yield blocks, so it runs in the background while this goroutine looks after the open block.
 	resumed := make(chan error, 1)
 	stopWaiting := ticks.Go(w.ctx, func(ctx context.Context) {
-		resumed <- w.memory.reserved.Yield(ctx, source.overhead())
+		keep := source.overhead() // the body's reader holds this much even during the pause
+		resumed <- w.memory.reserved.Yield(ctx, keep)
 	})
 	defer stopWaiting()
+
 	for {
 		select {
 		case err := <-resumed:
@@ -40,8 +44,10 @@ func (w *writer) awaitNextTurn(source *bodySource) error {
 			}
 			w.memory.since = time.Now()
 			return nil
-		case id := <-w.alive.mustEnd:
-			if err := w.endBlockIfOpen(id); err != nil {
+		case blockID := <-w.alive.mustEnd:
+			// The block must be committed now: a datanode is stopping, the container is closing, or the block's token
+			// is about to expire.
+			if err := w.endBlockIfOpen(blockID); err != nil {
 				return err
 			}
 		}

@@ -46,9 +46,11 @@ func (u *unused) take() []*commonpb.Block {
 	return blocks
 }
 
-// commit submits the request that gives new blocks to an object or a part. Once the request has begun, only the
-// deadline of ctx ends it. A cancellation would leave the outcome unknown, so an S3 client could fill the disks beyond
-// every quota by closing its connections at the right moment.
+// commit submits req, which attaches newly written blocks to an object or a part.
+//
+// Once the request has been sent, commit honours the deadline of ctx but ignores its cancellation. After a canceled
+// request it would be unknown whether an object owns the blocks, so they could not be released. Blocks without an owner
+// count against no quota, so an S3 client could fill the disks by disconnecting during each commit.
 func (c *Client) commit(ctx context.Context, blocks []*commonpb.Block, req *ompb.Request) (*ompb.Response, error) {
 	if ctx.Err() != nil {
 		c.release(blocks)
@@ -68,23 +70,28 @@ func (c *Client) commit(ctx context.Context, blocks []*commonpb.Block, req *ompb
 	return resp, nil
 }
 
-// commitFailed decides what happens to the blocks of a failed commit, and returns the error for the caller. It gives
-// them back only if om has refused the request. That is safe because om remembers its response, so a delayed
-// repetition of the request cannot use them.
+// commitFailed cleans up after om has failed to attach blocks to an object, and returns the error for the caller. The
+// blocks are released for deletion only if it is certain that no object will ever own them.
 func (c *Client) commitFailed(blocks []*commonpb.Block, err error) error {
 	switch ozerr.CodeOf(err) {
 	case ozerr.Unavailable, ozerr.Timeout, ozerr.Canceled, ozerr.Internal, ozerr.NotLeader, ozerr.DiskFull,
 		ozerr.DiskFailed, ozerr.AdminKeyRefused:
-		// These errors are about om or the connection. An attempt may still succeed, so the blocks stay until their
-		// container is fenced.
-	case ozerr.ContainerNotFound: // om was restored from an older backup, or has forgotten the empty container
+		// om or the connection is in trouble, and the commit may still take effect, so the blocks must stay. If they
+		// remain unused, om finds them itself once their container accepts no more commits.
+		return err
+
+	case ozerr.ContainerNotFound:
+		// om was restored from an older backup, or has forgotten the empty container. The leases (blocks allocated in
+		// advance for later writes) may be just as stale.
 		c.leases.forget()
 		return ozerr.New(ozerr.Unavailable,
 			"the metadata server no longer knows these blocks, send them again: %v", err)
+
 	default:
+		// om has refused the request. It remembers its response, so a delayed duplicate would be refused too.
 		c.release(blocks)
+		return err
 	}
-	return err
 }
 
 // release reports blocks that no object will own to om, in the background, so that their space

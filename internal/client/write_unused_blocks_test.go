@@ -19,7 +19,7 @@ func TestRefusalsInCrowds(t *testing.T) {
 	w := newWorld(3, 3, 2)
 	w.releasing = 20 * time.Millisecond // duration of a raft log entry
 	inWorld(t, w, func(t *testing.T, c *Client) {
-		c.cfg.Hiccup = 0 // the missing replica is reported at once
+		c.cfg.RetryPause = 0 // the missing replica is reported at once
 		mustPut(t, c, "first", testBytes(50, 1))
 		w.omFault = func(r *ompb.Request) error {
 			switch r.GetCommitKey().GetKey() {

@@ -103,8 +103,11 @@ func (c *Config) Environ() []string {
 	return list
 }
 
-// refuseRemoved returns an error for the settings of reading through during an import. Other unknown keys only cause a
-// warning, but a gateway that ignored these would tell clients that their objects do not exist.
+// refuseRemoved returns an error if any of the removed mini.s3g.source.* settings is still set.
+//
+// These settings used to make a gateway fetch objects that were not imported yet from the source of the import. Unknown
+// settings normally cause only a warning. That is not enough here, because the gateway would start and tell clients
+// that those objects do not exist.
 func (c *Config) refuseRemoved() error {
 	for name, s := range c.set {
 		if strings.HasPrefix(name, "mini.s3g.source.") {

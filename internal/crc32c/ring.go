@@ -8,15 +8,20 @@ type Ring struct {
 	shifts    [64]uint64 // by 1, 2, 4, … bytes
 }
 
-// NewRing returns the ring of a CRC of size bytes with the reversed polynomial poly.
+// NewRing sets up the polynomial arithmetic with which the CRCs of adjacent byte ranges are combined. size is the width
+// of the CRC in bytes. poly is its generator polynomial in reversed bit order, as in hash/crc32.
 func NewRing(size int, poly uint64) *Ring {
-	r := &Ring{one: 1 << (8*size - 1), poly: poly}
-	shift := r.one >> 8 // x^8
-	for k := range r.shifts {
-		r.shifts[k] = shift
-		shift = r.Multiply(shift, shift) // by twice as many bytes
+	// In reversed bit order, the top bit stands for x^0 = 1, and each shift to the right multiplies by x.
+	topBit := uint64(1) << (8*size - 1)
+	ring := &Ring{one: topBit, poly: poly}
+
+	// Moving a CRC past n bytes means multiplying it by x^(8n). Precompute that factor for n = 1, 2, 4, … by squaring.
+	factor := topBit >> 8 // x^8
+	for i := range ring.shifts {
+		ring.shifts[i] = factor
+		factor = ring.Multiply(factor, factor)
 	}
-	return r
+	return ring
 }
 
 // Multiply returns the product of two polynomials modulo that of the CRC, by long multiplication with XOR as addition.

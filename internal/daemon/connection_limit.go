@@ -13,21 +13,21 @@ import (
 // nothing, or very slowly, cannot lock out others. If no connection is idle, the new one is
 // closed.
 type Connections struct {
-	max  int
-	shed func(conn net.Conn, fresh bool)
+	max         int
+	beforeClose func(conn net.Conn, isNew bool)
 
 	mu   sync.Mutex
 	open map[net.Conn]*list.Element // element of idle; nil for active connections
 	idle *list.List                 // of net.Conn, the longest idle first
 }
 
-// NewConnections returns an empty set with the given limit. shed is called before a
-// connection is closed, with fresh set if it is the new one. It must not block, and may be nil.
-func NewConnections(limit int, shed func(conn net.Conn, fresh bool)) *Connections {
-	if shed == nil {
-		shed = func(net.Conn, bool) {}
+// NewConnections returns an empty set with the given limit. beforeClose is called before a connection is closed to keep
+// the limit, with isNew set if that connection has only just arrived. It must not block, and may be nil.
+func NewConnections(limit int, beforeClose func(conn net.Conn, isNew bool)) *Connections {
+	if beforeClose == nil {
+		beforeClose = func(net.Conn, bool) {}
 	}
-	return &Connections{max: limit, shed: shed, open: map[net.Conn]*list.Element{}, idle: list.New()}
+	return &Connections{max: limit, beforeClose: beforeClose, open: map[net.Conn]*list.Element{}, idle: list.New()}
 }
 
 // Changed is the function for http.Server.ConnState. It tracks which connections are idle, and closes one when a new
@@ -37,8 +37,8 @@ func (c *Connections) Changed(conn net.Conn, state http.ConnState) {
 	case http.StateNew:
 		if victim := c.add(conn); victim != nil {
 			isNew := victim == conn // no other connection was idle
-			c.shed(victim, isNew)
-			cut(victim)
+			c.beforeClose(victim, isNew)
+			closeAbruptly(victim)
 		}
 	case http.StateActive:
 		c.setIdle(conn, false)
@@ -52,9 +52,9 @@ func (c *Connections) Changed(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// cut closes a connection without TLS's close message, which may wait for a client that does not
+// closeAbruptly closes a connection without TLS's close message, which may wait for a client that does not
 // read. This would block the caller, which is the loop that accepts connections.
-func cut(conn net.Conn) {
+func closeAbruptly(conn net.Conn) {
 	if t, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		conn = t.NetConn()
 	}

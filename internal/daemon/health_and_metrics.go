@@ -55,21 +55,25 @@ func DebugMux(o DebugOptions) *http.ServeMux {
 	return mux
 }
 
-// ReadyHandler answers 503 with the error of ready, and 200 if there is none or ready is nil.
+// ReadyHandler serves a readiness check. It answers 503 if ready returns an error, and 200 otherwise. A nil ready means
+// that the server is always ready.
 func ReadyHandler(ready func() error) http.HandlerFunc {
-	var wasReady atomic.Bool // at the last request of Watch
+	var wasReady atomic.Bool // the result of the previous request with watchQuery
 	return func(w http.ResponseWriter, r *http.Request) {
 		var err error
 		if ready != nil {
 			err = ready()
 		}
-		// Each health check is a new process, so the server remembers for Watch what the previous one has found.
+
+		// The command "healthcheck --watch" keeps polling a ready server, but must exit at once to report that the
+		// server has just become ready. Each run is a new process, so the server has to tell it the previous result.
 		if r.URL.RawQuery == watchQuery {
 			readyLastTime := wasReady.Swap(err == nil)
 			if readyLastTime {
 				w.Header().Set(wasReadyHeader, "true")
 			}
 		}
+
 		if err != nil {
 			plain(w, http.StatusServiceUnavailable, "not ready: "+err.Error()+"\n")
 			return

@@ -29,9 +29,12 @@ const (
 	watchTimeout   = 20 * time.Second // for one request, on a busy machine
 )
 
-// Watch is a health check for containers that keeps running for period while the server stays ready. That makes
-// checks rare: starting one costs a container engine far more than an idle server needs. A change is still reported at
-// once. Watch returns an error as soon as the server is not ready, and nil if it has just become ready.
+// Watch is a long-running health check for containers. It polls the server at addr, and returns nil if the server stays
+// ready for the whole period. Starting a health check is expensive for a container engine, so one long check is much
+// cheaper than many short checks.
+//
+// The engine learns the result only when the check exits. So Watch returns early if there is news: with an error if the
+// server is not ready, and with nil if the server has just become ready.
 func Watch(ctx context.Context, addr string, period time.Duration) error {
 	end := time.Now().Add(period)
 	for {

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -89,34 +88,50 @@ func (r *repetitions) endPeriod(topic string, period time.Duration) {
 	_, _ = fmt.Fprintf(r, "%s,\"repeated\":%d}\n", fields, omitted.times) // a log cannot report its own failure
 }
 
-// topicOf returns the key by which repetitions of a JSON log line are recognised. The key is the line without the
-// fields that vary, such as the time. So the same message about another folder or host is another topic. topicOf
-// returns "" for a line that must always be written.
+// topicOf returns the key under which repetitions of a JSON log line are counted instead of written. Lines about the
+// same fault get the same key, even if details such as the time differ. The result is "" for a line that must always be
+// written.
 func topicOf(line []byte) string {
 	var fields map[string]any
-	if json.Unmarshal(line, &fields) != nil {
+	if json.Unmarshal(line, &fields) != nil || mustAlwaysBeWritten(fields) {
 		return ""
 	}
-	isPresent := func(name string) bool { return fields[name] != nil }
+
 	message, _ := fields[zerolog.MessageFieldName].(string)
-	neverOmitted := slices.ContainsFunc([]string{"problem", "work", "repeated"}, isPresent) || fields["log"] == "access"
 	switch {
-	case neverOmitted:
-		return ""
-	case isPresent("request_id"): // requests that fail alike are one topic, whatever their path and caller
+	case fields["request_id"] != nil: // requests that fail alike are one topic, whatever their path and caller
 		return fmt.Sprint(message, fields["op"], fields["status"])
-	case isPresent("lib"): // a library appends its details to the message
-		message, _, _ = strings.Cut(message, "=")
-		return message
+	case fields["lib"] != nil: // libraries append their details to the message, as name=value
+		withoutDetails, _, _ := strings.Cut(message, "=")
+		return withoutDetails
+	default:
+		maps.DeleteFunc(fields, variesBetweenRepetitions)
+		return fmt.Sprint(fields)
 	}
-	// These fields, and all numbers, vary between the repetitions of one fault.
-	details := []string{
-		"time", "error", "reason", "code", "block", "what", "close",
-		"server", "node", "disks", // a machine with 60 disks fails as a whole, so only its host counts
+}
+
+// mustAlwaysBeWritten reports whether the log line with these fields is exempt from the suppression of repetitions.
+func mustAlwaysBeWritten(fields map[string]any) bool {
+	switch {
+	case fields["problem"] != nil, fields["work"] != nil: // from package problems, which limits its own lines
+		return true
+	case fields["repeated"] != nil: // already a summary of suppressed lines
+		return true
+	case fields["log"] == "access": // the access log must show every request
+		return true
 	}
-	maps.DeleteFunc(fields, func(name string, value any) bool {
-		_, isNumber := value.(float64)
-		return isNumber || slices.Contains(details, name)
-	})
-	return fmt.Sprint(fields)
+	return false
+}
+
+// variesBetweenRepetitions reports whether a field can differ between log lines that are about the same fault. Other
+// fields, such as a folder or a host, tell one fault from another.
+func variesBetweenRepetitions(name string, value any) bool {
+	switch name {
+	case "time", "error", "reason", "code", "block", "what", "close":
+		return true
+	case "server", "node", "disks": // when a machine fails, the lines about all its disks should count as one fault
+		return true
+	}
+	_, isNumber := value.(float64)
+	return isNumber
 }

@@ -20,27 +20,38 @@ type Access struct {
 	Hosts []string
 }
 
-// Guard protects the pages of h with the token in secure mode, except the health checks.
-// Requests send it as a bearer token, or as the password of basic authentication with any user
-// name. In open mode, it refuses browsers that use a host name of a website, except those in a.Hosts.
-func Guard(h http.Handler, a Access) http.Handler {
-	if !a.Secure {
-		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if why := browser.RefuseHost(r.Header, r.Host, a.Hosts); why != "" {
-				plain(w, http.StatusForbidden, why+"\n")
-				return
-			}
-			h.ServeHTTP(w, r)
-		})
+// Guard adds access control to the web pages of a server. In secure mode, it requires a token. In open mode, anybody
+// who can reach the server may read the pages, and only DNS rebinding attacks are blocked.
+func Guard(pages http.Handler, access Access) http.Handler {
+	if access.Secure {
+		return requireToken(pages, access)
 	}
+	return refuseDNSRebinding(pages, access.Hosts)
+}
+
+// requireToken refuses requests without access.Token, except for public pages such as the health checks. The token is
+// sent as a bearer token, or as the password of basic authentication with any user name.
+func requireToken(pages http.Handler, access Access) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if a.public(r.URL.Path) || presentsToken(r, a.Token) {
-			h.ServeHTTP(w, r)
+		if access.public(r.URL.Path) || presentsToken(r, access.Token) {
+			pages.ServeHTTP(w, r)
 			return
 		}
 		w.Header().Set("WWW-Authenticate",
 			`Basic realm="mini ozone: any name, password from 'ozone admin token'", charset="UTF-8"`)
 		plain(w, http.StatusUnauthorized, "secure mode: this page requires the token that `ozone admin token` prints\n")
+	})
+}
+
+// refuseDNSRebinding refuses browsers that address the server by a public host name other than allowedHosts. Otherwise
+// a malicious website could point its own name at this server, and read the pages through a visitor's browser.
+func refuseDNSRebinding(pages http.Handler, allowedHosts []string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if reason := browser.RefuseHost(r.Header, r.Host, allowedHosts); reason != "" {
+			plain(w, http.StatusForbidden, reason+"\n")
+			return
+		}
+		pages.ServeHTTP(w, r)
 	})
 }
 

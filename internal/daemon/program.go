@@ -96,16 +96,18 @@ func (p Program) Run(ctx context.Context, args, environ []string, out, errout io
 	return ExitOK
 }
 
-// probe returns an error unless the running server is ready.
-func (p Program) probe(ctx context.Context, c *conf.Config, watch time.Duration) error {
-	key, err := p.httpKey(c)
+// probe implements the healthcheck command: it returns an error unless the running server is ready. With a positive
+// watchPeriod, it keeps checking for up to that long. Otherwise it checks once.
+func (p Program) probe(ctx context.Context, config *conf.Config, watchPeriod time.Duration) error {
+	addressSetting, err := p.httpKey(config)
 	if err != nil {
 		return err
 	}
-	if watch > 0 {
-		return Watch(ctx, c.Dial(key), watch)
+	addr := config.Dial(addressSetting) // only looks up the address, without connecting
+	if watchPeriod > 0 {
+		return Watch(ctx, addr, watchPeriod)
 	}
-	return Probe(ctx, c.Dial(key))
+	return Probe(ctx, addr)
 }
 
 func (p Program) httpKey(c *conf.Config) (string, error) {
@@ -160,15 +162,17 @@ func (p Program) title(c *conf.Config) string {
 	return p.Name + " on " + host
 }
 
-// memory returns the memory of this process.
-func (p Program) memory(c *conf.Config) *memory.Process {
-	budget := memory.FromConf(c)
-	process := &memory.Process{Budget: budget, Share: budget, Least: memory.LeastForServer}
-	if p.MemoryShare != nil {
-		process.Share = p.MemoryShare(budget)
-		process.Least = 0 // the parent checks the budget at the start
+// memory returns the memory limits of this process: the budget that the operator has configured, the share of it that
+// this process may use, and the least budget that is accepted without a warning.
+func (p Program) memory(config *conf.Config) *memory.Process {
+	budget := memory.FromConf(config)
+	runsAlone := p.MemoryShare == nil
+	if runsAlone {
+		return &memory.Process{Budget: budget, Share: budget, Least: memory.LeastForServer}
 	}
-	return process
+	// This is a child process, such as the om of "ozone server", and shares one budget with its parent. Least stays
+	// unset, because the parent already warns about a budget that is too small.
+	return &memory.Process{Budget: budget, Share: p.MemoryShare(budget)}
 }
 
 // options are the flags of the command line.

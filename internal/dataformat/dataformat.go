@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -24,15 +25,22 @@ const (
 var ErrOlder = errors.New("the data have the format of an unpublished build, which this version cannot read; " +
 	"they were left as they are")
 
-// CheckDir returns ErrOlder if an older build has used dir: as the directory of an om or a datanode, as the parent of
-// the slots of datanodes, or as a folder of a store. It only reads. Call it before anything is written to dir, even a
-// lock file. A file that is damaged or cannot be read is no sign of an older build; its owner reports the fault.
+// CheckDir returns ErrOlder if dir holds data of an om or a datanode in the older format. Call it before anything is
+// written to dir, even a lock file. CheckDir itself only reads. It ignores damaged and unreadable files, which are
+// reported later by the code that needs them.
 func CheckDir(dir string) error {
-	older := isOlderOM(dir) || isOlderOM(filepath.Join(dir, "om"))
-	for _, datanode := range []string{".", "slot-0", "datanode-1"} {
-		older = older || isOlderDatanode(filepath.Join(dir, datanode))
+	// dir may belong to a single server, or have a subdirectory for each of several servers. Of numbered
+	// subdirectories, only the first is checked.
+	omDirs := []string{
+		dir,
+		filepath.Join(dir, "om"), // if dir is a folder of "ozone server"
 	}
-	if older {
+	datanodeDirs := []string{
+		dir,
+		filepath.Join(dir, "slot-0"),     // if several datanode processes share dir
+		filepath.Join(dir, "datanode-1"), // if dir is a folder of "ozone server"
+	}
+	if slices.ContainsFunc(omDirs, isOlderOM) || slices.ContainsFunc(datanodeDirs, isOlderDatanode) {
 		return ozerr.Wrap(ozerr.InvalidArgument, ErrOlder, "%s", dir)
 	}
 	return nil

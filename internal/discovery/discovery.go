@@ -112,30 +112,39 @@ func Find(dirs []string) []Store {
 	return found
 }
 
-// read returns the store that has announced itself in the file, if it still runs.
-func read(name string) (s Store, ok bool) {
-	f, err := os.Open(name)
+// read parses the file with which a store has announced itself. ok is false if the file is unreadable or untrustworthy,
+// or if the store no longer runs. The file of a dead store is removed.
+func read(name string) (store Store, ok bool) {
+	file, err := os.Open(name)
 	if err != nil {
-		return s, false
+		return Store{}, false
 	}
-	defer f.Close()
-	info, err := f.Stat()
+	defer file.Close()
+
+	info, err := file.Stat()
 	isPrivate := err == nil && info.Mode() == 0o600
 	if !isPrivate || !trusted(info, name) {
-		return s, false // another user may have written it to mislead this one
+		return Store{}, false // another user may have planted the file
 	}
-	// A running store holds the lock of its file, so this attempt must fail.
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {
-		if err == nil {
-			_ = os.Remove(name) // the lock was free, so the store has died and left its file behind
-		}
-		return s, false
+
+	// A running store keeps its file locked, so this attempt should fail with EWOULDBLOCK.
+	lockErr := unix.Flock(int(file.Fd()), unix.LOCK_SH|unix.LOCK_NB)
+	if lockErr == nil {
+		_ = os.Remove(name) // the store has died and left its file behind
+		return Store{}, false
 	}
-	err = json.NewDecoder(f).Decode(&s)
-	if s.AdminKey != "" && s.AdminKeyChecksum != "" {
-		s.chooseKey()
+	if !errors.Is(lockErr, unix.EWOULDBLOCK) {
+		return Store{}, false
 	}
-	return s, err == nil
+
+	if json.NewDecoder(file).Decode(&store) != nil {
+		return Store{}, false
+	}
+	// The disk with the admin key may have failed since the announcement. Use the checksum to pick an intact copy.
+	if store.AdminKey != "" && store.AdminKeyChecksum != "" {
+		store.chooseKey()
+	}
+	return store, true
 }
 
 // chooseKey sets AdminKey to the first intact copy of the key.
@@ -177,10 +186,18 @@ func trusted(file fs.FileInfo, name string) bool {
 	return owner(file) == os.Geteuid() || isOfHomeOwner
 }
 
-// EncryptionKeysFile returns EncryptionKeys, or the same file on another disk of the store if only that can be read.
+// EncryptionKeysFile returns the path of a readable copy of the store's file of encryption keys. It prefers the
+// announced path, s.EncryptionKeys, and also returns that path if no copy can be read.
 func (s Store) EncryptionKeysFile() string {
-	for _, neighbor := range append([]string{s.EncryptionKeys}, s.Spares...) {
-		path := filepath.Join(filepath.Dir(neighbor), filepath.Base(s.EncryptionKeys))
+	// The store's other disks keep their copy of the file next to their spare copy of the admin key.
+	dirs := []string{filepath.Dir(s.EncryptionKeys)}
+	for _, spareAdminKeyPath := range s.Spares {
+		dirs = append(dirs, filepath.Dir(spareAdminKeyPath))
+	}
+
+	fileName := filepath.Base(s.EncryptionKeys)
+	for _, dir := range dirs {
+		path := filepath.Join(dir, fileName)
 		if _, err := os.ReadFile(path); err == nil {
 			return path
 		}

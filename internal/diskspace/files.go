@@ -12,7 +12,7 @@ func LargestLog(capacity uint64) uint64 {
 // CompactableLog returns the size of the largest log that a large, full disk can still compact, with default settings.
 func CompactableLog() uint64 {
 	large := Disk{Settings: Defaults(), Capacity: 1 << 40}
-	return large.FreeAt(Reserve) - large.KeptFrom(Compaction)
+	return large.Threshold(Reserve) - large.KeptFrom(Compaction)
 }
 
 // Ballast returns the size of the file that om gives up when another program has filled its disk: between 8 and 64 MiB,

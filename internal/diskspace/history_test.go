@@ -4,7 +4,7 @@ import "testing"
 
 func TestSharesOfTheHistoryAreInOrder(t *testing.T) {
 	for _, d := range fullDisks() {
-		h := History{Capacity: d.Capacity, Margin: d.FreeAt(Full) - d.FreeAt(Reserve)}
+		h := History{Capacity: d.Capacity, Margin: d.Threshold(Full) - d.Threshold(Reserve)}
 		for _, c := range []struct {
 			why             string
 			larger, smaller uint64

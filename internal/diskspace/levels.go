@@ -107,47 +107,62 @@ type Disk struct {
 	Used     uint64 // by the store's data; only BackfillFull depends on it
 }
 
-// FreeAt returns how many bytes of the disk are free at a level.
-func (d Disk) FreeAt(level Level) uint64 {
+// Threshold returns the amount of free space, in bytes, at which the disk reaches a level of fullness. Each level stops
+// another kind of work, to save the remaining space for more important work. The cases are in the order in which a
+// filling disk reaches them.
+func (d Disk) Threshold(level Level) uint64 {
 	// A small disk cannot spare the configured reserves, so each is capped at a share of the disk. The datanode's share
-	// is the larger one, so that data stop before metadata on a disk that has both.
-	datanode := min(d.DatanodeReserve, d.Capacity/12)
-	metadata := min(d.MetadataReserve, d.Capacity/20)
-	urgent := datanode - datanode/4 // urgent work may use a quarter of the datanode's reserve
+	// is larger, so that data stop before metadata on a disk that has both.
+	datanodeReserve := min(d.DatanodeReserve, d.Capacity/12)
+	metadataReserve := min(d.MetadataReserve, d.Capacity/20)
+
 	switch level {
-	case BackfillFull:
-		// Background work stops 15% of the disk before uploads do, to leave space for them and for the undo window.
-		// That margin is at most what the store itself uses, which matters on a disk that other programs have filled.
-		return d.FreeAt(Full) + min(d.Capacity/100*15, d.Used)
-	case Full:
-		const smallestMargin = 8 << 20 // for a few chunks of each running upload
-		return datanode + min(d.UploadMargin, max(d.Capacity/100, smallestMargin))
-	case Reserve:
-		return datanode
-	case UrgentFull:
-		return urgent
-	case CompactionFull:
-		// A compaction may go further than urgent work, but leaves what om needs to take changes. Even if om needs
-		// nothing, a quarter of the reserve stays for the datanode's own checkpoints.
-		return min(max(d.MetadataResumesAt(), datanode/4), urgent)
-	case MetadataFull:
-		return metadata
-	case LockReleaseFull:
-		// The release of a lock may use the first quarter of om's reserve. The second is for the undo that follows it.
-		return metadata - metadata/4
-	case Critical:
-		return metadata / 2 // the last half is for om's log, and for requests that free space
+	case BackfillFull: // balancing and ordinary repairs stop
+		return d.Threshold(Full) + d.backfillMargin()
+	case Full: // new uploads are refused
+		return datanodeReserve + d.marginForRunningUploads()
+	case Reserve: // running uploads stop too
+		return datanodeReserve
+	case UrgentFull: // urgent repairs stop, having used a quarter of the reserve
+		return datanodeReserve - datanodeReserve/4
+	case CompactionFull: // the datanode stops writing
+		// Leave what om needs, and at least a quarter of the reserve for the datanode's own checkpoints. But never stop
+		// earlier than the previous level.
+		mustStayFree := max(d.MetadataResumesAt(), datanodeReserve/4)
+		return min(mustStayFree, d.Threshold(UrgentFull))
+	case MetadataFull: // om refuses ordinary changes
+		return metadataReserve
+	case LockReleaseFull: // om stops removing an attacker's object locks, to save space for restoring the objects
+		return metadataReserve - metadataReserve/4
+	case Critical: // the rest is for om's log, and for requests that free space
+		return metadataReserve / 2
 	}
-	return 0
+	return 0 // Exhausted
+}
+
+// backfillMargin returns how many bytes earlier than uploads the background work stops. That leaves space for new
+// objects, and for deleted objects that can still be restored.
+func (d Disk) backfillMargin() uint64 {
+	const percentOfDisk = 15
+	// On a disk that other programs have filled, a margin larger than the store's own data would be out of proportion.
+	return min(d.Capacity/100*percentOfDisk, d.Used)
+}
+
+// marginForRunningUploads returns how many bytes the running uploads may still write once new uploads are refused. That
+// is the configured margin, scaled down on a small disk.
+func (d Disk) marginForRunningUploads() uint64 {
+	const smallestMargin = 8 << 20 // for a few chunks of each running upload
+	affordable := max(d.Capacity/100, smallestMargin)
+	return min(d.UploadMargin, affordable)
 }
 
 // KeptFrom returns how many bytes of the disk the work must leave free.
-func (d Disk) KeptFrom(w Work) uint64 { return d.FreeAt(w.StopsAt()) }
+func (d Disk) KeptFrom(w Work) uint64 { return d.Threshold(w.StopsAt()) }
 
 // MetadataResumesAt returns how many bytes must be free before an om that has reached MetadataFull accepts all requests
 // again. The gap keeps om from alternating between the two states. It is also what om may write during a compaction.
 func (d Disk) MetadataResumesAt() uint64 {
-	reserve := d.FreeAt(MetadataFull)
+	reserve := d.Threshold(MetadataFull)
 	return reserve + reserve/8
 }
 
@@ -167,5 +182,5 @@ func (n Datanode) AvailableBefore(level Level) int64 {
 	// om does not know the datanode's setting. This guess lets urgent work use at most one margin of the reserve.
 	guess := Settings{DatanodeReserve: 4 * n.UploadMargin, UploadMargin: n.UploadMargin}
 	d := Disk{Settings: guess, Capacity: n.Capacity, Used: n.Used}
-	return int64(n.Remaining+d.FreeAt(Reserve)) - int64(d.FreeAt(level))
+	return int64(n.Remaining+d.Threshold(Reserve)) - int64(d.Threshold(level))
 }

@@ -16,11 +16,11 @@ func fullDisks() (disks []Disk) {
 
 func TestLevelsAreInOrder(t *testing.T) {
 	for _, d := range fullDisks() {
-		if first := d.FreeAt(BackfillFull); first > d.Capacity/3 {
+		if first := d.Threshold(BackfillFull); first > d.Capacity/3 {
 			t.Errorf("a disk of %d bytes reaches its first level with %d bytes free", d.Capacity, first)
 		}
 		for level := BackfillFull; level < Exhausted; level++ {
-			if here, next := d.FreeAt(level), d.FreeAt(level+1); here <= next {
+			if here, next := d.Threshold(level), d.Threshold(level+1); here <= next {
 				t.Errorf("a disk of %d bytes has %d free at level %d, and %d at the next", d.Capacity, here, level, next)
 			}
 		}
@@ -56,7 +56,7 @@ func TestFullDiskCanCompactItsLogs(t *testing.T) {
 			continue // the logs have their smallest size, and fit only when most of their bytes are dead
 		}
 		log := min(LargestLog(d.Capacity), CompactableLog())
-		if spare := d.FreeAt(Reserve) - d.KeptFrom(Compaction); spare < log {
+		if spare := d.Threshold(Reserve) - d.KeptFrom(Compaction); spare < log {
 			t.Errorf("a full disk of %d bytes has %d for a compaction, and logs of %d", d.Capacity, spare, log)
 		}
 	}
@@ -66,7 +66,7 @@ func TestFullDiskCanCompactItsLogs(t *testing.T) {
 func TestOMDoesNotOverrateADatanode(t *testing.T) {
 	for _, d := range fullDisks() {
 		free := d.Capacity / 2
-		reported := Datanode{d.Capacity, d.Used, free - d.FreeAt(Reserve), d.UploadMargin}
+		reported := Datanode{d.Capacity, d.Used, free - d.Threshold(Reserve), d.UploadMargin}
 		for w := Balancing; w <= EndOfUpload; w++ {
 			if got, real := reported.Available(w), int64(free-d.KeptFrom(w)); got > real {
 				t.Errorf("om plans %d bytes of work %d on a disk of %d, which takes %d", got, w, d.Capacity, real)

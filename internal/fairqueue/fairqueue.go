@@ -56,9 +56,9 @@ type Queue struct {
 // classQueue is the state of one class.
 type classQueue struct {
 	Class
-	held    int64
-	waiters []*waiter
-	served  time.Time // when a waiter that was not paused last got its grant
+	held         int64
+	waiters      []*waiter
+	lastAdmitted time.Time // when a waiter that was not paused last got its grant
 }
 
 type waiter struct {
@@ -165,15 +165,20 @@ func (q *Queue) leave(cq *classQueue, w *waiter) {
 	q.release(cq, grant.n)
 }
 
-// patienceLeft returns how much longer Admit waits if no waiter of the class is served.
-func (q *Queue) patienceLeft(cq *classQueue) time.Duration {
+// patienceLeft returns how much longer Admit lets a request of this class wait before refusing it. The timeout starts
+// over whenever another waiting request of the class is admitted.
+func (q *Queue) patienceLeft(class *classQueue) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	patience := Patience
-	if slices.ContainsFunc(cq.waiters, func(w *waiter) bool { return w.paused }) {
-		patience *= 1 + pausedPerRunning // work that takes turns lasts so many times as long
+
+	timeout := Patience
+	hasPausedWork := slices.ContainsFunc(class.waiters, func(w *waiter) bool { return w.paused })
+	if hasPausedWork {
+		// The admitted requests are time-sharing the capacity (see Grant.Yield): each runs for one time slice, and then
+		// pauses for pausedPerRunning slices. They finish that much more slowly, so stretch the timeout to match.
+		timeout *= 1 + pausedPerRunning
 	}
-	return time.Until(cq.served.Add(patience))
+	return time.Until(class.lastAdmitted.Add(timeout))
 }
 
 func (q *Queue) refuse() error {

@@ -95,7 +95,7 @@ func TestRandomUseStaysWithinTheCapacityAndLeaksNothing(t *testing.T) {
 						}
 						time.Sleep(time.Duration(random.IntN(5)))
 						inUse.Add(-n)
-						grant.Shrink(n / 2)
+						grant.ShrinkTo(n / 2)
 						grant.Release()
 						grant.Release()
 					}

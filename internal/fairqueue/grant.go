@@ -8,10 +8,10 @@ type Grant struct {
 }
 
 // Release gives all units back. Further calls do nothing.
-func (g *Grant) Release() { g.Shrink(0) }
+func (g *Grant) Release() { g.ShrinkTo(0) }
 
-// Shrink gives back all but n units.
-func (g *Grant) Shrink(n int64) {
+// ShrinkTo gives back all but n units.
+func (g *Grant) ShrinkTo(n int64) {
 	if g == nil {
 		return
 	}

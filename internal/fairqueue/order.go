@@ -26,27 +26,36 @@ func (q *Queue) fits(cq *classQueue, n int64) bool {
 	return q.counted(n) <= free
 }
 
-// serve gives grants to as many waiters as possible.
+// serve hands out the free capacity to waiting requests, until no more of them can be served. The caller holds q.mu.
 func (q *Queue) serve() {
 	for {
-		cq := q.next(allClasses)
-		if cq != nil && !q.fits(cq, cq.waiters[0].n) {
+		class := q.next(allClasses)
+		if class != nil && !q.fits(class, class.waiters[0].n) {
 			// The request whose turn it is does not fit yet. Only small requests may overtake it, or it could starve.
-			cq = q.next(smallClasses)
+			class = q.next(smallClasses)
 		}
-		if cq == nil || !q.fits(cq, cq.waiters[0].n) {
+		if class == nil || !q.fits(class, class.waiters[0].n) {
 			return
 		}
-		w := cq.waiters[0]
-		w.granted <- q.grant(cq, w.n)
-		if !w.paused { // work that only resumes after Yield is no progress for those who wait in Admit
-			cq.served = time.Now()
-		}
-		// The class goes to the back, so that equal classes take turns.
-		q.removeFromTurns(cq)
-		q.turns = append(q.turns, cq)
-		q.remove(cq, 0) // w, the first waiter
+		q.serveFirstWaiter(class)
 	}
+}
+
+// serveFirstWaiter grants the first waiting request of a class its units, and takes the request out of the queue.
+func (q *Queue) serveFirstWaiter(class *classQueue) {
+	first := class.waiters[0]
+	first.granted <- q.grant(class, first.n)
+
+	// Admit times out when no new request has been let in for a long time. A paused request is not new: it was let in
+	// earlier and merely resumes, so it must not reset that timeout.
+	if !first.paused {
+		class.lastAdmitted = time.Now()
+	}
+
+	// The class goes to the back, so that equal classes take turns.
+	q.removeFromTurns(class)
+	q.turns = append(q.turns, class)
+	q.remove(class, 0)
 }
 
 // Values of the parameter onlySmall of next.

@@ -9,67 +9,98 @@ import (
 // So a pause lasts about this many turns, however long the queue is. The other waiters move up when work ends.
 const pausedPerRunning = 4
 
-// Yield ends the turn of long work if anybody waits. It gives back all but keep units, and waits until it has them
-// again. The only error is that of ctx, after which the grant holds nothing. The grant must not be borrowed, and must
-// not be used during the call.
+// Yield pauses long-running work so that waiting requests get a turn. It gives the grant's units back to the queue, and
+// blocks until it has regained them. keep is the number of units that the work needs even while it is paused. Yield
+// returns at once if a pause would be useless or unsafe; see shouldPause.
 //
-// Invariant: paused grants keep at most half of the capacity, which counts for no class. So they cannot block each
-// other: when all running work has ended, every request fits.
+// If ctx ends first, Yield returns its error, and the grant holds nothing. The grant must not come from Queue.Borrow,
+// and must not be used during the call.
 func (g *Grant) Yield(ctx context.Context, keep int64) error {
-	q := g.queue
-	w := q.pause(g, keep)
-	if w == nil { // a pause would help nobody, or is not safe
+	queue := g.queue
+	paused := queue.pause(g, keep)
+	if paused == nil {
 		return nil
 	}
-	rest, err := q.await(ctx, g.class, w)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	// During the pause, the kept units have counted in q.kept and for no class. Now they are freed, or return to the
-	// class.
-	q.kept -= keep
+	regained, err := queue.await(ctx, g.class, paused)
 	if err != nil {
-		q.release(nil, keep)
+		queue.releaseKept(keep)
 		return err
 	}
-	g.n = keep + rest.n
-	g.class.held += keep
+	queue.resume(g, keep, regained.n)
 	return nil
 }
 
-// pause turns a grant into a waiter for all but keep of its units. It returns nil if the grant continues instead.
-func (q *Queue) pause(g *Grant, keep int64) *waiter {
+// pause frees units of a grant for other requests, and queues a waiter that will get those units back. keep is the
+// number of units that are not freed. pause returns the waiter, or nil if the grant should simply continue.
+func (q *Queue) pause(grant *Grant, keep int64) *waiter {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	switch {
-	case q.waiting == 0, keep >= g.n: // nobody would gain anything
-		return nil
-	// A waiter of a slow class would hold the units for as long as its client likes.
-	case slices.ContainsFunc(q.turns, func(cq *classQueue) bool { return cq.Slow }):
-		return nil
-	case q.kept+keep > q.capacity/2: // paused grants could block each other
+	if !q.shouldPause(grant, keep) {
 		return nil
 	}
-	cq := g.class
-	w := &waiter{n: g.n - keep, paused: true, granted: make(chan *Grant, 1)}
-	q.insert(cq, cq.positionAfterTurn(g.n), w)
-	// The kept units move from the class to q.kept, and the others become free.
-	g.n = 0
+
+	class := grant.class
+	freed := grant.n - keep
+	paused := &waiter{n: freed, paused: true, granted: make(chan *Grant, 1)}
+	q.insert(class, class.positionAfterYield(grant.n), paused)
+
+	// Until resume, the grant is empty, and the kept units are charged to the queue as a whole instead of the class.
+	grant.n = 0
+	class.held -= keep
 	q.kept += keep
-	cq.held -= keep
-	q.release(cq, w.n)
-	return w
+
+	q.release(class, freed)
+	return paused
 }
 
-// positionAfterTurn returns where in the queue a grant of n units waits after it has yielded. It lets pausedPerRunning
-// waiters go first for each running grant, so its pause lasts a few turns however long the queue is. But it stays
-// behind all grants that have paused earlier.
-func (cq *classQueue) positionAfterTurn(n int64) int {
-	running := int(cq.held / n) // grants of the class, if all have this size
-	position := min(pausedPerRunning*running, len(cq.waiters))
-	for i, w := range slices.Backward(cq.waiters) {
-		if w.paused {
-			return max(position, i+1)
+// shouldPause reports whether it is useful and safe for a grant to lend its units to waiting requests. keep is the
+// number of units that the grant would hold on to. The caller holds q.mu.
+func (q *Queue) shouldPause(grant *Grant, keep int64) bool {
+	if q.waiting == 0 || keep >= grant.n { // nobody would gain anything
+		return false
+	}
+	slowClientWaits := slices.ContainsFunc(q.turns, func(class *classQueue) bool { return class.Slow })
+	if slowClientWaits { // that client could hold the units for as long as it likes
+		return false
+	}
+	// Together, paused grants may keep at most half of the capacity. Every request fits into the other half once the
+	// running work has ended, so paused grants cannot deadlock.
+	return q.kept+keep <= q.capacity/2
+}
+
+// resume refills a paused grant with the units that it kept during the pause and the units that it has just regained.
+func (q *Queue) resume(grant *Grant, kept, regained int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	grant.n = kept + regained
+
+	// Charge the kept units to the class again. The regained units were charged when they were granted.
+	q.kept -= kept
+	grant.class.held += kept
+}
+
+// releaseKept frees the units that a paused grant has kept, when the grant will not resume.
+func (q *Queue) releaseKept(kept int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.kept -= kept
+	q.release(nil, kept) // nil, because kept units are not charged to any class
+}
+
+// positionAfterYield returns the index in cq.waiters at which a running request rejoins the queue when it pauses for
+// others. grantSize is the number of units that the request holds.
+//
+// At the back of a long queue, the request would stall for too long. So it lets only a fixed number of waiters go first
+// for each running request, which makes the length of the pause independent of the length of the queue.
+func (cq *classQueue) positionAfterYield(grantSize int64) int {
+	running := int(cq.held / grantSize) // an estimate, which assumes that all requests have the same size
+	waitersAhead := min(pausedPerRunning*running, len(cq.waiters))
+
+	// Never overtake a request that has paused earlier.
+	for i, other := range slices.Backward(cq.waiters) {
+		if other.paused {
+			return max(waitersAhead, i+1)
 		}
 	}
-	return position
+	return waitersAhead
 }

@@ -27,8 +27,9 @@ const (
 // ErrNoGateway is the error of Try if no gateway runs.
 var ErrNoGateway = errors.New("no gateway runs, so it is unknown whether the encrypted objects can be read")
 
-// Try has every running gateway unwrap the samples, and returns the failures of the encryption keys that some gateway
-// cannot use. poll calls Trials.Poll on the leader. After an election, the new leader begins the current trial again.
+// Try checks that every running gateway can use the store's encryption keys, and returns a failure for each key that
+// some gateway cannot use. samples holds encrypted data keys of stored objects, which the gateways are asked to
+// decrypt, in batches. poll must pass its argument to Trials.Poll on the leading om.
 func Try(ctx context.Context, samples ompb.KeySamples,
 	poll func(*ompb.KeyTrial) (*ompb.KeyTrialResult, error)) (failures []*ompb.KeyFailure, _ error) {
 	for keys := range slices.Chunk(samples.List(), keysPerTrial) {
@@ -44,7 +45,8 @@ func Try(ctx context.Context, samples ompb.KeySamples,
 	return failures, nil
 }
 
-// Ask gives a question an id, and polls until the gateways have answered.
+// Ask gives a question for the gateways an id, and polls the leading om until they have answered. Every poll carries
+// the whole question, so after an election the new leader simply asks the gateways again.
 func Ask(ctx context.Context, question *ompb.KeyTrial,
 	poll func(*ompb.KeyTrial) (*ompb.KeyTrialResult, error)) (*ompb.KeyTrialResult, error) {
 	question.Id = rand.Text()
@@ -68,7 +70,7 @@ type Trials struct {
 type trial struct {
 	question *ompb.KeyTrial
 	began    time.Time
-	errors   map[gatewayID][]string // as in ompb.KeyTrialAnswer
+	answers  map[gatewayID][]string // an error message for each key of the question; "" if the key works
 
 	worker   gatewayID            // the only gateway that gets a step of a rewrap
 	progress *ompb.RewrapProgress // its answer
@@ -78,61 +80,95 @@ type gatewayID struct{ name, bootID string }
 
 func idOf(gateway *ompb.AnnounceGateway) gatewayID { return gatewayID{gateway.Title(), gateway.BootId} }
 
-// Exchange takes the answer in an announcement, if any. It returns a question that the gateway has yet to answer, or
-// nil.
+// Exchange handles the periodic announcement of a gateway. om cannot call gateways, so its questions about encryption
+// keys are piggybacked: a question goes out in the response to one announcement, and the answer comes back in a later
+// announcement. Exchange records such an answer, and returns the gateway's next question, or nil if there is none.
 func (all *Trials) Exchange(gateway *ompb.AnnounceGateway) *ompb.KeyTrial {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	// Poll ends a trial after answerTimeout, so a much older trial has been abandoned by its caller.
-	maps.DeleteFunc(all.byID, func(_ string, t *trial) bool { return time.Since(t.began) > 2*answerTimeout })
-	// A valid answer has one text for each key of the question, which is empty if the key works.
-	if t := all.byID[gateway.Answer.GetId()]; t != nil && len(gateway.Answer.GetErrors()) == len(t.question.Keys) {
-		t.errors[idOf(gateway)] = gateway.Answer.GetErrors()
-		t.progress = gateway.Answer.GetRewrap()
+
+	// Poll removes a question after answerTimeout. If a question is much older, nobody is polling for it any more.
+	isAbandoned := func(_ string, pending *trial) bool { return time.Since(pending.began) > 2*answerTimeout }
+	maps.DeleteFunc(all.byID, isAbandoned)
+
+	if answered := all.byID[gateway.Answer.GetId()]; answered != nil {
+		answered.recordAnswer(gateway)
 	}
-	for _, t := range all.byID {
-		// All gateways try the keys, but only one carries out a step of a rewrap.
-		asked := t.question.RewrapFrom == nil || t.worker == idOf(gateway)
-		if _, answered := t.errors[idOf(gateway)]; asked && !answered {
-			return t.question
+	for _, pending := range all.byID {
+		if pending.needsAnswerFrom(idOf(gateway)) {
+			return pending.question
 		}
 	}
 	return nil
 }
 
-// Poll registers a question for the gateways, unless it is known, and returns the result once they have answered. The
-// question asks them to try encryption keys, or is a step of a rewrap. The result is nil as long as a running gateway
-// may still answer.
+// recordAnswer stores the answer that a gateway has sent with its announcement. It ignores a malformed answer.
+func (t *trial) recordAnswer(gateway *ompb.AnnounceGateway) {
+	errorPerKey := gateway.Answer.GetErrors() // "" for a key that works
+	if len(errorPerKey) != len(t.question.Keys) {
+		return
+	}
+	t.answers[idOf(gateway)] = errorPerKey
+	t.progress = gateway.Answer.GetRewrap()
+}
+
+// needsAnswerFrom reports whether the question is meant for a gateway, and the gateway has not answered yet.
+func (t *trial) needsAnswerFrom(gateway gatewayID) bool {
+	// A test of keys goes to all gateways, but a request to re-encrypt data keys goes only to the chosen worker.
+	if t.question.RewrapFrom != nil && gateway != t.worker {
+		return false
+	}
+	_, hasAnswered := t.answers[gateway]
+	return !hasAnswered
+}
+
+// Poll submits a question to the running gateways, and checks for the result without blocking. It returns nil while
+// answers are outstanding. The caller repeats the call with the same question until it gets a result.
 func (all *Trials) Poll(question *ompb.KeyTrial, running []*ompb.AnnounceGateway) *ompb.KeyTrialResult {
 	all.mu.Lock()
 	defer all.mu.Unlock()
+	pending := all.findOrAdd(question)
+
+	var result *ompb.KeyTrialResult
+	if question.RewrapFrom == nil { // every gateway is to test some encryption keys
+		result = pending.pollKeyTest(running)
+	} else { // one gateway is to re-encrypt some data keys with the current encryption key
+		result = pending.pollRewrap(running)
+	}
+
+	if result != nil {
+		delete(all.byID, question.Id)
+	}
+	return result
+}
+
+// findOrAdd returns the trial that collects the answers to a question, and starts one if the question is new. The
+// caller holds all.mu.
+func (all *Trials) findOrAdd(question *ompb.KeyTrial) *trial {
+	if known := all.byID[question.Id]; known != nil {
+		return known
+	}
 	if all.byID == nil {
 		all.byID = map[string]*trial{}
 	}
-	t := all.byID[question.Id]
-	if t == nil {
-		t = &trial{question: question, began: time.Now(), errors: map[gatewayID][]string{}}
-		all.byID[question.Id] = t
-	}
-	if question.RewrapFrom != nil {
-		progress := t.pollRewrap(running)
-		if progress == nil {
-			return nil
-		}
-		delete(all.byID, question.Id)
-		return &ompb.KeyTrialResult{Rewrap: progress}
-	}
+	added := &trial{question: question, began: time.Now(), answers: map[gatewayID][]string{}}
+	all.byID[question.Id] = added
+	return added
+}
+
+// pollKeyTest returns the result of a test of encryption keys once every running gateway has answered or timed out.
+// Until then it returns nil.
+func (t *trial) pollKeyTest(running []*ompb.AnnounceGateway) *ompb.KeyTrialResult {
 	for _, gateway := range running {
-		if _, answered := t.errors[idOf(gateway)]; answered {
+		if _, hasAnswered := t.answers[idOf(gateway)]; hasAnswered {
 			continue
 		}
 		if time.Since(t.began) < answerTimeout {
 			return nil
 		}
-		// An answer has one text for each key, so a silent gateway fails for all keys.
-		t.errors[idOf(gateway)] = slices.Repeat([]string{"the gateway has not answered"}, len(t.question.Keys))
+		// The gateway has timed out. Record that as its error for every key.
+		t.answers[idOf(gateway)] = slices.Repeat([]string{"the gateway has not answered"}, len(t.question.Keys))
 	}
-	delete(all.byID, question.Id)
 	return t.result(running)
 }
 
@@ -142,7 +178,7 @@ func (t *trial) result(running []*ompb.AnnounceGateway) *ompb.KeyTrialResult {
 	for i, key := range t.question.Keys {
 		failure := &ompb.KeyFailure{Key: key}
 		for _, gateway := range running {
-			if why := t.errors[idOf(gateway)][i]; why != "" {
+			if why := t.answers[idOf(gateway)][i]; why != "" {
 				failure.Gateways = append(failure.Gateways, gateway.Title())
 				failure.Error = cmp.Or(failure.Error, why)
 			}

@@ -8,31 +8,46 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// pollRewrap chooses the gateway that carries out a step of a rewrap, and returns its answer or a failure. It returns
-// nil as long as the answer may still come.
-func (t *trial) pollRewrap(running []*ompb.AnnounceGateway) *ompb.RewrapProgress {
-	if reason := objection(running); reason != "" {
-		return &ompb.RewrapProgress{Error: reason}
+// pollRewrap drives one step of a rewrap, in which a single gateway re-encrypts a batch of the objects' data keys with
+// the current encryption key. It returns that gateway's progress report or a failure, and nil while the report is
+// outstanding.
+func (t *trial) pollRewrap(running []*ompb.AnnounceGateway) *ompb.KeyTrialResult {
+	failure := func(reason string) *ompb.KeyTrialResult {
+		return &ompb.KeyTrialResult{Rewrap: &ompb.RewrapProgress{Error: reason}}
 	}
-	if t.progress == nil && time.Since(t.began) > answerTimeout {
-		return &ompb.RewrapProgress{Error: "no gateway has answered, and only gateways have the encryption keys"}
+	if reason := whyRewrapIsUnsafe(running); reason != "" {
+		return failure(reason)
 	}
+	if t.progress != nil {
+		return &ompb.KeyTrialResult{Rewrap: t.progress}
+	}
+	if time.Since(t.began) > answerTimeout {
+		return failure("no gateway has answered, and only gateways have the encryption keys")
+	}
+
+	// Choose the gateway anew at each poll, so that another takes over if it has stopped. Exchange sends it the step,
+	// and stores its report in t.progress.
 	if len(running) > 0 {
-		// Exchange hands the step to this gateway at its next announcement, and stores the answer in t.progress.
 		t.worker = idOf(running[0])
 	}
-	return t.progress
+	return nil
 }
 
-// objection says why some gateway could not read a rewrapped object, now or after a restart, or why it would go on
-// encrypting with an old key. The result is "" if nothing speaks against a rewrap.
-func objection(running []*ompb.AnnounceGateway) string {
+// whyRewrapIsUnsafe checks whether the gateways are ready for a rewrap, which re-encrypts the data keys of all objects
+// with the current encryption key. It returns a message for the operator if they are not, and "" if they are.
+func whyRewrapIsUnsafe(running []*ompb.AnnounceGateway) string {
+	if len(running) == 0 {
+		return ""
+	}
+	first := running[0]
 	for _, gateway := range running {
-		first := running[0]
+		// A gateway with other keys could not read the rewrapped objects, or would go on encrypting with an old key.
 		if !slices.Equal(gateway.EncryptionKeys, first.EncryptionKeys) || gateway.HasVault != first.HasVault {
 			return fmt.Sprintf("the gateways %s and %s differ in their encryption keys: "+
 				"restart all gateways with the same keys in the same order", first.Title(), gateway.Title())
 		}
+		// KeyFileChanged means that a key was removed from the file after the gateway had loaded it. The gateway would
+		// lose that key at its next restart.
 		if gateway.KeyFileChanged {
 			return fmt.Sprintf("the key file of the gateway %s lacks a key that is in use: put the key back",
 				gateway.Title())

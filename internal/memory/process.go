@@ -107,14 +107,21 @@ func (p *Process) observe(now time.Time, demand int64) {
 	}
 }
 
-// setNeededBudget records the needed budget, rounded up to that of a container with a multiple of 128 MiB.
-func (p *Process) setNeededBudget(b Budget) {
-	const step = 96 << 20 // a budget is three quarters of the container's limit
-	b = max(b, p.Least)
-	if b <= p.Budget {
-		b = 0 // no shortage
+// setNeededBudget records the memory budget to recommend to the operator, which is never less than p.Least. If the
+// configured budget is already large enough, it clears the recommendation.
+func (p *Process) setNeededBudget(needed Budget) {
+	needed = max(needed, p.Least)
+	if needed <= p.Budget {
+		p.needed.Store(0)
+		return
 	}
-	p.needed.Store(int64((b + step - 1) / step * step))
+
+	// The operator is also told a container size, of which the budget is three quarters. Round the budget up so that
+	// this size is a round number.
+	const containerStep = 128 << 20
+	const budgetStep = containerStep * 3 / 4
+	roundedUp := (needed + budgetStep - 1) / budgetStep * budgetStep
+	p.needed.Store(int64(roundedUp))
 }
 
 // currentDemand returns the lowest limit in bytes at which Go can still allocate between two collections.

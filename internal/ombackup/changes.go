@@ -128,24 +128,29 @@ func chainOf(base string) ([]string, error) {
 	return files, err
 }
 
-// chainTo returns the files that are needed to restore the file at path: its base, and the changes up to that file.
-func chainTo(path string) ([]string, error) {
-	full, err := filepath.Abs(path)
-	if err != nil {
-		return []string{path}, err
-	}
-	base, isChanges := strings.CutSuffix(filepath.Dir(full), changesSuffix)
-	if !isChanges {
-		return []string{path}, nil
-	}
-	files, err := chainOf(base)
-	if end := slices.Index(files, full); end >= 0 { // even a failed listing may have reached the file
-		return files[:end+1], err
-	}
+// filesToRestore returns the files that must be read, in order, to restore the backup at path.
+//
+// A full backup (a base) needs only itself. Its incremental backups are in a folder next to it, named BASE.changes.
+// Each of them needs the base and all earlier files in that folder.
+func filesToRestore(path string) ([]string, error) {
+	absPath, err := filepath.Abs(path)
 	if err != nil {
 		return nil, err
 	}
-	return nil, fmt.Errorf("%s: %w", path, os.ErrNotExist)
+	base, isIncremental := strings.CutSuffix(filepath.Dir(absPath), changesSuffix)
+	if !isIncremental {
+		return []string{path}, nil
+	}
+
+	chain, err := chainOf(base)
+	if err != nil {
+		return nil, err
+	}
+	position := slices.Index(chain, absPath)
+	if position < 0 {
+		return nil, fmt.Errorf("%s: %w", path, os.ErrNotExist)
+	}
+	return chain[:position+1], nil
 }
 
 // verifyChain verifies a base and its files of changes, in order. It stops at the first damaged file or gap. Even
@@ -166,22 +171,23 @@ func verifyChain(files []string) (last string, h Header, err error) {
 	return last, h, nil
 }
 
-// Open returns the header of a file and its stream, decompressed. For changes, the stream begins with the base and the
-// earlier changes. Each file is checked against its checksum before it is read.
+// Open returns the header of the backup at path, and the decompressed stream from which it can be restored. If the
+// backup is incremental, the stream spans several files: the full backup, and then each incremental backup up to path.
+// openFile verifies the checksum of each file when the stream reaches it.
 func Open(path string) (Header, io.ReadCloser, error) {
-	files, err := chainTo(path)
+	files, err := filesToRestore(path)
 	if err != nil {
 		return Header{}, nil, err
 	}
-	h, err := readHeaderOf(path)
+	header, err := readHeaderOf(path)
 	if err != nil {
-		return h, nil, err
+		return header, nil, err
 	}
-	_, stream, err := openFile(files[0])
+	_, fullBackup, err := openFile(files[0])
 	if err != nil {
-		return h, nil, err
+		return header, nil, err
 	}
-	return h, &joined{stream, files[1:]}, nil
+	return header, &joined{ReadCloser: fullBackup, rest: files[1:]}, nil
 }
 
 // joined is the stream of several files.

@@ -30,7 +30,7 @@ const (
 // delays nothing else, and several readers can share it. Create a Spool with NewSpool.
 type Spool struct {
 	dir         string
-	export      Exporter
+	exporter    Exporter
 	usableSpace func() (uint64, error)
 	making      chan struct{} // capacity 1; held while a backup is created, or old ones are removed
 	writes      atomic.Uint64 // of all exports, also empty ones
@@ -46,7 +46,7 @@ type Exporter func(req *ompb.GetBackup, write func(Header, func(io.Writer) error
 // returns how many bytes a backup may use.
 func NewSpool(dir string, export Exporter, usableSpace func() (uint64, error)) *Spool {
 	return &Spool{
-		dir: dir, export: export, usableSpace: usableSpace,
+		dir: dir, exporter: export, usableSpace: usableSpace,
 		making: make(chan struct{}, 1), files: map[string]*spooled{},
 	}
 }
@@ -59,35 +59,49 @@ type spooled struct {
 	readers int // that have not read the last part yet
 }
 
-// Read answers one request. current is the raft index of the metadata.
-func (s *Spool) Read(ctx context.Context, req *ompb.GetBackup, current uint64) (*ompb.BackupPart, error) {
+// Read returns one part of a backup file to a caller that downloads it. The caller's first request has no id, and makes
+// the spool create a backup or share a recent one. Later requests name that backup and an offset in it.
+//
+// currentIndex is the raft index of om's metadata. If the caller already has a backup at that index, the response has
+// no id and no data.
+func (s *Spool) Read(ctx context.Context, req *ompb.GetBackup, currentIndex uint64) (*ompb.BackupPart, error) {
 	id := req.GetId()
-	if id == "" { // the first request for a backup
-		if req.GetHave() > 0 && req.GetHave() == current { // nothing has changed
-			return &ompb.BackupPart{Index: current}, nil
+	if id == "" {
+		callerIndex := req.GetHave() // 0 if the caller has no backup yet
+		if callerIndex > 0 && callerIndex == currentIndex {
+			return &ompb.BackupPart{Index: currentIndex}, nil
 		}
 		var err error
 		if id, err = s.beginUnlessStalled(ctx, req); err != nil {
 			return nil, err
 		}
 	}
-	s.mu.Lock()
-	f := s.files[id]
-	if f != nil {
-		f.used = time.Now()
-		if req.GetOffset()+partSize >= f.size { // this is the reader's last part
-			f.readers--
-		}
-	}
-	s.mu.Unlock()
-	if f == nil {
+
+	backup := s.notePartRead(id, req.GetOffset())
+	if backup == nil {
 		return nil, ozerr.New(ozerr.InvalidArgument, "the metadata server has no backup %q any more: begin again", id)
 	}
-	data, err := readPart(s.path(id), req.GetOffset(), f.size)
+	data, err := readPart(s.path(id), req.GetOffset(), backup.size)
 	if err != nil {
 		return nil, ozerr.Wrap(ozerr.Internal, err, "read backup %s", id)
 	}
-	return &ompb.BackupPart{Id: id, Size: f.size, Index: f.header.Index, Data: data}, nil
+	return &ompb.BackupPart{Id: id, Size: backup.size, Index: backup.header.Index, Data: data}, nil
+}
+
+// notePartRead records that a caller is reading a backup at offset, so that the spool knows which backups are still in
+// use. It returns the backup, or nil if there is none with this id.
+func (s *Spool) notePartRead(id string, offset uint64) *spooled {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	backup := s.files[id]
+	if backup == nil {
+		return nil
+	}
+	backup.used = time.Now()
+	if isLastPart := offset+partSize >= backup.size; isLastPart {
+		backup.readers-- // begin counted the caller at its first request
+	}
+	return backup
 }
 
 func (s *Spool) path(id string) string { return filepath.Join(s.dir, id+Suffix) }
@@ -132,10 +146,11 @@ func (s *Spool) beginUnlessStalled(ctx context.Context, req *ompb.GetBackup) (st
 	}
 }
 
-// begin returns the id of a backup that fits the request. It creates one if necessary.
+// begin returns the id of a backup that satisfies the request, and counts the caller as one of its readers. It shares a
+// recent backup if possible, and otherwise creates a new backup.
 func (s *Spool) begin(ctx context.Context, req *ompb.GetBackup) (string, error) {
 	select {
-	case s.making <- struct{}{}:
+	case s.making <- struct{}{}: // only one backup is created at a time
 		defer func() { <-s.making }()
 	case <-ctx.Done():
 		return "", ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting for another backup to be made")
@@ -143,51 +158,65 @@ func (s *Spool) begin(ctx context.Context, req *ompb.GetBackup) (string, error) 
 	if id := s.joinRecent(req); id != "" {
 		return id, nil
 	}
-	if err := s.removeWhere(func(f *spooled) bool { return f.readers <= 0 || isIdle(f) }); err != nil {
+
+	isUnused := func(backup *spooled) bool { return backup.readers <= 0 || isIdle(backup) }
+	if err := s.removeWhere(isUnused); err != nil {
 		return "", ozerr.Wrap(ozerr.Internal, err, "remove old backups")
 	}
 	s.mu.Lock()
-	busy := len(s.files) >= maxSpools
+	isFull := len(s.files) >= maxSpools
 	s.mu.Unlock()
-	if busy {
+	if isFull {
 		return "", ozerr.New(ozerr.Unavailable,
-			"%d backups are being read from this metadata server: try again in a minute",
-			maxSpools)
+			"%d backups are being read from this metadata server: try again in a minute", maxSpools)
 	}
+	return s.create(ctx, req)
+}
+
+// create exports om's metadata into a new backup file, and returns the id of the backup. The caller becomes its first
+// reader.
+func (s *Spool) create(ctx context.Context, req *ompb.GetBackup) (string, error) {
 	var id string
-	f := &spooled{readers: 1}
-	err := s.export(req, func(h Header, export func(io.Writer) error) (err error) {
-		id = strconv.FormatInt(h.Time.UnixNano(), 36)
-		f.header = h
-		f.size, err = s.write(ctx, id, h, export)
+	backup := &spooled{readers: 1}
+
+	// The exporter calls writeFile once, with the header and a function that produces the content.
+	writeFile := func(header Header, writeContent func(io.Writer) error) (err error) {
+		id = strconv.FormatInt(header.Time.UnixNano(), 36)
+		backup.header = header
+		backup.size, err = s.write(ctx, id, header, writeContent)
 		return err
-	})
-	if err != nil {
-		if id != "" {
+	}
+	if err := s.exporter(req, writeFile); err != nil {
+		if id != "" { // writeFile has run, and may have left a partial file
 			err = errors.Join(err, os.Remove(s.path(id)))
 		}
 		return "", ozerr.Wrap(ozerr.Unavailable, err, "make a backup")
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.files[id] = f
-	f.made = time.Now()
-	f.used = time.Now()
+	s.files[id] = backup
+	backup.made = time.Now()
+	backup.used = time.Now()
 	return id, nil
 }
 
-// joinRecent lets a caller share a backup that was made for another one. If a backup is recent enough for the request,
-// joinRecent adds a reader to it and returns its id. Otherwise it returns "".
+// joinRecent looks for an existing backup that is recent enough for the request, which saves another export. It adds
+// the caller to the readers of that backup and returns its id, or returns "" if there is none.
 func (s *Spool) joinRecent(req *ompb.GetBackup) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id, f := range s.files {
-		if f.header.WithBlocks { // made for one round of a backup of the whole store
+	for id, backup := range s.files {
+		if backup.header.WithBlocks { // includes a list of blocks that was made for one particular caller
 			continue
 		}
-		isFresh := time.Since(f.made) < time.Duration(req.GetMaxAgeNs()) && f.header.Index >= req.GetAtLeast()
-		if isFresh && f.header.Index != req.GetHave() {
-			f.readers++
+		if backup.header.Index == req.GetHave() { // the caller already has this state of the metadata
+			continue
+		}
+		maxAge := time.Duration(req.GetMaxAgeNs())
+		minIndex := req.GetAtLeast()
+		if time.Since(backup.made) < maxAge && backup.header.Index >= minIndex {
+			backup.readers++
 			return id
 		}
 	}

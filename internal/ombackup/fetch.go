@@ -65,47 +65,65 @@ func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint6
 	return append(followers, leaders...), atLeast, len(leaders) > 0
 }
 
-// Fetch copies a backup from om to dir and returns its path when it is verified and durable. The
-// path is "" if nothing has changed since want.Have. throttle is called before each part with its
-// size and may delay it; nil: no limit. With want.Term it copies changes, or returns ErrNeedsBase.
+// Fetch downloads a backup from om into dir, and returns its path once the file is verified and durable. The path is ""
+// if nothing has changed since the caller's last backup, whose raft index is want.Have.
+//
+// A caller asks for an incremental backup by also giving the raft term of its last backup, in want.Term. If om cannot
+// continue from there, the error is ErrNeedsBase.
+//
+// throttle, if not nil, is called between parts with the size of a part, and may delay the download.
 func Fetch(ctx context.Context, om Source, want *ompb.GetBackup, dir string,
-	throttle func(context.Context, int) error) (path string, h Header, err error) {
-	wantsChanges := want.Term > 0
-	timeout := beginTimeout
-	if wantsChanges { // they need no export
-		timeout = partTimeout
+	throttle func(context.Context, int) error) (path string, header Header, err error) {
+	wantsIncremental := want.Term > 0
+	timeout := partTimeout
+	if !wantsIncremental { // om has to export all its metadata before it can send the first part
+		timeout = beginTimeout
 	}
 	first, err := request(ctx, om, want, timeout)
-	if err != nil || first.GetId() == "" {
-		return "", h, err
-	}
-	if wantsChanges && first.GetId() != changesID { // om no longer has the changes
-		return "", h, ErrNeedsBase
-	}
-	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
-		return "", h, err
-	}
-	f, err := os.CreateTemp(dir, "incoming-*.tmp")
 	if err != nil {
-		return "", h, err
+		return "", Header{}, err
+	}
+
+	// The id of the first part tells what om has to offer.
+	isUnchanged := first.GetId() == ""
+	isIncremental := first.GetId() == changesID
+	if isUnchanged {
+		return "", Header{}, nil
+	}
+	if wantsIncremental && !isIncremental {
+		return "", Header{}, ErrNeedsBase
+	}
+	return saveVerified(&parts{ctx: ctx, om: om, current: first, throttle: throttle}, dir)
+}
+
+// saveVerified stores an incoming backup durably in dir. The file gets its final name only after it has been verified,
+// so a partial or damaged download is never mistaken for a backup.
+func saveVerified(incoming *parts, dir string) (path string, header Header, err error) {
+	if err := atomicfile.MkdirAll(dir, 0o700); err != nil {
+		return "", header, err
+	}
+	temp, err := os.CreateTemp(dir, "incoming-*.tmp")
+	if err != nil {
+		return "", header, err
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, os.Remove(f.Name()))
+			err = errors.Join(err, os.Remove(temp.Name()))
 		}
 	}()
-	incoming := &parts{ctx: ctx, om: om, current: first, throttle: throttle}
-	if err := errors.Join(copyParts(incoming, f), f.Close()); err != nil {
-		return "", h, err
+
+	if err := errors.Join(copyParts(incoming, temp), temp.Close()); err != nil {
+		return "", header, err
 	}
-	if h, err = Verify(f.Name()); err != nil {
-		return "", h, err
+	if header, err = Verify(temp.Name()); err != nil {
+		return "", header, err
 	}
-	path = filepath.Join(dir, fileName(h))
-	if err := os.Rename(f.Name(), path); err != nil {
-		return "", h, err
+
+	path = filepath.Join(dir, fileName(header))
+	if err := os.Rename(temp.Name(), path); err != nil {
+		return "", header, err
 	}
-	return path, h, atomicfile.Sync(dir)
+	return path, header, atomicfile.Sync(dir)
 }
 
 // fileName returns the name of a backup. Bases are sorted by their time, changes by their index.

@@ -93,14 +93,14 @@ func Write(w io.Writer, h Header, export func(io.Writer) error) error {
 	return err
 }
 
-// headerSum returns the beginning of a header that continues with rest. Backups are sorted and continued by their
+// openingWithSum returns the beginning of a header that continues with rest. Backups are sorted and continued by their
 // headers alone, so a header needs its own checksum.
-func headerSum(rest []byte) []byte { return fmt.Appendf(nil, `{"Sum":"%08x",`, crc32c.Sum(rest)) }
+func openingWithSum(rest []byte) []byte { return fmt.Appendf(nil, `{"Sum":"%08x",`, crc32c.Sum(rest)) }
 
 // matchesSum reports whether a header has the right checksum. Headers without one begin with the format instead.
 func matchesSum(header []byte) bool {
-	rest := header[min(len(headerSum(nil)), len(header)):]
-	return bytes.HasPrefix(header, headerSum(rest)) || bytes.HasPrefix(header, []byte(`{"Format":`))
+	rest := header[min(len(openingWithSum(nil)), len(header)):]
+	return bytes.HasPrefix(header, openingWithSum(rest)) || bytes.HasPrefix(header, []byte(`{"Format":`))
 }
 
 // summed computes the length and the CRC32C of the written bytes.
@@ -217,15 +217,18 @@ func readHeaderOf(path string) (Header, error) {
 }
 
 // encodeHeader returns the start of a backup file: the magic, the length of the header, and the header in JSON.
-func encodeHeader(h Header) ([]byte, error) {
-	h.Format = dataformat.Version
-	plain, err := json.Marshal(h)
+func encodeHeader(header Header) ([]byte, error) {
+	header.Format = dataformat.Version
+	plain, err := json.Marshal(header)
 	if err != nil {
 		return nil, err
 	}
-	// The checksum becomes the first field of the JSON: {"Format":...} turns into {"Sum":"...","Format":...}.
-	fields := plain[len("{"):]
-	withSum := append(headerSum(fields), fields...)
+
+	// Insert a checksum as the first field of the JSON object. It covers all the text that follows it.
+	rest := bytes.TrimPrefix(plain, []byte("{")) // `"Format":2,...}`
+	opening := openingWithSum(rest)              // `{"Sum":"1a2b3c4d",`
+	withSum := append(opening, rest...)
+
 	magicAndLength := binary.BigEndian.AppendUint32([]byte(magic), uint32(len(withSum)))
 	return append(magicAndLength, withSum...), nil
 }

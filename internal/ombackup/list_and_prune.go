@@ -18,67 +18,93 @@ type File struct {
 	Header
 }
 
-// List returns the backups in dir, oldest first. It verifies only their headers. Backups of one cluster are
-// sorted by recovery and raft index, not by date: otherwise an old backup could appear to be the
-// newest, if a clock was fast.
+// List returns the full backups in dir, oldest first. It reads only their headers. A file with a damaged header is
+// listed too, with a zero Header, so that callers can report or remove it. A missing dir counts as empty.
 func List(dir string) (files []File, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	latest := map[string]int{}  // by cluster: the position in entries of its backup with the latest date
-	for i, e := range entries { // sorted by name, which begins with the date
-		if !strings.HasSuffix(e.Name(), Suffix) {
+	for _, entry := range entries {
+		if !strings.HasSuffix(entry.Name(), Suffix) {
 			continue
 		}
-		f := File{Path: filepath.Join(dir, e.Name())}
-		if f.Header, err = readHeaderOf(f.Path); err != nil && !errors.Is(err, ErrDamaged) {
+		path := filepath.Join(dir, entry.Name())
+		header, err := readHeaderOf(path)
+		if err != nil && !errors.Is(err, ErrDamaged) {
 			return nil, err
 		}
-		files = append(files, f)
-		latest[f.Cluster] = i
+		files = append(files, File{Path: path, Header: header})
 	}
-	// The indexes of different clusters cannot be compared, so the cluster with the latest date comes last.
-	slices.SortStableFunc(files, func(a, b File) int {
-		return cmp.Or(cmp.Compare(latest[a.Cluster], latest[b.Cluster]), cmp.Compare(a.Recovery, b.Recovery),
-			cmp.Compare(a.Index, b.Index))
-	})
+	sortOldestFirst(files)
 	return files, nil
 }
 
-// Prune removes all backups in dir except the newest n intact ones with their changes, and the files of interrupted
-// copies. Backups from before a recovery are counted separately: if the wrong backup was restored, the
-// right one still exists.
-func Prune(dir string, n int) error {
-	all, err := List(dir)
+// sortOldestFirst sorts backups by the age of their metadata. files must come in the order of their names, which is
+// the order of their dates.
+//
+// Dates alone are unreliable: a fast clock could make an old backup look like the newest. So the backups of a cluster
+// are ordered by the id of their last disaster recovery, and then by raft index.
+func sortOldestFirst(files []File) {
+	// Raft indexes of different clusters cannot be compared, so the clusters are ranked by their last date.
+	clusterRank := map[string]int{}
+	for i, file := range files {
+		clusterRank[file.Cluster] = i // the cluster's last file wins
+	}
+	slices.SortStableFunc(files, func(a, b File) int {
+		return cmp.Or(
+			cmp.Compare(clusterRank[a.Cluster], clusterRank[b.Cluster]),
+			cmp.Compare(a.Recovery, b.Recovery),
+			cmp.Compare(a.Index, b.Index),
+		)
+	})
+}
+
+// Prune deletes old and damaged full backups from dir, together with their incremental backups. keep is the number of
+// full backups to retain; see expendableBackups. Prune also deletes the temporary files of interrupted downloads.
+func Prune(dir string, keep int) error {
+	backups, err := List(dir)
 	if err != nil {
 		return err
 	}
-	remove, err := filepath.Glob(filepath.Join(dir, "incoming-*.tmp"))
+	tempFiles, err := filepath.Glob(filepath.Join(dir, "incoming-*.tmp"))
 	if err != nil {
 		return err
 	}
-	kept := map[uint64]int{} // by recovery
-	for _, f := range slices.Backward(all) {
-		hasBadHeader := f.Format == 0
-		drop := hasBadHeader || kept[f.Recovery] == n
-		if !drop && len(all) > n { // a corrupt backup must not displace an older, intact one
-			drop = isCorrupt(f.Path)
-		}
-		if drop {
-			remove = append(remove, f.Path)
-			continue
-		}
-		kept[f.Recovery]++
-	}
-	for _, path := range remove {
-		changesErr := os.RemoveAll(path + changesSuffix)
+	for _, path := range slices.Concat(tempFiles, expendableBackups(backups, keep)) {
+		incrementalsErr := os.RemoveAll(path + changesSuffix) // succeeds if there is no such folder
 		fileErr := os.Remove(path)
-		if err := cmp.Or(changesErr, fileErr); err != nil {
+		if err := cmp.Or(incrementalsErr, fileErr); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// expendableBackups returns the paths of the backups that can be deleted. backups is sorted oldest first, and keep is
+// how many of the newest intact backups to retain.
+//
+// The backups from before and after a disaster recovery are counted separately. If the operator has restored the wrong
+// backup, the right backup then still exists.
+func expendableBackups(backups []File, keep int) (paths []string) {
+	// A corrupt backup must not displace an older, intact backup. Detecting corruption means reading the whole file, so
+	// it is skipped if there are too few backups for any to be displaced.
+	mustVerify := len(backups) > keep
+
+	keptByRecovery := map[uint64]int{}
+	for _, backup := range slices.Backward(backups) {
+		hasBadHeader := backup.Format == 0
+		hasEnoughNewer := keptByRecovery[backup.Recovery] == keep
+		switch {
+		case hasBadHeader, hasEnoughNewer:
+			paths = append(paths, backup.Path)
+		case mustVerify && isCorrupt(backup.Path):
+			paths = append(paths, backup.Path)
+		default:
+			keptByRecovery[backup.Recovery]++
+		}
+	}
+	return paths
 }
 
 // isCorrupt reports whether a file has wrong content or a bad sector. Any other failed read may succeed later.
@@ -92,62 +118,91 @@ func isCorrupt(path string) bool {
 	return !isIOError || sectors.FindBad(path) != nil
 }
 
-// Find returns the newest complete backup at path, which is a file or a directory. That may be a file of changes.
-// skipped has the errors of damaged files that might have been newer, or says that a base has changes.
-func Find(path string) (found string, h Header, skipped []error, err error) {
+// Find selects and verifies the backup to restore. If path is a file, that file is selected. If path is a directory,
+// the newest intact backup in it is selected, whether full or incremental.
+//
+// skipped has warnings for the operator, about possibly newer backups that the restore will not include.
+func Find(path string) (found string, header Header, skipped []error, err error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return "", h, nil, err
+		return "", Header{}, nil, err
 	}
-	if !info.IsDir() {
-		files, err := chainTo(path)
-		if err == nil {
-			_, h, err = verifyChain(files)
-		}
-		baseAndChanges, _ := chainOf(path) // the base can be restored even if its changes cannot be listed
-		if len(baseAndChanges) > 1 {
-			skipped = append(skipped, fmt.Errorf("the later changes in %s: name the folder %s to restore them too",
-				path+changesSuffix, filepath.Dir(path)))
-		}
-		return path, h, skipped, err
+	if info.IsDir() {
+		return findInFolder(path)
 	}
-	return findInFolder(path)
+	header, err = verifyRestorable(path)
+	return path, header, warnOfLaterChanges(path), err
 }
 
-// findInFolder finds the newest state that can be restored from a directory. It follows each base through its intact
-// files of changes, and returns the path and the header of the file that reaches furthest. skipped has the errors of
-// damaged files that might have been newer.
-func findInFolder(path string) (found string, h Header, skipped []error, _ error) {
-	all, err := List(path)
+// verifyRestorable verifies the backup at path and all earlier backups that it builds on, and returns its header.
+func verifyRestorable(path string) (Header, error) {
+	files, err := filesToRestore(path)
 	if err != nil {
-		return "", h, nil, err
+		return Header{}, err
 	}
-	for _, f := range slices.Backward(all) {
-		files, listErr := chainOf(f.Path)
-		if found != "" {
-			// An older base can still win: its changes reach further until those of a new base have caught up.
-			end, err := readHeaderOf(files[len(files)-1])
-			sameHistory := f.Cluster == h.Cluster && f.Recovery == h.Recovery
-			mayReachFurther := err != nil || end.Index > h.Index
-			if !sameHistory || !mayReachFurther {
-				continue
-			}
+	_, header, err := verifyChain(files)
+	return header, err
+}
+
+// warnOfLaterChanges returns a warning if path is a full backup that incremental backups continue, because restoring
+// only path would leave them out.
+func warnOfLaterChanges(path string) []error {
+	chain, _ := chainOf(path) // a failed listing is no reason to stop the restore
+	if len(chain) == 1 {      // only path itself
+		return nil
+	}
+	return []error{fmt.Errorf("the later changes in %s: name the folder %s to restore them too",
+		path+changesSuffix, filepath.Dir(path))}
+}
+
+// findInFolder returns the backup in dir that restores the newest metadata. Each full backup (a base) starts a chain of
+// incremental backups, which is usable up to its first damaged file. skipped has the errors of damaged files that might
+// have been newer than the result.
+func findInFolder(dir string) (path string, _ Header, skipped []error, _ error) {
+	bases, err := List(dir)
+	if err != nil {
+		return "", Header{}, nil, err
+	}
+
+	// The newest base usually wins. But the chain of an older base may have grown past it, so all are considered.
+	var best File
+	for _, base := range slices.Backward(bases) {
+		chain, listErr := chainOf(base.Path)
+		if best.Path != "" && !mayEndAfter(base, chain, best) {
+			continue
 		}
-		last, reached, err := verifyChain(files)
-		if err = cmp.Or(err, listErr); err != nil {
+		lastIntact, header, verifyErr := verifyChain(chain)
+		if err := cmp.Or(verifyErr, listErr); err != nil {
 			skipped = append(skipped, err)
 		}
-		isNewest := found == "" || reached.Index > h.Index
-		if last != "" && isNewest {
-			found = last
-			h = reached
+		if lastIntact == "" { // the base itself is damaged
+			continue
+		}
+		if best.Path == "" || header.Index > best.Index {
+			best = File{Path: lastIntact, Header: header}
 		}
 	}
-	if found != "" {
-		return found, h, skipped, nil
+
+	switch {
+	case best.Path != "":
+		return best.Path, best.Header, skipped, nil
+	case len(skipped) > 0:
+		return "", Header{}, nil, errors.Join(skipped...)
+	default:
+		return "", Header{}, nil, fmt.Errorf("there is no backup (*%s) in %s", Suffix, dir)
 	}
-	if len(skipped) > 0 {
-		return "", h, nil, errors.Join(skipped...)
+}
+
+// mayEndAfter reports whether a chain of backup files, which starts with base, may reach a higher raft index than the
+// backup other. It reads only the last header, which is much cheaper than verifying the chain.
+func mayEndAfter(base File, chain []string, other File) bool {
+	last, err := readHeaderOf(chain[len(chain)-1])
+	switch {
+	case base.Cluster != other.Cluster, base.Recovery != other.Recovery: // the indexes are of different raft logs
+		return false
+	case err != nil: // the files before the unreadable one may still be newer
+		return true
+	default:
+		return last.Index > other.Index
 	}
-	return "", h, nil, fmt.Errorf("there is no backup (*%s) in %s", Suffix, path)
 }

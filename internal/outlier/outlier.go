@@ -108,60 +108,79 @@ func (c Call) End(bytes int, success bool) {
 	}
 }
 
-// compare judges all meters, and publishes which nodes are slow. It runs once in each interval while there are calls.
+// compare is the periodic search for slow nodes. It compares the request statistics (the meters) of each node with
+// those of its peers, and publishes the list of slow nodes. It reschedules itself until the store becomes idle.
 func (w *Watch) compare() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ctx.Err() != nil {
+	if w.ctx.Err() != nil { // the Watch is closed
 		return
 	}
-	for source, m := range w.meters {
-		if m.running > 0 {
-			m.advance(time.Now()) // the time of unfinished calls counts too
-		} else if time.Since(m.updated) > idleAfter {
-			delete(w.meters, source)
-		}
-		m.remote = w.nodes.IsRemote(m.Node)
+
+	w.refreshMeters()
+	for _, stats := range w.meters {
+		w.judge(stats)
 	}
-	for _, m := range w.meters {
-		w.judge(m)
-	}
-	for _, m := range w.meters {
-		m.fade()
+	// Age the statistics only now, so that all nodes were judged by the same numbers.
+	for _, stats := range w.meters {
+		stats.decay()
 	}
 	w.publishAndRetest()
+
 	if len(w.meters) == 0 {
-		w.timer = nil // the next call of Begin starts it again
+		w.timer = nil // Begin starts a new timer at the next request
 		return
 	}
 	w.timer.Reset(interval)
 }
 
-// judge declares a node slow if it has been behind for long enough. w.mu is held.
-func (w *Watch) judge(m *meter) {
-	var typical *meter
-	if m.delaysCallers() {
-		typical = m.typical(w.meters)
+// refreshMeters brings the statistics of all nodes up to date, and drops those that have been idle for idleAfter. w.mu
+// is held.
+func (w *Watch) refreshMeters() {
+	for source, stats := range w.meters {
+		if stats.running > 0 {
+			stats.advance(time.Now()) // the time of unfinished calls counts too
+		} else if time.Since(stats.updated) > idleAfter {
+			delete(w.meters, source)
+		}
+		stats.remote = w.nodes.IsRemote(stats.Node) // a remote node is compared only with other remote nodes
 	}
-	isSuspect := false
-	if typical != nil {
-		isSuspect = m.isBehind(typical) || m.answersLate(typical)
-	}
+}
+
+// judge compares the statistics of a node with those of a typical peer. If the node has been much slower for longer
+// than slowAfter, judge declares it slow, or starts a test if the statistics are inconclusive. It is called once in
+// each interval, with w.mu held.
+func (w *Watch) judge(stats *meter) {
+	peer, isSuspect := w.lagsBehindPeer(stats)
 	if !isSuspect {
-		m.behindFor = 0
+		stats.suspectFor = 0
 		return
 	}
-	m.behindFor += interval
-	if m.behindFor <= slowAfter {
+	stats.suspectFor += interval
+	if stats.suspectFor <= slowAfter {
 		return
 	}
-	// Reads differ in their work, and calls that are only late may have waited for each other. In these cases, confirm
-	// first gives both nodes the same test.
-	needsTest := m.Kind == Reads || !m.isBehind(typical)
-	if needsTest {
-		m.behindFor = 0
-		w.tests.Go(func() { w.confirm(m, typical.Node) })
-	} else {
-		w.declareSlow(m, typical.Node)
+
+	// Only a low rate of writing is conclusive. Reads vary too much, because some hit a cache and some are canceled.
+	// High latency alone may just mean that the calls have waited for each other.
+	isConclusive := stats.Kind != Reads && stats.worksSlowerThan(peer)
+	if isConclusive {
+		w.declareSlow(stats, peer.Node)
+		return
 	}
+	stats.suspectFor = 0 // so that the next interval does not start another test
+	w.tests.Go(func() { w.confirmByTest(stats, peer.Node) })
+}
+
+// lagsBehindPeer reports whether the statistics of a node are bad both in absolute terms and compared with a typical
+// peer. If so, it also returns the statistics of that peer. w.mu is held.
+func (w *Watch) lagsBehindPeer(stats *meter) (peer *meter, lags bool) {
+	if !stats.delaysCallers() {
+		return nil, false
+	}
+	peer = stats.typical(w.meters)
+	if peer == nil {
+		return nil, false
+	}
+	return peer, stats.worksSlowerThan(peer) || stats.hasHigherLatencyThan(peer)
 }

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	testEvery   = 10 * time.Second
-	testTimeout = 5 * time.Second
-	wellFactor  = 2               // a test may take this many times as long as on a typical node
-	goodTest    = 2 * goodLatency // passes in any case
+	testEvery         = 10 * time.Second
+	testTimeout       = 5 * time.Second
+	toleratedSlowdown = 2               // a test may take this many times as long as on a typical node
+	goodTestTime      = 2 * goodLatency // passes in any case
 
 	// A node has to pass several tests. Some faults show only under load, so the number grows if the node
 	// is slow again within relapseIn.
@@ -25,45 +25,49 @@ const (
 
 // verdict is the state of a node that is slow, or has recently been.
 type verdict struct {
-	evidence       *meter
-	typical        string        // the node that gets the same tests
-	baseline       time.Duration // of the recent tests of typical nodes, which have other work too
-	passed, needed int
-	tested         time.Time // when the last test began, or calls last showed the node to be slow
+	evidence             *meter
+	typical              string        // the node that gets the same tests
+	baseline             time.Duration // of the recent tests of typical nodes, which have other work too
+	passed, passesNeeded int
+	tested               time.Time // when the last test began, or calls last showed the node to be slow
 }
 
-func (v *verdict) isSlow() bool { return v.passed < v.needed }
+func (v *verdict) isSlow() bool { return v.passed < v.passesNeeded }
 
-// declareSlow records that the node of m is slow, until it has passed v.needed tests. typical is the id of the node
-// with which the tests compare it. w.mu is held.
-func (w *Watch) declareSlow(m *meter, typical string) {
-	v := w.verdicts[m.Node]
-	if v == nil {
-		v = &verdict{needed: fewestPasses, baseline: testTimeout}
-		w.verdicts[m.Node] = v
-	} else if !v.isSlow() { // a relapse: some faults show only under load, so the node has to pass more tests
-		v.needed = min(relapseFactor*v.needed, mostPasses)
+// declareSlow marks the node that evidence has measured as slow. The node stays marked until it has passed several
+// speed tests, which compare it with typicalNode. w.mu is held.
+func (w *Watch) declareSlow(evidence *meter, typicalNode string) {
+	state := w.verdicts[evidence.Node]
+	if state == nil {
+		// The baseline is how long the test takes on a typical node. It starts at the maximum, and the first
+		// measurement lowers it.
+		state = &verdict{passesNeeded: fewestPasses, baseline: testTimeout}
+		w.verdicts[evidence.Node] = state
+	} else if !state.isSlow() {
+		// The node has passed its tests recently, yet is slow again. Some faults show only under load, so demand more.
+		state.passesNeeded = min(relapseFactor*state.passesNeeded, mostPasses)
 	}
-	v.evidence = m
-	v.typical = typical
-	v.passed = 0
-	// This postpones the next test, which would now only add to the backlog of the slow node.
-	v.tested = time.Now()
+
+	state.evidence = evidence
+	state.typical = typicalNode
+	state.passed = 0
+	state.tested = time.Now() // postpones the next test, which would only add to the node's backlog
 }
 
-// confirm tests a typical node and the suspect node of m, and declares the suspect slow if its test takes much longer.
-//
-// It is for calls that prove nothing by themselves. Late answers may have waited for each other. Reads differ in their
-// work: some come from a cache, and some are canceled because another copy answers.
-func (w *Watch) confirm(m *meter, typical string) {
-	limit := max(goodLatency, slowFactor*w.test(typical))
+// confirmByTest settles whether a node with suspicious statistics is really slow. It times the same test request on a
+// typical node and on the suspect, and declares the suspect slow if it takes much longer.
+func (w *Watch) confirmByTest(suspect *meter, typicalNode string) {
+	typicalTime := w.test(typicalNode)
+	limit := max(goodLatency, slowFactor*typicalTime)
 	if limit >= testTimeout {
-		return // the typical node is slow too, and the suspect's test would end before the limit
+		return // the typical node is slow too: the suspect's test would time out before it could exceed the limit
 	}
-	if w.test(m.Node) > limit {
+
+	suspectTime := w.test(suspect.Node)
+	if suspectTime > limit {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.declareSlow(m, typical)
+		w.declareSlow(suspect, typicalNode)
 	}
 }
 
@@ -82,11 +86,15 @@ func (w *Watch) publishAndRetest() {
 	w.slow.Store(&slow)
 }
 
-// isAwake reports whether tests are allowed after a verdict about calls of a kind. Reads may come from a cache while
-// the disks sleep, so they count only if the verdict is about reads. w.mu is held.
-func (w *Watch) isAwake(kind Kind) bool {
+// disksAreInUse reports whether the store has had recent traffic, so that a speed test of a slow node will not keep
+// idle disks from sleeping. slowKind is the kind of calls at which that node was slow. w.mu is held.
+//
+// Writes always count as traffic. Other calls count only if they are of slowKind, because reads, for example, may be
+// served from a cache while the disks sleep.
+func (w *Watch) disksAreInUse(slowKind Kind) bool {
+	// Entries of w.meters are dropped after idleAfter without calls, so each entry stands for recent traffic.
 	for source := range w.meters {
-		if source.Kind == kind || source.Kind == Writes {
+		if source.Kind == Writes || source.Kind == slowKind {
 			return true
 		}
 	}
@@ -96,7 +104,7 @@ func (w *Watch) isAwake(kind Kind) bool {
 // testIfDue starts the next test of a slow node in the background. w.mu is held.
 func (w *Watch) testIfDue(id string, v *verdict) {
 	// While the store is idle there are no tests, so that its disks can sleep.
-	if time.Since(v.tested) < testEvery || !w.isAwake(v.evidence.Kind) {
+	if time.Since(v.tested) < testEvery || !w.disksAreInUse(v.evidence.Kind) {
 		return
 	}
 	// The test compares with the node that is typical now, or else with the last one.
@@ -108,26 +116,38 @@ func (w *Watch) testIfDue(id string, v *verdict) {
 	w.tests.Go(func() { w.retest(id, typical, v) })
 }
 
-// retest tests the slow node id, and counts the result in its verdict. The node passes if its test is quick, or not
-// much slower than the recent tests of a typical node.
-func (w *Watch) retest(id, typical string, v *verdict) {
-	took := w.test(id)
-	usual := time.Duration(0)                   // the time of the typical node; 0: unknown
-	if took >= goodTest && took < testTimeout { // neither clearly good nor clearly bad
-		usual = w.test(typical)
+// retest times a test request on a slow node to see whether the node has recovered, and updates its count of passed
+// tests. The node passes if it is quick in absolute terms, or not much slower than typicalNode.
+func (w *Watch) retest(slowNode, typicalNode string, state *verdict) {
+	took := w.test(slowNode)
+	isQuick := took < goodTestTime
+	timedOut := took >= testTimeout
+
+	// Only a result between these extremes needs a comparison.
+	var typicalTime time.Duration // 0 if typicalNode is not tested, or is down
+	if !isQuick && !timedOut {
+		typicalTime = w.test(typicalNode)
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if usual > 0 {
-		// The baseline rises by at most an eighth per test, because the typical node may only be busy with other work.
-		v.baseline = min(v.baseline+v.baseline/8, usual)
+	isNearTypical := false
+	if typicalTime > 0 {
+		state.updateBaseline(typicalTime)
+		isNearTypical = took < toleratedSlowdown*state.baseline
 	}
-	isNearBaseline := usual > 0 && took < wellFactor*v.baseline
-	if took < goodTest || isNearBaseline {
-		v.passed++
+	if isQuick || isNearTypical {
+		state.passed++
 	} else {
-		v.passed /= 2 // a node that often fails stays out, but one bad test does not undo all passes
+		state.passed /= 2 // frequent failures keep the node marked as slow, but one failure does not undo all passes
 	}
+}
+
+// updateBaseline adds a measurement to v.baseline, the estimate of how long a test takes on a healthy node. The
+// estimate falls at once, but rises by at most an eighth, because the healthy node may just have been busy.
+func (v *verdict) updateBaseline(measured time.Duration) {
+	ceiling := v.baseline + v.baseline/8
+	v.baseline = min(measured, ceiling)
 }
 
 // test returns how long a node needs for a test, or 0 if the test fails before its timeout. Such a node is down or

@@ -11,32 +11,43 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Arrange returns the list for the status. Each kind appears once. A problem that others explain gets the field Cause,
-// and comes after that cause. Causes with an error come first, and otherwise the order is that of the catalogue.
-// Arrange skips nil, and does not change its arguments.
+// Arrange prepares problems for display in the status. It merges problems of the same kind, and groups them by root
+// cause: each root cause is followed by its consequences, whose field Cause names it. The group with the most severe
+// problem comes first. Arrange skips nil problems, and does not change its arguments.
 func Arrange(found ...*ompb.Problem) (arranged []*ompb.Problem) {
 	all := merge(found)
 	slices.SortStableFunc(all, func(a, b *ompb.Problem) int {
-		return cmp.Or(cmp.Compare(b.Severity, a.Severity), cmp.Compare(position(a), position(b)))
+		mostSevereFirst := cmp.Compare(b.Severity, a.Severity)
+		return cmp.Or(mostSevereFirst, cmp.Compare(cataloguePosition(a), cataloguePosition(b)))
 	})
-	for _, p := range all {
-		p.Cause = ""
-		// Follow the chain of causes to its root.
-		for cause := directCause(p, all); cause != nil; cause = directCause(cause, all) {
-			p.Cause = cause.Kind
-		}
+	for _, problem := range all {
+		problem.Cause = rootCauseKind(problem, all)
 	}
-	for _, p := range all { // the worst problem of each fault decides where the fault is listed
-		cause := cmp.Or(find(all, Kind(p.Cause)), p) // p itself, if nothing explains it
-		if !slices.Contains(arranged, cause) {
-			arranged = append(arranged, cause)
-			arranged = append(arranged, consequences(cause, all)...)
+
+	// Emit each group when the first, and thus most severe, of its problems comes up.
+	for _, problem := range all {
+		root := find(all, Kind(problem.Cause))
+		if root == nil {
+			root = problem
+		}
+		if !slices.Contains(arranged, root) {
+			arranged = append(arranged, root)
+			arranged = append(arranged, consequences(root, all)...)
 		}
 	}
 	return arranged
 }
 
-func position(p *ompb.Problem) int {
+// rootCauseKind follows the chain of causes of a problem to its end, and returns the kind of the last cause. It returns
+// "" if no other problem explains this problem.
+func rootCauseKind(problem *ompb.Problem, all []*ompb.Problem) (kind string) {
+	for cause := directCause(problem, all); cause != nil; cause = directCause(cause, all) {
+		kind = cause.Kind
+	}
+	return kind
+}
+
+func cataloguePosition(p *ompb.Problem) int {
 	_, position := Kind(p.Kind).lookUp()
 	return position
 }

@@ -11,63 +11,77 @@ import (
 
 // workEpisode is the time in which the status has one piece of work.
 type workEpisode struct {
-	latest *ompb.Work
-	began  time.Time
-	gone   time.Time // since when the work is absent; zero: it is present
-	isTold bool
+	latest      *ompb.Work
+	began       time.Time
+	absentSince time.Time // since when the work is absent; zero: it is present
+	isLogged    bool
 }
 
-// tellWork logs the long work that has begun or ended. It reports whether some work is still too young to be logged.
+// logWork logs the long work that has begun or ended. It reports whether some work is still too young to be logged.
 // safety says which losses the store survives now.
-func (s *story) tellWork(now time.Time, present []*ompb.Work, safety string) (hasUnlogged bool) {
+func (s *statusLog) logWork(now time.Time, present []*ompb.Work, safety string) (hasUnlogged bool) {
 	for _, w := range present {
-		e := s.workEpisodeOf(w, now)
+		e := s.noteWorkPresent(w, now)
 		switch {
-		case e.isTold: // its beginning is in the log already
+		case e.isLogged: // its beginning is in the log already
 		case now.Sub(e.began) < beginsAfter:
 			hasUnlogged = true
 		default:
-			e.isTold = true
+			e.isLogged = true
 			s.log.Warn().Str("work", w.Kind).Time("since", e.began).Str("progress", w.Summary()).
 				Msg("work began: " + w.Title())
 		}
 	}
-	s.tellEndedWork(now, present, safety)
+	s.logEndedWork(now, present, safety)
 	return hasUnlogged
 }
 
-// tellEndedWork logs and forgets the work that has been absent for endsAfter. Without that delay, work that comes and
-// goes would fill the log.
-func (s *story) tellEndedWork(now time.Time, present []*ompb.Work, safety string) {
+// logEndedWork logs the end of background work that has disappeared from the status, and stops tracking that work.
+// present is the work that the status still lists. safety is passed on to the log line.
+func (s *statusLog) logEndedWork(now time.Time, present []*ompb.Work, safety string) {
 	var ongoing []*workEpisode
-	for _, e := range s.work {
-		isPresent := slices.Contains(present, e.latest)
-		if !isPresent && e.gone.IsZero() {
-			e.gone = now
+	for _, tracked := range s.work {
+		if slices.Contains(present, tracked.latest) {
+			ongoing = append(ongoing, tracked)
+			continue
 		}
-		switch {
-		case !isPresent && !e.isTold: // it was too short for the log
-		case isPresent || now.Sub(e.gone) < endsAfter:
-			ongoing = append(ongoing, e)
-		default:
-			s.log.Warn().Str("work", e.latest.Kind).Time("at", e.gone).
-				Str("lasted", e.gone.Sub(e.began).Round(time.Second).String()).Str("safety", safety).
-				Str("last_progress", e.latest.Summary()). // work also ends if its reason does, as when a disk returns
-				Msg("work ended: " + e.latest.Title())
+		if !tracked.isLogged { // its beginning was never logged, so drop it silently
+			continue
+		}
+
+		// Wait for endsAfter, so that work that comes and goes does not flood the log.
+		if tracked.absentSince.IsZero() {
+			tracked.absentSince = now
+		}
+		if now.Sub(tracked.absentSince) < endsAfter {
+			ongoing = append(ongoing, tracked)
+		} else {
+			s.writeWorkEnded(tracked, safety)
 		}
 	}
 	s.work = ongoing
 }
 
-// workEpisodeOf records that some work is present.
-func (s *story) workEpisodeOf(w *ompb.Work, now time.Time) *workEpisode {
-	i := slices.IndexFunc(s.work, func(e *workEpisode) bool { return e.latest.Key() == w.Key() })
-	if i < 0 {
-		i = len(s.work)
-		s.work = append(s.work, &workEpisode{began: now})
+// writeWorkEnded writes the log line for the end of some background work. safety says what losses the store can survive
+// now. The line shows the last progress, because work can end unfinished: a repair stops if the lost disk returns.
+func (s *statusLog) writeWorkEnded(ended *workEpisode, safety string) {
+	lasted := ended.absentSince.Sub(ended.began).Round(time.Second)
+	s.log.Warn().Str("work", ended.latest.Kind).Time("at", ended.absentSince).Str("lasted", lasted.String()).
+		Str("safety", safety).Str("last_progress", ended.latest.Summary()).
+		Msg("work ended: " + ended.latest.Title())
+}
+
+// noteWorkPresent records that the current status lists some background work. It returns the record that tracks this
+// work from its beginning to its end, and creates the record if the work is new.
+func (s *statusLog) noteWorkPresent(work *ompb.Work, now time.Time) *workEpisode {
+	for _, tracked := range s.work {
+		if tracked.latest.Key() == work.Key() {
+			tracked.latest = work
+			tracked.absentSince = time.Time{}
+			return tracked
+		}
 	}
-	e := s.work[i]
-	e.latest = w
-	e.gone = time.Time{}
-	return e
+	added := &workEpisode{latest: work, began: now}
+	s.work = append(s.work, added)
+	return added
 }

@@ -25,13 +25,13 @@ const (
 // Watch exports the problems of the latest status as the metric ozone_problem, and tells their story in the log. It is
 // safe for concurrent use.
 type Watch struct {
-	mu      sync.Mutex
-	present []*ompb.Problem
-	story   story
+	mu        sync.Mutex
+	present   []*ompb.Problem
+	statusLog statusLog
 }
 
 // NewWatch returns a Watch that has seen no status yet.
-func NewWatch(log zerolog.Logger) *Watch { return &Watch{story: story{log: log}} }
+func NewWatch(log zerolog.Logger) *Watch { return &Watch{statusLog: statusLog{log: log}} }
 
 // Run calls look regularly until ctx ends, and logs the changes of the status. If look cannot get the status, it must
 // return one with a problem such as StatusUnknown.
@@ -45,39 +45,56 @@ func (w *Watch) Run(ctx context.Context, look func(context.Context) *ompb.Cluste
 		}
 		pause = lookEvery + time.Duration(status.Datanodes)*pausePerDatanode
 		// A new problem is logged once it has lasted for beginsAfter, so the next look comes then.
-		if hasNews := w.Observe(status); hasNews {
+		if hasUnlogged := w.Observe(status); hasUnlogged {
 			pause = beginsAfter
 		}
 	}
 }
 
-// Observe updates the log and the metric of problems from a status. It reports whether a problem or some work is too
-// young to be logged, so that the caller looks again soon. Servers also call Observe with each status that they show
-// to a user. The metric thus has every problem that the user sees.
-func (w *Watch) Observe(status *ompb.ClusterStatus) (hasNews bool) {
+// Observe takes in a new status of the cluster. It updates the problems that the metric exports, and logs the problems
+// and the background work that have begun or ended. Servers call it periodically, and with each status that they show
+// to a user, so that the metric has every problem that the user sees.
+//
+// New problems and work are logged only once they have lasted a few seconds. hasUnlogged reports that some are still
+// waiting for that, so the caller should check again soon.
+func (w *Watch) Observe(status *ompb.ClusterStatus) (hasUnlogged bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
+	// During some outages, such as when om has no leader, the status shows little but the outage itself. Problems and
+	// work that are missing from such a partial status must not be logged as ended.
 	current := slices.Clone(status.Problems)
-	// A status without a leader, for example, cannot list the other problems. They have not ended, so they are kept.
-	isPartial := slices.ContainsFunc(current, hidesOthers)
-	for _, earlier := range w.present {
-		mayGoOn := isPartial && !hidesOthers(earlier)
-		if mayGoOn && find(current, Kind(earlier.Kind)) == nil {
-			current = append(current, earlier)
-		}
+	isPartial := slices.ContainsFunc(current, makesStatusPartial)
+	if isPartial {
+		current = carryOver(current, w.present)
 	}
 	w.present = Arrange(current...)
+
 	safety := status.Safety.GetSummary()
-	hasNews = w.story.tell(time.Now(), w.present, safety)
-	if isPartial { // such a status lists no work either, which must not be logged as ended
-		return hasNews
+	hasUnloggedProblem := w.statusLog.logProblems(time.Now(), w.present, safety)
+	if isPartial {
+		return hasUnloggedProblem
 	}
-	hasNewWork := w.story.tellWork(time.Now(), status.Work, safety)
-	return hasNews || hasNewWork
+	hasUnloggedWork := w.statusLog.logWork(time.Now(), status.Work, safety)
+	return hasUnloggedProblem || hasUnloggedWork
 }
 
-// hidesOthers reports whether a status with this problem lacks the others, which therefore have not ended.
-func hidesOthers(p *ompb.Problem) bool {
+// carryOver completes the problems of a status that is partial because of an outage. It appends the previous problems
+// that the status is unable to show, on the assumption that they persist.
+func carryOver(current, previous []*ompb.Problem) []*ompb.Problem {
+	for _, problem := range previous {
+		if makesStatusPartial(problem) { // even a partial status shows outages, so they need no carrying over
+			continue
+		}
+		if find(current, Kind(problem.Kind)) == nil {
+			current = append(current, problem)
+		}
+	}
+	return current
+}
+
+// makesStatusPartial reports whether a status with this problem lacks the others, which therefore have not ended.
+func makesStatusPartial(p *ompb.Problem) bool {
 	return slices.Contains([]Kind{StatusUnknown, MetadataUnavailable, MetadataNotFollowed}, Kind(p.Kind))
 }
 

@@ -113,16 +113,17 @@ func (c *Client) Call(ctx context.Context, method string, req, resp proto.Messag
 	return err
 }
 
-// CallBulk is like Call, with raw bytes: in is sent with the request, and payload comes with the
-// response, in the memory of buf if it is large enough. Neither in nor buf is used after the
-// return.
-func (c *Client) CallBulk(ctx context.Context, method string, req proto.Message, in []byte, resp proto.Message,
-	buf []byte) (payload []byte, err error) {
-	s := c.control
-	if len(in) >= bulkBytes || cap(buf) >= bulkBytes {
-		s = c.bulkSlot()
+// CallBulk is like Call, but the request and the response can each carry a payload of raw bytes. The payload of the
+// response is read into respBuf if it fits, and into new memory otherwise. The caller may reuse reqPayload and respBuf
+// as soon as CallBulk returns.
+func (c *Client) CallBulk(ctx context.Context, method string, req proto.Message, reqPayload []byte, resp proto.Message,
+	respBuf []byte) (respPayload []byte, err error) {
+	// Large transfers use separate connections, so that small control messages never wait behind them.
+	connection := c.control
+	if len(reqPayload) >= bulkBytes || cap(respBuf) >= bulkBytes {
+		connection = c.bulkSlot()
 	}
-	return c.do(ctx, s, method, req, in, resp, buf)
+	return c.do(ctx, connection, method, req, reqPayload, resp, respBuf)
 }
 
 // bulkSlot returns the first bulk connection with the fewest calls. A single transfer therefore stays on one

@@ -17,8 +17,8 @@ import (
 // clientConn is a client's connection and the calls on it.
 type clientConn struct {
 	*link
-	client *Client
-	calls  sync.Pool // *call
+	client   *Client
+	callPool sync.Pool // *call
 
 	mu      sync.Mutex
 	last    uint64
@@ -29,9 +29,9 @@ type clientConn struct {
 // call is a running call. The goroutine that removes it from pending is responsible for it:
 // the reader then sends on done, and a caller that gives up does not wait for that.
 type call struct {
-	buf  []byte        // the caller's memory for the payload
-	done chan struct{} // capacity 1
-	sent chan struct{} // capacity 1: the request's payload is no longer used
+	buf             []byte        // the caller's memory for the payload
+	done            chan struct{} // capacity 1
+	payloadReleased chan struct{} // capacity 1: the request's payload is no longer used
 
 	// Set before done.
 	response frame
@@ -74,12 +74,12 @@ func (cc *clientConn) readLoop(withoutTLS bool) error {
 		case kindResponse:
 			err = cc.deliver(f)
 		case kindPong:
-			f.content.free()
+			f.body.free()
 			if f.call != 0 { // the server is still receiving the payload of that call
 				cc.client.noteSlowTransfer()
 			}
 		default:
-			f.content.free()
+			f.body.free()
 			err = ozerr.New(ozerr.InvalidRequest, "a server sent a frame of kind %d", f.kind)
 		}
 		if err != nil {
@@ -90,10 +90,10 @@ func (cc *clientConn) readLoop(withoutTLS bool) error {
 
 // deliver passes a response to its call. An error means that the connection is lost.
 func (cc *clientConn) deliver(f frame) error {
-	c := cc.remove(f.call)
+	c := cc.claim(f.call)
 	if c == nil { // the caller gave up
-		f.content.free()
-		_, err := io.CopyN(io.Discard, cc.payload(), int64(f.header.payloadLen))
+		f.body.free()
+		_, err := io.CopyN(io.Discard, cc.responsePayload(), int64(f.header.payloadLen))
 		return err
 	}
 	c.response = f
@@ -104,7 +104,7 @@ func (cc *clientConn) deliver(f frame) error {
 		} else {
 			c.payload = make([]byte, n)
 		}
-		if _, err = io.ReadFull(cc.payload(), c.payload); err != nil {
+		if _, err = io.ReadFull(cc.responsePayload(), c.payload); err != nil {
 			c.err = cc.unavailable(err)
 		}
 	}
@@ -148,7 +148,9 @@ func (cc *clientConn) add(c *call) (uint64, error) {
 	return cc.last, nil
 }
 
-func (cc *clientConn) remove(id uint64) *call {
+// claim removes a call from the pending calls, which makes this goroutine responsible for ending it. It returns nil if
+// another goroutine has claimed the call first.
+func (cc *clientConn) claim(id uint64) *call {
 	cc.mu.Lock()
 	defer cc.mu.Unlock()
 	c := cc.pending[id]
@@ -156,78 +158,106 @@ func (cc *clientConn) remove(id uint64) *call {
 	return c
 }
 
-// do makes one call on this connection. in is the payload of the request. The result is the payload of the response, in
-// buf if that is large enough.
-func (cc *clientConn) do(ctx context.Context, method string, req proto.Message, in []byte, resp proto.Message,
-	buf []byte) ([]byte, error) {
-	var left time.Duration
+// do sends one request on this connection, waits for the response, and decodes it into resp. reqPayload holds raw bytes
+// to send along. The result is the raw payload of the response, which is read into respBuf if it fits.
+func (cc *clientConn) do(ctx context.Context, method string, req proto.Message, reqPayload []byte, resp proto.Message,
+	respBuf []byte) ([]byte, error) {
+	var timeLeft time.Duration // 0 tells the server that there is no deadline
 	if deadline, ok := ctx.Deadline(); ok {
-		left = time.Until(deadline)
+		timeLeft = time.Until(deadline)
 	}
 	if ctx.Err() != nil {
 		return nil, ozerr.Ended(ctx, method)
 	}
-	c, _ := cc.calls.Get().(*call)
-	if c == nil {
-		c = &call{done: make(chan struct{}, 1), sent: make(chan struct{}, 1)}
-	}
-	c.buf = buf
-	id, err := cc.add(c)
+
+	pending := cc.newCall(respBuf)
+	id, err := cc.add(pending)
 	if err != nil {
 		return nil, err
 	}
-	ids, flags := identifiers(ctx) // the request id, and the span if the call is traced
-	h := header{kind: kindCall, flags: flags, call: id, timeLeft: left}
-	head, err := cc.encode(h, method, ids, req, len(in))
+	traceIDs, flags := identifiers(ctx)
+	frameHeader := header{kind: kindCall, flags: flags, call: id, timeLeft: timeLeft}
+	encoded, err := cc.encode(frameHeader, method, traceIDs, req, len(reqPayload))
 	if err != nil {
-		if cc.remove(id) == nil {
-			<-c.done // the connection was lost meanwhile, and failPendingCalls has taken the call
-		}
+		cc.abandon(pending, id)
 		return nil, err
 	}
-	out := outgoing{call: id, head: head, payload: in}
-	if len(in) > 0 {
-		out.sent = func() { c.sent <- struct{}{} }
+
+	request := outgoing{call: id, head: encoded, payload: reqPayload}
+	hasPayload := len(reqPayload) > 0
+	if hasPayload { // the payload is not copied, so await must know when the connection is done with it
+		request.sent = func() { pending.payloadReleased <- struct{}{} }
 	}
-	_ = cc.send(out) // a closed link fails all its calls
-	err = cc.await(ctx, c, id, method, len(in) > 0)
-	if err != nil {
+	_ = cc.send(request) // if the connection is closed, await returns the error
+	if err := cc.await(ctx, pending, id, method, hasPayload); err != nil {
 		return nil, err
 	}
-	payload, err := c.result(resp)
-	*c = call{done: c.done, sent: c.sent} // only the channels are reused
-	cc.calls.Put(c)
-	return payload, err
+
+	respPayload, err := pending.result(resp)
+	cc.recycle(pending)
+	return respPayload, err
 }
 
-// await returns when the call has ended and its memory is no longer used. An error means
-// that there is no response.
-func (cc *clientConn) await(ctx context.Context, c *call, id uint64, method string, hasPayload bool) error {
-	var gaveUp error
+// newCall returns the state for a new call, from the pool if possible. respBuf is for the payload of the response.
+func (cc *clientConn) newCall(respBuf []byte) *call {
+	fresh, _ := cc.callPool.Get().(*call)
+	if fresh == nil {
+		fresh = &call{done: make(chan struct{}, 1), payloadReleased: make(chan struct{}, 1)}
+	}
+	fresh.buf = respBuf
+	return fresh
+}
+
+// recycle resets a finished call and returns it to the pool. Its channels are empty by now, and are kept for reuse.
+func (cc *clientConn) recycle(finished *call) {
+	*finished = call{done: finished.done, payloadReleased: finished.payloadReleased}
+	cc.callPool.Put(finished)
+}
+
+// abandon unregisters a call, so that any response to it is discarded. If the call is already being completed, with a
+// response or with a connection error, abandon waits for that instead and returns false.
+func (cc *clientConn) abandon(pending *call, id uint64) (abandoned bool) {
+	if cc.claim(id) != nil {
+		return true
+	}
+	// The connection's reading goroutine has claimed the call first, and may be writing into the caller's buffer.
+	<-pending.done
+	return false
+}
+
+// await waits until a call has its response, the connection is lost, or ctx ends. It returns nil only if there is a
+// response. In every case, the connection no longer uses the caller's buffers when await returns.
+func (cc *clientConn) await(ctx context.Context, pending *call, id uint64, method string, hasPayload bool) error {
+	var err error
 	select {
-	case <-c.done:
+	case <-pending.done:
+		err = pending.err
 	case <-ctx.Done():
-		if cc.remove(id) == nil {
-			<-c.done // too late to give up: the reader has taken the call, and may be filling the caller's buffer
-			break
-		}
-		gaveUp = ozerr.Ended(ctx, method+" on "+cc.client.addr)
-		if !cc.withdraw(id) { // the request has left the queue, so the server must be told
-			cc.signal(kindCancel, id)
+		if cc.abandon(pending, id) {
+			err = ozerr.Ended(ctx, method+" on "+cc.client.addr)
+			cc.cancelRequest(id)
+		} else { // too late: the call has completed after all
+			err = pending.err
 		}
 	}
+
 	if hasPayload {
-		<-c.sent // until then, the writer may use the caller's payload
+		<-pending.payloadReleased // the connection may still be sending the payload of the request
 	}
-	if gaveUp != nil {
-		return gaveUp
+	return err
+}
+
+// cancelRequest takes the request of a call out of the send queue. If the request has already left the queue, it asks
+// the server to cancel the call.
+func (cc *clientConn) cancelRequest(id uint64) {
+	if wasQueued := cc.withdraw(id); !wasQueued {
+		cc.signal(kindCancel, id)
 	}
-	return c.err
 }
 
 // result decodes the response and frees it.
 func (c *call) result(resp proto.Message) ([]byte, error) {
-	defer c.response.content.free()
+	defer c.response.body.free()
 	if c.response.flags&flagError != 0 {
 		var e commonpb.Error
 		if err := proto.Unmarshal(c.response.messageBytes(), &e); err != nil {

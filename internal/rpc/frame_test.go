@@ -100,7 +100,7 @@ func FuzzFrames(f *testing.F) {
 			if got := len(fr.methodName()) + len(fr.requestIDOf()) + len(fr.messageBytes()); got != fr.bodyLen() {
 				t.Fatalf("content of %d bytes, not %d", got, fr.bodyLen())
 			}
-			fr.content.free()
+			fr.body.free()
 			if _, err := l.in.Discard(fr.header.payloadLen); err != nil {
 				return
 			}

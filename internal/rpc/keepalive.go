@@ -28,7 +28,7 @@ func (l *link) watch(pingAfter, timeout time.Duration, ping bool) {
 		case <-l.broken:
 			return
 		case <-t.C:
-			t.Reset(ticks.About(tick))
+			t.Reset(ticks.AlignedInterval(tick))
 		}
 		if n := l.reads.Load(); n != lastReads {
 			lastReads = n
@@ -44,7 +44,7 @@ func (l *link) watch(pingAfter, timeout time.Duration, ping bool) {
 			return
 		case ping && isPingDue:
 			pingSent = true
-			l.signal(kindPing, 0)
+			l.signal(kindPing, noCall)
 		}
 	}
 }
@@ -52,41 +52,53 @@ func (l *link) watch(pingAfter, timeout time.Duration, ping bool) {
 // signalEvery is how often the receiver of payloads shows that it is alive. A payload that takes longer is slow.
 const signalEvery = time.Second
 
+// noCall is the call id of a ping or pong that is not about a particular call.
+const noCall = 0
+
 // payloadReader reads one payload. It sends signals unasked, because on a slow link the other side's pings and pongs
 // wait behind its payloads.
 type payloadReader struct {
 	*link
-	begun time.Time
-	send  func(slow bool)
+	begun         time.Time
+	sendKeepalive func(slow bool)
 }
 
 func (r *payloadReader) Read(p []byte) (int, error) {
 	if now := time.Now(); now.Sub(r.lastSignal) >= signalEvery {
 		r.lastSignal = now
-		r.send(now.Sub(r.begun) >= signalEvery)
+		r.sendKeepalive(now.Sub(r.begun) >= signalEvery)
 	}
 	return r.in.Read(p)
 }
 
-// payload returns the reader of a request's payload. While the payload is slow, its pongs carry the id of the call.
-func (sc *serverConn) payload(call uint64) io.Reader {
-	return &payloadReader{sc.link, time.Now(), func(slow bool) {
-		if slow {
-			sc.signal(kindPong, call)
+// requestPayload returns a reader for the payload of an incoming request.
+//
+// On a slow link, the client's keepalive pings are stuck behind the payload. They would go unanswered, and the client
+// would give the server up for dead. So the reader sends a pong unasked, about once a second while it is being read.
+func (sc *serverConn) requestPayload(callID uint64) io.Reader {
+	sendPong := func(isSlowTransfer bool) {
+		if isSlowTransfer {
+			// A pong with a call id also tells the client that its upload is still making progress.
+			sc.signal(kindPong, callID)
 		} else {
-			sc.signal(kindPong, 0)
+			sc.signal(kindPong, noCall)
 		}
-	}}
+	}
+	return &payloadReader{link: sc.link, begun: time.Now(), sendKeepalive: sendPong}
 }
 
-// payload returns the reader of a response's payload.
-func (cc *clientConn) payload() io.Reader {
-	return &payloadReader{cc.link, time.Now(), func(slow bool) {
-		cc.signal(kindPing, 0)
-		if slow {
-			cc.client.noteSlowTransfer()
+// responsePayload returns a reader for the payload of an incoming response.
+//
+// During a long download the client has nothing to send, but the server closes connections that stay silent. So the
+// reader sends a ping about once a second while it is being read.
+func (cc *clientConn) responsePayload() io.Reader {
+	sendPing := func(isSlowTransfer bool) {
+		cc.signal(kindPing, noCall)
+		if isSlowTransfer {
+			cc.client.noteSlowTransfer() // lets callers tell a slow link from a server that hangs
 		}
-	}}
+	}
+	return &payloadReader{link: cc.link, begun: time.Now(), sendKeepalive: sendPing}
 }
 
 func (c *Client) noteSlowTransfer() { c.slowTransfer.Store(new(time.Now())) }

@@ -42,14 +42,14 @@ func (o *outgoing) finish() {
 // frame is a received frame whose payload has not been read yet.
 type frame struct {
 	header
-	content *buffer // names and message
+	body *buffer // names and message
 }
 
-func (f *frame) methodName() []byte { return f.content.b[:f.methodLen] }
+func (f *frame) methodName() []byte { return f.body.b[:f.methodLen] }
 func (f *frame) requestIDOf() string {
-	return string(f.content.b[f.methodLen : f.methodLen+f.header.requestIDLen])
+	return string(f.body.b[f.methodLen : f.methodLen+f.header.requestIDLen])
 }
-func (f *frame) messageBytes() []byte { return f.content.b[f.methodLen+f.header.requestIDLen:] }
+func (f *frame) messageBytes() []byte { return f.body.b[f.methodLen+f.header.requestIDLen:] }
 
 // link is one side of a connection. One goroutine reads (next, then the payload), another runs
 // writeLoop, and any may send. It ends by fail.
@@ -304,31 +304,33 @@ func (w *frameWriter) flush() error {
 	return err
 }
 
-// next reads a frame up to its payload, which must then be read or skipped. The caller
-// frees the frame's content.
+// next reads the next frame from the connection. A frame has three parts: a fixed header, a body with the method name
+// and the message, and an optional payload of raw bytes. next reads only the first two. The caller must read or skip
+// the payload, and free the body.
 func (l *link) next() (frame, error) {
-	b, err := l.in.Peek(headerLen)
-	if err != nil {
-		if err == io.EOF && len(b) > 0 {
-			err = io.ErrUnexpectedEOF
-		}
-		return frame{}, err
+	rawHeader, err := l.in.Peek(headerLen)
+	if err == io.EOF && len(rawHeader) > 0 { // the stream has ended in the middle of a header
+		return frame{}, io.ErrUnexpectedEOF
 	}
-	h, err := parseHeader(b)
 	if err != nil {
 		return frame{}, err
 	}
-	_, _ = l.in.Discard(headerLen) // just peeked
-	f := frame{header: h, content: l.pool.get(h.bodyLen())}
-	if err := l.read(f.content.b); err != nil {
-		f.content.free()
+	parsed, err := parseHeader(rawHeader)
+	if err != nil {
 		return frame{}, err
 	}
-	if crc32c.Sum(f.content.b) != h.bodyCRC {
-		f.content.free()
+	_, _ = l.in.Discard(headerLen) // cannot fail after Peek
+
+	body := l.pool.get(parsed.bodyLen())
+	if err := l.read(body.b); err != nil {
+		body.free()
+		return frame{}, err
+	}
+	if crc32c.Sum(body.b) != parsed.bodyCRC {
+		body.free()
 		return frame{}, ozerr.New(ozerr.ChecksumMismatch, "frame content is damaged")
 	}
-	return f, nil
+	return frame{header: parsed, body: body}, nil
 }
 
 func (l *link) read(dst []byte) error {

@@ -38,25 +38,36 @@ type lateAnswers struct {
 	reached sync.Map // from a host to the IP address that its last look-up has led to
 }
 
-// dial is dialByName, but uses the last known IP address of the host if the name servers are slow or fail. If they are
-// slow, it also starts a look-up in the background, for later dials.
+// dial connects to addr. It falls back on the last known IP address of the host in two cases: if DNS is slow, and if
+// DNS fails.
 func (l *lateAnswers) dial(ctx context.Context, network, addr string, resolver resolvers) (net.Conn, error) {
-	isLate := false
-	c, err := dialByName(ctx, network, addr, resolver, func() (string, bool) {
-		isLate = true
-		if _, running := l.running.LoadOrStore(addr, true); !running {
-			go l.lookUp(network, addr, resolver) // like the resolver's own goroutines, it ends by its timeout
-		}
+	// If no name server answers in time, dialByName calls onSlowDNS, and dials the address that it returns.
+	dnsWasSlow := false
+	onSlowDNS := func() (string, bool) {
+		dnsWasSlow = true
+		l.startLookUp(network, addr, resolver) // gets a fresh answer for later dials
 		return l.lastAnswer(addr)
-	})
-	if !isLate { // otherwise c may come from the old answer, and lookUp records the new one
-		l.remember(addr, c, err)
 	}
-	lookUpFailed := errors.As(err, new(*net.DNSError)) && ctx.Err() == nil
-	if known, ok := l.lastAnswer(addr); ok && lookUpFailed {
-		return new(net.Dialer).DialContext(ctx, network, known) // the name servers have failed at once
+	conn, err := dialByName(ctx, network, addr, resolver, onSlowDNS)
+	if !dnsWasSlow { // only then is the result sure to come from a fresh answer
+		l.remember(addr, conn, err)
 	}
-	return c, err
+
+	// DNS can also fail so quickly that onSlowDNS is never called.
+	_, dnsFailed := errors.AsType[*net.DNSError](err)
+	if dnsFailed && ctx.Err() == nil {
+		if knownAddr, ok := l.lastAnswer(addr); ok {
+			return new(net.Dialer).DialContext(ctx, network, knownAddr)
+		}
+	}
+	return conn, err
+}
+
+// startLookUp resolves addr in the background, unless such a look-up is already running.
+func (l *lateAnswers) startLookUp(network, addr string, resolver resolvers) {
+	if _, isRunning := l.running.LoadOrStore(addr, true); !isRunning {
+		go l.lookUp(network, addr, resolver) // nobody waits for this goroutine, which has its own timeout
+	}
 }
 
 // lookUp resolves the host of addr with a long timeout, and remembers its IP address for later dials, or forgets it if
@@ -95,55 +106,85 @@ func IsLateName(err error) bool {
 	return ok && e.Timeout()
 }
 
-// dialByName connects to addr without waiting long for a silent name server. Every nextServerAfter it starts another
-// attempt, whose resolver skips one more name server. When none is left, it dials the address that fallback returns;
-// fallback may be nil. The first attempt to resolve the name wins, and only that one connects.
+// dialByName connects to addr without waiting long for a silent name server. It races several attempts, which start
+// nextServerAfter apart. The first attempt to obtain an IP address wins, and only the winner connects.
+//
+// fallback, if not nil, is called when no name server has answered in time. It may supply an IP address and port for a
+// last attempt.
 func dialByName(ctx context.Context, network, addr string, resolver resolvers,
 	fallback func() (string, bool)) (net.Conn, error) {
-	var attempts sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var winner atomic.Pointer[net.Dialer] // of the only attempt that may set conn and failure
-	var conn net.Conn
-	var failure error
-	attempt := func(skip int, addr string) {
-		d := &net.Dialer{Resolver: resolver(skip)}
-		d.Control = func(string, string, syscall.RawConn) error { // runs between the look-up and the connection
-			winner.CompareAndSwap(nil, d)
-			if winner.Load() != d {
-				return errOvertaken
-			}
-			return nil
-		}
-		c, err := d.DialContext(ctx, network, addr)
-		// Only the first attempt may ask all name servers, so only its failed look-up is final.
-		if skip == 0 {
-			winner.CompareAndSwap(nil, d)
-		}
-		if winner.Load() == d {
-			conn = c
-			failure = err
-			cancel()
-		}
-	}
-	for skip := 1; skip <= maxNameServers; skip++ {
-		attempts.Go(func() {
-			if !ticks.Sleep(ctx, time.Duration(skip)*nextServerAfter) || winner.Load() != nil {
-				return
-			}
-			switch {
-			case skip < maxNameServers:
-				attempt(skip, addr)
-			case fallback != nil:
-				if known, ok := fallback(); ok {
-					attempt(skip, known)
-				}
+	race := &dialRace{network: network, resolver: resolver, cancel: cancel}
+
+	// Schedule the delayed attempts. Each skips one more name server than the attempt before it.
+	var delayed sync.WaitGroup
+	for skip := 1; skip < maxNameServers; skip++ {
+		delayed.Go(func() {
+			if race.isUndecidedAfter(ctx, time.Duration(skip)*nextServerAfter) {
+				race.attempt(ctx, addr, skip)
 			}
 		})
 	}
-	attempt(0, addr)
-	attempts.Wait()
-	return conn, failure
+	if fallback != nil {
+		delayed.Go(func() {
+			if !race.isUndecidedAfter(ctx, maxNameServers*nextServerAfter) {
+				return
+			}
+			if knownAddr, ok := fallback(); ok {
+				race.attempt(ctx, knownAddr, maxNameServers) // an IP address needs no name server, so skip them all
+			}
+		})
+	}
+
+	race.attempt(ctx, addr, 0) // the ordinary dial, which skips no name server
+	delayed.Wait()
+	return race.conn, race.err
+}
+
+// dialRace is the state that the concurrent attempts of one dialByName share.
+type dialRace struct {
+	network  string
+	resolver resolvers
+	cancel   context.CancelFunc // stops all attempts
+
+	winner atomic.Pointer[net.Dialer] // identifies the only attempt that may set conn and err
+	conn   net.Conn
+	err    error
+}
+
+// isUndecidedAfter sleeps for delay, and reports whether the race still has no winner. It returns false if ctx ends.
+func (r *dialRace) isUndecidedAfter(ctx context.Context, delay time.Duration) bool {
+	return ticks.Sleep(ctx, delay) && r.winner.Load() == nil
+}
+
+// attempt is one of several concurrent attempts to dial addr. Its look-up leaves out the first skippedServers name
+// servers. The attempt that first obtains an IP address wins: it connects, stores its result in r, and stops the rest.
+func (r *dialRace) attempt(ctx context.Context, addr string, skippedServers int) {
+	dialer := &net.Dialer{Resolver: r.resolver(skippedServers)}
+	tryToWin := func() { r.winner.CompareAndSwap(nil, dialer) }
+	hasWon := func() bool { return r.winner.Load() == dialer }
+
+	// Control runs after a successful look-up, just before connecting.
+	dialer.Control = func(string, string, syscall.RawConn) error {
+		tryToWin()
+		if !hasWon() {
+			return errOvertaken
+		}
+		return nil
+	}
+	conn, err := dialer.DialContext(ctx, r.network, addr)
+
+	// A failed look-up never reaches Control, and normally just drops out of the race. But if it could ask all name
+	// servers, the failure is final, and becomes the result.
+	if skippedServers == 0 {
+		tryToWin()
+	}
+	if hasWon() {
+		r.conn = conn
+		r.err = err
+		r.cancel()
+	}
 }
 
 // systemResolver returns a resolver that uses the name servers of the system, except the first skip of them.

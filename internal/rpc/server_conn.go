@@ -57,14 +57,14 @@ func (sc *serverConn) readLoop() error {
 		case kindCall:
 			err = sc.receive(f)
 		case kindCancel:
-			f.content.free()
+			f.body.free()
 			sc.cancel(f.call)
 			sc.withdraw(f.call) // drops the response, if that is queued already
 		case kindPing:
-			f.content.free()
+			f.body.free()
 			sc.signal(kindPong, f.call)
 		default:
-			f.content.free()
+			f.body.free()
 			err = ozerr.New(ozerr.InvalidRequest, "a client sent a frame of kind %d", f.kind)
 		}
 		if err != nil {
@@ -93,9 +93,9 @@ func (sc *serverConn) receive(f frame) error {
 		return sc.refuse(f, busy("the server has no memory for more payloads"))
 	}
 	in := sc.pool.get(n)
-	if _, err := io.ReadFull(sc.payload(f.call), in.b); err != nil {
+	if _, err := io.ReadFull(sc.requestPayload(f.call), in.b); err != nil {
 		in.free()
-		f.content.free()
+		f.body.free()
 		sc.server.payloadMemory.Release(int64(n))
 		sc.server.endCall()
 		return err
@@ -106,12 +106,12 @@ func (sc *serverConn) receive(f frame) error {
 
 // refuse answers a call with the error why, and skips its payload so that the next frame can be read.
 func (sc *serverConn) refuse(f frame, why error) error {
-	f.content.free()
+	f.body.free()
 	h := header{kind: kindResponse, flags: flagError, call: f.call}
 	if head, err := sc.encode(h, "", "", ozerr.ToProto(why), 0); err == nil {
 		_ = sc.send(outgoing{call: f.call, head: head}) // the next read notices a closed link
 	}
-	_, err := io.CopyN(io.Discard, sc.payload(f.call), int64(f.header.payloadLen))
+	_, err := io.CopyN(io.Discard, sc.requestPayload(f.call), int64(f.header.payloadLen))
 	return err
 }
 
@@ -128,7 +128,7 @@ func (sc *serverConn) start(f frame, in *buffer) {
 			in.free()
 			sc.server.payloadMemory.Release(int64(len(payload)))
 		}
-		f.content.free()
+		f.body.free()
 		sc.forget(f.call)
 		cancel()
 		sc.respond(f.call, m, p, err)

@@ -142,17 +142,20 @@ func (c *Credentials) dial(nc net.Conn) (net.Conn, error) {
 	return sc, nil
 }
 
-// Server secures nc, which was just accepted. The client has a few seconds for that, and
-// gets a readable error if it is misconfigured. With too many connections in the handshake,
-// the oldest is closed. After an error the caller must close nc.
-func (c *Credentials) Server(nc net.Conn) (net.Conn, error) {
-	defer c.handshakes.add(nc)()
-	sc, err := c.accept(nc)
+// Server performs the server's side of the TLS handshake on a newly accepted connection, and returns the secure
+// connection. After an error, the caller must close conn.
+func (c *Credentials) Server(conn net.Conn) (net.Conn, error) {
+	// Unauthenticated clients must not use up all connections. If too many handshakes are running, add ends the oldest.
+	unregister := c.handshakes.add(conn)
+	defer unregister()
+
+	secured, err := c.accept(conn)
 	if err != nil {
-		linger(nc)
+		// Closing at once could reset the connection before the client has read why it was refused. Wait briefly.
+		linger(conn)
 		return nil, err
 	}
-	return sc, nil
+	return secured, nil
 }
 
 // accept is the server's side of the handshake: prefaces in plain text, and then TLS, all within secureTimeout.

@@ -15,7 +15,7 @@ func TestPausesEndOnTheClock(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) { // the clock begins at midnight
 			time.Sleep(c.past)
-			if next, about := UntilNext(time.Second), About(time.Second); next != c.next || about != c.about {
+			if next, about := UntilNext(time.Second), AlignedInterval(time.Second); next != c.next || about != c.about {
 				t.Errorf("%v past a second: want %v and %v, got %v and %v", c.past, c.next, c.about, next, about)
 			}
 		})

@@ -8,9 +8,10 @@ import (
 	"time"
 )
 
-// Every yields the time at each interval until ctx is done. It skips intervals for which the loop was too slow. After
-// the first tick, it moves to the nearest multiple of the interval on the clock. So the loops of an idle process share
-// their wake-ups, which cost more than their work.
+// Every yields the current time once per interval until ctx is done. If the loop body is too slow, ticks are skipped.
+//
+// All ticks but the first are aligned to the clock: with an interval of one second, they fall on whole seconds. This
+// lets the loops of an idle process wake up together, which matters because a wake-up costs more than their work.
 func Every(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
 	return func(yield func(time.Time) bool) {
 		timer := time.NewTimer(interval)
@@ -18,7 +19,7 @@ func Every(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
 		for {
 			select {
 			case now := <-timer.C:
-				timer.Reset(About(interval))
+				timer.Reset(AlignedInterval(interval))
 				if !yield(now) {
 					return
 				}
@@ -29,8 +30,9 @@ func Every(ctx context.Context, interval time.Duration) iter.Seq[time.Time] {
 	}
 }
 
-// About returns the time until the multiple of interval on the clock that is nearest to one interval from now.
-func About(interval time.Duration) time.Duration {
+// AlignedInterval returns the time until the multiple of interval on the clock that is nearest to one interval from
+// now.
+func AlignedInterval(interval time.Duration) time.Duration {
 	now := time.Now()
 	return now.Round(interval).Add(interval).Sub(now)
 }

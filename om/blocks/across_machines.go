@@ -13,62 +13,67 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// leastAcks returns how many of the nodes must acknowledge a block, see fleet.Policy.LeastAcks.
-func (a *allocator) leastAcks(r allocRequest, nodes []*commonpb.Node) int {
+// acksToSurviveMachineLoss returns how many of the nodes must acknowledge a block, see fleet.Policy.LeastAcks.
+func (a *allocator) acksToSurviveMachineLoss(r allocRequest, nodes []*commonpb.Node) int {
 	if !a.cfg.AcrossMachines {
 		return 0 // saves an allocation for each lease
 	}
 	return a.policy(r).LeastAcks(r.layout, domainsOf(nodes))
 }
 
-// withNeighbours extends the list of datanodes that a client has excluded. If the client could not reach one of them,
-// the whole host may be down, so all datanodes on that host are excluded too.
-func (a *allocator) withNeighbours(excluded, unreachable []string) []string {
-	for _, lost := range a.nodes.Find(unreachable) {
-		if !slices.Contains(excluded, lost.Id) {
+// excludeUnreachableHosts adds to the excluded datanodes all those that share a host with a datanode that the client
+// could not reach, because the whole host may be down. It returns the extended list.
+func (a *allocator) excludeUnreachableHosts(excluded, unreachable []string) []string {
+	for _, unreachableNode := range a.nodes.Find(unreachable) {
+		if !slices.Contains(excluded, unreachableNode.Id) {
+			// The caller has lifted the exclusion because the datanode has restarted since. So its host is up.
 			continue
 		}
-		for _, n := range a.nodes.All() {
-			if rpc.HostOf(n.Node.Address) == rpc.HostOf(lost.Address) && !slices.Contains(excluded, n.Node.Id) {
-				excluded = append(excluded, n.Node.Id)
+		for _, other := range a.nodes.All() {
+			isOnSameHost := rpc.HostOf(other.Node.Address) == rpc.HostOf(unreachableNode.Address)
+			if isOnSameHost && !slices.Contains(excluded, other.Node.Id) {
+				excluded = append(excluded, other.Node.Id)
 			}
 		}
 	}
 	return excluded
 }
 
-// explainOneMachine returns the error for a request whose blocks would depend on one machine.
-func (a *allocator) explainOneMachine(r allocRequest) error {
-	failed := r.excludedNodes
-	if r.excludesFull {
-		failed = nil // some of the excluded datanodes work, and the request does not say which
-	}
-	working := a.view.Candidates(failed, fleet.EvenIfFull)
-	severalMachinesWork := fleet.ReplicaTolerance(fleet.Domains(working)).Machines > 0
-	if severalMachinesWork {
+// explainOneMachine returns the error for a request whose blocks cannot be spread over several machines: DiskFull if
+// the other machines only lack space, and Unavailable if their datanodes have failed.
+func (a *allocator) explainOneMachine(req allocRequest) error {
+	workingNodes := a.view.Candidates(req.knownFailedNodes(), fleet.EvenIfFull)
+	losableMachines := fleet.ReplicaTolerance(fleet.Domains(workingNodes)).Machines
+	if losableMachines > 0 { // so at least two machines work
 		return ozerr.New(ozerr.DiskFull, "a block must be on two machines or more, and only one has free space")
 	}
 	return ozerr.New(ozerr.Unavailable, "a block must be on two machines or more, and only one has working datanodes")
 }
 
-// concentrationTest returns a test of whether an open container is on too few machines. It is, if a new container
-// would survive the loss of more machines. It then has to close, because only closed containers are moved.
-func (a *allocator) concentrationTest() func(*ompb.ContainerInfo) bool {
-	candidates := a.view.Candidates(nil, a.cfg.MinFree)
-	// bestPossible and survives are numbers of machines that may be lost.
-	bestPossible := fleet.ReplicaTolerance(fleet.Domains(candidates)).Machines
-	return func(c *ompb.ContainerInfo) bool {
-		parity := len(c.Nodes) - max(c.Stripes().Data, 1) // how many replicas or shards may be lost
-		survives := fleet.ToleranceOf(domainsOf(a.nodes.Find(c.Nodes)), parity).Machines
-		if survives >= min(bestPossible, parity) {
-			return false // no placement could do better
-		}
-		// Compare with the container that the same kind of request would get now.
-		r := allocRequest{replication: c.Replication, scheme: c.Scheme, small: c.Stripes().Data <= 1}
-		r.wanted = a.wantedScheme(r)
-		r.layout, _ = a.layout(r) // replicas, if the datanodes are full
-		return survives < r.toleranceOn(candidates).Machines
+// isOnTooFewMachines reports whether a new container on the candidate datanodes would survive the loss of more machines
+// than the given container does. maxLosableMachines is the best that replicas on the candidates can achieve.
+func (a *allocator) isOnTooFewMachines(container *ompb.ContainerInfo, candidates []fleet.Candidate,
+	maxLosableMachines int) bool {
+	nodesNeededToRead := max(container.Stripes().Data, 1) // the data shards, or one replica
+	losableNodes := len(container.Nodes) - nodesNeededToRead
+	losableMachines := fleet.ToleranceOf(domainsOf(a.nodes.Find(container.Nodes)), losableNodes).Machines
+	if losableMachines >= min(maxLosableMachines, losableNodes) {
+		return false // no placement could do better
 	}
+	return losableMachines < a.requestForReplacement(container).toleranceOn(candidates).Machines
+}
+
+// requestForReplacement returns a request for a new container of the same kind as the given one.
+func (a *allocator) requestForReplacement(container *ompb.ContainerInfo) allocRequest {
+	req := allocRequest{replication: container.Replication, scheme: container.Scheme}
+
+	// Small blocks are never split into data shards. So to get whole copies again, ask for small blocks.
+	holdsWholeCopies := container.Stripes().Data <= 1
+	req.small = holdsWholeCopies
+
+	req.wanted = a.wantedScheme(req)
+	req.layout, _ = a.feasibleScheme(req) // fails only if the datanodes are full, and then returns plain replication
+	return req
 }
 
 func domainsOf(nodes []*commonpb.Node) (domains []fleet.FailureDomain) {

@@ -72,9 +72,9 @@ func (a *allocator) count() int {
 	return len(a.open)
 }
 
-// filled counts committed bytes. Heartbeats would report a container too late that fills within
-// one heartbeat interval.
-func (a *allocator) filled(blocks []*commonpb.Block) {
+// addCommittedBytes adds the sizes of newly committed blocks to the usage of their open containers. Heartbeats report
+// the usage too, but a container can fill up between two heartbeats.
+func (a *allocator) addCommittedBytes(blocks []*commonpb.Block) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, b := range blocks {
@@ -86,16 +86,16 @@ func (a *allocator) filled(blocks []*commonpb.Block) {
 
 // allocRequest is a validated request for blocks.
 type allocRequest struct {
-	count              int
-	replication        string // ONE or THREE
-	scheme             string // see ompb.AllocateBlocks
-	fixedScheme        bool
-	factor, min        int // replicas wanted, and at least
-	excludedNodes      []string
-	excludesFull       bool // some of these are only full
-	excludedContainers []uint64
-	restartedNodes     []string // not excluded, because they have started again since they failed
-	slowNodes          []string // see avoidSlow
+	count               int
+	replication         string // ONE or THREE
+	scheme              string // see ompb.AllocateBlocks
+	fixedScheme         bool
+	factor, minReplicas int // replicas wanted, and at least
+	excludedNodes       []string
+	excludesFull        bool // some of these are only full
+	excludedContainers  []uint64
+	restartedNodes      []string // not excluded, because they have started again since they failed
+	slowNodes           []string // see avoidSlow
 
 	small  bool        // the blocks are small ones
 	wanted ompb.Scheme // what the scheme stands for; zero: replicas
@@ -103,39 +103,52 @@ type allocRequest struct {
 }
 
 // parse validates a request, and works out which datanodes to avoid and how many replicas the blocks need.
-func (a *allocator) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
-	r := allocRequest{count: int(max(req.Count, 1)), slowNodes: req.SlowNodes,
-		excludesFull: req.ExcludesFullNodes, excludedContainers: req.ExcludeContainers}
-	for _, id := range req.ExcludeNodes {
-		// A datanode that has restarted since the client saw it fail gets another chance.
-		if a.view.RestartedWithin(id, time.Duration(req.FailedAgoNs[id])) {
-			r.restartedNodes = append(r.restartedNodes, id)
-		} else {
-			r.excludedNodes = append(r.excludedNodes, id)
-		}
+func (a *allocator) parse(msg *ompb.AllocateBlocks) (allocRequest, error) {
+	req := allocRequest{
+		count:              int(max(msg.Count, 1)),
+		slowNodes:          msg.SlowNodes,
+		excludesFull:       msg.ExcludesFullNodes,
+		excludedContainers: msg.ExcludeContainers,
 	}
-	r.excludedNodes = a.withNeighbours(r.excludedNodes, req.UnreachableNodes)
-	if req.Count > maxLeases {
-		return r, ozerr.New(ozerr.InvalidArgument, "%d blocks requested, at most %d are allowed at once", req.Count,
+	req.excludedNodes, req.restartedNodes = a.nodesToExclude(msg)
+	if msg.Count > maxLeases {
+		return req, ozerr.New(ozerr.InvalidArgument, "%d blocks requested, at most %d are allowed at once", msg.Count,
 			maxLeases)
 	}
-	factor, err := fleet.ReplicationFactor(req.Replication, a.cfg.Replication)
+
+	factor, err := fleet.ReplicationFactor(msg.Replication, a.cfg.Replication)
 	if err != nil {
-		return r, err
+		return req, err
 	}
-	r.factor = factor
-	r.min = a.cfg.LeastReplicas(factor)
-	r.replication = fleet.ReplicationName(factor)
-	if copies := a.view.Copies(factor); copies < factor {
-		// The store is a mirror of two disks. One copy is enough only if the other disk has failed.
-		r.factor = copies
-		r.min = max(1, min(copies, a.working(r)))
+	req.factor = factor
+	req.minReplicas = a.cfg.LeastReplicas(factor)
+	req.replication = fleet.ReplicationName(factor)
+	if mirrorCopies := a.view.Copies(factor); mirrorCopies < factor {
+		// The store is a mirror of two disks, so it keeps two copies instead of three. A write must reach every disk
+		// that works: normally both, and one if the other has failed.
+		req.factor = mirrorCopies
+		workingDisks := min(mirrorCopies, a.countWorkingNodes(req))
+		req.minReplicas = max(1, workingDisks)
 	}
-	if r.scheme, err = ompb.SchemeName(req.Scheme); err != nil {
-		return r, ozerr.New(ozerr.InvalidArgument, "%v", err)
+
+	if req.scheme, err = ompb.SchemeName(msg.Scheme); err != nil {
+		return req, ozerr.New(ozerr.InvalidArgument, "%v", err)
 	}
-	r.fixedScheme = req.FixedScheme && r.scheme != ""
-	return r, nil
+	req.fixedScheme = msg.FixedScheme && req.scheme != ""
+	return req, nil
+}
+
+// nodesToExclude returns the datanodes to avoid, based on the failures that the client has seen. A datanode that has
+// restarted since its failure gets another chance, and is returned in restarted instead.
+func (a *allocator) nodesToExclude(msg *ompb.AllocateBlocks) (excluded, restarted []string) {
+	for _, id := range msg.ExcludeNodes {
+		if a.view.RestartedWithin(id, time.Duration(msg.FailedAgoNs[id])) {
+			restarted = append(restarted, id)
+		} else {
+			excluded = append(excluded, id)
+		}
+	}
+	return a.excludeUnreachableHosts(excluded, msg.UnreachableNodes), restarted
 }
 
 // matches reports whether a container was created for the replication and the scheme of the request.
@@ -147,87 +160,118 @@ func (r allocRequest) matches(c *ompb.ContainerInfo) bool {
 
 // leastNodes returns on how many datanodes a container must be.
 func (a *allocator) leastNodes(r allocRequest) int {
-	return a.policy(r).LeastNodes(r.layout, a.working(r))
+	return a.policy(r).LeastNodes(r.layout, a.countWorkingNodes(r))
 }
 
-// working returns how many datanodes have not failed, with or without space.
-func (a *allocator) working(r allocRequest) int {
-	failed := r.excludedNodes
+// countWorkingNodes returns how many datanodes have not failed, with or without space.
+func (a *allocator) countWorkingNodes(req allocRequest) int {
+	return a.view.Usable(req.knownFailedNodes(), fleet.EvenIfFull)
+}
+
+// knownFailedNodes returns the datanodes that the client has excluded because they failed. If the client has also
+// excluded datanodes that are merely full, the two kinds cannot be told apart, and none counts as failed.
+func (r allocRequest) knownFailedNodes() []string {
 	if r.excludesFull {
-		failed = nil // some of the excluded datanodes work, and the request does not say which
+		return nil
 	}
-	return a.view.Usable(failed, fleet.EvenIfFull)
+	return r.excludedNodes
 }
 
-// errChanged means that a datanode became full or failed while a container was created on it.
-var errChanged = errors.New("datanodes changed during the allocation")
+// errNodesChanged means that a datanode became full or failed while a container was created on it.
+var errNodesChanged = errors.New("datanodes changed during the allocation")
 
-// lease leases blocks. If the datanodes change meanwhile, it begins again, because others may have space, and because
-// the writer waits only if it learns that they are full.
-func (a *allocator) lease(ctx context.Context, r allocRequest) (*ompb.BlockLeases, error) {
-	const attempts = 4
-	for i := 1; ; i++ {
-		if leases, err := a.tryLease(ctx, r); !errors.Is(err, errChanged) || i == attempts {
+// lease leases blocks, and retries a few times if a chosen datanode fills up or fails during the attempt.
+//
+// The retry may succeed on other datanodes. If all datanodes are full, the retry at least fails with DiskFull, which is
+// the only error that makes AllocateOrWait wait for space.
+func (a *allocator) lease(ctx context.Context, req allocRequest) (*ompb.BlockLeases, error) {
+	const maxAttempts = 4
+	for attempt := 1; ; attempt++ {
+		leases, err := a.tryLease(ctx, req)
+		if !errors.Is(err, errNodesChanged) || attempt == maxAttempts {
 			return leases, err
 		}
 	}
 }
 
-// tryLease leases blocks. It creates containers if too few are open.
-func (a *allocator) tryLease(ctx context.Context, r allocRequest) (_ *ompb.BlockLeases, err error) {
-	if r.layout, err = a.layout(r); err != nil {
+// tryLease makes one attempt to lease blocks. It creates containers if too few suitable ones are open.
+func (a *allocator) tryLease(ctx context.Context, req allocRequest) (_ *ompb.BlockLeases, err error) {
+	if req.layout, err = a.feasibleScheme(req); err != nil {
 		return nil, err
 	}
-	target := a.wantedOpenCount(r) // before avoidSlow: a request that excludes datanodes gets only one container
-	r = a.avoidSlow(r)
-	if r.layout.Shards() > 0 {
-		r.min = r.layout.Data + 1 // one shard more than a read needs, so that an acknowledged block survives a loss
+
+	// The order matters. avoidSlow excludes datanodes, and wantedOpenCount would mistake these exclusions for a
+	// client's retry after a failure, which gets only one container.
+	wantedContainers := a.wantedOpenCount(req)
+	req = a.avoidSlow(req)
+
+	if isErasureCoded := req.layout.Shards() > 0; isErasureCoded {
+		// Require one shard more than a read needs, so that an acknowledged block survives the loss of a shard.
+		req.minReplicas = req.layout.Data + 1
 	}
-	usable := a.usable(r)
-	if len(usable) < target {
-		if usable, err = a.grow(ctx, r, target); err != nil {
+	containers := a.usable(req)
+	if len(containers) < wantedContainers {
+		if containers, err = a.grow(ctx, req, wantedContainers); err != nil {
 			return nil, err
 		}
 	}
-	firstID, err := a.ids.Take(ctx, uint64(r.count))
+
+	firstID, err := a.ids.Take(ctx, uint64(req.count))
 	if err != nil {
 		return nil, err
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	out := &ompb.BlockLeases{BlockSize: a.cfg.BlockSize, ValidNs: int64(a.cfg.LeaseTTL),
-		RestartedNodes: r.restartedNodes}
-	for i := range r.count {
-		c := lessLeased(usable)
-		c.leased++
-		acks := max(r.min, a.leastAcks(r, c.nodes))
-		out.Leases = append(out.Leases, &ompb.BlockLease{
-			Id:          &commonpb.BlockID{Container: c.info.Id, Local: firstID + uint64(i)},
-			Replicas:    c.nodes,
-			MinReplicas: uint32(min(acks, len(c.nodes))),
-			Encoding:    c.info.Encoding,
-		})
-	}
-	return out, nil
+	return a.spreadLeases(req, containers, firstID), nil
 }
 
-// wantedOpenCount returns how many containers should be open for a request: so many that each disk has about one
-// replica or shard of them. Writers that share a container share its fdatasync, and on one disk that gains more than
-// several open containers would.
-func (a *allocator) wantedOpenCount(r allocRequest) int {
-	if len(r.excludedNodes) > 0 || a.hasOpen(r.excludedContainers) {
-		return 1 // a client that retries after a failure needs only one
+// spreadLeases distributes the requested blocks over the containers, and returns their leases. The blocks get
+// consecutive ids, starting at firstID.
+func (a *allocator) spreadLeases(req allocRequest, containers []*openContainer, firstID uint64) *ompb.BlockLeases {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	result := &ompb.BlockLeases{
+		BlockSize:      a.cfg.BlockSize,
+		ValidNs:        int64(a.cfg.LeaseTTL),
+		RestartedNodes: req.restartedNodes,
 	}
+	for i := range req.count {
+		container := lessLeased(containers)
+		container.leased++
+
+		// If several of the datanodes share a machine, the usual minimum of acknowledgements may not be enough.
+		requiredAcks := max(req.minReplicas, a.acksToSurviveMachineLoss(req, container.nodes))
+		result.Leases = append(result.Leases, &ompb.BlockLease{
+			Id:          &commonpb.BlockID{Container: container.info.Id, Local: firstID + uint64(i)},
+			Replicas:    container.nodes,
+			MinReplicas: uint32(min(requiredAcks, len(container.nodes))),
+			Encoding:    container.info.Encoding,
+		})
+	}
+	return result
+}
+
+// wantedOpenCount returns how many containers should be open for a request.
+//
+// The aim is that each disk takes part in about one open container. More would slow the disk down, because only writers
+// in the same container can share an fdatasync. For example, six disks with three replicas get two containers.
+func (a *allocator) wantedOpenCount(req allocRequest) int {
+	isRetryAfterFailure := len(req.excludedNodes) > 0 || a.hasOpen(req.excludedContainers)
+	if isRetryAfterFailure {
+		return 1 // the client only needs some container that works
+	}
+
 	disks := a.view.UsableDisks(a.cfg.MinFree)
-	shards := r.layout.Shards()
-	if shards <= 0 { // replicated, not erasure-coded
-		return max(1, disks/r.factor)
+	if isReplicated := req.layout.Shards() <= 0; isReplicated {
+		return max(1, disks/req.factor)
 	}
-	if r.layout.Data > 1 && r.count >= busyWriter {
-		// A writer that leases many blocks at once gets more containers, so that every disk has a data shard.
-		shards = r.layout.Data
+
+	disksPerContainer := req.layout.Shards()
+	if req.layout.Data > 1 && req.count >= busyWriter {
+		// Reads use only data shards. For a writer of many blocks, open enough containers to give every disk one.
+		disksPerContainer = req.layout.Data
 	}
-	return max(1, (disks+shards-1)/shards) // rounded up
+	// Round up, or a wide stripe would leave many disks idle: one container of 6 shards covers only 6 of 11 disks.
+	return max(1, (disks+disksPerContainer-1)/disksPerContainer)
 }
 
 // hasOpen reports whether one of the containers is open. Clients continue to exclude containers long
@@ -238,32 +282,44 @@ func (a *allocator) hasOpen(ids []uint64) bool {
 	return slices.ContainsFunc(ids, func(id uint64) bool { return a.open[id] != nil })
 }
 
-// lessLeased returns the one with fewer leases of two random containers.
-func lessLeased(cs []*openContainer) *openContainer {
-	a := cs[rand.IntN(len(cs))]
-	b := cs[rand.IntN(len(cs))]
-	if b.leased < a.leased {
-		return b
+// lessLeased draws two containers at random, and returns the one that has fewer leases. This spreads the load without
+// comparing all containers.
+func lessLeased(containers []*openContainer) *openContainer {
+	first := containers[rand.IntN(len(containers))]
+	second := containers[rand.IntN(len(containers))]
+	if second.leased < first.leased {
+		return second
 	}
-	return a
+	return first
 }
 
-// usable returns the open containers that fit the request.
-func (a *allocator) usable(r allocRequest) []*openContainer {
-	least := a.leastNodes(r)
+// usable returns the open containers that can take the blocks of a request.
+func (a *allocator) usable(req allocRequest) []*openContainer {
+	minNodes := a.leastNodes(req)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var out []*openContainer
-	for _, c := range a.open {
-		hasRedundancy := r.matches(c.info) && len(c.nodes) >= max(least, a.leastAcks(r, c.nodes))
-		if !hasRedundancy || r.excludes(c) {
+
+	var usable []*openContainer
+	for _, container := range a.open {
+		if !req.matches(container.info) {
 			continue
 		}
-		if a.view.AllUsable(c.info.Nodes, a.cfg.MinFree) && !a.isFull(c) {
-			out = append(out, c)
+		hasEnoughNodes := len(container.nodes) >= minNodes
+		spansEnoughMachines := len(container.nodes) >= a.acksToSurviveMachineLoss(req, container.nodes)
+		if !hasEnoughNodes || !spansEnoughMachines {
+			continue
+		}
+		if !req.excludes(container) && a.isWritable(container) {
+			usable = append(usable, container)
 		}
 	}
-	return out
+	return usable
+}
+
+// isWritable reports whether a container is not full, and all its datanodes are healthy and have free space. The caller
+// holds mu.
+func (a *allocator) isWritable(container *openContainer) bool {
+	return a.view.AllUsable(container.info.Nodes, a.cfg.MinFree) && !a.isFull(container)
 }
 
 // excludes reports whether the request rules out a container, or one of its datanodes.
@@ -297,7 +353,7 @@ func (a *allocator) grow(ctx context.Context, r allocRequest, target int) ([]*op
 		usable = a.usable(r)
 	}
 	if len(usable) == 0 {
-		return nil, ozerr.Wrap(ozerr.Unavailable, errChanged, "could not create a container")
+		return nil, ozerr.Wrap(ozerr.Unavailable, errNodesChanged, "could not create a container")
 	}
 	return usable, nil
 }
@@ -314,7 +370,7 @@ func (a *allocator) pick(r allocRequest) ([]*commonpb.Node, error) {
 // pickSafe is like pick, but fails if blocks on these datanodes would depend on one machine although they must not.
 func (a *allocator) pickSafe(r allocRequest) ([]*commonpb.Node, error) {
 	nodes, err := a.pick(r)
-	if err == nil && a.leastAcks(r, nodes) > len(nodes) {
+	if err == nil && a.acksToSurviveMachineLoss(r, nodes) > len(nodes) {
 		return nil, a.explainOneMachine(r)
 	}
 	return nodes, err
@@ -354,64 +410,64 @@ func (m *Manager) Allocate(ctx context.Context, req *ompb.AllocateBlocks) (*ompb
 	return m.alloc.lease(ctx, r)
 }
 
-// parse validates a request, and resolves its scheme.
-func (m *Manager) parse(req *ompb.AllocateBlocks) (allocRequest, error) {
-	r, err := m.alloc.parse(req)
+// parse validates a request, and works out which erasure coding scheme it asks for, if any.
+func (m *Manager) parse(msg *ompb.AllocateBlocks) (allocRequest, error) {
+	req, err := m.alloc.parse(msg)
 	if err != nil {
-		return r, err
+		return req, err
 	}
-	r.small = req.Small
-	r.wanted = m.alloc.wantedScheme(r)
-	// Small blocks are not encoded. They must be as safe as the encoded ones, so one replica is not enough.
-	if r.wanted.Shards() > 0 && r.replication == ompb.ReplicationOne {
-		r.factor = 3
-		r.min = m.cfg.LeastReplicas(3)
-		r.replication = ompb.ReplicationThree
+	req.small = msg.Small
+	req.wanted = m.alloc.wantedScheme(req)
+
+	// Even with erasure coding, a block may end up as plain replicas: if it is small, or if too few datanodes work.
+	// Such a block needs redundancy too, so replication ONE is raised to THREE.
+	wantsErasureCoding := req.wanted.Shards() > 0
+	if wantsErasureCoding && req.replication == ompb.ReplicationOne {
+		req.replication = ompb.ReplicationThree
+		req.factor = 3
+		req.minReplicas = m.cfg.LeastReplicas(req.factor)
 	}
-	return r, nil
+	return req, nil
 }
 
-// wideWait is how long after the beginning of a term allocations wait for the datanodes of a full stripe, if there are
-// enough for a narrow one.
-const wideWait = time.Second
+// fullStripeWait is how long after the beginning of a term allocations wait for the datanodes of a full stripe, if
+// there are enough for a narrow one.
+const fullStripeWait = time.Second
 
-// awaitNodes returns when enough datanodes are usable, or after Config.AllocateWait. In the
-// latter case the allocation itself reports what is missing. Once the datanodes have had the time to register,
-// it fails at once with TooFewDatanodes if the cluster is too small.
-func (m *Manager) awaitNodes(ctx context.Context, r allocRequest) error {
-	need := r.min
-	hadTimeToReport := time.Since(m.since) >= m.cfg.AllocateWait
-	if !hadTimeToReport {
-		// Early in a term, datanodes may just not have reported yet. So wait for all replicas, or for a full stripe.
-		need = max(r.factor, min(r.wanted.Shards(), len(m.alloc.cluster())))
+// awaitNodes waits, for at most Config.AllocateWait, until enough datanodes for a request have sent heartbeats.
+//
+// It fails with TooFewDatanodes if the cluster is too small for the request. Otherwise, running out of time is not an
+// error: the caller goes on, and tries to allocate on the datanodes that are there.
+func (m *Manager) awaitNodes(ctx context.Context, req allocRequest) error {
+	neededNodes := req.minReplicas
+	isNewLeader := time.Since(m.since) < m.cfg.AllocateWait
+	if isNewLeader {
+		// Missing datanodes may simply not have reported yet. So do not settle for the minimum, but wait for enough
+		// datanodes to hold all replicas, or all shards of a stripe.
+		stripeWidth := min(req.wanted.Shards(), len(m.alloc.cluster()))
+		neededNodes = max(req.factor, stripeWidth)
 	}
-	var timer *time.Timer
+
+	var timeout *time.Timer // created on demand, because most calls never wait
 	for {
-		changed := m.view.Changed() // before counting, so that no heartbeat in between is missed
-		if m.view.Usable(r.excludedNodes, m.cfg.MinFree) >= need {
+		changed := m.view.Changed() // subscribe before counting, so that no heartbeat is missed
+		if m.haveEnoughNodesReported(req, neededNodes) {
 			return nil
 		}
-		if m.view.Usable(nil, fleet.EvenIfFull) >= need {
-			return nil // the nodes are full or excluded, and heartbeats do not help
-		}
-		if hadTimeToReport {
-			if err := m.checkSize(r); err != nil {
+		if !isNewLeader { // the datanodes have had time to register, so a cluster that is too small can fail at once
+			if err := m.checkClusterSize(req); err != nil {
 				return err
 			}
 		}
-		if timer == nil {
-			wait := m.cfg.AllocateWait
-			if need > r.factor && m.view.Usable(nil, fleet.EvenIfFull) >= r.factor {
-				// A narrow stripe is possible already, so the wait for a full one ends wideWait after the term began.
-				wait = min(wait, wideWait-time.Since(m.since))
-			}
-			timer = time.NewTimer(wait)
-			defer timer.Stop()
+
+		if timeout == nil {
+			timeout = time.NewTimer(m.maxWaitForNodes(req, neededNodes))
+			defer timeout.Stop()
 		}
 		select {
 		case <-changed:
-		case <-timer.C:
-			return m.checkSize(r)
+		case <-timeout.C:
+			return m.checkClusterSize(req)
 		case <-ctx.Done():
 			return ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting for datanodes")
 		case <-m.ending:
@@ -420,13 +476,36 @@ func (m *Manager) awaitNodes(ctx context.Context, r allocRequest) error {
 	}
 }
 
-// checkSize returns TooFewDatanodes if fewer datanodes are registered than the request needs. Without any, the
-// cluster is only starting.
-func (m *Manager) checkSize(r allocRequest) error {
-	n := len(m.nodes.All())
-	if n == 0 || n >= r.min {
+// haveEnoughNodesReported reports whether a request that needs neededNodes datanodes can stop waiting for heartbeats.
+func (m *Manager) haveEnoughNodesReported(req allocRequest, neededNodes int) bool {
+	if writable := m.view.Usable(req.excludedNodes, m.cfg.MinFree); writable >= neededNodes {
+		return true
+	}
+	// If enough datanodes are healthy, but some of them are full or excluded, further heartbeats will not help.
+	healthy := m.view.Usable(nil, fleet.EvenIfFull)
+	return healthy >= neededNodes
+}
+
+// maxWaitForNodes returns how long a request may wait for neededNodes datanodes to report.
+func (m *Manager) maxWaitForNodes(req allocRequest, neededNodes int) time.Duration {
+	waitsForFullStripe := neededNodes > req.factor // more datanodes than plain replicas would need
+	if waitsForFullStripe && m.view.Usable(nil, fleet.EvenIfFull) >= req.factor {
+		// The blocks could already be written with fewer data shards. So wait only until this om has been the leader
+		// for fullStripeWait.
+		return min(m.cfg.AllocateWait, fullStripeWait-time.Since(m.since))
+	}
+	return m.cfg.AllocateWait
+}
+
+// checkClusterSize returns TooFewDatanodes if the registered datanodes cannot hold even the minimum number of replicas
+// with which a write succeeds.
+func (m *Manager) checkClusterSize(req allocRequest) error {
+	registered := len(m.nodes.All())
+	isStillStarting := registered == 0
+	if isStillStarting || registered >= req.minReplicas {
 		return nil
 	}
+	// The message asks for the full replication factor: with only the minimum, all blocks would stay under-replicated.
 	return ozerr.New(ozerr.TooFewDatanodes, "replication %s needs %d datanodes, and the cluster has %d: "+
-		"add datanodes, or use replication ONE", r.replication, r.factor, n)
+		"add datanodes, or use replication ONE", req.replication, req.factor, registered)
 }

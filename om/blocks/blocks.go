@@ -59,7 +59,7 @@ func (m *Manager) Load(c *ompb.ContainerInfo) {
 func (m *Manager) OpenContainers() int { return m.alloc.count() }
 
 // Committed counts the bytes that a logged request has committed.
-func (m *Manager) Committed(req *ompb.Request) { m.alloc.filled(committedBlocks(req)) }
+func (m *Manager) Committed(req *ompb.Request) { m.alloc.addCommittedBytes(committedBlocks(req)) }
 
 // committedBlocks returns the blocks that req assigns to an object or a part.
 func committedBlocks(req *ompb.Request) []*commonpb.Block {

@@ -10,7 +10,7 @@ func (m *Manager) CheckUploads(silent []string) error {
 		if err != nil {
 			return err
 		}
-		r.layout, err = m.alloc.layout(r)
+		r.layout, err = m.alloc.feasibleScheme(r)
 		if err != nil {
 			return err
 		}

@@ -46,26 +46,32 @@ func (c *closer) add(info *ompb.ContainerInfo) {
 	c.closing[info.Id] = &closingContainer{info: info, ordered: map[string]bool{}, closed: map[string]bool{}}
 }
 
-// step gives orders, and closes containers in the metadata whose replicas are all closed.
+// step advances every container that is CLOSING. While a container has open replicas, step tells their datanodes to
+// close them. Once none is left, step marks the container as CLOSED. An error in one container does not stop the rest.
 func (c *closer) step(ctx context.Context) error {
 	var errs []error
-	for _, cc := range c.list() {
-		open := c.stillOpen(cc)
-		if len(open) > 0 {
-			errs = append(errs, c.order(ctx, cc, open))
-			continue
+	for _, container := range c.list() {
+		if nodes := c.stillOpen(container); len(nodes) > 0 {
+			errs = append(errs, c.sendCloseOrders(ctx, container, nodes))
+		} else {
+			errs = append(errs, c.markClosed(ctx, container.info.Id))
 		}
-		failpoint.Hit("om/before-closed")
-		_, err := c.propose(ctx, setContainerState(cc.info.Id, dnpb.ContainerState_CLOSED))
-		if err != nil && !errors.Is(err, ozerr.ContainerNotFound) {
-			errs = append(errs, err)
-			continue
-		}
-		c.mu.Lock()
-		delete(c.closing, cc.info.Id)
-		c.mu.Unlock()
 	}
 	return errors.Join(errs...)
+}
+
+// markClosed records in the metadata that a container is CLOSED, and stops tracking the container.
+func (c *closer) markClosed(ctx context.Context, id uint64) error {
+	failpoint.Hit("om/before-closed")
+	_, err := c.propose(ctx, setContainerState(id, dnpb.ContainerState_CLOSED))
+	if err != nil && !errors.Is(err, ozerr.ContainerNotFound) { // a container that is gone needs no closing
+		return err
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.closing, id)
+	return nil
 }
 
 func (c *closer) list() []*closingContainer {
@@ -74,28 +80,34 @@ func (c *closer) list() []*closingContainer {
 	return slices.Collect(maps.Values(c.closing))
 }
 
-// stillOpen returns the nodes for which the closing of a container has to wait, because their replicas are not known to
-// be closed. It normally leaves out dead nodes, which get their order when they return.
-func (c *closer) stillOpen(cc *closingContainer) []string {
+// stillOpen returns the datanodes that must still close their replicas before a container counts as CLOSED.
+//
+// Dead datanodes are normally not waited for; they are told to close their replicas when they return. But a container
+// that no living datanode holds has to wait for the dead ones.
+func (c *closer) stillOpen(container *closingContainer) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	var open, dead []string
-	for _, id := range cc.info.Nodes {
+	for _, node := range container.info.Nodes {
 		switch {
-		case cc.closed[id], !c.registry.Has(id), c.reportedClosed(id, cc.info.Id):
-			// The replica is closed, or om has forgotten its node.
-		case c.cannotClose(id):
-			dead = append(dead, id)
+		case container.closed[node], !c.registry.Has(node), c.reportedClosed(node, container.info.Id):
+			// Nothing to wait for: the replica is closed, or its datanode has been removed from the cluster.
+		case c.cannotClose(node):
+			dead = append(dead, node)
 		default:
-			open = append(open, id)
+			open = append(open, node)
 		}
 	}
-	// If all members are dead, the container waits for them, unless another living node holds it: a dead node may have
-	// returned under another id.
-	if len(dead) == len(cc.info.Nodes) && !c.anyHolder(cc.info.Id) {
-		return dead
+	if len(dead) < len(container.info.Nodes) {
+		return open
 	}
-	return open
+
+	// All datanodes of the container are dead.
+	if c.anyHolder(container.info.Id) {
+		return nil // yet a living datanode holds a replica, perhaps one of them that has returned under a new id
+	}
+	return dead
 }
 
 // cannotClose reports whether a node is dead, or counts as dead here because all its disks have failed. Such a node
@@ -124,8 +136,8 @@ func (c *closer) reportedClosed(nodeID string, container uint64) bool {
 	return false
 }
 
-// order tells each of the nodes to close its replica, unless the node has got that order before.
-func (c *closer) order(ctx context.Context, cc *closingContainer, nodes []string) error {
+// sendCloseOrders tells each of the nodes to close its replica, unless the node has got that order before.
+func (c *closer) sendCloseOrders(ctx context.Context, cc *closingContainer, nodes []string) error {
 	for _, id := range nodes {
 		c.mu.Lock()
 		ordered := cc.ordered[id]

@@ -25,20 +25,26 @@ func (r *readers) keepLayout(l *ompb.Layout, now time.Time) error {
 	return nil
 }
 
-func (r *readers) keptLayouts() map[string]time.Time {
+func (r *readers) layoutsBeingRead() map[string]time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return maps.Clone(r.layouts)
 }
 
-// blocksOfFreedLayouts returns the blocks of the freed layouts that are being read. The blocks of other layouts
-// still have references.
+// blocksOfFreedLayouts returns the blocks of the large objects that have been removed while clients still read them.
+//
+// The reader of a large object does not announce each block, but the object's layout, which is its stored list of
+// blocks. When the object is removed, its layout is recorded in table.FreedLayouts.
 func (r *readers) blocksOfFreedLayouts(tx *table.Txn) map[blockID]bool {
+	const fromFirstRow = 0
 	blocks := map[blockID]bool{}
-	for name := range r.keptLayouts() {
-		freed := table.FreedLayouts.Get(tx, []byte(name)).GetLayout() // nil while its object exists
-		for _, b := range table.LayoutBlocks(tx, freed, 0) {
-			blocks[idOf(b.Decode(tx).Id)] = true
+	for layoutKey := range r.layoutsBeingRead() {
+		layout := table.FreedLayouts.Get(tx, []byte(layoutKey)).GetLayout()
+		if layout == nil {
+			continue // the object still exists, so its blocks are not about to be deleted
+		}
+		for _, block := range table.LayoutBlocks(tx, layout, fromFirstRow) {
+			blocks[idOf(block.Decode(tx).Id)] = true
 		}
 	}
 	return blocks
@@ -64,25 +70,36 @@ func (g *collector) forgetLayouts(ctx context.Context, now time.Time, view func(
 	}
 }
 
-// dueLayouts returns the freed layouts whose grace period is over and that no reader needs, as many as fit into one
-// entry of the log. A freed layout is the list of blocks of a removed version. The scan begins at the row key from.
+// dueLayouts returns the next batch of freed layouts that can be deleted, starting at the row key from. A freed layout
+// is the block list of a removed object, which om keeps for a while in case a client is still reading the object.
 func (g *collector) dueLayouts(tx *table.Txn, now time.Time, from []byte) (due []*ompb.Layout) {
-	kept := g.readers.keptLayouts()
-	var rows uint64
-	for name, freed := range table.FreedLayouts.Scan(tx, nil, from) {
-		// The age is a lower bound: lag is how far the clock may be ahead.
-		age := now.Add(-g.lag).Sub(time.Unix(0, freed.FreedNs))
-		expired := age >= g.grace() || age < -maxKept // a wrong clock may have dated the row far in the future
-		_, isBeingRead := kept[string(name)]
-		isKeptForReader := isBeingRead && age < maxKept
-		if !expired || isKeptForReader {
+	beingRead := g.readers.layoutsBeingRead()
+	earliestNow := now.Add(-g.lag) // the clock may be ahead by up to g.lag
+
+	var rowsToDelete uint64
+	for key, freed := range table.FreedLayouts.Scan(tx, nil, from) {
+		age := earliestNow.Sub(time.Unix(0, freed.FreedNs))
+		_, isBeingRead := beingRead[string(key)]
+		if !g.isLayoutDue(age, isBeingRead) {
 			continue
 		}
 		due = append(due, freed.Layout)
-		rows += freed.Layout.GetRows()
-		if rows >= maxOrder {
+		rowsToDelete += freed.Layout.GetRows()
+		if rowsToDelete >= maxBatch { // enough work for one raft entry
 			break
 		}
 	}
 	return due
+}
+
+// isLayoutDue reports whether the block list (layout) of a removed object can be deleted. age is the time since the
+// removal.
+func (g *collector) isLayoutDue(age time.Duration, isBeingRead bool) bool {
+	if isBeingRead && age < maxKept {
+		return false // a reader postpones the deletion, though not forever
+	}
+	// A wrong clock may have dated the removal in the future, which makes the age negative. Do not wait for such a date
+	// if it is further away than any layout is kept.
+	isDatedFarInFuture := age < -maxKept
+	return age >= g.grace() || isDatedFarInFuture
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// maxOrder bounds the blocks in one order, and in one entry of the log.
-const maxOrder = 1000
+// maxBatch bounds the blocks in one order, and in one entry of the log.
+const maxBatch = 1000
 
 // collector is the garbage collector of freed blocks. A freed block has a row in the metadata
 // of deleted blocks. The collector orders every replica to delete the block, and removes the row
@@ -37,74 +37,76 @@ type collector struct {
 	contradictions contradictions
 
 	// Only step and replicasChanged use these fields. They do not run at the same time.
-	lag       time.Duration // grace periods are judged at the time lag before now
-	short     bool          // see SetShort
-	behind    bool          // the last step has left blocks whose grace period is over
-	met       misdated
-	index     uint64 // position of the next row
-	ordinal   uint32
-	kept      []*ompb.DeletedBlock        // rows before that position whose blocks are being read or in use
-	unordered map[string][]*pendingDelete // by node
+	lag          time.Duration // grace periods are judged at the time lag before now
+	isSpaceShort bool          // see SetShort
+	behind       bool          // the last step has left blocks whose grace period is over
+	firstSeen    sighting
+	index        uint64 // position of the next row
+	ordinal      uint32
+	postponed    []*ompb.DeletedBlock        // rows before that position whose blocks are being read or in use
+	unsent       map[string][]*pendingDelete // by node
 
 	flow flow
 
-	mu        sync.Mutex
-	waiting   map[uint64]map[*pendingDelete]bool // for a node, by container
-	backlog   int                                // rows read and not yet removed
-	confirmed []*ompb.DeletedBlock               // deleted everywhere; their rows can go
+	mu                 sync.Mutex
+	pendingByContainer map[uint64]map[*pendingDelete]bool // deletions that some datanode has yet to confirm
+	backlog            int                                // rows read and not yet removed
+	confirmed          []*ompb.DeletedBlock               // deleted everywhere; their rows can go
 }
 
 // pendingDelete is a freed block and the nodes that have not confirmed its deletion.
 type pendingDelete struct {
-	row     *ompb.DeletedBlock
-	waiting map[string]bool
-	partOf  *deletion // nil: the deletion has been confirmed before
+	row          *ompb.DeletedBlock
+	awaitedNodes map[string]bool
+	partOf       *deletion // nil: the deletion has been confirmed before
 }
 
 func newCollector(cfg *Config, v *fleet.View, nodes *fleet.Registry, o *fleet.Orders, propose proposeFunc) *collector {
 	return &collector{
-		cfg:       cfg,
-		view:      v,
-		nodes:     nodes,
-		orders:    o,
-		propose:   propose,
-		readers:   newReaders(cfg.DeleteGrace),
-		unordered: map[string][]*pendingDelete{},
-		waiting:   map[uint64]map[*pendingDelete]bool{},
+		cfg:                cfg,
+		view:               v,
+		nodes:              nodes,
+		orders:             o,
+		propose:            propose,
+		readers:            newReaders(cfg.DeleteGrace),
+		unsent:             map[string][]*pendingDelete{},
+		pendingByContainer: map[uint64]map[*pendingDelete]bool{},
 	}
 }
 
-// step removes the rows of blocks that are deleted everywhere, and orders further deletions. The caller must first read
-// the time now, and then confirm that this om still leads.
+// step runs one round of garbage collection. It first removes the metadata that is no longer needed: the rows of blocks
+// that all datanodes have deleted, and the expired block lists (layouts) of removed objects. Then it tells the
+// datanodes to delete the next freed blocks.
+//
+// Clients announce to the leader which blocks they are still reading. So the caller must confirm, after taking the time
+// now, that this om still leads. Otherwise step could delete blocks that were announced to a newer leader.
 func (g *collector) step(ctx context.Context, now time.Time, view func(func(*table.Txn) error) error) error {
 	if err := g.forgetConfirmed(ctx); err != nil {
 		return err
 	}
-	g.mu.Lock()
-	freeSlots := g.cfg.DeleteBacklog - g.backlog
-	g.mu.Unlock()
-	// A new leader does not know which blocks are being read, so it waits one grace period for the readers to tell it.
-	// While space is short (g.short), a shorter period applies.
-	isShortGraceOver := g.short && now.Sub(g.readers.since) >= ShortGrace
-	if !g.readers.allHaveReported(now) && !isShortGraceOver {
+	freeSlots := g.freeBacklogSlots()
+	if !g.hasWaitedForReaders(now) {
 		return nil
 	}
 	if err := g.forgetLayouts(ctx, now, view); err != nil {
 		return err
 	}
+
 	g.behind = freeSlots <= 0
-	if g.behind { // deletions that may never be confirmed must not block all others
+	if g.behind {
+		// The backlog is full. Give up on the deletions that may never be confirmed, or they would block all others.
 		g.skipDeadNodes()
 		g.skipUnhealthyLogs()
 		return g.sendOrders(ctx)
 	}
+
 	err := view(func(tx *table.Txn) error {
-		pending := g.collect(tx, now, min(freeSlots, g.cfg.DeleteLimit))
-		// After a read error, a block in use could look unused, so nothing is deleted.
-		if tx.Err() == nil {
-			g.beginDeletions(pending)
+		due := g.collect(tx, now, min(freeSlots, g.cfg.DeleteLimit))
+		if err := tx.Err(); err != nil {
+			return err // delete nothing: after a read error, a block in use could look unused
 		}
-		return tx.Err()
+		g.beginDeletions(due)
+		return nil
 	})
 	if err != nil {
 		return err
@@ -112,151 +114,198 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 	return g.sendOrders(ctx)
 }
 
-// collect returns the freed blocks whose grace period is over, each with the nodes that must delete it. It continues in
-// the queue of deleted blocks where the last call has stopped, up to limit blocks or the first row that is too young.
-// Blocks that are being read, or are in use although they are queued, go to g.kept for the next call.
+// freeBacklogSlots returns how many more deletions may begin before the limit on unfinished deletions is reached.
+func (g *collector) freeBacklogSlots() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.cfg.DeleteBacklog - g.backlog
+}
+
+// hasWaitedForReaders reports whether this om has led for long enough to delete blocks. A new leader does not know
+// which blocks are being read, so it gives the readers time to report. While space is short, they get only ShortGrace.
+func (g *collector) hasWaitedForReaders(now time.Time) bool {
+	if g.readers.allHaveReported(now) {
+		return true
+	}
+	return g.isSpaceShort && now.Sub(g.readers.since) >= ShortGrace
+}
+
+// collect returns the next freed blocks that the datanodes can delete.
+//
+// Freed blocks wait in a queue (table.Deleted), oldest first. collect continues where its last call stopped, until it
+// has limit blocks or reaches a block whose grace period is not over. A block that is still needed is postponed.
 func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingDelete {
-	nodes := map[uint64][]*commonpb.Node{} // by container
-	var out []*pendingDelete
-	inLayouts := g.readers.blocksOfFreedLayouts(tx) // the blocks of removed versions that are still being read
-	add := func(row *ompb.DeletedBlock) {
-		isBeingRead := inLayouts[idOf(row.Id)] || g.readers.has(row, now, g.lag)
-		if isBeingRead || g.contradictions.noteIfInUse(tx, row) {
-			g.kept = append(g.kept, row)
-			return
-		}
-		id := row.GetId().GetContainer()
-		if _, ok := nodes[id]; !ok {
-			nodes[id] = g.nodes.Find(state.Container(tx, id).GetNodes())
-		}
-		block := &pendingDelete{row: row, waiting: map[string]bool{}}
-		for _, n := range nodes[id] {
-			block.waiting[n.Id] = true
-		}
-		out = append(out, block)
+	batch := deletionBatch{
+		ofObjectsBeingRead: g.readers.blocksOfFreedLayouts(tx),
+		nodesByContainer:   map[uint64][]*commonpb.Node{},
 	}
-	// First the rows that earlier steps have kept, then the new ones.
-	kept := g.kept
-	g.kept = nil
-	for _, row := range kept {
-		if isQueued(tx, row) { // a check may have removed the row meanwhile
-			add(row)
+
+	// Retry the blocks that earlier calls have postponed.
+	retries := g.postponed
+	g.postponed = nil
+	for _, row := range retries {
+		if isQueued(tx, row) { // a consistency check may have cancelled the deletion meanwhile
+			g.addOrPostpone(tx, &batch, row, now)
 		}
 	}
-	var bytesPassed uint64
-	for _, row := range table.Deleted.Scan(tx, nil, table.PositionKey(g.index, g.ordinal)) {
-		g.behind = len(out) >= limit
+
+	var scannedBytes uint64
+	for _, row := range table.Deleted.Scan(tx, nil, g.cursor()) {
+		g.behind = len(batch.blocks) >= limit // if rows are left over, the next round starts early
 		if g.behind || !g.expired(row, tx.Index(), now) {
 			break
 		}
-		g.index = row.Index
-		g.ordinal = row.Ordinal + 1
-		bytesPassed += row.Length
-		add(row)
+		g.moveCursorPast(row)
+		scannedBytes += row.Length
+		g.addOrPostpone(tx, &batch, row, now)
 	}
-	g.flow.noteCollected(table.PositionKey(g.index, g.ordinal), bytesPassed, out)
-	return out
+
+	// Update the estimate of how much space is about to become free.
+	g.flow.noteCollected(g.cursor(), scannedBytes, batch.blocks)
+	return batch.blocks
 }
 
-// misdated records the time at which rows up to an index of the log existed.
-type misdated struct {
+// cursor returns the row key at which the collector continues to read the queue of freed blocks.
+func (g *collector) cursor() []byte { return table.PositionKey(g.index, g.ordinal) }
+
+// moveCursorPast makes the collector continue after the given row of the queue of freed blocks.
+func (g *collector) moveCursorPast(row *ompb.DeletedBlock) {
+	g.index = row.Index
+	g.ordinal = row.Ordinal + 1
+}
+
+// deletionBatch is the working state of one call of collect.
+type deletionBatch struct {
+	blocks             []*pendingDelete            // the blocks to delete
+	ofObjectsBeingRead map[blockID]bool            // the blocks of removed large objects that clients still read
+	nodesByContainer   map[uint64][]*commonpb.Node // a cache
+}
+
+// addOrPostpone adds a freed block to the batch, together with the datanodes that must delete it. If the block is still
+// needed, it goes to g.postponed instead.
+func (g *collector) addOrPostpone(tx *table.Txn, batch *deletionBatch, row *ompb.DeletedBlock, now time.Time) {
+	isBeingRead := batch.ofObjectsBeingRead[idOf(row.Id)] || g.readers.has(row, now, g.lag)
+	// noteIfInUse is a safety net: after a bug or damage, an object may still reference a freed block.
+	if isBeingRead || g.contradictions.noteIfInUse(tx, row) {
+		g.postponed = append(g.postponed, row)
+		return
+	}
+
+	container := row.GetId().GetContainer()
+	nodes, isCached := batch.nodesByContainer[container]
+	if !isCached {
+		nodes = g.nodes.Find(state.Container(tx, container).GetNodes())
+		batch.nodesByContainer[container] = nodes
+	}
+	block := &pendingDelete{row: row, awaitedNodes: map[string]bool{}}
+	for _, node := range nodes {
+		block.awaitedNodes[node.Id] = true
+	}
+	batch.blocks = append(batch.blocks, block)
+}
+
+// sighting records the time at which rows up to an index of the log existed.
+type sighting struct {
 	index uint64
 	at    time.Time
 }
 
-// expired reports whether the grace period of a row is over. A wrong clock may have dated the row
-// in the future. Then the period starts when this leader first sees the row.
-func (g *collector) expired(row *ompb.DeletedBlock, applied uint64, now time.Time) bool {
-	dated := now.Add(-g.lag).UnixNano() // the earliest that the true time can be
-	if row.DeletedNs <= dated {
-		return row.DeletedNs <= dated-int64(g.grace())
+// expired reports whether the grace period of a freed block is over. appliedIndex is the current raft index.
+func (g *collector) expired(row *ompb.DeletedBlock, appliedIndex uint64, now time.Time) bool {
+	earliestNowNs := now.Add(-g.lag).UnixNano() // the clock may be ahead by up to g.lag
+	if row.DeletedNs <= earliestNowNs {
+		return row.DeletedNs <= earliestNowNs-int64(g.grace())
 	}
-	// g.met says that all rows up to a log index existed at a certain time. It is set to the applied index, so that all
-	// rows that exist now share one grace period, instead of waiting one after the other.
-	if row.Index > g.met.index {
-		g.met = misdated{index: applied, at: now}
+
+	// The row is dated in the future, so its date cannot be trusted. Count the grace period from the time at which this
+	// leader first saw the row instead.
+	if isNew := row.Index > g.firstSeen.index; isNew {
+		// Start the period for all rows that exist now. Otherwise each misdated row would wait a full period in turn.
+		g.firstSeen = sighting{index: appliedIndex, at: now}
 	}
-	return now.Sub(g.met.at) >= g.grace()
+	return now.Sub(g.firstSeen.at) >= g.grace()
 }
 
-// beginDeletions begins the deletion of freed blocks. Each block is queued for an order to every node that has to
-// delete it (block.waiting). A block without such a node counts as deleted at once.
-func (g *collector) beginDeletions(pending []*pendingDelete) {
+// beginDeletions queues the deletion of each block for the datanodes that hold it, and starts to track their
+// confirmations. sendOrders later sends the queued deletions.
+func (g *collector) beginDeletions(blocks []*pendingDelete) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.backlog += len(pending)
-	for _, block := range pending {
-		if len(block.waiting) == 0 {
+
+	g.backlog += len(blocks)
+	for _, block := range blocks {
+		if len(block.awaitedNodes) == 0 { // no datanode holds the block, so it counts as deleted already
 			g.confirmed = append(g.confirmed, block.row)
 			continue
 		}
-		for n := range block.waiting {
-			g.unordered[n] = append(g.unordered[n], block)
+		for node := range block.awaitedNodes {
+			g.unsent[node] = append(g.unsent[node], block)
 		}
-		g.await(block)
+		g.trackPending(block)
 	}
 }
 
-// replicasChanged notes a new replica set: nodes that left it need not confirm deletions any more,
-// and new ones have to delete too.
+// replicasChanged adjusts the unfinished deletions in a container after its replica set has changed. The added
+// datanodes must delete the blocks too, and the removed datanodes no longer have to confirm.
 func (g *collector) replicasChanged(container uint64, added, removed []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	if len(added) > 0 {
-		// A new member may have copied blocks whose deletion the old members have confirmed, so those are pending
-		// again.
+		// A new datanode may have copied a block just before the others deleted it. So even the deletions that all
+		// others have confirmed become pending again.
 		g.reopen(container)
 	}
-	for block := range g.waiting[container] {
-		for _, n := range added {
-			if !block.waiting[n] {
-				block.waiting[n] = true
-				g.unordered[n] = append(g.unordered[n], block)
+	for block := range g.pendingByContainer[container] {
+		for _, node := range added {
+			if !block.awaitedNodes[node] {
+				block.awaitedNodes[node] = true
+				g.unsent[node] = append(g.unsent[node], block)
 			}
 		}
-		for _, n := range removed {
-			g.noteDeleted(block, n)
+		for _, node := range removed {
+			g.noteDeleted(block, node) // as if the datanode had confirmed the deletion
 		}
 	}
 }
 
-// reopen makes the confirmed deletions of a container pending again. A new member of the replica set keeps blocks that
-// still have a row. The caller holds mu, and adds nodes to wait for.
+// reopen moves the deletions in a container from confirmed back to pending, so that they can be repeated on datanodes
+// that have just received a copy of the container. The caller holds mu, and must add these datanodes to awaitedNodes.
 func (g *collector) reopen(container uint64) {
-	g.confirmed = slices.DeleteFunc(g.confirmed, func(row *ompb.DeletedBlock) bool {
-		if row.GetId().GetContainer() != container {
-			return false
+	isInContainer := func(row *ompb.DeletedBlock) bool { return row.GetId().GetContainer() == container }
+	for _, row := range g.confirmed {
+		if isInContainer(row) {
+			g.trackPending(&pendingDelete{row: row, awaitedNodes: map[string]bool{}})
 		}
-		g.await(&pendingDelete{row: row, waiting: map[string]bool{}})
-		return true
-	})
+	}
+	g.confirmed = slices.DeleteFunc(g.confirmed, isInContainer)
 }
 
-// await adds a block to those that wait for a node. The caller holds mu.
-func (g *collector) await(block *pendingDelete) {
+// trackPending adds a block to those that wait for a node. The caller holds mu.
+func (g *collector) trackPending(block *pendingDelete) {
 	id := block.row.GetId().GetContainer()
-	if g.waiting[id] == nil {
-		g.waiting[id] = map[*pendingDelete]bool{}
+	if g.pendingByContainer[id] == nil {
+		g.pendingByContainer[id] = map[*pendingDelete]bool{}
 	}
-	g.waiting[id][block] = true
+	g.pendingByContainer[id][block] = true
 }
 
 // noteDeleted notes that a node no longer holds a block. After the last node, the deletion is confirmed, and the
 // block's row can go. The caller holds mu.
 func (g *collector) noteDeleted(block *pendingDelete, node string) {
-	if !block.waiting[node] {
+	if !block.awaitedNodes[node] {
 		return
 	}
-	delete(block.waiting, node)
-	if len(block.waiting) > 0 {
+	delete(block.awaitedNodes, node)
+	if len(block.awaitedNodes) > 0 {
 		return
 	}
 	g.confirmed = append(g.confirmed, block.row)
 	g.flow.confirm(block)
 	id := block.row.GetId().GetContainer()
-	delete(g.waiting[id], block)
-	if len(g.waiting[id]) == 0 {
-		delete(g.waiting, id)
+	delete(g.pendingByContainer[id], block)
+	if len(g.pendingByContainer[id]) == 0 {
+		delete(g.pendingByContainer, id)
 	}
 }
 
@@ -269,16 +318,16 @@ func (g *collector) skipDeadNodes() {
 	for _, n := range g.nodes.All() {
 		if id := n.Node.Id; g.view.Health(id) == fleet.Dead {
 			dead[id] = true
-			delete(g.unordered, id) // the deletions that were still to be ordered
+			delete(g.unsent, id) // the deletions that were still to be ordered
 			g.orders.WithdrawDeletions(id)
 		}
 	}
 	if len(dead) == 0 {
 		return
 	}
-	for _, pending := range g.waiting {
+	for _, pending := range g.pendingByContainer {
 		for block := range pending {
-			for node := range block.waiting {
+			for node := range block.awaitedNodes {
 				if dead[node] {
 					g.noteDeleted(block, node) // as if the node had confirmed the deletion
 				}
@@ -287,23 +336,23 @@ func (g *collector) skipDeadNodes() {
 	}
 }
 
-// sendOrders turns the deletions that have not been ordered yet (g.unordered) into orders for their datanodes. After an
-// error, the rest stays in g.unordered for the next call.
+// sendOrders sends the deletions in g.unsent to their datanodes, as commands (orders) of up to maxBatch blocks. After
+// an error, the rest stays in g.unsent for the next call.
 func (g *collector) sendOrders(ctx context.Context) error {
-	for node := range g.unordered {
+	for node := range g.unsent {
 		// An order fails as a whole, so blocks in unhealthy replicas get separate orders. The node's list is rearranged
 		// to match the loop below, so that each chunk that was sent can be cut off its front.
-		healthy, unhealthy := g.splitByHealth(node, g.unordered[node])
-		g.unordered[node] = slices.Concat(healthy, unhealthy)
+		healthy, unhealthy := g.splitByHealth(node, g.unsent[node])
+		g.unsent[node] = slices.Concat(healthy, unhealthy)
 		for _, group := range [][]*pendingDelete{healthy, unhealthy} {
-			for blocks := range slices.Chunk(group, maxOrder) {
+			for blocks := range slices.Chunk(group, maxBatch) {
 				if err := g.orderNode(ctx, node, blocks); err != nil {
 					return err
 				}
-				g.unordered[node] = g.unordered[node][len(blocks):]
+				g.unsent[node] = g.unsent[node][len(blocks):]
 			}
 		}
-		delete(g.unordered, node)
+		delete(g.unsent, node)
 	}
 	return nil
 }
@@ -329,7 +378,7 @@ func (g *collector) orderNode(ctx context.Context, node string, pending []*pendi
 func (g *collector) forgetConfirmed(ctx context.Context) error {
 	for {
 		g.mu.Lock()
-		n := min(len(g.confirmed), maxOrder)
+		n := min(len(g.confirmed), maxBatch)
 		batch := g.confirmed[:n:n]
 		g.mu.Unlock()
 		if n == 0 {

@@ -220,7 +220,7 @@ func TestNothingIsDeletedInDoubt(t *testing.T) {
 func TestNewLeaderAwaitsReadersWhileSpaceIsShort(t *testing.T) {
 	g, node, _ := freed(t)
 	elected := time.Now().Add(2 * time.Hour)
-	g.short, g.readers.since = true, elected
+	g.isSpaceShort, g.readers.since = true, elected
 	for _, age := range []time.Duration{0, ShortGrace - 1, ShortGrace} {
 		err := g.step(t.Context(), elected.Add(age), node.View)
 		if err != nil || (g.backlog > 0) != (age == ShortGrace) {

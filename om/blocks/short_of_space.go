@@ -18,20 +18,20 @@ const (
 	ShortGrace = 3 * time.Second
 	// spaceNoticed is how long om needs to notice that the disks are full: a heartbeat, and a round of the history.
 	spaceNoticed = 6 * time.Second
-	// allReported is how long all datanodes need to report the space that they have freed.
-	allReported = 3 * time.Second
+	// maxReportWait is how long all datanodes need to report the space that they have freed.
+	maxReportWait = 3 * time.Second
 )
 
 // SetShort says whether space is short, and reports whether DeleteFreed should run now instead of after its interval:
 // then, and until it has worked off a backlog. It must not run at the same time as DeleteFreed.
 func (m *Manager) SetShort(short bool) (urgent bool) {
-	m.gc.short = short
+	m.gc.isSpaceShort = short
 	return short || m.gc.behind
 }
 
 // grace returns how long a freed block stays if no reader has asked for it.
 func (g *collector) grace() time.Duration {
-	if g.short {
+	if g.isSpaceShort {
 		return min(g.cfg.DeleteGrace, ShortGrace)
 	}
 	return g.cfg.DeleteGrace
@@ -54,13 +54,16 @@ func (m *Manager) AllocateOrWait(ctx context.Context, req *ompb.AllocateBlocks,
 	})
 }
 
-// awaitAllReports holds the first writers after a full store for a moment, while narrow returns true. The datanodes
-// report freed space one after the other. Stripes on the first few of them would need up to twice the space, and a full
-// store has no space to convert such stripes later.
-func (m *Manager) awaitAllReports(ctx context.Context, narrow func() bool) {
+// awaitAllReports briefly delays a writer while the store is recovering from being full.
+//
+// The datanodes report their freed space one after the other. Blocks that are written after the first few reports would
+// be striped over only these few datanodes. Such narrow stripes take up to twice the space, and a nearly full store
+// cannot convert them later. So the writer waits while stripesWouldBeNarrow is true, for at most maxReportWait.
+func (m *Manager) awaitAllReports(ctx context.Context, stripesWouldBeNarrow func() bool) {
+	const pollInterval = 100 * time.Millisecond
 	began := time.Now()
-	for m.fullSince.Load() != nil && narrow() {
-		if time.Since(began) >= allReported || !ticks.Sleep(ctx, 100*time.Millisecond) {
+	for m.fullSince.Load() != nil && stripesWouldBeNarrow() {
+		if time.Since(began) >= maxReportWait || !ticks.Sleep(ctx, pollInterval) {
 			return
 		}
 	}

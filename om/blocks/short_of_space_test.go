@@ -73,7 +73,7 @@ func TestWritersAfterAFullStoreWaitForAllDatanodes(t *testing.T) {
 		lastReport, want time.Duration
 	}{
 		"a datanode reports late":  {true, 2 * time.Second, 2 * time.Second},
-		"a datanode stays full":    {true, time.Hour, allReported},
+		"a datanode stays full":    {true, time.Hour, maxReportWait},
 		"only a datanode was full": {false, time.Hour, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

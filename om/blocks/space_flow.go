@@ -12,19 +12,19 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
-// returnTime is the longest time from the freeing of a block until om sees its space, while space is short and the
+// reclaimTime is the longest time from the freeing of a block until om sees its space, while space is short and the
 // datanodes work: ShortGrace, a round of the collector, and two heartbeats.
-const returnTime = 10 * time.Second
+const reclaimTime = 10 * time.Second
 
-// flow follows freed blocks until their space has been reported. The zero value is ready, and is safe for concurrent
-// use.
+// flow follows freed blocks until their space has been reported. A block whose deletion the collector has postponed for
+// a reader counts neither as queued nor as being deleted. The zero value is ready, and is safe for concurrent use.
 type flow struct {
-	mu      sync.Mutex
-	next    string      // the key of the first row of table.Deleted that has not been counted
-	queued  uint64      // of the counted rows that the collector has not reached
-	ordered uint64      // of all deletions of this term
-	recent  []*deletion // within returnTime; an older one waits for a datanode that does not work
-	samples []sample    // within returnTime
+	mu             sync.Mutex
+	firstUncounted string      // the key of the first row of table.Deleted that has not been counted
+	queued         uint64      // of the counted rows that the collector has not reached
+	totalBegun     uint64      // of all deletions of this term
+	recent         []*deletion // within reclaimTime; an older one waits for a datanode that does not work
+	samples        []sample    // within reclaimTime
 }
 
 // deletion is the blocks of one step of the collector.
@@ -39,43 +39,53 @@ type sample struct {
 	consumed int64 // grows by each byte that is written
 }
 
-// count adds the sizes of newly freed blocks to f.queued. It reads at most limit rows, and continues at f.next, where
-// the last call has stopped.
+// count adds the sizes of newly freed blocks to f.queued. It reads at most limit rows, and continues where the last
+// call has stopped.
 func (f *flow) count(tx *table.Txn, limit int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, row := range table.Deleted.Scan(tx, nil, []byte(f.next)) {
+	for _, row := range table.Deleted.Scan(tx, nil, []byte(f.firstUncounted)) {
 		if limit <= 0 {
 			break
 		}
 		limit--
 		f.queued += row.Length
-		f.next = string(table.PositionKey(row.Index, row.Ordinal+1))
+		f.firstUncounted = string(table.PositionKey(row.Index, row.Ordinal+1))
 	}
 }
 
-// noteCollected updates the estimate of the space that is about to be free, after a step of the collector. The step
-// has read the queue of freed blocks up to the row key next. passed is their size, which no longer counts as
-// queued. deleted lists the blocks among them whose deletion begins now.
-func (f *flow) noteCollected(next []byte, passed uint64, deleted []*pendingDelete) {
+// noteCollected updates the estimate of the space that is about to become free, after a round of garbage collection.
+//
+// The collector has advanced in the queue of freed blocks to the row key cursor, past blocks with a total size of
+// scannedBytes. deleting lists the blocks whose deletion begins now.
+func (f *flow) noteCollected(cursor []byte, scannedBytes uint64, deleting []*pendingDelete) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.queued -= min(f.queued, passed)
-	// f.queued covers the rows up to f.next. If the collector has got that far, nothing counted is left. The
-	// subtraction alone could leave a rest, if a check has removed rows after they were counted.
-	if string(next) >= f.next {
-		f.next = string(next)
+
+	if string(cursor) < f.firstUncounted {
+		f.queued -= min(f.queued, scannedBytes)
+	} else {
+		// The collector has passed every row that was counted into f.queued. Subtracting might not reach zero, because
+		// a consistency check can remove rows from the queue after they were counted.
 		f.queued = 0
+		f.firstUncounted = string(cursor)
 	}
-	d := &deletion{at: time.Now()}
-	for _, block := range deleted {
-		block.partOf = d
-		d.bytes += block.row.Length
+	f.addDeletion(deleting)
+}
+
+// addDeletion records that the deletion of a batch of blocks begins now. The caller holds mu.
+func (f *flow) addDeletion(blocks []*pendingDelete) {
+	batch := &deletion{at: time.Now()}
+	for _, block := range blocks {
+		block.partOf = batch // so that confirm can subtract the block from batch.unconfirmed
+		batch.bytes += block.row.Length
 	}
-	d.unconfirmed = d.bytes
-	f.ordered += d.bytes
-	f.recent = slices.DeleteFunc(f.recent, func(old *deletion) bool { return time.Since(old.at) >= returnTime })
-	f.recent = append(f.recent, d)
+	batch.unconfirmed = batch.bytes
+	f.totalBegun += batch.bytes
+
+	// Working datanodes finish a deletion within reclaimTime, so no more space is to be expected from older batches.
+	f.recent = slices.DeleteFunc(f.recent, func(old *deletion) bool { return time.Since(old.at) >= reclaimTime })
+	f.recent = append(f.recent, batch)
 }
 
 // confirm records that all datanodes have deleted a block.
@@ -87,10 +97,12 @@ func (f *flow) confirm(block *pendingDelete) {
 	}
 }
 
-// deletions adds up the deletions within returnTime. The caller holds mu.
-func (f *flow) deletions() (bytes, unconfirmed uint64) {
+// recentDeletions returns the total size of the blocks whose deletion began recently, and how much of that total the
+// datanodes have not yet confirmed as deleted. Recently means within reclaimTime, the time that working datanodes need
+// to free the space. The caller holds mu.
+func (f *flow) recentDeletions() (bytes, unconfirmed uint64) {
 	for _, d := range f.recent {
-		if time.Since(d.at) < returnTime {
+		if time.Since(d.at) < reclaimTime {
 			bytes += d.bytes
 			unconfirmed += d.unconfirmed
 		}
@@ -98,46 +110,60 @@ func (f *flow) deletions() (bytes, unconfirmed uint64) {
 	return bytes, unconfirmed
 }
 
-// Coming returns the bytes of freed blocks that the datanodes still have to delete, apart from those that readers keep.
-func (m *Manager) Coming() uint64 {
-	// First add the newly freed blocks to flow.queued.
-	_ = m.node.View(func(tx *table.Txn) error { // after an error, the next call counts the rest
-		m.gc.flow.count(tx, m.cfg.DeleteLimit)
+// BytesAwaitingDeletion estimates how much space is about to become free. It adds up the freed blocks that are still
+// queued for the garbage collector, and those that the datanodes have recently been told to delete.
+func (m *Manager) BytesAwaitingDeletion() uint64 {
+	flow := &m.gc.flow
+
+	// flow.queued is updated lazily, so first count the blocks that were freed since the last call. An error can be
+	// ignored, because the next call continues where this one has stopped.
+	_ = m.node.View(func(tx *table.Txn) error {
+		flow.count(tx, m.cfg.DeleteLimit)
 		return nil
 	})
-	f := &m.gc.flow
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	_, unconfirmed := f.deletions()
-	return f.queued + unconfirmed // not ordered yet, and ordered but not reported done
+
+	flow.mu.Lock()
+	defer flow.mu.Unlock()
+	_, unconfirmed := flow.recentDeletions()
+	return flow.queued + unconfirmed
 }
 
-// justDeleted returns the bytes of the deletions within returnTime. Small blocks still need a compaction then.
+// justDeleted returns the bytes of the deletions within reclaimTime. Small blocks still need a compaction then.
 func (f *flow) justDeleted() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	bytes, _ := f.deletions()
+	bytes, _ := f.recentDeletions()
 	return bytes
 }
 
-// Written records the usable space now, and returns how many bytes were written within the last returnTime, which is
-// how long it takes until freed space can be used. It measures the disks and not the commits, because a long upload
-// takes space before its commit, and a copied object takes none.
-func (m *Manager) Written(now diskspace.Usable) uint64 {
-	f := &m.gc.flow
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	_, unconfirmed := f.deletions()
-	// A deletion raises the deleted bytes and the free space alike, so their difference grows only through writes.
-	deleted := f.ordered - unconfirmed
-	newest := sample{at: time.Now(), capacity: now.Capacity, consumed: int64(deleted) - int64(now.Free)}
-	f.samples = slices.DeleteFunc(f.samples, func(s sample) bool {
-		return time.Since(s.at) > returnTime || s.capacity != now.Capacity // the loss of a disk is no upload
+// RecentlyWritten takes a new measurement of the store's space, and estimates from it how many bytes were written
+// within the last reclaimTime (the time that a deletion needs to free space).
+//
+// Counting commits would not work, because a long upload takes space before its commit, and a copied object takes none.
+func (m *Manager) RecentlyWritten(space diskspace.Usable) uint64 {
+	flow := &m.gc.flow
+	flow.mu.Lock()
+	defer flow.mu.Unlock()
+
+	// The drop in free space alone would miss writes that deletions have made up for. If 3 GB were deleted and the free
+	// space still fell by 2 GB, then 5 GB were written. So the bytes written are the growth of (deleted - free).
+	_, stillDeleting := flow.recentDeletions()
+	deleted := flow.totalBegun - stillDeleting
+	consumed := int64(deleted) - int64(space.Free)
+	flow.addSample(sample{at: time.Now(), capacity: space.Capacity, consumed: consumed})
+
+	lowest := consumed
+	for _, earlier := range flow.samples {
+		lowest = min(lowest, earlier.consumed)
+	}
+	return uint64(consumed - lowest)
+}
+
+// addSample records a measurement of the store's space, and drops the samples that are too old. It also drops those
+// with a different capacity, or the loss of a disk would look like a large upload. The caller holds mu.
+func (f *flow) addSample(newest sample) {
+	f.samples = slices.DeleteFunc(f.samples, func(old sample) bool {
+		return time.Since(old.at) > reclaimTime || old.capacity != newest.capacity
 	})
 	f.samples = append(f.samples, newest)
-	least := newest.consumed
-	for _, s := range f.samples {
-		least = min(least, s.consumed)
-	}
-	return uint64(newest.consumed - least)
 }

@@ -14,7 +14,7 @@ func TestFreedBlocksAreComingUntilTheyAreDeleted(t *testing.T) {
 	m := &Manager{cfg: *g.cfg, node: node, gc: g}
 	wantComing := func(when string, want uint64) {
 		t.Helper()
-		if got := m.Coming(); got != want {
+		if got := m.BytesAwaitingDeletion(); got != want {
 			t.Errorf("%s: got %d bytes, want %d", when, got, want)
 		}
 	}
@@ -40,7 +40,7 @@ func TestDeletionsOnASilentDatanodeStopCounting(t *testing.T) {
 		var f flow
 		f.noteCollected(nil, 0, []*pendingDelete{{row: &ompb.DeletedBlock{Length: 10}}})
 		time.Sleep(time.Minute)
-		if _, unconfirmed := f.deletions(); unconfirmed != 0 {
+		if _, unconfirmed := f.recentDeletions(); unconfirmed != 0 {
 			t.Errorf("got %d bytes, want 0", unconfirmed)
 		}
 	})
@@ -52,7 +52,7 @@ func TestWrittenIsWhatTheDisksHaveTaken(t *testing.T) {
 		wantWritten := func(when string, capacity, free, want uint64) {
 			t.Helper()
 			time.Sleep(time.Second)
-			if got := m.Written(diskspace.Usable{Capacity: capacity, Free: free}); got != want {
+			if got := m.RecentlyWritten(diskspace.Usable{Capacity: capacity, Free: free}); got != want {
 				t.Errorf("%s: got %d bytes, want %d", when, got, want)
 			}
 		}

@@ -10,29 +10,39 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 )
 
-// avoidSlow excludes each slow datanode without which the blocks of a request survive the loss of as many disks,
-// machines and racks. The scheme may become narrower.
-func (a *allocator) avoidSlow(r allocRequest) allocRequest {
-	for _, id := range r.slowNodes {
-		without := r
-		without.excludedNodes = append(slices.Clone(r.excludedNodes), id)
-		var err error
-		without.layout, err = a.layout(without)
-		if err == nil && a.isAsSafe(without, r) {
-			r = without
+// avoidSlow returns the request with its slow datanodes excluded, as far as that does not make the blocks less safe.
+// With fewer datanodes to choose from, erasure-coded blocks may get fewer data shards.
+func (a *allocator) avoidSlow(req allocRequest) allocRequest {
+	for _, slowNode := range req.slowNodes {
+		withoutNode := req
+		withoutNode.excludedNodes = append(slices.Clone(req.excludedNodes), slowNode)
+		scheme, err := a.feasibleScheme(withoutNode)
+		if err != nil {
+			continue // too few other datanodes have space, so the slow one is needed
+		}
+		withoutNode.layout = scheme
+		if a.isAsSafe(withoutNode, req) {
+			req = withoutNode
 		}
 	}
-	return r
+	return req
 }
 
-// isAsSafe reports whether the blocks of r get all their copies or shards, and survive what those of other survive.
-func (a *allocator) isAsSafe(r, other allocRequest) bool {
-	own := a.view.Candidates(r.excludedNodes, a.cfg.MinFree)
-	others := a.view.Candidates(other.excludedNodes, a.cfg.MinFree)
-	if width := cmp.Or(r.layout.Shards(), r.factor); len(own) < width {
+// isAsSafe reports whether blocks would be at least as safe with the changed request as with the original one.
+func (a *allocator) isAsSafe(changed, original allocRequest) bool {
+	changedNodes := a.view.Candidates(changed.excludedNodes, a.cfg.MinFree)
+	originalNodes := a.view.Candidates(original.excludedNodes, a.cfg.MinFree)
+
+	// Each shard or replica needs a datanode of its own.
+	if neededNodes := cmp.Or(changed.layout.Shards(), changed.factor); len(changedNodes) < neededNodes {
 		return false
 	}
-	return r.losableDisks() >= other.losableDisks() && r.toleranceOn(own).Covers(other.toleranceOn(others))
+	// A block must survive as many failed disks as before.
+	if changed.losableDisks() < original.losableDisks() {
+		return false
+	}
+	// It must also survive as many failed machines and racks, which depends on where the datanodes are.
+	return changed.toleranceOn(changedNodes).Covers(original.toleranceOn(originalNodes))
 }
 
 // losableDisks returns how many of its copies or shards a block of the request can lose.

@@ -36,55 +36,76 @@ func (m *Manager) NodesPerWrite() int {
 
 // policy returns how the blocks of a request are to be stored.
 func (a *allocator) policy(r allocRequest) fleet.Policy {
-	p := fleet.Policy{Scheme: r.wanted, Replicas: r.factor, MinReplicas: r.min, AcrossMachines: a.cfg.AcrossMachines}
+	p := fleet.Policy{
+		Scheme:         r.wanted,
+		Replicas:       r.factor,
+		MinReplicas:    r.minReplicas,
+		AcrossMachines: a.cfg.AcrossMachines,
+	}
 	if r.small {
 		p.Scheme = r.wanted.Copies()
 	}
 	return p
 }
 
-// layout returns the scheme of the request's blocks with the datanodes that work and have space; zero for replicas.
-func (a *allocator) layout(r allocRequest) (ompb.Scheme, error) {
-	policy := a.policy(r)
-	if policy.Scheme.Shards() == 0 {
-		return policy.Scheme, nil // the usual case for small blocks, which needs no look at the datanodes
+// feasibleScheme returns the erasure coding scheme that the blocks of a request can get right now. If datanodes are
+// down or full, it may have fewer data shards than the request wants. The zero Scheme stands for plain replication.
+func (a *allocator) feasibleScheme(req allocRequest) (ompb.Scheme, error) {
+	policy := a.policy(req)
+	wanted := policy.Scheme
+	if wanted.Shards() == 0 {
+		return wanted, nil // plain replication, as is usual for small blocks: there is nothing to adapt
 	}
-	writable := a.view.Candidates(r.excludedNodes, a.cfg.MinFree)
-	layout, ok := policy.Layout(fleet.Datanodes{Cluster: a.cluster(), Working: a.working(r), Writable: writable})
+
+	writable := a.view.Candidates(req.excludedNodes, a.cfg.MinFree)
+	nodes := fleet.Datanodes{Cluster: a.cluster(), Working: a.countWorkingNodes(req), Writable: writable}
+	feasible, ok := policy.Layout(nodes)
 	if !ok {
-		// The narrowest stripe has one data shard and all parity shards.
-		return layout, ozerr.New(ozerr.DiskFull, "%v needs %d datanodes with free space, and there are %d", r.wanted,
-			policy.Scheme.Parity+1, len(writable))
+		minNodes := wanted.Parity + 1 // the narrowest stripe has all parity shards and one data shard
+		return feasible, ozerr.New(ozerr.DiskFull, "%v needs %d datanodes with free space, and there are %d",
+			req.wanted, minNodes, len(writable))
 	}
-	return layout, nil
+	return feasible, nil
 }
 
-// pickShards chooses the datanodes of a new encoded container: those with the most free space, after subtracting what
-// the open encoded containers may still write to them.
-func (a *allocator) pickShards(r allocRequest) ([]*commonpb.Node, error) {
-	candidates := a.view.Candidates(r.excludedNodes, a.cfg.MinFree)
+// pickShards chooses a datanode for each shard of a new erasure-coded container, and returns them in the order of the
+// shards. It prefers the datanodes with the most free space, so that equal disks fill up together.
+func (a *allocator) pickShards(req allocRequest) ([]*commonpb.Node, error) {
+	candidates := a.view.Candidates(req.excludedNodes, a.cfg.MinFree)
+	a.subtractExpectedWrites(candidates)
+
+	var ids []string
+	for _, chosen := range fleet.SpreadOverEmptiest(candidates, req.layout) {
+		ids = append(ids, chosen.ID)
+	}
+	// Reads use only the data shards, so the datanodes take turns at holding them.
+	a.rotateDataShards(req, ids)
+
+	nodes := a.nodes.Find(ids)
+	if len(nodes) != req.layout.Shards() {
+		// There were enough datanodes when req.layout was chosen, so one of them has filled up or failed since.
+		return nil, ozerr.Wrap(ozerr.Unavailable, errNodesChanged, "could not create a container")
+	}
+	return nodes, nil
+}
+
+// subtractExpectedWrites reduces the free space of each candidate datanode by the bytes that it will still receive
+// until its open erasure-coded containers are full.
+func (a *allocator) subtractExpectedWrites(candidates []fleet.Candidate) {
 	a.mu.Lock()
-	for _, c := range a.open {
-		if c.info.Encoding == nil {
+	defer a.mu.Unlock()
+
+	for _, container := range a.open {
+		if container.info.Encoding == nil {
 			continue
 		}
-		size := a.size(c)
-		unwritten := size - min(size, a.used(c))
-		perShard := unwritten / uint64(c.info.Encoding.Data)
-		for i, n := range candidates {
-			if slices.Contains(c.info.Nodes, n.ID) {
-				candidates[i].Remaining -= min(perShard, n.Remaining)
+		capacity := a.size(container)
+		unwritten := capacity - min(capacity, a.used(container))
+		perShard := unwritten / uint64(container.info.Encoding.Data)
+		for i, candidate := range candidates {
+			if slices.Contains(container.info.Nodes, candidate.ID) {
+				candidates[i].Remaining -= min(perShard, candidate.Remaining)
 			}
 		}
 	}
-	a.mu.Unlock()
-	var ids []string
-	for _, n := range fleet.SpreadOverEmptiest(candidates, r.layout) {
-		ids = append(ids, n.ID)
-	}
-	a.rotateDataShards(r, ids)
-	if nodes := a.nodes.Find(ids); len(nodes) == r.layout.Shards() {
-		return nodes, nil
-	}
-	return nil, ozerr.Wrap(ozerr.Unavailable, errChanged, "could not create a container")
 }

@@ -36,38 +36,63 @@ type signer struct {
 // Tokens returns the Tokens of a new term.
 func (k *TokenKeys) Tokens() *Tokens { return &Tokens{keys: k} }
 
-// Renew makes a new token key if the newest one is too old, and chooses the one for new tokens.
+// Renew rotates the key that signs block tokens, if that is due.
 func (t *Tokens) Renew(ctx context.Context) error {
-	if t.keys == nil { // open mode has no tokens
+	if t.keys == nil { // without security, there are no tokens
 		return nil
 	}
+	// Datanodes check the expiry of keys against their own clocks. So use om's best estimate of the time (Date), even
+	// while om is not certain of it.
 	now := t.keys.clock().Date
-	rotation := t.keys.cfg.TokenKeyRotation
-	if old := t.signer.Load(); old != nil {
-		// A signer is chosen for one rotation at most, so only a clock that went back leaves it more time than that.
-		clockWentBack := old.until.Sub(now) > rotation
-		if now.Before(old.until) && !clockWentBack {
-			return nil
-		}
+	if t.isSignerCurrent(now) {
+		return nil
 	}
-	rows, keys, err := t.keys.renew(ctx, now)
+
+	// renew adds a key if the newest one is too old. It returns the same keys twice: as stored, and decrypted.
+	stored, decrypted, err := t.keys.renew(ctx, now)
 	if err != nil {
 		return err
 	}
-	newest := len(rows) - 1
-	created := time.Unix(0, rows[newest].CreatedNs)
-	use := newest
-	until := created.Add(rotation)
-	// The older key goes on signing for tokenKeySettle, until the datanodes have the new one. That requires that the
-	// older key is valid as long as a token signed now, which may not be so after a long stop. Datanodes judge that by
-	// the date, so now is the date, even if om has not confirmed it.
-	olderKeyLasts := newest > 0 && rows[newest-1].ExpiresNs > now.Add(t.keys.cfg.Expiry-blocktoken.Skew).UnixNano()
-	if settled := created.Add(tokenKeySettle); olderKeyLasts && now.Before(settled) {
-		use = newest - 1
-		until = settled
-	}
-	t.signer.Store(&signer{blocktoken.NewMinter(keys[use]), until})
+	index, until := t.chooseSigningKey(stored, now)
+	t.signer.Store(&signer{minter: blocktoken.NewMinter(decrypted[index]), until: until})
 	return nil
+}
+
+// isSignerCurrent reports whether a signing key has been chosen, and is not yet due to be replaced.
+func (t *Tokens) isSignerCurrent(now time.Time) bool {
+	current := t.signer.Load()
+	if current == nil {
+		return false
+	}
+	// A key is chosen for at most one rotation period. If it has more time left than that, the clock has been set back.
+	clockWentBack := current.until.Sub(now) > t.keys.cfg.TokenKeyRotation
+	return now.Before(current.until) && !clockWentBack
+}
+
+// chooseSigningKey returns the index of the key that should sign new tokens, and until when. keys is sorted oldest
+// first.
+//
+// Normally the newest key signs. But a new key takes a while to reach the datanodes, so the previous key stays in use
+// for the first tokenKeySettle.
+func (t *Tokens) chooseSigningKey(keys []*ompb.SealedTokenKey, now time.Time) (index int, until time.Time) {
+	newest := len(keys) - 1
+	created := time.Unix(0, keys[newest].CreatedNs)
+	distributed := created.Add(tokenKeySettle)
+
+	if previous := newest - 1; previous >= 0 && now.Before(distributed) {
+		// After a long downtime, the previous key may expire before a token that it signs now. It must not sign then.
+		if t.outlastsNewToken(keys[previous], now) {
+			return previous, distributed
+		}
+	}
+	return newest, created.Add(t.keys.cfg.TokenKeyRotation)
+}
+
+// outlastsNewToken reports whether datanodes will accept a key for the whole lifetime of a token that is signed now.
+func (t *Tokens) outlastsNewToken(key *ompb.SealedTokenKey, now time.Time) bool {
+	tokenExpiry := now.Add(t.keys.cfg.Expiry)
+	// To allow for differing clocks, datanodes accept a key until Skew after its expiry. So it may expire that early.
+	return key.ExpiresNs > tokenExpiry.Add(-blocktoken.Skew).UnixNano()
 }
 
 // SignLeases adds a token to each lease.

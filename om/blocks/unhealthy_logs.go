@@ -24,15 +24,18 @@ func (g *collector) unhealthyHolders(container uint64) (nodes []string) {
 	return nodes
 }
 
-// splitByHealth separates the blocks in a node's unhealthy logs from the others, because an order fails as a whole.
-func (g *collector) splitByHealth(node string, all []*pendingDelete) (healthy, unhealthy []*pendingDelete) {
-	isUnhealthy := map[uint64]bool{}
-	for _, block := range all {
-		id := block.row.GetId().GetContainer()
-		if _, known := isUnhealthy[id]; !known {
-			isUnhealthy[id] = slices.Contains(g.unhealthyHolders(id), node)
+// splitByHealth divides the blocks that a datanode has to delete by the health of the replica or shard that holds them.
+//
+// An unhealthy replica may refuse deletions, and one refusal fails the whole delete command. So the two groups must be
+// sent to the datanode separately.
+func (g *collector) splitByHealth(node string, blocks []*pendingDelete) (healthy, unhealthy []*pendingDelete) {
+	isUnhealthy := map[uint64]bool{} // a cache, by container
+	for _, block := range blocks {
+		container := block.row.GetId().GetContainer()
+		if _, isCached := isUnhealthy[container]; !isCached {
+			isUnhealthy[container] = slices.Contains(g.unhealthyHolders(container), node)
 		}
-		if isUnhealthy[id] {
+		if isUnhealthy[container] {
 			unhealthy = append(unhealthy, block)
 		} else {
 			healthy = append(healthy, block)
@@ -41,35 +44,37 @@ func (g *collector) splitByHealth(node string, all []*pendingDelete) (healthy, u
 	return healthy, unhealthy
 }
 
-// skipUnhealthyLogs stops waiting for deletions in unhealthy replicas and shards, which may never be confirmed. The
-// repair of such a log quarantines the blocks instead.
+// skipUnhealthyLogs stops waiting for deletions in unhealthy replicas and shards, which may never be confirmed.
+// The leftover blocks are quarantined later, when the replica or shard is repaired.
 func (g *collector) skipUnhealthyLogs() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	skipped := map[string]bool{}
-	for container, pending := range g.waiting {
+
+	affectedNodes := map[string]bool{}
+	for container, blocks := range g.pendingByContainer {
 		for _, node := range g.unhealthyHolders(container) {
-			for block := range pending {
-				if block.waiting[node] {
-					skipped[node] = true
-					g.noteDeleted(block, node) // as if the node had confirmed the deletion
+			for block := range blocks {
+				if block.awaitedNodes[node] {
+					affectedNodes[node] = true
+					g.noteDeleted(block, node) // as if the datanode had confirmed the deletion
 				}
 			}
 		}
 	}
-	// The node's other deletions may share an order with the skipped ones, and fail with them. So they are ordered
-	// anew.
-	for node := range skipped {
+
+	// A delete command (order) that includes a skipped block may keep failing as a whole. So withdraw the commands of
+	// these datanodes, and queue their remaining deletions to be sent again.
+	for node := range affectedNodes {
 		g.orders.WithdrawDeletions(node)
-		g.unordered[node] = g.waitingFor(node)
+		g.unsent[node] = g.waitingFor(node)
 	}
 }
 
 // waitingFor returns the blocks whose deletion a node has not confirmed. The caller holds mu.
 func (g *collector) waitingFor(node string) (blocks []*pendingDelete) {
-	for _, pending := range g.waiting {
+	for _, pending := range g.pendingByContainer {
 		for block := range pending {
-			if block.waiting[node] {
+			if block.awaitedNodes[node] {
 				blocks = append(blocks, block)
 			}
 		}

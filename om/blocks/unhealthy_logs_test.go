@@ -29,7 +29,7 @@ func TestUnwritableLogStopsNoOtherDeletion(t *testing.T) {
 			g, node, blocks := freed(t)
 			g.cfg.DeleteBacklog = c.backlog
 			row := &ompb.DeletedBlock{Id: &commonpb.BlockID{Container: unwritable, Local: 1}}
-			g.beginDeletions([]*pendingDelete{{row: row, waiting: map[string]bool{"dn1": true}}})
+			g.beginDeletions([]*pendingDelete{{row: row, awaitedNodes: map[string]bool{"dn1": true}}})
 			deleted := 0
 			for step := range 6 {
 				hb := &dnpb.Heartbeat{Node: &commonpb.Node{Id: "dn1"}, FullReport: true}

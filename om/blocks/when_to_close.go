@@ -6,43 +6,64 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
+	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// containersToClose returns the open containers that should close. Some are used up: they are full, old or largely
-// dead. Others are less safe than a new container would be, or are on a node that gets no new blocks.
+// containersToClose returns the sorted ids of the open containers that should take no more blocks.
 func (a *allocator) containersToClose(now time.Time) []uint64 {
+	// What the cluster could offer a new container right now.
 	usableNodes := a.view.Usable(nil, a.cfg.MinFree)
-	isConcentrated := a.concentrationTest()
+	candidates := a.view.Candidates(nil, a.cfg.MinFree)
+	maxLosableMachines := fleet.ReplicaTolerance(fleet.Domains(candidates)).Machines
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var out []uint64
-	wantedParity := map[[2]string]int{} // caches the parity of new containers, by replication and scheme
-	lacksParity := func(c *ompb.ContainerInfo) bool {
-		choice := [2]string{c.Replication, c.Scheme}
-		if _, known := wantedParity[choice]; !known {
-			wantedParity[choice] = a.wantedScheme(allocRequest{replication: c.Replication, scheme: c.Scheme}).Parity
-		}
-		has := max(c.Stripes().Parity, 2) // three replicas are as safe as two parity shards
-		// More parity is possible only with a datanode for each parity shard, and one more for the data.
-		return wantedParity[choice] > has && wantedParity[choice] < usableNodes
-	}
-	for id, c := range a.open {
-		factor, err := fleet.ReplicationFactor(c.info.Replication, a.cfg.Replication)
+
+	var ids []uint64
+	cache := parityCache{}
+	for id, container := range a.open {
+		info := container.info
+		factor, err := fleet.ReplicationFactor(info.Replication, a.cfg.Replication)
 		if err != nil {
-			continue
+			continue // not expected: the replication was validated before the container was created
 		}
-		lacksReplicas := len(c.info.Nodes) < min(factor, usableNodes)
+		lacksReplicas := len(info.Nodes) < min(factor, usableNodes)
+
 		switch {
-		case a.isFull(c), a.isOld(c, now), a.needsCompaction(c):
-			out = append(out, id)
-		case isConcentrated(c.info), lacksReplicas, a.view.AnyBarred(c.info.Nodes), lacksParity(c.info):
-			// Only closed containers are moved, copied or converted.
-			out = append(out, id)
+		case a.isFull(container), a.isOld(container, now), a.needsCompaction(container):
+			ids = append(ids, id)
+		case a.isOnTooFewMachines(info, candidates, maxLosableMachines),
+			lacksReplicas,
+			a.view.AnyBarred(info.Nodes), // an administrator is taking one of the datanodes out of service
+			a.lacksParity(info, usableNodes, cache):
+			// The container has to be moved, copied or re-encoded, which is done only to closed containers.
+			ids = append(ids, id)
 		}
 	}
-	slices.Sort(out)
-	return out
+	slices.Sort(ids)
+	return ids
+}
+
+// parityCache holds the number of parity shards that new containers should get, for each redundancy setting.
+type parityCache map[redundancySetting]int
+
+type redundancySetting struct{ replication, scheme string }
+
+// lacksParity reports whether a new container with the same redundancy setting would get more parity shards than the
+// given container has.
+func (a *allocator) lacksParity(container *ompb.ContainerInfo, usableNodes int, cache parityCache) bool {
+	setting := redundancySetting{container.Replication, container.Scheme}
+	wantedParity, isCached := cache[setting]
+	if !isCached {
+		wantedParity = a.wantedScheme(allocRequest{replication: setting.replication, scheme: setting.scheme}).Parity
+		cache[setting] = wantedParity
+	}
+
+	const parityOfThreeReplicas = 2 // three replicas survive two losses, just as two parity shards do
+	currentParity := max(container.Stripes().Parity, parityOfThreeReplicas)
+	neededNodes := wantedParity + 1 // one for each parity shard, and at least one for the data
+	return wantedParity > currentParity && usableNodes >= neededNodes
 }
 
 // largeOrUnreplicated returns the open containers with at least this many bytes, and those with only one replica
@@ -91,39 +112,62 @@ func largestLog(n fleet.Status) uint64 {
 
 // Sizes of one replica or shard, in bytes.
 const (
-	deadPerBlock = 4 << 10   // what a deletion leaves, because it frees only whole pages
-	leastDead    = 256 << 10 // for which a container is closed
-	emptiedDead  = 16 << 20  // for which a container without blocks is closed on any disk
+	deadPerBlock      = 4 << 10   // what a deletion leaves, because it frees only whole pages
+	minDeadToClose    = 256 << 10 // for which a container is closed
+	minDeadInEmptyLog = 16 << 20  // for which a container without blocks is closed on any disk
 	// A log beyond diskspace.CompactableLog may find no space for its compaction on a full disk. So it closes before
-	// more than trappedDead of its bytes can ever be dead.
-	trappedDead = 64 << 20
+	// more than maxDeadInLargeLog of its bytes can ever be dead.
+	maxDeadInLargeLog = 64 << 20
 )
 
-// needsCompaction reports whether a container should close because of its dead bytes, which deleted blocks have left in
-// its log. Datanodes compact only closed containers. While there is much space, the threshold is high, because each
-// closing may leave a small file for good.
-func (a *allocator) needsCompaction(c *openContainer) bool {
-	for i, id := range c.info.Nodes {
-		r, _ := a.view.Report(id, c.info.Id, c.info.Stripes().Shard(i))
-		node := a.view.Status(id)
-		dead := r.GetDeadBytes()
-		switch {
-		case r.GetUsedBytes() >= diskspace.CompactableLog() && dead+r.Blocks*deadPerBlock >= trappedDead:
-			// A full disk could not compact so large a log, so its dead bytes must stay few. The sum is what would be
-			// dead after the deletion of all its blocks.
-			return true
-		case dead < leastDead:
-			continue
-		case dead >= node.Remaining/4:
-			return true // the disk is so full that these bytes matter
-		case dead >= emptiedDead && r.Blocks == 0:
-			return true // nothing has to be copied, and no file is left
-		case dead >= min(largestLog(node), a.cfg.ContainerSize)/8 && dead >= r.DiskBytes/3:
-			// The compaction is worth its cost: it frees an eighth of a full log, and a third of this one.
+// needsCompaction reports whether a container should close so that one of its replicas or shards can be compacted.
+//
+// Deleted blocks leave dead bytes in the replica's log file. Only a compaction frees these bytes, and datanodes compact
+// only closed containers.
+func (a *allocator) needsCompaction(container *openContainer) bool {
+	info := container.info
+	for i, nodeID := range info.Nodes {
+		replica, _ := a.view.Report(nodeID, info.Id, info.Stripes().Shard(i)) // nil if not reported yet
+		node := a.view.Status(nodeID)
+		if couldTrapDeadBytes(replica) || a.isWorthCompacting(replica, node) {
 			return true
 		}
 	}
 	return false
+}
+
+// couldTrapDeadBytes reports whether deletions could leave a replica with much dead space that cannot be reclaimed.
+//
+// A compaction copies the replica's log file, so a full disk cannot compact a large log. A large log must therefore
+// stop growing while its dead bytes are still limited, even in the worst case.
+func couldTrapDeadBytes(replica *dnpb.ContainerReport) bool {
+	if replica.GetUsedBytes() < diskspace.CompactableLog() {
+		return false
+	}
+	// In the worst case, every block is deleted. A deletion frees the block's whole disk pages at once. Only the
+	// partial pages at its ends stay behind, which is about deadPerBlock for a block of any size.
+	worstCaseDead := replica.GetDeadBytes() + replica.Blocks*deadPerBlock
+	return worstCaseDead >= maxDeadInLargeLog
+}
+
+// isWorthCompacting reports whether deleted blocks have left enough dead bytes in a replica to justify closing its
+// container early and compacting it. node is the datanode that holds the replica.
+func (a *allocator) isWorthCompacting(replica *dnpb.ContainerReport, node fleet.Status) bool {
+	dead := replica.GetDeadBytes()
+	if dead < minDeadToClose {
+		return false
+	}
+	if dead >= node.Remaining/4 {
+		return true // the disk is so full that these bytes matter
+	}
+	if replica.Blocks == 0 && dead >= minDeadInEmptyLog {
+		return true // this costs little: there is nothing to copy, and the whole file goes away
+	}
+
+	// There is plenty of space. A closed container never grows again, so closing too readily would litter the disk with
+	// small files. Require a gain of an eighth of a full replica, and of a third of this replica.
+	fullReplicaSize := min(largestLog(node), a.cfg.ContainerSize)
+	return dead >= fullReplicaSize/8 && dead >= replica.DiskBytes/3
 }
 
 func (a *allocator) used(c *openContainer) uint64 {

@@ -23,54 +23,69 @@ func (id blockID) message() *commonpb.BlockID {
 // content returns what a block's row and each of its objects say about its bytes.
 func (b block) content() []byte { return binary.BigEndian.AppendUint32(numberBytes(b.length), b.crc) }
 
-// block enters the row of a block into the ledger. A block without references must be queued for deletion. Any other
-// must be used as often as its count says.
-func (p *pass) block(row, value []byte) error {
-	b, err := decodeBlock(row, value)
+// checkBlock checks the reference count in the row of a block. If the count is zero, the block must be queued for
+// deletion. Otherwise, exactly that many objects must use the block. Both are verified after the scan by p.ledger,
+// which matches the rows that were found with the rows that were expected.
+func (p *pass) checkBlock(row, value []byte) error {
+	block, err := decodeBlock(row, value)
 	if err != nil {
 		return err
 	}
-	if b.references == 0 {
-		p.ledger.expect(deletedTable, row, nil, func() string { return "" }, nil)
+	if block.references == 0 {
+		p.expectQueuedForDeletion(row)
 		return nil
 	}
-	p.newest = blockID{max(p.newest.container, b.container), max(p.newest.local, b.local)}
+
+	// The later comparison with the datanodes stops at these ids, so that new writes cannot keep it running forever.
+	p.highestIDs.container = max(p.highestIDs.container, block.container)
+	p.highestIDs.local = max(p.highestIDs.local, block.local)
 	p.blocks++
-	p.bytes += b.length
-	p.ledger.state(blockTable, row, b.content(), int64(b.references))
+	p.bytes += block.length
+
+	// Each object that uses the block expects this row once, with the same length and checksum.
+	p.ledger.addFound(blockTable, row, block.content(), int64(block.references))
 	return nil
 }
 
-func (p *pass) reference(row []byte) error {
+// expectQueuedForDeletion records that the deletion queue must have an entry for the block with the given encoded id.
+func (p *pass) expectQueuedForDeletion(id []byte) {
+	noObject := func() string { return "" } // no object uses the block, so a finding has none to name
+	p.ledger.addExpected(deletedTable, id, nil /* value */, noObject, nil /* sourceRow */)
+}
+
+func (p *pass) checkReference(row []byte) error {
 	if len(row) <= blockIDSize {
 		return errMalformed
 	}
-	p.ledger.state(referenceTable, row[:blockIDSize], row[blockIDSize:], 1)
+	p.ledger.addFoundOnce(referenceTable, row[:blockIDSize], row[blockIDSize:])
 	return nil
 }
 
-// deletedBlock enters a row of the queue of deleted blocks into the ledger.
-func (p *pass) deletedBlock(row, value []byte) error {
-	var d ompb.DeletedBlock
-	if err := proto.Unmarshal(value, &d); err != nil {
+// checkDeletedBlock records that a block is queued for deletion. After the scan, p.ledger matches these records with
+// the blocks whose reference count is zero, since only such blocks may be in the queue.
+func (p *pass) checkDeletedBlock(row, value []byte) error {
+	var queued ompb.DeletedBlock
+	if err := proto.Unmarshal(value, &queued); err != nil {
 		return err
 	}
-	id := blockID{d.Id.GetContainer(), d.Id.GetLocal()}
-	// The ledger returns an account only in its second pass, which explains mismatches.
-	if a := p.ledger.state(deletedTable, id.bytes(), nil, 1); a != nil {
-		a.sources = append(a.sources, slices.Clone(row)) // to be removed if the block turns out to be in use
+	id := blockID{queued.Id.GetContainer(), queued.Id.GetLocal()}
+
+	suspect := p.ledger.addFoundOnce(deletedTable, id.bytes(), nil /* value */)
+	if suspect != nil {
+		// The tables may disagree about this block. If it turns out to be in use, the correction must remove this row.
+		suspect.sourceRows = append(suspect.sourceRows, slices.Clone(row))
 	}
 	return nil
 }
 
-// container checks the id and the datanodes in the row of a container.
-func (p *pass) container(row, value []byte) error {
+// checkContainerRow checks the id and the datanodes in the row of a container.
+func (p *pass) checkContainerRow(row, value []byte) error {
 	var c ompb.ContainerInfo
 	if err := proto.Unmarshal(value, &c); err != nil || len(row) != idSize {
 		return cmp.Or(err, errMalformed)
 	}
 	id := number(row)
-	p.newest.container = max(p.newest.container, id)
+	p.highestIDs.container = max(p.highestIDs.container, id)
 	if c.Id != id || id >= nextID(p.rows, "container") {
 		p.invalid("", "container %d has an id that the metadata server has not given to it", id)
 	}
@@ -87,8 +102,8 @@ func (p *pass) container(row, value []byte) error {
 	return nil
 }
 
-// missingBlocks checks a list of lost blocks. Such a list may outlast its blocks and its container.
-func (p *pass) missingBlocks(row, value []byte) error {
+// checkMissingBlocks checks a list of lost blocks. Such a list may outlast its blocks and its container.
+func (p *pass) checkMissingBlocks(row, value []byte) error {
 	var m ompb.SetMissingBlocks
 	if err := proto.Unmarshal(value, &m); err != nil || len(row) != idSize {
 		return cmp.Or(err, errMalformed)
@@ -100,75 +115,108 @@ func (p *pass) missingBlocks(row, value []byte) error {
 	return nil
 }
 
-// blockFacts is what all tables say about one block.
-type blockFacts struct {
-	holders, references, count int64
-	contents                   int      // different lengths and checksums that the objects have
-	otherContent               bool     // the block's row has a length or a checksum that no object has
-	lostHolders                [][]byte // references that nothing expects
-	names                      []string
-	mend                       *ompb.BlockMend
+// blockSummary is what all tables say about one block.
+type blockSummary struct {
+	// In consistent metadata, these three numbers are equal.
+	usingObjects   int64 // the objects that list the block
+	referenceRows  int64 // the rows that point from the block back to an object
+	storedRefCount int64 // the reference count in the block's own row
+
+	contentVariants    int      // how many different pairs of length and checksum the objects record for the block
+	rowMatchesNoObject bool     // no object records the length and checksum that the block's own row has
+	danglingReferences [][]byte // references whose object does not exist, or does not list the block
+	objectNames        []string
+	correction         *ompb.BlockMend
 }
 
-// gatherBlockFacts sums up the ledger's accounts of one block. In each account, expected is how often objects need the
-// fact, and stated is how often the account's table has it.
-func gatherBlockFacts(id blockID, accounts []*account) blockFacts {
-	f := blockFacts{mend: &ompb.BlockMend{Id: id.message()}}
-	for _, a := range accounts {
-		switch a.table {
-		case referenceTable: // one account for each reference to the block; detail is that reference
-			f.holders += a.expected
-			f.references += a.stated
-			if a.expected == 0 { // the reference row exists, but no object needs it
-				f.lostHolders = append(f.lostHolders, []byte(a.detail))
-				continue
-			}
-			f.names = append(f.names, a.holder)
-			// The correction names each missing reference row, and always at least one reference.
-			if a.stated == 0 || len(f.mend.References) == 0 {
-				f.mend.References = append(f.mend.References, []byte(a.detail))
-			}
-		case blockTable: // one account for each length and checksum that the block is said to have
-			f.count += a.stated  // the reference count in the block's row
-			if a.expected == 0 { // only the block's row has this length and checksum
-				f.otherContent = true
-			} else {
-				f.contents++
-			}
-		case deletedTable: // sources are the rows that queue the block for deletion
-			f.mend.Queued = a.sources
+// summarizeBlock gathers what the tables say about one block, and prepares a correction. rows has an element for each
+// row about the block, with how often the objects expect that row and how often it was found.
+func summarizeBlock(id blockID, rows []*account) blockSummary {
+	summary := blockSummary{correction: &ompb.BlockMend{Id: id.message()}}
+	for _, row := range rows {
+		switch row.table {
+		case referenceTable:
+			summary.addReference(row)
+		case blockTable:
+			summary.addBlockRow(row)
+		case deletedTable:
+			summary.correction.Queued = row.sourceRows // the correction removes these entries of the deletion queue
 		}
 	}
-	slices.Sort(f.names)
-	return f
+	slices.Sort(summary.objectNames)
+	return summary
 }
 
-// explainBlock reports a block about which the tables disagree. The objects are the truth, and the other rows follow
-// from them. But a reference without an object may be the last trace of a lost row, so it stays, and keeps the bytes.
-func (p *pass) explainBlock(id blockID, accounts []*account) {
-	f := gatherBlockFacts(id, accounts)
+// addReference adds a reference row to the summary. Such a row points from the block back to an object that uses it.
+// The row may be missing (expected, but not found) or dangling (found, but not expected).
+func (s *blockSummary) addReference(row *account) {
+	reference := []byte(row.value)
+	s.usingObjects += row.expected
+	s.referenceRows += row.found
+	if row.expected == 0 {
+		s.danglingReferences = append(s.danglingReferences, reference)
+		return
+	}
+	s.objectNames = append(s.objectNames, row.objectName)
+
+	// The correction lists the references to restore. om recomputes the block's reference count only when it restores
+	// a reference, so the list needs one entry even if no reference is missing.
+	isMissing := row.found == 0
+	if isMissing || len(s.correction.References) == 0 {
+		s.correction.References = append(s.correction.References, reference)
+	}
+}
+
+// addBlockRow adds one variant of the block's length and checksum to the summary. variant.expected is the number of
+// objects that record this variant. variant.found is the block's reference count if the block's own row has this
+// variant, and zero otherwise.
+func (s *blockSummary) addBlockRow(variant *account) {
+	s.storedRefCount += variant.found
+	if variant.expected == 0 {
+		s.rowMatchesNoObject = true
+	} else {
+		s.contentVariants++
+	}
+}
+
+// isContentDisputed reports whether the objects disagree about the block's length or checksum, either with each other
+// or with the block's own row.
+func (s *blockSummary) isContentDisputed() bool {
+	if s.contentVariants > 1 {
+		return true
+	}
+	return s.usingObjects > 0 && s.rowMatchesNoObject
+}
+
+// explainBlock adds a finding for a block about which the tables disagree. Where it is safe, it also plans a
+// correction, which rebuilds the block's rows from the objects that use the block.
+func (p *pass) explainBlock(id blockID, rows []*account) {
+	summary := summarizeBlock(id, rows)
+	hasDanglingReferences := len(summary.danglingReferences) > 0
+
 	text := fmt.Sprintf("block %v: used by %d, reference rows %d, count %d, queued for deletion %d times",
-		id, f.holders, f.references, f.count, len(f.mend.Queued))
-	// The length and checksum are disputed if the objects disagree with each other (contents > 1) or with the block's
-	// row.
-	rowDiffersFromObjects := f.holders > 0 && f.otherContent
-	disputed := f.contents > 1 || rowDiffersFromObjects
-	if disputed {
+		id, summary.usingObjects, summary.referenceRows, summary.storedRefCount, len(summary.correction.Queued))
+	if summary.isContentDisputed() {
 		text += "; the rows differ in its length or its checksum"
 	}
-	if len(f.lostHolders) > 0 {
+	if hasDanglingReferences {
 		text += "; a reference names an object that does not exist or does not have the block"
 	}
 	finding := p.add(ompb.Finding_ERROR, KindReferences, "%s", text)
-	for _, reference := range f.lostHolders {
-		p.addObject(finding, p.names.holder(p.rows, reference))
+	for _, reference := range summary.danglingReferences {
+		p.addObject(finding, p.names.referrer(p.rows, reference))
 	}
-	for _, name := range f.names {
+	for _, name := range summary.objectNames {
 		p.addObject(finding, name)
 	}
-	isUnambiguous := !disputed && len(f.lostHolders) == 0
-	if f.holders > 0 && isUnambiguous {
-		p.mend.Blocks = append(p.mend.Blocks, f.mend)
-		p.mendable[finding] = true
+
+	if hasDanglingReferences {
+		// Such a reference may be the last trace of a lost object. Left alone, it protects the data from deletion.
+		return
 	}
+	if summary.usingObjects == 0 || summary.isContentDisputed() {
+		return // there is no reliable source from which to rebuild the rows
+	}
+	p.mend.Blocks = append(p.mend.Blocks, summary.correction)
+	p.mendable[finding] = true
 }

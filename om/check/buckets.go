@@ -21,11 +21,12 @@ func (a amount) plus(b amount) amount { return amount{a.objects + b.objects, a.b
 
 // bucket is what a pass remembers of a bucket.
 type bucket struct {
-	volume, owner string
-	deleted       bool
-	used          amount
-	metadata      int64  // bytes
-	snapshots     uint32 // according to its history, less the rows that were found
+	volume, owner     string
+	deleted           bool
+	used              amount
+	metadata          int64  // bytes
+	recordedSnapshots uint32 // according to the row of its history
+	foundSnapshots    uint32
 }
 
 // loadBuckets reads the buckets before all other rows. The pass reports those that cannot be decoded.
@@ -74,31 +75,51 @@ func (p *pass) tally(counter []byte, a amount) {
 	p.counted[string(counter)] = p.counted[string(counter)].plus(a)
 }
 
-// bucket checks the row of a bucket, and expects the rows that it needs: its S3 name, its volume and its documents.
-func (p *pass) bucket(row, value []byte) error {
-	var b ompb.BucketInfo
-	if err := proto.Unmarshal(value, &b); err != nil {
+// checkBucket checks the row of a bucket, and the other rows that the bucket depends on. The expect calls only record
+// which rows must exist; missing rows are reported after the scan.
+func (p *pass) checkBucket(row, value []byte) error {
+	var info ompb.BucketInfo
+	if err := proto.Unmarshal(value, &info); err != nil {
 		return err
 	}
-	name := func() string { return p.names.bucket(b.Id) }
-	if string(row) != b.Volume+"\x00"+b.Name {
+	name := func() string { return p.names.bucket(info.Id) }
+	if string(row) != info.Volume+"\x00"+info.Name {
 		p.invalid(name(), "a bucket is in the row %q", row)
 	}
-	if b.S3 {
-		p.expectRow(rowKey(s3NameTable, []byte(b.S3Name())), b.S3Target(), name, row)
+
+	if info.S3 {
+		// The index of S3 names must point to the bucket. A missing entry can be rebuilt from this row.
+		indexKey := rowKey(s3NameTable, []byte(info.S3Name()))
+		p.expectRow(indexKey, info.S3Target(), name, row)
 	}
-	volume := rowKey(volumeTable, []byte(b.Volume))
-	p.tally(volume, amount{objects: 1}) // counts the buckets of the volume
-	if p.rows.StoredRow(volume) == nil {
+
+	volumeKey := rowKey(volumeTable, []byte(info.Volume))
+	p.tally(volumeKey, amount{objects: 1}) // the "objects" of a volume are its buckets
+	if p.rows.StoredRow(volumeKey) == nil {
 		p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow, "the volume of a bucket does not exist"), name())
 	}
-	// If the bucket is a fork, the history of its source bucket must pin the log index at which it was forked. That is
-	// checked only if the history exists: a source without keys may be gone, with its history.
-	if source := rowKey(historyTable, numberBytes(b.Fork.GetSourceId())); p.rows.StoredRow(source) != nil {
-		p.expectRow(source, numberBytes(b.Fork.GetSourceIndex()), name, nil)
-	}
-	p.expectDocuments(&b)
+
+	p.expectPinIfFork(&info, name)
+	p.expectDocuments(&info) // such as the bucket's policy
 	return nil
+}
+
+// expectPinIfFork records that the bucket from which a fork was made must still keep (pin) its versions from the time
+// of the fork. name names the fork in a finding.
+func (p *pass) expectPinIfFork(bucket *ompb.BucketInfo, name func() string) {
+	sourceID := bucket.Fork.GetSourceId() // 0 if the bucket is not a fork; no bucket has that id
+	sourceHistory := p.rows.StoredRow(rowKey(historyTable, numberBytes(sourceID)))
+	if sourceHistory == nil {
+		return // not a fork, or the source was empty and has been removed together with its history
+	}
+	p.expectPin(sourceID, bucket.Fork.GetSourceIndex(), name)
+}
+
+// expectPin records that the history of a bucket must have a pin at a raft index. The pin keeps the versions that
+// existed at that index. neededBy names the snapshot or fork that relies on the pin.
+func (p *pass) expectPin(bucketID, raftIndex uint64, neededBy func() string) {
+	historyKey := rowKey(historyTable, numberBytes(bucketID))
+	p.ledger.addExpected(historyTable, historyKey, numberBytes(raftIndex), neededBy, nil /* sourceRow */)
 }
 
 func (p *pass) expectDocuments(b *ompb.BucketInfo) {
@@ -108,75 +129,93 @@ func (p *pass) expectDocuments(b *ompb.BucketInfo) {
 	}
 }
 
-// history reads the row of a bucket's history: its counters, and the pins that snapshots and forks expect there. A pin
-// is a log index whose versions must be kept.
-func (p *pass) history(row, value []byte) error {
-	var h ompb.BucketHistory
-	if err := proto.Unmarshal(value, &h); err != nil || len(row) != idSize {
+// checkHistory checks the row that describes a bucket's history of past versions. It notes the row's counters and pins,
+// which are compared with the other tables after the scan.
+func (p *pass) checkHistory(row, value []byte) error {
+	var history ompb.BucketHistory
+	if err := proto.Unmarshal(value, &history); err != nil || len(row) != idSize {
 		return cmp.Or(err, errMalformed)
 	}
-	key := rowKey(historyTable, row)
-	name := p.names.bucket(number(row))
-	p.recorded[string(key)] = amount{objects: int64(h.Objects), bytes: int64(h.Bytes)}
-	if b := p.buckets[number(row)]; b != nil {
-		b.snapshots += h.Snapshots // each row of a snapshot subtracts one, so a right number ends at zero
+	bucketID := number(row)
+	bucketName := p.names.bucket(bucketID)
+	historyKey := rowKey(historyTable, row)
+
+	p.recorded[string(historyKey)] = amount{objects: int64(history.Objects), bytes: int64(history.Bytes)}
+	if bucket := p.buckets[bucketID]; bucket != nil {
+		bucket.recordedSnapshots += history.Snapshots
 	} else {
-		p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a history does not exist"), name)
+		p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a history does not exist"), bucketName)
 	}
-	for _, pin := range h.Pins {
-		if a := p.ledger.state(historyTable, key, numberBytes(pin), 1); a != nil {
-			a.holder = name
+
+	// A pin is a raft index whose versions must be kept. Each pin must belong to a snapshot or a fork.
+	for _, pin := range history.Pins {
+		suspect := p.ledger.addFoundOnce(historyTable, historyKey, numberBytes(pin))
+		if suspect != nil { // the pin may be reported, and the finding should name the bucket
+			suspect.objectName = bucketName
 		}
 	}
-	if h.Deleted != nil { // a deleted bucket is kept here, and still owns its documents, such as its policy
-		p.expectDocuments(h.Deleted)
+
+	if history.Deleted != nil { // a deleted bucket is kept in this row, and still owns documents such as its policy
+		p.expectDocuments(history.Deleted)
 	}
 	return nil
 }
 
-// snapshot checks the row of a snapshot. The history of its bucket must have a pin at the snapshot's log index, which
-// keeps the versions of that time.
-func (p *pass) snapshot(row, value []byte) error {
-	var s ompb.SnapshotInfo
-	if err := proto.Unmarshal(value, &s); err != nil || len(row) < idSize {
+// checkSnapshot counts a snapshot towards its bucket, and records that the bucket's history must have a pin for it. The
+// pin is what keeps the snapshot's versions from expiring. The count and the pin are verified after the scan.
+func (p *pass) checkSnapshot(row, value []byte) error {
+	var snapshot ompb.SnapshotInfo
+	if err := proto.Unmarshal(value, &snapshot); err != nil || len(row) < idSize {
 		return cmp.Or(err, errMalformed)
 	}
-	if b := p.buckets[number(row)]; b != nil {
-		// The row of the history adds its recorded number of snapshots, so a right number ends at zero.
-		b.snapshots--
+	bucketID := number(row[:idSize])
+
+	if bucket := p.buckets[bucketID]; bucket != nil {
+		bucket.foundSnapshots++
 	}
-	name := func() string { return fmt.Sprintf("%s (snapshot %s)", p.names.bucket(number(row)), s.Name) }
-	p.expectRow(rowKey(historyTable, row[:idSize]), numberBytes(s.Index), name, nil)
+	name := func() string { return fmt.Sprintf("%s (snapshot %s)", p.names.bucket(bucketID), snapshot.Name) }
+	p.expectPin(bucketID, snapshot.Index, name)
 	return nil
 }
 
-// settingChange checks a row of the history of settings: it must have the setting's earlier value, and its key must
-// have the log position of the change. The bucket need not exist, because such a row expires by its age.
-func (p *pass) settingChange(row, value []byte) error {
-	var change ompb.SettingChange
-	bucketID, name, position, err := splitName(row, positionSize)
+// checkSettingChange checks the record of a change to a setting. The record must contain the setting's earlier value,
+// and must be stored under the raft log position of the change. Its bucket need not exist any more, because these
+// records expire only by age.
+func (p *pass) checkSettingChange(row, value []byte) error {
+	bucketID, setting, position, err := splitName(row, positionSize)
 	if err != nil {
 		return err
 	}
+	var change ompb.SettingChange
 	if err := proto.Unmarshal(value, &change); err != nil {
 		return err
 	}
-	isOfIAM := bucketID == 0 && change.Iam != nil // users and policies belong to no bucket
-	hasEarlierValue := change.Before.GetValue() != nil || isOfIAM
-	// Release 1.0.0-rc.2 wrote such rows. Nothing uses them, and they stay until they expire.
-	isObsolete := strings.HasPrefix(string(name), "revoked ")
-	needsNoValue := string(name) == "creation" || isObsolete
-	complete := hasEarlierValue || needsNoValue
-	if !complete || !slices.Equal(change.By.GetPosition(), position) {
+
+	isInWrongRow := !slices.Equal(change.By.GetPosition(), position)
+	if lacksEarlierValue(&change, bucketID, string(setting)) || isInWrongRow {
 		p.invalid(p.names.bucket(bucketID),
-			"a change of the setting %q has no earlier value, or is in another row", name)
+			"a change of the setting %q has no earlier value, or is in another row", setting)
 	}
 	return nil
 }
 
-// counter notes the totals that a row of volumeTable or usageTable records. They are compared later with what the pass
-// has counted. For a volume, the "objects" are its buckets. A malformed row is noted too, as far as it was decoded.
-func (p *pass) counter(key, value []byte) (err error) {
+// lacksEarlierValue reports whether the record of a change should contain the setting's earlier value, but does not.
+func lacksEarlierValue(change *ompb.SettingChange, bucketID uint64, setting string) bool {
+	switch {
+	case setting == "creation":
+		return false // nothing precedes the creation of a bucket
+	case strings.HasPrefix(setting, "revoked "):
+		return false // a leftover of release 1.0.0-rc.2, which nothing uses and which stays until it expires
+	case bucketID == 0 && change.Iam != nil:
+		return false // users and policies belong to no bucket, and have their earlier value in change.Iam
+	}
+	return change.Before.GetValue() == nil
+}
+
+// noteRecordedCounter notes the totals that a row of volumeTable or usageTable records. They are compared later with
+// what the pass has counted. For a volume, the "objects" are its buckets. A malformed row is noted too, as far as it
+// was decoded.
+func (p *pass) noteRecordedCounter(key, value []byte) (err error) {
 	if key[0] == volumeTable {
 		var v ompb.VolumeInfo
 		err = proto.Unmarshal(value, &v)
@@ -193,8 +232,8 @@ func (p *pass) counter(key, value []byte) (err error) {
 // checkSnapshotCounts reports each bucket whose history states another number of snapshots than the pass has found.
 func (p *pass) checkSnapshotCounts() {
 	for id, b := range p.buckets {
-		if b.snapshots != 0 {
-			p.invalid(p.names.bucket(id), "the number of snapshots in the history is off by %d", int32(b.snapshots))
+		if difference := int32(b.recordedSnapshots - b.foundSnapshots); difference != 0 {
+			p.invalid(p.names.bucket(id), "the number of snapshots in the history is off by %d", difference)
 		}
 	}
 }
@@ -244,27 +283,43 @@ func (p *pass) counterKeys() []string {
 	return slices.Compact(keys)
 }
 
-// describeCounter returns the name of a counter for a finding, and an empty correction of that counter. The key begins
-// with the byte of its table. In usageTable, 'b', 'v' or 'u' follows for a bucket, a volume or a user. An 'm' before
-// that letter stands for the bytes of metadata.
+// describeCounter returns a readable name for the counter with the given row key. It also returns a correction that
+// addresses the counter; the caller fills in the amounts.
 func (p *pass) describeCounter(key string) (string, *ompb.CounterMend) {
-	row := []byte(key[1:])
-	usage := &ompb.CounterMend{Row: &ompb.CounterMend_Usage{Usage: row}}
-	switch {
-	case key[0] == volumeTable:
-		return "the number of buckets in /" + key[1:], &ompb.CounterMend{Row: &ompb.CounterMend_Volume{Volume: key[1:]}}
-	case key[0] == historyTable:
-		return "the number of soft-deleted objects in " + p.names.bucket(number(row)),
-			&ompb.CounterMend{Row: &ompb.CounterMend_History{History: number(row)}}
-	case len(row) > 0 && row[0] == 'm':
-		// The name is derived from the counter of objects, which has the same key without the 'm'.
-		name, _ := p.describeCounter(key[:1] + key[2:])
-		return strings.Replace(name, "number", "metadata", 1), usage
-	case len(row) == 1+idSize && row[0] == 'b':
-		return "the number of objects in " + p.names.bucket(number(row[1:])), usage
-	case len(row) > 0 && row[0] == 'v':
-		return "the number of objects in /" + key[2:], usage
+	table := key[0]
+	keyInTable := key[1:]
+	switch table {
+	case volumeTable:
+		volume := keyInTable
+		correction := &ompb.CounterMend{Row: &ompb.CounterMend_Volume{Volume: volume}}
+		return "the number of buckets in /" + volume, correction
+	case historyTable:
+		bucketID := number([]byte(keyInTable))
+		correction := &ompb.CounterMend{Row: &ompb.CounterMend_History{History: bucketID}}
+		return "the number of soft-deleted objects in " + p.names.bucket(bucketID), correction
+	default: // usageTable
+		correction := &ompb.CounterMend{Row: &ompb.CounterMend_Usage{Usage: []byte(keyInTable)}}
+		return p.usageCounterName(keyInTable), correction
 	}
-	user := row[min(1, len(row)):] // after the 'u'
-	return fmt.Sprintf("the number of objects of the user %q", user), usage
+}
+
+// usageCounterName returns a readable name for a counter in usageTable. The key has one of these forms:
+//
+//	"b" + bucket id    the objects in a bucket
+//	"v" + volume       the objects in a volume
+//	"u" + user         the objects of a user
+//	"m" + any of these the size of the metadata of those objects
+func (p *pass) usageCounterName(key string) string {
+	if objectsKey, ok := strings.CutPrefix(key, "m"); ok {
+		// "the number of objects in /x" becomes "the metadata of objects in /x".
+		return strings.Replace(p.usageCounterName(objectsKey), "number", "metadata", 1)
+	}
+	if bucketID, ok := strings.CutPrefix(key, "b"); ok && len(bucketID) == idSize {
+		return "the number of objects in " + p.names.bucket(number([]byte(bucketID)))
+	}
+	if volume, ok := strings.CutPrefix(key, "v"); ok {
+		return "the number of objects in /" + volume
+	}
+	user := key[min(1, len(key)):] // a damaged key may be empty
+	return fmt.Sprintf("the number of objects of the user %q", user)
 }

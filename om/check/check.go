@@ -58,40 +58,65 @@ type Options struct {
 	Step func(done float64) error
 }
 
-// Run checks a store. An error means that the check could not be completed, and says nothing about the store.
-func Run(ctx context.Context, store Store, o Options) (*ompb.CheckReport, error) {
-	// The estimated share of the time that the metadata takes. Only the reported progress depends on it.
+// Run checks a store: first its metadata, which it corrects where possible, and then the data on the datanodes.
+// Problems of the store are findings in the report. An error only means that the check could not be completed.
+func Run(ctx context.Context, store Store, opts Options) (*ompb.CheckReport, error) {
+	// For reporting progress, estimate the share of the time that the metadata takes.
 	metadataShare := 0.7
-	if o.ReadData {
+	if opts.ReadData {
 		metadataShare = 0.05
 	}
-	m, mended, err := checkAndMend(ctx, store, func(done float64) error { return o.Step(done * metadataShare) })
+	metadataProgress := func(done float64) error { return opts.Step(done * metadataShare) }
+	dataProgress := func(done float64) error { return opts.Step(metadataShare + done*(1-metadataShare)) }
+
+	// All later steps add their findings to this result too.
+	result, mended, err := checkAndMend(ctx, store, metadataProgress)
 	if err != nil {
 		return nil, err
 	}
-	m.checkOMs(ctx, store, o)
-	m.checkEncryptionKeys(ctx, store)
-	report := &ompb.CheckReport{ReadData: o.ReadData, Rows: m.sum.rows, Versions: m.versions, Blocks: m.blocks}
-	d := &data{metadata: m, store: store, options: o, report: report, silent: map[string]error{}}
-	d.options.Step = func(done float64) error { return o.Step(metadataShare + done*(1-metadataShare)) }
-	if err := d.checkContainers(ctx); err != nil {
+	result.checkOMs(ctx, store, opts)
+	result.checkEncryptionKeys(ctx, store)
+
+	report := &ompb.CheckReport{
+		ReadData: opts.ReadData,
+		Rows:     result.sum.rows,
+		Versions: result.versions,
+		Blocks:   result.blocks,
+	}
+	dataCheck := &data{metadata: result, store: store, options: opts, report: report, unresponsive: map[string]error{}}
+	dataCheck.options.Step = dataProgress
+	if err := dataCheck.checkContainers(ctx); err != nil {
 		return nil, err
 	}
-	if err := d.checkBackups(ctx); err != nil {
+	if err := dataCheck.checkBackups(ctx); err != nil {
 		return nil, err
 	}
-	// Deletions stop while the metadata is suspect (contradicted). Only a complete check may let them resume, so an
-	// incomplete one adds an ERROR, which sets m.contradicted.
-	isInconclusive := !m.contradicted && m.incomplete
-	if o.Last.GetDeletionsStopped() && isInconclusive {
-		m.add(ompb.Finding_ERROR, KindUnchecked, "an earlier check has found an ERROR that this one cannot rule out")
+
+	if opts.Last.GetDeletionsStopped() { // the previous check has found the metadata suspect
+		result.keepSuspectIfIncomplete()
 	}
-	report.Findings = append(m.list, mended...)
-	report.OmittedFindings = m.omitted
-	slices.SortStableFunc(report.Findings, func(a, b *ompb.Finding) int { return cmp.Compare(rank(b), rank(a)) })
-	report.DeletionsStopped = m.contradicted
-	report.Passed = m.count[ompb.Finding_ERROR]+m.count[ompb.Finding_WARNING] == 0
+	result.completeReport(report, mended)
 	return report, nil
+}
+
+// keepSuspectIfIncomplete upholds an earlier check's verdict that the metadata is suspect, if this check could not
+// examine everything. om deletes no blocks while the metadata is suspect, and only a complete check may lift that.
+func (f *findings) keepSuspectIfIncomplete() {
+	if f.incomplete && !f.isMetadataSuspect {
+		// Adding this ERROR sets isMetadataSuspect.
+		f.add(ompb.Finding_ERROR, KindUnchecked, "an earlier check has found an ERROR that this one cannot rule out")
+	}
+}
+
+// completeReport writes the findings, the most serious first, and the verdict into the report. mended lists further
+// findings that the check has already corrected.
+func (f *findings) completeReport(report *ompb.CheckReport, mended []*ompb.Finding) {
+	report.Findings = append(f.list, mended...)
+	report.OmittedFindings = f.omitted
+	slices.SortStableFunc(report.Findings, func(a, b *ompb.Finding) int { return cmp.Compare(rank(b), rank(a)) })
+
+	report.DeletionsStopped = f.isMetadataSuspect
+	report.Passed = f.count[ompb.Finding_ERROR]+f.count[ompb.Finding_WARNING] == 0
 }
 
 func (d *data) wasDamaged(container uint64) bool { return FoundDamage(d.options.Last, container) }

@@ -28,16 +28,16 @@ type flawedBlock struct {
 	flaws []flaw
 }
 
-// member is one replica or shard of a container, with the blocks that its datanode lists for a page.
-type member struct {
-	node     *commonpb.Node
-	shard    uint32
-	stored   map[uint64]*dnpb.StoredBlock
-	damage   string // of its log
-	unlisted error  // why stored is incomplete, if the disk has failed to read the index
+// replicaListing is one replica or shard of a container, with the blocks that its datanode lists for a page.
+type replicaListing struct {
+	node    *commonpb.Node
+	shard   uint32
+	stored  map[uint64]*dnpb.StoredBlock
+	damage  string // of its log
+	listErr error  // why stored is incomplete, if the disk has failed to read the index
 }
 
-func (m *member) flaw(kind, what string) flaw {
+func (m *replicaListing) flaw(kind, what string) flaw {
 	holder := "the replica"
 	if m.shard != 0 {
 		holder = fmt.Sprintf("shard %d", m.shard&0xFF) // the lowest byte of the id is the shard's number
@@ -46,95 +46,124 @@ func (m *member) flaw(kind, what string) flaw {
 		fmt.Sprintf("%s on datanode %s (%s) %s", holder, m.node.Id, m.node.Host, what)}
 }
 
-// compare asks each datanode of a container for its blocks of a page, and compares them with om's.
-func (d *data) compare(ctx context.Context, p *page) (*comparison, error) {
-	readData := d.options.ReadData || d.wasDamaged(p.id)
-	c := &comparison{page: p}
-	members := make([]*member, len(p.nodes))
-	for i, node := range p.nodes {
-		members[i] = &member{node: node, stored: map[uint64]*dnpb.StoredBlock{}}
-		if e := p.info.Encoding; e != nil {
-			members[i].shard = e.Data<<16 | e.Parity<<8 | uint32(i) // the id by which datanodes know the shard
-		}
-		d.list(ctx, p, members[i], readData)
+// compare compares a page of a container's blocks, as the metadata has them, with what the datanodes store. It returns
+// the blocks with flaws, and how many blocks each datanode has that the metadata does not know.
+func (d *data) compare(ctx context.Context, page *page) (*comparison, error) {
+	readData := d.options.ReadData || d.wasDamaged(page.id)
+	replicas := replicasOf(page)
+	for _, replica := range replicas {
+		d.listBlocks(ctx, page, replica, readData) // if this fails, compareBlock reports the failure as a flaw
 	}
-	for _, b := range p.blocks {
-		if b.references > 0 {
-			flaws, err := d.compareBlock(ctx, p, members, b, readData)
+
+	result := &comparison{page: page}
+	for _, block := range page.blocks {
+		if isInUse := block.references > 0; isInUse {
+			flaws, err := d.compareBlock(ctx, page, replicas, block, readData)
 			if err != nil {
 				return nil, err
 			}
 			if len(flaws) > 0 {
-				c.flawed = append(c.flawed, flawedBlock{b, flaws})
+				result.flawed = append(result.flawed, flawedBlock{block, flaws})
 			}
 		}
-		for _, m := range members {
-			delete(m.stored, b.local)
+		// Cross the block off, so that only the unknown blocks remain in the end.
+		for _, replica := range replicas {
+			delete(replica.stored, block.local)
 		}
 	}
-	for _, m := range members {
-		c.unknown = append(c.unknown, len(m.stored)) // only the blocks that om does not list are left
+	for _, replica := range replicas {
+		result.unknown = append(result.unknown, len(replica.stored))
 	}
+
 	ctxErr := ctx.Err()
-	reportErr := d.reportProgress(0, 0) // adds nothing, because compareBlock has counted the progress
-	return c, errors.Join(ctxErr, reportErr)
+	progressErr := d.reportProgress()
+	return result, errors.Join(ctxErr, progressErr)
 }
 
-// compareBlock returns the flaws of a block that is in use. It compares the metadata with what the members have listed.
-// If read is true, it also reads the copies that match.
-func (d *data) compareBlock(ctx context.Context, p *page, members []*member, b block, read bool) (flaws []flaw,
-	err error) {
-	if p.info == nil {
-		return []flaw{{ompb.Finding_ERROR, KindMissingRow, "",
-			"the metadata server has lost the list of its datanodes"}}, nil
-	}
-	if b.local >= p.nextLocal {
-		flaws = append(flaws, flaw{ompb.Finding_ERROR, KindInvalidRow, "",
-			"the metadata server has not given out the ids of blocks"})
-	}
-	good := make([]*member, 0, len(members))
-	unanswered := 0
-	for _, m := range members {
-		switch stored := m.stored[b.local]; {
-		case d.silent[m.node.Id] != nil:
-			flaws = append(flaws, d.silence(m))
-			unanswered++
-		case stored == nil && m.unlisted != nil:
-			flaws = append(flaws, m.flaw(KindUnchecked, fmt.Sprintf("could not be checked: %v", m.unlisted)))
-			unanswered++
-		case stored == nil:
-			flaws = append(flaws, m.flaw(KindRedundancy, "lacks blocks"))
-		case !matches(stored, b, p.info.Encoding):
-			flaws = append(flaws, m.flaw(KindRedundancy, "has blocks with another length or checksum"))
-		default:
-			good = append(good, m)
-			if m.damage != "" {
-				flaws = append(flaws, m.flaw(KindDamagedCopy, fileIsDamaged+m.damage))
-			}
+// replicasOf returns the replicas or shards of a page's container, each with an empty list of stored blocks.
+func replicasOf(page *page) []*replicaListing {
+	replicas := make([]*replicaListing, len(page.nodes))
+	for i, node := range page.nodes {
+		replicas[i] = &replicaListing{node: node, stored: map[uint64]*dnpb.StoredBlock{}}
+		if encoding := page.info.Encoding; encoding != nil {
+			// Datanodes identify a shard by three bytes: the numbers of data and parity shards, and the shard's index.
+			replicas[i].shard = encoding.Data<<16 | encoding.Parity<<8 | uint32(i)
 		}
 	}
-	intact := len(good)
-	d.done++
-	if read {
-		bad, unusable, err := d.readBlock(ctx, b, p.info.Encoding, good)
+	return replicas
+}
+
+// compareBlock returns the flaws of a block that is in use. It compares the block's metadata with what each replica or
+// shard has listed. With readData, it also reads and verifies the copies that are listed correctly.
+func (d *data) compareBlock(ctx context.Context, page *page, replicas []*replicaListing, block block,
+	readData bool) ([]flaw, error) {
+	if page.info == nil { // the container has no row
+		return []flaw{errorFlaw(KindMissingRow, "the metadata server has lost the list of its datanodes")}, nil
+	}
+	d.done++ // counts the block for the progress report
+
+	var flaws []flaw
+	if block.local >= page.firstUnissuedID { // the block has an id that was never allocated
+		flaws = append(flaws, errorFlaw(KindInvalidRow, "the metadata server has not given out the ids of blocks"))
+	}
+
+	matching, uncheckedCopies, listingFlaws := d.compareListings(block, page.info.Encoding, replicas)
+	flaws = append(flaws, listingFlaws...)
+	intactCopies := len(matching)
+	if readData {
+		readFlaws, damagedCopies, err := d.readBlock(ctx, block, page.info.Encoding, matching)
 		if err != nil {
 			return nil, err
 		}
-		flaws = append(flaws, bad...)
-		intact -= unusable
+		flaws = append(flaws, readFlaws...)
+		intactCopies -= damagedCopies
 	}
+
 	// A copy that could not be checked may be intact, so it must not make the block count as lost.
-	return append(flaws, d.judgeRedundancy(p.info, intact+unanswered)...), nil
+	return append(flaws, d.judgeRedundancy(page.info, intactCopies+uncheckedCopies)...), nil
 }
 
-// judgeRedundancy returns the flaw of a block whose worst unit has at most so many intact copies.
-func (d *data) judgeRedundancy(info *ompb.ContainerInfo, copies int) []flaw {
-	switch {
-	case copies < max(int(info.Encoding.GetData()), 1):
-		return []flaw{{ompb.Finding_ERROR, KindLostBlocks, "", "the datanodes have too little left to read blocks"}}
-	case info.Encoding == nil && len(info.Nodes) < d.store.Replicas(info):
-		return []flaw{{ompb.Finding_WARNING, KindRedundancy, "",
-			fmt.Sprintf("it has %d of %d replicas", len(info.Nodes), d.store.Replicas(info))}}
+// compareListings looks up a block in the listing of each replica or shard. It returns the replicas that list the block
+// correctly, the number of replicas that could not be checked, and the flaws.
+func (d *data) compareListings(block block, encoding *commonpb.Encoding,
+	replicas []*replicaListing) (matching []*replicaListing, unchecked int, flaws []flaw) {
+	matching = make([]*replicaListing, 0, len(replicas))
+	for _, replica := range replicas {
+		stored := replica.stored[block.local]
+		switch {
+		case d.hasGivenUpOn(replica.node):
+			flaws = append(flaws, d.unresponsiveFlaw(replica))
+			unchecked++
+		case stored == nil && replica.listErr != nil: // the listing is incomplete, so the block may still be there
+			flaws = append(flaws, replica.flaw(KindUnchecked, fmt.Sprintf("could not be checked: %v", replica.listErr)))
+			unchecked++
+		case stored == nil:
+			flaws = append(flaws, replica.flaw(KindRedundancy, "lacks blocks"))
+		case !matches(stored, block, encoding):
+			flaws = append(flaws, replica.flaw(KindRedundancy, "has blocks with another length or checksum"))
+		default:
+			matching = append(matching, replica)
+			if replica.damage != "" { // the block is listed correctly, but the file that holds it is damaged
+				flaws = append(flaws, replica.flaw(KindDamagedCopy, fileIsDamaged+replica.damage))
+			}
+		}
+	}
+	return matching, unchecked, flaws
+}
+
+// judgeRedundancy returns a flaw if a block has too few usable replicas or shards to be read, or else if its container
+// is assigned to too few datanodes.
+func (d *data) judgeRedundancy(container *ompb.ContainerInfo, usableCopies int) []flaw {
+	neededToRead := max(int(container.Encoding.GetData()), 1) // as many as there are data shards, or one replica
+	if usableCopies < neededToRead {
+		return []flaw{errorFlaw(KindLostBlocks, "the datanodes have too little left to read blocks")}
+	}
+
+	// The caller has reported each bad copy on its datanode. That leaves the replicas that have no datanode at all.
+	isReplicated := container.Encoding == nil
+	if isReplicated && len(container.Nodes) < d.store.Replicas(container) {
+		text := fmt.Sprintf("it has %d of %d replicas", len(container.Nodes), d.store.Replicas(container))
+		return []flaw{{severity: ompb.Finding_WARNING, kind: KindRedundancy, text: text}}
 	}
 	return nil
 }
@@ -147,44 +176,66 @@ func matches(stored *dnpb.StoredBlock, b block, e *commonpb.Encoding) bool {
 	return stored.Length == cellsLength(b, e)+trailerLength(b)
 }
 
-// list asks a datanode for its blocks of a page, and adds them to m.stored. The first request also makes the datanode
-// inspect the container's log file. With readData, the first page has all records of that log inspected.
-func (d *data) list(ctx context.Context, p *page, m *member, readData bool) {
-	req := &dnpb.ListBlocksRequest{Container: p.id, Shard: m.shard, AfterLocal: p.after, Limit: pageSize}
+// listBlocks asks a datanode which blocks it stores in the page's range of ids, and fills in replica.stored. It also
+// has the datanode inspect the replica's file for damage. After an error, replica.stored stays incomplete.
+func (d *data) listBlocks(ctx context.Context, page *page, replica *replicaListing, readData bool) {
+	req := &dnpb.ListBlocksRequest{Container: page.id, Shard: replica.shard, AfterLocal: page.after, Limit: pageSize}
 	req.Inspect = dnpb.ListBlocksRequest_FILE
-	if readData && p.after == 0 {
+	if readData && page.after == 0 {
+		// The thorough inspection covers every record in the file, so it is done only at the start of the container.
 		req.Inspect = dnpb.ListBlocksRequest_RECORDS
 	}
-	for more := true; more; {
+
+	for {
 		var resp *dnpb.ListBlocksResponse
-		err := d.ask(ctx, m.node, func() (err error) {
-			resp, err = d.store.ListBlocks(ctx, m.node, req)
+		err := d.ask(ctx, replica.node, func() (err error) {
+			resp, err = d.store.ListBlocks(ctx, replica.node, req)
 			return err
 		})
-		// After a failed disk, and for a datanode that ask has noted as silent, the blocks that are not listed count as
-		// unchecked. After any other error, such as ContainerNotFound, they count as lacking.
 		if errors.Is(err, ozerr.DiskFailed) {
-			m.unlisted = err
-		}
-		if err != nil {
+			replica.listErr = err // the remaining blocks may exist, and must not be reported as missing
 			return
 		}
-		req.Inspect = dnpb.ListBlocksRequest_NONE
-		more = resp.Truncated && len(resp.Blocks) > 0
-		if resp.Damage != "" {
-			m.damage = resp.Damage
+		if err != nil {
+			// Either the blocks really are missing, as with ContainerNotFound, or ask has already recorded that the
+			// datanode does not respond.
+			return
 		}
-		if resp.Mended != "" {
-			d.add(ompb.Finding_NOTE, KindDamagedFile, "container %d on datanode %s: %s", p.id, m.node.Id, resp.Mended)
+
+		d.noteInspection(page.id, replica, resp)
+		reachedLast := replica.addStored(resp.Blocks, page.last)
+		hasMore := resp.Truncated && len(resp.Blocks) > 0
+		if reachedLast || !hasMore {
+			return
 		}
-		for _, b := range resp.Blocks {
-			if b.Local <= p.last {
-				m.stored[b.Local] = b
-			}
-			req.AfterLocal = b.Local
-			more = more && b.Local < p.last
+		req.AfterLocal = resp.Blocks[len(resp.Blocks)-1].Local
+		req.Inspect = dnpb.ListBlocksRequest_NONE // the first request has done that
+	}
+}
+
+// noteInspection records the damage that a datanode has found in the file of a replica, and reports any damage that
+// the datanode has already repaired.
+func (d *data) noteInspection(container uint64, replica *replicaListing, resp *dnpb.ListBlocksResponse) {
+	if resp.Damage != "" {
+		replica.damage = resp.Damage
+	}
+	if resp.Mended != "" {
+		d.add(ompb.Finding_NOTE, KindDamagedFile, "container %d on datanode %s: %s",
+			container, replica.node.Id, resp.Mended)
+	}
+}
+
+// addStored adds the listed blocks with ids up to lastID to m.stored. It reports whether the list has reached lastID.
+func (m *replicaListing) addStored(listed []*dnpb.StoredBlock, lastID uint64) (reachedLast bool) {
+	for _, block := range listed {
+		if block.Local <= lastID {
+			m.stored[block.Local] = block
+		}
+		if block.Local >= lastID {
+			reachedLast = true
 		}
 	}
+	return reachedLast
 }
 
 // retryAfter is the pause before a datanode is asked for the second and last time.
@@ -198,23 +249,26 @@ func isAboutStoredBytes(err error) bool {
 }
 
 // ask calls a datanode. After two errors that say nothing about the stored bytes, such as timeouts, the datanode counts
-// as silent, and this check does not call it again.
+// as unresponsive, and this check does not call it again.
 func (d *data) ask(ctx context.Context, node *commonpb.Node, call func() error) error {
 	if node.Id == ompb.BackupNode {
-		d.silent[node.Id] = errors.New("the restore has not copied the container from the backup yet")
+		d.unresponsive[node.Id] = errors.New("the restore has not copied the container from the backup yet")
 	}
-	for attempt := 1; d.silent[node.Id] == nil; attempt++ {
+	for attempt := 1; d.unresponsive[node.Id] == nil; attempt++ {
 		err := call()
 		if err == nil || isAboutStoredBytes(err) {
 			return err
 		}
 		if attempt == 2 || !ticks.Sleep(ctx, retryAfter) {
-			d.silent[node.Id] = err
+			d.unresponsive[node.Id] = err
 		}
 	}
-	return d.silent[node.Id]
+	return d.unresponsive[node.Id]
 }
 
-func (d *data) silence(m *member) flaw {
-	return m.flaw(KindUnchecked, fmt.Sprintf("could not be checked: %v", d.silent[m.node.Id]))
+// hasGivenUpOn reports whether a datanode has failed to respond, so that this check does not call it any more.
+func (d *data) hasGivenUpOn(node *commonpb.Node) bool { return d.unresponsive[node.Id] != nil }
+
+func (d *data) unresponsiveFlaw(m *replicaListing) flaw {
+	return m.flaw(KindUnchecked, fmt.Sprintf("could not be checked: %v", d.unresponsive[m.node.Id]))
 }

@@ -20,9 +20,9 @@ func (failedIndex) ListBlocks(context.Context, *commonpb.Node, *dnpb.ListBlocksR
 
 func TestUnreadableIndexIsNoLostBlock(t *testing.T) {
 	d := &data{metadata: &metadata{}, store: failedIndex{}}
-	p, m := &page{info: &ompb.ContainerInfo{Nodes: []string{"a"}}, nextLocal: 2}, &member{node: &commonpb.Node{Id: "a"}}
-	d.list(t.Context(), p, m, false)
-	flaws, err := d.compareBlock(t.Context(), p, []*member{m}, block{}, false)
+	p, m := &page{info: &ompb.ContainerInfo{Nodes: []string{"a"}}, firstUnissuedID: 2}, &replicaListing{node: &commonpb.Node{Id: "a"}}
+	d.listBlocks(t.Context(), p, m, false)
+	flaws, err := d.compareBlock(t.Context(), p, []*replicaListing{m}, block{}, false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,22 +27,22 @@ type data struct {
 	options Options
 	report  *ompb.CheckReport
 
-	silent       map[string]error // the datanodes that have not answered, and are not asked again
-	done         float64          // in the units of weight
+	unresponsive map[string]error // the datanodes that have not answered, and are not asked again
+	done         float64          // in blocks; see bytesPerBlock
 	openFindings map[flaw]*tally  // of the present container
 	buffers      [][]byte         // one for each datanode
 
-	completing bool // om was making the missing copies of the present container before the check asked for that
+	isBeingRepaired bool // om was making the missing copies of the present container before the check asked for that
 }
 
 // page is a range of the blocks of a container.
 type page struct {
-	id          uint64
-	after, last uint64              // local ids
-	info        *ompb.ContainerInfo // nil: om has blocks of it, but no row
-	nodes       []*commonpb.Node    // the members of the replica set
-	blocks      []block             // with freed ones
-	nextLocal   uint64              // om has not given out this local id
+	id              uint64
+	after, last     uint64              // local ids
+	info            *ompb.ContainerInfo // nil: om has blocks of it, but no row
+	nodes           []*commonpb.Node    // the members of the replica set
+	blocks          []block             // with freed ones
+	firstUnissuedID uint64              // om has not given out this local id
 }
 
 // checkContainers compares each container with its datanodes, and then looks for containers that om does not know.
@@ -58,7 +58,7 @@ func (d *data) checkContainers(ctx context.Context) error {
 			return err
 		}
 		// Containers that were created during the check are left out, or writers could keep it from ever ending.
-		if !found || id > d.newest.container {
+		if !found || id > d.highestIDs.container {
 			return d.findUnknownContainers(ctx)
 		}
 		d.report.Containers++
@@ -92,124 +92,190 @@ func loadContainer(rows Rows, id uint64) *ompb.ContainerInfo {
 	return nil
 }
 
-// loadPage reads a container's datanodes, and up to pageSize of its blocks with local ids above after.
-func loadPage(rows Rows, id, after uint64) *page {
-	p := &page{id: id, after: after, last: math.MaxUint64, info: loadContainer(rows, id)}
-	p.nextLocal = nextID(rows, "block")
-	for _, node := range p.info.GetNodes() {
-		registered := &ompb.NodeInfo{Node: &commonpb.Node{Id: node}}
-		load(rows, rowKey(nodeTable, []byte(node)), registered) // without a row, only the id is known
-		p.nodes = append(p.nodes, registered.Node)
+// endOfContainer is page.last in the final page of a container, which covers all remaining block ids.
+const endOfContainer = math.MaxUint64
+
+// loadPage reads the next page of a container from the metadata: up to pageSize blocks whose local ids are above after,
+// and the datanodes that should store them.
+func loadPage(rows Rows, container, after uint64) *page {
+	result := &page{
+		id:              container,
+		after:           after,
+		last:            endOfContainer, // unless the page fills up below
+		info:            loadContainer(rows, container),
+		firstUnissuedID: nextID(rows, "block"), // to recognize blocks with ids that were never allocated
 	}
-	from := rowKey(blockTable, blockID{id, after + 1}.bytes())
-	ofContainer := from[:1+idSize] // the prefix with the table's byte and the container's id
-	for key, value := range rows.StoredRows(ofContainer, from) {
-		// A row that cannot be decoded is skipped, because the check of the metadata has reported it.
-		if b, err := decodeBlock(key[1:], withoutFormatByte(value)); err == nil {
-			p.blocks = append(p.blocks, b)
+	for _, nodeID := range result.info.GetNodes() {
+		result.nodes = append(result.nodes, loadNode(rows, nodeID))
+	}
+
+	containerPrefix := rowKey(blockTable, numberBytes(container))
+	firstKey := rowKey(blockTable, blockID{container, after + 1}.bytes())
+	for key, value := range rows.StoredRows(containerPrefix, firstKey) {
+		encodedID := key[1:] // the first byte names the table
+		block, err := decodeBlock(encodedID, withoutFormatByte(value))
+		if err != nil {
+			continue // the check of the metadata has already reported this row
 		}
-		if len(p.blocks) == pageSize {
-			p.last = p.blocks[pageSize-1].local
+		result.blocks = append(result.blocks, block)
+		if len(result.blocks) == pageSize {
+			result.last = block.local
 			break
 		}
 	}
-	return p
+	return result
 }
 
-// checkContainer compares a container with its datanodes, page by page. The last page ends at math.MaxUint64.
+// loadNode returns a registered datanode. If the datanode has no row, the result contains only the id.
+func loadNode(rows Rows, id string) *commonpb.Node {
+	info := &ompb.NodeInfo{Node: &commonpb.Node{Id: id}}
+	load(rows, rowKey(nodeTable, []byte(id)), info)
+	return info.Node
+}
+
+// checkContainer compares the blocks of a container with what its datanodes store, one page of blocks at a time.
 func (d *data) checkContainer(ctx context.Context, id uint64) error {
-	d.openFindings = map[flaw]*tally{} // the findings of this container, which closeFindings completes
-	d.completing = false
-	// after is the local id up to which blocks have been compared. newest.local is the highest one in use.
-	for after := uint64(0); after <= d.newest.local && after < math.MaxUint64; {
-		var p *page
-		if err := d.store.View(ctx, func(rows Rows) error { p = loadPage(rows, id, after); return nil }); err != nil {
-			return err
-		}
-		// noteCompleting asks whether om is making the container's missing copies already. Such a repair may end or
-		// begin during the comparison, so om is asked before and after it.
-		d.noteCompleting(id)
-		c, err := d.compare(ctx, p)
-		d.noteCompleting(id)
-		if err != nil {
-			return err
-		}
-		err = d.store.View(ctx, func(rows Rows) error {
-			// If the replica set has changed meanwhile, the result is dropped, and the same page is compared again.
-			if sameMembers(p.info, loadContainer(rows, id)) {
-				d.confirm(rows, c)
-				after = p.last
-			}
-			return nil
-		})
-		if err != nil {
+	// Reset the state that the pages of one container share.
+	d.openFindings = map[flaw]*tally{}
+	d.isBeingRepaired = false
+
+	// Blocks beyond highestIDs were written after the check began. Following them could keep the check from ending.
+	var checkedUpTo uint64 // a local block id
+	for checkedUpTo < endOfContainer && checkedUpTo <= d.highestIDs.local {
+		var err error
+		if checkedUpTo, err = d.checkPage(ctx, id, checkedUpTo); err != nil {
 			return err
 		}
 	}
-	d.closeFindings()
+
+	d.closeFindings() // adds the number of affected blocks to each finding
 	return nil
 }
 
-// noteCompleting asks whether om is making the missing copies of a container. After a finding, the answer might only be
-// the result of this check's own request.
-func (d *data) noteCompleting(id uint64) {
-	if d.completing || len(d.openFindings) > 0 {
-		return
+// checkPage compares one page of a container's blocks with the datanodes, and reports the differences. The page begins
+// after the given local block id. checkPage returns the id after which the caller should continue.
+func (d *data) checkPage(ctx context.Context, container, after uint64) (continueAfter uint64, err error) {
+	var page *page
+	err = d.store.View(ctx, func(rows Rows) error {
+		page = loadPage(rows, container, after)
+		return nil
+	})
+	if err != nil {
+		return 0, err
 	}
-	d.completing = !d.wasDamaged(id) && d.store.IsCompleting(id)
+
+	// Missing copies are less serious if om is already replacing them. Such a repair may begin or end during the
+	// comparison, so ask both before and after.
+	d.noteOngoingRepair(container)
+	differences, err := d.compare(ctx, page)
+	d.noteOngoingRepair(container)
+	if err != nil {
+		return 0, err
+	}
+
+	// If the container has moved to other datanodes meanwhile, the differences mean nothing.
+	var hasMoved bool
+	err = d.store.View(ctx, func(rows Rows) error {
+		hasMoved = !sameDatanodes(page.info, loadContainer(rows, container))
+		if !hasMoved {
+			d.reportComparison(rows, differences)
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	if hasMoved {
+		return after, nil // repeat this page
+	}
+	return page.last, nil
 }
 
-func sameMembers(a, b *ompb.ContainerInfo) bool {
+// noteOngoingRepair asks whether om is making the missing copies of a container. After a finding, the answer might only
+// be the result of this check's own request.
+func (d *data) noteOngoingRepair(id uint64) {
+	if d.isBeingRepaired || len(d.openFindings) > 0 {
+		return
+	}
+	d.isBeingRepaired = !d.wasDamaged(id) && d.store.IsCompleting(id)
+}
+
+func sameDatanodes(a, b *ompb.ContainerInfo) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
 	return slices.Equal(a.GetNodes(), b.GetNodes()) && proto.Equal(a.GetEncoding(), b.GetEncoding())
 }
 
-// reportProgress reports the progress after some blocks or bytes.
-func (d *data) reportProgress(blocks, bytes uint64) error {
-	// Progress is counted in blocks. Reading this many bytes takes about as long as the fixed work for one block.
-	const bytesPerBlock = 64 << 10
-	all := float64(d.blocks + 1) // never 0, because it is the divisor
-	d.done += float64(blocks)
+// bytesPerBlock converts bytes into blocks, the unit in which progress is counted. Reading this many bytes takes about
+// as long as the fixed work for one block.
+const bytesPerBlock = 64 << 10
+
+// reportBytesRead counts bytes that were read towards the progress, and reports the progress. The bytes count only if
+// the check reads all data, because only then are they part of the expected total.
+func (d *data) reportBytesRead(bytes uint64) error {
 	if d.options.ReadData {
 		d.done += float64(bytes) / bytesPerBlock
-		all += float64(d.bytes) / bytesPerBlock
 	}
-	return d.options.Step(min(d.done/all, 1))
+	return d.reportProgress()
 }
 
-// findUnknownContainers reports containers that datanodes have and om does not. After a recovery from an older copy of
-// the metadata, these are expected.
+// reportProgress passes the fraction of the work that is done to Options.Step, which may pause the check, or end it
+// with an error. Work is counted in blocks.
+func (d *data) reportProgress() error {
+	total := float64(d.blocks + 1) // never 0, because it is the divisor
+	if d.options.ReadData {
+		total += float64(d.bytes) / bytesPerBlock
+	}
+	return d.options.Step(min(d.done/total, 1))
+}
+
+// findUnknownContainers adds a finding for each container that datanodes hold but the metadata does not know. Such a
+// container suggests that metadata was lost. So the finding is normally an ERROR, which makes om stop deleting blocks.
 func (d *data) findUnknownContainers(ctx context.Context) error {
+	allNodesHaveReported := d.store.AllHaveReported()
+	onDatanodes := d.store.Reported()
+
 	var unknown []uint64
-	allHaveReported := d.store.AllHaveReported()
 	severity := ompb.Finding_ERROR
-	reported := d.store.Reported()
 	viewErr := d.store.View(ctx, func(rows Rows) error {
-		unknown = slices.DeleteFunc(reported, func(id uint64) bool {
-			return loadContainer(rows, id) != nil || isRetired(rows, id)
-		})
-		if rows.StoredRow(rowKey(idTable, []byte("recovery"))) != nil {
-			severity = ompb.Finding_NOTE
+		isKnown := func(id uint64) bool { return loadContainer(rows, id) != nil || isRetired(rows, id) }
+		unknown = slices.DeleteFunc(onDatanodes, isKnown)
+		if wasRecovered(rows) {
+			severity = ompb.Finding_NOTE // an older copy of the metadata is expected to lack the newer containers
 		}
 		return nil
 	})
-	// om may have forgotten an empty container since the reports were read. It does so only when no datanode reports
-	// the container any more, so reading the reports again rules that case out.
-	reported = d.store.Reported()
-	for _, id := range unknown {
-		if _, still := slices.BinarySearch(reported, id); still {
-			d.add(severity, KindUnknownContainer,
-				"datanodes have container %d, which the metadata server does not know; it is kept", id)
-		}
+
+	for _, id := range d.stillOnDatanodes(unknown) {
+		d.add(severity, KindUnknownContainer,
+			"datanodes have container %d, which the metadata server does not know; it is kept", id)
 	}
-	// Deletions must not resume only because the datanode with an unknown container is away.
-	if !allHaveReported && d.options.Last.GetDeletionsStopped() {
+
+	// An unknown container of the previous check may be on a datanode that is down now. Carry those findings over, or
+	// om would resume deleting although nothing has been resolved.
+	if !allNodesHaveReported && d.options.Last.GetDeletionsStopped() {
 		d.repeatUnknownContainers()
 	}
-	return viewErr // the findings above are added even if the view has failed
+	return viewErr
 }
+
+// stillOnDatanodes returns those of the seemingly unknown containers that datanodes still report.
+//
+// This avoids a false alarm about an empty container that om has just removed in the normal way. om removes it from
+// the datanodes first and from the metadata last, so fresh reports no longer include it.
+func (d *data) stillOnDatanodes(unknown []uint64) (remaining []uint64) {
+	reported := d.store.Reported() // sorted
+	for _, id := range unknown {
+		if _, isReported := slices.BinarySearch(reported, id); isReported {
+			remaining = append(remaining, id)
+		}
+	}
+	return remaining
+}
+
+// wasRecovered reports whether the metadata has ever been recovered from a copy.
+func wasRecovered(rows Rows) bool { return rows.StoredRow(rowKey(idTable, []byte("recovery"))) != nil }
 
 // isRetired reports whether om has emptied and forgotten a container. om has the remains of such a container erased.
 func isRetired(rows Rows, id uint64) bool {

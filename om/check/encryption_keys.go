@@ -9,35 +9,49 @@ import (
 // namesPerKey is how many objects are named for an encryption key that is missing.
 const namesPerKey = 20
 
-// needKey notes which encryption key an object needs. One further name shows that there are more objects.
-func (p *pass) needKey(key *ompb.DataKey, name func() string) {
-	if key == nil {
-		return
-	}
-	p.keySamples.Add(key)
-	if by := key.WrappedBy(); len(p.keyUsers[by]) <= namesPerKey {
-		p.keyUsers[by] = append(p.keyUsers[by], name())
-	}
+// keyUsers names some of the objects that need an encryption key.
+type keyUsers struct {
+	names   []string // at most namesPerKey
+	hasMore bool     // further objects need the key
 }
 
-// checkEncryptionKeys finds the keys that objects need, and that a running gateway cannot use.
+// noteEncryptionKey records that an object depends on the encryption key that wraps its data key. Later,
+// checkEncryptionKeys tests these keys, and names the affected objects if a key is unusable.
+func (p *pass) noteEncryptionKey(dataKey *ompb.DataKey, objectName func() string) {
+	if dataKey == nil {
+		return
+	}
+	p.keySamples.Add(dataKey)
+
+	encryptionKey := dataKey.WrappedBy()
+	users := p.keyUsers[encryptionKey]
+	if len(users.names) < namesPerKey {
+		users.names = append(users.names, objectName())
+	} else {
+		users.hasMore = true
+	}
+	p.keyUsers[encryptionKey] = users
+}
+
+// checkEncryptionKeys has the running gateways try the encryption keys that objects depend on. For each key that a
+// gateway cannot use, it adds a finding that names some of the affected objects.
 func (m *metadata) checkEncryptionKeys(ctx context.Context, store Store) {
 	if len(m.keySamples) == 0 {
 		return
 	}
 	failures, err := store.TryKeys(ctx, m.keySamples)
-	if err != nil {
+	if err != nil { // the test is incomplete, but any failures that it has found still count
 		m.add(ompb.Finding_WARNING, KindUnchecked, "%v", err)
 	}
+
 	for _, failure := range failures {
 		finding := m.add(ompb.Finding_WARNING, KindMissingKey, "%s", failure.Text())
-		for i, name := range m.keyUsers[failure.Key.WrappedBy()] {
-			// keyUsers has at most one name beyond namesPerKey, as a sign that more objects need the key. Once
-			// MoreObjects is set, addObject adds no further name.
-			if i == namesPerKey {
-				finding.MoreObjects = true
-			}
+		users := m.keyUsers[failure.Key.WrappedBy()]
+		for _, name := range users.names {
 			m.addObject(finding, name)
+		}
+		if users.hasMore {
+			finding.MoreObjects = true
 		}
 	}
 }

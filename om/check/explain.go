@@ -6,50 +6,64 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// explain turns the accounts of one block or row into findings. An account says how often other rows need a fact
-// (expected), and how often the tables have it (stated).
-func (p *pass) explain(accounts []*account) {
-	if first := accounts[0]; slices.Contains([]byte{blockTable, referenceTable, deletedTable}, first.table) {
-		p.explainBlock(blockIDAt([]byte(first.subject)), accounts)
+// explain adds the findings for one mismatch between tables. All elements of rows have the same row key or block id.
+// Each says how often other rows expect a certain value under that key, and how often the value was found.
+func (p *pass) explain(rows []*account) {
+	switch rows[0].table {
+	case blockTable, referenceTable, deletedTable:
+		// These three tables together say whether a block is in use, so they share one finding for the block.
+		p.explainBlock(blockIDAt([]byte(rows[0].key)), rows)
 		return
 	}
-	// A row with a wrong value is both missing and stray. It is reported only once, as "missing or wrong".
-	isAlsoMissing := slices.ContainsFunc(accounts, func(a *account) bool { return a.expected > a.stated })
-	for _, a := range accounts {
+
+	// A row with a wrong value shows up twice: the right value is missing, and the wrong value is unexpected. Only the
+	// first of the two is reported.
+	isMissing := func(row *account) bool { return row.found < row.expected }
+	isAnyMissing := slices.ContainsFunc(rows, isMissing)
+	for _, row := range rows {
 		switch {
-		case a.expected > a.stated:
+		case isMissing(row):
 			finding := p.add(ompb.Finding_ERROR, KindMissingRow, "%s is missing or wrong (row %q)",
-				purpose(a.table), a.subject)
-			p.addObject(finding, a.holder)
-			p.mendable[finding] = p.addCorrection(a)
-		case a.expected < a.stated && !isAlsoMissing:
+				describeRowOf(row.table), row.key)
+			p.addObject(finding, row.objectName)
+			p.mendable[finding] = p.addCorrection(row)
+		case row.found > row.expected && !isAnyMissing:
+			// An unexpected row is not removed, because it may be the last trace of a row that was lost.
 			finding := p.add(ompb.Finding_ERROR, KindStrayRow, "%s belongs to nothing (row %q)",
-				purpose(a.table), a.subject)
-			p.addObject(finding, a.holder)
+				describeRowOf(row.table), row.key)
+			p.addObject(finding, row.objectName)
 		}
 	}
 }
 
-// addCorrection adds a correction to p.mend if the missing row of an account can be computed from the row that expects
-// it, which is a.sources[0]. It reports whether it has added one.
-func (p *pass) addCorrection(a *account) bool {
-	switch a.table {
+// addCorrection plans to rebuild a missing row, and reports whether that is possible. Only index entries can be
+// rebuilt, because they follow entirely from their source row: the version or the bucket that they point to.
+func (p *pass) addCorrection(missing *account) bool {
+	switch missing.table {
 	case markerTable, versionIDTable:
-		p.mend.Versions = append(p.mend.Versions, &ompb.VersionMend{Row: a.sources[0]})
+		versionRow := missing.sourceRows[0]
+		p.mend.Versions = append(p.mend.Versions, &ompb.VersionMend{Row: versionRow})
+		return true
 	case s3NameTable:
-		p.mend.S3Buckets = append(p.mend.S3Buckets, a.sources[0])
-	default:
-		return false
+		bucketRow := missing.sourceRows[0]
+		p.mend.S3Buckets = append(p.mend.S3Buckets, bucketRow)
+		return true
 	}
-	return true
+	return false
 }
 
-// purpose describes a fact of a table.
-func purpose(table byte) string {
-	return map[byte]string{
-		markerTable: "the index entry of a delete marker", versionIDTable: "the index entry of a version id",
-		s3NameTable: "the S3 name of a bucket", bodyTable: "a list of blocks", partTable: "a part of an upload",
-		documentTable: "a document of a bucket", completedAtTable: "the date of a completed upload",
-		removalTable: "the record of a removal", historyTable: "the mark that keeps the state of a snapshot or a fork",
-	}[table]
+// describeRowOf returns the words by which a finding refers to a missing or unexpected row of the given table.
+func describeRowOf(table byte) string {
+	descriptions := map[byte]string{
+		markerTable:      "the index entry of a delete marker",
+		versionIDTable:   "the index entry of a version id",
+		s3NameTable:      "the S3 name of a bucket",
+		bodyTable:        "a list of blocks",
+		partTable:        "a part of an upload",
+		documentTable:    "a document of a bucket",
+		completedAtTable: "the date of a completed upload",
+		removalTable:     "the record of a removal",
+		historyTable:     "the mark that keeps the state of a snapshot or a fork",
+	}
+	return descriptions[table]
 }

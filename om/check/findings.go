@@ -50,19 +50,19 @@ func rank(f *ompb.Finding) int {
 
 // findings collects the findings of a check.
 type findings struct {
-	list         []*ompb.Finding
-	omitted      uint64
-	incomplete   bool // something could not be checked
-	contradicted bool // a finding makes the metadata suspect
-	count        [ompb.Finding_ERROR + 1]int
-	nameBytes    [ompb.Finding_ERROR + 1]int
+	list              []*ompb.Finding
+	omitted           uint64
+	incomplete        bool // something could not be checked
+	isMetadataSuspect bool // a finding makes the metadata suspect
+	count             [ompb.Finding_ERROR + 1]int
+	nameBytes         [ompb.Finding_ERROR + 1]int
 }
 
 // add adds a finding, and returns it even if the report is too long to include it.
 func (f *findings) add(severity ompb.Finding_Severity, kind, format string, args ...any) *ompb.Finding {
 	finding := &ompb.Finding{Severity: severity, Kind: kind, Text: printable(fmt.Sprintf(format, args...))}
 	f.incomplete = f.incomplete || kind == KindUnchecked
-	f.contradicted = f.contradicted || SuspectsMetadata(finding)
+	f.isMetadataSuspect = f.isMetadataSuspect || SuspectsMetadata(finding)
 	f.count[severity]++
 	if f.count[severity] > maxFindings {
 		f.omitted++

@@ -16,6 +16,11 @@ type flaw struct {
 	text     string
 }
 
+// errorFlaw returns a flaw of severity ERROR that concerns a block as a whole, rather than its copy on one datanode.
+func errorFlaw(kind, text string) flaw {
+	return flaw{severity: ompb.Finding_ERROR, kind: kind, text: text}
+}
+
 type tally struct {
 	finding *ompb.Finding
 	blocks  int
@@ -24,9 +29,9 @@ type tally struct {
 // fileIsDamaged introduces a datanode's description of damage to the file of a replica or shard.
 const fileIsDamaged = "is damaged: "
 
-// needsWholeRepair reports whether the repair of single blocks does not end the flaw. om rewrites damaged files by
+// needsContainerRepair reports whether the repair of single blocks does not end the flaw. om rewrites damaged files by
 // itself, but pauses for an hour after several failures, and their cause may be gone by now.
-func (f flaw) needsWholeRepair() bool {
+func (f flaw) needsContainerRepair() bool {
 	copyLacksBlocks := f.kind == KindRedundancy && f.node != ""
 	isDamagedFile := f.kind == KindDamagedCopy && strings.Contains(f.text, fileIsDamaged)
 	return copyLacksBlocks || isDamagedFile
@@ -35,72 +40,99 @@ func (f flaw) needsWholeRepair() bool {
 // maxDamagedContainers is the number of containers that the next check reads again.
 const maxDamagedContainers = 10_000
 
-// confirm turns the flaws of those blocks that are still in use into findings, and asks for their repair. rows is newer
-// than the comparison, during which blocks may have been freed. confirm also accounts for the blocks that datanodes
-// have and om does not list.
-func (d *data) confirm(rows Rows, c *comparison) {
-	for _, b := range c.flawed {
-		current, err := decodeBlock(b.blockID.bytes(), storedValue(rows, rowKey(blockTable, b.blockID.bytes())))
-		if err != nil || current.references == 0 {
-			continue
+// reportComparison adds the differences between the metadata and the datanodes to the report, and requests the repair
+// of damaged copies. rows must be a view of the metadata from after the comparison.
+func (d *data) reportComparison(rows Rows, result *comparison) {
+	for _, block := range result.flawed {
+		if !isBlockInUse(rows, block.blockID) {
+			continue // the block was freed during the comparison, so the datanodes may rightly have deleted it
 		}
-		for _, f := range b.flaws {
-			finding := d.note(c.id, f, 1)
-			d.nameHolders(rows, finding, b.blockID)
-			if f.kind == KindDamagedCopy {
-				d.store.RepairBlock(f.node, b.message())
+		for _, flaw := range block.flaws {
+			finding := d.reportFlaw(result.id, flaw, 1 /* blockCount */)
+			d.addObjectsOfBlock(rows, finding, block.blockID)
+			if flaw.kind == KindDamagedCopy {
+				d.store.RepairBlock(flaw.node, block.message())
 			}
 		}
 	}
-	for i, n := range c.unknown { // datanode i has n such blocks
-		if !c.info.Fenced && !c.info.Preserved { // a writer may still commit these blocks
-			d.report.UncommittedCopies += uint64(n)
-		} else if n > 0 {
-			text := fmt.Sprintf("datanode %s has blocks that the metadata server does not know", c.nodes[i].Id)
-			d.note(c.id, flaw{ompb.Finding_NOTE, KindUnknownBlocks, c.nodes[i].Id, text}, n)
+	d.reportUnknownBlocks(result)
+}
+
+// isBlockInUse reports whether a block has a valid row with a reference count above zero.
+func isBlockInUse(rows Rows, id blockID) bool {
+	value := storedValue(rows, rowKey(blockTable, id.bytes()))
+	block, err := decodeBlock(id.bytes(), value) // also fails if the row no longer exists
+	return err == nil && block.references > 0
+}
+
+// reportUnknownBlocks reports the blocks of a container that datanodes store but the metadata does not know.
+//
+// Usually such blocks belong to uploads that have not been committed yet, and are only counted. They deserve a finding
+// if the container accepts no more commits (Fenced), or may hold blocks whose metadata a recovery has lost (Preserved).
+func (d *data) reportUnknownBlocks(result *comparison) {
+	for i, blockCount := range result.unknown {
+		deservesFinding := result.info.Fenced || result.info.Preserved
+		if !deservesFinding {
+			d.report.UncommittedCopies += uint64(blockCount)
+		} else if blockCount > 0 {
+			node := result.nodes[i].Id
+			text := fmt.Sprintf("datanode %s has blocks that the metadata server does not know", node)
+			d.reportFlaw(result.id, flaw{ompb.Finding_NOTE, KindUnknownBlocks, node, text}, blockCount)
 		}
 	}
 }
 
-// note counts blocks of a container with a flaw, and returns their finding.
-func (d *data) note(container uint64, f flaw, blocks int) *ompb.Finding {
-	if f.kind == KindRedundancy && d.completing { // om is making the missing copies already
-		f.severity = ompb.Finding_NOTE
-		f.kind = KindRepairing
+// reportFlaw records that blockCount more blocks of the current container have a flaw, and returns the finding that
+// describes the flaw in the report. The first occurrence of a flaw may also start a repair of the container.
+func (d *data) reportFlaw(container uint64, flaw flaw, blockCount int) *ompb.Finding {
+	if flaw.kind == KindRedundancy && d.isBeingRepaired {
+		// om is already replacing the missing copies, so there is no need for a warning.
+		flaw.severity = ompb.Finding_NOTE
+		flaw.kind = KindRepairing
 	}
-	if d.openFindings[f] == nil { // the first blocks with this flaw; later ones share their finding
-		d.openFindings[f] = &tally{finding: d.add(f.severity, f.kind, "container %d: %s", container, f.text)}
-		if f.needsWholeRepair() {
+
+	// All blocks with the same flaw share one finding. openFindings starts out empty for each container.
+	shared := d.openFindings[flaw]
+	if shared == nil {
+		shared = &tally{finding: d.add(flaw.severity, flaw.kind, "container %d: %s", container, flaw.text)}
+		d.openFindings[flaw] = shared
+		if flaw.needsContainerRepair() {
 			d.store.RepairContainer(container)
 		}
-		d.rememberIfDamaged(container, f)
+		d.rememberIfDamaged(container, flaw)
 	}
-	d.openFindings[f].blocks += blocks
-	return d.openFindings[f].finding
+	shared.blocks += blockCount
+	return shared.finding
 }
 
-// rememberIfDamaged lists a container for the next check to read again, if the flaw is damage. If the last check has
-// listed the container, any flaw worse than a note keeps it listed, because the damage cannot be ruled out.
-func (d *data) rememberIfDamaged(container uint64, f flaw) {
-	isDamage := f.kind == KindDamagedCopy || f.kind == KindLostBlocks
-	mayBeDamaged := isDamage || d.wasDamaged(container)
-	if !mayBeDamaged || f.severity <= ompb.Finding_NOTE {
+// rememberIfDamaged lists a container as damaged in the report, if the flaw suggests damage. The next check reads the
+// data of the listed containers again.
+func (d *data) rememberIfDamaged(container uint64, flaw flaw) {
+	if flaw.severity <= ompb.Finding_NOTE {
+		return // harmless
+	}
+
+	// If the previous check found the container damaged, then any kind of flaw keeps it on the list. For example, a
+	// datanode that does not respond may still have the damage.
+	isDamage := flaw.kind == KindDamagedCopy || flaw.kind == KindLostBlocks
+	if !isDamage && !d.wasDamaged(container) {
 		return
 	}
-	damaged := d.report.DamagedContainers
-	if !slices.Contains(damaged, container) && len(damaged) < maxDamagedContainers {
-		d.report.DamagedContainers = append(damaged, container)
+
+	listed := d.report.DamagedContainers
+	if !slices.Contains(listed, container) && len(listed) < maxDamagedContainers {
+		d.report.DamagedContainers = append(listed, container)
 	}
 }
 
-// nameHolders adds the objects that use a block to a finding, as far as the limit on names allows.
-func (d *data) nameHolders(rows Rows, finding *ompb.Finding, id blockID) {
+// addObjectsOfBlock adds the objects that use a block to a finding, as far as the limit on names allows.
+func (d *data) addObjectsOfBlock(rows Rows, finding *ompb.Finding, id blockID) {
 	if finding.MoreObjects {
 		return
 	}
 	prefix := rowKey(referenceTable, id.bytes())
 	for key := range rows.StoredRows(prefix, prefix) {
-		if !d.addObject(finding, d.names.holder(rows, key[len(prefix):])) {
+		if !d.addObject(finding, d.names.referrer(rows, key[len(prefix):])) {
 			return
 		}
 	}

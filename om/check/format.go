@@ -141,35 +141,54 @@ func nextID(rows Rows, kind string) uint64 {
 // maxBodyRows is far more than the largest object has.
 const maxBodyRows = 1 << 20
 
-// decodeVersion decodes a key row, and returns the row keys of its body rows.
+// decodeVersion decodes the stored value of an object version. A large version keeps its list of blocks in separate
+// rows, called its body. decodeVersion does not read these rows, but returns their keys.
 //
-// The row has the size of its head, the head, the number of body rows, their position if there are any, and the rest.
-// The head and the rest are both parts of one KeyInfo.
-func decodeVersion(value []byte) (v *ompb.KeyInfo, bodies [][]byte, err error) {
-	headSize, n := binary.Uvarint(value)
-	if n <= 0 || headSize > uint64(len(value)-n) {
+// The value has this format, in which head and tail each encode some fields of the same KeyInfo:
+//
+//	size of head (uvarint) | head | location of the body | tail
+func decodeVersion(value []byte) (version *ompb.KeyInfo, bodyKeys [][]byte, err error) {
+	headSize, headStart := binary.Uvarint(value)
+	if headStart <= 0 || headSize > uint64(len(value)-headStart) {
 		return nil, nil, errMalformed
 	}
-	head := value[n : n+int(headSize)]
-	rest := value[n+int(headSize):]
-	count, n := binary.Uvarint(rest)
-	if n <= 0 || count > maxBodyRows {
+	headEnd := headStart + int(headSize)
+	head := value[headStart:headEnd]
+
+	bodyKeys, tail, err := cutBodyLocation(value[headEnd:])
+	if err != nil {
+		return nil, nil, err
+	}
+
+	version = &ompb.KeyInfo{}
+	headErr := mergeInto(version, head)
+	tailErr := mergeInto(version, tail)
+	return version, bodyKeys, errors.Join(headErr, tailErr)
+}
+
+// cutBodyLocation decodes which rows of bodyTable hold a version's list of blocks. It returns the keys of these rows,
+// and the input that follows.
+//
+// The input begins with the number of rows as a uvarint. Unless that is zero, a raft log position follows. The key of
+// each row is this position, followed by the row's index.
+func cutBodyLocation(input []byte) (keys [][]byte, rest []byte, err error) {
+	rowCount, varintSize := binary.Uvarint(input)
+	if varintSize <= 0 || rowCount > maxBodyRows {
 		return nil, nil, errMalformed
 	}
-	rest = rest[n:]
-	if count > 0 {
-		if len(rest) < positionSize {
-			return nil, nil, errMalformed
-		}
-		for i := range uint32(count) {
-			bodies = append(bodies, binary.BigEndian.AppendUint32(rowKey(bodyTable, rest[:positionSize]), i))
-		}
-		rest = rest[positionSize:]
+	rest = input[varintSize:]
+	if rowCount == 0 {
+		return nil, rest, nil
 	}
-	v = &ompb.KeyInfo{}
-	headErr := mergeInto(v, head)
-	restErr := mergeInto(v, rest)
-	return v, bodies, errors.Join(headErr, restErr)
+
+	if len(rest) < positionSize {
+		return nil, nil, errMalformed
+	}
+	position := rest[:positionSize]
+	for i := range uint32(rowCount) {
+		keys = append(keys, binary.BigEndian.AppendUint32(rowKey(bodyTable, position), i))
+	}
+	return keys, rest[positionSize:], nil
 }
 
 func mergeInto(v *ompb.KeyInfo, encoded []byte) error {

@@ -14,7 +14,7 @@ type metadata struct {
 	findings
 	names bucketNames
 	// keyUsers names some of the objects that need each encryption key, by DataKey.WrappedBy.
-	keyUsers   map[string][]string
+	keyUsers   map[string]keyUsers
 	keySamples ompb.KeySamples
 	// mend corrects the findings in mendable.
 	mend     *ompb.Mend
@@ -24,7 +24,7 @@ type metadata struct {
 	sumDiffers    bool
 	versions      uint64
 	blocks, bytes uint64  // that are in use
-	newest        blockID // the highest ids that a container and a block in use have
+	highestIDs    blockID // the highest ids that a container and a block in use have
 }
 
 // rowSum is the number of rows and the sum of their hashes.
@@ -62,40 +62,66 @@ type pass struct {
 // rowsPerStep is the number of rows after which a pass reports its progress, and may rest.
 const rowsPerStep = 1000
 
-// checkMetadata compares the rows with each other. step gets the fraction that is done, and can end the check.
-func checkMetadata(rows Rows, step func(done float64) error) (*metadata, error) {
-	l := newLedger()
-	p, err := readAll(rows, l, step)
+// checkMetadata checks that the rows of the metadata agree with each other, and returns the findings together with the
+// planned corrections. progress is called with the fraction that is done, and can end the check with an error.
+func checkMetadata(rows Rows, progress func(done float64) error) (*metadata, error) {
+	result, err := crossCheckRows(rows, progress)
 	if err != nil {
 		return nil, err
 	}
-	if chosen, unbalanced := l.endFirstPass(); unbalanced > 0 {
-		// The first pass has only shown that some rows disagree. A second one finds out which.
-		if p, err = readAll(rows, l, step); err != nil {
-			return nil, err
-		}
-		for _, accounts := range l.unbalanced() {
-			p.explain(accounts)
-		}
-		if chosen < unbalanced { // the second pass could look at only some of the mismatches
-			finding := p.add(ompb.Finding_ERROR, KindReferences,
-				"at least %d further rows disagree, which are too many to name", unbalanced-chosen)
-			p.mendable[finding] = true // later rounds of corrections get to these rows
-		}
+
+	// Now that all rows have been counted, verify the totals that the metadata records.
+	result.checkSnapshotCounts()
+	result.tallyUsage()
+	result.compareCounters()
+	result.checkRowSum()
+	return &result.metadata, rows.Err()
+}
+
+// crossCheckRows checks every row, and reports the rows that are missing or unexpected according to other rows.
+//
+// To save memory, the first pass only sums up hashes of the expected and the found rows, in the hash bins of a ledger.
+// That shows which bins contain a mismatch, but not which rows are at fault. If there are such bins, a second pass
+// tracks their rows individually. The result is that of the last pass.
+func crossCheckRows(rows Rows, progress func(done float64) error) (*pass, error) {
+	ledger := newLedger()
+	firstPass, err := readAll(rows, ledger, progress)
+	if err != nil {
+		return nil, err
 	}
-	p.checkSnapshotCounts()
-	p.tallyUsage()
-	p.compareCounters()
-	// om keeps a checksum of all rows that it has written. A mismatch means that the tables themselves are damaged.
-	if want := recordedSum(rows); p.sum != want {
-		p.sumDiffers = true
-		p.mend = &ompb.Mend{}           // no correction may be derived from damaged rows
-		p.count[ompb.Finding_ERROR] = 0 // so that the limit on findings never omits this one
-		p.add(ompb.Finding_ERROR, KindRowSum,
-			"the metadata server has %d rows with the sum %016x, but has written %d with the sum %016x",
-			p.sum.rows, p.sum.hash, want.rows, want.hash)
+	trackedBins, mismatchedBins := ledger.endFirstPass()
+	if mismatchedBins == 0 {
+		return firstPass, nil
 	}
-	return &p.metadata, rows.Err()
+
+	secondPass, err := readAll(rows, ledger, progress)
+	if err != nil {
+		return nil, err
+	}
+	for _, mismatch := range ledger.mismatches() {
+		secondPass.explain(mismatch)
+	}
+	if untrackedBins := mismatchedBins - trackedBins; untrackedBins > 0 { // they did not fit into memory
+		finding := secondPass.add(ompb.Finding_ERROR, KindReferences,
+			"at least %d further rows disagree, which are too many to name", untrackedBins)
+		secondPass.mendable[finding] = true // the check is repeated after the corrections, and then gets to these rows
+	}
+	return secondPass, nil
+}
+
+// checkRowSum compares the checksum of the rows that were read with the checksum that om maintains as it writes. A
+// difference means that the database itself is damaged.
+func (p *pass) checkRowSum() {
+	written := recordedSum(p.rows)
+	if p.sum == written {
+		return
+	}
+	p.sumDiffers = true
+	p.mend = &ompb.Mend{}           // drop the planned corrections, since they were derived from damaged rows
+	p.count[ompb.Finding_ERROR] = 0 // so that the limit on the number of findings cannot suppress the next one
+	p.add(ompb.Finding_ERROR, KindRowSum,
+		"the metadata server has %d rows with the sum %016x, but has written %d with the sum %016x",
+		p.sum.rows, p.sum.hash, written.rows, written.hash)
 }
 
 // Metadata returns what is wrong with the rows, without a look at the datanodes.
@@ -107,37 +133,53 @@ func Metadata(rows Rows) ([]*ompb.Finding, *ompb.Mend, error) {
 	return m.list, m.mend, nil
 }
 
-// readAll makes one pass over all rows: it checks each by itself, and enters its facts into the ledger. step gets the
-// progress, between 0 and 1.
-func readAll(rows Rows, l *ledger, step func(done float64) error) (*pass, error) {
-	p := &pass{
-		metadata: metadata{names: bucketNames{}, mend: &ompb.Mend{}, mendable: map[*ompb.Finding]bool{}},
-		rows:     rows, ledger: l, buckets: map[uint64]*bucket{}, counted: map[string]amount{},
-		recorded: map[string]amount{}, nextVersion: nextID(rows, "version"),
+// newPass returns a pass that has not read any table yet.
+func newPass(rows Rows, ledger *ledger) *pass {
+	return &pass{
+		metadata: metadata{
+			names:      bucketNames{},
+			keyUsers:   map[string]keyUsers{},
+			keySamples: ompb.KeySamples{},
+			mend:       &ompb.Mend{},
+			mendable:   map[*ompb.Finding]bool{},
+		},
+		rows:        rows,
+		ledger:      ledger,
+		buckets:     map[uint64]*bucket{},
+		counted:     map[string]amount{},
+		recorded:    map[string]amount{},
+		nextVersion: nextID(rows, "version"),
 	}
-	p.keyUsers = map[string][]string{}
-	p.keySamples = ompb.KeySamples{}
-	p.loadBuckets()
-	all := float64(recordedSum(rows).rows + 1) // never 0, because it is the divisor
+}
+
+// readAll makes one pass over the metadata, and checks each row. The ledger collects which rows were found and which
+// rows they expect in other tables, for the caller to compare. progress is called with the fraction that is done.
+func readAll(rows Rows, ledger *ledger, progress func(done float64) error) (*pass, error) {
+	pass := newPass(rows, ledger)
+	pass.loadBuckets() // first, because many other rows refer to buckets
+
+	totalRows := float64(recordedSum(rows).rows + 1) // never 0, because it is the divisor
 	for key, value := range rows.StoredRows(nil, nil) {
 		if key[0] == appliedTable {
-			continue // it holds the sum of the other rows
+			continue // this row stores the checksum of all other rows, so it is not part of that checksum
 		}
-		if err := p.anyRow(key, value); err != nil {
-			p.add(ompb.Finding_ERROR, KindInvalidRow, "row %q cannot be read: %v", key, err)
+		pass.sum.add(key, withoutFormatByte(value)) // counts the row, and adds it to the checksum
+		if err := pass.checkRow(key, value); err != nil {
+			pass.add(ompb.Finding_ERROR, KindInvalidRow, "row %q cannot be read: %v", key, err)
 		}
-		if p.sum.rows%rowsPerStep == 0 {
-			if err := step(min(float64(p.sum.rows)/all, 1)); err != nil {
+
+		if rowsRead := pass.sum.rows; rowsRead%rowsPerStep == 0 {
+			if err := progress(min(float64(rowsRead)/totalRows, 1)); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return p, rows.Err()
+	return pass, rows.Err()
 }
 
-// anyRow checks a row, and enters its facts into the ledger. It returns an error if the row cannot be decoded.
-func (p *pass) anyRow(key, value []byte) error {
-	p.sum.add(key, withoutFormatByte(value))
+// checkRow passes a row to the check for its table. It returns an error only if the row cannot be decoded; other
+// problems become findings. The rows of tables that are not listed here are accepted as they are.
+func (p *pass) checkRow(key, value []byte) error {
 	if len(value) == 0 || value[0] != rowFormat {
 		return fmt.Errorf("its format is not %d", rowFormat)
 	}
@@ -146,50 +188,52 @@ func (p *pass) anyRow(key, value []byte) error {
 	value = value[1:]
 	switch table {
 	case currentTable:
-		return p.currentVersion(name, value)
+		return p.checkCurrentVersion(name, value)
 	case versionTable:
-		return p.olderVersion(name, value)
+		return p.checkNoncurrentVersion(name, value)
 	case pastTable:
-		return p.pastVersion(name, value)
+		return p.checkPastVersion(name, value)
 	case removalTable:
-		return p.removal(name, value)
+		return p.checkRemoval(name, value)
 	case freedLayoutTable:
-		return p.freedLayout(name, value)
+		return p.checkFreedLayout(name, value)
 	case uploadTable:
-		return p.upload(name, value)
+		return p.checkUpload(name, value)
 	case completedTable:
-		return p.completedUpload(name, value)
+		return p.checkCompletedUpload(name, value)
 	case blockTable:
-		return p.block(name, value)
+		return p.checkBlock(name, value)
 	case referenceTable:
-		return p.reference(name)
+		return p.checkReference(name)
 	case deletedTable:
-		return p.deletedBlock(name, value)
+		return p.checkDeletedBlock(name, value)
 	case containerTable:
-		return p.container(name, value)
+		return p.checkContainerRow(name, value)
 	case missingTable:
-		return p.missingBlocks(name, value)
+		return p.checkMissingBlocks(name, value)
 	case bucketTable:
-		return p.bucket(name, value)
+		return p.checkBucket(name, value)
 	case historyTable:
-		return p.history(name, value)
+		return p.checkHistory(name, value)
 	case snapshotTable:
-		return p.snapshot(name, value)
+		return p.checkSnapshot(name, value)
 	case settingTable:
-		return p.settingChange(name, value)
+		return p.checkSettingChange(name, value)
 	case volumeTable, usageTable:
-		return p.counter(key, value)
+		return p.noteRecordedCounter(key, value)
 	case markerTable, versionIDTable, s3NameTable:
-		p.ledger.state(table, key, value, 1) // another row must expect this row, with exactly this value
+		// An index entry is only recorded here. After the scan, it must match an entry that another row expects.
+		p.ledger.addFoundOnce(table, key, value)
 	case bodyTable, partTable, documentTable, completedAtTable:
-		p.ledger.state(table, key, nil, 1) // another row must expect this row, with any value
+		// Likewise, but only the key has to match.
+		p.ledger.addFoundOnce(table, key, nil /* value */)
 	}
 	return nil
 }
 
 // expectRow notes that a row must exist. value is nil if it does not follow from other rows.
 func (p *pass) expectRow(key, value []byte, holder func() string, source []byte) {
-	p.ledger.expect(key[0], key, value, holder, source)
+	p.ledger.addExpected(key[0], key, value, holder, source)
 }
 
 // invalid reports a row that breaks a rule by itself.

@@ -15,7 +15,6 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // Sizes in bytes.
@@ -37,7 +36,7 @@ func updateCRC(crc uint32, p []byte) uint32 {
 
 // reading is one copy or piece of a block that is being read.
 type reading struct {
-	*member
+	*replicaListing
 	crc      uint32
 	chunk    []byte   // the last one
 	problem  *flaw    // the first one
@@ -50,48 +49,69 @@ func (r *reading) fail(f flaw) {
 	}
 }
 
-// readBlock reads a block from datanodes that list it correctly, and returns at most one flaw for each of them.
-// unusable is the largest number of them that are damaged in the same unit. A unit is the range that one checksum
-// covers. e is nil for replicas.
-func (d *data) readBlock(ctx context.Context, b block, e *commonpb.Encoding, members []*member) (flaws []flaw,
-	unusable int, err error) {
-	readings := make([]*reading, len(members))
-	for i, m := range members {
-		readings[i] = &reading{member: m}
+// readBlock reads a block from each of the given replicas or shards, verifies the bytes, and returns the flaws.
+// encoding is nil unless the block is erasure-coded.
+//
+// unusable is the number of copies that are lost where the block is damaged worst. Two replicas that are damaged in
+// different ranges count as one, because each range can still be read from the other replica.
+func (d *data) readBlock(ctx context.Context, block block, encoding *commonpb.Encoding,
+	replicas []*replicaListing) (flaws []flaw, unusable int, err error) {
+	readings := make([]*reading, len(replicas))
+	for i, replica := range replicas {
+		readings[i] = &reading{replicaListing: replica}
 	}
-	for len(d.buffers) < len(members) { // later blocks reuse the buffers
-		d.buffers = append(d.buffers, make([]byte, cellSize))
+	shardCheck := newStripes(block, encoding, readings) // does nothing for a replicated block
+	if err := d.readInLockstep(ctx, block, encoding, readings, shardCheck); err != nil {
+		return nil, 0, err
 	}
-	whole := newStripes(b, e, readings) // checks that the pieces of an encoded block fit together
-	length := b.length                  // of what each datanode has
-	if e != nil {
-		length = cellsLength(b, e) + trailerLength(b)
-	}
-	for offset := uint64(0); offset < length; offset += cellSize {
-		size := min(cellSize, length-offset)
-		for i, r := range readings {
-			d.readChunk(ctx, r, &dnpb.ReadRequest{
-				Block: b.message(), Shard: r.shard, Offset: offset, Length: size, Throttled: true,
-			}, d.buffers[i])
-		}
-		whole.add(offset)
-		// Progress counts the bytes of the block once: a chunk for each data shard, or one chunk for all replicas.
-		if err := d.reportProgress(0, size*uint64(max(e.GetData(), 1))); err != nil {
-			return nil, 0, err
+
+	// First verify each copy against its own checksums, then verify that the shards fit together.
+	for _, reading := range readings {
+		if reading.crc != reading.stored[block.local].Crc32C || len(reading.badUnits) > 0 {
+			reading.fail(reading.flaw(KindDamagedCopy, "has bytes that do not match their checksum"))
 		}
 	}
-	for _, r := range readings {
-		if r.crc != r.stored[b.local].Crc32C || len(r.badUnits) > 0 {
-			r.fail(r.flaw(KindDamagedCopy, "has bytes that do not match their checksum"))
+	flaws = shardCheck.finish()
+
+	for _, reading := range readings {
+		if reading.problem != nil {
+			flaws = append(flaws, *reading.problem)
 		}
 	}
-	flaws = whole.judge()
-	for _, r := range readings {
-		if r.problem != nil {
-			flaws = append(flaws, *r.problem)
+	return flaws, damagedTogether(block, encoding, readings), nil
+}
+
+// readInLockstep reads all replicas or shards of a block side by side, one chunk at a time. That lets shardCheck verify
+// the parity without holding the whole block in memory. Failed reads are recorded in readings; an error means that the
+// check was told to stop.
+func (d *data) readInLockstep(ctx context.Context, block block, encoding *commonpb.Encoding, readings []*reading,
+	shardCheck *stripes) error {
+	const chunkSize = cellSize           // so that the chunks at one offset form one stripe
+	for len(d.buffers) < len(readings) { // later blocks reuse the buffers
+		d.buffers = append(d.buffers, make([]byte, chunkSize))
+	}
+	bytesPerNode := block.length
+	if encoding != nil {
+		bytesPerNode = cellsLength(block, encoding) + trailerLength(block)
+	}
+	dataShards := uint64(max(encoding.GetData(), 1))
+
+	for offset := uint64(0); offset < bytesPerNode; offset += chunkSize {
+		size := min(chunkSize, bytesPerNode-offset)
+		for i, reading := range readings {
+			req := &dnpb.ReadRequest{
+				Block: block.message(), Shard: reading.shard, Offset: offset, Length: size, Throttled: true,
+			}
+			d.readChunk(ctx, reading, req, d.buffers[i])
+		}
+		shardCheck.addStripe(offset)
+
+		// Progress is measured in bytes of the block itself, without parity or further replicas.
+		if err := d.reportBytesRead(size * dataShards); err != nil {
+			return err
 		}
 	}
-	return flaws, damagedTogether(b, e, readings), nil
+	return nil
 }
 
 // damagedTogether returns the largest number of copies or pieces that are damaged in the same unit. A unit is the range
@@ -120,27 +140,31 @@ func damagedTogether(b block, e *commonpb.Encoding, readings []*reading) int {
 	return everywhere + worst
 }
 
-// readChunk reads the next chunk of a copy or piece into r, and records which of its units are damaged or unreadable. A
-// unit is the range that one checksum covers.
-func (d *data) readChunk(ctx context.Context, r *reading, req *dnpb.ReadRequest, buf []byte) {
+// readChunk reads the next chunk of a block from one datanode into reading.chunk, and verifies it. Checksums cover
+// units of unitSize bytes; the offsets of damaged or unreadable units are added to reading.badUnits.
+func (d *data) readChunk(ctx context.Context, reading *reading, req *dnpb.ReadRequest, buf []byte) {
 	var resp *dnpb.ReadResponse
-	err := d.ask(ctx, r.node, func() (err error) {
-		resp, r.chunk, err = d.store.Read(ctx, r.node, req, buf)
+	err := d.ask(ctx, reading.node, func() (err error) {
+		resp, reading.chunk, err = d.store.Read(ctx, reading.node, req, buf)
 		return err
 	})
-	switch {
-	case d.silent[r.node.Id] != nil: // ask has given up on this datanode, which says nothing about its bytes
-		r.fail(d.silence(r.member))
-	case err != nil || uint64(len(r.chunk)) != req.Length:
-		r.fail(r.flaw(KindDamagedCopy, "has blocks that cannot be read"))
-		for at := uint64(0); at < req.Length; at += unitSize {
-			r.badUnits = append(r.badUnits, req.Offset+at)
-		}
-	default:
-		r.crc = updateCRC(r.crc, r.chunk)
-		r.findBadUnits(req.Offset, resp.GetChecksums())
-		d.report.BytesRead += req.Length
+	if err != nil && d.hasGivenUpOn(reading.node) {
+		// The datanode does not respond. Its data may well be intact, so no unit counts as bad.
+		reading.fail(d.unresponsiveFlaw(reading.replicaListing))
+		return
 	}
+	if err != nil || uint64(len(reading.chunk)) != req.Length {
+		// The datanode has responded, but cannot deliver the data. So every unit of the chunk is bad.
+		reading.fail(reading.flaw(KindDamagedCopy, "has blocks that cannot be read"))
+		for unitStart := uint64(0); unitStart < req.Length; unitStart += unitSize {
+			reading.badUnits = append(reading.badUnits, req.Offset+unitStart)
+		}
+		return
+	}
+
+	reading.crc = updateCRC(reading.crc, reading.chunk)
+	reading.findBadUnits(req.Offset, resp.GetChecksums())
+	d.report.BytesRead += req.Length
 }
 
 // findBadUnits compares the last chunk, which begins at offset, with the datanode's checksums of its units.
@@ -157,27 +181,33 @@ func (r *reading) findBadUnits(offset uint64, sums []uint32) {
 type stripes struct {
 	block
 	encoding *commonpb.Encoding // nil: there is nothing to check
-	pieces   []*reading
+	shards   []*reading         // the block's piece in each shard
 
-	bytesLeft   uint64   // bytes of the block that are still to come
-	crcSoFar    uint32   // of the block
-	unitCRC     uint32   // the checksum of the unfinished unit
-	trailer     []byte   // as it follows from the data
-	trailers    [][]byte // as the pieces have them
-	wrongParity map[int]bool
+	bytesLeft      uint64   // bytes of the block that are still to come
+	crcSoFar       uint32   // of the block
+	unitCRC        uint32   // the checksum of the unfinished unit
+	unitChecksums  []byte   // computed from the data, and encoded as in a trailer
+	storedTrailers [][]byte // as the pieces have them
+	wrongParity    map[int]bool
 }
 
-func newStripes(b block, e *commonpb.Encoding, pieces []*reading) *stripes {
-	if e == nil || len(pieces) != int(e.Data+e.Parity) {
-		return &stripes{}
+func newStripes(block block, encoding *commonpb.Encoding, shards []*reading) *stripes {
+	if encoding == nil || len(shards) != int(encoding.Data+encoding.Parity) {
+		return &stripes{} // verifies nothing: the block is replicated, or a shard is missing
 	}
-	return &stripes{block: b, encoding: e, pieces: pieces, bytesLeft: b.length, trailers: make([][]byte, len(pieces)),
-		wrongParity: map[int]bool{}}
+	return &stripes{
+		block:          block,
+		encoding:       encoding,
+		shards:         shards,
+		bytesLeft:      block.length,
+		storedTrailers: make([][]byte, len(shards)),
+		wrongParity:    map[int]bool{},
+	}
 }
 
-// complete reports whether the block is encoded, and all its pieces have been read without a problem so far.
-func (s *stripes) complete() bool {
-	for _, r := range s.pieces {
+// canVerify reports whether the block is encoded, and all its shards have been read without a problem so far.
+func (s *stripes) canVerify() bool {
+	for _, r := range s.shards {
 		if r.problem != nil {
 			return false
 		}
@@ -185,26 +215,35 @@ func (s *stripes) complete() bool {
 	return s.encoding != nil
 }
 
-// add takes the chunks that were just read from this offset of the pieces. They are one stripe, whose parity it checks.
-func (s *stripes) add(offset uint64) {
-	if !s.complete() {
-		return
+// addStripe verifies the parity of the chunks that were just read from all shards of a block, at the given offset. It
+// also adds their data to the block's checksums.
+//
+// Each shard stores its data or parity in cells, followed by a trailer with checksums:
+//
+//	cell 0 | cell 1 | ... | last cell (may be short) | trailer
+//
+// A chunk is as long as a full cell. So near the end of the shard, some or all of a chunk belongs to the trailer.
+func (s *stripes) addStripe(offset uint64) {
+	if !s.canVerify() {
+		return // the block is not erasure-coded, or a shard is missing or could not be read
 	}
-	// A piece consists of one cell for each stripe, followed by a trailer. The trailers are compared at the end.
-	trailerOffset := cellsLength(s.block, s.encoding)
-	dataShards := int(s.encoding.Data)
-	// The first size bytes of each chunk are its cell. size is 0 if the whole chunk belongs to the trailer.
-	size := min(cellSize, trailerOffset-min(offset, trailerOffset))
-	cells := make([][]byte, len(s.pieces))
-	for i, r := range s.pieces {
-		s.trailers[i] = append(s.trailers[i], r.chunk[size:]...)
-		cells[i] = r.chunk[:size]
-		if i < dataShards {
-			// Any bytes beyond the end of the block are the padding of the last stripe.
-			s.addData(cells[i][:min(size, s.bytesLeft)])
+
+	var cellLength uint64
+	if trailerOffset := cellsLength(s.block, s.encoding); offset < trailerOffset {
+		cellLength = min(cellSize, trailerOffset-offset)
+	}
+
+	cells := make([][]byte, len(s.shards))
+	for i, shard := range s.shards {
+		cells[i] = shard.chunk[:cellLength]
+		s.storedTrailers[i] = append(s.storedTrailers[i], shard.chunk[cellLength:]...) // verified later, by finish
+
+		if isDataShard := i < int(s.encoding.Data); isDataShard {
+			lengthWithoutPadding := min(cellLength, s.bytesLeft) // cells are padded beyond the end of the block
+			s.addData(cells[i][:lengthWithoutPadding])
 		}
 	}
-	s.checkParity(cells, size)
+	s.checkParity(cells, cellLength)
 }
 
 // checkParity notes in s.wrongParity which parity cells of a stripe do not fit its data cells. Each cell has size
@@ -219,13 +258,13 @@ func (s *stripes) checkParity(cells [][]byte, size uint64) {
 	if fits, _ := code.Verify(cells); fits {
 		return
 	}
-	// Compute the parity from the data, to find out which parity pieces differ.
+	// Compute the parity from the data, to find out which parity shards differ.
 	for i := dataShards; i < len(cells); i++ {
 		cells[i] = make([]byte, size)
 	}
 	err = code.Encode(cells)
 	for i := dataShards; i < len(cells); i++ {
-		if err != nil || !bytes.Equal(cells[i], s.pieces[i].chunk[:size]) {
+		if err != nil || !bytes.Equal(cells[i], s.shards[i].chunk[:size]) {
 			s.wrongParity[i] = true
 		}
 	}
@@ -242,29 +281,33 @@ func (s *stripes) addData(p []byte) {
 		s.bytesLeft -= n
 		p = p[n:]
 		if s.bytesLeft == 0 || n == leftInUnit {
-			s.trailer = binary.LittleEndian.AppendUint32(s.trailer, s.unitCRC)
+			s.unitChecksums = binary.LittleEndian.AppendUint32(s.unitChecksums, s.unitCRC)
 			s.unitCRC = 0
 		}
 	}
 }
 
-// judge runs after the whole block was read. If the data shards do not give the checksum in the metadata, it returns a
-// flaw of the block. Otherwise it marks each piece with a wrong parity or trailer as damaged.
-func (s *stripes) judge() []flaw {
-	if !s.complete() {
-		return nil
+// finish completes the verification of an erasure-coded block, after all its shards have been read.
+//
+// If the reassembled data does not match the checksum in the metadata, no single shard can be blamed, and finish
+// returns a flaw of the whole block. Otherwise it marks each shard that disagrees with the data as damaged.
+func (s *stripes) finish() []flaw {
+	if !s.canVerify() {
+		return nil // the block is not erasure-coded, or a shard is missing or already known to be bad
 	}
-	if s.crcSoFar != s.crc {
-		return []flaw{{ompb.Finding_ERROR, KindLostBlocks, "",
-			fmt.Sprintf("its %d data shards give bytes that do not match the checksum in the metadata",
-				s.encoding.Data)}}
+	if s.crcSoFar != s.block.crc {
+		text := fmt.Sprintf("its %d data shards give bytes that do not match the checksum in the metadata",
+			s.encoding.Data)
+		return []flaw{errorFlaw(KindLostBlocks, text)}
 	}
-	// A trailer has the checksums of all units, and then the length and the checksum of the block.
-	want := binary.LittleEndian.AppendUint64(s.trailer, s.length)
-	want = binary.LittleEndian.AppendUint32(want, s.crc)
-	for i, r := range s.pieces {
-		if s.wrongParity[i] || !bytes.Equal(s.trailers[i], want) {
-			r.fail(r.flaw(KindDamagedCopy, "has pieces that do not fit those of the other shards"))
+
+	// Every shard must end with the same trailer: a checksum for each unitSize bytes of the data, then the length and
+	// the checksum of the whole block.
+	wantTrailer := binary.LittleEndian.AppendUint64(s.unitChecksums, s.block.length)
+	wantTrailer = binary.LittleEndian.AppendUint32(wantTrailer, s.block.crc)
+	for i, shard := range s.shards {
+		if s.wrongParity[i] || !bytes.Equal(s.storedTrailers[i], wantTrailer) {
+			shard.fail(shard.flaw(KindDamagedCopy, "has pieces that do not fit those of the other shards"))
 		}
 	}
 	return nil

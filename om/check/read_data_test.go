@@ -74,12 +74,12 @@ func TestPiecesThatDoNotFit(t *testing.T) {
 		"data":                      {0, 7, "[ERROR lost-blocks ]"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			store, members := shards{pieces: encode(t, content)}, []*member{}
+			store, members := shards{pieces: encode(t, content)}, []*replicaListing{}
 			for i, piece := range store.pieces {
 				if i == c.piece {
 					piece[c.offset] ^= 1
 				}
-				members = append(members, &member{node: &commonpb.Node{Id: strconv.Itoa(i)},
+				members = append(members, &replicaListing{node: &commonpb.Node{Id: strconv.Itoa(i)},
 					stored: map[uint64]*dnpb.StoredBlock{0: {Crc32C: updateCRC(0, piece)}}})
 			}
 			d := &data{metadata: &metadata{}, store: store, report: &ompb.CheckReport{},

@@ -21,10 +21,10 @@ func TestOnlyCopiesThatOMHasMissedFailACheck(t *testing.T) {
 		d := &data{metadata: &metadata{}, store: &repairer{completing: known}, report: &ompb.CheckReport{},
 			openFindings: map[flaw]*tally{}}
 		for _, node := range []string{"a", "b"} {
-			d.noteCompleting(1)
-			d.note(1, flaw{ompb.Finding_WARNING, KindRedundancy, node, "lacks blocks"}, 1)
+			d.noteOngoingRepair(1)
+			d.reportFlaw(1, flaw{ompb.Finding_WARNING, KindRedundancy, node, "lacks blocks"}, 1)
 		}
-		d.note(1, flaw{ompb.Finding_ERROR, KindLostBlocks, "", "lost"}, 1)
+		d.reportFlaw(1, flaw{ompb.Finding_ERROR, KindLostBlocks, "", "lost"}, 1)
 		if d.count[ompb.Finding_WARNING] != warnings || d.count[ompb.Finding_ERROR] != 1 {
 			t.Errorf("om knew: %v; the findings are %v", known, d.findings.list)
 		}
@@ -42,7 +42,7 @@ func TestAFailedCheckIsRepeatedOnceWhenTheStoreHasSettled(t *testing.T) {
 		{false, false}, {true, true}, {true, false}, {true, false}, {false, false}, {true, true},
 	} {
 		now = now.Add(time.Minute)
-		if due := retry.Due(last, now, func() bool { return step.settled }); due != step.due {
+		if due := retry.TryBegin(last, now, func() bool { return step.settled }); due != step.due {
 			t.Fatalf("minute %d: due is %v", minute, due)
 		} else if due {
 			last = failed()
@@ -54,7 +54,7 @@ func TestACheckAsksForTheRewriteOfADamagedFile(t *testing.T) {
 	for text, whole := range map[string]bool{fileIsDamaged + "a bad record": true, "has bad bytes": false} {
 		store := &repairer{}
 		d := &data{metadata: &metadata{}, store: store, report: &ompb.CheckReport{}, openFindings: map[flaw]*tally{}}
-		d.note(1, flaw{ompb.Finding_WARNING, KindDamagedCopy, "a", "the replica " + text}, 1)
+		d.reportFlaw(1, flaw{ompb.Finding_WARNING, KindDamagedCopy, "a", "the replica " + text}, 1)
 		if store.completing != whole {
 			t.Errorf("the replica %s; the check asks for a rewrite: %v", text, store.completing)
 		}

@@ -19,10 +19,11 @@ const (
 	retryFailed = time.Hour
 	// leastRetry gives om the time to begin the repairs for which a failed check has asked.
 	leastRetry = 30 * time.Second
-	// scheduledRest is how many times as long as it has worked a scheduled check rests, like the scrub of om's files.
-	scheduledRest = 9
-	// requestedRest is that for a check that an operator waits for. It rests only while clients send requests.
-	requestedRest = 4
+	// scheduledRestFactor is how many times as long as it has worked a scheduled check rests, like the scrub of om's
+	// files.
+	scheduledRestFactor = 9
+	// requestedRestFactor is that for a check that an operator waits for. It rests only while clients send requests.
+	requestedRestFactor = 4
 	// workSlice is the work between two rests.
 	workSlice = 10 * time.Millisecond
 	// pollWait is how long a request waits for the end of its check.
@@ -31,50 +32,69 @@ const (
 	maxRuns = 8
 )
 
-// Due reports whether a scheduled check is due. born is when the store began.
-func Due(record *ompb.CheckRecord, born, now time.Time, interval time.Duration) bool {
+// Due reports whether a scheduled check is due. Checks run once per interval, counted from the creation of the store or
+// from the end of the last check. A check that has not passed is repeated sooner.
+func Due(record *ompb.CheckRecord, storeCreated, now time.Time, interval time.Duration) bool {
 	last := record.GetLast()
 	if last == nil {
-		return now.Sub(born) >= interval
+		return now.Sub(storeCreated) >= interval
 	}
+
+	wait := interval
 	if !last.Passed {
-		// A failed check is repeated sooner, but a long one must not run most of the time.
-		took := time.Duration(last.FinishedNs - last.StartedNs)
-		interval = min(interval, max(retryFailed, scheduledRest*took))
+		wait = min(interval, retryDelay(last, retryFailed))
 	}
 	age := now.Sub(time.Unix(0, last.FinishedNs))
-	return age >= interval || age < -interval // a wrong clock must not end all checks
+	// If a wrong clock has dated the last check far in the future, waiting for that date would suspend all checks.
+	isDatedInFuture := age < -wait
+	return age >= wait || isDatedInFuture
+}
+
+// retryDelay returns how long to wait before repeating a failed check: at least minDelay, and longer if the check took
+// long, so that a large store does not spend most of its time being checked.
+func retryDelay(failed *ompb.CheckReport, minDelay time.Duration) time.Duration {
+	took := time.Duration(failed.FinishedNs - failed.StartedNs)
+	return max(minDelay, scheduledRestFactor*took)
 }
 
 // Retry repeats a failed check early when its cause seems to have ended. If that check fails too, the store must be
 // unsettled once more before the next early one. The zero value is ready for use.
 type Retry struct {
-	hasRetried      bool
-	retryFinishedNs int64 // when the early check finished; 0: not known yet
+	hasRetried      bool  // TryBegin has returned true, and the store has been settled ever since
+	retryFinishedNs int64 // identifies the report of that retry; 0: not seen yet
 }
 
-// Due reports whether to repeat the last check now. settled reports whether all servers answer and no repair is left. A
-// failed check is repeated early only once each time that the store has become settled.
-func (r *Retry) Due(last *ompb.CheckReport, now time.Time, settled func() bool) bool {
+// TryBegin decides whether to repeat a failed check now, ahead of the schedule. If it returns true, it has recorded the
+// retry, and the caller must run the check before calling again.
+//
+// A check often fails only because a server is down or a repair is under way. So a retry is worthwhile as soon as the
+// store is settled, which means that all servers respond and no repair is left.
+func (r *Retry) TryBegin(last *ompb.CheckReport, now time.Time, isSettled func() bool) bool {
 	hasFailed := last != nil && !last.Passed
-	if !hasFailed || !settled() {
-		*r = Retry{}
+	if !hasFailed || !isSettled() {
+		*r = Retry{} // forget any earlier retry, so that a new one is allowed once the store has settled
 		return false
 	}
-	// The report of the early check is recognized by the time at which it finished.
-	if r.hasRetried && r.retryFinishedNs == 0 {
-		r.retryFinishedNs = last.FinishedNs // the first report after an early check is that check's own
-	}
-	if last.FinishedNs == r.retryFinishedNs {
-		return false // the early check has failed too, and nothing has happened since
-	}
-	// The pause is a multiple of the check's duration, so that a long check does not run most of the time.
-	rest := max(leastRetry, scheduledRest*time.Duration(last.FinishedNs-last.StartedNs))
-	if now.Sub(time.Unix(0, last.FinishedNs)) < rest {
+	if r.recognizeOwnReport(last) {
+		// The retry has failed too, and the store has been settled ever since. Another retry would find the same.
 		return false
 	}
+	if age := now.Sub(time.Unix(0, last.FinishedNs)); age < retryDelay(last, leastRetry) {
+		return false
+	}
+
 	*r = Retry{hasRetried: true}
 	return true
+}
+
+// recognizeOwnReport reports whether a report comes from the last retry, rather than from a scheduled or requested
+// check. The first report that it sees after a retry is the retry's own, so it remembers that report's finishing time.
+func (r *Retry) recognizeOwnReport(report *ompb.CheckReport) bool {
+	isFirstSinceRetry := r.hasRetried && r.retryFinishedNs == 0
+	if isFirstSinceRetry {
+		r.retryFinishedNs = report.FinishedNs
+	}
+	return report.FinishedNs == r.retryFinishedNs
 }
 
 // Queue holds the checks that operators have requested in one term of the leader. The zero value is ready for use. All
@@ -164,25 +184,27 @@ func (r *Requested) End(report *ompb.CheckReport, err error) {
 
 // Throttle lets a check rest after each slice of work.
 type Throttle struct {
-	// Requests counts the requests of clients. If it is nil, the check is a scheduled one, which always rests.
-	Requests func() uint64
+	// CountRequests counts the requests of clients. If it is nil, the check is a scheduled one, which always rests.
+	CountRequests func() uint64
 
-	began    time.Time // the present slice
-	requests uint64    // at the end of the last one
+	began            time.Time // the present slice
+	lastRequestCount uint64    // at the end of the last one
 }
 
-// nextRestFactor returns how many times as long as its last slice of work the check has to rest. A scheduled check
-// always rests. A requested one rests only if clients have sent requests since the last call.
-func (t *Throttle) nextRestFactor() time.Duration {
-	if isScheduled := t.Requests == nil; isScheduled {
-		return scheduledRest
+// nextRestFactor returns the ratio of rest to work for the next pause. For example, 4 means that 10 ms of work are
+// followed by 40 ms of rest.
+func (t *Throttle) nextRestFactor() int {
+	if isScheduled := t.CountRequests == nil; isScheduled {
+		return scheduledRestFactor // nobody waits for a scheduled check, so it always rests
 	}
-	before := t.requests
-	t.requests = t.Requests()
-	if t.requests == before {
+
+	// An operator is waiting for this check. It rests only if clients have sent requests since the last call.
+	requestCount := t.CountRequests()
+	if requestCount == t.lastRequestCount {
 		return 0
 	}
-	return requestedRest
+	t.lastRequestCount = requestCount
+	return requestedRestFactor
 }
 
 // Rest is called between steps of the work. After each workSlice, it sleeps for a multiple of the time worked.
@@ -194,7 +216,7 @@ func (t *Throttle) Rest(ctx context.Context) {
 	factor := t.nextRestFactor()
 	if !t.began.IsZero() && factor > 0 { // began is zero in the first call
 		worked := min(took, 10*workSlice) // a longer step has waited for something
-		ticks.Sleep(ctx, factor*worked)
+		ticks.Sleep(ctx, time.Duration(factor)*worked)
 	}
 	t.began = time.Now()
 }

@@ -15,52 +15,75 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// currentVersion checks the current version of a key, and adds it to the usage of its bucket.
-func (p *pass) currentVersion(row, value []byte) error {
-	v, bodyRows, err := decodeVersion(value)
-	if err != nil || len(row) <= idSize {
-		return cmp.Or(err, errMalformed)
+// checkCurrentVersion checks the current version of an object, and adds it to the usage of its bucket. row is the row
+// key: the id of the bucket, followed by the object's key. An error means that the row cannot be decoded; all other
+// problems become findings.
+func (p *pass) checkCurrentVersion(row, value []byte) error {
+	version, bodyRows, err := decodeVersion(value)
+	if err != nil {
+		return err
 	}
-	// The row key is the id of the bucket, followed by the key of the object.
-	bucket := number(row)
-	key := row[idSize:]
-	name := func() string { return p.names.object(bucket, key, v.VersionId) }
-	if v.DeleteMarker {
-		p.invalid(name(), "a delete marker is among the current versions")
+	if len(row) <= idSize {
+		return errMalformed
 	}
-	p.version(v, bodyRows, rowKey(versionReference, row, orderOf(v)), name)
-	p.addUsage(bucket, amount{objects: 1, bytes: int64(v.Size)}, v.MetadataBytes, name)
+	bucketID := binary.BigEndian.Uint64(row)
+	objectKey := row[idSize:]
+	objectName := func() string { return p.names.object(bucketID, objectKey, version.VersionId) }
+
+	if version.DeleteMarker {
+		p.invalid(objectName(), "a delete marker is among the current versions")
+	}
+
+	// Each block of the version must point back to the version with this reference.
+	backReference := rowKey(versionReference, row, orderOf(version))
+	p.checkVersionContent(version, bodyRows, backReference, objectName)
+
+	p.addUsage(bucketID, amount{objects: 1, bytes: int64(version.Size)}, version.MetadataBytes, objectName)
 	return nil
 }
 
-// olderVersion checks a noncurrent version or a delete marker.
-func (p *pass) olderVersion(row, value []byte) error {
-	// The order ranks the versions of a key by age. The row key has it inverted, so that the newest sorts first.
-	bucket, key, invertedOrder, errKey := splitName(row, orderSize)
-	v, bodyRows, err := decodeVersion(value)
-	if err = cmp.Or(errKey, err); err != nil {
+// checkNoncurrentVersion checks a noncurrent version or a delete marker, and adds it to the usage of its bucket.
+//
+// row is the row key: the id of the bucket, the object's key, and the version's order. The order ranks the versions of
+// an object by age. Its bits are inverted in the row key, so that the newest version sorts first.
+func (p *pass) checkNoncurrentVersion(row, value []byte) error {
+	bucketID, objectKey, invertedOrder, err := splitName(row, orderSize)
+	if err != nil {
 		return err
 	}
-	name := func() string { return p.names.object(bucket, key, cmp.Or(v.VersionId, "null")) }
-	order := orderOf(v)
-	bucketAndKey := row[:len(row)-orderSize]
+	version, bodyRows, err := decodeVersion(value)
+	if err != nil {
+		return err
+	}
+	objectName := func() string { return p.names.object(bucketID, objectKey, cmp.Or(version.VersionId, "null")) }
+
+	order := orderOf(version)
 	if !bytes.Equal(inverted(invertedOrder), order) {
-		p.invalid(name(), "a version is in the row of another one")
+		p.invalid(objectName(), "a version is in the row of another one")
 	}
-	if !bytes.Equal(bucketAndKey, p.lastKey) { // the first row of a key has its newest version
+
+	bucketAndKey := row[:len(row)-orderSize]
+	isFirstRowOfObject := !bytes.Equal(bucketAndKey, p.lastKey)
+	if isFirstRowOfObject {
 		p.lastKey = append(p.lastKey[:0], bucketAndKey...)
-		p.checkNewestNoncurrent(row, key, v, name)
+		p.checkNewestNoncurrent(row, objectKey, version, objectName)
 	}
-	// Most version ids spell out the order. Any other version is found only through the index of version ids.
-	if !containsOrder(v.VersionId) {
-		p.expectRow(rowKey(versionIDTable, bucketAndKey, []byte(cmp.Or(v.VersionId, "null"))), order, name, row)
+
+	// Most version ids spell out the order. To find any other version, om needs an index row from the id to the order.
+	if !containsOrder(version.VersionId) {
+		indexRow := rowKey(versionIDTable, bucketAndKey, []byte(cmp.Or(version.VersionId, "null")))
+		p.expectRow(indexRow, order, objectName, row /* from which a missing index row can be rebuilt */)
 	}
-	p.version(v, bodyRows, rowKey(versionReference, row[:idSize], key, order), name)
-	if v.DeleteMarker {
-		p.addUsage(bucket, amount{}, v.MetadataBytes, name)
-	} else {
-		p.addUsage(bucket, amount{objects: 1, bytes: int64(v.Size)}, v.MetadataBytes, name)
+
+	// Each block of the version must point back to the version with this reference.
+	backReference := rowKey(versionReference, row[:idSize], objectKey, order)
+	p.checkVersionContent(version, bodyRows, backReference, objectName)
+
+	var used amount
+	if !version.DeleteMarker {
+		used = amount{objects: 1, bytes: int64(version.Size)}
 	}
+	p.addUsage(bucketID, used, version.MetadataBytes, objectName)
 	return nil
 }
 
@@ -88,78 +111,113 @@ func (p *pass) checkNewestNoncurrent(row, key []byte, v *ompb.KeyInfo, name func
 	}
 }
 
-// pastVersion checks a deleted or overwritten version, expects the record of its removal, and adds the version to the
-// counters of its bucket's history.
-func (p *pass) pastVersion(row, value []byte) error {
-	bucket, key, position, errKey := splitName(row, positionSize)
-	v, bodies, err := decodeVersion(value)
-	if err = cmp.Or(errKey, err); err != nil {
+// checkPastVersion checks a deleted or overwritten version that is kept for undo, and adds it to the totals of its
+// bucket's history. row is the row key: the id of the bucket, the object's key, and the position in the raft log at
+// which the version was removed.
+func (p *pass) checkPastVersion(row, value []byte) error {
+	bucketID, objectKey, removedAt, err := splitName(row, positionSize)
+	if err != nil {
 		return err
 	}
-	name := func() string { return p.names.pastVersion(bucket, key) }
-	if p.buckets[bucket] == nil {
+	version, bodyRows, err := decodeVersion(value)
+	if err != nil {
+		return err
+	}
+	bucketPrefix := row[:idSize]
+	objectName := func() string { return p.names.pastVersion(bucketID, objectKey) }
+
+	if p.buckets[bucketID] == nil {
 		finding := p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a soft-deleted object does not exist")
-		p.addObject(finding, name())
+		p.addObject(finding, objectName())
 	}
-	p.expectRow(rowKey(removalTable, row[:idSize], position), key, name, nil)
-	p.version(v, bodies, rowKey(pastReference, row[:idSize], position), name)
-	p.tally(rowKey(historyTable, row[:idSize]), amount{objects: 1, bytes: int64(v.Size)})
+
+	// The removal must be on record, and the record must name the same object.
+	removalRow := rowKey(removalTable, bucketPrefix, removedAt)
+	p.expectRow(removalRow, objectKey, objectName, nil /* cannot be rebuilt */)
+
+	// Each block of the version must point back to the version with this reference.
+	backReference := rowKey(pastReference, bucketPrefix, removedAt)
+	p.checkVersionContent(version, bodyRows, backReference, objectName)
+
+	p.tally(rowKey(historyTable, bucketPrefix), amount{objects: 1, bytes: int64(version.Size)})
 	return nil
 }
 
-// removal enters the record of a removal into the ledger, where a past version must expect it.
-func (p *pass) removal(row, value []byte) error {
-	var r ompb.Removal
-	if err := proto.Unmarshal(value, &r); err != nil || len(row) != idSize+positionSize {
-		return cmp.Or(err, errMalformed)
+// checkRemoval checks a row that records the deletion or overwrite of a version.
+//
+// Each such record must belong to a past (soft-deleted) version. p.ledger pairs them up: checkPastVersion enters the
+// record as expected, and this function enters it as found. Entries without a partner are reported after the scan.
+func (p *pass) checkRemoval(row, value []byte) error {
+	var removal ompb.Removal
+	if err := proto.Unmarshal(value, &removal); err != nil {
+		return err
 	}
-	// The ledger returns an account only in its second pass, which explains mismatches and needs the object's name.
-	if a := p.ledger.state(removalTable, rowKey(removalTable, row), []byte(r.Key), 1); a != nil {
-		a.holder = p.names.pastVersion(number(row), []byte(r.Key))
+	if len(row) != idSize+positionSize {
+		return errMalformed
+	}
+	bucketID := binary.BigEndian.Uint64(row)
+	objectKey := []byte(removal.Key)
+
+	suspect := p.ledger.addFound(removalTable, rowKey(removalTable, row), objectKey, 1 /* occurrence */)
+	if suspect != nil {
+		// The ledger is tracking down a mismatch that may involve this row. Its report should name the object.
+		suspect.objectName = p.names.pastVersion(bucketID, objectKey)
 	}
 	return nil
 }
 
-// version checks what all kinds of versions have in common. bodyRows are the keys of further rows with the rest of a
-// large version, which is merged into v. reference identifies the version in the reference rows of its blocks. name
-// names it in findings.
-func (p *pass) version(v *ompb.KeyInfo, bodyRows [][]byte, reference []byte, name func() string) {
+// checkVersionContent does the checks that current, noncurrent and past versions have in common: of the serial number,
+// the sizes and the blocks. Each block must point back to the version with backReference. objectName supplies the name
+// for findings.
+func (p *pass) checkVersionContent(version *ompb.KeyInfo, bodyRows [][]byte, backReference []byte,
+	objectName func() string) {
 	p.versions++
+
+	// The metadata of a large version does not fit into one row. Load the rest from the rows with the keys bodyRows.
 	for _, row := range bodyRows {
-		p.expectRow(row, nil, name, nil)
-		if err := mergeInto(v, storedValue(p.rows, row)); err != nil {
-			p.invalid(name(), "row %q cannot be read: %v", row, err)
+		p.expectRowExists(row, objectName)
+		if err := mergeInto(version, storedValue(p.rows, row)); err != nil {
+			p.invalid(objectName(), "row %q cannot be read: %v", row, err)
 		}
 	}
-	if v.Serial == 0 || v.Serial >= p.nextVersion {
-		p.invalid(name(), "a version has the serial %d, which the metadata server has not given out", v.Serial)
+
+	if version.Serial == 0 || version.Serial >= p.nextVersion {
+		p.invalid(objectName(), "a version has the serial %d, which the metadata server has not given out",
+			version.Serial)
 	}
-	p.needKey(v.DataKey(), name)
-	stored := storedSize(v.Encryption, v.Size)
-	if len(v.Parts) > 0 {
-		var size uint64
-		stored = 0
-		for _, part := range v.Parts {
-			size += part.Size
-			stored += storedSize(v.Encryption, part.Size) // each part is encrypted by itself
-		}
-		if size != v.Size {
-			p.invalid(name(), "a version has %d bytes, but its parts have %d", v.Size, size)
-		}
+	p.noteEncryptionKey(version.DataKey(), objectName)
+
+	if len(version.Parts) == 0 {
+		p.expectBlocks(version.Blocks, storedSize(version.Encryption, version.Size), backReference, objectName)
+		return
 	}
-	p.expectBlocks(v.Blocks, stored, reference, name)
+	var plainBytes, storedBytes uint64
+	for _, part := range version.Parts {
+		plainBytes += part.Size
+		storedBytes += storedSize(version.Encryption, part.Size) // each part has its own encryption overhead
+	}
+	if plainBytes != version.Size {
+		p.invalid(objectName(), "a version has %d bytes, but its parts have %d", version.Size, plainBytes)
+	}
+	p.expectBlocks(version.Blocks, storedBytes, backReference, objectName)
 }
 
-// freedLayout checks the row of a freed layout, which is the list of blocks that om keeps for the readers of a removed
-// version. That list is stored in numbered rows of bodyTable, and each of them must exist.
-func (p *pass) freedLayout(row, value []byte) error {
+// expectRowExists notes that a row with this key must exist, with any value. If the scan does not come across the row,
+// it is reported as missing from the object that objectName returns.
+func (p *pass) expectRowExists(key []byte, objectName func() string) {
+	p.expectRow(key, nil /* any value */, objectName, nil /* cannot be rebuilt */)
+}
+
+// checkFreedLayout checks the row of a freed layout, which is the list of blocks that om keeps for the readers of a
+// removed version. That list is stored in numbered rows of bodyTable, and each of them must exist.
+func (p *pass) checkFreedLayout(row, value []byte) error {
 	var freed ompb.FreedLayout
 	if err := proto.Unmarshal(value, &freed); err != nil || freed.Layout.GetRows() > maxBodyRows {
 		return cmp.Or(err, errMalformed)
 	}
 	noObjectName := func() string { return "" } // the version is gone, so a finding cannot name it
 	for i := range uint32(freed.Layout.GetRows()) {
-		p.expectRow(binary.BigEndian.AppendUint32(rowKey(bodyTable, row), i), nil, noObjectName, nil)
+		p.expectRowExists(binary.BigEndian.AppendUint32(rowKey(bodyTable, row), i), noObjectName)
 	}
 	return nil
 }
@@ -192,44 +250,57 @@ func (p *pass) expectBlocks(pieces []*commonpb.Block, size uint64, reference []b
 		return cmp.Or(cmp.Compare(a.container, b.container), cmp.Compare(a.local, b.local))
 	})
 	for _, b := range slices.Compact(blocks) {
-		p.ledger.expect(referenceTable, b.bytes(), reference, name, nil)
-		p.ledger.expect(blockTable, b.bytes(), b.content(), name, nil)
+		p.ledger.addExpected(referenceTable, b.bytes(), reference, name, nil)
+		p.ledger.addExpected(blockTable, b.bytes(), b.content(), name, nil)
 	}
 }
 
-// upload checks an unfinished upload and its parts.
-func (p *pass) upload(row, value []byte) error {
-	var u ompb.UploadInfo
-	bucket, key, id, err := splitName(row, uploadIDSize)
-	if err = cmp.Or(err, proto.Unmarshal(value, &u)); err != nil {
+// checkUpload checks an unfinished multipart upload and its parts, and adds them to the usage of their bucket.
+func (p *pass) checkUpload(row, value []byte) error {
+	bucketID, objectKey, uploadID, err := splitName(row, uploadIDSize)
+	if err != nil {
 		return err
 	}
-	name := func() string { return p.names.part(bucket, key) }
-	p.needKey(u.DataKey(), name)
-	used := amount{}
-	metadata := u.MetadataBytes
-	for partRow, value := range p.rows.StoredRows(rowKey(partTable, id), nil) {
-		p.versions++                         // the report counts a part as a version
-		p.expectRow(partRow, nil, name, nil) // a part that no upload expects is reported as stray
-		var part ompb.PartInfo
-		if err := proto.Unmarshal(withoutFormatByte(value), &part); err != nil {
-			p.invalid(name(), "row %q cannot be read: %v", partRow, err)
-		}
-		p.expectBlocks(part.Blocks, storedSize(u.Encryption, part.Size), rowKey(partReference, partRow[1:]), name)
-		used.bytes += int64(part.Size)
-		metadata += part.MetadataBytes
+	var upload ompb.UploadInfo
+	if err := proto.Unmarshal(value, &upload); err != nil {
+		return err
 	}
-	p.addUsage(bucket, used, metadata, name)
+	objectName := func() string { return p.names.part(bucketID, objectKey) }
+	p.noteEncryptionKey(upload.DataKey(), objectName)
+
+	var used amount
+	metadataBytes := upload.MetadataBytes
+	for partRow, partValue := range p.rows.StoredRows(rowKey(partTable, uploadID), nil) {
+		p.versions++ // the report counts a part as a version
+		// The row obviously exists, but it would be reported as stray if no upload expected it.
+		p.expectRowExists(partRow, objectName)
+
+		var part ompb.PartInfo
+		if err := proto.Unmarshal(withoutFormatByte(partValue), &part); err != nil {
+			p.invalid(objectName(), "row %q cannot be read: %v", partRow, err)
+		}
+
+		// Each block of the part must point back to the part with this reference.
+		partID := partRow[1:] // without the byte that names the table
+		backReference := rowKey(partReference, partID)
+		p.expectBlocks(part.Blocks, storedSize(upload.Encryption, part.Size), backReference, objectName)
+
+		used.bytes += int64(part.Size)
+		metadataBytes += part.MetadataBytes
+	}
+	p.addUsage(bucketID, used, metadataBytes, objectName)
 	return nil
 }
 
-// completedUpload checks a response that om keeps for repeated requests.
-func (p *pass) completedUpload(row, value []byte) error {
-	var u ompb.UploadInfo
-	if err := proto.Unmarshal(value, &u); err != nil {
+// checkCompletedUpload checks the record of a completed multipart upload, which om keeps in case the client repeats its
+// request. The record must be readable, and must be listed in the index by time of completion.
+func (p *pass) checkCompletedUpload(row, value []byte) error {
+	var upload ompb.UploadInfo
+	if err := proto.Unmarshal(value, &upload); err != nil {
 		return err
 	}
-	byDate := rowKey(completedAtTable, numberBytes(uint64(u.CompletedNs)), row)
-	p.expectRow(byDate, nil, func() string { return "" }, nil)
+	indexRow := rowKey(completedAtTable, numberBytes(uint64(upload.CompletedNs)), row)
+	noObjectName := func() string { return "" } // a finding about this index concerns no object
+	p.expectRowExists(indexRow, noObjectName)
 	return nil
 }

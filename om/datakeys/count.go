@@ -15,9 +15,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// count returns how many objects need each encryption key. Unused keys are listed too, if they were recorded earlier or
-// a gateway has them. They follow the keys in use, with the most recently used first.
-func count(ctx context.Context, tx *table.Txn, gateways []*ompb.AnnounceGateway,
+// countKeyUses returns how many objects need each encryption key. Unused keys are listed too, if they were recorded
+// earlier or a gateway has them. They follow the keys in use, with the most recently used first.
+func countKeyUses(ctx context.Context, tx *table.Txn, gateways []*ompb.AnnounceGateway,
 	now time.Time) ([]*ompb.KeyUse, error) {
 	uses := knownKeys(tx, gateways, now)
 	for from := new(ompb.DataKeyPosition); from != nil && ctx.Err() == nil; {
@@ -49,46 +49,58 @@ func knownKeys(tx *table.Txn, gateways []*ompb.AnnounceGateway, now time.Time) m
 			uses[fingerprint] = &ompb.KeyUse{KeyId: id, KeyChecksum: checksum, UnusedSinceNs: now.UnixNano()}
 		}
 	}
-	for _, recorded := range table.Backup.Get(tx, nil).GetKeys() {
+	for _, recorded := range recordedKeys(tx) {
 		use := proto.CloneOf(recorded)
 		use.UnusedSinceNs = cmp.Or(use.UnusedSinceNs, now.UnixNano())
 		uses[use.Fingerprint()] = use
 	}
 	for _, use := range uses {
-		if encrypts(gateways, use) { // the next upload can need the key
+		if encryptsNewObjects(gateways, use) { // the next upload can need the key
 			use.UnusedSinceNs = 0
 		}
 	}
 	return uses
 }
 
-// encrypts reports whether a key is the first one of some gateway.
-func encrypts(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
+// encryptsNewObjects reports whether a key is the first one of some gateway.
+func encryptsNewObjects(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
 	return slices.ContainsFunc(gateways, func(gateway *ompb.AnnounceGateway) bool {
 		return slices.Index(gateway.EncryptionKeys, key.Fingerprint()) == 0
 	})
 }
 
-// decrypts reports whether some gateway has a key.
-func decrypts(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
+// anyGatewayHas reports whether some gateway has a key.
+func anyGatewayHas(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
 	return slices.ContainsFunc(gateways, func(gateway *ompb.AnnounceGateway) bool {
 		return slices.Contains(gateway.EncryptionKeys, key.Fingerprint())
 	})
 }
 
-// gatewaysWithout returns the titles of the gateways that lack a key, or nil if the key is not in use.
+// gatewaysWithout returns the titles of the gateways that should have the given encryption key, but do not. It returns
+// nil if the key is no longer in use.
 func gatewaysWithout(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) (titles []string) {
-	// Gateways do not announce keys in Vault, and objects of the first release record no checksum of their key.
-	canBeCompared := key.VaultVersion == "" && key.KeyChecksum != ""
-	if key.UnusedSinceNs != 0 || !canBeCompared {
+	if key.UnusedSinceNs != 0 {
 		return nil
 	}
+	if key.VaultVersion != "" {
+		return nil // gateways do not announce the keys that are in Vault
+	}
+	if key.KeyChecksum == "" {
+		return nil // the first release recorded no checksum, so the key cannot be compared with those of the gateways
+	}
+
 	for _, gateway := range gateways {
-		// A gateway without any keys is named only if no other gateway has the key.
-		mayBeNamed := len(gateway.EncryptionKeys) > 0 || !decrypts(gateways, key)
-		if mayBeNamed && !slices.Contains(gateway.EncryptionKeys, key.Fingerprint()) {
+		if len(gateway.EncryptionKeys) == 0 && anyGatewayHas(gateways, key) {
+			continue // this gateway is not set up for encryption at all, and another one can serve the objects
+		}
+		if !slices.Contains(gateway.EncryptionKeys, key.Fingerprint()) {
 			titles = append(titles, gateway.Title())
 		}
 	}
 	return titles
 }
+
+// recordedKeys returns the encryption keys that earlier counts have stored in the metadata. Each entry says whether the
+// key is in use, but not by how many objects. The list is in table.Backup because it also tells the backup which keys
+// its restore points may need.
+func recordedKeys(tx *table.Txn) []*ompb.KeyUse { return table.Backup.Get(tx, nil).GetKeys() }

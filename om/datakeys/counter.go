@@ -21,8 +21,8 @@ const (
 	// countRest is the pause after a count, as a multiple of its duration, in addition to shortestRest.
 	countRest    = 200
 	shortestRest = 2 * time.Second
-	// questionsKept is how long the question of a caller that no longer polls is remembered.
-	questionsKept = time.Minute
+	// requestTimeout is how long the request of a caller that no longer polls is remembered.
+	requestTimeout = time.Minute
 )
 
 // Count says what needed each encryption key at one time.
@@ -39,130 +39,172 @@ type Counter struct {
 	mu          sync.Mutex
 	lastCount   Count
 	nextCountAt time.Time // of the next regular count
-	questions   map[string]question
+	requests    map[string]countRequest
 	keyrings    []string // those of the gateways when the last count began
 
-	begun, finished, wanted int // numbers of counts
+	// The runs of the count are numbered from 1, in the order in which they start.
+	lastStarted, lastFinished, lastRequested int
 }
 
-type question struct {
-	count  int // the number of the first count that answers it
-	polled time.Time
+type countRequest struct {
+	needsRun int // the number of the first run whose result is fresh enough
+	lastPoll time.Time
 }
 
-// Poll asks for a fresh count without blocking. The caller repeats the call with the same id until ok is true, and then
-// has a count that began after its first call. Counts are numbered in the order in which they begin.
-func (c *Counter) Poll(id string) (_ Count, ok bool) {
+// Poll asks for a fresh count of the objects that need each encryption key, without blocking. The caller repeats the
+// call with the same requestID until isFresh is true. The result is then from a run that started after the first call.
+func (c *Counter) Poll(requestID string) (_ Count, isFresh bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.questions == nil {
-		c.questions = map[string]question{}
+	if c.requests == nil {
+		c.requests = map[string]countRequest{}
 	}
-	maps.DeleteFunc(c.questions, func(_ string, q question) bool { return time.Since(q.polled) > questionsKept })
-	q, isKnown := c.questions[id]
+	isAbandoned := func(_ string, request countRequest) bool { return time.Since(request.lastPoll) > requestTimeout }
+	maps.DeleteFunc(c.requests, isAbandoned)
+
+	request, isKnown := c.requests[requestID]
 	if !isKnown {
-		q.count = c.begun + 1 // a count that is running may have read a state from before the question
+		// Runs are numbered consecutively. A run in progress may be reading older metadata, so wait for the next one.
+		request.needsRun = c.lastStarted + 1
 	}
-	q.polled = time.Now()
-	c.questions[id] = q
-	c.wanted = max(c.wanted, q.count)
-	return c.lastCount, c.finished >= q.count
+	request.lastPoll = time.Now()
+	c.requests[requestID] = request
+
+	c.lastRequested = max(c.lastRequested, request.needsRun) // makes CountIfDue start that run in the background
+	return c.lastCount, c.lastFinished >= request.needsRun
 }
 
-// Last returns the last count while a rotation of keys may be going on. At other times, counts do not repeat and the
-// last one may be stale, so the result has only the keys that are recorded as unused.
-func (c *Counter) Last(tx *table.Txn, gateways []*ompb.AnnounceGateway) (last Count) {
+// Last returns what is known about how many objects need each encryption key, without counting them again.
+//
+// During a key rotation the objects are counted regularly, and Last returns the latest result. At other times that
+// result may be long out of date, so Last lists only the keys that are no longer used.
+func (c *Counter) Last(tx *table.Txn, gateways []*ompb.AnnounceGateway) Count {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if mayBeRotating(tx, gateways) {
 		return c.lastCount
 	}
-	for _, key := range table.Backup.Get(tx, nil).GetKeys() {
-		if key.UnusedSinceNs != 0 && !encrypts(gateways, key) {
-			last.Keys = append(last.Keys, key)
+
+	var unused []*ompb.KeyUse
+	for _, key := range recordedKeys(tx) {
+		if key.UnusedSinceNs != 0 && !encryptsNewObjects(gateways, key) {
+			unused = append(unused, key)
 		}
 	}
-	return last
+	return Count{Keys: unused}
 }
 
-// Lacking returns a line for each key that objects need, and that a running gateway lacks. Until this leader has made a
-// count, objects may need every key that is recorded as being in use.
+// Lacking returns a line of text for each encryption key that objects may need, but that a running gateway lacks.
 func (c *Counter) Lacking(tx *table.Txn, gateways []*ompb.AnnounceGateway) (lines []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	// Until this leader has counted the objects of each key, rely on the list that earlier leaders have recorded.
 	keys := c.lastCount.Keys
-	isCounted := !c.lastCount.At.IsZero()
-	if !isCounted {
-		keys = table.Backup.Get(tx, nil).GetKeys()
+	hasCounted := !c.lastCount.At.IsZero()
+	if !hasCounted {
+		keys = recordedKeys(tx)
 	}
+
 	for _, key := range keys {
-		mayBeNeeded := key.Total() > 0 || !isCounted
-		if without := gatewaysWithout(gateways, key); without != nil && mayBeNeeded {
+		if hasCounted && key.Total() == 0 {
+			continue // no object needs the key
+		}
+		lacking := gatewaysWithout(gateways, key) // empty for a key that is recorded as unused
+		if len(lacking) > 0 {
 			lines = append(lines,
-				fmt.Sprintf("key %s on %s (checksum %s)", key.KeyId, strings.Join(without, ", "), key.KeyChecksum))
+				fmt.Sprintf("key %s on %s (checksum %s)", key.KeyId, strings.Join(lacking, ", "), key.KeyChecksum))
 		}
 	}
 	return lines
 }
 
-// mayBeRotating reports whether a rotation of encryption keys may be going on. The signs are that a gateway can have
-// several keys, has a key that is not recorded as being in use, or lacks one that is.
+// mayBeRotating reports whether an operator may be replacing an encryption key. There are three signs: a gateway can
+// use several keys, a gateway has a new key, or a gateway lacks a key that is in use.
 func mayBeRotating(tx *table.Txn, gateways []*ompb.AnnounceGateway) bool {
-	recorded := table.Backup.Get(tx, nil).GetKeys()
-	isNew := func(fingerprint string) bool {
-		return canRecord(tx) && !slices.ContainsFunc(recorded, func(key *ompb.KeyUse) bool {
-			return key.Fingerprint() == fingerprint && key.UnusedSinceNs == 0
-		})
-	}
+	recorded := recordedKeys(tx)
 	for _, gateway := range gateways {
-		mayHaveSeveral := gateway.HasVault || len(gateway.EncryptionKeys) > 1
-		if mayHaveSeveral || slices.ContainsFunc(gateway.EncryptionKeys, isNew) {
+		if gateway.HasVault || len(gateway.EncryptionKeys) > 1 {
+			return true
+		}
+		for _, fingerprint := range gateway.EncryptionKeys {
+			// Until an upgrade from an old release is finalized, no keys can be recorded, and all would look new.
+			if canRecord(tx) && !isInUse(recorded, fingerprint) {
+				return true
+			}
+		}
+	}
+	for _, key := range recorded {
+		if len(gatewaysWithout(gateways, key)) > 0 {
 			return true
 		}
 	}
-	return slices.ContainsFunc(recorded, func(key *ompb.KeyUse) bool { return gatewaysWithout(gateways, key) != nil })
+	return false
+}
+
+// isInUse reports whether keys lists the encryption key with this fingerprint as being in use.
+func isInUse(keys []*ompb.KeyUse, fingerprint string) bool {
+	return slices.ContainsFunc(keys, func(key *ompb.KeyUse) bool {
+		return key.Fingerprint() == fingerprint && key.UnusedSinceNs == 0
+	})
 }
 
 // canRecord reports whether the upgrade to a release that knows RecordKeyUses is finalized.
 func canRecord(tx *table.Txn) bool { return state.FeatureLevel(tx) >= 2 }
 
-// CountIfDue counts the objects that need each encryption key, if that is due, and records which keys are in use. Calls
-// must not overlap.
+// CountIfDue counts the objects that need each encryption key, if a count is due, and records in the metadata which
+// keys are in use. Calls must not overlap.
 func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways []*ompb.AnnounceGateway) error {
 	rotating, err := raftnode.Read(node, func(tx *table.Txn) bool { return mayBeRotating(tx, gateways) })
-	if err != nil || !c.beginIfDue(rotating, keyringsOf(gateways)) {
+	if err != nil {
 		return err
 	}
-	if err := node.ReadIndex(ctx); err != nil {
+	if !c.beginIfDue(rotating, keyringsOf(gateways)) {
+		return nil
+	}
+	if err := node.ReadIndex(ctx); err != nil { // the count must see all changes that were committed so far
 		return err
 	}
-	result := c.lastCount // only this function writes it
-	var record *ompb.RecordKeyUses
-	err = node.View(func(tx *table.Txn) (err error) {
-		result.At = time.Now()
-		// The basis consists of the raft index and the gateways' keys. If neither has changed, the last count still
-		// holds.
-		if basis := basisOf(tx, gateways); basis != result.basis {
-			result.Keys, err = count(ctx, tx, gateways, result.At)
-			result.basis = basis
-			record = newRecord(tx, result.Keys)
-		}
-		return err
-	})
-	// A count reads all objects, so the pause grows with its duration.
-	rest := shortestRest + countRest*time.Since(result.At)
+
+	previous := c.lastCount // needs no lock, because only this goroutine writes it
+	result, record, err := recount(ctx, node, gateways, previous)
+	// Counting reads all objects. To limit the load, the pause before the next count grows with the time it took.
+	pause := shortestRest + countRest*time.Since(result.At)
 	if err == nil && record != nil {
 		_, err = node.Change(ctx, ompb.New(record))
 	}
+	c.finishRun(result, pause, err)
+	return err
+}
+
+// recount brings a previous count of the objects that need each encryption key up to date. record is the request that
+// stores the new list of keys in the metadata, or nil if there is nothing to store.
+func recount(ctx context.Context, node *raftnode.Node, gateways []*ompb.AnnounceGateway,
+	previous Count) (result Count, record *ompb.RecordKeyUses, err error) {
+	result = previous
+	err = node.View(func(tx *table.Txn) (err error) {
+		result.At = time.Now()
+		result.basis = basisOf(tx, gateways)
+		if result.basis == previous.basis {
+			return nil // neither the metadata nor the gateways' keys have changed, so the previous numbers still hold
+		}
+		result.Keys, err = countKeyUses(ctx, tx, gateways, result.At)
+		record = newRecord(tx, result.Keys)
+		return err
+	})
+	return result, record, err
+}
+
+// finishRun ends a run of the counter, and schedules the next regular run after the pause. Unless the run has failed,
+// its result becomes available to the callers of Poll that wait for it.
+func (c *Counter) finishRun(result Count, pause time.Duration, runErr error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.nextCountAt = time.Now().Add(rest)
-	if err == nil {
+	c.nextCountAt = time.Now().Add(pause)
+	if runErr == nil {
 		c.lastCount = result
-		// Counts are numbered, and callers of Poll wait for this number.
-		c.finished = c.begun
+		c.lastFinished = c.lastStarted
 	}
-	return err
 }
 
 // basisOf returns a text with all that a count depends on, so that an idle store reads nothing.
@@ -183,20 +225,25 @@ func keyringsOf(gateways []*ompb.AnnounceGateway) (keyrings []string) {
 	return slices.Compact(keyrings)
 }
 
-// beginIfDue reports whether a count is due, and then gives it the next number, c.begun. rotating says that a rotation
-// of keys may be going on, during which counts repeat regularly. keyrings are the gateways' lists of keys.
+// beginIfDue reports whether the objects of each encryption key should be counted now. If so, it registers the new run
+// under the next sequence number. keyrings are the lists of keys that the running gateways have.
 func (c *Counter) beginIfDue(rotating bool, keyrings []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	keysDiffer := len(keyrings) > 0 && !slices.Equal(keyrings, c.keyrings)
-	isAskedFor := c.wanted > c.finished // a caller of Poll waits
-	isOutdated := c.begun > 0 && keysDiffer
-	isScheduled := rotating && !time.Now().Before(c.nextCountAt)
-	isNeeded := isAskedFor || isOutdated
-	if !isNeeded && !isScheduled {
+
+	keysChanged := len(keyrings) > 0 && !slices.Equal(keyrings, c.keyrings)
+	switch {
+	case c.lastRequested > c.lastFinished:
+		// A caller of Poll is waiting for a run.
+	case c.lastStarted > 0 && keysChanged:
+		// There was an earlier run, but the gateways had other keys then.
+	case rotating && !time.Now().Before(c.nextCountAt):
+		// During a key rotation, runs repeat on a schedule.
+	default:
 		return false
 	}
-	c.begun++
+
+	c.lastStarted++
 	c.keyrings = keyrings
 	return true
 }
@@ -216,7 +263,7 @@ func newRecord(tx *table.Txn, keys []*ompb.KeyUse) *ompb.RecordKeyUses {
 			record.Keys = append(record.Keys, key)
 		}
 	}
-	stored := &ompb.RecordKeyUses{Keys: table.Backup.Get(tx, nil).GetKeys()}
+	stored := &ompb.RecordKeyUses{Keys: recordedKeys(tx)}
 	if !canRecord(tx) || proto.Equal(record, stored) {
 		return nil
 	}

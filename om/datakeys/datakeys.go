@@ -23,15 +23,22 @@ type source struct {
 	dataKey func(*table.Iter) *ompb.DataKey
 }
 
-// sources returns the tables in the order of ompb.InUploads and the following constants.
+// sources returns the tables that hold the data keys of encrypted objects: unfinished uploads, and current, noncurrent
+// and past versions. The result is indexed by DataKeyPosition.Table, the table number in a listing's cursor.
 func sources() []source {
-	ofUpload := func(row *table.Iter) *ompb.DataKey { return table.Uploads.Decode(row).DataKey() }
-	all := []source{{table.Uploads.IterSince, ofUpload}}
-	for _, versions := range []table.KeyTable{table.Keys, table.Versions, table.Past} {
-		ofVersion := func(row *table.Iter) *ompb.DataKey { return versions.DecodeMeta(row).DataKey() }
-		all = append(all, source{versions.IterSince, ofVersion})
+	keyOfUpload := func(row *table.Iter) *ompb.DataKey { return table.Uploads.Decode(row).DataKey() }
+	return []source{
+		ompb.InUploads:  {since: table.Uploads.IterSince, dataKey: keyOfUpload},
+		ompb.InKeys:     versionSource(table.Keys),
+		ompb.InVersions: versionSource(table.Versions),
+		ompb.InPast:     versionSource(table.Past),
 	}
-	return all
+}
+
+// versionSource returns a source that reads the data keys from a table of object versions.
+func versionSource(versions table.KeyTable) source {
+	keyOfVersion := func(row *table.Iter) *ompb.DataKey { return versions.DecodeMeta(row).DataKey() }
+	return source{since: versions.IterSince, dataKey: keyOfVersion}
 }
 
 // Page returns a page of the data keys of uploads, versions and past versions. An empty position is the beginning. A

@@ -20,7 +20,9 @@ func (d *Dispatcher) TrimBacklog(ctx context.Context, node *raftnode.Node) error
 	if err != nil {
 		return err
 	}
-	for name := range d.senders { // without events too, because the metric must fall to 0
+	// So far, targets has only those with waiting events. Add the other configured targets, because trim also updates
+	// a target's gauge of waiting events, which must return to 0 once all are delivered.
+	for name := range d.senders {
 		if !slices.Contains(targets, name) {
 			targets = append(targets, name)
 		}

@@ -102,7 +102,7 @@ func (d *Dispatcher) Listen(ctx context.Context, bucket uint64, req *ompb.Listen
 		if req.After == 0 { // a new listener only learns where the events end now
 			return page
 		}
-		d.fill(page, req, slices.DeleteFunc(events, func(e recentEvent) bool { return e.BucketID != bucket }))
+		d.fillPage(page, req, slices.DeleteFunc(events, func(e recentEvent) bool { return e.BucketID != bucket }))
 		if len(page.Records) > 0 {
 			return page
 		}
@@ -114,43 +114,49 @@ func (d *Dispatcher) Listen(ctx context.Context, bucket uint64, req *ompb.Listen
 	}
 }
 
-// fill adds the events that req asks for to page. A page can end within a log entry, because the records of one
-// DeleteObjects can take megabytes.
-func (d *Dispatcher) fill(page *ompb.EventPage, req *ompb.ListenEvents, events []recentEvent) {
-	rule := &notification.Rule{Events: req.Events, Prefix: req.Prefix, Suffix: req.Suffix}
-	var entry uint64   // the raft index of the last matching event
-	var ofEntry uint32 // the matching events of that entry so far
-	var size uint32    // of the page, in bytes
-	e := new(ompb.EventInfo)
+// fillPage adds the events that match the filter of req to page, until the page has req.PageBytes.
+//
+// One raft entry can have megabytes of events (DeleteObjects), so a page may end in the middle of an entry. The cursor
+// therefore has two parts. Next = 41 and Skip = 3 mean that the client has all entries up to 41, and the first three
+// matching events of entry 42. The client sends these numbers back as req.After and req.Skip.
+func (d *Dispatcher) fillPage(page *ompb.EventPage, req *ompb.ListenEvents, events []recentEvent) {
+	filter := &notification.Rule{Events: req.Events, Prefix: req.Prefix, Suffix: req.Suffix}
+	partlySentEntry := req.After + 1
+
+	var currentEntry uint64
+	var matchesInEntry, pageBytes uint32
+	event := new(ompb.EventInfo)
 	for _, recent := range events {
-		_ = proto.Unmarshal(recent.encoded, e) // this process has encoded the event
-		if !notification.Wants(rule, e.Event, e.Key) {
+		_ = proto.Unmarshal(recent.encoded, event) // cannot fail, because this process has encoded the event
+		if !notification.Wants(filter, event.Event, event.Key) {
 			continue
 		}
-		if e.Index != entry {
-			entry = e.Index
-			ofEntry = 0
+		if event.Index != currentEntry {
+			currentEntry = event.Index
+			matchesInEntry = 0
 		}
-		if req.PageBytes > 0 && size >= req.PageBytes {
-			// The next page begins after page.Next, and so reads this entry again. Skip says how many of its events
-			// were sent.
-			page.Next = entry - 1
-			page.Skip = ofEntry
+
+		isPageFull := req.PageBytes > 0 && pageBytes >= req.PageBytes
+		if isPageFull { // the next page must begin with this event
+			page.Next = currentEntry - 1
+			page.Skip = matchesInEntry
 			return
 		}
-		ofEntry++
-		if entry == req.After+1 && ofEntry <= req.Skip { // the previous page had this event
+
+		matchesInEntry++
+		alreadySent := currentEntry == partlySentEntry && matchesInEntry <= req.Skip
+		if alreadySent {
 			continue
 		}
-		record := d.listened(e)
+		record := d.encodeForListener(event)
 		page.Records = append(page.Records, record)
-		size += uint32(len(record))
+		pageBytes += uint32(len(record))
 	}
 }
 
-// listened returns the record of an event for a client that listens, an operation of MinIO. Its
+// encodeForListener returns the record of an event for a client that listens, an operation of MinIO. Its
 // sequencer has no ordinal.
-func (d *Dispatcher) listened(e *ompb.EventInfo) []byte {
+func (d *Dispatcher) encodeForListener(e *ompb.EventInfo) []byte {
 	b, _ := json.Marshal(NewRecord(e, d.cfg.Region).ofMinIO()) // strings and numbers only: no error is possible
 	return b
 }

@@ -84,7 +84,8 @@ func (t *kafkaTarget) publish(ctx context.Context, messages []payload) error {
 	return err
 }
 
-// connect creates a client and checks that a broker responds.
+// connect creates a client and checks that a broker responds, unless there is a client already. If the check fails,
+// the client stays set. Target.send discards it by calling Close after any error, so the next attempt starts afresh.
 func (t *kafkaTarget) connect(ctx context.Context) (err error) {
 	if t.client != nil {
 		return nil

@@ -45,7 +45,7 @@ func isWebURL(u *url.URL) bool {
 	return isHTTP && u.Host != ""
 }
 
-// publish makes one attempt for each message. deliver_and_retry.go repeats those that fail.
+// publish posts the messages to the webhook one by one, and stops at the first failure. Retries are up to the caller.
 func (w *webhook) publish(ctx context.Context, messages []payload) error {
 	for _, m := range messages {
 		if err := w.post(ctx, m.body); err != nil {

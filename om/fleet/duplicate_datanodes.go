@@ -25,14 +25,14 @@ type Processes struct {
 
 // process is the admitted process of a datanode.
 type process struct {
-	number  uint64
-	address string
-	seen    time.Time
-	closed  <-chan struct{} // closed when its connection ends; nil without one
+	number     uint64
+	address    string
+	seen       time.Time
+	connClosed <-chan struct{} // closed when its connection ends; nil without one
 
-	rival uint64 // another process that asks to be admitted; 0: none
-	beats int    // heartbeats of the admitted process since the rival first asked
-	clone string // another address at which a second process was proven to run; "": none
+	rival           uint64 // another process that asks to be admitted; 0: none
+	beatsSinceRival int    // heartbeats of the admitted process since the rival first asked
+	cloneAddress    string // another address at which a second process was proven to run; "": none
 }
 
 // ProvenBeats is how many heartbeats of the admitted process prove that it still runs. A single one may
@@ -47,67 +47,75 @@ func NewProcesses(stale time.Duration, now func() time.Time) *Processes {
 	return &Processes{stale: stale, now: now, nodes: map[string]*process{}}
 }
 
-// Admit returns nil if hb comes from the admitted process of its datanode, or if that process has
-// ended and the sender replaces it. closed is closed when the connection of hb ends. Errors:
-// Unavailable while it is not known whether the admitted process still runs, DuplicateNode if it
-// does.
-func (i *Processes) Admit(hb *dnpb.Heartbeat, closed <-chan struct{}) error {
+// Admit decides whether om accepts a heartbeat. If a data directory was copied, two processes can claim the same
+// datanode id, and only one of them may be admitted. A new process takes over once the admitted one has ended.
+// connClosed signals the end of the connection on which the heartbeat arrived.
+//
+// The error is Unavailable if the sender should try again later, and DuplicateNode if both processes are known to run.
+func (i *Processes) Admit(heartbeat *dnpb.Heartbeat, connClosed <-chan struct{}) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	id := hb.Node.Id
+	id := heartbeat.Node.Id
 	now := i.now()
 	admitted := i.nodes[id]
-	isRival := admitted != nil && admitted.number != hb.Process
-	if isRival && admitted.running(now, i.stale) {
-		return admitted.refuse(hb)
+
+	isOtherProcess := admitted != nil && admitted.number != heartbeat.Process
+	if isOtherProcess && admitted.running(now, i.stale) {
+		return admitted.refuseRival(heartbeat)
 	}
-	// A clone was once caught running at the same time, so it must not slip in during a mere restart.
-	if admitted != nil && admitted.bansClone(hb.Node.Address, now) {
+	// A sender that was earlier caught running beside the admitted process is a clone. It must not take over while the
+	// original is merely rebooting.
+	if admitted != nil && admitted.bansClone(heartbeat.Node.Address, now) {
 		return ozerr.New(ozerr.Unavailable, "datanode %s at %s has run beside its twin at %s, "+
-			"and takes over only if that twin stays away for %s", id, admitted.clone, admitted.address, cloneBan)
+			"and takes over only if that twin stays away for %s", id, admitted.cloneAddress, admitted.address, cloneBan)
 	}
-	if admitted == nil || isRival {
-		admitted = &process{number: hb.Process}
+
+	if admitted == nil || isOtherProcess {
+		admitted = &process{number: heartbeat.Process}
 		i.nodes[id] = admitted
 	}
-	admitted.address = hb.Node.Address
+	admitted.address = heartbeat.Node.Address
 	admitted.seen = now
-	admitted.closed = closed
-	admitted.beats++ // proves to a waiting rival that this process still runs
+	admitted.connClosed = connClosed
+	admitted.beatsSinceRival++ // shows refuseRival that the admitted process is still alive
 	return nil
 }
 
 // bansClone reports whether an address is that of a known clone of the process, and is still refused.
 func (n *process) bansClone(address string, now time.Time) bool {
-	isClone := n.clone != "" && n.clone == address
+	isClone := n.cloneAddress != "" && n.cloneAddress == address
 	return isClone && now.Sub(n.seen) < cloneBan
 }
 
 // running reports whether the process has an open connection, and has sent a heartbeat recently.
 func (n *process) running(now time.Time, stale time.Duration) bool {
 	select {
-	case <-n.closed:
+	case <-n.connClosed:
 		return false
 	default:
-		return n.closed != nil && now.Sub(n.seen) < stale
+		return n.connClosed != nil && now.Sub(n.seen) < stale
 	}
 }
 
-// refuse returns the error for a second process of the datanode. That may just be a restart of the admitted process n,
-// so at first it is told to wait. It is refused for good once n has proved with ProvenBeats further heartbeats that it
-// still runs.
-func (n *process) refuse(hb *dnpb.Heartbeat) error {
-	if n.rival != hb.Process {
-		n.rival = hb.Process
-		n.beats = 0
+// refuseRival returns the error for a heartbeat from a rival: a second process with the same datanode id as the
+// admitted process n.
+//
+// The datanode may simply have restarted before om noticed the end of n. So the rival is first told to wait. If n keeps
+// sending heartbeats, both processes are really running, and the rival is refused for good.
+func (n *process) refuseRival(heartbeat *dnpb.Heartbeat) error {
+	rivalNode := heartbeat.Node
+	if n.rival != heartbeat.Process {
+		n.rival = heartbeat.Process
+		n.beatsSinceRival = 0 // Admit increments this with each heartbeat of n
 	}
-	if n.beats < ProvenBeats {
+	if n.beatsSinceRival < ProvenBeats {
 		return ozerr.New(ozerr.Unavailable, "datanode %s at %s waits until its earlier process at %s has ended",
-			hb.Node.Id, hb.Node.Address, n.address)
+			rivalNode.Id, rivalNode.Address, n.address)
 	}
-	if hb.Node.Address != n.address {
-		n.clone = hb.Node.Address // this address stays banned for a while, even if n stops
+
+	if rivalNode.Address != n.address {
+		n.cloneAddress = rivalNode.Address // this address stays banned for a while, even if n stops
 	}
 	return ozerr.New(ozerr.DuplicateNode, "datanode %s runs twice, at %s and at %s: the second is refused; "+
-		"if its data directory is a copy, start it with an empty one", hb.Node.Id, n.address, hb.Node.Address)
+		"if its data directory is a copy, start it with an empty one", rivalNode.Id, n.address, rivalNode.Address)
 }

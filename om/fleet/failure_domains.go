@@ -70,34 +70,37 @@ func ShardExposure(shards []FailureDomain, parity int) int {
 	return sum
 }
 
-// addedExposure returns by how much a further shard in the failure domain p raises the ShardExposure of the existing
-// shards.
-func addedExposure(shards []FailureDomain, p FailureDomain, parity int) int {
-	onSameMachine := 0
-	inSameRack := 0
-	for _, q := range shards {
-		if q == p {
+// addedExposure returns a penalty for putting one more shard of a container into the target failure domain, given where
+// the existing shards are. The more shards a single machine or rack would take with it, the higher the penalty. parity
+// is the number of shards that the container can afford to lose.
+func addedExposure(existing []FailureDomain, target FailureDomain, parity int) int {
+	// The weights are so far apart that each outweighs all lesser penalties of a container together. (A penalty applies
+	// at most once to each pair of shards, and no container has 256 pairs.)
+	const (
+		sharesRack         = 1
+		sharesMachine      = 256 * sharesRack
+		rackLossIsFatal    = 256 * sharesMachine
+		machineLossIsFatal = 256 * rackLossIsFatal
+	)
+
+	var onSameMachine, inSameRack int
+	for _, domain := range existing {
+		if domain == target {
 			onSameMachine++
 		}
-		if q.Rack == p.Rack {
+		if domain.Rack == target.Rack {
 			inSameRack++
 		}
 	}
-	// Each criterion has its own byte, and so outweighs all lesser ones: a scheme has fewer than 256 pairs of shards.
-	const (
-		sharesMachine      = 1 << 8
-		rackLossIsFatal    = 1 << 16
-		machineLossIsFatal = 1 << 24
-	)
-	sum := onSameMachine*sharesMachine + inSameRack
-	// With the new shard, the machine or rack would have more shards than the parity can replace.
-	if onSameMachine >= parity {
-		sum += machineLossIsFatal
+
+	penalty := onSameMachine*sharesMachine + inSameRack*sharesRack
+	if onSameMachine+1 > parity { // counting the new shard
+		penalty += machineLossIsFatal
 	}
-	if inSameRack >= parity {
-		sum += rackLossIsFatal
+	if inSameRack+1 > parity {
+		penalty += rackLossIsFatal
 	}
-	return sum
+	return penalty
 }
 
 // Tolerance is how many machines, or how many racks, can be lost, whichever they are. It counts only up to what

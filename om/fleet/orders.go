@@ -27,10 +27,10 @@ type Orders struct {
 }
 
 type order struct {
-	msg    *dnpb.Order
-	sent   time.Time
-	done   func()
-	failed func(*dnpb.OrderFailure) // nil: a failed order is sent again
+	msg       *dnpb.Order
+	sent      time.Time
+	onDone    func()
+	onFailure func(*dnpb.OrderFailure) // nil: a failed order is sent again
 }
 
 func NewOrders(ids *ids.Range) *Orders {
@@ -57,7 +57,7 @@ func (o *Orders) GiveOrFail(ctx context.Context, nodeID string, msg *dnpb.Order,
 	if o.byNode[nodeID] == nil {
 		o.byNode[nodeID] = map[uint64]*order{}
 	}
-	o.byNode[nodeID][id] = &order{msg: msg, done: done, failed: failed}
+	o.byNode[nodeID][id] = &order{msg: msg, onDone: done, onFailure: failed}
 	return func() {
 		o.mu.Lock()
 		defer o.mu.Unlock()
@@ -82,8 +82,8 @@ func (o *Orders) WithdrawDeletions(nodeID string) {
 // Fail handles a node's report of orders that it could not carry out.
 func (o *Orders) Fail(nodeID string, failures []*dnpb.OrderFailure) {
 	for _, f := range failures {
-		if ord := o.end(nodeID, f.GetId(), true); ord != nil {
-			ord.failed(f)
+		if ord := o.end(nodeID, f.GetId(), true /* hasFailed */); ord != nil {
+			ord.onFailure(f)
 		}
 	}
 }
@@ -91,26 +91,26 @@ func (o *Orders) Fail(nodeID string, failures []*dnpb.OrderFailure) {
 // Done handles a node's report of finished orders. It ignores the orders of other leaders.
 func (o *Orders) Done(nodeID string, ids []uint64) {
 	for _, id := range ids {
-		if ord := o.end(nodeID, id, false); ord != nil {
-			ord.done()
+		if ord := o.end(nodeID, id, false /* hasFailed */); ord != nil {
+			ord.onDone()
 		}
 	}
 }
 
-// end removes an order and returns it. It returns nil if there is none, or if the order has failed and
-// is to be sent again.
-func (o *Orders) end(nodeID string, id uint64, failed bool) *order {
+// end removes a pending order that a datanode has reported as done or failed, and returns the order so that the caller
+// can run its callback. It returns nil if the order is unknown, or has to stay pending.
+func (o *Orders) end(nodeID string, orderID uint64, hasFailed bool) *order {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	ord := o.byNode[nodeID][id]
-	if ord == nil {
+	pending := o.byNode[nodeID][orderID]
+	if pending == nil {
 		return nil
 	}
-	if failed && ord.failed == nil {
-		return nil // nobody handles the failure, so the order stays pending
+	if hasFailed && pending.onFailure == nil {
+		return nil // no callback handles the failure, so the order will be sent again
 	}
-	delete(o.byNode[nodeID], id)
-	return ord
+	delete(o.byNode[nodeID], orderID)
+	return pending
 }
 
 // Pending returns up to limit orders to send now: first those that were never sent, oldest

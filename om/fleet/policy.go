@@ -25,33 +25,51 @@ type Datanodes struct {
 	Writable []Candidate // work, and have not reached diskspace.Full
 }
 
-// Layout returns the scheme that new blocks get now; zero for replicas. It reports false if the datanodes are too full.
+// Layout chooses the erasure coding scheme for new blocks, given the present state of the datanodes. The zero scheme
+// stands for plain replication. ok is false if the datanodes are too full to store blocks safely.
 //
-// Invariant: missing or full datanodes lower the number of data shards, never that of parity shards. Only if too few
-// datanodes work even for one data shard are blocks written as replicas, by the rules for these.
-func (p Policy) Layout(d Datanodes) (_ ompb.Scheme, ok bool) {
-	replicas := ompb.Scheme{}
-	if p.Scheme == replicas {
-		return replicas, true
+// If too few datanodes are writable for p.Scheme, Layout gives up data shards but keeps the parity shards: 6+3 may
+// become 4+3. That costs space instead of safety.
+func (p Policy) Layout(nodes Datanodes) (_ ompb.Scheme, ok bool) {
+	replication := ompb.Scheme{}
+	if p.Scheme == replication {
+		return replication, true
 	}
+
 	// New blocks must survive as many lost machines and racks as the wanted scheme would in the whole cluster.
-	tolerance := ToleranceOf(BestDomains(d.Cluster, p.Scheme), p.Scheme.Parity)
+	tolerance := ToleranceOf(BestDomains(nodes.Cluster, p.Scheme), p.Scheme.Parity)
 	if p.AcrossMachines {
 		tolerance.Machines = max(tolerance.Machines, 1)
 	}
-	widest := Widest(d.Writable, p.Scheme, tolerance)
+
+	widest := Widest(nodes.Writable, p.Scheme, tolerance)
 	switch {
-	case widest == ompb.Scheme{Data: 1, Parity: 2}: // that is the same as three replicas
-		return replicas, true
+	case widest == ompb.Scheme{Data: 1, Parity: 2}: // the same as three replicas
+		return replication, true
 	case widest.Data > 0:
 		return widest, true
-	case p.Scheme.Parity <= 2: // no stripe fits, and three replicas are as safe
-		return replicas, true
-	case len(d.Writable) > p.Scheme.Parity: // whole copies are as safe as is possible now
-		return p.Scheme.Copies(), true
 	}
-	// Replicas are less safe than the wanted scheme. Failed datanodes excuse that, but full ones do not.
-	return replicas, d.Working <= p.Scheme.Parity
+	return p.fallbackLayout(nodes)
+}
+
+// fallbackLayout chooses how to store new blocks when no erasure coding scheme can be spread over enough machines and
+// racks. The zero scheme stands for plain replication. ok is false if writes have to be refused for lack of space.
+func (p Policy) fallbackLayout(nodes Datanodes) (_ ompb.Scheme, ok bool) {
+	const replicas = 3 // of plain replication
+	replication := ompb.Scheme{}
+
+	// This many full copies of a block survive as many lost datanodes as the wanted scheme.
+	copiesNeeded := p.Scheme.Parity + 1
+	switch {
+	case copiesNeeded <= replicas:
+		return replication, true
+	case len(nodes.Writable) >= copiesNeeded:
+		return p.Scheme.Copies(), true // a scheme in which each shard is a full copy
+	case nodes.Working < copiesNeeded:
+		return replication, true // less safe than wanted, which is accepted while datanodes are down
+	default:
+		return replication, false // enough datanodes are up, and being full is no excuse for less safety
+	}
 }
 
 // LeastNodes returns on how many datanodes a container with a layout must be. Only failed datanodes are a reason for
@@ -76,19 +94,25 @@ func (p Policy) LeastAcks(layout ompb.Scheme, domains []FailureDomain) int {
 	return most + max(layout.Data, 1)
 }
 
-// Place returns the datanodes of a new container with a layout, or nil if there are too few. intn(k) returns a random
-// number in [0, k).
-func (p Policy) Place(layout ompb.Scheme, d Datanodes, intn func(int) int) []Candidate {
+// Place chooses the datanodes for a new container. layout is its erasure coding scheme, or zero for replication. The
+// result is nil if too few datanodes are writable. intn(k) returns a random number in [0, k).
+func (p Policy) Place(layout ompb.Scheme, nodes Datanodes, intn func(int) int) []Candidate {
 	var chosen []Candidate
 	if layout.Shards() > 0 {
-		chosen = SpreadOverEmptiest(d.Writable, layout)
+		chosen = SpreadOverEmptiest(nodes.Writable, layout)
 	} else {
-		chosen = Choose(d.Writable, p.Replicas, nil, intn)
+		chosen = Choose(nodes.Writable, p.Replicas, nil, intn)
 	}
-	// The datanodes must be enough for the layout itself (LeastNodes), and for a block to survive the loss of a
-	// machine, if that is required (LeastAcks).
-	least := max(p.LeastNodes(layout, d.Working), p.LeastAcks(layout, Domains(chosen)), 1)
-	if len(chosen) < least {
+
+	// A container may start with fewer replicas because datanodes are down, but not because they are full. So the
+	// minimum depends on all working datanodes, including those that are too full to be writable.
+	if len(chosen) == 0 || len(chosen) < p.LeastNodes(layout, nodes.Working) {
+		return nil
+	}
+
+	// The policy may require so many acknowledgements for a write that the block survives the loss of a machine. With
+	// fewer datanodes than that, no write to the container could ever succeed.
+	if len(chosen) < p.LeastAcks(layout, Domains(chosen)) {
 		return nil
 	}
 	return chosen

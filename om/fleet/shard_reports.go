@@ -71,28 +71,42 @@ func (v *View) ShardGone(nodeID string, container uint64, id dnpb.Shard) {
 	}
 }
 
-// setShard replaces what is known of a shard; nil removes it. The caller holds mu.
-func (v *View) setShard(nodeID string, at heldShard, sh *Shard) {
-	n := v.nodes[nodeID]
-	list := slices.Clone(v.shards[at.container]) // callers of Shards read the old list without the lock
-	i, found := slices.BinarySearchFunc(list, at.id, func(sh Shard, id dnpb.Shard) int {
-		return cmp.Or(cmp.Compare(sh.Node, nodeID), cmp.Compare(sh.ID(), id))
-	})
-	var last, next *dnpb.ContainerReport
+// setShard stores a datanode's latest report of the shard that key identifies, or forgets the shard if reported is nil.
+// It updates both indexes of shards: by container and by datanode. The caller holds mu.
+func (v *View) setShard(nodeID string, key heldShard, reported *Shard) {
+	datanode := v.nodes[nodeID]
+	containerShards := slices.Clone(v.shards[key.container]) // callers of Shards read the old list without the lock
+
+	var oldReport, newReport *dnpb.ContainerReport
+	i, found := searchShard(containerShards, nodeID, key.id)
 	if found {
-		last = list[i].Report
-		delete(n.shards, at)
-		list = slices.Delete(list, i, i+1)
+		oldReport = containerShards[i].Report
+		delete(datanode.shards, key)
+		containerShards = slices.Delete(containerShards, i, i+1)
 	}
-	if sh != nil {
-		next = sh.Report
-		n.shards[at] = struct{}{}
-		list = slices.Insert(list, i, *sh)
+	if reported != nil {
+		newReport = reported.Report
+		datanode.shards[key] = struct{}{}
+		containerShards = slices.Insert(containerShards, i, *reported)
 	}
-	v.touch(at.container, last, next) // if the report differs, the next round of repairs assesses the container
-	n.shardBytes += spaceOf(next) - spaceOf(last)
-	v.shards[at.container] = list
-	if len(list) == 0 {
-		delete(v.shards, at.container)
+
+	v.markIfChanged(key.container, oldReport, newReport) // so that the next round of repairs looks at the container
+	datanode.shardBytes += spaceOf(newReport) - spaceOf(oldReport)
+	if len(containerShards) == 0 {
+		delete(v.shards, key.container)
+	} else {
+		v.shards[key.container] = containerShards
 	}
+}
+
+// searchShard returns the index at which a datanode's shard is in shards, or at which it would have to be inserted.
+// shards must be sorted by datanode, and then by shard id.
+func searchShard(shards []Shard, nodeID string, shardID dnpb.Shard) (index int, found bool) {
+	type sortKey struct {
+		nodeID  string
+		shardID dnpb.Shard
+	}
+	return slices.BinarySearchFunc(shards, sortKey{nodeID, shardID}, func(shard Shard, wanted sortKey) int {
+		return cmp.Or(cmp.Compare(shard.Node, wanted.nodeID), cmp.Compare(shard.ID(), wanted.shardID))
+	})
 }

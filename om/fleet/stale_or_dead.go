@@ -44,7 +44,7 @@ func (v *View) Health(id string) Health {
 func (v *View) healthOf(id string) Health {
 	uptime := v.runningTime()
 	if n := v.nodes[id]; n != nil {
-		return v.health(uptime - n.heard) // heard is the uptime at its last heartbeat
+		return v.health(uptime - n.uptimeAtHeartbeat)
 	}
 	// The node has been silent for as long as this om has run.
 	if v.health(uptime) == Dead {
@@ -53,15 +53,21 @@ func (v *View) healthOf(id string) Health {
 	return Stale
 }
 
-// UntilDead returns for how much longer a node has to be silent to count as dead.
+// UntilDead returns how much longer a datanode has to stay silent to count as dead, or 0 if it is dead already.
 func (v *View) UntilDead(id string) time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	silence := v.runningTime()
-	if n := v.nodes[id]; n != nil {
-		silence -= n.heard
+	return max(v.cfg.DeadAfter-v.silentFor(id), 0)
+}
+
+// silentFor returns how long this om has been running without a heartbeat from a datanode. The caller holds mu.
+func (v *View) silentFor(id string) time.Duration {
+	uptime := v.runningTime()
+	datanode := v.nodes[id]
+	if datanode == nil { // it has never sent a heartbeat
+		return uptime
 	}
-	return max(v.cfg.DeadAfter-silence, 0)
+	return uptime - datanode.uptimeAtHeartbeat
 }
 
 // addressKept is how long the address of a dead datanode is still tried. Clients may reach a datanode that om does not.
@@ -73,11 +79,7 @@ const addressKept = 10 * time.Minute
 func (v *View) Dialable(node *commonpb.Node) *commonpb.Node {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	silence := v.runningTime()
-	if n := v.nodes[node.Id]; n != nil {
-		silence -= n.heard // the running time at its last heartbeat
-	}
-	if silence < v.cfg.DeadAfter+addressKept || node.Id == ompb.BackupNode {
+	if v.silentFor(node.Id) < v.cfg.DeadAfter+addressKept || node.Id == ompb.BackupNode {
 		return node
 	}
 	node = proto.CloneOf(node)

@@ -9,13 +9,14 @@ import (
 	"sync"
 
 	"github.com/mini-ozone/mini-ozone/internal/diskspace"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // Filling is the result of filling datanodes, in bytes.
 type Filling struct {
-	Objects uint64 // without their copies and parity
-	OnDisks uint64 // with their copies and parity
-	Left    uint64 // free space that placement cannot use
+	ObjectBytes uint64 // without their copies and parity
+	OnDisks     uint64 // with their copies and parity
+	Left        uint64 // free space that placement cannot use
 }
 
 // stepsPerDisk returns in how many steps Fill fills the average disk. Among many disks the rounding errors cancel out,
@@ -29,56 +30,96 @@ func stepsPerDisk(disks int) int {
 	return min(max(stepsOfAllDisks/max(disks, 1), fewestSteps), mostSteps)
 }
 
-// Fill simulates uploads of large objects until one would fail, and returns how much has fitted. Each working datanode
-// needs its Capacity, and its Remaining is what uploads may use there. cluster has the datanodes that are expected to
-// take blocks, now or after a short outage.
-func (p Policy) Fill(cluster, working []Candidate) (f Filling) {
-	var capacity uint64
-	for _, n := range working {
-		f.Left += n.Remaining
-		capacity += n.Capacity
+// Fill simulates uploads of large objects until one would fail, and returns how many bytes have fitted.
+//
+// working are the datanodes to fill. The caller must set their Capacity, and set Remaining to the space that uploads
+// may use. cluster also includes the datanodes that are briefly down, and only determines how many failures new blocks
+// must survive.
+func (p Policy) Fill(cluster, working []Candidate) Filling {
+	var free, capacity uint64
+	for _, datanode := range working {
+		free += datanode.Remaining
+		capacity += datanode.Capacity
 	}
-	// The disks are filled in steps, as if container by container. One step writes this share of a disk's capacity.
-	share := float64(f.Left) / float64(max(capacity, 1)) / float64(stepsPerDisk(len(working)))
-	random := rand.New(rand.NewPCG(1, 1)) // the same disks always give the same figure
-	d := Datanodes{Cluster: cluster, Working: len(working), Writable: slices.Clone(working)}
+	// If the disks are 60% free and are to be filled in 30 steps, each step writes 2% of a disk's capacity.
+	freeFraction := float64(free) / float64(max(capacity, 1))
+	stepFraction := freeFraction / float64(stepsPerDisk(len(working)))
+
+	simulation := fillSimulation{
+		policy:       p,
+		nodes:        Datanodes{Cluster: cluster, Working: len(working), Writable: slices.Clone(working)},
+		stepFraction: stepFraction,
+		random:       rand.New(rand.NewPCG(1, 1)), // a fixed seed, so that the same disks always give the same result
+		result:       Filling{Left: free},
+	}
+	simulation.run()
+	return simulation.result
+}
+
+// fillSimulation is the state of one call of Policy.Fill.
+type fillSimulation struct {
+	policy       Policy
+	nodes        Datanodes
+	stepFraction float64 // how much of a disk's capacity one step writes
+	random       *rand.Rand
+	result       Filling
+}
+
+// run writes simulated containers until no more fit. Whenever a datanode becomes full, it chooses the layout
+// (replication or an erasure coding scheme) anew for the remaining datanodes.
+func (s *fillSimulation) run() {
+	isFull := func(datanode Candidate) bool { return datanode.Remaining == 0 }
 	for {
-		d.Writable = slices.DeleteFunc(d.Writable, func(n Candidate) bool { return n.Remaining == 0 })
-		layout, ok := p.Layout(d)
-		if !ok {
-			return f
-		}
-		// The layout stays the same until a datanode is full.
-		for hasFilledOne := false; !hasFilledOne; {
-			chosen := p.Place(layout, d, random.IntN)
-			if chosen == nil {
-				return f
-			}
-			hasChoice := len(chosen) < len(d.Writable)
-			bytes := nextShard(chosen, share, hasChoice)
-			for _, n := range chosen {
-				node := &d.Writable[slices.Index(d.Writable, n)]
-				node.Remaining -= bytes
-				hasFilledOne = hasFilledOne || node.Remaining == 0
-			}
-			f.Objects += bytes * uint64(max(layout.Data, 1))
-			f.OnDisks += bytes * uint64(len(chosen))
-			f.Left -= bytes * uint64(len(chosen))
+		s.nodes.Writable = slices.DeleteFunc(s.nodes.Writable, isFull)
+		layout, ok := s.policy.Layout(s.nodes)
+		if !ok || !s.writeUntilNodeIsFull(layout) {
+			return
 		}
 	}
 }
 
-// nextShard returns how many bytes Fill writes to each chosen datanode before it chooses again. That is at most what
-// the fullest of them has left. hasChoice says that there are more datanodes than the chosen ones.
-func nextShard(chosen []Candidate, share float64, hasChoice bool) uint64 {
-	bytes := chosen[0].Remaining
-	for _, n := range chosen {
-		bytes = min(bytes, n.Remaining)
-		// With a choice, only a share of a disk is written, so that the other datanodes get their turn. The +1 ensures
-		// progress.
-		if hasChoice {
-			bytes = min(bytes, uint64(share*float64(n.Capacity))+1)
+// writeUntilNodeIsFull writes simulated containers with one layout, and adds their sizes to s.result. It returns true
+// once a datanode has become full, and false if a container cannot be placed.
+func (s *fillSimulation) writeUntilNodeIsFull(layout ompb.Scheme) bool {
+	writable := s.nodes.Writable
+	dataShards := uint64(max(layout.Data, 1)) // replication counts as one data shard
+	for {
+		chosen := s.policy.Place(layout, s.nodes, s.random.IntN)
+		if chosen == nil {
+			return false
 		}
+
+		bytesPerNode := s.bytesPerStep(chosen)
+		s.result.ObjectBytes += bytesPerNode * dataShards
+		s.result.OnDisks += bytesPerNode * uint64(len(chosen))
+		s.result.Left -= bytesPerNode * uint64(len(chosen))
+
+		anyIsFull := false
+		for _, datanode := range chosen {
+			i := slices.Index(writable, datanode)
+			writable[i].Remaining -= bytesPerNode
+			anyIsFull = anyIsFull || writable[i].Remaining == 0
+		}
+		if anyIsFull {
+			return true
+		}
+	}
+}
+
+// bytesPerStep returns how many bytes the simulation writes to each of the chosen datanodes before it chooses again.
+func (s *fillSimulation) bytesPerStep(chosen []Candidate) uint64 {
+	bytes := chosen[0].Remaining
+	for _, datanode := range chosen {
+		bytes = min(bytes, datanode.Remaining)
+	}
+	if len(chosen) >= len(s.nodes.Writable) {
+		return bytes // each further step would choose the same datanodes, so write all that fits at once
+	}
+
+	// Write only a small part of a disk, so that the other datanodes get their turn.
+	for _, datanode := range chosen {
+		step := uint64(s.stepFraction*float64(datanode.Capacity)) + 1 // never 0, so that the simulation ends
+		bytes = min(bytes, step)
 	}
 	return bytes
 }
@@ -108,54 +149,68 @@ type estimate struct {
 // estimatesKept is enough for the three figures of Usable, for each of the status, the history and two other callers.
 const estimatesKept = 12
 
-// Usable estimates how many bytes of objects fit on the nodes, by simulating uploads under the policy. cluster has the
-// datanodes that are expected to take blocks, now or after a short outage; they decide how safe new blocks must be.
-// margin is the space of a disk that new uploads must leave free.
-func (e *Estimator) Usable(p Policy, cluster []Candidate, nodes []Status, margin uint64) Usable {
-	// The datanodes are filled three times: as if they were empty, as they are now, and only within their margins.
-	var empty, now, margins []Candidate
-	for _, n := range nodes {
-		if n.Capacity == 0 || AllFailed(n.Disks) {
+// Usable estimates how many bytes of objects fit on the nodes, by simulating uploads under the policy. margin is the
+// space that uploads must leave free on each disk.
+//
+// cluster contributes no space. It lists the datanodes that are expected to take blocks, even if they are briefly down,
+// and determines how many failures new blocks must survive.
+func (e *Estimator) Usable(policy Policy, cluster []Candidate, nodes []Status, margin uint64) Usable {
+	// Each of the three figures needs its own simulation, in which the datanodes offer a different amount of space.
+	var wholeDisks, freeSpace, marginSpace []Candidate
+	for _, datanode := range nodes {
+		if datanode.Capacity == 0 || AllFailed(datanode.Disks) {
 			continue
 		}
-		sharers := uint64(1 + len(Neighbours(n, nodes))) // datanodes on one file system get equal parts of it
-		withSpace := func(bytes int64) Candidate {
-			remaining := uint64(max(bytes, 0)) / sharers
-			return Candidate{ID: n.ID, Domain: DomainOf(n.Node), Remaining: remaining, Capacity: n.Capacity / sharers}
+		sharers := uint64(1 + len(Neighbours(datanode, nodes))) // datanodes on one file system get equal parts of it
+		offering := func(bytes int64) Candidate {
+			return Candidate{
+				ID:        datanode.ID,
+				Domain:    DomainOf(datanode.Node),
+				Remaining: uint64(max(bytes, 0)) / sharers,
+				Capacity:  datanode.Capacity / sharers,
+			}
 		}
-		available := n.Space(margin).Available(diskspace.Upload)
-		empty = append(empty, withSpace(int64(n.Capacity)))
-		now = append(now, withSpace(available))
-		margins = append(margins, withSpace(int64(n.Remaining)-available))
+		openToUploads := datanode.Space(margin).Available(diskspace.Upload)
+		keptFree := int64(datanode.Remaining) - openToUploads
+		wholeDisks = append(wholeDisks, offering(int64(datanode.Capacity)))
+		freeSpace = append(freeSpace, offering(openToUploads))
+		marginSpace = append(marginSpace, offering(keptFree))
 	}
-	free := e.fill(p, cluster, now)
+
+	fitsNow := e.cachedFill(policy, cluster, freeSpace)
+	fitsIfEmpty := e.cachedFill(policy, cluster, wholeDisks)
+	fitsInMargins := e.cachedFill(policy, cluster, marginSpace)
 	return Usable{
-		Usable:   diskspace.Usable{Capacity: e.fill(p, cluster, empty).Objects, Free: free.Objects},
-		OnDisks:  free.OnDisks,
-		Stranded: free.Left,
-		Margin:   e.fill(p, cluster, margins).Objects,
+		Usable:   diskspace.Usable{Capacity: fitsIfEmpty.ObjectBytes, Free: fitsNow.ObjectBytes},
+		OnDisks:  fitsNow.OnDisks,
+		Stranded: fitsNow.Left,
+		Margin:   fitsInMargins.ObjectBytes,
 	}
 }
 
-// fill is Policy.Fill, which takes milliseconds for a dozen disks and up to a second for 600. So a result is used again
-// until the free space of a disk has changed noticeably.
-func (e *Estimator) fill(p Policy, cluster, working []Candidate) Filling {
+// cachedFill returns how much data fits on the working datanodes of a cluster. It is an LRU cache in front of
+// Policy.Fill, whose simulation of uploads takes milliseconds for a dozen disks, and up to a second for 600. A result
+// is reused until the policy or the datanodes change, or the free space of a disk changes noticeably.
+func (e *Estimator) cachedFill(policy Policy, cluster, working []Candidate) Filling {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	i := slices.IndexFunc(e.recent, func(old estimate) bool {
-		isSameStore := old.policy == p && slices.Equal(old.cluster, cluster)
-		return isSameStore && slices.EqualFunc(old.working, working, hasNearlySameSpace)
-	})
-	var found estimate
-	if i >= 0 {
-		found = e.recent[i]
-		e.recent = slices.Delete(e.recent, i, i+1)
-	} else {
-		found = estimate{p, cluster, working, p.Fill(cluster, working)}
-		e.recent = e.recent[:min(len(e.recent), estimatesKept-1)] // a full cache drops its last estimate
+
+	for i, cached := range e.recent {
+		isSameStore := cached.policy == policy && slices.Equal(cached.cluster, cluster)
+		if isSameStore && slices.EqualFunc(cached.working, working, hasNearlySameSpace) {
+			// Move the hit to the front.
+			e.recent = slices.Delete(e.recent, i, i+1)
+			e.recent = slices.Insert(e.recent, 0, cached)
+			return cached.Filling
+		}
 	}
-	e.recent = slices.Insert(e.recent, 0, found) // the most recently used one comes first
-	return found.Filling
+
+	result := policy.Fill(cluster, working)
+	if len(e.recent) >= estimatesKept {
+		e.recent = e.recent[:estimatesKept-1]
+	}
+	e.recent = slices.Insert(e.recent, 0, estimate{policy: policy, cluster: cluster, working: working, Filling: result})
+	return result
 }
 
 // hasNearlySameSpace accepts a difference that is far below the error of the estimate.
@@ -176,7 +231,7 @@ func Neighbours(n Status, nodes []Status) (others []Status) {
 }
 
 func shareFileSystem(a, b Status) bool {
-	if a.Machine == "" || a.Machine != b.Machine {
+	if a.BootID == "" || a.BootID != b.BootID {
 		return false
 	}
 	for _, x := range a.Disks {

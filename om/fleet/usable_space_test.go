@@ -25,7 +25,7 @@ func TestUsableSpace(t *testing.T) {
 	} {
 		var nodes []Status
 		for i := range uint64(6) {
-			nodes = append(nodes, Status{ID: strconv.FormatUint(i, 10), Machine: "one", Capacity: 1200,
+			nodes = append(nodes, Status{ID: strconv.FormatUint(i, 10), BootID: "one", Capacity: 1200,
 				Remaining: c.remaining, Disks: []*dnpb.Disk{{Device: 1 + i%c.fileSystems}}})
 		}
 		if got := new(Estimator).Usable(Policy{Scheme: c.scheme, Replicas: 3}, nil, nodes, minFree).Free; got > c.wants || got < c.wants*97/100 {

@@ -47,33 +47,38 @@ type View struct {
 }
 
 type node struct {
-	heartbeat     *dnpb.Heartbeat // only its scalar fields and disks are used
-	seen          time.Time
-	heard         time.Duration // the View.runningTime of that heartbeat
-	restarted     time.Time     // when heartbeat.Process took the place of another process
-	hasFullReport bool          // a full container report has come
-	containers    map[uint64]*dnpb.ContainerReport
-	used          uint64 // bytes of the disks that containers take
-	shards        map[heldShard]struct{}
-	shardBytes    uint64 // like used, of shards
-	formerProcess uint64 // the process before heartbeat.Process
+	heartbeat         *dnpb.Heartbeat // only its scalar fields and disks are used
+	seen              time.Time
+	uptimeAtHeartbeat time.Duration // the View.runningTime of that heartbeat
+	restarted         time.Time     // when heartbeat.Process took the place of another process
+	hasFullReport     bool          // a full container report has come
+	containers        map[uint64]*dnpb.ContainerReport
+	used              uint64 // bytes of the disks that containers take
+	shards            map[heldShard]struct{}
+	shardBytes        uint64 // like used, of shards
+	formerProcess     uint64 // the process before heartbeat.Process
 }
 
 // spaceOf returns the bytes that a replica takes on its disk.
 func spaceOf(r *dnpb.ContainerReport) uint64 { return max(r.GetUsedBytes(), r.GetDiskBytes()) }
 
-// late reports whether a newer heartbeat of the datanode arrived before hb, from the same process or
-// from its successor. om knows which process is the successor only from the order of their heartbeats,
-// which may be wrong. So when the successor is silent, heartbeats of the former process count again.
-// Otherwise a running datanode could stay dead here until it restarts.
-func (n *node) late(hb *dnpb.Heartbeat, silent bool) bool {
-	isFirst := n == nil || n.heartbeat == nil
-	if isFirst || hb.Process == 0 {
-		return false
+// isOutdated reports whether an incoming heartbeat was overtaken by a newer one from the same datanode, and must be
+// ignored. isSilent says that om has accepted no heartbeat of the datanode for some time. n may be nil.
+func (n *node) isOutdated(incoming *dnpb.Heartbeat, isSilent bool) bool {
+	if n == nil || n.heartbeat == nil {
+		return false // this is the first heartbeat
 	}
-	isOfReplacedProcess := hb.Process == n.formerProcess && !silent
-	isOvertaken := hb.Process == n.heartbeat.Process && hb.Sequence < n.heartbeat.Sequence
-	return isOfReplacedProcess || isOvertaken
+	if incoming.Process == 0 {
+		return false // the sender gives no process id, so its heartbeats cannot be ordered
+	}
+
+	// A heartbeat from before the datanode's last restart is outdated. But process ids are random, so om may have
+	// mistaken the new process for the former one. The datanode then seems to fall silent. In that case accept the
+	// heartbeat, or a running datanode would count as dead until its next restart.
+	if incoming.Process == n.formerProcess && !isSilent {
+		return true
+	}
+	return incoming.Process == n.heartbeat.Process && incoming.Sequence < n.heartbeat.Sequence
 }
 
 // Late reports whether a newer heartbeat of the datanode has already arrived.
@@ -81,7 +86,7 @@ func (v *View) Late(hb *dnpb.Heartbeat) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	id := hb.GetNode().GetId()
-	return v.nodes[id].late(hb, v.healthOf(id) != Healthy)
+	return v.nodes[id].isOutdated(hb, v.healthOf(id) != Healthy)
 }
 
 // RestartedWithin reports whether a new process of the datanode has sent its first heartbeat less than d ago.
@@ -123,7 +128,7 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 		v.nodes[id] = n
 	}
 	wasSilent := n.heartbeat == nil || v.healthOf(id) != Healthy
-	if n.late(hb, wasSilent) {
+	if n.isOutdated(hb, wasSilent) {
 		return !n.hasFullReport
 	}
 	if n.heartbeat != nil && n.heartbeat.Process != hb.Process {
@@ -133,7 +138,7 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 	}
 	n.heartbeat = hb
 	n.seen = now
-	n.heard = v.runningTime() // unlike seen, this clock stands still while om is paused
+	n.uptimeAtHeartbeat = v.runningTime() // unlike seen, this clock stands still while om is paused
 	shards := shardsOf(hb)
 	if hb.FullReport {
 		n.hasFullReport = true
@@ -176,7 +181,7 @@ func (v *View) keepOnly(nodeID string, replicas []*dnpb.ContainerReport, shards 
 // setReplica replaces what is known of a replica; nil removes it. The caller holds mu.
 func (v *View) setReplica(nodeID string, id uint64, r *dnpb.ContainerReport) {
 	n := v.nodes[nodeID]
-	v.touch(id, n.containers[id], r)
+	v.markIfChanged(id, n.containers[id], r)
 	n.used += spaceOf(r) - spaceOf(n.containers[id])
 	if r == nil {
 		delete(n.containers, id)
@@ -196,8 +201,8 @@ func (v *View) setReplica(nodeID string, id uint64, r *dnpb.ContainerReport) {
 // maxTouched bounds View.touched on an om that no longer leads.
 const maxTouched = 100_000
 
-// touch notes a container if a report of it differs from the last one. The caller holds mu.
-func (v *View) touch(id uint64, last, r *dnpb.ContainerReport) {
+// markIfChanged notes a container if a report of it differs from the last one. The caller holds mu.
+func (v *View) markIfChanged(id uint64, last, r *dnpb.ContainerReport) {
 	if v.touched == nil || proto.Equal(last, r) {
 		return
 	}
@@ -254,19 +259,20 @@ func (v *View) Gone(nodeID string, container uint64) {
 	}
 }
 
-// Forget removes a node from the view.
+// Forget removes a datanode from the view, along with all replicas and shards that it has reported.
 func (v *View) Forget(nodeID string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.nodes[nodeID] != nil {
-		v.keepOnly(nodeID, nil, nil)
-		delete(v.nodes, nodeID)
+	if v.nodes[nodeID] == nil {
+		return
 	}
+	v.keepOnly(nodeID, nil /* no replicas */, nil /* no shards */)
+	delete(v.nodes, nodeID)
 }
 
-// bar sets whether a node gets no new blocks, whatever its health, because an administrator takes it
+// setOutOfService sets whether a node gets no new blocks, whatever its health, because an administrator takes it
 // out of service.
-func (v *View) bar(id string, barred bool) {
+func (v *View) setOutOfService(id string, barred bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.barred[id] = barred
@@ -306,8 +312,8 @@ type Status struct {
 	Containers  int  // replicas and shards
 	HasReported bool // it has reported all its containers
 	Disks       []*dnpb.Disk
-	// Machine is the same for all datanodes on one machine; "" if unknown.
-	Machine string
+	// BootID is the same for all datanodes on one machine; "" if unknown.
+	BootID string
 	// OldBackup is the age of its copy of om's metadata if it could not be renewed in time, else 0.
 	OldBackup time.Duration
 }
@@ -342,7 +348,7 @@ func (v *View) status(id string) Status {
 		s.Containers = len(n.containers) + len(n.shards)
 		s.HasReported = n.hasFullReport
 		s.OldBackup = time.Duration(n.heartbeat.OldBackupNs)
-		s.Machine = n.heartbeat.BootId
+		s.BootID = n.heartbeat.BootId
 		s.FeatureLevel = n.heartbeat.FeatureLevel
 	}
 	return s
@@ -365,7 +371,7 @@ func Space(nodes []Status) (capacity, free uint64) {
 	var disks dnpb.Space
 	for _, n := range nodes {
 		if n.Health != Dead {
-			disks.Add(n.Machine, n.Disks)
+			disks.Add(n.BootID, n.Disks)
 		}
 	}
 	return disks.Capacity, disks.Remaining
@@ -460,20 +466,22 @@ func isBeforeFull(capacity, remaining, margin uint64) bool {
 	return space.Available(diskspace.Upload) >= 0
 }
 
-// UsableDisks returns how many disks of the usable nodes have not reached the level Full. Each node has at least one.
+// UsableDisks returns how many disks in the cluster can take new blocks. margin is the number of bytes that uploads
+// must leave free on each disk.
 func (v *View) UsableDisks(margin uint64) (disks int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for id, n := range v.nodes {
+	for id, datanode := range v.nodes {
 		if !v.usable(id, margin) {
 			continue
 		}
 		devices := map[uint64]bool{} // directories on one file system count as one disk
-		for _, d := range n.heartbeat.Disks {
-			if !d.Failed && isBeforeFull(d.Capacity, d.Remaining, margin) {
-				devices[d.Device] = true
+		for _, disk := range datanode.heartbeat.Disks {
+			if !disk.Failed && isBeforeFull(disk.Capacity, disk.Remaining, margin) {
+				devices[disk.Device] = true
 			}
 		}
+		// The datanode as a whole is usable, so count one disk even if its heartbeat lists none that qualifies.
 		disks += max(len(devices), 1)
 	}
 	return disks

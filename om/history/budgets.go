@@ -17,72 +17,89 @@ import (
 
 // survey caches how much of a bucket's history is protected, because computing that reads the whole history.
 type survey struct {
-	inputs    [3]uint64 // the bucket's Objects, Bytes and firstRecent when it was surveyed
+	inputs    [3]uint64 // the bucket's Objects, Bytes and firstRecentRemoval when it was surveyed
 	protected uint64    // bytes
 	notBefore time.Time // the earliest time of the next survey, so that surveys take little of the time
 }
 
-// keepBudgets evicts past versions that exceed one of two budgets: a bucket's quota, and the store's budget for all
-// histories. Only unprotected versions count, and the bucket with the most of them goes first. bytes is the total size
-// of all histories.
-func (s *Service) keepBudgets(ctx context.Context, a agenda, bytes uint64) (more bool, err error) {
-	if a.space.Capacity == 0 { // unknown
+// enforceBudgets evicts a page of past versions if a bucket's history exceeds the bucket's quota, or if all histories
+// together exceed the store's budget. historyBytes is the size of all histories. more asks for another round at once.
+//
+// Some past versions are protected from this eviction, for example because a snapshot shows them. Only the others, the
+// unprotected ones, count towards the limits.
+func (s *Service) enforceBudgets(ctx context.Context, round roundState, historyBytes uint64) (more bool, err error) {
+	if round.space.Capacity == 0 { // unknown
 		return false, nil
 	}
-	budget := a.space.Budget()
+	storeBudget := round.space.Budget()
 	// However small its quota, a bucket may keep an amount that is negligible for the store.
-	allowance := func(b bucket) uint64 { return max(b.quota, diskspace.Negligible(a.space.Capacity)) }
-	// A survey reads a whole history, so leave out the buckets that cannot exceed a budget.
-	candidates := slices.DeleteFunc(slices.Clone(a.buckets), func(b bucket) bool {
-		withinBudgets := bytes <= budget && b.Bytes <= allowance(b)
-		return b.Bytes == 0 || withinBudgets
-	})
-	buckets, err := s.byUnprotected(candidates)
+	bucketBudget := func(bkt bucket) uint64 { return max(bkt.quota, diskspace.Negligible(round.space.Capacity)) }
+
+	// Finding the unprotected bytes reads a whole history, so leave out the buckets that cannot exceed a limit.
+	var candidates []bucket
+	for _, bkt := range round.buckets {
+		mayExceed := historyBytes > storeBudget || bkt.Bytes > bucketBudget(bkt)
+		if bkt.Bytes > 0 && mayExceed {
+			candidates = append(candidates, bkt)
+		}
+	}
+	largestFirst, err := s.sortByUnprotectedBytes(candidates)
 	if err != nil {
 		return false, err
 	}
-	var total uint64
-	for _, b := range buckets {
-		total += b.unprotected
+
+	var totalUnprotected uint64
+	for _, bkt := range largestFirst {
+		totalUnprotected += bkt.unprotectedBytes
 	}
-	for _, b := range buckets {
-		excessOfBucket := b.unprotected - min(b.unprotected, allowance(b))
-		excessOfStore := total - min(total, budget)
-		excess := max(excessOfBucket, excessOfStore)
+	for _, bkt := range largestFirst {
+		excess := max(subOrZero(bkt.unprotectedBytes, bucketBudget(bkt)), subOrZero(totalUnprotected, storeBudget))
 		if excess == 0 {
 			continue
 		}
-		if more, err = s.evictUnprotected(ctx, a, b, &demand{left: excess}); more || err != nil {
-			return more, err
+		mayHaveMore, err := s.evictUnprotected(ctx, round, bkt, &evictionGoal{left: excess})
+		if mayHaveMore || err != nil {
+			return mayHaveMore, err
 		}
-		total -= b.unprotected // the bucket has nothing left to evict
+		totalUnprotected -= bkt.unprotectedBytes // the bucket has given up all that it can
 	}
 	return false, nil
 }
 
-// byUnprotected returns a copy of buckets, sorted by how many bytes of their history may be evicted, the most first. It
-// sets the field unprotected to that number.
-func (s *Service) byUnprotected(buckets []bucket) ([]bucket, error) {
+// subOrZero returns a - b, or 0 if b is larger.
+func subOrZero(a, b uint64) uint64 { return a - min(a, b) }
+
+// sortByUnprotectedBytes returns a copy of buckets in which unprotectedBytes is set to how much of each history may be
+// evicted. The bucket with the most comes first.
+func (s *Service) sortByUnprotectedBytes(buckets []bucket) ([]bucket, error) {
 	buckets = slices.Clone(buckets)
 	err := s.node.View(func(tx *table.Txn) error {
-		for i, b := range buckets {
-			// A survey reads a whole history, so its result is cached until one of three inputs changes.
-			last := &s.ledgerOf(b).survey
-			inputs := [3]uint64{b.Objects, b.Bytes, b.firstRecent}
-			began := time.Now()
-			hasChanged := last.inputs != inputs
-			isAffordable := b.Objects <= smallHistory || !began.Before(last.notBefore)
-			if hasChanged && isAffordable {
-				protected := state.ProtectedBytes(tx, b.id, b.BucketHistory, b.firstRecent)
-				rest := 100 * time.Since(began) // so the surveys of a bucket take about 1 % of the time
-				*last = survey{inputs: inputs, protected: protected, notBefore: time.Now().Add(rest)}
-			}
-			buckets[i].unprotected = b.Bytes - min(b.Bytes, last.protected)
+		for i, bkt := range buckets {
+			buckets[i].unprotectedBytes = subOrZero(bkt.Bytes, s.protectedBytes(tx, bkt))
 		}
 		return tx.Err()
 	})
-	slices.SortStableFunc(buckets, func(a, b bucket) int { return cmp.Compare(b.unprotected, a.unprotected) })
+	slices.SortStableFunc(buckets, func(a, b bucket) int { return cmp.Compare(b.unprotectedBytes, a.unprotectedBytes) })
 	return buckets, err
+}
+
+// protectedBytes returns how much of a bucket's history is protected from eviction, for example by snapshots. Computing
+// that reads the whole history, so the result is cached. For a large history it may be somewhat out of date.
+func (s *Service) protectedBytes(tx *table.Txn, bkt bucket) uint64 {
+	cached := &s.evictionProgressOf(bkt).survey
+	inputs := [3]uint64{bkt.Objects, bkt.Bytes, bkt.firstRecentRemoval}
+	if inputs == cached.inputs {
+		return cached.protected
+	}
+	start := time.Now()
+	if bkt.Objects > smallHistory && start.Before(cached.notBefore) {
+		return cached.protected
+	}
+
+	protected := state.ProtectedBytes(tx, bkt.id, bkt.BucketHistory, bkt.firstRecentRemoval)
+	pause := 100 * time.Since(start) // spend only about 1% of the time on reading this history
+	*cached = survey{inputs: inputs, protected: protected, notBefore: time.Now().Add(pause)}
+	return protected
 }
 
 // smallHistory is the number of past versions up to which a survey is repeated after every change.

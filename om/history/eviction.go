@@ -16,155 +16,193 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// demand is an amount of history that has to be evicted.
-type demand struct {
-	where          string // where space is short, or "" if a budget is exceeded
+// evictionGoal is an amount of history that has to be evicted.
+type evictionGoal struct {
+	shortageOn     string // where space is short, or "" if a budget is exceeded
 	countsVersions bool   // left counts past versions rather than bytes
 	left           uint64
 	freed          uint64 // bytes, so far
 }
 
-func (d *demand) measure(objects, bytes uint64) uint64 {
-	if d.countsVersions {
-		return objects
+// measure returns the size of some past versions in the unit of the goal: either their number or their bytes.
+func (g *evictionGoal) measure(versions, bytes uint64) uint64 {
+	if g.countsVersions {
+		return versions
 	}
 	return bytes
 }
 
-// pass selects the past versions that one scan of a bucket's removals evicts.
-type pass struct {
+// isForLackOfSpace reports whether disks are running full. Otherwise the history has merely outgrown its budget.
+func (g *evictionGoal) isForLackOfSpace() bool { return g.shortageOn != "" }
+
+// credit subtracts the result of an eviction from what is left to evict.
+func (g *evictionGoal) credit(dropped *ompb.Dropped) {
+	g.freed += dropped.GetFreedBytes()
+	if g.isForLackOfSpace() {
+		// Blocks that other objects still use are not freed, and so do not help a full disk.
+		g.left = subOrZero(g.left, g.measure(dropped.GetObjects(), dropped.GetFreedBytes()))
+	} else {
+		// A budget is always in bytes, and counts the full size of each version.
+		g.left = subOrZero(g.left, dropped.GetBytes())
+	}
+}
+
+// evictionFilter selects the past versions that one scan of a bucket's removals evicts.
+type evictionFilter struct {
 	maxLife            time.Duration // only versions with a shorter lifetime; 0 means no limit
 	alsoUndone         bool          // also what an administrator's undo has replaced
 	alsoYoungOriginals bool          // also originals, if they are younger than a day
 }
 
-// ledger holds the progress of eviction in one bucket. It is kept in memory, so a new leader starts over.
-type ledger struct {
-	pins    uint64          // the sum of the pinned indexes; the ledger is reset when the sum changes
-	resume  map[pass][]byte // the removal at which each pass resumes; skipped versions are not revisited
-	survey  survey
-	evicted uint64 // the bytes that evictions have freed
+// evictionProgress holds the progress of eviction in one bucket. It is kept in memory, so a new leader starts over.
+type evictionProgress struct {
+	pins       uint64                    // the sum of the pinned indexes; progress is reset when the sum changes
+	resume     map[evictionFilter][]byte // the removal at which each scan resumes; skipped versions are not revisited
+	survey     survey
+	freedBytes uint64 // the bytes that evictions have freed
 }
 
-// ledgerOf returns the progress of eviction in a bucket. It starts over when the snapshots or forks change, because
-// versions that were skipped for their sake may have become evictable.
-func (s *Service) ledgerOf(b bucket) *ledger {
+// evictionProgressOf returns the progress of eviction in a bucket. It starts over when the snapshots or forks change,
+// because versions that were skipped for their sake may have become evictable.
+func (s *Service) evictionProgressOf(b bucket) *evictionProgress {
 	// The sum of the pinned raft indexes serves as a cheap fingerprint of the snapshots and forks.
 	var pins uint64
 	for _, index := range b.Pins {
 		pins += index
 	}
-	if l := s.ledgers[b.id]; l == nil || l.pins != pins {
-		s.ledgers[b.id] = &ledger{pins: pins, resume: map[pass][]byte{}}
+	if l := s.evictions[b.id]; l == nil || l.pins != pins {
+		s.evictions[b.id] = &evictionProgress{pins: pins, resume: map[evictionFilter][]byte{}}
 	}
-	return s.ledgers[b.id]
+	return s.evictions[b.id]
 }
 
-// evictUnprotected evicts past versions of a bucket, the short-lived ones first. It spares the originals, which the
-// bucket had before its first removal of the last day, and what is needed to reverse an administrator's undo. stop is
-// true after a full page or once the demand is met, and false if nothing is left to evict.
-func (s *Service) evictUnprotected(ctx context.Context, a agenda, b bucket, d *demand) (stop bool, err error) {
-	for _, life := range []time.Duration{time.Minute, time.Hour} {
-		if stop, err = s.thin(ctx, a, b, pass{maxLife: life}, d); stop || err != nil {
-			return stop, err
-		}
-	}
-	// What was removed more than a day ago, or has left the window, goes before the recent, long-lived versions.
-	if old := max(a.dayAgo, b.expiredUpTo); b.nextRemoval != 0 && b.nextRemoval <= old {
-		if _, stop, err = s.drop(ctx, b, &ompb.ExpireHistory{ToIndex: old}, d); stop || err != nil {
-			return stop, err
-		}
-	}
-	// With an unreliable clock, "the first removal of the last day" may be long ago, so the originals are not known.
-	if !s.clock.Good() {
-		return false, nil
-	}
-	// The last pass takes versions of any lifetime.
-	return s.thin(ctx, a, b, pass{}, d)
-}
-
-// thin evicts one page of past versions that were removed in the last day. The pass p selects them. Normally it spares
-// the originals, which existed before the first of these removals.
+// evictUnprotected works towards the goal by evicting those past versions of a bucket that an undo is least likely to
+// need. It spares what is needed to return the bucket to its state of a day ago, or to reverse an administrator's undo;
+// evictRecent leaves both alone unless its filter asks for them.
 //
-// stop is true if the page was full or the demand is met. It is false if the pass has nothing left.
-func (s *Service) thin(ctx context.Context, a agenda, b bucket, p pass, d *demand) (stop bool, err error) {
-	if b.firstRecent == 0 { // nothing was removed in the last day
+// mayHaveMore is true if eviction has stopped early, because the goal is met or a page is full. It is false if the
+// bucket has nothing more to give.
+func (s *Service) evictUnprotected(ctx context.Context, round roundState, bkt bucket,
+	goal *evictionGoal) (mayHaveMore bool, err error) {
+	// First, the versions that were deleted or overwritten soon after they were written.
+	for _, maxLife := range []time.Duration{time.Minute, time.Hour} {
+		mayHaveMore, err = s.evictRecent(ctx, round, bkt, evictionFilter{maxLife: maxLife}, goal)
+		if mayHaveMore || err != nil {
+			return mayHaveMore, err
+		}
+	}
+
+	// Second, the versions that were removed more than a day ago, or are due to expire anyway.
+	cutoffIndex := max(round.dayAgo, bkt.expiredUpTo)
+	if bkt.hasRemovalUpTo(cutoffIndex) {
+		_, mayHaveMore, err = s.evictPage(ctx, bkt, &ompb.ExpireHistory{ToIndex: cutoffIndex}, goal)
+		if mayHaveMore || err != nil {
+			return mayHaveMore, err
+		}
+	}
+
+	// Third, the versions that were written and removed within the last day, however long they lived.
+	if !s.clock.Good() {
+		return false, nil // there is no telling where the last day begins
+	}
+	return s.evictRecent(ctx, round, bkt, evictionFilter{maxLife: anyLifetime}, goal)
+}
+
+// anyLifetime is the evictionFilter.maxLife that sets no limit.
+const anyLifetime time.Duration = 0
+
+// evictRecent works towards the goal by evicting one page of the versions that were deleted or overwritten in the last
+// day, and that match the filter. The next call with the same filter continues where this one has stopped.
+//
+// mayHaveMore is true if eviction has stopped early, because the goal is met or the page is full. It is false if no
+// matching version is left.
+func (s *Service) evictRecent(ctx context.Context, round roundState, bkt bucket, filter evictionFilter,
+	goal *evictionGoal) (mayHaveMore bool, err error) {
+	if bkt.firstRecentRemoval == 0 { // nothing was removed in the last day
 		return false, nil
 	}
-	// Each pass continues where it has stopped, but not before the first removal of the last day.
-	resumeKeys := s.ledgerOf(b).resume
-	firstRemoval := table.RemovalKey(b.id, b.firstRecent, 0)
-	op := &ompb.ExpireHistory{
-		From:        []byte(max(string(resumeKeys[p]), string(firstRemoval))),
-		ToIndex:     a.applied,
-		WrittenFrom: firstEvictableWrite(a, b, p),
-		MaxLifeNs:   int64(p.maxLife),
-		KeepUndone:  !p.alsoUndone,
-	}
+	cursors := s.evictionProgressOf(bkt).resume
+	startOfDay := table.RemovalKey(bkt.id, bkt.firstRecentRemoval, 0)
+	startKey := []byte(max(string(cursors[filter]), string(startOfDay)))
+
+	// An eviction costs a raft entry, so first see whether there is anything to examine.
 	var nextRemoval uint64
 	err = s.node.View(func(tx *table.Txn) error {
-		nextRemoval = state.NextRemoval(tx, b.id, op.From)
+		nextRemoval = state.NextRemoval(tx, bkt.id, startKey)
 		return tx.Err()
 	})
 	if err != nil {
 		return false, err
 	}
-	if nextRemoval == 0 || nextRemoval > a.applied { // nothing to examine, so no raft entry is needed
+	if nextRemoval == 0 || nextRemoval > round.applied {
 		return false, nil
 	}
-	dropped, stop, err := s.drop(ctx, b, op, d)
+
+	request := &ompb.ExpireHistory{
+		From:        startKey,
+		ToIndex:     round.applied,
+		WrittenFrom: firstEvictableWrite(round, bkt, filter),
+		MaxLifeNs:   int64(filter.maxLife),
+		KeepUndone:  !filter.alsoUndone,
+	}
+	dropped, mayHaveMore, err := s.evictPage(ctx, bkt, request, goal)
 	if err != nil {
 		return false, err
 	}
-	resumeKeys[p] = dropped.Next
-	if len(dropped.Next) == 0 { // the pass has seen all removals so far
-		resumeKeys[p] = table.RemovalKey(b.id, a.applied+1, 0)
+
+	if len(dropped.Next) > 0 {
+		cursors[filter] = dropped.Next
+	} else { // all removals so far are examined, so continue with future ones
+		cursors[filter] = table.RemovalKey(bkt.id, round.applied+1, 0)
 	}
-	return stop, nil
+	return mayHaveMore, nil
 }
 
-// firstEvictableWrite returns a raft index. The pass spares all versions that were written before it.
-func firstEvictableWrite(a agenda, b bucket, p pass) uint64 {
-	switch {
-	case b.disposable:
-		// A young fork with an expiry has only recent copies, although they have the dates of the source. So nothing is
-		// spared. The value is 1 because 0 would turn thinning off.
+// firstEvictableWrite returns the raft index that limits the eviction of recently removed versions: only versions that
+// were written at or after this index may go.
+//
+// The older versions are the valuable ones. If ransomware has overwritten a bucket several times today, an undo needs
+// the "originals", which the bucket had before the first overwrite, and not the versions in between.
+func firstEvictableWrite(round roundState, bkt bucket, filter evictionFilter) uint64 {
+	if bkt.isYoungExpiringFork {
+		// The bucket is a temporary copy, made within the last day. Its versions look old only because they have the
+		// dates of their source, so all may go. (Index 0 would mean "not set" in the request.)
 		return 1
-	case p.alsoYoungOriginals:
-		// Spare only what may be older than a day.
-		return a.oldUpTo + 1
 	}
-	// Also spare the originals: what the bucket had before its first removal of the last day.
-	return max(b.firstRecent, a.oldUpTo+1)
+
+	firstWriteOfLastDay := round.oldUpTo + 1
+	if filter.alsoYoungOriginals { // the last resort: spare only what may be older than a day
+		return firstWriteOfLastDay
+	}
+	return max(firstWriteOfLastDay, bkt.firstRecentRemoval)
 }
 
-// drop sets the bucket and the limit in op, executes op, and subtracts the evicted amount from the demand. stop is true
-// if the demand is met, or if the page is full and more may follow.
-func (s *Service) drop(ctx context.Context, b bucket, op *ompb.ExpireHistory,
-	d *demand) (dropped *ompb.Dropped, stop bool, err error) {
-	op.BucketId = b.id
-	if d.countsVersions {
-		op.MaxObjects = d.left
+// evictPage evicts one page of the past versions that the request selects in a bucket, and credits them to the goal.
+// mayHaveMore is true if eviction has stopped early, because the goal is met or the page is full.
+func (s *Service) evictPage(ctx context.Context, bkt bucket, request *ompb.ExpireHistory,
+	goal *evictionGoal) (dropped *ompb.Dropped, mayHaveMore bool, err error) {
+	request.BucketId = bkt.id
+	if goal.countsVersions {
+		request.MaxObjects = goal.left
 	} else {
-		op.MaxBytes = d.left
+		request.MaxBytes = goal.left
 	}
-	// A budget counts the sizes of versions. In a shortage, only freed blocks help, and shared blocks are not freed.
-	isShortage := d.where != ""
-	if isShortage {
-		dropped, err = s.expire(ctx, "space", op)
-		d.left -= min(d.left, d.measure(dropped.GetObjects(), dropped.GetFreedBytes()))
-	} else {
-		dropped, err = s.expire(ctx, "budget", op)
-		d.left -= min(d.left, dropped.GetBytes())
+	metricLabel := "budget"
+	if goal.isForLackOfSpace() {
+		metricLabel = "space"
 	}
+	dropped, err = s.expire(ctx, metricLabel, request)
+
 	// Whatever the response reports as dropped is counted, even if it comes with an error.
-	d.freed += dropped.GetFreedBytes()
-	s.ledgerOf(b).evicted += dropped.GetFreedBytes()
-	// The status warns of the shortage only if versions were dropped that may still have been in the undo window.
-	evictedEarly := dropped.GetObjects() > 0 && op.ToIndex > b.expiredUpTo
-	if isShortage && evictedEarly {
-		s.noteShortage(d.where)
+	goal.credit(dropped)
+	s.evictionProgressOf(bkt).freedBytes += dropped.GetFreedBytes()
+
+	// Warn the operator if a lack of space has cost versions that were not due to expire yet.
+	evictedEarly := dropped.GetObjects() > 0 && request.ToIndex > bkt.expiredUpTo
+	if goal.isForLackOfSpace() && evictedEarly {
+		s.noteShortage(goal.shortageOn)
 	}
-	stop = d.left == 0 || len(dropped.GetNext()) > 0
-	return dropped, stop, err
+
+	mayHaveMore = goal.left == 0 || len(dropped.GetNext()) > 0
+	return dropped, mayHaveMore, err
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 )
 
-// foreignPatience is how long the space that another program has taken counts as free.
-const foreignPatience = 15 * time.Minute
+// foreignUseWindow is how long the space that another program has taken counts as free.
+const foreignUseWindow = 15 * time.Minute
 
 // DiskUse is the state of a disk, in bytes.
 type DiskUse struct {
@@ -45,62 +45,81 @@ type ForeignUse struct {
 // watchedDisk follows the share of one disk.
 type watchedDisk struct {
 	last DiskUse
-	// written is how much the store has grown in all. Each written byte excuses the loss of another byte, because
-	// indexes and the file system's own records grow with the data, and would look like another program.
-	written uint64
-	peaks   []peak // within foreignPatience, the highest first
+	// overheadAllowance is how much the store has grown in all. Each written byte excuses the loss of another byte,
+	// because indexes and the file system's own records grow with the data, and would look like another program.
+	overheadAllowance uint64
+	peaks             []peak // within foreignUseWindow, the highest first
 }
 
-// peak is a value of share + written that no later one has reached.
+// peak is a value of share + overheadAllowance that no later one has reached.
 type peak struct {
 	bytes uint64
 	at    time.Time
 }
 
-// Note records the state of a disk, and returns how many bytes others have taken there within foreignPatience.
-func (f *ForeignUse) Note(now time.Time, disk string, use DiskUse) (taken uint64) {
+// Note records a sample of a disk's usage. It returns how many bytes of the disk other programs have taken recently,
+// which means within foreignUseWindow.
+func (f *ForeignUse) Note(now time.Time, disk string, use DiskUse) (recentlyTaken uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.disks == nil {
 		f.disks = map[string]*watchedDisk{}
 	}
-	// Another program may have filled the disk just before this om started. So the first report is compared with the
-	// space that the store could use in the last run, or else with an estimate.
+
 	if f.disks[disk] == nil {
-		before, isKnown := f.saved[disk]
+		// Other programs are noticed when the space available to the store falls below an earlier peak. They may have
+		// filled the disk just before om started, so take the first peak from om's previous run, or from an estimate.
+		availableBefore, isKnown := f.saved[disk]
 		if !isKnown {
-			before = use.Presumed
+			availableBefore = use.Presumed
 		}
-		f.disks[disk] = &watchedDisk{last: use, peaks: []peak{{before, now}}}
+		f.disks[disk] = &watchedDisk{last: use, peaks: []peak{{bytes: availableBefore, at: now}}}
 	}
+
 	f.disks[disk].note(now, use)
-	return f.disks[disk].taken()
+	return f.disks[disk].recentlyTaken()
 }
 
-// note records a new state of the disk. The store's share of the disk is its own files plus the free space. If the
-// share falls below its recent peak, d.peaks[0], other programs have taken the difference.
+// note records a new sample of the disk, and updates the recent peak of the space that is available to the store. A
+// fall below that peak means that other programs have taken space.
 func (d *watchedDisk) note(now time.Time, use DiskUse) {
-	// The store's own writes lower the share too, because indexes and the file system's records grow with the data.
-	// d.written makes up for that. Growth counts only as far as the free space has fallen, because a datanode may
-	// report old files late.
-	if use.Own > d.last.Own && use.Free < d.last.Free {
-		d.written += min(use.Own-d.last.Own, d.last.Free-use.Free)
-	}
-	if d.last.Metadata > 0 && use.Metadata > d.last.Metadata {
-		d.written += use.Metadata - d.last.Metadata
-	}
+	// The store's own overhead also takes space. Add it back, so that other programs are not blamed for it.
+	d.overheadAllowance += maxOverheadBetween(d.last, use)
 	d.last = use
-	present := peak{use.share() + d.written, now}
-	// This is a sliding maximum: a peak that the present value reaches can never be the highest again.
-	d.peaks = slices.DeleteFunc(d.peaks, func(p peak) bool {
-		return p.bytes <= present.bytes || now.Sub(p.at) > foreignPatience
+	current := peak{bytes: use.share() + d.overheadAllowance, at: now}
+
+	// d.peaks holds the candidates for the maximum of a sliding window, oldest and highest first. A peak that the
+	// current value reaches can never be the maximum again.
+	d.peaks = slices.DeleteFunc(d.peaks, func(old peak) bool {
+		return old.bytes <= current.bytes || now.Sub(old.at) > foreignUseWindow
 	})
-	if len(d.peaks) == 0 || now.Sub(d.peaks[len(d.peaks)-1].at) >= time.Minute { // more peaks would only take memory
-		d.peaks = append(d.peaks, present)
+	// Keep at most one peak per minute, to save memory.
+	if len(d.peaks) == 0 || now.Sub(d.peaks[len(d.peaks)-1].at) >= time.Minute {
+		d.peaks = append(d.peaks, current)
 	}
 }
 
-func (d *watchedDisk) taken() uint64 { return d.peaks[0].bytes - d.last.share() - d.written }
+// maxOverheadBetween returns a generous estimate of the disk space that the store has used up between two samples
+// without reporting it in DiskUse.Own.
+func maxOverheadBetween(before, after DiskUse) uint64 {
+	// Indexes and the file system's records grow with the data. Their size is unknown, so allow one byte for each byte
+	// written. Growth counts as written only as far as the free space has fallen: a datanode may report old files late.
+	growth := subOrZero(after.Own, before.Own)
+	lostFreeSpace := subOrZero(before.Free, after.Free)
+	overhead := min(growth, lostFreeSpace)
+
+	// om's metadata may be on the same disk. A size of 0 means unknown.
+	if before.Metadata > 0 {
+		overhead += subOrZero(after.Metadata, before.Metadata)
+	}
+	return overhead
+}
+
+// recentlyTaken returns how many bytes other programs have recently taken. That is how far the space available to the
+// store has fallen from its peak, apart from what the store's own overhead explains.
+func (d *watchedDisk) recentlyTaken() uint64 {
+	return d.peaks[0].bytes - d.last.share() - d.overheadAllowance
+}
 
 // Load reads the file that Save has written, if it exists.
 func (f *ForeignUse) Load(path string) error {
@@ -115,10 +134,10 @@ func (f *ForeignUse) Load(path string) error {
 	return json.Unmarshal(text, &f.saved)
 }
 
-// Save writes to a file how much of each disk the store can use. With that file, the next start can tell what other
-// programs have taken lately from what they have had for long. Save writes only after a considerable change, and does
-// not try again after a failure.
+// Save writes to a file how much of each disk is available to the store, if that has changed considerably. After a
+// restart, om uses these figures as the baseline for noticing new files of other programs.
 func (f *ForeignUse) Save(path string) error {
+	// This call already marks the figures as saved, so a failed write is not repeated until they change again.
 	shares := f.changedShares()
 	if shares == nil {
 		return nil
@@ -130,21 +149,24 @@ func (f *ForeignUse) Save(path string) error {
 	return atomicfile.ReplaceFile(path, text, atomicfile.Sync)
 }
 
-// changedShares returns how many bytes of each disk the store can use, and remembers the result as saved. It returns
-// nil if all values are close to the saved ones.
+// changedShares returns the store's share of each disk, which is its own files plus the free space, and remembers the
+// result as saved. It returns nil if no share differs considerably from the saved one.
 func (f *ForeignUse) changedShares() map[string]uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	shares := map[string]uint64{}
 	maps.Copy(shares, f.saved) // some disks may not have reported yet
-	for name, d := range f.disks {
-		// What other programs have taken only lately still counts as usable.
-		share := d.last.share() + d.taken()
+
+	for name, disk := range f.disks {
+		// What another program has taken only recently may be a temporary file. Count that space as the store's, so
+		// that a restarted om does not regard it as lost for good.
+		share := disk.last.share() + disk.recentlyTaken()
 		difference := max(share, shares[name]) - min(share, shares[name])
 		if difference > diskspace.Negligible(share) {
 			shares[name] = share
 		}
 	}
+
 	if maps.Equal(shares, f.saved) {
 		return nil
 	}

@@ -58,24 +58,30 @@ func (s *Service) deleteFork(ctx context.Context, b bucket) (bool, error) {
 	return madeProgress, nil
 }
 
-// nextDeletion returns the next request needed to delete a fork: for its versions, then for its uploads, and last for
-// the bucket. The result is nil if the fork is gone or has object lock.
-func nextDeletion(tx *table.Txn, b bucket) *ompb.Request {
-	ref := b.ref()
+// nextDeletion returns the next request needed to delete an expired fork: first for its versions, then for its uploads,
+// and last for the bucket itself. The result is nil if the fork is gone or has object lock.
+func nextDeletion(tx *table.Txn, fork bucket) *ompb.Request {
+	ref := fork.ref()
 	info := state.Read(tx, ompb.New(&ompb.GetBucket{Ref: ref})).GetBucket()
-	if info.GetId() != b.id || info.ObjectLock != nil {
+	if info.GetId() != fork.id || info.ObjectLock != nil {
 		return nil
 	}
-	// A new bucket may take the fork's name before the request is applied. The generations protect its objects.
+
 	var keys []*ompb.KeyToDelete
-	for _, v := range state.Read(tx, ompb.New(&ompb.ListVersions{Ref: ref})).GetVersions().GetVersions() {
+	versions := state.Read(tx, ompb.New(&ompb.ListVersions{Ref: ref})).GetVersions().GetVersions()
+	for _, version := range versions {
 		keys = append(keys, &ompb.KeyToDelete{
-			Key: v.Key, VersionId: cmp.Or(v.VersionId, "null"), Condition: &ompb.Condition{IfGeneration: v.Generation},
+			Key:       version.Key,
+			VersionId: cmp.Or(version.VersionId, "null"),
+			// A new bucket may take the fork's name before the request is applied. The condition protects its objects.
+			Condition: &ompb.Condition{IfGeneration: version.Generation},
 		})
 	}
 	if len(keys) > 0 {
+		// No client has asked for these deletions. With Lifecycle, event notifications report them as expirations.
 		return ompb.New(&ompb.DeleteKeys{Ref: ref, Keys: keys, Lifecycle: true})
 	}
+
 	uploads := state.Read(tx, ompb.New(&ompb.ListUploads{Ref: ref, Limit: 1})).GetUploads().GetUploads()
 	if len(uploads) > 0 {
 		return ompb.New(&ompb.AbortUpload{Ref: ref, Key: uploads[0].Key, UploadId: uploads[0].UploadId})

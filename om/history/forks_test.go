@@ -69,10 +69,10 @@ func TestOnlyYoungExpiringForksAreDisposable(t *testing.T) {
 	}
 	check := func(when, want string) {
 		t.Helper()
-		a, err := raftnode.Read(r.node, r.readAgenda)
+		a, err := raftnode.Read(r.node, r.readRoundState)
 		got := ""
 		for _, b := range a.buckets {
-			if b.disposable {
+			if b.isYoungExpiringFork {
 				got += b.Bucket
 			}
 		}

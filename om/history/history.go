@@ -27,6 +27,12 @@ const (
 	// leave thousands. For every bucketsPerStep histories, up to maxSteps times, the pause between
 	// rounds grows by one interval and the work per bucket grows by one page.
 	bucketsPerStep, maxSteps = 1000, 30
+
+	// minBucketsToCacheTotal is the number of histories from which PastBytes no longer adds them up at each call.
+	minBucketsToCacheTotal = bucketsPerStep
+
+	// oneDay is the age from which versions are protected from eviction, and the period that counts as recent.
+	oneDay = state.Guarded
 )
 
 // Config of the history. internal/conf/settings.go describes the settings.
@@ -60,19 +66,19 @@ type Service struct {
 	freeSpace func() Space
 	metrics   *metrics
 
-	steps     int                // of the last round, see bucketsPerStep
-	resting   int                // intervals until the next round
-	ledgers   map[uint64]*ledger // by bucket
-	shortage  atomic.Pointer[shortage]
-	held      atomic.Pointer[[]string] // see Held
-	pastBytes atomic.Pointer[uint64]   // see PastBytes
-	examined  atomic.Uint64            // see HasExamined
+	slowdown        int                          // of the last round, see bucketsPerStep
+	intervalsToSkip int                          // intervals until the next round
+	evictions       map[uint64]*evictionProgress // by bucket
+	shortage        atomic.Pointer[shortage]
+	held            atomic.Pointer[[]string] // see Held
+	cachedPastBytes atomic.Pointer[uint64]   // see PastBytes
+	examinedUpTo    atomic.Uint64            // see HasExamined
 
-	sharing   sharing
-	shared    atomic.Pointer[map[uint64]measured] // the result of the last complete measurement, see OwnBytes
-	evictable atomic.Uint64                       // see Evictable
+	measuring       measurement
+	lastMeasurement atomic.Pointer[map[uint64]measured] // the result of the last complete measurement, see OwnBytes
+	evictable       atomic.Uint64                       // see Evictable
 
-	watched     map[uint64]*watched      // by bucket
+	detectors   map[uint64]*detector     // by bucket
 	massChanges atomic.Pointer[[]string] // see MassChanges
 }
 
@@ -81,21 +87,25 @@ func New(cfg Config, log zerolog.Logger, node Log, clock Clock, freeSpace func()
 	r prometheus.Registerer) *Service {
 	return &Service{
 		cfg: cfg, log: log, node: node, clock: clock, freeSpace: freeSpace, metrics: newMetrics(r, node),
-		ledgers: map[uint64]*ledger{},
+		evictions: map[uint64]*evictionProgress{},
 	}
 }
 
-// Batch does one round of the background work, and reports whether there is more to do at once. The leader calls it at
-// each interval.
+// Batch runs a round of the background work if one is due, and reports whether there is more to do at once. The leader
+// calls it at a fixed interval.
+//
+// A round reads the history of every bucket. A store with thousands of buckets therefore skips some intervals between
+// rounds, unless it is about to run out of space.
 func (s *Service) Batch(ctx context.Context) (more bool, err error) {
-	// A round reads all histories. So with thousands of buckets, s.steps intervals are skipped after each round, unless
-	// the store is about to be full. s.resting counts them down.
-	if s.resting > 0 && !s.freeSpace().endsSoon() {
-		s.resting--
+	if s.intervalsToSkip > 0 && !s.freeSpace().isAboutToRunOut() {
+		s.intervalsToSkip--
+		// Keeping the stored undo window in line with om's setting is cheap, and need not wait for the next round.
 		return false, s.Configure(ctx)
 	}
-	if more, err = s.Round(ctx); !more {
-		s.resting = s.steps
+
+	more, err = s.Round(ctx)
+	if !more {
+		s.intervalsToSkip = s.slowdown // 0 unless there are many buckets
 	}
 	return more, err
 }
@@ -130,14 +140,20 @@ type bucket struct {
 	expiredUpTo uint64 // removals up to this raft index have left the window
 
 	// These fields are set only if the bucket has past versions.
-	firstRecent uint64 // raft index of the first removal of the last day within the window; 0: there is none
-	path        string // such as /s3v/photos
-	quota       uint64 // in bytes, see state.SpaceQuota
-	unprotected uint64 // see byUnprotected
-	disposable  bool   // it is a fork with an expiry, and younger than a day
+	firstRecentRemoval  uint64 // raft index of the first removal of the last day within the window; 0: there is none
+	path                string // such as /s3v/photos
+	quota               uint64 // in bytes, see state.SpaceQuota
+	unprotectedBytes    uint64 // see sortByUnprotectedBytes
+	isYoungExpiringFork bool   // it is a fork with an expiry, and younger than a day
 }
 
 func (b bucket) ref() *ompb.BucketRef { return &ompb.BucketRef{Volume: b.Volume, Bucket: b.Bucket} }
+
+// hasRemovalUpTo reports whether the bucket has a past version that may expire, and that was deleted or overwritten at
+// or before a raft index.
+func (b bucket) hasRemovalUpTo(index uint64) bool {
+	return b.nextRemoval != 0 && b.nextRemoval <= index
+}
 
 // hasTimedSnapshots reports whether snapshots of the bucket have to be taken or deleted as time passes.
 func (b bucket) hasTimedSnapshots() bool {
@@ -147,141 +163,195 @@ func (b bucket) hasTimedSnapshots() bool {
 	return b.Schedule != nil || b.ExpiringSnapshots > 0
 }
 
-func (s *Service) maySchedule(a agenda) bool { return !a.paused && s.clock.Good() }
+func (s *Service) maySchedule(a roundState) bool { return !a.forksAndSnapshotsPaused && s.clock.Good() }
 
-// agenda is what a round has to do.
-type agenda struct {
-	space              Space
-	buckets            []bucket
-	applied            uint64
-	dayAgo             uint64 // raft index a day ago; 0: unknown
-	oldUpTo            uint64 // versions written up to this raft index may be older than a day; 0: unknown
-	paused             bool   // om's disk has no space for forks and scheduled snapshots
-	restored           bool   // the store is paused after a restore, so nothing expires by its age
-	pointsInTimeBefore int64  // the points in time before this time expire; 0: none do
+// roundState is the state of the store at the beginning of a round.
+type roundState struct {
+	space                   Space
+	buckets                 []bucket
+	applied                 uint64
+	dayAgo                  uint64 // raft index a day ago; 0: unknown
+	oldUpTo                 uint64 // versions written up to this raft index may be older than a day; 0: unknown
+	forksAndSnapshotsPaused bool   // om's disk has no space for forks and scheduled snapshots
+	pausedAfterRestore      bool   // the store is paused after a restore, so nothing expires by its age
+	pointsInTimeBefore      int64  // the points in time before this time expire; 0: none do
 }
 
-// Round does a few pages of each kind of work for each bucket, so that no bucket waits for another, and
-// reports whether there is more to do at once. If it fails for one bucket, it continues with the others.
+// Round does a few pages of each kind of background work for each bucket, so that no bucket waits for another. It
+// reports whether there is more to do at once. If one piece of work fails, the others are still done.
 func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	if err := s.Configure(ctx); err != nil {
 		return false, err
 	}
-	var a agenda
+	var round roundState
 	err = s.node.View(func(tx *table.Txn) error {
-		a = s.readAgenda(tx)
+		round = s.readRoundState(tx)
 		return tx.Err()
 	})
 	if err != nil {
 		return false, err
 	}
-	a.space = s.freeSpace()
-	a.paused = a.space.MetadataFull || a.restored
-	s.noteBuckets(a.buckets)
-	var errs []error
-	// note collects the results of each kind of work. Work that has failed is not repeated at once.
-	note := func(again bool, err error) {
-		if again && err == nil {
-			more = true
-		}
-		errs = append(errs, err)
+	round.space = s.freeSpace()
+	round.forksAndSnapshotsPaused = round.space.MetadataFull || round.pausedAfterRestore
+	s.noteBuckets(round.buckets)
+
+	var outcome roundOutcome
+	outcome.add(s.shrink(ctx, round))
+	if !outcome.more {
+		// Writers that find the disks full wait for eviction to free space. Eviction has now finished or failed, so
+		// those that arrived up to this raft index can stop waiting for it.
+		s.examinedUpTo.Store(round.applied)
 	}
-	note(s.shrink(ctx, a))
-	// Nothing more can be evicted up to this raft index. Only now may a full store refuse the writers that wait.
-	if !more {
-		s.examined.Store(a.applied)
+
+	outcome.add(s.detectMassChanges(ctx, round))
+	for _, bkt := range round.buckets {
+		s.maintainBucket(ctx, round, bkt, &outcome)
 	}
-	note(s.watch(ctx, a))
-	for _, b := range a.buckets {
-		hasDueVersions := b.nextRemoval != 0 && b.nextRemoval <= b.expiredUpTo
-		if hasDueVersions && !a.restored {
-			note(s.pages(ctx, b, s.expireDue))
-		}
-		if b.Copying {
-			note(s.pages(ctx, b, s.copyFork))
-		}
-		if s.hasExpired(b) && !a.paused {
-			note(s.pages(ctx, b, s.deleteFork))
-		}
-		if b.hasTimedSnapshots() && s.maySchedule(a) {
-			note(false, s.schedule(ctx, b))
-		}
+
+	// Nothing expires by age while the store is paused after a restore from a backup.
+	if round.pointsInTimeBefore != 0 && !round.pausedAfterRestore {
+		const mayHaveMore = true // only the next round can tell
+		outcome.add(mayHaveMore, s.expirePointsInTime(ctx, round.pointsInTimeBefore))
 	}
-	if a.pointsInTimeBefore != 0 && !a.restored {
-		// Only the next round can tell whether further pages are due.
-		note(true, s.expirePointsInTime(ctx, a.pointsInTimeBefore))
-	}
-	return more, errors.Join(errs...)
+	return outcome.more, errors.Join(outcome.errs...)
 }
 
-// noteBuckets updates what depends on the list of buckets: the metrics, the cached total for PastBytes, and the size of
-// rounds. It also forgets the eviction progress (the ledger) of histories that are gone. buckets are sorted by id.
+// roundOutcome collects the results of all pieces of work in a round.
+type roundOutcome struct {
+	more bool // the next round should follow at once
+	errs []error
+}
+
+// add records the result of one piece of work. more is ignored after an error, so that failing work is not retried in a
+// tight loop.
+func (o *roundOutcome) add(more bool, err error) {
+	if err != nil {
+		o.errs = append(o.errs, err)
+	} else if more {
+		o.more = true
+	}
+}
+
+// maintainBucket does one round's work for a bucket, and adds the results to outcome. It drops the past versions that
+// have left the undo window, fills a new fork or deletes an expired one, and takes and deletes scheduled snapshots.
+func (s *Service) maintainBucket(ctx context.Context, round roundState, bkt bucket, outcome *roundOutcome) {
+	// Nothing expires by age while the store is paused after a restore from a backup.
+	if bkt.hasRemovalUpTo(bkt.expiredUpTo) && !round.pausedAfterRestore {
+		outcome.add(s.runPages(ctx, bkt, s.expireDue))
+	}
+	if bkt.Copying {
+		outcome.add(s.runPages(ctx, bkt, s.copyFork))
+	}
+	// Deleting a fork turns its objects into past versions, so this also pauses while om's disk is full.
+	if s.hasExpired(bkt) && !round.forksAndSnapshotsPaused {
+		outcome.add(s.runPages(ctx, bkt, s.deleteFork))
+	}
+	if bkt.hasTimedSnapshots() && s.maySchedule(round) {
+		outcome.add(false /* more */, s.schedule(ctx, bkt))
+	}
+}
+
+// noteBuckets updates the metrics and the in-memory state that depend on the list of buckets with a history. buckets
+// must be sorted by id.
 func (s *Service) noteBuckets(buckets []bucket) {
 	totalBytes := s.metrics.setTotals(buckets, s.OwnBytes)
-	if len(buckets) >= bucketsPerStep { // too many for PastBytes to add up at each call
-		s.pastBytes.Store(new(uint64(totalBytes)))
+	if len(buckets) >= minBucketsToCacheTotal { // too many for PastBytes to add up at each call
+		s.cachedPastBytes.Store(new(uint64(totalBytes)))
 	} else {
-		s.pastBytes.Store(nil)
+		s.cachedPastBytes.Store(nil)
 	}
-	maps.DeleteFunc(s.ledgers, func(id uint64, _ *ledger) bool {
-		_, exists := slices.BinarySearchFunc(buckets, id,
-			func(b bucket, id uint64) int { return cmp.Compare(b.id, id) })
+
+	// Forget the progress of eviction in buckets that are gone.
+	compareID := func(bkt bucket, id uint64) int { return cmp.Compare(bkt.id, id) }
+	maps.DeleteFunc(s.evictions, func(id uint64, _ *evictionProgress) bool {
+		_, exists := slices.BinarySearchFunc(buckets, id, compareID)
 		return !exists
 	})
-	s.steps = min(len(buckets)/bucketsPerStep, maxSteps)
+
+	// Each round of background work reads all buckets. The more there are, the less often rounds run, and the more
+	// work each round does to make up for it.
+	s.slowdown = min(len(buckets)/bucketsPerStep, maxSteps)
 }
 
-// PastBytes returns the OwnBytes of all histories. If there are many buckets, the value is cached from the last round.
+// PastBytes returns how much space the past versions of all buckets take. Bytes that they share with other objects, for
+// example after a rename, do not count.
 func (s *Service) PastBytes(tx *table.Txn) (sum uint64) {
-	if counted := s.pastBytes.Load(); counted != nil {
-		return *counted
+	// The background work provides a cached total only if there are so many buckets that the scan below would be slow.
+	if cached := s.cachedPastBytes.Load(); cached != nil {
+		return *cached
 	}
-	for row, h := range table.Histories.Scan(tx, nil, nil) {
-		sum += s.OwnBytes(binary.BigEndian.Uint64(row), h.Bytes)
+	for row, history := range table.Histories.Scan(tx, nil, nil) {
+		bucketID := binary.BigEndian.Uint64(row)
+		sum += s.OwnBytes(bucketID, history.Bytes)
 	}
 	return sum
 }
 
-// readAgenda reads the histories of all buckets, and computes the raft indexes up to which past versions may expire or
-// be evicted in this round.
-func (s *Service) readAgenda(tx *table.Txn) agenda {
-	all := table.ClusterHistory.Get(tx, nil)
-	ends := s.windowEnds(tx)
-	a := agenda{applied: tx.Index(), dayAgo: ends.index(state.Guarded)}
-	longest := max(s.cfg.Window, state.Guarded)
-	// There are two indexes for "a day ago", because the clock is uncertain. a.dayAgo allows eviction, and so uses the
-	// earliest possible time. a.oldUpTo protects versions, and so uses the latest.
-	oldNs := s.clock.Now().Latest.Add(-state.Guarded).UnixNano()
-	a.oldUpTo = state.IndexAt(tx, oldNs)
-	a.restored = state.Paused(tx)
-	for row, h := range table.Histories.Scan(tx, nil, nil) {
-		window := state.Window(all, h)
-		b := bucket{BucketHistory: h, id: binary.BigEndian.Uint64(row), expiredUpTo: ends.index(window)}
-		if h.Objects > 0 {
-			b.nextRemoval = state.NextRemoval(tx, b.id, h.SweptTo)
-			// firstRecent is the first removal that is both younger than a day and inside the undo window.
-			b.firstRecent = b.nextRemoval
-			if old := max(a.dayAgo, b.expiredUpTo); b.nextRemoval != 0 && b.nextRemoval <= old {
-				b.firstRecent = state.NextRemoval(tx, b.id, table.RemovalKey(b.id, old+1, 0))
-			}
-			info := state.BucketOf(tx, h)
-			b.path = state.BucketPath(info)
-			b.quota = state.SpaceQuota(tx, info)
-			isYoungFork := h.ExpiresNs != 0 && info.CreatedNs > oldNs
-			b.disposable = isYoungFork && s.clock.Good()
+// readRoundState reads what a round of background work needs to know about the histories of all buckets. Histories are
+// ordered by raft index, so it also translates two times into indexes: a day ago, and the start of each undo window.
+func (s *Service) readRoundState(tx *table.Txn) roundState {
+	defaults := table.ClusterHistory.Get(tx, nil)
+	cutoffs := s.windowEnds(tx)
+	round := roundState{applied: tx.Index()}
+
+	// The clock is uncertain, so "a day ago" is translated twice, each time erring on the side of keeping data.
+	// Versions removed up to dayAgo may be dropped if space is short, so dayAgo uses the earliest possible time.
+	round.dayAgo = cutoffs.index(oneDay)
+	// Versions written up to oldUpTo get extra protection, so oldUpTo uses the latest possible time.
+	latestDayAgoNs := s.clock.Now().Latest.Add(-oneDay).UnixNano()
+	round.oldUpTo = state.IndexAt(tx, latestDayAgoNs)
+
+	round.pausedAfterRestore = state.Paused(tx)
+
+	longestWindow := max(s.cfg.Window, oneDay)
+	for row, history := range table.Histories.Scan(tx, nil, nil) {
+		window := state.Window(defaults, history)
+		longestWindow = max(longestWindow, window)
+
+		bkt := bucket{BucketHistory: history, id: binary.BigEndian.Uint64(row), expiredUpTo: cutoffs.index(window)}
+		if history.Objects > 0 {
+			bkt.findRemovals(tx, round.dayAgo)
+			s.readBucketSettings(tx, &bkt, latestDayAgoNs)
 		}
-		a.buckets = append(a.buckets, b)
-		longest = max(longest, window)
+		round.buckets = append(round.buckets, bkt)
 	}
-	// The rows that map times to raft indexes must outlive the longest window.
-	a.pointsInTimeBefore = ends.pointsInTime(longest)
-	return a
+
+	// The rows that map times to raft indexes expire too, but must outlive the longest window.
+	round.pointsInTimeBefore = cutoffs.pointsInTime(longestWindow)
+	return round
 }
 
-// pages calls page as often as one round allows for a bucket, and reports whether more work remains.
-func (s *Service) pages(ctx context.Context, b bucket,
+// findRemovals looks up the raft indexes of two deletions or overwrites in the bucket's history. b.nextRemoval is the
+// oldest that expiry has not dealt with yet. b.firstRecentRemoval is the oldest that is both younger than a day and
+// inside the undo window. Either is 0 if there is none.
+func (b *bucket) findRemovals(tx *table.Txn, dayAgoIndex uint64) {
+	b.nextRemoval = state.NextRemoval(tx, b.id, b.SweptTo)
+
+	cutoffIndex := max(dayAgoIndex, b.expiredUpTo)
+	if b.hasRemovalUpTo(cutoffIndex) {
+		b.firstRecentRemoval = state.NextRemoval(tx, b.id, table.RemovalKey(b.id, cutoffIndex+1, 0))
+	} else {
+		b.firstRecentRemoval = b.nextRemoval // all removals are recent, which saves the second lookup
+	}
+}
+
+// readBucketSettings fills in the fields of bkt that come from the bucket itself rather than from its history.
+func (s *Service) readBucketSettings(tx *table.Txn, bkt *bucket, dayAgoNs int64) {
+	info := state.BucketOf(tx, bkt.BucketHistory)
+	bkt.path = state.BucketPath(info)
+	bkt.quota = state.SpaceQuota(tx, info)
+
+	// Test runs create and discard forks with an expiry all the time, so the history of such a fork is not protected
+	// from eviction during its first day. Only a reliable clock may take that protection away.
+	if bkt.ExpiresNs != 0 && info.CreatedNs > dayAgoNs {
+		bkt.isYoungExpiringFork = s.clock.Good()
+	}
+}
+
+// runPages calls page as often as one round allows for a bucket, and reports whether more work remains.
+func (s *Service) runPages(ctx context.Context, b bucket,
 	page func(context.Context, bucket) (bool, error)) (more bool, err error) {
-	for range 1 + s.steps {
+	for range 1 + s.slowdown {
 		if more, err = page(ctx, b); !more || err != nil {
 			break
 		}

@@ -17,20 +17,20 @@ const (
 	maxCounted      = 1_000_000 // keys; a change set for which more would have to be counted is a mass change
 )
 
-// watched accumulates the change sets of a bucket, so that the leader reads each removal only once.
-type watched struct {
+// detector accumulates the change sets of a bucket, so that the leader reads each removal only once.
+type detector struct {
 	ompb.ChangeSetList
-	objects, bytes uint64 // of the history when the list was last complete
-	verdicts       map[changeSetID]*verdict
-	series         series
-	slow           slowChanges
-	renames        renames
-	freshRenames   freshRenames
-	unsaved        bool // the list has changed since its routines were stored
+	objects, bytes     uint64 // of the history when the list was last complete
+	verdicts           map[changeSetID]*verdict
+	series             seriesTracker
+	slow               slowChanges
+	renames            renames
+	freshRenames       freshRenames
+	mayHaveNewRoutines bool // the list has changed since its routines were stored
 }
 
-func newWatched() *watched {
-	return &watched{series: series{latest: map[string]*ompb.ChangeSet{}}, slow: slowChanges{},
+func newDetector() *detector {
+	return &detector{series: seriesTracker{latest: map[string]*ompb.ChangeSet{}}, slow: slowChanges{},
 		freshRenames: freshRenames{}}
 }
 
@@ -54,198 +54,289 @@ func (s *Service) MassChanges() []string {
 	return nil
 }
 
-// watch looks for mass changes in a page of the new removals of each bucket, and reports whether there are more. It
-// also stores the routines that it learns, so that they outlast the removals and this leader.
-func (s *Service) watch(ctx context.Context, a agenda) (more bool, err error) {
-	all := map[uint64]*watched{}
-	found := []string{}
-	var notes []*ompb.NoteRoutine
+// detectMassChanges looks for users who have deleted or overwritten much of a bucket, and publishes warnings for
+// MassChanges. It reads one page of new removals for each bucket, and reports whether there are more.
+//
+// A regular job, such as a monthly cleanup, should not cause a warning each time. So large changes are also stored in
+// the metadata as "routines", which make similar changes by the same user count as normal.
+func (s *Service) detectMassChanges(ctx context.Context, round roundState) (more bool, err error) {
+	detectors := map[uint64]*detector{} // rebuilt in each round, so that buckets that are no longer watched drop out
+	warnings := []string{}
+	var routinesToSave []*ompb.NoteRoutine
 	now := s.clock.Now().Date
-	since := now.Add(-massChangeShown).UnixNano()
 	err = s.node.View(func(tx *table.Txn) error {
-		for _, b := range a.buckets {
-			if !s.watches(b) {
+		for _, bkt := range round.buckets {
+			if !s.shouldWatch(bkt) {
 				continue
 			}
-			// A bucket keeps its progress from the last round. Buckets that are no longer watched drop out of the new
-			// map.
-			w := cmp.Or(s.watched[b.id], newWatched())
-			w.read(tx, b, a.oldUpTo, now)
-			all[b.id] = w
-			more = more || w.More
-			changes, learned := w.massChanges(tx, b, since)
-			found = append(found, changes...)
-			if w.unsaved && state.FeatureLevel(tx) >= state.RoutineLevel {
-				for _, routine := range learned {
-					notes = append(notes, &ompb.NoteRoutine{BucketId: b.id, Routine: routine})
-				}
-				w.unsaved = false
-			}
+			detector := cmp.Or(s.detectors[bkt.id], newDetector())
+			detectors[bkt.id] = detector
+			detector.readRemovals(tx, bkt, round.oldUpTo, now)
+			more = more || detector.More
+
+			bucketWarnings, newRoutines := detector.massChanges(tx, bkt, now)
+			warnings = append(warnings, bucketWarnings...)
+			routinesToSave = append(routinesToSave, detector.requestsToSave(tx, bkt.id, newRoutines)...)
 		}
 		return tx.Err()
 	})
-	s.watched = all
-	s.massChanges.Store(&found)
-	for _, note := range notes {
-		if _, saveErr := s.node.Change(ctx, ompb.New(note)); saveErr != nil {
-			// The next round tries again.
-			all[note.BucketId].unsaved = true
+	s.detectors = detectors
+	s.massChanges.Store(&warnings)
+
+	for _, request := range routinesToSave {
+		if _, saveErr := s.node.Change(ctx, ompb.New(request)); saveErr != nil {
+			detectors[request.BucketId].mayHaveNewRoutines = true // makes the next round try again
 			err = saveErr
 		}
 	}
 	return more, err
 }
 
-// watches reports whether a mass change in the bucket would cause a warning.
-func (s *Service) watches(b bucket) bool {
-	// Tests create, empty and delete buckets all the time.
-	young := b.Deleted != nil && b.DeletedNs-b.Deleted.CreatedNs < int64(state.Guarded)
-	ignored := slices.ContainsFunc(s.cfg.Unwatched, func(name string) bool {
-		return b.path == name || b.path == "/s3v/"+name
-	})
-	if young || ignored {
-		return false
+// requestsToSave returns the requests that store a bucket's new routines, the records of which large changes are normal
+// there. Further calls return nothing until readRemovals has seen new removals, and sets mayHaveNewRoutines again.
+func (d *detector) requestsToSave(tx *table.Txn, bucketID uint64, newRoutines routines) (requests []*ompb.NoteRoutine) {
+	if !d.mayHaveNewRoutines {
+		return nil
 	}
-	// b.Objects counts past versions. Half of a mass change raises no alarm, but must be seen: it can become a routine,
-	// which excuses later changes of twice its size.
-	isLargeEnough := b.Objects >= leastMassChange/2
-	isExpiringFork := b.ExpiresNs != 0
-	return isLargeEnough && !isExpiringFork
+	if state.FeatureLevel(tx) < state.RoutineLevel {
+		return nil // oms of an older release would not understand the request
+	}
+	for _, routine := range newRoutines {
+		requests = append(requests, &ompb.NoteRoutine{BucketId: bucketID, Routine: routine})
+	}
+	d.mayHaveNewRoutines = false
+	return requests
 }
 
-// read adds a page of new removals to the three detectors of mass changes: the change sets, the series and the slow
-// changes. Deletions that complete a rename do not count. dayAgo is the raft index of a day ago; later versions are too
-// young for the slow changes.
-func (w *watched) read(tx *table.Txn, b bucket, dayAgo uint64, now time.Time) {
-	count := func(r *ompb.Removal, index uint64, original *ompb.KeyInfo) {
-		delete(w.freshRenames, original.GetSerial()) // so that the loss of a renamed object counts only once
-		w.series.add(r, original.GetAddedIndex(), index)
-		if original.GetAddedIndex() <= dayAgo {
-			w.slow.add(r, original)
+// shouldWatch reports whether a bucket is to be examined for mass deletions and overwrites.
+func (s *Service) shouldWatch(bkt bucket) bool {
+	if bkt.Deleted != nil {
+		lifetime := time.Duration(bkt.DeletedNs - bkt.Deleted.CreatedNs)
+		if lifetime < oneDay {
+			return false // tests create, empty and delete buckets all the time
 		}
 	}
-	isLoss := func(r *ompb.Removal, index uint64, past []byte) bool {
-		if r.Overwritten {
-			return true
-		}
-		deleted := table.Past.Get(tx, past)
-		isRename := w.renames.recognize(tx, b.id, deleted)
-		if isRename {
-			// Watch the copy for a short time: if it is overwritten within a second, that leaves no removal.
-			w.freshRenames.add(rename{r, index, deleted}, now)
-		}
-		return !isRename
+	if bkt.ExpiresNs != 0 {
+		return false // a fork with an expiry is meant to be thrown away
 	}
-	// New removals show in the totals of the history.
-	hasChanged := w.objects != b.Objects || w.bytes != b.Bytes
-	if hasChanged || w.More {
-		state.FindChangeSets(tx, b.id, &w.ChangeSetList, isLoss, func(r *ompb.Removal, index uint64, past []byte) {
-			// A rename must not make an old object look like a temporary one.
-			count(r, index, state.BeforeRenames(tx, b.id, table.Past.Get(tx, past)))
-		})
-		w.objects = b.Objects
-		w.bytes = b.Bytes
-		w.unsaved = true
-	}
-	// All removals are read. If a watched copy is gone anyway, the rename was a loss after all.
-	if !w.More {
-		for _, lost := range w.freshRenames.withoutCopy(tx, b.id, now) {
-			count(lost.removal, lost.index, lost.deleted)
-		}
-	}
-}
-
-// massChanges describes the mass changes of a bucket that ended after the time since, except for routine changes such
-// as those of a cache. It also returns the routines that are not stored yet.
-func (w *watched) massChanges(tx *table.Txn, b bucket, since int64) (found []string, learned routines) {
-	known := routines(slices.Clone(b.Routines))
-	isMass := w.newJudge(tx, b)
-	shown := map[string]bool{} // by user
-	var alarming []*ompb.ChangeSet
-	// report describes the mass changes that no routine excuses. Each change set may become a routine for later ones.
-	report := func(changeSets []*ompb.ChangeSet, advice string) {
-		for _, a := range changeSets {
-			if !isMass(a) {
-				// A change without an alarm excuses others only after a delay. Otherwise an attacker could work up to
-				// deleting everything within minutes.
-				known = known.with(a, routineDelay)
-				continue
-			}
-			if !known.excuse(a) {
-				alarming = append(alarming, a)
-				if a.LastNs >= since {
-					found = append(found, b.path+": "+a.Describe()+advice)
-					shown[a.User] = true
-				}
-			}
-			known = known.with(a, 0)
-		}
-	}
-	// First come the bursts. The other change sets are left out, because they also count temporary objects.
-	bursts := slices.DeleteFunc(state.ChangeSets(&w.ChangeSetList), func(a *ompb.ChangeSet) bool { return !a.IsBurst })
-	report(bursts, "")
-	// Second come the longer series, unless an alarming burst makes up most of one.
-	report(w.series.besides(alarming), " in several steps (undo that with --at and --by)")
-	w.series.forget(since)
-	// Third comes each user's sum over a day. since plus massChangeShown is the present, and Guarded is a day.
-	dayAgo := since + int64(massChangeShown-state.Guarded)
-	for _, a := range w.slow.sums(dayAgo) {
-		isAlarming := isMass(a) && !known.excuse(a)
-		isNews := a.LastNs >= since && !shown[a.User]
-		if isAlarming && isNews {
-			found = append(found, b.path+": "+a.Describe()+" within a day (undo that with --at and --by)")
-		}
-		a.FirstIndex = state.IndexAt(tx, a.FirstNs)
-		a.LastIndex = tx.Index()
-		known = known.with(a, routineDelay)
-	}
-	// The new routines were appended to the stored ones.
-	return found, known[len(b.Routines):]
-}
-
-// newJudge returns a function that reports whether a change set is a mass change. It reuses the verdicts of the last
-// round, and carries over only those that are asked for again. A positive verdict stands even if the bucket grows.
-func (w *watched) newJudge(tx *table.Txn, b bucket) func(*ompb.ChangeSet) bool {
-	earlier := w.verdicts
-	w.verdicts = map[changeSetID]*verdict{}
-	return func(a *ompb.ChangeSet) bool {
-		if a.Objects() < leastMassChange {
+	for _, name := range s.cfg.Unwatched {
+		if bkt.path == name || bkt.path == "/s3v/"+name { // S3 buckets may be named without their volume
 			return false
 		}
-		id := changeSetID{user: a.User, index: a.FirstIndex, isSeries: slices.Contains(w.series.large, a)}
-		v := earlier[id]
-		// A user's sum over the last day shrinks as old hours drop out, and is then judged afresh.
-		if v == nil || a.Objects() < v.objects {
-			v = &verdict{}
-		}
-		w.verdicts[id] = v
-		// A verdict may have to count keys, so it is repeated only after the change set has grown by a tenth.
-		if !v.mass && a.Objects() > v.objects+v.objects/10 {
-			v.mass = isMassChange(tx, b, a)
-			v.objects = a.Objects()
-		}
-		return v.mass
+	}
+
+	// Each deletion or overwrite leaves a past version. With only a few of them, there is nothing to find.
+	pastVersions := bkt.Objects
+	return pastVersions >= leastNotableChange
+}
+
+// readRemovals reads the next page of a bucket's deletions and overwrites, and adds those that have lost data to the
+// detector's counts. Afterwards, d.More says whether there are further pages.
+func (d *detector) readRemovals(tx *table.Txn, bkt bucket, dayAgoIndex uint64, now time.Time) {
+	losesData := func(removal *ompb.Removal, index uint64, pastRow []byte) bool {
+		return removal.Overwritten || !d.recognizeRename(tx, bkt.id, removal, index, pastRow, now)
+	}
+	onLoss := func(removal *ompb.Removal, index uint64, pastRow []byte) {
+		// countLoss ignores new objects. A rename makes an old object look new, so go by the version before the rename.
+		original := state.BeforeRenames(tx, bkt.id, table.Past.Get(tx, pastRow))
+		d.countLoss(removal, index, original, dayAgoIndex)
+	}
+
+	historyHasChanged := d.objects != bkt.Objects || d.bytes != bkt.Bytes
+	if historyHasChanged || d.More {
+		state.FindChangeSets(tx, bkt.id, &d.ChangeSetList, losesData, onLoss)
+		d.objects = bkt.Objects
+		d.bytes = bkt.Bytes
+		d.mayHaveNewRoutines = true
+	}
+	if d.More {
+		return
+	}
+
+	// All removals are read. If an object that was just renamed has vanished without one, its data is lost after all.
+	for _, lost := range d.freshRenames.sweep(tx, bkt.id, now) {
+		d.countLoss(lost.removal, lost.index, lost.deleted, dayAgoIndex)
 	}
 }
 
-// isMassChange reports whether a change set has changed a third of the keys of a bucket. For lifecycle
-// rules, the threshold is nine tenths.
-func isMassChange(tx *table.Txn, b bucket, a *ompb.ChangeSet) bool {
-	// maxLeft is how many keys the bucket may have now. Before the change, it may have had three times the changed
-	// ones. For example, the deletion of 100 keys is a mass change if at most 200 remain.
-	maxLeft := 3*a.Objects() - a.Deleted
-	if a.User == ompb.LifecycleActor {
-		// If nine tenths are gone, one key is left for every nine deleted ones.
-		maxLeft = a.Objects() / 9
+// recognizeRename reports whether the deletion at a raft index was only the second half of a rename, which S3 clients
+// do by copying an object and deleting the original. pastRow is the row key of the deleted version.
+func (d *detector) recognizeRename(tx *table.Txn, bucketID uint64, deletion *ompb.Removal, index uint64,
+	pastRow []byte, now time.Time) bool {
+	deleted := table.Past.Get(tx, pastRow)
+	if !d.renames.recognize(tx, bucketID, deleted) {
+		return false
 	}
-	info := state.BucketOf(tx, b.BucketHistory)
-	if state.BucketUsage(tx, info).Objects <= maxLeft {
+	// The history keeps no record of a version that is overwritten within a second of being written. The new copy could
+	// be destroyed unnoticed in this way, so keep an eye on it for a short time.
+	d.freshRenames.add(rename{removal: deletion, index: index, deleted: deleted}, now)
+	return true
+}
+
+// countLoss attributes a deleted or overwritten version to the user who removed it. It updates two counts: that of the
+// user's current series of removals, and the hourly counts that reveal a slow wipe of old objects.
+func (d *detector) countLoss(removal *ompb.Removal, removedIndex uint64, lost *ompb.KeyInfo, dayAgoIndex uint64) {
+	// If the object was just renamed, stop watching it. Otherwise its disappearance would be counted a second time.
+	delete(d.freshRenames, lost.GetSerial())
+
+	addedIndex := lost.GetAddedIndex()
+	d.series.add(removal, addedIndex, removedIndex)
+	if addedIndex <= dayAgoIndex { // the bucket has had the object for at least a day
+		d.slow.add(removal, lost)
+	}
+}
+
+// massChanges returns warnings about users who have recently deleted or overwritten much of a bucket. A wipe can be
+// fast or slow, so it looks at the removals on three time scales.
+//
+// It also returns new routines for the caller to store. A routine is the record of a large change, and prevents
+// warnings when the same user does something similar again, as a cache or a monthly cleanup does.
+func (d *detector) massChanges(tx *table.Txn, bkt bucket, now time.Time) (warnings []string, newRoutines routines) {
+	review := changeReview{
+		bucketPath:   bkt.path,
+		isMassChange: d.newJudge(tx, bkt),
+		warnSinceNs:  now.Add(-massChangeShown).UnixNano(),
+		routines:     slices.Clone(bkt.Routines),
+		warnedUsers:  map[string]bool{},
+	}
+
+	// Bursts: many removals per second. The other entries of this list are of no use, since they also count temporary
+	// objects.
+	for _, change := range state.ChangeSets(&d.ChangeSetList) {
+		if change.IsBurst {
+			review.assess(change, "" /* no advice */)
+		}
+	}
+
+	// Series: removals at any rate, until the user pauses. Skip those that would only repeat the alarm about a burst.
+	for _, series := range d.series.notDominatedBy(review.alarming) {
+		review.assess(series, " in several steps (undo that with --at and --by)")
+	}
+	d.series.forget(review.warnSinceNs)
+
+	// Each user's total over the last day.
+	for _, total := range d.slow.sums(now.Add(-oneDay).UnixNano()) {
+		review.assessDailyTotal(tx, total)
+	}
+
+	return review.warnings, review.routines[len(bkt.Routines):] // the review has appended to the stored routines
+}
+
+// changeReview decides which change sets of one bucket deserve a warning.
+type changeReview struct {
+	bucketPath   string
+	isMassChange func(*ompb.ChangeSet) bool
+	warnSinceNs  int64 // changes that ended earlier are no longer shown
+
+	routines    routines          // the stored ones, followed by those that this review has added
+	alarming    []*ompb.ChangeSet // the mass changes that no routine excuses, even if they are no longer shown
+	warnings    []string
+	warnedUsers map[string]bool
+}
+
+// assess adds a warning, with advice at its end, if a recent change has removed much of the bucket and is unusual for
+// its user. In any case the change may become a routine: a precedent that excuses similar changes in the future.
+func (r *changeReview) assess(change *ompb.ChangeSet, advice string) {
+	if !r.isMassChange(change) {
+		// Nobody is told about this change, so it becomes a precedent only after a delay. Otherwise an attacker could
+		// work up to deleting everything within minutes, with each step excusing a larger one.
+		r.routines = r.routines.with(change, routineDelay)
+		return
+	}
+
+	if !r.routines.excuse(change) {
+		r.alarming = append(r.alarming, change)
+		if change.LastNs >= r.warnSinceNs {
+			r.warnings = append(r.warnings, r.bucketPath+": "+change.Describe()+advice)
+			r.warnedUsers[change.User] = true
+		}
+	}
+	// The change has either raised the alarm or was normal already, so a repetition needs no further warning.
+	r.routines = r.routines.with(change, 0 /* delay */)
+}
+
+// assessDailyTotal adds a warning if a user's removals of the last day add up to much of the bucket, and are unusual
+// for that user. In any case the total may become a routine: a precedent that excuses similar changes in the future.
+func (r *changeReview) assessDailyTotal(tx *table.Txn, total *ompb.ChangeSet) {
+	isAlarming := r.isMassChange(total) && !r.routines.excuse(total)
+	isNews := total.LastNs >= r.warnSinceNs && !r.warnedUsers[total.User]
+	if isAlarming && isNews {
+		const advice = " within a day (undo that with --at and --by)"
+		r.warnings = append(r.warnings, r.bucketPath+": "+total.Describe()+advice)
+	}
+
+	// A routine needs a range of raft indexes, so that an undo within that range can retract it. Set the range only
+	// now: isMassChange caches its verdicts by FirstIndex, which would move along with the day.
+	total.FirstIndex = state.IndexAt(tx, total.FirstNs)
+	total.LastIndex = tx.Index()
+	r.routines = r.routines.with(total, routineDelay)
+}
+
+// newJudge returns a caching version of isMassChange, for use during one round of background work. The function takes
+// over the previous round's verdicts as they are asked for, so those of vanished change sets drop out of the cache.
+func (d *detector) newJudge(tx *table.Txn, bkt bucket) func(*ompb.ChangeSet) bool {
+	previousVerdicts := d.verdicts
+	d.verdicts = map[changeSetID]*verdict{}
+
+	return func(change *ompb.ChangeSet) bool {
+		if change.Objects() < leastMassChange {
+			return false
+		}
+		id := d.idOf(change)
+		cached := cmp.Or(previousVerdicts[id], &verdict{})
+		d.verdicts[id] = cached.updated(tx, bkt, change)
+		return d.verdicts[id].mass
+	}
+}
+
+// idOf returns an id for a change set that stays the same while the change set grows. A user's long series of removals
+// and a short burst within it can begin at the same raft index, so the id also says which of the two is meant.
+func (d *detector) idOf(change *ompb.ChangeSet) changeSetID {
+	return changeSetID{user: change.User, index: change.FirstIndex, isSeries: slices.Contains(d.series.large, change)}
+}
+
+// updated returns the verdict on whether a change set is a mass change at its present size. v is the earlier verdict,
+// which may be modified and reused.
+func (v *verdict) updated(tx *table.Txn, bkt bucket, change *ompb.ChangeSet) *verdict {
+	if change.Objects() < v.objects {
+		// A change set that covers the last 24 hours shrinks as old removals drop out. Judge it afresh.
+		v = &verdict{}
+	}
+	if v.mass {
+		return v // a mass change remains one even if the bucket is filled again
+	}
+	// isMassChange may have to count the bucket's keys, so ask again only after the change set has grown by a tenth.
+	if change.Objects() > v.objects+v.objects/10 {
+		v.mass = isMassChange(tx, bkt, change)
+		v.objects = change.Objects()
+	}
+	return v
+}
+
+// isMassChange reports whether a change set has deleted or overwritten at least a third of the keys of a bucket. For
+// deletions by lifecycle rules, the threshold is nine tenths.
+func isMassChange(tx *table.Txn, bkt bucket, change *ompb.ChangeSet) bool {
+	// Only the bucket's present size is known, so express the threshold in the keys that are left. For example,
+	// deleting 100 keys is a mass change if the bucket had at most 300 before, and so has at most 200 now.
+	changedKeys := change.Objects()
+	maxKeysBefore := 3 * changedKeys
+	maxKeysNow := maxKeysBefore - change.Deleted
+	if change.User == ompb.LifecycleActor {
+		maxKeysNow = changedKeys / 9 // one key is left for every nine deleted ones
+	}
+
+	info := state.BucketOf(tx, bkt.BucketHistory)
+	if state.BucketUsage(tx, info).Objects <= maxKeysNow {
 		return true
 	}
 	if info.Versioning == "" {
 		return false
 	}
-	// The usage includes noncurrent versions, so the current ones have to be counted.
-	// A change so large that counting would take too long is a mass change in any case.
-	return maxLeft > maxCounted || table.Keys.Iter(tx, table.U64(b.id)).Count(int(maxLeft)+1) <= int(maxLeft)
+
+	// With versioning, the usage includes noncurrent versions, so the keys have to be counted.
+	if maxKeysNow > maxCounted {
+		return true // counting would take too long, and a change of this size is massive in any bucket
+	}
+	countLimit := int(maxKeysNow) + 1
+	return table.Keys.Iter(tx, table.U64(bkt.id)).Count(countLimit) < countLimit
 }

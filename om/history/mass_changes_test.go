@@ -93,7 +93,7 @@ func TestForkExpires(t *testing.T) {
 
 // An append and new tags do not make an object too young to count for a slow attack.
 func TestSlowChangeAfterHarmlessOnes(t *testing.T) {
-	r := newRigInThePast(t, 2*settled)
+	r := newRigInThePast(t, 2*minSettledAge)
 	for i := range leastMassChange {
 		r.change(ompb.New(&ompb.CommitKey{Ref: ref("one"), Key: fmt.Sprint(i)}))
 	}
@@ -108,7 +108,7 @@ func TestSlowChangeAfterHarmlessOnes(t *testing.T) {
 	}
 	r.work()
 	var counted uint64
-	for _, w := range r.watched {
+	for _, w := range r.detectors {
 		for _, a := range w.slow.sums(0) {
 			counted += a.Objects()
 		}
@@ -126,7 +126,7 @@ func TestMonthlyRotationIsRoutine(t *testing.T) {
 	for i := range months {
 		r.reading = truetime.Certain(time.Now().Add(-time.Duration(r.behind.Add(-int64(month)))))
 		r.change(ompb.New(&ompb.PurgeHistory{Ref: ref("one")}))
-		r.watched = nil
+		r.detectors = nil
 		backups = append(backups, r.putMany("one", fmt.Sprint(i, "/"), 110))
 		r.change(ompb.New(&ompb.DeleteKeys{Ref: ref("one"), Keys: backups[i]}))
 		r.work()

@@ -13,7 +13,7 @@ import (
 
 // renames recognizes the deletions in a bucket that only complete a rename. It remembers how the last rename has
 // changed the beginning of its key, because an empty object has no blocks that would lead to its copy.
-type renames struct{ from, to string }
+type renames struct{ oldPrefix, newPrefix string }
 
 // recognize reports whether a deleted version lives on under another key.
 func (r *renames) recognize(tx *table.Txn, bucket uint64, deleted *ompb.KeyInfo) bool {
@@ -22,24 +22,35 @@ func (r *renames) recognize(tx *table.Txn, bucket uint64, deleted *ompb.KeyInfo)
 	}
 	// An empty object has no blocks that would lead to its copy. So look where the last rename would have put it.
 	if deleted.Size == 0 {
-		return r.hasMovedAlong(tx, bucket, deleted)
+		return r.followsLastRename(tx, bucket, deleted)
 	}
 	key := state.CurrentCopy(tx, bucket, deleted)
 	if key != "" {
 		// Remember the rename for empty objects: "old/a" to "new/a" gives "old" and "new".
-		r.from, r.to = withoutCommonSuffix(deleted.Key, key)
+		r.oldPrefix, r.newPrefix = withoutCommonSuffix(deleted.Key, key)
 	}
 	return key != ""
 }
 
-// hasMovedAlong reports whether there is a newer empty object where the last rename would have put a deleted one.
-func (r *renames) hasMovedAlong(tx *table.Txn, bucket uint64, deleted *ompb.KeyInfo) bool {
-	rest, inFolder := strings.CutPrefix(deleted.Key, r.from)
-	if !inFolder || r.from == r.to {
+// followsLastRename reports whether a deleted empty object appears to have been renamed along with its folder.
+//
+// Renames are normally recognized by the blocks that the copy shares with the original, but an empty object has no
+// blocks. So this function goes by the last recognized rename: after "old/a" has become "new/a", the deletion of
+// "old/b" counts as a rename if there is a newer empty object "new/b".
+func (r *renames) followsLastRename(tx *table.Txn, bucketID uint64, deleted *ompb.KeyInfo) bool {
+	if r.oldPrefix == r.newPrefix { // both are empty until a rename has been recognized
 		return false
 	}
-	moved := table.Keys.Head(tx, table.ObjectKey(bucket, r.to+rest))
-	return moved.GetAddedIndex() > deleted.AddedIndex && moved.Size == 0
+	suffix, hasOldPrefix := strings.CutPrefix(deleted.Key, r.oldPrefix)
+	if !hasOldPrefix {
+		return false
+	}
+
+	candidate := table.Keys.Head(tx, table.ObjectKey(bucketID, r.newPrefix+suffix))
+	if candidate == nil {
+		return false
+	}
+	return candidate.AddedIndex > deleted.AddedIndex && candidate.Size == 0
 }
 
 func withoutCommonSuffix(a, b string) (string, string) {
@@ -71,14 +82,16 @@ func (f freshRenames) add(r rename, now time.Time) {
 	}
 }
 
-// withoutCopy returns the renames whose object no longer exists under its new name, the oldest first. A rename is
-// watched only briefly, so the call also forgets those whose time is over.
-func (f freshRenames) withoutCopy(tx *table.Txn, bucket uint64, now time.Time) (lost []rename) {
-	for serial, r := range f {
-		if state.CurrentCopy(tx, bucket, r.deleted) == "" {
-			lost = append(lost, r)
+// sweep checks on the recently renamed objects, and stops watching those whose rename is no longer recent. It returns
+// the renames whose object has vanished in the meantime, the oldest first.
+func (f freshRenames) sweep(tx *table.Txn, bucketID uint64, now time.Time) (lost []rename) {
+	for serial, renamed := range f {
+		// A rename copies an object and deletes the original. Look for the key that has the original's data now.
+		newKey := state.CurrentCopy(tx, bucketID, renamed.deleted)
+		if newKey == "" {
+			lost = append(lost, renamed)
 		}
-		if !r.isFresh(now) {
+		if !renamed.isFresh(now) {
 			delete(f, serial)
 		}
 	}

@@ -1,61 +1,88 @@
 package history
 
 import (
-	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 const (
-	routineLasts   = 125 * 24 * time.Hour // covers a quarterly rotation, even if the record was due for renewal
-	routineRenewed = 30 * 24 * time.Hour
+	routineLifetime = 125 * 24 * time.Hour // covers a quarterly rotation, even if the record was due for renewal
+	routineRenewed  = 30 * 24 * time.Hour
 	// A change that has raised no alarm excuses others only after this time. Otherwise an attacker could work up to
 	// deleting everything within minutes.
 	routineDelay = 12 * time.Hour
+
+	// leastNotableChange is the number of objects from which a change is worth remembering as a routine. A routine
+	// excuses changes of up to twice its size, so a smaller one could never excuse a mass change.
+	leastNotableChange = leastMassChange / 2
 )
 
 // routines are the large changes that the users of a bucket have made before.
 type routines []*ompb.Routine
 
-// excuse reports whether a change set is routine for its user, and so needs no alarm. For that, the user must have made
-// an earlier change of more than half the size. A change that was undone does not count.
-func (rs routines) excuse(a *ompb.ChangeSet) bool {
-	return slices.ContainsFunc(rs, func(r *ompb.Routine) bool {
-		if r.User != a.User || r.UndoneNs != 0 {
-			return false
+// excuse reports whether a mass deletion or overwrite is normal for its user, and so needs no warning. Each routine
+// records an earlier large change. It excuses changes by the same user of less than twice its size, for
+// routineLifetime after it takes effect.
+func (rs routines) excuse(change *ompb.ChangeSet) bool {
+	for _, routine := range rs {
+		if routine.User != change.User {
+			continue
 		}
-		beginsWithin := r.FirstIndex < a.FirstIndex && a.FirstIndex <= r.LastIndex
-		if beginsWithin && a.Overwritten == 0 {
-			return false // the record may count the start of this very burst, before it became a change set of its own
+		if routine.UndoneNs != 0 {
+			continue // a change that had to be undone was not normal
 		}
-		age := time.Duration(a.FirstNs - r.FromNs)
-		inEffect := age > 0 && age < routineLasts
-		return inEffect && r.Objects > a.Objects()/2
-	})
+
+		// A mass deletion must not excuse itself. If it began in the middle of the activity that the routine records,
+		// its own first deletions may have been counted into the routine.
+		beganDuringRoutine := routine.FirstIndex < change.FirstIndex && change.FirstIndex <= routine.LastIndex
+		isMassDeletion := change.Overwritten == 0
+		if isMassDeletion && beganDuringRoutine {
+			continue
+		}
+
+		age := time.Duration(change.FirstNs - routine.FromNs)
+		isInEffect := age > 0 && age < routineLifetime
+		if isInEffect && routine.Objects > change.Objects()/2 {
+			return true
+		}
+	}
+	return false
 }
 
-// with returns the routines with a new one for the change set a. Once the delay has passed, the new routine keeps
-// similar changes by that user from raising the alarm. Nothing is added if a recent routine covers the change set.
-func (rs routines) with(a *ompb.ChangeSet, delay time.Duration) routines {
-	next := &ompb.Routine{User: a.User, Objects: a.Objects(), FirstIndex: a.FirstIndex, LastIndex: a.LastIndex,
-		FromNs: a.FirstNs + int64(delay)}
-	isRuledOut := slices.ContainsFunc(rs, func(r *ompb.Routine) bool {
-		if r.User != a.User {
-			return false
-		}
-		if r.UndoneNs != 0 { // what the user did before an undo must not become a routine again
-			return a.FirstNs <= r.UndoneNs
-		}
-		age := time.Duration(next.FromNs - r.FromNs)
-		isRecent := age >= 0 && age < routineRenewed
-		// The new change may be up to a quarter larger.
-		aboutAsLarge := r.Objects+r.Objects/4 >= next.Objects
-		return isRecent && aboutAsLarge
-	})
-	// A routine excuses changes of up to twice its size, so one below half of a mass change would be useless.
-	if isRuledOut || next.Objects < leastMassChange/2 {
+// with returns rs with a new routine for the change, or rs itself if the change is not worth remembering. A routine is
+// a precedent: once the delay has passed, similar changes by the same user cause no warning.
+func (rs routines) with(change *ompb.ChangeSet, delay time.Duration) routines {
+	if change.Objects() < leastNotableChange {
 		return rs
 	}
-	return append(rs, next)
+	added := &ompb.Routine{
+		User:       change.User,
+		Objects:    change.Objects(),
+		FirstIndex: change.FirstIndex,
+		LastIndex:  change.LastIndex,
+		FromNs:     change.FirstNs + int64(delay),
+	}
+
+	for _, existing := range rs {
+		if existing.User != change.User {
+			continue
+		}
+		wasUndone := existing.UndoneNs != 0
+		if wasUndone && change.FirstNs <= existing.UndoneNs {
+			return rs // this user's work had to be undone, so nothing from before the undo may become a precedent
+		}
+		if !wasUndone && isNearDuplicate(added, existing) {
+			return rs
+		}
+	}
+	return append(rs, added)
+}
+
+// isNearDuplicate reports whether a new routine adds too little to an existing one to be worth storing: it begins soon
+// after the existing one, and is at most a quarter larger.
+func isNearDuplicate(added, existing *ompb.Routine) bool {
+	gap := time.Duration(added.FromNs - existing.FromNs)
+	beginsSoonAfter := gap >= 0 && gap < routineRenewed
+	return beginsSoonAfter && added.Objects <= existing.Objects+existing.Objects/4
 }

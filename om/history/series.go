@@ -10,45 +10,54 @@ import (
 // seriesPause is the longest pause between two removals of a series.
 const seriesPause = time.Minute
 
-// series counts the removals of each user until that user pauses, however slow the removals are. Only objects that
-// existed at the start of a series count, so that temporary objects do not add up.
-type series struct {
+// seriesTracker counts the removals of each user until that user pauses, however slow the removals are. Only objects
+// that existed at the start of a series count, so that temporary objects do not add up.
+type seriesTracker struct {
 	latest map[string]*ompb.ChangeSet // by ChangeSet.User
 	large  []*ompb.ChangeSet          // that may be a mass change or a routine, the oldest first
 }
 
-// add counts a removal in the series of its user, or begins a new series if the user has paused. index is the raft
-// index of the removal, and added is the one at which the bucket got the object.
-func (s *series) add(r *ompb.Removal, added, index uint64) {
-	user := ompb.UserName(r.User)
-	changes := s.latest[user]
-	if changes == nil || r.TimeNs-changes.LastNs > int64(seriesPause) {
-		changes = &ompb.ChangeSet{User: user, FirstIndex: index, FirstNs: r.TimeNs}
-		s.latest[user] = changes
-	} else if added >= changes.FirstIndex { // the object was written during the series, and may be a temporary one
-		return
+// add counts a deletion or overwrite in its user's current series, which is a run of removals without a long pause.
+// addedIndex and removedIndex are the raft indexes at which the object entered and left the bucket.
+func (s *seriesTracker) add(removal *ompb.Removal, addedIndex, removedIndex uint64) {
+	user := ompb.UserName(removal.User)
+	series := s.latest[user]
+	startsNewSeries := series == nil || removal.TimeNs-series.LastNs > int64(seriesPause)
+	if startsNewSeries {
+		series = &ompb.ChangeSet{User: user, FirstIndex: removedIndex, FirstNs: removal.TimeNs}
+		s.latest[user] = series
+	} else if addedIndex >= series.FirstIndex {
+		return // the object came and went during the series, and such temporary files must not add up to an alarm
 	}
-	changes.LastIndex = max(changes.LastIndex, index)
-	countRemoval(changes, r)
-	if changes.Objects() == leastMassChange/2 { // from this size on, the series can become a routine
-		s.large = append(s.large, changes)
+
+	series.LastIndex = max(series.LastIndex, removedIndex)
+	countRemoval(series, removal)
+
+	// Only large series are examined for mass changes. The count grows by one, so each series is listed exactly once.
+	if series.Objects() == leastNotableChange {
+		s.large = append(s.large, series)
 	}
 }
 
 // forget drops the series that ended before a time. The latest one of each user can still go on.
-func (s *series) forget(before int64) {
+func (s *seriesTracker) forget(before int64) {
 	s.large = slices.DeleteFunc(s.large, func(a *ompb.ChangeSet) bool {
 		return a.LastNs < before && a != s.latest[a.User]
 	})
 }
 
-// besides returns the large series of which none of the change sets makes up more than half.
-func (s *series) besides(changeSets []*ompb.ChangeSet) []*ompb.ChangeSet {
-	return slices.DeleteFunc(slices.Clone(s.large), func(whole *ompb.ChangeSet) bool {
-		return slices.ContainsFunc(changeSets, func(a *ompb.ChangeSet) bool {
-			overlaps := a.FirstIndex <= whole.LastIndex && whole.FirstIndex <= a.LastIndex
-			isPart := a.User == whole.User && overlaps
-			return isPart && a.Objects() > whole.Objects()/2
-		})
-	})
+// notDominatedBy returns the large series of removals, except for those that consist mostly of one of the given bursts.
+// A warning about such a series would only repeat the warning about the burst.
+func (s *seriesTracker) notDominatedBy(bursts []*ompb.ChangeSet) (others []*ompb.ChangeSet) {
+	for _, series := range s.large {
+		dominatesSeries := func(burst *ompb.ChangeSet) bool {
+			overlaps := burst.FirstIndex <= series.LastIndex && series.FirstIndex <= burst.LastIndex
+			isPartOfSeries := burst.User == series.User && overlaps
+			return isPartOfSeries && burst.Objects() > series.Objects()/2
+		}
+		if !slices.ContainsFunc(bursts, dominatesSeries) {
+			others = append(others, series)
+		}
+	}
+	return others
 }

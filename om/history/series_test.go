@@ -9,7 +9,7 @@ import (
 // A new leader reads old removals in pages, and calls forget after each page. A series can go on in the next page.
 func TestLatestSeriesIsNotForgotten(t *testing.T) {
 	for _, user := range []string{"mallory", ""} {
-		s := newWatched().series
+		s := newDetector().series
 		for range leastMassChange {
 			s.add(&ompb.Removal{User: user, TimeNs: 1}, 1, 2)
 		}

@@ -20,69 +20,97 @@ const restPerRow = time.Millisecond
 // measured is what a measurement has found in the history of a bucket, in bytes.
 type measured struct{ total, shared, evictable uint64 }
 
-// sharing is a measurement of the shared bytes of all histories.
-type sharing struct {
+// measurement is the progress of one scan of all histories for their shared and evictable bytes.
+type measurement struct {
 	index     uint64              // the raft index at which it began
 	oldUpTo   uint64              // versions written up to this raft index may be older than a day; 0: unknown
 	pending   []uint64            // the buckets that are left; empty: the measurement has ended
-	from      []byte              // where the first of them continues
-	shared    map[uint64]measured // by bucket
-	examined  int                 // rows
+	pageToken []byte              // where the first of them continues
+	byBucket  map[uint64]measured // by bucket
+	rowsRead  int                 // rows
 	notBefore time.Time           // the earliest beginning of the next measurement
 }
 
-// MeasureSharing measures how many bytes the histories share with other objects, and how many an eviction would free.
-// Each call does one page, if a measurement is running or due, and reports whether more follow. Calls must not overlap.
+// MeasureSharing measures how many bytes the past versions of each bucket share with other objects, and how many bytes
+// their eviction would free. A measurement takes many calls. Each call reads one page, if a measurement is running or
+// due, and reports whether more pages follow. Calls must not overlap.
 func (s *Service) MeasureSharing(context.Context) (more bool, err error) {
-	m := &s.sharing
+	current := &s.measuring
 	err = s.node.View(func(tx *table.Txn) error {
-		dayAgo := state.IndexAt(tx, s.clock.Now().Latest.Add(-state.Guarded).UnixNano())
-		// The result changes with each write, and also when versions become a day old, which protects them.
-		hasChanged := tx.Index() != m.index || dayAgo != m.oldUpTo
-		isDue := hasChanged && !time.Now().Before(m.notBefore)
-		if len(m.pending) == 0 && isDue {
-			m.begin(tx, dayAgo)
+		dayAgoIndex := state.IndexAt(tx, s.clock.Now().Latest.Add(-oneDay).UnixNano())
+		if !current.isRunning() && current.isDue(tx.Index(), dayAgoIndex) {
+			current.begin(tx, dayAgoIndex)
 		}
-		if len(m.pending) > 0 {
-			m.addPage(tx)
+		if len(current.pending) > 0 {
+			current.addPage(tx)
 		}
 		return tx.Err()
 	})
 	if err != nil {
-		*m = sharing{}
+		*current = measurement{} // the next call starts over
 		return false, err
 	}
-	if len(m.pending) == 0 && m.shared != nil { // a measurement has just ended
-		result := m.shared
-		s.shared.Store(&result)
-		// The pause before the next measurement grows with the number of rows that this one has read.
-		pause := time.Duration(m.examined) * restPerRow
-		*m = sharing{index: m.index, oldUpTo: m.oldUpTo, notBefore: time.Now().Add(pause)}
+	if len(current.pending) > 0 {
+		return true, nil
 	}
-	return len(m.pending) > 0, nil
+
+	if current.isRunning() { // no bucket is pending, so the measurement is complete
+		result := current.finish()
+		s.lastMeasurement.Store(&result)
+	}
+	return false, nil
 }
 
-// begin starts a measurement, and queues every bucket whose history has bytes. old is the raft index of a day ago.
-func (m *sharing) begin(tx *table.Txn, old uint64) {
-	*m = sharing{index: tx.Index(), oldUpTo: old, shared: map[uint64]measured{}}
-	for row, h := range table.Histories.Scan(tx, nil, nil) {
-		m.examined++
-		if h.Bytes > 0 {
-			m.pending = append(m.pending, binary.BigEndian.Uint64(row))
-			m.shared[binary.BigEndian.Uint64(row)] = measured{total: h.Bytes}
+// isRunning reports whether begin has been called, and finish has not.
+func (m *measurement) isRunning() bool { return m.byBucket != nil }
+
+// isDue reports whether the histories should be measured again: the last result may be outdated, and the pause after it
+// is over. The arguments are the raft indexes of now and of a day ago.
+func (m *measurement) isDue(appliedIndex, dayAgoIndex uint64) bool {
+	// The result can change even without writes, because eviction spares whatever a bucket contained a day ago.
+	mayBeOutdated := appliedIndex != m.index || dayAgoIndex != m.oldUpTo
+	return mayBeOutdated && !time.Now().Before(m.notBefore)
+}
+
+// finish ends the measurement and returns its results by bucket id. m keeps only what isDue needs to schedule the next
+// measurement. To limit the load, the pause until then grows with the number of rows that were read.
+func (m *measurement) finish() map[uint64]measured {
+	result := m.byBucket
+	pause := time.Duration(m.rowsRead) * restPerRow
+	*m = measurement{index: m.index, oldUpTo: m.oldUpTo, notBefore: time.Now().Add(pause)}
+	return result
+}
+
+// begin starts to measure how many bytes of each bucket's history are shared with other objects, and how many could be
+// evicted. It only queues the buckets; addPage does the work. What a bucket contained at the raft index dayAgoIndex is
+// kept for undo, and will not count as evictable.
+func (m *measurement) begin(tx *table.Txn, dayAgoIndex uint64) {
+	*m = measurement{index: tx.Index(), oldUpTo: dayAgoIndex, byBucket: map[uint64]measured{}}
+	for row, history := range table.Histories.Scan(tx, nil, nil) {
+		m.rowsRead++ // determines the pause before the next measurement
+		if history.Bytes > 0 {
+			bucketID := binary.BigEndian.Uint64(row)
+			m.pending = append(m.pending, bucketID)
+			m.byBucket[bucketID] = measured{total: history.Bytes}
 		}
 	}
 }
 
-// addPage measures the next page of the first pending bucket, and adds the result to that bucket's sums.
-func (m *sharing) addPage(tx *table.Txn) {
-	bucket := m.pending[0]
-	page := state.MeasureSharing(tx, bucket, m.oldUpTo, m.from)
-	sum := m.shared[bucket]
-	m.shared[bucket] = measured{sum.total, sum.shared + page.Shared, sum.evictable + page.Evictable}
-	m.examined += page.Examined
-	m.from = page.Next
-	if page.Next == nil {
+// addPage reads the next page of past versions of the first pending bucket. It adds up the bytes that these versions
+// share with other objects, and the bytes that could be freed by evicting them.
+func (m *measurement) addPage(tx *table.Txn) {
+	bucketID := m.pending[0]
+	dayAgoIndex := m.oldUpTo // what the bucket contained a day ago may not be evicted
+	page := state.MeasureSharing(tx, bucketID, dayAgoIndex, m.pageToken)
+	m.rowsRead += page.Examined
+
+	sums := m.byBucket[bucketID]
+	sums.shared += page.Shared
+	sums.evictable += page.Evictable
+	m.byBucket[bucketID] = sums
+
+	m.pageToken = page.Next
+	if page.Next == nil { // the bucket is done
 		m.pending = m.pending[1:]
 	}
 }
@@ -90,27 +118,35 @@ func (m *sharing) addPage(tx *table.Txn) {
 // OwnBytes returns the size of a bucket's history without the bytes that it shared at the last measurement. total is
 // the sum of the sizes of the past versions.
 func (s *Service) OwnBytes(bucket, total uint64) uint64 {
-	shared := s.shared.Load()
+	shared := s.lastMeasurement.Load()
 	if shared == nil {
 		return total
 	}
 	return total - min(total, (*shared)[bucket].shared)
 }
 
-// noteEvictable updates the estimate of how many bytes an eviction could free, from the last measurement. The estimate
-// is 0 while the clock is unreliable, or while other programs have taken the space.
-func (s *Service) noteEvictable(a agenda) {
-	var sum uint64
-	mayEvict := !a.space.WaitsForOthers() && s.clock.Good()
-	if last := s.shared.Load(); last != nil && mayEvict {
-		for _, b := range worthEvicting(a.buckets, &demand{}, a.space.Own()) {
-			m := (*last)[b.id]
-			// Assume that all which the history has lost since the measurement was evictable.
-			dropped := m.total - min(m.total, b.Bytes)
-			sum += m.evictable - min(m.evictable, dropped)
-		}
+// estimateEvictable returns how many bytes could be freed for uploads by evicting past versions. The estimate is based
+// on the last background measurement of the histories, and is 0 until there is one.
+func (s *Service) estimateEvictable(round roundState) (bytes uint64) {
+	if round.space.WaitsForOthers() {
+		return 0 // another program has just filled the disks, and eviction waits for it to give the space back
 	}
-	s.evictable.Store(sum)
+	if !s.clock.Good() {
+		return 0 // whether a version may be evicted depends on its age, which is unknown now
+	}
+	measurements := s.lastMeasurement.Load()
+	if measurements == nil {
+		return 0
+	}
+
+	storeCapacity := round.space.Own()
+	for _, bkt := range worthEvicting(round.buckets, sizeInBytes, storeCapacity) {
+		last := (*measurements)[bkt.id]
+		// The history may have shrunk since it was measured. To be safe, take all of that off the evictable part.
+		shrunkBy := subOrZero(last.total, bkt.Bytes)
+		bytes += subOrZero(last.evictable, shrunkBy)
+	}
+	return bytes
 }
 
 // Evictable returns how many bytes of blocks eviction would free if writers needed them. It is as old as the last

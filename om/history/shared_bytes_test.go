@@ -16,7 +16,7 @@ func (r *rig) copy(bucket, key, toBucket, toKey string) {
 // measure measures without the pause.
 func (r *rig) measure() {
 	r.t.Helper()
-	r.sharing.notBefore = time.Time{}
+	r.measuring.notBefore = time.Time{}
 	for more := true; more; {
 		var err error
 		if more, err = r.MeasureSharing(r.t.Context()); err != nil {

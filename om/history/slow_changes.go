@@ -9,9 +9,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// settled is the minimum age at which an object counts towards a slow mass change. A cache or backup rotation that
-// keeps its objects this long replaces only a seventh of them per day, whereas a mass change needs a third.
-const settled = 7 * 24 * time.Hour
+// minSettledAge is the minimum age at which an object counts towards a slow mass change. A cache or backup rotation
+// that keeps its objects this long replaces only a seventh of them per day, whereas a mass change needs a third.
+const minSettledAge = 7 * 24 * time.Hour
 
 // slowChanges counts the settled objects of a bucket that each user has deleted or overwritten in each hour.
 type slowChanges map[userHour]*ompb.ChangeSet
@@ -21,14 +21,21 @@ type userHour struct {
 	hour int64
 }
 
-// add counts the removal of a version, unless the version was younger than settled.
-func (s slowChanges) add(r *ompb.Removal, version *ompb.KeyInfo) {
-	if version == nil || r.TimeNs-version.WrittenNs < int64(settled) {
+// add counts the deletion or overwrite of a version under its user and hour. Versions younger than minSettledAge are
+// ignored: caches and backup rotations remove young objects all day, and would look like a slow attack.
+func (s slowChanges) add(removal *ompb.Removal, version *ompb.KeyInfo) {
+	if version == nil {
 		return
 	}
-	id := userHour{ompb.UserName(r.User), r.TimeNs / int64(time.Hour)}
-	s[id] = cmp.Or(s[id], &ompb.ChangeSet{FirstNs: r.TimeNs})
-	countRemoval(s[id], r)
+	if age := time.Duration(removal.TimeNs - version.WrittenNs); age < minSettledAge {
+		return
+	}
+
+	key := userHour{user: ompb.UserName(removal.User), hour: removal.TimeNs / int64(time.Hour)}
+	if s[key] == nil {
+		s[key] = &ompb.ChangeSet{FirstNs: removal.TimeNs}
+	}
+	countRemoval(s[key], removal)
 }
 
 func countRemoval(a *ompb.ChangeSet, r *ompb.Removal) {

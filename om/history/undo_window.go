@@ -61,26 +61,40 @@ func (s *Service) expire(ctx context.Context, reason string, r *ompb.ExpireHisto
 // settingsPage is the number of changes of settings that one request drops.
 const settingsPage = 10_000
 
-// expirePointsInTime drops a page of the setting changes that are older than before. Once it reaches their
-// last page, it also drops a page of the old rows of table.PointsInTime.
-func (s *Service) expirePointsInTime(ctx context.Context, before int64) error {
-	op := &ompb.ExpireMoments{BeforeNs: before}
+// expirePointsInTime drops a page of the records that only an undo to a time before beforeNs would need. There are two
+// kinds: the points in time, which map times to raft indexes, and the changes of settings. One ExpireMoments request
+// drops both.
+func (s *Service) expirePointsInTime(ctx context.Context, beforeNs int64) error {
+	var settingRows [][]byte
+	var moreSettings bool
 	err := s.node.View(func(tx *table.Txn) error {
-		last := state.IndexAt(tx, before)
-		for row, change := range table.SettingChanges.Scan(tx, nil, nil) {
-			if len(op.SettingChanges) == settingsPage {
-				op.BeforeNs = 0 // the points in time stay, so the next round continues
-				break
-			}
-			if change.By.Index() <= last {
-				op.SettingChanges = append(op.SettingChanges, bytes.Clone(row))
-			}
-		}
+		settingRows, moreSettings = settingChangesUpTo(tx, state.IndexAt(tx, beforeNs))
 		return tx.Err()
 	})
 	if err != nil {
 		return err
 	}
-	_, err = s.node.Change(ctx, ompb.New(op))
+
+	request := &ompb.ExpireMoments{SettingChanges: settingRows}
+	// This function is called only while old points in time exist. So they must go last, with the final page of
+	// settings.
+	if !moreSettings {
+		request.BeforeNs = beforeNs
+	}
+	_, err = s.node.Change(ctx, ompb.New(request))
 	return err
+}
+
+// settingChangesUpTo returns the row keys of one page of the changes of settings that were made up to a raft index.
+// more is true if the page was full before the end of the table.
+func settingChangesUpTo(tx *table.Txn, lastIndex uint64) (rows [][]byte, more bool) {
+	for row, change := range table.SettingChanges.Scan(tx, nil, nil) {
+		if len(rows) == settingsPage {
+			return rows, true
+		}
+		if change.By.Index() <= lastIndex {
+			rows = append(rows, bytes.Clone(row))
+		}
+	}
+	return rows, false
 }

@@ -38,112 +38,137 @@ type Board struct {
 	// own process need not wait after a start. It is "" for an om with peers.
 	guestFile string
 
-	mu         sync.Mutex
-	hasFile    bool
-	guestUntil time.Time // when the last lease of another process ends
-	jobs       map[string]*job
+	mu           sync.Mutex
+	hasGuestFile bool
+	guestUntil   time.Time // when the last lease of another process ends
+	jobs         map[string]*job
 }
 
 type job struct {
-	holder      string
-	leaseEnd    time.Time
-	report      *ompb.JobReport // nil: none yet
-	doneUpTo    time.Time       // everything before it is done; without wasComplete, when the job was first seen
-	wasComplete bool
+	holder     string
+	leaseEnd   time.Time
+	report     *ompb.JobReport // nil: none yet
+	doneUpTo   time.Time       // everything before it is done; without isLagKnown, when the job was first seen
+	isLagKnown bool
 }
 
-// New returns the board of a term that begins now. For guestFile, see Board.
+// New returns an empty table of job leases for a leader whose term begins now.
+//
+// Leases are kept only in memory, so a gateway in another process (a "guest") may still hold a lease that the new
+// leader does not know. An om without peers can rule that out, because it keeps a marker file at the path guestFile
+// while guests hold leases. An om with peers passes "".
 func New(now time.Time, guestFile string) *Board {
-	b := &Board{began: now, guestFile: guestFile, jobs: map[string]*job{}}
-	// Only the certain absence of the file proves that no other process has a lease from before this start.
-	if _, err := os.Stat(guestFile); guestFile == "" || !errors.Is(err, fs.ErrNotExist) {
-		b.hasFile = guestFile != ""
-		b.guestUntil = now.Add(Period)
+	board := &Board{began: now, guestFile: guestFile, jobs: map[string]*job{}}
+	if guestFile != "" {
+		if _, err := os.Stat(guestFile); errors.Is(err, fs.ErrNotExist) {
+			return board // no guest has a lease
+		}
+		board.hasGuestFile = true // also the safe assumption if Stat has failed for another reason
 	}
-	return b
+	board.guestUntil = now.Add(Period) // by then, any unknown lease has expired
+	return board
 }
 
-// Lease grants, renews or releases the lease on a job, and keeps the holder's report. The caller must have confirmed,
-// after the request arrived, that it leads.
-func (b *Board) Lease(now time.Time, r *ompb.LeaseJob) (*ompb.JobLease, error) {
+// Lease grants, renews or releases the lease on a job, and keeps the progress report that comes with the request. An
+// empty JobLease means that the sender does not have the lease.
+//
+// Only the raft leader may grant leases. The caller must have confirmed this om's leadership after the request arrived.
+func (b *Board) Lease(now time.Time, req *ompb.LeaseJob) (*ompb.JobLease, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	j := b.jobs[r.Job]
-	hasNames := r.Job != "" && r.Holder != ""
-	isValid := hasNames && proto.Size(r) <= maxRequest
-	tooManyJobs := j == nil && len(b.jobs) >= maxJobs
+	entry := b.jobs[req.Job]
+
+	hasNames := req.Job != "" && req.Holder != ""
+	isValid := hasNames && proto.Size(req) <= maxRequest
+	tooManyJobs := entry == nil && len(b.jobs) >= maxJobs
 	if !isValid || tooManyJobs {
 		return nil, ozerr.New(ozerr.InvalidArgument, "a job needs a name, a holder and a short report, "+
 			"and there can be at most %d jobs", maxJobs)
 	}
-	j = cmp.Or(j, &job{doneUpTo: now})
-	if j.holder != r.Holder && b.mayHaveHolder(now, j, r) {
-		return &ompb.JobLease{}, nil // without a period, this is a refusal
+
+	if entry == nil {
+		entry = &job{doneUpTo: now} // until a new job reports progress, its lag is measured from now
 	}
-	// A lease of another process is noted on disk first, so that om still respects it after a restart.
-	if err := b.noteGuests(now, r); err != nil {
-		return nil, ozerr.Wrap(ozerr.Unavailable, err, "record the lease on job %s", r.Job)
-	}
-	b.jobs[r.Job] = j
-	j.note(now, r.Report)
-	if r.Release {
-		j.holder = ""
-		j.leaseEnd = now
+	if entry.holder != req.Holder && b.mayHaveOtherHolder(now, entry, req) {
 		return &ompb.JobLease{}, nil
 	}
-	j.holder = r.Holder
-	j.leaseEnd = now.Add(Period)
+
+	// A holder outside om's own process (a "guest") survives a restart of om. Note on disk that there is such a holder
+	// before granting the lease, so that the restarted om waits for the lease to expire.
+	if err := b.updateGuestFile(now, req); err != nil {
+		return nil, ozerr.Wrap(ozerr.Unavailable, err, "record the lease on job %s", req.Job)
+	}
+	b.jobs[req.Job] = entry
+	entry.recordReport(now, req.Report)
+
+	if req.Release {
+		entry.holder = ""
+		entry.leaseEnd = now
+		return &ompb.JobLease{}, nil
+	}
+	entry.holder = req.Holder
+	entry.leaseEnd = now.Add(Period)
 	return &ompb.JobLease{PeriodNs: int64(Period)}, nil
 }
 
-// mayHaveHolder reports whether somebody other than the sender of r may have the lease on a job.
-func (b *Board) mayHaveHolder(now time.Time, j *job, r *ompb.LeaseJob) bool {
-	if now.Before(j.leaseEnd) {
+// mayHaveOtherHolder reports whether somebody other than the sender of req may have the lease on a job. The caller has
+// checked that the sender is not the holder on record.
+func (b *Board) mayHaveOtherHolder(now time.Time, entry *job, req *ompb.LeaseJob) bool {
+	if now.Before(entry.leaseEnd) {
 		return true
 	}
-	// The leases of the previous leader are unknown, and last for one period. Their holders may renew them.
-	inFirstPeriod := now.Before(b.began.Add(Period))
-	// r.Held says that the sender is such a holder.
-	if !inFirstPeriod || r.Held {
+
+	// There may also be a lease from before this leader's term, of which it has no record.
+	oldLeasesEnd := b.began.Add(Period)
+	switch {
+	case !now.Before(oldLeasesEnd):
 		return false
+	case req.Held:
+		return false // the sender itself has that lease, and is renewing it
+	case req.OwnProcess:
+		// The sender runs in the same process as om, so its predecessor ended when om restarted. That leaves holders in
+		// other processes, whose leases are over by guestUntil.
+		return now.Before(b.guestUntil)
+	default:
+		return true
 	}
-	// The earlier leases of om's own process have ended with its restart. So that process waits only while another one
-	// (a guest) may still have a lease.
-	return !r.OwnProcess || now.Before(b.guestUntil)
 }
 
-// noteGuests creates or removes the guest file before r is granted. A guest is any process other than om's own. After a
-// restart, the file tells om that a guest may still have a lease.
-func (b *Board) noteGuests(now time.Time, r *ompb.LeaseJob) error {
+// updateGuestFile creates or removes the guest file before r is granted. A guest is any process other than om's own.
+// After a restart, the file tells om that a guest may still have a lease.
+func (b *Board) updateGuestFile(now time.Time, r *ompb.LeaseJob) error {
 	if b.guestFile == "" {
 		return nil
 	}
 	switch {
 	case !r.OwnProcess:
-		if !b.hasFile {
+		if !b.hasGuestFile {
 			if _, err := atomicfile.CreateFile(b.guestFile, nil); err != nil {
 				return err
 			}
 		}
-		b.hasFile = true
+		b.hasGuestFile = true
 		b.guestUntil = now.Add(Period)
-	case b.hasFile && now.After(b.guestUntil):
-		b.hasFile = false
+	case b.hasGuestFile && now.After(b.guestUntil):
+		b.hasGuestFile = false
 		_ = os.Remove(b.guestFile) // if it stays, the next start waits for one period
 	}
 	return nil
 }
 
-// note keeps a holder's report. The age in a report says how far the job lags: everything older is done. Without an
-// age, the last one goes on growing.
-func (j *job) note(now time.Time, r *ompb.JobReport) {
-	if r == nil {
+// recordReport keeps the latest progress report of the job, if there is one.
+//
+// report.AgeNs is the job's lag: five minutes mean that all work older than five minutes is done. The lag is stored as
+// a point in time, so that a job which stops reporting it is seen to fall further and further behind.
+func (j *job) recordReport(now time.Time, report *ompb.JobReport) {
+	if report == nil {
 		return
 	}
-	j.report = r
-	if r.AgeNs != nil {
-		j.doneUpTo = now.Add(-time.Duration(r.GetAgeNs()))
-		j.wasComplete = true
+	j.report = report
+	if report.AgeNs != nil {
+		lag := time.Duration(report.GetAgeNs())
+		j.doneUpTo = now.Add(-lag)
+		j.isLagKnown = true
 	}
 }
 
@@ -178,7 +203,7 @@ func (b *Board) Status(now time.Time) (all []*ompb.JobStatus) {
 		// seen: that can make the job late, but is not reported as its age.
 		age := int64(now.Sub(j.doneUpTo))
 		r := proto.CloneOf(j.report)
-		if j.wasComplete {
+		if j.isLagKnown {
 			r.AgeNs = &age
 		}
 		running := now.Before(j.leaseEnd)

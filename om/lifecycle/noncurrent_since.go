@@ -18,32 +18,41 @@ type found struct {
 // keeps the last version until the next one shows whether it was the only one of its key.
 type versionRun struct{ heldBack *found }
 
-// next takes the next version of a listing, or nil at its end, and returns the previous version, or nil. It lags by one
-// because only the next version shows whether the previous one is the only version of its key. The versions of a key
-// come newest first.
-func (w *versionRun) next(v *ompb.KeyInfo) *found {
+// next takes the next version of a listing, or nil at its end. It returns the version from the previous call, with the
+// facts that lifecycle rules need about it, or nil on the first call. The result lags by one call, because only the
+// following entry shows whether a key has further versions.
+func (w *versionRun) next(version *ompb.KeyInfo) *found {
 	previous := w.heldBack
+	continuesKey := false
 	if previous != nil {
-		isLastOfKey := v == nil || v.Key != previous.info.Key
-		previous.isOnlyVersion = previous.info.Latest && isLastOfKey
+		continuesKey = version != nil && version.Key == previous.info.Key
+		previous.isOnlyVersion = previous.info.Latest && !continuesKey
 	}
-	w.heldBack = nil
-	if v == nil {
-		return previous
-	}
-	w.heldBack = &found{info: v}
-	sameKey := previous != nil && previous.info.Key == v.Key
-	if sameKey && !v.Latest {
-		// v became noncurrent when its successor arrived. The successor's date can be too early for that: a renamed
-		// version keeps its date, and the writer of a copy from another store chooses both date and order.
-		successor := previous.info
-		sinceNs := max(successor.OrderNs, successor.ModifiedNs, successor.WrittenNs, v.ModifiedNs)
-		w.heldBack.noncurrentSince = time.Unix(0, sinceNs)
-		// Rules can keep a number of noncurrent versions, so count those that are newer than v, without delete markers.
-		w.heldBack.newer = previous.newer
-		if !previous.info.Latest && !previous.info.DeleteMarker {
-			w.heldBack.newer++
-		}
+
+	switch {
+	case version == nil:
+		w.heldBack = nil
+	case continuesKey && !version.Latest:
+		// The versions of a key are listed newest first, so the previous entry is what has replaced this version.
+		w.heldBack = noncurrentVersion(version, previous)
+	default:
+		w.heldBack = &found{info: version}
 	}
 	return previous
+}
+
+// noncurrentVersion works out since when a version has been noncurrent, and how many noncurrent versions of its key are
+// newer. Lifecycle rules can depend on both. successor is the next newer version of the same key.
+func noncurrentVersion(version *ompb.KeyInfo, successor *found) *found {
+	// The version became noncurrent when its successor arrived. A single timestamp can be too early for that: a renamed
+	// version keeps its date, and a copy from another store brings its own date and sort order (OrderNs). Take the
+	// latest, so that nothing expires early.
+	arrivedNs := max(successor.info.OrderNs, successor.info.ModifiedNs, successor.info.WrittenNs)
+	sinceNs := max(arrivedNs, version.ModifiedNs) // a version cannot be noncurrent before its own date
+
+	newerNoncurrent := successor.newer
+	if !successor.info.Latest && !successor.info.DeleteMarker {
+		newerNoncurrent++
+	}
+	return &found{info: version, noncurrentSince: time.Unix(0, sinceNs), newer: newerNoncurrent}
 }

@@ -32,8 +32,8 @@ const (
 //
 // It returns true to start a new group, false after the leader has added this om to its group.
 func (m *Member) decideBootstrap() (bootstrap bool, err error) {
-	m.asking.Store(true)
-	defer m.asking.Store(false) // the node answers once it is open
+	m.isEmptyAndAsking.Store(true)
+	defer m.isEmptyAndAsking.Store(false) // the node answers once it is open
 	defer m.setStatus("starting")
 	var lastWarning time.Time
 	for m.ctx.Err() == nil {
@@ -65,49 +65,91 @@ func (m *Member) decideBootstrap() (bootstrap bool, err error) {
 	return false, context.Cause(m.ctx)
 }
 
-// chooseGroup decides from the peers' responses what an empty om does. If whyWait is set, the om must wait. Otherwise
-// it joins leader. If both results are "", it starts a new group.
+// chooseGroup decides from the peers' responses what an om with an empty directory does. There are three outcomes:
+//   - leader is set: join the raft group of that om.
+//   - whyWait is set: ask again later. The text is for the operator.
+//   - Both are "": start a new group. That is safe only if all peers have answered, and all are empty too.
 func (m *Member) chooseGroup(responses map[string]peerResponse) (leader, whyWait string) {
-	var silent, withState, foreign []string
-	for _, p := range m.cfg.Peers {
-		a, asked := responses[p.ID]
-		switch {
-		case !asked:
-			continue // this om
-		case a.err == nil && m.hasOtherSecretKey(a.info):
-			return "", keyMismatch(p.ID)
-		case errors.As(a.err, new(*foreignError)):
-			foreign = append(foreign, a.err.Error())
-		case a.err != nil:
-			silent = append(silent, fmt.Sprintf("%s (%v)", p.ID, a.err))
-		case !a.info.Fresh:
-			withState = append(withState, p.ID)
-			if l := a.info.Leader; l != "" && l != m.cfg.ID {
-				leader = l
+	peers, misconfiguration := m.classifyPeers(responses)
+	if misconfiguration != "" {
+		return "", misconfiguration
+	}
+	if peers.leader != "" {
+		return peers.leader, ""
+	}
+	return "", m.whyNoNewGroup(peers)
+}
+
+// peerSummary is what an om with an empty directory has learned about its peers. Empty peers are in none of the lists.
+type peerSummary struct {
+	leader         string   // the id of the leader that a peer follows, or ""
+	withState      []string // the ids of the peers that belong to a group already
+	ofOtherCluster []string // a description of each
+	silent         []string // the id of each, with its error
+}
+
+// classifyPeers sorts the other oms by their responses. If the configuration of one of them conflicts with this om's,
+// it returns only a description of that conflict.
+func (m *Member) classifyPeers(responses map[string]peerResponse) (peers peerSummary, misconfiguration string) {
+	for _, peer := range m.cfg.Peers {
+		response, wasAsked := responses[peer.ID]
+		if !wasAsked {
+			continue // this om itself
+		}
+		if errors.As(response.err, new(*foreignError)) {
+			peers.ofOtherCluster = append(peers.ofOtherCluster, response.err.Error())
+			continue
+		}
+		if response.err != nil {
+			peers.silent = append(peers.silent, fmt.Sprintf("%s (%v)", peer.ID, response.err))
+			continue
+		}
+
+		info := response.info
+		if m.hasOtherSecretKey(info) {
+			return peerSummary{}, keyMismatch(peer.ID)
+		}
+		if response.hasState() {
+			peers.withState = append(peers.withState, peer.ID)
+			if info.Leader != "" && info.Leader != m.cfg.ID { // this om may have led before it lost its state
+				peers.leader = info.Leader
 			}
-		case names(a.info.Members) != names(m.members()):
-			return "", fmt.Sprintf("%s is configured for other metadata servers: %s, not %s",
-				p.ID, names(a.info.Members), names(m.members()))
+			continue
+		}
+
+		// The peer is empty too. Oms that start a group together must agree on who is in it.
+		if names(info.Members) != names(m.members()) {
+			return peerSummary{}, fmt.Sprintf("%s is configured for other metadata servers: %s, not %s",
+				peer.ID, names(info.Members), names(m.members()))
 		}
 	}
-	switch {
-	case leader != "":
-		return leader, ""
-	case len(foreign) > 0:
-		return "", m.describeForeign(foreign)
-	case len(withState) > 0:
-		return "", fmt.Sprintf("%s %s part of a group that has no leader at the moment", strings.Join(withState, ", "),
-			english.PluralWord(len(withState), "is", "are"))
-	case len(silent) > 0 && m.cfg.JoinOnly:
-		return "", "no answer from " + strings.Join(silent, ", ")
-	case m.cfg.JoinOnly:
-		return "", "no metadata server has the metadata of this cluster: mount their disks, " +
+	return peers, ""
+}
+
+// whyNoNewGroup tells the operator why an empty om that has found no leader must not start a new raft group. It returns
+// the first reason that applies, or "" if there is none.
+func (m *Member) whyNoNewGroup(peers peerSummary) string {
+	if len(peers.ofOtherCluster) > 0 {
+		return m.describeForeign(peers.ofOtherCluster)
+	}
+	if len(peers.withState) > 0 {
+		return fmt.Sprintf("%s %s part of a group that has no leader at the moment",
+			strings.Join(peers.withState, ", "), english.PluralWord(len(peers.withState), "is", "are"))
+	}
+
+	if m.cfg.JoinOnly { // the cluster is known to exist, so a new group is never right
+		if len(peers.silent) > 0 {
+			return "no answer from " + strings.Join(peers.silent, ", ")
+		}
+		return "no metadata server has the metadata of this cluster: mount their disks, " +
 			"and name any --metadata-dir as before; if those are lost, see docs/guides/metadata-recovery.md"
-	case len(silent) > 0:
-		return "", "no answer from " + strings.Join(silent, ", ") +
+	}
+
+	if len(peers.silent) > 0 {
+		return "no answer from " + strings.Join(peers.silent, ", ") +
 			"; a new group starts only when all its metadata servers answer, because a silent one may have data"
 	}
-	return "", ""
+	return ""
 }
 
 // describeForeign says why an om with an empty directory does not join oms of other clusters.
@@ -205,15 +247,25 @@ func (m *Member) askPeers(ctx context.Context) map[string]peerResponse {
 	return responses
 }
 
-// EarlyResponse answers a request before the state is open. The only question it answers is GetGroup, if
-// the directory is empty.
+// EarlyResponse answers a request that arrives before this om has opened its state. The answer is Unavailable, with one
+// exception. The oms of a new cluster start a raft group only after each has heard that all others are empty too. So an
+// empty om that is asking its peers also answers their GetGroup requests.
 func (m *Member) EarlyResponse(req *ompb.Request) (*ompb.Response, error) {
-	if req.GetGetGroup() == nil || !m.asking.Load() {
+	if req.GetGetGroup() == nil || !m.isEmptyAndAsking.Load() {
 		return nil, ozerr.New(ozerr.Unavailable, "%s is not ready: %s", m.cfg.ID, m.Status())
 	}
-	info := &ompb.GroupInfo{Process: m.process, Id: m.cfg.ID, SecretKey: m.cfg.SecretKey, Fresh: true,
+
+	info := &ompb.GroupInfo{
+		Id:       m.cfg.ID,
+		Process:  m.process,
+		Fresh:    true, // this om has no state
+		Members:  m.members(),
+		WaitsFor: m.Status(),
+
+		// These are only hashes, with which the oms check that they all use the same keys for S3 secrets.
+		SecretKey:         m.cfg.SecretKey,
 		FurtherSecretKeys: m.cfg.FurtherSecretKeys,
-		Members:           m.members(), WaitsFor: m.Status()}
+	}
 	m.Clocks.report(info)
 	return &ompb.Response{Result: &ompb.Response_Group{Group: info}}, nil
 }

@@ -49,36 +49,72 @@ func (m *Member) hasState(ctx context.Context, id string) bool {
 	return answers && !info.GetFresh()
 }
 
-// Info answers GetGroup.
+// Info answers a GetGroup request. It describes this om, its health, and its view of the raft group.
 func (m *Member) Info() (*ompb.Response, error) {
-	g, err := m.node.Group()
+	group, err := m.node.Group()
 	if err != nil {
 		return nil, ozerr.Wrap(ozerr.Unavailable, err, "read the members of the group")
 	}
-	cluster, err := m.ClusterID()
+	clusterID, err := m.ClusterID()
 	if err != nil {
 		return nil, err
 	}
-	recovery := m.node.Identity().Recovery
-	info := &ompb.GroupInfo{Process: m.process, Recovery: recovery, FeatureLevel: m.supportedLevel(), Id: m.cfg.ID,
-		ClusterId: cluster, Fresh: g.Fresh && cluster == "", Leader: g.Leader, Term: g.Term, Applied: g.Applied,
-		SecretKey: m.cfg.SecretKey, FurtherSecretKeys: m.cfg.FurtherSecretKeys, Machine: m.cfg.Machine,
-		Acknowledged: m.progress.fromDatanodes()}
-	if info.Sums, err = m.node.RowSums(); err != nil {
+
+	info := m.describeIdentity(clusterID)
+	if err := m.addHealth(info); err != nil {
 		return nil, err
+	}
+
+	info.Fresh = group.Fresh && clusterID == "" // this om has no state yet
+	info.Leader = group.Leader
+	info.Term = group.Term
+	info.Applied = group.Applied
+	if m.peers != nil && group.Leader != "" { // otherwise there is nobody to catch up with
+		info.CaughtUp = m.node.CaughtUp() == nil && m.Incomplete() == nil
+	}
+	for _, role := range group.Members {
+		info.Members = append(info.Members, RoleOf(role))
+	}
+	return &ompb.Response{Result: &ompb.Response_Group{Group: info}}, nil
+}
+
+// describeIdentity returns the part of a GetGroup response that says who this om is and where it runs.
+func (m *Member) describeIdentity(clusterID string) *ompb.GroupInfo {
+	return &ompb.GroupInfo{
+		Id:           m.cfg.ID,
+		Process:      m.process,
+		ClusterId:    clusterID,
+		Recovery:     m.node.Identity().Recovery,
+		FeatureLevel: m.supportedLevel(),
+		Machine:      m.cfg.Machine,
+		Place:        m.location,
+
+		// These are only hashes, with which the oms check that they all use the same keys for S3 secrets.
+		SecretKey:         m.cfg.SecretKey,
+		FurtherSecretKeys: m.cfg.FurtherSecretKeys,
+	}
+}
+
+// addHealth fills in the part of a GetGroup response from which others can tell whether something is wrong with this
+// om, or with their own state.
+func (m *Member) addHealth(info *ompb.GroupInfo) (err error) {
+	// Datanodes remember the highest raft index that a leader has acknowledged. An om with a shorter log lacks changes.
+	info.Acknowledged = m.progress.fromDatanodes()
+
+	// The oms compare checksums of their tables to find out whether they have diverged.
+	if info.Sums, err = m.node.RowSums(); err != nil {
+		return err
 	}
 	m.Clocks.report(info)
 	info.Disk = m.diskTrouble()
-	info.Replaced = raftnode.DescribeDamaged(m.cfg.Dir) // the states that were quarantined
-	info.Place = m.location
-	info.Joined = m.joined() // which directory each om has used last
-	if m.peers != nil && g.Leader != "" {
-		info.CaughtUp = m.node.CaughtUp() == nil && m.Incomplete() == nil
-	}
-	for _, r := range g.Members {
-		info.Members = append(info.Members, RoleOf(r))
-	}
-	return &ompb.Response{Result: &ompb.Response_Group{Group: info}}, nil
+
+	// An om sets a damaged state aside, and replaces it with a copy from the leader. List the states so replaced.
+	info.Replaced = raftnode.DescribeDamaged(m.cfg.Dir)
+
+	// Each om's metadata directory is identified by the time at which it joined the group. From these times, an om can
+	// tell that it has started from a directory that it had given up.
+	info.Joined = m.knownDirectories()
+	return nil
 }
 
 // RoleOf returns a raft member as the responses of om describe it.
@@ -224,30 +260,46 @@ func (m *Member) checkRemovable(ctx context.Context, id string) error {
 	return nil
 }
 
-// watchMembership does the regular duties of a raft member. Each om compares its key of S3 secrets with the leader's
-// once. The leader records changed addresses. A learner asks to become a voter, and the voters record its directory,
-// without which it is not promoted.
+// watchMembership does this om's periodic chores as a raft member, until the server stops.
 func (m *Member) watchMembership() {
-	compared := m.cfg.SecretKey == nil // in open mode, there is no key to compare
+	// All oms must encrypt S3 secrets with the same key. Compare this om's key with the leader's as soon as a leader
+	// answers, and stop the server if they differ.
+	isKeyChecked := m.cfg.SecretKey == nil // without authentication, there is no key
 	for range ticks.Every(m.ctx, memberTick) {
-		if !compared {
+		if !isKeyChecked {
 			var err error
-			if compared, err = m.compareKeys(); err != nil {
+			if isKeyChecked, err = m.compareKeys(); err != nil {
 				m.Fail(err)
 				return
 			}
 		}
+
 		if m.Leads() {
-			m.recordAddresses()
+			m.recordAddresses() // in case the address of an om has changed
 		}
-		switch {
-		case m.isLearner():
-			if err := m.askForPromotion(); err != nil && m.ctx.Err() == nil {
-				m.log.Info().Err(err).Msg("still a learner")
-			}
-		case m.cfg.JoinOnly && m.Voters() < len(m.node.Roles()): // another om is a learner
-			m.noteDirectories(m.askPeers(m.ctx))
+		m.advanceLearnerPromotion()
+	}
+}
+
+// advanceLearnerPromotion does this om's part in turning a raft learner into a voter, whether the learner is this om or
+// another one.
+func (m *Member) advanceLearnerPromotion() {
+	if m.isLearner() {
+		if err := m.askForPromotion(); err != nil && m.ctx.Err() == nil {
+			m.log.Info().Err(err).Msg("still a learner")
 		}
+		return
+	}
+
+	// In some clusters, an om whose disk is missing switches to a new metadata directory by itself. The voters record
+	// which directory each om uses, so that a return to the outdated one is noticed. A learner waits for these records
+	// before it asks to be promoted, so make them promptly.
+	if !m.cfg.maySwitchDirectories() {
+		return
+	}
+	groupHasLearner := m.Voters() < len(m.node.Roles())
+	if groupHasLearner {
+		m.noteDirectories(m.askPeers(m.ctx))
 	}
 }
 
@@ -270,23 +322,35 @@ func (m *Member) isLearner() bool {
 	return false
 }
 
-// askForPromotion asks the leader to make this om a voter. The leader refuses while changes are missing.
+// askForPromotion asks the leader to turn this om from a learner into a voter. The leader refuses until this om has
+// caught up with the raft log. The caller keeps trying for as long as this om is a learner.
 func (m *Member) askForPromotion() error {
 	ctx, cancel := context.WithTimeout(m.ctx, promoteTimeout)
 	defer cancel()
-	g, err := m.node.Group()
-	if err != nil || g.Leader == "" {
-		return err
-	}
-	if err := m.checkRecorded(ctx); err != nil {
-		return err
-	}
-	_, err = m.ask(ctx, g.Leader, ompb.New(&ompb.ChangeGroup{
-		Action: ompb.ChangeGroup_PROMOTE, Id: m.cfg.ID, Applied: g.Applied, ClusterId: m.identity().Cluster}))
+	group, err := m.node.Group()
 	if err != nil {
 		return err
 	}
-	m.log.Info().Uint64("applied", g.Applied).Msg("caught up: this metadata server is a voter")
+	if group.Leader == "" {
+		return nil // there is nobody to ask yet, which is not worth reporting
+	}
+
+	// The voters must first have recorded which metadata directory this om uses. Otherwise it could later restart from
+	// an older directory, and vote with an outdated log without anybody noticing.
+	if err := m.checkRecorded(ctx); err != nil {
+		return err
+	}
+
+	request := &ompb.ChangeGroup{
+		Action:    ompb.ChangeGroup_PROMOTE,
+		Id:        m.cfg.ID,
+		Applied:   group.Applied,
+		ClusterId: m.identity().Cluster,
+	}
+	if _, err := m.ask(ctx, group.Leader, ompb.New(request)); err != nil {
+		return err
+	}
+	m.log.Info().Uint64("applied", group.Applied).Msg("caught up: this metadata server is a voter")
 	return nil
 }
 

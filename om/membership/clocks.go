@@ -108,71 +108,91 @@ func (m *Member) DatanodeOffset(id string) time.Duration { return m.Clocks.Offse
 // datanodeClock goes before the id of a datanode in the names of clocks.
 const datanodeClock = "datanode/"
 
-// watchClocks compares this om's clock with the others. While most of them disagree with it, it gives
-// leadership to another om.
+// watchClocks regularly compares this om's clock with those of the other servers, until the server stops. A leader
+// whose clock disagrees with most others tries to hand leadership to another om.
 func (m *Member) watchClocks() {
 	for round := 0; ; round++ {
-		next := time.After(ticks.About(m.cfg.ClockInterval))
+		nextRound := time.After(ticks.AlignedInterval(m.cfg.ClockInterval))
+
 		// The only raft member, for example after a recovery, must not wait for the clocks of configured peers.
 		if len(m.node.Roles()) == 1 {
-			m.Clocks.Alone()
+			m.Clocks.StopWaitingForPeers()
 		}
-		// The peers are asked in some rounds only, but in every round until the first of them has answered (Blind).
-		isDue := round%clockRounds == 0 || m.Clocks.Status().Blind
-		asksPeers := m.peers != nil && isDue
-		if asksPeers {
-			responses := m.askPeers(m.ctx) // they include the time
-			// The other regular comparisons with the peers use the same responses.
-			m.noteForeign(responses)
-			m.noteDirectories(responses)
-			m.compareRows(responses)
+
+		// Most rounds are purely local. Asking the peers and handing over leadership both take network calls, and
+		// happen only every few rounds, except while a starting om still waits for the first answer.
+		awaitsFirstAnswer := m.Clocks.Status().Blind
+		isContactDue := round%clockRounds == 0 || awaitsFirstAnswer
+		mayContactPeers := m.peers != nil && isContactDue
+		if mayContactPeers {
+			m.compareWithPeers()
 		}
+
 		// The true time cannot be earlier than that of the last applied request.
-		m.Clocks.Passed(m.node.Earliest())
-		now, before := m.Clocks.check()
-		m.logClock(now, before)
-		leadsWithWrongClock := now.Offset != 0 && m.Leads()
-		if asksPeers && leadsWithWrongClock {
+		m.Clocks.RecordPastTime(m.node.Earliest())
+		status, previousStatus := m.Clocks.check()
+		m.logClock(status, previousStatus)
+
+		leadsWithWrongClock := status.Offset != 0 && m.Leads()
+		if leadsWithWrongClock && mayContactPeers {
 			m.leaveLead()
 		}
+
 		select {
-		case <-next:
+		case <-nextRound:
 		case <-m.ctx.Done():
 			return
 		}
 	}
 }
 
-// logClock logs changes in the health of this om's clock: it becomes wrong, or good again. It also warns when the clock
-// is Late, which means suspiciously far ahead of the last change of the metadata. now and before are the results of the
-// last two comparisons.
-func (m *Member) logClock(now, before truetime.Status) {
-	if now.Late() && !before.Late() {
-		m.log.Warn().Stringer("clock", now).
+// compareWithPeers asks the other oms about themselves, and uses the responses for all regular comparisons: of their
+// clocks, the clusters that they belong to, their metadata directories, and the checksums of their tables.
+func (m *Member) compareWithPeers() {
+	responses := m.askPeers(m.ctx) // also records the time that each peer reports
+	m.noteForeign(responses)
+	m.noteDirectories(responses)
+	m.compareRows(responses)
+}
+
+// logClock logs how the health of this om's clock has changed between the previous check and the current one.
+func (m *Member) logClock(current, previous truetime.Status) {
+	if current.Late() && !previous.Late() {
+		// om has started with a date that is days later than its last change. In case that date is wrong, the time by
+		// which objects expire catches up only gradually: after an hour's wait, it gains one day per hour.
+		m.log.Warn().Stringer("clock", current).
 			Msg("the machine was off for long, or its clock is wrong: check the date; without another machine that " +
 				"confirms it, nothing more expires for an hour, and then each hour confirms a day")
 	}
-	if now.Good() == before.Good() {
-		return
-	}
-	// A starting om is blind until it has heard of other clocks. Neither that nor its normal end is worth a line.
+
+	// A starting om is Blind, and so not Good, until a peer has told it the time. That phase is normal, so neither its
+	// beginning nor its end is logged.
+	becameGood := current.Good() && !previous.Good()
+	becameBad := !current.Good() && previous.Good()
 	switch {
-	case now.Good() && before.Blind:
-		return
-	case now.Good():
+	case becameGood && !previous.Blind:
 		m.log.Info().Msg("the clock of this metadata server is good")
-	case now.Blind:
-		return
-	case now.Offset != 0:
-		m.log.Error().Stringer("clock", now).Msg("the clock of this metadata server is wrong: " +
+	case becameBad && !current.Blind:
+		m.logBadClock(current)
+	}
+}
+
+// logBadClock tells the operator why this om no longer trusts its clock, and what to do about it.
+func (m *Member) logBadClock(status truetime.Status) {
+	disagreesWithOthers := status.Offset != 0
+	if disagreesWithOthers {
+		m.log.Error().Stringer("clock", status).Msg("the clock of this metadata server is wrong: " +
 			"until it is right, this metadata server leaves leadership to others and deletes nothing by date; " +
 			"check NTP")
-	default:
-		m.log.Error().Stringer("clock", now).
-			Msg("the clock of this metadata server has jumped: nothing is deleted by date until it is back, " +
-				"or the jump has lasted for as long as it is large; " +
-				"if the new time is right, restart the metadata server, which then confirms it sooner")
+		return
 	}
+
+	// All known clocks have jumped together. om accepts the new time only if it persists: a jump of two hours into the
+	// future is accepted after two hours.
+	m.log.Error().Stringer("clock", status).
+		Msg("the clock of this metadata server has jumped: nothing is deleted by date until it is back, " +
+			"or the jump has lasted for as long as it is large; " +
+			"if the new time is right, restart the metadata server, which then confirms it sooner")
 }
 
 // leaveLead gives leadership to an om with a good clock. If there is none, this one continues.

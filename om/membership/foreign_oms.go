@@ -38,21 +38,30 @@ func (m *Member) identity() raftnode.Identity {
 	return raftnode.NotedIdentity(m.cfg.Dir)
 }
 
-// dismissForeign replaces the responses of oms from another cluster or another recovery with errors.
+// dismissForeign replaces the response of each foreign om with an error, so that callers neither follow nor count that
+// om. An om is foreign if its identity differs from this om's: it belongs to another cluster, or the two have parted
+// because one of them was recovered or restored from a backup.
 func (m *Member) dismissForeign(responses map[string]peerResponse) {
 	own := m.identity()
-	if own.Cluster == "" { // an empty om first chooses the cluster that it will join
-		for id, a := range responses {
-			// No datanode follows this recovered om yet, so it may only be a copy on which a recovery is rehearsed.
-			if a.info.GetUnadopted() {
-				responses[id] = peerResponse{err: errors.New("its metadata waits for " + ompb.AdoptCommand)}
-			}
-		}
+	if own.Cluster == "" {
+		// This om is empty and has no identity yet, so it uses the identity of the oms that it is going to join.
+		dismissUnadopted(responses)
 		own = identityToJoin(responses)
 	}
-	for id, a := range responses {
-		if theirs := identityOf(a.info); theirs.Cluster != "" && theirs != own {
+	for id, response := range responses {
+		if theirs := identityOf(response.info); theirs.Cluster != "" && theirs != own {
 			responses[id] = peerResponse{err: &foreignError{id, theirs}}
+		}
+	}
+}
+
+// dismissUnadopted replaces the response of each unadopted om with an error. An om is unadopted if its metadata was
+// recovered or restored, and no datanode follows it yet. An empty om must not join such an om, because the operator may
+// only be practising a recovery on a copy.
+func dismissUnadopted(responses map[string]peerResponse) {
+	for id, response := range responses {
+		if response.info.GetUnadopted() {
+			responses[id] = peerResponse{err: errors.New("its metadata waits for " + ompb.AdoptCommand)}
 		}
 	}
 }
@@ -73,10 +82,14 @@ func identityToJoin(responses map[string]peerResponse) (i raftnode.Identity) {
 	return i
 }
 
-// OfOtherRecoveries returns the ids of the oms that answer with another history of this om's cluster.
-func (m *Member) OfOtherRecoveries(ctx context.Context) (ids []string) {
-	for id, a := range m.askPeers(ctx) {
-		if other, ok := errors.AsType[*foreignError](a.err); ok && other.identity.Cluster == m.identity().Cluster {
+// PeersOfOtherRecoveries returns the sorted ids of the running peers that have this om's cluster id, but another
+// recovery id. Metadata gets a new recovery id whenever it is recovered or restored from a backup. So these are, for
+// example, the oms that still run on the old metadata after this om was restored.
+func (m *Member) PeersOfOtherRecoveries(ctx context.Context) (ids []string) {
+	for id, response := range m.askPeers(ctx) {
+		// A peer is foreign if either of the two ids differs.
+		foreign, isForeign := errors.AsType[*foreignError](response.err)
+		if isForeign && foreign.identity.Cluster == m.identity().Cluster {
 			ids = append(ids, id)
 		}
 	}
@@ -116,41 +129,48 @@ func (m *Member) meetPeers() (led bool, err error) {
 	return led, m.checkNotOutnumbered(responses)
 }
 
-// checkNotOutnumbered returns an error if more of the configured oms belong to another cluster than to the one of this
-// om. Oms from another recovery of the same cluster are not counted: the datanodes decide between recoveries.
+// checkNotOutnumbered returns an error if, among the oms that have answered, some other cluster has more oms than this
+// om's cluster. In that case, this om is probably the one that does not belong here.
 func (m *Member) checkNotOutnumbered(responses map[string]peerResponse) error {
 	identity := m.identity()
-	own := 1                         // oms of this om's cluster, including itself
-	foreign := map[string][]string{} // ids by cluster
-	for _, a := range responses {
-		var other *foreignError
+	inOwnCluster := 1 // this om
+	idsByOtherCluster := map[string][]string{}
+	for _, response := range responses {
+		foreign, isForeign := errors.AsType[*foreignError](response.err)
 		switch {
-		case errors.As(a.err, &other) && other.identity.Cluster != identity.Cluster:
-			foreign[other.identity.Cluster] = append(foreign[other.identity.Cluster], other.id)
-		case a.err == nil && !a.info.Fresh:
-			own++
+		case isForeign && foreign.identity.Cluster == identity.Cluster:
+			// The peer is foreign only because its metadata or ours was recovered. It counts for neither side, because
+			// the datanodes decide which version of a cluster's metadata is used.
+		case isForeign:
+			cluster := foreign.identity.Cluster
+			idsByOtherCluster[cluster] = append(idsByOtherCluster[cluster], foreign.id)
+		case response.hasState():
+			inOwnCluster++
 		}
 	}
-	for cluster, ids := range foreign {
-		if len(ids) <= own {
-			continue
+
+	for cluster, ids := range idsByOtherCluster {
+		if len(ids) > inOwnCluster {
+			slices.Sort(ids)
+			return m.errOutnumbered(identity, cluster, ids)
 		}
-		slices.Sort(ids)
-		others := english.WordSeries(ids, "and")
-		advice := "if this metadata server has the settings of another " +
-			"store, correct them; if the others lost their metadata and began anew, stop them and see " +
-			"docs/guides/metadata-recovery.md; only if nothing here is needed any more, " +
-			"start this metadata server with an empty directory to make it a member of theirs"
-		if identity.Recovery != 0 {
-			advice = "if this is a backup of another store, restore the right one; if they began anew because their " +
-				"metadata was lost, stop them, empty their directories and start all metadata servers: " +
-				"they will join this one"
-		}
-		return fmt.Errorf(
-			"the metadata in %s belongs to cluster %s, but %s belong to cluster %s; nothing was changed; %s",
-			m.cfg.Dir, identity.Cluster, others, cluster, advice)
 	}
 	return nil
+}
+
+// errOutnumbered tells the operator that the oms in otherIDs belong to another cluster than this om, and what to do.
+func (m *Member) errOutnumbered(own raftnode.Identity, otherCluster string, otherIDs []string) error {
+	advice := "if this metadata server has the settings of another " +
+		"store, correct them; if the others lost their metadata and began anew, stop them and see " +
+		"docs/guides/metadata-recovery.md; only if nothing here is needed any more, " +
+		"start this metadata server with an empty directory to make it a member of theirs"
+	if own.Recovery != 0 { // this om's metadata was recovered, or restored from a backup
+		advice = "if this is a backup of another store, restore the right one; if they began anew because their " +
+			"metadata was lost, stop them, empty their directories and start all metadata servers: " +
+			"they will join this one"
+	}
+	return fmt.Errorf("the metadata in %s belongs to cluster %s, but %s belong to cluster %s; nothing was changed; %s",
+		m.cfg.Dir, own.Cluster, english.WordSeries(otherIDs, "and"), otherCluster, advice)
 }
 
 // noteForeign records which peers belong to another cluster, for ForeignCluster. It logs each of them when it is first

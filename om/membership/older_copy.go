@@ -32,10 +32,10 @@ type progress struct {
 	datanodes map[string]heard  // by id: the latest index that the leader sent to the datanode
 	oms       map[string]uint64 // by id: the same of a peer and its datanodes
 
-	known     atomic.Bool // enough oms or datanodes have reported
-	replaced  atomic.Bool // this om must not vote, because it has used a newer directory
-	unchecked atomic.Bool // likewise, because no other om has said yet whether it has
-	complete  atomic.Bool // this om's log contains everything
+	hasEnoughReports   atomic.Bool // enough oms or datanodes have reported
+	directoryReplaced  atomic.Bool // this om must not vote, because it has used a newer directory
+	directoryUnchecked atomic.Bool // likewise, because no other om has said yet whether it has
+	caughtUp           atomic.Bool // this om's log contains everything
 }
 
 type heard struct {
@@ -43,9 +43,10 @@ type heard struct {
 	at    time.Time
 }
 
-// heartbeat notes the index that a datanode reports.
-func (p *progress) heartbeat(hb *dnpb.Heartbeat) {
-	if hb.Acknowledged == 0 {
+// noteHeartbeat records up to which raft log index the cluster has acknowledged changes to clients, according to a
+// datanode. Datanodes learn this index from the leader, and repeat it in their heartbeats to every om.
+func (p *progress) noteHeartbeat(hb *dnpb.Heartbeat) {
+	if hb.Acknowledged == 0 { // the datanode has not heard from a leader yet
 		return
 	}
 	p.mu.Lock()
@@ -53,8 +54,8 @@ func (p *progress) heartbeat(hb *dnpb.Heartbeat) {
 	if p.datanodes == nil {
 		p.datanodes = map[string]heard{}
 	}
-	p.datanodes[hb.Node.Id] = heard{hb.Acknowledged, time.Now()}
-	p.known.Store(true)
+	p.datanodes[hb.Node.Id] = heard{index: hb.Acknowledged, at: time.Now()}
+	p.hasEnoughReports.Store(true) // a starting om needs the index from only one datanode before it votes
 }
 
 // fromDatanodes returns the highest index in recent heartbeats, 0 if there are none.
@@ -69,81 +70,101 @@ func (p *progress) fromDatanodes() (index uint64) {
 	return index
 }
 
-// peer notes up to which log index the cluster has acknowledged changes, as far as another om knows.
-func (p *progress) peer(info *ompb.GroupInfo) {
+// notePeer records up to which raft log index the cluster has acknowledged changes, according to another om. A starting
+// om collects such reports before it votes, because its own log may be outdated.
+func (p *progress) notePeer(info *ompb.GroupInfo) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.oms == nil {
 		p.oms = map[string]uint64{}
 	}
-	p.oms[info.Id] = max(info.Applied, info.Acknowledged)
-	// Acknowledged is what datanodes have told the peer. The word of one datanode is enough to end the wait for
-	// reports, whereas the peer's own index may be outdated.
-	if info.Acknowledged > 0 {
-		p.known.Store(true)
+	fromDatanodes := info.Acknowledged // the last leader's index, as datanodes have repeated it to the peer
+	p.oms[info.Id] = max(info.Applied, fromDatanodes)
+
+	// An index from a datanode makes further reports unnecessary. The peer's own index does not, because the peer may
+	// be outdated too.
+	if fromDatanodes > 0 {
+		p.hasEnoughReports.Store(true)
 	}
 }
 
-// acknowledged returns the index that a candidate's log must reach to get this om's vote. While known is false, the om
-// votes for nobody: too few oms or datanodes have reported, or its directory may be outdated.
-func (p *progress) acknowledged() (index uint64, known bool) {
-	if p.complete.Load() { // this om has every acknowledged change, so raft's own comparison of logs is enough
+// acknowledged returns the index that a candidate's log must reach to get this om's vote. This is the highest index
+// that anyone has reported as acknowledged. While mayVote is false, the om must not vote for any candidate.
+func (p *progress) acknowledged() (index uint64, mayVote bool) {
+	if p.caughtUp.Load() { // this om has every acknowledged change, so raft's own comparison of logs is enough
 		return 0, true
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, d := range p.datanodes {
-		index = max(index, d.index)
+	for _, report := range p.datanodes { // datanodes remember the index that a leader last sent them
+		index = max(index, report.index)
 	}
-	for _, i := range p.oms {
-		index = max(index, i)
+	for _, peerIndex := range p.oms {
+		index = max(index, peerIndex)
 	}
-	if !p.known.Load() {
-		return index, false
+
+	if !p.hasEnoughReports.Load() {
+		return index, false // the true index may be higher
 	}
-	hasLatestDirectory := !p.unchecked.Load() && !p.replaced.Load()
-	return index, hasLatestDirectory
+	if p.directoryUnchecked.Load() || p.directoryReplaced.Load() {
+		return index, false // this om may be running on an old disk, which lacks entries that it has acknowledged
+	}
+	return index, true
 }
 
-// learnProgress asks the other oms until this one has all acknowledged changes and knows a leader. Their answers go
-// into m.progress, which decides whether this om may vote.
+// learnProgress polls the peers after a start, until this om has all acknowledged changes and knows a leader.
+//
+// The om may have been started with outdated metadata, and could then help to elect a leader that lacks changes. So
+// m.progress restricts its votes in the meantime, based on the reports that are collected here.
 func (m *Member) learnProgress() {
 	began := time.Now()
 	lastWarning := time.Now()
-	records := map[string]*ompb.GroupInfo{} // the answers that say which directory this om has used last
+	witnesses := map[string]*ompb.GroupInfo{} // the peers that remember which metadata directory this om used last
 	for m.ctx.Err() == nil {
 		answered := 1 // this om
-		for id, a := range m.askPeers(m.ctx) {
-			if a.err != nil {
+		for id, response := range m.askPeers(m.ctx) {
+			if response.err != nil {
 				continue
 			}
-			m.progress.peer(a.info)
+			m.progress.notePeer(response.info)
 			answered++
-			if a.info.Joined[m.cfg.ID] != 0 {
-				records[id] = a.info
+			if recordedDirectory := response.info.Joined[m.cfg.ID]; recordedDirectory != 0 {
+				witnesses[id] = response.info
 			}
 		}
-		// An om that has used a newer directory since must not vote with this one, until this one has caught up.
-		isReplacedAndBehind := wasReplaced(m.cfg.ID, m.joined(), records) && m.node.CaughtUp() != nil
-		m.progress.replaced.Store(isReplacedAndBehind)
-		// The directory has now been compared with a peer's record, or there is no other voter that could have one.
-		if len(records) > 0 || m.Voters() == 1 {
-			m.progress.unchecked.Store(false)
-		}
-		// Silent oms delay the vote only for a limited time.
+		m.checkOwnDirectory(witnesses)
+
+		// A peer that is down must not keep this om from voting forever.
 		if answered == len(m.cfg.Peers) || time.Since(began) > progressWait {
-			m.progress.known.Store(true)
+			m.progress.hasEnoughReports.Store(true)
 		}
-		why := m.Incomplete()
-		if why == nil && hasLeader(m.node) { // until the election, a datanode may still report more
-			m.progress.complete.Store(true)
+
+		// The restriction stays until there is a leader, because a later report may still reveal missing changes.
+		whyIncomplete := m.Incomplete()
+		if whyIncomplete == nil && hasLeader(m.node) {
+			m.progress.caughtUp.Store(true)
 			return
 		}
-		if why != nil && time.Since(lastWarning) >= waitNotice {
+		if whyIncomplete != nil && time.Since(lastWarning) >= waitNotice {
 			lastWarning = time.Now()
-			m.log.Warn().Err(why).Msg("this metadata server does not vote yet")
+			m.log.Warn().Err(whyIncomplete).Msg("this metadata server does not vote yet")
 		}
 		ticks.Sleep(m.ctx, askPause)
+	}
+}
+
+// checkOwnDirectory finds out whether this om is running on an old metadata directory that it had replaced, and stores
+// the result in m.progress, which then withholds the om's vote. witnesses holds the responses of the peers that
+// remember which directory this om used last.
+func (m *Member) checkOwnDirectory(witnesses map[string]*ompb.GroupInfo) {
+	// An old directory is fit for use again once it has caught up with the leader.
+	isOldAndBehind := wasReplaced(m.cfg.ID, m.knownDirectories(), witnesses) && m.node.CaughtUp() != nil
+	m.progress.directoryReplaced.Store(isOldAndBehind)
+
+	// The check counts only if there was a witness, or if no other voter exists that could be one.
+	if len(witnesses) > 0 || m.Voters() == 1 {
+		m.progress.directoryUnchecked.Store(false)
 	}
 }
 
@@ -152,7 +173,7 @@ func (m *Member) Incomplete() error {
 	acknowledged, known := m.progress.acknowledged()
 	last := m.node.LastIndex()
 	switch {
-	case m.progress.replaced.Load():
+	case m.progress.directoryReplaced.Load():
 		return fmt.Errorf("this metadata server has used a newer directory than %s; mount that disk and restart, "+
 			"or start all other metadata servers with their latest disks; "+
 			"if those are lost for good, see docs/guides/metadata-recovery.md", m.cfg.Dir)
@@ -169,15 +190,19 @@ func (m *Member) Incomplete() error {
 // ErrOutdated is the reason why an om ends if it leads without some acknowledged changes.
 var ErrOutdated = errors.New("the metadata of this server is older than what it has acknowledged")
 
-// Outdated ends this om because it leads without changes that a datanode reports in hb, for example because the only
-// om was started with an older copy of its directory. It would use the ids of blocks again, and delete blocks that
-// only the newer metadata lists. last is the index at which its log ended when it became the leader.
-func (m *Member) Outdated(hb *dnpb.Heartbeat, last uint64) error {
+// FailAsOutdated stops this om, the leader, after a datanode's heartbeat has shown that its log lacks acknowledged
+// changes. lastIndex is where the log ended when this om was elected. The result is the error for the datanode.
+//
+// This happens, for example, if the only om is started with an older copy of its directory. If the om kept running, it
+// would reuse block ids, and delete blocks that only the newer metadata lists.
+func (m *Member) FailAsOutdated(hb *dnpb.Heartbeat, lastIndex uint64) error {
 	err := fmt.Errorf("%w: the log in %s ends at entry %d, but datanode %s reports changes up to entry %d; start the "+
 		"metadata server with the newest copy of its directory, or accept the loss with: "+
 		"ozone admin om recover --dir %s",
-		ErrOutdated, m.cfg.Dir, last, hb.Node.Id, hb.Acknowledged, m.cfg.Dir)
-	if m.Voters() == 1 { // it would lead again at each start, until its log is long enough to hide the loss
+		ErrOutdated, m.cfg.Dir, lastIndex, hb.Node.Id, hb.Acknowledged, m.cfg.Dir)
+	if m.Voters() == 1 {
+		// Make later starts fail too. The only voter would be elected and append entries each time, until its log is
+		// long enough to hide the loss.
 		err = errors.Join(err, m.node.Refuse(err))
 	}
 	m.Fail(err)

@@ -15,22 +15,26 @@ import (
 // rejoinPatience is how long an om with damaged state looks for a leader before it gives up.
 const rejoinPatience = 15 * time.Second
 
-// Open opens the state of this om. A damaged state, or one that differs from the group's, is
-// not repaired. If the other oms have a leader, which holds all acknowledged changes, Open quarantines
-// the state and joins the group as an empty om. Otherwise it returns an error.
+// Open opens this om's raft node, and makes the Member ready for use. If the stored state is unusable, openOrRejoin
+// replaces it with the state of the group, or fails if the other oms have no leader.
 func (m *Member) Open() (*raftnode.Node, error) {
-	node, err := m.open()
+	node, err := m.openOrRejoin()
 	if err != nil {
 		return nil, err
 	}
 	m.node = node
-	m.Clocks.Passed(node.Earliest())
+
+	// The machine's clock may be wrong after a start. Until it is confirmed, the om relies on a time that has certainly
+	// passed: that of the last applied change.
+	lastChangeTime := node.Earliest()
+	m.Clocks.RecordPastTime(lastChangeTime)
 	return node, nil
 }
 
-// open opens the raft node. If its state is damaged or has diverged, and the other oms have a leader, it moves the
-// state aside and opens an empty node, which rejoins the group.
-func (m *Member) open() (*raftnode.Node, error) {
+// openOrRejoin opens the raft node. A state that is damaged, or differs from the group's, is never repaired. If the
+// other oms have a leader, which holds all acknowledged changes, the state is moved aside, and the node rejoins the
+// group empty. Without a leader, the result is an error.
+func (m *Member) openOrRejoin() (*raftnode.Node, error) {
 	if err := m.checkKeys(); err != nil {
 		return nil, err
 	}
@@ -80,26 +84,27 @@ func (m *Member) howToRestore() string {
 		"and copy back any files *.key; docs/guides/metadata-recovery.md has the details", dir, backups, dir, m.cfg.ID)
 }
 
-// findLeader asks the other oms until one of them leads. After rejoinPatience it returns why there is none.
-func (m *Member) findLeader() (leader, why string) {
+// findLeader polls the other oms until one of them is the leader, and returns its id. After rejoinPatience, it gives up
+// and returns an explanation for the operator instead.
+func (m *Member) findLeader() (leader, whyNone string) {
 	ctx, cancel := context.WithTimeout(m.ctx, rejoinPatience)
 	defer cancel()
+	whyNone = "they have no cluster yet" // unless the responses give a more specific reason
 	for {
 		responses := m.askPeers(ctx)
-		for id, a := range responses {
-			leads := a.hasState() && a.info.Leader == id
-			if leads && !m.hasOtherSecretKey(a.info) {
+		for id, response := range responses {
+			leads := response.hasState() && response.info.Leader == id
+			if leads && !m.hasOtherSecretKey(response.info) {
 				return id, ""
 			}
 		}
-		// Keep the latest explanation for the timeout. There is no obstacle if all peers are empty.
+
+		// chooseGroup changes nothing. It is called for its description of what keeps an om from joining these peers.
 		if _, obstacle := m.chooseGroup(responses); obstacle != "" {
-			why = obstacle
-		} else if why == "" {
-			why = "they have no cluster yet"
+			whyNone = obstacle
 		}
 		if !ticks.Sleep(ctx, askPause) {
-			return "", why
+			return "", whyNone
 		}
 	}
 }

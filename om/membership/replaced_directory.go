@@ -24,59 +24,53 @@ import (
 // joinedFile has the content of GroupInfo.Joined for the other oms, as JSON.
 const joinedFile = raftnode.PeersJoinedFile
 
-// peersJoined returns which directory each peer has used last: by the id of the om, the time at which that directory
-// joined the group. The map is empty if the file is missing or damaged.
-func (m *Member) peersJoined() (joined map[string]int64) {
+// directoryID tells the metadata directories of one om apart. It is the time at which the directory joined the group,
+// in Unix seconds, and is not positive if that time is unknown. A higher id does not mean a newer directory, because a
+// clock may have been wrong.
+type directoryID = int64
+
+// recordedDirectories reads from disk which metadata directory each peer used last. The keys are the ids of the peers.
+// The map is empty if the file is missing or damaged.
+func (m *Member) recordedDirectories() map[string]directoryID {
 	text, err := os.ReadFile(filepath.Join(m.cfg.Dir, joinedFile))
-	if err == nil {
-		err = json.Unmarshal(text, &joined)
+	if err != nil {
+		return map[string]directoryID{}
 	}
-	if err != nil || joined == nil {
-		return map[string]int64{}
+	var directories map[string]directoryID
+	if err := json.Unmarshal(text, &directories); err != nil || directories == nil {
+		return map[string]directoryID{}
 	}
-	return joined
+	return directories
 }
 
-// joined returns GroupInfo.Joined. The result is nil for separate servers, which never change their directories.
-func (m *Member) joined() map[string]int64 {
-	if !m.cfg.JoinOnly {
+// knownDirectories returns which metadata directory each om used last, including this om. The oms exchange these maps
+// to detect an om that has returned to an old disk. The result is nil in clusters where that cannot happen.
+func (m *Member) knownDirectories() map[string]directoryID {
+	if !m.cfg.maySwitchDirectories() {
 		return nil
 	}
-	joined := m.peersJoined()
-	joined[m.cfg.ID] = raftnode.JoinedAt(m.cfg.Dir).Unix()
-	return joined
+	directories := m.recordedDirectories()
+	// A directory's id is the time at which it joined the group.
+	directories[m.cfg.ID] = raftnode.JoinedAt(m.cfg.Dir).Unix()
+	return directories
 }
 
-// noteDirectories records on disk which directory each peer uses, if the peer joins or has caught up. A directory is
-// identified by the time at which it joined the group. A later time does not mean a newer directory, because a clock
-// may have been wrong.
+// noteDirectories records on disk which metadata directory each peer uses. If a peer later starts from an old disk, the
+// record tells it that its metadata is outdated.
 func (m *Member) noteDirectories(responses map[string]peerResponse) {
-	if !m.cfg.JoinOnly { // other oms never change their directories by themselves
+	if !m.cfg.maySwitchDirectories() {
 		return
 	}
 	m.noting.Lock()
 	defer m.noting.Unlock()
-	noted := m.peersJoined()
-	updated := maps.Clone(noted)
-	isLearner := map[string]bool{}
-	for _, r := range m.node.Roles() {
-		isLearner[r.ID] = !r.Voter && hasLeader(m.node)
-	}
-	for id, a := range responses {
-		directory := a.info.GetJoined()[id]
-		if a.err != nil || directory <= 0 {
-			continue
-		}
-		// A voter that lags may be running on an outdated directory, which must not replace the record.
-		isJoining := noted[id] == 0 || isLearner[id]
-		isUpToDate := a.info.CaughtUp || a.info.Leader == id
-		if isJoining || isUpToDate {
-			updated[id] = directory
-		}
-	}
-	if maps.Equal(updated, noted) {
+
+	recorded := m.recordedDirectories()
+	updated := maps.Clone(recorded)
+	maps.Copy(updated, m.directoriesToRecord(responses, recorded))
+	if maps.Equal(updated, recorded) {
 		return
 	}
+
 	text, err := json.Marshal(updated)
 	if err == nil {
 		err = atomicfile.ReplaceFile(filepath.Join(m.cfg.Dir, joinedFile), text, atomicfile.Sync)
@@ -86,60 +80,100 @@ func (m *Member) noteDirectories(responses map[string]peerResponse) {
 	}
 }
 
-// wasReplaced reports whether a peer has last seen the om with this id with another directory. own is that om's
-// GroupInfo.Joined, and peers has the latest answers with a record of that om.
+// directoriesToRecord returns the current metadata directory of each peer that is joining the group or is up to date.
+// A voter that lags behind is left out. It may be running on an old directory, which must not replace the recorded one.
+func (m *Member) directoriesToRecord(responses map[string]peerResponse,
+	recorded map[string]directoryID) map[string]directoryID {
+	isLearner := map[string]bool{}
+	for _, role := range m.node.Roles() {
+		// Without a leader, this om's view of the roles may be outdated.
+		isLearner[role.ID] = !role.Voter && hasLeader(m.node)
+	}
+
+	directories := map[string]directoryID{}
+	for id, response := range responses {
+		directory := response.info.GetJoined()[id]
+		if response.err != nil || directory <= 0 { // the peer has not named its directory
+			continue
+		}
+		isJoining := recorded[id] == 0 || isLearner[id]
+		isUpToDate := response.info.CaughtUp || response.info.Leader == id
+		if isJoining || isUpToDate {
+			directories[id] = directory
+		}
+	}
+	return directories
+}
+
+// wasReplaced reports whether this om is running on a metadata directory that it had replaced with another one. This
+// happens if a disk goes missing, the om rejoins on a second disk, and the first disk comes back.
 //
-// The records of a learner or of a replaced directory may be outdated, so the third om can overrule them.
-func wasReplaced(id string, own map[string]int64, peers map[string]*ompb.GroupInfo) bool {
-	// The maps identify the directory of each om by the time at which it joined the group.
-	if own[id] <= 0 { // the directory has never joined
+// Every om records which directory each om used last. ownRecords are the records of this om. witnesses are the
+// responses of the peers that have a record of this om, in their field Joined.
+func wasReplaced(ownID string, ownRecords map[string]directoryID, witnesses map[string]*ompb.GroupInfo) bool {
+	current := ownRecords[ownID]
+	if current <= 0 { // the directory is new, and has never been part of the group
 		return false
 	}
-	for _, peer := range peers {
-		knowsOtherDirectory := peer.Joined[id] != own[id]
-		if knowsOtherDirectory && !isOverruled(peer, id, own, peers) {
+	for _, witness := range witnesses {
+		if witness.Joined[ownID] == current {
+			continue
+		}
+		// The witness remembers another directory. Believe it, unless its own records turn out to be outdated.
+		if !isOverruled(witness, ownID, ownRecords, witnesses) {
 			return true
 		}
 	}
 	return false
 }
 
-// isOverruled reports whether to ignore a peer's claim that the om id runs on an outdated directory. Two things must
-// hold. A third om confirms the present directory. And the peer's own knowledge is suspect, because it is a learner or
-// its directory was replaced.
+// isOverruled reports whether to ignore the objector, a peer which claims that this om is running on an old metadata
+// directory. The claim is ignored if another witness confirms this om's directory, and the objector may be outdated
+// itself: it is no voter, or it is running on an old directory.
 //
-// own maps each om to its directory, as the om id has recorded it. peers holds the answers of the other oms.
-func isOverruled(peer *ompb.GroupInfo, id string, own map[string]int64, peers map[string]*ompb.GroupInfo) bool {
-	peerIsVoter := slices.ContainsFunc(peer.Members, func(r *ompb.Role) bool {
-		return r.Id == peer.Id && r.Role != "LEARNER"
+// ownRecords and the Joined field of each peer say which directory each om used last, as far as their owner knows.
+func isOverruled(objector *ompb.GroupInfo, ownID string, ownRecords map[string]directoryID,
+	witnesses map[string]*ompb.GroupInfo) bool {
+	objectorIsVoter := slices.ContainsFunc(objector.Members, func(role *ompb.Role) bool {
+		return role.Id == objector.Id && role.Role != "LEARNER"
 	})
-	peerDirectory := peer.Joined[peer.Id] // a directory is identified by the time at which it joined
-	for _, third := range peers {
-		peerWasReplaced := own[peer.Id] != peerDirectory && third.Joined[peer.Id] != peerDirectory
-		peerMayBeOutdated := peerWasReplaced || !peerIsVoter
-		thirdConfirms := third.Joined[id] == own[id]
-		if thirdConfirms && peerMayBeOutdated {
+	ownDirectory := ownRecords[ownID]
+	objectorDirectory := objector.Joined[objector.Id]
+
+	for _, witness := range witnesses {
+		if witness.Joined[ownID] != ownDirectory {
+			continue // this is the objector, or another peer that does not confirm this om's directory
+		}
+		// The objector's directory is old if neither this om nor the witness has it on record.
+		isOnRecord := ownRecords[objector.Id] == objectorDirectory || witness.Joined[objector.Id] == objectorDirectory
+		if !objectorIsVoter || !isOnRecord {
 			return true
 		}
 	}
 	return false
 }
 
-// checkRecorded returns an error unless this learner and every voter have recorded each other's directories.
+// checkRecorded returns an error unless this learner and every voter have recorded which metadata directory the other
+// uses. The learner must not become a voter before that. Without the records, an om that later starts from an old disk
+// could not find out that its metadata is outdated.
 func (m *Member) checkRecorded(ctx context.Context) error {
-	if !m.cfg.JoinOnly { // other oms never change their directories by themselves
+	if !m.cfg.maySwitchDirectories() {
 		return nil
 	}
 	responses := m.askPeers(ctx)
 	m.noteDirectories(responses)
-	// own and theirs map the id of an om to the time at which its directory joined, or to 0 without a record.
-	own := m.joined()
-	for _, r := range m.node.Roles() {
-		theirs := responses[r.ID].info.GetJoined()
-		isOtherVoter := r.Voter && r.ID != m.cfg.ID
-		isMutuallyRecorded := theirs[m.cfg.ID] == own[m.cfg.ID] && own[r.ID] != 0
-		if isOtherVoter && !isMutuallyRecorded {
-			return fmt.Errorf("%s has not recorded the directory of this metadata server yet", r.ID)
+
+	ownRecords := m.knownDirectories()
+	ownDirectory := ownRecords[m.cfg.ID]
+	for _, peer := range m.node.Roles() {
+		if !peer.Voter || peer.ID == m.cfg.ID {
+			continue
+		}
+		peerRecords := responses[peer.ID].info.GetJoined()
+		peerHasRecord := peerRecords[m.cfg.ID] == ownDirectory // a record of this om's previous directory will not do
+		hasRecordOfPeer := ownRecords[peer.ID] != 0            // noteDirectories has just updated this record
+		if !peerHasRecord || !hasRecordOfPeer {
+			return fmt.Errorf("%s has not recorded the directory of this metadata server yet", peer.ID)
 		}
 	}
 	return nil

@@ -47,11 +47,11 @@ func TestNewFileTimesMakeNoOtherDirectory(t *testing.T) {
 	if err := raftnode.NoteIdentity(m.cfg.Dir, raftnode.Identity{Cluster: "CID-1"}); err != nil {
 		t.Fatal(err)
 	}
-	before, later := m.joined()["om1"], time.Now().Add(time.Hour)
+	before, later := m.knownDirectories()["om1"], time.Now().Add(time.Hour)
 	if err := os.Chtimes(filepath.Join(m.cfg.Dir, "cluster"), later, later); err != nil {
 		t.Fatal(err)
 	}
-	if after := m.joined()["om1"]; after != before {
+	if after := m.knownDirectories()["om1"]; after != before {
 		t.Errorf("the directory was %d, and is %d", before, after)
 	}
 }

@@ -53,52 +53,65 @@ func (m *Member) Outage() error {
 	return nil
 }
 
-// explainOutage asks the other oms, and returns the most likely reason why there is no leader, with the remedy.
+// explainOutage returns the most likely reason why there is no leader, with the remedy. The text continues the sentence
+// "the metadata servers have no leader: ".
 func (m *Member) explainOutage() string {
-	// An om without a cluster id is empty. If datanodes report changes all the same, the metadata was lost, which
-	// matters more than who answers. For other oms, missing changes are the last reason to be tried.
+	// An om that lacks acknowledged changes, and does not even have a cluster id, has lost its metadata. This matters
+	// more than which peers are running.
 	if err := m.Incomplete(); err != nil && m.identity().Cluster == "" {
 		return err.Error()
 	}
+	if reason := explainMissingMajority(m.Standings(m.ctx)); reason != "" {
+		return reason
+	}
+	// Enough voters are running, but this om's metadata may be too old for it to be elected.
+	if err := m.Incomplete(); err != nil {
+		return err.Error()
+	}
+	return "enough of them run, but they have not elected one; /readyz of each metadata server says why"
+}
+
+// explainMissingMajority returns why too few voters can take part in an election, or "" if there are enough. The text
+// continues the sentence "the metadata servers have no leader: ".
+func explainMissingMajority(oms []Standing) string {
 	var silent, empty []string
 	voters := 0
-	for _, s := range m.Standings(m.ctx) {
-		if !s.Voter {
+	for _, om := range oms {
+		if !om.Voter {
 			continue
 		}
-		if s.Refusal != nil {
+		if om.Refusal != nil {
 			return fmt.Sprintf(
-				"%s refuses the connection of this metadata server, so they cannot elect one: %v", s.ID, s.Refusal)
+				"%s refuses the connection of this metadata server, so they cannot elect one: %v", om.ID, om.Refusal)
 		}
 		voters++
-		if !s.Answers {
-			silent = append(silent, s.ID)
+		if !om.Answers {
+			silent = append(silent, om.ID)
 		}
-		if s.Empty {
-			empty = append(empty, s.ID)
+		if om.Empty {
+			empty = append(empty, om.ID)
 		}
 	}
 	if voters == 0 {
 		return "this metadata server has just joined and has not heard from a leader since; " +
 			"/readyz of the other metadata servers says why"
 	}
+
 	needed := voters/2 + 1
-	if len(empty) > 0 && voters-len(silent)-len(empty) < needed {
+	running := voters - len(silent)
+	if len(empty) > 0 && running-len(empty) < needed {
 		return fmt.Sprintf("%d of %d metadata servers must have their metadata, but the %s of %s %s empty; start "+
 			"them with the old ones, or if those are lost for good, continue with a metadata server that has "+
 			"metadata as \"ozone admin om recover --help\" describes", needed, voters,
 			english.PluralWord(len(empty), "directory", "directories"), english.WordSeries(empty, "and"),
 			english.PluralWord(len(empty), "is", "are"))
 	}
-	if voters-len(silent) < needed {
+	if running < needed {
 		return fmt.Sprintf("%d of %d metadata servers must run, but %s %s not answer; start them, "+
 			"or if they are lost for good, continue with the others as \"ozone admin om recover --help\" describes",
 			needed, voters, english.WordSeries(silent, "and"), english.PluralWord(len(silent), "does", "do"))
 	}
-	if err := m.Incomplete(); err != nil {
-		return err.Error()
-	}
-	return "enough of them run, but they have not elected one; /readyz of each metadata server says why"
+	return ""
 }
 
 // ExplainNoLeader adds the reason to a NotLeader error if it names no leader.

@@ -46,7 +46,7 @@ func newTerm(old uint64, now time.Time) uint64 { return max(old+1, uint64(now.Un
 
 // raiseTerm raises the term of a node that starts while its group has no leader.
 func (n *Node) raiseTerm(m storedState) error {
-	return n.logs.votes.SetUint64([]byte(currentTermKey), newTerm(m.term, time.Now()))
+	return n.logs.votes.SetUint64([]byte(currentTermKey), newTerm(m.voteTerm, time.Now()))
 }
 
 // Refuse makes Open fail with this reason until the state is recovered.
@@ -77,8 +77,8 @@ func Refused(dir string, failure error) bool {
 	return err == nil || errors.Is(failure, errAheadOfJournal)
 }
 
-// checkNotRefused returns the reason why an earlier process has found that this state must not be used.
-func (n *Node) checkNotRefused() error {
+// checkNotMarkedUnusable returns the reason why an earlier process has found that this state must not be used.
+func (n *Node) checkNotMarkedUnusable() error {
 	why, err := os.ReadFile(filepath.Join(n.cfg.Dir, refusedFile))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(err, errors.New(string(why)))
@@ -90,13 +90,11 @@ func (n *Node) checkNotRefused() error {
 	return nil
 }
 
-// rejectOtherHistory answers a leader's request with an error if the leader may have another history than this node.
-// That is so if its entries differ from those applied here, or if its snapshot cannot be verified. It reports whether
-// it has answered.
+// rejectOtherHistory answers a leader's request with an error if the leader's log contradicts the entries that this
+// node has applied, or if its snapshot cannot be verified. It reports whether it has answered.
 //
-// Invariant: the node gives its state up only if a majority has accepted the leader's log without this node. Votes do
-// not show that: one machine of a test copy can win them, because a candidate names only its last entry. A leader that
-// has committed nothing since its start has no such majority yet.
+// Logs can contradict each other after some oms were started from copies of their disks. One side must then give up its
+// state. This node does so only if a majority has accepted the leader's log.
 func (t *peerTransport) rejectOtherHistory(rpc raft.RPC) bool {
 	difference := t.node.compareLogs(rpc.Command)
 	if difference == "" {
@@ -107,32 +105,47 @@ func (t *peerTransport) rejectOtherHistory(rpc raft.RPC) bool {
 		_, _ = io.Copy(io.Discard, rpc.Reader)
 	}
 	rpc.Respond(nil, fmt.Errorf("%w (%s)", ErrDiverged, difference))
-	if leader, unconfirmed := leaderOf(rpc.Command); unconfirmed {
+
+	leader, hasCommittedNothing := leaderOf(rpc.Command)
+	if hasCommittedNothing {
+		// Only a commit proves that a majority has accepted the leader's log. An election does not, because voters see
+		// only a candidate's last entry. The leader may be a single stray clone from a test, so keep the state.
 		t.node.log.Error().Str("difference", difference).Msgf(
 			"%s and %s are from different times or copies of the store. Nothing was changed. Stop the one that is "+
 				"from a snapshot or a test, and restart the other metadata servers", leader, t.node.cfg.ID)
 		return true
 	}
+
+	// The majority has gone on without this node. Stop the process, which will rejoin with an empty state.
 	t.node.Diverge(wentBack + ": " + difference)
 	return true
 }
 
-// rejectUnverifiedSnapshot protects this node's state from a snapshot of another copy of the store. It rejects a
-// snapshot if the two histories cannot be compared, and no majority has confirmed the leader yet. It reports whether it
-// has answered the request. The leader sends the snapshot again later.
+// rejectUnverifiedSnapshot keeps a snapshot from overwriting this node's state if the sender might belong to another
+// copy of the store, such as a clone for a test. It reports whether it has answered the request. A rightful leader
+// sends the snapshot again later, and succeeds once a majority has confirmed it.
 func (t *peerTransport) rejectUnverifiedSnapshot(rpc raft.RPC) bool {
 	req, isSnapshot := rpc.Command.(*raft.InstallSnapshotRequest)
-	if !isSnapshot || req.Term < t.node.raft.CurrentTerm() {
+	if !isSnapshot {
 		return false
+	}
+	if req.Term < t.node.raft.CurrentTerm() {
+		return false // raft itself rejects requests of earlier terms
 	}
 	applied := t.node.fsm.applied.get()
-	origin := originOf(req)
-	replacesState := 0 < applied && applied < req.LastLogIndex
-	// Term 0 means that the leader no longer knows its own entry at this node's index, so the two cannot be compared.
-	isUnverified := origin.Unconfirmed && origin.Trimmed.termAt(applied) == 0
-	if !replacesState || !isUnverified {
-		return false
+	if applied == 0 || applied >= req.LastLogIndex {
+		return false // the snapshot would overwrite nothing
 	}
+
+	origin := originOf(req)
+	if !origin.Unconfirmed {
+		return false // the leader has committed an entry, so a majority has accepted its log
+	}
+	leaderTerms := origin.Trimmed // the terms of the leader's past entries, as far as it remembers them
+	if leaderTerms.termAt(applied) != 0 {
+		return false // the caller was able to compare this node's last entry with the leader's
+	}
+
 	// Skip the snapshot's content, which precedes the next request. A read error ends the connection anyway.
 	_, _ = io.Copy(io.Discard, rpc.Reader)
 	rpc.Respond(nil, errors.New("the snapshot may be from another copy of the store"))
@@ -159,31 +172,49 @@ func (n *Node) Diverge(why string) {
 	n.cfg.Diverged(errors.Join(fmt.Errorf("%w (%s)", ErrDiverged, why), err))
 }
 
-// compareLogs returns the first difference between the entries that a leader's request names and those that this node
-// has applied, or "". Requests of earlier terms are not compared, because raft rejects them anyway.
+// compareLogs checks a leader's request against the entries that this node has applied. It describes the first
+// contradiction, or returns "". Requests of earlier terms are not checked, because raft rejects them anyway.
 func (n *Node) compareLogs(request any) (difference string) {
-	switch r := request.(type) {
+	switch req := request.(type) {
 	case *raft.InstallSnapshotRequest:
-		if r.Term >= n.raft.CurrentTerm() {
-			applied := n.fsm.applied.get()
-			// Either side may be ahead. So compare both at the snapshot's last entry and at this node's last entry, for
-			// which the leader sends the terms of its log along.
-			difference = cmp.Or(n.compareEntry(r.LastLogIndex, r.LastLogTerm),
-				n.compareEntry(applied, originOf(r).Trimmed.termAt(applied)))
+		if req.Term >= n.raft.CurrentTerm() {
+			return n.compareSnapshot(req)
 		}
 	case *raft.AppendEntriesRequest:
-		if r.Term < n.raft.CurrentTerm() {
-			return ""
-		}
-		difference = n.compareEntry(r.PrevLogEntry, r.PrevLogTerm)
-		for _, entry := range r.Entries {
-			if difference != "" || entry.Index > n.fsm.applied.get() {
-				break
-			}
-			difference = n.compareEntry(entry.Index, entry.Term)
+		if req.Term >= n.raft.CurrentTerm() {
+			return n.compareAppendedEntries(req)
 		}
 	}
-	return difference
+	return ""
+}
+
+// compareSnapshot describes how a leader's snapshot contradicts the entries that this node has applied, or returns "".
+// Either side may be ahead of the other, so the terms are compared at the last entry of each.
+func (n *Node) compareSnapshot(req *raft.InstallSnapshotRequest) (difference string) {
+	applied := n.fsm.applied.get()
+	atSnapshotEnd := n.compareEntry(req.LastLogIndex, req.LastLogTerm)
+
+	// A snapshot contains no log entries, so the leader attaches a list of their terms to the request.
+	leaderTerms := originOf(req).Trimmed
+	atOwnEnd := n.compareEntry(applied, leaderTerms.termAt(applied))
+	return cmp.Or(atSnapshotEnd, atOwnEnd)
+}
+
+// compareAppendedEntries describes the first entry in a leader's request that this node has applied with another term,
+// or returns "". It begins with the entry that precedes the new ones.
+func (n *Node) compareAppendedEntries(req *raft.AppendEntriesRequest) string {
+	if difference := n.compareEntry(req.PrevLogEntry, req.PrevLogTerm); difference != "" {
+		return difference
+	}
+	for _, entry := range req.Entries {
+		if entry.Index > n.fsm.applied.get() {
+			break
+		}
+		if difference := n.compareEntry(entry.Index, entry.Term); difference != "" {
+			return difference
+		}
+	}
+	return ""
 }
 
 // compareEntry compares the term of the leader's entry at index with that of the entry that was applied here, if any.

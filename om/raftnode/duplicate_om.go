@@ -6,10 +6,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
-// Twin returns the address of another node with the id and the cluster of this one, "" if it finds none. If all
-// machines were copied and got new addresses, the log still contains those of the originals. A cloned node would
+// FindDuplicate returns the address of another node with the id and the cluster of this one, "" if it finds none. If
+// all machines were copied and got new addresses, the log still contains those of the originals. A cloned node would
 // contact the original group at those addresses, and take the place of the node that it was cloned from.
-func (n *Node) Twin() (address string) {
+func (n *Node) FindDuplicate() (address string) {
 	var members raft.Configuration
 	err := n.fsm.view(func(tx *table.Txn) error {
 		members, _ = configuration(tx)

@@ -26,96 +26,119 @@ func (n *Node) electable(last uint64) bool {
 	return known && last >= acknowledged
 }
 
-// rejectElection keeps a node from becoming leader if it may lack acknowledged changes. It refuses votes and pre-votes
-// for such a candidate. It refuses a transfer of leadership (TimeoutNow) if this node is such a node. It also refuses a
-// pre-vote that would disturb this node's own slow election.
-//
-// It reports whether it has answered the request. Otherwise raft must get the request.
+// rejectElection screens incoming election requests, so that no node becomes the leader while it may lack acknowledged
+// changes. It reports whether it has refused the request. If not, the caller must pass the request on to raft.
 func (n *Node) rejectElection(rpc raft.RPC) bool {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID)}
 	switch req := rpc.Command.(type) {
 	case *raft.RequestPreVoteRequest:
+		// admitPreVote also turns rivals away while this node is a candidate whose voters are writing to slow disks.
 		if !n.electable(req.LastLogIndex) || !n.admitPreVote(req) {
-			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: req.Term}, nil)
+			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: req.Term, Granted: false}, nil)
 			return true
 		}
 	case *raft.RequestVoteRequest:
 		if !n.electable(req.LastLogIndex) {
-			rpc.Respond(&raft.RequestVoteResponse{RPCHeader: header, Term: req.Term}, nil)
+			rpc.Respond(&raft.RequestVoteResponse{RPCHeader: header, Term: req.Term, Granted: false}, nil)
 			return true
 		}
-	case *raft.TimeoutNowRequest:
+	case *raft.TimeoutNowRequest: // the leader asks this node to take over
 		if !n.electable(n.raft.LastIndex()) {
 			rpc.Respond(&raft.TimeoutNowResponse{RPCHeader: header},
 				errors.New("this metadata server lacks acknowledged changes and cannot lead"))
 			return true
 		}
-		// The transfer starts an election without a pre-vote. So forget which peers have missed the last pre-vote.
-		n.campaign.silent.Clear()
-		n.suspendElectionTimeout()
+		n.prepareToTakeOver()
 	}
 	return false
 }
 
-// overlookFormerLeader lets a candidate vote although raft still names a leader (see leaderID). raft refuses votes
-// while it knows a leader, and only a follower forgets a silent one, so two such candidates would refuse each other
-// forever. The request is changed into one that raft exempts from this rule. Terms and logs are compared as always.
+// prepareToTakeOver prepares for the election that raft starts when the leader hands its role to this node. That
+// election skips the pre-vote, during which these preparations are normally made.
+func (n *Node) prepareToTakeOver() {
+	// A candidate does not wait for peers that have missed its pre-vote. The list of those is from an earlier election.
+	n.campaign.silent.Clear()
+	// On slow disks, the election must not time out while the votes are being written.
+	n.suspendElectionTimeout()
+}
+
+// overlookFormerLeader edits an incoming request for a vote, so that raft does not refuse it for the sake of a leader
+// that has stepped down. Terms and logs are still compared as usual.
+//
+// raft refuses to vote while it knows a leader. After a transfer of leadership, a late message can make a candidate
+// believe in the former leader again, and unlike a follower, a candidate never forgets a silent leader. If this
+// happened to two candidates, they would refuse each other forever.
 func (n *Node) overlookFormerLeader(rpc raft.RPC) {
-	former, _ := n.raft.LeaderWithID()
-	if former == "" || n.raft.State() != raft.Candidate {
+	formerLeader, _ := n.raft.LeaderWithID()
+	if formerLeader == "" || n.raft.State() != raft.Candidate {
 		return
 	}
 	switch req := rpc.Command.(type) {
 	case *raft.RequestPreVoteRequest:
-		// raft exempts a request from the address of its leader. The false address is harmless, because raft identifies
-		// the sender by its id, and stores nothing about a pre-vote.
-		req.Addr = []byte(former)
+		// raft makes an exception for requests from the leader's address. The false address is harmless, because raft
+		// identifies the sender by its id, and stores nothing about a pre-vote.
+		req.Addr = []byte(formerLeader)
 	case *raft.RequestVoteRequest:
+		// raft also makes an exception for an election that the leader has asked for.
 		req.LeadershipTransfer = true
 	}
 }
 
-// electionPromptLoop makes a follower notice a lost leader as soon as the heartbeat timeout
-// has passed. By itself, raft checks at a random time within two further timeouts, and does
-// not vote before that check: three nodes would need two timeouts on average to replace a
-// leader. raft checks at once when the timeout is lowered. If both followers become
-// candidates at the same time, the election timeout resolves the split vote as usual.
-func (n *Node) electionPromptLoop() {
+// electionTimerLoop adjusts the timing of raft's elections until the node stops. It gives a candidate more time on slow
+// disks, holds back a node that should not lead, and makes a follower react promptly to the loss of its leader.
+func (n *Node) electionTimerLoop() {
 	began := time.Now()
-	var prompted time.Time // the last contact for which raft was prompted
-	for ticks.Sleep(n.ctx, ticks.UntilNext(n.promptInterval())) {
-		n.watchCampaign()
-		contact := n.raft.LastContact()
-		if contact.Before(began) {
-			contact = began
+	var handledContact time.Time // keeps the loop from reacting to the same loss twice
+	for ticks.Sleep(n.ctx, ticks.UntilNext(n.leaderCheckInterval())) {
+		n.watchCampaign() // suspends the election timeout while votes are written to slow disks
+
+		lastContact := n.raft.LastContact()
+		if lastContact.Before(began) { // no leader has been heard yet
+			lastContact = began
 		}
-		// A node that should not lead, for example with a wrong clock, lets the others go first, but only for a while.
-		mayAbstain := n.cfg.Abstain != nil && time.Since(contact) < maxAbstain
-		n.trans.abstains.Store(mayAbstain && n.cfg.Abstain())
-		hasLostLeader := n.raft.State() == raft.Follower && time.Since(contact) >= n.cfg.HeartbeatTimeout
-		if !hasLostLeader || contact.Equal(prompted) {
-			continue
+		n.updateAbstention(lastContact)
+
+		hasLostLeader := n.raft.State() == raft.Follower && time.Since(lastContact) >= n.cfg.HeartbeatTimeout
+		if hasLostLeader && !lastContact.Equal(handledContact) {
+			handledContact = lastContact
+			n.promptElection()
 		}
-		prompted = contact
-		n.campaign.mu.Lock()
-		n.resetTimers()
-		n.campaign.mu.Unlock()
 	}
 }
 
-// promptInterval returns the time between two rounds of electionPromptLoop. The interval is long only if the heartbeat
-// timeout cannot pass within it, and no election on slow disks has to be watched.
-func (n *Node) promptInterval() time.Duration {
+// updateAbstention decides whether this node refrains from standing for election. A node that should not lead, for
+// example because its clock is wrong, lets the others go first. It stands after all if it has not heard from a leader
+// for maxAbstain, because the others may be down or behind.
+func (n *Node) updateAbstention(lastLeaderContact time.Time) {
+	mayAbstain := n.cfg.Abstain != nil && time.Since(lastLeaderContact) < maxAbstain
+	n.trans.abstains.Store(mayAbstain && n.cfg.Abstain())
+}
+
+// promptElection makes raft notice right now that the heartbeat timeout has passed, and start an election.
+//
+// Left alone, raft checks at a random time within two further timeouts, and refuses to vote until then. Three nodes
+// would need two timeouts on average to replace a leader. Without the random delay, both followers may become
+// candidates at once, but the election timeout resolves such a split vote as usual.
+func (n *Node) promptElection() {
+	n.campaign.mu.Lock()
+	defer n.campaign.mu.Unlock()
+	n.resetTimers() // raft then checks when it last heard from the leader
+}
+
+// leaderCheckInterval returns how long to sleep before the next check for a lost leader. The checks are frequent if the
+// heartbeat timeout may expire soon, or if disks are slow, so that an election may need more time.
+func (n *Node) leaderCheckInterval() time.Duration {
 	timeout := n.cfg.HeartbeatTimeout
 	state := n.raft.State()
-	hearsLeader := state == raft.Follower && time.Since(n.raft.LastContact()) < timeout/2
-	hasLeader := state == raft.Leader || hearsLeader
-	if hasLeader && !n.hasSlowDisks() {
-		// At most half of the timeout has passed, so another third is safe. With stallTick, this loop wakes the process
-		// at the same times as stallLoop.
-		return min(stallTick, timeout/3)
+	heardLeaderRecently := state == raft.Follower && time.Since(n.raft.LastContact()) < timeout/2
+	hasLeader := state == raft.Leader || heardLeaderRecently
+	if !hasLeader || n.hasSlowDisks() {
+		return timeout / 16 // by default, a lost leader is noticed at most 50 ms late
 	}
-	return timeout / 16 // by default, a lost leader is noticed at most 50 ms late
+
+	// At most half of the timeout has passed, so it is safe to sleep for another third. stallTick is the period of the
+	// disk watchdog. Sharing it lets an idle process wake up once for both checks.
+	return min(stallTick, timeout/3)
 }
 
 // maxAbstain is how long a group may be without a leader before a node that abstains becomes a
@@ -124,17 +147,20 @@ const maxAbstain = 3 * time.Second
 
 var errAbstains = errors.New("this node leaves leadership to the others")
 
-// resetTimers makes a follower compare the time of the leader's last contact with the timeout now, and a candidate
-// restart its timer if electionTimeout has changed. The caller holds campaign.mu.
+// resetTimers gives raft the current election timeout, and makes it look at its timers right away. A follower then
+// checks whether its leader has timed out. A candidate restarts its timer if the election timeout has changed.
+//
+// The caller holds campaign.mu.
 func (n *Node) resetTimers() {
-	rc := n.raft.ReloadableConfig()
-	rc.HeartbeatTimeout = n.cfg.HeartbeatTimeout
-	rc.ElectionTimeout = n.electionTimeout()
-	// raft looks at its timers only when the heartbeat timeout gets shorter. So set the normal value, and then lower it
-	// by a millisecond, but not below the lease timeout, which raft would refuse.
-	lowered := rc
-	lowered.HeartbeatTimeout -= min(rc.HeartbeatTimeout-n.cfg.LeaseTimeout, time.Millisecond)
-	if err := errors.Join(n.raft.ReloadConfig(rc), n.raft.ReloadConfig(lowered)); err != nil {
+	normal := n.raft.ReloadableConfig()
+	normal.HeartbeatTimeout = n.cfg.HeartbeatTimeout
+	normal.ElectionTimeout = n.electionTimeout()
+
+	// raft has no call for this, but it looks at its timers whenever the heartbeat timeout gets shorter. So load the
+	// normal value, and then a slightly lower one. raft would refuse a value below the lease timeout.
+	lowered := normal
+	lowered.HeartbeatTimeout = max(normal.HeartbeatTimeout-time.Millisecond, n.cfg.LeaseTimeout)
+	if err := errors.Join(n.raft.ReloadConfig(normal), n.raft.ReloadConfig(lowered)); err != nil {
 		n.log.Warn().Err(err).Msg("could not prompt an election")
 	}
 }

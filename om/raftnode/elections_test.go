@@ -12,7 +12,7 @@ import (
 // passToRaft passes a request to the node's raft, and waits for the response.
 func passToRaft(n *Node, request any) {
 	response := make(chan raft.RPCResponse, 1)
-	n.trans.filtered <- raft.RPC{Command: request, RespChan: response}
+	n.trans.toRaft <- raft.RPC{Command: request, RespChan: response}
 	<-response
 }
 

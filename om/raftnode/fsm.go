@@ -39,9 +39,9 @@ type fsm struct {
 	snaps   *snapshots
 	release ompb.Release
 
-	changed  func([]*ompb.EventInfo) // Config.Changed
-	advanced func()                  // called after each change of the table
-	failed   func(error)             // Config.TableFailed
+	changed      func([]*ompb.EventInfo) // Config.Changed
+	saveIdentity func()                  // see Node.identitySaver; called after each change of the table
+	failed       func(error)             // Config.TableFailed
 
 	mu    sync.RWMutex // Restore changes db under the readers
 	db    *table.DB
@@ -61,31 +61,64 @@ type fsm struct {
 	cluster  atomic.Value  // string: id of the cluster, see Node.Identity
 }
 
+// openFSM opens the table in dir, and returns the state machine on top of it. If the table opens but cannot be used,
+// the fsm is returned along with the error, and the caller must close it.
 func openFSM(dir string, opts table.Options, release ompb.Release) (*fsm, error) {
 	db, err := table.Open(dir, opts)
 	if err != nil {
 		return nil, fmt.Errorf("open table %s: %w", dir, err)
 	}
-	opts.VerifyLaterAbove = 0 // for received snapshots: the scrub completes only this Open
-	f := &fsm{dir: dir, opts: opts, release: release, db: db, advanced: func() {}}
+
+	// The fsm keeps the options, to open the tables that it receives as snapshots. Those must be verified at once,
+	// whatever their size: the background scrub makes up for a postponed verification only at startup.
+	snapshotOpts := opts
+	snapshotOpts.VerifyLaterAbove = 0
+
+	f := &fsm{dir: dir, opts: snapshotOpts, release: release, db: db, saveIdentity: func() {}}
 	return f, f.loadFromTable()
 }
 
-// loadFromTable reads time, cluster, last recovery, feature level and applied index from a table that was just opened.
-// It fails if this version does not support the level.
+// loadFromTable initializes the values that the fsm keeps in memory from a table that was just opened. It fails if this
+// release does not support the table's feature level.
 func (f *fsm) loadFromTable() error {
 	tx := f.db.View()
 	defer tx.Discard()
-	if b := tx.Meta(metaTime); len(b) >= 8 { // two times of 8 bytes each, or only one if they are equal
-		f.lastTime.Store(int64(binary.BigEndian.Uint64(b)))
-		f.earliest.Store(int64(binary.BigEndian.Uint64(b[len(b)-8:])))
-	}
+	f.loadLastRequestTime(tx)
 	f.level.Store(state.FeatureLevel(tx))
 	f.learnClusterID(tx)
 	f.learnRecovery(state.Recovery(tx))
 	index, _ := f.db.Applied()
 	f.applied.set(index)
 	return checkLevel(f.release, f.level.Load())
+}
+
+// saveLastRequestTime writes the time stamp of the last applied request to the table. If the clocks of the cluster
+// disagreed, the request also has an earlier time, a lower bound of the true time. That bound follows the time stamp.
+func (f *fsm) saveLastRequestTime(tx *table.Txn) {
+	timestamp := f.lastTime.Load()
+	lowerBound := f.earliest.Load()
+	row := binary.BigEndian.AppendUint64(nil, uint64(timestamp))
+	if lowerBound != timestamp {
+		row = binary.BigEndian.AppendUint64(row, uint64(lowerBound))
+	}
+	tx.SetMeta(metaTime, row)
+}
+
+// loadLastRequestTime reads the time stamp of the last applied request from the table, and the lower bound of that
+// request's true time. The bound is stored only if it differs from the time stamp.
+func (f *fsm) loadLastRequestTime(tx *table.Txn) {
+	const timeBytes = 8
+	row := tx.Meta(metaTime)
+	if len(row) < timeBytes { // nothing has been applied yet
+		return
+	}
+	timestamp := binary.BigEndian.Uint64(row)
+	lowerBound := timestamp
+	if len(row) > timeBytes {
+		lowerBound = binary.BigEndian.Uint64(row[len(row)-timeBytes:])
+	}
+	f.lastTime.Store(int64(timestamp))
+	f.earliest.Store(int64(lowerBound))
 }
 
 // position returns index and term of the newest entry in the table.
@@ -136,19 +169,27 @@ func (f *fsm) view(read func(*table.Txn) error) error {
 // Apply is ApplyBatch of one entry.
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch implements raft.BatchingFSM. If the fsm has halted, the result for each entry is an error.
+// ApplyBatch applies committed entries, and returns one result for each. It implements raft.BatchingFSM.
+//
+// raft accepts no error here, and an om that skipped an entry would differ from the others. So after a failure, the fsm
+// either halts, which makes all further results errors, or panics.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
-	if !f.halted.Load() {
-		out, err := f.applyEntries(logs)
-		if err == nil {
-			return out
-		}
-		if !errors.Is(err, table.ErrCorrupt) && !errors.Is(err, errRetired) {
-			panic(err) // raft accepts no error here, and no entry may be skipped
-		}
-		f.halted.Store(true)
-		f.failed(err) // tells the operator what to do
+	if f.halted.Load() {
+		return slices.Repeat([]any{errClosed()}, len(logs))
 	}
+	results, err := f.applyEntries(logs)
+	if err == nil {
+		return results
+	}
+
+	// Two failures have a known remedy: a damaged table, and a request that only an earlier release can apply. For
+	// those, f.failed stops the process in an orderly way, and tells the operator what to do.
+	hasRemedy := errors.Is(err, table.ErrCorrupt) || errors.Is(err, errRetired)
+	if !hasRemedy {
+		panic(err)
+	}
+	f.halted.Store(true)
+	f.failed(err)
 	return slices.Repeat([]any{errClosed()}, len(logs))
 }
 
@@ -194,31 +235,44 @@ func (f *fsm) applyEntries(logs []*raft.Log) ([]any, error) {
 	return out, nil
 }
 
-// applyEntry applies the membership or the requests of one entry to tx, and returns a response for each request.
-func (f *fsm) applyEntry(tx *table.Txn, l *raft.Log) ([]*ompb.Response, error) {
-	if l.Type == raft.LogConfiguration {
-		row := binary.BigEndian.AppendUint64(nil, l.Index)
-		tx.SetMeta(metaConfiguration, append(row, l.Data...))
+// applyEntry applies one log entry to tx. The entry holds either a new raft membership or a batch of requests. The
+// result has a response for each request.
+func (f *fsm) applyEntry(tx *table.Txn, entry *raft.Log) ([]*ompb.Response, error) {
+	if entry.Type == raft.LogConfiguration {
+		row := binary.BigEndian.AppendUint64(nil, entry.Index)
+		tx.SetMeta(metaConfiguration, append(row, entry.Data...))
 		return nil, nil
 	}
-	var out []*ompb.Response
-	err := eachRequest(tx, f.release, l.Data, func(req *ompb.Request) {
-		out = append(out, state.Apply(tx, l.Index, req))
-		f.learnRecovery(req.GetResumeFromCopy().GetId()) // any other request gives 0, which changes nothing
-		f.lastTime.Store(req.TimeNs)
-		f.earliest.Store(cmp.Or(req.EarliestNs, req.TimeNs))
+
+	var responses []*ompb.Response
+	err := eachRequest(tx, f.release, entry.Data, func(req *ompb.Request) {
+		responses = append(responses, state.Apply(tx, entry.Index, req))
+		f.noteAppliedRequest(req)
 	})
-	// For a request that only an earlier version can apply, the error tells the operator what to do. Any other entry
-	// that cannot be decoded ends the process, because no entry may be skipped.
 	if errors.Is(err, errRetired) {
-		return nil, err
-	} else if err != nil {
-		panic(fmt.Errorf("raftnode: entry %d: %w", l.Index, err))
+		return nil, err // only an earlier release can apply the entry, and the error tells the operator what to do
 	}
-	f.requests.Add(uint64(len(out)))
+	if err != nil {
+		panic(fmt.Errorf("raftnode: entry %d: %w", entry.Index, err)) // an unreadable entry must not be skipped
+	}
+	f.requests.Add(uint64(len(responses)))
+
+	// The requests may have changed these values, of which the fsm keeps copies in memory.
 	f.level.Store(state.FeatureLevel(tx))
 	f.learnClusterID(tx)
-	return out, nil
+	return responses, nil
+}
+
+// noteAppliedRequest updates what the fsm remembers about the applied requests: the time of the last one, and the id of
+// the last recovery.
+func (f *fsm) noteAppliedRequest(req *ompb.Request) {
+	// ResumeFromCopy is logged when an operator recovers the metadata, or restores it from a backup.
+	if recovery := req.GetResumeFromCopy(); recovery != nil {
+		f.learnRecovery(recovery.Id)
+	}
+	f.lastTime.Store(req.TimeNs)
+	// EarliestNs is a lower bound of the true time. The leader sets it only if it is unsure of TimeNs.
+	f.earliest.Store(cmp.Or(req.EarliestNs, req.TimeNs))
 }
 
 // learnRecovery records a recovery, unless a later one is known.
@@ -238,26 +292,22 @@ func (f *fsm) learnClusterID(tx *table.Txn) {
 	}
 }
 
-// commit commits the entries up to last, with their time (see metaTime), and then tells those who wait for them.
-func (f *fsm) commit(tx *table.Txn, last *raft.Log) error {
-	stamped := f.lastTime.Load()
-	earliest := f.earliest.Load()
-	times := binary.BigEndian.AppendUint64(nil, uint64(stamped))
-	// The earliest possible time differs from the stamp only while clocks disagree, and is stored only then.
-	if earliest != stamped {
-		times = binary.BigEndian.AppendUint64(times, uint64(earliest))
-	}
-	tx.SetMeta(metaTime, times)
+// commit commits tx, which holds the changes of all entries up to lastEntry, and then announces them as applied.
+func (f *fsm) commit(tx *table.Txn, lastEntry *raft.Log) error {
+	f.saveLastRequestTime(tx)
 	failpoint.Hit("om/fsm-before-txn")
-	if err := tx.Commit(last.Index, last.Term); err != nil {
-		return fmt.Errorf("raftnode: commit up to entry %d: %w", last.Index, err)
+	if err := tx.Commit(lastEntry.Index, lastEntry.Term); err != nil {
+		return fmt.Errorf("raftnode: commit up to entry %d: %w", lastEntry.Index, err)
 	}
 	failpoint.Hit("om/fsm-after-txn")
+
 	if changes := tx.Changes(); f.changed != nil && len(changes) > 0 {
 		f.changed(changes)
 	}
-	f.advanced() // writes a new identity to its file before the entries count as applied
-	f.applied.set(last.Index)
+	// The entries may have changed the node's identity, for example by giving the cluster its id. Save the identity
+	// before anyone acts on them.
+	f.saveIdentity()
+	f.applied.set(lastEntry.Index)
 	return nil
 }
 

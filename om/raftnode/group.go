@@ -9,6 +9,16 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
+// Invariant: a voter has every entry that it has acknowledged, and remembers every vote that it has given.
+//
+// Raft's safety rests on this, and a node that has lost its disk breaks it. So Admit removes such a node from the group
+// before it joins again as a learner. This relies on an empty node opening no port before it is admitted (see
+// Config.Begin), and on changing one raft member at a time, so that the majorities of two consecutive configurations
+// overlap.
+//
+// The rejected alternative is to let the empty node catch up under its old membership. That works until a second node
+// is slow or down at the wrong time, and then loses acknowledged changes without any error.
+
 // Group is the membership as this node sees it.
 type Group struct {
 	Fresh   bool // the group was only bootstrapped and never had a leader
@@ -34,43 +44,38 @@ func (n *Node) Group() (Group, error) {
 	}, nil
 }
 
-// Admit adds a node with an empty directory as a learner. A raft member with the same id is
-// removed first: it has lost its log, so its earlier votes and acknowledgements no longer
-// count. Errors: NotLeader, InvalidArgument, and Unavailable after no change or only the
-// removal; the call can then be repeated.
+// Admit adds a node with an empty directory to the group as a learner, which gets a vote only after it has caught up
+// (see Promote). If a raft member has the same id, that member is removed first.
 //
-// Invariant: a voter has every entry that it has acknowledged, and remembers every vote that it has given.
-//
-// Raft's safety rests on this, and a node that has lost its disk breaks it: it could vote twice in a term, or help to
-// elect a leader that lacks a committed entry. So its old membership is removed, and that removal is committed, before
-// it joins as a learner. It gets a vote only after it has caught up (see Promote). This relies on an empty node opening
-// no port before it is admitted (see Config.Begin), and on changing one member at a time, so that the majorities of two
-// consecutive configurations overlap.
-//
-// The rejected alternative is to let the empty node catch up under its old membership. That works until a second node
-// is slow or down at the wrong moment, and then loses acknowledged changes without any error.
-func (n *Node) Admit(ctx context.Context, p Peer) error {
-	if p.ID == n.cfg.ID {
+// The error is NotLeader, InvalidArgument or Unavailable. After Unavailable, the old member may already be gone, and it
+// is safe to repeat the call.
+func (n *Node) Admit(ctx context.Context, peer Peer) error {
+	if peer.ID == n.cfg.ID {
 		return ozerr.New(ozerr.InvalidArgument,
-			"%s is the leader itself: two metadata servers have the same ozone.om.node.id", p.ID)
+			"%s is the leader itself: two metadata servers have the same ozone.om.node.id", peer.ID)
 	}
-	if p.ID == "" || p.RaftAddress == "" {
+	if peer.ID == "" || peer.RaftAddress == "" {
 		return ozerr.New(ozerr.InvalidArgument, "a metadata server that joins needs an id and an address for its peers")
 	}
-	return n.reconfigure(ctx, func(c raft.Configuration, index uint64) error {
-		for _, s := range c.Servers {
-			if a := n.address(s.ID, s.Address); string(a) == p.RaftAddress && string(s.ID) != p.ID {
-				return ozerr.New(ozerr.InvalidArgument, "%s has the address of %s: %s", p.ID, s.ID, a)
+	id := raft.ServerID(peer.ID)
+	address := raft.ServerAddress(peer.RaftAddress)
+	return n.reconfigure(ctx, func(group raft.Configuration, groupIndex uint64) error {
+		for _, other := range group.Servers {
+			if n.address(other.ID, other.Address) == address && other.ID != id {
+				return ozerr.New(ozerr.InvalidArgument, "%s has the address of %s: %s", id, other.ID, address)
 			}
 		}
-		if _, known := member(c, p.ID); known {
-			f := n.raft.RemoveServer(raft.ServerID(p.ID), index, enqueueTimeout)
-			if err := f.Error(); err != nil {
+
+		// A known node that is empty has lost its log and forgotten its votes. If it stayed a voter, it could vote
+		// twice in a term, or help to elect a leader that lacks a committed entry.
+		if _, known := member(group, peer.ID); known {
+			removal := n.raft.RemoveServer(id, groupIndex, enqueueTimeout)
+			if err := removal.Error(); err != nil { // waits until the removal is committed
 				return err
 			}
-			index = f.Index()
+			groupIndex = removal.Index()
 		}
-		return n.raft.AddNonvoter(raft.ServerID(p.ID), raft.ServerAddress(p.RaftAddress), index, enqueueTimeout).Error()
+		return n.raft.AddNonvoter(id, address, groupIndex, enqueueTimeout).Error()
 	})
 }
 

@@ -10,50 +10,62 @@ import (
 
 const stallTick = 250 * time.Millisecond
 
-// stallLoop watches the log's writes. raft's main loop waits for them, so a leader whose disk hangs cannot
-// step down. Its transport is muted instead, and the peers elect another leader. If the write completes,
-// the node continues as a follower. Otherwise the process exits. A node without peers only logs the
-// problem.
+// stallLoop is the watchdog for log writes that hang.
 //
-// A disk that makes progress is only slow. The node keeps its role, and clients wait (see SlowProgress).
+// A leader whose disk hangs cannot step down, because raft's main loop is waiting for the write. So the watchdog mutes
+// the node's transport, and the peers elect another leader. If the write completes, the node continues as a follower.
+// Otherwise the process exits after StallLimit. The only voter of a group just logs the problem.
 func (n *Node) stallLoop() {
 	if n.cfg.StallLimit <= 0 || n.cfg.Journal != nil { // a journal watches its own disks
 		return
 	}
-	watch := stallWatch{interval: min(stallTick, n.cfg.StallSilence/4)}
-	lastProgress := n.watchDisk()
-	var logged bool
+	muteAfter := n.cfg.StallSilence
+	watch := stallWatch{interval: min(stallTick, muteAfter/4)}
+	lastDiskProgress := n.watchDisk()
+	wasStalled := false
 	for range ticks.Every(n.ctx, watch.interval) {
-		previousAge := watch.elapsed
-		// writeAge is for how long the present write has been seen running, or 0 without one.
-		writeAge := watch.check(n.logs.age(), n.logs.writing.Load())
-		if writeAge == 0 && previousAge >= n.cfg.StallSilence { // a slow write has ended
-			n.noteProgress(time.Now())
-		}
-		if synced := n.logs.votes.slowProgress.Load(); synced != nil {
-			n.noteProgress(*synced)
-		}
-		hanging := writeAge // the time without progress
-		if writeAge > 0 {
-			progress := lastProgress()
-			n.noteProgress(progress)
-			hanging = diskprogress.Silence(writeAge, time.Since(progress))
-		}
-		isStalled := hanging >= n.cfg.StallSilence
+		stalledFor := n.measureStall(&watch, lastDiskProgress)
+		isStalled := stalledFor >= muteAfter
 		isMuted := isStalled && !n.alone()
 		wasMuted := n.trans.muted.Swap(isMuted)
+
 		if wasMuted && !isMuted {
 			n.log.Warn().Msg("the write of the raft log has ended; this metadata server talks to its peers again")
 		}
-		if isStalled && !logged {
-			n.log.Error().Dur("for", hanging).Bool("silent", isMuted).Msg("a write of the raft log hangs")
+		if isStalled && !wasStalled {
+			n.log.Error().Dur("for", stalledFor).Bool("silent", isMuted).Msg("a write of the raft log hangs")
 		}
-		logged = isStalled
-		if hanging >= n.cfg.StallLimit && isMuted {
-			n.cfg.Fatal(fmt.Errorf("a write of the raft log has been hanging for %s", hanging))
+		wasStalled = isStalled
+
+		if isMuted && stalledFor >= n.cfg.StallLimit {
+			n.cfg.Fatal(fmt.Errorf("a write of the raft log has been hanging for %s", stalledFor))
 			return
 		}
 	}
+}
+
+// measureStall returns how long the current log write has waited without any progress of the disk, or 0 if nothing is
+// being written.
+//
+// A disk that still makes progress is slow, not stalled. Each sign of this is passed to noteSlowProgress, so that
+// clients and elections wait longer for the node.
+func (n *Node) measureStall(watch *stallWatch, lastDiskProgress func() time.Time) time.Duration {
+	wasSlowWrite := watch.elapsed >= n.cfg.StallSilence // as of the previous check
+	writingFor := watch.check(n.logs.age(), n.logs.writing.Load())
+	if wasSlowWrite && writingFor == 0 { // the slow write has completed
+		n.noteSlowProgress(time.Now())
+	}
+	if completedAt := n.logs.votes.slowProgress.Load(); completedAt != nil { // a slow write of a vote has completed
+		n.noteSlowProgress(*completedAt)
+	}
+	if writingFor == 0 {
+		return 0
+	}
+
+	// The write is still waiting, but the disk may be busy with a backlog. Count only from its last progress.
+	progressAt := lastDiskProgress()
+	n.noteSlowProgress(progressAt)
+	return diskprogress.Silence(writingFor, time.Since(progressAt))
 }
 
 // watchDisk returns a function that tells when the disk of the log last made progress.
@@ -66,7 +78,7 @@ func (n *Node) watchDisk() func() time.Time {
 	return func() time.Time { return disk.Last(device) }
 }
 
-func (n *Node) noteProgress(at time.Time) {
+func (n *Node) noteSlowProgress(at time.Time) {
 	if at.After(n.SlowProgress()) {
 		n.slowProgress.Store(&at)
 	}

@@ -82,32 +82,36 @@ func (n *Node) Identity() Identity {
 	return Identity{Cluster: cluster, Recovery: n.fsm.recovery.Load()}
 }
 
-// loadIdentity takes the identity from the identityFile if the table does not have it yet, as
-// happens after the node has joined a group.
+// loadIdentity completes the node's identity from the identityFile. The identity consists of the cluster's id and the
+// id of the metadata's last recovery or restore. The table may lack either, for example while a node that has just
+// joined is still catching up.
 func (n *Node) loadIdentity() {
-	noted := NotedIdentity(n.cfg.Dir)
-	if noted.Cluster != "" {
-		n.fsm.cluster.CompareAndSwap(nil, noted.Cluster)
+	inFile := NotedIdentity(n.cfg.Dir)
+	if inFile.Cluster != "" {
+		n.fsm.cluster.CompareAndSwap(nil, inFile.Cluster) // an id from the table takes precedence
 	}
-	if noted.Cluster == n.Identity().Cluster {
-		n.fsm.learnRecovery(noted.Recovery)
+	if inFile.Cluster == n.Identity().Cluster { // a recovery id has a meaning only within its cluster
+		n.fsm.learnRecovery(inFile.Recovery)
 	}
 }
 
-// saveIdentity writes the identity if it is known and not yet in the identityFile with a time.
+// saveIdentity writes the node's identity to the identityFile, unless the file is up to date.
 func (n *Node) saveIdentity() error {
-	noted, joinedNanos := readIdentityFile(n.cfg.Dir)
+	inFile, joinedNanos := readIdentityFile(n.cfg.Dir)
 	identity := n.Identity()
-	isNoted := identity == noted && joinedNanos != 0
-	if identity.Cluster != "" && !isNoted {
-		return NoteIdentity(n.cfg.Dir, identity)
+	if identity.Cluster == "" { // the cluster has no id yet
+		return nil
 	}
-	return nil
+	// The file also says when the node joined its group. A file from an earlier release lacks that, and is rewritten.
+	if inFile == identity && joinedNanos != 0 {
+		return nil
+	}
+	return NoteIdentity(n.cfg.Dir, identity)
 }
 
-// identitySaver returns the function for fsm.advanced, which saves the node's identity whenever it has changed. The
-// function runs before an entry counts as applied. So no crash can make the node forget an identity that it has acted
-// on.
+// identitySaver returns a function that writes the node's identity to its file if it has changed. The fsm calls the
+// function after each commit, before the entries count as applied, so that the identity is normally durable before the
+// node acts on it. A failed write does not stop the node, and the next call tries again.
 func (n *Node) identitySaver() func() {
 	var saved Identity
 	return func() {
@@ -126,11 +130,16 @@ func (n *Node) identitySaver() func() {
 // PeersJoinedFile is the note that om/membership keeps in the directory of a node.
 const PeersJoinedFile = "peers-joined"
 
-// checkNotesReadable returns an error if a file that keeps the node out of the wrong group exists, but cannot be read.
-// A bad sector is damage, which the readers of these files treat like a wrong checksum.
-func checkNotesReadable(dir string) error {
+// checkIdentityFilesReadable checks that the small files which record the node's cluster and history can be read, if
+// they exist. Most of their readers treat an unreadable file like a missing one. Without this check, a wrong permission
+// could therefore let the node join the wrong group.
+func checkIdentityFilesReadable(dir string) error {
 	for _, name := range []string{identityFile, supersededFile, originFile, refusedFile, PeersJoinedFile} {
-		if _, err := presence.ReadFile(filepath.Join(dir, name)); err != nil && !errors.Is(err, syscall.EIO) {
+		_, err := presence.ReadFile(filepath.Join(dir, name)) // a missing file is no error
+		if errors.Is(err, syscall.EIO) {
+			continue // a bad sector is tolerated: the content is lost, and the readers cope as with a wrong checksum
+		}
+		if err != nil {
 			return err
 		}
 	}

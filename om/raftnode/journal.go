@@ -98,54 +98,65 @@ func (noFile) Close() error                           { return nil }
 // errAheadOfJournal leaves no note in the directory, because the right disks may be mounted at the next start.
 var errAheadOfJournal = errors.New("the metadata database is ahead of the journal")
 
-// openJournal brings the table to the end of the journal, and lets raft begin there with this node as the only raft
-// member.
+// openJournal opens the state of a node that keeps its log in a Journal. It opens the table (the metadata database),
+// applies the entries of the journal that the table lacks, and sets up a raft log that continues from there.
 func (n *Node) openJournal() (stored storedState, err error) {
-	base, last, err := n.cfg.Journal.Bounds()
+	baseIndex, lastIndex, err := n.cfg.Journal.Bounds()
 	if err != nil {
 		return stored, err
 	}
-	refusedErr := n.checkNotRefused()
-	tableErr := n.openOrRebuildTable(base)
-	if err := errors.Join(refusedErr, tableErr); err != nil {
+
+	// An earlier run may have marked the state as unusable. That is reported together with any problem of the table.
+	unusableErr := n.checkNotMarkedUnusable()
+	tableErr := n.openOrRebuildTable(baseIndex)
+	if err := errors.Join(unusableErr, tableErr); err != nil {
 		return stored, err
 	}
-	if newest := n.fsm.db.Newest(); newest > last {
+	if newest := n.fsm.db.Newest(); newest > lastIndex {
 		return stored, fmt.Errorf("%w: the journal ends at entry %d, but the database in %s has rows of entry %d; "+
 			"if the disks were put back to an earlier time on purpose, delete that folder",
-			errAheadOfJournal, last, n.cfg.Dir, newest)
+			errAheadOfJournal, lastIndex, n.cfg.Dir, newest)
 	}
-	appliedBefore := n.fsm.applied.get()
-	term, err := n.replayJournal(last)
+
+	appliedBeforeReplay := n.fsm.applied.get()
+	term, err := n.replayJournal(lastIndex)
 	if err != nil {
 		return stored, err
 	}
-	if err := n.dropRetiredRequests(base, appliedBefore); err != nil {
+
+	// After an upgrade, check the older entries for requests that only the earlier version can apply, and drop them.
+	// They matter only if the table has to be rebuilt one day, so a failure does not prevent the start.
+	if err := n.dropRetiredRequests(baseIndex, appliedBeforeReplay); err != nil {
 		n.log.Error().Err(err).Msg("could not check the journal of an earlier version, will retry at the next start")
 	}
-	return n.beginMemoryLog(last, term)
+	return n.beginMemoryLog(lastIndex, term)
 }
 
-// beginMemoryLog gives raft a log in memory that continues after the entry last. To raft, the journal so far looks like
-// a snapshot, and the first entry makes this node the only voter.
-func (n *Node) beginMemoryLog(last, term uint64) (stored storedState, err error) {
-	n.baseDue = make(chan struct{}, 1)
-	log := journalLog{raft.NewInmemStore(), n.cfg.Journal, n.baseDue, &n.logBytes}
-	n.logs = newLogStore(log, &votes{file: noFile{}}, n.cfg.Fatal)
+// beginMemoryLog sets up raft's stores for a node with a Journal, whose entries up to lastIndex are applied already.
+// raft gets a new log in memory, which also writes each further entry to the journal.
+func (n *Node) beginMemoryLog(lastIndex, term uint64) (storedState, error) {
+	n.baseDue = make(chan struct{}, 1) // signals that the journal is due to be compacted
+	log := journalLog{InmemStore: raft.NewInmemStore(), journal: n.cfg.Journal, baseDue: n.baseDue, bytes: &n.logBytes}
+	n.logs = newLogStore(log, &votes{file: noFile{}}, n.cfg.Fatal) // a node without peers need not remember its votes
 	n.snaps = &snapshots{dir: n.cfg.Dir, fsm: n.fsm, logs: n.logs}
 	n.fsm.snaps = n.snaps
 	n.fsm.changed = n.cfg.Changed
-	members := n.cfg.configuration()
-	if last > 0 {
-		n.snaps.use(&checkpoint{Meta: raft.SnapshotMeta{Version: 1, Index: last, Term: term,
-			Configuration: members, ConfigurationIndex: last}})
+
+	onlyThisNode := n.cfg.configuration() // a node with a Journal has no peers
+	if lastIndex > 0 {
+		// The new log lacks the earlier entries. Tell raft that a snapshot covers them, so that it does not look for
+		// them.
+		n.snaps.use(&checkpoint{Meta: raft.SnapshotMeta{Version: 1, Index: lastIndex, Term: term,
+			Configuration: onlyThisNode, ConfigurationIndex: lastIndex}})
 	}
-	first := &raft.Log{Index: last + 1, Term: term, Type: raft.LogConfiguration}
-	first.Data = raft.EncodeConfiguration(members)
+
+	// Bootstrap raft with the term, and with a first entry that makes this node the only voter.
+	firstEntry := &raft.Log{Index: lastIndex + 1, Term: term, Type: raft.LogConfiguration,
+		Data: raft.EncodeConfiguration(onlyThisNode)}
 	termErr := n.logs.votes.SetUint64([]byte(currentTermKey), term)
-	logErr := n.logs.StoreLog(first)
+	logErr := n.logs.StoreLog(firstEntry)
 	if err := cmp.Or(termErr, logErr); err != nil {
-		return stored, err
+		return storedState{}, err
 	}
 	return n.readState()
 }
@@ -167,7 +178,7 @@ func (n *Node) openOrRebuildTable(base uint64) (err error) {
 		return err
 	}
 	if _, _, err := table.Import(dir, &baseReader{journal: n.cfg.Journal}, opts); err != nil {
-		previous := &baseReader{journal: n.cfg.Journal, previous: true}
+		previous := &baseReader{journal: n.cfg.Journal, usePreviousBase: true}
 		if _, _, previousErr := table.Import(dir, previous, opts); previousErr != nil {
 			return err
 		}
@@ -178,25 +189,30 @@ func (n *Node) openOrRebuildTable(base uint64) (err error) {
 	return err
 }
 
-// replayJournal applies the entries up to last that the table lacks, and returns the last term, at least 1.
-func (n *Node) replayJournal(last uint64) (term uint64, err error) {
-	at, term := n.fsm.position()
-	for at < last {
-		batch, err := journalEntries(n.cfg.Journal, at+1)
+// replayJournal applies entries from the journal until the table has reached lastIndex, and makes the table durable. It
+// returns the term in which raft is to continue.
+func (n *Node) replayJournal(lastIndex uint64) (term uint64, err error) {
+	index, term := n.fsm.position()
+	for index < lastIndex {
+		batch, err := journalEntries(n.cfg.Journal, index+1)
 		if err != nil {
 			return 0, err
 		}
 		if len(batch) == 0 {
-			return 0, fmt.Errorf("%w: the journal lacks entry %d", ErrCorruptLog, at+1)
+			return 0, fmt.Errorf("%w: the journal lacks entry %d", ErrCorruptLog, index+1)
 		}
 		if err := n.fsm.replay(batch); err != nil {
 			return 0, err
 		}
-		at = batch[len(batch)-1].Index
-		term = batch[len(batch)-1].Term
+		newest := batch[len(batch)-1]
+		index = newest.Index
+		term = newest.Term
 	}
-	_, err = n.fsm.barrier() // makes the table durable
-	return max(term, 1), err
+	if term == 0 { // a new store has no entries, and raft's terms begin at 1
+		term = 1
+	}
+	_, err = n.fsm.makeDurable()
+	return term, err
 }
 
 // journalEntries returns some consecutive entries from an index on, nothing if the journal lacks it.

@@ -26,24 +26,25 @@ func (n *Node) baseLoop() {
 	}
 }
 
-// writeBase exports the table to a journal, while further entries are applied. The last part completes the base,
-// and the journal then drops older files. Before that part is written, Export therefore verifies the rows against
-// their checksum, and the table is made durable, so that a crash cannot leave it older than the base.
+// writeBase writes a full export of the table to the journal. The export becomes the journal's new base, which replaces
+// the entries that it covers. Further entries can be applied in the meantime.
 func (f *fsm) writeBase(ctx context.Context, journal Journal) error {
 	return f.view(func(tx *table.Txn) error {
+		// The journal deletes its older files as soon as it gets the last part of the base. So the writer holds that
+		// part back until Export, which also verifies the rows, has succeeded.
 		w := &baseWriter{ctx: ctx, journal: journal, index: tx.Index()}
 		if err := tx.Export(w); err != nil {
 			return err
 		}
+		// Make the table durable first, so that a crash cannot leave it older than the base.
 		if _, _, err := f.db.Barrier(); err != nil {
 			return err
 		}
-		const isLast = true
-		return journal.AddBasePart(w.index, w.parts, w.rest, isLast)
+		return w.writeLastPart()
 	})
 }
 
-// baseWriter cuts an export into parts. The last part stays in rest, for the caller to write.
+// baseWriter cuts an export into parts. The last part stays in rest until writeLastPart is called.
 type baseWriter struct {
 	ctx     context.Context
 	journal Journal
@@ -65,17 +66,25 @@ func (w *baseWriter) Write(p []byte) (int, error) {
 	return len(p), w.ctx.Err()
 }
 
-// baseReader joins the parts of a base.
-type baseReader struct {
-	journal  Journal
-	previous bool
-	parts    int
-	rest     []byte
+// writeLastPart passes the bytes that Write has held back to the journal, and tells it that the export is complete.
+func (w *baseWriter) writeLastPart() error {
+	const isLast = true
+	return w.journal.AddBasePart(w.index, w.parts, w.rest, isLast)
 }
 
+// baseReader joins the parts of a base.
+type baseReader struct {
+	journal         Journal
+	usePreviousBase bool
+	parts           int
+	rest            []byte
+}
+
+// Read implements io.Reader for a base, which is an export of the table that the journal stores in numbered parts. It
+// reads the newest base, or the one before if r.usePreviousBase is set. An empty part marks the end.
 func (r *baseReader) Read(p []byte) (n int, err error) {
 	if len(r.rest) == 0 {
-		if r.rest, err = r.journal.BasePart(r.previous, r.parts); err != nil {
+		if r.rest, err = r.journal.BasePart(r.usePreviousBase, r.parts); err != nil {
 			return 0, err
 		}
 		r.parts++
@@ -88,23 +97,26 @@ func (r *baseReader) Read(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// MoveToJournal writes the state of the stopped node in dir to an empty journal, as its base. That includes all
-// entries in the log, even unacknowledged ones. Afterwards the node must not run in a group again.
+// MoveToJournal exports the state of the stopped node in dir to an empty journal. The export includes all entries in
+// the node's log, even unacknowledged ones, so the node must not run in a group again.
 func MoveToJournal(ctx context.Context, dir string, journal Journal) error {
 	return withStores(dir, func(n *Node, stored storedState) error {
-		if err := n.checkNotRefused(); err != nil {
+		if err := n.checkNotMarkedUnusable(); err != nil {
 			return err
 		}
+
+		// Only the table is exported, so apply the rest of the log to it first.
 		for i := max(stored.applied+1, stored.first); i <= stored.last; i++ {
-			l := new(raft.Log)
-			if err := n.logs.GetLog(i, l); err != nil {
+			entry := new(raft.Log)
+			if err := n.logs.GetLog(i, entry); err != nil {
 				return err
 			}
-			if err := recoverFaults(func() error { return n.fsm.replay([]*raft.Log{l}) }); err != nil {
+			if err := recoverFaults(func() error { return n.fsm.replay([]*raft.Log{entry}) }); err != nil {
 				return err
 			}
 		}
-		if n.fsm.applied.get() == 0 {
+
+		if n.fsm.applied.get() == 0 { // the table is empty, so there is nothing to export
 			return nil
 		}
 		return n.fsm.writeBase(ctx, journal)

@@ -40,7 +40,7 @@ func MoveToRaftLog(journal Journal, oldDir, newDir string, budget memory.Budget)
 	if err := DiscardState(newDir); err != nil {
 		return err
 	}
-	if err := createRaftFiles(newDir, id, stored.applied, stored.checkpoint, stored.term); err != nil {
+	if err := createRaftFiles(newDir, id, stored.applied, stored.checkpoint, stored.voteTerm); err != nil {
 		return err
 	}
 	if err := os.Rename(filepath.Join(oldDir, "table"), filepath.Join(newDir, "table")); err != nil {

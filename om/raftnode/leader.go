@@ -64,15 +64,19 @@ func (n *Node) leadershipLoop() {
 func (n *Node) beginTerm() {
 	for n.raft.State() == raft.Leader && n.ctx.Err() == nil {
 		term := n.raft.CurrentTerm()
-		emptyEntry := newEntry(n.fsm.level.Load(), 0, 0)
+		const requestCount = 0
+		const requestBytes = 0
+		emptyEntry := newEntry(n.fsm.level.Load(), requestCount, requestBytes)
 		future := n.raft.Apply(emptyEntry, enqueueTimeout)
 		err := n.awaitUnlessClosed(future)
 		if n.ctx.Err() != nil {
 			return
 		}
 		if err == nil {
-			// The empty entry has no time stamp, so Stamped is the last stamp from before this term.
-			n.leadership.set(term, TermStart{At: time.Now(), Stamped: time.Unix(0, n.fsm.lastTime.Load())})
+			// The empty entry has no time stamp, so the last one is from an earlier leader. It is kept as a reference,
+			// in case this node's own clock is far ahead.
+			earlierLeaderTime := time.Unix(0, n.fsm.lastTime.Load())
+			n.leadership.set(term, TermStart{At: time.Now(), Stamped: earlierLeaderTime})
 			n.log.Info().Uint64("term", term).Msg("leading")
 			return
 		}
@@ -170,9 +174,10 @@ func (n *Node) leaderID() raft.ServerID {
 	return id
 }
 
-// missesLeader reports whether this node follows a leader that has fallen silent. raft forgets such a leader only when
-// its main loop no longer waits for the disk.
-func (n *Node) missesLeader() bool {
+// hasStaleLeader reports whether this follower is waiting for its disk while its leader has fallen silent. raft
+// normally forgets a silent leader by itself. But while its main loop is blocked by a write, it keeps naming that
+// leader, and clients should not be sent there.
+func (n *Node) hasStaleLeader() bool {
 	contact := n.raft.LastContact()
 	if n.raft.State() != raft.Follower || contact.IsZero() {
 		return false
@@ -185,7 +190,7 @@ func (n *Node) missesLeader() bool {
 // notLeader returns NotLeader, with the leader's rpc address as its Detail if that leader seems to be alive.
 func (n *Node) notLeader() error {
 	e := ozerr.New(ozerr.NotLeader, "%s is not the leader", n.cfg.ID)
-	if !n.missesLeader() {
+	if !n.hasStaleLeader() {
 		e.Detail = n.Leader()
 	}
 	if e.Detail == "" {
@@ -200,9 +205,9 @@ const (
 	slowTransferLimit = 10 * time.Second
 )
 
-// Transfer hands leadership to id, or to the most up-to-date follower if id is "". It returns
-// within seconds, once the other node was asked to start an election. Pending requests are
-// answered before that; new ones get NotLeader.
+// Transfer hands leadership to the voter with this id, or to the most up-to-date follower if id is "". It returns
+// within seconds, once the successor was asked to start an election. Pending requests are answered before that, and new
+// ones get NotLeader.
 func (n *Node) Transfer(ctx context.Context, id string) error {
 	if n.raft.State() != raft.Leader {
 		return n.notLeader()
@@ -213,31 +218,43 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 	if n.alone() {
 		return ozerr.New(ozerr.InvalidArgument, "%s is the only voter: no other metadata server can lead", n.cfg.ID)
 	}
-	// raft limits a transfer by the election timeout. If that is still suspended since this node's election,
-	// watchCampaign restores it.
+
+	// raft gives up a transfer after one election timeout. That timeout is suspended during an election on slow disks,
+	// so bring it back to normal in case this node has only just won.
 	n.watchCampaign()
+
 	began := time.Now()
 	limit := transferLimit
-	if n.hasSlowDisks() || isRecent(n.campaign.lateWrite.Load()) {
+	hasSlowFollower := isRecent(n.campaign.lateWrite.Load())
+	if n.hasSlowDisks() || hasSlowFollower {
 		limit = slowTransferLimit
 		restore := n.prolongTransfer()
 		defer restore()
 	}
-	var f raft.Future
-	if id == "" {
-		f = n.raft.LeadershipTransfer()
-	} else {
-		s, known := member(n.raft.GetConfiguration().Configuration(), id)
-		if !known || s.Suffrage != raft.Voter {
-			return ozerr.New(ozerr.InvalidArgument, "%s is not a voter of the group", id)
-		}
-		f = n.raft.LeadershipTransferToServer(s.ID, s.Address)
+
+	transfer, err := n.startTransfer(id)
+	if err != nil {
+		return err
 	}
-	err := n.awaitTransfer(ctx, f, limit)
+	err = n.awaitTransfer(ctx, transfer, limit)
 	if time.Since(began) >= limit && n.raft.State() == raft.Follower {
-		return nil // this node has stepped down, and raft answers only after the slow write of its vote
+		// The wait has timed out, yet the transfer has worked, since this node has stepped down. raft has not said so
+		// only because it is still writing its vote to a slow disk.
+		return nil
 	}
 	return err
+}
+
+// startTransfer asks raft to hand leadership to the voter with this id, or to a follower of its choice if id is "".
+func (n *Node) startTransfer(id string) (raft.Future, error) {
+	if id == "" {
+		return n.raft.LeadershipTransfer(), nil
+	}
+	successor, known := member(n.raft.GetConfiguration().Configuration(), id)
+	if !known || successor.Suffrage != raft.Voter {
+		return nil, ozerr.New(ozerr.InvalidArgument, "%s is not a voter of the group", id)
+	}
+	return n.raft.LeadershipTransferToServer(successor.ID, successor.Address), nil
 }
 
 // awaitTransfer waits for f, at most for limit: raft's own limit does not apply while its

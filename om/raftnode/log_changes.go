@@ -25,8 +25,8 @@ const (
 	readerValid = 10 * time.Minute
 )
 
-// ErrNoChanges means that a node does not have the entries after a backup. A new export is needed.
-var ErrNoChanges = errors.New("the log does not continue this backup")
+// ErrCannotContinueBackup means that a node does not have the entries after a backup. A new export is needed.
+var ErrCannotContinueBackup = errors.New("the log does not continue this backup")
 
 // Changes returns the next applied entries after the one with this index and term, and index and term of the last of
 // them. It returns nothing if there are none. The log is then kept for the reader as for a raft member that catches up.
@@ -38,38 +38,58 @@ func (n *Node) Changes(reader string, index, term uint64) (changes []byte, last,
 	return n.ChangesUpTo(reader, index, term, applied, appliedTerm)
 }
 
-// ChangesUpTo returns the next log entries for an incremental backup. The backup ends with the entry (index, term) so
-// far. The result goes no further than the entry (applied, appliedTerm), which must have been applied. last and
-// lastTerm identify the last returned entry. The error is ErrNoChanges if the log does not continue that backup.
-func (n *Node) ChangesUpTo(reader string, index, term, applied, appliedTerm uint64) (
-	changes []byte, last, lastTerm uint64, err error) {
-	// logs[0] must be the backup's last entry, and is only compared. The changes are the entries after it. If there are
-	// none, the log is not read, and a stand-in for the applied entry is compared.
-	logs := []*raft.Log{{Index: applied, Term: appliedTerm}}
-	if index < applied {
-		if logs, err = n.entriesForBackup(index, applied); err != nil {
+// ChangesUpTo returns the next log entries for an incremental backup, encoded as one record, and the position at which
+// the backup then ends. So far, the backup ends at backupIndex. The entries go no further than limitIndex, which must
+// have been applied.
+//
+// changes is empty if the backup has reached the limit. The error is ErrCannotContinueBackup if a new full backup is
+// needed.
+func (n *Node) ChangesUpTo(reader string, backupIndex, backupTerm, limitIndex, limitTerm uint64) (
+	changes []byte, endIndex, endTerm uint64, err error) {
+	var entries []*raft.Log
+	isUpToDate := backupIndex == limitIndex && backupTerm == limitTerm
+	if !isUpToDate {
+		if entries, err = n.entriesAfterBackup(backupIndex, backupTerm, limitIndex); err != nil {
 			return nil, 0, 0, err
 		}
 	}
-	if len(logs) == 0 {
-		return nil, 0, 0, ErrNoChanges
-	}
-	continuesBackup := logs[0].Index == index && logs[0].Term == term
-	lacksNextEntry := index < applied && len(logs) == 1
-	if !continuesBackup || lacksNextEntry {
-		return nil, 0, 0, ErrNoChanges
-	}
+
 	// Keep the log for the reader's next call, as for a follower that catches up.
-	n.trans.followers.keep(raft.ServerID("backup of "+reader), index, readerValid)
-	if record := encodeRecord(logs[1:]); len(record) > 0 {
-		changes = append(binary.AppendUvarint(nil, uint64(len(record))), record...)
+	n.trans.followers.keep(raft.ServerID("backup of "+reader), backupIndex, readerValid)
+	if len(entries) == 0 {
+		return nil, backupIndex, backupTerm, nil
 	}
-	return changes, logs[len(logs)-1].Index, logs[len(logs)-1].Term, nil
+
+	record := encodeRecord(entries)
+	changes = binary.AppendUvarint(nil, uint64(len(record)))
+	changes = append(changes, record...)
+	lastEntry := entries[len(entries)-1]
+	return changes, lastEntry.Index, lastEntry.Term, nil
 }
 
-// entriesForBackup reads the log entries from first to last for a backup. It stops early at a gap in the log, or when
-// the entries exceed maxChanges bytes. The backup has the first entry already, so its size does not count.
-func (n *Node) entriesForBackup(first, last uint64) (logs []*raft.Log, err error) {
+// entriesAfterBackup returns one or more log entries that follow the last entry of a backup, up to limitIndex at most.
+// If the log has no such entry, the error is ErrCannotContinueBackup.
+func (n *Node) entriesAfterBackup(backupIndex, backupTerm, limitIndex uint64) ([]*raft.Log, error) {
+	if backupIndex >= limitIndex {
+		return nil, ErrCannotContinueBackup
+	}
+	// Read the backup's last entry too. If the log has it with the same term, both have the same history up to there.
+	entries, err := n.readEntriesForBackup(backupIndex, limitIndex)
+	if err != nil {
+		return nil, err
+	}
+	if len(entries) < 2 { // the log lacks that entry or the next
+		return nil, ErrCannotContinueBackup
+	}
+	if entries[0].Index != backupIndex || entries[0].Term != backupTerm {
+		return nil, ErrCannotContinueBackup
+	}
+	return entries[1:], nil
+}
+
+// readEntriesForBackup reads the log entries from first to last for a backup. It stops early at a gap in the log, or
+// when the entries exceed maxChanges bytes. The backup has the first entry already, so its size does not count.
+func (n *Node) readEntriesForBackup(first, last uint64) (logs []*raft.Log, err error) {
 	const headerBytes = 4 * binary.MaxVarintLen64 // of an entry in a record, at most; see encodeRecord
 	size := 0
 	for first <= last {
@@ -109,31 +129,37 @@ func Unpack(dir string, backup io.Reader) (index, term uint64, err error) {
 	return UnpackInSteps(dir, backup, nil)
 }
 
-// UnpackInSteps creates a table in dir from a backup, which is an export followed by records of changes, and returns
-// the table's position. Unless step is nil, it gets a view after the export and after each record. An error of step
-// ends the work.
+// UnpackInSteps creates a table in dir from a backup, and returns the index and term of the table's last entry. A
+// backup is an export of a table, followed by any number of records with later changes.
+//
+// The optional function step is called with a view of the table after the export, and again after each record. If step
+// returns an error, unpacking stops.
 func UnpackInSteps(dir string, backup io.Reader, step func(*table.Txn) error) (index, term uint64, err error) {
-	backup = &spaceGuard{Reader: backup, dir: filepath.Dir(dir)}
-	// With a buffer of this size, Import adds no buffer of its own, which would swallow the start of the changes.
-	in := bufio.NewReaderSize(backup, 1<<20)
+	// The buffer must be at least as large as the one that Import wants. Otherwise Import would add its own, read
+	// beyond the export, and swallow the first changes.
+	const bufferBytes = 1 << 20
+	in := bufio.NewReaderSize(&spaceGuard{Reader: backup, dir: filepath.Dir(dir)}, bufferBytes)
 	if index, term, err = table.Import(dir, in, table.Options{}); err != nil {
 		return 0, 0, err
 	}
 	if _, err := in.Peek(1); err == io.EOF && step == nil { // no changes follow, so the table need not be opened
 		return index, term, nil
 	}
-	f, err := openFSM(dir, table.Options{}, ompb.Release{})
-	if f == nil { // an fsm that comes with an error is closed below
-		return 0, 0, err
+
+	stateMachine, err := openFSM(dir, table.Options{}, ompb.Release{})
+	if err != nil {
+		if stateMachine == nil {
+			return 0, 0, err
+		}
+		// The table is unusable, but it was opened and must be closed.
+		return index, term, errors.Join(err, stateMachine.close())
 	}
-	if err == nil {
-		err = f.replayUntilEOF(in, index, step)
-	}
-	if err == io.EOF { // the backup has no further record
+	err = stateMachine.replayUntilEOF(in, index, step)
+	if err == io.EOF { // the regular end of the backup
 		err = nil
 	}
-	index, term = f.position()
-	return index, term, errors.Join(err, f.close())
+	index, term = stateMachine.position()
+	return index, term, errors.Join(err, stateMachine.close())
 }
 
 // replayUntilEOF applies a backup's records of changes, which must continue directly after index. It returns io.EOF at

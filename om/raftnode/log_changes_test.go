@@ -97,7 +97,7 @@ func TestChangesOfAnotherHistory(t *testing.T) {
 	n, _, index, term := backedUp(t)
 	defer closeNode(t, n)
 	refused := func(what string, index, term uint64) {
-		if _, _, _, err := n.Changes("dn", index, term); !errors.Is(err, ErrNoChanges) {
+		if _, _, _, err := n.Changes("dn", index, term); !errors.Is(err, ErrCannotContinueBackup) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

@@ -31,7 +31,8 @@ const (
 )
 
 // recordReached durably records, outside the log, that the log has reached an index. The entry must be committed, so
-// that no leader deletes it again. A call costs two syncs if the index is new.
+// that no leader deletes it again. A call costs two syncs if the index is new. Later entries are protected by
+// checkNoLaterWrite.
 func (s *logStore) recordReached(index uint64) error {
 	if recorded, err := s.reached(); err != nil || index <= recorded {
 		return err
@@ -42,11 +43,11 @@ func (s *logStore) recordReached(index uint64) error {
 // reached returns the highest index that recordReached has recorded, or 0.
 func (s *logStore) reached() (uint64, error) { return s.votes.GetUint64([]byte(reachedKey)) }
 
-// checkNotTruncated returns ErrCorruptLog if entries may have been cut off the last segment. size is the size that the
-// file should have. short reports whether the file is smaller. That is no error if only unused space is missing.
+// checkNoEntriesCutOff returns ErrCorruptLog if entries may have been cut off the last segment. size is the size that
+// the file should have. short reports whether the file is smaller. That is no error if only unused space is missing.
 //
 // Invariant: a segment is allocated in its full size before its first write. So a torn write never shortens the file.
-func checkNotTruncated(path string, size uint32) (short bool, err error) {
+func checkNoEntriesCutOff(path string, size uint32) (short bool, err error) {
 	if info, err := os.Stat(path); err != nil || info.Size() >= int64(size) {
 		return false, err
 	}
@@ -71,66 +72,77 @@ func checkNotTruncated(path string, size uint32) (short bool, err error) {
 	return true, fmt.Errorf("%w: %s was truncated to %d of its %d bytes", ErrCorruptLog, path, len(content), size)
 }
 
-// completeAllocation extends the last segment to its full size, unless the segment may have lost entries.
-func completeAllocation(path string, size uint32) error {
-	if short, err := checkNotTruncated(path, size); err != nil || !short {
+// completeAllocation extends the log's last segment to its full, preallocated size if the file lacks only unused space,
+// for example because a crash interrupted the allocation. If entries may have been cut off, it returns ErrCorruptLog.
+func completeAllocation(path string, fullSize uint32) error {
+	lacksUnusedSpace, err := checkNoEntriesCutOff(path, fullSize)
+	if err != nil {
 		return err
 	}
-	if err := os.Truncate(path, int64(size)); err != nil {
+	if !lacksUnusedSpace {
+		return nil
+	}
+	if err := os.Truncate(path, int64(fullSize)); err != nil {
 		return err
 	}
 	return atomicfile.Sync(path)
 }
 
-// checkNoLaterWrite returns ErrCorruptLog if the last segment has a complete write beyond the end that raft-wal has
-// found. It protects the entries that recordReached has not covered yet. base is the first index of the segment.
+// checkNoLaterWrite returns ErrCorruptLog if the log's last segment has an intact write after the point where raft-wal
+// stopped reading. baseIndex is the first index of the segment.
 //
-// Invariant: a write begins only after the previous write was synced. So a crash can leave only parts of the write
-// that begins with the next entry, and never a write that begins with a later entry.
-func checkNoLaterWrite(path string, base uint64, tail *segment.Writer) error {
+// raft-wal takes the first unreadable entry for a write that a crash has torn, and ends the log there. But each write
+// is synced before the next one starts, so only the very last write can be torn. If another write follows, the entry
+// was damaged afterwards, and ending the log there would lose acknowledged entries.
+func checkNoLaterWrite(path string, baseIndex uint64, tail *segment.Writer) error {
 	rest, err := readBeyondEnd(path, tail)
 	if err != nil {
 		return err
 	}
-	next := max(tail.LastIndex()+1, base)
+	firstMissing := max(tail.LastIndex()+1, baseIndex) // LastIndex is 0 for an empty segment
+
 	// Damage may have broken the chain of frames, so try every offset. Frames are aligned to the size of their header.
 	for ; len(rest) > frameHeader; rest = rest[frameHeader:] {
 		if rest[0] != segment.FrameEntry {
 			continue
 		}
-		index, _ := binary.Uvarint(rest[frameHeader:]) // an encoded entry begins with its index
-		if index > next && isCompleteWrite(rest) {
+		index, _ := binary.Uvarint(rest[frameHeader:]) // the index is the first field of an encoded entry
+		if index > firstMissing && isCompleteWrite(rest) {
 			return fmt.Errorf("%w: entry %d in %s is unreadable, but entry %d follows",
-				ErrCorruptLog, next, path, index)
+				ErrCorruptLog, firstMissing, path, index)
 		}
 	}
 	return nil
 }
 
-// readBeyondEnd returns the bytes that follow the last entry of a segment. Earlier bytes must not be searched for
-// frames, because clients choose the content of entries.
+// readBeyondEnd returns up to searchedBytes that follow the last readable entry of a segment, so that the caller can
+// search them for traces of later writes. The readable entries are left out, because they contain data from clients,
+// which could imitate such traces.
 func readBeyondEnd(path string, tail *segment.Writer) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	var offset uint32 // where the last entry begins
+
+	// raft-wal tells only where an entry starts. So read from the start of the last entry, and cut that entry off.
+	var lastEntryOffset uint32
 	if last := tail.LastIndex(); last > 0 {
-		if offset, err = tail.OffsetForFrame(last); err != nil {
+		if lastEntryOffset, err = tail.OffsetForFrame(last); err != nil {
+			// This fails only for an entry that was trimmed from the front of the log. All that were kept are lost.
 			return nil, fmt.Errorf("%w: %s ends at the deleted entry %d", ErrCorruptLog, path, last)
 		}
 	}
-	rest := make([]byte, searchedBytes)
-	n, err := file.ReadAt(rest, int64(offset))
+	buf := make([]byte, searchedBytes)
+	n, err := file.ReadAt(buf, int64(lastEntryOffset))
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	if offset == 0 { // the segment has no entry
-		return rest[:n], nil
+	if lastEntryOffset == 0 { // the segment has no entry
+		return buf[:n], nil
 	}
-	endOfLastEntry := min(n, frameSize(rest))
-	return rest[endOfLastEntry:n], nil
+	endOfLastEntry := min(n, frameSize(buf))
+	return buf[endOfLastEntry:n], nil
 }
 
 // isCompleteWrite reports whether b begins with frames that end in a commit frame with their checksum.

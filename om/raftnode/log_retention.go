@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// Every node keeps a log of 1/keptShare of its table's size. A member that is too far behind for the log, and
-	// needs the whole table, therefore receives at most keptShare times as many bytes as it has missed.
-	keptShare = 4
+	// Every node keeps a log of 1/tableSizeDivisor of its table's size. A member that is too far behind for the log,
+	// and needs the whole table, therefore receives at most tableSizeDivisor times as many bytes as it has missed.
+	tableSizeDivisor = 4
 	// For a member that answers, the log may grow to the size of the table, or to catchUpBytes if that is more.
 	catchUpBytes = 1 << 30
-	// freeShare: the log never takes more than a quarter of the space that would be free without it.
-	freeShare = 4
+	// The log never takes more than a quarter of the space that would be free without it.
+	freeSpaceDivisor = 4
 	// answerValid is how long a member counts as answering after its last response.
 	answerValid = 10 * time.Second
 )
@@ -64,36 +64,39 @@ func (f *followers) answering() map[raft.ServerID]uint64 {
 	return ends
 }
 
-// trimLog deletes the entries that are no longer needed. raft's own trimming is disabled, because it
-// keeps a fixed number of entries. If more entries than that were written during the installation of a
-// snapshot, the raft member would need another snapshot, again and again.
+// trimLog deletes the oldest log entries once they are no longer needed.
 //
-// Invariant: only entries up to the checkpoint are deleted, and never the last one. An empty log would not show whether
-// an exported snapshot is too old.
+// It replaces raft's own trimming, which keeps a fixed number of entries. If more entries than that were written while
+// a follower installs a snapshot, the follower would need another snapshot, again and again.
 func (n *Node) trimLog() error {
 	stored, err := n.readState()
 	if err != nil {
 		return err
 	}
+	// Never empty the log: its first index is needed to tell whether an exported snapshot is too old to be sent.
 	trailing := max(1, n.cfg.TrailingLogs)
 	if stored.last <= trailing {
 		return nil
 	}
+	// The entries after the checkpoint must stay too, because a restart replays them.
 	firstKept := min(stored.checkpoint, stored.last-trailing) + 1
-	// With a Journal, the log is in memory, and nobody reads it.
-	if n.cfg.Journal == nil {
-		wanted, err := n.firstIndexToKeep()
+
+	// A node with a Journal never has followers, and its raft log is only a copy in memory.
+	mayHaveFollowers := n.cfg.Journal == nil
+	if mayHaveFollowers {
+		neededByFollowers, err := n.firstIndexToKeep()
 		if err != nil {
 			return err
 		}
-		firstKept = min(firstKept, wanted)
+		firstKept = min(firstKept, neededByFollowers)
 	}
 	if firstKept <= stored.first {
 		return nil
 	}
-	if n.cfg.Journal == nil {
-		// The receivers of snapshots compare their history with these terms. A failure does not stop the deletion,
-		// because a full disk needs the space.
+
+	if mayHaveFollowers {
+		// A follower that gets a snapshot compares its own history with the terms of the deleted entries. A failure to
+		// record them does not stop the deletion, because a full disk needs the space.
 		if err := n.recordTerms(stored.first, firstKept-1); err != nil {
 			n.log.Warn().Err(err).Msg("could not record the terms of deleted log entries")
 		}
@@ -101,8 +104,7 @@ func (n *Node) trimLog() error {
 	return n.cache.DeleteRange(stored.first, firstKept-1)
 }
 
-// firstIndexToKeep returns the index from which the log is kept, so that other raft members can catch up without a
-// snapshot.
+// firstIndexToKeep returns the index from which the log is kept, so that followers can catch up without a snapshot.
 func (n *Node) firstIndexToKeep() (uint64, error) {
 	files, listErr := logFiles(filepath.Join(n.cfg.Dir, "log"))
 	free, spaceErr := freeBytes(n.cfg.Dir)
@@ -114,15 +116,25 @@ func (n *Node) firstIndexToKeep() (uint64, error) {
 	if err := errors.Join(listErr, spaceErr, tableErr); err != nil {
 		return 0, err
 	}
-	for _, f := range files { // the space that would be free without the log
-		free += f.bytes
+
+	// In any case, the log may take only a fraction of the available space.
+	freeWithoutLog := free
+	for _, file := range files {
+		freeWithoutLog += file.bytes
 	}
-	// Always keep a fraction of the table's size, for members that are down. Keep more for a follower that answers
-	// but lags. Both limits leave most of the space free.
-	keepFrom := oldestWithin(files, min(tableBytes/keptShare, free/freeShare))
-	oldestAllowed := oldestWithin(files, min(max(tableBytes, catchUpBytes), free/freeShare))
-	for _, followerEnd := range n.trans.followers.answering() {
-		keepFrom = min(keepFrom, max(followerEnd, oldestAllowed)) // raft needs the term of that last entry
+	maxLogBytes := freeWithoutLog / freeSpaceDivisor
+
+	// For followers that are down, always keep a log of a fraction of the table's size.
+	alwaysKeptBytes := min(tableBytes/tableSizeDivisor, maxLogBytes)
+	keepFrom := oldestWithin(files, alwaysKeptBytes)
+
+	// For a follower that answers, keep all that it lacks, within a larger budget. Its own last entry stays too,
+	// because raft needs the term of that entry.
+	budgetBytes := max(tableBytes, catchUpBytes)
+	oldestAllowed := oldestWithin(files, min(budgetBytes, maxLogBytes))
+	for _, followerLastIndex := range n.trans.followers.answering() {
+		neededFrom := max(followerLastIndex, oldestAllowed)
+		keepFrom = min(keepFrom, neededFrom)
 	}
 	return keepFrom, nil
 }

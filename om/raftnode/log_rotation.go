@@ -14,48 +14,65 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// prepareTail verifies the end of the last segment, and completes a rotation of the log that a crash or a full disk has
-// interrupted. It must run before the log is opened.
-//
-// raft-wal seals a full segment in the same write as its last entries, and only later records the next segment in
-// its metadata. If the process exits in between, raft-wal 0.4.1 opens the sealed segment as the tail, and refuses
-// every append from then on. The sealed entries may have been acknowledged, so the segment cannot be cut back.
-// Instead, this records the next segment, whose file raft-wal creates when it finds it missing.
+// prepareTail checks the log's last segment, and completes what a crash or a full disk has left unfinished there. It
+// must run before raft-wal opens the log.
 func prepareTail(dir string, meta types.MetaStore) error {
 	state, err := meta.Load(dir)
 	if err != nil || len(state.Segments) == 0 {
 		return err
 	}
-	tail := &state.Segments[len(state.Segments)-1]
-	if !tail.SealTime.IsZero() {
+	tail := state.Segments[len(state.Segments)-1]
+	if !tail.SealTime.IsZero() { // the segment was closed properly
 		return nil
 	}
-	recovered, err := segment.NewFiler(dir, fs.New()).RecoverTail(*tail)
+	recovered, err := segment.NewFiler(dir, fs.New()).RecoverTail(tail)
 	if errors.Is(err, os.ErrNotExist) { // wal.Open creates the file
 		return nil
 	} else if err != nil {
 		return err
 	}
 	defer recovered.Close()
-	path := filepath.Join(dir, segment.FileName(*tail))
+
+	// raft-wal silently ends the log at the first entry that it cannot read. These two steps fail if that would lose
+	// entries: the first if the file is damaged in the middle, the second if it was cut short.
+	path := filepath.Join(dir, segment.FileName(tail))
 	if err := checkNoLaterWrite(path, tail.BaseIndex, recovered.(*segment.Writer)); err != nil {
 		return err
 	}
 	if err := completeAllocation(path, tail.SizeLimit); err != nil {
 		return err
 	}
-	sealed, err := readSeal(dir, *tail, recovered)
+
+	// If the file is sealed although the metadata does not say so, the switch to the next segment was interrupted.
+	sealed, err := readSeal(dir, tail, recovered)
 	if err != nil || sealed == nil {
 		return err
 	}
-	*tail = *sealed
-	state.Segments = append(state.Segments, types.SegmentInfo{ID: state.NextSegmentID, BaseIndex: sealed.MaxIndex + 1,
-		MinIndex: sealed.MaxIndex + 1, SizeLimit: sealed.SizeLimit, Codec: sealed.Codec, CreateTime: sealed.SealTime})
-	state.NextSegmentID++
-	if err := meta.CommitState(state); err != nil {
+	if err := completeRotation(meta, state, *sealed); err != nil {
 		return err
 	}
-	return prepareTail(dir, meta) // an older copy of the metadata can lack several rotations
+	// Check the new last segment too, because an older copy of the metadata can be several segments behind.
+	return prepareTail(dir, meta)
+}
+
+// completeRotation records in raft-wal's metadata that the last segment is sealed, and adds the next segment. raft-wal
+// creates the file of that segment when it finds it missing.
+//
+// raft-wal seals a full segment in the same write as its last entries, and updates its metadata only afterwards. If the
+// process exits in between, raft-wal 0.4.1 reopens the sealed segment and refuses every append. Undoing that write is
+// not an option, because its entries may have been acknowledged.
+func completeRotation(meta types.MetaStore, state types.PersistentState, sealed types.SegmentInfo) error {
+	state.Segments[len(state.Segments)-1] = sealed
+	state.Segments = append(state.Segments, types.SegmentInfo{
+		ID:         state.NextSegmentID,
+		BaseIndex:  sealed.MaxIndex + 1,
+		MinIndex:   sealed.MaxIndex + 1,
+		SizeLimit:  sealed.SizeLimit,
+		Codec:      sealed.Codec,
+		CreateTime: sealed.SealTime,
+	})
+	state.NextSegmentID++
+	return meta.CommitState(state)
 }
 
 // checkNoLaterSegment returns ErrDamaged if a segment is newer than the list of segments. raft-wal would delete it.
@@ -80,8 +97,9 @@ func checkNoLaterSegment(dir string, meta types.MetaStore) error {
 	return listErr
 }
 
-// readSeal returns info completed with the seal in the segment's file, which it syncs. It returns nil if the file has
-// no seal, or a torn one. A seal is the index of entries that raft-wal appends to a full segment.
+// readSeal checks whether a segment's file ends with an intact seal, the index of entries that raft-wal appends to a
+// full segment. If so, it makes the seal durable, and returns a copy of info that describes the segment as sealed. It
+// returns nil if the seal is missing or torn.
 func readSeal(dir string, info types.SegmentInfo, tail types.SegmentWriter) (*types.SegmentInfo, error) {
 	sealed, indexStart, err := tail.Sealed()
 	if err != nil {
@@ -98,7 +116,8 @@ func readSeal(dir string, info types.SegmentInfo, tail types.SegmentWriter) (*ty
 		return nil, err
 	}
 	defer indexed.Close()
-	// The seal is intact if it leads to the same entries as the scan of the file, which tail has made.
+
+	// tail has found its entries by scanning the file. The seal is intact if it leads to the same entries.
 	for i := info.MinIndex; i <= info.MaxIndex; i++ {
 		want, tailErr := tail.GetLog(i)
 		got, indexErr := indexed.GetLog(i)
@@ -107,6 +126,8 @@ func readSeal(dir string, info types.SegmentInfo, tail types.SegmentWriter) (*ty
 			return nil, nil
 		}
 	}
+
+	// The previous process may have exited before it synced the seal, on which the log is about to rely.
 	f, err := os.Open(filepath.Join(dir, segment.FileName(info)))
 	if err != nil {
 		return nil, err

@@ -16,6 +16,7 @@ import (
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
+	"github.com/hashicorp/raft-wal/types"
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
@@ -58,37 +59,48 @@ func openLogStore(dir string, segmentSize int, fatal func(error)) (*logStore, er
 	if err := checkSegmentList(dir); err != nil {
 		return nil, err
 	}
+
 	meta := &metadb.BoltMetaDB{}
 	files := &segmentFiles{VFS: walfs.New(), log: new(zerolog.Nop())}
-	var w *wal.WAL
-	err := recoverFaults(func() (err error) {
-		if err := prepareTail(dir, meta); err != nil {
-			return err
-		}
-		if err := checkNoLaterSegment(dir, meta); err != nil {
-			return err
-		}
-		if files.list, err = fileid.Lookup(filepath.Join(dir, metadb.FileName)); err != nil {
-			return err
-		}
-		w, err = wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentSize(segmentSize),
-			wal.WithSegmentFiler(segment.NewFiler(dir, files)))
+	var raftLog *wal.WAL
+	err := recoverFaults(func() (err error) { // the libraries panic on some damaged files
+		raftLog, err = openWAL(dir, segmentSize, meta, files)
 		return err
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open raft log %s: %w", dir, err), meta.Close())
 	}
-	v, err := openVotes(dir)
+	voteStore, err := openVotes(dir)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open votes: %w", err), w.Close(), meta.Close())
+		return nil, errors.Join(fmt.Errorf("open votes: %w", err), raftLog.Close(), meta.Close())
 	}
-	// The store must close both w and meta, because raft-wal leaves meta open and locked.
-	s := newLogStore(w, v, fatal, w, meta)
-	files.log = &s.log
-	if s.purged, err = purgedIndex(dir, w, meta); err != nil {
-		return nil, errors.Join(fmt.Errorf("open raft log %s: %w", dir, err), s.close())
+
+	toClose := []io.Closer{raftLog, meta} // closing only the log would leave meta open and locked
+	store := newLogStore(raftLog, voteStore, fatal, toClose...)
+	files.log = &store.log // share the store's logger, which the caller sets later
+
+	// If all entries were deleted, remember where the log ended, so that they are not mistaken for lost entries.
+	if store.purged, err = purgedIndex(dir, raftLog, meta); err != nil {
+		return nil, errors.Join(fmt.Errorf("open raft log %s: %w", dir, err), store.close())
 	}
-	return s, nil
+	return store, nil
+}
+
+// openWAL opens the log in dir with raft-wal. Before that, it repairs the last segment after a crash, and checks for
+// damage that would make raft-wal drop entries silently.
+func openWAL(dir string, segmentSize int, meta types.MetaStore, files *segmentFiles) (_ *wal.WAL, err error) {
+	if err := prepareTail(dir, meta); err != nil {
+		return nil, err
+	}
+	if err := checkNoLaterSegment(dir, meta); err != nil {
+		return nil, err
+	}
+	// Remember which file holds the list of segments, so that later writes notice if another disk is mounted over dir.
+	if files.metaDBID, err = fileid.Lookup(filepath.Join(dir, metadb.FileName)); err != nil {
+		return nil, err
+	}
+	return wal.Open(dir, wal.WithMetaStore(meta), wal.WithSegmentSize(segmentSize),
+		wal.WithSegmentFiler(segment.NewFiler(dir, files)))
 }
 
 // checkSegmentList returns ErrDamaged if the log has lost its list of segments. raft-wal would begin an empty log.
@@ -153,7 +165,11 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		copies[i].Extensions = withChecksum(l)
 		checked[i] = &copies[i]
 	}
-	s.writing.Store(max(1, int64(s.age()))) // 0 would mean that no write is in progress
+
+	// Publish when the write began, so that the watchdog (stallLoop) notices if it hangs. 0 means that no write is in
+	// progress.
+	sinceOpen := s.age()
+	s.writing.Store(max(1, int64(sinceOpen)))
 	err := s.writer.StoreLogs(checked)
 	s.writing.Store(0)
 	if err != nil {

@@ -84,8 +84,8 @@ type Node struct {
 	slowProgress atomic.Pointer[time.Time] // see SlowProgress
 }
 
-// Open opens or creates the node in cfg.Dir and joins the group. It does not wait for a
-// leader, see WaitLeader. It never discards damaged state: the error says what to do.
+// Open opens or creates the node in cfg.Dir and joins the group. It does not wait for a leader, see WaitLeader. It
+// never discards damaged state: the error says what to do.
 func Open(cfg Config) (*Node, error) {
 	if cfg.Clock == nil {
 		cfg.Clock = func() truetime.Reading { return truetime.Certain(time.Now()) }
@@ -99,6 +99,7 @@ func Open(cfg Config) (*Node, error) {
 	if cfg.TableFailed == nil {
 		cfg.TableFailed = cfg.Fatal
 	}
+
 	n := &Node{cfg: cfg, log: cfg.Log, notify: make(chan bool, 16)}
 	n.leadership.changed = make(chan struct{})
 	n.gate.wake = make(chan struct{}, 1)
@@ -108,28 +109,49 @@ func Open(cfg Config) (*Node, error) {
 		n.cancel()
 		return nil, errors.Join(n.blameBadSector(err), n.closeStores())
 	}
-	ballast.Keep(cfg.Dir)
+
+	ballast.Keep(cfg.Dir) // reserves some space that can be released when the disk is full
+	n.startProposer()
+	n.startBackgroundLoops()
+	return n, nil
+}
+
+// startProposer starts the workers that batch requests into log entries. Each worker has one entry in flight.
+func (n *Node) startProposer() {
 	workers := inFlight
-	if len(cfg.Peers) == 1 {
+	if len(n.cfg.Peers) == 1 {
 		workers = 1 // without a round trip to peers, a second entry has nothing to overlap with
 	}
 	n.proposer = &proposer{
-		workers: workers, apply: n.raft.Apply, last: n.fsm.lastTime.Load, level: &n.fsm.level, now: cfg.Clock,
-		queue: make(chan *proposal, cfg.MaxQueued), maxBytes: cfg.Memory.Proposals(), stop: make(chan struct{}),
-		release: cfg.Release,
+		workers:         workers,
+		apply:           n.raft.Apply,
+		lastAppliedTime: n.fsm.lastTime.Load,
+		level:           &n.fsm.level,
+		now:             n.cfg.Clock,
+		queue:           make(chan *proposal, n.cfg.MaxQueued),
+		maxBytes:        n.cfg.Memory.Proposals(),
+		stop:            make(chan struct{}),
+		release:         n.cfg.Release,
 	}
 	n.proposer.start()
+}
+
+// startBackgroundLoops starts the goroutines that run until the node is closed.
+func (n *Node) startBackgroundLoops() {
 	n.wg.Go(n.leadershipLoop)
-	n.confirming.Go(n.confirmLoop)
+	n.confirming.Go(n.confirmLoop) // has its own wait group, because it must end before raft does
 	n.wg.Go(n.checkpointLoop)
-	n.wg.Go(n.trans.filter)
+	n.wg.Go(n.trans.receiveLoop)
 	n.wg.Go(n.stallLoop)
-	if len(cfg.Peers) > 1 || !n.alone() {
-		n.wg.Go(n.electionPromptLoop)
+
+	// The settings and raft's membership can differ, for example while configured peers have yet to join.
+	hasConfiguredPeers := len(n.cfg.Peers) > 1
+	if hasConfiguredPeers || !n.alone() {
+		n.wg.Go(n.electionTimerLoop)
 	}
-	n.wg.Go(n.baseLoop)
+
+	n.wg.Go(n.baseLoop) // compacts the journal, if there is one
 	n.wg.Go(n.scrubLoop)
-	return n, nil
 }
 
 func (n *Node) open() error {
@@ -150,7 +172,7 @@ func (n *Node) open() error {
 	if err != nil {
 		return err
 	}
-	n.trans = &peerTransport{Transport: t, filtered: make(chan raft.RPC), node: n, confirmations: newConfirmations()}
+	n.trans = &peerTransport{Transport: t, toRaft: make(chan raft.RPC), node: n, confirmations: newConfirmations()}
 	return n.startRaft()
 }
 
@@ -174,7 +196,7 @@ func (n *Node) meetPeers(stored storedState) error {
 	// Either the table or the identity file may lack the identity, so each is completed from the other.
 	n.loadIdentity()
 	saveErr := n.saveIdentity()
-	if err := errors.Join(saveErr, n.checkNotRefused()); err != nil {
+	if err := errors.Join(saveErr, n.checkNotMarkedUnusable()); err != nil {
 		return err
 	}
 	if n.cfg.MeetPeers == nil {
@@ -187,7 +209,10 @@ func (n *Node) meetPeers(stored storedState) error {
 	if hasLeader || stored.fresh() {
 		return nil
 	}
-	// The group may be starting from older copies of its disks. A term of its own tells the histories apart.
+
+	// The whole group is restarting, perhaps from older copies of its disks. It would then reuse indexes and terms for
+	// different entries, and a node with the original entries could not see the difference. So jump to a term that has
+	// never been used.
 	return n.raiseTerm(stored)
 }
 
@@ -205,50 +230,23 @@ func (n *Node) openStores() (storedState, error) {
 	return m, err
 }
 
-// tryOpenStores locks the directory, opens log, checkpoint and table, and checks that they fit together. A full disk
-// may cause ErrDamaged here, which openStores corrects.
+// tryOpenStores takes over the node's directory, opens log, checkpoint and table, and checks that they fit together. It
+// cannot tell a full disk from damage, and may return ErrDamaged for both.
 func (n *Node) tryOpenStores() (stored storedState, err error) {
-	if n.lock, err = lockDir(n.cfg.Dir); err != nil {
-		return stored, err
-	}
-	n.lock.Watch(dirlock.End) // ends the process if the lock file is replaced
-	if err := CheckNotRestoring(n.cfg.Dir); err != nil {
-		return stored, err
-	}
-	if err := checkNotesReadable(n.cfg.Dir); err != nil {
-		return stored, err
-	}
-	if err := claim(n.cfg.Dir, n.cfg.ID); err != nil {
+	if err := n.acquireDirectory(); err != nil {
 		return stored, err
 	}
 	if n.cfg.Journal != nil {
 		return n.openJournal()
 	}
-	segment := min(n.cfg.SegmentBytes, int(n.cfg.largestFile()))
-	if n.logs, err = openLogStore(filepath.Join(n.cfg.Dir, "log"), segment, n.cfg.Fatal); err != nil {
+	if err := n.openLogAndTable(); err != nil {
 		return stored, markAsDamage(err)
 	}
-	n.logs.log = n.log
-	if n.cfg.wrapLog != nil {
-		n.logs.writer = n.cfg.wrapLog(n.logs.writer)
-	}
-	if n.snaps, err = openSnapshots(filepath.Join(n.cfg.Dir, "snapshot"), n.logs); err != nil {
+
+	if err := n.snaps.recoverAtStart(n.fsm.applied.get(), n.fsm.db.Newest()); err != nil {
 		return stored, markAsDamage(err)
 	}
-	err = recoverFaults(func() (err error) {
-		n.fsm, err = openFSM(filepath.Join(n.cfg.Dir, "table"), n.cfg.tableOptions(), n.cfg.Release)
-		return err
-	})
-	if err != nil {
-		return stored, markAsDamage(err)
-	}
-	n.fsm.snaps = n.snaps
-	n.snaps.fsm = n.fsm
-	n.fsm.changed = n.cfg.Changed
-	if err := n.snaps.check(n.fsm.applied.get(), n.fsm.db.Newest()); err != nil {
-		return stored, markAsDamage(err)
-	}
-	err = recoverFaults(func() (err error) {
+	err = recoverFaults(func() (err error) { // reading a damaged log can panic
 		stored, err = n.readStateWithLastTerm()
 		return err
 	})
@@ -256,6 +254,51 @@ func (n *Node) tryOpenStores() (stored storedState, err error) {
 		return stored, markAsDamage(err)
 	}
 	return stored, stored.checkComplete()
+}
+
+// acquireDirectory locks the node's directory against other processes, and checks that this node may use it.
+func (n *Node) acquireDirectory() (err error) {
+	if n.lock, err = lockDir(n.cfg.Dir); err != nil {
+		return err
+	}
+	n.lock.Watch(dirlock.End) // ends the process if the lock file is replaced
+	if err := CheckNotRestoring(n.cfg.Dir); err != nil {
+		return err
+	}
+	if err := checkIdentityFilesReadable(n.cfg.Dir); err != nil {
+		return err
+	}
+	// Write this node's id into the directory, or fail if another node's id is there.
+	return claim(n.cfg.Dir, n.cfg.ID)
+}
+
+// openLogAndTable opens the raft log, the store of snapshots and the table, and connects them with each other. The
+// caller closes them, also after an error.
+func (n *Node) openLogAndTable() (err error) {
+	segmentBytes := min(n.cfg.SegmentBytes, int(n.cfg.largestFile())) // a small disk needs small files
+	if n.logs, err = openLogStore(filepath.Join(n.cfg.Dir, "log"), segmentBytes, n.cfg.Fatal); err != nil {
+		return err
+	}
+	n.logs.log = n.log
+	if n.cfg.wrapLog != nil { // tests simulate a faulty disk
+		n.logs.writer = n.cfg.wrapLog(n.logs.writer)
+	}
+
+	if n.snaps, err = openSnapshots(filepath.Join(n.cfg.Dir, "snapshot"), n.logs); err != nil {
+		return err
+	}
+
+	err = recoverFaults(func() (err error) { // opening a damaged table can panic
+		n.fsm, err = openFSM(filepath.Join(n.cfg.Dir, "table"), n.cfg.tableOptions(), n.cfg.Release)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	n.fsm.snaps = n.snaps
+	n.snaps.fsm = n.fsm
+	n.fsm.changed = n.cfg.Changed
+	return nil
 }
 
 // startRaft starts raft. raft panics on a log record that it cannot read, which becomes an
@@ -274,7 +317,7 @@ func (n *Node) startRaft() (err error) {
 	if n.cache, err = raft.NewLogCache(cachedEntries, n.logs); err != nil {
 		return err
 	}
-	n.fsm.advanced = n.identitySaver()
+	n.fsm.saveIdentity = n.identitySaver()
 	n.fsm.failed = n.cfg.TableFailed
 	rc := n.cfg.raftConfig(n.notify)
 	if n.cfg.Bootstrap {
@@ -289,45 +332,52 @@ func (n *Node) startRaft() (err error) {
 	return n.electAlone()
 }
 
-// electAlone makes a single voter leader without waiting for the heartbeat timeout: raft checks
-// its timer at once when the timeout is lowered.
+// electAlone makes the only voter of a group elect itself right after its start, instead of waiting for the heartbeat
+// timeout.
+//
+// raft has no call for this. But whenever the heartbeat timeout is lowered, raft checks at once when it last heard from
+// a leader. A node that has just started has never heard from one, and so begins an election.
 func (n *Node) electAlone() error {
 	if !n.alone() {
 		return nil
 	}
-	rc := n.raft.ReloadableConfig()
-	rc.HeartbeatTimeout -= rc.HeartbeatTimeout / 10
-	if rc.HeartbeatTimeout < n.cfg.LeaseTimeout { // raft would refuse that, so the node waits for the timeout
-		return nil
+	lowered := n.raft.ReloadableConfig()
+	lowered.HeartbeatTimeout -= lowered.HeartbeatTimeout / 10 // any reduction will do
+	if lowered.HeartbeatTimeout < n.cfg.LeaseTimeout {
+		return nil // raft would refuse this value, so the node has to wait for the timeout
 	}
-	return n.raft.ReloadConfig(rc)
+	return n.raft.ReloadConfig(lowered)
 }
 
-// Close stops the node and makes the table durable, so the next Open replays nothing. Pending
-// proposals get Unavailable.
+// Close stops the node and makes the table durable, so the next Open replays nothing. Pending proposals get
+// Unavailable.
 func (n *Node) Close() error {
 	if n.closed.Swap(true) {
 		return nil
 	}
 	n.cancel()
-	n.confirming.Wait() // before raft stops, which may leave VerifyLeader without a response
-	// The proposer stops first, because raft never answers an entry that is still queued for its log or for the FSM
-	// when it stops. It does answer those that wait for a majority, so they need not delay the end.
-	drained := make(chan struct{})
+
+	// When raft stops, it leaves the calls in its queues unanswered, and their callers would hang forever. So the
+	// leadership checks and the proposer must finish first.
+	n.confirming.Wait()
+	proposerClosed := make(chan struct{})
 	go func() {
-		defer close(drained)
+		defer close(proposerClosed)
 		n.proposer.close()
 	}()
 	select {
-	case <-drained:
+	case <-proposerClosed:
 	case <-time.After(drainLimit):
+		// The proposer's entries are probably waiting for a majority. raft does fail such entries when it stops.
 	}
-	// raft waits for its calls to peers. Closing the connections ends those to a frozen peer.
+
 	shutdown := n.raft.Shutdown()
-	transportErr := n.trans.Close()
-	raftErr := shutdown.Error() // waits until raft has stopped
+	transportErr := n.trans.Close() // aborts calls to frozen peers, for which raft would wait
+	raftErr := shutdown.Error()     // waits until raft has stopped
+
+	// Wait for everything that may still use the stores, including the proposer if it has timed out above.
 	n.trans.heartbeats.close()
-	<-drained
+	<-proposerClosed
 	n.wg.Wait()
 	storesErr := n.closeStores()
 	return errors.Join(transportErr, raftErr, storesErr)

@@ -48,7 +48,7 @@ func startProposer(t *testing.T, queued int, now func() time.Time, last int64) (
 	clock := func() truetime.Reading { return truetime.Certain(now()) }
 	level := new(atomic.Uint32)
 	level.Store(ompb.FeatureLevel)
-	p := &proposer{workers: inFlight, apply: l.apply, last: func() int64 { return last }, level: level, now: clock,
+	p := &proposer{workers: inFlight, apply: l.apply, lastAppliedTime: func() int64 { return last }, level: level, now: clock,
 		queue: make(chan *proposal, queued), maxBytes: 1 << 20, stop: make(chan struct{})}
 	p.start()
 	t.Cleanup(func() {

@@ -18,29 +18,36 @@ const (
 	usualWrites = 5
 )
 
-// eachRequest calls apply with the requests of an entry, in their order and on the caller's goroutine. While it applies
-// the first ones, other goroutines decode the rest and read their rows. A small entry starts no goroutine. After an
+// eachRequest decodes the requests of a log entry, and calls apply for each, in order and on the caller's goroutine.
+// release is the version of this om, which must support the feature level that the entry was written with. After an
 // error, tx must not be committed.
+//
+// A large entry is split into chunks. While the first chunk is applied, other goroutines decode the later chunks and
+// prefetch their rows.
 func eachRequest(tx *table.Txn, release ompb.Release, entry []byte, apply func(*ompb.Request)) error {
-	level, bodies, err := splitEntry(release, entry)
+	featureLevel, bodies, err := splitEntry(release, entry)
 	if err != nil {
 		return err
 	}
-	tx.Expect(usualReads*len(bodies), usualWrites*len(bodies))
-	// The first group is needed at once, so this goroutine decodes it itself.
-	first := min(len(bodies), aheadRequests)
-	groups := []decoding{func() ([]*ompb.Request, error) { return decodeRequests(release, level, bodies[:first]) }}
-	for group := range slices.Chunk(bodies[first:], aheadRequests) {
-		wait := readAhead(tx, release, level, group)
-		defer func() { _, _ = wait() }() // after an error or a panic, too, no goroutine may outlive tx
-		groups = append(groups, wait)
+	tx.Expect(usualReads*len(bodies), usualWrites*len(bodies)) // only a hint for preallocation
+
+	// Each chunk gets a function that returns its requests. The first chunk is needed at once, so it is not worth a
+	// goroutine.
+	firstChunk := bodies[:min(len(bodies), aheadRequests)]
+	decodeFirstChunk := func() ([]*ompb.Request, error) { return decodeRequests(release, featureLevel, firstChunk) }
+	decoders := []decoding{decodeFirstChunk}
+	for chunk := range slices.Chunk(bodies[len(firstChunk):], aheadRequests) {
+		awaitChunk := readAhead(tx, release, featureLevel, chunk)
+		defer func() { _, _ = awaitChunk() }() // no goroutine may outlive tx, even after an error or a panic
+		decoders = append(decoders, awaitChunk)
 	}
-	for _, group := range groups {
-		reqs, err := group()
+
+	for _, decode := range decoders {
+		requests, err := decode()
 		if err != nil {
 			return err
 		}
-		for _, req := range reqs {
+		for _, req := range requests {
 			apply(req)
 		}
 	}

@@ -32,28 +32,29 @@ type Position struct {
 // recoverTimeout bounds the replay of the log during a recovery.
 const recoverTimeout = 10 * time.Minute
 
-// Inspect returns the end of the state in a stopped node's directory. It fails if a process uses the
-// directory, or if there is no state.
-func Inspect(dir string) (p Position, err error) {
+// Inspect describes the metadata in a stopped node's directory: which om and cluster it belongs to, who the voters are,
+// and how recent its last entry is. It fails if a process uses the directory, or if there is no metadata.
+func Inspect(dir string) (position Position, err error) {
 	err = withStores(dir, func(n *Node, stored storedState) error {
-		p = Position{ID: n.cfg.ID, Applied: stored.applied, Time: time.Unix(0, n.fsm.lastTime.Load())}
-		n.loadIdentity() // from its file, in case the table lacks it
-		p.Identity = n.Identity()
-		p.Index, p.Term = n.end(stored)
-		if p.Voters, p.Removed, err = n.lastMembers(stored); err != nil {
+		n.loadIdentity()
+		lastAppliedAt := time.Unix(0, n.fsm.lastTime.Load())
+		position = Position{ID: n.cfg.ID, Identity: n.Identity(), Applied: stored.applied, Time: lastAppliedAt}
+		position.Index, position.Term = n.end(stored)
+		if position.Voters, position.Removed, err = n.lastMembers(stored); err != nil {
 			return err
 		}
-		if stored.last <= stored.applied { // the log has nothing newer, so the time from the table stands
-			return nil
+
+		// If the log has entries that are not applied yet, report the time of the last of those instead.
+		if stored.last > stored.applied {
+			var lastEntry raft.Log
+			if err := n.logs.GetLog(stored.last, &lastEntry); err != nil {
+				return err
+			}
+			position.Time = lastEntry.AppendedAt
 		}
-		var lastEntry raft.Log
-		if err := n.logs.GetLog(stored.last, &lastEntry); err != nil {
-			return err
-		}
-		p.Time = lastEntry.AppendedAt
 		return nil
 	})
-	return p, err
+	return position, err
 }
 
 // lastMembers returns the voters of the newest membership in the table or the log, even if it is not known to be
@@ -148,44 +149,71 @@ func offlineConfig(dir, id string) Config {
 // end returns index and term of the last entry of the log or the checkpoint.
 func (n *Node) end(m storedState) (index, term uint64) {
 	if m.last >= m.checkpoint {
-		return m.last, m.lastTerm
+		return m.last, m.lastLogTerm
 	}
 	return m.checkpoint, n.snaps.checkpoint.Meta.Term
 }
 
-// appendRecoveryEntries prepares a recovery by appending two entries to the log. The first makes this node the only
-// member. The second, ResumeFromCopy, keeps the ids of the lost history from being used again. Both get a higher term
-// than the old group can have reached, so no old log counts as newer.
+// appendRecoveryEntries detaches this node from a group that has lost its majority. It gives the node a new identity,
+// and appends two entries to its log. The first makes the node the only raft member. The second, ResumeFromCopy, keeps
+// the ids that the old group may have handed out from being used again.
 func (n *Node) appendRecoveryEntries(stored storedState, now time.Time) error {
-	last, _ := n.end(stored)
-	n.loadIdentity()
-	previousRecovery := n.Identity().Recovery
-	// The id of a recovery is its time, but must exceed the ids of all known recoveries even if a clock is wrong.
-	n.fsm.learnRecovery(max(uint64(now.UnixMicro()), previousRecovery+1, n.supersededBy()+1))
-	if err := n.noteOrigin(previousRecovery, last); err != nil {
+	lastIndex, _ := n.end(stored)
+
+	// The new identity must be durable before the entries are, so that the old group refuses them even after a crash.
+	if err := n.renewIdentity(lastIndex, now); err != nil {
 		return err
 	}
-	// The new identity is durable before the entries are, so that the old group refuses them even after a crash.
-	if err := n.saveIdentity(); err != nil {
-		return err
-	}
-	term := newTerm(stored.term, now)
+
+	// With a higher term than the old group can have reached, no old log counts as newer than this one.
+	term := newTerm(stored.voteTerm, now)
 	if err := n.logs.votes.SetUint64([]byte(currentTermKey), term); err != nil {
 		return err
 	}
-	req, err := proto.Marshal(ompb.New(&ompb.ResumeFromCopy{Id: n.Identity().Recovery}))
+
+	members := raft.EncodeConfiguration(onlyMember(n.cfg.ID))
+	resume, err := n.encodeSingleRequest(ompb.New(&ompb.ResumeFromCopy{Id: n.Identity().Recovery}), now)
 	if err != nil {
 		return err
 	}
+	return n.logs.StoreLogs([]*raft.Log{
+		{Index: lastIndex + 1, Term: term, Type: raft.LogConfiguration, AppendedAt: now, Data: members},
+		{Index: lastIndex + 2, Term: term, Type: raft.LogCommand, AppendedAt: now, Data: resume},
+	})
+}
+
+// renewIdentity gives the node's identity a new recovery id, which sets the node apart from its old group, and saves
+// the identity. lastIndex is the last entry of the state that is being recovered.
+func (n *Node) renewIdentity(lastIndex uint64, now time.Time) error {
+	n.loadIdentity()
+	previousID := n.Identity().Recovery
+
+	// The id of a recovery is its time. Even with a wrong clock, it must exceed the previous id, and the id of any
+	// recovery elsewhere that has superseded this state.
+	newID := max(uint64(now.UnixMicro()), previousID+1, n.supersededBy()+1)
+	n.fsm.learnRecovery(newID) // from here on, n.Identity has the new id
+
+	// Record where the recovery started, so that it can be found out later whether a newer state existed.
+	if err := n.noteOrigin(previousID, lastIndex); err != nil {
+		return err
+	}
+	return n.saveIdentity()
+}
+
+// encodeSingleRequest returns the data of a log entry that holds only req. Like every logged request, req gets a time
+// stamp and some random bytes, because the state machine must not produce those itself.
+func (n *Node) encodeSingleRequest(req *ompb.Request, now time.Time) ([]byte, error) {
+	body, err := proto.Marshal(req)
+	if err != nil {
+		return nil, err
+	}
 	entropy := make([]byte, entropyBytes)
 	_, _ = rand.Read(entropy) // never fails, see crypto/rand
-	members := raft.EncodeConfiguration(onlyMember(n.cfg.ID))
-	resume := newEntry(n.fsm.level.Load(), 1, len(req))
-	resume = appendRequest(resume, req, stamp{time: now.UnixNano()}, entropy)
-	return n.logs.StoreLogs([]*raft.Log{
-		{Index: last + 1, Term: term, Type: raft.LogConfiguration, AppendedAt: now, Data: members},
-		{Index: last + 2, Term: term, Type: raft.LogCommand, AppendedAt: now, Data: resume},
-	})
+
+	const requestCount = 1
+	featureLevel := n.fsm.level.Load()
+	entry := newEntry(featureLevel, requestCount, len(body))
+	return appendRequest(entry, body, stamp{time: now.UnixNano()}, entropy), nil
 }
 
 // replay starts the node alone until everything in its log is applied and durable.

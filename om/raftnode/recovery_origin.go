@@ -27,17 +27,19 @@ func (n *Node) RecoveryLacks(recovery, index uint64) bool {
 	return lacks && own == n.Identity().Recovery
 }
 
-// OriginLacks reports whether the state in dir was recovered from an older state than the given one, and so lacks
-// changes. A state is named by the id of its last recovery and by a log index. own is the id of the recovery that was
-// made in dir, or 0 if there was none.
-func OriginLacks(dir string, recovery, index uint64) (own uint64, lacks bool) {
+// OriginLacks reports whether the last recovery in dir has missed changes that another copy of the metadata has. That
+// is the case if the other copy is newer than the origin, the copy from which the recovery started. Copies are ordered
+// by their recovery id, and then by their log index.
+//
+// It also returns the id that the recovery in dir was given, or 0 if there was no recovery.
+func OriginLacks(dir string, otherRecovery, otherIndex uint64) (recoveryInDir uint64, lacks bool) {
 	var originRecovery, originIndex uint64
 	text, _ := os.ReadFile(filepath.Join(dir, originFile)) // a missing file does not parse
-	if _, err := fmt.Sscanf(string(text), originFormat, &own, &originRecovery, &originIndex); err != nil {
+	if _, err := fmt.Sscanf(string(text), originFormat, &recoveryInDir, &originRecovery, &originIndex); err != nil {
 		return 0, false
 	}
-	if recovery != originRecovery { // indexes of different recoveries cannot be compared
-		return own, recovery > originRecovery
+	if otherRecovery != originRecovery {
+		return recoveryInDir, otherRecovery > originRecovery
 	}
-	return own, index > originIndex
+	return recoveryInDir, otherIndex > originIndex
 }

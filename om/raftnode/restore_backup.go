@@ -48,6 +48,8 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 				fmt.Errorf("%s already has metadata (%s): restore into an empty directory", dir, part))
 		}
 	}
+
+	// Build the state in a subdirectory, and move its parts into dir once all of them are complete.
 	building := filepath.Join(dir, BuildingDir)
 	if err := os.RemoveAll(building); err != nil { // from an interrupted attempt
 		return err
@@ -56,22 +58,10 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(building)) }()
-	tableDir := filepath.Join(building, "table")
-	index, term, err := Unpack(tableDir, stream)
-	if err != nil {
+	if err := buildFromBackup(building, id, stream, now, edits); err != nil {
 		return err
 	}
-	for _, edit := range edits {
-		if index, err = editTables(tableDir, index, term, edit); err != nil {
-			return err
-		}
-	}
-	if err := createRaftFiles(building, id, index, index, term); err != nil {
-		return err
-	}
-	if err := Recover(building, now); err != nil {
-		return err
-	}
+
 	// The table is moved last. After a crash before that, the other parts count as damaged, and are never taken for
 	// the state of a new om.
 	for _, part := range []string{idFile, identityFile, originFile, "snapshot", "log", "table"} {
@@ -83,6 +73,30 @@ func Restore(dir, id string, stream io.Reader, now time.Time, edits ...func(*tab
 		}
 	}
 	return nil
+}
+
+// buildFromBackup unpacks a backup into the empty directory dir, applies the edits to its tables, and adds all else
+// that the node with this id needs to start alone.
+func buildFromBackup(dir, id string, backup io.Reader, now time.Time, edits []func(*table.Txn) error) error {
+	tableDir := filepath.Join(dir, "table")
+	tableIndex, term, err := Unpack(tableDir, backup)
+	if err != nil {
+		return err
+	}
+	for _, edit := range edits {
+		if tableIndex, err = editTables(tableDir, tableIndex, term, edit); err != nil {
+			return err
+		}
+	}
+
+	checkpointIndex := tableIndex // the new log continues right after the table's last entry
+	if err := createRaftFiles(dir, id, tableIndex, checkpointIndex, term); err != nil {
+		return err
+	}
+
+	// The cluster may have gone on after the backup was made. Recover gives the node a new identity, which keeps it
+	// apart from the old oms, and makes sure that no id from that time is used again.
+	return Recover(dir, now)
 }
 
 // editTables commits the changes of edit to the tables in dir, and repeats edit while it returns ErrEditAgain. Each
@@ -107,12 +121,18 @@ func editTables(dir string, index, term uint64, edit func(*table.Txn) error) (ui
 	}
 }
 
-// createRaftFiles writes the other files for an imported table: checkpoint, term and id. The log continues after index.
-func createRaftFiles(dir, id string, tableIndex, index, term uint64) (err error) {
+// createRaftFiles writes the files that a node needs, besides an existing table, to start as the only raft member: its
+// id, an empty log, the current term and a checkpoint.
+//
+// The log will continue after checkpointIndex. tableIndex is the last entry that the table has applied. It may be lower
+// than checkpointIndex, because raft's internal entries never reach the table.
+func createRaftFiles(dir, id string, tableIndex, checkpointIndex, term uint64) (err error) {
 	if err := writeID(dir, id); err != nil {
 		return err
 	}
-	logs, err := openLogStore(filepath.Join(dir, "log"), DefaultConfig().SegmentBytes, func(error) {})
+
+	onFailedAppend := func(error) {} // no entries are appended here
+	logs, err := openLogStore(filepath.Join(dir, "log"), DefaultConfig().SegmentBytes, onFailedAppend)
 	if err != nil {
 		return err
 	}
@@ -120,12 +140,13 @@ func createRaftFiles(dir, id string, tableIndex, index, term uint64) (err error)
 	if err := logs.votes.SetUint64([]byte(currentTermKey), term); err != nil {
 		return err
 	}
+
 	snaps, err := openSnapshots(filepath.Join(dir, "snapshot"), logs)
 	if err != nil {
 		return err
 	}
 	return snaps.setCheckpoint(&checkpoint{TableIndex: tableIndex, Meta: raft.SnapshotMeta{
-		Version: 1, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term,
-		Configuration: onlyMember(id), ConfigurationIndex: index,
+		Version: 1, ID: fmt.Sprintf("%d-%d", term, checkpointIndex), Index: checkpointIndex, Term: term,
+		Configuration: onlyMember(id), ConfigurationIndex: checkpointIndex,
 	}})
 }

@@ -28,7 +28,7 @@ func TestBusyOMsHaveACommonSum(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer db.Close()
-		n := &Node{fsm: &fsm{db: db, advanced: func() {}}}
+		n := &Node{fsm: &fsm{db: db, saveIdentity: func() {}}}
 		for at := 0; at+batch <= len(logs); at += batch {
 			n.fsm.ApplyBatch(logs[at : at+batch])
 		}

@@ -71,56 +71,93 @@ func (n *Node) evictLog() {
 	}
 }
 
-// Scrub verifies the files of the table, the log and the Journal now. For the table and the log, it uses at most half
-// of the disk's time. Damage to the table or to needed entries terminates the process (but see hasOnlyCopy). Other
-// damage is returned as findings, with the severity NOTE if it was repaired.
-func (n *Node) Scrub() (findings []*ompb.Finding, err error) {
-	add := func(severity ompb.Finding_Severity, text string) {
-		findings = append(findings, &ompb.Finding{Severity: severity, Text: text})
-	}
-	// Reading repairs some damage without an error, which only these two counters show.
-	droppedBefore := n.logs.dropped.Load()
-	rewrittenBefore := n.rewrittenTables()
-	if err = n.scrub(shortRestFactor); err == nil {
-		err = n.verifyStart()
-	} else if n.isFatal(err) {
+// Scrub verifies all of the node's files now, and returns the damage that it finds: a NOTE for what was repaired, and a
+// WARNING for what was not. Serious damage to the table or the log terminates the process, see scrubTableAndLog.
+func (n *Node) Scrub() ([]*ompb.Finding, error) {
+	findings, err := n.scrubTableAndLog()
+	if err != nil {
 		return nil, err
 	}
-	if n.rewrittenTables() > rewrittenBefore {
-		add(ompb.Finding_NOTE, "a table was damaged on the disk, and is written again")
-	}
-	if n.logs.dropped.Load() != droppedBefore {
-		add(ompb.Finding_NOTE, "the log had a damaged entry, which the metadata database no longer needs")
-	}
-	err = n.blameBadSector(err)
-	// Damage ends the process, so that the next start replaces the state. An om with the only copy goes on instead,
-	// because a backup is possible only while it runs.
-	isDamaged := errors.Is(err, ErrDamaged) || errors.Is(err, ErrCorruptLog)
-	switch {
-	case isDamaged && n.hasOnlyCopy():
-		add(ompb.Finding_WARNING, "the next start may fail: "+err.Error())
-	case errors.Is(err, ErrDamaged):
-		n.cfg.Fatal(err)
-		return nil, err
-	case err != nil:
-		return nil, err
-	}
-	if id, _ := readID(n.cfg.Dir); id != n.cfg.ID {
+
+	if id, _ := readID(n.cfg.Dir); id != n.cfg.ID { // an unreadable file gives "", and is rewritten too
 		if err := writeID(n.cfg.Dir, n.cfg.ID); err != nil {
 			return findings, err
 		}
-		add(ompb.Finding_NOTE, idFile+" was damaged, and is written again")
+		findings = append(findings, newNote(idFile+" was damaged, and is written again"))
 	}
+
+	// A node has either a journal or a file of votes, never both.
 	if n.cfg.Journal != nil {
-		more, err := n.cfg.Journal.Scrub()
-		return append(findings, more...), err
+		journalFindings, err := n.cfg.Journal.Scrub()
+		return append(findings, journalFindings...), err
 	}
 	if repaired, err := n.logs.votes.scrub(); err != nil {
-		add(ompb.Finding_WARNING, "the file of votes is damaged: "+err.Error())
+		findings = append(findings, newWarning("the file of votes is damaged: "+err.Error()))
 	} else if repaired {
-		add(ompb.Finding_NOTE, "the file of votes was damaged, and is written again")
+		findings = append(findings, newNote("the file of votes was damaged, and is written again"))
 	}
 	return findings, nil
+}
+
+func newNote(text string) *ompb.Finding {
+	return &ompb.Finding{Severity: ompb.Finding_NOTE, Text: text}
+}
+
+func newWarning(text string) *ompb.Finding {
+	return &ompb.Finding{Severity: ompb.Finding_WARNING, Text: text}
+}
+
+// scrubTableAndLog verifies the content of the table and the log, and then checks that a restart could open their
+// files. It returns findings for the damage that the node survives. Other damage terminates the process.
+func (n *Node) scrubTableAndLog() (findings []*ompb.Finding, err error) {
+	// Reading repairs some damage without an error, which only these two counters show.
+	droppedBefore := n.logs.dropped.Load()
+	rewrittenBefore := n.rewrittenTables()
+
+	failure := n.scrub(shortRestFactor) // uses at most half of the disk's time
+	if n.isFatal(failure) {
+		return nil, failure // the process is terminating already
+	}
+	if failure == nil {
+		failure = n.verifyStart()
+	}
+
+	if n.rewrittenTables() > rewrittenBefore {
+		findings = append(findings, newNote("a table was damaged on the disk, and is written again"))
+	}
+	if n.logs.dropped.Load() != droppedBefore {
+		findings = append(findings, newNote("the log had a damaged entry, which the metadata database no longer needs"))
+	}
+	if failure == nil {
+		return findings, nil
+	}
+	warning, err := n.handleScrubFailure(failure)
+	if err != nil {
+		return nil, err
+	}
+	return append(findings, warning), nil
+}
+
+// handleScrubFailure decides what follows from a failed verification of the node's files. It returns a warning if the
+// node has to keep running with damage, and an error in all other cases.
+func (n *Node) handleScrubFailure(failure error) (warning *ompb.Finding, err error) {
+	failure = n.blameBadSector(failure) // an I/O error becomes ErrDamaged if a bad sector has caused it
+	hasDamagedFile := errors.Is(failure, ErrDamaged)
+	hasCorruptEntry := errors.Is(failure, ErrCorruptLog)
+	if !hasDamagedFile && !hasCorruptEntry {
+		return nil, failure
+	}
+
+	if n.hasOnlyCopy() {
+		// Nothing could replace the state, and a backup is possible only while the process runs.
+		return newWarning("the next start may fail: " + failure.Error()), nil
+	}
+	// Terminate the process, so that the next start replaces the state with a good copy. For a corrupt entry, n.scrub
+	// does this itself.
+	if hasDamagedFile {
+		n.cfg.Fatal(failure)
+	}
+	return nil, failure
 }
 
 // Failed reports whether the table is damaged or closed, so that this om can answer nothing any more.
@@ -128,27 +165,40 @@ func (n *Node) Failed() bool { return n.fsm.use((*table.DB).Err) != nil }
 
 // scrub verifies the table and the log once, reports any damage, and returns it as an error. restFactor limits the load
 // on the disk: with 3, each second of reading is followed by a pause of three seconds.
-func (n *Node) scrub(restFactor time.Duration) (err error) {
-	began := time.Now()
+func (n *Node) scrub(restFactor int) error {
+	readingSince := time.Now()
 	throttle := func() (goOn bool) {
-		if took := time.Since(began); took > 10*time.Millisecond {
+		if took := time.Since(readingSince); took > 10*time.Millisecond {
 			// The limit keeps a process that was frozen for hours from resting even longer.
-			ticks.Sleep(n.ctx, restFactor*min(took, time.Minute))
-			began = time.Now()
+			ticks.Sleep(n.ctx, time.Duration(restFactor)*min(took, time.Minute))
+			readingSince = time.Now()
 		}
 		return n.ctx.Err() == nil
 	}
-	err = n.verifyTableFiles(throttle)
+
+	err := n.verifyTableFiles(throttle)
 	if err == nil {
-		n.evictLog()
-		err = n.logs.verify(throttle)
-	}
-	// After a checkpoint, the table may not need the bad entry any more. The second pass then deletes the entry.
-	if errors.Is(err, ErrCorruptLog) && n.Checkpoint() == nil {
-		err = n.logs.verify(throttle)
+		err = n.scrubLog(throttle)
 	}
 	n.reportScrubError(err)
 	return err
+}
+
+// scrubLog verifies the entries of the log, until throttle returns false. It returns ErrCorruptLog for a corrupt entry
+// that is still needed.
+func (n *Node) scrubLog(throttle func() (goOn bool)) error {
+	n.evictLog() // from the page cache, which would hide damage on the disk
+	err := n.logs.verify(throttle)
+	if !errors.Is(err, ErrCorruptLog) {
+		return err
+	}
+
+	// Entries before the checkpoint are dispensable: when the log store reads a corrupt one, it trims the log instead
+	// of failing. So move the checkpoint forward, and read the log again.
+	if n.Checkpoint() != nil {
+		return err
+	}
+	return n.logs.verify(throttle)
 }
 
 // verifyTableFiles verifies the files of the table one by one, until one fails or throttle returns false.

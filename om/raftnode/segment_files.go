@@ -25,36 +25,47 @@ import (
 // segmentFiles is the file system for raft-wal. Its writable files are of type segmentFile.
 type segmentFiles struct {
 	types.VFS
-	list fileid.ID // of raft-wal's list of segments, by which the log's own directory is recognized
-	log  *zerolog.Logger
+	metaDBID fileid.ID // of raft-wal's list of segments, by which the log's own directory is recognized
+	log      *zerolog.Logger
 }
 
-// checkList fails if dir has another list of segments than the open one. No file may then be created or deleted in dir.
-// A missing list is no error here, because the check and the next start report that damage.
-func (s *segmentFiles) checkList(dir string) (present bool, err error) {
-	list, err := fileid.Lookup(filepath.Join(dir, metadb.FileName))
-	if err == nil && list != s.list {
+// checkDirNotReplaced returns an error if dir now holds a different raft log than the one that was opened. That happens
+// when a disk is mounted over the directory. The caller must then not create or delete any file there.
+//
+// A log is recognized by the file id of its metadata database, in which raft-wal lists the segments. hasMetaDB reports
+// whether dir has such a file at all.
+func (s *segmentFiles) checkDirNotReplaced(dir string) (hasMetaDB bool, err error) {
+	id, err := fileid.Lookup(filepath.Join(dir, metadb.FileName))
+	if err != nil {
+		// A missing or inaccessible file is no sign of another log. The scrub or the next start reports the problem.
+		return false, nil
+	}
+	if id != s.metaDBID {
 		return true, fmt.Errorf("%s was replaced while it was in use, perhaps because its disk was mounted late. "+
 			"Start again to use what is there", dir)
 	}
-	return err == nil, nil
+	return true, nil
 }
 
 // Delete implements types.VFS.
 func (s *segmentFiles) Delete(dir, name string) error {
-	if _, err := s.checkList(dir); err != nil {
+	if _, err := s.checkDirNotReplaced(dir); err != nil {
 		return err
 	}
 	return s.VFS.Delete(dir, name)
 }
 
-// Create implements types.VFS.
+// Create creates a segment file of the given size, and opens it for writing. It implements types.VFS.
 func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	if _, err := s.checkList(dir); err != nil { // another log may have been mounted at dir
+	// If a disk has been mounted over dir, the new file would end up in the raft log on that disk.
+	if _, err := s.checkDirNotReplaced(dir); err != nil {
 		return nil, err
 	}
+
 	file, err := s.VFS.Create(dir, name, size)
 	if ballast.IsFull(err) {
+		// raft-wal allocates the whole segment up front. A sparse file needs space only as entries are written, so the
+		// log can go on even on a nearly full disk.
 		file, err = s.createSparse(dir, name, size)
 	}
 	if err != nil {
@@ -124,28 +135,41 @@ func (f *segmentFile) WriteAt(p []byte, offset int64) (n int, err error) {
 	return n, err
 }
 
-// Sync makes the content durable under the segment's name. It fails if the path leads to another log, as after a mount
-// over one of its folders.
+// Sync makes the segment durable, and writes it back to its path if another program has deleted or replaced the file.
+// Writes to such a file still succeed, but the next start would not find them.
 func (f *segmentFile) Sync() error {
 	if err := f.WritableFile.Sync(); err != nil {
 		return err
 	}
-	id, err := fileid.Lookup(f.path)
-	wasDeleted := errors.Is(err, fs.ErrNotExist)
-	wasReplaced := err == nil && id != f.id
-	if !wasDeleted && !wasReplaced {
+	if !f.wasDeletedOrReplaced() {
 		return nil
 	}
-	// Restore the file only in the log's own directory, which is recognised by its list of segments. If the list is
-	// gone too, the scrub or the next start reports the damage.
-	if present, err := f.files.checkList(filepath.Dir(f.path)); err != nil || !present {
+
+	// The path may now lead into another raft log, whose files must not be overwritten.
+	hasMetaDB, err := f.files.checkDirNotReplaced(filepath.Dir(f.path))
+	if err != nil {
 		return err
+	}
+	if !hasMetaDB {
+		// The log's metadata is gone too, so there is no telling whose directory this is. The scrub or the next start
+		// reports the damage.
+		return nil
 	}
 	f.files.log.Warn().Str("file", f.path).Msg("a file of the raft log was deleted or replaced, and is written again")
 	return f.restore()
 }
 
-// restore copies the open file to its path, and continues with the copy.
+// wasDeletedOrReplaced reports whether the segment's path is known not to lead to the open file any more.
+func (f *segmentFile) wasDeletedOrReplaced() bool {
+	idAtPath, err := fileid.Lookup(f.path)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist) // other errors prove nothing
+	}
+	return idAtPath != f.id
+}
+
+// restore recreates a segment file that another program has deleted or replaced. The content is still readable through
+// the open file, so restore copies it to a new file at the original path, and switches to the new file.
 func (f *segmentFile) restore() error {
 	content, err := io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt64))
 	if err != nil {
@@ -154,18 +178,20 @@ func (f *segmentFile) restore() error {
 	if err := atomicfile.ReplaceFile(f.path, content, atomicfile.Sync); err != nil {
 		return err
 	}
-	id, err := fileid.Lookup(f.path)
+
+	newID, err := fileid.Lookup(f.path)
 	if err != nil {
 		return err
 	}
-	restored, err := f.files.VFS.OpenWriter(filepath.Split(f.path))
+	newFile, err := f.files.VFS.OpenWriter(filepath.Split(f.path))
 	if err != nil {
 		return err
 	}
-	f.replacing.Lock()
+
+	f.replacing.Lock() // waits for readers of the old file
 	defer f.replacing.Unlock()
-	lost := f.WritableFile
-	f.WritableFile = restored
-	f.id = id
-	return lost.Close()
+	oldFile := f.WritableFile
+	f.WritableFile = newFile
+	f.id = newID
+	return oldFile.Close()
 }

@@ -96,7 +96,7 @@ func (n *Node) address(id raft.ServerID, logged raft.ServerAddress) raft.ServerA
 	return known[c.choice%len(known)]
 }
 
-// addresses returns where a raft member may be, the most likely first: the address that it has sent itself, the
+// addresses returns where a raft member may be, the most likely first: the address that it advertises, the
 // configured one, and the one in the log.
 func (n *Node) addresses(c *contact, id raft.ServerID, logged raft.ServerAddress) (known []raft.ServerAddress) {
 	for _, a := range []string{c.raft, n.cfg.peer(id).RaftAddress, string(logged)} {
@@ -110,14 +110,16 @@ func (n *Node) addresses(c *contact, id raft.ServerID, logged raft.ServerAddress
 	return known
 }
 
-// tryNextAddress switches to a raft member's next address after a call to target has failed, unless that has already
-// happened.
-func (n *Node) tryNextAddress(id raft.ServerID, logged, target raft.ServerAddress) {
+// tryNextAddress switches to the next known address of a raft member after a call to failedAddress has failed.
+// addressInLog is the member's address according to the raft log, which is one of the candidates.
+func (n *Node) tryNextAddress(id raft.ServerID, addressInLog, failedAddress raft.ServerAddress) {
 	n.contacts.mu.Lock()
 	defer n.contacts.mu.Unlock()
-	c := n.contacts.get(id)
-	if known := n.addresses(c, id, logged); known[c.choice%len(known)] == target {
-		c.choice++
+	peer := n.contacts.get(id)
+	candidates := n.addresses(peer, id, addressInLog)
+	inUse := candidates[peer.choice%len(candidates)]
+	if inUse == failedAddress { // otherwise a concurrent call has already switched
+		peer.choice++
 	}
 }
 
@@ -128,12 +130,14 @@ func (n *Node) rpcAddress(id raft.ServerID) string {
 	return cmp.Or(n.contacts.get(id).rpc, n.cfg.peer(id).RPCAddress)
 }
 
-// RecordAddresses writes the new address of a voter to the log, for one voter in each call. Only the leader does this.
-// A member that starts with new settings can then find the others through its log, even if they still have their old
-// addresses.
+// RecordAddresses updates a voter's address in the raft log if the voter now advertises a different one. Each call
+// updates at most one voter, and only the leader can do so.
+//
+// The log should always say where each voter really is, because a node falls back on it when the configured address of
+// a peer does not answer. For example, the settings may list a new address to which the peer has not moved yet.
 func (n *Node) RecordAddresses(ctx context.Context) error {
 	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
-		current := n.sentAddress(s.ID)
+		current := n.advertisedAddress(s.ID)
 		hasMoved := current != "" && current != s.Address
 		if !hasMoved || s.Suffrage != raft.Voter {
 			continue
@@ -146,8 +150,9 @@ func (n *Node) RecordAddresses(ctx context.Context) error {
 	return nil
 }
 
-// sentAddress returns the address that a raft member has sent itself, "" if there was no message yet.
-func (n *Node) sentAddress(id raft.ServerID) raft.ServerAddress {
+// advertisedAddress returns the address that a raft member gives as its own in the headers of its messages, or "" if no
+// message has arrived from it yet. For this node, that is the configured address.
+func (n *Node) advertisedAddress(id raft.ServerID) raft.ServerAddress {
 	if string(id) == n.cfg.ID {
 		return raft.ServerAddress(n.cfg.self().RaftAddress)
 	}

@@ -21,22 +21,26 @@ const (
 // campaign suspends the election timeout of a candidate while votes are being written to slow disks. Candidate
 // and voter need four syncs each, and raft discards the votes that arrive after the timeout. A longer timeout would
 // also delay the next attempt after a refusal.
+//
+// Invariant: if two slow nodes with equal logs ask each other for pre-votes at the same time, only one of them stands
+// for election. The node with the higher id has either suspended its timeout, and refuses in admitPreVote, or it gives
+// way in decideToStand.
 type campaign struct {
-	silent    sync.Map     // ids of the members that have not answered the last pre-vote, and are not waited for
-	awaited   atomic.Int32 // running requests for the votes of the other members
-	suspended atomic.Bool
-	transfers atomic.Int32              // running transfers of this node's leadership on slow disks
-	lateVote  atomic.Pointer[time.Time] // when a member last needed more than an election timeout for its vote
-	lateWrite atomic.Pointer[time.Time] // when a follower was last slow to store entries
+	silent              sync.Map     // ids of the peers that missed the last pre-vote, and are not waited for
+	pendingVoteRequests atomic.Int32 // running requests for the votes of the other members
+	timeoutSuspended    atomic.Bool
+	transfers           atomic.Int32              // running transfers of this node's leadership on slow disks
+	lastLateVoteAt      atomic.Pointer[time.Time] // when a vote last took longer than an election timeout
+	lateWrite           atomic.Pointer[time.Time] // when a follower was last slow to store entries
 
 	mu           sync.Mutex // also held while raft's timeouts are changed
-	active       time.Time  // when the election was last seen to be under way
-	rivalAskedAt time.Time  // when a member that has precedence last asked for a pre-vote
+	lastActiveAt time.Time  // when the election was last seen to be under way
+	rivalAskedAt time.Time  // when a node with an equal log and a lower id last asked for a pre-vote
 }
 
 // hasSlowDisks reports whether this node, or a raft member whose vote it has asked for, has recently been slow.
 func (n *Node) hasSlowDisks() bool {
-	return time.Since(n.SlowProgress()) <= slowDiskFor || isRecent(n.campaign.lateVote.Load())
+	return time.Since(n.SlowProgress()) <= slowDiskFor || isRecent(n.campaign.lastLateVoteAt.Load())
 }
 
 func isRecent(slow *time.Time) bool { return slow != nil && time.Since(*slow) <= slowDiskFor }
@@ -49,21 +53,23 @@ func (n *Node) noteFollowerWrite(began time.Time) {
 	}
 }
 
-// admitPreVote reports whether raft may answer a pre-vote. A candidate that waits for slow votes refuses, because a
-// rival would make those votes void.
-//
-// Invariant: if the pre-votes of two slow nodes with equal logs cross, only one node stands for election. The node with
-// the higher id has either suspended its timeout and refuses here, or finds the rival in decideToStand.
+// admitPreVote reports whether raft may answer another node's request for a pre-vote. It keeps two nodes with slow
+// disks from standing for election at once, and spoiling each other's elections. If this node already stands, the rival
+// is refused. Otherwise the rival is admitted, and this node notes whether it has to give way.
 func (n *Node) admitPreVote(req *raft.RequestPreVoteRequest) bool {
 	n.campaign.mu.Lock()
 	defer n.campaign.mu.Unlock()
-	if n.campaign.suspended.Load() {
+	// The election timeout is suspended while this node is a candidate and waits for votes to be written to slow disks.
+	// A new election would make those votes void.
+	if n.campaign.timeoutSuspended.Load() {
 		return false
 	}
-	hasPrecedence := string(req.ID) < n.cfg.ID
-	isEqualRival := req.Term > n.raft.CurrentTerm() && req.LastLogIndex == n.raft.LastIndex()
-	if hasPrecedence && isEqualRival {
-		n.campaign.rivalAskedAt = time.Now() // makes decideToStand yield to the sender
+
+	// This node may be collecting pre-votes too. Between nodes with equally long logs, the lower id wins the tie.
+	rivalHasLowerID := string(req.ID) < n.cfg.ID
+	isTie := req.Term > n.raft.CurrentTerm() && req.LastLogIndex == n.raft.LastIndex()
+	if isTie && rivalHasLowerID {
+		n.campaign.rivalAskedAt = time.Now() // makes decideToStand give way
 	}
 	return true
 }
@@ -72,63 +78,88 @@ func (n *Node) admitPreVote(req *raft.RequestPreVoteRequest) bool {
 func (n *Node) suspendElectionTimeout() {
 	n.campaign.mu.Lock()
 	defer n.campaign.mu.Unlock()
-	n.suspendLocked()
+	n.suspendElectionTimeoutLocked()
 }
 
-// suspendLocked suspends the election timeout if disks are slow, so that the election does not start over while votes
-// are being written. The caller holds campaign.mu.
-func (n *Node) suspendLocked() {
-	// resetTimers works by lowering the heartbeat timeout, which raft allows only down to the lease timeout.
-	resettable := n.cfg.HeartbeatTimeout > n.cfg.LeaseTimeout
-	if !resettable || !n.hasSlowDisks() {
+// suspendElectionTimeoutLocked suspends the election timeout if disks are slow, so that the election does not start
+// over while votes are being written. watchCampaign ends the suspension when campaignGrace has passed since the last
+// call. The caller holds campaign.mu.
+func (n *Node) suspendElectionTimeoutLocked() {
+	if !n.canResetTimers() || !n.hasSlowDisks() {
 		return
 	}
-	n.campaign.active = time.Now() // watchCampaign ends the suspension once this is no longer renewed
-	if n.raft.State() != raft.Leader && !n.campaign.suspended.Swap(true) {
-		n.resetTimers()
+	n.campaign.lastActiveAt = time.Now()
+	if n.raft.State() == raft.Leader { // the election is already won
+		return
+	}
+	if wasSuspended := n.campaign.timeoutSuspended.Swap(true); !wasSuspended {
+		n.resetTimers() // sees the flag, and gives raft a very long election timeout
 	}
 }
+
+// canResetTimers reports whether resetTimers works with the configured timeouts. resetTimers wakes raft by lowering the
+// heartbeat timeout a little, and raft allows that only down to the lease timeout.
+func (n *Node) canResetTimers() bool { return n.cfg.HeartbeatTimeout > n.cfg.LeaseTimeout }
 
 // decideToStand decides whether this node goes on from a granted pre-vote to a real election. It runs before raft sees
 // the grant. askedAt is when this node requested the pre-vote.
 //
-// On slow disks, the node yields if a rival with precedence has asked at about the same time. This cannot block the
-// node for good: a rival that cannot win asks only once in an election timeout.
+// With fast disks, the node always stands. With slow disks, a split vote is expensive, so the node gives way to a rival
+// that is starting an election at the same time.
 func (n *Node) decideToStand(askedAt time.Time) (stands bool) {
 	n.campaign.mu.Lock()
-	// The pre-votes have crossed if the rival has asked after this node, or shortly before.
-	crossingBegins := askedAt.Add(-n.cfg.ElectionTimeout / 4)
-	stands = !n.hasSlowDisks() || n.campaign.rivalAskedAt.Before(crossingBegins)
-	if stands {
-		// raft is about to start its election timer, and then to wait for the disk.
-		n.suspendLocked()
+	givesWay := n.hasSlowDisks() && n.hasConcurrentRivalLocked(askedAt)
+	if !givesWay {
+		// raft is about to start its election timer, which must not expire while votes are written to slow disks.
+		n.suspendElectionTimeoutLocked()
 	}
 	n.campaign.mu.Unlock()
-	if n.campaign.suspended.Load() {
-		// raft picks at random among pending events. The pause lets it see the new timeout before the pre-vote.
+
+	if n.campaign.timeoutSuspended.Load() {
+		// raft must learn of the suspension before it sees the grant, but it handles pending events in random order.
+		// So hold the grant back briefly.
 		ticks.Sleep(n.ctx, campaignGrace/10)
 	}
-	return stands
+	return !givesWay
 }
 
-// watchCampaign keeps the election timeout suspended while a candidate waits for a vote, and restarts it afterwards.
+// hasConcurrentRivalLocked reports whether a rival has asked for a pre-vote at about the same time as this node, which
+// asked at askedAt. Only rivals that win a tie against this node count; admitPreVote records their requests. The caller
+// holds campaign.mu.
+func (n *Node) hasConcurrentRivalLocked(askedAt time.Time) bool {
+	// A rival that cannot win asks again once per election timeout. Look back only a fraction of that time, so that
+	// such a rival does not block this node for good.
+	cutoff := askedAt.Add(-n.cfg.ElectionTimeout / 4)
+	return !n.campaign.rivalAskedAt.Before(cutoff)
+}
+
+// watchCampaign keeps the election timeout suspended while this node is a candidate and waits for votes, and restores
+// the timeout afterwards. It is called periodically. On slow disks, storing the votes can take longer than the timeout,
+// and raft would discard them and start over.
 func (n *Node) watchCampaign() {
 	isCandidate := n.raft.State() == raft.Candidate
-	waitsForVote := n.logs.votes.writing.Load() || n.campaign.awaited.Load() > 0
+	isStoringOwnVote := n.logs.votes.writing.Load()
+	waitsForVote := isStoringOwnVote || n.campaign.pendingVoteRequests.Load() > 0
 	if isCandidate && waitsForVote {
-		n.suspendElectionTimeout()
+		n.suspendElectionTimeout() // also sets campaign.lastActiveAt
 	}
+
 	n.campaign.mu.Lock()
 	defer n.campaign.mu.Unlock()
-	over := n.raft.State() == raft.Leader || time.Since(n.campaign.active) > campaignGrace
-	if over && n.campaign.suspended.Swap(false) {
-		n.resetTimers()
+	hasWon := n.raft.State() == raft.Leader
+	// The grace period bridges the short gaps between the steps of one election.
+	isOver := hasWon || time.Since(n.campaign.lastActiveAt) > campaignGrace
+	if !isOver {
+		return
+	}
+	if wasSuspended := n.campaign.timeoutSuspended.Swap(false); wasSuspended {
+		n.resetTimers() // gives raft the normal timeout again
 	}
 }
 
 // electionTimeout returns the timeout that applies now.
 func (n *Node) electionTimeout() time.Duration {
-	if n.campaign.suspended.Load() {
+	if n.campaign.timeoutSuspended.Load() {
 		return diskprogress.LongestWait
 	}
 	if n.campaign.transfers.Load() > 0 {
@@ -137,8 +168,12 @@ func (n *Node) electionTimeout() time.Duration {
 	return n.cfg.ElectionTimeout
 }
 
-// prolongTransfer gives a successor the time to store its term, until restore is called. After an election timeout,
-// raft would accept entries again, and the successor would lose the election because it lacks those entries.
+// prolongTransfer gives a transfer of the leadership more time, by lengthening the election timeout until restore is
+// called.
+//
+// raft accepts no new entries during a transfer, but after one election timeout it gives up and accepts them again. A
+// successor with a slow disk may need longer to start its election, because it must first sync the new term. It would
+// then lack the new entries, and lose.
 func (n *Node) prolongTransfer() (restore func()) {
 	// While any transfer is counted, resetTimers gives raft a longer election timeout.
 	count := func(change int32) {
@@ -151,26 +186,36 @@ func (n *Node) prolongTransfer() (restore func()) {
 	return func() { count(-1) }
 }
 
-// awaitVote calls ask, which requests the vote of a raft member. The request is counted while it runs, so that the
-// election timeout stays suspended on slow disks. It is repeated if the transport gives up, which is cheap: a member
-// repeats its vote without another write.
+// awaitVote calls ask, which requests the vote of a raft member, and keeps the election open until the answer arrives.
+// The voter must sync its vote before it answers, which takes long on a slow disk.
 func (n *Node) awaitVote(id raft.ServerID, ask func() error) error {
-	c := &n.campaign
-	if _, silent := c.silent.Load(id); silent { // a peer that has missed the pre-vote must not prolong the election
-		return ask()
+	if _, missedPreVote := n.campaign.silent.Load(id); missedPreVote {
+		return ask() // the voter is probably down, and must not prolong the election
 	}
-	c.awaited.Add(1)
-	defer c.awaited.Add(-1)
+
+	// On slow disks, watchCampaign suspends the election timeout for as long as any request is pending.
+	n.campaign.pendingVoteRequests.Add(1)
+	defer n.campaign.pendingVoteRequests.Add(-1)
+	return n.askForVoteWithRetries(ask)
+}
+
+// askForVoteWithRetries calls ask, which requests a vote, and calls it again if the transport stops waiting for a slow
+// voter. A retry is cheap, because a voter repeats its vote without another write.
+func (n *Node) askForVoteWithRetries(ask func() error) error {
 	for attempt := 1; ; attempt++ {
 		began := time.Now()
 		err := ask()
 		if now := time.Now(); now.Sub(began) > n.cfg.ElectionTimeout {
-			c.lateVote.Store(&now) // from now on, hasSlowDisks is true for a while
+			// Too slow for a normal election. Remember that, so that the next elections allow for slow disks.
+			n.campaign.lastLateVoteAt.Store(&now)
 		}
-		// On a slow disk, the vote may take longer than the transport waits.
-		hasTimedOut := err != nil && time.Since(began) >= responseTimeout
-		mayRetry := c.suspended.Load() && attempt < voteAttempts
-		if !hasTimedOut || !mayRetry {
+
+		transportTimedOut := err != nil && time.Since(began) >= responseTimeout
+		if !transportTimedOut {
+			return err
+		}
+		electionStillWaits := n.campaign.timeoutSuspended.Load()
+		if !electionStillWaits || attempt >= voteAttempts {
 			return err
 		}
 	}

@@ -27,7 +27,7 @@ func slowDown(n *Node, delay time.Duration) {
 	n.logs.votes.mu.Lock()
 	defer n.logs.votes.mu.Unlock()
 	n.logs.votes.file = slowVoteFile{n.logs.votes.file, delay}
-	n.noteProgress(time.Now()) // as after a slow write of the log
+	n.noteSlowProgress(time.Now()) // as after a slow write of the log
 }
 
 // With syncs of three seconds, a vote also takes longer than the transport waits for a response.

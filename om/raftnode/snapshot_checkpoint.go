@@ -25,8 +25,8 @@ const (
 	spoolKept              = 10 * time.Minute
 )
 
-// checkpointLoop limits the replay after a crash: whenever a checkpoint is due, it makes the table durable and shortens
-// the log. Every second, it records how far the log has reached.
+// checkpointLoop writes a checkpoint whenever one is due, until the node stops. A checkpoint makes the table durable
+// and shortens the log, which limits the replay after a crash. Two small periodic chores run on the same tick.
 func (n *Node) checkpointLoop() {
 	atCheckpoint := activity{at: time.Now()}
 	dropSpoolAt := time.Now().Add(spoolKept)
@@ -34,16 +34,12 @@ func (n *Node) checkpointLoop() {
 	retries := ticks.Backoff{First: checkpointTick, Longest: longestCheckpointRetry}
 	for range ticks.Every(n.ctx, checkpointTick) {
 		current := n.activity()
-		// The spool is the last export for a follower, which is kept for a while in case the transfer is repeated.
 		if current.at.After(dropSpoolAt) {
 			dropSpoolAt = current.at.Add(spoolKept)
-			if err := n.snaps.dropSpool(); err != nil {
-				n.log.Warn().Err(err).Msg("drop snapshot spool")
-			}
+			n.dropSnapshotSpool()
 		}
-		if err := n.logs.recordReached(current.applied); err != nil {
-			n.log.Warn().Err(err).Msg("could not record the end of the raft log, will retry")
-		}
+		n.recordLogProgress(current.applied)
+
 		if current.at.Before(retryAt) || !n.isCheckpointDue(atCheckpoint, current) {
 			continue
 		}
@@ -53,12 +49,30 @@ func (n *Node) checkpointLoop() {
 			retries.Reset()
 			ballast.Keep(n.cfg.Dir) // sets space aside again for a time when the disk is full
 		case n.cfg.Journal != nil && n.fsm.db.Failed():
-			n.cfg.Fatal(err) // the table can be built again on another disk
+			// A node with a journal has several disks. Exit, so that the next start can rebuild the failed table from
+			// the journal on another disk.
+			n.cfg.Fatal(err)
 			return
 		default:
 			n.log.Warn().Err(err).Msg("could not write a checkpoint, will retry")
 			retryAt = current.at.Add(retries.Next())
 		}
+	}
+}
+
+// dropSnapshotSpool deletes the last snapshot that was exported for a follower. The file was only kept in case the
+// transfer had to be repeated.
+func (n *Node) dropSnapshotSpool() {
+	if err := n.snaps.dropSpool(); err != nil {
+		n.log.Warn().Err(err).Msg("drop snapshot spool")
+	}
+}
+
+// recordLogProgress durably notes that the log reaches at least to the applied index, so that the next start notices if
+// the log has lost its end. The log's last index would not do, because a new leader may delete uncommitted entries.
+func (n *Node) recordLogProgress(applied uint64) {
+	if err := n.logs.recordReached(applied); err != nil {
+		n.log.Warn().Err(err).Msg("could not record the end of the raft log, will retry")
 	}
 }
 
@@ -88,15 +102,15 @@ func (n *Node) isCheckpointDue(last, now activity) bool {
 		return true
 	case n.cfg.CheckpointRequests > 0 && requests >= n.cfg.CheckpointRequests:
 		return true
-	case now.logBytes-last.logBytes >= n.cfg.Memory.Log(): // with a Journal, the log is in memory
+	case now.logBytes-last.logBytes >= n.cfg.Memory.Log(): // some nodes keep their whole log in memory
 		return true
 	}
-	// Time alone is no reason to use up the last space of a full disk.
-	return now.at.Sub(last.at) >= n.cfg.CheckpointPeriod && !n.livesOnBallast()
+	// A checkpoint needs disk space. If only time has passed, it is not worth the last free bytes.
+	return now.at.Sub(last.at) >= n.cfg.CheckpointPeriod && !n.isDiskAlmostFull()
 }
 
-// livesOnBallast reports whether the disk is so full that the files of a checkpoint may need ballast.
-func (n *Node) livesOnBallast() bool {
+// isDiskAlmostFull reports whether the disk is so full that the files of a checkpoint may need ballast.
+func (n *Node) isDiskAlmostFull() bool {
 	free, err := freeBytes(n.cfg.Dir)
 	return err == nil && free < 1<<20
 }
@@ -115,30 +129,34 @@ func (s *snapshots) index() uint64 { return s.logs.covered.Load() }
 // Snapshot returns a snapshot that makes everything applied so far durable.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	index, _ := f.db.Applied()
-	return &barrier{f: f, index: index}, nil
+	return &pendingCheckpoint{fsm: f, index: index}, nil
 }
 
-// barrier is a snapshot without content: the durable table itself is the snapshot.
-type barrier struct {
-	f     *fsm
+// pendingCheckpoint is a snapshot without content: the durable table itself is the snapshot.
+type pendingCheckpoint struct {
+	fsm   *fsm
 	index uint64 // applied when the snapshot was taken
 }
 
-// Persist writes the checkpoint, while further entries are applied.
-func (b *barrier) Persist(s raft.SnapshotSink) error {
-	durable, err := b.f.barrier()
+// Persist makes the table durable, and then records that fact as a checkpoint. It implements raft.FSMSnapshot, but
+// writes no content to the sink, because the table on disk serves as the snapshot. Entries continue to be applied
+// meanwhile.
+func (c *pendingCheckpoint) Persist(target raft.SnapshotSink) error {
+	durableIndex, err := c.fsm.makeDurable()
 	if err != nil {
 		return fmt.Errorf("barrier: %w", err)
 	}
-	if durable < b.index {
-		return fmt.Errorf("barrier at %d, below the snapshot's index %d", durable, b.index)
+	if durableIndex < c.index {
+		return fmt.Errorf("barrier at %d, below the snapshot's index %d", durableIndex, c.index)
 	}
+
 	failpoint.Hit("om/before-checkpoint")
 	defer failpoint.Hit("om/after-checkpoint")
-	return s.(*sink).setCheckpoint(b.index)
+	return target.(*sink).setCheckpoint(c.index)
 }
 
-func (f *fsm) barrier() (index uint64, err error) {
+// makeDurable flushes the table to disk, and returns the index of the last entry that is now durable there.
+func (f *fsm) makeDurable() (index uint64, err error) {
 	err = f.use(func(db *table.DB) (err error) {
 		index, _, err = db.Barrier()
 		return err
@@ -147,17 +165,24 @@ func (f *fsm) barrier() (index uint64, err error) {
 }
 
 // Release implements raft.FSMSnapshot.
-func (b *barrier) Release() {}
+func (c *pendingCheckpoint) Release() {}
 
-// setCheckpoint completes a snapshot as a checkpoint.
+// setCheckpoint finishes a snapshot that this node takes of its own state. Such a snapshot is stored as a checkpoint: a
+// small file which says that the table on disk is durable up to tableIndex. raft's index for the snapshot may be higher
+// than tableIndex, because some log entries do not concern the table.
 func (k *sink) setCheckpoint(tableIndex uint64) error {
 	k.store.mu.Lock()
 	defer k.store.mu.Unlock()
-	last, err := k.store.logs.LastIndex()
+	lastLogIndex, err := k.store.logs.LastIndex()
 	if err != nil {
 		return err
 	}
-	return k.store.setCheckpoint(&checkpoint{Meta: k.meta, TableIndex: tableIndex, LogReaches: last >= k.meta.Index})
+	return k.store.setCheckpoint(&checkpoint{
+		Meta:       k.meta,
+		TableIndex: tableIndex,
+		// If the log reaches the snapshot's index now, but not at the next start, then it has lost entries.
+		LogReaches: lastLogIndex >= k.meta.Index,
+	})
 }
 
 // checkpoint is the content of marker.json.

@@ -21,7 +21,7 @@ func TestReplayedEntriesGetACheckpoint(t *testing.T) {
 		mustPropose(t, n, createVolume(name))
 	}
 	cfg.Dir, cfg.CheckpointEntries = t.TempDir(), 3
-	if _, err := n.fsm.barrier(); err != nil {
+	if _, err := n.fsm.makeDurable(); err != nil {
 		t.Fatal(err)
 	}
 	copyDir(t, n.cfg.Dir, cfg.Dir)

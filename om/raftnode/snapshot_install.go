@@ -13,7 +13,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
-// sink is a snapshot that is being written. See snapshots.Create.
+// sink is a snapshot that is being written. A snapshot from the leader arrives through Write. This node's own snapshot
+// has no content, and is finished by setCheckpoint.
 type sink struct {
 	store *snapshots
 	meta  raft.SnapshotMeta
@@ -26,7 +27,7 @@ func (k *sink) ID() string { return k.meta.ID }
 // Write receives the next bytes from the leader.
 func (k *sink) Write(b []byte) (int, error) {
 	if k.file == nil {
-		// peerTransport.filter drops needless snapshots, but the node may have caught up since. raft would then delete
+		// skipRedundantSnapshot drops needless snapshots, but the node may have caught up since. raft would then delete
 		// the acknowledged entries after the snapshot.
 		if !k.store.needed(k.meta.Index, k.meta.Term) {
 			return 0, fmt.Errorf("raftnode: this node already has entry %d of the received snapshot", k.meta.Index)
@@ -67,31 +68,38 @@ func (k *sink) Cancel() error {
 	return errors.Join(k.file.Close(), os.Remove(k.file.Name()))
 }
 
-// Restore builds a table from a received snapshot, verifies it, replaces the old table and
-// then moves the checkpoint. If the node crashes before the last step, its next start completes
-// the installation. The applied index changes at the end.
-func (f *fsm) Restore(r io.ReadCloser) error {
-	next := f.dir + ".restore"
-	if err := os.RemoveAll(next); err != nil {
+// Restore replaces the table with the content of a snapshot from the leader. It implements raft.FSM.
+func (f *fsm) Restore(snapshot io.ReadCloser) error {
+	// Build the new table next to the old one.
+	newTableDir := f.dir + ".restore"
+	if err := os.RemoveAll(newTableDir); err != nil {
 		return err
 	}
-	index, term, err := table.Import(next, r, f.opts)
+	index, term, err := table.Import(newTableDir, snapshot, f.opts)
 	if err != nil {
 		return fmt.Errorf("import snapshot: %w", err)
 	}
+
+	// The table must change together with the checkpoint file, which records the table's index. beginInstall leaves a
+	// note on disk, so that the next start can update the checkpoint if the node crashes before finishInstall has.
 	if err := f.snaps.beginInstall(index, term); err != nil {
 		return err
 	}
 	failpoint.Hit("om/restore-before-swap")
-	f.swap(next)
+	f.swap(newTableDir)
 	failpoint.Hit("om/restore-after-swap")
 	if err := f.snaps.finishInstall(index); err != nil {
 		return err
 	}
 	failpoint.Hit("om/restore-after-checkpoint")
+
+	// This node will never have the entries that the snapshot covers, so keep the leader's list of their terms.
 	f.snaps.adoptTerms(index, term)
+
+	// Only now does the applied index advance. loadFromTable fails if the table needs another release, but even then it
+	// has loaded the cluster's identity.
 	err = f.loadFromTable()
-	f.advanced() // writes the identity of the new table to its file
+	f.saveIdentity()
 	return err
 }
 
@@ -123,22 +131,26 @@ func (s *snapshots) needed(index, term uint64) bool {
 	return !s.logs.hasEntry(index, term)
 }
 
-// beginInstall compares the metadata of a received snapshot with the index and term of its content. Then it durably
-// records the checkpoint that takes effect when the snapshot has replaced the table.
+// beginInstall prepares for replacing this node's table with one that was built from a received snapshot. index and
+// term identify the last entry in the new table, and must match the snapshot's metadata.
+//
+// The new table needs a new checkpoint, which is the record of where a restart begins to replay the log. beginInstall
+// writes that checkpoint to a separate file, where it survives a crash until finishInstall puts it into effect.
 func (s *snapshots) beginInstall(index, term uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.incoming == nil {
 		return errors.New("raftnode: restore without a received snapshot")
 	}
-	m := s.incoming.meta
-	if m.Index != index || m.Term != term {
+	meta := s.incoming.meta
+	if meta.Index != index || meta.Term != term {
 		return fmt.Errorf(
 			"raftnode: the snapshot's metadata says entry %d of term %d, but its content is of entry %d of term %d",
-			m.Index, m.Term, index, term)
+			meta.Index, meta.Term, index, term)
 	}
-	m.Size = 0 // a checkpoint has no content
-	return writeCheckpoint(filepath.Join(s.dir, installingFile), &checkpoint{Meta: m, TableIndex: index})
+
+	meta.Size = 0 // the checkpoint keeps only the metadata, not the received bytes
+	return writeCheckpoint(filepath.Join(s.dir, installingFile), &checkpoint{Meta: meta, TableIndex: index})
 }
 
 // finishInstall ends the installation of a snapshot, if one has begun. applied is the index of the table. If the table

@@ -31,7 +31,7 @@ func TestInstallationOfASnapshotIsAtomic(t *testing.T) {
 			if s, err = openSnapshots(s.dir, logs); err != nil {
 				t.Fatal(err)
 			}
-			if err := s.check(tt.applied, tt.applied); err != nil {
+			if err := s.recoverAtStart(tt.applied, tt.applied); err != nil {
 				t.Fatal(err)
 			}
 			if last, _ := logs.LastIndex(); s.index() != tt.wantCheckpoint || last != tt.wantLast {

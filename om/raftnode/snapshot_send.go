@@ -16,40 +16,44 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
-// Open returns the received snapshot with this id. For any other id it returns a placeholder, see unexported.
+// Open opens a snapshot for reading. raft calls it either to install the snapshot that this node has just received, or
+// to send a snapshot to a follower.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.incoming != nil && s.incoming.meta.ID == id {
 		return s.incoming.open()
 	}
-	u := &unexported{ReadCloser: io.NopCloser(strings.NewReader("")), store: s}
-	return &u.meta, u, nil
+
+	// The snapshot is for a follower. Exporting the table is expensive, and raft keeps asking even while the follower
+	// is down. So return an empty snapshot, which the transport fills once it knows that the follower answers.
+	lazy := &lazySnapshot{ReadCloser: io.NopCloser(strings.NewReader("")), store: s}
+	return &lazy.meta, lazy, nil
 }
 
-// unexported is a snapshot that has no content yet. raft does not tell Open which raft member the snapshot is for, and
-// keeps asking on behalf of a member that is down. So the transport calls export, once it knows that the member
+// lazySnapshot is a snapshot that has no content yet. raft does not tell Open which raft member the snapshot is for,
+// and keeps asking on behalf of a member that is down. So the transport calls export, once it knows that the member
 // answers.
-type unexported struct {
+type lazySnapshot struct {
 	io.ReadCloser
 	store *snapshots
 	meta  raft.SnapshotMeta // after the installation, raft continues behind this index
 }
 
 // export fills the snapshot with the current table, and describes it in raft's request.
-func (u *unexported) export(req *raft.InstallSnapshotRequest) error {
-	u.store.spooling.Lock()
-	defer u.store.spooling.Unlock()
-	if err := u.store.refreshSpool(); err != nil {
+func (s *lazySnapshot) export(req *raft.InstallSnapshotRequest) error {
+	s.store.spooling.Lock()
+	defer s.store.spooling.Unlock()
+	if err := s.store.refreshSpool(); err != nil {
 		return err
 	}
 	failpoint.Hit("om/snapshot-before-send")
-	m, content, err := u.store.spool.open()
+	m, content, err := s.store.spool.open()
 	if err != nil {
 		return err
 	}
-	u.meta = *m
-	u.ReadCloser = content
+	s.meta = *m
+	s.ReadCloser = content
 	req.SnapshotVersion = m.Version
 	req.LastLogIndex = m.Index
 	req.LastLogTerm = m.Term

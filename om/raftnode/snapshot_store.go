@@ -29,7 +29,7 @@ type snapshots struct {
 	spooling sync.Mutex // guards spool; held during an export
 	spool    *snapshotFile
 
-	offeredTerms atomic.Pointer[termSpans] // of the snapshot that has arrived last
+	receivedTerms atomic.Pointer[termSpans] // of the snapshot that has arrived last
 }
 
 // snapshotFile is a snapshot with content, which is sent or was received.
@@ -67,13 +67,16 @@ func openSnapshots(dir string, logs *logStore) (*snapshots, error) {
 	return s, nil
 }
 
-// Create begins a snapshot. It becomes a checkpoint if barrier.Persist calls setCheckpoint, and a received
-// snapshot if bytes are written to it.
-func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration,
-	cIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+// Create returns the sink for a new snapshot that ends with the entry at index and term. It implements
+// raft.SnapshotStore.
+//
+// No file is created yet. raft calls Create both for snapshots from the leader and for this node's own, and only those
+// from the leader have any content.
+func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
+	configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	meta := raft.SnapshotMeta{
-		Version: v, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term,
-		Configuration: c, ConfigurationIndex: cIndex,
+		Version: version, ID: fmt.Sprintf("%d-%d", term, index), Index: index, Term: term,
+		Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}
 	return &sink{store: s, meta: meta}, nil
 }

@@ -46,7 +46,7 @@ func TestOlderLogBehindAnInstalledSnapshotIsDropped(t *testing.T) {
 		if s, err = openSnapshots(s.dir, logs); err != nil || s.index() != tt.checkpoint {
 			t.Fatalf("checkpoint %d, %v", s.index(), err)
 		}
-		if err := s.check(tt.applied, 0); (err != nil) != tt.wantErr {
+		if err := s.recoverAtStart(tt.applied, 0); (err != nil) != tt.wantErr {
 			t.Errorf("%+v: %v", tt, err)
 		}
 		if last, err := logs.LastIndex(); err != nil || last != tt.wantLast {
@@ -108,7 +108,7 @@ func TestLogThatLostItsEnd(t *testing.T) {
 		if err := s.setCheckpoint(m); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.check(tt.checkpoint, tt.newest); errors.Is(err, ErrCorruptLog) != tt.refused ||
+		if err := s.recoverAtStart(tt.checkpoint, tt.newest); errors.Is(err, ErrCorruptLog) != tt.refused ||
 			!tt.refused && err != nil {
 			t.Errorf("%+v: %v", tt, err)
 		}
@@ -143,7 +143,7 @@ func TestAnswersDuringAnExport(t *testing.T) {
 	exporting.Go(func() {
 		_, r, err := n.snaps.Open("")
 		if err == nil {
-			err = r.(*unexported).export(new(raft.InstallSnapshotRequest))
+			err = r.(*lazySnapshot).export(new(raft.InstallSnapshotRequest))
 		}
 		if err != nil {
 			t.Error(err)

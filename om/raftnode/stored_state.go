@@ -8,9 +8,9 @@ import (
 
 // storedState describes the parts of a node's stored state. 0 means that a part is empty.
 type storedState struct {
-	term        uint64 // current term; a bootstrapped log has 1
+	voteTerm    uint64 // current term; a bootstrapped log has 1
 	first, last uint64 // indexes of the log
-	lastTerm    uint64 // of the last log entry; set only by readStateWithLastTerm
+	lastLogTerm uint64 // of the last log entry; set only by readStateWithLastTerm
 	checkpoint  uint64 // index of the checkpoint
 	applied     uint64 // index of the table
 }
@@ -22,23 +22,29 @@ func (m storedState) empty() bool { return m == storedState{} }
 // fresh reports whether the state contains at most the first log entry and there never was an
 // election.
 func (m storedState) fresh() bool {
-	isOnlyBootstrapped := m.term <= 1 && m.last <= 1
+	isOnlyBootstrapped := m.voteTerm <= 1 && m.last <= 1
 	return isOnlyBootstrapped && !m.hasApplied()
 }
 
 func (m storedState) hasApplied() bool { return m.checkpoint > 0 || m.applied > 0 }
 
-// checkComplete returns ErrDamaged if a part of the state is missing.
+// checkComplete returns ErrDamaged if the rest of the state shows that the vote file or the checkpoint has been lost.
 func (m storedState) checkComplete() error {
+	// raft writes each new term to the vote file before it stores any entry of that term. So a node with entries must
+	// have a term in that file, and the term cannot be older than the last entry.
 	hasEntries := m.last > 0 || m.hasApplied()
-	switch {
-	case m.term == 0 && hasEntries:
+	if hasEntries && m.voteTerm == 0 {
 		return fmt.Errorf(
 			"%w: the votes are missing, but the log ends at entry %d, the checkpoint is at %d and the table at %d",
 			ErrDamaged, m.last, m.checkpoint, m.applied)
-	case m.term < m.lastTerm: // a term is durable before its first entry
-		return fmt.Errorf("%w: the log is of term %d, but the last vote of term %d", ErrDamaged, m.lastTerm, m.term)
-	case m.first > 1 && m.checkpoint == 0:
+	}
+	if m.voteTerm < m.lastLogTerm {
+		return fmt.Errorf("%w: the log is of term %d, but the last vote of term %d",
+			ErrDamaged, m.lastLogTerm, m.voteTerm)
+	}
+
+	// The first entries of the log are deleted only after a checkpoint covers them.
+	if m.first > 1 && m.checkpoint == 0 {
 		return fmt.Errorf("%w: the log begins at entry %d, but the checkpoint is missing", ErrDamaged, m.first)
 	}
 	return nil
@@ -52,7 +58,7 @@ func (n *Node) readState() (stored storedState, err error) {
 	if stored.last, err = n.logs.LastIndex(); err != nil {
 		return stored, err
 	}
-	if stored.term, err = n.logs.term(); err != nil {
+	if stored.voteTerm, err = n.logs.term(); err != nil {
 		return stored, err
 	}
 	stored.checkpoint = n.snaps.index()
@@ -68,44 +74,62 @@ func (n *Node) readStateWithLastTerm() (m storedState, err error) {
 	}
 	var l raft.Log
 	err = n.logs.GetLog(m.last, &l)
-	m.lastTerm = l.Term
+	m.lastLogTerm = l.Term
 	return m, err
 }
 
-// check compares checkpoint, table and log before raft starts. applied is the table's durable
-// index, newest the highest index of any of its rows. An entry is durable in the log before it
-// is applied. So a log that ends earlier has lost entries, maybe acknowledged ones, and the
-// node must not vote.
-func (s *snapshots) check(applied, newest uint64) error {
-	if err := s.finishInstall(applied); err != nil {
+// recoverAtStart makes sure that the checkpoint, the table and the log fit together before raft starts. It completes a
+// snapshot installation that a crash has interrupted, and fails if the table or the log has lost entries.
+//
+// The table is complete up to the entry at tableIndex. newestRowIndex is the last entry that has written any row to it.
+func (s *snapshots) recoverAtStart(tableIndex, newestRowIndex uint64) error {
+	// This comes first, because it may replace the checkpoint.
+	if err := s.finishInstall(tableIndex); err != nil {
 		return err
 	}
 	var saved checkpoint
 	if s.checkpoint != nil {
 		saved = *s.checkpoint
 	}
-	if applied < saved.TableIndex {
+
+	if tableIndex < saved.TableIndex {
 		return fmt.Errorf("raftnode: the table is at entry %d, but the checkpoint says %d: "+
-			"state was lost; wipe this node and let it rejoin", applied, saved.TableIndex)
+			"state was lost; wipe this node and let it rejoin", tableIndex, saved.TableIndex)
 	}
-	last, err := s.logs.LastIndex()
+
+	lastLogIndex, err := s.logs.LastIndex()
 	if err != nil {
 		return err
 	}
-	// The file of votes has an index that the log is known to have reached.
-	reached, err := s.logs.reached()
+	logEnd := max(lastLogIndex, s.logs.purged) // a log whose entries were all deleted still knows where it ended
+	if err := s.checkLogEndNotLost(logEnd, newestRowIndex, saved); err != nil {
+		return err
+	}
+
+	// An interrupted installation may have left behind the log that the snapshot replaces.
+	return s.dropReplacedLog(saved.Meta, lastLogIndex)
+}
+
+// checkLogEndNotLost returns ErrCorruptLog if there is evidence that the log once went on beyond logEnd. The lost
+// entries may have been acknowledged, so such a node must not vote.
+func (s *snapshots) checkLogEndNotLost(logEnd, newestRowIndex uint64, saved checkpoint) error {
+	// Two things show how far entries were applied: the table's newest row, and an index that is recorded every second.
+	recordedIndex, err := s.logs.reached()
 	if err != nil {
 		return err
 	}
-	end := max(last, s.logs.purged) // an empty log still knows where it ended
-	reached = max(reached, newest)
-	lacksAppliedEntry := reached > max(end, saved.Meta.Index)
-	lacksCheckpointEntry := saved.LogReaches && end < saved.Meta.Index // only a received snapshot is ahead of the log
+	applied := max(recordedIndex, newestRowIndex)
+
+	// An entry is durable in the log before it is applied, unless it came in a snapshot, which the checkpoint covers.
+	checkpointIndex := saved.Meta.Index
+	lacksAppliedEntry := applied > logEnd && applied > checkpointIndex
+	// LogReaches means that the log had the entry at checkpointIndex when the checkpoint was written.
+	lacksCheckpointEntry := saved.LogReaches && logEnd < checkpointIndex
 	if lacksAppliedEntry || lacksCheckpointEntry {
 		return fmt.Errorf("%w: the end of the log was lost: the log ends at entry %d, but entry %d was already applied",
-			ErrCorruptLog, end, max(reached, saved.Meta.Index))
+			ErrCorruptLog, logEnd, max(applied, checkpointIndex))
 	}
-	return s.dropReplacedLog(saved.Meta, last)
+	return nil
 }
 
 // dropReplacedLog deletes a log that ends before the checkpoint, or has another entry at its index. Such a log remains

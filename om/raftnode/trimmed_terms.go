@@ -61,47 +61,63 @@ func (n *Node) recordTerms(first, last uint64) error {
 	return n.snaps.writeTerms(spans)
 }
 
-// termsUpTo returns the terms of all entries up to last. It takes the recorded terms of the deleted entries, and
-// appends those of the log entries from first to last. It returns nil unless those entries are known to be committed.
-func (n *Node) termsUpTo(first, last uint64) (termSpans, error) {
-	applied, term := n.fsm.position()
-	// The entries are known to be committed if they are applied, and the log agrees with the table.
-	if applied < last || !n.logs.hasEntry(applied, term) {
-		return nil, nil // a snapshot is replacing this log, whose end may not be committed
+// termsUpTo returns the terms of this node's entries up to lastIndex, including the entries that were trimmed from the
+// log. The terms from firstInLog onward are read from the log; the earlier ones were recorded when it was trimmed.
+// The result is nil unless the entries are known to be committed.
+func (n *Node) termsUpTo(firstInLog, lastIndex uint64) (termSpans, error) {
+	appliedIndex, appliedTerm := n.fsm.position()
+	if appliedIndex < lastIndex { // only applied entries are known to be committed
+		return nil, nil
 	}
+	if !n.logs.hasEntry(appliedIndex, appliedTerm) {
+		// The applied state comes from a snapshot that is replacing this log, so it proves nothing about these entries.
+		return nil, nil
+	}
+
 	spans := n.snaps.trimmedTerms()
-	for first <= last {
-		next, err := n.spanFrom(first, last)
+	for index := firstInLog; index <= lastIndex; {
+		span, err := n.spanFrom(index, lastIndex)
 		if err != nil {
 			return nil, err
 		}
-		if end := len(spans) - 1; end >= 0 && spans[end].Term == next.Term {
-			spans[end].Last = next.Last
+		if previous := len(spans) - 1; previous >= 0 && spans[previous].Term == span.Term {
+			spans[previous].Last = span.Last // the log was trimmed in the middle of this term
 		} else {
-			spans = append(spans, next)
+			spans = append(spans, span)
 		}
-		first = next.Last + 1
+		index = span.Last + 1
 	}
 	return spans, nil
 }
 
-// noteOffer remembers the terms that come with a snapshot, for adoptTerms.
-func (s *snapshots) noteOffer(request any) {
+// noteReceivedTerms remembers the terms that come with a snapshot, for adoptTerms.
+func (s *snapshots) noteReceivedTerms(request any) {
 	if req, ok := request.(*raft.InstallSnapshotRequest); ok {
 		spans := originOf(req).Trimmed
-		s.offeredTerms.Store(&spans)
+		s.receivedTerms.Store(&spans)
 	}
 }
 
-// adoptTerms records the offered terms if they include the last entry of the snapshot that has just been installed.
+// adoptTerms stores the list of terms that the leader has sent along with the snapshot that was just installed. index
+// and term identify the snapshot's last entry.
+//
+// Each node keeps a file with the terms of the entries that are not in its log any more, so that diverged histories can
+// be detected. This node never had the entries that the snapshot covers, so it takes their terms from the leader.
 func (s *snapshots) adoptTerms(index, term uint64) {
-	offered := s.offeredTerms.Load()
-	hasOffer := offered != nil && len(*offered) > 0
-	if !hasOffer || offered.termAt(index) != term {
+	received := s.receivedTerms.Load()
+	if received == nil || len(*received) == 0 {
 		return
 	}
-	earlier := slices.DeleteFunc(s.trimmedTerms(), func(own termSpan) bool { return own.First >= (*offered)[0].First })
-	_ = s.writeTerms(append(earlier, *offered...)) // a lost record must not fail the installation
+	leaderSpans := *received
+	if leaderSpans.termAt(index) != term { // the list does not describe this snapshot
+		return
+	}
+
+	// Of the spans in this node's file, keep those that begin before the leader's list.
+	isSuperseded := func(own termSpan) bool { return own.First >= leaderSpans[0].First }
+	olderSpans := slices.DeleteFunc(s.trimmedTerms(), isSuperseded)
+	// The file is allowed to have gaps, so a failed write must not fail the installation.
+	_ = s.writeTerms(append(olderSpans, leaderSpans...))
 }
 
 // writeTerms durably stores the newest maxTrimmedTerms of the spans.
@@ -114,17 +130,22 @@ func (s *snapshots) writeTerms(spans termSpans) error {
 	return atomicfile.ReplaceFile(path, []byte(crc32c.FormatLine(string(text))), atomicfile.Sync)
 }
 
-// spanFrom returns the entries up to last that have the term of the entry first.
-func (n *Node) spanFrom(first, last uint64) (_ termSpan, err error) {
+// spanFrom returns the run of log entries that begins at startIndex and stays within one term. The run ends at maxIndex
+// at the latest.
+func (n *Node) spanFrom(startIndex, maxIndex uint64) (termSpan, error) {
+	var readErrs error // collected here, because sort.Search cannot return an error
 	termAt := func(index uint64) uint64 {
 		var entry raft.Log
-		err = errors.Join(err, n.logs.GetLog(index, &entry))
+		readErrs = errors.Join(readErrs, n.logs.GetLog(index, &entry))
 		return entry.Term
 	}
-	term := termAt(first)
-	// Terms never decrease along the log, so a binary search counts the further entries of this term.
-	further := sort.Search(int(last-first), func(i int) bool { return termAt(first+1+uint64(i)) != term })
-	return termSpan{Term: term, First: first, Last: first + uint64(further)}, err
+
+	term := termAt(startIndex)
+	// Terms never decrease along the log, so a binary search finds the entry after which the term changes.
+	lastOffset := sort.Search(int(maxIndex-startIndex), func(offset int) bool {
+		return termAt(startIndex+uint64(offset)+1) != term
+	})
+	return termSpan{Term: term, First: startIndex, Last: startIndex + uint64(lastOffset)}, readErrs
 }
 
 // snapshotOrigin follows the sender in the header of a snapshot. Earlier releases neither send nor read it.

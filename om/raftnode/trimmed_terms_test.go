@@ -80,7 +80,7 @@ func TestSnapshotOfAnotherMajorityMakesANodeDiverge(t *testing.T) {
 		c.start("om3", false)
 		c.propose(createVolume("later"))
 		c.start("om1", false)
-		testenv.Eventually(t, "om1 diverges", func() bool { return errors.Is(c.nodes["om1"].checkNotRefused(), ErrDiverged) })
+		testenv.Eventually(t, "om1 diverges", func() bool { return errors.Is(c.nodes["om1"].checkNotMarkedUnusable(), ErrDiverged) })
 		if !hasVolumeNow(t, c.nodes["om1"], "real") {
 			t.Error("the snapshot was installed")
 		}

@@ -18,20 +18,34 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
-// verifyStart checks that the next start will work, by opening the node's files by their names. A running node would
-// not notice damage there, because it has their content in memory, or has them open. It returns ErrDamaged, or an error
-// of the environment. The node changes its files meanwhile, so only a persistent error counts.
+// verifyStart checks that the node could start again from its files. A running node would not otherwise notice damage
+// to them, because it has the files open, or their content in memory. If the node is closed during the check,
+// verifyStart returns the context's error.
 func (n *Node) verifyStart() (err error) {
-	for pause := 10 * time.Millisecond; pause < time.Second; pause *= 3 { // five attempts in about a second
-		err = n.fsm.use((*table.DB).VerifyStart)
-		if err == nil && n.cfg.Journal == nil {
-			err = cmp.Or(n.snaps.verifyCheckpoint(), n.logs.verifySegments(filepath.Join(n.cfg.Dir, "log")))
+	// The node keeps changing its files, which can fail a single attempt. Make five attempts in about a second.
+	for pause := 10 * time.Millisecond; pause < time.Second; pause *= 3 {
+		if err = n.verifyFilesOnce(); err == nil {
+			return n.ctx.Err() // nil unless the node was closed meanwhile
 		}
-		if err == nil || !ticks.Sleep(n.ctx, pause) {
-			return n.ctx.Err() // nil unless the node is closing
+		if !ticks.Sleep(n.ctx, pause) {
+			return n.ctx.Err()
 		}
 	}
+	// This adds ErrDamaged, except to problems of the environment, such as a missing permission.
 	return markAsDamage(err)
+}
+
+// verifyFilesOnce opens the files of the table, the checkpoint and the log by their names, as a start would.
+func (n *Node) verifyFilesOnce() error {
+	if err := n.fsm.use((*table.DB).VerifyStart); err != nil {
+		return err
+	}
+	if n.cfg.Journal != nil { // such a node starts from its journal instead of a checkpoint and a log
+		return nil
+	}
+	checkpointErr := n.snaps.verifyCheckpoint()
+	logErr := n.logs.verifySegments(filepath.Join(n.cfg.Dir, "log"))
+	return cmp.Or(checkpointErr, logErr)
 }
 
 // verifyCheckpoint returns an error unless the file has the checkpoint that is in memory, or a newer one.
@@ -105,23 +119,27 @@ func storedSegments(dir string) ([]types.SegmentInfo, error) {
 	return state.Segments, errors.Join(err, meta.Close())
 }
 
-// endOfSegment opens a segment as raft-wal does, and returns the index of its last entry. It writes nothing.
+// endOfSegment verifies that raft-wal can open a segment, and returns the index of its last entry. It writes nothing.
 func endOfSegment(dir string, info types.SegmentInfo) (uint64, error) {
 	files := segment.NewFiler(dir, fs.New())
-	if !info.SealTime.IsZero() {
+	if isSealed := !info.SealTime.IsZero(); isSealed {
 		sealed, err := files.Open(info)
 		if err != nil {
 			return 0, err
 		}
 		return info.MaxIndex, sealed.Close()
 	}
-	// A short file is accepted here, unless frames may have been cut off.
-	if _, err := checkNotTruncated(filepath.Join(dir, segment.FileName(info)), info.SizeLimit); err != nil {
+
+	// This segment is still being written, and raft-wal would mistake a truncated file for a torn write. The ignored
+	// result says whether the file is too short, which is harmless as long as only unused space is missing.
+	path := filepath.Join(dir, segment.FileName(info))
+	if _, err := checkNoEntriesCutOff(path, info.SizeLimit); err != nil {
 		return 0, err
 	}
 	tail, err := files.RecoverTail(info)
 	if err != nil {
 		return 0, err
 	}
-	return max(tail.LastIndex(), info.BaseIndex-1), tail.Close() // an empty segment ends before its first index
+	lastIndex := max(tail.LastIndex(), info.BaseIndex-1) // an empty segment ends before its first index
+	return lastIndex, tail.Close()
 }

@@ -105,12 +105,16 @@ func readVotes(path string) (_ ballot, err error) {
 	return recoverVotes(path, file)
 }
 
-// recoverVotes returns the newer good copy, and rewrites both if they differ. An unreadable copy
-// may have been newer, but then its write had not finished, so its vote was never sent.
+// recoverVotes reads the two copies in the vote file, and returns the newest that is intact. If the copies differ, it
+// also rewrites the file.
+//
+// One intact copy is enough. A vote is sent only after both copies are synced, so each has every vote that was sent.
 func recoverVotes(path string, file io.ReaderAt) (ballot, error) {
-	both := make([]byte, 2*voteCopy)
-	first, firstErr := readBallot(file, 0, both[:voteCopy])
-	second, secondErr := readBallot(file, voteCopy, both[voteCopy:])
+	firstBytes := make([]byte, voteCopy)
+	secondBytes := make([]byte, voteCopy)
+	first, firstErr := readBallot(file, 0, firstBytes)
+	second, secondErr := readBallot(file, voteCopy, secondBytes)
+
 	newest := first
 	switch {
 	case firstErr != nil && secondErr != nil:
@@ -120,7 +124,9 @@ func recoverVotes(path string, file io.ReaderAt) (ballot, error) {
 	case secondErr == nil && second.Writes > first.Writes:
 		newest = second
 	}
-	if !bytes.Equal(both[:voteCopy], both[voteCopy:]) { // even with equal Writes: one may be from a failed write
+
+	// Comparing the Writes counters would not do: after a failed write, the next write uses the same number again.
+	if !bytes.Equal(firstBytes, secondBytes) {
 		return newest, replaceVotes(path, newest)
 	}
 	return newest, nil

@@ -35,7 +35,12 @@ const (
 	JustClosed             // only a conversion helps, and Config.EncodeAfter has not passed
 	NeedsRepair            // a conversion follows the repair
 	NoSource               // too few replicas or shards can be read
+
+	worstObstacle = NoSource
 )
+
+// milderObstacle returns the less severe of two obstacles. The constants are declared from mildest to worst.
+func milderObstacle(a, b Obstacle) Obstacle { return min(a, b) }
 
 // Backlog is the state of one kind of work.
 type Backlog struct {
@@ -50,7 +55,7 @@ type backlog struct {
 	containers map[uint64]pending
 	nodes      map[string]bool
 	done       uint64
-	isNotable  bool // it is more than routine
+	isShown    bool // false while the work is only routine
 }
 
 // pending is the work that one container needs.
@@ -61,73 +66,100 @@ type pending struct {
 	obstacle Obstacle // as far as the container alone shows it
 }
 
-// noteBacklog adds a container to the backlog of each kind of work that it needs: restore, removal, rebuild or
-// conversion. A container without blocks in use needs none.
-func (a *assessment) noteBacklog(s *survey, c *evaluation.Container, v evaluation.Verdict) {
-	if !c.Listed || v.Health == evaluation.Empty {
+// noteBacklog adds a container to the backlog of each kind of work that it needs: a restore from the backup, a removal
+// from datanodes that are being decommissioned, a rebuild of lost copies, or a conversion to another redundancy scheme.
+func (a *assessment) noteBacklog(survey *survey, container *evaluation.Container, verdict evaluation.Verdict) {
+	if !container.HasListedBlocks || verdict.Health == evaluation.Empty {
+		return // there are no blocks to copy
+	}
+	add := func(kind string, bytes uint64, replacedNodes []string) {
+		a.backlogOf(kind).add(container.Info.Id, pending{
+			bytes:    bytes,
+			written:  min(bytes, arrivedBytes(container)),
+			nodes:    replacedNodes,
+			obstacle: survey.obstacleOf(kind, container, verdict),
+		})
+	}
+	if container.Info.InBackup() {
+		add(ompb.WorkRestore, container.Info.UsedBytes, nil)
 		return
 	}
-	add := func(kind string, bytes uint64, nodes []string) *backlog {
-		b := a.backlogOf(kind)
-		b.containers[c.Info.Id] = pending{
-			bytes: bytes, written: min(bytes, arrivedBytes(c)), nodes: nodes, obstacle: s.obstacleOf(kind, c, v),
+
+	lostNodes, leavingNodes := lostAndLeaving(container)
+	if len(leavingNodes) > 0 {
+		add(ompb.WorkRemoval, container.RebuildBytes()*uint64(len(leavingNodes)), leavingNodes)
+		if len(lostNodes) == 0 && !isUnreadable(verdict) {
+			return // a leaving datanode makes the container under-replicated, but the removal already covers that
 		}
-		for _, id := range nodes {
-			b.nodes[id] = true
-		}
-		return b
 	}
-	if c.Info.InBackup() {
-		add(ompb.WorkRestore, c.Info.UsedBytes, nil)
-		return
-	}
-	lost, leaving := lostAndLeaving(c) // ids of datanodes
-	isShort := v.Health == evaluation.UnderReplicated || v.LostWhileOpen
-	// A leaving datanode makes its containers under-replicated too, but that counts as a removal, not as a rebuild.
-	isOnlyMoved := len(leaving) > 0 && len(lost) == 0
-	needsRebuild := isShort && !isOnlyMoved
-	if len(leaving) > 0 {
-		add(ompb.WorkRemoval, c.RebuildBytes()*uint64(len(leaving)), leaving)
-	}
+
 	switch {
-	case needsRebuild || isUnreadable(v):
-		add(ompb.WorkRebuild, c.RebuildBytes()*uint64(max(len(lost), 1)), lost)
-	case !isOnlyMoved && isConversionDue(c, v):
-		bytes, _ := c.Size()
-		b := add(ompb.WorkConversion, bytes, nil)
-		// The encoding of a few containers that have just closed is routine, which the status does not show.
-		// A conversion is shown if it changes an existing encoding or is overdue, or if many containers are waiting.
-		isOverdue := s.at.Sub(time.Unix(0, c.Info.ModifiedNs)) > s.cfg.EncodeAfter+routineDelay
-		isFresh := c.Info.Encoding == nil && !isOverdue
-		if !isFresh || len(b.containers) >= len(s.datanodes)+routineQueue {
-			b.isNotable = true
+	case hasTooFewCopies(verdict):
+		copiesToWrite := max(len(lostNodes), 1)
+		add(ompb.WorkRebuild, container.RebuildBytes()*uint64(copiesToWrite), lostNodes)
+	case isConversionDue(container, verdict):
+		bytes, _ := container.Size()
+		add(ompb.WorkConversion, bytes, nil)
+		conversions := a.backlogOf(ompb.WorkConversion)
+		if !survey.isRoutineConversion(container.Info, len(conversions.containers)) {
+			conversions.isShown = true
 		}
 	}
 }
 
-// backlogOf returns the backlog of a kind of work, and creates it if necessary. Only conversions begin as routine.
+// add records the work that a container needs.
+func (b *backlog) add(container uint64, work pending) {
+	b.containers[container] = work
+	for _, id := range work.nodes {
+		b.nodes[id] = true
+	}
+}
+
+// hasTooFewCopies reports whether a container has fewer usable replicas or shards than it should.
+func hasTooFewCopies(verdict evaluation.Verdict) bool {
+	// A container that is still open is never rated UnderReplicated, so its losses have a flag of their own.
+	return verdict.Health == evaluation.UnderReplicated ||
+		verdict.LostWhileOpen ||
+		isUnreadable(verdict)
+}
+
+// isRoutineConversion reports whether a container's conversion is just the usual erasure coding of a freshly closed
+// container, which the status does not show. queued is the number of containers whose conversion is due.
+func (s *survey) isRoutineConversion(info *ompb.ContainerInfo, queued int) bool {
+	if info.Encoding != nil { // an existing encoding is being changed
+		return false
+	}
+	isOverdue := s.at.Sub(time.Unix(0, info.ModifiedNs)) > s.cfg.EncodeAfter+routineDelay
+	// Each datanode works on one conversion at a time, so a larger cluster can have a longer queue.
+	isQueueLong := queued >= len(s.datanodes)+routineQueue
+	return !isOverdue && !isQueueLong
+}
+
+// backlogOf returns the backlog of a kind of work, and creates it if necessary.
 func (a *assessment) backlogOf(kind string) *backlog {
 	if a.backlogs[kind] == nil {
 		a.backlogs[kind] = &backlog{
-			containers: map[uint64]pending{}, nodes: map[string]bool{}, isNotable: kind != ompb.WorkConversion,
+			containers: map[uint64]pending{},
+			nodes:      map[string]bool{},
+			// Containers are converted to erasure coding all the time, so the status hides conversions by default.
+			isShown: kind != ompb.WorkConversion,
 		}
 	}
 	return a.backlogs[kind]
 }
 
-// arrivedBytes returns what running orders have written of new replicas and shards. Many large containers are copied at
-// the same time, so it can take minutes until one of them is complete.
-func arrivedBytes(c *evaluation.Container) (sum uint64) {
-	// A new replica or shard becomes a member of the replica set only when it is complete. Busy means that it has an
-	// order.
-	for _, r := range c.Replicas {
-		if r.Busy && !r.Member {
-			sum += r.Report.GetUsedBytes()
+// arrivedBytes returns how many bytes running orders have written so far to a container's new replicas and shards.
+// Without these bytes, the reported progress would stand still for the minutes that it takes to finish a copy.
+func arrivedBytes(container *evaluation.Container) (sum uint64) {
+	// An unfinished copy has an order (Busy), and has not joined the replica set yet.
+	for _, replica := range container.Replicas {
+		if replica.Busy && !replica.Member {
+			sum += replica.Report.GetUsedBytes()
 		}
 	}
-	for _, sh := range c.Strays {
-		if sh.Busy {
-			sum += sh.Report.GetUsedBytes()
+	for _, shard := range container.Strays { // the shards outside the replica set
+		if shard.Busy {
+			sum += shard.Report.GetUsedBytes()
 		}
 	}
 	return sum
@@ -138,7 +170,7 @@ func isUnreadable(v evaluation.Verdict) bool {
 }
 
 func isConversionDue(c *evaluation.Container, v evaluation.Verdict) bool {
-	isEarly := v.Waits == evaluation.ForClose || c.Goal.Young
+	isEarly := v.Waits == evaluation.ForClose || c.Goal.RecentlyClosed
 	isWanted := v.Waits != "" && v.Wanted != c.Scheme()
 	return isWanted && !isEarly
 }
@@ -159,39 +191,49 @@ func lostAndLeaving(c *evaluation.Container) (lost, leaving []string) {
 	return lost, leaving
 }
 
-// obstacleOf returns what holds up a kind of work for one container, as far as the container alone shows it.
-func (s *survey) obstacleOf(kind string, c *evaluation.Container, v evaluation.Verdict) Obstacle {
-	isConversion := kind == ompb.WorkConversion
-	isConvertedSoon := c.Goal.Young && v.Waits == evaluation.ForTurn
-	switch {
-	case isUnreadable(v):
+// obstacleOf returns what holds up a kind of work for one container, as far as the container's own state shows it.
+func (s *survey) obstacleOf(kind string, container *evaluation.Container, verdict evaluation.Verdict) Obstacle {
+	if isUnreadable(verdict) {
 		return NoSource
-	case c.Info.State < dnpb.ContainerState_CLOSED:
+	}
+	if container.Info.State < dnpb.ContainerState_CLOSED {
 		return StillOpen
-	case isConversion && v.Waits == evaluation.ForRepair:
-		return NeedsRepair
-	case isConversion && v.Waits == evaluation.ForDatanodes:
-		return NoSpace
-	case isConvertedSoon && s.cluster.LacksSpare(c, v):
-		// Without a spare datanode only the conversion helps, and the container was closed too recently for that.
+	}
+
+	// verdict.Waits says what the container's conversion to another redundancy scheme is waiting for.
+	if kind == ompb.WorkConversion {
+		switch verdict.Waits {
+		case evaluation.ForRepair:
+			return NeedsRepair
+		case evaluation.ForDatanodes: // too few datanodes have space for the new scheme
+			return NoSpace
+		}
+	}
+
+	// If no spare datanode can take a new copy, the only way forward is a scheme that fits the remaining datanodes. But
+	// a container is not converted until some time after it was closed.
+	conversionOnlyNeedsTime := verdict.Waits == evaluation.ForTurn
+	isTooEarlyToConvert := conversionOnlyNeedsTime && container.Goal.RecentlyClosed
+	if isTooEarlyToConvert && s.cluster.LacksSpare(container, verdict) {
 		return JustClosed
 	}
 	return NoObstacle
 }
 
-// countDone carries the backlogs of the last round forward, and counts what has left them as done.
-func (a *assessment) countDone(last *assessment) {
-	for kind, b := range a.backlogs {
-		before := last.backlogs[kind]
-		// Progress is counted only once the work is notable, which means more than routine. It then stays notable.
-		if before == nil || !before.isNotable {
-			continue
+// countDone works out how many bytes of each backlog are done. It takes the total of the previous assessment, and adds
+// the bytes that were pending then and are not pending any more.
+func (a *assessment) countDone(previous *assessment) {
+	for kind, current := range a.backlogs {
+		before := previous.backlogs[kind]
+		if before == nil || !before.isShown {
+			continue // progress counts from the time at which the status first shows the work
 		}
-		b.isNotable = true
-		b.done = before.done
-		for id, p := range before.containers {
-			stillLeft := min(p.bytes, b.containers[id].bytes) // 0 if the container has left the backlog
-			b.done += p.bytes - stillLeft
+		current.isShown = true // once shown, the work stays visible until it is finished
+
+		current.done = before.done
+		for id, work := range before.containers {
+			stillPending := min(work.bytes, current.containers[id].bytes) // 0 if the container is finished
+			current.done += work.bytes - stillPending
 		}
 	}
 }
@@ -205,35 +247,38 @@ func (m *Manager) Backlogs(silent map[string]time.Duration) map[string]Backlog {
 		return found
 	}
 	copying, failures := m.running.byContainer(isSilent)
+
 	all := map[string]Backlog{}
-	for kind, b := range last.backlogs {
-		if !b.isNotable {
+	for kind, backlog := range last.backlogs {
+		if !backlog.isShown {
 			continue
 		}
-		// The mildest obstacle of all containers is reported, so the search begins with the worst.
-		sum := Backlog{Done: b.done, Nodes: b.nodes, Obstacle: NoSource}
-		for id, p := range b.containers {
+		sum := Backlog{Done: backlog.done, Nodes: backlog.nodes, Obstacle: worstObstacle}
+		for id, work := range backlog.containers {
+			sum.Done += work.written
+			sum.Left += work.bytes - work.written
+
+			obstacle := work.obstacle // from the container's own state; the cases below take precedence
 			switch {
 			case copying[id]:
-				p.obstacle = NoObstacle
+				obstacle = NoObstacle
 			case m.stopped.Load():
-				p.obstacle = Stopped
-			case slices.ContainsFunc(p.nodes, isSilent):
-				p.obstacle = NotDeadYet
+				obstacle = Stopped
+			case slices.ContainsFunc(work.nodes, isSilent):
+				obstacle = NotDeadYet
 			case last.forecast.Waiting[id]:
-				p.obstacle = NoSpace
+				obstacle = NoSpace
 			case failures[id] != "":
-				p.obstacle = FailedOrder
+				obstacle = FailedOrder
 				// Of several reasons, max picks the same one each time, whatever the order of the map.
 				sum.Failure = max(sum.Failure, failures[id])
 			case last.forecast.AwaitsMachine[id]:
-				p.obstacle = AbsentMachine
+				obstacle = AbsentMachine
 			case last.forecast.WithoutTarget[id]:
-				p.obstacle = NoSpare
+				obstacle = NoSpare
 			}
-			sum.Done += p.written
-			sum.Left += p.bytes - p.written
-			sum.Obstacle = min(sum.Obstacle, p.obstacle)
+			// The work as a whole is held up only if every container is.
+			sum.Obstacle = milderObstacle(sum.Obstacle, obstacle)
 		}
 		all[kind] = sum
 	}
@@ -248,7 +293,7 @@ func (r *running) byContainer(isSilent func(string) bool) (copying map[uint64]bo
 	copying = map[uint64]bool{}
 	failures = map[uint64]string{}
 	for at, t := range r.tasks {
-		if t.IsHeavy() && !isSilent(at.node) {
+		if t.CopiesData() && !isSilent(at.node) {
 			copying[at.container] = true
 		}
 	}
@@ -262,26 +307,32 @@ func (r *running) byContainer(isSilent func(string) bool) (copying map[uint64]bo
 	return copying, failures
 }
 
-// UntilRebuild returns the silent datanodes whose rebuild has not begun yet, each with the time until it counts as
-// dead. unreachable has those that have just failed a probe, which shows a loss long before the datanode is stale.
-func (m *Manager) UntilRebuild(unreachable map[string]bool) map[string]time.Duration {
+// UntilRebuild returns the datanodes that have stopped answering, each with the time left until om declares it dead and
+// begins to rebuild its data. failedProbe is the set of datanodes that the caller has just failed to reach.
+func (m *Manager) UntilRebuild(failedProbe map[string]bool) map[string]time.Duration {
 	last := m.lastAssessment.Load()
-	silent := map[string]time.Duration{}
-	for id, containers := range last.needed {
-		if containers == 0 || last.dead[id] {
+	timeLeft := map[string]time.Duration{}
+	for id, containerCount := range last.needed {
+		if containerCount == 0 || last.dead[id] {
 			continue // there is nothing to rebuild, or the rebuild has begun
 		}
 		if id == ompb.BackupNode || m.nodes.State(id) == ompb.InMaintenance {
-			continue // its silence starts no rebuild
+			continue // these may be off without causing a rebuild
 		}
-		n := m.view.Status(id)
-		// A failed probe alone is not enough: a datanode that still sends heartbeats never counts as dead.
-		toleratedSilence := m.cfg.StaleAfter / 6 // 2.5 s by default
-		missesHeartbeats := m.now().Sub(n.Seen) > toleratedSilence
-		hasJustFailed := unreachable[id] && missesHeartbeats
-		if n.Health != fleet.Healthy || hasJustFailed {
-			silent[id] = m.view.UntilDead(id)
+		if m.hasStoppedAnswering(id, failedProbe[id]) {
+			timeLeft[id] = m.view.UntilDead(id)
 		}
 	}
-	return silent
+	return timeLeft
+}
+
+// hasStoppedAnswering reports whether a datanode seems to be down. om rates a datanode as healthy until its heartbeats
+// have been missing for StaleAfter. If an attempt to reach it has just failed, a fraction of that time is enough.
+func (m *Manager) hasStoppedAnswering(node string, failedProbe bool) bool {
+	status := m.view.Status(node)
+	// A failed probe alone is not enough: a datanode that still sends heartbeats is never declared dead.
+	toleratedSilence := m.cfg.StaleAfter / 6 // 2.5 s by default
+	missesHeartbeats := m.now().Sub(status.Seen) > toleratedSilence
+	hasJustFailed := failedProbe && missesHeartbeats
+	return status.Health != fleet.Healthy || hasJustFailed
 }

@@ -13,10 +13,10 @@ import (
 
 // Limits on the bad blocks kept in memory. Blocks beyond the limits are dropped, and will be reported again.
 const (
-	maxBadReplicas = 10_000
-	maxBadLocals   = 50_000    // of one replica
-	maxBadBlocks   = 1_000_000 // of all replicas; beyond this, only one block is kept for each further replica
-	maxBadOrdered  = 1000      // in one order
+	maxBadReplicas     = 10_000
+	maxBadLocals       = 50_000    // of one replica
+	maxBadBlocks       = 1_000_000 // of all replicas; beyond this, only one block is kept for each further replica
+	maxBlocksPerRepair = 1000      // in one order
 )
 
 // damage holds the replicas in which readers and datanodes have found damaged or missing blocks, until

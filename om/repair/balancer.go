@@ -29,17 +29,16 @@ type balancer struct {
 	pause     time.Time // no iteration before this time
 }
 
-func newBalancer(cfg *Config, o *ompb.Balancer) (*balancer, error) {
-	b := &balancer{
-		threshold: cmp.Or(o.GetThreshold(), cfg.BalancerThreshold/100),
-		maxBytes:  cmp.Or(o.GetMaxBytes(), cfg.BalancerMaxBytes),
-		iteration: 1,
-	}
-	if !(b.threshold > 0 && b.threshold < 1) { // also NaN
+// newBalancer returns a running balancer with the requested settings. Settings that are zero default to those in cfg.
+func newBalancer(cfg *Config, requested *ompb.Balancer) (*balancer, error) {
+	// The configuration gives the threshold in percent, while the request and the balancer use a fraction.
+	threshold := cmp.Or(requested.GetThreshold(), cfg.BalancerThreshold/100)
+	isInRange := threshold > 0 && threshold < 1 // false for NaN too
+	if !isInRange {
 		return nil, ozerr.New(ozerr.InvalidArgument, "the threshold must be between 0 and 100 percent")
 	}
-	b.budget = b.maxBytes
-	return b, nil
+	maxBytes := cmp.Or(requested.GetMaxBytes(), cfg.BalancerMaxBytes)
+	return &balancer{threshold: threshold, maxBytes: maxBytes, budget: maxBytes, iteration: 1}, nil
 }
 
 // status describes the balancer. b is nil if it was never started.
@@ -100,20 +99,26 @@ func (b *balancer) request(now time.Time, offers *planner.Offers) *planner.Balan
 	return &planner.Balance{Offers: offers, Threshold: b.threshold, Bytes: b.budget}
 }
 
-// recordRound records the outcome of one round: it subtracts the ordered bytes from the budget of the iteration. If
-// nothing more can be moved (o.Idle), it stops the balancer, or pauses it until nextIteration with a new budget.
-func (b *balancer) recordRound(o planner.Outcome, nextIteration time.Time, log zerolog.Logger) {
+// recordRound updates the balancer after a repair round has planned its moves.
+//
+// The balancer works in iterations, each of which may move maxBytes and usually takes many rounds. An iteration ends
+// when a round finds the balancer idle: no move is running, and no further move is possible. The balancer then pauses
+// until nextIteration, or stops if there is nothing left to gain.
+func (b *balancer) recordRound(outcome planner.Outcome, nextIteration time.Time, log zerolog.Logger) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.budget -= o.Ordered
-	switch {
-	case b.stopped != "":
+	b.budget -= outcome.OrderedBytes // the size of the moves that this round has started
+	if b.stopped != "" {
 		return
-	case o.Balanced:
+	}
+
+	iterationMovedNothing := b.budget == b.maxBytes
+	switch {
+	case outcome.Balanced:
 		b.stopped = "balanced"
-	case o.Idle && b.budget == b.maxBytes: // a whole iteration has moved nothing
+	case outcome.Idle && iterationMovedNothing:
 		b.stopped = "nothing more can be moved"
-	case o.Idle:
+	case outcome.Idle:
 		b.iteration++
 		b.budget = b.maxBytes
 		b.pause = nextIteration

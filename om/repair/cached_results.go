@@ -25,105 +25,160 @@ const maxCacheAge = 2 * time.Hour
 // resultCache caches the results of one round for the next.
 type resultCache struct {
 	lastSurvey *survey
-	index      uint64 // the log index up to which changes of containers have been seen
+	raftIndex  uint64 // the log index up to which changes of containers have been seen
 	clean      map[uint64]cachedResult
 	sum        *tally          // of the clean containers
 	dirty      map[uint64]bool // the containers that the next round must assess
-	// exposures holds evaluation.Container.LeastExposure for the schemes of the clean containers.
-	exposures map[ompb.Scheme]int
+	// leastExposures holds evaluation.Container.LeastExposure for the schemes of the clean containers.
+	leastExposures map[ompb.Scheme]int
 }
 
 type cachedResult struct {
 	until int64 // in nanoseconds since 1970
 	*share
 
-	agreed       bool // agreed, need and wanted are cached for Copies
-	need, wanted int
+	// These are cached for Manager.Copies.
+	allCopiesComplete bool // every replica or shard is known to have all blocks
+	copiesToRead      int  // how many replicas or shards are enough to read the container
+	copiesWanted      int  // how many the container should have
 }
 
-// assessChanged assesses the containers, using the cached results of the clean ones: those that needed nothing in the
-// last round and have not changed since. withOffers also collects the containers that the balancer may move. Only a
-// round may call it.
-func (s *survey) assessChanged(withOffers bool) (*assessment, error) {
+// assessChanged works out what each container needs. Where possible, it assesses only the containers that have changed
+// or needed work in the previous round, and takes the rest from the result cache. collectMovable also collects the
+// containers that the balancer may move. Only a round may call assessChanged, because it updates the cache.
+func (s *survey) assessChanged(collectMovable bool) (*assessment, error) {
 	s.assessing.Lock()
 	defer s.assessing.Unlock()
+	// The cache is put back only on success, so that the round after an error assesses everything.
 	cache := s.resultCache
-	s.resultCache = nil // after an error, the next round assesses everything
-	touched := s.view.TakeTouched()
-	changed, index, err := s.outdatedResults(cache, touched)
+	s.resultCache = nil
+
+	newlyReported := s.view.TakeTouched()
+	outdated, raftIndex, err := s.outdatedResults(cache, newlyReported)
 	if err != nil {
 		return nil, err
 	}
-	a := s.newAssessment()
-	if withOffers || !s.canReuse(cache, changed) { // the balancer moves clean containers, so it needs all of them
-		cache = &resultCache{clean: map[uint64]cachedResult{}, sum: newTally(s), dirty: map[uint64]bool{},
-			exposures: map[ompb.Scheme]int{}}
-		changed = setOf(s.view.Held()) // all that datanodes report, for the search for unknown containers below
-		err = s.loadContainers(s.assessor(a, cache, withOffers))
+
+	result := s.newAssessment()
+	if collectMovable || !s.canReuse(cache, outdated) { // the balancer has to see unchanged containers too
+		cache = newResultCache(s)
+		err = s.assessAllInto(result, cache, collectMovable)
 	} else {
-		a.needBucketLookup = cache.invalidate(s, changed)
-		cache.dirty = map[uint64]bool{}
-		a.merge(cache.sum) // the counts of the containers that are still clean
-		add := s.assessor(a, cache, false)
-		for _, id := range slices.Sorted(maps.Keys(changed)) {
-			loadErr := s.loadContainer(id, add)
-			err = cmp.Or(err, loadErr)
-		}
+		err = s.assessOutdatedInto(result, cache, outdated)
 	}
 	if err != nil {
 		return nil, err
 	}
-	// Find the containers that datanodes report, but which have no row in the metadata and so were not assessed.
-	for id := range changed {
-		hasRow := cache.clean[id].share != nil || cache.dirty[id] // each assessed container is either clean or dirty
-		if !hasRow && s.view.IsHeld(id) {
-			cache.dirty[id] = true
-			a.noteWithoutRow(s, id)
-		}
-	}
-	s.addForecast(a)
+	s.addForecast(result)
+
+	// The next round looks for changes since this survey and this raft index.
 	cache.lastSurvey = s
-	cache.index = index
+	cache.raftIndex = raftIndex
 	s.resultCache = cache
-	return a, nil
+	return result, nil
 }
 
-// canReuse reports whether the cached results are still valid and worth using. changed is nil if the changes since the
-// last round are unknown.
-func (s *survey) canReuse(cache *resultCache, changed map[uint64]bool) bool {
-	if changed == nil || !s.sameConditions(cache) {
+// newResultCache returns an empty cache.
+func newResultCache(survey *survey) *resultCache {
+	return &resultCache{
+		clean:          map[uint64]cachedResult{},
+		sum:            newTally(survey),
+		dirty:          map[uint64]bool{},
+		leastExposures: map[ompb.Scheme]int{},
+	}
+}
+
+// assessAllInto assesses every container, and records the outcomes in both result and cache. collectMovable also
+// collects the containers that the balancer may move.
+func (s *survey) assessAllInto(result *assessment, cache *resultCache, collectMovable bool) error {
+	onDatanodes := setOf(s.view.Held())
+	if err := s.loadContainers(s.assessor(result, cache, collectMovable)); err != nil {
+		return err
+	}
+	s.noteContainersWithoutRow(result, cache, onDatanodes)
+	return nil
+}
+
+// assessOutdatedInto assesses the containers in outdated and those whose cached results have expired, and records the
+// outcomes in both result and cache. For all other containers, result gets the counts from the cache.
+func (s *survey) assessOutdatedInto(result *assessment, cache *resultCache, outdated map[uint64]bool) error {
+	cache.addExpired(outdated, s.at)
+	cache.invalidate(outdated)
+
+	// What is left in the cache is still valid.
+	result.needBucketLookup = s.dueBucketLookups(cache)
+	result.merge(cache.sum)
+
+	// The dirty containers, whose results could not be cached, are all in outdated. Assessing them refills the set.
+	cache.dirty = map[uint64]bool{}
+	const collectMovable = false
+	assess := s.assessor(result, cache, collectMovable)
+	var firstErr error
+	for _, id := range slices.Sorted(maps.Keys(outdated)) {
+		err := s.loadContainer(id, assess)
+		firstErr = cmp.Or(firstErr, err)
+	}
+	if firstErr != nil {
+		return firstErr
+	}
+
+	s.noteContainersWithoutRow(result, cache, outdated)
+	return nil
+}
+
+// noteContainersWithoutRow records in result those candidates that a datanode holds, but that have no row in the
+// metadata. It must run after the assessment, which enters every container with a row in the cache, as clean or dirty.
+func (s *survey) noteContainersWithoutRow(result *assessment, cache *resultCache, candidates map[uint64]bool) {
+	for id := range candidates {
+		_, isClean := cache.clean[id]
+		hasRow := isClean || cache.dirty[id]
+		if !hasRow && s.view.IsHeld(id) {
+			cache.dirty[id] = true // so that the next round looks at the container again
+			result.noteWithoutRow(s, id)
+		}
+	}
+}
+
+// canReuse reports whether it is correct and worthwhile to assess only the outdated containers, and to take the rest
+// from the cache. outdated is nil if it is unknown which containers have changed.
+func (s *survey) canReuse(cache *resultCache, outdated map[uint64]bool) bool {
+	if outdated == nil || !s.sameConditions(cache) {
 		return false
 	}
-	// Scanning all rows is faster than looking up most of them.
+	// Outdated containers are looked up one by one. If they outnumber the cached ones, a scan of all containers is
+	// faster. A small number of lookups is cheap in any case.
 	const cheapLookups = 1000
-	return len(changed) <= cheapLookups+len(cache.clean)
+	cachedCount := len(cache.clean)
+	return len(outdated) <= cachedCount+cheapLookups
 }
 
-// outdatedResults returns the containers whose cached results are outdated, as of the returned log index. touched has
-// the containers with new reports from datanodes, and is extended to form the result. For both maps, nil means
-// "unknown": all containers must then be assessed.
-func (s *survey) outdatedResults(cache *resultCache, touched map[uint64]bool) (ids map[uint64]bool, index uint64,
-	err error) {
-	ids = touched
-	if cache == nil { // there is no earlier round to compare with, but the caller needs the index
-		ids = nil
-		cache = &resultCache{}
+// outdatedResults returns the containers for which the cache has no valid result, and the raft index up to which it has
+// looked for changes. The set is nil if there is no way to tell, and the caller must then assess all containers.
+//
+// newlyReported is the set of containers whose reports from datanodes have changed. The result reuses that map.
+func (s *survey) outdatedResults(cache *resultCache,
+	newlyReported map[uint64]bool) (outdated map[uint64]bool, raftIndex uint64, err error) {
+	if cache == nil {
+		// There is nothing to compare with, but the caller needs the current index to start a cache.
+		_, raftIndex, err = s.catalog.changedContainers(0)
+		return nil, raftIndex, err
 	}
-	withChangedRow, index, err := s.catalog.changedContainers(cache.index)
-	if ids == nil || withChangedRow == nil {
-		return nil, index, err
+	changedRows, raftIndex, err := s.catalog.changedContainers(cache.raftIndex)
+	if err != nil {
+		return nil, raftIndex, err
 	}
-	for _, more := range []map[uint64]bool{
-		withChangedRow,
-		cache.dirty,                // had no result that could be cached
-		cache.lastSurvey.load.Busy, // had an order in the previous round, or got one from it
-		s.load.Busy,                // have an order now
-		s.damage.containers(),      // have a pending check
-		s.damage.failedWrites(),
-	} {
-		maps.Copy(ids, more)
+	if newlyReported == nil || changedRows == nil { // nil means that the source has lost track of the changes
+		return nil, raftIndex, nil
 	}
-	return ids, index, err
+
+	outdated = newlyReported
+	maps.Copy(outdated, changedRows)
+	maps.Copy(outdated, cache.dirty)                // their last results could not be cached
+	maps.Copy(outdated, cache.lastSurvey.load.Busy) // they had an order at the end of the previous round
+	maps.Copy(outdated, s.load.Busy)                // they have an order now
+	maps.Copy(outdated, s.damage.containers())      // they wait for a comparison with om's list of blocks
+	maps.Copy(outdated, s.damage.failedWrites())
+	return outdated, raftIndex, nil
 }
 
 func setOf(ids []uint64) map[uint64]bool {
@@ -134,19 +189,24 @@ func setOf(ids []uint64) map[uint64]bool {
 	return set
 }
 
-// sameConditions reports whether the inputs common to all containers are unchanged since the last round. Free space is
-// ignored, because it affects only actions, and clean containers have none.
+// sameConditions reports whether the cluster as a whole is as it was when the cache was last updated. If it is not, any
+// cached result may be wrong.
 func (s *survey) sameConditions(cache *resultCache) bool {
-	for scheme, exposure := range cache.exposures {
-		if s.cluster.LeastExposure(scheme) != exposure {
+	// Exposure measures how much a container's shards are crowded into the same machines and racks. The cached results
+	// were judged against the least exposure that was possible at the time.
+	for scheme, leastExposure := range cache.leastExposures {
+		if s.cluster.LeastExposure(scheme) != leastExposure {
 			return false
 		}
 	}
+
 	last := cache.lastSurvey
 	clockWentBack := s.at.UnixNano() < last.at.UnixNano()
-	if clockWentBack || s.ready != last.ready {
+	if clockWentBack || s.allReported != last.allReported {
 		return false
 	}
+
+	// Free space matters only to containers that need work, and their results are never cached.
 	sameButForSpace := func(a, b evaluation.Node) bool {
 		a.Free = b.Free
 		return a == b
@@ -157,67 +217,87 @@ func (s *survey) sameConditions(cache *resultCache) bool {
 // sameGoals reports whether two surveys want the same redundancy on the same datanodes.
 func (s *survey) sameGoals(o *survey) bool {
 	sameState := func(a, b evaluation.Node) bool { return a.State == b.State }
-	if s.auto != o.auto || s.replicated != o.replicated {
+	if s.autoScheme != o.autoScheme || s.replicaTolerance != o.replicaTolerance {
 		return false
 	}
-	return s.sameWishes(o) && maps.EqualFunc(s.datanodes, o.datanodes, sameState)
+	return s.sameWantedSchemes(o) && maps.EqualFunc(s.datanodes, o.datanodes, sameState)
 }
 
-// sameWishes reports whether the buckets want the same schemes in two surveys.
-func (s *survey) sameWishes(o *survey) bool {
-	if s.schemesDiffer != o.schemesDiffer {
+// sameWantedSchemes reports whether the buckets ask for the same redundancy schemes in both surveys.
+func (s *survey) sameWantedSchemes(other *survey) bool {
+	if s.schemesDiffer != other.schemesDiffer {
 		return false
 	}
-	if s.schemesDiffer { // the buckets want different schemes, so each one matters
-		return maps.Equal(s.choices, o.choices)
+	if s.schemesDiffer { // the buckets disagree among themselves, so each bucket's setting matters
+		return maps.Equal(s.bucketSettings, other.bucketSettings)
 	}
-	// While all buckets want the same, it matters only whether there are any.
-	hasBuckets := len(s.choices) > 0
-	hadBuckets := len(o.choices) > 0
-	return hasBuckets == hadBuckets && s.common.hasSameEffect(o.common)
+
+	// All buckets want one common scheme, so it does not matter which buckets exist. Having none at all is different,
+	// though: nothing is wanted then, and containers keep the scheme that they have.
+	hasBuckets := len(s.bucketSettings) > 0
+	otherHasBuckets := len(other.bucketSettings) > 0
+	return hasBuckets == otherHasBuckets && s.commonScheme.hasSameEffect(other.commonScheme)
 }
 
-// invalidate adds the containers whose cached results have expired to changed, and drops the cached results of all
-// containers in changed. It returns the containers that are still clean but whose buckets have to be looked up.
-func (cache *resultCache) invalidate(s *survey, changed map[uint64]bool) (unread []uint64) {
-	now := s.at.UnixNano()
-	for id, r := range cache.clean {
-		if r.until <= now {
-			changed[id] = true
-		}
-		// The buckets of a container matter only if buckets want different schemes, and its own scheme follows theirs.
-		dependsOnBuckets := s.schemesDiffer && r.follows
-		if !dependsOnBuckets || changed[id] {
-			continue
-		}
-		if s.wishes.expired(id, s.at) {
-			unread = append(unread, id)
+// addExpired adds the containers whose cached results have expired to the set outdated.
+func (cache *resultCache) addExpired(outdated map[uint64]bool, now time.Time) {
+	nowNanos := now.UnixNano()
+	for id, cached := range cache.clean {
+		if cached.until <= nowNanos {
+			outdated[id] = true
 		}
 	}
-	for id := range changed {
-		if r, ok := cache.clean[id]; ok {
-			cache.sum.count(r.share, -1) // subtracts the container from the totals
+}
+
+// invalidate drops the cached results of the given containers, and subtracts them from the cached totals.
+func (cache *resultCache) invalidate(containers map[uint64]bool) {
+	for id := range containers {
+		if cached, ok := cache.clean[id]; ok {
+			cache.sum.count(cached.share, -1)
 			delete(cache.clean, id)
 		}
 	}
-	return unread
 }
 
-// note records a container that was just assessed. If it needs nothing, it is clean: its result and its contribution
-// to the counts are cached. Otherwise it is dirty, and the next round assesses it again.
-func (cache *resultCache) note(s *survey, c *evaluation.Container, v evaluation.Verdict, contribution *share) {
-	id := c.Info.Id
-	if s.uncacheable || !needsNothing(c, v) {
+// dueBucketLookups returns the cached containers for which it is time to look up again which buckets have blocks in
+// them. Those buckets determine a container's redundancy scheme, and they change as objects are copied and deleted.
+func (s *survey) dueBucketLookups(cache *resultCache) (containers []uint64) {
+	if !s.schemesDiffer { // all buckets want the same scheme, so a lookup could change nothing
+		return nil
+	}
+	for id, cached := range cache.clean {
+		if cached.followsBuckets && s.bucketCache.expired(id, s.at) {
+			containers = append(containers, id)
+		}
+	}
+	return containers
+}
+
+// note records a container that was just assessed. If the container needs no work, its result is cached, so that later
+// rounds can skip it. Otherwise it is marked dirty, and the next round assesses it again. share is what the container
+// adds to the totals of the replication report.
+func (cache *resultCache) note(survey *survey, container *evaluation.Container, verdict evaluation.Verdict,
+	share *share) {
+	id := container.Info.Id
+	if survey.uncacheable || !needsNothing(container, verdict) {
 		cache.dirty[id] = true
 		return
 	}
-	need, wanted := neededAndWanted(c)
-	cache.clean[id] = cachedResult{until: s.expiry(c.Info), share: contribution, agreed: membersAreComplete(c),
-		need: need, wanted: wanted}
-	cache.sum.count(contribution, 1)
-	if c.Info.Encoding != nil {
-		// The result holds only while the best possible placement of this scheme stays the same.
-		cache.exposures[c.Scheme()] = c.LeastExposure
+
+	copiesToRead, copiesWanted := neededAndWanted(container)
+	cache.clean[id] = cachedResult{
+		until:             survey.expiry(container.Info),
+		share:             share,
+		allCopiesComplete: membersAreComplete(container),
+		copiesToRead:      copiesToRead,
+		copiesWanted:      copiesWanted,
+	}
+	cache.sum.count(share, +1)
+
+	if container.Info.Encoding != nil {
+		// LeastExposure rates the best spread of shards over machines and racks that the cluster allows. The verdict
+		// depends on that value, so remember it in order to notice a change.
+		cache.leastExposures[container.Scheme()] = container.LeastExposure
 	}
 }
 

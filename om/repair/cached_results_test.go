@@ -84,7 +84,7 @@ func (a *assessment) summary() string {
 		maps.DeleteFunc(m, func(_ string, n int) bool { return n == 0 })
 		return m
 	}
-	return fmt.Sprintln(positive(a.members), positive(a.needed), a.unhealthy, a.unknown, a.suspect, a.surplus, a.waiting,
+	return fmt.Sprintln(positive(a.members), positive(a.needed), a.unhealthy, a.unknown, a.suspect, a.surplusSince, a.waiting,
 		a.unconfirmed, a.late, a.due, a.toFence, a.toForget, slices.Sorted(slices.Values(a.needBucketLookup)), work)
 }
 
@@ -120,7 +120,7 @@ func (c *cluster) changeSomething() {
 	case 2:
 		c.repl.ReportIncomplete(id)
 	case 3:
-		c.choices[2] = choice{"THREE", []string{rs22, "none"}[c.rand.IntN(2)]}
+		c.choices[2] = schemeSetting{"THREE", []string{rs22, "none"}[c.rand.IntN(2)]}
 	case 4:
 		c.inside[id] = []uint64{1 + c.rand.Uint64N(2)}
 	case 5:

@@ -15,43 +15,71 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// carryOut carries out a plan. After an error, it skips the other steps for the same container. bal is the balancer
-// whose moves the plan includes, or nil.
-func (s *survey) carryOut(ctx context.Context, p *plan, bal *balancer) error {
-	for _, at := range p.stale { // reports of bad blocks in replicas that are no longer members
-		s.damage.forget(at)
+// carryOut gives the orders and makes the metadata changes that a plan calls for. It also updates the records of bad
+// blocks, of pending checks and of the balancer. balancer is nil if none is running.
+func (s *survey) carryOut(ctx context.Context, plan *plan, balancer *balancer) error {
+	s.dropUnusableBadBlockReports(plan)
+
+	// Mark the containers as busy, so that their cached results are no longer trusted.
+	s.addToLoad(plan.Steps)
+	err := s.doSteps(ctx, plan.Steps)
+
+	// Some steps may have succeeded even if there was an error.
+	for _, planned := range plan.Checks {
+		s.recordCheckOrders(planned)
 	}
-	for _, d := range p.Irreparable {
-		s.damage.forget(replicaKey{d.Container.Info.Id, d.Node})
-		s.log.Error().Uint64("container", d.Container.Info.Id).EmbedObject(s.view.Status(d.Node)).
+	if balancer != nil {
+		nextIteration := s.at.Add(s.cfg.BalancerInterval)
+		balancer.recordRound(plan.Balancing, nextIteration, s.log)
+	}
+	return err
+}
+
+// dropUnusableBadBlockReports forgets the reports of bad blocks that will not lead to a repair, either because the
+// replica has left the replica set, or because there is no other replica to repair it from.
+func (s *survey) dropUnusableBadBlockReports(plan *plan) {
+	for _, replica := range plan.obsoleteReports {
+		s.damage.forget(replica)
+	}
+	for _, damaged := range plan.Irreparable {
+		id := damaged.Container.Info.Id
+		s.damage.forget(replicaKey{id, damaged.Node})
+		s.log.Error().Uint64("container", id).EmbedObject(s.view.Status(damaged.Node)).
 			Msg("could not repair bad blocks: there is no other replica")
 	}
-	s.addToLoad(p.Steps)
+}
+
+// doSteps carries out the steps in sequence, and returns all their errors. Once a step has failed, the later steps for
+// the same container are skipped, because they may depend on it.
+func (s *survey) doSteps(ctx context.Context, steps []*planner.Step) error {
 	var errs []error
-	failed := map[uint64]bool{}
-	for _, step := range p.Steps {
-		if failed[step.Container] || ctx.Err() != nil {
+	failedContainers := map[uint64]bool{}
+	for _, step := range steps {
+		if failedContainers[step.Container] || ctx.Err() != nil {
 			continue
 		}
 		if err := s.do(ctx, s.at, step); err != nil {
 			errs = append(errs, err)
-			failed[step.Container] = true
+			failedContainers[step.Container] = true
 		}
-	}
-	// A check stays pending until each replica or shard has really got its order.
-	for _, c := range p.Checks {
-		for _, step := range c.Steps {
-			c.Check.Ordered[step.Node] = s.running.has(replicaOf(step))
-			c.More = c.More || !c.Check.Ordered[step.Node]
-		}
-		if !c.More { // no order is left to give
-			s.damage.endCheck(c.Container, c.Check)
-		}
-	}
-	if bal != nil {
-		bal.recordRound(p.Balancing, s.at.Add(s.cfg.BalancerInterval), s.log)
 	}
 	return errors.Join(errs...)
+}
+
+// recordCheckOrders notes which datanodes have got their order for a check, in which each compares its copy of a
+// container with om's list of blocks. The check stays pending, over several rounds if necessary, until all have.
+func (s *survey) recordCheckOrders(planned planner.CheckSteps) {
+	allOrdered := !planned.More // More: the planner has left some datanodes for a later round
+	for _, step := range planned.Steps {
+		isOrdered := s.running.has(replicaOf(step)) // false if the step failed or was skipped
+		planned.Check.Ordered[step.Node] = isOrdered
+		if !isOrdered {
+			allOrdered = false
+		}
+	}
+	if allOrdered {
+		s.damage.endCheck(planned.Container, planned.Check)
+	}
 }
 
 // addToLoad counts the steps as running. The survey is in the cache by now, where Manager.Copies reads its load.
@@ -63,59 +91,65 @@ func (s *survey) addToLoad(steps []*planner.Step) {
 	}
 }
 
-// do carries out one step.
-func (m *Manager) do(ctx context.Context, now time.Time, s *planner.Step) error {
-	if s.Fences {
-		if err := m.closeAndFence(ctx, s.Container); err != nil {
+// do carries out one step of a plan, by giving an order to a datanode or by changing the metadata.
+func (m *Manager) do(ctx context.Context, now time.Time, step *planner.Step) error {
+	if step.Fences {
+		// The step relies on a final list of blocks. Fencing makes om refuse any further commit in the container.
+		if err := m.closeAndFence(ctx, step.Container); err != nil {
 			return err
 		}
 	}
-	switch s.Kind {
+
+	switch step.Kind {
 	case evaluation.Copy, evaluation.Repair, evaluation.Rebuild:
-		return m.reconcile(ctx, now, s)
+		return m.reconcile(ctx, now, step)
 	case evaluation.Close:
-		if s.Node == "" { // the whole container, not one replica
-			return m.closeContainer(ctx, s.Container)
+		if step.Node == "" { // the whole container, not one replica
+			return m.closeContainer(ctx, step.Container)
 		}
-		return m.running.order(ctx, now, s, &dnpb.Order{What: &dnpb.Order_CloseContainer{
-			CloseContainer: &dnpb.CloseContainer{Container: s.Container}}})
-	case evaluation.Remove:
-		return m.setReplicas(ctx, s.Container, nil, []string{s.Node})
-	case evaluation.Adopt:
-		return m.setReplicas(ctx, s.Container, []string{s.Node}, []string{s.Replaces})
-	case evaluation.Switch:
-		return m.switchOver(ctx, s)
+		return m.running.order(ctx, now, step, &dnpb.Order{What: &dnpb.Order_CloseContainer{
+			CloseContainer: &dnpb.CloseContainer{Container: step.Container}}})
+	case evaluation.Remove: // takes the node out of the replica set, but leaves its data on disk
+		return m.setReplicas(ctx, step.Container, nil, []string{step.Node})
+	case evaluation.Adopt: // swaps one node of the replica set for another
+		return m.setReplicas(ctx, step.Container, []string{step.Node}, []string{step.Replaces})
+	case evaluation.Switch: // replaces the whole replica set
+		return m.switchOver(ctx, step)
+	default: // Delete erases a surplus replica from disk, and Discard a surplus shard
+		return m.orderDeletion(ctx, now, step)
 	}
-	return m.remove(ctx, now, s) // Delete or Discard
 }
 
-// remove orders a node to delete a replica or a shard.
-func (m *Manager) remove(ctx context.Context, now time.Time, s *planner.Step) error {
+// orderDeletion orders a node to delete a replica or a shard.
+func (m *Manager) orderDeletion(ctx context.Context, now time.Time, s *planner.Step) error {
 	failpoint.Hit("om/before-delete-replica")
 	m.log.Info().Uint64("container", s.Container).Str("node", s.Node).Stringer("scheme", ompb.SchemeOf(s.Encoding)).
 		Msg("ordered the deletion of a surplus replica")
-	what := &dnpb.DeleteContainer{Container: s.Container, Shard: uint32(heldBy(s).id)}
+	what := &dnpb.DeleteContainer{Container: s.Container, Shard: uint32(targetOf(s).shard)}
 	return m.running.order(ctx, now, s, &dnpb.Order{What: &dnpb.Order_DeleteContainer{DeleteContainer: what}})
 }
 
 // reconcile orders a node to compare its replica or shard with om's list of blocks, and to fetch missing
 // blocks from the sources. The same order creates a replica or shard that the node does not have yet.
-func (m *Manager) reconcile(ctx context.Context, now time.Time, s *planner.Step) error {
-	m.log.Info().Uint64("container", s.Container).Str("node", s.Node).Stringer("what", s.Kind).
-		Stringer("log", heldBy(s).id).Str("source", s.FirstSource()).Int("blocks", len(s.Locals)).
-		Str("replaces", s.Replaces).Msg("ordered a replica")
-	what := &dnpb.ReconcileContainer{
-		Container: s.Container,
-		Shard:     uint32(heldBy(s).id),
-		Locals:    s.Locals,
-		Verify:    verifies(s),
+func (m *Manager) reconcile(ctx context.Context, now time.Time, step *planner.Step) error {
+	// A datanode stores each replica or shard as a log of blocks, hence the key "log".
+	shard := targetOf(step).shard
+	m.log.Info().Uint64("container", step.Container).Str("node", step.Node).Stringer("what", step.Kind).
+		Stringer("log", shard).Str("source", step.FirstSource()).Int("blocks", len(step.Locals)).
+		Str("replaces", step.Replaces).Msg("ordered a replica")
+
+	request := &dnpb.ReconcileContainer{
+		Container: step.Container,
+		Shard:     uint32(shard),
+		Locals:    step.Locals, // if set, restricts the order to the blocks with these ids
+		Verify:    verifies(step),
 	}
-	for _, from := range s.Sources {
-		what.Sources = append(what.Sources, from.Node)
-		what.SourceShards = append(what.SourceShards, uint32(from.Shard))
+	for _, source := range step.Sources {
+		request.Sources = append(request.Sources, source.Node)
+		request.SourceShards = append(request.SourceShards, uint32(source.Shard))
 	}
-	order := &dnpb.Order{What: &dnpb.Order_ReconcileContainer{ReconcileContainer: what}}
-	return m.running.order(ctx, now, s, order)
+	order := &dnpb.Order{What: &dnpb.Order_ReconcileContainer{ReconcileContainer: request}}
+	return m.running.order(ctx, now, step, order)
 }
 
 // verifies reports whether the datanode is to read the blocks that it has. A fetch from the backup does, because lost
@@ -125,70 +159,101 @@ func verifies(s *planner.Step) bool {
 	return s.Locals != nil || fetchesFromBackup
 }
 
-// admitFinishedCopies turns finished copies and rebuilds into members of their containers. Replicas and shards that
-// were written for a conversion become members later, in switchOver.
+// admitFinishedCopies goes through the copies and rebuilds that datanodes have finished, and adds the new replicas and
+// shards to their replica sets. A task whose result has not been reported yet is left for a later round.
 func (m *Manager) admitFinishedCopies(ctx context.Context) error {
-	copied := m.running.copied()
-	for _, key := range inOrder(copied) {
-		t := copied[key]
-		report, hasReportedAll := m.view.Report(key.node, key.container, heldBy(&t.Step).id)
+	finished := m.running.copied()
+	for _, key := range sortedReplicas(finished) {
+		task := finished[key]
+		report, hasReportedAll := m.view.Report(key.node, key.container, task.target().shard)
 		nodeHasNothing := report == nil && hasReportedAll
-		if nodeHasNothing && t.Replaces == ompb.BackupNode {
-			// The backup had no block of this container. The node replaces the backup in the replica set anyway,
-			// because the restore ends only when no container names the backup.
-			if err := m.join(ctx, t); err != nil {
-				return err
-			}
+
+		var err error
+		switch {
+		case report.GetState() == dnpb.ContainerState_CLOSED:
+			err = m.admitCopy(ctx, key, task, report)
+		case nodeHasNothing && task.mayWriteNothing():
+			// There was no block to copy. Datanodes do not keep empty copies, so no report will ever come.
+			err = m.finishEmptyCopy(ctx, key, task)
 		}
-		if nodeHasNothing && t.mayWriteNothing() {
-			m.running.cameToNothing(key, t) // no block was left, and datanodes remove empty logs
-			continue
-		}
-		if report.GetState() != dnpb.ContainerState_CLOSED {
-			continue // either the replica is reported soon, or the task expires
-		}
-		if !t.Converts && m.nodes.State(key.node) == ompb.InService { // a node out of service must not join
-			if err := m.join(ctx, t); err != nil {
-				return err
-			}
-		}
-		m.running.arrived(key, t, report)
-		if t.Balances {
-			m.lastBalancer().arrived(t.Bytes)
+		if err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// admitCopy ends a task whose datanode has reported the complete replica or shard, and adds that copy to the replica
+// set if it belongs there.
+func (m *Manager) admitCopy(ctx context.Context, key replicaKey, task *task, report *dnpb.ContainerReport) error {
+	// The copies for a conversion to another scheme join later, all at once, in switchOver. A node that has been taken
+	// out of service meanwhile does not join at all.
+	if !task.Converts && m.nodes.State(key.node) == ompb.InService {
+		if err := m.join(ctx, task); err != nil {
+			return err
+		}
+	}
+	m.running.arrived(key, task, report)
+	if task.Balances {
+		m.lastBalancer().arrived(task.Bytes)
+	}
+	return nil
+}
+
+// finishEmptyCopy ends a copy or rebuild that has found no block to write.
+func (m *Manager) finishEmptyCopy(ctx context.Context, key replicaKey, task *task) error {
+	// During a restore, a replica set names the backup as if it were a datanode, and the restore ends only when no
+	// replica set does so any more. So the task's datanode replaces the backup even though it has received nothing.
+	if task.Replaces == ompb.BackupNode {
+		if err := m.join(ctx, task); err != nil {
+			return err
+		}
+	}
+	m.running.cameToNothing(key, task)
 	return nil
 }
 
 // mayWriteNothing reports whether the task can finish without having found a block to write.
 func (t *task) mayWriteNothing() bool {
 	recodes := t.Converts || t.Kind == evaluation.Rebuild
-	sourcesMayBeEmpty := t.lacks || t.Replaces == ompb.BackupNode
+	sourcesMayBeEmpty := t.lacksBlocks || t.Replaces == ompb.BackupNode
 	return recodes || sourcesMayBeEmpty
 }
 
-// join records the new replica or shard of a finished task in the container's row. A shard does not join if the
-// container has changed meanwhile.
-func (m *Manager) join(ctx context.Context, t *task) error {
-	if t.Kind == evaluation.Copy {
-		remove := []string{}
-		if t.Replaces != "" {
-			remove = append(remove, t.Replaces)
-		}
-		return m.setReplicas(ctx, t.Container, []string{t.Node}, remove)
+// join adds the new replica or shard of a finished task to the container's replica set, and removes the one that it
+// replaces, if any.
+func (m *Manager) join(ctx context.Context, task *task) error {
+	if task.Kind != evaluation.Copy { // replicas are copied, while shards are rebuilt
+		return m.joinShard(ctx, task)
 	}
-	var info *ompb.ContainerInfo
-	err := m.loadContainer(t.Container, func(c *ompb.ContainerInfo, _ func() bool) { info = c })
+	remove := []string{}
+	if task.Replaces != "" {
+		remove = append(remove, task.Replaces)
+	}
+	return m.setReplicas(ctx, task.Container, []string{task.Node}, remove)
+}
+
+// joinShard records in the metadata that the task's datanode now holds the shard that it has rebuilt. It does nothing
+// if the shard no longer fits the container.
+func (m *Manager) joinShard(ctx context.Context, task *task) error {
+	var info *ompb.ContainerInfo // stays nil if the container is gone, and then has no encoding
+	err := m.loadContainer(task.Container, func(loaded *ompb.ContainerInfo, _ func() bool) { info = loaded })
 	if err != nil {
 		return err
 	}
-	isUnchanged := info.Stripes() == ompb.SchemeOf(t.Encoding) && info.Nodes[t.Shard] == t.Replaces
-	if !isUnchanged || slices.Contains(info.Nodes, t.Node) {
-		return nil
+
+	switch {
+	case ompb.SchemeOf(info.GetEncoding()) != ompb.SchemeOf(task.Encoding):
+		return nil // the container is gone, or has been converted to another scheme
+	case info.Nodes[task.Shard] != task.Replaces:
+		return nil // the shard has been assigned to another datanode
+	case slices.Contains(info.Nodes, task.Node):
+		return nil // a datanode appears only once in a replica set
 	}
-	nodes := slices.Clone(info.Nodes)
-	nodes[t.Shard] = t.Node
-	_, err = m.setShards(ctx, t.Container, info.Encoding, nodes, info.Nodes)
+
+	newNodes := slices.Clone(info.Nodes)
+	newNodes[task.Shard] = task.Node
+	_, err = m.setShards(ctx, task.Container, info.Encoding, newNodes, info.Nodes)
 	return err
 }
 

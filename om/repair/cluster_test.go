@@ -33,7 +33,7 @@ type cluster struct {
 	log     map[uint64]*ompb.ContainerInfo
 	listed  map[uint64]blockSet // by container
 	inside  map[uint64][]uint64 // buckets by container
-	choices map[uint64]choice
+	choices map[uint64]schemeSetting
 	states  map[string]ompb.NodeState
 	ids     uint64
 	retired []uint64
@@ -60,7 +60,7 @@ func newCluster(t *testing.T, machines string, seed uint64) *cluster {
 	c := &cluster{
 		T: t, rand: rand.New(rand.NewPCG(seed, 0)), cfg: DefaultConfig(), now: time.Unix(1_700_000_000, 0),
 		log: map[uint64]*ompb.ContainerInfo{}, listed: map[uint64]blockSet{}, inside: map[uint64][]uint64{},
-		choices: map[uint64]choice{1: {"THREE", ""}}, states: map[string]ompb.NodeState{},
+		choices: map[uint64]schemeSetting{1: {"THREE", ""}}, states: map[string]ompb.NodeState{},
 		given: map[string]int{},
 	}
 	c.cfg.ForgetAfter, c.cfg.DeleteGrace = 365*24*time.Hour, time.Minute
@@ -115,7 +115,7 @@ func (c *cluster) setState(d *disk, to ompb.NodeState) {
 }
 
 // setScheme sets the scheme of bucket 1.
-func (c *cluster) setScheme(name string) { c.choices[1] = choice{"THREE", name} }
+func (c *cluster) setScheme(name string) { c.choices[1] = schemeSetting{"THREE", name} }
 
 // write adds a closed container with twelve blocks of bucket 1.
 func (c *cluster) write(replication string) uint64 {
@@ -150,7 +150,7 @@ func (c *cluster) free(container uint64, blocks blockSet) {
 	}
 }
 
-func (c *cluster) buckets() (map[uint64]choice, error) { return maps.Clone(c.choices), nil }
+func (c *cluster) buckets() (map[uint64]schemeSetting, error) { return maps.Clone(c.choices), nil }
 
 func (c *cluster) isRetired(id uint64) (bool, error) { return slices.Contains(c.retired, id), nil }
 

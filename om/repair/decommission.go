@@ -31,7 +31,7 @@ func (m *Manager) delaysMaintenance(c evaluation.Container, v evaluation.Verdict
 				others++
 			}
 		}
-		return others < c.ShardsElsewhere()
+		return others < c.MinShardsInService()
 	}
 	for _, r := range c.Replicas {
 		isClosedMember := r.Member && r.Report.GetState() == dnpb.ContainerState_CLOSED

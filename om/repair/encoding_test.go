@@ -174,24 +174,24 @@ func TestASmallContainerGetsMoreParity(t *testing.T) {
 func TestContainersOfSeveralBuckets(t *testing.T) {
 	for _, test := range []struct {
 		fallback, container string
-		a, b                choice
+		a, b                schemeSetting
 		want                string // "ONE", or the scheme
 	}{
-		{"none", "THREE", choice{"THREE", rs42}, choice{"THREE", ""}, rs42},
-		{"none", "THREE", choice{"THREE", rs42}, choice{"THREE", "none"}, "none"},
-		{"none", "THREE", choice{"THREE", rs42}, choice{"THREE", rs22}, rs22},
-		{"none", "THREE", choice{"THREE", "rs-2-1-1024k"}, choice{"THREE", ""}, "none"},
-		{"none", "THREE", choice{"THREE", "rs-3-3-1024k"}, choice{"THREE", "none"}, "rs-3-3-1024k"},
-		{"auto", "THREE", choice{"THREE", ""}, choice{"THREE", ""}, rs42},
-		{"auto", "THREE", choice{"THREE", ""}, choice{"THREE", "none"}, "none"},
-		{"auto", "ONE", choice{"THREE", ""}, choice{"ONE", ""}, "ONE"},
-		{"none", "ONE", choice{"ONE", "none"}, choice{"ONE", ""}, "ONE"},
-		{"none", "ONE", choice{"THREE", "none"}, choice{"ONE", ""}, "none"},
-		{"none", "ONE", choice{"THREE", "auto"}, choice{"ONE", ""}, rs42},
+		{"none", "THREE", schemeSetting{"THREE", rs42}, schemeSetting{"THREE", ""}, rs42},
+		{"none", "THREE", schemeSetting{"THREE", rs42}, schemeSetting{"THREE", "none"}, "none"},
+		{"none", "THREE", schemeSetting{"THREE", rs42}, schemeSetting{"THREE", rs22}, rs22},
+		{"none", "THREE", schemeSetting{"THREE", "rs-2-1-1024k"}, schemeSetting{"THREE", ""}, "none"},
+		{"none", "THREE", schemeSetting{"THREE", "rs-3-3-1024k"}, schemeSetting{"THREE", "none"}, "rs-3-3-1024k"},
+		{"auto", "THREE", schemeSetting{"THREE", ""}, schemeSetting{"THREE", ""}, rs42},
+		{"auto", "THREE", schemeSetting{"THREE", ""}, schemeSetting{"THREE", "none"}, "none"},
+		{"auto", "ONE", schemeSetting{"THREE", ""}, schemeSetting{"ONE", ""}, "ONE"},
+		{"none", "ONE", schemeSetting{"ONE", "none"}, schemeSetting{"ONE", ""}, "ONE"},
+		{"none", "ONE", schemeSetting{"THREE", "none"}, schemeSetting{"ONE", ""}, "none"},
+		{"none", "ONE", schemeSetting{"THREE", "auto"}, schemeSetting{"ONE", ""}, rs42},
 	} {
 		t.Run(fmt.Sprint(test), func(t *testing.T) {
 			c := newCluster(t, "abcdef", 1)
-			c.cfg.Scheme, c.choices = test.fallback, map[uint64]choice{1: test.a, 2: test.b, 3: {"THREE", "rs-2-4-1024k"}}
+			c.cfg.Scheme, c.choices = test.fallback, map[uint64]schemeSetting{1: test.a, 2: test.b, 3: {"THREE", "rs-2-4-1024k"}}
 			c.inside[c.write(test.container)] = []uint64{1, 2}
 			c.pass(10 * time.Minute)
 			if test.want == "ONE" {
@@ -621,7 +621,7 @@ func TestASmallerSchemeAfterTheLossOfAllParity(t *testing.T) {
 		for _, removed := range []bool{true, false} {
 			t.Run(fmt.Sprint(test, removed), func(t *testing.T) {
 				c := encoded(t, test.machines, test.from, 1)
-				c.pass(earlyFence)
+				c.pass(rebootGrace)
 				for _, d := range []*disk{c.member(1, 0), c.member(1, 1)} {
 					d.power(false)
 					if removed {
@@ -635,7 +635,7 @@ func TestASmallerSchemeAfterTheLossOfAllParity(t *testing.T) {
 					if c.log[1].Fenced {
 						t.Error("the container is fenced while its members may only be rebooting")
 					}
-					c.pass(earlyFence)
+					c.pass(rebootGrace)
 				}
 				if ompb.SchemeOf(c.log[1].Encoding).String() != test.to || c.report().ByHealth["HEALTHY"] != 1 {
 					t.Error(c.describe())

@@ -34,7 +34,7 @@ func (s *survey) eraseRetired(ctx context.Context, containers []uint64) error {
 		n := s.datanode(action.Node)
 		takesOrder := n.Works() && !s.load.IsTaken(container, n.ID)
 		if takesOrder && len(results) < maxErased {
-			err := s.remove(ctx, s.at, &planner.Step{Action: action, Container: container})
+			err := s.orderDeletion(ctx, s.at, &planner.Step{Action: action, Container: container})
 			results = append(results, err)
 		}
 	}

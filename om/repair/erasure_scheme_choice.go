@@ -12,139 +12,174 @@ import (
 
 // schemes is the part of a survey that says which schemes the buckets want and which the cluster can provide.
 type schemes struct {
-	replicated fleet.Tolerance // of three replicas in the cluster
+	replicaTolerance fleet.Tolerance // of three replicas in the cluster
 
-	fallback string // the default of the cluster
-	auto     ompb.Scheme
-	choices  map[uint64]choice // by bucket
-	resolved map[choice]wish
+	defaultScheme  string // the default of the cluster
+	autoScheme     ompb.Scheme
+	bucketSettings map[uint64]schemeSetting // by bucket
+	resolved       map[schemeSetting]wantedScheme
 	// schemesDiffer is true if buckets want different schemes, so that a container's goal depends on which buckets own
-	// its blocks. Otherwise common is the wish of all buckets.
+	// its blocks. Otherwise all buckets want commonScheme.
 	schemesDiffer bool
-	common        wish
+	commonScheme  wantedScheme
 }
 
-// permanentDatanodes lists the datanodes that stay, regardless of health, so that an outage does not change any scheme.
-// A dead datanode counts until it has been replaced in all non-empty containers, or while its whole machine is down.
-func (s *survey) permanentDatanodes() (list []fleet.Candidate) {
-	last := s.lastAssessment.Load()
-	down := s.machinesDown()
+// permanentDatanodes returns the datanodes that are expected to stay in the cluster. Redundancy schemes are chosen to
+// fit these datanodes. The list includes those that are merely down, so that an outage does not change any scheme.
+func (s *survey) permanentDatanodes() (permanent []fleet.Candidate) {
+	lastRound := s.lastAssessment.Load()
+	hasLastRound := !lastRound.made.IsZero()
+	machinesDown := s.machinesDown()
 	for _, registered := range s.nodes.All() {
-		n := s.datanode(registered.Node.Id)
-		// The last round, if there was one, has found no container on this datanode that objects need.
-		isUnneeded := !last.made.IsZero() && last.needed[n.ID] == 0
-		hasDiedAlone := n.Health == fleet.Dead && !down[n.Domain]
-		isReplaced := hasDiedAlone && isUnneeded
-		leaves := n.State == ompb.Decommissioning || n.State == ompb.Decommissioned
-		if !leaves && !isReplaced {
-			list = append(list, fleet.Candidate{ID: n.ID, Domain: n.Domain})
+		node := s.datanode(registered.Node.Id)
+		if node.State == ompb.Decommissioning || node.State == ompb.Decommissioned {
+			continue
 		}
+
+		// Give up on a dead datanode once all its data have been rebuilt elsewhere. The outage of a whole machine is an
+		// exception: it is no reason to convert the entire store to a scheme for fewer machines.
+		hasDiedAlone := node.Health == fleet.Dead && !machinesDown[node.Domain]
+		holdsNoNeededData := hasLastRound && lastRound.needed[node.ID] == 0
+		if hasDiedAlone && holdsNoNeededData {
+			continue
+		}
+		permanent = append(permanent, fleet.Candidate{ID: node.ID, Domain: node.Domain})
 	}
-	return list
+	return permanent
 }
 
-// uploadPolicy returns how new objects of a bucket with the default redundancy are stored.
+// uploadPolicy returns how new objects are stored in a bucket with the default settings. The planner uses the policy to
+// estimate how much space its repairs would leave for uploads.
 func (s *survey) uploadPolicy() fleet.Policy {
-	usual := choice{replication: fleet.ReplicationName(s.cfg.Replication)}
+	// Such a bucket names no scheme, so it gets the cluster's default, which in turn may be "auto".
+	defaultSetting := schemeSetting{replication: fleet.ReplicationName(s.cfg.Replication)}
+	wanted := defaultSetting.resolve(s.defaultScheme, s.autoScheme)
 	return fleet.Policy{
-		Scheme:         usual.resolve(s.fallback, s.auto).scheme,
+		Scheme:         wanted.scheme,
 		Replicas:       s.view.Copies(s.cfg.Replication),
-		MinReplicas:    1, // an outage that stops uploads is no reason to hold repairs back
 		AcrossMachines: s.cfg.AcrossMachines,
+		// With the real minimum, an outage that stops uploads would look like a lack of space, and hold repairs back.
+		MinReplicas: 1,
 	}
 }
 
-// surveySchemes finds out which schemes the permanent datanodes allow, and whether all buckets want the same one.
+// surveySchemes fills in s.schemes: what redundancy the cluster can provide, and what redundancy the buckets want.
+// permanent lists the datanodes that are expected to stay in the cluster.
 func (s *survey) surveySchemes(permanent []fleet.Candidate) {
-	s.fallback, _ = ompb.SchemeName(cmp.Or(s.cfg.Scheme, ompb.SchemeNone)) // validated when om starts
-	s.replicated = fleet.ReplicaTolerance(fleet.Domains(permanent))
-	s.auto = fleet.AutoScheme(permanent)
-	s.choices = s.wishes.choices()
-	s.resolved = map[choice]wish{}
-	for _, c := range s.choices {
-		w := s.resolve(c) // also adds w to s.resolved
-		s.common = w      // any wish will do, since common is used only if all are alike
-	}
-	for _, w := range s.resolved {
-		s.schemesDiffer = s.schemesDiffer || !w.hasSameEffect(s.common)
-	}
+	s.defaultScheme, _ = ompb.SchemeName(cmp.Or(s.cfg.Scheme, ompb.SchemeNone)) // validated when om starts
+	s.replicaTolerance = fleet.ReplicaTolerance(fleet.Domains(permanent))
+	s.autoScheme = fleet.AutoScheme(permanent)
+	s.resolveBucketSettings() // needs the default and the automatic scheme from above
 }
 
-// machinesDown returns the machines that have several datanodes, all of them dead. The other machines can take over all
-// shards of such a machine, but its outage is no reason to convert the whole store to a scheme for fewer machines.
-func (s *survey) machinesDown() map[fleet.FailureDomain]bool {
-	all := map[fleet.FailureDomain]int{}
-	dead := map[fleet.FailureDomain]int{}
-	for _, n := range s.datanodes {
-		all[n.Domain]++
-		if n.Health == fleet.Dead {
-			dead[n.Domain]++
+// resolveBucketSettings turns the setting of each bucket, such as "auto", into a concrete redundancy scheme, and notes
+// whether the schemes differ. If they do not, nobody has to look up which buckets have blocks in a container.
+func (s *survey) resolveBucketSettings() {
+	s.bucketSettings = s.bucketCache.settings()
+	s.resolved = map[schemeSetting]wantedScheme{} // s.resolve caches its results here
+	for _, setting := range s.bucketSettings {
+		s.commonScheme = s.resolve(setting) // any bucket's scheme will do as the one to compare with
+	}
+	for _, wanted := range s.resolved {
+		if !wanted.hasSameEffect(s.commonScheme) {
+			s.schemesDiffer = true
 		}
 	}
+}
+
+// machinesDown returns the machines that seem to be down as a whole, because all of their datanodes are dead. A machine
+// with a single datanode never counts, since its outage looks the same as the failure of that one datanode.
+func (s *survey) machinesDown() map[fleet.FailureDomain]bool {
+	nodeCount := map[fleet.FailureDomain]int{}
+	deadCount := map[fleet.FailureDomain]int{}
+	for _, node := range s.datanodes {
+		machine := node.Domain
+		nodeCount[machine]++
+		if node.Health == fleet.Dead {
+			deadCount[machine]++
+		}
+	}
+
 	down := map[fleet.FailureDomain]bool{}
-	for machine, count := range dead {
-		down[machine] = count > 1 && count == all[machine]
+	for machine, dead := range deadCount {
+		down[machine] = dead > 1 && dead == nodeCount[machine]
 	}
 	return down
 }
 
 // resolve returns the concrete scheme for the settings of a bucket, and caches the result in s.resolved.
-func (s *survey) resolve(c choice) wish {
+func (s *survey) resolve(c schemeSetting) wantedScheme {
 	w, known := s.resolved[c]
 	if !known {
-		w = c.resolve(s.fallback, s.auto)
+		w = c.resolve(s.defaultScheme, s.autoScheme)
 		s.resolved[c] = w
 	}
 	return w
 }
 
-// goal returns how a container should be stored.
-func (s *survey) goal(c *evaluation.Container) evaluation.Goal {
-	// This age uses the clock, and not the earliest possible time, which lags for an hour after a machine was off. An
-	// early conversion loses nothing, while a repair or the removal of a disk may be waiting for the conversion.
-	age := s.at.Sub(time.Unix(0, c.Info.ModifiedNs))
-	g := evaluation.Goal{
-		Scheme:     c.Scheme(),
-		Unreported: !s.ready,
-		Converting: s.load.Converts(c.Info.Id),
-		Young:      age < s.cfg.EncodeAfter && !c.Info.InBackup(),
+// goal returns the redundancy scheme that a container should have, along with the facts that decide whether the
+// container can be converted to that scheme now.
+func (s *survey) goal(container *evaluation.Container) evaluation.Goal {
+	wanted, bucketsUnknown := s.wantedSchemes(container.Info)
+	goal := evaluation.Goal{
+		Scheme:         container.Scheme(), // stays as it is if no bucket wants anything
+		Unknown:        bucketsUnknown,
+		AwaitsReports:  !s.allReported,
+		Converting:     s.load.Converts(container.Info.Id),
+		RecentlyClosed: s.isTooYoungToConvert(container.Info),
 	}
-	var wanted []wish
-	wanted, g.Unknown = s.wishesOf(c.Info)
-	if len(wanted) > 0 { // otherwise none of the container's blocks belongs to a known bucket
-		w := slices.MaxFunc(wanted, compareWishes) // the safest scheme that one of its buckets wants
-		// A single replica may be what its writer has asked for. It gets more redundancy only if a bucket has
-		// explicitly chosen a redundant scheme.
-		if c.Factor > 1 || w.overridesSingleReplica() {
-			scheme, dependsOnSpace := s.cluster.ChooseScheme(c, w.scheme, s.cfg.EncodeMinSize)
-			g.Scheme = scheme
-			g.Raise = w.overridesSingleReplica()
-			// Free space changes without any change to the container, so such a result must not be cached.
-			s.uncacheable = s.uncacheable || dependsOnSpace
-		}
+	if len(wanted) == 0 {
+		return goal
 	}
-	if g.Scheme != c.Scheme() {
-		g.Fits = s.cluster.Fits(c, g.Scheme)
+
+	// A container can hold blocks of several buckets, and none of them may get less protection than it wants.
+	safest := slices.MaxFunc(wanted, compareWantedSchemes)
+	if container.Factor <= 1 && !safest.overridesSingleReplica() {
+		// The writer may have asked for a single replica. Only a bucket's explicit choice of a scheme overrides that.
+		return goal
 	}
-	return g
+	goal.WantsRedundancy = safest.overridesSingleReplica()
+
+	scheme, dependsOnSpace := s.cluster.ChooseScheme(container, safest.scheme, s.cfg.EncodeMinSize)
+	if dependsOnSpace {
+		s.uncacheable = true // free space changes without any change to the container
+	}
+	if scheme != container.Scheme() {
+		goal.Scheme = scheme
+		goal.Fits = s.cluster.Fits(container, scheme)
+	}
+	return goal
 }
 
-// wishesOf returns the schemes that are wanted for a container, normally one for each bucket with blocks in it. unknown
-// is true if those buckets have not been looked up yet.
-func (s *survey) wishesOf(info *ompb.ContainerInfo) (list []wish, unknown bool) {
+// isTooYoungToConvert reports whether a container was closed too recently to be converted to another redundancy scheme.
+func (s *survey) isTooYoungToConvert(info *ompb.ContainerInfo) bool {
+	if info.InBackup() { // a restore can write the container in its final scheme right away
+		return false
+	}
+	// Trust the clock here. s.unchangedFor allows for a clock that is ahead, and so lags for an hour after the machine
+	// was off. Converting early loses nothing, while a repair or the removal of a disk may be waiting for it.
+	age := s.at.Sub(time.Unix(0, info.ModifiedNs))
+	return age < s.cfg.EncodeAfter
+}
+
+// wantedSchemes returns the redundancy schemes that are wanted for a container, normally one for each bucket with
+// blocks in it. bucketsUnknown is true if those buckets have not been looked up yet.
+func (s *survey) wantedSchemes(info *ompb.ContainerInfo) (wanted []wantedScheme, bucketsUnknown bool) {
 	switch {
-	case info.FixedScheme: // of a storage class, whatever the buckets want
-		return []wish{s.resolve(choice{info.Replication, info.Scheme})}, false
-	case len(s.choices) == 0: // there are no buckets
+	case info.FixedScheme: // set by a storage class, whatever the buckets want
+		setting := schemeSetting{info.Replication, info.Scheme}
+		return []wantedScheme{s.resolve(setting)}, false
+	case len(s.bucketSettings) == 0: // there are no buckets
 		return nil, false
 	case !s.schemesDiffer: // all buckets want the same
-		return []wish{s.common}, false
+		return []wantedScheme{s.commonScheme}, false
 	}
-	buckets := s.wishes.bucketsOf(info.Id)
+
+	buckets := s.bucketCache.cachedBucketsOf(info.Id)
 	for _, id := range buckets.ids {
-		if c, exists := s.choices[id]; exists {
-			list = append(list, s.resolve(c))
+		if setting, exists := s.bucketSettings[id]; exists { // the bucket may have been deleted since the lookup
+			wanted = append(wanted, s.resolve(setting))
 		}
 	}
-	return list, buckets.expires.IsZero() // only the result of a lookup has an expiry time
+	return wanted, !buckets.wereLookedUp()
 }

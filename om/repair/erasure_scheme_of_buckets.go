@@ -12,11 +12,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// choice is the replication and the scheme of a bucket, or of the writes for which a container was created.
-type choice struct{ replication, scheme string }
+// schemeSetting is the replication and the scheme of a bucket, or of the writes for which a container was created.
+type schemeSetting struct{ replication, scheme string }
 
-// wish is a choice resolved to a concrete scheme for this cluster.
-type wish struct {
+// wantedScheme is a schemeSetting resolved to a concrete scheme for this cluster.
+type wantedScheme struct {
 	scheme    ompb.Scheme // zero: replicas
 	tolerance int         // datanodes that can be lost
 	chosen    bool        // the scheme was set explicitly and is not the default
@@ -25,8 +25,8 @@ type wish struct {
 // resolve turns the settings of a bucket into a concrete scheme, with the number of losses that it survives. fallback
 // is the default scheme of the cluster, which does not apply to single replicas. auto is what the scheme "auto" means
 // now.
-func (c choice) resolve(fallback string, auto ompb.Scheme) wish {
-	w := wish{tolerance: 2, chosen: c.scheme != ""} // three replicas survive two losses
+func (c schemeSetting) resolve(fallback string, auto ompb.Scheme) wantedScheme {
+	w := wantedScheme{tolerance: 2, chosen: c.scheme != ""} // three replicas survive two losses
 	if c.replication == ompb.ReplicationOne {
 		w.tolerance = 0
 	}
@@ -37,11 +37,11 @@ func (c choice) resolve(fallback string, auto ompb.Scheme) wish {
 	return w
 }
 
-// compareWishes orders wishes by priority; the greatest wins. The safer wish always wins, so that no bucket gets less
-// protection than it asked for. Among equally safe wishes, an explicit choice beats the default, and then the wish with
-// replicas or with fewer data shards wins.
-func compareWishes(a, b wish) int {
-	rank := func(w wish) int {
+// compareWantedSchemes orders schemes by priority; the greatest wins. The safer scheme always wins, so that no bucket
+// gets less protection than it asked for. Among equally safe schemes, an explicit choice beats the default, and then
+// the scheme with replicas or with fewer data shards wins.
+func compareWantedSchemes(a, b wantedScheme) int {
+	rank := func(w wantedScheme) int {
 		if w.chosen {
 			return 1
 		}
@@ -50,26 +50,26 @@ func compareWishes(a, b wish) int {
 	return cmp.Or(cmp.Compare(a.tolerance, b.tolerance), rank(a)-rank(b), cmp.Compare(b.scheme.Data, a.scheme.Data))
 }
 
-// overridesSingleReplica reports whether the wish also applies to containers with one replica. That takes an explicit
+// overridesSingleReplica reports whether the scheme also applies to containers with one replica. That takes an explicit
 // choice, because their writer may have asked for one replica in a bucket with three.
-func (w wish) overridesSingleReplica() bool { return w.chosen && w.tolerance > 0 }
+func (w wantedScheme) overridesSingleReplica() bool { return w.chosen && w.tolerance > 0 }
 
-// hasSameEffect reports whether two wishes give every container the same goal.
-func (w wish) hasSameEffect(other wish) bool {
+// hasSameEffect reports whether two wanted schemes give every container the same goal.
+func (w wantedScheme) hasSameEffect(other wantedScheme) bool {
 	return w.scheme == other.scheme && w.overridesSingleReplica() == other.overridesSingleReplica()
 }
 
 // These constants limit the time spent on looking up which buckets have blocks in a container.
 const (
 	referencesPerRound = 300_000
-	keptPerReference   = 10 * time.Millisecond // the more rows a container has, the less often they are read
+	ttlPerReference    = 10 * time.Millisecond // the more rows a container has, the less often they are read
 )
 
-// wishes caches the choices of all buckets, and which buckets have blocks in each container. Copying and deleting
+// bucketCache holds the settings of all buckets, and which buckets have blocks in each container. Copying and deleting
 // objects changes a container's buckets, so those entries expire. All methods are safe for concurrent use.
-type wishes struct {
+type bucketCache struct {
 	mu         sync.Mutex
-	buckets    map[uint64]choice // by id; never changed in place
+	buckets    map[uint64]schemeSetting // by id; never changed in place
 	containers map[uint64]containerBuckets
 }
 
@@ -79,7 +79,10 @@ type containerBuckets struct {
 	expires time.Time
 }
 
-func (w *wishes) readBuckets(from catalog) error {
+// wereLookedUp tells the result of a lookup, which always has an expiry time, from the zero value.
+func (b containerBuckets) wereLookedUp() bool { return !b.expires.IsZero() }
+
+func (w *bucketCache) readBuckets(from catalog) error {
 	w.mu.Lock() // so that an older list does not replace a newer one
 	defer w.mu.Unlock()
 	buckets, err := from.buckets()
@@ -89,50 +92,58 @@ func (w *wishes) readBuckets(from catalog) error {
 	return err
 }
 
-func (w *wishes) choices() map[uint64]choice {
+func (w *bucketCache) settings() map[uint64]schemeSetting {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.buckets
 }
 
-// bucketsOf returns the cached buckets of a container. The expiry time is zero if they were never read.
-func (w *wishes) bucketsOf(container uint64) containerBuckets {
+// cachedBucketsOf returns the cached buckets of a container. The expiry time is zero if they were never read.
+func (w *bucketCache) cachedBucketsOf(container uint64) containerBuckets {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.containers[container]
 }
 
-func (w *wishes) forget(container uint64) {
+func (w *bucketCache) forget(container uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	delete(w.containers, container)
 }
 
-func (w *wishes) expired(container uint64, now time.Time) bool {
-	return !now.Before(w.bucketsOf(container).expires)
+func (w *bucketCache) expired(container uint64, now time.Time) bool {
+	return !now.Before(w.cachedBucketsOf(container).expires)
 }
 
-// readBucketsOf looks up the buckets of as many containers as one round allows, most overdue first, and caches each
-// result for at least the duration kept. It returns the containers whose buckets were unknown or have changed.
-func (w *wishes) readBucketsOf(from catalog, containers []uint64, now time.Time,
-	kept time.Duration) (changed []uint64, err error) {
+// readBucketsOf looks up in the metadata which buckets have blocks in each container, and caches the answers for
+// minTTL or longer. It returns the containers whose buckets were unknown or have changed.
+//
+// A lookup can read many rows, so one call stops after about referencesPerRound rows. The containers whose cache
+// entries expired first go first.
+func (w *bucketCache) readBucketsOf(metadata catalog, containers []uint64, now time.Time,
+	minTTL time.Duration) (changed []uint64, err error) {
 	slices.SortFunc(containers, func(a, b uint64) int {
-		return cmp.Or(w.bucketsOf(a).expires.Compare(w.bucketsOf(b).expires), cmp.Compare(a, b))
+		byExpiry := w.cachedBucketsOf(a).expires.Compare(w.cachedBucketsOf(b).expires)
+		return cmp.Or(byExpiry, cmp.Compare(a, b))
 	})
+
+	const minRowsPerLookup = 100 // finding the first row costs as much as reading many
 	rowsLeft := referencesPerRound
 	for _, id := range containers {
-		buckets, rows, err := from.bucketsOf(id)
+		buckets, rowsRead, err := metadata.bucketsOf(id)
 		if err != nil {
 			return changed, err
 		}
-		if old := w.bucketsOf(id); old.expires.IsZero() || !slices.Equal(old.ids, buckets) {
+		if old := w.cachedBucketsOf(id); !old.wereLookedUp() || !slices.Equal(old.ids, buckets) {
 			changed = append(changed, id)
 		}
-		validFor := max(kept, time.Duration(rows)*keptPerReference) // an expensive lookup is repeated less often
+
+		ttl := max(minTTL, time.Duration(rowsRead)*ttlPerReference) // an expensive lookup is repeated less often
 		w.mu.Lock()
-		w.containers[id] = containerBuckets{ids: buckets, expires: now.Add(validFor)}
+		w.containers[id] = containerBuckets{ids: buckets, expires: now.Add(ttl)}
 		w.mu.Unlock()
-		rowsLeft -= max(rows, 100) // finding the first row costs as much as reading many
+
+		rowsLeft -= max(rowsRead, minRowsPerLookup)
 		if rowsLeft <= 0 {
 			break
 		}

@@ -28,48 +28,68 @@ func (s *survey) unchangedFor(info *ompb.ContainerInfo) time.Duration {
 	return s.earliest.Sub(time.Unix(0, info.ModifiedNs))
 }
 
-// earlyFence is how long a container that needs its fence waits for a dead datanode, which may only be rebooting.
+// rebootGrace is how long a container that needs its fence waits for a dead datanode, which may only be rebooting.
 // A dead datanode that is being decommissioned is not expected to return.
-const earlyFence = 15 * time.Minute
+const rebootGrace = 15 * time.Minute
 
-// deadMemberAwaitsFence reports whether an empty container should be fenced early. A dead member can leave the replica
-// set only after the fence, which forbids further commits. The living members have no blocks, so the fence refuses only
-// commits that nobody could read.
-func (s *survey) deadMemberAwaitsFence(info *ompb.ContainerInfo, v evaluation.Verdict) bool {
-	isKnownEmpty := v.Health == evaluation.Empty && s.ready
-	awaitsFence := !info.Fenced && !info.Preserved // a preserved container is never fenced
-	if !isKnownEmpty || !awaitsFence {
+// deadMemberAwaitsFence reports whether an empty container should be fenced ahead of time, so that a dead datanode can
+// leave its replica set.
+//
+// Until a container is fenced, a slow writer may still commit a block in it. The dead datanode might hold that block,
+// and so has to stay in the replica set. Fencing early costs little here: the living datanodes have no blocks, so
+// nobody could read such a block anyway.
+func (s *survey) deadMemberAwaitsFence(info *ompb.ContainerInfo, verdict evaluation.Verdict) bool {
+	if info.Fenced || info.Preserved { // a preserved container is never fenced
 		return false
 	}
-	hasDead := false
-	wait := s.cfg.Settle // a report of a living datanode may be late
-	for _, id := range info.Nodes {
-		n := s.datanode(id)
-		if n.Health != fleet.Dead {
-			continue
-		}
-		hasDead = hasDead || n.State != ompb.InMaintenance // a node in maintenance stays a member
-		if n.State != ompb.Decommissioning {
-			wait = earlyFence // the node may only be rebooting
-		}
+	isKnownEmpty := verdict.Health == evaluation.Empty && s.allReported
+	if !isKnownEmpty {
+		return false
 	}
-	return hasDead && s.unchangedFor(info) >= wait
+
+	dead := s.deadAmong(info.Nodes)
+	hasToLeave := func(node evaluation.Node) bool { return node.State != ompb.InMaintenance }
+	if !slices.ContainsFunc(dead, hasToLeave) {
+		return false
+	}
+
+	mayBeRebooting := func(node evaluation.Node) bool { return node.State != ompb.Decommissioning }
+	if slices.ContainsFunc(dead, mayBeRebooting) {
+		return s.unchangedFor(info) >= rebootGrace
+	}
+	// No dead datanode is expected back. Wait only the few seconds by which the report of a living one may be late.
+	return s.unchangedFor(info) >= s.cfg.Settle
 }
 
-// conversionNeedsFence reports whether a container should be fenced early, which forbids further commits of its blocks.
-// That is so if too few datanodes can take its lost shards, so that only a conversion restores its redundancy, and the
-// conversion waits for the fence. The stored objects then matter more than a running upload, which fails at its commit.
-// The fence still waits for a datanode that may only be rebooting.
-func (s *survey) conversionNeedsFence(c *evaluation.Container, v evaluation.Verdict) bool {
-	if !v.NeedsFence || !s.cluster.LacksSpare(c, v) {
+// deadAmong returns those of the given datanodes that are dead.
+func (s *survey) deadAmong(ids []string) (dead []evaluation.Node) {
+	for _, id := range ids {
+		if node := s.datanode(id); node.Health == fleet.Dead {
+			dead = append(dead, node)
+		}
+	}
+	return dead
+}
+
+// conversionNeedsFence reports whether a container should be fenced ahead of time, so that it can be converted to
+// another redundancy scheme. Fencing makes om refuse any further commit in the container.
+//
+// When a container has lost shards and no spare datanode can take them, only a conversion restores its redundancy. That
+// conversion may have to wait for the fence. An early fence can fail a running upload, but the safety of the stored
+// objects matters more.
+func (s *survey) conversionNeedsFence(container *evaluation.Container, verdict evaluation.Verdict) bool {
+	if !verdict.NeedsFence || !s.cluster.LacksSpare(container, verdict) {
 		return false
 	}
-	mayReturnSoon := func(sh evaluation.Shard) bool {
-		n := sh.Node
-		isExpectedBack := n.Health != fleet.Healthy && n.State != ompb.Decommissioning
-		return isExpectedBack && s.silence(n.ID) < earlyFence
+	for _, shard := range container.Shards {
+		node := shard.Node
+		mayBeRebooting := node.Health != fleet.Healthy && node.State != ompb.Decommissioning
+		if mayBeRebooting && s.silence(node.ID) < rebootGrace {
+			return false // the shard may still come back
+		}
 	}
-	return !slices.ContainsFunc(c.Shards, mayReturnSoon) && s.unchangedFor(c.Info) >= s.cfg.Settle
+	// Just after the container has changed, a shard may only seem lost because its report is late.
+	return s.unchangedFor(container.Info) >= s.cfg.Settle
 }
 
 // closeAndFence fences a container without waiting for its dead datanodes to close it. They may only be cut off and
@@ -102,33 +122,41 @@ func (m *Manager) fenceOld(ctx context.Context, containers []uint64) error {
 const maxForgotten = 20
 
 // isGoneForGood reports whether nothing is left of a container, and no registered datanode can bring anything back.
-func (s *survey) isGoneForGood(c *evaluation.Container, v evaluation.Verdict) bool {
-	staysEmpty := v.Health == evaluation.Empty && c.Info.Fenced
-	isIdle := len(v.Actions) == 0 && !s.load.Busy[c.Info.Id]
+func (s *survey) isGoneForGood(container *evaluation.Container, verdict evaluation.Verdict) bool {
+	info := container.Info
+	staysEmpty := verdict.Health == evaluation.Empty && info.Fenced // om commits no new block in a fenced container
+	isIdle := len(verdict.Actions) == 0 && !s.load.Busy[info.Id]
 	if !staysEmpty || !isIdle {
 		return false
 	}
-	if !s.ready {
+	if !s.allReported {
 		return false // a datanode that has not reported yet may hold the container
 	}
-	return !s.view.IsHeld(c.Info.Id) && len(s.possibleHolders(c.Info, s)) == 0
+	if s.view.IsHeld(info.Id) {
+		return false // a datanode still reports a copy
+	}
+	return len(s.possibleHolders(info)) == 0 // dead datanodes and failed disks may hide a copy
 }
 
-// forgetContainers removes containers from memory and from the metadata. They must be empty and fenced, and no
-// datanode may hold them or be able to bring them back.
+// forgetContainers removes containers from the Manager's memory and from the metadata. The caller has made sure, with
+// isGoneForGood, that they have no data and can never get any. While an administrator has stopped the repairs, the
+// containers are left for a later round.
 func (m *Manager) forgetContainers(ctx context.Context, containers []uint64) error {
 	if len(containers) == 0 || m.stopped.Load() {
 		return nil
 	}
+
 	for _, id := range containers {
-		m.damage.endCheck(id, m.damage.pendingCheck(id))
+		check := m.damage.pendingCheck(id)
+		m.damage.endCheck(id, check) // cancels the check, if there is one
 		m.missing.forget(id)
-		m.wishes.forget(id)
+		m.bucketCache.forget(id)
 	}
 	isForgotten := setOf(containers)
 	m.running.forget(func(key heldKey) bool { return isForgotten[key.container] })
-	for some := range slices.Chunk(containers, maxForgotten) {
-		if _, err := m.propose(ctx, ompb.New(&ompb.ForgetContainers{Containers: some})); err != nil {
+
+	for batch := range slices.Chunk(containers, maxForgotten) {
+		if _, err := m.propose(ctx, ompb.New(&ompb.ForgetContainers{Containers: batch})); err != nil {
 			return err
 		}
 	}

@@ -25,26 +25,30 @@ func (s *Sought) add(container uint64, missing *missingBlocks) bool {
 	return both.all != old.all || len(both.locals) > len(old.locals)
 }
 
-// FetchMissing schedules one repair of each container with missing blocks that are not in sought, using a backup as an
-// additional source, and adds the blocks to sought. The call is cheap while nothing changes.
-func (m *Manager) FetchMissing(backup *commonpb.Node, sought *Sought) error {
+// FetchMissing schedules a repair of each container that has newly missing blocks, with the backup as an additional
+// source. The call is cheap while nothing changes.
+//
+// history remembers from call to call which blocks have been looked for, so that each is tried only once. To try again,
+// also after an error, the caller resets history.
+func (m *Manager) FetchMissing(backup *commonpb.Node, history *Sought) error {
 	// Two figures show a new loss: the version of the index of missing blocks, and the number of lost containers.
 	version := m.missing.version()
 	lostContainers := m.Status().ByHealth[string(evaluation.Missing)]
-	if sought.blocks == nil {
-		sought.blocks = map[uint64]*missingBlocks{}
-	} else if version == sought.version && lostContainers == sought.containers {
+	if isFirstCall := history.blocks == nil; isFirstCall {
+		history.blocks = map[uint64]*missingBlocks{}
+	} else if version == history.version && lostContainers == history.containers {
 		return nil // nothing was lost since the last call
 	}
-	missing, err := m.findMissing() // after an error, missing has the blocks that were found so far
+
+	missing, err := m.findMissing() // after an error, go on with the blocks that were found so far
 	for id, blocks := range missing {
-		hasNewBlocks := sought.add(id, blocks)
+		hasNewBlocks := history.add(id, blocks)
 		if hasNewBlocks {
 			m.damage.begin([]uint64{id}, urgentCheck, backup)
 		}
 	}
-	sought.version = version
-	sought.containers = lostContainers
+	history.version = version
+	history.containers = lostContainers
 	m.RunSoon()
 	return err
 }

@@ -20,92 +20,122 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// copyCount holds what one call of Copies knows besides the reports.
-type copyCount struct {
+// copyCounter holds what one call of Copies knows besides the reports.
+type copyCounter struct {
 	*survey
-	fresh      map[string]bool // see Copies
-	leastAcks  int             // likewise
-	compared   map[string]bool // by datanode, see ReportCompared
-	incomplete map[uint64]*planner.Check
-	badBlocks  map[replicaKey][]uint64
-	failed     map[uint64]bool // containers with a failed write
-	lastRound  *assessment
+	fresh        map[string]bool // see Copies
+	leastAcks    int             // likewise
+	compared     map[string]bool // by datanode, see ReportCompared
+	incomplete   map[uint64]*planner.Check
+	badBlocks    map[replicaKey][]uint64
+	failedWrites map[uint64]bool // containers with a failed write
+	lastRound    *assessment
 }
 
-// Copies returns the copies of each container that has blocks in use, including copies on datanodes
-// that are down. fresh holds the datanodes that have reported since the caller began its census.
+// Copies lists the replicas or shards of each container that has blocks in use, and how far each can be relied on. It
+// includes those on datanodes that are down. fresh is the set of datanodes that have just sent an up-to-date report.
 // leastAcks is how many of three replicas must acknowledge a write.
 func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, error) {
-	n := m.newCopyCount(m.survey(m.now(), nil), fresh, leastAcks)
-	groups, toLookUp, err := n.cachedCopies() // from the cache of the last round
+	counter := m.newCopyCounter(m.surveyNow(), fresh, leastAcks)
+
+	// Most containers are healthy and unchanged, and are answered from the cache of the repair rounds.
+	cached, err := counter.cachedCopies()
 	if err != nil {
 		return nil, err
 	}
-	add := func(info *ompb.ContainerInfo, listed func() bool) {
-		if listed() { // the container has blocks in use
-			c := n.describe(info, func() bool { return true })
-			groups = append(groups, n.copiesOf(&c))
+	groups := cached.groups
+
+	// The others have to be read from the metadata.
+	add := func(info *ompb.ContainerInfo, hasBlocksInUse func() bool) {
+		if !hasBlocksInUse() {
+			return
 		}
+		knownToHaveBlocks := func() bool { return true } // saves describe from repeating the lookup
+		container := counter.describe(info, knownToHaveBlocks)
+		groups = append(groups, counter.copiesOf(&container))
 	}
-	if toLookUp == nil { // no cached result could be used
-		err = m.loadContainers(add)
+	if !cached.isUsable {
+		err := m.loadContainers(add)
 		return groups, err
 	}
-	for _, id := range slices.Sorted(maps.Keys(toLookUp)) {
-		loadErr := m.loadContainer(id, add)
-		err = cmp.Or(err, loadErr)
+	var firstErr error
+	for _, id := range slices.Sorted(maps.Keys(cached.remaining)) {
+		err := m.loadContainer(id, add)
+		firstErr = cmp.Or(firstErr, err)
 	}
-	return groups, err
+	return groups, firstErr
 }
 
-// newCopyCount collects the known damage. A report of damage passes through several stages, such as a pending check and
-// a running order. The stages are read in that same order, so that a report that moves on meanwhile is not missed.
-// fresh has the datanodes whose reports are up to date. leastAcks is how many replicas have acknowledged each block at
-// least.
-func (m *Manager) newCopyCount(s *survey, fresh map[string]bool, leastAcks int) *copyCount {
-	n := &copyCount{survey: s, fresh: fresh, leastAcks: leastAcks, compared: map[string]bool{}}
+// newCopyCounter prepares for judging which replicas and shards are good, by taking a snapshot of all known damage.
+// fresh is the set of datanodes whose reports are up to date. leastAcks is how many replicas must acknowledge a write.
+func (m *Manager) newCopyCounter(survey *survey, fresh map[string]bool, leastAcks int) *copyCounter {
+	counter := &copyCounter{survey: survey, fresh: fresh, leastAcks: leastAcks, compared: map[string]bool{}}
+
+	// The news of an incomplete replica passes through three stages. Read them in the same sequence, so that news that
+	// moves on meanwhile is not missed. First, a datanode compares its containers with om's lists of blocks.
 	for id := range m.compared.Range {
-		n.compared[id.(string)] = true
+		counter.compared[id.(string)] = true // this datanode is done, and has reported what it found
 	}
-	n.incomplete = m.damage.pending()
-	m.running.addChecks(n.incomplete)
+	// Second, a check of the container is pending. Third, the orders for the check are running.
+	checks := m.damage.pending()
+	m.running.addChecks(checks)
 	// Only an urgent check means that a replica is known to be incomplete. The others are routine.
-	maps.DeleteFunc(n.incomplete, func(_ uint64, check *planner.Check) bool { return !check.Urgent })
-	n.badBlocks = m.running.badBlocks()
-	n.failed = m.damage.failedWrites()
-	n.lastRound = m.lastAssessment.Load()
-	return n
+	maps.DeleteFunc(checks, func(_ uint64, check *planner.Check) bool { return !check.Urgent })
+	counter.incomplete = checks
+
+	counter.badBlocks = m.running.badBlocks()
+
+	// In the same way, a failed write is noted first, and passes into the assessment of a round later.
+	counter.failedWrites = m.damage.failedWrites()
+	counter.lastRound = m.lastAssessment.Load()
+	return counter
 }
 
-// cachedCopies returns the copies of the containers that need no lookup. Their replicas or shards agreed in the last
-// round, and nothing has changed since. toLookUp has the other containers. It is nil if the cache cannot be used, and
-// the caller must then look up all containers.
-func (n *copyCount) cachedCopies() (groups []safety.Group, toLookUp map[uint64]bool, err error) {
+// cachedGroups is the part of the result of Copies that the cache can supply.
+type cachedGroups struct {
+	isUsable  bool // if false, all containers have to be read from the metadata
+	groups    []safety.Group
+	remaining map[uint64]bool // the containers that groups does not cover
+}
+
+// cachedCopies lists the copies of those containers for which the cache of the repair rounds is enough: all their
+// replicas or shards were complete, and nothing has changed since. The caller must read the remaining containers from
+// the metadata.
+func (n *copyCounter) cachedCopies() (cachedGroups, error) {
 	n.assessing.Lock()
 	defer n.assessing.Unlock()
 	cache := n.resultCache
-	toLookUp, _, err = n.outdatedResults(cache, n.view.Touched())
-	if toLookUp == nil || err != nil {
-		return nil, nil, err
+	remaining, _, err := n.outdatedResults(cache, n.view.Touched())
+	if err != nil {
+		return cachedGroups{}, err
 	}
-	for at := range n.badBlocks {
-		toLookUp[at.container] = true
+	if remaining == nil { // it is unknown which containers have changed
+		return cachedGroups{isUsable: false}, nil
+	}
+	for replica := range n.badBlocks {
+		remaining[replica.container] = true
 	}
 	for id := range n.incomplete {
-		toLookUp[id] = true
+		remaining[id] = true
 	}
-	for id, r := range cache.clean {
-		// If a member of the replica set has not answered, the container would count as short of copies. A lookup may
-		// show that none of its blocks is in use any more, so that it does not count at all.
-		hasSilentMember := slices.ContainsFunc(r.nodes, func(node string) bool { return !n.fresh[node] })
-		isWorthLookup := hasSilentMember && len(toLookUp) < maxLookups
-		if !r.agreed || isWorthLookup {
-			toLookUp[id] = true
-		} else if !toLookUp[id] {
-			groups = append(groups, safety.Group{Copies: safety.GoodCopies(r.nodes), Need: r.need, Wanted: r.wanted})
+
+	var groups []safety.Group
+	isSilent := func(node string) bool { return !n.fresh[node] }
+	for id, cached := range cache.clean {
+		switch {
+		case remaining[id] || !cached.allCopiesComplete:
+			remaining[id] = true
+		case slices.ContainsFunc(cached.nodes, isSilent) && len(remaining) < maxLookups:
+			// With a silent datanode, the container would count as short of copies. The metadata may show that this is
+			// a false alarm, because none of its blocks is in use any more.
+			remaining[id] = true
+		default:
+			groups = append(groups, safety.Group{
+				Copies: safety.GoodCopies(cached.nodes), Need: cached.copiesToRead, Wanted: cached.copiesWanted,
+			})
 		}
 	}
-	return groups, toLookUp, nil
+	return cachedGroups{isUsable: true, groups: groups, remaining: remaining}, nil
 }
 
 // maxLookups limits how many clean containers Copies looks up in the metadata. The rest are assumed to be in use.
@@ -123,7 +153,7 @@ func neededAndWanted(c *evaluation.Container) (need, wanted int) {
 }
 
 // copiesOf lists all replicas and shards of a container, each with how far it can be relied on.
-func (n *copyCount) copiesOf(c *evaluation.Container) (g safety.Group) {
+func (n *copyCounter) copiesOf(c *evaluation.Container) (g safety.Group) {
 	g.Need, g.Wanted = neededAndWanted(c)
 	members := c.Members()
 	complete := n.completeContents(c, members)
@@ -143,79 +173,109 @@ func (n *copyCount) copiesOf(c *evaluation.Container) (g safety.Group) {
 	return g
 }
 
-// condition returns how far a replica or shard can be relied on. complete has the content ids that are known to include
-// every acknowledged block.
-func (n *copyCount) condition(c *evaluation.Container, r evaluation.Replica, complete []contentID) safety.Condition {
-	shouldBeReported := r.Node.HasReported && c.Info.State == dnpb.ContainerState_CLOSED
-	switch {
-	case c.HasLostBlocks && n.MissingObjectCount() > 0: // objects may need the lost blocks, which every copy lacks
-		return safety.Gone
-	case c.HasLostBlocks: // the objects have not been counted yet, or have just been purged
-		return safety.Unconfirmed
-	case r.Report == nil && shouldBeReported:
-		return safety.Gone
-	case r.Report == nil: // the first block may have been written after the report
-		return safety.Unconfirmed
-	case r.Report.State == dnpb.ContainerState_UNHEALTHY:
+// condition returns how far a replica or shard can be relied on. A datanode reports a fingerprint of the blocks in each
+// copy, and complete lists the fingerprints that are known to cover every acknowledged block.
+func (n *copyCounter) condition(container *evaluation.Container, replica evaluation.Replica,
+	complete []contentID) safety.Condition {
+	if container.HasLostBlocks {
+		// Every copy lacks the lost blocks, which matters if objects need them. Missing objects are counted only for
+		// the store as a whole, so assume that any of them may belong to this container.
+		if n.MissingObjectCount() > 0 {
+			return safety.Gone
+		}
+		return safety.Unconfirmed // the objects have not been counted yet, or have just been purged
+	}
+
+	if replica.Report == nil {
+		shouldBeReported := replica.Node.HasReported && container.Info.State == dnpb.ContainerState_CLOSED
+		if shouldBeReported {
+			return safety.Gone
+		}
+		return safety.Unconfirmed // the first block may have been written after the datanode's last report
+	}
+
+	if replica.Report.State == dnpb.ContainerState_UNHEALTHY {
 		return safety.Damaged
-	case n.badBlocks[replicaKey{c.Info.Id, r.Node.ID}] != nil || !slices.Contains(complete, contentOf(r.Report)):
+	}
+	hasBadBlocks := n.badBlocks[replicaKey{container.Info.Id, replica.Node.ID}] != nil
+	if hasBadBlocks || !slices.Contains(complete, contentOf(replica.Report)) {
 		return safety.Unconfirmed
 	}
 	return safety.Good
 }
 
-// completeContents returns the content ids of the members of the replica set that are known to hold every acknowledged
-// block. A content id stands for a set of blocks, so any replica or shard with such an id is complete.
-func (n *copyCount) completeContents(c *evaluation.Container, members []evaluation.Replica) (complete []contentID) {
-	all := map[contentID]int{}       // how many replicas or shards report each content
-	witnesses := map[contentID]int{} // how many of those have lost no block
-	for _, r := range members {
-		if r.Verified { // compared with om's list of blocks, and unchanged since
-			complete = append(complete, contentOf(r.Report))
+// completeContents returns the contents that are known to include every acknowledged block of a container. A contentID
+// is a fingerprint of a set of blocks, so any replica or shard that reports one of the results is complete.
+func (n *copyCounter) completeContents(container *evaluation.Container,
+	replicaSet []evaluation.Replica) (complete []contentID) {
+	for _, replica := range replicaSet {
+		if replica.Verified { // compared with om's list of blocks, and unchanged since
+			complete = append(complete, contentOf(replica.Report))
 		}
+	}
+	if n.incomplete[container.Info.Id] != nil {
+		return complete // blocks are known to be lacking, so agreement among the replicas proves nothing
+	}
+	return append(complete, n.contentsProvenByAgreement(container, replicaSet)...)
+}
+
+// contentsProvenByAgreement returns the contents (fingerprints of sets of blocks) that so many of a container's
+// replicas or shards report that they must include every acknowledged block.
+func (n *copyCounter) contentsProvenByAgreement(container *evaluation.Container,
+	replicaSet []evaluation.Replica) (proven []contentID) {
+	reporters := map[contentID]int{}       // how many replicas report each content
+	intactReporters := map[contentID]int{} // how many of those still have every block that they ever received
+	for _, replica := range replicaSet {
 		// A report counts if its datanode has just answered, or if the replica is closed and gets no more blocks.
-		isUpToDate := n.fresh[r.Node.ID] || r.Report.GetState() == dnpb.ContainerState_CLOSED
-		if r.Report != nil && isUpToDate {
-			all[contentOf(r.Report)]++
-			if n.hasLostNothing(c, r) {
-				witnesses[contentOf(r.Report)]++
-			}
+		isUpToDate := n.fresh[replica.Node.ID] || replica.Report.GetState() == dnpb.ContainerState_CLOSED
+		if replica.Report == nil || !isUpToDate {
+			continue
+		}
+		content := contentOf(replica.Report)
+		reporters[content]++
+		if n.hasLostNothing(container, replica) {
+			intactReporters[content]++
 		}
 	}
-	if n.incomplete[c.Info.Id] != nil {
-		return complete // blocks are known to be lacking, so agreement proves nothing
-	}
-	// At most mayHaveMissed members can lack the same block, so any larger group has each block on at least one member.
-	// If the members of such a group report the same content, each member therefore has all blocks.
-	for content, agreeing := range all {
-		isUnanimous := agreeing == len(members) && !c.AllMayLackBlocks()
-		if isUnanimous || witnesses[content] > n.mayHaveMissed(c) {
-			complete = append(complete, content)
+
+	for content, count := range reporters {
+		switch {
+		case count == len(replicaSet) && !container.AllMayLackBlocks():
+			// Each block was written to at least one replica, and all replicas have the same blocks.
+			proven = append(proven, content)
+		case intactReporters[content] > n.mayHaveMissed(container):
+			// More replicas agree than a write can have missed. For example, if a write misses at most one replica,
+			// then one of any two replicas has the block. If the two are equal, both have it.
+			proven = append(proven, content)
 		}
 	}
-	return complete
+	return proven
 }
 
 // hasLostNothing reports whether a replica or shard still has every block that it has acknowledged.
-func (n *copyCount) hasLostNothing(c *evaluation.Container, r evaluation.Replica) bool {
+func (n *copyCounter) hasLostNothing(c *evaluation.Container, r evaluation.Replica) bool {
 	if !n.compared[r.Node.ID] || r.Partial {
 		return false
 	}
 	return r.Report.State != dnpb.ContainerState_UNHEALTHY && n.badBlocks[replicaKey{c.Info.Id, r.Node.ID}] == nil
 }
 
-// mayHaveMissed returns how many replicas or shards of a container can lack the same acknowledged block.
-func (n *copyCount) mayHaveMissed(c *evaluation.Container) int {
-	writeMayHaveFailed := n.lastRound.isUnconfirmed(c.Info) || n.failed[c.Info.Id]
-	differenceHasLasted := c.Settled
-	switch {
-	case !writeMayHaveFailed && !differenceHasLasted:
-		// Replicas differ briefly whenever they write or delete blocks, which is no sign that one has missed a block.
+// mayHaveMissed returns how many of a container's replicas or shards an acknowledged write may have failed to reach.
+func (n *copyCounter) mayHaveMissed(container *evaluation.Container) int {
+	// A write reaches all replicas unless something goes wrong. There are two signs of that: a failed write, and a
+	// container that keeps looking suspect. A brief difference between replicas is normal while they write or delete.
+	writeMayHaveFailed := n.lastRound.isUnconfirmed(container.Info) || n.failedWrites[container.Info.Id]
+	if !writeMayHaveFailed && !container.SuspicionHasLasted {
 		return 0
-	case c.Info.Encoding != nil: // a write needs Data+1 shards, which leaves out Parity-1
-		return max(c.Scheme().Parity-1, 1)
 	}
-	return max(3-n.leastAcks, 1) // those of three replicas that need not acknowledge a write
+
+	const replicas = 3
+	notRequired := replicas - n.leastAcks // a write is acknowledged without these copies
+	if container.Info.Encoding != nil {
+		notRequired = container.Scheme().Parity - 1 // a write requires Data+1 of the Data+Parity shards
+	}
+	// Zero would let a single copy vouch for itself, despite the signs that something has gone wrong.
+	return max(notRequired, 1)
 }
 
 // isUnconfirmed reports whether a container was unconfirmed in a round. Before the first round, every container that

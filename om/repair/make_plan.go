@@ -12,75 +12,94 @@ import (
 // plan is what a round is going to do. Making a plan changes nothing, so a dry run can show it.
 type plan struct {
 	planner.Result
-	stale []replicaKey // reports of bad blocks on datanodes that are no members of the replica set
+	obsoleteReports []replicaKey // reports of bad blocks on datanodes that are no members of the replica set
 }
 
-// plan returns the steps that follow from an assessment. bal is the running balancer, or nil. With unlimited, the plan
-// has all steps that are necessary now, and not only those within the limits on orders.
-func (s *survey) plan(a *assessment, bal *balancer, unlimited bool) (*plan, error) {
+// plan asks the planner what to do about the findings of an assessment and about the reported bad blocks. It changes
+// nothing. balancer is nil if none is running.
+//
+// A plan normally respects the limits on how many orders datanodes may work on at once. With ignoreLimits, it has all
+// the work that is necessary now.
+func (s *survey) plan(assessed *assessment, balancer *balancer, ignoreLimits bool) (*plan, error) {
+	movableContainers := assessed.offers
 	request := planner.Request{
-		Forecast:      a.forecast,
-		Balance:       bal.request(s.at, a.offers),
-		OrdersPerNode: s.cfg.Limit,
-		OrdersInAll:   s.cfg.InflightFactor,
-		Unlimited:     unlimited,
+		Forecast:             assessed.forecast,
+		Balance:              balancer.request(s.at, movableContainers),
+		OrdersPerNode:        s.cfg.Limit,
+		ClusterLimitFraction: s.cfg.InflightFactor,
+		Unlimited:            ignoreLimits,
 	}
-	for _, f := range a.work {
-		id := f.Container.Info.Id
-		f.Deletions = s.dueDeletions(a, f)
-		if a.toCheck[id] {
-			f.Check = s.damage.pendingCheck(id)
+
+	// The planner has no clock and no memory, so tell it which deletions and checks are due.
+	for _, finding := range assessed.work {
+		id := finding.Container.Info.Id
+		finding.Deletions = s.dueDeletions(assessed, finding)
+		if assessed.toCheck[id] {
+			finding.Check = s.damage.pendingCheck(id)
 		}
-		request.Findings = append(request.Findings, f)
+		request.Findings = append(request.Findings, finding)
 	}
-	p := &plan{}
-	var err error
-	if request.Damage, p.stale, err = s.findDamage(); err != nil {
+
+	badBlocks, obsoleteReports, err := s.findDamage()
+	if err != nil {
 		return nil, err
 	}
-	p.Result = s.cluster.Plan(request)
-	return p, nil
+	request.Damage = badBlocks
+	return &plan{Result: s.cluster.Plan(request), obsoleteReports: obsoleteReports}, nil
 }
 
-// dueDeletions returns the deletions of a finding that have waited long enough. Clients may still be reading an old
-// replica. Also, a member of the replica set may only seem to be alive: if its disks have moved to a new datanode, the
-// surplus replica is really the member's replica.
-func (s *survey) dueDeletions(a *assessment, f planner.Finding) (due []evaluation.Action) {
-	for _, action := range f.Verdict.Actions {
-		deletes := action.Kind == evaluation.Delete || action.Kind == evaluation.Discard
-		since := a.surplus[subjectOf(f.Container.Info.Id, action)]
-		if deletes && s.at.Sub(since) >= max(s.cfg.DeleteGrace, s.cfg.StaleAfter) {
+// dueDeletions returns the deletions of a container's surplus replicas and shards that have waited long enough.
+func (s *survey) dueDeletions(assessed *assessment, finding planner.Finding) (due []evaluation.Action) {
+	// DeleteGrace lets clients finish reading from the old replica.
+	//
+	// StaleAfter protects disks that were moved to a new datanode. For that long, the old datanode still looks healthy,
+	// so om counts the same replica twice and takes the real one for surplus.
+	minWait := max(s.cfg.DeleteGrace, s.cfg.StaleAfter)
+
+	for _, action := range finding.Verdict.Actions {
+		isDeletion := action.Kind == evaluation.Delete || action.Kind == evaluation.Discard
+		if !isDeletion {
+			continue
+		}
+		surplusSince := assessed.surplusSince[subjectOf(finding.Container.Info.Id, action)]
+		if s.at.Sub(surplusSince) >= minWait {
 			due = append(due, action)
 		}
 	}
 	return due
 }
 
-// findDamage describes the replicas or shards with bad blocks, except those that are busy with another order. stale
-// lists the reports that are obsolete, because the container is gone or the node has left its replica set.
-func (s *survey) findDamage() (damage []planner.Damage, stale []replicaKey, _ error) {
-	bad := s.damage.noted()
-	for _, at := range inOrder(bad) {
-		if s.load.IsTaken(at.container, at.node) {
-			continue
+// findDamage describes the replicas and shards with reported bad blocks, so that the planner can repair them. obsolete
+// lists those whose reports no longer matter, because the container is gone or the node has left its replica set.
+func (s *survey) findDamage() (damage []planner.Damage, obsolete []replicaKey, _ error) {
+	badBlocks := s.damage.noted()
+	for _, replica := range sortedReplicas(badBlocks) {
+		if s.load.IsTaken(replica.container, replica.node) {
+			continue // the replica is busy with other work, so its bad blocks wait for a later round
 		}
-		c, known, err := s.find(at.container)
+		container, exists, err := s.find(replica.container)
 		if err != nil {
 			return nil, nil, err
 		}
-		if !known || !slices.Contains(c.Info.Nodes, at.node) {
-			stale = append(stale, at)
+		if !exists || !slices.Contains(container.Info.Nodes, replica.node) {
+			obsolete = append(obsolete, replica)
 			continue
 		}
-		locals := bad[at][:min(len(bad[at]), maxBadOrdered)]
-		check := s.damage.pendingCheck(at.container)
-		damage = append(damage, planner.Damage{Container: c, Node: at.node, Locals: locals, Check: check})
+
+		blockIDs := badBlocks[replica]
+		if len(blockIDs) > maxBlocksPerRepair {
+			blockIDs = blockIDs[:maxBlocksPerRepair]
+		}
+		check := s.damage.pendingCheck(replica.container)
+		damage = append(damage, planner.Damage{
+			Container: container, Node: replica.node, Locals: blockIDs, Check: check,
+		})
 	}
-	return damage, stale, nil
+	return damage, obsolete, nil
 }
 
 // replicaOf returns the key of a step's order. A datanode has one order for a container at a time.
 func replicaOf(s *planner.Step) replicaKey { return replicaKey{s.Container, s.Node} }
 
-// heldBy returns the replica or the shard that a step is about.
-func heldBy(s *planner.Step) heldKey { return subjectOf(s.Container, s.Action) }
+// targetOf returns the replica or the shard that a step is about.
+func targetOf(s *planner.Step) heldKey { return subjectOf(s.Container, s.Action) }

@@ -3,6 +3,7 @@ package repair
 import (
 	"bytes"
 	"context"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -128,15 +130,22 @@ func (m *Manager) saveMissing(ctx context.Context) error {
 	return nil
 }
 
-// LoadMissing reads the missing blocks from the metadata, before the first round. Their containers are checked again,
-// because the last leader may have stopped before it could record a finished repair.
+// LoadMissing fills the index of missing blocks from the rows that earlier leaders have stored in the metadata. It must
+// be called before the first round.
 func (m *Manager) LoadMissing(tx *table.Txn) {
 	for _, row := range table.Missing.Scan(tx, nil, nil) {
 		info := state.Container(tx, row.Container)
 		m.missing.load(row)
-		if info == nil {
-			m.missing.forget(row.Container) // loading and then forgetting makes the next round delete the row
-		} else if !info.InBackup() {
+		switch {
+		case info == nil:
+			// The container is gone. Each round writes the changes of the index back to the metadata, so removing the
+			// entry that was just loaded gets the row deleted.
+			m.missing.forget(row.Container)
+		case info.InBackup():
+			// The container has not been restored yet, so no datanode has a replica to check.
+		default:
+			// Check whether the blocks are still missing. The last leader may have stopped before it could record a
+			// finished repair.
 			m.damage.begin([]uint64{row.Container}, routineCheck, nil)
 		}
 	}
@@ -174,13 +183,16 @@ func (m *Manager) findMissing() (map[uint64]*missingBlocks, error) {
 			out[info.Id] = &missingBlocks{all: true}
 		}
 		if gone := out[info.Id]; gone != nil {
-			gone.nodes = m.possibleHolders(info, s)
+			gone.nodes = s.possibleHolders(info)
 		}
 	})
 	return out, err
 }
 
 // LacksBlocks reports whether some blocks are known to be missing.
+//
+// A result of false does not mean that the backup is no longer needed; Checking tells that. Blocks stop counting as
+// missing as soon as one shard has been repaired, while the other shards may still have to read from the backup.
 func (m *Manager) LacksBlocks() bool {
 	containers := m.Status().ByHealth[string(evaluation.Missing)]
 	m.missing.mu.Lock()
@@ -188,63 +200,86 @@ func (m *Manager) LacksBlocks() bool {
 	return m.missing.count > 0 || containers > 0
 }
 
-// Checking reports whether this leader may still discover missing blocks. That is so until each living datanode has
-// reported its incomplete replicas, and these have been checked.
-// fetching reports whether such a check needs the backup. (One complete shard removes its container
-// from the missingIndex, but the other shards still have to read from the backup.)
-//
-// A report of missing blocks moves from the datanode to a check, then to an order, then to the missingIndex. It enters
-// each stage before it leaves the previous one. Checking reads the stages in the same order, so it misses no report.
-func (m *Manager) Checking() (checking, fetching bool, err error) {
-	s := m.survey(m.now(), nil)
-	for id, n := range s.datanodes {
-		_, done := m.compared.Load(id)
-		if n.Health != fleet.Dead && !done {
-			checking = true
-		}
-	}
+// Checking reports whether this leader may still discover more missing blocks. That is the case until every living
+// datanode has reported its incomplete replicas, and a check of each has tried to fetch the absent blocks from
+// elsewhere. needsBackup reports whether one of the outstanding checks reads from the backup.
+func (m *Manager) Checking() (checking, needsBackup bool, err error) {
+	// The news of an incomplete replica moves from the datanode to a pending check, then to a running check, and then
+	// to the index of missing blocks. Look in the same sequence, so that news that moves on meanwhile is not missed.
+	survey := m.surveyNow()
+	checking = survey.isAnyDatanodeComparing()
 	checks := m.damage.pending()
 	m.running.addChecks(checks)
+
 	for id, check := range checks {
-		// A check is urgent if a replica is known to lack blocks.
-		mayFindNewLoss := check.Urgent && !m.missing.has(id)
-		// Once checking is true, only a check that reads the backup is worth the lookup below.
-		mayChangeResult := !checking || check.Backup != nil
-		if !mayFindNewLoss || !mayChangeResult {
-			continue
+		readsBackup := check.Backup != nil
+		if checking && !readsBackup {
+			continue // this check could not change either result
 		}
-		c, known, err := s.find(id)
+		mayFindLoss, err := survey.mayFindNewLoss(id, check)
 		if err != nil {
 			return false, false, err
 		}
-		// A container that is Missing as a whole is a loss that the leader knows about already.
-		if known && evaluation.Evaluate(c).Health != evaluation.Missing {
-			if check.Backup != nil {
-				return true, true, nil
-			}
-			checking = true
+		if !mayFindLoss {
+			continue
 		}
+		if readsBackup {
+			return true, true, nil
+		}
+		checking = true
 	}
 	return checking, false, nil
 }
 
+// isAnyDatanodeComparing reports whether a living datanode has yet to finish comparing its containers with om's lists
+// of blocks. Such a datanode may still report incomplete replicas.
+func (s *survey) isAnyDatanodeComparing() bool {
+	for id, node := range s.datanodes {
+		_, hasFinished := s.compared.Load(id)
+		if node.Health != fleet.Dead && !hasFinished {
+			return true
+		}
+	}
+	return false
+}
+
+// mayFindNewLoss reports whether an outstanding check, which compares a container's replicas with om's list of blocks,
+// may reveal a loss that this leader does not know of yet.
+func (s *survey) mayFindNewLoss(containerID uint64, check *planner.Check) (bool, error) {
+	if !check.Urgent { // a routine check: no replica is known to lack blocks
+		return false, nil
+	}
+	if s.missing.has(containerID) { // the loss is known already
+		return false, nil
+	}
+	container, exists, err := s.find(containerID)
+	if err != nil || !exists {
+		return false, err
+	}
+	// The loss of a whole container is known too, although s.missing does not list it.
+	return evaluation.Evaluate(container).Health != evaluation.Missing, nil
+}
+
 // possibleHolders returns the datanodes that may have an unreachable replica or shard of a container. Such a
 // copy comes back if a dead datanode returns, a failed disk recovers, or a late report arrives.
-func (m *Manager) possibleHolders(info *ompb.ContainerInfo, s *survey) (ids []string) {
-	holders := m.view.Holders(info.Id)
-	for id, n := range s.datanodes {
-		member := slices.Contains(info.Nodes, id)
-		mayHaveIt := false
+func (s *survey) possibleHolders(info *ompb.ContainerInfo) (ids []string) {
+	reportedHolders := s.view.Holders(info.Id)
+	for id, node := range s.datanodes {
+		isInReplicaSet := slices.Contains(info.Nodes, id)
+		mayHoldCopy := false
 		switch {
-		case n.Health == fleet.Dead:
-			hadIt := member || slices.Contains(holders, id)
-			mayHaveIt = hadIt || !n.HasReported
-		case member:
-			hasFailedDisk := slices.ContainsFunc(s.statuses[id].Disks, func(d *dnpb.Disk) bool { return d.Failed })
-			hasUnreportedShard := info.Encoding != nil && !n.HasReported
-			mayHaveIt = hasFailedDisk || hasUnreportedShard
+		case node.Health == fleet.Dead && !node.HasReported:
+			mayHoldCopy = true // this om has never learned what the datanode holds
+		case node.Health == fleet.Dead:
+			mayHoldCopy = isInReplicaSet || slices.Contains(reportedHolders, id)
+		case isInReplicaSet:
+			hasFailedDisk := slices.ContainsFunc(s.statuses[id].Disks, (*dnpb.Disk).GetFailed)
+			// An outstanding report matters only for shards. While even one replica may still be reported, a container
+			// does not count as missing in the first place.
+			hasUnreportedShard := info.Encoding != nil && !node.HasReported
+			mayHoldCopy = hasFailedDisk || hasUnreportedShard
 		}
-		if mayHaveIt {
+		if mayHoldCopy {
 			ids = append(ids, id)
 		}
 	}
@@ -272,65 +307,94 @@ func (m *Manager) MissingObjects(ctx context.Context, op *ompb.ListMissingObject
 	return &ompb.Response{Result: &ompb.Response_MissingObjects{MissingObjects: page}}, nil
 }
 
-// missingObjects returns a page of up to limit objects that have missing blocks. It finds them through the reference
-// rows of those blocks. after is the Next of the previous page. With past, it lists past versions and parts of uploads
-// instead.
+// missingObjects returns a page of up to limit objects that have missing blocks. after is the Next of the previous
+// page. If past is set, the page lists past versions and parts of uploads instead of present objects.
 func (m *Manager) missingObjects(ctx context.Context, missing map[uint64]*missingBlocks, past bool, after []byte,
 	limit int) (*ompb.MissingObjects, error) {
 	page := &ompb.MissingObjects{}
 	if len(missing) == 0 {
 		return page, nil
 	}
-	var last []byte // the row key of the last reference in the page
-	add := func(o state.Reference) (goOn bool) {
-		if o.Past != past {
-			return ctx.Err() == nil
-		}
-		// An object is visited once for each of its missing blocks, and only the first of them lists it.
-		first := firstMissing(o.Key.Blocks, missing)
-		isFirstMissing := first.GetContainer() == o.Block.Container && first.GetLocal() == o.Block.Local
-		if !isFirstMissing {
-			return ctx.Err() == nil
-		}
-		if len(page.Objects) == limit {
-			page.Next = last
-			return false
-		}
-		last = o.Row
-		page.Objects = append(page.Objects, &ompb.MissingObject{
-			Volume:    o.Bucket.Volume,
-			Bucket:    o.Bucket.S3Name(),
-			Key:       o.Key.Key,
-			VersionId: o.Key.VersionId,
-			Size:      o.Key.Size,
-			Block:     o.Block,
-			Nodes:     missing[o.Block.Container].nodes,
-			S3:        o.Bucket.S3,
-			Part:      o.Part,
-		})
-		return true
-	}
+
 	err := m.node.View(func(tx *table.Txn) error {
-		references := state.NewReferences(tx)
-		for _, id := range slices.Sorted(maps.Keys(missing)) {
-			locals := missing[id].locals
-			if missing[id].all {
-				locals = []uint64{0} // for references.Of, 0 stands for all blocks of the container
+		var lastListedRow []byte
+		for ref := range referencesToMissing(ctx, tx, missing, after) {
+			// An object comes up once for each of its missing blocks, but is listed only for the first.
+			if ref.PastOrPart != past || !isFirstMissingBlock(ref, missing) {
+				continue
 			}
-			for _, local := range locals {
-				if page.Next != nil || ctx.Err() != nil {
-					return ctx.Err()
-				}
-				// The row keys of a block's references all sort before the key of the next block.
-				if local != 0 && bytes.Compare(table.BlockKey(id, local+1), after) <= 0 {
-					continue // an earlier page had all references to this block
-				}
-				references.Of(id, local, after, add)
+			if len(page.Objects) == limit { // this object begins the next page
+				page.Next = lastListedRow
+				break
 			}
+			page.Objects = append(page.Objects, newMissingObject(ref, missing[ref.Block.Container].nodes))
+			lastListedRow = ref.Row
 		}
-		return ctx.Err()
+		return ctx.Err() // a cancellation ends the loop early
 	})
 	return page, err
+}
+
+// referencesToMissing yields the references from objects to missing blocks, in the order of their row keys. It begins
+// behind the row key afterRow, and ends early if ctx is canceled.
+func referencesToMissing(ctx context.Context, tx *table.Txn, missing map[uint64]*missingBlocks,
+	afterRow []byte) iter.Seq[state.Reference] {
+	return func(yield func(state.Reference) bool) {
+		wantsMore := true
+		visit := func(ref state.Reference) bool {
+			wantsMore = yield(ref)
+			return wantsMore && ctx.Err() == nil
+		}
+
+		references := state.NewReferences(tx)
+		for _, container := range slices.Sorted(maps.Keys(missing)) {
+			for _, block := range missing[container].blocksToVisit(container, afterRow) {
+				if !wantsMore || ctx.Err() != nil {
+					return
+				}
+				references.Of(container, block, afterRow, visit)
+			}
+		}
+	}
+}
+
+// blocksToVisit returns the ids of a container's missing blocks, to be passed to References.Of. It leaves out the
+// blocks that a listing has finished with by the time it has reached the row key afterRow.
+func (m *missingBlocks) blocksToVisit(container uint64, afterRow []byte) (blocks []uint64) {
+	const allBlocks = 0 // the wildcard of References.Of
+	if m.all {
+		return []uint64{allBlocks}
+	}
+	for _, block := range m.locals {
+		// The row keys of a block's references begin with the block's key, so they end before the next block's key.
+		endOfRows := table.BlockKey(container, block+1)
+		if block == allBlocks || bytes.Compare(afterRow, endOfRows) < 0 {
+			blocks = append(blocks, block)
+		}
+	}
+	return blocks
+}
+
+// isFirstMissingBlock reports whether ref points to the first of its object's blocks that is missing.
+func isFirstMissingBlock(ref state.Reference, missing map[uint64]*missingBlocks) bool {
+	first := firstMissing(ref.Key.Blocks, missing)
+	return first.GetContainer() == ref.Block.Container && first.GetLocal() == ref.Block.Local
+}
+
+// newMissingObject describes the object that refers to a missing block. possibleHolders are the datanodes that might
+// bring the block back.
+func newMissingObject(ref state.Reference, possibleHolders []string) *ompb.MissingObject {
+	return &ompb.MissingObject{
+		Volume:    ref.Bucket.Volume,
+		Bucket:    ref.Bucket.S3Name(),
+		Key:       ref.Key.Key,
+		VersionId: ref.Key.VersionId,
+		Size:      ref.Key.Size,
+		Block:     ref.Block,
+		Nodes:     possibleHolders,
+		S3:        ref.Bucket.S3,
+		Part:      ref.Part,
+	}
 }
 
 // firstMissing returns the first of an object's blocks that is missing, nil if none is.
@@ -351,56 +415,82 @@ type loggedMissing struct {
 	containers uint64          // without any replica, or with too few shards
 }
 
-// WatchMissing counts the missing objects for the metrics and logs the names of new ones. It does this when something
-// has changed, and once a minute while objects are missing. It reads the row of each missing object, which can take
-// minutes in a large store, so rounds do not wait for it. Only one call may run at a time.
+// WatchMissing counts the missing objects for the metrics, and logs the names of new ones. When the last missing object
+// is gone, it also has failed repairs retried. It does nothing unless the known losses have changed, or a periodic
+// recount is due.
+//
+// Counting can take minutes in a large store, so it runs apart from the repair loop. Only one call may run at a time.
 func (m *Manager) WatchMissing(ctx context.Context) error {
 	last := m.missing.logged
 	version := m.missing.version()
 	lostContainers := m.Status().ByHealth[string(evaluation.Missing)]
 	isUnchanged := version == last.version && lostContainers == last.containers
-	isRecountDue := m.MissingObjectCount() > 0 && m.now().Sub(last.at) >= missingInterval
+	hadMissingObjects := m.MissingObjectCount() > 0
+	isRecountDue := hadMissingObjects && m.now().Sub(last.at) >= missingInterval
 	if isUnchanged && !isRecountDue {
 		return nil
 	}
-	missing, err := m.findMissing()
+
+	present, past, err := m.findMissingObjects(ctx)
 	if err != nil {
 		return err
 	}
-	const presentObjects, pastVersions = false, true
-	list, err := m.missingObjects(ctx, missing, presentObjects, nil, maxMissingCounted)
-	if err != nil {
-		return err
-	}
-	past, err := m.missingObjects(ctx, missing, pastVersions, nil, maxMissingCounted)
-	if err != nil {
-		return err
-	}
-	found := m.logNewMissing(list.Objects, last.objects)
-	// MissingObjectCount still has the result of the last call, so this is the change from some to none.
-	if m.MissingObjectCount() > 0 && len(found)+len(past.Objects) == 0 {
+	presentNames := missingObjectNames(present)
+	m.logNewMissing(present, last.objects)
+	if hadMissingObjects && len(present)+len(past) == 0 {
 		m.running.retryAfterGivingUp() // nothing needs the lost blocks any more, so failed repairs can succeed
 	}
-	m.missing.logged = loggedMissing{at: m.now(), version: version, objects: found, containers: lostContainers}
-	m.missing.past.Store(int64(len(past.Objects)))
-	m.missing.objects.Store(int64(len(found)))
+
+	m.missing.logged = loggedMissing{at: m.now(), version: version, objects: presentNames, containers: lostContainers}
+	m.missing.past.Store(int64(len(past)))
+	m.missing.objects.Store(int64(len(presentNames)))
 	return nil
 }
 
-// logNewMissing logs the objects whose names are not in known, and returns the names of all objects.
-func (m *Manager) logNewMissing(objects []*ompb.MissingObject, known map[string]bool) map[string]bool {
-	found := make(map[string]bool, len(objects))
+// findMissingObjects returns the present objects that have missing blocks, and separately the past versions and parts
+// of uploads that do. Each list is cut off at maxMissingCounted.
+func (m *Manager) findMissingObjects(ctx context.Context) (present, past []*ompb.MissingObject, err error) {
+	blocks, err := m.findMissing()
+	if err != nil {
+		return nil, nil, err
+	}
+	const presentObjects, pastVersions = false, true
+	presentPage, err := m.missingObjects(ctx, blocks, presentObjects, nil, maxMissingCounted)
+	if err != nil {
+		return nil, nil, err
+	}
+	pastPage, err := m.missingObjects(ctx, blocks, pastVersions, nil, maxMissingCounted)
+	if err != nil {
+		return nil, nil, err
+	}
+	return presentPage.Objects, pastPage.Objects, nil
+}
+
+// missingObjectName returns a string that identifies a version of an object, for use as a map key.
+func missingObjectName(object *ompb.MissingObject) string {
+	return strings.Join([]string{object.Volume, object.Bucket, object.Key, object.VersionId}, "\x00")
+}
+
+// missingObjectNames returns the set of the objects' names.
+func missingObjectNames(objects []*ompb.MissingObject) map[string]bool {
+	names := make(map[string]bool, len(objects))
+	for _, object := range objects {
+		names[missingObjectName(object)] = true
+	}
+	return names
+}
+
+// logNewMissing logs the objects whose names are not in knownNames. Beyond maxMissingLogged, it logs only their number.
+func (m *Manager) logNewMissing(objects []*ompb.MissingObject, knownNames map[string]bool) {
 	newlyMissing := 0
-	for _, o := range objects {
-		name := strings.Join([]string{o.Volume, o.Bucket, o.Key, o.VersionId}, "\x00")
-		found[name] = true
-		if known[name] {
+	for _, object := range objects {
+		if knownNames[missingObjectName(object)] {
 			continue
 		}
 		newlyMissing++
 		if newlyMissing <= maxMissingLogged {
-			m.log.Error().Str("volume", o.Volume).Str("bucket", o.Bucket).Str("key", o.Key).Str("version", o.VersionId).
-				Stringer("block", o.Block).Strs("may_be_on", o.Nodes).
+			m.log.Error().Str("volume", object.Volume).Str("bucket", object.Bucket).Str("key", object.Key).
+				Str("version", object.VersionId).Stringer("block", object.Block).Strs("may_be_on", object.Nodes).
 				Msg("object cannot be read: no reachable datanode has one of its blocks")
 		}
 	}
@@ -408,5 +498,4 @@ func (m *Manager) logNewMissing(objects []*ompb.MissingObject, known map[string]
 		m.log.Error().Int("objects", newlyMissing).Int("logged", maxMissingLogged).
 			Msg("more objects cannot be read; see ozone admin container report")
 	}
-	return found
 }

@@ -2,11 +2,7 @@
 
 package repair
 
-import (
-	"slices"
-
-	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
-)
+import "github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 
 // IsCompleting reports whether the missing copies of a container are being made, or are about to be made after a
 // failed write. It returns false once an order for the container has failed.
@@ -18,28 +14,38 @@ func (m *Manager) IsCompleting(container uint64) bool {
 	return copying || m.damage.hasFailedWrite(container)
 }
 
-// progressOf reports whether an order is copying or repairing a container, and whether one has failed recently.
+// progressOf reports whether a running order is copying data of a container, and whether any order for the container
+// has failed recently.
 func (r *running) progressOf(container uint64) (copying, failed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for at, t := range r.tasks {
-		if at.container == container && t.IsHeavy() {
+	for replica, task := range r.tasks {
+		if replica.container == container && task.CopiesData() {
 			copying = true
 		}
 	}
-	for at := range r.failures {
-		failed = failed || at.container == container
+	for replica := range r.failures {
+		if replica.container == container {
+			failed = true
+		}
 	}
 	return copying, failed
 }
 
-// IsSettled reports whether no container is known to lack copies or to have damaged blocks.
+// IsSettled reports whether every container has all its copies, and no damaged block awaits repair. It returns false
+// while the leader cannot tell.
 func (m *Manager) IsSettled() bool {
 	last := m.lastAssessment.Load()
-	lacking := []evaluation.Health{evaluation.UnderReplicated, evaluation.Unhealthy, evaluation.Missing}
-	if !last.GetLeaderReady() || len(last.unconfirmed) > 0 {
-		return false
+	if !last.GetLeaderReady() {
+		return false // some datanodes have not reported to this leader yet
 	}
-	lacksCopies := slices.ContainsFunc(lacking, func(h evaluation.Health) bool { return last.ByHealth[string(h)] > 0 })
-	return !lacksCopies && len(m.running.badBlocks()) == 0
+	if len(last.unconfirmed) > 0 {
+		return false // a write to these containers may have missed a replica
+	}
+	for _, health := range []evaluation.Health{evaluation.UnderReplicated, evaluation.Unhealthy, evaluation.Missing} {
+		if last.ByHealth[string(health)] > 0 {
+			return false
+		}
+	}
+	return len(m.running.badBlocks()) == 0
 }

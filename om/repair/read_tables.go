@@ -11,8 +11,8 @@ import (
 
 // catalog holds what conversions need to know from the metadata, besides the containers.
 type catalog interface {
-	// buckets returns the choices of all buckets, by id.
-	buckets() (map[uint64]choice, error)
+	// buckets returns the scheme settings of all buckets, by id.
+	buckets() (map[uint64]schemeSetting, error)
 	// bucketsOf returns the sorted ids of the buckets with objects in a container, and how many rows it has read.
 	bucketsOf(container uint64) (buckets []uint64, rows int, err error)
 	// changedContainers returns the containers whose rows have changed after a log index, or nil if they are unknown.
@@ -25,11 +25,11 @@ type catalog interface {
 // tables implements catalog by reading this om's local tables.
 type tables struct{ node *raftnode.Node }
 
-func (t tables) buckets() (map[uint64]choice, error) {
-	return raftnode.Read(t.node, func(tx *table.Txn) map[uint64]choice {
-		choices := map[uint64]choice{}
+func (t tables) buckets() (map[uint64]schemeSetting, error) {
+	return raftnode.Read(t.node, func(tx *table.Txn) map[uint64]schemeSetting {
+		choices := map[uint64]schemeSetting{}
 		for id, b := range state.AllBuckets(tx) {
-			choices[id] = choice{b.Replication, b.Scheme}
+			choices[id] = schemeSetting{b.Replication, b.Scheme}
 		}
 		return choices
 	})
@@ -64,11 +64,12 @@ func (t tables) isRetired(container uint64) (bool, error) {
 	return raftnode.Read(t.node, func(tx *table.Txn) bool { return state.IsRetired(tx, container) })
 }
 
-// loadAll calls f for each container in this om's local tables.
-func (m *Manager) loadAll(f func(*ompb.ContainerInfo, func() bool)) error {
+// loadAll calls visit for each container in this om's local tables. visit can call hasBlocksInMetadata to find out
+// whether the container has any block that is not freed. That takes a further lookup, so it is done only on demand.
+func (m *Manager) loadAll(visit func(info *ompb.ContainerInfo, hasBlocksInMetadata func() bool)) error {
 	return m.node.View(func(tx *table.Txn) error {
 		for _, info := range table.Containers.Scan(tx, nil, nil) {
-			f(info, func() bool { return hasBlocks(tx, info.Id) })
+			visit(info, func() bool { return hasBlocks(tx, info.Id) })
 		}
 		return tx.Err()
 	})

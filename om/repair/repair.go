@@ -48,7 +48,7 @@ type Manager struct {
 	running        *running
 	damage         *damage
 	missing        *missingIndex
-	wishes         *wishes
+	bucketCache    *bucketCache
 	lastAssessment atomic.Pointer[assessment] // of the last round
 
 	assessing   ticks.Mutex  // guards resultCache, which only rounds change
@@ -101,7 +101,7 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 		forgotten:       orders.Forget,
 		damage:          newDamage(),
 		missing:         &missingIndex{blocks: map[uint64][]uint64{}, unsaved: map[uint64]bool{}},
-		wishes:          &wishes{containers: map[uint64]containerBuckets{}},
+		bucketCache:     &bucketCache{containers: map[uint64]containerBuckets{}},
 	}
 	m.storedBad.rows = map[replicaKey][]uint64{}
 	m.running = &running{
@@ -138,53 +138,80 @@ func (m *Manager) Run(ctx context.Context, now time.Time, lag time.Duration) err
 	return m.round(ctx, now)
 }
 
-// round records the results of finished orders, assesses the containers, makes a plan, and carries it out.
+// round records the results of finished orders, assesses the containers, makes a plan, and carries it out. Only a
+// failure to assess or to plan ends the round early. All errors are returned together.
 func (m *Manager) round(ctx context.Context, now time.Time) error {
 	m.requested.Store(false)
+
+	// Record what has happened since the last round.
 	m.running.expire(now)
-	var errs []error // of the steps whose failure does not end the round
+	var errs []error
 	errs = append(errs, m.saveMissing(ctx))
 	errs = append(errs, m.SaveBadBlocks(ctx))
 	errs = append(errs, m.admitFinishedCopies(ctx))
-	if err := m.wishes.readBuckets(m.catalog); err != nil {
+
+	// Find out which redundancy the buckets want, how the datanodes are doing, and what each container needs.
+	if err := m.bucketCache.readBuckets(m.catalog); err != nil {
 		return errors.Join(append(errs, err)...)
 	}
-	s := m.survey(now, nil)
-	s.balanceIfDue()
-	stopped := m.stopped.Load()
-	bal := m.balancing()
-	withOffers := bal != nil
-	a, err := s.assessChanged(withOffers)
+	survey := m.survey(now, nil)
+	survey.balanceIfDue()
+	isStopped := m.stopped.Load()
+	balancer := m.balancing()
+	collectMovable := balancer != nil // only the balancer needs to know which containers can move
+	assessed, err := survey.assessChanged(collectMovable)
 	if err != nil {
 		return errors.Join(append(errs, err)...)
 	}
-	m.remember(a)
+	m.remember(assessed)
+
 	// While an administrator has stopped the repairs, only checks and the repair of bad blocks continue.
-	if stopped {
-		bal = nil
-		for i := range a.work {
-			a.work[i].Verdict.Actions = nil
+	if isStopped {
+		balancer = nil
+		for i := range assessed.work {
+			assessed.work[i].Verdict.Actions = nil
 		}
 	}
-	const unlimited = false
-	p, err := s.plan(a, bal, unlimited)
+	plan, err := survey.plan(assessed, balancer, obeyOrderLimits)
 	if err != nil {
 		return errors.Join(append(errs, err)...)
 	}
-	errs = append(errs, s.carryOut(ctx, p, bal))
-	errs = append(errs, m.fenceOld(ctx, a.toFence))
-	errs = append(errs, m.forgetContainers(ctx, a.toForget))
-	errs = append(errs, s.eraseRetired(ctx, a.retired))
-	errs = append(errs, m.advanceNodeStates(ctx, s, a))
-	// A container whose buckets have changed may need another scheme, so the next round assesses it again.
-	changed, err := m.wishes.readBucketsOf(m.catalog, a.needBucketLookup, now, m.cfg.Interval)
+	errs = append(errs, survey.carryOut(ctx, plan, balancer))
+	errs = append(errs, m.doHousekeeping(ctx, survey, assessed)...)
+	return errors.Join(errs...)
+}
+
+// The values for the last parameter of survey.plan.
+const (
+	obeyOrderLimits   = false
+	ignoreOrderLimits = true
+)
+
+// doHousekeeping does the work of a round that needs no planning. It runs every step even if an earlier one fails, and
+// returns each step's error or nil.
+func (m *Manager) doHousekeeping(ctx context.Context, survey *survey, assessed *assessment) []error {
+	return []error{
+		m.fenceOld(ctx, assessed.toFence),          // refuse further commits in containers closed long ago
+		m.forgetContainers(ctx, assessed.toForget), // remove empty containers from the metadata
+		survey.eraseRetired(ctx, assessed.retired), // erase removed containers that a datanode has brought back
+		m.advanceNodeStates(ctx, survey, assessed), // finish decommissionings and entries into maintenance
+		m.refreshContainerBuckets(assessed.needBucketLookup, survey.at),
+	}
+}
+
+// refreshContainerBuckets looks up which buckets have blocks in the containers. A container whose buckets have changed
+// may need another redundancy scheme, so another round is requested to assess it again.
+func (m *Manager) refreshContainerBuckets(containers []uint64, now time.Time) error {
+	changed, err := m.bucketCache.readBucketsOf(m.catalog, containers, now, m.cfg.Interval)
+
+	// Even after an error, changed has the results of the lookups that succeeded.
 	m.assessing.Lock()
 	defer m.assessing.Unlock()
 	for _, id := range changed {
 		m.resultCache.dirty[id] = true
 		m.RunSoon()
 	}
-	return errors.Join(append(errs, err)...)
+	return err
 }
 
 // remember stores the assessment of a round.

@@ -30,7 +30,7 @@ type tally struct {
 
 func newTally(s *survey) *tally {
 	t := &tally{members: map[string]int{}, needed: map[string]int{}, ReplicationReport: &ompb.ReplicationReport{
-		LeaderReady: s.ready, ReportedNs: s.at.UnixNano(),
+		LeaderReady: s.allReported, ReportedNs: s.at.UnixNano(),
 		ByState: map[string]uint64{}, ByHealth: map[string]uint64{}, Samples: map[string]*ompb.SampleIDs{},
 		Encoding: newEncodingReport(s),
 	}}
@@ -46,12 +46,12 @@ func newTally(s *survey) *tally {
 
 // share is one container's contribution to a tally. It covers the counts to which a healthy container can contribute.
 type share struct {
-	state     dnpb.ContainerState
-	health    evaluation.Health
-	nodes     []string
-	unhealthy int
-	needed    bool // objects may need the container
-	follows   bool // the container's scheme follows the wishes of its buckets
+	state          dnpb.ContainerState
+	health         evaluation.Health
+	nodes          []string
+	unhealthy      int
+	needed         bool // objects may need the container
+	followsBuckets bool // the container's scheme follows the settings of its buckets
 	stored
 }
 
@@ -72,7 +72,7 @@ func (t *tally) count(sh *share, n int) {
 		}
 	}
 	t.unhealthy += n * sh.unhealthy
-	t.countStored(&sh.stored, uint64(n))
+	t.countStored(&sh.stored, n)
 }
 
 // merge copies the counts of an earlier tally to a new one.
@@ -84,58 +84,83 @@ func (t *tally) merge(from *tally) {
 	t.unhealthy = from.unhealthy
 }
 
-// add counts a container, and returns what it has contributed, so that a later round can subtract that again.
-func (t *tally) add(s *survey, c *evaluation.Container, v evaluation.Verdict) *share {
-	contribution := &share{state: c.Info.State, health: v.Health, follows: !c.Info.FixedScheme,
-		nodes: make([]string, 0, len(c.Info.Nodes))}
-	contribution.stored = t.addStored(s, c, v)
-	contribution.needed = isNeededByObjects(c, v)
-	contribution.unhealthy = countUnhealthy(c)
-	for i, id := range c.Info.Nodes {
-		isShardOfEmpty := v.Health == evaluation.Empty && i < len(c.Shards)
-		if isShardOfEmpty && c.Shards[i].MayLeave() {
-			continue // the container must not hold up the decommissioning of this node
-		}
-		// The ID equals id. Sharing the survey's string saves memory in the cache.
-		contribution.nodes = append(contribution.nodes, s.datanode(id).ID)
+// add counts a container in the tally. It returns the container's contribution, which a later round subtracts again if
+// the container has changed.
+func (t *tally) add(survey *survey, container *evaluation.Container, verdict evaluation.Verdict) *share {
+	t.addEncodingWork(survey, container, verdict)
+	contribution := &share{
+		state:          container.Info.State,
+		health:         verdict.Health,
+		followsBuckets: !container.Info.FixedScheme,
+		stored:         survey.describeStorage(container, verdict),
+		needed:         isNeededByObjects(container, verdict),
+		unhealthy:      countUnhealthy(container),
+		nodes:          survey.nodesOccupiedBy(container, verdict),
 	}
 	t.count(contribution, 1)
-	// An open container normally has no health.
-	if v.Health != "" && v.Health != evaluation.Healthy {
-		t.addUnhealthy(c, v, s.view)
+
+	hasHealth := verdict.Health != "" // an open container normally has none
+	if hasHealth && verdict.Health != evaluation.Healthy {
+		t.addUnhealthy(container, verdict, survey.view)
 	}
 	return contribution
 }
 
-// isNeededByObjects reports whether a container may have blocks that are in use.
-func isNeededByObjects(c *evaluation.Container, v evaluation.Verdict) bool {
-	// Repairs skip freed blocks. So a container with only those can look under-replicated instead of empty, until the
-	// datanodes have deleted them.
-	hasOnlyFreedBlocks := !c.Listed && v.Health == evaluation.UnderReplicated
-	if v.Health == evaluation.Empty || hasOnlyFreedBlocks {
-		return false
+// nodesOccupiedBy returns the nodes that count as holding a container, and so cannot finish a decommissioning. These
+// are the nodes of the replica set, except for leaving nodes that have only an empty shard of an empty container.
+func (s *survey) nodesOccupiedBy(container *evaluation.Container, verdict evaluation.Verdict) []string {
+	nodes := make([]string, 0, len(container.Info.Nodes))
+	for i, id := range container.Info.Nodes {
+		// Node i of an encoded container holds shard i. A replicated container has no shards.
+		holdsShardOfEmptyContainer := verdict.Health == evaluation.Empty && i < len(container.Shards)
+		if holdsShardOfEmptyContainer && container.Shards[i].MayLeave() {
+			continue
+		}
+		// The result is cached for every container. To save memory, all results share the survey's copy of each id.
+		sharedID := s.datanode(id).ID
+		nodes = append(nodes, sharedID)
 	}
-	return !isAbandoned(c)
+	return nodes
+}
+
+// isNeededByObjects reports whether a container may have blocks that objects use. It returns false for an empty
+// container, and for two kinds of container that are as good as empty.
+func isNeededByObjects(container *evaluation.Container, verdict evaluation.Verdict) bool {
+	hasBlocksInMetadata := container.HasListedBlocks
+	switch {
+	case verdict.Health == evaluation.Empty:
+		return false
+	case !hasBlocksInMetadata && verdict.Health == evaluation.UnderReplicated:
+		// All blocks have been freed, but the datanodes have yet to delete them. The container stays under-replicated
+		// until then, because repairs do not copy freed blocks.
+		return false
+	case isAbandoned(container):
+		// The container has no objects, but cannot finish closing, because all its datanodes are dead.
+		return false
+	default:
+		return true
+	}
 }
 
 // countUnhealthy counts a container's damaged replicas or shards on living datanodes.
-func countUnhealthy(c *evaluation.Container) (n int) {
-	all := c.Replicas
-	if c.Info.Encoding != nil {
-		all = c.Members()
+func countUnhealthy(container *evaluation.Container) (count int) {
+	copies := container.Replicas
+	if container.Info.Encoding != nil {
+		// An encoded container consists of shards, which Members returns. Any whole replica belongs to a conversion.
+		copies = container.Members()
 	}
-	for _, held := range all {
+	for _, held := range copies {
 		if held.Report.GetState() == dnpb.ContainerState_UNHEALTHY && held.Node.Health != fleet.Dead {
-			n++
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 // isAbandoned reports whether a container without objects stays CLOSING, because all its datanodes are dead.
 func isAbandoned(c *evaluation.Container) bool {
 	lives := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead }
-	closesWithoutObjects := c.Info.State == dnpb.ContainerState_CLOSING && !c.Listed
+	closesWithoutObjects := c.Info.State == dnpb.ContainerState_CLOSING && !c.HasListedBlocks
 	return closesWithoutObjects && !slices.ContainsFunc(c.Members(), lives)
 }
 
@@ -173,7 +198,7 @@ func (a *assessment) warn(log zerolog.Logger, last *assessment) {
 
 // Status returns the last round's report, with the current number of orders.
 func (m *Manager) Status() *ompb.ReplicationReport {
-	return m.withOrders(proto.CloneOf(m.lastAssessment.Load().ReplicationReport))
+	return m.withCurrentActivity(proto.CloneOf(m.lastAssessment.Load().ReplicationReport))
 }
 
 // LongestShortage returns the longest time for which any container has been short of replicas or shards, as
@@ -194,24 +219,33 @@ func (m *Manager) Replaced(node string) bool {
 	return last.GetLeaderReady() && isDeadAndUnneeded
 }
 
-// CompleteStatus returns the report of the last round, like Status. But it assesses the containers again if not all
-// datanodes had reported in that round, or if the wanted schemes have changed since, as when a cluster has grown.
+// CompleteStatus is like Status, but assesses the containers afresh if the last round's report would mislead. That is
+// the case if some datanodes had not reported yet, or if the wanted redundancy has changed since, as when the cluster
+// has grown.
 func (m *Manager) CompleteStatus() (*ompb.ReplicationReport, error) {
-	if err := m.wishes.readBuckets(m.catalog); err != nil {
+	// Reload the redundancy settings of the buckets, so that the comparison below sees any change.
+	if err := m.bucketCache.readBuckets(m.catalog); err != nil {
 		return nil, err
 	}
-	last := m.lastAssessment.Load()
-	current := m.survey(m.now(), nil)
-	isCurrent := last.LeaderReady && current.sameGoals(last.basis)
-	if isCurrent || !current.ready { // until all datanodes have reported, a new assessment would be no better
+	lastRound := m.lastAssessment.Load()
+	clusterThen := lastRound.basis
+	clusterNow := m.survey(m.now(), nil)
+
+	hadAllReports := lastRound.LeaderReady
+	if hadAllReports && clusterNow.sameGoals(clusterThen) {
 		return m.Status(), nil
 	}
+	if !clusterNow.allReported {
+		return m.Status(), nil // until all datanodes have reported, a new assessment would be no better
+	}
+
+	// Report answers this call but stores nothing. It takes a round to update the report for later calls.
 	m.RunSoon()
 	return m.Report(&ompb.GetReplication{})
 }
 
-// withOrders adds the number of running orders and the state of the manager and the balancer to a report.
-func (m *Manager) withOrders(report *ompb.ReplicationReport) *ompb.ReplicationReport {
+// withCurrentActivity adds the number of running orders and the state of the manager and the balancer to a report.
+func (m *Manager) withCurrentActivity(report *ompb.ReplicationReport) *ompb.ReplicationReport {
 	orders, _ := m.running.size()
 	report.Running = !m.stopped.Load()
 	report.Orders = uint64(orders)
@@ -219,41 +253,46 @@ func (m *Manager) withOrders(report *ompb.ReplicationReport) *ompb.ReplicationRe
 	return report
 }
 
-// Report assesses all containers now. It changes nothing. If the request asks for a plan, the report lists
-// all necessary steps, including those that would have to wait for others.
+// Report assesses all containers now, without changing anything.
+//
+// If the request asks for a plan, Report also makes a dry run, and lists all necessary steps, even those that would
+// have to wait for others. The dry run can assume that some datanodes are in another state, or that the balancer runs.
 func (m *Manager) Report(op *ompb.GetReplication) (*ompb.ReplicationReport, error) {
-	states := map[string]ompb.NodeState{}
-	for id, to := range op.GetPlan().GetNodeStates() {
-		states[id] = ompb.NodeState(to)
+	dryRun := op.GetPlan()
+	assumedStates := map[string]ompb.NodeState{}
+	for id, state := range dryRun.GetNodeStates() {
+		assumedStates[id] = ompb.NodeState(state)
 	}
-	var bal *balancer
-	if o := op.GetPlan().GetBalancer(); o != nil {
+	var assumedBalancer *balancer
+	if options := dryRun.GetBalancer(); options != nil {
 		var err error
-		if bal, err = newBalancer(m.cfg, o); err != nil {
+		if assumedBalancer, err = newBalancer(m.cfg, options); err != nil {
 			return nil, err
 		}
 	}
-	if err := m.wishes.readBuckets(m.catalog); err != nil {
+
+	// The assessment needs the current redundancy settings of the buckets.
+	if err := m.bucketCache.readBuckets(m.catalog); err != nil {
 		return nil, err
 	}
-	s := m.survey(m.now(), states)
-	withOffers := bal != nil
-	a, err := s.assess(withOffers)
+	survey := m.survey(m.now(), assumedStates)
+	collectMovable := assumedBalancer != nil // only the balancer needs to know which containers can move
+	assessed, err := survey.assess(collectMovable)
+	report := assessed.ReplicationReport
 	if err != nil {
-		return m.withOrders(a.ReplicationReport), err // covers the containers that were assessed before the error
+		return m.withCurrentActivity(report), err // covers the containers that were assessed before the error
 	}
-	if op.GetPlan() == nil {
-		return m.withOrders(a.ReplicationReport), nil
+
+	if dryRun != nil {
+		plan, err := survey.plan(assessed, assumedBalancer, ignoreOrderLimits)
+		if err != nil {
+			return nil, err
+		}
+		for _, step := range plan.Steps {
+			report.Steps = append(report.Steps, describeStep(step))
+		}
 	}
-	const unlimited = true
-	p, err := s.plan(a, bal, unlimited)
-	if err != nil {
-		return nil, err
-	}
-	for _, step := range p.Steps {
-		a.Steps = append(a.Steps, describeStep(step))
-	}
-	return m.withOrders(a.ReplicationReport), nil
+	return m.withCurrentActivity(report), nil
 }
 
 func describeStep(s *planner.Step) *ompb.PlannedStep {
@@ -285,31 +324,41 @@ func (m *Manager) UnhealthyReplicas() int { return m.lastAssessment.Load().unhea
 // UnknownContainers returns the number of reported containers that the metadata does not have.
 func (m *Manager) UnknownContainers() int { return m.lastAssessment.Load().unknown }
 
-// AddHealth adds the health of containers to a response, and their replicas and shards if wanted.
-func (m *Manager) AddHealth(tx *table.Txn, list []*ompb.ContainerInfo, replicas bool) {
-	s := m.survey(m.now(), nil)
+// AddHealth evaluates the containers of a response, and fills in their health and the state of their conversion to
+// another redundancy scheme. If withReplicas is set, it also lists their replicas and shards.
+func (m *Manager) AddHealth(tx *table.Txn, list []*ompb.ContainerInfo, withReplicas bool) {
+	survey := m.survey(m.now(), nil)
 	for _, info := range list {
-		c := s.describe(info, func() bool { return hasBlocks(tx, info.Id) })
-		v := evaluation.Evaluate(c)
-		info.Health = string(v.Health)
-		info.WaitsFor = string(v.Waits)
-		if !c.Goal.Unknown {
-			info.WantedScheme = v.Wanted.String()
+		container := survey.describe(info, func() bool { return hasBlocks(tx, info.Id) })
+		verdict := evaluation.Evaluate(container)
+
+		info.Health = string(verdict.Health)
+		info.WaitsFor = string(verdict.Waits)
+		// The wanted scheme is unknown until a round has looked up which buckets use the container.
+		if !container.Goal.Unknown {
+			info.WantedScheme = verdict.Wanted.String()
 		}
 		if info.Encoding != nil {
-			info.UsedBytes, info.Blocks = c.Size()
+			// The caller has set the size from whatever the nodes hold, which may include the replicas from before the
+			// encoding. Only the current shards should count.
+			info.UsedBytes, info.Blocks = container.Size()
 		}
-		if !replicas {
-			continue
+		if withReplicas {
+			addReplicaInfos(info, &container)
 		}
-		for _, sh := range slices.Concat(c.Shards, c.Strays) {
-			r := describeReplica(sh.Replica)
-			r.Shard = proto.Uint32(uint32(sh.Number))
-			info.Replicas = append(info.Replicas, r)
-		}
-		for _, x := range c.Replicas {
-			info.Replicas = append(info.Replicas, describeReplica(x))
-		}
+	}
+}
+
+// addReplicaInfos lists all shards and replicas of a container in info.Replicas, including the stray ones that are not
+// part of its replica set.
+func addReplicaInfos(info *ompb.ContainerInfo, container *evaluation.Container) {
+	for _, shard := range slices.Concat(container.Shards, container.Strays) {
+		described := describeReplica(shard.Replica)
+		described.Shard = proto.Uint32(uint32(shard.Number))
+		info.Replicas = append(info.Replicas, described)
+	}
+	for _, replica := range container.Replicas {
+		info.Replicas = append(info.Replicas, describeReplica(replica))
 	}
 }
 

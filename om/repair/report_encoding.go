@@ -10,7 +10,7 @@ import (
 
 func newEncodingReport(s *survey) *ompb.EncodingReport {
 	return &ompb.EncodingReport{
-		DefaultScheme: s.fallback, AutoScheme: s.auto.String(),
+		DefaultScheme: s.defaultScheme, AutoScheme: s.autoScheme.String(),
 		Replicated: &ompb.Stored{}, Waiting: &ompb.Stored{}, Encoded: &ompb.Stored{}, Degraded: &ompb.Stored{},
 		WaitingFor: map[string]uint64{}, ByScheme: map[string]*ompb.Stored{},
 	}
@@ -20,106 +20,148 @@ func newEncodingReport(s *survey) *ompb.EncodingReport {
 type stored struct {
 	bytes, disk, saved         uint64
 	scheme                     ompb.Scheme
-	counts                     bool
+	hasData                    bool
 	degraded, waiting, exposed bool
 }
 
-// addStored adds a container's unfinished work to the report on encoding: a running conversion, a waiting one, and the
-// lack of a spare datanode. It returns how the container is stored, which countStored adds later.
-func (t *tally) addStored(s *survey, c *evaluation.Container, v evaluation.Verdict) (st stored) {
-	r := t.Encoding
-	if c.Goal.Converting {
-		r.Conversions++
+// addEncodingWork counts a container's unfinished work in the report on erasure coding: a conversion to another scheme
+// that is running or waiting, and a rebuild for which there is no spare datanode.
+func (t *tally) addEncodingWork(survey *survey, container *evaluation.Container, verdict evaluation.Verdict) {
+	report := t.Encoding
+	if container.Goal.Converting {
+		report.Conversions++
 	}
-	bytes, _ := c.Size()
-	isUnused := !c.Listed && bytes == 0 // an open container is never called Empty
-	if v.Health == evaluation.Empty || isUnused {
-		return st
-	}
-	st = stored{counts: true, bytes: bytes, disk: diskBytes(c), degraded: v.Degraded, waiting: v.Waits != ""}
-	if v.Waits != "" && !v.Degraded {
-		r.WaitingFor[string(v.Waits)]++
-	}
-	st.exposed = s.exposed(c)
-	if s.cluster.LacksSpare(c, v) {
-		r.WithoutSpare++
-	}
-	if c.Info.Encoding == nil {
-		return st
-	}
-	st.scheme = c.Scheme()
-	asThreeReplicas := 3 * bytes
-	asShards := c.RebuildBytes() * uint64(st.scheme.Shards())
-	st.saved = asThreeReplicas - min(asThreeReplicas, asShards)
-	return st
-}
-
-// countStored adds a container n times to the report on how data are stored. The sums wrap around, so a negative number
-// converted to uint64 subtracts the container.
-func (t *tally) countStored(st *stored, n uint64) {
-	r := t.Encoding
-	encoded := st.scheme.Shards() > 0
-	add := func(to *ompb.Stored) {
-		to.Containers += n
-		to.Bytes += n * st.bytes
-		to.DiskBytes += n * st.disk
-	}
-	switch {
-	case !st.counts: // an empty container is in no category
-	case st.degraded:
-		add(r.Degraded)
-	case st.waiting:
-		add(r.Waiting)
-	case encoded:
-		add(r.Encoded)
-	default:
-		add(r.Replicated)
-	}
-	if st.exposed {
-		r.Exposed += n
-	}
-	if !encoded {
+	if holdsNoData(container, verdict) {
 		return
 	}
-	name := st.scheme.String()
-	if r.ByScheme[name] == nil {
-		r.ByScheme[name] = &ompb.Stored{}
+	// WaitingFor breaks down the report's category Waiting. A degraded container is in the category Degraded instead.
+	if verdict.Waits != "" && !verdict.Degraded {
+		report.WaitingFor[string(verdict.Waits)]++
 	}
-	add(r.ByScheme[name])
-	if r.ByScheme[name].Containers == 0 {
-		delete(r.ByScheme, name)
+	if survey.cluster.LacksSpare(container, verdict) {
+		report.WithoutSpare++
 	}
-	r.SavedBytes += n * st.saved
+}
+
+// holdsNoData reports whether a container is empty, be it open or closed.
+func holdsNoData(container *evaluation.Container, verdict evaluation.Verdict) bool {
+	if verdict.Health == evaluation.Empty {
+		return true
+	}
+	// An open container never has the health Empty, so ask the metadata and the datanodes.
+	hasBlocksInMetadata := container.HasListedBlocks
+	reportedBytes, _ := container.Size()
+	return !hasBlocksInMetadata && reportedBytes == 0
+}
+
+// describeStorage returns a container's figures for the report on how data are stored. They are all zero for an empty
+// container.
+func (s *survey) describeStorage(container *evaluation.Container, verdict evaluation.Verdict) stored {
+	if holdsNoData(container, verdict) {
+		return stored{}
+	}
+	bytes, _ := container.Size()
+	storage := stored{
+		hasData:  true,
+		bytes:    bytes,
+		disk:     diskBytes(container),
+		degraded: verdict.Degraded,
+		waiting:  verdict.Waits != "",
+		exposed:  s.exposed(container),
+	}
+	if container.Info.Encoding != nil {
+		storage.scheme = container.Scheme()
+		asThreeReplicas := 3 * bytes
+		asShards := container.ShardBytes(storage.scheme) * uint64(storage.scheme.Shards())
+		if asShards < asThreeReplicas {
+			storage.saved = asThreeReplicas - asShards
+		}
+	}
+	return storage
+}
+
+// countStored adds a container to the report on how data are stored if sign is 1, and subtracts it if sign is -1.
+func (t *tally) countStored(container *stored, sign int) {
+	if !container.hasData {
+		return // the report leaves out empty containers
+	}
+	report := t.Encoding
+	factor := uint64(sign) // unsigned arithmetic wraps around, so -1 still subtracts
+	countIn := func(sums *ompb.Stored) {
+		sums.Containers += factor
+		sums.Bytes += factor * container.bytes
+		sums.DiskBytes += factor * container.disk
+	}
+
+	// Each container is in exactly one of these categories.
+	isEncoded := container.scheme.Shards() > 0
+	switch {
+	case container.degraded:
+		countIn(report.Degraded)
+	case container.waiting:
+		countIn(report.Waiting)
+	case isEncoded:
+		countIn(report.Encoded)
+	default:
+		countIn(report.Replicated)
+	}
+	if container.exposed { // it would not survive the loss of one machine or rack
+		report.Exposed += factor
+	}
+	if !isEncoded {
+		return
+	}
+
+	// An encoded container also counts under its scheme. The report lists only schemes that are in use.
+	name := container.scheme.String()
+	if report.ByScheme[name] == nil {
+		report.ByScheme[name] = &ompb.Stored{}
+	}
+	countIn(report.ByScheme[name])
+	if report.ByScheme[name].Containers == 0 {
+		delete(report.ByScheme, name)
+	}
+	report.SavedBytes += factor * container.saved
 }
 
 // diskBytes returns the space that all replicas and shards of a container take on living datanodes.
-func diskBytes(c *evaluation.Container) (sum uint64) {
-	for _, r := range c.Replicas {
-		if r.Node.Health != fleet.Dead {
-			sum += max(r.Report.GetUsedBytes(), r.Report.GetDiskBytes())
+func diskBytes(container *evaluation.Container) (sum uint64) {
+	add := func(held evaluation.Replica) {
+		if held.Node.Health != fleet.Dead {
+			// DiskBytes is the datanode's last measurement of the file, which may lag behind recent writes. UsedBytes,
+			// the total size of the blocks, is a lower bound that is always current.
+			sum += max(held.Report.GetUsedBytes(), held.Report.GetDiskBytes())
 		}
 	}
-	for _, sh := range slices.Concat(c.Shards, c.Strays) {
-		if sh.Node.Health != fleet.Dead {
-			sum += max(sh.Report.GetUsedBytes(), sh.Report.GetDiskBytes())
-		}
+	for _, replica := range container.Replicas {
+		add(replica)
+	}
+	for _, shard := range slices.Concat(container.Shards, container.Strays) {
+		add(shard.Replica)
 	}
 	return sum
 }
 
-// exposed reports whether a container needlessly depends on one machine, or an encoded one on one rack. The yardstick
-// is what three replicas would survive. In a cluster of one machine, for example, no container is exposed.
-func (s *survey) exposed(c *evaluation.Container) bool {
+// exposed reports whether the loss of one machine would destroy a container, although the cluster is large enough to
+// avoid that. For an encoded container, the same goes for the loss of one rack.
+func (s *survey) exposed(container *evaluation.Container) bool {
 	var domains []fleet.FailureDomain
-	for _, member := range c.Members() {
+	for _, member := range container.Members() {
 		domains = append(domains, member.Node.Domain)
 	}
-	// s.replicated is what three replicas would survive in this cluster.
-	required := fleet.Tolerance{Machines: min(s.replicated.Machines, 1), Racks: s.replicated.Racks}
-	if c.Info.Encoding != nil {
-		return !fleet.ToleranceOf(domains, c.Scheme().Parity).Covers(required)
+
+	// s.replicaTolerance is what three well-spread replicas could lose here: up to two machines and up to one
+	// rack. Only the first machine matters here. In a cluster of one machine, nothing is required.
+	required := fleet.Tolerance{Machines: min(s.replicaTolerance.Machines, 1), Racks: s.replicaTolerance.Racks}
+	if container.Info.Encoding != nil {
+		return !fleet.ToleranceOf(domains, container.Scheme().Parity).Covers(required)
 	}
-	wantsSeveralCopies := c.Factor > 1 || c.Goal.Raise // Raise: a single replica is to get more
-	isRedundant := wantsSeveralCopies && !c.Info.InBackup()
-	return isRedundant && fleet.ReplicaTolerance(domains).Machines < required.Machines
+
+	if container.Factor <= 1 && !container.Goal.WantsRedundancy {
+		return false // the container has a single replica on purpose, and no bucket asks for more
+	}
+	if container.Info.InBackup() {
+		return false // the container has yet to be restored, and is on no machine of the cluster
+	}
+	return fleet.ReplicaTolerance(domains).Machines < required.Machines
 }

@@ -52,15 +52,18 @@ func contentOf(r *dnpb.ContainerReport) contentID { return contentID{r.GetConten
 // task is a running order.
 type task struct {
 	planner.Step
-	progress time.Time // time of the order, or of the last progress of its datanode
-	withdraw func()
-	reason   string   // why the order has failed, if its datanode has said so
-	lost     []uint64 // the blocks that the failure of the order has named
-	done     bool     // the order is reported done; a copy still waits for the report of the new replica
-	lacks    bool     // Copy, Rebuild: the result lacks blocks that no source has
+	progress    time.Time // time of the order, or of the last progress of its datanode
+	withdraw    func()
+	reason      string   // why the order has failed, if its datanode has said so
+	lost        []uint64 // the blocks that the failure of the order has named
+	done        bool     // the order is reported done; a copy still waits for the report of the new replica
+	lacksBlocks bool     // Copy, Rebuild: the result lacks blocks that no source has
 }
 
 func (t *task) isUrgentCheck() bool { return t.Check != nil && t.Check.Urgent }
+
+// target returns the replica or shard on which the task works.
+func (t *task) target() heldKey { return targetOf(&t.Step) }
 
 // failure counts the failed orders for a replica.
 type failure struct {
@@ -123,15 +126,19 @@ func (r *running) has(key replicaKey) bool {
 	return r.tasks[key] != nil
 }
 
-// addChecks adds the urgent checks whose orders are running, by container.
-func (r *running) addChecks(to map[uint64]*planner.Check) {
+// addChecks adds to byContainer the urgent checks whose orders are running.
+//
+// The map holds one check per container. If a container has several, a check that reads from the backup wins, because
+// Manager.Checking must be able to tell that the backup is still needed.
+func (r *running) addChecks(byContainer map[uint64]*planner.Check) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for key, t := range r.tasks {
-		// Of several checks of one container, callers must see the one that reads from the backup.
-		hasCheckWithBackup := to[key.container] != nil && to[key.container].Backup != nil
-		if t.isUrgentCheck() && !hasCheckWithBackup {
-			to[key.container] = t.Check
+	for key, task := range r.tasks {
+		if !task.isUrgentCheck() {
+			continue
+		}
+		if existing := byContainer[key.container]; existing == nil || existing.Backup == nil {
+			byContainer[key.container] = task.Check
 		}
 	}
 }
@@ -161,147 +168,210 @@ func (r *running) size() (tasks int, bytes uint64) {
 	return len(r.tasks), bytes
 }
 
-// order sends an order to a datanode, unless another order for the same replica is running.
-func (r *running) order(ctx context.Context, now time.Time, s *planner.Step, msg *dnpb.Order) error {
-	key := replicaOf(s)
-	t := &task{Step: *s, progress: now, withdraw: func() {}}
-	r.mu.Lock()
-	hasOtherOrder := r.tasks[key] != nil
-	if !hasOtherOrder {
-		r.tasks[key] = t
-		// The bad blocks that the step repairs (s.Locals) no longer wait for an order.
-		r.damage.take(key, s.Locals)
-	}
-	// The replica or shard no longer counts as verified from now on, because even a failed order may delete it.
-	if s.Kind == evaluation.Delete || s.Kind == evaluation.Discard {
-		delete(r.verified, heldBy(s))
-	}
-	r.mu.Unlock()
-	if hasOtherOrder {
+// order queues msg, the order for a step, for its datanode, and tracks the order as a task until it ends. No order is
+// sent if the datanode already has one for the same container.
+func (r *running) order(ctx context.Context, now time.Time, step *planner.Step, msg *dnpb.Order) error {
+	// The task is registered first, because the datanode's answer can arrive as soon as the order is queued.
+	key := replicaOf(step)
+	task := &task{Step: *step, progress: now, withdraw: func() {}}
+	if !r.registerTask(key, task) {
 		return nil
 	}
-	withdraw, err := r.orders.GiveOrFail(ctx, s.Node, msg,
-		func() { r.carriedOut(key, t) }, func(f *dnpb.OrderFailure) { r.failed(key, t, f) })
+
+	onSuccess := func() { r.succeeded(key, task) }
+	onFailure := func(failure *dnpb.OrderFailure) { r.failed(key, task, failure) }
+	withdraw, err := r.orders.GiveOrFail(ctx, step.Node, msg, onSuccess, onFailure)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
+		// Undo the registration. Any bad blocks that the step was to repair wait for another order.
 		delete(r.tasks, key)
-		r.damage.note(key, s.Locals) // the bad blocks wait for another order
+		r.damage.note(key, step.Locals)
 		return err
 	}
-	t.withdraw = withdraw
+	task.withdraw = withdraw
 	return nil
 }
 
-// carriedOut handles a datanode's report of a finished order.
-func (r *running) carriedOut(key replicaKey, t *task) {
-	report, hasReportedAll := r.view.Report(key.node, key.container, heldBy(&t.Step).id)
-	if t.Kind == evaluation.Delete {
+// registerTask records a task as running. It returns false if the replica has another running task.
+func (r *running) registerTask(key replicaKey, task *task) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	// A copy stops counting as verified as soon as om decides to delete it, whatever becomes of the order. Even an
+	// order that fails may have deleted the copy.
+	if task.Kind == evaluation.Delete || task.Kind == evaluation.Discard {
+		delete(r.verified, task.target())
+	}
+
+	if r.tasks[key] != nil {
+		return false
+	}
+	r.tasks[key] = task
+	badBlocks := task.Locals      // set only for a repair of single blocks
+	r.damage.take(key, badBlocks) // they no longer wait for an order
+	return true
+}
+
+// succeeded handles a datanode's report that it has carried out the order of a task.
+func (r *running) succeeded(key replicaKey, task *task) {
+	report, hasReportedAll := r.view.Report(key.node, key.container, task.target().shard)
+	switch task.Kind { // a deleted replica or shard leaves om's view of the datanode at once
+	case evaluation.Delete:
 		r.view.Gone(key.node, key.container)
+	case evaluation.Discard:
+		r.view.ShardGone(key.node, key.container, task.target().shard)
 	}
-	if t.Kind == evaluation.Discard {
-		r.view.ShardGone(key.node, key.container, heldBy(&t.Step).id)
-	}
+
 	defer r.requestRound()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.tasks[key] != t {
+	if r.tasks[key] != task {
 		return // the task was given up meanwhile
 	}
-	isFullRepair := t.Kind == evaluation.Repair && t.Locals == nil // a repair of all blocks, not of single ones
+
+	isFullRepair := task.Kind == evaluation.Repair && task.Locals == nil // not restricted to certain blocks
 	nodeHasNothing := report == nil && hasReportedAll
-	if isFullRepair && nodeHasNothing {
-		r.giveUp(key, t, r.now()) // no source had any block, and the next round would find the same
-		return
+	switch {
+	case isFullRepair && nodeHasNothing:
+		// No source had any block. Treat that as a failure, because an immediate retry would find the same.
+		r.giveUp(key, task, r.now())
+	case isFullRepair:
+		r.finishFullRepair(key, task, report)
+	case task.Kind == evaluation.Copy, task.Kind == evaluation.Rebuild:
+		r.clearMissingAndFailures(key, task)
+		delete(r.partial, task.target()) // the new replica or shard is complete
+		task.done = true                 // the task stays until a round has added the new copy to the replica set
+	default:
+		r.clearMissingAndFailures(key, task)
+		delete(r.tasks, key)
 	}
-	// The blocks that were known as missing are present now, but this order has not read them. They are noted as bad
-	// blocks, so that another order finds out whether they are intact.
-	if isFullRepair && !verifies(&t.Step) {
+}
+
+// finishFullRepair ends a successful repair of a whole replica or shard. report is the datanode's latest report of that
+// copy, or nil. The caller holds mu.
+func (r *running) finishFullRepair(key replicaKey, task *task, report *dnpb.ContainerReport) {
+	// The repair shows that the blocks that were missing are present now. But unless the datanode has read them, they
+	// may still be damaged. Queue them as bad blocks, so that another order reads them.
+	if hasReadBlocks := verifies(&task.Step); !hasReadBlocks {
 		r.damage.note(key, r.missing.of(key.container))
 	}
-	// After a copy, rebuild or repair, its blocks are no longer missing, unless other shards still fail to get them.
-	if t.IsHeavy() {
-		r.missing.note(key.container, t.Locals, r.stillMissing(key, t))
-	}
-	delete(r.failures, key)
-	if isFullRepair || t.Adds() {
-		delete(r.partial, heldBy(&t.Step)) // the replica or shard is complete now
-	}
-	if t.Adds() {
-		t.done = true // the task stays until Manager.admitFinishedCopies has recorded the new replica or shard
-		return
-	}
+	r.clearMissingAndFailures(key, task)
 	delete(r.tasks, key)
-	if isFullRepair && report != nil {
-		r.verified[heldBy(&t.Step)] = contentOf(report)
+
+	// The copy now has every block that om lists. That is all that "verified" claims, and it holds for as long as the
+	// datanode reports the same content.
+	delete(r.partial, task.target())
+	if report != nil {
+		r.verified[task.target()] = contentOf(report)
 	}
 }
 
-// stillMissing returns the blocks that stay missing although the order t has succeeded. The caller holds mu.
+// clearMissingAndFailures forgets the problems that the success of a task has disproved: the missing blocks that the
+// task has found, and the earlier failures of its replica. The caller holds mu.
+func (r *running) clearMissingAndFailures(key replicaKey, task *task) {
+	if task.CopiesData() {
+		// Replace what the index of missing blocks says about the task's blocks. Normally none of them stays missing.
+		r.missing.note(key.container, task.Locals, r.stillMissing(key, task))
+	}
+	delete(r.failures, key) // last, because stillMissing looks at the failures
+}
+
+// stillMissing returns the blocks of a container that remain missing although a task has succeeded. The caller holds
+// mu.
 //
-// Success normally proves that all blocks can be read. The exception is the repair of a complete shard, which reads no
-// other shard. For example, only shard 0 has a piece of block 7. Its repair succeeds, but the repairs of the other
-// shards have failed and name block 7 as lost. So block 7 stays missing.
-func (r *running) stillMissing(key replicaKey, t *task) (lost []uint64) {
+// A success normally proves that all blocks can be read. The exception is the repair of a shard that had all its pieces
+// anyway. Such a repair reads no other shard, so it succeeds even if too few pieces of a block are left elsewhere.
+func (r *running) stillMissing(key replicaKey, task *task) (lost []uint64) {
 	missing := r.missing.of(key.container)
-	hasLacked := r.failures[key].count > 0 || r.partial[heldBy(&t.Step)]
-	isRepairOfShard := t.Kind == evaluation.Repair && t.Encoding != nil
-	showsOnlyOwnPieces := isRepairOfShard && !hasLacked
-	if len(missing) == 0 || !showsOnlyOwnPieces {
+	isShardRepair := task.Kind == evaluation.Repair && task.Encoding != nil
+	if len(missing) == 0 || !isShardRepair {
 		return nil
 	}
-	for other, f := range r.failures {
-		if other.container == key.container && r.view.Health(other.node) == fleet.Healthy {
-			lost = append(lost, f.lost...)
+	shardWasIncomplete := r.failures[key].count > 0 || r.partial[task.target()]
+	if shardWasIncomplete {
+		return nil // the repair has computed the absent pieces, so it could read their blocks
+	}
+
+	// Go by the other shards instead: a block stays missing if the last repair of one of them could not get it. Only
+	// healthy nodes count, because a node that is down cannot retry and so bring its result up to date.
+	for other, failure := range r.failures {
+		if other.container != key.container || r.view.Health(other.node) != fleet.Healthy {
+			continue
+		}
+		for _, block := range failure.lost {
+			if _, isMissing := slices.BinarySearch(missing, block); isMissing {
+				lost = append(lost, block)
+			}
 		}
 	}
-	return slices.DeleteFunc(lost, func(local uint64) bool {
-		_, isMissing := slices.BinarySearch(missing, local)
-		return !isMissing
-	})
+	return lost
 }
 
-// failed handles a datanode's report of a failed order. It records which blocks no source had. The task is normally
-// given up. But a needed new replica or shard is accepted if it lacks only those blocks.
-func (r *running) failed(key replicaKey, t *task, f *dnpb.OrderFailure) {
-	// This is no warning, because the datanode has logged one.
-	r.log.Info().Uint64("container", key.container).EmbedObject(r.view.Status(t.Node)).
-		Stringer("what", t.Kind).Str("code", f.GetCode()).Str("reason", f.GetReason()).Msg("order failed")
-	foundNoSource := f.GetCode() == string(ozerr.BlockNotFound)
-	if len(f.GetLost()) > 0 {
-		r.missing.note(key.container, t.Locals, f.Lost)
-	} else if f.GetReadable() && t.Encoding == nil {
-		// The damaged replica has good bytes of all blocks, so none is missing. A shard cannot show that by itself.
-		r.missing.forget(key.container)
-	}
+// failed handles a datanode's report that the order of a task has failed. The task is normally given up, and a later
+// round tries again. But a replacement copy is accepted if it lacks only blocks that no other datanode has either.
+func (r *running) failed(key replicaKey, task *task, failure *dnpb.OrderFailure) {
+	// The datanode has already logged a warning, so the level Info is enough here.
+	r.log.Info().Uint64("container", key.container).EmbedObject(r.view.Status(task.Node)).
+		Stringer("what", task.Kind).Str("code", failure.GetCode()).Str("reason", failure.GetReason()).
+		Msg("order failed")
+	foundNoSource := failure.GetCode() == string(ozerr.BlockNotFound) // for at least one block
+	r.updateMissingAfterFailure(key.container, task, failure)
+
 	defer r.requestRound()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if t.IsHeavy() && t.Locals == nil { // an order for all blocks has failed, so some may be lacking
-		r.partial[heldBy(&t.Step)] = true
+	r.distrustTarget(task, foundNoSource)
+	if r.tasks[key] != task {
+		return // the task was given up meanwhile
 	}
-	if foundNoSource && t.Encoding != nil { // the shard lacks pieces, whatever an earlier comparison has found
-		delete(r.verified, heldBy(&t.Step))
-	}
-	isOptional := t.Balances || t.Converts
-	isReplacement := t.Adds() && !isOptional
-	switch {
-	case r.tasks[key] != t: // the task was given up meanwhile
-	case foundNoSource && isReplacement:
-		// The new replica holds every block that living nodes have, so it is no worse than the one it
-		// replaces. It is not sound, so no other replica is removed because of it.
+
+	isOptional := task.Balances || task.Converts
+	isReplacement := task.Adds() && !isOptional
+	if foundNoSource && isReplacement {
+		// The new copy holds every block that living nodes have, so it is no worse than the copy that it replaces.
 		r.log.Error().Uint64("container", key.container).EmbedObject(r.view.Status(key.node)).
-			Str("reason", f.GetReason()).
+			Str("reason", failure.GetReason()).
 			Msg("could not copy all blocks: no living datanode has the missing ones")
-		t.done = true
-		t.lacks = true
-	default:
-		t.lost = f.GetLost()
-		t.reason = f.GetReason()
-		r.giveUp(key, t, r.now())
-		if !foundNoSource {
-			r.checkAgain(key, t) // it is still unknown whether blocks are missing
-		}
+		task.done = true
+		task.lacksBlocks = true // so the copy does not count as verified, and no other is removed because of it
+		return
+	}
+
+	task.lost = failure.GetLost()
+	task.reason = failure.GetReason()
+	r.giveUp(key, task, r.now())
+	if !foundNoSource {
+		r.checkAgain(key, task) // any other failure leaves open whether blocks are missing
+	}
+}
+
+// updateMissingAfterFailure records what a failed order has found out about the container's missing blocks, which are
+// those that no datanode can supply.
+func (r *running) updateMissingAfterFailure(container uint64, task *task, failure *dnpb.OrderFailure) {
+	if len(failure.GetLost()) > 0 {
+		r.missing.note(container, task.Locals, failure.Lost)
+		return
+	}
+	// Readable means that the datanode could not replace its damaged file, but can read every block in it. For a whole
+	// replica, that proves that no block is missing. A shard proves nothing, as it has only a piece of each block.
+	isWholeReplica := task.Encoding == nil
+	if failure.GetReadable() && isWholeReplica {
+		r.missing.forget(container)
+	}
+}
+
+// distrustTarget records that the replica or shard of a failed task may be incomplete. foundNoSource says that the
+// task has failed because no source had a block that it needed. The caller holds mu.
+func (r *running) distrustTarget(task *task, foundNoSource bool) {
+	coversAllBlocks := task.Locals == nil
+	if task.CopiesData() && coversAllBlocks {
+		r.partial[task.target()] = true // the order may have stopped halfway
+	}
+	isShard := task.Encoding != nil
+	if foundNoSource && isShard {
+		delete(r.verified, task.target()) // the shard lacks pieces, whatever an earlier comparison has found
 	}
 }
 
@@ -328,18 +398,24 @@ func (r *running) giveUp(key replicaKey, t *task, now time.Time) {
 	r.damage.note(key, t.Locals) // the bad blocks wait for another order
 }
 
-// retryForNewDamage is called when the block with this local id is reported as damaged. If the replica's repairs are
-// delayed only because other blocks are lost, it shortens the delay, since the new block may be repairable.
-func (r *running) retryForNewDamage(key replicaKey, local uint64) {
-	missing := r.missing.of(key.container)
-	// A block that is known to be lost is no news. If very many are lost, om may not know them all, and cannot tell new
-	// damage from old.
-	if len(missing) >= maxBadOrdered || slices.Contains(missing, local) {
+// retryForNewDamage brings the next repair of a replica forward when one of its blocks is newly reported as damaged.
+//
+// If some blocks of a container are lost on all datanodes, its repairs keep failing, and the delay between them grows.
+// A newly damaged block may well be repairable, and should not have to sit out that delay.
+func (r *running) retryForNewDamage(key replicaKey, block uint64) {
+	lost := r.missing.of(key.container)
+	if slices.Contains(lost, block) {
+		return // the damage is not new
+	}
+	if len(lost) >= maxBlocksPerRepair {
+		// One order tries at most this many blocks. More may be lost than om knows, and this block may be among them.
 		return
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if f := r.failures[key]; len(f.lost) > 0 {
+	lastRepairHitLostBlocks := len(r.failures[key].lost) > 0
+	if lastRepairHitLostBlocks {
 		r.retrySoon(key)
 	}
 }
@@ -365,14 +441,15 @@ func (r *running) retrySoon(key replicaKey) {
 	}
 }
 
-// progress notes that a datanode is copying, so its tasks do not time out.
+// progress handles a datanode's report that it is copying data. It restarts the timeouts of the datanode's unfinished
+// copies, rebuilds and repairs.
 func (r *running) progress(node string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, t := range r.tasks {
-		isCopying := t.IsHeavy() && !t.done
-		if t.Node == node && isCopying {
-			t.progress = r.now()
+	for _, task := range r.tasks {
+		isCopying := task.CopiesData() && !task.done
+		if task.Node == node && isCopying {
+			task.progress = r.now()
 		}
 	}
 }
@@ -421,13 +498,16 @@ func (r *running) copied() map[replicaKey]*task {
 	return done
 }
 
-// arrived ends a copy or a rebuild whose result was reported.
-func (r *running) arrived(key replicaKey, t *task, report *dnpb.ContainerReport) {
+// arrived ends a copy or a rebuild once the datanode has reported the new replica or shard.
+//
+// The datanode wrote the copy from om's list of blocks, so the reported content is recorded as verified against that
+// list. The exception is a copy that was accepted with gaps, because no source had some of the blocks.
+func (r *running) arrived(key replicaKey, task *task, report *dnpb.ContainerReport) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.tasks, key)
-	if !t.lacks {
-		r.verified[heldBy(&t.Step)] = contentOf(report)
+	if !task.lacksBlocks {
+		r.verified[task.target()] = contentOf(report)
 	}
 }
 
@@ -446,8 +526,8 @@ func (r *running) isFruitless(container uint64) bool {
 	return r.fruitless[container]
 }
 
-// inOrder returns the sorted keys of a map, so that the order of steps is reproducible.
-func inOrder[V any](m map[replicaKey]V) []replicaKey {
+// sortedReplicas returns the sorted keys of a map, so that the order of steps is reproducible.
+func sortedReplicas[V any](m map[replicaKey]V) []replicaKey {
 	return slices.SortedFunc(maps.Keys(m), func(a, b replicaKey) int {
 		return cmp.Or(cmp.Compare(a.container, b.container), cmp.Compare(a.node, b.node))
 	})

@@ -70,7 +70,7 @@ func TestAComparisonDoesNotAcquitLostBlocks(t *testing.T) {
 	m.missing.note(1, nil, []uint64{7})
 	at := replicaKey{1, "dn1"}
 	m.running.tasks[at] = &task{Step: planner.Step{Action: evaluation.Action{Kind: evaluation.Repair, Node: "dn1"}}}
-	m.running.carriedOut(at, m.running.tasks[at])
+	m.running.succeeded(at, m.running.tasks[at])
 	if bad := m.running.badBlocks()[at]; !slices.Equal(bad, []uint64{7}) {
 		t.Errorf("the blocks %v will be read again, want the lost one", bad)
 	}
@@ -90,11 +90,11 @@ func TestAnIntactShardDoesNotAcquitLostBlocks(t *testing.T) {
 	}
 	at, order := fetch("damaged")
 	m.running.failed(at, order, &dnpb.OrderFailure{Code: string(ozerr.BlockNotFound), Lost: []uint64{7}})
-	m.running.carriedOut(fetch("intact"))
+	m.running.succeeded(fetch("intact"))
 	if !m.missing.has(1) {
 		t.Error("the lost block is forgotten")
 	}
-	m.running.carriedOut(fetch("damaged"))
+	m.running.succeeded(fetch("damaged"))
 	if m.missing.has(1) {
 		t.Error("the fetched block still counts as lost")
 	}

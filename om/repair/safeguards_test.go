@@ -69,7 +69,7 @@ func TestUnconfirmedClockDelaysNoConversion(t *testing.T) {
 	info := c.log[c.write("ONE")]
 	c.repl.lag.Store(int64(24 * time.Hour))
 	s := c.repl.survey(time.Unix(0, info.ModifiedNs).Add(c.cfg.EncodeAfter), nil)
-	if goal := s.goal(&evaluation.Container{Info: info, Factor: 1}); goal.Young {
+	if goal := s.goal(&evaluation.Container{Info: info, Factor: 1}); goal.RecentlyClosed {
 		t.Errorf("got the goal %+v, want a container that is old enough", goal)
 	}
 }

@@ -19,7 +19,7 @@ type assessment struct {
 	made             time.Time
 	suspect          map[uint64]time.Time  // time since which a container looks wrong
 	short            map[uint64]time.Time  // time since which a container has too few replicas or shards
-	surplus          map[heldKey]time.Time // time since which a replica or shard can be deleted
+	surplusSince     map[heldKey]time.Time // time since which a replica or shard can be deleted
 	waiting          map[string]int        // containers that keep a node from going into maintenance
 	unconfirmed      map[uint64]bool       // replicas may lack acknowledged blocks, see good_copies.go
 	late             map[uint64]bool       // the regular check was due while something else was wrong
@@ -41,7 +41,7 @@ type assessment struct {
 // heldKey identifies a replica or a shard on a node.
 type heldKey struct {
 	replicaKey
-	id dnpb.Shard
+	shard dnpb.Shard
 }
 
 // subjectOf returns the replica or the shard that an action is about.
@@ -57,83 +57,130 @@ func (s *survey) assess(withOffers bool) (*assessment, error) {
 	return a, err
 }
 
-// addForecast plans all repairs on trial, and adds to the assessment how many containers will wait for space, and how
-// many bytes each datanode lacks.
-func (s *survey) addForecast(a *assessment) {
-	a.forecast = s.cluster.TryRepairs(a.work)
-	for _, f := range a.work {
-		// addStored has already counted the containers for which LacksSpare is true.
-		if a.forecast.Waiting[f.Container.Info.Id] && !s.cluster.LacksSpare(&f.Container, f.Verdict) {
-			a.Encoding.WithoutSpare++
+// addForecast simulates all repairs of an assessment to see whether they fit on the disks. It adds to the report how
+// many containers will have to wait for space, and how many bytes each datanode lacks.
+func (s *survey) addForecast(assessed *assessment) {
+	assessed.forecast = s.cluster.TryRepairs(assessed.work)
+	report := assessed.Encoding
+
+	// WithoutSpare counts the containers for whose new copy no datanode is available. So far it includes those that
+	// find none even by themselves. Add those that find no space once all repairs compete for it.
+	for _, finding := range assessed.work {
+		if !assessed.forecast.Waiting[finding.Container.Info.Id] {
+			continue
+		}
+		isAlreadyCounted := s.cluster.LacksSpare(&finding.Container, finding.Verdict)
+		if !isAlreadyCounted {
+			report.WithoutSpare++
 		}
 	}
-	for _, short := range a.forecast.Shortfalls {
-		a.Encoding.Shortfalls = append(a.Encoding.Shortfalls, &ompb.Shortfall{Node: short.Node, Bytes: short.Bytes})
+
+	for _, shortfall := range assessed.forecast.Shortfalls {
+		report.Shortfalls = append(report.Shortfalls, &ompb.Shortfall{Node: shortfall.Node, Bytes: shortfall.Bytes})
 	}
 }
 
 func (s *survey) newAssessment() *assessment {
 	return &assessment{
-		tally:       newTally(s),
-		basis:       s,
-		made:        s.at,
-		suspect:     map[uint64]time.Time{},
-		short:       map[uint64]time.Time{},
-		surplus:     map[heldKey]time.Time{},
-		waiting:     map[string]int{},
-		late:        map[uint64]bool{},
-		unconfirmed: map[uint64]bool{},
-		toCheck:     map[uint64]bool{},
-		offers:      planner.NewOffers(),
-		backlogs:    map[string]*backlog{},
+		tally:        newTally(s),
+		basis:        s,
+		made:         s.at,
+		suspect:      map[uint64]time.Time{},
+		short:        map[uint64]time.Time{},
+		surplusSince: map[heldKey]time.Time{},
+		waiting:      map[string]int{},
+		late:         map[uint64]bool{},
+		unconfirmed:  map[uint64]bool{},
+		toCheck:      map[uint64]bool{},
+		offers:       planner.NewOffers(),
+		backlogs:     map[string]*backlog{},
 	}
 }
 
-// assessor returns a function that adds a container to an assessment, and to a resultCache unless that is nil.
-// withOffers also collects the containers that the balancer may move.
-func (s *survey) assessor(a *assessment, cache *resultCache, withOffers bool) func(*ompb.ContainerInfo, func() bool) {
+// assessor returns the callback for a scan of the containers. The callback evaluates one container and records the
+// outcome in result, and also in cache unless that is nil. If collectMovable is set, it also collects the containers
+// that the balancer may move.
+func (s *survey) assessor(result *assessment, cache *resultCache,
+	collectMovable bool) func(info *ompb.ContainerInfo, hasBlocksInMetadata func() bool) {
 	last := s.lastAssessment.Load()
-	copies := s.newCopyCount(s, nil, 1) // no datanode was probed, so only closed replicas can confirm each other
-	return func(info *ompb.ContainerInfo, listed func() bool) {
-		s.uncacheable = false
-		c := s.describe(info, func() bool {
-			s.uncacheable = true // the cache does not notice changes of om's list of blocks
-			return listed()
-		})
-		v := evaluation.Evaluate(c)
-		// After a failed write, some replicas may lack blocks. That suspicion lasts until all are closed and agree.
-		writeMayHaveFailed := last.isUnconfirmed(info) || s.damage.hasFailedWrite(info.Id)
-		if writeMayHaveFailed && !membersAreComplete(&c) {
-			a.unconfirmed[info.Id] = true
-			s.uncacheable = true
+
+	// Good copies are counted on the most cautious assumptions: no datanode's report is known to be up to date, and a
+	// block may have reached only one replica.
+	var noFreshReports map[string]bool
+	const leastAcks = 1
+	goodCopies := s.newCopyCounter(s, noFreshReports, leastAcks)
+
+	return func(info *ompb.ContainerInfo, hasBlocksInMetadata func() bool) {
+		container, verdict := s.evaluateAndCount(result, last, cache, info, hasBlocksInMetadata)
+
+		// Note what has to be done for the container.
+		result.noteSince(last, info.Id, verdict, s.at)
+		result.noteMaintenanceDelays(s, container, verdict)
+		if result.scheduleCheck(s, *container, verdict, last) {
+			result.toCheck[info.Id] = true
 		}
-		counts := a.add(s, &c, v)
-		if cache != nil {
-			cache.note(s, &c, v, counts)
+		if result.toCheck[info.Id] || concernsPlanner(container, verdict) {
+			result.work = append(result.work, planner.Finding{Container: *container, Verdict: verdict})
 		}
-		a.noteSince(last, info.Id, v, s.at)
-		for _, id := range info.Nodes {
-			if s.datanodes[id].State == ompb.EnteringMaintenance && s.delaysMaintenance(c, v, id) {
-				a.waiting[id]++ // the node has to wait for further copies of this container
-			}
+		if collectMovable {
+			result.offers.Add(container, verdict)
 		}
-		if a.scheduleCheck(s, c, v, last) {
-			a.toCheck[info.Id] = true // it is to be compared with om's list in this round
-		}
-		isBeingWritten := c.Goal.Converting || c.Arriving+len(c.Rebuilding) > 0
-		isChanging := v.Suspect || isBeingWritten
-		mattersForForecast := isChanging || v.Waits == evaluation.ForDatanodes
-		hasWork := len(v.Actions) > 0 || a.toCheck[info.Id]
-		if hasWork || mattersForForecast {
-			a.work = append(a.work, planner.Finding{Container: c, Verdict: v})
-		}
-		if withOffers {
-			a.offers.Add(&c, v)
-		}
-		a.noteHousekeeping(s, &c, v)
-		a.noteRebuildable(copies, &c, v)
-		a.noteBacklog(s, &c, v)
+		result.noteHousekeeping(s, container, verdict)
+
+		// Update the figures that show how much work is left.
+		result.noteRebuildable(goodCopies, container, verdict)
+		result.noteBacklog(s, container, verdict)
 	}
+}
+
+// evaluateAndCount evaluates one container and adds it to the counts of result. It also offers the outcome to cache,
+// unless that is nil. last is the assessment of the previous round.
+func (s *survey) evaluateAndCount(result, last *assessment, cache *resultCache, info *ompb.ContainerInfo,
+	hasBlocksInMetadata func() bool) (*evaluation.Container, evaluation.Verdict) {
+	// Any step below sets s.uncacheable if it relies on something that can change without the cache noticing. The cache
+	// reads the flag at the end, and then has the container evaluated again in the next round.
+	s.uncacheable = false
+	container := s.describe(info, func() bool {
+		s.uncacheable = true // the cache does not watch om's list of blocks
+		return hasBlocksInMetadata()
+	})
+	verdict := evaluation.Evaluate(container)
+
+	// After a failed write, some replicas may lack blocks. That suspicion lasts until all are closed and agree.
+	writeMayHaveFailed := last.isUnconfirmed(info) || s.damage.hasFailedWrite(info.Id)
+	if writeMayHaveFailed && !membersAreComplete(&container) {
+		result.unconfirmed[info.Id] = true
+		s.uncacheable = true
+	}
+
+	counts := result.add(s, &container, verdict)
+	if cache != nil {
+		cache.note(s, &container, verdict, counts)
+	}
+	return &container, verdict
+}
+
+// noteMaintenanceDelays counts a container for each of its nodes that has to wait for work on the container before it
+// can enter maintenance.
+func (a *assessment) noteMaintenanceDelays(survey *survey, container *evaluation.Container,
+	verdict evaluation.Verdict) {
+	for _, node := range container.Info.Nodes {
+		isEntering := survey.datanodes[node].State == ompb.EnteringMaintenance
+		if isEntering && survey.delaysMaintenance(*container, verdict, node) {
+			a.waiting[node]++
+		}
+	}
+}
+
+// concernsPlanner reports whether the planner has to see a container, either to plan its actions or to forecast the
+// space that it will take.
+func concernsPlanner(container *evaluation.Container, verdict evaluation.Verdict) bool {
+	if len(verdict.Actions) > 0 {
+		return true
+	}
+	isBeingWritten := container.Goal.Converting || container.Arriving+len(container.Rebuilding) > 0
+	mayBeWrittenLater := verdict.Suspect || verdict.Waits == evaluation.ForDatanodes
+	return isBeingWritten || mayBeWrittenLater
 }
 
 // noteSince records since when a container has been suspect, has had too few copies, or has had a surplus copy.
@@ -147,27 +194,36 @@ func (a *assessment) noteSince(last *assessment, container uint64, v evaluation.
 	for _, action := range v.Actions {
 		if action.Kind == evaluation.Delete || action.Kind == evaluation.Discard {
 			held := subjectOf(container, action)
-			a.surplus[held] = since(last.surplus, held, now)
+			a.surplusSince[held] = since(last.surplusSince, held, now)
 		}
 	}
 }
 
-// noteHousekeeping notes a container that is to be fenced or forgotten, or whose buckets have to be looked up.
-func (a *assessment) noteHousekeeping(s *survey, c *evaluation.Container, v evaluation.Verdict) {
-	info := c.Info
-	needsEarlyFence := func() bool { return s.deadMemberAwaitsFence(info, v) || s.conversionNeedsFence(c, v) }
-	needsFence := s.fenceDue(info) || needsEarlyFence()
-	if needsFence && len(a.toFence) < maxFenced {
-		a.toFence = append(a.toFence, info.Id)
+// noteHousekeeping puts a container on the lists for the chores that a round does after the repairs.
+func (a *assessment) noteHousekeeping(survey *survey, container *evaluation.Container, verdict evaluation.Verdict) {
+	const maxPerRound = maxFenced
+	id := container.Info.Id
+
+	// A fence makes om refuse further commits in the container. It is due some time after the container was closed, or
+	// earlier if other work is waiting for it.
+	needsFence := survey.fenceDue(container.Info) ||
+		survey.deadMemberAwaitsFence(container.Info, verdict) ||
+		survey.conversionNeedsFence(container, verdict)
+	if needsFence && len(a.toFence) < maxPerRound {
+		a.toFence = append(a.toFence, id)
 	}
-	// The limit for one round is the same as for fences.
-	if len(a.toForget) < maxFenced && s.isGoneForGood(c, v) {
-		a.toForget = append(a.toForget, info.Id)
+
+	// A container of which nothing is left is removed from the metadata.
+	if len(a.toForget) < maxPerRound && survey.isGoneForGood(container, verdict) {
+		a.toForget = append(a.toForget, id)
 	}
-	followsBuckets := !info.FixedScheme && v.Health != evaluation.Empty
-	bucketsMatter := s.schemesDiffer && followsBuckets
-	if bucketsMatter && s.wishes.expired(info.Id, s.at) {
-		a.needBucketLookup = append(a.needBucketLookup, info.Id)
+
+	// Unless its redundancy scheme is fixed, a container gets the scheme of the buckets that have blocks in it. Looking
+	// those up is expensive, so it is done only if buckets differ in their schemes, and the last result has expired.
+	dependsOnBuckets := !container.Info.FixedScheme && verdict.Health != evaluation.Empty
+	needsBuckets := survey.schemesDiffer && dependsOnBuckets
+	if needsBuckets && survey.bucketCache.expired(id, survey.at) {
+		a.needBucketLookup = append(a.needBucketLookup, id)
 	}
 }
 
@@ -179,56 +235,77 @@ func since[K comparable](last map[K]time.Time, key K, now time.Time) time.Time {
 	return now
 }
 
-// scheduleCheck decides whether a container is checked in this round. A check compares its replicas with om's list of
-// blocks. It is urgent if a replica is known to be incomplete, and otherwise routine.
-func (a *assessment) scheduleCheck(s *survey, c evaluation.Container, v evaluation.Verdict, last *assessment) bool {
-	id := c.Info.Id
-	pending := s.damage.pendingCheck(id)
+// scheduleCheck reports whether a container is checked in this round. A check compares its replicas with om's list of
+// blocks, and fetches the blocks that they lack.
+func (a *assessment) scheduleCheck(survey *survey, container evaluation.Container, verdict evaluation.Verdict,
+	last *assessment) bool {
+	pending := survey.damage.pendingCheck(container.Info.Id)
 	readsBackup := pending != nil && pending.Backup != nil
-	isLost := c.Incomplete && v.Health == evaluation.Missing
-	// The check of a lost container fetches its blocks from the backup. It must not wait for the state CLOSED.
-	if isLost && readsBackup {
-		return c.Info.State != dnpb.ContainerState_OPEN // a container stays CLOSING while all its datanodes are dead
+	isOpenOrClosing := container.Info.State < dnpb.ContainerState_CLOSED
+
+	// A container that is known to lack blocks is checked as soon as possible, if there is a source for those blocks.
+	if container.Incomplete {
+		canReadFromDatanodes := verdict.Health != evaluation.Missing
+		if canReadFromDatanodes {
+			return !isOpenOrClosing
+		}
+		if readsBackup {
+			// Do not wait for the state CLOSED: a container stays CLOSING while all its datanodes are dead.
+			return container.Info.State != dnpb.ContainerState_OPEN
+		}
 	}
-	if c.Info.State < dnpb.ContainerState_CLOSED {
+
+	if isOpenOrClosing {
 		return false
 	}
-	if c.Incomplete && v.Health != evaluation.Missing {
-		return true
-	}
-	return a.scheduleRoutineCheck(s, c, v, last)
+	return a.scheduleRoutineCheck(survey, container, verdict, last)
 }
 
-// scheduleRoutineCheck reports whether a closed container gets a check in this round that is not urgent. A regular
-// check is due once per Config.CheckInterval. It is added to a.due, or to a.late if it has to wait for a repair.
-func (a *assessment) scheduleRoutineCheck(s *survey, c evaluation.Container, v evaluation.Verdict,
+// scheduleRoutineCheck reports whether a closed container gets a routine check against om's list of blocks in this
+// round. If a new check begins, it adds the container to a.due. last is the assessment of the previous round.
+func (a *assessment) scheduleRoutineCheck(survey *survey, container evaluation.Container, verdict evaluation.Verdict,
 	last *assessment) bool {
-	id := c.Info.Id
-	// The start of the interval follows from the id. That spreads the work, and a new leader keeps the schedule.
-	isNewInterval := func(interval time.Duration) bool {
-		return !last.made.IsZero() && intervalBegins(id, last.made, a.made, interval)
-	}
-	due := last.late[id] || isNewInterval(s.cfg.CheckInterval)
-	// A container with lost blocks is checked more often, because their objects may have been deleted since.
-	if c.HasLostBlocks {
-		due = due || isNewInterval(s.lostBlocksInterval())
-	}
-	// A check normally waits for the repairs. But that wait could be endless: without a spare datanode, only a
-	// conversion can restore the redundancy; the conversion waits while blocks are lost; and it takes a check to find
-	// that those blocks are no longer needed.
-	lossDelaysConversion := c.HasLostBlocks && v.Waits == evaluation.ForRepair
-	isStuck := lossDelaysConversion && s.cluster.LacksSpare(&c, v)
-	needsRepair := v.Health != evaluation.Healthy || len(v.Actions) > 0
-	if needsRepair && !isStuck {
-		if due {
-			a.late[id] = true
+	id := container.Info.Id
+	wasPostponed := last.late[id]
+	isDue := wasPostponed || survey.checkFallsDue(&container, last.made, a.made)
+
+	if survey.checkWaitsForRepair(&container, verdict) {
+		if isDue {
+			a.late[id] = true // postpone the check to the next round
 		}
 		return false
 	}
-	if due {
+	if isDue {
 		a.due = append(a.due, id)
+		return true
 	}
-	return due || s.damage.pendingCheck(id) != nil
+	// A check that began earlier stays pending, and continues, until every replica has got its order.
+	return survey.damage.pendingCheck(id) != nil
+}
+
+// checkFallsDue reports whether the time for a container's periodic check lies between the previous round and this one.
+// The times follow from the container's id, which spreads the work and lets a new leader keep the schedule.
+func (s *survey) checkFallsDue(container *evaluation.Container, previousRound, thisRound time.Time) bool {
+	if previousRound.IsZero() {
+		return false // this is the leader's first round
+	}
+	id := container.Info.Id
+	if intervalBegins(id, previousRound, thisRound, s.cfg.CheckInterval) {
+		return true
+	}
+	// A container with lost blocks is checked more often, to notice when the objects with those blocks are deleted.
+	return container.HasLostBlocks && intervalBegins(id, previousRound, thisRound, s.lostBlocksInterval())
+}
+
+// checkWaitsForRepair reports whether a container's routine check has to wait until the container has been repaired.
+func (s *survey) checkWaitsForRepair(container *evaluation.Container, verdict evaluation.Verdict) bool {
+	lostBlocksPreventConversion := container.HasLostBlocks && verdict.Waits == evaluation.ForRepair
+	if lostBlocksPreventConversion && s.cluster.LacksSpare(container, verdict) {
+		// Waiting would be a deadlock. Without a spare datanode, the conversion to another scheme is the only possible
+		// repair. And the conversion cannot begin until a check finds that no object needs the lost blocks any more.
+		return false
+	}
+	return verdict.Health != evaluation.Healthy || len(verdict.Actions) > 0
 }
 
 // intervalBegins reports whether a new interval of a container begins between two times.

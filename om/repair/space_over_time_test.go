@@ -152,7 +152,7 @@ func TestSingleCopiesOnAFullDiskDoNotWaitForDeletions(t *testing.T) {
 	for range 3 {
 		c.addDisk("a")
 	}
-	c.choices[1] = choice{"ONE", rs22}
+	c.choices[1] = schemeSetting{"ONE", rs22}
 	c.pass(12 * time.Minute)
 	if r := c.report().Encoding; r.Encoded.Containers < 12 {
 		t.Errorf("most containers still have one copy: %v", r)

@@ -62,34 +62,43 @@ func (m *Manager) balancing() *balancer {
 // closed or repaired, which may be all of them just after a disk or a machine was added.
 const balanceAgain = 5 * time.Minute
 
-// balanceIfDue starts the balancer if some datanodes are nearly full while others are much emptier. Adding one disk to
-// a full store does not help by itself, because a stripe needs space on several disks. With Config.AlwaysBalance, the
-// difference alone is enough, unless an administrator has stopped the balancer and no disk has been added since.
-// A running balancer ends its pause for a full datanode, or if the capacity has changed.
+// balanceIfDue starts the balancer automatically if some datanodes are much fuller than others. That matters most after
+// a disk was added to a full store: one empty disk does not help by itself, because a write needs space on several.
 func (s *survey) balanceIfDue() {
 	capacity := s.cluster.Capacity()
-	full := s.cluster.AnyBackfillFull()
-	// balancedCapacity and balancedAt are from the last time that this function started the balancer.
-	resized := capacity != s.balancedCapacity
-	isStoppedByAdmin := s.balancerHeld.Load() && capacity <= s.balancedCapacity
-	isRoutine := s.cfg.AlwaysBalance && !isStoppedByAdmin
-	wanted := full || isRoutine
-	due := resized || s.at.Sub(s.balancedAt) >= balanceAgain
-	if !wanted || !due {
+	anyNearlyFull := s.cluster.AnyBackfillFull()
+	if !anyNearlyFull && !s.balancesRoutinely(capacity) {
 		return
 	}
-	mayMoveData := s.ready && !s.stopped.Load() // all datanodes have reported, and repairs are not stopped
-	if !mayMoveData || !s.cluster.IsUneven(s.cfg.BalancerThreshold/100) {
+	capacityChanged := capacity != s.balancedCapacity // since the last automatic start
+	if !capacityChanged && s.at.Sub(s.balancedAt) < balanceAgain {
+		return // too early for another attempt
+	}
+	if !s.allReported || s.stopped.Load() {
+		return // some datanodes have yet to report, or an administrator has stopped all repairs
+	}
+	if !s.cluster.IsUneven(s.cfg.BalancerThreshold / 100) { // the setting is a percentage
 		return
 	}
+
 	s.balancedCapacity = capacity
 	s.balancedAt = s.at
-	if s.startBalancer(nil) == nil { // an error means that the balancer is already running
+	if err := s.startBalancer(nil); err == nil {
 		s.log.Info().Msg("container balancer started, because some datanodes are much fuller than others")
 		return
 	}
-	cannotWait := full || resized
-	if b := s.balancing(); b != nil && cannotWait {
-		b.endPause()
+
+	// The error means that the balancer is running already. It may be pausing between two iterations.
+	cannotWait := anyNearlyFull || capacityChanged
+	if balancer := s.balancing(); balancer != nil && cannotWait {
+		balancer.endPause()
 	}
+}
+
+// balancesRoutinely reports whether the balancer may start by itself even if no datanode is nearly full. That takes
+// Config.AlwaysBalance. An administrator who stops the balancer suspends that setting until the cluster's capacity
+// exceeds the capacity at the last automatic start.
+func (s *survey) balancesRoutinely(capacity uint64) bool {
+	isSuspended := s.balancerHeld.Load() && capacity <= s.balancedCapacity
+	return s.cfg.AlwaysBalance && !isSuspended
 }

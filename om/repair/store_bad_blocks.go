@@ -40,7 +40,7 @@ func (m *Manager) SaveBadBlocks(ctx context.Context) error {
 	// Visit each replica that has a row or has bad blocks now. For a repaired one, an empty list deletes the row.
 	either := maps.Clone(stored)
 	maps.Copy(either, bad)
-	for _, at := range inOrder(either) {
+	for _, at := range sortedReplicas(either) {
 		locals := bad[at]
 		if len(locals) > 0 && containsAll(stored[at], locals) {
 			continue // the row may also list repaired blocks, which does no harm

@@ -37,8 +37,9 @@ type release struct {
 type defaultChange struct {
 	by         *ompb.Author
 	hadDefault bool // before the change
-	// first is the first one of the series of selected changes to which this one belongs; nil: it is not selected.
-	first *ompb.SettingChange
+	// revertTo is nil unless the release reverts this change. Then it is the earliest of the consecutive changes that
+	// are reverted together, and revertTo.Before is the default that applies instead.
+	revertTo *ompb.SettingChange
 }
 
 func (s *Service) checkMayRelease() error {
@@ -48,43 +49,53 @@ func (s *Service) checkMayRelease() error {
 	return nil
 }
 
-// ReleaseLocks reverts, in a page of versions, the changes of object locks that an access key or a user has made in
-// the last day. If the request names neither, it only counts the versions by the authors of such changes.
+// ReleaseLocks reverts what an access key or a user has done to object locks during the last day. It is the remedy for
+// locks that were set with a stolen key. Each call handles one page of a bucket's versions.
+//
+// A request that names neither an access key nor a user changes nothing. It only counts, for each access key, the
+// versions whose locks that key has changed.
 func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.ReleasedLocks, error) {
 	op := req.GetReleaseLocks()
-	r := &release{
-		request: op, now: s.Now().Latest,
-		result: &ompb.ReleasedLocks{UntilNs: op.UntilNs}, replace: &ompb.ReplaceLocks{},
-	}
-	audit := func(decision string, names []string) {
-		auditRecord(s.Log, req, "ReleaseLocks", op.Ref).
-			Str("locked_by_key", op.AccessKey).Str("locked_by_user", op.User).
-			Strs("names", names).Str("decision", decision).Msg("audit")
-	}
+	result := &ompb.ReleasedLocks{UntilNs: op.UntilNs}
+	replacements := &ompb.ReplaceLocks{}
+	now := s.Now().Latest // the upper bound of the uncertain clock, so that an older lock never passes as recent
+	planner := &release{request: op, now: now, result: result, replace: replacements}
+
 	// A store may forbid releases. Counting is allowed even then.
-	if err := s.checkMayRelease(); err != nil && !r.onlyCounts() {
-		audit("denied", nil)
-		return r.result, err
+	if err := s.checkMayRelease(); err != nil && !planner.onlyCounts() {
+		s.auditRelease(req, "denied", nil)
+		return result, err
 	}
+
+	// planPage fills in result and replacements.
 	var err error
 	if op.DeletedId != 0 {
-		err = s.inDeletedBucket(op.DeletedId, r.plan)
+		err = s.inDeletedBucket(op.DeletedId, planner.planPage)
 	} else {
-		err = s.inBucket(op.Ref, r.plan)
+		err = s.inBucket(op.Ref, planner.planPage)
 	}
 	if err != nil {
-		return r.result, err
+		return result, err
 	}
-	if op.DryRun || len(r.replace.Versions) == 0 {
-		return r.result, nil
+	if op.DryRun || len(replacements.Versions) == 0 {
+		return result, nil
 	}
+
+	// Write the audit record first, so that a crash cannot leave a release unrecorded.
+	s.auditRelease(req, "allowed", replacements.Versions)
+	return result, s.change(ctx, req, replacements)
+}
+
+// auditRelease writes the audit record for a ReleaseLocks request, with the names of the affected versions.
+func (s *Service) auditRelease(req *ompb.Request, decision string, versions []*ompb.ReplaceLocks_Version) {
 	var names []string
-	for _, v := range r.replace.Versions {
-		names = append(names, v.Key+"?versionId="+v.VersionId)
+	for _, version := range versions {
+		names = append(names, version.Key+"?versionId="+version.VersionId)
 	}
-	// The record comes first, so that no crash leaves a release without one.
-	audit("allowed", names)
-	return r.result, s.change(ctx, req, r.replace)
+	op := req.GetReleaseLocks()
+	auditRecord(s.Log, req, "ReleaseLocks", op.Ref).
+		Str("locked_by_key", op.AccessKey).Str("locked_by_user", op.User).
+		Strs("names", names).Str("decision", decision).Msg("audit")
 }
 
 // isRecent reports whether a change is in the period of the request. A date in the future is from a wrong clock, so the
@@ -107,18 +118,23 @@ func (r *release) selects(by *ompb.Author) bool {
 	return r.isRecent(by) && userOf(by) == r.request.User
 }
 
-// plan examines a page of the versions of a bucket, and fills r.replace and r.result.
-func (r *release) plan(tx *table.Txn, b *ompb.BucketInfo) error {
-	if b.ObjectLock != nil {
-		r.readDefaults(tx, b)
-	} else if !hasChanged(tx, b.Id, bucketsetting.ObjectLock) {
-		return nil // nobody could change a lock during the last day
+// planPage searches one page of a bucket's versions for the object locks that the request wants reverted. It collects
+// the necessary changes in r.replace, and the counts for the response in r.result.
+func (r *release) planPage(tx *table.Txn, bucket *ompb.BucketInfo) error {
+	if bucket.ObjectLock != nil {
+		// A version may have got its lock from the bucket's default retention, so find out who has changed the default.
+		r.readDefaults(tx, bucket)
+	} else if !hasChanged(tx, bucket.Id, bucketsetting.ObjectLock) {
+		// Object lock has been off for as long as the history goes back, so there are no recent locks.
+		return nil
 	}
-	r.result.Next = visitPage(tx, b.Id, r.request.From, func(v *ompb.KeyInfo, pastRow []byte) bool {
+
+	// pastRow is set for a version that has been removed, and is only kept for an undo.
+	r.result.Next = visitPage(tx, bucket.Id, r.request.From, func(version *ompb.KeyInfo, pastRow []byte) bool {
 		if r.onlyCounts() {
-			r.countByAuthor(v, pastRow)
+			r.countByAuthor(version, pastRow)
 		} else {
-			r.addVersion(v, pastRow)
+			r.addVersion(version, pastRow)
 		}
 		entries := max(len(r.replace.Versions), len(r.result.Counts))
 		isPageFull := entries >= maxReleased || r.bytes >= maxBytes
@@ -127,45 +143,55 @@ func (r *release) plan(tx *table.Txn, b *ompb.BucketInfo) error {
 	return nil
 }
 
-// readDefaults reads the history of the bucket's default retention into r.defaults. It also sets DefaultRemains if the
-// present default comes from a selected change. A change is selected if the release reverts it.
-func (r *release) readDefaults(tx *table.Txn, b *ompb.BucketInfo) {
-	// first is the first change of the present unbroken run of selected changes, or nil outside such a run.
-	// first.Before is the default to which a release returns.
-	var first *ompb.SettingChange
-	for _, change := range changesOf(tx, b.Id, bucketsetting.ObjectLock, 0) {
-		if change.ByUndo || !r.selects(change.By) {
-			first = nil
-		} else if first == nil {
-			first = change
+// readDefaults loads the changes of a bucket's default retention into r.defaults. For each change by the attacker (the
+// access key or user that the request selects), it notes which default would have applied otherwise.
+//
+// For example, the owner sets 1 day, and then the attacker sets 10 years and later 100 years. Both changes of the
+// attacker revert to the value from before the first of them, which is 1 day.
+func (r *release) readDefaults(tx *table.Txn, bucket *ompb.BucketInfo) {
+	var firstOfRun *ompb.SettingChange // of consecutive changes by the attacker; nil outside such a run
+	for _, change := range changesOf(tx, bucket.Id, bucketsetting.ObjectLock, 0) {
+		isByAttacker := !change.ByUndo && r.selects(change.By)
+		if !isByAttacker {
+			firstOfRun = nil
+		} else if firstOfRun == nil {
+			firstOfRun = change
 		}
 		hadDefault := change.Before.GetProperty().GetObjectLock().GetMode() != ""
-		r.defaults = append(r.defaults, defaultChange{change.By, hadDefault, first})
+		r.defaults = append(r.defaults, defaultChange{by: change.By, hadDefault: hadDefault, revertTo: firstOfRun})
 	}
-	// If the history ends within a run, the present default is that of a selected change.
-	earlier := cmp.Or(first.GetBefore().GetProperty().GetObjectLock(), &ompb.ObjectLock{})
-	r.result.DefaultRemains = first != nil && !proto.Equal(earlier, b.ObjectLock)
+
+	// Only the locks of versions get reverted, so tell the client if the bucket still has the attacker's default.
+	if firstOfRun != nil {
+		beforeAttack := cmp.Or(firstOfRun.Before.GetProperty().GetObjectLock(), &ompb.ObjectLock{})
+		r.result.DefaultRemains = !proto.Equal(beforeAttack, bucket.ObjectLock)
+	}
 }
 
-// addVersion adds v to the page if the release changes its locks.
-func (r *release) addVersion(v *ompb.KeyInfo, pastRow []byte) {
-	// left has the lock changes that remain after the release.
-	left := r.remainingChanges(v)
-	if slices.EqualFunc(left, v.LockChanges, (*ompb.LockChange).Equal) {
+// addVersion plans to revert those lock changes of a version that the request selects, if there are any. It adds the
+// version to r.replace, and counts it for the response. pastRow is the version's row in the bucket's history, or nil
+// for a live version.
+func (r *release) addVersion(version *ompb.KeyInfo, pastRow []byte) {
+	remaining := r.remainingChanges(version)
+	if slices.EqualFunc(remaining, version.LockChanges, (*ompb.LockChange).Equal) {
 		return
 	}
-	// ReplaceLocks names the bucket for live versions, and none for past versions. A page never has both kinds.
+
+	// A live version is addressed through its bucket, and a past version by its row. A request never has both kinds.
 	if pastRow == nil {
 		r.replace.Ref = r.request.Ref
 	}
-	version := &ompb.ReplaceLocks_Version{
-		Key: v.Key, VersionId: cmp.Or(v.VersionId, "null"), PastRow: pastRow, Found: v.LockChanges, Left: left,
+	replacement := &ompb.ReplaceLocks_Version{
+		Key: version.Key, VersionId: cmp.Or(version.VersionId, "null"), PastRow: pastRow,
+		Found: version.LockChanges, Left: remaining,
 	}
-	r.replace.Versions = append(r.replace.Versions, version)
-	r.bytes += proto.Size(version)
-	// The report leaves v out if only records without an effect change, such as "the bucket had no default".
-	if !slices.EqualFunc(r.effective(left), r.effective(v.LockChanges), (*ompb.LockChange).Equal) {
-		r.result.Add(countOf(v, pastRow))
+	r.replace.Versions = append(r.replace.Versions, replacement)
+	r.bytes += proto.Size(replacement)
+
+	// Some entries lock nothing, and merely record that the bucket had no default retention. Count the version only if
+	// the lists differ in more than such entries.
+	if !slices.EqualFunc(r.effective(remaining), r.effective(version.LockChanges), (*ompb.LockChange).Equal) {
+		r.result.Add(countOf(version, pastRow))
 	}
 }
 
@@ -173,8 +199,8 @@ func (r *release) addVersion(v *ompb.KeyInfo, pastRow []byte) {
 // removed the default. So a release counts every version for which authorsOf names the key.
 func (r *release) effective(changes []*ompb.LockChange) []*ompb.LockChange {
 	return slices.DeleteFunc(slices.Clone(changes), func(change *ompb.LockChange) bool {
-		gotNoDefault := len(change.DefaultAt) > 0 && change.Retention == nil
-		return gotNoDefault && !r.defaultOf(change).hadDefault
+		gotNoDefault := appliesBucketDefault(change) && change.Retention == nil
+		return gotNoDefault && !r.defaultChangeBehind(change).hadDefault
 	})
 }
 
@@ -192,163 +218,244 @@ func locksAfter(changes []*ompb.LockChange) *ompb.KeyInfo {
 	return v
 }
 
-// remainingChanges returns the lock changes of v that remain after the release: the list as it would be if the selected
-// changes had never been made.
-func (r *release) remainingChanges(v *ompb.KeyInfo) (left []*ompb.LockChange) {
-	for i, change := range v.LockChanges {
-		// A version that an undo restores gets the default retention only if it has no other. If releasing an earlier
-		// change has brought its own retention back, that default is needless. left is shorter than i once a change has
-		// been released.
-		followsReleased := len(left) < i
-		isLaterDefault := len(change.DefaultAt) > 0 && followsReleased
-		needless := isLaterDefault && locksAfter(left).Retention.GetUntilNs() > r.now.UnixNano()
-		if needless || r.selects(change.By) {
+// remainingChanges returns a version's list of lock changes as it would be without the attacker, who is the access key
+// or user that the request selects.
+func (r *release) remainingChanges(version *ompb.KeyInfo) (remaining []*ompb.LockChange) {
+	hasDroppedChange := false
+	for _, change := range version.LockChanges {
+		if r.selects(change.By) {
+			hasDroppedChange = true
 			continue
 		}
-		// If the lock comes from a default that a selected change has set, the default from before applies instead.
-		if first := r.defaultOf(change).first; first != nil {
-			retention := first.Before.GetProperty().GetObjectLock().RetentionFrom(v.ModifiedNs)
-			change = &ompb.LockChange{By: change.By, Retention: retention, DefaultAt: first.By.Position}
+		// Suppose that the attacker lifted the retention and deleted the version. The undo that restored the version
+		// found no retention, and so applied the bucket's default. If the original retention is back now, the default
+		// must not override it.
+		if hasDroppedChange && appliesBucketDefault(change) {
+			isAlreadyRetained := locksAfter(remaining).Retention.GetUntilNs() > r.now.UnixNano()
+			if isAlreadyRetained {
+				continue
+			}
 		}
-		left = append(left, change)
+		remaining = append(remaining, r.withRevertedDefault(change, version))
 	}
-	return left
+	return remaining
 }
 
-// defaultOf returns the change of the default retention from which a lock comes, or the zero value.
-func (r *release) defaultOf(change *ompb.LockChange) defaultChange {
-	// The wanted change is the last one before the lock in the log. earlier is the number of those before the lock.
-	earlier, _ := slices.BinarySearchFunc(r.defaults, change.DefaultAt, func(d defaultChange, at []byte) int {
-		return bytes.Compare(d.by.Position, at)
-	})
-	if earlier == 0 {
+// appliesBucketDefault reports whether a lock change comes from the bucket's default retention, and not from a client's
+// explicit request. Such a change is recorded even if the bucket has no default; its Retention is then nil.
+func appliesBucketDefault(change *ompb.LockChange) bool { return len(change.DefaultAt) > 0 }
+
+// withRevertedDefault corrects a lock that a version got from a default retention which an attacker had given the
+// bucket. The result has the default from before the attack instead. Any other lock change is returned as it is.
+func (r *release) withRevertedDefault(change *ompb.LockChange, version *ompb.KeyInfo) *ompb.LockChange {
+	attack := r.defaultChangeBehind(change).revertTo // the attacker's first change of the default
+	if attack == nil {
+		return change
+	}
+	earlierDefault := attack.Before.GetProperty().GetObjectLock()
+	return &ompb.LockChange{
+		By:        change.By,
+		Retention: earlierDefault.RetentionFrom(version.ModifiedNs),
+		DefaultAt: attack.By.Position, // refers to the default that was in force just before this position in the log
+	}
+}
+
+// defaultChangeBehind finds the change of the bucket's settings that chose the default retention from which a version's
+// lock comes. It returns the zero value if the lock was set explicitly, or if the history has no such change.
+func (r *release) defaultChangeBehind(lock *ompb.LockChange) defaultChange {
+	// DefaultAt is the position in the raft log at which the default was read, or empty for an explicit lock.
+	// r.defaults is in log order, so look for its last entry before that position.
+	comparePosition := func(entry defaultChange, position []byte) int {
+		return bytes.Compare(entry.by.Position, position)
+	}
+	entriesBefore, _ := slices.BinarySearchFunc(r.defaults, lock.DefaultAt, comparePosition)
+	if entriesBefore == 0 {
 		return defaultChange{}
 	}
-	return r.defaults[earlier-1]
+	return r.defaults[entriesBefore-1]
 }
 
-// authorsOf returns who has changed the locks of v. If the request names the start of a compromise, the authors of the
-// default retention count too, because an attacker's default also decides the locks of honest users' uploads.
-func (r *release) authorsOf(v *ompb.KeyInfo) (authors []*ompb.Author) {
-	for _, change := range v.LockChanges {
-		// DefaultAt is set if the change comes from the bucket's default. Without a retention, such a change only
-		// records that there was no default.
-		hasEffect := len(change.DefaultAt) == 0 || change.Retention != nil
-		if hasEffect {
+// authorsOf returns who is responsible for the locks of a version. An author may appear more than once.
+//
+// An attacker who changes the bucket's default retention decides the locks of honest users' uploads too. So if the
+// request says when an attack began, the result includes whoever chose the default.
+func (r *release) authorsOf(version *ompb.KeyInfo) (authors []*ompb.Author) {
+	investigatesAttack := r.request.SinceNs != 0
+	for _, change := range version.LockChanges {
+		if !appliesBucketDefault(change) { // a client has asked for this change explicitly
 			authors = append(authors, change.By)
-		}
-		// d is the change of the bucket's settings that has chosen that default.
-		d := r.defaultOf(change)
-		if d.by == nil || r.request.SinceNs == 0 {
 			continue
 		}
-		if hasEffect || d.hadDefault { // d has set the default, or has removed it
-			authors = append(authors, d.by)
+
+		// The change records which default the version got when it was written, possibly none.
+		gotRetention := change.Retention != nil
+		if gotRetention {
+			authors = append(authors, change.By)
+		}
+
+		settingChange := r.defaultChangeBehind(change)
+		if !investigatesAttack || settingChange.by == nil {
+			continue
+		}
+		// Removing the default counts like setting one, because it has left the version unprotected.
+		defaultWasRemoved := !gotRetention && settingChange.hadDefault
+		if gotRetention || defaultWasRemoved {
+			authors = append(authors, settingChange.by)
 		}
 	}
 	return authors
 }
 
-// countByAuthor counts v once for each access key that has changed its locks.
-func (r *release) countByAuthor(v *ompb.KeyInfo, pastRow []byte) {
-	type author struct{ user, accessKey string }
-	counted := map[author]bool{}
-	for _, by := range r.authorsOf(v) {
-		a := author{userOf(by), by.AccessKey}
-		if r.isRecent(by) && !counted[a] {
-			counted[a] = true
-			count := countOf(v, pastRow)
-			count.User = a.user
-			count.AccessKey = a.accessKey
-			r.result.Add(count)
+// countByAuthor counts a version in the response, once for each access key that has changed its locks recently enough
+// for the request to revert that. pastRow is nil for a live version; versions in the bucket's history are counted
+// separately.
+func (r *release) countByAuthor(version *ompb.KeyInfo, pastRow []byte) {
+	type identity struct{ user, accessKey string }
+	counted := map[identity]bool{}
+	for _, author := range r.authorsOf(version) {
+		who := identity{userOf(author), author.AccessKey}
+		if !r.isRecent(author) || counted[who] {
+			continue
 		}
+		counted[who] = true
+
+		count := countOf(version, pastRow)
+		count.User = who.user
+		count.AccessKey = who.accessKey
+		r.result.Add(count)
 	}
 }
 
-// visitPage calls visit for a page of a bucket's versions and past versions, until visit returns false. pastRow is nil
-// unless v is a past version. from and the result are page tokens: one byte with the number of a table, and then a row
-// key without its bucket id. The result is nil after the last page.
-func visitPage(tx *table.Txn, bucket uint64, from []byte, visit func(v *ompb.KeyInfo, pastRow []byte) bool) []byte {
-	if len(from) == 0 {
-		from = []byte{0}
-	}
-	tableNumber := from[0]
-	firstRow := from[1:]
-	tables := []table.KeyTable{table.Keys, table.Versions, table.Past} // in the order in which clients move versions
+// visitPage calls visit for one page of a bucket's versions, including the past versions in its history. pastRow is the
+// row of a past version, and nil for any other. The page ends early if visit returns false.
+//
+// token is empty for the first page. The result is the token of the next page, or nil after the last one.
+func visitPage(tx *table.Txn, bucket uint64, token []byte,
+	visit func(version *ompb.KeyInfo, pastRow []byte) bool) []byte {
+	// Overwrites and deletions move a version through the tables in this order, so the scan does not miss a version
+	// that moves on between two pages. Each page stays within one table.
+	tables := []table.KeyTable{table.Keys, table.Versions, table.Past}
 	const pastTable = 2
-	rows := tables[min(tableNumber, pastTable)]
+	tableNumber, firstRow := parsePageToken(bucket, token)
+	rows := tables[min(tableNumber, pastTable)] // the token comes from a client, and may be out of range
+	isPast := tableNumber >= pastTable
+
 	it := rows.Iter(tx, table.U64(bucket))
 	defer it.Close()
 	examined := 0
-	for ok := it.Seek(append(table.U64(bucket), firstRow...)); ok; ok = it.Next() {
-		v := rows.Brief(tx, it.Key()) // nil after an error of the storage
+	for ok := it.Seek(firstRow); ok; ok = it.Next() {
+		version := rows.Brief(tx, it.Key())
+		if version == nil { // a storage error has failed the transaction, so the token will not be used
+			return tokenAfterRow(tableNumber, it.Key())
+		}
 		var pastRow []byte
-		if tableNumber >= pastTable {
+		if isPast {
 			pastRow = bytes.Clone(it.Key())
 		}
 		examined++
-		goOn := v != nil && visit(v, pastRow)
-		if !goOn || examined == maxExamined {
-			// The row key loses its bucket id, and the zero byte makes the next page begin after this row.
-			return slices.Concat([]byte{tableNumber}, it.Key()[8:], []byte{0})
+		if !visit(version, pastRow) || examined == maxExamined {
+			return tokenAfterRow(tableNumber, it.Key())
 		}
 	}
-	if tableNumber < pastTable {
-		return []byte{tableNumber + 1}
+
+	if isPast {
+		return nil
 	}
-	return nil
+	return []byte{tableNumber + 1} // the start of the next table
+}
+
+// parsePageToken returns the table and the row at which a page of visitPage begins. A token consists of one byte with
+// the number of the table, followed by a row key without its bucket id. The empty token is the start of table 0.
+func parsePageToken(bucket uint64, token []byte) (tableNumber byte, firstRow []byte) {
+	if len(token) == 0 {
+		return 0, table.U64(bucket)
+	}
+	return token[0], append(table.U64(bucket), token[1:]...)
+}
+
+// tokenAfterRow returns the token of the page that begins right after a row. parsePageToken describes the format.
+func tokenAfterRow(tableNumber byte, row []byte) []byte {
+	const bucketIDSize = 8
+	// Appending a zero byte yields the smallest key that sorts after the row.
+	return slices.Concat([]byte{tableNumber}, row[bucketIDSize:], []byte{0})
 }
 
 // searchTime is how long an undo searches a bucket for locked versions. It must end before its request does.
 const searchTime = 10 * time.Second
 
-// mayBeLocked reports whether v is locked at a time, or was locked before a change that can still be released.
-func mayBeLocked(v *ompb.KeyInfo, now int64) bool {
-	isLocked := func(v *ompb.KeyInfo) bool { return v.LegalHold || v.Retention.GetUntilNs() > now }
-	for i, change := range v.LockChanges {
-		if change.By.TimeNs >= now-int64(state.Guarded) && isLocked(locksAfter(v.LockChanges[:i])) {
+// mayBeLocked reports whether a version is locked now, or could get an earlier lock back. A lock can come back because
+// an administrator may revert the lock changes of the last day with ReleaseLocks.
+func mayBeLocked(version *ompb.KeyInfo, nowNs int64) bool {
+	isLocked := func(v *ompb.KeyInfo) bool { return v.LegalHold || v.Retention.GetUntilNs() > nowNs }
+	oneDayAgoNs := nowNs - state.Guarded.Nanoseconds()
+
+	for i, change := range version.LockChanges {
+		isRevertible := change.By.TimeNs >= oneDayAgoNs
+		earlierChanges := version.LockChanges[:i]
+		if isRevertible && isLocked(locksAfter(earlierChanges)) {
 			return true
 		}
 	}
-	return isLocked(v)
+	return isLocked(version)
 }
 
-// checkNothingLocked returns an error if object lock must stay on in a bucket: because a version is locked, or an undo
-// or a release can bring a lock back. "It" in the messages is object lock. The search need not be atomic, because a
-// lock that is added meanwhile holds even without object lock.
+// checkNothingLocked searches a bucket for locks, to decide whether object lock may be turned off. It returns an error
+// if a version or an unfinished upload still needs object lock, or if the search takes too long.
+//
+// Each page is read in its own transaction. It does no harm to miss a lock that is added meanwhile, because that lock
+// is enforced even with object lock off.
 func (s *Service) checkNothingLocked(ref *ompb.BucketRef) error {
-	var from []byte
 	began := time.Now()
-	now := s.Now().Earliest.UnixNano()
+	nowNs := s.Now().Earliest.UnixNano() // the lower bound of the uncertain clock, so that no retention ends early
+
+	var token []byte
 	for time.Since(began) < searchTime {
-		err := s.inBucket(ref, func(tx *table.Txn, b *ompb.BucketInfo) (locked error) {
-			from = visitPage(tx, b.Id, from, func(v *ompb.KeyInfo, _ []byte) bool {
-				if mayBeLocked(v, now) {
-					locked = ozerr.New(ozerr.KeyLocked,
-						"it stays on without a default, because %q is locked, or was locked recently", v.Key)
-				}
-				return locked == nil
-			})
-			if locked != nil {
-				return locked
-			}
-			if from == nil { // that was the last page
-				return checkUploadsUnlocked(tx, b.Id)
-			}
-			return nil
+		err := s.inBucket(ref, func(tx *table.Txn, bucket *ompb.BucketInfo) (err error) {
+			token, err = checkPageUnlocked(tx, bucket.Id, token, nowNs)
+			return err
 		})
-		if err != nil || from == nil {
+		if err != nil {
 			return err
 		}
+		if token == nil { // that was the last page
+			return nil
+		}
 	}
-	return ozerr.New(ozerr.InvalidBucketState,
-		"it stays on without a default, because the bucket is too large to search")
+	return ozerr.New(ozerr.InvalidBucketState, objectLockStaysOn+"because the bucket is too large to search")
 }
 
+// objectLockStaysOn begins the messages that explain why an undo has removed a bucket's default retention, but has not
+// turned object lock off. The user sees them next to the name of the setting.
+const objectLockStaysOn = "it stays on without a default, "
+
+// checkPageUnlocked returns an error if a version in one page of a bucket is locked, or may become locked again. After
+// the last page it also checks the unfinished uploads. next is the token of the next page, or nil after the last one.
+func checkPageUnlocked(tx *table.Txn, bucket uint64, token []byte, nowNs int64) (next []byte, err error) {
+	// Deleted versions in the bucket's history count too, because an undo restores them with their locks.
+	var locked *ompb.KeyInfo
+	next = visitPage(tx, bucket, token, func(version *ompb.KeyInfo, _ []byte) bool {
+		if mayBeLocked(version, nowNs) {
+			locked = version
+			return false
+		}
+		return true
+	})
+	if locked != nil {
+		return next, ozerr.New(ozerr.KeyLocked,
+			objectLockStaysOn+"because %q is locked, or was locked recently", locked.Key)
+	}
+	if next == nil {
+		return nil, checkUploadsUnlocked(tx, bucket)
+	}
+	return next, nil
+}
+
+// checkUploadsUnlocked returns an error if an unfinished multipart upload will produce a locked object. The bucket's
+// object lock must not be turned off in that case.
 func checkUploadsUnlocked(tx *table.Txn, bucket uint64) error {
-	for _, u := range table.Uploads.Scan(tx, table.U64(bucket), nil) {
-		if u.LegalHold || u.Retention.GetMode() != "" {
-			return ozerr.New(ozerr.KeyLocked, "it stays on without a default, because an unfinished upload has a lock")
+	for _, upload := range table.Uploads.Scan(tx, table.U64(bucket), nil) {
+		if upload.LegalHold || upload.Retention.GetMode() != "" {
+			return ozerr.New(ozerr.KeyLocked, objectLockStaysOn+"because an unfinished upload has a lock")
 		}
 	}
 	return nil

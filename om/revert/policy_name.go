@@ -9,8 +9,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// checkPolicyName refuses to restore a policy that names the bucket by an earlier name, from before a link or an
-// undelete. Such a policy would deny nothing. All other settings pass.
+// checkPolicyName returns an error if a setting that is about to be restored is a bucket policy for another bucket
+// name. Any other setting passes, and so does a policy that cannot be parsed.
+//
+// A bucket can get a new name in S3, through "ozone sh bucket link" or when it is undeleted. An older policy still has
+// the old name in its resources, so its Deny statements would no longer protect anything.
 func checkPolicyName(b *ompb.BucketInfo, setting *ompb.Setting) error {
 	var policy struct {
 		Statement oneOrMany[struct{ Resource, NotResource oneOrMany[string] }]

@@ -30,7 +30,7 @@ type settingsPlan struct {
 	request   *ompb.UndoSettings
 	bucket    *ompb.BucketInfo
 	at, until uint64 // raft indexes
-	steps     []step
+	planned   []step
 }
 
 // step gives one setting an earlier value.
@@ -52,28 +52,32 @@ func (s step) returnsToDefaultOfOneCopy() bool {
 	return toDefaultOfOne && from.GetReplication() != ompb.ReplicationOne
 }
 
-// withoutUnblocking restricts the step that reverts a public access block, so that it only turns switches on. Those
-// that are on now stay, because they may be all that keeps the objects private. If the step would have turned one off,
-// the result has a step that only explains this to the user.
+// withoutUnblocking restricts the undo of a bucket's public access block, so that it turns none of the block's switches
+// off. A switch that is on now may be all that keeps the objects private.
+//
+// It returns the steps that replace s in the plan.
 func (s step) withoutUnblocking() []step {
 	present := s.from.GetProperty().GetPublicAccessBlock()
-	earlier := s.to.GetProperty().GetPublicAccessBlock()
-	union := blockingAll(present, earlier)
-	if proto.Equal(union, blockingAll(earlier)) { // the step turns nothing off
+	earlier := cmp.Or(s.to.GetProperty().GetPublicAccessBlock(), &ompb.PublicAccessBlock{})
+	union := unionOfBlocks(present, earlier)
+	if turnsNothingOff := proto.Equal(union, earlier); turnsNothingOff {
 		return []step{s}
 	}
+
+	// A step with a reason in Stays is not carried out, and only informs the user.
 	notice := step{SettingsUndo_Step: proto.CloneOf(s.SettingsUndo_Step)}
 	notice.Stays = `an undo turns none of its switches off; "aws s3api put-public-access-block" does that`
-	if proto.Equal(union, present) { // the step turns nothing on
+	if turnsNothingOn := proto.Equal(union, present); turnsNothingOn {
 		return []step{notice}
 	}
+
 	property := &ompb.SetBucket{Change: &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: union}}
 	s.to = &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
 	return []step{s, notice}
 }
 
-// blockingAll returns a block with every switch that is on in one of the blocks, which may be nil.
-func blockingAll(blocks ...*ompb.PublicAccessBlock) *ompb.PublicAccessBlock {
+// unionOfBlocks returns a block with every switch that is on in one of the blocks, which may be nil.
+func unionOfBlocks(blocks ...*ompb.PublicAccessBlock) *ompb.PublicAccessBlock {
 	all := &ompb.PublicAccessBlock{}
 	for _, block := range blocks {
 		proto.Merge(all, block)
@@ -81,46 +85,59 @@ func blockingAll(blocks ...*ompb.PublicAccessBlock) *ompb.PublicAccessBlock {
 	return all
 }
 
-// UndoSettings gives the settings of a bucket their earlier values. With DeletedId, it only compares them with those of
-// a deleted bucket; without a setting or a point in time, it only lists who has changed them.
-// If one setting cannot be undone, its step has the error, and the others follow.
+// UndoSettings gives the settings of a bucket their earlier values. Two forms of the request change nothing, and only
+// provide information for an undo.
 func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.SettingsUndo, error) {
-	r := req.GetUndoSettings()
-	p := &settingsPlan{SettingsUndo: &ompb.SettingsUndo{}, request: r}
-	var err error
+	op := req.GetUndoSettings()
+	response := &ompb.SettingsUndo{}
+	plan := &settingsPlan{SettingsUndo: response, request: op} // its methods fill in the response
+
 	switch {
-	case r.DeletedId != 0:
-		err = s.inBucket(r.Ref, p.addDifferences)
-		return p.SettingsUndo, err
-	case r.Setting != "":
-		err = s.inBucket(r.Ref, p.addNamedStep)
-	case r.At != nil:
-		err = s.inBucket(r.Ref, p.addSteps)
-	default:
-		err = s.inBucket(r.Ref, p.addUsers)
-		return p.SettingsUndo, err
+	case op.DeletedId != 0: // only compare the settings with those of a deleted bucket
+		return response, s.inBucket(op.Ref, plan.addDifferences)
+
+	case op.Setting != "": // revert one setting
+		if err := s.inBucket(op.Ref, plan.addNamedStep); err != nil {
+			return nil, err
+		}
+		return response, s.carryOutPlan(ctx, req, plan)
+
+	case op.At != nil: // revert all settings to a point in time
+		if err := s.inBucket(op.Ref, plan.addSteps); err != nil {
+			return nil, err
+		}
+		return response, s.carryOutPlan(ctx, req, plan)
+
+	default: // only list who has changed settings
+		return response, s.inBucket(op.Ref, plan.addUsers)
 	}
-	if err != nil {
-		return nil, err
-	}
-	for _, step := range p.steps {
-		p.Steps = append(p.Steps, step.SettingsUndo_Step)
-		// Stays has the reason why this setting is only reported, and not reverted.
-		if step.Stays != "" {
+}
+
+// carryOutPlan reverts the settings in a plan, and reports each step in the plan's response. A step that fails gets its
+// own error there, and does not stop the other steps.
+func (s *Service) carryOutPlan(ctx context.Context, req *ompb.Request, plan *settingsPlan) error {
+	response := plan.SettingsUndo
+	for _, step := range plan.planned {
+		report := step.SettingsUndo_Step
+		response.Steps = append(response.Steps, report)
+		if report.Stays != "" { // the plan has a reason to leave this setting alone
 			continue
 		}
-		err := checkPolicyName(p.bucket, step.to)
-		if err == nil && !r.DryRun {
+
+		// An old policy may refer to a former name of the bucket, and would then protect nothing.
+		err := checkPolicyName(plan.bucket, step.to)
+		if err == nil && !plan.request.DryRun {
 			err = s.carryOut(ctx, req, step)
-			auditRecord(s.Log, req, "UndoSettings", r.Ref).Str("setting", step.Setting).Err(err).Msg("audit")
+			auditRecord(s.Log, req, "UndoSettings", plan.request.Ref).Str("setting", step.Setting).Err(err).Msg("audit")
 		}
-		step.Error = ozerr.ToProto(err)
+		report.Error = ozerr.ToProto(err)
 	}
-	err = s.View(func(tx *table.Txn) error {
-		p.AfterIndex = tx.Index()
+
+	// The client needs to know where the undo ends in the raft log, to print a command that reverses it.
+	return s.View(func(tx *table.Txn) error {
+		response.AfterIndex = tx.Index()
 		return nil
 	})
-	return p.SettingsUndo, err
 }
 
 // addNamedStep plans to give one setting exactly the value that it had before a change.
@@ -131,21 +148,24 @@ func (p *settingsPlan) addNamedStep(tx *table.Txn, b *ompb.BucketInfo) error {
 		return ozerr.New(ozerr.InvalidArgument, "the history has no such change of the setting %.40q", name)
 	}
 	p.bucket = b
-	p.steps = []step{{&ompb.SettingsUndo_Step{Setting: name}, state.Setting(tx, b, name), to}}
+	p.planned = []step{{&ompb.SettingsUndo_Step{Setting: name}, state.Setting(tx, b, name), to}}
 	return nil
 }
 
-// addDifferences compares b with a deleted bucket. Earlier values count too, because an attacker can give the old
-// bucket the settings of the new one before deleting it.
-func (p *settingsPlan) addDifferences(tx *table.Txn, b *ompb.BucketInfo) error {
+// addDifferences lists the settings in which a bucket differs from a deleted bucket. The user is warned of them before
+// the deleted bucket's objects are restored into this bucket, whose settings might expose the objects.
+func (p *settingsPlan) addDifferences(tx *table.Txn, bucket *ompb.BucketInfo) error {
 	deleted, err := deletedBucket(tx, p.request.DeletedId)
 	if err != nil {
 		return err
 	}
-	p.CreatedBy = b.CreatedBy
+
+	p.CreatedBy = bucket.CreatedBy
 	for _, name := range bucketsetting.Names() {
-		same := proto.Equal(state.Setting(tx, b, name), state.Setting(tx, deleted, name))
-		if !same || hasChanged(tx, deleted.Id, name) {
+		differs := !proto.Equal(state.Setting(tx, bucket, name), state.Setting(tx, deleted, name))
+		// An attacker could avoid the warning by making the settings equal just before the deletion. So a setting is
+		// also listed if the deleted bucket's history shows a change of it.
+		if differs || hasChanged(tx, deleted.Id, name) {
 			p.Differing = append(p.Differing, name)
 		}
 	}
@@ -180,40 +200,55 @@ func (p *settingsPlan) addUsers(tx *table.Txn, b *ompb.BucketInfo) error {
 	return nil
 }
 
-// addSteps plans the undo. It accepts the same points in time as the undo of the objects.
-func (p *settingsPlan) addSteps(tx *table.Txn, b *ompb.BucketInfo) error {
-	r := p.request
-	// The plan for the objects is needed only to translate the points in time to raft indexes.
+// addSteps plans a step for each setting of a bucket that has changed since the requested point in time.
+func (p *settingsPlan) addSteps(tx *table.Txn, bucket *ompb.BucketInfo) error {
+	if err := p.resolvePeriod(tx, bucket); err != nil {
+		return err
+	}
+	p.bucket = bucket
+	p.BeforeIndex = tx.Index()
+
+	var last []step
+	for _, name := range bucketsetting.Names() {
+		undo := p.stepFor(tx, name)
+		if undo.to == nil || proto.Equal(undo.from, undo.to) {
+			continue // nothing to revert
+		}
+		willRun := undo.Stays == "" // otherwise the step only tells the user why the setting stays as it is
+		switch {
+		case undo.suspendsVersioning():
+			// Versioning cannot be suspended until object lock and the rules of replication have been reverted.
+			last = append(last, undo)
+		case name == bucketsetting.PublicAccessBlock && willRun:
+			// Lifting any part of the block could make private objects public.
+			p.planned = append(p.planned, undo.withoutUnblocking()...)
+		default:
+			p.planned = append(p.planned, undo)
+		}
+	}
+	p.planned = append(p.planned, last...)
+	return nil
+}
+
+// resolvePeriod translates the period of the request to the raft indexes p.at and p.until. If the history of settings
+// does not reach back that far, it tells the user where the history begins.
+func (p *settingsPlan) resolvePeriod(tx *table.Txn, bucket *ompb.BucketInfo) error {
+	// Ask for a minimal plan of the undo of the objects, so that both undos accept the same points in time.
+	op := p.request
 	resp := state.Read(tx, ompb.New(&ompb.PlanUndo{
-		Ref: r.Ref, At: r.At, Until: r.Until, Exact: r.Exact, AcceptIncomplete: true, Limit: 1,
+		Ref: op.Ref, At: op.At, Until: op.Until, Exact: op.Exact, AcceptIncomplete: true, Limit: 1,
 	}))
 	if resp.Error != nil {
 		return ozerr.FromProto(resp.Error)
 	}
-	p.bucket = b
-	p.BeforeIndex = tx.Index()
 	p.at = resp.GetUndoPlan().AtIndex
 	p.until = resp.GetUndoPlan().UntilIndex
-	oldest := table.ClusterHistory.Get(tx, nil).GetOldestNs()
-	mayHaveExpired := oldest > b.CreatedNs // some changes of the bucket's settings
-	// If the undo goes back further than the history of settings, tell the user from when on changes are known.
-	if mayHaveExpired && p.beginsBefore(tx, oldest) {
-		p.KnownFromNs = oldest
+
+	historyStartNs := table.ClusterHistory.Get(tx, nil).GetOldestNs()
+	bucketPredatesHistory := bucket.CreatedNs < historyStartNs
+	if bucketPredatesHistory && p.beginsBefore(tx, historyStartNs) {
+		p.KnownFromNs = historyStartNs
 	}
-	// Versioning is suspended last, because object lock and rules of replication prevent that until they are reverted.
-	var last []step
-	for _, name := range bucketsetting.Names() {
-		switch s := p.stepFor(tx, name); {
-		case s.to == nil || proto.Equal(s.from, s.to): // nothing to revert
-		case s.suspendsVersioning():
-			last = append(last, s)
-		case name == bucketsetting.PublicAccessBlock && s.Stays == "":
-			p.steps = append(p.steps, s.withoutUnblocking()...)
-		default:
-			p.steps = append(p.steps, s)
-		}
-	}
-	p.steps = append(p.steps, last...)
 	return nil
 }
 
@@ -226,70 +261,97 @@ func (p *settingsPlan) beginsBefore(tx *table.Txn, ns int64) bool {
 	return requested != 0 && requested < ns
 }
 
-// stepFor plans the undo of one setting. The flags --by and --until select changes, and the setting returns to its
-// value from before the first of them. If the setting has not changed at all, step.to is nil. If it must not be
-// reverted, Stays has the reason.
+// stepFor plans the undo of one setting. The flags --by and --until select the changes to revert, and the setting
+// returns to its value from before the first selected change. If the setting has not changed at all, the step has no
+// target value.
 func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
-	s := step{SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name}, from: state.Setting(tx, p.bucket, name)}
-	// Has the loop seen a selected change, and after it one that is neither selected nor an undo?
+	undo := step{SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name}, from: state.Setting(tx, p.bucket, name)}
+	beginAt := func(change *ompb.SettingChange) {
+		undo.to = change.Before
+		undo.ChangedNs = change.By.DateNs
+		undo.Users = nil
+	}
+
 	hasSelected := false
 	changedAgain := false
-
 	for _, change := range changesOf(tx, p.bucket.Id, name, p.at) {
-		user := userOf(change.By)
-		ofUser := p.request.By == "" || p.request.By == user
-		selected := ofUser && change.By.Index() <= p.until
-		isFirstSelected := selected && !hasSelected
-		// The step begins at the first change, so that others' changes can be reported. It begins anew at the first
-		// selected one.
-		if s.to == nil || isFirstSelected {
-			s.to = change.Before
-			s.ChangedNs = change.By.DateNs
-			s.Users = nil
-			hasSelected = selected
+		isSelected := p.selects(change)
+		switch {
+		case isSelected && !hasSelected:
+			beginAt(change)
+			hasSelected = true
+		case undo.to == nil:
+			// Until a selected change turns up, describe the other changes, so that the user at least learns of them.
+			beginAt(change)
+		case hasSelected && !isSelected:
+			// Reverting the setting would wipe out this later change too. That is acceptable only if an undo made it.
+			changedAgain = changedAgain || !change.ByUndo
 		}
-		s.Users = addName(s.Users, user, usersOfAStep)
-		mustStay := !selected && !change.ByUndo
-		if hasSelected && mustStay {
-			changedAgain = true
-		}
+		undo.Users = addName(undo.Users, userOf(change.By), usersOfAStep)
 	}
-	return p.restrictStep(s, hasSelected, changedAgain)
+	return p.restrictStep(undo, hasSelected, changedAgain)
 }
 
-// restrictStep limits a step to what this undo may do. If the setting must not be reverted, Stays gets the reason.
-// hasSelected says that --by and --until select a change of the setting. changedAgain says that an unselected change
-// has followed.
-func (p *settingsPlan) restrictStep(s step, hasSelected, changedAgain bool) step {
-	at := p.request.At.GetTimeNs()
-	unlocks := s.to.GetProperty().GetNoObjectLock()
+// selects reports whether a change of a setting matches the undo's flags --by and --until.
+func (p *settingsPlan) selects(change *ompb.SettingChange) bool {
+	matchesUser := p.request.By == "" || p.request.By == userOf(change.By)
+	return matchesUser && change.By.Index() <= p.until
+}
+
+// restrictStep limits the undo of a setting to what the request may do. If the setting must stay as it is, the returned
+// step has the reason in Stays. The two flags are those of reasonNotToRevert.
+func (p *settingsPlan) restrictStep(undo step, hasSelected, changedAgain bool) step {
+	if reason := p.reasonNotToRevert(undo, hasSelected, changedAgain); reason != "" {
+		undo.Stays = reason
+		return undo
+	}
+	if p.request.Exact {
+		return undo
+	}
+
+	// Without --exact, an undo turns off neither object lock nor versioning.
+	turnsOffLock := undo.to.GetProperty().GetNoObjectLock()
+	hasDefaultRetention := p.bucket.ObjectLock.GetMode() != ""
+	if turnsOffLock && hasDefaultRetention {
+		// Remove only the default retention.
+		property := lockWithoutDefaultRetention(nil) // carryOut fills in the bucket
+		undo.to = &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
+	} else if turnsOffLock || undo.suspendsVersioning() {
+		undo.Stays = "only --exact turns it off"
+	}
+	return undo
+}
+
+// reasonNotToRevert returns why an undo must leave a setting alone, or "" if it may revert the setting. The user sees
+// the text next to the setting's name.
+//
+// hasSelected says that a change of the setting matches the flags --by and --until. changedAgain says that a later
+// change does not.
+func (p *settingsPlan) reasonNotToRevert(undo step, hasSelected, changedAgain bool) string {
+	atNs := p.request.At.GetTimeNs() // 0 if the request names a snapshot or a raft index
 	switch {
-	case at != 0 && at < p.bucket.CreatedNs:
-		s.Stays = "the bucket did not exist at that point in time"
-	case s.suspendsVersioning() && p.bucket.Versioning == "Suspended":
-		s.Stays = "it is suspended, and cannot be turned off entirely"
-	case s.returnsToDefaultOfOneCopy():
-		s.Stays = `the earlier default was one copy, which only "ozone sh bucket set-replication-config" brings back`
+	case atNs != 0 && atNs < p.bucket.CreatedNs:
+		return "the bucket did not exist at that point in time"
+	case undo.suspendsVersioning() && p.bucket.Versioning == "Suspended":
+		return "it is suspended, and cannot be turned off entirely"
+	case undo.returnsToDefaultOfOneCopy():
+		return `the earlier default was one copy, which only "ozone sh bucket set-replication-config" brings back`
 	case !hasSelected:
-		s.Stays = "only an undo without --by and --until reverts it"
+		return "only an undo without --by and --until reverts it"
 	case changedAgain:
-		s.Stays = "it was changed again, so only an undo without --by and --until reverts it"
-	case s.from.GetProperty().GetObjectOwnership() == "BucketOwnerEnforced":
-		s.Stays = `an undo does not turn ACLs on again; "aws s3api put-bucket-ownership-controls" does that`
-	case p.request.Exact: // may turn off object lock and versioning, so the cases below do not apply
-	case unlocks && p.bucket.ObjectLock.GetMode() != "": // object lock stays on, but loses its default retention
-		s.to = &ompb.Setting{Value: &ompb.Setting_Property{Property: withoutDefault(nil)}}
-	case unlocks, s.suspendsVersioning():
-		s.Stays = "only --exact turns it off"
+		return "it was changed again, so only an undo without --by and --until reverts it"
+	case undo.from.GetProperty().GetObjectOwnership() == "BucketOwnerEnforced":
+		return `an undo does not turn ACLs on again; "aws s3api put-bucket-ownership-controls" does that`
 	}
-	return s
+	return ""
 }
 
-func withoutDefault(ref *ompb.BucketRef) *ompb.SetBucket {
+func lockWithoutDefaultRetention(ref *ompb.BucketRef) *ompb.SetBucket {
 	return &ompb.SetBucket{Ref: ref, Change: &ompb.SetBucket_ObjectLock{ObjectLock: &ompb.ObjectLock{}}}
 }
 
-// carryOut proposes the changes that give a setting the value step.to.
+// carryOut gives one setting of a bucket its earlier value, step.to. The history stores such a value as the request
+// that sets it, so in most cases only the bucket has to be filled in.
 func (s *Service) carryOut(ctx context.Context, req *ompb.Request, step step) error {
 	ref := req.GetUndoSettings().Ref
 	switch to := step.to.Value.(type) {
@@ -301,22 +363,34 @@ func (s *Service) carryOut(ctx context.Context, req *ompb.Request, step step) er
 	case *ompb.Setting_Targets:
 		return s.restoreTargets(ctx, req, step.from.GetTargets().Targets, to.Targets.Targets)
 	}
-	property := step.to.GetProperty()
+
+	setBucket := step.to.GetProperty()
+	setBucket.Ref = ref
 	if step.suspendsVersioning() { // versioning cannot return to "never enabled"
-		property.Change = &ompb.SetBucket_Versioning{Versioning: "Suspended"}
+		setBucket.Change = &ompb.SetBucket_Versioning{Versioning: "Suspended"}
 	}
-	property.Ref = ref
-	if property.GetNoObjectLock() {
-		// The default retention goes first, and stays away even if object lock cannot be turned off.
-		changeErr := s.change(ctx, req, withoutDefault(ref))
-		if err := cmp.Or(changeErr, s.checkMayRelease()); err != nil {
-			return err
-		}
-		if err := s.checkNothingLocked(ref); err != nil {
-			return err
-		}
+	if setBucket.GetNoObjectLock() {
+		return s.turnOffObjectLock(ctx, req, setBucket)
 	}
-	return s.change(ctx, req, property)
+	return s.change(ctx, req, setBucket)
+}
+
+// turnOffObjectLock proposes turnOff, the change that disables object lock in a bucket, provided that nothing in the
+// bucket is locked.
+func (s *Service) turnOffObjectLock(ctx context.Context, req *ompb.Request, turnOff *ompb.SetBucket) error {
+	// Remove the default retention before the checks. Even if object lock has to stay on, new objects are then no
+	// longer locked by default.
+	if err := s.change(ctx, req, lockWithoutDefaultRetention(turnOff.Ref)); err != nil {
+		return err
+	}
+	// A store that is configured to treat locks as final never turns object lock off.
+	if err := s.checkMayRelease(); err != nil {
+		return err
+	}
+	if err := s.checkNothingLocked(turnOff.Ref); err != nil {
+		return err
+	}
+	return s.change(ctx, req, turnOff)
 }
 
 // restoreRules sets the earlier rules of replication. If they are refused, as when one of their targets is gone, it

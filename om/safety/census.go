@@ -110,8 +110,8 @@ type index struct {
 }
 
 func newIndex(c *Census) *index {
-	nameMachines(c.Servers)
-	x := &index{Census: c, positions: map[string]int{}, disks: newDomains(c.Servers, diskKeys),
+	inferMachines(c.Servers)
+	x := &index{Census: c, positions: map[string]int{}, disks: newDomains(c.Servers, allFileSystemKeys),
 		machines: newDomains(c.Servers, machineKeys), racks: newRacks(c.Servers)}
 	for i, s := range c.Servers {
 		x.positions[s.ID] = i
@@ -119,14 +119,17 @@ func newIndex(c *Census) *index {
 	return x
 }
 
-// holdersAtLeast returns the positions of the servers whose copies are in the condition least or better.
-func (x *index) holdersAtLeast(g Group, least Condition) []int {
-	return holdersOf(g, least, func(id string) (int, Condition, bool) {
-		if i, known := x.positions[id]; known {
-			return i, x.Servers[i].Condition, true
+// holdersAtLeast returns the servers that hold one of a group's copies, as indexes into x.Servers. A copy counts only
+// if both the copy and its server are in minCondition or better.
+func (x *index) holdersAtLeast(group Group, minCondition Condition) []int {
+	findServer := func(id string) (server int, condition Condition, known bool) {
+		server, known = x.positions[id]
+		if !known {
+			return 0, Gone, false
 		}
-		return 0, Gone, false
-	})
+		return server, x.Servers[server].Condition, true
+	}
+	return holdersOf(group, minCondition, findServer)
 }
 
 // holdersOf returns the known servers whose copies are in the condition least or better, each once. A copy's condition

@@ -36,9 +36,9 @@ func (d domains) merge(from, to int) {
 	}
 }
 
-// diskKeys names the file systems of a server. om does not know which disk of a datanode has a container, so all its
-// disks count as one.
-func diskKeys(s Server) (keys []string) {
+// allFileSystemKeys names the file systems of a server. om does not know which disk of a datanode has a container, so
+// all its disks count as one.
+func allFileSystemKeys(s Server) (keys []string) {
 	for _, d := range s.Disks {
 		keys = append(keys, fileSystemKeys(s, d)...)
 	}
@@ -57,16 +57,26 @@ func fileSystemKeys(s Server, d Disk) []string {
 	return []string{fmt.Sprintf("%d on %s", d.Device, s.BootID)}
 }
 
-// nameMachines sets the machine of each server that has none configured, if one of the server's names
-// is another server's machine name.
-func nameMachines(servers []Server) {
-	known := map[string]bool{}
-	for _, s := range servers {
-		known[s.Machine] = s.Machine != ""
+// inferMachines fills in the machine of servers that have none configured, where their host names or addresses reveal
+// it. For example, if a datanode is configured with the machine "host1", an om with the host name "host1" is on that
+// machine too.
+func inferMachines(servers []Server) {
+	isMachine := map[string]bool{}
+	for _, server := range servers {
+		if server.Machine != "" {
+			isMachine[server.Machine] = true
+		}
 	}
-	for i, s := range servers {
-		if at := slices.IndexFunc(s.Names, func(name string) bool { return known[name] }); at >= 0 && s.Machine == "" {
-			servers[i].Machine = s.Names[at]
+
+	for i, server := range servers {
+		if server.Machine != "" {
+			continue
+		}
+		for _, name := range server.Names {
+			if isMachine[name] {
+				servers[i].Machine = name
+				break
+			}
 		}
 	}
 }
@@ -81,50 +91,63 @@ func machineKeys(s Server) (keys []string) {
 	return keys
 }
 
-// newRacks returns the racks of servers. A server without one is in the rack of its machine, if that is known.
+// newRacks groups servers by rack. Element i of the result is the number of the rack of servers[i], or the constant
+// anywhere if that rack is unknown.
 func newRacks(servers []Server) domains {
-	racks := newDomains(servers, func(s Server) []string {
-		if s.Rack == "" {
-			return machineKeys(s)
+	// newDomains gives the same number to servers that share a key. With the machine among the keys, a server without a
+	// configured rack joins the rack of the other servers on its machine.
+	rackOf := newDomains(servers, func(server Server) []string {
+		keys := machineKeys(server)
+		if server.Rack != "" {
+			keys = append(keys, "rack "+server.Rack)
 		}
-		return append(machineKeys(s), "rack "+s.Rack)
+		return keys
 	})
-	// racks[i] is the domain of server i. If no server of a domain names a rack, the domain may be in any rack.
-	named := map[int]bool{}
-	for i, s := range servers {
-		named[racks[i]] = named[racks[i]] || s.Rack != ""
-	}
-	for i, rack := range racks {
-		if !named[rack] {
-			racks[i] = anywhere
+
+	// A group in which no server has a configured rack is just a machine, and could stand in any rack.
+	isConfigured := map[int]bool{}
+	for i, server := range servers {
+		if server.Rack != "" {
+			isConfigured[rackOf[i]] = true
 		}
 	}
-	return racks
+	for i, rack := range rackOf {
+		if !isConfigured[rack] {
+			rackOf[i] = anywhere
+		}
+	}
+	return rackOf
 }
 
-// mayFail returns how many arbitrary domains may fail while at least need holders remain. In the worst case, the
-// domains with the most holders fail first, and the first of them also contains all holders whose domain is unknown.
-func (d domains) mayFail(holders []int, need int) (n uint32) {
-	spare := len(holders) - need
+// mayFail returns how many failure domains may fail, whichever they are, so that enough copies of something survive.
+// holders are the servers with a copy, and need is how many of them must remain.
+func (d domains) mayFail(holders []int, need int) (tolerated uint32) {
+	// Count the holders in each domain.
 	seen := make([]int, 0, 32)
 	sizes := make([]int, 0, 32) // sizes[i] is the number of holders in the domain seen[i]
+	inUnknownDomain := 0
 	for _, server := range holders {
-		switch i := slices.Index(seen, d[server]); {
-		case d[server] == anywhere:
-			spare--
-		case i < 0:
-			seen = append(seen, d[server])
-			sizes = append(sizes, 1)
-		default:
+		domain := d[server]
+		if domain == anywhere {
+			inUnknownDomain++
+		} else if i := slices.Index(seen, domain); i >= 0 {
 			sizes[i]++
+		} else {
+			seen = append(seen, domain)
+			sizes = append(sizes, 1)
 		}
 	}
+
+	// Assume the worst: the largest domains fail first, and the very first failure also takes all holders whose domain
+	// is unknown.
+	survivors := len(holders) - inUnknownDomain
 	slices.Sort(sizes)
 	for _, size := range slices.Backward(sizes) {
-		spare -= size
-		if spare >= 0 {
-			n++
+		survivors -= size
+		if survivors < need {
+			break
 		}
+		tolerated++
 	}
-	return n
+	return tolerated
 }

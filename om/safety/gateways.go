@@ -84,67 +84,92 @@ func (g *Gateways) Heard() (running []*ompb.AnnounceGateway) {
 	return running
 }
 
-// Await returns all known gateways. A gateway counts as good only if it announces itself during the call.
-// listening is the time at which this leader began to receive announcements.
-func (g *Gateways) Await(ctx context.Context, listening time.Time) []Server {
+// Await waits briefly for the next periodic announcement of each running gateway, and then returns all known gateways.
+// Only those that have announced themselves during the call are Good. listeningSince is when this leader began to
+// receive announcements.
+func (g *Gateways) Await(ctx context.Context, listeningSince time.Time) []Server {
+	const pollInterval = 50 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, announcementWait)
 	defer cancel()
-	asked := time.Now()
+
+	start := time.Now()
 	for {
-		servers, mayAnnounce := g.asServers(asked)
-		// The wait ends early if every gateway that was running has announced itself, unless this leader is so new that
-		// it may not know them all.
-		complete := !mayAnnounce && time.Since(listening) > announcementWait
-		if complete || !ticks.Sleep(ctx, 50*time.Millisecond) {
+		servers, anyUnconfirmed := g.asServers(start)
+		// A new leader may not have heard of every gateway yet.
+		knowsAllGateways := time.Since(listeningSince) > announcementWait
+		if knowsAllGateways && !anyUnconfirmed {
+			return servers
+		}
+		if !ticks.Sleep(ctx, pollInterval) { // the time is up
 			return servers
 		}
 	}
 }
 
-// asServers describes all known gateways. One that has announced itself after the time asked is Good. One that did so
-// shortly before is Unconfirmed, and any other is Gone. mayAnnounce reports whether one is Unconfirmed.
-func (g *Gateways) asServers(asked time.Time) (servers []Server, mayAnnounce bool) {
+// asServers returns all known gateways, each with a condition that says whether it has announced itself since
+// checkStart. anyUnconfirmed reports whether some gateway has yet to do so, although it was running shortly before.
+func (g *Gateways) asServers(checkStart time.Time) (servers []Server, anyUnconfirmed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(g.byID)) {
-		a := g.byID[id]
-		host, port, _ := net.SplitHostPort(a.Name) // after an error, host is "", which matches no name
-		s := Server{ID: id, Kind: Gateway, Title: "gateway " + a.Title(), Names: []string{a.Name, host},
-			Machine: a.Machine, BootID: a.BootId, Announced: a.AnnounceGateway}
-		if a.Ip != "" {
-			s.Names = append(s.Names, net.JoinHostPort(a.Ip, port))
+		last := g.byID[id]                            // the gateway's most recent announcement
+		host, port, _ := net.SplitHostPort(last.Name) // after an error, host is "", which matches no name
+		server := Server{ID: id, Kind: Gateway, Title: "gateway " + last.Title(), Names: []string{last.Name, host},
+			Machine: last.Machine, BootID: last.BootId, Announced: last.AnnounceGateway}
+		if last.Ip != "" {
+			server.Names = append(server.Names, net.JoinHostPort(last.Ip, port))
 		}
+
 		switch {
-		case a.at.After(asked):
-			s.Condition = Good
-		case asked.Sub(a.at) < runningWithin:
-			s.Condition = Unconfirmed
-			mayAnnounce = true
+		case last.at.After(checkStart):
+			server.Condition = Good
+		case checkStart.Sub(last.at) < runningWithin:
+			server.Condition = Unconfirmed
+			anyUnconfirmed = true
 		default:
-			s.Condition = Gone
+			server.Condition = Gone
 		}
-		servers = append(servers, s)
+		servers = append(servers, server)
 	}
-	return servers, mayAnnounce
+	return servers, anyUnconfirmed
 }
 
-// AddGateways adds gateways to the census. At least one of them must keep running.
+// AddGateways adds gateways to the census, together with the rules for which of them must keep running. Each rule is a
+// Service: a set of servers, of which MayStop demands that enough remain.
 func (c *Census) AddGateways(gateways []Server) {
-	service := Service{Group: Group{Need: 1}, Outage: "No other gateway is running, so S3 requests would fail."}
-	for _, s := range gateways {
-		service.Copies = append(service.Copies, Copy{s.ID, Good})
+	// The census lists a backup only while a restore is reading from it, which happens through a gateway.
+	isRestoring := slices.ContainsFunc(c.Servers, func(server Server) bool { return server.Kind == Backup })
+	if isRestoring {
+		c.Services = append(c.Services, backupReadingService(gateways))
 	}
-	if slices.ContainsFunc(c.Servers, func(s Server) bool { return s.Kind == Backup }) {
-		c.Services = append(c.Services, restoreService(gateways))
-	}
+
 	c.Servers = append(c.Servers, gateways...)
-	c.Services = append(c.Services, service)
+	c.Services = append(c.Services, newService(gateways, 1, "No other gateway is running, so S3 requests would fail."))
+
+	// Encrypted objects must stay readable. That takes a gateway that has their key, can use it, and will not lose it.
 	c.Services = append(c.Services, decryptionServices(gateways)...)
-	for _, id := range failingKeys(gateways) {
-		fails := func(a *ompb.AnnounceGateway) bool { return slices.Contains(a.GetFailingKeys(), id) }
-		c.keepOneWithout(gateways, fails, "cannot use the encryption key "+strconv.Quote(id))
+	for _, keyID := range failingKeys(gateways) {
+		cannotUseKey := func(a *ompb.AnnounceGateway) bool { return slices.Contains(a.GetFailingKeys(), keyID) }
+		c.requireUnaffectedGateway(gateways, cannotUseKey, "cannot use the encryption key "+strconv.Quote(keyID))
 	}
-	c.keepOneWithout(gateways, (*ompb.AnnounceGateway).GetKeyFileChanged, "would lose an encryption key at a restart")
+	keyFileChanged := (*ompb.AnnounceGateway).GetKeyFileChanged
+	c.requireUnaffectedGateway(gateways, keyFileChanged, "would lose an encryption key at a restart")
+}
+
+// newService returns the rule that a minimum number of the given servers must keep running. outage tells the operator
+// what would happen otherwise.
+func newService(servers []Server, minimum int, outage string) Service {
+	service := Service{Group: Group{Need: minimum}, Outage: outage}
+	// Services are checked by the same code as data, so each server counts as one copy of the service.
+	for _, server := range servers {
+		service.Copies = append(service.Copies, Copy{server.ID, Good})
+	}
+	return service
+}
+
+// runningGateways returns the gateways that are not known to have stopped.
+func runningGateways(gateways []Server) []Server {
+	return slices.DeleteFunc(slices.Clone(gateways), func(gateway Server) bool { return gateway.Condition == Gone })
 }
 
 // failingKeys returns the ids of the encryption keys that some gateway cannot use.
@@ -156,86 +181,90 @@ func failingKeys(gateways []Server) (ids []string) {
 	return slices.Compact(ids)
 }
 
-// keepOneWithout makes the census refuse to stop the last gateway that is free of a problem, such as a wrong key. It
-// adds a service that needs one of these gateways. If all gateways have the problem, no service is added, so that they
-// can be restarted with the right keys.
-func (c *Census) keepOneWithout(gateways []Server, hasProblem func(*ompb.AnnounceGateway) bool, problem string) {
-	service := Service{Group: Group{Need: 1}, Outage: "The other gateways " + problem + "."}
-	affected := false
-	for _, s := range gateways {
-		switch {
-		case s.Condition == Gone:
-			continue
-		case hasProblem(s.Announced):
-			affected = true
-		default:
-			service.Copies = append(service.Copies, Copy{s.ID, Good})
+// requireUnaffectedGateway adds the rule that one gateway without a certain problem, such as a wrong encryption key,
+// must keep running. problem completes the sentence "The other gateways ...".
+func (c *Census) requireUnaffectedGateway(gateways []Server, hasProblem func(*ompb.AnnounceGateway) bool,
+	problem string) {
+	running := runningGateways(gateways)
+	var unaffected []Server
+	for _, gateway := range running {
+		if !hasProblem(gateway.Announced) {
+			unaffected = append(unaffected, gateway)
 		}
 	}
-	if affected && len(service.Copies) > 0 {
-		c.Services = append(c.Services, service)
+
+	if len(unaffected) == len(running) {
+		return // no gateway has the problem
 	}
+	if len(unaffected) == 0 {
+		return // all have it, and the operator must be able to restart them with the right keys
+	}
+	c.Services = append(c.Services, newService(unaffected, 1, "The other gateways "+problem+"."))
 }
 
-// decryptionServices keeps the last gateway with an encryption key from being stopped. It returns a service for each
-// key in use, and that service needs one gateway with the key. Keys that all running gateways have are left out.
+// decryptionServices returns the rules that keep an operator from stopping the last gateway that has an active
+// encryption key. A key is active if some gateway encrypts new objects with it.
+//
+// Older keys get no rule, because only a search of the objects shows whether they are still needed. See gatewaysToTry.
 func decryptionServices(gateways []Server) (services []Service) {
-	running := slices.DeleteFunc(slices.Clone(gateways), func(s Server) bool { return s.Condition == Gone })
-	inUse := map[string]bool{}
-	for _, s := range running {
-		if keys := s.Announced.GetEncryptionKeys(); len(keys) > 0 {
-			inUse[keys[0]] = true // the first key encrypts new objects
+	running := runningGateways(gateways)
+	activeKeys := map[string]bool{}
+	for _, gateway := range running {
+		if keys := gateway.Announced.GetEncryptionKeys(); len(keys) > 0 {
+			activeKeys[keys[0]] = true // the first key encrypts new objects
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(inUse)) {
-		id, _, _ := strings.Cut(key, ":") // the rest is the key's checksum
-		service := Service{Group: Group{Need: 1},
-			Outage: "No other gateway has the encryption key " + id + ", so its objects could not be read."}
-		for _, s := range running {
-			if slices.Contains(s.Announced.GetEncryptionKeys(), key) {
-				service.Copies = append(service.Copies, Copy{s.ID, Good})
+
+	for _, key := range slices.Sorted(maps.Keys(activeKeys)) {
+		var holders []Server
+		for _, gateway := range running {
+			if slices.Contains(gateway.Announced.GetEncryptionKeys(), key) {
+				holders = append(holders, gateway)
 			}
 		}
-		if len(service.Copies) < len(running) {
-			services = append(services, service)
+		if len(holders) == len(running) {
+			continue // the general rule that one gateway must keep running already protects this key
 		}
+		id, _, _ := strings.Cut(key, ":") // the rest is the key's checksum
+		outage := "No other gateway has the encryption key " + id + ", so its objects could not be read."
+		services = append(services, newService(holders, 1, outage))
 	}
 	return services
 }
 
-// gatewaysToTry returns the gateways on which the encryption keys must be tried out before a stop. The trial shows
-// whether a key would be lost. It is needed if a stopping gateway uses Vault, or announces a key that no remaining one
-// announces. Otherwise both lists are nil. stopped has positions in c.Servers.
+// gatewaysToTry checks whether stopping some servers might leave objects that no gateway can decrypt. If so, it returns
+// the names of the gateways that stop and of those that remain, and the client finds out by having them decrypt
+// samples. Otherwise both lists are nil. stopped has indexes into c.Servers.
 func (c *Census) gatewaysToTry(stopped []int) (stopping, remaining []string) {
-	var leavingKeys, remainingKeys []string
-	vault := false
-	for i, s := range c.Servers {
-		switch a := s.Announced; {
-		case a == nil || s.Condition == Gone: // not a running gateway
-		case slices.Contains(stopped, i):
-			stopping = append(stopping, a.Title())
-			leavingKeys = append(leavingKeys, a.EncryptionKeys...)
-			vault = vault || a.HasVault
-		case s.Condition == Good:
-			remaining = append(remaining, a.Title())
-			remainingKeys = append(remainingKeys, a.EncryptionKeys...)
+	var stoppingKeys, remainingKeys []string
+	stopsVaultUser := false
+	for i, server := range c.Servers {
+		gateway := server.Announced
+		if gateway == nil || server.Condition == Gone {
+			continue // not a running gateway
+		}
+		if slices.Contains(stopped, i) {
+			stopping = append(stopping, gateway.Title())
+			stoppingKeys = append(stoppingKeys, gateway.EncryptionKeys...)
+			stopsVaultUser = stopsVaultUser || gateway.HasVault
+		} else if server.Condition == Good {
+			remaining = append(remaining, gateway.Title())
+			remainingKeys = append(remainingKeys, gateway.EncryptionKeys...)
 		}
 	}
-	lost := func(key string) bool { return !slices.Contains(remainingKeys, key) }
-	if vault || slices.ContainsFunc(leavingKeys, lost) {
+
+	losesKey := slices.ContainsFunc(stoppingKeys, func(key string) bool { return !slices.Contains(remainingKeys, key) })
+	// The announcements do not show which keys in Vault a gateway can access, so those keys always have to be tested.
+	if losesKey || stopsVaultUser {
 		return stopping, remaining
 	}
 	return nil, nil
 }
 
-// restoreService needs every running gateway, because om does not know which of them can read the backup.
-func restoreService(gateways []Server) Service {
-	service := Service{Outage: "A restore is under way, and this may be the only gateway that can read the backup."}
-	for _, s := range gateways {
-		if s.Condition != Gone {
-			service.Copies = append(service.Copies, Copy{s.ID, Good})
-		}
-	}
-	service.Need = len(service.Copies)
-	return service
+// backupReadingService returns the rule that no running gateway may be stopped during a restore. The restore reads the
+// backup through a gateway, and om does not know which gateways have access to it.
+func backupReadingService(gateways []Server) Service {
+	const outage = "A restore is under way, and this may be the only gateway that can read the backup."
+	running := runningGateways(gateways)
+	return newService(running, len(running), outage)
 }

@@ -9,43 +9,63 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// MayFail returns how many disks, machines and racks may fail. Only good copies count. The result is unknown if the
-// unconfirmed copies would change it.
+// MayFail returns how many disks, machines and racks may fail without a loss of data or metadata. It also reports what
+// lacks redundancy already.
 func (c *Census) MayFail() *ompb.Safety {
-	x := newIndex(c)
+	indexed := newIndex(c)
 	metadata := []Group{c.Metadata}
-	s := &ompb.Safety{Data: x.tolerance(c.Data, Good), Metadata: x.tolerance(metadata, Good)}
-	s.Store = lower(s.Metadata, s.Data)
-	s.Unknown = !proto.Equal(s.Data, x.tolerance(c.Data, Unconfirmed)) ||
-		!proto.Equal(s.Metadata, x.tolerance(metadata, Unconfirmed))
-	s.ShortMetadata = len(x.holdersAtLeast(c.Metadata, Good)) < c.Metadata.Wanted
-	// The order of the conditions is Damaged < Unconfirmed < Good. Need is the number of copies that a read needs, and
-	// Wanted is full redundancy.
-	for _, g := range c.Data {
-		switch {
-		case len(x.holdersAtLeast(g, Good)) >= g.Wanted: // the container is complete
-		case len(x.holdersAtLeast(g, Damaged)) < g.Need:
-			s.UnreadableContainers++
-		case len(x.holdersAtLeast(g, Unconfirmed)) < g.Wanted:
-			s.ShortContainers++
-		default:
-			s.UnconfirmedContainers++
-		}
-	}
-	s.Silent = x.silent()
-	s.Summary = x.summary(s)
-	return s
+
+	// Rely only on copies that are known to be good.
+	result := &ompb.Safety{Data: indexed.tolerance(c.Data, Good), Metadata: indexed.tolerance(metadata, Good)}
+	result.Store = lower(result.Metadata, result.Data)
+
+	// An unconfirmed copy, such as one on a server that has not answered, may be good too. If counting those copies as
+	// well changes the numbers, the true answer is unknown.
+	result.Unknown = !proto.Equal(result.Data, indexed.tolerance(c.Data, Unconfirmed)) ||
+		!proto.Equal(result.Metadata, indexed.tolerance(metadata, Unconfirmed))
+
+	lacksMetadataCopies := len(indexed.holdersAtLeast(c.Metadata, Good)) < c.Metadata.Wanted
+	result.ShortMetadata = lacksMetadataCopies
+	indexed.countIncompleteContainers(result)
+	result.Silent = indexed.silent()
+	result.Summary = indexed.summary(result)
+	return result
 }
 
-// tolerance returns how many failures every group survives, counting only copies in the condition
-// least or better. It returns nil if there are no groups.
-func (x *index) tolerance(groups []Group, least Condition) (t *ompb.Tolerance) {
-	for _, g := range groups {
-		holders := x.holdersAtLeast(g, least)
-		t = lower(&ompb.Tolerance{Disks: x.disks.mayFail(holders, g.Need),
-			Machines: x.machines.mayFail(holders, g.Need), Racks: x.racks.mayFail(holders, g.Need)}, t)
+// countIncompleteContainers counts in result the containers that have fewer good copies than they should, by severity.
+func (x *index) countIncompleteContainers(result *ompb.Safety) {
+	// From best to worst, a copy is Good, Unconfirmed, Damaged or Gone.
+	for _, container := range x.Data {
+		if len(x.holdersAtLeast(container, Good)) >= container.Wanted {
+			continue
+		}
+		switch {
+		case len(x.holdersAtLeast(container, Damaged)) < container.Need:
+			// There are too few copies for a read, even with the damaged ones, of which parts may be readable.
+			result.UnreadableContainers++
+		case len(x.holdersAtLeast(container, Unconfirmed)) < container.Wanted:
+			// The container is short of copies even if all unconfirmed ones turn out to be good.
+			result.ShortContainers++
+		default:
+			result.UnconfirmedContainers++
+		}
 	}
-	return t
+}
+
+// tolerance returns how many disks, machines and racks may fail so that every group still has the copies that it needs.
+// Copies that are worse than minCondition count as lost already. The result is nil if there are no groups.
+func (x *index) tolerance(groups []Group, minCondition Condition) *ompb.Tolerance {
+	var lowest *ompb.Tolerance
+	for _, group := range groups {
+		holders := x.holdersAtLeast(group, minCondition)
+		ofGroup := &ompb.Tolerance{
+			Disks:    x.disks.mayFail(holders, group.Need),
+			Machines: x.machines.mayFail(holders, group.Need),
+			Racks:    x.racks.mayFail(holders, group.Need),
+		}
+		lowest = lower(ofGroup, lowest)
+	}
+	return lowest
 }
 
 // lower returns the lower of each number. b may be nil.
@@ -72,43 +92,54 @@ func Unknown() *ompb.Safety {
 	return &ompb.Safety{Unknown: true, Summary: "It is unknown at the moment which losses the store survives."}
 }
 
-// summary says in a few sentences which losses the store survives. s.Data is what the objects survive, and s.Store is
-// what both the objects and the metadata survive.
-func (x *index) summary(s *ompb.Safety) string {
+// summary puts the result of MayFail into a few sentences for the operator.
+func (x *index) summary(result *ompb.Safety) string {
+	const unprotected = "Not protected against a disk failure: "
+	// A tolerance is the number of disks, machines and racks that may fail.
+	dataTolerance := result.Data   // of the objects alone; nil if there are none
+	storeTolerance := result.Store // of the objects and the metadata together
+	containers := x.Data
+
 	switch {
-	case s.UnreadableContainers > 0:
+	case result.UnreadableContainers > 0:
 		return "Some data cannot be read."
-	case s.Unknown:
+	case result.Unknown:
 		return Unknown().Summary
-	case s.Data != nil && s.Data.Disks == 0:
-		return "Not protected against a disk failure: " + x.weakness("some objects have", x.Data) + "."
+	case dataTolerance != nil && dataTolerance.Disks == 0:
+		return unprotected + x.weakness("some objects have", containers) + "."
 	}
-	summary := "Survives the loss of any " + describe(s.Store) + "."
-	if s.Store.Disks == 0 { // the data was ruled out above, so the metadata is the weak part
-		summary = "Not protected against a disk failure: " +
-			x.weakness("the metadata has", []Group{x.Metadata}) + "."
+
+	var summary string
+	if storeTolerance.Disks > 0 {
+		summary = "Survives the loss of any " + describe(storeTolerance) + "."
+	} else { // the objects were ruled out above, so the metadata is the weak part
+		summary = unprotected + x.weakness("the metadata has", []Group{x.Metadata}) + "."
 	}
-	if s.Data != nil && !proto.Equal(s.Data, s.Store) {
-		summary += " The data alone would survive the loss of any " + describe(s.Data) + "."
+	if dataTolerance != nil && !proto.Equal(dataTolerance, storeTolerance) {
+		summary += " The data alone would survive the loss of any " + describe(dataTolerance) + "."
 	}
+
+	// A failure that destroys nothing may still leave too few servers for new writes.
 	switch {
-	case s.Store.Disks > 0 && x.uploadsDependOnOne(x.disks):
+	case storeTolerance.Disks > 0 && x.hasSinglePointOfOutage(x.disks):
 		summary += " The loss of 1 disk can stop uploads."
-	case s.Store.Machines > 0 && x.uploadsDependOnOne(x.machines):
+	case storeTolerance.Machines > 0 && x.hasSinglePointOfOutage(x.machines):
 		summary += " The loss of 1 machine can stop uploads."
 	}
 	return summary
 }
 
-// uploadsDependOnOne reports whether the loss of one of the failure domains with a datanode would cause an outage.
-func (x *index) uploadsDependOnOne(d domains) bool {
-	byDomain := map[int][]int{}
-	for server, domain := range d {
-		byDomain[domain] = append(byDomain[domain], server)
+// hasSinglePointOfOutage reports whether requests would fail after the loss of a single failure domain that contains a
+// datanode. domainOf maps each server, by its index in x.Servers, to its disk or its machine.
+func (x *index) hasSinglePointOfOutage(domainOf domains) bool {
+	serversByDomain := map[int][]int{}
+	for server, domain := range domainOf {
+		serversByDomain[domain] = append(serversByDomain[domain], server)
 	}
-	isDatanode := func(i int) bool { return x.Servers[i].Kind == Datanode }
-	for _, servers := range byDomain {
-		if slices.ContainsFunc(servers, isDatanode) && len(x.outages(servers)) > 0 {
+
+	isDatanode := func(server int) bool { return x.Servers[server].Kind == Datanode }
+	for _, lostServers := range serversByDomain {
+		if slices.ContainsFunc(lostServers, isDatanode) && len(x.outages(lostServers)) > 0 {
 			return true
 		}
 	}

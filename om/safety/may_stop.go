@@ -13,28 +13,37 @@ import (
 // MayStop answers whether the store would keep all data and go on working if the named servers, disks and
 // machines stopped together and never returned. It returns InvalidArgument for an unknown name.
 func (c *Census) MayStop(names []string) (*ompb.StopAnswer, error) {
-	x := newIndex(c)
-	stopped, err := x.resolve(names)
+	indexed := newIndex(c) // knows which servers share a disk or a machine
+	stopped, err := indexed.resolve(names)
 	if err != nil {
 		return nil, err
 	}
-	answer := &ompb.StopAnswer{Reasons: x.objections(stopped)}
-	x.addUsableSpace(answer, stopped)
+
+	answer := &ompb.StopAnswer{Reasons: indexed.objections(stopped)}
+	indexed.addUsableSpace(answer, stopped) // may add a further reason against the stop
 	answer.Ok = len(answer.Reasons) == 0
-	answer.StoppingGateways, answer.RemainingGateways = c.gatewaysToTry(stopped)
-	if silent := x.silent(); !answer.Ok && len(silent) > 0 {
+	if silent := indexed.silent(); !answer.Ok && len(silent) > 0 {
 		answer.Reasons = append(answer.Reasons,
 			"These have not answered, and do not count: "+strings.Join(silent, ", ")+".")
 	}
-	for i, s := range c.Servers {
+
+	// om does not decrypt objects, so it is up to the client to test whether the remaining gateways can.
+	answer.StoppingGateways, answer.RemainingGateways = c.gatewaysToTry(stopped)
+	indexed.addServerTitles(answer, stopped)
+	return answer, nil
+}
+
+// addServerTitles tells the operator which servers an answer covers. It also lists their neighbours, the other working
+// servers on the same machines, because the answer assumes that those keep running. stopped has indexes into x.Servers.
+func (x *index) addServerTitles(answer *ompb.StopAnswer, stopped []int) {
+	for i, server := range x.Servers {
 		onSameMachine := func(other int) bool { return x.machines[other] == x.machines[i] }
 		if slices.Contains(stopped, i) {
-			answer.Servers = append(answer.Servers, s.Title)
-		} else if s.Condition == Good && slices.ContainsFunc(stopped, onSameMachine) {
-			answer.Neighbours = append(answer.Neighbours, s.Title)
+			answer.Servers = append(answer.Servers, server.Title)
+		} else if server.Condition == Good && slices.ContainsFunc(stopped, onSameMachine) {
+			answer.Neighbours = append(answer.Neighbours, server.Title)
 		}
 	}
-	return answer, nil
 }
 
 // addUsableSpace says how much can be uploaded while some servers are away. It adds a reason against the stop if the
@@ -80,14 +89,17 @@ func (x *index) objections(stopped []int) (reasons []string) {
 	return append(reasons, x.outages(stopped)...)
 }
 
-// outages returns which requests would fail without some servers, although nothing would be lost.
+// outages returns a sentence for each service, such as uploads, that would fail if some servers stopped. stopped has
+// indexes into x.Servers.
 func (x *index) outages(stopped []int) (reasons []string) {
 	for _, service := range x.Services {
-		// The need depends on who stops: a write makes do with fewer replicas if datanodes are down, but not if they
-		// are full.
-		service.Need = x.needWithout(service, stopped)
+		// Uploads adapt to a smaller cluster, so the number of servers that are needed depends on which ones stop.
+		providers := service.Group
+		providers.Need = x.needWithout(service, stopped)
+
+		lacksServers := x.dependsOn(providers, stopped)
 		lacksMachines := service.AcrossMachines && x.leavesOneMachine(service, stopped)
-		if x.dependsOn(service.Group, stopped) || lacksMachines {
+		if lacksServers || lacksMachines {
 			reasons = append(reasons, service.Outage)
 		}
 	}
@@ -109,16 +121,25 @@ func (x *index) leavesOneMachine(s Service, stopped []int) bool {
 	return loses && len(machines) < 2
 }
 
-// needWithout returns how many servers a service would need after some have stopped. It follows the rule of the block
-// allocator (leastNodes): a write makes do with fewer replicas if datanodes have failed, but not if they are full.
-func (x *index) needWithout(s Service, stopped []int) int {
-	working := x.remaining(s.Group, stopped)
-	for _, full := range x.holdersAtLeast(Group{Copies: s.Full}, Gone) { // Gone or better: in any condition
-		if !slices.Contains(stopped, full) {
-			working++
+// needWithout returns how many usable servers a service would require after some servers have stopped.
+//
+// The number varies only for uploads, where it follows the block allocator (leastNodes). An upload normally writes to
+// service.Wanted datanodes. If fewer are running, it settles for those, down to a minimum of service.Need. But lack of
+// space is no excuse: with three replicas wanted and three datanodes running, it requires all three, even if one is
+// full.
+func (x *index) needWithout(service Service, stopped []int) int {
+	runningWithSpace := x.remaining(service.Group, stopped)
+
+	const anyCondition = Gone // the worst one
+	runningButFull := 0
+	for _, server := range x.holdersAtLeast(Group{Copies: service.Full}, anyCondition) {
+		if !slices.Contains(stopped, server) {
+			runningButFull++
 		}
 	}
-	return max(s.Need, min(s.Wanted, working))
+
+	running := runningWithSpace + runningButFull
+	return max(service.Need, min(service.Wanted, running))
 }
 
 // dependsOn reports whether one of the servers has a copy, however bad, and the others have too few good ones.

@@ -10,7 +10,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// resolve returns the servers that would stop or lose a disk.
+// resolve translates the names of servers, disks and machines that an operator wants to stop into the affected servers.
+// The result has indexes into x.Servers, possibly with duplicates.
 func (x *index) resolve(names []string) (servers []int, err error) {
 	if len(names) == 0 {
 		return nil, ozerr.New(ozerr.InvalidArgument, "name a server, a disk or a machine")
@@ -23,23 +24,36 @@ func (x *index) resolve(names []string) (servers []int, err error) {
 		}
 		servers = append(servers, found...)
 	}
+	// During a restore, the backup counts as a server that holds data. If it is a folder on a datanode's disk, it goes
+	// away with that disk.
 	return append(servers, x.backupLostWith(servers)...), nil
 }
 
-// backupLostWith returns the backup from which a restore is reading, if it may share a disk with a datanode among
-// servers. Until a gateway serves the backup, it may be on any disk. The argument and the result are positions in
+// backupLostWith returns the backups that may be on the same disk as one of the stopped datanodes. During a restore,
+// the backup is listed among the servers, because it holds data. The argument and the result are indexes into
 // x.Servers.
-func (x *index) backupLostWith(servers []int) []int {
-	return x.where(func(backup Server) bool {
-		if backup.Kind != Backup {
-			return false
+func (x *index) backupLostWith(stopped []int) (lost []int) {
+	var stoppedDisks []int
+	for _, i := range stopped {
+		if x.Servers[i].Kind == Datanode {
+			stoppedDisks = append(stoppedDisks, x.disks[i])
 		}
-		unlocated := backup.Condition != Good && backup.Disks == nil
-		return slices.ContainsFunc(servers, func(i int) bool {
-			mayShareDisk := unlocated || x.disks[i] == x.disks[x.positions[backup.ID]]
-			return x.Servers[i].Kind == Datanode && mayShareDisk
-		})
-	})
+	}
+	if len(stoppedDisks) == 0 {
+		return nil
+	}
+
+	for i, server := range x.Servers {
+		if server.Kind != Backup {
+			continue
+		}
+		// om learns where the backup is from the gateway that serves it, which also makes the backup Good.
+		mayBeOnAnyDisk := server.Condition != Good && server.Disks == nil
+		if mayBeOnAnyDisk || slices.Contains(stoppedDisks, x.disks[i]) {
+			lost = append(lost, i)
+		}
+	}
+	return lost
 }
 
 func (x *index) where(matches func(Server) bool) (servers []int) {
@@ -51,53 +65,69 @@ func (x *index) where(matches func(Server) bool) (servers []int) {
 	return servers
 }
 
-// named returns the servers with a name, and those on the machine with that name.
-//
-// Not every server has a machine name configured. A machine name therefore applies to all servers on the
-// same kernel, unless these servers report different machine names, as they do in Docker containers.
+// named returns the servers that a name refers to, as indexes into x.Servers. The name may be a server's own id,
+// address or host name, or the name of its machine.
 func (x *index) named(name string) []int {
-	isName := func(other string) bool { return other != "" && strings.EqualFold(other, name) }
-	hasThisName := map[string]bool{}          // by boot id: a server on that kernel has this machine name
-	hasOtherName := map[string]bool{"": true} // by boot id too; an unknown boot id proves nothing
-	for _, s := range x.Servers {
-		if isName(s.Machine) {
-			hasThisName[s.BootID] = true
-		} else if s.Machine != "" && s.Condition != Gone {
-			hasOtherName[s.BootID] = true
-		}
-	}
-	return x.where(func(s Server) bool {
-		hasName := slices.ContainsFunc(s.Names, isName) || isName(s.Machine)
-		isOnNamedKernel := hasThisName[s.BootID] && !hasOtherName[s.BootID]
-		return hasName || isOnNamedKernel
+	matches := func(other string) bool { return other != "" && strings.EqualFold(other, name) }
+	// A server without a configured machine name is recognized by the kernel that it shares with other servers.
+	bootIDs := x.bootIDsOfMachine(matches)
+
+	return x.where(func(server Server) bool {
+		isOnMachine := matches(server.Machine) || bootIDs[server.BootID]
+		return isOnMachine || slices.ContainsFunc(server.Names, matches)
 	})
 }
 
-// onDisk returns the servers that use a disk. name is a folder: "/mnt/a" on all machines, or "host1:/mnt/a" on one.
-// A server uses the disk if it has a directory below that folder, or on the same file system as such a directory.
-func (x *index) onDisk(name string) (servers []int) {
-	candidates := x.where(func(Server) bool { return true })
-	folder := name
-	if !path.IsAbs(name) {
-		owner, rest, isDisk := strings.Cut(name, ":/")
-		if !isDisk {
-			return nil
+// bootIDsOfMachine returns the boot ids that identify the machine whose name matches. All processes on one kernel have
+// the same boot id.
+func (x *index) bootIDsOfMachine(matches func(machine string) bool) map[string]bool {
+	bootIDs := map[string]bool{}
+	for _, server := range x.Servers {
+		if server.BootID != "" && matches(server.Machine) {
+			bootIDs[server.BootID] = true
 		}
-		candidates = x.named(owner)
-		folder = "/" + rest
 	}
+
+	// Docker containers share a kernel, but may be configured as different machines. So a boot id is ambiguous while a
+	// server of another machine is running with it.
+	for _, server := range x.Servers {
+		isOnOtherMachine := server.Machine != "" && !matches(server.Machine)
+		if isOnOtherMachine && server.Condition != Gone {
+			delete(bootIDs, server.BootID)
+		}
+	}
+	return bootIDs
+}
+
+// onDisk returns the servers that use a disk, as indexes into x.Servers; a server may appear more than once. The disk
+// is named by a folder: "/mnt/a" on all machines, or "host1:/mnt/a" on one. Any other form of name yields nil.
+func (x *index) onDisk(name string) []int {
+	if path.IsAbs(name) {
+		allServers := x.where(func(Server) bool { return true })
+		return x.usersOfFolder(allServers, name)
+	}
+	if host, folder, ok := strings.Cut(name, ":/"); ok {
+		return x.usersOfFolder(x.named(host), "/"+folder)
+	}
+	return nil
+}
+
+// usersOfFolder returns the candidates that have a directory in or below a folder, followed by all servers that share a
+// file system with such a directory. Servers are indexes into x.Servers. The result is used as a set, so duplicates do
+// no harm.
+func (x *index) usersOfFolder(candidates []int, folder string) (servers []int) {
 	prefix := strings.TrimSuffix(path.Clean(folder), "/") + "/"
 	var fileSystems []string
 	for _, i := range candidates {
-		for _, d := range x.Servers[i].Disks {
-			if strings.HasPrefix(path.Clean(d.Path)+"/", prefix) {
+		for _, dir := range x.Servers[i].Disks {
+			if strings.HasPrefix(path.Clean(dir.Path)+"/", prefix) {
 				servers = append(servers, i)
-				fileSystems = append(fileSystems, fileSystemKeys(x.Servers[i], d)...)
+				fileSystems = append(fileSystems, fileSystemKeys(x.Servers[i], dir)...) // none if it is unknown
 			}
 		}
 	}
-	sharesFileSystem := func(s Server) bool {
-		return slices.ContainsFunc(diskKeys(s), func(key string) bool { return slices.Contains(fileSystems, key) })
-	}
+
+	isAffected := func(fileSystem string) bool { return slices.Contains(fileSystems, fileSystem) }
+	sharesFileSystem := func(server Server) bool { return slices.ContainsFunc(allFileSystemKeys(server), isAffected) }
 	return append(servers, x.where(sharesFileSystem)...)
 }

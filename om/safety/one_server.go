@@ -17,57 +17,69 @@ type MemberDisk struct {
 	Journal   bool // it has all of the journal
 }
 
-// UseDisks changes the census of a single om and its datanodes into that of a store on several disks. Each
-// disk takes the condition of its datanode, which has just checked the disk.
+// UseDisks adapts the census, the list of servers and of what they hold, to a store that runs on one machine with
+// several disks. Such a store has a single om, and protects its metadata by writing a journal to some of the disks.
 func (c *Census) UseDisks(set DiskSet) {
-	// The only om is needed for requests, but the copies of the metadata are the journals on the disks.
-	server := Service{Group: c.Metadata, Outage: "This store has only one server."}
-	voters := Service{Outage: "Fewer than half of the disks would work, so the store would be read-only."}
-	c.Metadata = Group{Need: 1, Wanted: set.JournalCopies}
-	for i, s := range c.Servers {
-		if s.Kind == OM {
-			c.Servers[i].Disks = nil // its tables are built again from the journal
+	// So far, om was listed as the holder of the metadata. Here its loss is only an outage, because its tables can be
+	// rebuilt from the journal. For the same reason, it does not depend on any disk.
+	onlyOM := Service{Group: c.Metadata, Outage: "This store has only one server."}
+	for i, server := range c.Servers {
+		if server.Kind == OM {
+			c.Servers[i].Disks = nil
 		}
 	}
-	for _, d := range set.Members {
-		own := Copy{Server: c.addDisk(d), Condition: Good}
-		if d.Votes {
-			voters.Copies = append(voters.Copies, own)
+
+	journals := Group{Need: 1, Wanted: set.JournalCopies}
+	voters := Service{Outage: "Fewer than half of the disks would work, so the store would be read-only."}
+	for _, disk := range set.Members {
+		// A disk is represented by its datanode, which has just checked it. A copy that is listed as Good counts only
+		// while that datanode is good too.
+		datanode := c.addDisk(disk)
+		if disk.Votes {
+			voters.Copies = append(voters.Copies, Copy{datanode, Good})
 		}
-		if !d.Journal {
-			// The disk has no copy. It is listed anyway: if no copy is left, any disk may be needed for the rescue.
-			own.Condition = Gone
+		if disk.Journal {
+			journals.Copies = append(journals.Copies, Copy{datanode, Good})
+		} else {
+			// If no complete journal is left, any disk may be needed to recover the metadata. Listing the disk with a
+			// lost copy makes MayStop object to its removal in that case.
+			journals.Copies = append(journals.Copies, Copy{datanode, Gone})
 		}
-		c.Metadata.Copies = append(c.Metadata.Copies, own)
 	}
 	voters.Need = (len(voters.Copies) + 1) / 2 // half of them, rounded up
-	c.Services = append(c.Services, server, voters)
+
+	c.Metadata = journals
+	c.Services = append(c.Services, onlyOM, voters)
 }
 
-// addDisk gives the datanodes of a disk its name, its path and its condition, because the owner of one server knows
-// only disks. It returns the id of one of these datanodes.
-func (c *Census) addDisk(d MemberDisk) (id string) {
-	isOwn := func(s Server) bool { return s.ID == d.ID || slices.Contains(d.Datanodes, s.ID) }
-	if !slices.ContainsFunc(c.Servers, isOwn) { // its datanode has not started yet, or om has forgotten it
-		c.Servers = append(c.Servers, Server{ID: d.ID, Kind: Datanode, Condition: Unconfirmed})
+// addDisk makes the datanodes on a disk stand for that disk, and returns the id of one of them. The operator of a
+// single-machine store deals with disks and never sees datanodes. So the datanodes get the disk's id and path as their
+// names, and count as failed if the disk does not work.
+func (c *Census) addDisk(disk MemberDisk) (datanodeID string) {
+	isOnDisk := func(server Server) bool { return server.ID == disk.ID || slices.Contains(disk.Datanodes, server.ID) }
+	if !slices.ContainsFunc(c.Servers, isOnDisk) {
+		// The disk's datanode has not started yet, or om has forgotten it. Add a placeholder.
+		c.Servers = append(c.Servers, Server{ID: disk.ID, Kind: Datanode, Condition: Unconfirmed})
 	}
+
 	for i := range c.Servers {
-		s := &c.Servers[i]
-		if !isOwn(*s) {
+		if !isOnDisk(c.Servers[i]) {
 			continue
 		}
-		id = s.ID
-		s.Title = "disk " + d.Path
-		s.Names = append(s.Names, d.ID)
-		s.Disks = append(s.Disks, Disk{Path: d.Path})
-		if d.Works {
+		datanode := &c.Servers[i]
+		datanodeID = datanode.ID
+		datanode.Title = "disk " + disk.Path
+		datanode.Names = append(datanode.Names, disk.ID)
+		datanode.Disks = append(datanode.Disks, Disk{Path: disk.Path})
+
+		if disk.Works {
 			continue
 		}
-		if s.Condition == Good {
-			s.Condition = Damaged // its datanode still answers, so the disk is only read-only or slow
+		if datanode.Condition == Good {
+			datanode.Condition = Damaged // the datanode still answers, so the disk is only read-only or slow
 		} else {
-			s.Condition = Gone
+			datanode.Condition = Gone
 		}
 	}
-	return id
+	return datanodeID
 }

@@ -42,19 +42,24 @@ func (s *Service) Reseal(ctx context.Context) (*ompb.Response, error) {
 	}
 }
 
-// reseal encrypts with the first key what other keys have encrypted. It also names the secrets that it cannot decrypt.
-func (s Sealer) reseal(all []state.SealedSecret) (done []*ompb.ReplaceSecrets_Replacement, unreadable []string) {
+// reseal re-encrypts the secrets that still use an older key with the sealer's first key, which is the current one. It
+// returns the replacements to store, and the names of the secrets that none of its keys can decrypt.
+func (s Sealer) reseal(all []state.SealedSecret) (resealed []*ompb.ReplaceSecrets_Replacement, unreadable []string) {
 	for _, secret := range all {
-		if s.hasSealed(secret.Sealed) {
+		if usesFirstKey := s.hasSealed(secret.Sealed); usesFirstKey {
 			continue
 		}
-		if plain, err := s.Open(secret.Name, secret.Sealed); err == nil {
-			done = append(done, &ompb.ReplaceSecrets_Replacement{
-				Table: secret.Table, Row: secret.Row, OldSealed: secret.Sealed, Sealed: s.Seal(secret.Name, plain),
-			})
-		} else if secret.Table != ompb.ReplaceSecrets_TOKEN_KEYS { // om replaces those by itself
-			unreadable = append(unreadable, secret.Name)
+		plain, err := s.Open(secret.Name, secret.Sealed)
+		if err != nil {
+			// An unreadable token key is not worth reporting, because om replaces it by itself.
+			if secret.Table != ompb.ReplaceSecrets_TOKEN_KEYS {
+				unreadable = append(unreadable, secret.Name)
+			}
+			continue
 		}
+		resealed = append(resealed, &ompb.ReplaceSecrets_Replacement{
+			Table: secret.Table, Row: secret.Row, OldSealed: secret.Sealed, Sealed: s.Seal(secret.Name, plain),
+		})
 	}
-	return done, unreadable
+	return resealed, unreadable
 }

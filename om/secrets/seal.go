@@ -55,7 +55,9 @@ func (s Sealer) FurtherKeyNames() (names [][]byte) {
 }
 
 // hasSealed reports whether the first key has encrypted a secret.
-func (s Sealer) hasSealed(sealed []byte) bool { return keyNameOf(sealed) == hex.EncodeToString(s.name) }
+func (s Sealer) hasSealed(sealed []byte) bool {
+	return keyNameOf(sealed) == hex.EncodeToString(s.name)
+}
 
 // keyFor returns the key that has encrypted a secret, or nil.
 func (s Sealer) keyFor(sealed []byte) cipher.AEAD {

@@ -21,15 +21,15 @@ const (
 	newSecretLen = 40 // AWS's
 )
 
-// newSecret returns 40 random characters (238 bits), like AWS's secrets.
+// newSecret returns a secret in the format of AWS: 40 random characters of 6 bits each.
 func newSecret() string {
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
-	b := make([]byte, newSecretLen)
-	_, _ = rand.Read(b) // never fails, see crypto/rand
-	for i := range b {
-		b[i] = alphabet[b[i]&63]
+	secret := make([]byte, newSecretLen)
+	_, _ = rand.Read(secret) // never fails, see crypto/rand
+	for i, random := range secret {
+		secret[i] = alphabet[int(random)%len(alphabet)] // unbiased, because 64 divides 256
 	}
-	return string(b)
+	return string(secret)
 }
 
 // Service answers requests for secrets.

@@ -65,8 +65,8 @@ func iamAccessKey(tx *table.Txn, id string) (*ompb.IAMDocument, *ompb.AccessKey)
 	return nil, nil
 }
 
-// keepSecrets copies the stored secrets of existing access keys into the documents, because gateways omit them.
-func (c *call) keepSecrets(documents []*ompb.IAMDocument) {
+// fillInStoredSecrets copies the stored secrets of existing access keys into the documents, because gateways omit them.
+func (c *call) fillInStoredSecrets(documents []*ompb.IAMDocument) {
 	for _, d := range documents {
 		for _, k := range d.Keys {
 			// A secret in plain text is never stored.

@@ -24,35 +24,48 @@ func Recovery(tx *table.Txn) uint64 {
 	return binary.BigEndian.Uint64(v)
 }
 
-// resumeFromCopy prepares a state that may lack the newest changes. New ids start above all that
-// were ever used. Containers that may contain blocks that are unknown here are preserved, and
-// open containers get no new blocks.
+// resumeFromCopy makes the metadata safe to use after it was recovered from a backup or from one surviving om. Such a
+// copy may lack the newest changes, whose effects still exist on datanodes and in other stores.
 func (c *call) resumeFromCopy(r *ompb.ResumeFromCopy) (*ompb.Response, error) {
-	if r.Id <= Recovery(c.tx) {
+	recoveryMicros := r.Id // a recovery is identified by its time, in microseconds since 1970
+	if last := Recovery(c.tx); recoveryMicros <= last {
 		return nil, ozerr.New(ozerr.InvalidRequest, "recovery %d is not later than the last one, %d",
-			r.Id, Recovery(c.tx))
+			recoveryMicros, last)
 	}
-	table.IDs.Put(c.tx, []byte(recoveryRow), table.U64(r.Id))
-	// Each counter rises to r.Id, which is the time of the recovery. A wrong clock in an earlier recovery may have put
-	// the counters beyond that time, so they also rise by at least unknownIDs.
-	c.raiseIDs(unknownIDs, r.Id)
+	table.IDs.Put(c.tx, []byte(recoveryRow), table.U64(recoveryMicros))
+
+	// The lost changes have used ids of blocks and containers, which must never be handed out again. So the counters
+	// jump to the timestamp, which is normally far above them. A wrong clock in an earlier recovery may have put them
+	// beyond it, so they also advance by at least unknownIDs.
+	c.raiseIDs(unknownIDs, recoveryMicros)
+
+	// The targets of replication may have received the lost changes, and can no longer be assumed to match this store.
 	c.markTargetsUnchecked()
-	var preserve []*ompb.ContainerInfo // collected first, because a scan must not write to its table
-	for _, m := range table.Containers.Scan(c.tx, nil, nil) {
-		// A fenced container accepted no further commits, so this state knows all its blocks.
-		if !m.Fenced {
-			preserve = append(preserve, m)
-		}
-	}
-	for _, m := range preserve {
-		m.Preserved = true
-		if m.State == dnpb.ContainerState_OPEN {
-			m.State = dnpb.ContainerState_CLOSING
-			m.ModifiedNs = c.now()
-		}
-		c.putContainer(m)
-	}
+
+	c.preserveUnfencedContainers()
 	return nil, nil
+}
+
+// preserveUnfencedContainers protects the blocks that were committed after the recovered copy of the metadata was made.
+// om does not know those blocks, and would treat them as garbage. So each container that may have some is marked as
+// Preserved, which forbids deleting unknown blocks, and is closed to new writes.
+func (c *call) preserveUnfencedContainers() {
+	var unfenced []*ompb.ContainerInfo // collected first, because a scan must not write to its table
+	for _, container := range table.Containers.Scan(c.tx, nil, nil) {
+		// A fenced container accepted no further commits, so the copy knows all its blocks.
+		if !container.Fenced {
+			unfenced = append(unfenced, container)
+		}
+	}
+
+	for _, container := range unfenced {
+		container.Preserved = true
+		if container.State == dnpb.ContainerState_OPEN {
+			container.State = dnpb.ContainerState_CLOSING
+			container.ModifiedNs = c.now()
+		}
+		c.putContainer(container)
+	}
 }
 
 // Paused reports whether the store was restored from a backup and is waiting for "ozone backup resume".

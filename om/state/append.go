@@ -12,49 +12,60 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// appendKey adds the blocks of r to the current version of a key, which stays the same otherwise. As
-// in S3 Express One Zone, each append is a part of the object, so its ETag is that of a multipart
-// object. The response is nil if the key does not exist and r may create it.
-func (c *call) appendKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response, error) {
-	old := c.briefCurrent(b, r.Key)
+// appendKey appends the blocks of a request to the current version of an object. As in S3 Express One Zone, each append
+// becomes a part of the object, whose ETag is then that of a multipart object.
+//
+// It returns nil, nil if the object does not exist and the caller should create it instead.
+func (c *call) appendKey(bucket *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response, error) {
+	old := c.briefCurrent(bucket, r.Key) // skips long lists of blocks and parts, which most appends do not need
 	if err := precondition.Check(r.Condition, old); err != nil {
 		return nil, err
 	}
-	if err := checkAppend(b, old, r); err != nil {
+	if err := checkAppend(bucket, old, r); err != nil {
 		return nil, err
 	}
 	if old == nil {
 		return nil, nil
 	}
-	if err := errors.Join(checkDigests(r.Etag, r.Checksums), checkEncryption(b, r.Encryption)); err != nil {
+	if err := errors.Join(checkDigests(r.Etag, r.Checksums), checkEncryption(bucket, r.Encryption)); err != nil {
 		return nil, err
 	}
 	const mayShareBlocks = false
 	if err := c.checkBlocks(r.Blocks, storedSize(r.Encryption, r.Size), mayShareBlocks); err != nil {
 		return nil, err
 	}
-	k := proto.CloneOf(old)
-	// old may lack its parts. The first append needs them all, to start the hash from which the ETag is continued.
-	if k.Appends == nil {
-		k = c.current(b, r.Key)
+
+	var extended *ompb.KeyInfo
+	if isFirstAppend := old.Appends == nil; isFirstAppend {
+		extended = c.current(bucket, r.Key) // with all parts, to start the running hash for the ETag
+	} else {
+		extended = proto.CloneOf(old)
 	}
-	p := &ompb.Part{Size: r.Size, Etag: r.Etag, Checksums: r.Checksums, Salt: r.Encryption.GetSalt()}
-	// An append leaves no past version. Instead, the part records what withoutAppends needs to cut it off again.
-	p.Before = &ompb.BeforeAppend{
-		Index: c.index, User: c.actor(), Generation: k.Generation, ModifiedNs: k.ModifiedNs, Etag: k.Etag,
-		Origin: k.Origin, Single: k.Appends == nil && len(k.Parts) == 0,
-	}
-	if proto.Size(p) > maxPart {
+	part := c.newAppendedPart(extended, r)
+	if proto.Size(part) > maxPart {
 		return nil, ozerr.New(ozerr.InvalidArgument, "the checksums and the user name of an append are too long")
 	}
-	parts, err := addPart(k, p)
+	newParts, err := addPart(extended, part)
 	if err != nil {
 		return nil, err
 	}
-	k.ModifiedNs = c.now()
-	k.Imported = false
-	e := edit{old: old, new: k, appended: &ompb.KeyInfo{Blocks: r.Blocks, Parts: parts}, event: createdEvent(r)}
-	return c.changeKey(b, byClient, e)
+	extended.ModifiedNs = c.now()
+	extended.Imported = false // the content and the date are no longer those of an original in another store
+
+	appended := &ompb.KeyInfo{Blocks: r.Blocks, Parts: newParts}
+	return c.changeKey(bucket, byClient, edit{old: old, new: extended, appended: appended, event: createdEvent(r)})
+}
+
+// newAppendedPart returns the part that a request appends to an object. An append leaves no earlier version in the
+// bucket's history. Instead, the part records what the object was before, so that withoutAppends can cut it off again.
+func (c *call) newAppendedPart(object *ompb.KeyInfo, r *ompb.CommitKey) *ompb.Part {
+	isFromSinglePut := object.Appends == nil && len(object.Parts) == 0
+	before := &ompb.BeforeAppend{
+		Index: c.index, User: c.actor(), // of the append itself
+		Generation: object.Generation, ModifiedNs: object.ModifiedNs, Etag: object.Etag, Origin: object.Origin,
+		Single: isFromSinglePut,
+	}
+	return &ompb.Part{Size: r.Size, Etag: r.Etag, Checksums: r.Checksums, Salt: r.Encryption.GetSalt(), Before: before}
 }
 
 // checkAppend checks that the bytes of r can be added to k, which is nil if the key does not exist.
@@ -85,23 +96,29 @@ func checkAppend(b *ompb.BucketInfo, k *ompb.KeyInfo, r *ompb.CommitKey) error {
 	return nil
 }
 
-// addPart makes p the last part of k, and returns the parts to add. The first append to an object from a single PUT
-// adds two parts: the original content and p.
-func addPart(k *ompb.KeyInfo, p *ompb.Part) (added []*ompb.Part, err error) {
-	if k.Appends == nil {
-		if added, err = prepareFirstAppend(k); err != nil {
+// addPart numbers an appended part, and updates the object's size, checksums and ETag to include it. It returns the
+// parts that the caller has to store. These are two for the first append to an object from a single PUT, whose original
+// content becomes part 1.
+func addPart(object *ompb.KeyInfo, part *ompb.Part) (newParts []*ompb.Part, err error) {
+	if object.Appends == nil {
+		if newParts, err = prepareFirstAppend(object); err != nil {
 			return nil, err
 		}
 	}
-	if k.Appends.Last >= MaxPartNumber {
-		return nil, ozerr.New(ozerr.TooManyParts, "the key has %d parts; a copy of it has one", k.Appends.Parts)
+	if object.Appends.Last >= MaxPartNumber {
+		return nil, ozerr.New(ozerr.TooManyParts, "the key has %d parts; a copy of it has one", object.Appends.Parts)
 	}
-	p.Number = k.Appends.Last + 1
-	// For the new CRCs, all earlier content counts as one part, which p follows.
-	k.Checksums = partsums.Join(k.Checksums, &ompb.Part{Size: k.Size, Checksums: k.Checksums}, p)
-	k.Size += p.Size
-	k.Etag, err = partsums.ExtendETag(k.Appends, p)
-	return append(added, p), err
+	part.Number = object.Appends.Last + 1
+
+	// Combine the CRCs of the existing content with those of the new part.
+	algorithms := object.Checksums // Join ignores the values in this list
+	existingContent := &ompb.Part{Size: object.Size, Checksums: object.Checksums}
+	object.Checksums = partsums.Join(algorithms, existingContent, part)
+	object.Size += part.Size
+
+	// ExtendETag also records the part in object.Appends, which advances Last.
+	object.Etag, err = partsums.ExtendETag(object.Appends, part)
+	return append(newParts, part), err
 }
 
 // prepareFirstAppend computes k.Appends from the existing content: the number of parts, and the state of the ETag's
@@ -123,47 +140,60 @@ func prepareFirstAppend(k *ompb.KeyInfo) (added []*ompb.Part, err error) {
 	return added, err
 }
 
-// withoutAppends truncates k to its content at the raft index at, and returns k, which must have all its
-// blocks and parts. If the truncated object is a multipart object, it loses all checksums except CRCs.
-func withoutAppends(k *ompb.KeyInfo, at uint64) *ompb.KeyInfo {
-	// Each append is one part. The position of the first later append is the number of parts to keep.
-	keptParts := firstPartAfter(k, at)
+// withoutAppends cuts off everything that was appended to an object after the raft index asOf. It modifies and returns
+// the object, which must have been read with all its blocks and parts.
+func withoutAppends(object *ompb.KeyInfo, asOf uint64) *ompb.KeyInfo {
+	// Each append is one part, so the position of the first later append is the number of parts to keep.
+	keptParts := firstPartAfter(object, asOf)
 	if keptParts < 0 { // nothing was appended later
-		return k
+		return object
 	}
-	oldBlocks := len(k.Blocks)
-	oldParts := len(k.Parts)
-	var cut uint64 // stored bytes
-	for _, p := range k.Parts[keptParts:] {
-		k.Size -= p.Size
-		cut += storedSize(k.Encryption, p.Size)
-	}
-	for cut > 0 && len(k.Blocks) > 0 { // each append has blocks of its own
-		last := len(k.Blocks) - 1
-		cut -= k.Blocks[last].Length
-		k.Blocks = k.Blocks[:last]
-	}
-	// The first part that is cut off has recorded what the object was before.
-	before := k.Parts[keptParts].Before
-	// A renamed or restored version has parts from before its own arrival, and its generation is never lower than that.
-	k.Generation = max(before.Generation, k.AddedIndex)
-	k.ModifiedNs = before.ModifiedNs
-	k.Etag = before.Etag
-	k.Parts = k.Parts[:keptParts]
-	k.Appends = nil
-	k.Origin = before.Origin
+	before := object.Parts[keptParts].Before // the object's attributes just before that append
+	oldBlockCount := len(object.Blocks)
+	oldPartCount := len(object.Parts)
+
+	truncateToParts(object, keptParts)
+	object.ModifiedNs = before.ModifiedNs
+	object.Etag = before.Etag
+	object.Origin = before.Origin
+	// A version's generation starts at its AddedIndex. The recorded one is lower if the object was renamed or restored
+	// after the append.
+	object.Generation = max(before.Generation, object.AddedIndex)
+	// Appends caches a running hash that includes the removed parts. The next append computes it anew.
+	object.Appends = nil
+
 	switch {
 	case keptParts == 0: // the object was empty
-		k.Checksums = nil
+		object.Checksums = nil
 	case before.Single: // the object came from a single PUT, which the first append has turned into part 1
-		k.Checksums = k.Parts[0].Checksums
-		k.Parts = nil
-	default:
-		k.Checksums = partsums.Join(k.Parts[0].Checksums, k.Parts...)
+		object.Checksums = object.Parts[0].Checksums
+		object.Parts = nil
+	default: // only CRCs can be computed from those of the parts, so other checksums are lost
+		algorithms := object.Parts[0].Checksums
+		object.Checksums = partsums.Join(algorithms, object.Parts...)
 	}
-	cutMetadata := listBytes(k.Key, oldBlocks-len(k.Blocks), oldParts-len(k.Parts))
-	k.MetadataBytes -= min(k.MetadataBytes, uint64(cutMetadata))
-	return k
+
+	removedMetadata := listBytes(object.Key, oldBlockCount-len(object.Blocks), oldPartCount-len(object.Parts))
+	object.MetadataBytes -= min(object.MetadataBytes, uint64(removedMetadata))
+	return object
+}
+
+// truncateToParts shortens an object's size, parts and blocks to its first keptParts parts. All later parts must come
+// from appends.
+func truncateToParts(object *ompb.KeyInfo, keptParts int) {
+	var bytesToCut uint64 // as stored, including the overhead of encryption
+	for _, part := range object.Parts[keptParts:] {
+		object.Size -= part.Size
+		bytesToCut += storedSize(object.Encryption, part.Size)
+	}
+	object.Parts = object.Parts[:keptParts]
+
+	// Each append has blocks of its own, so the cut never falls inside a block.
+	for bytesToCut > 0 && len(object.Blocks) > 0 {
+		last := len(object.Blocks) - 1
+		bytesToCut -= object.Blocks[last].Length
+		object.Blocks = object.Blocks[:last]
+	}
 }
 
 // firstPartAfter returns the index in k.Parts of the first part that was appended after a raft index, or -1.

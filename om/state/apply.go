@@ -17,7 +17,7 @@ type call struct {
 	req   *ompb.Request
 
 	notifications *notification.Config // of the bucket that the request changes; nil until emit needs it
-	moved         int                  // blocks that this request or its current item has moved; see reserveMoves
+	moved         int                  // blocks charged to this request or its current item; see MaxMoved
 	freed         uint64               // bytes of the blocks that this request has freed
 }
 
@@ -30,48 +30,55 @@ func (c *call) latestNow() int64   { return cmp.Or(c.req.LatestNs, c.req.TimeNs)
 // actor returns the user who is named in the history for this request.
 func (c *call) actor() string { return cmp.Or(c.req.Actor, c.req.User) }
 
-// Apply executes one logged request and returns the response for its sender. Errors of the
-// request are in the response. Errors of the storage are in tx.Err: the transaction cannot
-// commit, and this om must stop. An unknown operation panics, because this om is older
-// than the log it reads, and its state would differ from the others'.
+// Apply executes one request from the raft entry at index, and returns the response for its sender. An entry is a
+// batch, so Apply may be called several times with the same index. Keys in responses to changes have no blocks and
+// parts.
 //
-// A request with a client id is executed once. A repetition gets the first response. Keys in
-// responses to changes have no blocks and parts.
+// Errors of the request are in the response. Errors of the storage are in tx.Err: the transaction then cannot commit,
+// and this om must stop.
 func Apply(tx *table.Txn, index uint64, req *ompb.Request) *ompb.Response {
-	h, op, ok := changes.find(req)
+	handler, op, ok := changes.find(req)
 	if !ok {
+		// This om is older than the log that it reads. If it skipped the request, its state would differ from the
+		// others'.
 		panic(fmt.Sprintf("state: entry %d has an operation that this metadata server does not know (%T): "+
 			"install the version of the other metadata servers", index, req.Op))
 	}
 	c := &call{tx: tx, index: index, req: req}
-	if first, ok := c.responseWithoutExecuting(); ok {
-		return first
+
+	// A request with a client id is executed only once. A retry gets the response that is kept below.
+	if earlier, ok := c.responseWithoutExecuting(); ok {
+		return earlier
 	}
+
+	// Undos and reads of the past have to translate a time to a raft index. Record that mapping once per entry.
 	if req.Operation().GetKind() == ompb.Operation_CHANGE {
 		isFirstChangeOfEntry := tx.Enter(index)
 		if isFirstChangeOfEntry {
 			c.notePointInTime()
 		}
 	}
+
+	// Handlers store the sender's names in rows, whose size is limited, so refuse overlong names.
 	var resp *ompb.Response
 	if err := checkShort(req.User, req.Actor, req.AccessKey); err != nil {
 		resp = respond(nil, err)
 	} else {
-		resp = respond(h.run(c, op))
+		resp = respond(handler.run(c, op))
 	}
 	c.keepResponse(resp)
 	return resp
 }
 
-// Read answers a request of kind READ from the state in tx. The error is Internal if the
-// storage failed. GetKey returns all registered nodes of each container, including unhealthy
-// ones.
+// Read answers a read-only request from the state in tx. Any error is in the response.
 func Read(tx *table.Txn, req *ompb.Request) *ompb.Response {
-	h, op, ok := reads.find(req)
+	handler, op, ok := reads.find(req)
 	if !ok {
 		return respond(nil, ozerr.New(ozerr.InvalidRequest, "%T does not read metadata", req.Op))
 	}
-	resp := respond(h.run(&call{tx: tx, req: req}, op))
+
+	resp := respond(handler.run(&call{tx: tx, req: req}, op))
+	// To a handler, an unreadable row looks like a missing one, so its answer is worthless after a storage error.
 	if err := tx.Err(); err != nil {
 		return &ompb.Response{Error: ozerr.ToProto(ozerr.Wrap(ozerr.Internal, err, "read metadata"))}
 	}

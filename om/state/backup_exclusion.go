@@ -26,25 +26,31 @@ func NameInBackup(b *ompb.BucketInfo) string {
 	return "/" + b.Volume + "/" + b.Name
 }
 
-// ExcludedBuckets returns the buckets that a backup leaves out: those, also deleted ones, whose name in S3 or whose
-// /volume/bucket is among the names.
+// ExcludedBuckets looks up the buckets that a backup has been told to leave out. Each name is either a bucket's name in
+// S3 or a path /volume/bucket. Deleted buckets match too.
 func ExcludedBuckets(tx *table.Txn, names []string) Excluded {
 	if len(names) == 0 {
 		return nil
 	}
 	excluded := Excluded{}
-	c := &call{tx: tx}
-	for id, b := range AllBuckets(tx) {
-		if !isNamedIn(names, b) {
-			continue
-		}
-		// An unfinished fork needs blocks to which only its source refers. So both stay in the backup until the fork is
-		// copied.
-		if b.Fork == nil && copyingForks(c.history(b)) == 0 {
-			excluded[id] = b
+	for id, bucket := range AllBuckets(tx) {
+		// A fork is a clone of a bucket. Until all its keys are copied, it needs blocks to which only its source
+		// refers, so both buckets stay in the backup.
+		if isNamedIn(names, bucket) && !takesPartInUnfinishedFork(tx, bucket) {
+			excluded[id] = bucket
 		}
 	}
 	return excluded
+}
+
+// takesPartInUnfinishedFork reports whether a bucket is a fork (a clone) whose keys are still being copied, or is the
+// source of such a fork.
+func takesPartInUnfinishedFork(tx *table.Txn, bucket *ompb.BucketInfo) bool {
+	if bucket.Fork != nil { // the field is cleared when the copy is complete
+		return true
+	}
+	reader := &call{tx: tx}
+	return copyingForks(reader.history(bucket)) > 0
 }
 
 func isNamedIn(names []string, b *ompb.BucketInfo) bool {
@@ -62,18 +68,24 @@ func (e Excluded) Hash() string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, slices.Sorted(maps.Keys(e)))))
 }
 
-// OtherBlocksSince is BlocksSince without the blocks that only the excluded buckets need. A copy into another bucket
-// changes the row of a block, so the block is listed then.
+// OtherBlocksSince yields the blocks that a backup has to copy, each with its container id. These are the blocks that
+// have come into use since a raft index, unless only excluded buckets refer to them.
 func (e Excluded) OtherBlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerBlock] {
 	if len(e) == 0 {
 		return BlocksSince(tx, index)
 	}
 	return func(yield func(uint64, *ompb.ContainerBlock) bool) {
-		owns := e.referenceFilter(tx)
+		isFromExcludedBucket := e.referenceFilter(tx)
 		references := table.References.Iter(tx, nil)
 		defer references.Close()
-		for container, b := range BlocksSince(tx, index) {
-			if !isUsedOnlyBy(tx, references, blockID{container, b.Local}, owns) && !yield(container, b) {
+
+		for container, block := range BlocksSince(tx, index) {
+			if isUsedOnlyBy(tx, references, blockID{container, block.Local}, isFromExcludedBucket) {
+				// The block is not skipped for good. If its object is later copied to another bucket, its reference
+				// count changes, and BlocksSince yields it again for the next backup.
+				continue
+			}
+			if !yield(container, block) {
 				return
 			}
 		}

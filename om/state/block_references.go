@@ -133,44 +133,54 @@ func (c *call) removeReference(ref reference, bs, keep []*commonpb.Block) {
 	}
 }
 
-// moveReferences replaces the reference from with the reference to in each block. The reference counts do
-// not change, so the block rows are not read. A block that lacks the old reference still gets the new one.
-func (c *call) moveReferences(from, to reference, bs []*commonpb.Block) {
-	for _, b := range uniqueBlocks(bs) {
-		if row := append(idOf(b).row(), from...); table.References.Has(c.tx, row) {
-			table.References.Delete(c.tx, row)
-			table.References.Put(c.tx, append(idOf(b).row(), to...), nil)
-		} else {
-			c.addReference(to, []*commonpb.Block{b})
+// moveReferences hands blocks over from one referrer to another, for example from a live version to its entry in the
+// bucket's history.
+func (c *call) moveReferences(from, to reference, blocks []*commonpb.Block) {
+	for _, block := range uniqueBlocks(blocks) {
+		oldRow := append(idOf(block).row(), from...)
+		if !table.References.Has(c.tx, oldRow) {
+			// There is nothing to hand over, so the new reference is an additional one, and has to be counted.
+			c.addReference(to, []*commonpb.Block{block})
+			continue
 		}
+		// One reference replaces another, so the block's reference count need not be touched.
+		table.References.Delete(c.tx, oldRow)
+		table.References.Put(c.tx, append(idOf(block).row(), to...), nil)
 	}
 }
 
-// releaseBlocks deletes blocks that were never committed. They get the same rows as other
-// deleted blocks, so a late commit of them fails.
+// releaseBlocks queues blocks for deletion that a client has written, but will not commit to any object.
 func (c *call) releaseBlocks(r *ompb.ReleaseBlocks) (*ompb.Response, error) {
-	if err := c.reserveMoves(len(r.Blocks)); err != nil {
+	// One raft entry may update the rows of only so many blocks.
+	if err := c.reserveBlockUpdates(len(r.Blocks)); err != nil {
 		return nil, err
 	}
-	for _, b := range uniqueBlocks(r.Blocks) {
-		id := idOf(b)
-		if _, known := c.blockRow(id); known || Container(c.tx, id.container) == nil {
-			continue
+
+	for _, block := range uniqueBlocks(r.Blocks) {
+		id := idOf(block)
+		if _, hasRow := c.blockRow(id); hasRow {
+			continue // the block was committed after all, or is already being deleted
 		}
-		c.putBlockRow(id, blockRow{refs: 0, length: b.BlockLength, crc: b.Crc32C})
-		c.free(id, b.BlockLength)
+		if Container(c.tx, id.container) == nil {
+			continue // om knows no datanodes from which to delete the block
+		}
+		// A row without references marks the block as deleted, so that a late commit of it fails.
+		c.putBlockRow(id, blockRow{refs: 0, length: block.BlockLength, crc: block.Crc32C})
+		c.free(id, block.BlockLength)
 	}
 	return nil, nil
 }
 
-// free queues a block without references for deletion on the datanodes.
+// free adds an unreferenced block to the queue of blocks that the datanodes are to delete.
 func (c *call) free(id blockID, length uint64) {
 	c.freed += length
-	d := &ompb.DeletedBlock{
-		Index: c.index, Ordinal: c.tx.Ordinal(c.index), Length: length, DeletedNs: c.now(),
+
+	// The queue is sorted by raft index. The ordinal tells apart the blocks that the same raft entry frees.
+	ordinal := c.tx.Ordinal(c.index)
+	table.Deleted.Put(c.tx, table.PositionKey(c.index, ordinal), &ompb.DeletedBlock{
+		Index: c.index, Ordinal: ordinal, Length: length, DeletedNs: c.now(),
 		Id: &commonpb.BlockID{Container: id.container, Local: id.local},
-	}
-	table.Deleted.Put(c.tx, table.PositionKey(d.Index, d.Ordinal), d)
+	})
 }
 
 // forgetDeletedBlocks removes the last rows of blocks whose deletion the datanodes have confirmed.

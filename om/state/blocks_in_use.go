@@ -51,7 +51,7 @@ func joinUses(tx *table.Txn, rows, references iter.Seq2[[]byte, []byte]) iter.Se
 		defer stop()
 		referenced, more := next()
 		for key, value := range rows {
-			u := useAt(key)
+			u := blockOfRowKey(key)
 			u.row, u.hasRow = decodeBlockRow(tx, value)
 			if !u.hasRow { // the row is damaged, and tx has failed
 				return
@@ -79,26 +79,30 @@ func joinUses(tx *table.Txn, rows, references iter.Seq2[[]byte, []byte]) iter.Se
 // countReferences groups sorted reference rows by block, and yields each block with its number of references.
 func countReferences(references iter.Seq2[[]byte, []byte]) iter.Seq[BlockUse] {
 	return func(yield func(BlockUse) bool) {
-		var u BlockUse
+		var current BlockUse // the block whose rows are being counted
+		started := false
 		for key := range references {
-			next := useAt(key)
-			beginsBlock := u.References == 0 || u.before(next)
-			if beginsBlock {
-				if u.References > 0 && !yield(u) {
+			block := blockOfRowKey(key)
+			if !started {
+				current = block
+				started = true
+			}
+			if reachedNextBlock := current.before(block); reachedNextBlock {
+				if !yield(current) {
 					return
 				}
-				u = next
+				current = block
 			}
-			u.References++
+			current.References++
 		}
-		if u.References > 0 {
-			yield(u)
+		if started {
+			yield(current)
 		}
 	}
 }
 
-// useAt returns the block with which the key of a block row or of a reference row begins.
-func useAt(key []byte) BlockUse {
+// blockOfRowKey returns the block with which the key of a block row or of a reference row begins.
+func blockOfRowKey(key []byte) BlockUse {
 	return BlockUse{Container: binary.BigEndian.Uint64(key), Local: binary.BigEndian.Uint64(key[8:])}
 }
 

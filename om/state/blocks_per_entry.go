@@ -24,20 +24,24 @@ func (c *call) referenceCost(key string) int {
 	return 1 + len(key)/metaPerBlock
 }
 
-// reserveMoves returns UNAVAILABLE if moving n blocks would exceed MaxMoved for this raft entry.
-// The first request of an entry, or the first key of DeleteKeys, may move any number.
-func (c *call) reserveMoves(n int) error {
-	byEntry := c.tx.Charge(c.index, 0) // a charge of 0 only reads the sum
-	byEarlierRequests := byEntry - c.moved
-	if byEarlierRequests > 0 && byEntry+n > MaxMoved {
+// reserveBlockUpdates claims a share of the raft entry's budget, before a request changes the references to a number of
+// blocks. All requests of an entry share one transaction, which must fit into memory, so together they may update only
+// MaxMoved blocks. Beyond that, the error is UNAVAILABLE, and the client retries in a later entry.
+func (c *call) reserveBlockUpdates(blocks int) error {
+	usedByEntry := c.tx.Charge(c.index, 0) // a charge of 0 only reads the total
+	usedByThisRequest := c.moved
+
+	// The first request to use the budget may exceed it. Otherwise a very large object could never be changed.
+	followsOtherRequests := usedByEntry > usedByThisRequest
+	if followsOtherRequests && usedByEntry+blocks > MaxMoved {
 		return ozerr.New(ozerr.Unavailable, "too many references to blocks change at once, try again")
 	}
-	c.charge(n)
+	c.charge(blocks) // adds to both totals
 	return nil
 }
 
-// beginNextItem makes reserveMoves treat the next key or version like a request of its own. Without it, the first
-// request of a raft entry could exceed MaxMoved with all its items, and not only with the first one.
+// beginNextItem makes reserveBlockUpdates treat the next key or version like a request of its own. Without it, the
+// first request of a raft entry could exceed MaxMoved with all its items, and not only with the first one.
 func (c *call) beginNextItem() {
 	c.moved = 0
 }

@@ -35,7 +35,7 @@ func TestRoom(t *testing.T) {
 	defer tx.Discard()
 	alone := &call{tx: tx, index: m.index + 1}
 	for range 3 {
-		if err := alone.reserveMoves(MaxMoved + 1); err != nil {
+		if err := alone.reserveBlockUpdates(MaxMoved + 1); err != nil {
 			t.Errorf("alone: %v", err)
 		}
 	}

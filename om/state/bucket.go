@@ -252,24 +252,29 @@ func (c *call) getBucket(b *ompb.BucketInfo, r *ompb.GetBucket) (*ompb.Response,
 	return bucketResponse(b), nil
 }
 
+// listBuckets returns a page of the buckets of a volume, or of all S3 buckets if the request names no volume.
 func (c *call) listBuckets(r *ompb.ListBuckets) (*ompb.Response, error) {
 	list := &ompb.BucketList{}
 	limit := pageSize(r.Limit)
-	add := func(b *ompb.BucketInfo) (goOn bool) {
-		ofOtherOwner := r.Owner != "" && b.GetOwner() != r.Owner
-		if b == nil || ofOtherOwner {
+	add := func(bucket *ompb.BucketInfo) (goOn bool) {
+		if bucket == nil { // s3Buckets has found a name, but no bucket behind it
+			return true
+		}
+		if r.Owner != "" && bucket.Owner != r.Owner {
 			return true
 		}
 		if len(list.Buckets) == limit {
 			list.Truncated = true
 			return false
 		}
-		b.Usage = c.usage(bucketUsageRow(b))
-		b.History = c.historyInfo(b)
-		b.Acl = groupGrants(b.Acl)
-		list.Buckets = append(list.Buckets, b)
+		bucket.Usage = c.usage(bucketUsageRow(bucket))
+		bucket.History = c.historyInfo(bucket)
+		// To keep the page small, include only the grants that can make the bucket public.
+		bucket.Acl = groupGrants(bucket.Acl)
+		list.Buckets = append(list.Buckets, bucket)
 		return true
 	}
+
 	if r.Volume == "" {
 		c.s3Buckets(r, add)
 	} else {
@@ -277,8 +282,8 @@ func (c *call) listBuckets(r *ompb.ListBuckets) (*ompb.Response, error) {
 			return nil, err
 		}
 		from := table.BucketKey(r.Volume, afterName(r.After))
-		for _, b := range table.Buckets.Scan(c.tx, table.BucketKey(r.Volume, r.Prefix), from) {
-			if !add(b) {
+		for _, bucket := range table.Buckets.Scan(c.tx, table.BucketKey(r.Volume, r.Prefix), from) {
+			if !add(bucket) {
 				break
 			}
 		}
@@ -304,23 +309,27 @@ func groupGrants(acl *ompb.ACL) *ompb.ACL {
 // maxLookedUp is how many buckets s3Buckets looks up one by one. It is a little more than a full page.
 const maxLookedUp = 1100
 
-// s3Buckets calls add for the S3 buckets that may match r, in name order, until add returns false. It looks up the
-// first maxLookedUp buckets one by one. For the rest, a search by owner is much faster.
+// s3Buckets calls add for the S3 buckets in the requested range of names, in order, until add returns false because the
+// page is full. It is up to add to skip the buckets of other owners.
 func (c *call) s3Buckets(r *ompb.ListBuckets, add func(*ompb.BucketInfo) bool) {
-	n := 0
-	rest := "" // the first name that was not looked up
+	// Look up the buckets one by one. maxLookedUp is more than a page, so this is usually enough.
+	lookedUp := 0
+	resumeAt := ""
 	for name, target := range table.S3Names.Scan(c.tx, []byte(r.Prefix), []byte(afterName(r.After))) {
-		n++
-		if n > maxLookedUp {
-			rest = string(name)
+		if lookedUp == maxLookedUp {
+			resumeAt = string(name)
 			break
 		}
+		lookedUp++
 		if !add(c.bucketRow(ompb.ParseS3Target(string(name), target))) {
 			return
 		}
 	}
-	if rest != "" {
-		c.s3BucketsOfOwner(r, rest, add)
+
+	if resumeAt != "" {
+		// The page is still not full, so many buckets belong to other owners. Now it pays to scan the whole table once
+		// for the owner, which is much faster per bucket.
+		c.s3BucketsOfOwner(r, resumeAt, add)
 	}
 }
 

@@ -72,15 +72,20 @@ func (c *call) createSnapshot(b *ompb.BucketInfo, r *ompb.CreateSnapshot) (*ompb
 	return snapshotResponse(s), nil
 }
 
-// timeOf returns the time of the state that at names.
-func (c *call) timeOf(b *ompb.BucketInfo, at *ompb.At) int64 {
-	switch p := at.GetPoint().(type) {
+// timeOf returns the timestamp, in nanoseconds, for a new snapshot that shows a bucket at the given point in its
+// history.
+func (c *call) timeOf(bucket *ompb.BucketInfo, at *ompb.At) int64 {
+	switch point := at.GetPoint().(type) {
 	case *ompb.At_TimeNs:
-		return min(seconds(p.TimeNs)*int64(time.Second), c.now())
+		// The history resolves times only to whole seconds, and a snapshot cannot show the future.
+		wholeSecondNs := seconds(point.TimeNs) * int64(time.Second)
+		return min(wholeSecondNs, c.now())
 	case *ompb.At_Snapshot:
-		return table.Snapshots.Get(c.tx, table.ObjectKey(b.Id, p.Snapshot)).GetTimeNs()
+		return table.Snapshots.Get(c.tx, table.ObjectKey(bucket.Id, point.Snapshot)).GetTimeNs()
+	default:
+		// The point is the present, or a raft index. An index carries no time, so the time of the request stands in.
+		return c.now()
 	}
-	return c.now()
 }
 
 // deleteSnapshot deletes a snapshot. With r.ProtectHistory, the snapshot only gets an expiry after the undo window, or
@@ -107,15 +112,22 @@ func (c *call) deleteSnapshot(b *ompb.BucketInfo, r *ompb.DeleteSnapshot) (*ompb
 	return snapshotResponse(s), nil
 }
 
-func (c *call) renameSnapshot(b *ompb.BucketInfo, r *ompb.RenameSnapshot) (*ompb.Response, error) {
-	s, err := c.unlockedSnapshot(b, r.Name)
-	if err = cmp.Or(err, c.checkSnapshotName(b, r.To), c.checkFolderEmpty(b, r.To)); err != nil {
+// renameSnapshot gives a snapshot a new name. A renamed snapshot is kept until somebody deletes it: its schedule no
+// longer rotates it out, and it loses any expiry.
+func (c *call) renameSnapshot(bucket *ompb.BucketInfo, r *ompb.RenameSnapshot) (*ompb.Response, error) {
+	snapshot, lookupErr := c.unlockedSnapshot(bucket, r.Name)
+	nameErr := c.checkSnapshotName(bucket, r.To)
+	// Clients see a snapshot as the virtual folder ".snapshot/NAME/". Real objects in that folder would hide it.
+	folderErr := c.checkFolderEmpty(bucket, r.To)
+	if err := cmp.Or(lookupErr, nameErr, folderErr); err != nil {
 		return nil, err
 	}
-	table.Snapshots.Delete(c.tx, table.ObjectKey(b.Id, s.Name))
-	s.Name = r.To
-	s.Schedule = "" // a renamed snapshot stays: it leaves the rotation, and loses its expiry
-	return c.putSnapshot(b, s, 0)
+
+	table.Snapshots.Delete(c.tx, table.ObjectKey(bucket.Id, snapshot.Name))
+	snapshot.Name = r.To
+	snapshot.Schedule = ""
+	const neverExpires = 0
+	return c.putSnapshot(bucket, snapshot, neverExpires)
 }
 
 func (c *call) listSnapshots(b *ompb.BucketInfo, r *ompb.ListSnapshots) (*ompb.Response, error) {

@@ -15,14 +15,14 @@ type edit struct {
 	old *ompb.KeyInfo // as find returned it
 	new *ompb.KeyInfo // without a serial, it is a new version, and change sets the fields that belong to om
 
-	getsID   bool          // the new version gets an id from om
-	byDate   bool          // the new version goes where its date belongs; otherwise it becomes the newest
-	afterNs  int64         // unless byDate is set, the new version is ordered after this time
-	appended *ompb.KeyInfo // blocks and parts that a change in place adds
-	bypass   bool          // the caller may bypass a GOVERNANCE retention
-	prepaid  amount        // the part of new that the usage already counts as parts of an upload
-	lockedBy *ompb.Author  // the creator of the upload, who chose the locks and labels of new; nil: the caller
-	event    string        // the notification about the edit; "": none
+	getsID        bool          // the new version gets an id from om
+	byDate        bool          // the new version goes where its date belongs; otherwise it becomes the newest
+	afterNs       int64         // unless byDate is set, the new version is ordered after this time
+	appended      *ompb.KeyInfo // blocks and parts that a change in place adds
+	bypass        bool          // the caller may bypass a GOVERNANCE retention
+	prepaid       amount        // the part of new that the usage already counts as parts of an upload
+	uploadCreator *ompb.Author  // the creator of the upload, who chose the locks and labels of new; nil: the caller
+	event         string        // the notification about the edit; "": none
 }
 
 func (e *edit) key() string   { return cmp.Or(e.new, e.old).Key }
@@ -31,192 +31,271 @@ func (e *edit) inPlace() bool { return e.old.SameVersion(e.new) }
 // growth returns how much the edit adds to the usage.
 func (e *edit) growth() amount { return sizeOf(e.new).minus(sizeOf(e.old)) }
 
-// change applies edits to the versions in a bucket, in order. No other code writes versions; internal/coderules
-// enforces this rule.
+// change applies edits to the versions in a bucket, in order. why holds the rules that depend on who makes the change,
+// such as a client, a lifecycle rule or an undo. No other code writes versions; internal/coderules enforces that.
 //
 // Invariant: all checks come before the first write that a client could see, so either all edits are made or none.
-func (c *call) change(b *ompb.BucketInfo, why cause, edits ...edit) error {
-	var growth amount
+func (c *call) change(bucket *ompb.BucketInfo, why cause, edits ...edit) error {
+	var quotaNeeded amount
 	for i := range edits {
-		e := &edits[i]
-		if err := c.checkEdit(b, why, e); err != nil {
+		edit := &edits[i]
+		if err := c.checkEdit(bucket, why, edit); err != nil {
 			return err
 		}
-		c.noteLabels(why, e)
-		c.estimateMetadata(why, e)
-		// Two amounts need no quota: what the usage has already counted as parts of an upload (prepaid), and the
-		// metadata that it takes to delete an object or to restrict access to it.
-		growth = growth.plus(e.growth()).minus(e.prepaid).minus(c.exemptMetadata(b, e))
+		// Record who has set the ACL and the tags. This adds to the version's metadata, so it precedes the estimate.
+		c.noteLabels(why, edit)
+		c.estimateMetadata(why, edit)
+
+		quotaNeeded = quotaNeeded.plus(edit.growth())
+		// The parts of a multipart object were already charged when they were uploaded.
+		quotaNeeded = quotaNeeded.minus(edit.prepaid)
+		// Deleting an object or restricting access to it adds metadata, but must work even if the quota is used up.
+		quotaNeeded = quotaNeeded.minus(c.exemptMetadata(bucket, edit))
 	}
-	if why.quota {
-		if err := c.checkQuota(b, growth); err != nil {
+	if why.obeysQuota {
+		if err := c.checkQuota(bucket, quotaNeeded); err != nil {
 			return err
 		}
 	}
+
 	for i := range edits {
-		c.commitEdit(b, why, &edits[i])
+		c.commitEdit(bucket, why, &edits[i])
 	}
 	return nil
 }
 
-// checkEdit returns an error if a limit or a lock forbids the edit. It also reserves the edit's share of the blocks
-// that one raft entry may change.
-func (c *call) checkEdit(b *ompb.BucketInfo, why cause, e *edit) error {
-	// The edit only copies a version to a fork, whose clients see it already. Only a full raft entry can refuse that.
-	if why.inherits {
-		return c.reserveMoves(len(e.new.Blocks) * c.referenceCost(e.key()))
+// checkEdit prepares an edit so that committing it cannot fail. It returns an error if a lock, a conflict or a limit
+// forbids the edit. Nothing that it writes is visible to clients.
+//
+// Forks need special care. A fork is a clone of a bucket whose keys are copied in the background. Until a key is
+// copied, reads of it go to the source bucket.
+func (c *call) checkEdit(bucket *ompb.BucketInfo, why cause, edit *edit) error {
+	key := edit.key()
+	if why.copiesToFork {
+		// The edit is such a copy. It changes nothing for clients, so it only has to fit into the raft entry.
+		return c.reserveBlocksOfKey(key, len(edit.new.Blocks))
 	}
-	if err := cmp.Or(checkKey(e.key()), c.checkLocks(why, e)); err != nil {
+
+	if err := cmp.Or(checkKey(key), c.checkLocks(why, edit)); err != nil {
 		return err
 	}
-	// An unfinished fork must get its own copy of the key first. This writes rows, but no client can see that.
-	if err := c.inherit(b, e.key()); err != nil {
+	// If the bucket is a fork that has not copied this key yet, copy it now, so that there is a row to edit.
+	if err := c.inherit(bucket, key); err != nil {
 		return err
 	}
-	if e.new != nil && !e.inPlace() {
-		if err := cmp.Or(c.checkVacant(b, e), c.checkOutsideSnapshots(b, why, e.key())); err != nil {
+	if addsVersion := edit.new != nil && !edit.inPlace(); addsVersion {
+		// The new version must neither overwrite another version, nor hide the virtual folder of a snapshot.
+		if err := cmp.Or(c.checkNoCollision(bucket, edit), c.checkOutsideSnapshots(bucket, why, key)); err != nil {
 			return err
 		}
 	}
 	// An undo must be reversible, so the history has to keep what the undo removes.
 	if why.undo {
-		if err := c.checkKept(b, e.old, c.index); err != nil {
+		if err := c.checkHistoryWouldKeep(bucket, edit.old, c.index); err != nil {
 			return err
 		}
 	}
-	return c.reserveMoves(c.movedBlocks(b, e) * c.referenceCost(e.key()))
+	return c.reserveBlocksOfKey(key, c.countBlockUpdates(bucket, edit))
 }
 
-// checkLocks returns an error if the edit removes a locked version, changes its bytes or weakens its retention.
-func (c *call) checkLocks(why cause, e *edit) error {
-	switch {
-	case why.discards:
-		// The version's content is already gone (a backup omitted it), so a lock has nothing to protect.
-		return nil
-	case !e.inPlace() || e.appended != nil:
-		// The edit removes the old version, if there is one, or appends to it.
-		return checkRemovable(e.old, c.earliestNow(), e.bypass)
-	case why.releases, proto.Equal(e.old.Retention, e.new.Retention):
-		// Either an administrator releases locks, which may weaken any retention, or the retention is unchanged.
-		return nil
-	}
-	return checkRetentionChange(e.old.Retention, e.new.Retention, c.earliestNow(), e.bypass)
+// reserveBlocksOfKey charges some blocks of an object to the raft entry's budget for block updates, and fails if they
+// do not fit. Each reference to a block contains the object's key, so the blocks of a long key cost more.
+func (c *call) reserveBlocksOfKey(key string, blocks int) error {
+	return c.reserveBlockUpdates(blocks * c.referenceCost(key))
 }
 
-// checkVacant returns an error if the new version would take the row or the id of a version that stays.
-func (c *call) checkVacant(b *ompb.BucketInfo, e *edit) error {
-	var other *ompb.KeyInfo
-	if e.new.Serial != 0 { // an undo puts the version back with its old order
-		other = c.findByOrder(b, e.key(), orderOf(e.new))
+// checkLocks enforces object lock. It returns an error if an edit removes a locked version, appends to it, or weakens
+// its retention.
+func (c *call) checkLocks(why cause, edit *edit) error {
+	if why.dataIsGone {
+		// The store was restored from a backup that left out this version's data, so a lock has nothing to protect.
+		return nil
 	}
-	replacesSameID := e.old != nil && e.old.VersionId == e.new.VersionId
-	// An id that om assigns (getsID) is always free, and so is the id of the version that the edit replaces.
-	idMayBeTaken := !e.getsID && !replacesSameID
-	if other == nil && idMayBeTaken {
-		other = c.findExactly(b, e.key(), versionName(e.new))
+	// The clock is uncertain. Take its lower bound, so that no retention ends early.
+	nowNs := c.earliestNow()
+
+	changesOnlyAttributes := edit.inPlace() && edit.appended == nil
+	if !changesOnlyAttributes {
+		return checkRemovable(edit.old, nowNs, edit.bypass) // passes if there is no old version
 	}
-	if other != nil {
-		return ozerr.New(ozerr.Internal, "the new version of key %q would overwrite version %s", other.Key,
-			versionName(other))
+	if why.releasesLocks { // an administrator is reverting an attacker's locks
+		return nil
+	}
+	if proto.Equal(edit.old.Retention, edit.new.Retention) {
+		return nil
+	}
+	return checkRetentionChange(edit.old.Retention, edit.new.Retention, nowNs, edit.bypass)
+}
+
+// checkNoCollision returns an error if the version that an edit adds would collide with an existing version of its key.
+// Two things must be unique: a version's sort order, under which it is stored, and its id.
+func (c *call) checkNoCollision(bucket *ompb.BucketInfo, edit *edit) error {
+	collision := func(existing *ompb.KeyInfo) error {
+		return ozerr.New(ozerr.Internal, "the new version of key %q would overwrite version %s", existing.Key,
+			versionName(existing))
+	}
+
+	// A brand-new version has no serial number yet, and will get a unique order. A version that an undo restores brings
+	// both along.
+	if isRestored := edit.new.Serial != 0; isRestored {
+		if existing := c.findByOrder(bucket, edit.key(), orderOf(edit.new)); existing != nil {
+			return collision(existing)
+		}
+	}
+
+	if edit.getsID {
+		return nil // om will choose an unused id
+	}
+	if edit.old != nil && edit.old.VersionId == edit.new.VersionId {
+		return nil // the edit removes the version that has the id now
+	}
+	if existing := c.findExactly(bucket, edit.key(), versionName(edit.new)); existing != nil {
+		return collision(existing)
 	}
 	return nil
 }
 
-// movedBlocks returns the number of blocks whose references the edit changes.
-func (c *call) movedBlocks(b *ompb.BucketInfo, e *edit) int {
-	if e.inPlace() {
-		if c.snapshotsLoseTags(b, e) {
-			// The history gets a copy with the old tags, which refers to all blocks.
-			return len(e.old.Blocks)
+// countBlockUpdates estimates how many blocks gain or lose a reference through an edit.
+func (c *call) countBlockUpdates(bucket *ompb.BucketInfo, edit *edit) int {
+	if edit.inPlace() {
+		if c.snapshotsLoseTags(bucket, edit) {
+			// The edit changes the tags of a version that a snapshot shows. The snapshot gets a copy of the version
+			// with the old tags, and that copy refers to every block.
+			return len(edit.old.Blocks)
 		}
-		return len(e.appended.GetBlocks())
+		return len(edit.appended.GetBlocks())
 	}
-	n := len(e.old.GetBlocks()) + len(e.new.GetBlocks())
-	addsVersion := b.Versioning != "" && e.new != nil
-	mayDemote := addsVersion && !isCurrent(e.old)
-	if mayDemote && c.keepsHistory(b) {
-		n += len(c.current(b, e.key()).GetBlocks()) // the history gets a copy of the current version
+
+	blocks := len(edit.old.GetBlocks()) + len(edit.new.GetBlocks())
+	if isCurrent(edit.old) {
+		return blocks
 	}
-	return n
+	// The current version is not counted yet. With versioning, a new version may make it noncurrent, and the bucket's
+	// history then gets a copy of it.
+	mayBecomeNoncurrent := bucket.Versioning != "" && edit.new != nil
+	if mayBecomeNoncurrent && c.keepsHistory(bucket) {
+		blocks += len(c.current(bucket, edit.key()).GetBlocks())
+	}
+	return blocks
 }
 
-// commitEdit makes an edit that has been checked, with all its consequences. It cannot fail.
-func (c *call) commitEdit(b *ompb.BucketInfo, why cause, e *edit) {
+// commitEdit carries out an edit that has passed checkEdit. It writes the rows, updates the bucket's usage, and queues
+// the edit for replication and for event notifications. It cannot fail.
+func (c *call) commitEdit(bucket *ompb.BucketInfo, why cause, edit *edit) {
 	// The old version is usually the newest of its key, which saves the lookup.
-	newest := e.old
+	newest := edit.old
 	if !newest.GetLatest() {
-		newest = c.newest(b, e.key())
+		newest = c.newest(bucket, edit.key())
 	}
-	if e.inPlace() {
-		c.writeInPlace(b, e)
+
+	if edit.inPlace() {
+		c.writeInPlace(bucket, edit)
 	} else {
-		c.stamp(b, why, e, newest)
-		c.writeVersions(b, why, e, newest)
+		c.assignServerFields(bucket, why, edit, newest)
+		c.writeVersions(bucket, why, edit, newest)
 	}
-	c.countUsage(b, e.growth())
-	if why.replicates || why == byCopy { // a copy is not sent on, but is counted as left out
-		wasNewest := e.old.SameVersion(newest)
-		c.queueEdit(b, why, e, wasNewest)
+	c.countUsage(bucket, edit.growth())
+
+	// A change that came from another store is never replicated further. queueEdit still has to see it, to count the
+	// changes that the targets of replication do not get.
+	isFromOtherStore := why == byCopy
+	if why.replicates || isFromOtherStore {
+		wasNewest := edit.old.SameVersion(newest)
+		c.queueEdit(bucket, why, edit, wasNewest)
 	}
-	if e.event == "" {
+
+	if edit.event == "" {
 		return
 	}
-	if e.new == nil {
-		c.emit(b, e.event, &ompb.KeyInfo{Key: e.old.Key, VersionId: e.old.VersionId})
+	if edit.new == nil { // the event of a removal only names the version
+		c.emit(bucket, edit.event, &ompb.KeyInfo{Key: edit.old.Key, VersionId: edit.old.VersionId})
 	} else {
-		c.emit(b, e.event, e.new)
+		c.emit(bucket, edit.event, edit.new)
 	}
 }
 
-// stamp sets the fields of an added version that belong to om. newest is the newest version of its key, or nil.
-func (c *call) stamp(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInfo) {
-	v := e.new
-	if v == nil || why.inherits {
+// assignServerFields fills in the fields that om, and not the client, chooses for the version that an edit adds. newest
+// is the newest version of the key so far, or nil.
+func (c *call) assignServerFields(bucket *ompb.BucketInfo, why cause, edit *edit, newest *ompb.KeyInfo) {
+	version := edit.new
+	if version == nil {
 		return
 	}
-	v.AddedIndex = c.index
-	// beginPeriod makes the caller the writer, so save the author of a restored version first.
-	v.AddedBy = v.Author()
-	c.beginPeriod(why, v)
-	if v.Serial != 0 { // an undo is restoring an existing version, which keeps its author
+	if why.copiesToFork { // a fork is a clone of a bucket, and takes its versions over unchanged
 		return
 	}
-	c.noteFirstLocks(b, v, e.lockedBy)
-	v.Serial = c.nextIDs("version", 1)
-	v.Generation = c.index
-	v.AddedBy = "" // the author of a new version is its writer, see KeyInfo.Author
-	// A version that was made from an older one, as by an undo, keeps the content's identity and age.
-	v.Origin = cmp.Or(v.Origin, v.Serial)
-	if v.WrittenIndex == 0 {
-		v.WrittenIndex = c.index
-		v.WrittenNs = c.latestNow()
+	version.AddedIndex = c.index
+
+	// Only a version that an undo brings back has a serial number already. It keeps its identity and its author.
+	if version.Serial != 0 {
+		c.markCurrentAgain(why, version)
+		return
 	}
-	v.OrderNs = c.orderNsOfNew(e, newest)
-	if why.replicates && c.replicatesVersions(b) { // targets sort versions by date, and must find the same order
-		v.ModifiedNs = v.OrderNs
+
+	c.markCurrent(why, version)
+	version.AddedBy = "" // empty means that the author is the user who made the version current
+	c.noteFirstLocks(bucket, version, edit.uploadCreator)
+	c.assignIdentityAndAge(version)
+
+	version.OrderNs = c.orderNsOfNew(edit, newest)
+	if why.replicates && c.replicatesVersions(bucket) {
+		// The targets of replication sort versions by date, and must arrive at the same order.
+		version.ModifiedNs = version.OrderNs
 	}
-	if e.getsID {
-		v.VersionId = c.freeVersionID(b, v)
+	if edit.getsID {
+		version.VersionId = c.unusedVersionID(bucket, version)
 	}
 }
 
-// orderNsOfNew returns the time by which e.new sorts among the versions of its key. newest is the key's newest version
-// so far, or nil.
-func (c *call) orderNsOfNew(e *edit, newest *ompb.KeyInfo) int64 {
+// assignIdentityAndAge gives a new version the numbers that identify it and its content, and records when the content
+// was written.
+func (c *call) assignIdentityAndAge(version *ompb.KeyInfo) {
+	version.Serial = c.nextIDs("version", 1) // identifies the version for good
+	version.Generation = c.index             // is compared by conditional requests
+
+	// The remaining fields describe the content. They are set already if the content comes from an older version, as in
+	// an undo.
+	if version.Origin == 0 {
+		version.Origin = version.Serial // lets an undo recognize the same content in another version
+	}
+	if version.WrittenIndex == 0 { // the age decides how long the bucket's history protects the content
+		version.WrittenIndex = c.index
+		version.WrittenNs = c.latestNow()
+	}
+}
+
+// markCurrentAgain records that this request makes an existing version current again, without changing who counts as
+// the version's author.
+func (c *call) markCurrentAgain(why cause, version *ompb.KeyInfo) {
+	// While AddedBy is empty, Author returns the user who last made the version current. That user is about to change,
+	// so store the author explicitly.
+	version.AddedBy = version.Author()
+	c.markCurrent(why, version)
+}
+
+// orderNsOfNew returns the timestamp by which an edit's new version sorts among the versions of its key. That is
+// normally the version's modification date, but may be later. newest is the key's newest version so far, or nil.
+func (c *call) orderNsOfNew(edit *edit, newest *ompb.KeyInfo) int64 {
 	date := c.now()
-	if e.new.Imported { // a copy from another store has its original date
-		date = e.new.ModifiedNs
+	if edit.new.Imported { // a copy from another store has the date of its original
+		date = edit.new.ModifiedNs
 	}
-	if e.byDate {
+	if edit.byDate {
+		// Such copies can arrive out of order, so this one may belong between existing versions.
 		return date
 	}
-	// e.new must become the newest version, whatever the clocks say. The date of the newest version counts too,
-	// because an append raises the date but not the order.
-	return max(date, newest.GetOrderNs()+1, newest.GetModifiedNs()+1, e.afterNs+1)
+
+	// Any other version must become the newest, even if a clock was wrong.
+	return max(
+		date,
+		newest.GetOrderNs()+1,
+		newest.GetModifiedNs()+1, // an append advances a version's date, but not its order
+		edit.afterNs+1,           // set by an undo, to get above removed versions that a replication target still has
+	)
 }
 
-// beginPeriod records in v that this request makes it the current version.
-func (c *call) beginPeriod(why cause, v *ompb.KeyInfo) {
+// markCurrent records in v that this request makes it the current version.
+func (c *call) markCurrent(why cause, v *ompb.KeyInfo) {
 	v.CurrentSince = c.index
 	v.Writer = ""
 	v.ByUndo = why.undo

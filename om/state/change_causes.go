@@ -4,28 +4,28 @@ import "github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 
 // cause is the reason for a change of versions. It holds all rules that depend on the reason.
 type cause struct {
-	quota      bool // the change must fit into the quotas
-	replicates bool // the change is sent to the replication targets
-	listed     bool // its removals appear in the list of change sets
-	expires    bool // its deletions are reported as expirations
-	undo       bool // the change restores earlier data, and must not lose any current data
-	inherits   bool // the change only stores a version that clients of a fork already see
-	releases   bool // the change may weaken any retention
-	discards   bool // the content of the removed versions is gone, so neither locks nor the history keep them
+	obeysQuota    bool // the change must fit into the quotas
+	replicates    bool // the change is sent to the replication targets
+	listed        bool // its removals appear in the list of change sets
+	expires       bool // its deletions are reported as expirations
+	undo          bool // the change restores earlier data, and must not lose any current data
+	copiesToFork  bool // the change only stores a version that clients of a fork already see
+	releasesLocks bool // the change may weaken any retention
+	dataIsGone    bool // the content of the removed versions is gone, so neither locks nor the history keep them
 }
 
 // Copies from another store are not replicated, so two sites cannot send a change back and forth. As in AWS, neither
 // are the deletions of lifecycle rules. An administrator's undo ignores quotas, because an attacker may have filled
 // them.
 var (
-	byClient    = cause{quota: true, replicates: true, listed: true}
+	byClient    = cause{obeysQuota: true, replicates: true, listed: true}
 	byLifecycle = cause{listed: true, expires: true}
-	byCopy      = cause{quota: true, listed: true} // an import, or the replication of another store
-	byUndo      = cause{quota: true, replicates: true, listed: true, undo: true}
+	byCopy      = cause{obeysQuota: true, listed: true} // an import, or the replication of another store
+	byUndo      = cause{obeysQuota: true, replicates: true, listed: true, undo: true}
 	byAdminUndo = cause{replicates: true, undo: true}
-	byFork      = cause{inherits: true}
-	byExclusion = cause{discards: true}
-	byRelease   = cause{releases: true} // not replicated, because a target would refuse the change
+	byFork      = cause{copiesToFork: true}
+	byExclusion = cause{dataIsGone: true}
+	byRelease   = cause{releasesLocks: true} // not replicated, because a target would refuse the change
 )
 
 // cause returns the cause of the changes that the request asks for.

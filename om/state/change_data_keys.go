@@ -39,15 +39,21 @@ func (c *call) replaceDataKeys(r *ompb.ReplaceDataKeys) (*ompb.Response, error) 
 	return nil, nil
 }
 
-func checkReplacements(keys []*ompb.ReplaceDataKeys_Replacement) error {
-	const maxRowKey = 8 << 10
-	if len(keys) > MaxReplacements {
-		return ozerr.New(ozerr.InvalidRequest, "too many data keys: %d", len(keys))
+// checkReplacements validates the entries of a ReplaceDataKeys request. Each must name a row in a known table, and have
+// values that are short enough to be stored.
+func checkReplacements(replacements []*ompb.ReplaceDataKeys_Replacement) error {
+	const (
+		maxRowKey = 8 << 10
+		lastTable = ompb.InPast // the tables with data keys are numbered from 0
+	)
+	if len(replacements) > MaxReplacements {
+		return ozerr.New(ozerr.InvalidRequest, "too many data keys: %d", len(replacements))
 	}
-	for _, key := range keys {
-		at := key.GetPosition()
-		validRow := len(at.GetRow()) > 0 && len(at.Row) <= maxRowKey
-		if !validRow || at.Table > ompb.InPast {
+
+	for _, key := range replacements {
+		position := key.GetPosition()
+		isValidRow := len(position.GetRow()) > 0 && len(position.Row) <= maxRowKey
+		if !isValidRow || position.Table > lastTable {
 			return ozerr.New(ozerr.InvalidRequest, "a data key has no valid position")
 		}
 		if len(key.Wrapped) == 0 || len(key.Wrapped) > maxWrappedKey {

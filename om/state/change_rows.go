@@ -14,61 +14,76 @@ import (
 // table.Markers has its order. All other versions are in table.Versions, and table.VersionIDs has the order of those
 // whose id does not contain it.
 
-// writeVersions writes the rows and the references of an edit that adds, removes or replaces a version. newest is the
-// newest version of the key before the edit, or nil.
-func (c *call) writeVersions(b *ompb.BucketInfo, why cause, e *edit, newest *ompb.KeyInfo) {
-	if e.new != nil { // first, so that the blocks that it shares with the old version are not freed
-		c.addReference(referenceOf(b, e.new), e.new.Blocks)
+// writeVersions writes the rows and the block references for an edit that adds, removes or replaces a version. newest
+// is the newest version of the key before the edit, or nil.
+func (c *call) writeVersions(bucket *ompb.BucketInfo, why cause, edit *edit, newest *ompb.KeyInfo) {
+	// Add the new references first, so that blocks which both versions share are not freed.
+	if edit.new != nil {
+		c.addReference(referenceOf(bucket, edit.new), edit.new.Blocks)
 	}
-	if e.old != nil {
-		c.removeVersion(b, why, e.old, e.new)
+	if edit.old != nil {
+		c.removeVersion(bucket, why, edit.old, edit.new)
 	}
-	removesNewest := e.old.SameVersion(newest)
-	addsNewest := orderOf(newest).older(orderOf(e.new))
-	newestChanges := removesNewest || addsNewest
-	newestRemains := newest != nil && !removesNewest
-	// The version that was the newest loses that role: a delete marker loses its row in table.Markers, and an object
-	// that stays becomes noncurrent.
-	switch {
-	case newest.GetDeleteMarker() && newestChanges:
-		table.Markers.Delete(c.tx, table.ObjectKey(b.Id, newest.Key))
-	case newestRemains && addsNewest:
-		c.demote(b, why, newest, e.new)
+
+	// The newest version of a key is stored differently from the others, so a version that loses this role needs an
+	// update.
+	removesNewest := edit.old.SameVersion(newest)          // false if either is nil
+	addsNewest := orderOf(newest).older(orderOf(edit.new)) // nil counts as older than any version
+	if removesNewest || addsNewest {
+		if newest.GetDeleteMarker() {
+			table.Markers.Delete(c.tx, table.ObjectKey(bucket.Id, newest.Key))
+		} else if newest != nil && !removesNewest {
+			c.demote(bucket, why, newest, edit.new) // the object stays as a noncurrent version
+		}
 	}
-	if e.new != nil {
-		c.storeVersion(b, e.new, addsNewest)
+
+	// The role passes to the new version, or else to the next older one.
+	if edit.new != nil {
+		c.storeVersion(bucket, edit.new, addsNewest)
 	}
 	uncoversOlder := removesNewest && !addsNewest
-	if uncoversOlder && b.Versioning != "" {
-		c.promote(b, why, c.nextOlder(b, newest))
+	if uncoversOlder && bucket.Versioning != "" {
+		c.promote(bucket, why, c.nextOlder(bucket, newest))
 	}
 }
 
-// storeVersion writes the rows of a version that is being added to its key.
-func (c *call) storeVersion(b *ompb.BucketInfo, v *ompb.KeyInfo, newest bool) {
-	v.Latest = newest
-	rows, row := rowOf(b, v)
-	rows.Put(c.tx, c.index, row, v)
-	if !isCurrent(v) {
-		c.indexVersionID(b, v)
+// storeVersion writes the rows of a version that is being added to its key. The newest version is the key's current
+// object and goes to table.Keys, unless it is a delete marker. Everything else goes to table.Versions.
+func (c *call) storeVersion(bucket *ompb.BucketInfo, version *ompb.KeyInfo, isNewest bool) {
+	version.Latest = isNewest // rowOf chooses the table by this field
+	versionTable, row := rowOf(bucket, version)
+	versionTable.Put(c.tx, c.index, row, version)
+	if isNewest && !version.DeleteMarker {
+		return // the current object is found by its key alone
 	}
-	if newest && v.DeleteMarker {
-		table.Markers.Put(c.tx, table.ObjectKey(b.Id, v.Key), orderOf(v).bytes())
+
+	// table.Versions is keyed by sort order. Other lookups need an index: by version id, and for the delete marker that
+	// hides a key.
+	c.indexVersionID(bucket, version)
+	if isNewest {
+		table.Markers.Put(c.tx, table.ObjectKey(bucket.Id, version.Key), orderOf(version).bytes())
 	}
 }
 
-// removeVersion removes the row of a version, which may become a past version. next replaces it, and may be nil.
-func (c *call) removeVersion(b *ompb.BucketInfo, why cause, v, next *ompb.KeyInfo) {
-	if !isCurrent(v) {
-		c.unindexVersionID(b, v)
+// removeVersion takes a version out of a bucket. The version moves to the bucket's history if an undo or a snapshot may
+// need it, and is otherwise deleted for good. replacement is the version that overwrites it, or nil.
+func (c *call) removeVersion(bucket *ompb.BucketInfo, why cause, version, replacement *ompb.KeyInfo) {
+	if !isCurrent(version) { // the current version is found by its key, and is not in the index of ids
+		c.unindexVersionID(bucket, version)
 	}
-	// A discarded version has no content any more, so the history does not keep it.
-	movedToPast := !why.discards && c.moveToPast(b, why, v, next)
-	if !movedToPast {
-		rows, row := rowOf(b, v)
-		c.freeLayout(rows.Detach(c.tx, row))
-		c.removeReference(referenceOf(b, v), v.Blocks, nil)
+
+	if !why.dataIsGone { // a version without its data is of no use to the history
+		if moved := c.moveToPast(bucket, why, version, replacement); moved {
+			return
+		}
 	}
+
+	// A large version lists its blocks in extra rows, its layout. Detach deletes only the main row, because running
+	// downloads may still read the layout, which is therefore freed separately.
+	versionTable, row := rowOf(bucket, version)
+	layout := versionTable.Detach(c.tx, row)
+	c.freeLayout(layout)
+	c.removeReference(referenceOf(bucket, version), version.Blocks, nil /* keep */)
 }
 
 // demote makes the current version a noncurrent one, because next is newer. cur may be only a head.
@@ -78,29 +93,33 @@ func (c *call) demote(b *ompb.BucketInfo, why cause, cur, next *ompb.KeyInfo) {
 	c.indexVersionID(b, cur)
 }
 
-// promote makes a version in table.Versions the newest of its key. v is its head, or nil if no version is left.
-func (c *call) promote(b *ompb.BucketInfo, why cause, v *ompb.KeyInfo) {
-	if v == nil {
+// promote makes an older version the newest of its key, after the version above it was removed. successor is nil if the
+// key has no version left.
+func (c *call) promote(bucket *ompb.BucketInfo, why cause, successor *ompb.KeyInfo) {
+	if successor == nil {
 		return
 	}
-	row := table.ObjectKey(b.Id, v.Key)
-	// A delete marker stays in table.Versions, and table.Markers points to it. An object moves to table.Keys.
-	if v.DeleteMarker {
-		table.Markers.Put(c.tx, row, orderOf(v).bytes())
+	row := table.ObjectKey(bucket.Id, successor.Key)
+
+	// A delete marker stays in table.Versions, and table.Markers points to it.
+	if successor.DeleteMarker {
+		table.Markers.Put(c.tx, row, orderOf(successor).bytes())
 		return
 	}
-	c.unindexVersionID(b, v)
-	table.Versions.Move(c.tx, versionRow(b, v.Key, orderOf(v)), table.Keys, row)
-	v = table.Keys.Brief(c.tx, row)
-	if v == nil { // after a storage error
+
+	// An object moves to table.Keys, where it is found without the index of ids.
+	c.unindexVersionID(bucket, successor)
+	table.Versions.Move(c.tx, versionRow(bucket, successor.Key, orderOf(successor)), table.Keys, row)
+
+	// The caller has decoded only some fields of successor, so read all attributes before rewriting the row.
+	current := table.Keys.Brief(c.tx, row)
+	if current == nil { // after a storage error
 		return
 	}
-	// An empty AddedBy means "the writer". beginPeriod makes the caller the writer, so save the author first.
-	v.AddedBy = v.Author()
-	c.beginPeriod(why, v)
-	table.Keys.Change(c.tx, row, v)
-	if why.undo {
-		c.emit(b, notification.CreatedCopy, v)
+	c.markCurrentAgain(why, current)
+	table.Keys.Change(c.tx, row, current)
+	if why.undo { // an undo announces each object that it brings back
+		c.emit(bucket, notification.CreatedCopy, current)
 	}
 }
 
@@ -111,19 +130,23 @@ func (c *call) indexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	}
 }
 
-// reindex rewrites the index rows that point to a version in table.Versions.
-func (c *call) reindex(b *ompb.BucketInfo, v *ompb.KeyInfo) {
-	c.indexVersionID(b, v)
-	it := table.Versions.Iter(c.tx, table.VersionsKey(b.Id, v.Key))
-	defer it.Close()
-	row := table.ObjectKey(b.Id, v.Key)
-	// table.Markers points only to a delete marker that is the newest version of its key.
-	if !v.DeleteMarker || table.Keys.Has(c.tx, row) {
+// reindex repairs the index rows that point to a version in table.Versions: the row for its id, and the row in
+// table.Markers if it is a delete marker and the newest version of its key.
+func (c *call) reindex(bucket *ompb.BucketInfo, version *ompb.KeyInfo) {
+	c.indexVersionID(bucket, version)
+	if !version.DeleteMarker {
 		return
 	}
-	isNewest := it.Seek(nil) && table.Versions.DecodeHead(it).SameVersion(v)
+
+	row := table.ObjectKey(bucket.Id, version.Key)
+	if table.Keys.Has(c.tx, row) {
+		return // the key has a current object, which is newer than everything in table.Versions
+	}
+	newestFirst := table.Versions.Iter(c.tx, table.VersionsKey(bucket.Id, version.Key))
+	defer newestFirst.Close()
+	isNewest := newestFirst.Seek(nil) && table.Versions.DecodeHead(newestFirst).SameVersion(version)
 	if isNewest {
-		table.Markers.Put(c.tx, row, orderOf(v).bytes())
+		table.Markers.Put(c.tx, row, orderOf(version).bytes())
 	}
 }
 
@@ -133,32 +156,51 @@ func (c *call) unindexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
 	}
 }
 
-// writeInPlace stores a change to an existing version: new tags, a new ACL or lock, a restored id, or an append.
-func (c *call) writeInPlace(b *ompb.BucketInfo, e *edit) {
-	rows, row := rowOf(b, e.old)
-	if e.appended != nil {
-		// An append makes new content. Conditions recognize content by its Generation, and undos by its Origin, so both
-		// must change.
-		e.new.Generation = c.index
-		e.new.Origin = c.nextIDs("version", 1)
-		c.addReference(referenceOf(b, e.new), e.appended.Blocks)
-		rows.Extend(c.tx, c.index, row, e.new, e.appended)
-		return
+// writeInPlace stores an edit that modifies an existing version instead of replacing it.
+func (c *call) writeInPlace(bucket *ompb.BucketInfo, edit *edit) {
+	if edit.appended != nil {
+		c.writeAppend(bucket, edit)
+	} else {
+		c.writeAttributes(bucket, edit)
 	}
-	if !proto.Equal(e.old.Acl, e.new.Acl) || !maps.Equal(e.old.Meta.GetTags(), e.new.Meta.GetTags()) {
-		e.new.RelabelledIndex = c.index // lets an undo warn, because it reverts neither tags nor ACLs
+}
+
+// writeAppend stores an edit that appends blocks and parts to a version.
+func (c *call) writeAppend(bucket *ompb.BucketInfo, edit *edit) {
+	versionTable, row := rowOf(bucket, edit.old)
+
+	// The content changes. Conditional requests detect that by the Generation, and undos by the Origin, so both get new
+	// values.
+	edit.new.Generation = c.index
+	edit.new.Origin = c.nextIDs("version", 1)
+
+	c.addReference(referenceOf(bucket, edit.new), edit.appended.Blocks)
+	versionTable.Extend(c.tx, c.index, row, edit.new, edit.appended)
+}
+
+// writeAttributes stores an edit that changes a version's tags, ACL, locks or id, but not its content.
+func (c *call) writeAttributes(bucket *ompb.BucketInfo, edit *edit) {
+	versionTable, row := rowOf(bucket, edit.old)
+
+	// An undo reverts neither ACLs nor tags. Record when they changed, so that it can warn the user.
+	if !proto.Equal(edit.old.Acl, edit.new.Acl) || !maps.Equal(edit.old.Meta.GetTags(), edit.new.Meta.GetTags()) {
+		edit.new.RelabelledIndex = c.index
 	}
-	// A snapshot must keep showing the old tags. So the history gets a copy with those, and the version with the new
-	// tags counts as current only from now on.
-	if c.snapshotsLoseTags(b, e) {
-		c.addCopy(b, e.key(), &ompb.Removal{CurrentSince: e.old.CurrentSince, Retagged: true})
-		e.new.CurrentSince = c.index
+
+	// A snapshot must keep showing the old tags. So the history records the change like an overwrite: a copy with the
+	// old tags is removed now, and the version with the new tags is current from now on.
+	if c.snapshotsLoseTags(bucket, edit) {
+		c.addCopy(bucket, edit.key(), &ompb.Removal{CurrentSince: edit.old.CurrentSince, Retagged: true})
+		edit.new.CurrentSince = c.index
 	}
+
 	// Only noncurrent versions are in the index of ids.
-	if e.old.VersionId != e.new.VersionId && !isCurrent(e.old) {
-		c.unindexVersionID(b, e.old)
-		c.indexVersionID(b, e.new)
+	if edit.old.VersionId != edit.new.VersionId && !isCurrent(edit.old) {
+		c.unindexVersionID(bucket, edit.old)
+		c.indexVersionID(bucket, edit.new)
 	}
-	rows.Change(c.tx, row, e.new)
-	c.changeCopies(b, e.new)
+	versionTable.Change(c.tx, row, edit.new)
+
+	// Update the version's copies in the history too, so that a read of the past cannot grant access that was revoked.
+	c.changeCopies(bucket, edit.new)
 }

@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 
@@ -20,30 +19,39 @@ import (
 // The rules only suggest periods. No rule influences what the undo of a period does.
 
 const (
-	seriesPause   = time.Minute     // a longer pause ends a series
-	burstRate     = 10              // removals within one second
-	burstPause    = 5 * time.Second // a burst ends if it does not reach that rate again within this time
-	maxOpenSeries = 100
-	maxChangeSets = 200 // the limit while a list is being built
+	seriesPause    = time.Minute     // a longer pause ends a series
+	burstThreshold = 10              // removals within one second
+	burstPause     = 5 * time.Second // a burst ends if it does not reach that rate again within this time
+	maxOpenSeries  = 100
+	maxChangeSets  = 200 // the limit while a list is being built
 )
 
-// addToSeries adds a removal to the series of its user.
-func addToSeries(list *ompb.ChangeSetList, r removal) {
-	change := r.asChangeSet()
+// addToSeries adds a deletion or overwrite to the series of the user who made it. A series is a run of one user's
+// removals with no pause longer than seriesPause. list.Open holds the series that may still continue.
+func addToSeries(list *ompb.ChangeSetList, rm removal) {
+	change := rm.asChangeSet()
 	endIdleSeries(list, change.FirstNs)
-	// The user's series moves to the end of the list. So the first series is the one that has been idle longest, and
-	// ends early if the list is full.
-	s := &ompb.Series{}
-	if i := slices.IndexFunc(list.Open, func(s *ompb.Series) bool { return s.Whole.User == change.User }); i >= 0 {
-		s = list.Open[i]
+
+	series := continueOrStartSeries(list, change.User)
+	series.Whole = extended(series.Whole, change) // Whole sums up all removals of the series
+	addToBurst(list, series, change)
+}
+
+// continueOrStartSeries returns the user's open series of removals, or a new, empty series if the user has none. Either
+// way the series ends up last in list.Open, which keeps that list sorted from least to most recently active.
+func continueOrStartSeries(list *ompb.ChangeSetList, user string) *ompb.Series {
+	series := &ompb.Series{}
+	belongsToUser := func(open *ompb.Series) bool { return open.Whole.User == user }
+	if i := slices.IndexFunc(list.Open, belongsToUser); i >= 0 {
+		series = list.Open[i]
 		list.Open = slices.Delete(list.Open, i, i+1)
 	} else if len(list.Open) == maxOpenSeries {
+		// The list is full, so the series that has been idle longest ends early.
 		endSeries(list, list.Open[0])
 		list.Open = list.Open[1:]
 	}
-	list.Open = append(list.Open, s)
-	s.Whole = extended(s.Whole, change)
-	addToBurst(list, s, change)
+	list.Open = append(list.Open, series)
+	return series
 }
 
 // endIdleSeries ends each open series that has paused for longer than seriesPause, and takes it out of list.Open.
@@ -57,68 +65,98 @@ func endIdleSeries(list *ompb.ChangeSetList, nowNs int64) {
 	})
 }
 
-// addToBurst detects bursts: burstRate deletions, or as many overwrites, within one second. A change waits in s.Waiting
-// until that rate is reached. The waiting changes of both kinds then join the burst, because the undo of its period
-// reverts them all.
-func addToBurst(list *ompb.ChangeSetList, s *ompb.Series, change *ompb.ChangeSet) {
-	dropWaitingBefore := func(ns int64) {
-		s.Waiting = slices.DeleteFunc(s.Waiting, func(a *ompb.ChangeSet) bool { return a.FirstNs < ns })
+// addToBurst looks for a burst in one user's series of removals, given the latest change of the series. A burst starts
+// with burstThreshold deletions, or as many overwrites, within one second. It ends when that rate has not been reached
+// again for burstPause.
+//
+// Only later changes reveal whether a change belongs to a burst. Each change is therefore held in series.Waiting, and
+// moves to series.Burst once the rate is reached.
+func addToBurst(list *ompb.ChangeSetList, series *ompb.Series, change *ompb.ChangeSet) {
+	nowNs := change.FirstNs
+	secondAgoNs := nowNs - int64(time.Second)
+
+	inBurst := series.Burst != nil && nowNs-series.Burst.LastNs <= int64(burstPause)
+	if !inBurst {
+		endBurst(list, series)
+		dropWaitingBefore(series, secondAgoNs) // too old to be part of the next burst
 	}
-	secondAgo := change.FirstNs - int64(time.Second)
-	// If no burst is going on, only the changes of the last second can become part of the next one.
-	if s.Burst == nil || change.FirstNs-s.Burst.LastNs > int64(burstPause) {
-		endBurst(list, s)
-		dropWaitingBefore(secondAgo)
-	}
-	s.Waiting = append(s.Waiting, change)
-	began := slideWindow(s, change)
-	if began <= secondAgo { // the last burstRate changes took a second or more, which is too slow
+	series.Waiting = append(series.Waiting, change)
+
+	// The window holds the last burstThreshold deletions, or overwrites if this change is an overwrite.
+	windowStartNs, windowIsFull := slideWindow(series, change)
+	rateIsReached := windowIsFull && windowStartNs > secondAgoNs
+	if !rateIsReached {
 		return
 	}
-	// A new burst begins with the first of the changes that have reached the rate.
-	if s.Burst == nil {
-		dropWaitingBefore(began)
+
+	if !inBurst {
+		dropWaitingBefore(series, windowStartNs) // a new burst starts where the window starts
 	}
-	for _, waiting := range s.Waiting {
-		s.Burst = extended(s.Burst, waiting)
+	// Deletions and overwrites both join, whichever reached the rate: undoing a burst reverts all of the user's changes
+	// between its start and its end.
+	for _, waiting := range series.Waiting {
+		series.Burst = extended(series.Burst, waiting)
 	}
-	s.Waiting = nil
+	series.Waiting = nil
 }
 
-// slideWindow adds a single deletion or overwrite to the series' sliding window for that kind of change. It returns the
-// time of the oldest among the last burstRate changes, from which the caller sees how fast they came. With fewer
-// changes, it returns math.MinInt64, which stands for "too slow".
-func slideWindow(s *ompb.Series, change *ompb.ChangeSet) int64 {
-	times := &s.DeletionsNs
+// dropWaitingBefore removes the changes made before cutoffNs from those that are waiting to join a burst.
+func dropWaitingBefore(series *ompb.Series, cutoffNs int64) {
+	series.Waiting = slices.DeleteFunc(series.Waiting, func(change *ompb.ChangeSet) bool {
+		return change.FirstNs < cutoffNs
+	})
+}
+
+// slideWindow adds the time of a change to a sliding window over a user's last burstThreshold changes. Deletions and
+// overwrites have separate windows. If the window is now full, startNs is the time of its oldest change.
+func slideWindow(series *ompb.Series, change *ompb.ChangeSet) (startNs int64, isFull bool) {
+	window := &series.DeletionsNs
 	if change.Overwritten > 0 {
-		times = &s.OverwritesNs
+		window = &series.OverwritesNs
 	}
-	*times = append(*times, change.FirstNs)
-	if len(*times) < burstRate {
-		return math.MinInt64
+
+	*window = append(*window, change.FirstNs)
+	if len(*window) < burstThreshold {
+		return 0, false
 	}
-	began := (*times)[0]
-	*times = (*times)[1:]
-	return began
+	startNs = (*window)[0]
+	*window = (*window)[1:] // frees a slot for the next change
+	return startNs, true
 }
 
-func endBurst(list *ompb.ChangeSetList, s *ompb.Series) {
-	if s.Burst != nil {
-		s.Burst.IsBurst = true
-		s.Burst.IsPart = true
-		addChangeSet(list, s.Burst)
-		s.Burst = nil
+// endBurst moves the ongoing burst of a series, if there is one, to the finished change sets in list. A burst is a
+// stretch of very rapid removals within one user's longer series of removals.
+func endBurst(list *ompb.ChangeSetList, series *ompb.Series) {
+	burst := series.Burst
+	if burst == nil {
+		return
 	}
+	burst.IsBurst = true
+	burst.IsPart = true // tells clients that the change set of the enclosing series counts these removals too
+	addChangeSet(list, burst)
+	series.Burst = nil
 }
 
-// endSeries lists a series and its last burst. If their periods differ by less than a second, only one is listed.
-func endSeries(list *ompb.ChangeSetList, s *ompb.Series) {
-	s.Whole.IsBurst = s.Burst != nil &&
-		max(s.Burst.FirstNs-s.Whole.FirstNs, s.Whole.LastNs-s.Burst.LastNs) < int64(time.Second)
-	if !s.Whole.IsBurst {
-		endBurst(list, s)
+// endSeries adds a series, one user's uninterrupted run of removals, to the finished change sets in list. If the series
+// has an unfinished burst (a stretch of very rapid removals), the burst normally becomes a change set of its own.
+func endSeries(list *ompb.ChangeSetList, series *ompb.Series) {
+	// A burst that spans the whole series would be a near duplicate, so the series itself is marked as a burst instead.
+	series.Whole.IsBurst = burstSpansSeries(series)
+	if !series.Whole.IsBurst {
+		endBurst(list, series)
 	}
-	addChangeSet(list, s.Whole)
+	addChangeSet(list, series.Whole)
+}
+
+// burstSpansSeries reports whether a series of removals has an ongoing burst that covers the whole series, except for
+// less than a second at either end.
+func burstSpansSeries(series *ompb.Series) bool {
+	if series.Burst == nil {
+		return false
+	}
+	beforeBurst := time.Duration(series.Burst.FirstNs - series.Whole.FirstNs)
+	afterBurst := time.Duration(series.Whole.LastNs - series.Burst.LastNs)
+	return beforeBurst < time.Second && afterBurst < time.Second
 }
 
 // addChangeSet inserts a change set into the list, which is sorted by the first raft index. Of two that begin together,
@@ -134,21 +172,24 @@ func addChangeSet(list *ompb.ChangeSetList, a *ompb.ChangeSet) {
 	forgetSmallChangeSets(list, maxChangeSets)
 }
 
-// asChangeSet returns a change set with only this removal. An erased delete marker counts as no object, but extends the
-// period. Otherwise an undo would bring back versions without the markers that hid them.
+// asChangeSet returns a change set that consists of this removal alone, ready to be merged into a larger one.
 func (r removal) asChangeSet() *ompb.ChangeSet {
-	a := &ompb.ChangeSet{
+	set := &ompb.ChangeSet{
 		User: ompb.UserName(r.User), Prefix: r.Key, Bytes: r.Size,
 		FirstIndex: r.removed.index, LastIndex: r.removed.index, FirstNs: r.TimeNs, LastNs: r.TimeNs,
 	}
+
+	removesDeleteMarker := r.Unlisted // FindChangeSets filters out all other removals with this flag
 	switch {
-	case r.Unlisted: // an erased delete marker
+	case removesDeleteMarker:
+		// No object is lost, so nothing is counted. The removal only widens the time range of the larger change set, so
+		// that undoing that range restores the marker along with the versions that it hid.
 	case r.Overwritten:
-		a.Overwritten = 1
+		set.Overwritten = 1
 	default:
-		a.Deleted = 1
+		set.Deleted = 1
 	}
-	return a
+	return set
 }
 
 // extended adds later changes to a change set, which may be nil, and returns the change set.

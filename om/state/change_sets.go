@@ -15,19 +15,22 @@ import (
 // Change sets are computed on demand from the removals of a bucket. They therefore add no cost to a deletion, and
 // describe only what can still be restored.
 
-// listChangeSets examines one page of removals. The client carries the unfinished list from page to page, in r.SoFar.
+// listChangeSets summarizes a bucket's deletions and overwrites as change sets: groups of removals that one user made
+// in quick succession. Each request examines one page of removals. The client sends the unfinished list back in
+// r.SoFar to continue.
 func (c *call) listChangeSets(r *ompb.ListChangeSets) (*ompb.Response, error) {
-	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, r.ExpectedOwner)
+	bucket, err := c.bucketOrDeleted(r.Ref, r.DeletedId, r.ExpectedOwner)
 	if err != nil {
 		return nil, err
 	}
-	list := cmp.Or(r.SoFar, &ompb.ChangeSetList{})
-	until, _, err := c.resolveWhatIsLeft(b, r.Until)
+	// Translate r.Until to a raft index. It is only an upper bound, so it does not matter whether the history still has
+	// all versions of that time.
+	untilIndex, _, err := c.resolveAllowingIncomplete(bucket, r.Until)
 	if err != nil {
 		return nil, err
 	}
-	selects := func(rm *ompb.Removal, index uint64, _ []byte) bool {
-		if index > until {
+	matchesRequest := func(rm *ompb.Removal, index uint64, _ []byte) bool {
+		if index > untilIndex {
 			return false
 		}
 		if r.By != "" && r.By != ompb.UserName(rm.User) {
@@ -38,60 +41,74 @@ func (c *call) listChangeSets(r *ompb.ListChangeSets) (*ompb.Response, error) {
 		}
 		return strings.HasPrefix(rm.Key, r.Prefix)
 	}
-	FindChangeSets(c.tx, b.Id, list, selects, nil) // adds the page to list
-	// After the last page, the client gets only the finished change sets, without the state of the search.
+
+	list := cmp.Or(r.SoFar, &ompb.ChangeSetList{})
+	FindChangeSets(c.tx, bucket.Id, list, matchesRequest, nil /* onLostObject */)
 	if !list.More {
+		// This was the last page, so the client gets the finished change sets without the state of the search.
 		list = &ompb.ChangeSetList{ChangeSets: ChangeSets(list)}
 	}
 	return &ompb.Response{Result: &ompb.Response_ChangeSets{ChangeSets: list}}, nil
 }
 
-// FindChangeSets groups the next page of a bucket's removals into change sets. list carries the progress from page to
-// page. The callback selects can exclude removals, and the callback each is told of every lost object. Both may be nil.
-// They get the removal, its raft index, and the row key of the version in table.Past.
+// FindChangeSets reads the next page of a bucket's removals (deletions and overwrites), and groups them in list. Each
+// series of removals that one user makes without a pause becomes a change set. If list.More is set afterwards, call
+// FindChangeSets again with the same list.
+//
+// Both callbacks are optional. A removal is skipped if filter returns false. onLostObject is called for each removal
+// that counts as the loss of an object. Their arguments are the removal, its raft index, and the row key of the removed
+// version in table.Past.
 func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
-	selects func(r *ompb.Removal, index uint64, past []byte) bool,
-	each func(r *ompb.Removal, index uint64, past []byte)) {
+	filter func(r *ompb.Removal, index uint64, pastRow []byte) bool,
+	onLostObject func(r *ompb.Removal, index uint64, pastRow []byte)) {
 	if len(list.Next) == 0 {
-		list.Next = table.RemovalKey(bucket, table.Histories.Get(tx, table.U64(bucket)).GetOldestIndex(), 0)
+		oldestIndex := table.Histories.Get(tx, table.U64(bucket)).GetOldestIndex()
+		list.Next = table.RemovalKey(bucket, oldestIndex, 0)
 	}
-	examined := 0
-	index := uint64(0)
 	list.More = false
-	for row, r := range table.Removals.Scan(tx, table.U64(bucket), slices.Clone(list.Next)) {
-		rm := removal{pastVersion{bucket, r.Key, lastPosition(row)}, r}
-		if examined >= maxExamined && rm.removed.index != index { // no page splits a raft entry
+
+	examined := 0
+	var previousIndex uint64
+	for row, record := range table.Removals.Scan(tx, table.U64(bucket), slices.Clone(list.Next)) {
+		version := pastVersion{bucket: bucket, key: record.Key, removed: lastPosition(row)}
+		rm := removal{pastVersion: version, Removal: record}
+		index := version.removed.index
+		if examined >= maxExamined && index != previousIndex { // a page ends only between two raft entries
 			list.More = true
 			return
 		}
 		examined++
-		index = rm.removed.index
+		previousIndex = index
+
 		switch {
-		case selects != nil && !selects(r, index, rm.row()): // the removal is skipped
+		case filter != nil && !filter(record, index, version.row()): // skipped
 		case rm.erasesMarker(tx):
-			// An erased delete marker extends the period of a change set, but is no lost object.
+			// No object is lost, but an undo of the change set must restore the delete marker too.
 			addToSeries(list, rm)
 		case rm.losesObject(tx):
 			addToSeries(list, rm)
-			if each != nil {
-				each(r, index, rm.row())
+			if onLostObject != nil {
+				onLostObject(record, index, version.row())
 			}
 		}
 		rowCopy := append(list.Next[:0], row...) // reuses the buffer
 		list.Next = rowKeyAfter(rowCopy)
 	}
+
+	// Between pages the list may be longer. Now that all removals are read, trim it to what clients are shown.
 	forgetSmallChangeSets(list, ompb.LatestChangeSets+ompb.LargestChangeSets)
 }
 
-// ChangeSets returns the latest and the largest change sets that FindChangeSets has found so far, the oldest first. The
-// list does not change, so that its series can go on.
+// ChangeSets returns the latest and the largest change sets that FindChangeSets has found so far, oldest first. It does
+// not modify list, so the caller can continue the search afterwards.
 func ChangeSets(list *ompb.ChangeSetList) []*ompb.ChangeSet {
-	list = proto.CloneOf(list)
-	for _, s := range list.Open {
-		endSeries(list, s)
+	finished := proto.CloneOf(list)
+	// An open series is a change set that further removals could still extend. Report it as it stands.
+	for _, series := range finished.Open {
+		endSeries(finished, series)
 	}
-	forgetSmallChangeSets(list, ompb.LatestChangeSets+ompb.LargestChangeSets)
-	return list.ChangeSets
+	forgetSmallChangeSets(finished, ompb.LatestChangeSets+ompb.LargestChangeSets)
+	return finished.ChangeSets
 }
 
 // losesObject reports whether a removal counts as a deleted or overwritten object in the change sets.
@@ -102,15 +119,17 @@ func (r removal) losesObject(tx *table.Txn) bool {
 	return !r.cleansUp(tx) && !r.fillsNewFile(tx)
 }
 
-// erasesMarker reports whether a client has deleted a delete marker by its id.
+// erasesMarker reports whether this removal is a client's deletion of a delete marker by its version id.
 func (r removal) erasesMarker(tx *table.Txn) bool {
 	deletedByID := r.Erased && !r.Overwritten
-	ofClient := !r.ByUndo && r.User != ompb.LifecycleActor
-	if !deletedByID || !ofClient {
+	madeByClient := !r.ByUndo && r.User != ompb.LifecycleActor
+	if !deletedByID || !madeByClient {
 		return false
 	}
-	// The removals of all markers are unlisted, so the other removals need no read.
-	return r.Unlisted && table.Past.Head(tx, r.row()).GetDeleteMarker()
+
+	// Every removal of a delete marker has the Unlisted flag. Testing the flag first usually saves reading the version.
+	mayBeMarker := r.Unlisted
+	return mayBeMarker && table.Past.Head(tx, r.row()).GetDeleteMarker()
 }
 
 // cleansUp reports whether a removal is the deletion of a work file by the program that has written it.

@@ -18,46 +18,53 @@ import (
 // MinPartSize is S3's minimum size of all parts except the last, in bytes.
 const MinPartSize = 5 << 20
 
-// completeUpload creates a key from the listed parts. Its cost is linear in the number of parts
-// and blocks.
-func (c *call) completeUpload(b *ompb.BucketInfo, r *ompb.CompleteUpload) (*ompb.Response, error) {
-	u, err := c.findUpload(b, r.Key, r.UploadId)
+// completeUpload turns a multipart upload into an object that consists of the parts listed in r, and discards the other
+// parts. Its cost is linear in the number of parts and blocks.
+func (c *call) completeUpload(bucket *ompb.BucketInfo, r *ompb.CompleteUpload) (*ompb.Response, error) {
+	upload, err := c.findUpload(bucket, r.Key, r.UploadId)
 	if err != nil {
 		return nil, err
 	}
-	if u.info == nil { // the upload is not open, so this may be a retry
-		return c.repeatComplete(u, r)
+	if upload.info == nil { // the upload is not open, so this may be a retry
+		return c.repeatComplete(upload, r)
 	}
-	if err := cmp.Or(checkPartList(r.Parts), u.checkEncryption()); err != nil {
+	if err := cmp.Or(checkPartList(r.Parts), upload.checkEncryption()); err != nil {
 		return nil, err
 	}
-	stored, blocks := c.parts(u)
-	listed, err := c.listedParts(stored, r.Parts)
+
+	storedParts, storedBlockCount := c.parts(upload)
+	listed, err := c.listedParts(storedParts, r.Parts)
 	if err != nil {
 		return nil, err
 	}
-	if err := partsums.CheckListed(u.info, r.Parts); err != nil {
+	if err := partsums.CheckListed(upload.info, r.Parts); err != nil {
 		return nil, err
 	}
-	k, err := assemble(u, r, listed)
+	object, err := assemble(upload, r, listed)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.reserveMoves(blocks - len(k.Blocks)); err != nil { // the blocks of the unlisted parts
+
+	// A raft entry may change only so many block references. writeVersion accounts for the blocks of the object, but
+	// not for those of the discarded parts.
+	if err := c.reserveBlockUpdates(storedBlockCount - len(object.Blocks)); err != nil {
 		return nil, err
 	}
-	// The usage counts the parts already, so they are prepaid: the quota must not count their bytes twice.
-	response, err := c.writeVersion(b, write{
-		version: k, condition: r.Condition, original: original{u.info.VersionId, r.ModifiedNs},
-		prepaid: u.usageWith(stored...), lockedBy: u.info.CreatedBy, event: notification.CreatedMultipart,
+	response, err := c.writeVersion(bucket, write{
+		version: object, condition: r.Condition, event: notification.CreatedMultipart,
+		// A copy from another store keeps the version id and the date that it had there.
+		original:      original{id: upload.info.VersionId, modifiedNs: r.ModifiedNs},
+		prepaid:       upload.usageWith(storedParts...), // already counted towards the quota
+		uploadCreator: upload.info.CreatedBy,            // has chosen the object's locks, ACL and tags
 	})
 	if err != nil {
 		return nil, err
 	}
-	c.closeUpload(u, stored)
+
+	c.closeUpload(upload, storedParts)
 	// A retry with the same list of parts will get the same response.
-	c.keepCompleted(u.row(), &ompb.UploadInfo{
-		InitiatedNs:     u.info.InitiatedNs,
+	c.keepCompleted(upload.row(), &ompb.UploadInfo{
+		InitiatedNs:     upload.info.InitiatedNs,
 		CompletedDigest: partListDigest(r.Parts),
 		CompletedKey:    response.GetKey().Key,
 	})
@@ -107,11 +114,11 @@ func (c *call) listedParts(stored []*ompb.PartInfo, listed []*ompb.Part) ([]*omp
 		}
 		out = append(out, p)
 	}
+	// The sizes are checked last, because AWS reports a missing part before a part that is too small.
 	return out, checkPartSizes(out)
 }
 
-// checkPartSizes checks the minimum size. As in AWS, a missing part is reported before a part
-// that is too small.
+// checkPartSizes checks that every part except the last has at least MinPartSize bytes. parts must not be empty.
 func checkPartSizes(parts []*ompb.PartInfo) error {
 	for _, p := range parts[:len(parts)-1] {
 		if p.Size < MinPartSize {
@@ -122,47 +129,59 @@ func checkPartSizes(parts []*ompb.PartInfo) error {
 	return nil
 }
 
-// assemble returns the key that consists of the parts.
-func assemble(u *upload, r *ompb.CompleteUpload, parts []*ompb.PartInfo) (*ompb.KeyInfo, error) {
-	k := &ompb.KeyInfo{
-		Key:         u.key,
-		Owner:       cmp.Or(u.info.Acl.GetOwner(), u.info.Owner),
-		Meta:        u.info.Meta,
-		Replication: u.bucket.Replication,
-		Encryption:  u.info.Encryption,
-		Acl:         u.info.Acl,
-		Retention:   u.info.Retention,
-		LegalHold:   u.info.LegalHold,
-		Parts:       make([]*ompb.Part, 0, len(parts)),
-		Blocks:      make([]*commonpb.Block, 0, len(parts)),
-	}
-	for _, p := range parts {
-		k.Size += p.Size
-		k.Blocks = append(k.Blocks, p.Blocks...)
-		k.Parts = append(k.Parts, &ompb.Part{
-			Number:    p.Number,
-			Size:      p.Size,
-			Etag:      p.Etag,
-			Checksums: p.Checksums,
-			Salt:      p.Salt,
-		})
-	}
-	if r.ExpectedSize != nil && *r.ExpectedSize != k.Size {
-		return nil, ozerr.New(ozerr.InvalidRequest, "the parts have %d bytes, but the request expects %d", k.Size,
+// assemble builds the object that results from completing an upload with the given parts, including its ETag and its
+// checksums. It fails if the size or a checksum differs from what the request expects.
+func assemble(upload *upload, r *ompb.CompleteUpload, parts []*ompb.PartInfo) (*ompb.KeyInfo, error) {
+	object := concatenateParts(upload, parts)
+	if r.ExpectedSize != nil && *r.ExpectedSize != object.Size {
+		return nil, ozerr.New(ozerr.InvalidRequest, "the parts have %d bytes, but the request expects %d", object.Size,
 			*r.ExpectedSize)
 	}
-	etag, err := partsums.ExtendETag(&ompb.Appends{}, k.Parts...)
+
+	// The ETag is the same as if the parts had been appended to an empty object.
+	noEarlierParts := &ompb.Appends{}
+	computedETag, err := partsums.ExtendETag(noEarlierParts, object.Parts...)
 	if err != nil {
 		return nil, err
 	}
-	k.Etag = cmp.Or(r.Etag, etag)
-	if k.Checksums, err = partsums.OfUpload(u.info, r.Checksums, parts); err != nil {
+	object.Etag = cmp.Or(r.Etag, computedETag) // a copy from another store keeps the ETag that it had there
+
+	if object.Checksums, err = partsums.OfUpload(upload.info, r.Checksums, parts); err != nil {
 		return nil, err
 	}
-	if r.GatewayChecksum != nil {
-		k.Checksums = append(k.Checksums, r.GatewayChecksum)
+	if r.GatewayChecksum != nil { // a checksum of the object that the gateway has already derived from the parts
+		object.Checksums = append(object.Checksums, r.GatewayChecksum)
 	}
-	return k, checkDigests(k.Etag, k.Checksums)
+	return object, checkDigests(object.Etag, object.Checksums)
+}
+
+// concatenateParts returns an object with the attributes of the upload and the content of the parts, in order. The
+// object has no ETag and no checksums yet.
+func concatenateParts(upload *upload, parts []*ompb.PartInfo) *ompb.KeyInfo {
+	object := &ompb.KeyInfo{
+		Key:         upload.key,
+		Owner:       cmp.Or(upload.info.Acl.GetOwner(), upload.info.Owner),
+		Meta:        upload.info.Meta,
+		Replication: upload.bucket.Replication,
+		Encryption:  upload.info.Encryption,
+		Acl:         upload.info.Acl,
+		Retention:   upload.info.Retention,
+		LegalHold:   upload.info.LegalHold,
+		Parts:       make([]*ompb.Part, 0, len(parts)),
+		Blocks:      make([]*commonpb.Block, 0, len(parts)),
+	}
+	for _, part := range parts {
+		object.Size += part.Size
+		object.Blocks = append(object.Blocks, part.Blocks...)
+		object.Parts = append(object.Parts, &ompb.Part{
+			Number:    part.Number,
+			Size:      part.Size,
+			Etag:      part.Etag,
+			Checksums: part.Checksums,
+			Salt:      part.Salt,
+		})
+	}
+	return object
 }
 
 // partListDigest returns a digest of the part list in a CompleteUpload.

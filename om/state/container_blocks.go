@@ -26,21 +26,25 @@ func BlocksOf(tx *table.Txn, container, after uint64) iter.Seq[*ompb.ContainerBl
 	}
 }
 
-// BlocksSince yields, in order, the blocks that have come into use since a raft index, each with its
-// container id. The result may include older blocks too. With index 0, it yields all blocks in use.
+// BlocksSince yields, in order, the blocks that have come into use since a raft index, each with its container id. It
+// may yield some older blocks too. With index 0, it yields all blocks in use.
+//
+// The use of a block is recorded twice: table.Blocks has a row with its reference count, and table.References has a row
+// for each reference. Both tables are searched, so that a block is found even if its count is lost or wrong.
 func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerBlock] {
 	return func(yield func(uint64, *ompb.ContainerBlock) bool) {
-		for u := range joinUses(tx, table.Blocks.WrittenSince(tx, index), table.References.WrittenSince(tx, index)) {
-			if !u.hasRow { // the block's row is older than the index, or missing
-				u.readRow(tx)
-				// Count comes from the block's row. If that older row counts references, the block was in use before
-				// the index, and only one of its references has changed.
-				if u.Count() > 0 {
+		newCounts := table.Blocks.WrittenSince(tx, index)
+		newReferences := table.References.WrittenSince(tx, index)
+		for block := range joinUses(tx, newCounts, newReferences) {
+			countIsNew := block.hasRow
+			if !countIsNew {
+				block.readRow(tx) // loads the count from before index, if there is one
+				wasAlreadyInUse := block.Count() > 0
+				if wasAlreadyInUse {
 					continue
 				}
 			}
-			// InUse also looks at the reference rows, so a block whose own row is lost or wrong is still listed.
-			if u.InUse() && !yield(u.Container, u.asContainerBlock(tx)) {
+			if block.InUse() && !yield(block.Container, block.asContainerBlock(tx)) {
 				return
 			}
 		}

@@ -93,13 +93,17 @@ func (c *call) listContainers(r *ompb.ListContainers) (*ompb.Response, error) {
 // that are being moved.
 const maxReplicas = 64
 
-// setContainerReplicas changes the nodes of a container. A new node is added only when it has a
-// complete replica.
-func (c *call) setContainerReplicas(m *ompb.ContainerInfo, r *ompb.SetContainerReplicas) (*ompb.Response, error) {
-	if m.Encoding != nil {
+// setContainerReplicas updates the list of nodes that hold a replica of the container: it removes r.Remove and adds
+// r.Add. The state machine cannot see the datanodes, so the sender must wait until a replica is complete before adding
+// its node.
+func (c *call) setContainerReplicas(container *ompb.ContainerInfo,
+	r *ompb.SetContainerReplicas) (*ompb.Response, error) {
+	if container.Encoding != nil {
 		return nil, ozerr.New(ozerr.InvalidRequest, "container %d is encoded and has no replicas", r.Container)
 	}
-	nodes := slices.DeleteFunc(slices.Clone(m.Nodes), func(id string) bool { return slices.Contains(r.Remove, id) })
+
+	isRemoved := func(id string) bool { return slices.Contains(r.Remove, id) }
+	nodes := slices.DeleteFunc(slices.Clone(container.Nodes), isRemoved)
 	for _, id := range r.Add {
 		if !table.Nodes.Has(c.tx, []byte(id)) {
 			return nil, ozerr.New(ozerr.InvalidArgument, "node %s is not registered", id)
@@ -111,11 +115,12 @@ func (c *call) setContainerReplicas(m *ompb.ContainerInfo, r *ompb.SetContainerR
 	if len(nodes) == 0 || len(nodes) > maxReplicas {
 		return nil, ozerr.New(ozerr.InvalidRequest, "container %d would be on %d nodes", r.Container, len(nodes))
 	}
-	if !slices.Equal(nodes, m.Nodes) {
-		m.Nodes = nodes
-		c.putContainer(m)
+
+	if !slices.Equal(nodes, container.Nodes) {
+		container.Nodes = nodes
+		c.putContainer(container)
 	}
-	return containerResponse(m), nil
+	return containerResponse(container), nil
 }
 
 // fenceContainers fences containers: from now on, no new key can use a block in them (see
@@ -147,7 +152,9 @@ func (c *call) fenceContainers(r *ompb.FenceContainers) (*ompb.Response, error) 
 	return nil, nil
 }
 
-// forgetContainers removes the containers that can never have a block again. Their ids are not used again.
+// forgetContainers deletes the requested containers from the metadata and retires their ids, which are never reused.
+// It skips a container unless it is both empty and fenced. Fenced means that om refuses to commit new blocks in the
+// container, so it is certain to stay empty.
 func (c *call) forgetContainers(r *ompb.ForgetContainers) (*ompb.Response, error) {
 	for _, id := range r.Containers {
 		if Container(c.tx, id).GetFenced() && !hasBlockRows(c.tx, id) {

@@ -9,75 +9,107 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// deleteKeys deletes one key after the other. Once the raft entry has reached MaxMoved, this key
-// and all following ones get UNAVAILABLE; if it is the first key, the whole request does.
-func (c *call) deleteKeys(b *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Response, error) {
+// deleteKeys deletes a batch of keys or versions in order, and returns a separate result for each.
+//
+// One raft entry may change only MaxMoved block references. The deletion that would exceed this limit fails with
+// Unavailable. The rest of the batch gets the same error without being attempted, and the client can send it again.
+func (c *call) deleteKeys(bucket *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Response, error) {
 	if len(r.Keys) > 1000 { // S3's limit
 		return nil, ozerr.New(ozerr.InvalidArgument, "%d keys to delete exceed the limit of 1000", len(r.Keys))
 	}
-	var err error
+
 	out := &ompb.DeleteResults{}
-	for _, d := range r.Keys {
+	for i, target := range r.Keys {
+		c.beginNextItem() // lets the limit stop the batch at this key
 		result := &ompb.DeleteResult{}
-		// A raft entry may change only MaxMoved blocks, and that is checked for each item.
-		c.beginNextItem()
-		switch {
-		case errors.Is(err, ozerr.Unavailable): // the error of the previous key applies to this one too
-		case r.Lifecycle && c.awaitsReplication(b, d):
-			err = ozerr.New(ozerr.PreconditionFailed, "the version has not been replicated yet")
-		case d.VersionId == "":
-			err = c.deleteKey(b, d, result)
-		default:
-			err = c.deleteVersion(b, d, result)
-		}
-		if len(out.Results) == 0 && errors.Is(err, ozerr.Unavailable) {
-			return nil, err
+		err := c.deleteKeyOrVersion(bucket, target, r.Lifecycle, result)
+		limitIsReached := errors.Is(err, ozerr.Unavailable)
+		if limitIsReached && i == 0 {
+			return nil, err // nothing was deleted, so the request fails as a whole
 		}
 		result.Error = errorResponse(err)
 		out.Results = append(out.Results, result)
+
+		if limitIsReached {
+			for range r.Keys[i+1:] {
+				out.Results = append(out.Results, &ompb.DeleteResult{Error: errorResponse(err)})
+			}
+			break
+		}
 	}
 	return &ompb.Response{Result: &ompb.Response_Deletes{Deletes: out}}, nil
 }
 
-// deleteKey deletes a key without a version id. As in AWS, in a bucket with versioning this adds
-// a delete marker, even if the key does not exist, and with suspended versioning it also
-// removes the null version.
-func (c *call) deleteKey(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.DeleteResult) error {
+// deleteKeyOrVersion executes one deletion of a batch, and describes the outcome in result. A lifecycle rule may not
+// delete a version that is still waiting to be replicated.
+func (c *call) deleteKeyOrVersion(bucket *ompb.BucketInfo, target *ompb.KeyToDelete, byLifecycleRule bool,
+	result *ompb.DeleteResult) error {
+	if byLifecycleRule && c.awaitsReplication(bucket, target) {
+		return ozerr.New(ozerr.PreconditionFailed, "the version has not been replicated yet")
+	}
+	if target.VersionId == "" {
+		return c.deleteKey(bucket, target, result)
+	}
+	return c.deleteVersion(bucket, target, result)
+}
+
+// deleteKey executes a deletion that names a key but no particular version, and describes the outcome in result. In a
+// bucket that never had versioning, it removes the object. Otherwise it adds a delete marker, even if the key does not
+// exist, as AWS does.
+func (c *call) deleteKey(bucket *ompb.BucketInfo, target *ompb.KeyToDelete, result *ompb.DeleteResult) error {
 	// These conditions of lifecycle rules are about one particular version.
-	if d.OnlyLoneMarker || d.OnlyNoncurrent {
+	if target.OnlyLoneMarker || target.OnlyNoncurrent {
 		return ozerr.New(ozerr.InvalidRequest, "the request needs a version id")
 	}
-	cur := c.current(b, d.Key)
-	why := c.cause()
-	r.Existed = cur != nil
-	if err := cmp.Or(checkKey(d.Key), precondition.Check(d.Condition, cur), checkSerial(d, cur)); err != nil {
+	current := c.current(bucket, target.Key)
+	result.Existed = current != nil
+	err := cmp.Or(checkKey(target.Key), precondition.Check(target.Condition, current), checkSerial(target, current))
+	if err != nil {
 		return err
 	}
-	switch {
-	case cur == nil && d.MustExist:
+	if current == nil && target.MustExist {
 		return ozerr.New(ozerr.KeyNotFound, "the key does not exist")
-	case b.Versioning == "":
-		// Without versioning, there is no marker that could take an id from another store. A missing key is no error.
-		if err := checkForeignID(b, d.MarkerId); err != nil || cur == nil {
-			return err
-		}
-		const addsMarker = false
-		return c.change(b, why, edit{old: cur, event: why.deletionEvent(addsMarker)})
 	}
-	marker := c.newMarker(d.Key)
-	// If a lifecycle rule expires an imported version, the marker counts as imported too, so an import may remove it.
-	marker.Imported = why == byLifecycle && cur.GetImported()
+
+	if bucket.Versioning != "" {
+		return c.addDeleteMarker(bucket, target, current, result)
+	}
+
+	// A deletion replicated from another store may ask for a delete marker with a given id, which needs versioning.
+	if err := checkForeignID(bucket, target.MarkerId); err != nil {
+		return err
+	}
+	if current == nil { // in S3, deleting a missing key succeeds
+		return nil
+	}
+	const addsMarker = false
+	why := c.cause()
+	return c.change(bucket, why, edit{old: current, event: why.deletionEvent(addsMarker)})
+}
+
+// addDeleteMarker hides a key behind a new delete marker, and describes the marker in result. current is the key's
+// current version, or nil. If versioning is suspended, writeVersion replaces the null version with the marker.
+func (c *call) addDeleteMarker(bucket *ompb.BucketInfo, target *ompb.KeyToDelete, current *ompb.KeyInfo,
+	result *ompb.DeleteResult) error {
+	why := c.cause()
+	marker := c.newMarker(target.Key)
+	// When a lifecycle rule expires a version that was imported from another store, the marker inherits the Imported
+	// flag. The flag allows a later run of the import to remove the marker.
+	marker.Imported = why == byLifecycle && current.GetImported()
+
 	const addsMarker = true
-	_, err := c.writeVersion(b, write{
-		version: marker, condition: d.Condition, original: original{d.MarkerId, d.ModifiedNs},
-		event: why.deletionEvent(addsMarker),
+	_, err := c.writeVersion(bucket, write{
+		version: marker, condition: target.Condition, event: why.deletionEvent(addsMarker),
+		// A marker that is copied from another store keeps the id and the date that it had there.
+		original: original{id: target.MarkerId, modifiedNs: target.ModifiedNs},
 	})
 	if err != nil {
 		return err
 	}
-	r.VersionId = versionName(marker)
-	r.DeleteMarker = true
-	r.MarkerAdded = true
+
+	result.VersionId = versionName(marker)
+	result.DeleteMarker = true
+	result.MarkerAdded = true
 	return nil
 }
 
@@ -113,15 +145,16 @@ func (c *call) deleteVersion(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.De
 	return err
 }
 
-// checkStillDue checks what a lifecycle rule requires of v and its position among the versions of its key.
-func (c *call) checkStillDue(b *ompb.BucketInfo, d *ompb.KeyToDelete, v *ompb.KeyInfo) error {
+// checkStillDue returns PreconditionFailed if a version no longer qualifies for deletion by a lifecycle rule. Clients
+// can change a key after the rule has picked the version, so target carries the rule's assumptions as conditions.
+func (c *call) checkStillDue(bucket *ompb.BucketInfo, target *ompb.KeyToDelete, version *ompb.KeyInfo) error {
 	switch {
-	case d.OnlyNoncurrent && c.isNewest(b, v):
+	case target.OnlyNoncurrent && c.isNewest(bucket, version):
 		return ozerr.New(ozerr.PreconditionFailed, "the version is the newest of its key")
-	case d.OnlyLoneMarker && !c.isLoneMarker(b, v):
+	case target.OnlyLoneMarker && !c.isLoneMarker(bucket, version):
 		return ozerr.New(ozerr.PreconditionFailed, "the version is not a delete marker without older versions")
 	}
-	return checkSerial(d, v)
+	return checkSerial(target, version)
 }
 
 // isLoneMarker reports whether v is a delete marker, and the only version of its key.
@@ -132,7 +165,9 @@ func (c *call) isLoneMarker(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
 	return c.isNewest(b, v) && c.nextOlder(b, v) == nil
 }
 
-// checkSerial checks d.IfSerial. The generation alone is ambiguous, because one raft entry can write a key twice.
+// checkSerial returns PreconditionFailed if v is not the version that the sender of the deletion has read. It compares
+// serial numbers, which are unique to a version. The generation would be ambiguous, because one raft entry can write a
+// key twice.
 func checkSerial(d *ompb.KeyToDelete, v *ompb.KeyInfo) error {
 	if d.IfSerial == 0 || v == nil {
 		return nil

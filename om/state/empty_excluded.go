@@ -42,35 +42,45 @@ func (e Excluded) Emptying() *Emptying {
 // Done reports whether the buckets are empty.
 func (e *Emptying) Done() bool { return len(e.sweeps) == 0 }
 
-// Step removes a page of rows. The caller commits tx with the next index.
+// Step removes the next page of rows from the buckets that are being emptied. The work is a queue of sweeps, each of
+// which clears one bucket out of one table. The caller commits tx with the next raft index, and repeats until Done.
 func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
-	c := &call{tx: tx, index: tx.Index() + 1, req: &ompb.Request{TimeNs: now.UnixNano()}}
-	s := &e.sweeps[0]
-	b := s.bucket
-	rows := s.nextRows(tx)
+	sweep := &e.sweeps[0]
+	rows := sweep.nextRows(tx)
 	if len(rows) == 0 {
 		e.sweeps = e.sweeps[1:]
 		return tx.Err()
 	}
-	// The removed rows leave no past versions, so no earlier state or snapshot is complete any longer.
-	h := c.history(b)
-	noteLostStates(h, c.index, c.now())
-	c.putHistory(b.Id, h)
-	c.markIncomplete(b, Snapshots(tx, b.Id))
+
+	// The history will not keep what is removed here, so the bucket's earlier states and snapshots become incomplete.
+	c := &call{tx: tx, index: tx.Index() + 1, req: &ompb.Request{TimeNs: now.UnixNano()}}
+	bucket := sweep.bucket
+	history := c.history(bucket)
+	noteLostStates(history, c.index, c.now())
+	c.putHistory(bucket.Id, history)
+	c.markIncomplete(bucket, Snapshots(tx, bucket.Id))
+
+	err := sweep.removeRows(c, rows)
+	return cmp.Or(tx.Err(), err)
+}
+
+// removeRows removes as many of the rows as fit into the transaction, and sets s.from to where the sweep continues.
+//
+// A transaction may change only MaxMoved block references, beyond which s.remove returns Unavailable. That is no
+// failure as long as at least one row was removed.
+func (s *sweep) removeRows(c *call, rows [][]byte) error {
 	for i, row := range rows {
-		s.from = row
-		// A transaction may change only MaxMoved blocks, and that is checked for each item.
-		c.beginNextItem()
-		err := s.remove(c, b, row)
-		if errors.Is(err, ozerr.Unavailable) && i > 0 { // MaxMoved is reached; the next step begins with this row
-			break
-		}
-		if err != nil {
-			return cmp.Or(tx.Err(), err)
+		c.beginNextItem() // lets the limit stop the loop at this row
+		if err := s.remove(c, s.bucket, row); err != nil {
+			s.from = row // to be tried again
+			if errors.Is(err, ozerr.Unavailable) && i > 0 {
+				return nil
+			}
+			return err
 		}
 		s.from = rowKeyAfter(row)
 	}
-	return tx.Err()
+	return nil
 }
 
 func (s *sweep) nextRows(tx *table.Txn) (rows [][]byte) {
@@ -103,12 +113,19 @@ func (c *call) discard(b *ompb.BucketInfo, v *ompb.KeyInfo) error {
 	return c.change(b, byExclusion, edit{old: v})
 }
 
-func (c *call) discardPast(b *ompb.BucketInfo, row []byte) error {
-	h := c.history(b)
-	p := pastVersion{b.Id, table.Removals.Get(c.tx, row).GetKey(), lastPosition(row)}
-	if !c.drop(h, p, &ompb.Dropped{}) {
+// discardPast permanently removes a past (soft-deleted) version from the bucket's history, given its row key in
+// table.Removals. It returns Unavailable if the transaction has reached its limit of changed block references.
+func (c *call) discardPast(bucket *ompb.BucketInfo, removalRow []byte) error {
+	history := c.history(bucket)
+	version := pastVersion{
+		bucket:  bucket.Id,
+		key:     table.Removals.Get(c.tx, removalRow).GetKey(),
+		removed: lastPosition(removalRow), // the row key ends with the removal's position in the raft log
+	}
+	var unusedTotals ompb.Dropped
+	if withinLimit := c.dropPastVersion(history, version, &unusedTotals); !withinLimit {
 		return ozerr.New(ozerr.Unavailable, "too many references to blocks change at once")
 	}
-	c.putOrDeleteHistory(b.Id, h)
+	c.putOrDeleteHistory(bucket.Id, history)
 	return nil
 }

@@ -9,25 +9,26 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// setContainerShards switches a container to a new set of complete shards, or of replicas if the request
-// has no encoding. It fails if the container's nodes differ from r.Replaces. It also sets the replication
-// to THREE, which applies whenever the container is not encoded.
-func (c *call) setContainerShards(m *ompb.ContainerInfo, r *ompb.SetContainerShards) (*ompb.Response, error) {
-	switch {
-	case stage(m.State) < stage(dnpb.ContainerState_QUASI_CLOSED) && r.Encoding != nil:
-		// A container that is still open or closing cannot be encoded.
+// setContainerShards records that a container is now stored on r.Nodes. With r.Encoding, each of these nodes holds one
+// erasure-coded shard. Without it, each holds a full replica. The sender must have finished writing the data.
+func (c *call) setContainerShards(container *ompb.ContainerInfo, r *ompb.SetContainerShards) (*ompb.Response, error) {
+	mayStillGrow := stage(container.State) < stage(dnpb.ContainerState_QUASI_CLOSED)
+	if mayStillGrow && r.Encoding != nil {
 		return nil, ozerr.New(ozerr.InvalidRequest, "container %d may get further blocks", r.Container)
-	case !slices.Equal(r.Replaces, m.Nodes):
+	}
+	if !slices.Equal(r.Replaces, container.Nodes) {
 		return nil, ozerr.New(ozerr.InvalidRequest, "the nodes of container %d have changed", r.Container)
 	}
 	if err := c.checkNodes(r.Encoding, r.Nodes); err != nil {
 		return nil, err
 	}
-	m.Encoding = r.Encoding
-	m.Nodes = r.Nodes
-	m.Replication = ompb.ReplicationThree
-	c.putContainer(m)
-	return containerResponse(m), nil
+
+	container.Encoding = r.Encoding
+	container.Nodes = r.Nodes
+	// The replication factor has no effect on shards. It applies when the container consists of replicas, now or later.
+	container.Replication = ompb.ReplicationThree
+	c.putContainer(container)
+	return containerResponse(container), nil
 }
 
 // checkEncoding checks that an encoding is valid and has exactly one shard for each node. A container

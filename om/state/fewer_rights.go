@@ -17,52 +17,72 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// TakesRightsAway reports whether a request disables, detaches, deletes or closes something that can give access. No
-// limit refuses such a request.
+// TakesRightsAway reports whether a request reduces someone's access, for example by disabling an access key or by
+// removing a grant. om accepts such a request even if its disk is full or the sender has used up the daily limit on
+// changes of settings, so that an attacker can always be shut out.
 func TakesRightsAway(tx *table.Txn, req *ompb.Request) bool {
-	// An undo of settings or a revocation always counts. It needs the admin key, so an attacker cannot abuse that.
+	// UndoesSetting marks the requests that undo settings or revoke stolen credentials. They need the admin key, so an
+	// attacker cannot abuse the exemption.
 	if req.UndoesSetting {
 		return true
 	}
+
 	switch op := req.Op.(type) {
 	case *ompb.Request_ChangeIam:
 		return reducesIAM(tx, op.ChangeIam.GetDocuments())
 	case *ompb.Request_SetUser:
-		// For SetUser, this asks whether the request revokes the secret of an existing user.
-		return ChangesOnlyRights(tx, req)
+		return revokesSecretOfExistingUser(tx, op.SetUser)
 	case *ompb.Request_DeleteUser:
 		return table.Users.Has(tx, []byte(op.DeleteUser.GetName()))
 	}
+
+	// The remaining candidates change a bucket or one of its objects.
 	ref := cmp.Or(req.GetSetBucket().GetRef(), req.GetChangeTargets().GetRef(), req.GetSetKeyAcl().GetRef(),
 		req.GetSetKeyTags().GetRef())
 	if ref == nil {
 		return false
 	}
 	c := &call{tx: tx, req: req}
-	b, err := c.sharedBucket(ref, "")
-	return err == nil && c.reducesAccessIn(b)
+	bucket, err := c.sharedBucket(ref, "" /* expectedOwner */)
+	return err == nil && c.reducesAccessIn(bucket)
 }
 
-// reducesAccessIn reports whether the request reduces access to the bucket b or to one of its versions. Removing a rule
-// or a target of replication counts too, because those send the objects elsewhere.
-func (c *call) reducesAccessIn(b *ompb.BucketInfo) bool {
+// revokesSecretOfExistingUser reports whether r, which may be nil, revokes the secret key of a user who exists.
+func revokesSecretOfExistingUser(tx *table.Txn, r *ompb.SetUser) bool {
+	if r == nil {
+		return false
+	}
+	return revokesSecret(r) && table.Users.Has(tx, []byte(r.Name))
+}
+
+// reducesAccessIn reports whether the request reduces access to the bucket or to one of its object versions.
+func (c *call) reducesAccessIn(bucket *ompb.BucketInfo) bool {
 	switch op := c.req.Op.(type) {
 	case *ompb.Request_SetKeyAcl:
-		v, err := c.existingObject(b, op.SetKeyAcl.Key, op.SetKeyAcl.VersionId)
-		return err == nil && c.reducesVersionAccess(v)
-	case *ompb.Request_SetKeyTags:
-		v, err := c.existingObject(b, op.SetKeyTags.Key, op.SetKeyTags.VersionId)
-		return err == nil && c.reducesVersionAccess(v)
-	case *ompb.Request_ChangeTargets:
-		targets := c.targets(b.Id)
-		if rules := op.ChangeTargets.GetRules(); rules != nil {
-			// RulesSetting collects the present rules of all targets.
-			return len(rules.Rules) < len(targets.RulesSetting(nil).GetRules().GetRules())
-		}
-		isNamed := func(t *ompb.ReplicationTarget) bool { return t.Id == op.ChangeTargets.Target }
-		return op.ChangeTargets.GetRemove() && slices.ContainsFunc(targets.GetTargets(), isNamed)
+		version, err := c.existingObject(bucket, op.SetKeyAcl.Key, op.SetKeyAcl.VersionId)
+		return err == nil && c.reducesVersionAccess(version)
+	case *ompb.Request_SetKeyTags: // a policy can grant access to the objects with a certain tag
+		version, err := c.existingObject(bucket, op.SetKeyTags.Key, op.SetKeyTags.VersionId)
+		return err == nil && c.reducesVersionAccess(version)
+	case *ompb.Request_ChangeTargets: // replication hands the objects to another store
+		return reducesReplication(c.targets(bucket.Id).GetTargets(), op.ChangeTargets)
 	}
-	return c.reducesBucketAccess(b, c.req.GetSetBucket())
+	return c.reducesBucketAccess(bucket, c.req.GetSetBucket())
+}
+
+// reducesReplication reports whether a change leaves a bucket with fewer replication rules, or removes one of its
+// existing replication targets.
+func reducesReplication(targets []*ompb.ReplicationTarget, change *ompb.ChangeTargets) bool {
+	if replacement := change.GetRules(); replacement != nil { // replaces the rules of all targets
+		existingRules := 0
+		for _, target := range targets {
+			existingRules += len(target.Rules)
+		}
+		return len(replacement.Rules) < existingRules
+	}
+
+	isNamed := func(target *ompb.ReplicationTarget) bool { return target.Id == change.Target }
+	return change.GetRemove() && slices.ContainsFunc(targets, isNamed)
 }
 
 // reducesVersionAccess reports whether the request leaves v with fewer grants or fewer tags. The result of Apply
@@ -77,26 +97,38 @@ func (c *call) reducesVersionAccess(v *ompb.KeyInfo) bool {
 	return false
 }
 
-// reducesBucketAccess reports whether a change of a setting reduces access to the bucket.
-func (c *call) reducesBucketAccess(b *ompb.BucketInfo, set *ompb.SetBucket) bool {
+// reducesBucketAccess estimates whether a change of a bucket setting reduces access to the bucket.
+func (c *call) reducesBucketAccess(bucket *ompb.BucketInfo, set *ompb.SetBucket) bool {
 	switch set.Change.(type) {
 	case *ompb.SetBucket_Acl, *ompb.SetBucket_NoAcl:
-		return grantsLess(b.Owner, b.Acl, set.GetAcl())
-	case *ompb.SetBucket_ObjectOwnership: // BucketOwnerEnforced turns all ACLs off
-		return set.GetObjectOwnership() == "BucketOwnerEnforced" && b.ObjectOwnership != "BucketOwnerEnforced"
-	case *ompb.SetBucket_PublicAccessBlock: // protobuf encodes only the switches that are on, so sizes count them
-		return proto.Size(set.GetPublicAccessBlock()) > proto.Size(b.PublicAccessBlock)
+		return grantsLess(bucket.Owner, bucket.Acl, set.GetAcl())
+	case *ompb.SetBucket_ObjectOwnership:
+		const aclsDisabled = "BucketOwnerEnforced"
+		return set.GetObjectOwnership() == aclsDisabled && bucket.ObjectOwnership != aclsDisabled
+	case *ompb.SetBucket_PublicAccessBlock:
+		// The message consists of booleans that each block one kind of public access. Protobuf encodes only those that
+		// are true, so the larger message blocks more.
+		return proto.Size(set.GetPublicAccessBlock()) > proto.Size(bucket.PublicAccessBlock)
 	case *ompb.SetBucket_Document:
-		d := set.GetDocument()
-		old := table.Documents.Get(c.tx, table.DocumentKey(b.Id, d.GetKind()))
-		if d.GetKind() == "policy" && len(d.Content) > 0 {
-			// om does not evaluate policies. One that has lost a principal, an action or a resource has fewer strings.
-			return countStrings(d.Content) < countStrings(old.GetContent())
-		}
-		// Otherwise, only the deletion of an existing document counts.
-		return old != nil && len(d.GetContent()) == 0
+		document := set.GetDocument()
+		return c.deletesDocumentOrShortensPolicy(bucket, document.GetKind(), document.GetContent())
 	}
 	return false
+}
+
+// deletesDocumentOrShortensPolicy reports whether storing newContent would delete one of the bucket's configuration
+// documents, or shorten its policy. Empty content stands for a deletion.
+//
+// om does not evaluate documents, so this serves as its estimate of "reduces access", which exempts a request from
+// limits. The estimate misses an added Deny (see docs/limits.md). In return, an attacker cannot repeat an exempt
+// request forever, because each one removes something.
+func (c *call) deletesDocumentOrShortensPolicy(bucket *ompb.BucketInfo, kind string, newContent []byte) bool {
+	old := table.Documents.Get(c.tx, table.DocumentKey(bucket.Id, kind))
+	if len(newContent) == 0 {
+		return old != nil
+	}
+	// Each principal, action and resource of a policy is a JSON string.
+	return kind == "policy" && countStrings(newContent) < countStrings(old.GetContent())
 }
 
 // grantsLess reports whether a change of an ACL reduces its number of grants. Grants to the owner do not count.
@@ -112,41 +144,90 @@ func grantsLess(owner string, from, to *ompb.ACL) bool {
 	return toOthers(to) < toOthers(from)
 }
 
-// reducesIAM reports whether some of the documents give less access than before, and none gives more. A rank estimates
-// that access as a list of numbers, and a lower rank means less.
-func reducesIAM(tx *table.Txn, documents []*ompb.IAMDocument) (reduces bool) {
-	for _, d := range documents {
-		old := rankOf(table.IAM.Get(tx, []byte(d.GetName())))
-		// A user without a document has the default rights and no further keys. The last number of a rank is the size
-		// of the document, so with MaxInt, any document without keys counts as a restriction.
-		if old == nil && userOfDocument(tx, d.GetName()) != nil {
-			const keys, activeKeys, isEnabled = 0, 0, 1
-			old = []int{keys, activeKeys, isEnabled, math.MaxInt}
-		}
-		order := slices.Compare(rankOf(d), old)
-		if order > 0 {
+// reducesIAM reports whether storing the IAM documents would reduce access: at least one must give less access than the
+// document that it replaces, and none may give more. Access is only estimated, see accessRank.
+func reducesIAM(tx *table.Txn, documents []*ompb.IAMDocument) bool {
+	anyGivesLess := false
+	for _, document := range documents {
+		oldRank := storedRank(tx, document.GetName())
+		difference := rankOf(document).compare(oldRank)
+		if difference > 0 {
 			return false
 		}
-		reduces = reduces || order < 0
+		if difference < 0 {
+			anyGivesLess = true
+		}
 	}
-	return reduces
+	return anyGivesLess
 }
 
-// rankOf estimates how much access a document gives, for slices.Compare. The elements, the most important first, are:
-// the number of access keys, the number of active ones, 1 unless the document is disabled, and the number of its JSON
-// strings. A missing document has the lowest rank, nil.
-func rankOf(d *ompb.IAMDocument) []int {
-	if len(d.GetContent()) == 0 {
-		return nil
+// accessRank is a rough measure of how much access an IAM document gives. The zero value is the lowest rank, that of a
+// missing document.
+//
+// om does not evaluate policies, so it takes a shorter document to give less access, even if what was removed is a
+// Deny. That is good enough, because the rank never authorizes a request. It only exempts the request from limits, and
+// an attacker cannot lower a rank forever.
+type accessRank struct {
+	keys        int // access keys, active or not
+	activeKeys  int
+	status      documentStatus
+	jsonStrings int // each policy name, action and resource in the document is a JSON string
+}
+
+// documentStatus is the status of an IAM document. A higher value gives more access.
+type documentStatus int
+
+const (
+	documentMissing documentStatus = iota
+	documentDisabled
+	documentEnabled
+)
+
+// compare returns a negative number if r gives less access than other, a positive number if it gives more, and 0 for
+// equal ranks. The first field that differs decides.
+func (r accessRank) compare(other accessRank) int {
+	return cmp.Or(
+		cmp.Compare(r.keys, other.keys),
+		cmp.Compare(r.activeKeys, other.activeKeys),
+		cmp.Compare(r.status, other.status),
+		cmp.Compare(r.jsonStrings, other.jsonStrings),
+	)
+}
+
+// storedRank estimates how much access the IAM document with this name gives at present.
+func storedRank(tx *table.Txn, name string) accessRank {
+	rank := rankOf(table.IAM.Get(tx, []byte(name)))
+	if rank.status == documentMissing && userOfDocument(tx, name) != nil {
+		// A user without a document still has the default rights. Rank these like the longest possible document, so
+		// that the user's first document counts as a restriction unless it adds access keys.
+		return accessRank{status: documentEnabled, jsonStrings: math.MaxInt}
 	}
-	var status struct{ Disabled bool }
-	_ = json.Unmarshal(d.Content, &status) // any other content counts as enabled
-	enabled := 1
-	if status.Disabled {
-		enabled = 0
+	return rank
+}
+
+// rankOf estimates how much access an IAM document gives. A nil or empty document counts as missing.
+func rankOf(document *ompb.IAMDocument) accessRank {
+	if len(document.GetContent()) == 0 {
+		return accessRank{status: documentMissing}
 	}
-	active := slices.DeleteFunc(slices.Clone(d.Keys), (*ompb.AccessKey).GetInactive)
-	return []int{len(d.Keys), len(active), enabled, countStrings(d.Content)}
+
+	rank := accessRank{
+		keys:        len(document.Keys),
+		status:      documentEnabled,
+		jsonStrings: countStrings(document.Content), // grows with each policy, action or resource that is named
+	}
+	for _, key := range document.Keys {
+		if !key.GetInactive() {
+			rank.activeKeys++
+		}
+	}
+
+	var content struct{ Disabled bool }
+	_ = json.Unmarshal(document.Content, &content) // content that cannot be parsed counts as enabled
+	if content.Disabled {
+		rank.status = documentDisabled
+	}
+	return rank
 }
 
 // countStrings measures JSON regardless of its layout. A policy inside a string counts with its own strings.

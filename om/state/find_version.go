@@ -44,39 +44,53 @@ func (c *call) briefCurrent(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
 	return asLatest(table.Keys.Brief(c.tx, table.ObjectKey(b.Id, key)))
 }
 
-// find returns a complete version of a key, or nil. An empty id selects the current version, which is never
-// a delete marker. Any other id may name a delete marker, and may be written with or without dashes. Latest
-// is set in the result if it is the current version.
-func (c *call) find(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
-	namesOnlyVersion := b.Versioning == "" && id == nullVersion
-	if id == "" || namesOnlyVersion {
-		return c.current(b, key)
+// find returns the version of a key that has the given id, including its blocks and parts, or nil if there is none.
+//
+// An empty id selects the current version, which is never a delete marker. Any other id may name a delete marker.
+// Latest is set in the result only if it is the current version.
+func (c *call) find(bucket *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
+	if id == "" {
+		return c.current(bucket, key)
 	}
-	v := c.findExactly(b, key, id)
-	if v != nil || !isVersionID(id) {
-		return v
+	if bucket.Versioning == "" && id == nullVersion { // without versioning, a key's sole version is the null version
+		return c.current(bucket, key)
 	}
-	return c.findExactly(b, key, versionid.Other(id))
+
+	if version := c.findExactly(bucket, key, id); version != nil {
+		return version
+	}
+	if !isVersionID(id) {
+		return nil
+	}
+	// The same id can be spelled as plain hex digits or with dashes, like a UUID.
+	otherSpelling := versionid.Other(id)
+	return c.findExactly(bucket, key, otherSpelling)
 }
 
-// findExactly returns the complete version of a key that has exactly this id, or nil. Unlike find, it does not also try
-// the id with or without dashes.
-func (c *call) findExactly(b *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
-	if cur := table.Keys.Head(c.tx, table.ObjectKey(b.Id, key)); cur != nil && versionName(cur) == id {
-		return c.current(b, key)
+// findExactly returns the version of a key whose id is spelled exactly like id, or nil. Unlike find, it does not try
+// adding or removing dashes.
+func (c *call) findExactly(bucket *ompb.BucketInfo, key, id string) *ompb.KeyInfo {
+	current := table.Keys.Head(c.tx, table.ObjectKey(bucket.Id, key))
+	if current != nil && versionName(current) == id {
+		return c.current(bucket, key) // reads it again, this time with its blocks and parts
 	}
-	// om's own ids contain the order, which names the row. For all other ids, an index has the order.
-	o, found := parseVersionID(id)
+
+	// The other versions are stored under their sort order (a time and a serial number), not under their id. An id that
+	// om has generated encodes the sort order. Any other id has to be looked up in an index.
+	sortOrder, found := parseVersionID(id)
 	if !found {
-		o, found = c.storedOrder(table.VersionIDs, table.VersionIDKey(b.Id, key, id))
+		sortOrder, found = c.storedOrder(table.VersionIDs, table.VersionIDKey(bucket.Id, key, id))
 	}
 	if !found {
 		return nil
 	}
-	if v := c.load(table.Versions, versionRow(b, key, o), present); v != nil && versionName(v) == id {
-		return v
+
+	const asOfIndex = present // as the version is now, not as it was at an earlier raft index
+	version := c.load(table.Versions, versionRow(bucket, key, sortOrder), asOfIndex)
+	if version == nil || versionName(version) != id {
+		return nil
 	}
-	return nil
+	return version
 }
 
 // findByOrder returns the complete version that has an order, or nil.
@@ -87,16 +101,19 @@ func (c *call) findByOrder(b *ompb.BucketInfo, key string, o order) *ompb.KeyInf
 	return table.Versions.Get(c.tx, versionRow(b, key, o))
 }
 
-// storedOrder returns the order in a row of table.VersionIDs or table.Markers, and whether the row exists.
-func (c *call) storedOrder(rows table.Raw, row []byte) (order, bool) {
-	raw, ok := rows.Get(c.tx, row)
-	if ok && len(raw) == orderSize {
-		return decodeOrder(raw), true
+// storedOrder looks up a version in indexTable, which is table.VersionIDs or table.Markers. It returns the version's
+// order: the time and serial number under which table.Versions stores it. The result is false if the row is missing or
+// damaged.
+func (c *call) storedOrder(indexTable table.Raw, rowKey []byte) (order, bool) {
+	encoded, found := indexTable.Get(c.tx, rowKey)
+	if !found {
+		return order{}, false
 	}
-	if ok {
+	if len(encoded) != orderSize {
 		c.tx.Corrupt("order of a version")
+		return order{}, false
 	}
-	return order{}, false
+	return decodeOrder(encoded), true
 }
 
 // newest returns the head of the newest stored version of a key, which may be a delete marker, or nil.
@@ -121,12 +138,16 @@ func (c *call) isNewest(b *ompb.BucketInfo, v *ompb.KeyInfo) bool {
 	return v.DeleteMarker && c.newest(b, v.Key).SameVersion(v)
 }
 
-// nextOlder returns the head of the newest version in table.Versions that is older than v, or nil. The search starts
-// at v, so that it does not have to skip the rows of removed newer versions.
-func (c *call) nextOlder(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
-	it := table.Versions.Iter(c.tx, table.VersionsKey(b.Id, v.Key))
+// nextOlder returns the next older version of the same key, or nil if there is none. Only the head of the result is
+// decoded, that is, the fields that a listing shows.
+func (c *call) nextOlder(bucket *ompb.BucketInfo, version *ompb.KeyInfo) *ompb.KeyInfo {
+	it := table.Versions.Iter(c.tx, table.VersionsKey(bucket.Id, version.Key))
 	defer it.Close()
-	if !it.Seek(rowKeyAfter(versionRow(b, v.Key, orderOf(v)))) {
+
+	// The rows of a key are sorted newest first, so the wanted row is the next one. Seeking straight to it avoids
+	// walking over the tombstones of newer versions that were removed.
+	row := versionRow(bucket, version.Key, orderOf(version))
+	if !it.Seek(rowKeyAfter(row)) {
 		return nil
 	}
 	return table.Versions.DecodeHead(it)

@@ -135,51 +135,62 @@ func (c *call) copyToFork(b *ompb.BucketInfo, v *ompb.KeyInfo) error {
 	return c.change(b, byFork, edit{new: v})
 }
 
-// copyFork copies the next page of keys from the source to a fork, and ends the copy after the last page.
+// copyFork copies the next page of keys from a source bucket to its fork. After the last page, the fork becomes an
+// ordinary bucket.
 func (c *call) copyFork(r *ompb.CopyFork) (*ompb.Response, error) {
-	b, err := c.bucket(r.Ref, "")
-	if err != nil || b.Fork == nil {
-		return bucketResponse(b), err
+	bucket, err := c.bucket(r.Ref, "" /* expectedOwner */)
+	if err != nil || bucket.Fork == nil { // without Fork, there is nothing left to copy
+		return bucketResponse(bucket), err
 	}
-	from := table.ObjectKey(b.Id, b.Fork.CopiedTo)
-	end := table.U64(b.Id + 1)
-	isComplete := c.copyPage(b, pageSize(r.Limit))
-	if isComplete {
-		c.endFork(b)
+
+	// Copy a page, and work out the range of row keys that it has covered.
+	pageStart := table.ObjectKey(bucket.Id, bucket.Fork.CopiedTo)
+	wasLastPage := c.copyPage(bucket, pageSize(r.Limit)) // advances CopiedTo
+	var pageEnd []byte
+	if wasLastPage {
+		c.endFork(bucket)
+		pageEnd = table.U64(bucket.Id + 1) // after all rows of the bucket
 	} else {
-		end = table.ObjectKey(b.Id, afterName(b.Fork.CopiedTo))
+		pageEnd = table.ObjectKey(bucket.Id, afterName(bucket.Fork.CopiedTo))
 	}
-	// table.Inherited lists the keys that were copied early, because a client changed them. All keys up to CopiedTo
-	// count as copied, so the rows from the old CopiedTo to the new one, or to the end, are no longer needed.
-	for _, row := range rowsBefore(table.Inherited.Scan(c.tx, table.U64(b.Id), from), end, math.MaxInt) {
+
+	// table.Inherited marks the keys that were copied ahead of their turn because a client changed them. Now that every
+	// key in the range is copied, these marks are no longer needed.
+	marks := table.Inherited.Scan(c.tx, table.U64(bucket.Id), pageStart)
+	for _, row := range rowsBefore(marks, pageEnd, math.MaxInt) {
 		table.Inherited.Delete(c.tx, row)
 	}
-	c.putBucket(b)
-	return bucketResponse(b), nil
+
+	c.putBucket(bucket)
+	return bucketResponse(bucket), nil
 }
 
-// copyPage copies the next keys to a fork, advances Fork.CopiedTo, and reports whether they were the last.
-func (c *call) copyPage(b *ompb.BucketInfo, limit int) bool {
-	f := b.Fork
-	w := c.walkKeysAt(&ompb.BucketInfo{Id: f.SourceId}, f.SourceIndex, "", withBlocks)
-	defer w.close()
-	// The zero byte makes the smallest key after CopiedTo.
-	w.seek(f.CopiedTo + "\x00")
+// copyPage copies up to limit keys into a forked bucket, as they were in the source at the time of the fork. It
+// advances bucket.Fork.CopiedTo, and reports whether it has reached the end of the source.
+//
+// The page ends early if the raft entry reaches MaxMoved, its budget of changed block references.
+func (c *call) copyPage(bucket *ompb.BucketInfo, limit int) (wasLastPage bool) {
+	fork := bucket.Fork
+	source := c.walkKeysAt(&ompb.BucketInfo{Id: fork.SourceId}, fork.SourceIndex, "" /* prefix */, withBlocks)
+	defer source.close()
+	source.seek(fork.CopiedTo + "\x00") // the smallest key after CopiedTo
+
 	for range limit {
-		key := w.key()
+		key := source.key()
 		if key == "" {
 			return true
 		}
-		// A raft entry may change only MaxMoved blocks, and that is checked for each item.
-		c.beginNextItem()
-		v := w.take(key)
-		// Skip keys that the forked state does not have, and keys that were copied early because a client changed them.
-		if v != nil && c.isOnlyInSource(b, key) {
-			if err := c.copyToFork(b, v); err != nil { // MaxMoved is reached; the next page begins with this key
+		c.beginNextItem() // lets the budget end the page at this key
+
+		// Skip a key that did not exist at the time of the fork, or that was copied early because a client changed it.
+		version := source.take(key)
+		if version != nil && c.isOnlyInSource(bucket, key) {
+			if err := c.copyToFork(bucket, version); err != nil {
+				// Neither quotas nor locks apply to the copy, so the budget has run out. The next page retries the key.
 				return false
 			}
 		}
-		f.CopiedTo = key
+		fork.CopiedTo = key
 	}
 	return false
 }
@@ -219,12 +230,15 @@ func (c *call) listForkVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb
 	return &ompb.Response{Result: &ompb.Response_Versions{Versions: list}}, nil
 }
 
-// RowsOfForks estimates how many keys the forks of a bucket would still have to copy if one more fork were created.
+// RowsOfForks estimates how many metadata rows would still have to be written if the source bucket were forked once
+// more. The new fork, and each fork that is still being copied, counts with one row per object of the source.
 func RowsOfForks(tx *table.Txn, source *ompb.BucketRef) uint64 {
 	c := &call{tx: tx}
-	b, err := c.sharedBucket(source, "")
+	bucket, err := c.sharedBucket(source, "" /* expectedOwner */)
 	if err != nil {
-		return 0
+		return 0 // the request to fork the bucket will fail with the same error, and write nothing
 	}
-	return uint64(c.used(b).objects) * uint64(copyingForks(c.history(b))+1)
+	objects := uint64(c.used(bucket).objects)
+	forks := uint64(copyingForks(c.history(bucket)) + 1)
+	return objects * forks
 }

@@ -6,39 +6,44 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// getKey returns a version and the nodes of its blocks, or a delete marker. The bucket and the nodes in the
-// response are shared with other responses.
-func (c *call) getKey(b *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error) {
-	result := &ompb.KeyResult{Bucket: b}
-	var err error
+// getKey returns a version of an object together with the nodes that store its blocks, or a delete marker. With r.At,
+// it reads the object as it was at that point in time. The bucket and the nodes in the response are shared with other
+// responses, and must not be modified.
+func (c *call) getKey(bucket *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, error) {
+	result := &ompb.KeyResult{Bucket: bucket}
 	if r.At != nil {
-		result.Key, err = c.objectAt(b, r.Key, r.VersionId, r.At)
+		version, err := c.objectAt(bucket, r.Key, r.VersionId, r.At)
+		if err != nil {
+			return nil, err
+		}
+		result.Key = version
 	} else {
-		result.Key = c.requested(b, r)
-		if result.Key == nil {
-			err = noVersion(r.Key, r.VersionId)
+		version := c.findVersionOrMarker(bucket, r)
+		if version == nil {
+			return nil, noVersion(r.Key, r.VersionId)
+		}
+		result.Key = version
+		if !version.DeleteMarker {
+			result.ReplicationStatus = c.replicationStatus(bucket, version)
 		}
 	}
-	if err != nil {
-		return nil, err
+
+	if wantsBriefResponse(r) {
+		result.Key.Blocks = nil
+		result.Key.Parts = nil
+		result.Key.Layout = nil
 	}
-	k := result.Key
-	if r.At == nil && !k.DeleteMarker {
-		result.ReplicationStatus = c.replicationStatus(b, k)
-	}
-	// A brief response is offered only for requests without a version id.
-	if r.Brief && r.VersionId == "" {
-		k.Blocks = nil
-		k.Parts = nil
-		k.Layout = nil
-	}
-	result.Locations = c.locations(k.Blocks)
+	result.Locations = c.locations(result.Key.Blocks)
 	return &ompb.Response{Result: &ompb.Response_Key{Key: result}}, nil
 }
 
-// requested returns the version or delete marker that r names, or nil. It does not search the history.
-func (c *call) requested(b *ompb.BucketInfo, r *ompb.GetKey) (k *ompb.KeyInfo) {
-	if r.Brief && r.VersionId == "" {
+// wantsBriefResponse reports whether the response to r leaves out the object's blocks and parts. The protocol defines
+// Brief only for the current version (see GetKey in om.proto), so the flag is ignored next to a version id.
+func wantsBriefResponse(r *ompb.GetKey) bool { return r.Brief && r.VersionId == "" }
+
+// findVersionOrMarker returns the version or delete marker that r names, or nil. It does not search the history.
+func (c *call) findVersionOrMarker(b *ompb.BucketInfo, r *ompb.GetKey) (k *ompb.KeyInfo) {
+	if wantsBriefResponse(r) {
 		k = c.briefCurrent(b, r.Key)
 	} else {
 		k = c.find(b, r.Key, r.VersionId)
@@ -49,7 +54,7 @@ func (c *call) requested(b *ompb.BucketInfo, r *ompb.GetKey) (k *ompb.KeyInfo) {
 	return k
 }
 
-// locations returns the nodes of the blocks, by container.
+// locations returns the nodes of the blocks, by container. It lists all registered nodes, including unhealthy ones.
 func (c *call) locations(blocks []*commonpb.Block) map[uint64]*ompb.Replicas {
 	locations := map[uint64]*ompb.Replicas{}
 	for _, block := range blocks {

@@ -54,15 +54,19 @@ func (c *call) windowOpen(h *ompb.BucketHistory) bool {
 }
 
 // AddsToUndoWindow reports whether the request deletes or renames an object, or completes an upload, in a bucket with
-// an undo window. Other requests that replace objects are not covered, because they add metadata in any bucket.
+// an undo window.
+//
+// When its disk is full, om refuses the requests that make the metadata grow. These three normally do not. But with an
+// undo window they do, because the history keeps each version that they remove.
 func AddsToUndoWindow(tx *table.Txn, req *ompb.Request) bool {
+	// PUTs and copies can remove a version too, but a full disk refuses them in any bucket.
 	ref := cmp.Or(req.GetDeleteKeys().GetRef(), req.GetRenameKey().GetRef(), req.GetCompleteUpload().GetRef())
 	if ref == nil {
 		return false
 	}
 	c := &call{tx: tx, req: req}
-	b, err := c.sharedBucket(ref, "")
-	return err == nil && c.windowOpen(c.history(b))
+	bucket, err := c.sharedBucket(ref, "" /* expectedOwner */)
+	return err == nil && c.windowOpen(c.history(bucket))
 }
 
 // keepsHistory reports whether a version that is removed now can become a past version.

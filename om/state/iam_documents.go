@@ -24,49 +24,67 @@ const (
 // userDocument is the start of the names of users' documents.
 const userDocument = "user/"
 
-// changeIAM replaces and deletes documents, if IAM is still at the expected version.
+// changeIAM stores and deletes IAM documents, provided that IAM is still at the version that the sender has read. A
+// document without content stands for a deletion.
 func (c *call) changeIAM(r *ompb.ChangeIAM) (*ompb.Response, error) {
 	if head := table.IAMHead.GetOrEmpty(c.tx, nil); head.Version != r.IfVersion {
 		return nil, ozerr.New(ozerr.PreconditionFailed, "IAM is at version %d, not %d", head.Version, r.IfVersion)
 	}
-	documents := proto.CloneOf(r).Documents
+	documents := proto.CloneOf(r).Documents // cloned, because they are modified below
 	if err := c.checkIAM(documents); err != nil {
 		return nil, err
 	}
-	// noteDocuments treats every secret in the documents as a new one, so it must run before keepSecrets.
-	c.noteDocuments(documents...)
-	c.keepSecrets(documents)
+
+	// Gateways send the secret of an access key only if the secret is new. The history relies on that to tell which
+	// secrets are new, so it must see the documents before the unchanged secrets are filled in.
+	c.recordInIAMHistory(documents...)
+	c.fillInStoredSecrets(documents)
+
+	// Deletions come first, so that a renamed user's new document can take over the access keys of the old one.
 	head := c.raiseIAMVersion()
-	for _, d := range documents { // deletions first, so that a renamed user can keep its access keys
-		// A document without content stands for a deletion.
-		if len(d.Content) == 0 {
-			c.deleteIAM(head, d.Name)
-			if u := userOfDocument(c.tx, d.Name); u != nil {
-				c.removeUser(u)
+	for _, document := range documents {
+		if len(document.Content) == 0 {
+			c.deleteIAM(head, document.Name)
+			if user := userOfDocument(c.tx, document.Name); user != nil {
+				c.removeUser(user)
 			}
 		}
 	}
-	for _, d := range documents {
-		if len(d.Content) > 0 {
-			c.putIAM(head, d)
+	for _, document := range documents {
+		if len(document.Content) > 0 {
+			c.putIAM(head, document)
 		}
 	}
 	return &ompb.Response{Result: &ompb.Response_Iam{Iam: &ompb.IAMState{Version: head.Version}}}, nil
 }
 
-// ChangesOnlyRights reports whether a request revokes a secret, or changes IAM without adding a document or a key.
+// ChangesOnlyRights reports whether a request only changes what existing identities may do, without creating anything.
+// That is true of revoking a user's secret, and of an IAM change that adds neither an entity nor an access key. Such
+// requests may use the reserve of a full metadata disk.
 func ChangesOnlyRights(tx *table.Txn, req *ompb.Request) bool {
-	if u := req.GetSetUser(); u != nil {
-		return revokesSecret(u) && table.Users.Has(tx, []byte(u.Name))
+	if setUser := req.GetSetUser(); setUser != nil {
+		return revokesSecretOfExistingUser(tx, setUser)
 	}
-	adds := func(d *ompb.IAMDocument) bool {
-		old := table.IAM.Get(tx, []byte(d.GetName()))
-		isUser := userOfDocument(tx, d.GetName()) != nil
-		exists := old != nil || isUser
-		createsDocument := !exists && len(d.GetContent()) > 0
-		return createsDocument || len(d.GetKeys()) > len(old.GetKeys())
+	change := req.GetChangeIam()
+	if change == nil {
+		return false
 	}
-	return req.GetChangeIam() != nil && !slices.ContainsFunc(req.GetChangeIam().Documents, adds)
+	return !slices.ContainsFunc(change.Documents, func(document *ompb.IAMDocument) bool {
+		return addsEntityOrAccessKey(tx, document)
+	})
+}
+
+// addsEntityOrAccessKey reports whether storing the document would create an IAM entity, such as a user or a policy, or
+// increase a user's number of access keys.
+func addsEntityOrAccessKey(tx *table.Txn, document *ompb.IAMDocument) bool {
+	old := table.IAM.Get(tx, []byte(document.GetName()))
+	// A user can exist without a document. The first document of such a user creates no new entity.
+	user := userOfDocument(tx, document.GetName())
+	entityExists := old != nil || user != nil
+
+	isDeletion := len(document.GetContent()) == 0
+	addsEntity := !entityExists && !isDeletion
+	return addsEntity || len(document.GetKeys()) > len(old.GetKeys())
 }
 
 // raiseIAMVersion increases the version of IAM, and returns the head, which the transaction stores when it commits.
@@ -144,21 +162,24 @@ func (c *call) putIAM(head *ompb.IAMHead, d *ompb.IAMDocument) {
 	table.IAM.Put(c.tx, []byte(d.Name), d)
 }
 
-// deleteIAM removes a document and its access keys, and records the deletion for gateways.
+// deleteIAM removes an IAM document and its access keys. It also lists the deletion in head, from which gateways learn
+// to drop their copy of the document.
 func (c *call) deleteIAM(head *ompb.IAMHead, name string) {
-	d := table.IAM.Get(c.tx, []byte(name))
-	if d == nil {
+	document := table.IAM.Get(c.tx, []byte(name))
+	if document == nil {
 		return
 	}
-	for _, k := range d.Keys {
-		table.UserNames.Delete(c.tx, []byte(byAccessKey+k.Id))
+	for _, key := range document.Keys {
+		table.UserNames.Delete(c.tx, []byte(byAccessKey+key.Id))
 	}
 	table.IAM.Delete(c.tx, []byte(name))
+
 	head.Deletions = append(head.Deletions, &ompb.IAMDeletion{Name: name, Version: head.Version})
-	if n := len(head.Deletions) - maxIAMDeletions; n > 0 {
-		// A gateway that has not seen this version yet gets all documents instead of the deletions, see getIAM.
-		head.Forgotten = head.Deletions[n-1].Version
-		head.Deletions = head.Deletions[n:]
+	if excess := len(head.Deletions) - maxIAMDeletions; excess > 0 {
+		// Forget the oldest deletions. A gateway whose copy of IAM is older than head.Forgotten would miss them, so
+		// getIAM sends it a complete new copy.
+		head.Forgotten = head.Deletions[excess-1].Version
+		head.Deletions = head.Deletions[excess:]
 	}
 }
 

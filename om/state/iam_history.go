@@ -16,23 +16,31 @@ import (
 // iamHistoryRows returns the prefix of the rows in table.SettingChanges. No bucket has the id 0.
 func iamHistoryRows() []byte { return table.VersionsKey(0, "IAM") }
 
-// noteDocuments records in the history of IAM that the request is about to store or delete documents.
-func (c *call) noteDocuments(documents ...*ompb.IAMDocument) {
-	for _, d := range documents {
-		old := table.IAM.Get(c.tx, []byte(d.Name))
-		hasAuthor := c.req.HasSigner() || c.req.UndoesSetting
-		keepsKeys := len(d.Content) > 0 && len(d.Keys) == len(old.GetKeys())
-		// A change that is neither signed nor part of a revocation is bookkeeping, such as the last use of a key. It is
-		// recorded only if it deletes the document or changes the number of keys, so that the history still says whose
-		// keys those were.
-		if !hasAuthor && keepsKeys {
+// recordInIAMHistory adds an entry to the history of IAM for each document that the request is about to store or
+// delete. It leaves out mere bookkeeping, such as updating the time at which an access key was last used.
+func (c *call) recordInIAMHistory(documents ...*ompb.IAMDocument) {
+	bySignedCaller := c.req.HasSigner()
+	byRevocation := c.req.UndoesSetting // "ozone admin revoke" sets this flag on its requests
+	mayBeBookkeeping := !bySignedCaller && !byRevocation
+
+	for _, document := range documents {
+		old := table.IAM.Get(c.tx, []byte(document.Name))
+		// The history must be able to tell which user an access key belonged to, even after the key is gone. So a
+		// change that may add or remove keys is recorded whoever makes it.
+		isDeletion := len(document.Content) == 0
+		mayAddOrRemoveKeys := isDeletion || len(document.Keys) != len(old.GetKeys())
+		if mayBeBookkeeping && !mayAddOrRemoveKeys {
 			continue
 		}
-		change := &ompb.IAMChange{Before: documentForHistory(d.Name, old), After: documentForHistory(d.Name, d)}
-		change.ByRevocation = c.req.UndoesSetting
-		for _, k := range d.Keys {
-			if len(k.SealedSecret) > 0 {
-				change.NewSecrets = append(change.NewSecrets, k.Id)
+
+		change := &ompb.IAMChange{
+			Before:       documentForHistory(document.Name, old),
+			After:        documentForHistory(document.Name, document),
+			ByRevocation: byRevocation,
+		}
+		for _, key := range document.Keys {
+			if len(key.SealedSecret) > 0 { // requests omit the secrets that stay the same
+				change.NewSecrets = append(change.NewSecrets, key.Id)
 			}
 		}
 		c.noteIAMChange(change)
@@ -56,19 +64,23 @@ func (c *call) noteIAMChange(change *ompb.IAMChange) {
 	}
 }
 
+// listIAMChanges returns a page of the IAM changes since r.SinceNs with their authors, oldest first. Operators use the
+// list to find out what access an attacker has opened up with a stolen access key.
 func (c *call) listIAMChanges(r *ompb.ListIAMChanges) (*ompb.Response, error) {
+	// A store that was upgraded from an earlier release keeps no such history until the upgrade is finalized.
 	if !c.recordsAuthors() {
 		return nil, ozerr.New(ozerr.NotSupported,
 			`the store records what a key opens only after "ozone admin om finalize"`)
 	}
+
 	page := &ompb.IAMHistory{KnownFromNs: c.clusterHistory().OldestNs}
-	size := 0
+	scannedBytes := 0
 	for row, change := range table.SettingChanges.Scan(c.tx, iamHistoryRows(), r.From) {
-		if size > iamPage {
+		if scannedBytes > iamPage {
 			page.Next = bytes.Clone(row)
 			break
 		}
-		size += proto.Size(change)
+		scannedBytes += proto.Size(change)
 		if change.By.DateNs >= r.SinceNs {
 			page.Changes = append(page.Changes, change)
 		}

@@ -20,53 +20,66 @@ const (
 
 func labelsOf(v *ompb.KeyInfo) *ompb.Labels { return &ompb.Labels{Acl: v.Acl, Tags: v.Meta.GetTags()} }
 
-// noteLabels records in the new version of an edit who has chosen its labels: its ACL and its tags.
-func (c *call) noteLabels(why cause, e *edit) {
-	v := e.new
-	// A version that is copied to a fork brings its record along.
-	if v == nil || why.inherits {
+// noteLabels records, in the new version of an edit, who has set the version's labels (its ACL and its tags).
+func (c *call) noteLabels(why cause, change *edit) {
+	version := change.new
+	isCopyToFork := why.copiesToFork // the copy already has the records of its source
+	if version == nil || isCopyToFork {
 		return
 	}
-	// The author nil stands for the sender of the request.
-	if e.inPlace() {
-		c.addLabelChange(v, labelsOf(e.old), nil)
+	if change.inPlace() {
+		c.addLabelChange(version, labelsOf(change.old), nil /* uploadCreator */)
 		return
 	}
-	hasLabels := v.Acl != nil || len(v.Meta.GetTags()) > 0
-	isNew := v.AddedIndex == 0 // a renamed or restored version keeps its labels, and their authors
+
+	hasLabels := version.Acl != nil || len(version.Meta.GetTags()) > 0
+	isNew := version.AddedIndex == 0 // as opposed to renamed or restored, which keeps the labels and their records
 	if hasLabels && isNew {
-		// If v comes from a multipart upload, lockedBy is the upload's creator, who has chosen the labels too.
-		c.addLabelChange(v, &ompb.Labels{}, e.lockedBy)
+		labelsBefore := &ompb.Labels{}
+		c.addLabelChange(version, labelsBefore, change.uploadCreator)
 	}
 }
 
-// addLabelChange records in v who has changed its ACL or its tags, if they differ from before. The author is the
-// sender of the request if chosenBy is nil.
-func (c *call) addLabelChange(v *ompb.KeyInfo, before *ompb.Labels, chosenBy *ompb.Author) {
-	if proto.Equal(before, labelsOf(v)) {
+// addLabelChange records in the version that its labels (its ACL and tags) have changed, if they differ from before.
+// After an access key is stolen, these records show what the attacker has changed.
+//
+// The change is attributed to the sender of the request, unless uploadCreator is given: the labels of a multipart
+// object are chosen by whoever created the upload.
+func (c *call) addLabelChange(version *ompb.KeyInfo, before *ompb.Labels, uploadCreator *ompb.Author) {
+	if proto.Equal(before, labelsOf(version)) {
 		return
 	}
-	// The list serves to revert an attacker's changes. The holder of the admin key is never a suspect, so such a change
-	// is recorded only if the list has an earlier one.
-	matters := len(v.LabelChanges) > 0 || c.mayBeSuspect()
-	if !matters || !c.recordsAuthors() {
+	// The admin key is trusted. Its changes matter only when they follow a recorded change, which they may revert.
+	byAdminKey := !c.mayBeSuspect()
+	if byAdminKey && len(version.LabelChanges) == 0 {
 		return
 	}
-	by := &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, DateNs: c.latestNow()}
-	if chosenBy != nil {
-		by.User = chosenBy.User
-		by.AccessKey = chosenBy.AccessKey
+	if !c.recordsAuthors() { // the cluster's feature level is still too low for these records
+		return
 	}
-	if len(v.LabelChanges) == maxLabelChanges {
-		oldestIsRecent := lastAuthor(v.LabelChanges[0]).DateNs >= c.earliestNow()-int64(Guarded)
-		if oldestIsRecent { // a flood of changes must not displace a change of the last day
-			mergeLabelChange(v.LabelChanges[maxLabelChanges-1], by)
+
+	author := &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, DateNs: c.latestNow()}
+	if uploadCreator != nil {
+		author.User = uploadCreator.User
+		author.AccessKey = uploadCreator.AccessKey
+	}
+
+	if len(version.LabelChanges) == maxLabelChanges {
+		oldest := version.LabelChanges[0]
+		newest := version.LabelChanges[maxLabelChanges-1]
+		// An attacker must not be able to hide a change of the last day by pushing it out of the full list.
+		if lastAuthor(oldest).DateNs >= c.oneDayAgoNs() {
+			mergeLabelChange(newest, author)
 			return
 		}
-		v.LabelChanges = v.LabelChanges[1:]
+		version.LabelChanges = version.LabelChanges[1:]
 	}
-	v.LabelChanges = append(v.LabelChanges, &ompb.LabelChange{By: []*ompb.Author{by}, Before: before})
+	version.LabelChanges = append(version.LabelChanges, &ompb.LabelChange{By: []*ompb.Author{author}, Before: before})
 }
+
+// oneDayAgoNs returns the start of the last day (Guarded), during which an attacker's changes must stay revertible. It
+// counts back from the earliest time that it may be now, so an inexact clock can only make that day longer.
+func (c *call) oneDayAgoNs() int64 { return c.earliestNow() - int64(Guarded) }
 
 func lastAuthor(change *ompb.LabelChange) *ompb.Author { return change.By[len(change.By)-1] }
 

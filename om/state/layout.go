@@ -20,72 +20,101 @@ const (
 	partsPerPage  = 512
 )
 
-// load returns the version in a row with the content that it had at a raft index, or nil. Normally the version has all
-// its blocks and parts. If these lists are long and the client can read them in pages, it only has their name, the
-// layout.
-func (c *call) load(rows table.KeyTable, row []byte, at uint64) *ompb.KeyInfo {
+// load reads the version in a row, or returns nil if there is none. Anything that was appended to the version after the
+// raft index asOf is left out.
+//
+// Normally the result has all its blocks and parts. But if these lists are long and the client has asked for paging,
+// the result has a Layout instead: a handle with which the client fetches the lists page by page.
+func (c *call) load(versions table.KeyTable, row []byte, asOf uint64) *ompb.KeyInfo {
 	if c.req.GetGetKey().GetPaged() {
-		switch v := rows.Outline(c.tx, row); {
-		case v.GetLayout() == nil: // the lists are short, so v has them already
-			return withoutAppends(v, at)
-		case FeatureLevel(c.tx) >= layoutLevel:
-			// Below this level, not every om serves pages, and the client gets the complete lists after all.
-			c.measureLayout(v, at)
-			return v
+		version := versions.Outline(c.tx, row)
+		if version.GetLayout() == nil { // the lists are short, so Outline has read them
+			return withoutAppends(version, asOf)
+		}
+		allServersSupportPaging := FeatureLevel(c.tx) >= layoutLevel
+		if allServersSupportPaging {
+			c.measureLayout(version, asOf)
+			return version
 		}
 	}
-	return withoutAppends(rows.Get(c.tx, row), at)
+	return withoutAppends(versions.Get(c.tx, row), asOf)
 }
 
-// measureLayout fills in the totals of v.Layout as they were at the raft index at, and cuts later appends off v. A
-// large version is read without its lists of blocks and parts. v.Layout names these lists, and clients fetch them in
-// pages.
-func (c *call) measureLayout(v *ompb.KeyInfo, at uint64) {
-	l := v.Layout
-	mayHaveAppends := v.Appends != nil
-	parts := table.LayoutParts(c.tx, v.Layout, mayHaveAppends)
-	count := func(number uint32, size uint64) {
-		l.Parts++
-		l.LastPart = number
-		l.StoredSize += storedSize(v.Encryption, size)
-	}
-	// Each append raises the generation to its raft index.
-	truncated := v.CurrentSince <= at && at < v.Generation
-	if truncated {
-		// withoutAppends computes the earlier checksums from the parts, so v gets its parts for this call.
-		for p := range parts {
-			v.Parts = append(v.Parts, p.Decode(c.tx))
-		}
-		for _, p := range withoutAppends(v, at).Parts {
-			count(p.Number, p.Size)
-		}
-		v.Parts = nil
+// measureLayout fills in the totals and the first block of version.Layout, the handle with which a client fetches a
+// large version's blocks and parts page by page. If the version was appended to after the raft index asOf, it is cut
+// back to its content at that index.
+func (c *call) measureLayout(version *ompb.KeyInfo, asOf uint64) {
+	layout := version.Layout
+	wasAlreadyCurrent := version.CurrentSince <= asOf
+	grewLater := version.Generation > asOf // each append raises the generation to its own raft index
+	if wasAlreadyCurrent && grewLater {
+		c.truncateLayout(version, asOf)
 	} else {
-		for p := range parts {
-			count(p.Number(), p.Size())
+		hasAppends := version.Appends != nil
+		for part := range table.LayoutParts(c.tx, layout, hasAppends) {
+			countPartInLayout(version, part.Number(), part.Size())
+		}
+		if layout.Parts == 0 { // an object from a single PUT has no parts to add up
+			layout.StoredSize = storedSize(version.Encryption, version.Size)
 		}
 	}
-	// An object from a single PUT has no parts to add up.
-	if l.Parts == 0 {
-		l.StoredSize = storedSize(v.Encryption, v.Size)
-	}
-	if truncated { // v has no blocks here, so withoutAppends could not subtract the metadata of the appended ones
-		v.MetadataBytes -= min(v.MetadataBytes, uint64(listBytes(v.Key, c.laterBlocks(l), 0)))
-	}
-	// A restored om can use the name of a layout again. The first block tells the two layouts apart.
-	l.FirstBlock = c.firstBlock(l)
+
+	// After a restore from a backup, om may issue the same handle for another object. Block ids are never reused, so
+	// the first block lets checkLayout detect a stale handle.
+	layout.FirstBlock = c.firstBlock(layout)
 }
 
-// laterBlocks counts the blocks that were appended after the end of a layout.
-func (c *call) laterBlocks(l *ompb.Layout) (n int) {
-	var end uint64
-	for _, b := range table.LayoutBlocks(c.tx, l, 0) {
-		end += b.Length()
-		if end > l.StoredSize {
-			n++
+// truncateLayout cuts a large version back, in memory, to its content at the raft index asOf. The version was read
+// without its lists of blocks and parts, and has only version.Layout, a handle for these lists. The totals in that
+// handle are set to what remains.
+func (c *call) truncateLayout(version *ompb.KeyInfo, asOf uint64) {
+	// withoutAppends needs the parts to compute the earlier size and checksums, so attach them temporarily.
+	hasAppends := version.Appends != nil
+	for part := range table.LayoutParts(c.tx, version.Layout, hasAppends) {
+		version.Parts = append(version.Parts, part.Decode(c.tx))
+	}
+	withoutAppends(version, asOf) // modifies version
+	remainingParts := version.Parts
+	version.Parts = nil
+
+	layout := version.Layout
+	for _, part := range remainingParts {
+		countPartInLayout(version, part.Number, part.Size)
+	}
+	if layout.Parts == 0 { // an object from a single PUT has no parts to add up
+		layout.StoredSize = storedSize(version.Encryption, version.Size)
+	}
+
+	// MetadataBytes includes an amount for each part and each block. withoutAppends has subtracted the parts that it
+	// cut off, but it could not see the blocks.
+	cutBlocks := c.countBlocksBeyondSize(layout)
+	cutMetadata := uint64(listBytes(version.Key, cutBlocks, 0 /* parts */))
+	version.MetadataBytes -= min(version.MetadataBytes, cutMetadata)
+}
+
+// countPartInLayout adds the next part of a version to the totals in version.Layout. plainSize is the size of the part
+// before encryption.
+func countPartInLayout(version *ompb.KeyInfo, partNumber uint32, plainSize uint64) {
+	layout := version.Layout
+	layout.Parts++
+	layout.LastPart = partNumber
+	layout.StoredSize += storedSize(version.Encryption, plainSize)
+}
+
+// countBlocksBeyondSize returns how many blocks of an object lie beyond layout.StoredSize.
+//
+// A layout refers to the stored list of a large object's blocks. When the object is read as of an earlier time,
+// StoredSize is its size at that time, while the list also has the blocks that were appended since.
+func (c *call) countBlocksBeyondSize(layout *ompb.Layout) (count int) {
+	const firstRow = 0
+	var blockEnd uint64
+	for _, block := range table.LayoutBlocks(c.tx, layout, firstRow) {
+		blockEnd += block.Length()
+		if blockEnd > layout.StoredSize {
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 func (c *call) firstBlock(l *ompb.Layout) *commonpb.BlockID {
@@ -103,78 +132,93 @@ func (c *call) checkLayout(l *ompb.Layout) error {
 	return nil
 }
 
-// getLayoutBlocks returns a page of the blocks that hold the stored bytes from r.From to r.To. The page's Resume names
-// the last body row that was read, so that the next request need not start at the first row.
+// getLayoutBlocks returns a page of the blocks that hold the bytes from r.From to r.To of a large object. All offsets
+// count stored bytes from the start of the object.
+//
+// The object's list of blocks, which r.Layout refers to, is spread over several rows. The page includes a bookmark,
+// Resume, with the last row that was read and the offset at which that row starts. The client sends it back, so that
+// the next request need not start at the first row.
 func (c *call) getLayoutBlocks(r *ompb.GetLayoutBlocks) (*ompb.Response, error) {
 	if err := c.checkLayout(r.Layout); err != nil {
 		return nil, err
 	}
-	// Three offsets count stored bytes from the start of the object: offset up to the next block, page.Offset up to the
-	// first block of the page, and page.Resume.Offset up to the body row in Resume.
-	offset := r.Resume.GetOffset()
-	page := &ompb.BlockPage{Offset: offset, Resume: &ompb.LayoutRow{Row: r.Resume.GetRow(), Offset: offset}}
-	for row, b := range table.LayoutBlocks(c.tx, r.Layout, page.Resume.Row) {
-		if offset >= r.To || len(page.Blocks) == blocksPerPage {
+
+	bookmark := &ompb.LayoutRow{Row: r.Resume.GetRow(), Offset: r.Resume.GetOffset()}
+	blockStart := bookmark.Offset
+	page := &ompb.BlockPage{Offset: blockStart, Resume: bookmark}
+	for row, block := range table.LayoutBlocks(c.tx, r.Layout, bookmark.Row) {
+		if blockStart >= r.To || len(page.Blocks) == blocksPerPage {
 			break
 		}
-		if row != page.Resume.Row {
-			page.Resume.Row = row
-			page.Resume.Offset = offset
+		if row != bookmark.Row {
+			bookmark.Row = row
+			bookmark.Offset = blockStart
 		}
-		offset += b.Length()
-		if offset <= r.From { // the block ends before the range
-			page.Offset = offset
+
+		blockEnd := blockStart + block.Length()
+		if blockEnd <= r.From {
+			page.Offset = blockEnd // the block lies before the range, so the page starts after it
 		} else {
-			page.Blocks = append(page.Blocks, b.Decode(c.tx))
+			page.Blocks = append(page.Blocks, block.Decode(c.tx))
 		}
+		blockStart = blockEnd
 	}
+
 	page.Locations = c.locations(page.Blocks)
 	return &ompb.Response{Result: &ompb.Response_BlockPage{BlockPage: page}}, nil
 }
 
-// getLayoutParts returns a page of the parts that r selects, with the offset of the first one in the object.
+// getLayoutParts returns a page of the parts of a large object, selected by part number or byte range. r.Layout is the
+// handle for the object's list of parts, which the client got from GetKey.
+//
+// The page also says where in the object its first part starts: Offset counts plain bytes, and StoredOffset includes
+// the overhead of encryption.
 func (c *call) getLayoutParts(r *ompb.GetLayoutParts) (*ompb.Response, error) {
 	if err := c.checkLayout(r.Layout); err != nil {
 		return nil, err
 	}
+
 	page := &ompb.PartPage{}
 	limit := int(min(r.Limit, partsPerPage))
-	var offset uint64
-	const mayHaveAppends = true
-	for p := range table.LayoutParts(c.tx, r.Layout, mayHaveAppends) {
-		number := p.Number()
-		size := p.Size()
-		switch selected := r.Selects(number, offset, size); {
-		case selected && len(page.Parts) == limit:
-			page.Truncated = true
-		case selected:
-			part := p.Decode(c.tx)
-			// Only om needs to know what the object was before an append.
-			part.Before = nil
+	var partStart uint64
+	const includeAppendedParts = true // the handle does not say whether the object has any
+	for stored := range table.LayoutParts(c.tx, r.Layout, includeAppendedParts) {
+		number := stored.Number()
+		size := stored.Size()
+		if r.Selects(number, partStart, size) {
+			if len(page.Parts) == limit {
+				page.Truncated = true
+				break
+			}
+			part := stored.Decode(c.tx)
+			part.Before = nil // only om needs to know what the object was before an append
 			page.Parts = append(page.Parts, part)
-		case len(page.Parts) == 0: // the part lies before the page
+		} else if len(page.Parts) == 0 { // the page starts after this part
 			page.Offset += size
 			page.StoredOffset += storedSize(r.Encryption, size)
 		}
-		offset += size
-		if page.Truncated || number >= r.Layout.LastPart { // later parts were appended after the state that is read
+
+		if number >= r.Layout.LastPart { // any further parts were appended after the state that the client is reading
 			break
 		}
+		partStart += size
 	}
 	return &ompb.Response{Result: &ompb.Response_PartPage{PartPage: page}}, nil
 }
 
-// freeLayout disposes of the rows with a removed version's long lists of blocks and parts. A download may still read
-// them page by page, so they are only queued for deletion. l is nil if the version had no such rows.
-func (c *call) freeLayout(l *ompb.Layout) {
-	if l == nil {
+// freeLayout disposes of the layout of a removed version. A layout is the set of extra rows in which a large version
+// lists its blocks and parts. It is nil for a small version.
+func (c *call) freeLayout(layout *ompb.Layout) {
+	if layout == nil {
 		return
 	}
-	if FeatureLevel(c.tx) < layoutLevel { // at this level, nobody reads in pages
-		table.DeleteLayout(c.tx, l)
-	} else {
-		table.FreedLayouts.Put(c.tx, table.LayoutKey(l), &ompb.FreedLayout{Layout: l, FreedNs: c.now()})
+	clientsReadInPages := FeatureLevel(c.tx) >= layoutLevel
+	if !clientsReadInPages {
+		table.DeleteLayout(c.tx, layout)
+		return
 	}
+	// A running download may still fetch pages from these rows, so only queue them. forgetLayouts deletes them later.
+	table.FreedLayouts.Put(c.tx, table.LayoutKey(layout), &ompb.FreedLayout{Layout: layout, FreedNs: c.now()})
 }
 
 func (c *call) forgetLayouts(r *ompb.ForgetLayouts) (*ompb.Response, error) {

@@ -42,17 +42,21 @@ func (c *call) listUploads(b *ompb.BucketInfo, r *ompb.ListUploads) (*ompb.Respo
 	return &ompb.Response{Result: &ompb.Response_Uploads{Uploads: list}}, nil
 }
 
-// firstUpload returns the row key at which a listing of uploads continues. That is right after the upload that r names.
-// If r names only a key or a common prefix, it is after all uploads of that key or prefix.
+// firstUpload returns the row key at which a listing of uploads starts. r.AfterKey and r.AfterUploadId name the last
+// entry of the previous page, if there was one.
 func firstUpload(bucket uint64, r *ompb.ListUploads) []byte {
-	start := listingStart(r.AfterKey, r.Prefix, r.Delimiter)
-	id, err := hex.DecodeString(r.AfterUploadId)
-	hasID := err == nil && len(id) > 0
-	skipsCommonPrefix := start == afterPrefix(r.AfterKey)
-	if !hasID || skipsCommonPrefix {
-		return table.NamePrefix(bucket, start)
+	common, hasCommonPrefix := commonPrefix(r.AfterKey, r.Prefix, r.Delimiter)
+	if hasCommonPrefix && common == r.AfterKey {
+		// The entry was a common prefix, such as "photos/", which stands for all uploads below it.
+		return table.NamePrefix(bucket, afterPrefix(common))
 	}
-	return rowKeyAfter(table.UploadKey(bucket, r.AfterKey, id))
+
+	uploadID, err := hex.DecodeString(r.AfterUploadId)
+	if err != nil || len(uploadID) == 0 {
+		// Without a usable upload id, skip all uploads of the key.
+		return table.NamePrefix(bucket, afterName(r.AfterKey))
+	}
+	return rowKeyAfter(table.UploadKey(bucket, r.AfterKey, uploadID))
 }
 
 // splitUploadRow returns the key and the upload id in the row key of an upload.

@@ -9,72 +9,82 @@ import (
 // versionWalk iterates over the versions of a bucket, ordered by key, and the newest first for
 // each key. It merges table.Keys and table.Versions.
 type versionWalk struct {
-	c               *call
-	bucket          *ompb.BucketInfo
-	keys, older     *table.Iter
-	inKeys, inOlder bool   // whether the iterator is at a row
-	metadata        bool   // take returns metadata, tags and ACLs too
-	previousKey     string // key of the previous version; the first version of a key is its latest
+	c                             *call
+	bucket                        *ompb.BucketInfo
+	current, noncurrent           *table.Iter
+	currentValid, noncurrentValid bool   // whether the iterator is at a row
+	metadata                      bool   // take returns metadata, tags and ACLs too
+	previousKey                   string // key of the previous version; the first version of a key is its latest
 }
 
 func (c *call) walkVersions(b *ompb.BucketInfo, prefix string) *versionWalk {
 	return &versionWalk{
 		c: c, bucket: b,
-		keys:  table.Keys.Iter(c.tx, table.ObjectKey(b.Id, prefix)),
-		older: table.Versions.Iter(c.tx, table.NamePrefix(b.Id, prefix)),
+		current:    table.Keys.Iter(c.tx, table.ObjectKey(b.Id, prefix)),
+		noncurrent: table.Versions.Iter(c.tx, table.NamePrefix(b.Id, prefix)),
 	}
 }
 
 func (w *versionWalk) close() {
-	w.keys.Close()
-	w.older.Close()
+	w.current.Close()
+	w.noncurrent.Close()
 }
 
 // seekKey moves to the first version of the first key at or after name.
 func (w *versionWalk) seekKey(name string) {
-	w.inKeys = w.keys.Seek(table.ObjectKey(w.bucket.Id, name))
-	w.inOlder = w.older.Seek(table.NamePrefix(w.bucket.Id, name))
+	w.currentValid = w.current.Seek(table.ObjectKey(w.bucket.Id, name))
+	w.noncurrentValid = w.noncurrent.Seek(table.NamePrefix(w.bucket.Id, name))
 }
 
-// seekOlder moves to the first version after the one with an order. That version may have become the
-// current one in the meantime.
-func (w *versionWalk) seekOlder(key string, o order) {
+// seekOlder positions the walk at the first version of key that is older than lastListed, or at the next key if there
+// is none. lastListed is the sort position of the version with which the previous page ended.
+//
+// The walk merges an iterator over current versions with one over noncurrent versions, so both have to be moved.
+func (w *versionWalk) seekOlder(key string, lastListed order) {
 	w.seekKey(key)
-	hasCurrent := w.inKeys && table.Keys.Name(w.keys) == key
-	if hasCurrent && !orderOf(table.Keys.DecodeHead(w.keys)).older(o) {
-		w.inKeys = w.keys.Next()
+
+	// The current version has normally been listed already. But if the client has deleted the listed versions, an older
+	// version has become current, and must not be skipped.
+	if w.currentValid && table.Keys.Name(w.current) == key {
+		current := table.Keys.DecodeHead(w.current)
+		isStillToList := orderOf(current).older(lastListed)
+		if !isStillToList {
+			w.currentValid = w.current.Next()
+		}
 	}
-	w.inOlder = w.older.Seek(rowKeyAfter(versionRow(w.bucket, key, o)))
+
+	// Noncurrent versions are sorted newest first.
+	w.noncurrentValid = w.noncurrent.Seek(rowKeyAfter(versionRow(w.bucket, key, lastListed)))
 }
 
 // key returns the key of the next version, "" at the end.
 func (w *versionWalk) key() string {
 	switch {
 	case w.nextIsCurrent():
-		return table.Keys.Name(w.keys)
-	case w.inOlder:
-		return table.Versions.Name(w.older)
+		return table.Keys.Name(w.current)
+	case w.noncurrentValid:
+		return table.Versions.Name(w.noncurrent)
 	}
 	return ""
 }
 
 // nextIsCurrent reports whether the next version is a current one.
 func (w *versionWalk) nextIsCurrent() bool {
-	if !w.inKeys {
+	if !w.currentValid {
 		return false
 	}
-	return !w.inOlder || table.Keys.Name(w.keys) <= table.Versions.Name(w.older)
+	return !w.noncurrentValid || table.Keys.Name(w.current) <= table.Versions.Name(w.noncurrent)
 }
 
 // take returns the next version and advances.
 func (w *versionWalk) take() (v *ompb.KeyInfo) {
 	// The walk merges two tables: the current versions, and the older ones.
 	if w.nextIsCurrent() {
-		v = w.decode(table.Keys, w.keys)
-		w.inKeys = w.keys.Next()
+		v = w.decode(table.Keys, w.current)
+		w.currentValid = w.current.Next()
 	} else {
-		v = w.decode(table.Versions, w.older)
-		w.inOlder = w.older.Next()
+		v = w.decode(table.Versions, w.noncurrent)
+		w.noncurrentValid = w.noncurrent.Next()
 	}
 	v.Latest = v.Key != w.previousKey // the versions of a key come newest first
 	w.previousKey = v.Key
@@ -130,26 +140,37 @@ func (c *call) listVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Res
 	return &ompb.Response{Result: &ompb.Response_Versions{Versions: list}}, nil
 }
 
-// startInKey moves to the first version after the given one. That version may no longer exist,
-// because clients delete what they have listed. The order of a removed null version, or of one
-// with an id of another store, is unknown, so the listing then starts with all versions of the key.
+// startInKey positions the walk just after the version with which the previous page of a listing ended. That version
+// may no longer exist, because clients often delete what they have listed.
 func (w *versionWalk) startInKey(key, id string) error {
 	validID := id == nullVersion || isVersionID(id)
 	if key == "" || !validID {
 		return ozerr.New(ozerr.InvalidArgument, "invalid version id %.40q of key %.40q to continue from", id, key)
 	}
-	// om's own ids contain the order, so it is known even if the version is gone.
-	o, known := parseVersionID(id)
-	if v := w.c.find(w.bucket, key, id); v != nil {
-		o = orderOf(v)
-	} else if !known {
-		w.seekKey(key)
+
+	lastListed, known := w.sortPositionOf(key, id)
+	if !known {
+		w.seekKey(key) // start the key over, so that no version is left out
 		return nil
 	}
-	w.seekOlder(key, o)
-	if newest := w.c.newest(w.bucket, key); newest != nil && !orderOf(newest).older(o) {
-		// An earlier page had the newest version of the key, so take must not mark the next one as the latest.
+	w.seekOlder(key, lastListed)
+
+	// The walk flags a version as the latest if its key differs from previousKey. That must not happen again if an
+	// earlier page has listed the key's newest version.
+	newest := w.c.newest(w.bucket, key)
+	newestWasListed := newest != nil && !orderOf(newest).older(lastListed)
+	if newestWasListed {
 		w.previousKey = key
 	}
 	return nil
+}
+
+// sortPositionOf returns where the version with this id sorts among the versions of its key. For a version that no
+// longer exists, the position is known only if om has generated the id, because such an id encodes the position. The
+// id "null" and the ids of other stores do not.
+func (w *versionWalk) sortPositionOf(key, id string) (position order, known bool) {
+	if version := w.c.find(w.bucket, key, id); version != nil {
+		return orderOf(version), true
+	}
+	return parseVersionID(id)
 }

@@ -51,21 +51,27 @@ func (c *call) mend(r *ompb.Mend) (*ompb.Response, error) {
 	return nil, nil
 }
 
-// mendBlock restores the references of the versions and parts that still have a block. If the block is then in use, it
-// leaves the queue of deletions.
-func (c *call) mendBlock(holders *References, m *ompb.BlockMend) {
-	id := blockID{m.Id.GetContainer(), m.Id.GetLocal()}
-	for _, name := range m.References {
-		pieces := holders.blocksOf(name)
-		if i := slices.IndexFunc(pieces, func(b *commonpb.Block) bool { return idOf(b) == id }); i >= 0 {
-			c.restoreReference(name, pieces[i])
+// mendBlock restores the references to a block that a check of the store has found missing. If the block is then in
+// use, mendBlock also cancels its pending deletions.
+func (c *call) mendBlock(resolver *References, mend *ompb.BlockMend) {
+	id := blockID{mend.Id.GetContainer(), mend.Id.GetLocal()}
+	isThisBlock := func(block *commonpb.Block) bool { return idOf(block) == id }
+
+	// Each reference names a version or a part of an upload. The check has read an earlier state, so confirm that this
+	// version or part still exists and contains the block.
+	for _, ref := range mend.References {
+		blocks := resolver.blocksOf(ref)
+		if i := slices.IndexFunc(blocks, isThisBlock); i >= 0 {
+			c.restoreReference(ref, blocks[i])
 		}
 	}
-	if !BlockReferenced(c.tx, m.Id) {
+
+	if !BlockReferenced(c.tx, mend.Id) {
 		return
 	}
-	for _, row := range m.Queued {
-		if d := table.Deleted.Get(c.tx, row); d != nil && idOf(&commonpb.Block{Id: d.Id}) == id {
+	for _, row := range mend.Queued {
+		deletion := table.Deleted.Get(c.tx, row)
+		if deletion != nil && isThisBlock(&commonpb.Block{Id: deletion.Id}) {
 			table.Deleted.Delete(c.tx, row)
 		}
 	}

@@ -16,9 +16,9 @@ const (
 	// metadataLevel is the feature level from which every om counts metadata.
 	metadataLevel = 2
 
-	// closingLevel is the feature level from which no quota refuses fewer grants or tags. Earlier log entries were
-	// refused, and must be refused again in a replay.
-	closingLevel = 3
+	// restrictionsExemptLevel is the feature level from which no quota refuses fewer grants or tags. Earlier log
+	// entries were refused, and must be refused again in a replay.
+	restrictionsExemptLevel = 3
 
 	// metadataAllowance is how many bytes of metadata are allowed in addition to a quota, so that a small quota still
 	// allows tens of thousands of empty objects.
@@ -52,42 +52,52 @@ func listBytes(key string, blocks, parts int) int {
 	return blocks*(blockBytes+len(key)) + parts*rowBytes
 }
 
-// estimateMetadata sets MetadataBytes, which counts towards quotas, in the new version of an edit. The estimate has
-// three terms: the description, the former ACLs and tags, and the lists of blocks and parts.
-func (c *call) estimateMetadata(why cause, e *edit) {
+// estimateMetadata sets MetadataBytes, which counts towards quotas, in the new version of an edit. The estimate is the
+// size of the version's attributes plus the size of its lists of blocks and parts.
+func (c *call) estimateMetadata(why cause, change *edit) {
 	// A version that is copied to a fork keeps the estimate of its source, which clients of the fork already see.
-	if why.inherits {
+	if why.copiesToFork {
 		return
 	}
-	if e.new == nil || !c.countsMetadata() {
+	if change.new == nil || !c.countsMetadata() {
 		return
 	}
-	key := e.key()
-	size := descriptionBytes(key, e.new) + formerLabelBytes(e.new)
-	if e.inPlace() {
-		// The version may have been read without its lists. Their size is what remains of the old estimate without the
-		// other two terms.
-		oldLists := int(e.old.MetadataBytes) - descriptionBytes(key, e.old) - formerLabelBytes(e.old)
-		size += max(oldLists, 0)
-		size += listBytes(key, len(e.appended.GetBlocks()), len(e.appended.GetParts()))
+
+	key := change.key()
+	var lists int
+	if change.inPlace() {
+		// The version may have been read without its lists, so they cannot be counted. But the old estimate was
+		// attributes plus lists too, so subtracting the old attributes yields their size.
+		oldLists := max(int(change.old.MetadataBytes)-attributeBytes(key, change.old), 0)
+		lists = oldLists + listBytes(key, len(change.appended.GetBlocks()), len(change.appended.GetParts()))
 	} else {
-		size += listBytes(key, len(e.new.Blocks), len(e.new.Parts))
+		lists = listBytes(key, len(change.new.Blocks), len(change.new.Parts))
 	}
-	e.new.MetadataBytes = uint64(size)
+	change.new.MetadataBytes = uint64(attributeBytes(key, change.new) + lists)
 }
 
-// exemptMetadata returns the part of an edit's growth that no quota may refuse, so that a user at the quota can still
-// delete objects and restrict access to them.
-func (c *call) exemptMetadata(b *ompb.BucketInfo, e *edit) amount {
-	// With versioning, the deletion of an existing object adds a delete marker, which takes metadata.
-	addsNewestMarker := e.new.GetDeleteMarker() && !e.byDate
-	if addsNewestMarker && isCurrent(c.newest(b, e.key())) {
-		return sizeOf(e.new)
+// attributeBytes estimates the size of a version's metadata without its lists of blocks and parts. That is what
+// describes the object now (key, headers, tags, ACL and encryption), plus its record of earlier ACLs and tags.
+func attributeBytes(key string, version *ompb.KeyInfo) int {
+	return descriptionBytes(key, version) + formerLabelBytes(version)
+}
+
+// exemptMetadata returns how much of the metadata that an edit adds is exempt from quotas. A user who has reached a
+// quota must still be able to delete objects and to restrict access to them, although both can add metadata.
+func (c *call) exemptMetadata(bucket *ompb.BucketInfo, change *edit) amount {
+	// With versioning, deleting an object adds a delete marker on top of its current version. A marker copied from
+	// another store is inserted by its date instead, and is not exempt.
+	addsMarkerOnTop := change.new.GetDeleteMarker() && !change.byDate
+	if addsMarkerOnTop && isCurrent(c.newest(bucket, change.key())) {
+		return sizeOf(change.new)
 	}
-	// A version that loses grants or tags grows, because it keeps the former ones for a revocation. Below closingLevel,
-	// quotas refused that, and a replay of the log must do the same.
-	if c.reducesVersionAccess(e.old) && FeatureLevel(c.tx) >= closingLevel {
-		return e.growth()
+
+	// Even removing grants or tags makes a version larger, because it keeps a record of its previous ACL and tags.
+	// Earlier releases lacked this exemption, and the feature level makes their log entries replay with the same
+	// result.
+	requestRemovesGrantsOrTags := c.reducesVersionAccess(change.old)
+	if requestRemovesGrantsOrTags && FeatureLevel(c.tx) >= restrictionsExemptLevel {
+		return change.growth()
 	}
 	return amount{}
 }

@@ -111,7 +111,7 @@ func TestNoQuotaRefusesFewerGrantsOrTags(t *testing.T) {
 	}
 	open := &ompb.ACL{Grants: []*ompb.Grant{{Permission: "READ"}}}
 	m := testMachine(t)
-	m.must(ompb.New(&ompb.SetFeatureLevel{Level: closingLevel - 1}))
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: restrictionsExemptLevel - 1}))
 	var blocks []*commonpb.Block
 	for id := range uint64(1000) {
 		blocks = append(blocks, block(id+1, 1))
@@ -126,7 +126,7 @@ func TestNoQuotaRefusesFewerGrantsOrTags(t *testing.T) {
 	m.must(ompb.New(&ompb.SetQuota{Of: alice, Bytes: new(uint64(1))}))
 	m.wants(setACL(nil), ozerr.QuotaExceeded) // as in the logs of 1.0.0
 
-	m.must(ompb.New(&ompb.SetFeatureLevel{Level: closingLevel}))
+	m.must(ompb.New(&ompb.SetFeatureLevel{Level: restrictionsExemptLevel}))
 	m.must(setACL(nil))
 	m.must(setTags(map[string]string{"team": "a"}))
 	m.must(setTags(nil))

@@ -55,39 +55,62 @@ func (c *call) checkProtection(b *ompb.BucketInfo, acl *ompb.ACL, retention *omp
 	return cmp.Or(checkRetention(retention, c.earliestNow()), checkACL(acl))
 }
 
-// changeLock changes a lock of v on behalf of by, or of the caller if by is nil. The change always gets the current
-// time, so that completing an old upload cannot create a lock that is immediately final.
-func (c *call) changeLock(v *ompb.KeyInfo, by *ompb.Author, change *ompb.LockChange) {
-	change.By = c.newAuthor()
-	if by != nil {
-		change.By.User = by.User
-		change.By.AccessKey = by.AccessKey
+// applyLockChange sets the retention or the legal hold of a version as change says, and adds change to the version's
+// list of lock changes. For one day, that record allows an administrator to revert a lock that an attacker has set.
+//
+// It fills in change.By with the sender of the request, or with onBehalfOf if that is not nil.
+func (c *call) applyLockChange(version *ompb.KeyInfo, onBehalfOf *ompb.Author, change *ompb.LockChange) {
+	change.By = c.newAuthor() // the sender and the current time
+	if onBehalfOf != nil {
+		// Take over the identity, but not the time. Otherwise completing a day-old upload would create a lock that is
+		// already too old to revert.
+		change.By.User = onBehalfOf.User
+		change.By.AccessKey = onBehalfOf.AccessKey
 	}
-	v.AddLockChange(change, c.earliestNow()-int64(Guarded))
+
+	revertibleSinceNs := c.oneDayAgoNs()
+	version.AddLockChange(change, revertibleSinceNs)
 }
 
-// noteFirstLocks records who set the initial locks of a new version. Locks restored by an undo keep their authors.
-// The absence of a default retention is recorded too, because an attacker may have removed the default.
-func (c *call) noteFirstLocks(b *ompb.BucketInfo, v *ompb.KeyInfo, by *ompb.Author) {
-	retention := v.Retention
-	held := v.LegalHold
-	canBeLocked := b.ObjectLock != nil && !v.DeleteMarker
-	needsFirstRecord := canBeLocked && len(v.LockChanges) == 0
-	// v.LockChanges is empty unless an undo has copied v. SetLocks resets the locks to what that list says. Each wanted
-	// lock that differs is then applied again, as a change with an author.
-	v.SetLocks(v.LockChanges)
-	if held != v.LegalHold {
-		c.changeLock(v, by, &ompb.LockChange{LegalHold: new(held)})
+// noteFirstLocks records who has set the retention and the legal hold of a new version, so that an attacker's locks can
+// be reverted later. A nil author stands for the sender of the request.
+//
+// A version's locks must always follow from its list of lock changes. A new version, however, arrives with the wanted
+// locks set directly in its fields. So the fields are reset to what the list says, and each wanted lock that is then
+// missing is applied as a recorded change.
+func (c *call) noteFirstLocks(bucket *ompb.BucketInfo, version *ompb.KeyInfo, author *ompb.Author) {
+	wantedRetention := version.Retention
+	wantedHold := version.LegalHold
+	recorded := version.LockChanges // empty, unless an undo has copied the version along with its list
+	version.SetLocks(recorded)
+
+	if version.LegalHold != wantedHold {
+		c.applyLockChange(version, author, &ompb.LockChange{LegalHold: new(wantedHold)})
 	}
-	retentionDiffers := retention != v.Retention && !proto.Equal(retention, v.Retention)
-	if needsFirstRecord || retentionDiffers {
-		change := &ompb.LockChange{Retention: retention}
-		c.changeLock(v, by, change)
-		// DefaultAt marks a retention that follows from the bucket's default. If an attacker has set that default, a
-		// release of locks applies the earlier default instead.
-		if retention == nil || c.isDefaultRetention(b, v, retention) {
-			change.DefaultAt = change.By.Position
-		}
+
+	// Comparing the pointers is a shortcut for the usual case, in which both are nil.
+	hasWantedRetention := wantedRetention == version.Retention || proto.Equal(wantedRetention, version.Retention)
+	// With object lock, even "no retention" is recorded, because an attacker may have removed the bucket's default.
+	canBeLocked := bucket.ObjectLock != nil && !version.DeleteMarker
+	needsFirstRecord := canBeLocked && len(recorded) == 0
+	if !hasWantedRetention || needsFirstRecord {
+		c.applyFirstRetention(bucket, version, author, wantedRetention)
+	}
+}
+
+// applyFirstRetention gives a new version its retention, which may be nil, as a recorded lock change.
+//
+// If the retention merely follows from the bucket's default, the record says when that default was applied. Should an
+// attacker turn out to have changed the default before then, the version can be given the earlier default instead.
+func (c *call) applyFirstRetention(bucket *ompb.BucketInfo, version *ompb.KeyInfo, author *ompb.Author,
+	retention *ompb.Retention) {
+	change := &ompb.LockChange{Retention: retention}
+	c.applyLockChange(version, author, change) // fills in change.By, and keeps the pointer in the version's list
+
+	// Having no retention follows from the default too, namely from its absence.
+	followsDefault := retention == nil || c.isDefaultRetention(bucket, version, retention)
+	if followsDefault {
+		change.DefaultAt = change.By.Position // the position of this change in the raft log
 	}
 }
 
@@ -98,63 +121,79 @@ func (c *call) isDefaultRetention(b *ompb.BucketInfo, v *ompb.KeyInfo, r *ompb.R
 		proto.Equal(r, b.ObjectLock.RetentionFrom(v.ModifiedNs))
 }
 
-// replaceLocks releases object locks as planned by package revert. Without r.Ref, the versions are past versions.
+// replaceLocks releases the object locks that an attacker has set. The locks of a version follow from its list of lock
+// changes, so they are released by replacing that list. For each version, package revert has planned which changes are
+// left once the attacker's are taken out. If any list has changed since the planning, nothing is replaced.
 func (c *call) replaceLocks(r *ompb.ReplaceLocks) (*ompb.Response, error) {
-	if r.Ref == nil {
+	if r.Ref == nil { // a request without a bucket is about soft-deleted versions
 		return nil, c.replacePastLocks(r.Versions)
 	}
-	b, err := c.sharedBucket(r.Ref, "")
+	bucket, err := c.sharedBucket(r.Ref, "" /* expectedOwner */)
 	if err != nil {
 		return nil, err
 	}
+
 	var edits []edit
-	for _, version := range r.Versions {
-		old := c.find(b, version.Key, version.VersionId)
-		if !version.Matches(old) {
-			return nil, ozerr.New(ozerr.PreconditionFailed, "key %q has changed meanwhile: try again", version.Key)
+	for _, plan := range r.Versions {
+		old := c.find(bucket, plan.Key, plan.VersionId)
+		if !plan.Matches(old) {
+			return nil, ozerr.New(ozerr.PreconditionFailed, "key %q has changed meanwhile: try again", plan.Key)
 		}
-		v := proto.CloneOf(old)
-		// Left has the lock changes that remain after the release.
-		v.SetLocks(version.Left)
-		edits = append(edits, edit{old: old, new: v})
+		released := proto.CloneOf(old)
+		released.SetLocks(plan.Left)
+		edits = append(edits, edit{old: old, new: released})
 	}
-	return nil, c.change(b, byRelease, edits...)
+	return nil, c.change(bucket, byRelease, edits...)
 }
 
-// setKeyLock sets the legal hold or the retention of a version, and records the caller as the author. Whether the old
-// retention allows the change is checked at the end, by changeKey.
-func (c *call) setKeyLock(b *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Response, error) {
-	if b.ObjectLock == nil {
-		return nil, ozerr.New(ozerr.NoObjectLock, "bucket %s has no object lock", b.Name)
+// setKeyLock sets the legal hold or the retention of a version, and records the sender as the author of the change.
+func (c *call) setKeyLock(bucket *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Response, error) {
+	if bucket.ObjectLock == nil {
+		return nil, ozerr.New(ozerr.NoObjectLock, "bucket %s has no object lock", bucket.Name)
 	}
-	old, err := c.existingObject(b, r.Key, r.VersionId)
+	old, err := c.existingObject(bucket, r.Key, r.VersionId)
 	if err != nil {
 		return nil, err
 	}
-	v := proto.CloneOf(old)
-	switch change := r.Change.(type) {
-	case *ompb.SetKeyLock_LegalHold:
-		c.changeLock(v, nil, &ompb.LockChange{LegalHold: new(change.LegalHold)})
-	case *ompb.SetKeyLock_Retention:
-		if err := checkRetention(change.Retention, c.earliestNow()); err != nil {
-			return nil, err
-		}
-		v.Retention = change.Retention
-		if v.Retention.GetMode() == "" {
-			v.Retention = nil
-		}
-		c.changeLock(v, nil, &ompb.LockChange{Retention: v.Retention})
-	default:
-		return nil, ozerr.New(ozerr.InvalidRequest, "the request has neither a retention nor a legal hold")
+	change, err := requestedLockChange(r, c.earliestNow())
+	if err != nil {
+		return nil, err
 	}
-	// The list of lock changes is limited. Before refusing, try to drop an extension that a later one has superseded.
-	if v.HasTooManyLockChanges(c.actor(), c.req.AccessKey) && FeatureLevel(c.tx) >= extensionLevel {
-		forgetExtension(v, c.actor(), c.req.AccessKey)
+
+	updated := proto.CloneOf(old)
+	c.applyLockChange(updated, nil /* onBehalfOf */, change)
+
+	// A version can record only so many lock changes. If the sender has extended the retention again and again, one of
+	// the intermediate extensions can be dropped to stay within the limit.
+	user := c.actor()
+	accessKey := c.req.AccessKey
+	if updated.HasTooManyLockChanges(user, accessKey) && FeatureLevel(c.tx) >= extensionLevel {
+		forgetExtension(updated, user, accessKey)
 	}
-	if v.HasTooManyLockChanges(c.actor(), c.req.AccessKey) {
+	if updated.HasTooManyLockChanges(user, accessKey) {
 		return nil, ozerr.New(ozerr.InvalidRequest, "the locks of the version have changed too often within a day")
 	}
-	return c.changeKey(b, c.cause(), edit{old: old, new: v, bypass: r.BypassGovernance})
+
+	// changeKey refuses the edit if the old retention forbids it.
+	return c.changeKey(bucket, c.cause(), edit{old: old, new: updated, bypass: r.BypassGovernance})
+}
+
+// requestedLockChange validates r, and returns the change of the legal hold or the retention that it asks for. A new
+// retention must end after nowNs.
+func requestedLockChange(r *ompb.SetKeyLock, nowNs int64) (*ompb.LockChange, error) {
+	switch requested := r.Change.(type) {
+	case *ompb.SetKeyLock_LegalHold:
+		return &ompb.LockChange{LegalHold: new(requested.LegalHold)}, nil
+	case *ompb.SetKeyLock_Retention:
+		if err := checkRetention(requested.Retention, nowNs); err != nil {
+			return nil, err
+		}
+		if requested.Retention.GetMode() == "" { // an empty mode removes the retention
+			return &ompb.LockChange{Retention: nil}, nil
+		}
+		return &ompb.LockChange{Retention: requested.Retention}, nil
+	}
+	return nil, ozerr.New(ozerr.InvalidRequest, "the request has neither a retention nor a legal hold")
 }
 
 // checkRetentionChange checks a change of the retention. A retention in effect can always be

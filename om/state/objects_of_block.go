@@ -25,12 +25,12 @@ type References struct {
 
 // Reference is a block and a version of an object that refers to it.
 type Reference struct {
-	Block  *commonpb.BlockID
-	Bucket *ompb.BucketInfo
-	Key    *ompb.KeyInfo // with all its blocks
-	Row    []byte        // identifies the pair, see Of
-	Past   bool          // Key is a past version or a part of an upload, and Bucket may be a deleted one
-	Part   uint32        // the number of that part, or 0
+	Block      *commonpb.BlockID
+	Bucket     *ompb.BucketInfo
+	Key        *ompb.KeyInfo // with all its blocks
+	Row        []byte        // identifies the pair, see Of
+	PastOrPart bool          // Key is a past version or a part of an upload, and Bucket may be a deleted one
+	Part       uint32        // the number of that part, or 0
 }
 
 // NewReferences returns a References that reads from tx. It is valid only until the transaction ends.
@@ -52,9 +52,10 @@ func AllBuckets(tx *table.Txn) map[uint64]*ompb.BucketInfo {
 	return buckets
 }
 
-// Of calls f for each version, past version or part that refers to a block, until f returns false. local 0 stands for
-// all blocks of the container. To continue an earlier call, pass its last Reference.Row as after.
-func (r *References) Of(container, local uint64, after []byte, f func(Reference) bool) {
+// Of calls visit for each version, past (soft-deleted) version or part of an upload that refers to a block, until visit
+// returns false. The block is given by its container and its local id, where 0 stands for all blocks of the container.
+// To continue an earlier call, pass its last Reference.Row as after.
+func (r *References) Of(container, local uint64, after []byte, visit func(Reference) bool) {
 	prefix := table.U64(container)
 	if local != 0 {
 		prefix = table.BlockKey(container, local)
@@ -63,61 +64,94 @@ func (r *References) Of(container, local uint64, after []byte, f func(Reference)
 		if bytes.Equal(row, after) {
 			continue
 		}
-		// The row key is the block id, followed by the reference, whose first byte is its kind.
-		kind := row[blockIDSize]
-		found := Reference{
-			Row:   bytes.Clone(row),
-			Past:  kind == pastReferenceKind || kind == partReferenceKind,
-			Block: &commonpb.BlockID{Container: binary.BigEndian.Uint64(row), Local: binary.BigEndian.Uint64(row[8:])},
+		found := r.resolveRow(bytes.Clone(row))
+		if found.Key == nil { // the version or part does not exist
+			continue
 		}
-		name := found.Row[blockIDSize:]
-		if kind == partReferenceKind {
-			found.Bucket, found.Key, found.Part = r.part(name[1:])
-		} else {
-			found.Bucket, found.Key = r.version(name)
-		}
-		if found.Key != nil && !f(found) {
+		if !visit(found) {
 			return
 		}
 	}
 }
 
-// version returns the version or past version that a reference names, and its bucket. Either is nil if it does not
-// exist. A reference begins with one byte for its kind, and the bucket id.
-func (r *References) version(name reference) (*ompb.BucketInfo, *ompb.KeyInfo) {
-	b := r.buckets[binary.BigEndian.Uint64(name[1:])]
-	if b == nil {
-		return nil, nil
+// resolveRow decodes a row key of table.References, and looks up the version or part that it names. Key is nil in the
+// result if there is no such version or part. The row key has the form
+//
+//	container id (8 bytes) | local id (8 bytes) | reference, whose first byte is its kind
+func (r *References) resolveRow(row []byte) Reference {
+	ref := reference(row[blockIDSize:])
+	kind := ref[0]
+	found := Reference{
+		Row:        row,
+		Block:      &commonpb.BlockID{Container: binary.BigEndian.Uint64(row), Local: binary.BigEndian.Uint64(row[8:])},
+		PastOrPart: kind == pastReferenceKind || kind == partReferenceKind,
 	}
-	if name[0] == pastReferenceKind {
-		// After its kind, the reference is the row key of the removal.
-		key := table.Removals.Get(r.c.tx, name[1:]).GetKey()
-		return b, table.Past.Get(r.c.tx, pastVersion{b.Id, key, lastPosition(name)}.row())
+	if kind == partReferenceKind {
+		found.Bucket, found.Key, found.Part = r.part(ref)
+	} else {
+		found.Bucket, found.Key = r.version(ref)
 	}
-	// The reference of a live version continues with its key, and ends with its order.
-	end := len(name) - orderSize
-	return b, r.c.findByOrder(b, string(name[referenceHead:end]), decodeOrder(name[end:]))
+	return found
 }
 
-// part describes a part of an upload like a version, and returns its number.
-func (r *References) part(row []byte) (*ompb.BucketInfo, *ompb.KeyInfo, uint32) {
-	if r.uploads == nil { // a part's row has only the upload id, which comes last in the row key of the upload
-		r.uploads = map[string][]byte{}
-		for key := range table.Uploads.Scan(r.c.tx, nil, nil) {
-			r.uploads[string(key[len(key)-table.UploadIDSize:])] = bytes.Clone(key)
-		}
+// version returns the bucket and the version that a block reference names. Either is nil if it does not exist. The
+// reference has one of two forms:
+//
+//	live version:                kind (1 byte) | bucket id | object key | sort order among the key's versions
+//	past (soft-deleted) version: kind (1 byte) | bucket id | position in the raft log at which it was removed
+func (r *References) version(ref reference) (*ompb.BucketInfo, *ompb.KeyInfo) {
+	kind := ref[0]
+	afterKind := ref[1:]
+	bucket := r.buckets[binary.BigEndian.Uint64(afterKind)]
+	if bucket == nil {
+		return nil, nil
 	}
-	uploadRow := r.uploads[string(row[:table.UploadIDSize])]
-	part := table.Parts.Get(r.c.tx, row)
+
+	if kind == pastReferenceKind {
+		// Reading table.Past takes the object key, which this form lacks. table.Removals maps the bucket id and the
+		// position to that key.
+		objectKey := table.Removals.Get(r.c.tx, afterKind).GetKey()
+		past := pastVersion{bucket: bucket.Id, key: objectKey, removed: lastPosition(ref)}
+		return bucket, table.Past.Get(r.c.tx, past.row())
+	}
+
+	orderStart := len(ref) - orderSize
+	objectKey := string(ref[referenceHead:orderStart])
+	return bucket, r.c.findByOrder(bucket, objectKey, decodeOrder(ref[orderStart:]))
+}
+
+// part looks up the part of an unfinished upload that a block reference names. So that callers can treat parts and
+// versions alike, the part is returned as a KeyInfo with the upload's object key and the part's size and blocks. All
+// results are zero if the part, its upload or its bucket does not exist.
+func (r *References) part(ref reference) (bucket *ompb.BucketInfo, content *ompb.KeyInfo, partNumber uint32) {
+	partRow := ref[1:] // after the byte for the kind of reference
+	uploadID := partRow[:table.UploadIDSize]
+	uploadRow := r.uploadRowOf(uploadID)
+	part := table.Parts.Get(r.c.tx, partRow)
 	if uploadRow == nil || part == nil {
 		return nil, nil, 0
 	}
-	bucket := r.buckets[binary.BigEndian.Uint64(uploadRow)]
+
+	// The row key of an upload consists of the bucket id, the object key and the upload id.
+	bucket = r.buckets[binary.BigEndian.Uint64(uploadRow)]
 	if bucket == nil {
 		return nil, nil, 0
 	}
-	key, _ := splitUploadRow(uploadRow)
-	return bucket, &ompb.KeyInfo{Key: key, Size: part.Size, Blocks: part.Blocks}, part.Number
+	objectKey, _ := splitUploadRow(uploadRow)
+	return bucket, &ompb.KeyInfo{Key: objectKey, Size: part.Size, Blocks: part.Blocks}, part.Number
+}
+
+// uploadRowOf returns the row key of an open upload in table.Uploads, or nil. The table cannot be searched by upload
+// id, which comes last in its row keys, so the first call scans it and builds an index.
+func (r *References) uploadRowOf(uploadID []byte) []byte {
+	if r.uploads == nil {
+		r.uploads = map[string][]byte{}
+		for row := range table.Uploads.Scan(r.c.tx, nil, nil) {
+			id := row[len(row)-table.UploadIDSize:]
+			r.uploads[string(id)] = bytes.Clone(row)
+		}
+	}
+	return r.uploads[string(uploadID)]
 }
 
 // BucketsOf returns the sorted ids of the buckets whose versions, also past ones, refer to blocks of a container,

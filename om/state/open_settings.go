@@ -30,90 +30,150 @@ func (c *call) isCreatedBy(b *ompb.BucketInfo, suspects ompb.Suspects) bool {
 	return false
 }
 
-// openingsOfBucket returns the first page of ListOpenings: whether suspects have created the bucket, which of its
-// settings they have changed, and which snapshots they have deleted. Suspects are the credentials that an attacker has
-// had.
-func (c *call) openingsOfBucket(b *ompb.BucketInfo, suspects ompb.Suspects) *ompb.Openings {
-	page := &ompb.Openings{Created: c.isCreatedBy(b, suspects), Next: []byte{uploadsTable}}
-	h := c.history(b)
-	page.Expires = page.Created && isExpiringFork(h)
-	page.HasWrites = page.Created
-	page.HasPublicAcl = undoplan.IsPublicACL(b.Acl)
+// openingsOfBucket reports what an attacker has done to the bucket itself: created it, changed its settings, or deleted
+// its snapshots. suspects are the credentials that the attacker has had. The result is the first page of ListOpenings,
+// which lists the attacker's changes that are still in effect ("openings").
+func (c *call) openingsOfBucket(bucket *ompb.BucketInfo, suspects ompb.Suspects) *ompb.Openings {
+	createdBySuspect := c.isCreatedBy(bucket, suspects)
+	history := c.history(bucket)
+	page := &ompb.Openings{
+		Created:   createdBySuspect,
+		HasWrites: createdBySuspect, // any change by a suspect counts as a write
+		// If the attacker has created the bucket as a fork with a lifetime, it will vanish with all its objects.
+		Expires:      createdBySuspect && isExpiringFork(history),
+		HasPublicAcl: undoplan.IsPublicACL(bucket.Acl),
+		Next:         []byte{uploadsTable}, // the token for the second page, which searches the unfinished uploads
+	}
+
 	for _, name := range bucketsetting.Names() {
-		// open is a suspect's change that is still in effect. written also covers changes that were reverted.
-		open, written := c.openingOfSetting(b, name, suspects)
-		page.HasWrites = page.HasWrites || written
-		if open != nil {
-			page.Settings = append(page.Settings, open)
+		stillInEffect, everChanged := c.openingOfSetting(bucket, name, suspects)
+		if everChanged {
+			page.HasWrites = true
+		}
+		if stillInEffect != nil {
+			page.Settings = append(page.Settings, stillInEffect)
 		}
 	}
-	for _, s := range Snapshots(c.tx, b.Id) {
+
+	for _, snapshot := range Snapshots(c.tx, bucket.Id) {
 		// A client's deletion only gives a snapshot an expiry. Earlier releases did not record who deleted it.
-		isDeleted := s.ExpiresNs != 0
-		mayBeBySuspect := s.DeletedBy == nil || suspects.Include(s.DeletedBy)
+		isDeleted := snapshot.ExpiresNs != 0
+		mayBeBySuspect := snapshot.DeletedBy == nil || suspects.Include(snapshot.DeletedBy)
 		if isDeleted && mayBeBySuspect {
-			page.DeletedSnapshots = append(page.DeletedSnapshots, s.Name)
+			page.DeletedSnapshots = append(page.DeletedSnapshots, snapshot.Name)
 		}
 	}
 	return page
 }
 
-// openingOfSetting finds out whether a suspect's change of a setting is still in effect, by replaying the setting's
-// history. If so, open has the present value and the one from before that change; otherwise it is nil. written says
-// whether suspects have changed the setting at all.
-func (c *call) openingOfSetting(b *ompb.BucketInfo, name string,
-	suspects ompb.Suspects) (open *ompb.OpenSetting, written bool) {
-	// The ledger tracks which values suspects have replaced. Values are compared by their fingerprints.
-	var ledger blame.Ledger
-	replacedAt := map[string]uint64{} // by fingerprint: the raft index at which a value was last replaced
-	tainted := map[string]bool{}      // by fingerprint: the values in which a change of a suspect was in effect
-	// A row has the value before its change, so the result of a change is known only at the next row.
-	value := fingerprint(SettingBefore(c.tx, b, name, 0))
-	// The first change is the creation of the bucket, which starts from the unset value.
-	isSetAtCreation := name == bucketsetting.ACL || name == "tagging"
-	bySuspect := isSetAtCreation && c.isCreatedBy(b, suspects)
-	byUndo := false
-	// advance notes the change from value to the next one. bySuspect and byUndo describe that change.
-	advance := func(to *ompb.Setting) {
-		next := fingerprint(to)
-		earlier, _ := ledger.Earlier(value)
-		// An undo that brings a tainted value back counts as the suspect's change, unless that value is the very one
-		// that the suspects have replaced.
-		if byUndo {
-			bySuspect = tainted[next] && next != earlier
+// openingOfSetting replays the history of a bucket setting to find an opening: a change that was made with an
+// attacker's credentials (suspects) and is still in effect. The opening holds the present value and the value that the
+// attacker has replaced, and is nil if there is no such change. everChanged reports whether the attacker has changed
+// the setting at all, even if that was reverted.
+func (c *call) openingOfSetting(bucket *ompb.BucketInfo, name string,
+	suspects ompb.Suspects) (opening *ompb.OpenSetting, everChanged bool) {
+	transitions, presentValue := c.settingTransitions(bucket, name, suspects)
+	ledger, everChanged := blameTransitions(transitions)
+	replacedFingerprint, stillInEffect := ledger.Earlier(fingerprint(presentValue))
+	if !stillInEffect {
+		return nil, everChanged
+	}
+
+	// The ledger has only a fingerprint. The value itself is stored with the last change that replaced it.
+	var changeIndex uint64
+	for _, transition := range transitions {
+		if transition.from == replacedFingerprint {
+			changeIndex = transition.index
 		}
-		ledger.Note(value, next, bySuspect)
-		written = written || bySuspect
-		_, tainted[next] = ledger.Earlier(next)
-		value = next
-	}
-	for _, change := range table.SettingChanges.Scan(c.tx, table.VersionsKey(b.Id, name), nil) {
-		advance(change.Before)
-		replacedAt[value] = change.By.Index()
-		bySuspect = suspects.Include(change.By)
-		byUndo = change.ByUndo
-	}
-	present := Setting(c.tx, b, name)
-	advance(present)
-	earlier, differs := ledger.Earlier(value)
-	if !differs {
-		return nil, written
 	}
 	return &ompb.OpenSetting{
-		Name: name, Present: present, Before: SettingBefore(c.tx, b, name, replacedAt[earlier]),
-		ChangeIndex: replacedAt[earlier], ChangedSince: ledger.ChangedSince,
-	}, written
+		Name:         name,
+		Present:      presentValue,
+		Before:       SettingBefore(c.tx, bucket, name, changeIndex),
+		ChangeIndex:  changeIndex,
+		ChangedSince: ledger.ChangedSince,
+	}, everChanged
 }
 
-// SettingBefore returns the value of a setting before its change at a raft index, or nil if the history has no such
-// change. The index 0 stands for the creation of the bucket, before which nothing was set.
-func SettingBefore(tx *table.Txn, b *ompb.BucketInfo, name string, index uint64) *ompb.Setting {
-	if index == 0 {
-		return Setting(tx, &ompb.BucketInfo{}, name)
+// settingTransition is one change in the history of a bucket setting.
+type settingTransition struct {
+	from, to  string // fingerprints of the values before and after the change
+	index     uint64 // raft index of the change, or atBucketCreation
+	bySuspect bool   // made with an attacker's credentials
+	byUndo    bool   // made by an undo of settings
+}
+
+// atBucketCreation stands in for the raft index of a bucket's creation in the history of its settings.
+const atBucketCreation = 0
+
+// settingTransitions returns the known changes of a bucket setting, oldest first, and the setting's present value. The
+// creation of the bucket counts as the first change. Changes made with the credentials in suspects are flagged.
+func (c *call) settingTransitions(bucket *ompb.BucketInfo, name string,
+	suspects ompb.Suspects) (transitions []settingTransition, presentValue *ompb.Setting) {
+	isChosenByCreator := name == bucketsetting.ACL || name == "tagging"
+	transitions = []settingTransition{{
+		from:      fingerprint(SettingBefore(c.tx, bucket, name, atBucketCreation)),
+		index:     atBucketCreation,
+		bySuspect: isChosenByCreator && c.isCreatedBy(bucket, suspects),
+	}}
+	for _, change := range table.SettingChanges.Scan(c.tx, table.VersionsKey(bucket.Id, name), nil) {
+		transitions = append(transitions, settingTransition{
+			from:      fingerprint(change.Before),
+			index:     change.By.Index(),
+			bySuspect: suspects.Include(change.By),
+			byUndo:    change.ByUndo,
+		})
 	}
-	rows := append(table.VersionsKey(b.Id, name), table.U64(index)...)
-	for _, change := range table.SettingChanges.Scan(tx, rows, nil) {
-		return change.Before
+
+	// The history stores only the value before each change. The value after it is the one that the next change found.
+	last := len(transitions) - 1
+	for i := range last {
+		transitions[i].to = transitions[i+1].from
+	}
+	presentValue = Setting(c.tx, bucket, name)
+	transitions[last].to = fingerprint(presentValue)
+	return transitions, presentValue
+}
+
+// blameTransitions replays the changes of a setting into a ledger, which tracks the values that an attacker (a suspect)
+// has replaced and that nobody has restored. anyBySuspect reports whether any change was blamed on the attacker.
+//
+// An undo is judged by the value that it brings back, not by who ran it. Suppose that the attacker changes A to B, and
+// the owner restores A. An undo that returns to B puts the attacker's change back into effect, so it is blamed on the
+// attacker.
+func blameTransitions(transitions []settingTransition) (ledger blame.Ledger, anyBySuspect bool) {
+	tainted := map[string]bool{} // values like B, which contained an attacker's change when they were last set
+	for _, transition := range transitions {
+		bySuspect := transition.bySuspect
+		if transition.byUndo {
+			// Returning to the very value that the attacker has replaced is always a repair.
+			replacedByAttacker, _ := ledger.Earlier(transition.from)
+			isRepair := transition.to == replacedByAttacker
+			bySuspect = tainted[transition.to] && !isRepair
+		}
+		ledger.Note(transition.from, transition.to, bySuspect)
+		anyBySuspect = anyBySuspect || bySuspect
+
+		_, attackIsInEffect := ledger.Earlier(transition.to)
+		tainted[transition.to] = attackIsInEffect
+	}
+	return ledger, anyBySuspect
+}
+
+// SettingBefore returns the value that a bucket setting had before it was changed at a raft index, or nil if the
+// history has no such change. The index 0 stands for the creation of the bucket, before which the setting was unset.
+func SettingBefore(tx *table.Txn, bucket *ompb.BucketInfo, name string, index uint64) *ompb.Setting {
+	if index == atBucketCreation {
+		blankBucket := &ompb.BucketInfo{}
+		return Setting(tx, blankBucket, name)
+	}
+
+	// The changes of a setting are keyed like the versions of an object: by bucket and name first.
+	settingPrefix := table.VersionsKey(bucket.Id, name)
+	entryPrefix := append(settingPrefix, table.U64(index)...)
+	// One raft entry can change a setting several times. Its first change has the value from before the entry.
+	for _, first := range table.SettingChanges.Scan(tx, entryPrefix, nil) {
+		return first.Before
 	}
 	return nil
 }

@@ -37,105 +37,138 @@ func (c *call) recordsAuthors() bool { return FeatureLevel(c.tx) >= authorsLevel
 // mayBeSuspect reports whether the request is signed or anonymous. Other requests come from a holder of the admin key.
 func (c *call) mayBeSuspect() bool { return c.req.HasSigner() || c.req.User == "" }
 
-// listOpenings returns a page of what an attacker has left behind in a bucket. r.Suspects are the attacker's
-// credentials. An opening is a change of theirs that is still in effect, such as a public ACL. The settings come first,
-// then the uploads, and then the versions. The first byte of r.From says in which table the search continues.
+// listOpenings returns a page of the openings in a bucket. An opening is a change that was made with an attacker's
+// credentials (r.Suspects) and is still in effect, such as a public ACL. The first page covers the bucket's settings.
+// Later pages cover the unfinished uploads, and then the versions.
 func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
-	if !r.ComparesBytes { // only the commands of earlier releases lack this flag
+	// ComparesBytes serves as a protocol version, which both sides set. (The name refers to how later releases detect
+	// changes.) The command of release 1.0.0 lacks the flag, and would misread the response.
+	if !r.ComparesBytes {
 		return nil, ozerr.New(ozerr.NotSupported, "this command is of an earlier version: use that of the server")
 	}
-	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, "")
+	bucket, err := c.bucketOrDeleted(r.Ref, r.DeletedId, "" /* expectedOwner */)
 	if err != nil {
 		return nil, err
 	}
-	isFirstPage := len(r.From) == 0
-	if !isFirstPage {
-		if err := checkForkComplete(b); err != nil {
+
+	var page *ompb.Openings
+	if len(r.From) == 0 {
+		page = c.openingsOfBucket(bucket, r.Suspects)
+	} else {
+		// A fork has its settings from the start, but its objects can be searched only once they have all been copied.
+		if err := checkForkComplete(bucket); err != nil {
 			return nil, err
 		}
+		if token := openingsToken(r.From); token.tableNumber() == uploadsTable {
+			page = c.openingsOfUploads(bucket, r.Suspects, token)
+		} else {
+			page = c.openingsOfVersions(bucket, r)
+		}
 	}
-	var page *ompb.Openings
-	switch {
-	case isFirstPage:
-		page = c.openingsOfBucket(b, r.Suspects)
-	case r.From[0] == uploadsTable:
-		page = c.openingsOfUploads(b, r.Suspects, r.From)
-	default:
-		page = c.openingsOfVersions(b, r)
-	}
-	// The response repeats the flag, which servers of earlier releases do not set.
 	page.ComparesBytes = true
 	return &ompb.Response{Result: &ompb.Response_Openings{Openings: page}}, nil
 }
 
-// openingsOfUploads returns a page of the unfinished uploads that suspects have created with an ACL, tags or locks.
-// They matter because the object gets these from the upload, whoever completes it. from is the page token: one byte
-// with the number of the table, and then a row key without its bucket id.
-func (c *call) openingsOfUploads(b *ompb.BucketInfo, suspects ompb.Suspects, from []byte) *ompb.Openings {
-	// Unless the page fills up, the search continues with the current versions.
-	page := &ompb.Openings{Next: []byte{keysTable}}
+// openingsToken says where a page of ListOpenings starts. Its first byte is the number of a table, such as keysTable.
+// The rest is a row key without the leading bucket id, and is empty at the start of the table.
+type openingsToken []byte
+
+// tableNumber returns the number of the table that the page searches.
+func (t openingsToken) tableNumber() byte { return t[0] }
+
+// startRow returns the row key at which the page starts. The token has it after the table number, without bucket id.
+func (t openingsToken) startRow(bucketID uint64) []byte { return append(table.U64(bucketID), t[1:]...) }
+
+// continueAt returns the token for a page that starts at another row of the same table. A token omits the bucket id
+// with which the row key begins.
+func (t openingsToken) continueAt(row []byte) openingsToken {
+	const bucketIDSize = 8
+	return append(openingsToken{t.tableNumber()}, row[bucketIDSize:]...)
+}
+
+// openingsOfUploads returns a page of the unfinished uploads that an attacker has created with an ACL, tags or locks.
+// suspects are the credentials that the attacker has had. Such an upload is an opening, a change that outlasts the
+// attack: whoever completes the upload, the object gets what the attacker has chosen.
+func (c *call) openingsOfUploads(bucket *ompb.BucketInfo, suspects ompb.Suspects, token openingsToken) *ompb.Openings {
+	page := &ompb.Openings{}
 	searched := 0
-	for row, u := range table.Uploads.Scan(c.tx, table.U64(b.Id), append(table.U64(b.Id), from[1:]...)) {
+	for row, upload := range table.Uploads.Scan(c.tx, table.U64(bucket.Id), token.startRow(bucket.Id)) {
 		searched++
 		if searched > maxSearchedVersions || len(page.Versions) == maxOpenVersions {
-			page.Next = slices.Concat(from[:1], row[8:]) // without the bucket id
-			break
+			page.Next = token.continueAt(row)
+			return page
 		}
-		if u.CreatedBy == nil || !suspects.Include(u.CreatedBy) {
+		if upload.CreatedBy == nil || !suspects.Include(upload.CreatedBy) {
 			continue
 		}
-		page.HasWrites = true
-		hasACLOrTags := aclText(u.Owner, u.Acl) != "" || len(u.Meta.GetTags()) > 0
-		hasLocks := u.LegalHold || u.Retention != nil
+
+		page.HasWrites = true // even an upload that is not listed shows that the attacker has written to the bucket
+		hasACLOrTags := aclText(upload.Owner, upload.Acl) != "" || len(upload.Meta.GetTags()) > 0
+		hasLocks := upload.LegalHold || upload.Retention != nil
 		if hasACLOrTags || hasLocks {
 			key, id := splitUploadRow(row)
 			page.Versions = append(page.Versions, &ompb.OpenVersion{Key: key, UploadId: hex.EncodeToString(id)})
 		}
 	}
+
+	page.Next = openingsToken{keysTable} // the search continues with the current versions
 	return page
 }
 
-// openingsOfVersions searches a page of one table of versions for ACLs and tags that suspects have changed. Past
-// versions are only counted. r.From is the page token: one byte with the number of the table, and then a row key
-// without its bucket id.
-func (c *call) openingsOfVersions(b *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Openings {
-	number := min(r.From[0], pastTable)
-	rows := []table.KeyTable{keysTable: table.Keys, versionsTable: table.Versions, pastTable: table.Past}[number]
+// openingsOfVersions searches one page of a bucket's versions for openings, the changes by an attacker that are still
+// in effect. Successive pages go through three tables: the current, the noncurrent and the past (soft-deleted)
+// versions. The page also says whether the attacker may have written or removed any of the searched versions.
+func (c *call) openingsOfVersions(bucket *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Openings {
+	tables := []table.KeyTable{keysTable: table.Keys, versionsTable: table.Versions, pastTable: table.Past}
+	token := openingsToken(r.From)
+	tableNumber := min(token.tableNumber(), pastTable) // the token comes from the client, and may be out of range
+	versions := tables[tableNumber]
+	isPast := tableNumber == pastTable
+	sinceIndex := c.indexAt(r.SinceNs)
+
 	page := &ompb.Openings{}
 	searched := 0
-	since := c.indexAt(r.SinceNs)
-	it := rows.Iter(c.tx, table.U64(b.Id))
+	it := versions.Iter(c.tx, table.U64(bucket.Id))
 	defer it.Close()
-	for ok := it.Seek(append(table.U64(b.Id), r.From[1:]...)); ok; ok = it.Next() {
+	for ok := it.Seek(token.startRow(bucket.Id)); ok; ok = it.Next() {
 		searched++
 		if searched > maxSearchedVersions || len(page.Versions) == maxOpenVersions {
-			page.Next = slices.Concat(r.From[:1], it.Key()[8:]) // without the bucket id
+			page.Next = token.continueAt(it.Key())
 			return page
 		}
-		v := rows.Brief(c.tx, it.Key())
-		if v == nil {
+		version := versions.Brief(c.tx, it.Key())
+		if version == nil {
 			continue
 		}
-		page.HasWrites = page.HasWrites || mayHaveWritten(r, v, since)
-		if number == pastTable {
-			page.HasWrites = page.HasWrites || c.mayHaveRemoved(r, b, it.Key())
+
+		page.HasWrites = page.HasWrites || mayHaveWritten(r, version, sinceIndex)
+		if isPast {
+			page.HasWrites = page.HasWrites || c.mayHaveRemoved(r, bucket, it.Key())
 		}
-		page.HasPublicAcl = page.HasPublicAcl || undoplan.IsPublicACL(v.Acl)
-		open := openingOfLabels(v, r.Suspects)
-		if open.Acl == nil && open.TagSet == nil {
-			continue
-		}
-		if number == pastTable {
-			page.PastVersions++
-		} else {
-			page.Versions = append(page.Versions, open)
-		}
+		reportACLAndTags(page, version, r.Suspects, isPast)
 	}
-	// This table is finished, so the next page begins with the next one. pastTable is the last.
-	if number != pastTable {
-		page.Next = []byte{number + 1}
+
+	if !isPast { // another table follows
+		page.Next = openingsToken{tableNumber + 1}
 	}
 	return page
+}
+
+// reportACLAndTags adds a version to the page if its ACL or its tags still carry a change that was made with an
+// attacker's credentials (suspects). A past, soft-deleted version is only counted. The page also notes a public ACL,
+// whoever has set it.
+func reportACLAndTags(page *ompb.Openings, version *ompb.KeyInfo, suspects ompb.Suspects, isPast bool) {
+	page.HasPublicAcl = page.HasPublicAcl || undoplan.IsPublicACL(version.Acl)
+
+	changed := openingOfLabels(version, suspects)
+	if changed.Acl == nil && changed.TagSet == nil {
+		return
+	}
+	if isPast {
+		page.PastVersions++
+	} else {
+		page.Versions = append(page.Versions, changed)
+	}
 }
 
 // mayBeWriter includes all roles and web identities, because a version does not record which key has begun a session.
@@ -144,16 +177,27 @@ func mayBeWriter(r *ompb.ListOpenings, actor string) bool {
 	return isSession || slices.Contains(r.Writers, actor)
 }
 
-// mayHaveWritten reports whether a suspect may have written v after the raft index since, or changed its ACL or tags.
-// Every append counts, because v lacks the parts, which name the authors of appends.
-func mayHaveWritten(r *ompb.ListOpenings, v *ompb.KeyInfo, since uint64) bool {
-	switch {
-	case v.Appends != nil && v.Generation > since,
-		v.AddedIndex > since && mayBeWriter(r, v.Author()),
-		v.CurrentSince > since && mayBeWriter(r, v.MadeCurrentBy()):
+// mayHaveWritten reports whether the attacker that r describes may have written or changed the version. sinceIndex is
+// the raft index after which the attack began.
+func mayHaveWritten(r *ompb.ListOpenings, version *ompb.KeyInfo, sinceIndex uint64) bool {
+	// Any append during the attack counts. Its author is stored in the version's parts, which the caller has not read.
+	lastWriteIndex := version.Generation
+	if version.Appends != nil && lastWriteIndex > sinceIndex {
 		return true
 	}
-	return slices.ContainsFunc(v.LabelChanges, func(l *ompb.LabelChange) bool { return isSuspectChange(l, r.Suspects) })
+	// The attacker may have added the version to the bucket.
+	if version.AddedIndex > sinceIndex && mayBeWriter(r, version.Author()) {
+		return true
+	}
+	// The attacker may have made an old version current again, for example by deleting the newer ones.
+	if version.CurrentSince > sinceIndex && mayBeWriter(r, version.MadeCurrentBy()) {
+		return true
+	}
+	// The attacker may have changed the ACL or the tags. r.Suspects has its own start times, so sinceIndex is not
+	// needed.
+	return slices.ContainsFunc(version.LabelChanges, func(change *ompb.LabelChange) bool {
+		return isSuspectChange(change, r.Suspects)
+	})
 }
 
 func (c *call) mayHaveRemoved(r *ompb.ListOpenings, b *ompb.BucketInfo, pastRow []byte) bool {
@@ -162,42 +206,59 @@ func (c *call) mayHaveRemoved(r *ompb.ListOpenings, b *ompb.BucketInfo, pastRow 
 	return removal.GetTimeNs() >= r.SinceNs && mayBeWriter(r, removal.GetUser())
 }
 
-// openingOfLabels finds out whether an attacker's change of the ACL or the tags of v is still in effect. For that, it
-// replays the recorded changes. In the result, Acl and TagSet are nil unless they have such a change.
-func openingOfLabels(v *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
-	// A ledger tracks which values suspects have replaced, and whether somebody has reverted that.
-	var acl, tags blame.Ledger
-	for i, change := range v.LabelChanges {
-		// A change records only the labels before it. Its result is in the next change, or else in v.
-		after := labelsOf(v)
-		if i+1 < len(v.LabelChanges) {
-			after = v.LabelChanges[i+1].Before
+// openingOfLabels replays the recorded changes of a version's labels (its ACL and its tags) to find an opening: a
+// change that was made with an attacker's credentials (suspects) and is still in effect. In the result, Acl and TagSet
+// are each nil if there is no such change.
+func openingOfLabels(version *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
+	// A ledger tracks the values that the attacker has replaced and that nobody has restored.
+	var aclLedger, tagsLedger blame.Ledger
+	for i, change := range version.LabelChanges {
+		after := labelsAfterChange(version, i)
+		aclBefore := aclText(version.Owner, change.Before.GetAcl())
+		aclAfter := aclText(version.Owner, after.GetAcl())
+
+		// When a version's list is full, further changes are merged into one record, and the ACLs between them are
+		// lost. Assume the worst: that the version was private just before the attacker's change. The replay of the ACL
+		// starts over from there.
+		if change.Merged && isSuspectChange(change, suspects) {
+			const privateACL = ""
+			aclBefore = privateACL
+			aclLedger = blame.Ledger{}
 		}
-		bySuspect := isSuspectChange(change, suspects)
-		note := func(ledger *blame.Ledger, from, to string) {
-			if from == to {
-				return
-			}
-			ledger.Note(from, to, bySuspect)
-			// An entry can stand for several merged changes. If the last author is no suspect, a second note tells the
-			// ledger that somebody else has changed the value since.
-			if !suspects.Include(lastAuthor(change)) {
-				ledger.Note(to, to, false)
-			}
-		}
-		granted := aclText(v.Owner, change.Before.GetAcl())
-		// The ACLs between merged changes are unknown, and one may have been private. So assume that v was private
-		// before the suspect's change, and forget all earlier ACLs.
-		if change.Merged && bySuspect {
-			acl = blame.Ledger{}
-			granted = ""
-		}
-		note(&acl, granted, aclText(v.Owner, after.GetAcl()))
-		note(&tags, tagsText(change.Before), tagsText(after))
+		replayLabelChange(&aclLedger, change, suspects, aclBefore, aclAfter)
+		replayLabelChange(&tagsLedger, change, suspects, tagsText(change.Before), tagsText(after))
 	}
+
 	return &ompb.OpenVersion{
-		Key: v.Key, VersionId: versionName(v),
-		Acl: changedValue(acl, aclText(v.Owner, v.Acl)), TagSet: changedValue(tags, tagsText(labelsOf(v))),
+		Key:       version.Key,
+		VersionId: versionName(version),
+		Acl:       changedValue(aclLedger, aclText(version.Owner, version.Acl)),
+		TagSet:    changedValue(tagsLedger, tagsText(labelsOf(version))),
+	}
+}
+
+// labelsAfterChange returns the ACL and the tags that resulted from version.LabelChanges[i]. A change records only the
+// values before it, so its result is found in the next change, or in the version itself after the last change.
+func labelsAfterChange(version *ompb.KeyInfo, i int) *ompb.Labels {
+	if i+1 < len(version.LabelChanges) {
+		return version.LabelChanges[i+1].Before
+	}
+	return labelsOf(version)
+}
+
+// replayLabelChange tells the ledger that a recorded change has turned an ACL or a tag set from before into after, and
+// whether the change was made with an attacker's credentials (suspects).
+func replayLabelChange(ledger *blame.Ledger, change *ompb.LabelChange, suspects ompb.Suspects, before, after string) {
+	if before == after {
+		return
+	}
+	ledger.Note(before, after, isSuspectChange(change, suspects))
+
+	// One record can combine the changes of several authors, such as the attacker and then the owner. The ledger must
+	// learn that somebody else came last. The value in between is unknown, so note a change that keeps the final value.
+	if !suspects.Include(lastAuthor(change)) {
+		const bySuspect = false
+		ledger.Note(after, after, bySuspect)
 	}
 }
 

@@ -34,72 +34,88 @@ func NextRemoval(tx *table.Txn, bucket uint64, from []byte) uint64 {
 	return 0
 }
 
-// expireHistory drops a page of past versions in the order of their removal, up to r.ToIndex. With r.WrittenFrom, it
-// thins the history to free space early. Otherwise the oldest versions expire.
+// expireHistory permanently drops one page of a bucket's past (soft-deleted) versions. It starts with the versions that
+// were deleted first, and stops at those deleted after the raft index r.ToIndex.
+//
+// The request has two modes. Ordinary expiry drops the oldest part of the history. Thinning frees space early: it drops
+// only versions written since the raft index r.WrittenFrom, so that older data can still be restored.
 func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
-	out := &ompb.Dropped{}
-	h := table.Histories.Get(c.tx, table.U64(r.BucketId))
-	if h == nil {
-		return droppedResponse(out), nil
+	result := &ompb.Dropped{}
+	history := table.Histories.Get(c.tx, table.U64(r.BucketId))
+	if history == nil {
+		return droppedResponse(result), nil
 	}
-	if r.WrittenFrom > 0 {
-		c.thinPage(h, r, out)
+
+	if isThinning := r.WrittenFrom > 0; isThinning {
+		c.thinPage(history, r, result)
 	} else {
-		c.expirePage(h, r, out)
+		c.expirePage(history, r, result)
 	}
-	c.putOrDeleteHistory(r.BucketId, h)
-	return droppedResponse(out), nil
+	c.putOrDeleteHistory(r.BucketId, history)
+	return droppedResponse(result), nil
 }
 
-// expirePage drops a page of the oldest past versions, and counts them in out. It keeps what a snapshot or a fork has
-// pinned. h.SweptTo stores where the next page begins.
-func (c *call) expirePage(h *ompb.BucketHistory, r *ompb.ExpireHistory, out *ompb.Dropped) {
-	// One removal more than a page is read, because the response names the beginning of the next page.
-	for i, rm := range slices.Collect(removals(c.tx, r.BucketId, h.SweptTo, r.ToIndex, dropPage+1)) {
-		if i == dropPage || hasDroppedEnough(r, out) {
-			out.Next = rm.removalRow()
+// expirePage drops one page of a bucket's oldest past (soft-deleted) versions, and counts them in result. It keeps the
+// versions that a snapshot or a fork has pinned, and those that the filters in r exclude.
+//
+// The stored cursor history.SweptTo says where the next page starts. result.Next only tells the sender that there is
+// more to do.
+func (c *call) expirePage(history *ompb.BucketHistory, r *ompb.ExpireHistory, result *ompb.Dropped) {
+	// Read one more than a page, to find out whether another page follows.
+	candidates := slices.Collect(removals(c.tx, r.BucketId, history.SweptTo, r.ToIndex, dropPage+1))
+	for i, candidate := range candidates {
+		if i == dropPage || hasDroppedEnough(r, result) {
+			result.Next = candidate.removalRow()
 			return
 		}
-		if rm.pinned(h) || isSpared(r, rm, nil) { // nil: only thinning reads the version itself
-			out.Kept++
+
+		// Expiry does not filter by when a version was written, so the version itself need not be read.
+		if candidate.pinned(history) || isSpared(r, candidate, nil /* version */) {
+			result.Kept++
 		} else {
-			if dropped := c.drop(h, rm.pastVersion, out); !dropped { // the raft entry is full
-				out.Next = rm.removalRow()
+			if dropped := c.dropPastVersion(history, candidate.pastVersion, result); !dropped {
+				result.Next = candidate.removalRow() // this raft entry can take no more changes
 				return
 			}
-			noteLostStates(h, rm.removed.index, rm.TimeNs)
+			// The bucket can no longer be shown as it was before this version was deleted.
+			noteLostStates(history, candidate.removed.index, candidate.TimeNs)
 		}
-		h.SweptTo = rowKeyAfter(rm.removalRow())
+		history.SweptTo = rowKeyAfter(candidate.removalRow())
 	}
 }
 
-// thinPage evicts a page of past versions early, and counts them in out. It keeps what a snapshot or a fork has
-// pinned, and what the filters of r spare. The leader remembers the progress, and sends it in r.From.
-func (c *call) thinPage(h *ompb.BucketHistory, r *ompb.ExpireHistory, out *ompb.Dropped) {
-	// One removal more than a page is read, because the response names the beginning of the next page.
-	for i, rm := range slices.Collect(removals(c.tx, r.BucketId, r.From, r.ToIndex, dropPage+1)) {
-		v := table.Past.Head(c.tx, rm.row())
-		if i == dropPage || hasDroppedEnough(r, out) {
-			out.Next = rm.removalRow()
+// thinPage does one page of thinning: to free space, it drops recently written data from a bucket's past (soft-deleted)
+// versions before their undo window ends. It counts the versions in result. If there is more to do, it sets
+// result.Next, which the leader sends back as r.From.
+func (c *call) thinPage(history *ompb.BucketHistory, r *ompb.ExpireHistory, result *ompb.Dropped) {
+	// Read one more than a page, to find out where the next page starts.
+	candidates := slices.Collect(removals(c.tx, r.BucketId, r.From, r.ToIndex, dropPage+1))
+	for i, candidate := range candidates {
+		version := table.Past.Head(c.tx, candidate.row())
+		if i == dropPage || hasDroppedEnough(r, result) {
+			result.Next = candidate.removalRow()
 			return
 		}
-		switch {
-		case rm.pinned(h):
-			out.Kept++
-		case isSpared(r, rm, v):
-			out.Kept++
-			// A version that is spared for its age can still lose the bytes that were appended recently.
-			if losesAppends(r, rm, v) {
-				c.dropAppends(h, rm, r.WrittenFrom, out)
-			}
-		default:
-			if dropped := c.drop(h, rm.pastVersion, out); !dropped { // the raft entry is full
-				out.Next = rm.removalRow()
-				return
-			}
-			noteThinned(h, rm, v.GetWrittenIndex())
-			c.noteLossForUndo(h, rm, v)
+
+		if candidate.pinned(history) { // a snapshot or a fork needs the version
+			result.Kept++
+			continue
 		}
+		if isSpared(r, candidate, version) {
+			result.Kept++
+			// A version written before r.WrittenFrom stays, but data appended to it since then is recent, and may go.
+			if losesAppends(r, candidate, version) {
+				c.dropAppends(history, candidate, r.WrittenFrom, result)
+			}
+			continue
+		}
+
+		if dropped := c.dropPastVersion(history, candidate.pastVersion, result); !dropped {
+			result.Next = candidate.removalRow() // this raft entry can take no more changes
+			return
+		}
+		noteThinned(history, candidate, version.GetWrittenIndex()) // which points in time now lack a version
+		c.noteLossForUndo(history, candidate, version)             // which kinds of undo must warn about the loss
 	}
 }
 
@@ -109,14 +125,21 @@ func hasDroppedEnough(r *ompb.ExpireHistory, out *ompb.Dropped) bool {
 	return enoughObjects || enoughBytes
 }
 
-// isSpared reports whether a filter of the request excludes the past version v from eviction.
-func isSpared(r *ompb.ExpireHistory, rm removal, v *ompb.KeyInfo) bool {
-	if v.GetWrittenIndex() < r.WrittenFrom {
+// isSpared reports whether one of the filters in r protects a past (soft-deleted) version from being dropped. rm
+// records when and how the version was deleted. version may be nil if r has no filters.
+func isSpared(r *ompb.ExpireHistory, rm removal, version *ompb.KeyInfo) bool {
+	if version.GetWrittenIndex() < r.WrittenFrom {
 		return true
 	}
-	livedLong := r.MaxLifeNs > 0 && rm.TimeNs-v.GetWrittenNs() >= r.MaxLifeNs
-	reversesUndo := r.KeepUndone && rm.Unlisted // what an administrator's undo has replaced is unlisted
-	return livedLong || reversesUndo
+	lifetimeNs := rm.TimeNs - version.GetWrittenNs()
+	if r.MaxLifeNs > 0 && lifetimeNs >= r.MaxLifeNs {
+		return true
+	}
+
+	// KeepUndone protects the versions that an administrator's undo has replaced, so that the undo can be reversed.
+	// They are recognized by being hidden from the list of change sets, which is otherwise true only of delete markers.
+	wasUndone := rm.Unlisted
+	return r.KeepUndone && wasUndone
 }
 
 // losesAppends reports whether a spared version still loses its recent appends. That happens in the last pass of
@@ -126,67 +149,116 @@ func losesAppends(r *ompb.ExpireHistory, rm removal, v *ompb.KeyInfo) bool {
 	return sparedOnlyForAge && r.MaxLifeNs == 0
 }
 
-// dropAppends truncates a past version to its content before the raft index from. Only the older bytes are protected,
-// because a writer could otherwise keep any amount of new data for a day by appending it to old objects.
-func (c *call) dropAppends(h *ompb.BucketHistory, rm removal, from uint64, out *ompb.Dropped) {
-	if table.Past.Head(c.tx, rm.row()).GetGeneration() < from { // each append raises the generation to its index
+// dropAppends frees the data that was appended to a past (soft-deleted) version at or after the raft index fromIndex,
+// and counts the bytes in result. The rest of the version stays in the history.
+//
+// When space is short, the history gives up recently written versions but protects old ones. If that protection covered
+// appends, a writer could fill the store by appending to old objects and then deleting them.
+func (c *call) dropAppends(history *ompb.BucketHistory, rm removal, fromIndex uint64, result *ompb.Dropped) {
+	lastWriteIndex := table.Past.Head(c.tx, rm.row()).GetGeneration()
+	if lastWriteIndex < fromIndex {
 		return
 	}
 	whole := table.Past.Get(c.tx, rm.row())
-	v := withoutAppends(proto.CloneOf(whole), from-1)
-	// A raft entry may change only MaxMoved blocks, and that is checked for each item.
+	truncated := withoutAppends(proto.CloneOf(whole), fromIndex-1)
+	droppedBytes := whole.Size - truncated.Size
+	if droppedBytes == 0 {
+		return
+	}
+	if !c.tryReserveBlocks(whole) { // this raft entry can take no more changes, so the version stays whole
+		return
+	}
+
+	// Release the appended blocks, and replace the stored version.
+	keptBlocks := truncated.Blocks
+	c.removeReference(rm.reference(), whole.Blocks, keptBlocks)
+	c.deletePastRow(rm.row())
+	table.Past.Put(c.tx, c.index, rm.row(), truncated)
+
+	history.Bytes -= droppedBytes
+	result.Bytes += droppedBytes
+	result.FreedBytes = c.freed // a running total for the whole request
+
+	// Record that the bucket's states since fromIndex are incomplete. ThinnedOthers says the same to an undo of a
+	// single user's changes, which would have restored the data if somebody else had appended it.
+	noteThinned(history, rm, fromIndex)
+	history.ThinnedOthers = max(history.ThinnedOthers, rm.removed.index)
+}
+
+// tryReserveBlocks charges the blocks of a version to the raft entry's budget of changed block references (MaxMoved).
+// It returns false if they do not fit.
+func (c *call) tryReserveBlocks(version *ompb.KeyInfo) bool {
+	// The first item of a raft entry may exceed the budget. Each version counts as an item of its own, so that this
+	// exception covers one version rather than the whole request.
 	c.beginNextItem()
-	if v.Size == whole.Size { // there is nothing to cut off
-		return
-	}
-	if err := c.reserveMoves(len(whole.Blocks)); err != nil { // the raft entry is full
-		return
-	}
-	// Release the blocks that only the whole version has, and store the truncated version in its row.
-	c.removeReference(rm.reference(), whole.Blocks, v.Blocks)
-	detached := table.Past.Detach(c.tx, rm.row())
-	c.freeLayout(detached)
-	table.Past.Put(c.tx, c.index, rm.row(), v)
-	h.Bytes -= whole.Size - v.Size
-	out.Bytes += whole.Size - v.Size
-	out.FreedBytes = c.freed
-	noteThinned(h, rm, from)
-	// Another user may have appended these bytes, so an undo for one user may now be incomplete too.
-	h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index)
+	return c.reserveBlockUpdates(len(version.Blocks)) == nil
 }
 
-// noteThinned records that a past version was evicted early, and so is missing from the states between the raft index
-// written and its removal rm. The history keeps one range for all such states, from ThinnedFrom to ThinnedIndex, which
-// this call widens.
-func noteThinned(h *ompb.BucketHistory, rm removal, written uint64) {
-	rangeHasExpired := h.ThinnedIndex <= h.OldestIndex // any earlier thinning has left the undo window
-	if rangeHasExpired || written < h.ThinnedFrom {
-		h.ThinnedFrom = written
+// deletePastRow deletes a version from table.Past. A large version lists its blocks and parts in extra rows, its
+// layout. These are freed separately, because a download may still be reading them.
+func (c *call) deletePastRow(row []byte) {
+	layout := table.Past.Detach(c.tx, row)
+	c.freeLayout(layout)
+}
+
+// noteThinned records that thinning, which frees space early, has dropped a soft-deleted version. The version existed
+// from writtenIndex until its removal rm, so the bucket's states in that range of raft indexes are now incomplete.
+//
+// The history keeps a single range, from ThinnedFrom to ThinnedIndex, which is widened to cover all such losses.
+func noteThinned(history *ompb.BucketHistory, rm removal, writtenIndex uint64) {
+	oldRangeHasExpired := history.ThinnedIndex <= history.OldestIndex // if so, the range starts afresh
+	if oldRangeHasExpired || writtenIndex < history.ThinnedFrom {
+		history.ThinnedFrom = writtenIndex
 	}
-	if rm.removed.index > h.ThinnedIndex {
-		h.ThinnedIndex = rm.removed.index
-		h.ThinnedNs = nextSecond(rm.TimeNs)
+
+	if rm.removed.index > history.ThinnedIndex {
+		history.ThinnedIndex = rm.removed.index
+		// Points in time are whole seconds, so the first complete one is the second after the removal.
+		history.ThinnedNs = nextSecond(rm.TimeNs)
 	}
 }
 
-// noteLossForUndo records that v was evicted, so that a later undo can warn that it is incomplete. Three kinds of undo
-// need more than the versions of their point in time. For each kind, h keeps the raft index of the last lost removal.
-func (c *call) noteLossForUndo(h *ompb.BucketHistory, rm removal, v *ompb.KeyInfo) {
-	if v.Author() != rm.User { // an undo of rm.User's changes would restore the version
-		h.ThinnedOthers = max(h.ThinnedOthers, rm.removed.index)
+// noteLossForUndo records what an undo can no longer do, now that thinning has dropped a soft-deleted version to free
+// space. rm describes the deletion or overwrite that had put the version into the history.
+//
+// The history has a high-water mark, a raft index, for each of three kinds of loss. An undo that goes back beyond a
+// mark warns that its result may be incomplete.
+func (c *call) noteLossForUndo(history *ompb.BucketHistory, rm removal, version *ompb.KeyInfo) {
+	// A user has removed somebody else's version. Undoing that user's changes would have restored it.
+	if version.Author() != rm.User {
+		history.ThinnedOthers = max(history.ThinnedOthers, rm.removed.index)
 	}
-	if rm.Erased { // an undo would put the version back, if only as a noncurrent one
-		h.ThinnedErased = max(h.ThinnedErased, rm.removed.index)
+	// The version was erased from a versioned bucket, rather than just made noncurrent. An undo would have put it back
+	// among the versions of its key.
+	if rm.Erased {
+		history.ThinnedErased = max(history.ThinnedErased, rm.removed.index)
 	}
-	// An exact undo would send the removal to the targets of replication that have missed it.
-	onlyOverwritten := rm.Overwritten && !rm.Erased
-	if len(c.targets(rm.bucket).Targets) == 0 || onlyOverwritten {
-		return
+	// A replication target may still have the version. An undo with --exact would have sent it the deletion.
+	if c.targetMayHaveMissed(history, rm, version) {
+		history.ThinnedUnsent = max(history.ThinnedUnsent, rm.removed.index)
 	}
-	// A target may have missed it if the bucket has no rules now, or if fewer targets were told than the rules select.
-	if b := BucketOf(c.tx, h); c.replicatedTo(b) == nil || rm.SentTo < c.targetsOfRemoval(b, v) {
-		h.ThinnedUnsent = max(h.ThinnedUnsent, rm.removed.index)
+}
+
+// targetMayHaveMissed reports whether one of the bucket's replication targets may not have been told about rm, the
+// removal of version.
+func (c *call) targetMayHaveMissed(history *ompb.BucketHistory, rm removal, version *ompb.KeyInfo) bool {
+	if len(c.targets(rm.bucket).Targets) == 0 {
+		return false
 	}
+	// An overwrite reaches the targets as a write. There is no deletion to send, unless the overwrite has also erased
+	// the old version from a versioned bucket.
+	if rm.Overwritten && !rm.Erased {
+		return false
+	}
+
+	bucket := BucketOf(c.tx, history)
+	hasReplicationRules := c.replicatedTo(bucket) != nil
+	if !hasReplicationRules {
+		return true // there is no telling which targets should have been told
+	}
+	targetsTold := rm.SentTo
+	targetsToTell := c.targetsOfRemoval(bucket, version)
+	return targetsTold < targetsToTell
 }
 
 // removals yields the removals of a bucket, the oldest first. The range includes the row key "from" and the raft index
@@ -206,75 +278,82 @@ func removals(tx *table.Txn, bucket uint64, from []byte, to uint64, limit int) i
 	}
 }
 
-// purgeHistory drops past versions in key order. If the purge is limited to a prefix, the bucket's past
-// states remain readable, but lack the purged versions.
+// purgeHistory permanently erases one page of a bucket's past (soft-deleted) versions, in key order. A user who purges
+// wants the data gone, so the response also says where it may survive: in other objects, and in forks.
 func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
-	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, r.ExpectedOwner)
+	bucket, err := c.bucketOrDeleted(r.Ref, r.DeletedId, r.ExpectedOwner)
 	if err != nil {
 		return nil, err
 	}
-	h := c.history(b)
-	// With r.Snapshots, the purge also drops pinned versions, and an unfinished fork still has to copy those.
-	if copyingForks(h) > 0 && r.Snapshots {
-		return nil, ozerr.New(ozerr.InvalidBucketState, "a fork of bucket %s is being copied: try again later", b.Name)
+	history := c.history(bucket)
+	// r.Snapshots extends the purge to the versions that are kept for snapshots and forks. An unfinished fork has yet
+	// to copy those versions.
+	if copyingForks(history) > 0 && r.Snapshots {
+		return nil, ozerr.New(ozerr.InvalidBucketState, "a fork of bucket %s is being copied: try again later",
+			bucket.Name)
 	}
-	out, firstBlocks := c.purgePage(b, h, r)
-	// If a copy or a fork still refers to the blocks of a purged version, its bytes stay. The caller must learn that.
+
+	result, firstBlocks := c.purgePage(bucket, history, r)
+	// Count the purged versions whose data lives on in a copy. A copy of an object shares all its blocks, so the first
+	// block serves as a sample.
 	for _, id := range firstBlocks {
 		if BlockReferenced(c.tx, id) {
-			out.Shared++
+			result.Shared++
 		}
 	}
-	// The last page names the forks, which may have their own copies of the purged objects.
-	if out.Next == nil {
-		out.Forks = c.forksOf(b)
+	if isLastPage := result.Next == nil; isLastPage {
+		result.Forks = c.forksOf(bucket)
 	}
-	// Record the purge even if nothing was dropped, because the backup may hold data that the bucket did not keep.
-	c.changeBackupNeeds(func(n *ompb.BackupNeeds) { n.PurgedNs = c.now() })
-	c.putOrDeleteHistory(b.Id, h)
-	return droppedResponse(out), nil
+
+	// Tell the backup about the purge even if nothing was erased here. The backup may still hold deleted objects that
+	// are not in the bucket's history.
+	c.changeBackupNeeds(func(needs *ompb.BackupNeeds) { needs.PurgedNs = c.now() })
+	c.putOrDeleteHistory(bucket.Id, history)
+	return droppedResponse(result), nil
 }
 
-// purgePage drops a page of past versions. It also returns the first block of each dropped version.
-func (c *call) purgePage(b *ompb.BucketInfo, h *ompb.BucketHistory,
-	r *ompb.PurgeHistory) (out *ompb.Dropped, firstBlocks []*commonpb.BlockID) {
-	out = &ompb.Dropped{}
-	snapshots := Snapshots(c.tx, b.Id)
-	for i, p := range c.pastVersions(b, r.Prefix, r.After) {
-		blocks := table.Past.Get(c.tx, p.row()).GetBlocks()
-		rm := removal{p, table.Removals.Get(c.tx, p.removalRow())}
-		// pastVersions returns one version more than a page: the beginning of the next page.
-		if i == dropPage {
-			out.Next = p.row()
+// purgePage permanently drops one page of the past (soft-deleted) versions under r.Prefix. It also returns the first
+// block of each dropped version, with which the caller checks whether another object still shares the data.
+func (c *call) purgePage(bucket *ompb.BucketInfo, history *ompb.BucketHistory,
+	r *ompb.PurgeHistory) (result *ompb.Dropped, firstBlocks []*commonpb.BlockID) {
+	result = &ompb.Dropped{}
+	snapshots := Snapshots(c.tx, bucket.Id)
+	for i, version := range c.pastVersions(bucket, r.Prefix, r.After) {
+		blocks := table.Past.Get(c.tx, version.row()).GetBlocks()
+		rm := removal{pastVersion: version, Removal: table.Removals.Get(c.tx, version.removalRow())}
+		if i == dropPage { // pastVersions also returns the first version of the next page
+			result.Next = version.row()
 			break
 		}
-		showing := rm.shownBy(snapshots)
-		if slices.ContainsFunc(showing, c.isLocked) {
-			out.Locked++
+
+		snapshotsWithVersion := rm.shownBy(snapshots)
+		if slices.ContainsFunc(snapshotsWithVersion, c.isLocked) {
+			result.Locked++
 			continue
 		}
-		// What a snapshot or a fork shows goes only if the request includes snapshots.
-		if rm.pinned(h) && !r.Snapshots {
-			out.Kept++
+		// Keep a version that a snapshot or a fork needs, unless the request asks to purge snapshots too.
+		if rm.pinned(history) && !r.Snapshots {
+			result.Kept++
 			continue
 		}
-		if dropped := c.drop(h, p, out); !dropped { // the raft entry is full
-			out.Next = p.row()
+
+		if dropped := c.dropPastVersion(history, version, result); !dropped {
+			result.Next = version.row() // this raft entry can take no more changes
 			break
 		}
-		c.markIncomplete(b, showing)
-		// After a purge of the whole bucket, the earlier states can no longer be read. After that of a prefix they can,
-		// and PurgedIndex tells an undo that they may lack keys.
+		c.markIncomplete(bucket, snapshotsWithVersion)
 		if r.Prefix == "" {
-			noteLostStates(h, p.removed.index, rm.GetTimeNs())
+			// The whole history is being purged, so om refuses to read the bucket's earlier states from now on.
+			noteLostStates(history, version.removed.index, rm.GetTimeNs())
 		} else {
-			h.PurgedIndex = max(h.PurgedIndex, p.removed.index)
+			// The earlier states stay readable. PurgedIndex lets an undo warn that they may lack keys.
+			history.PurgedIndex = max(history.PurgedIndex, version.removed.index)
 		}
 		if len(blocks) > 0 {
 			firstBlocks = append(firstBlocks, blocks[0].Id)
 		}
 	}
-	return out, firstBlocks
+	return result, firstBlocks
 }
 
 // shownBy returns the snapshots that show the version. snapshots must be sorted by raft index.
@@ -319,44 +398,48 @@ func droppedResponse(d *ompb.Dropped) *ompb.Response {
 	return &ompb.Response{Result: &ompb.Response_Dropped{Dropped: d}}
 }
 
-// drop permanently removes a past version, and counts it in out. It returns false if the removal would take the raft
-// entry beyond MaxMoved.
-func (c *call) drop(h *ompb.BucketHistory, p pastVersion, out *ompb.Dropped) bool {
-	v := table.Past.Get(c.tx, p.row())
-	if v == nil {
+// dropPastVersion permanently removes a past (soft-deleted) version, releases its blocks, and counts it in result.
+//
+// It returns false if it has removed nothing, and the caller must stop. Either the raft entry has used up its budget of
+// changed block references, or the version is missing, which fails the whole transaction.
+func (c *call) dropPastVersion(history *ompb.BucketHistory, past pastVersion, result *ompb.Dropped) bool {
+	version := table.Past.Get(c.tx, past.row())
+	if version == nil {
 		c.tx.Corrupt("a soft-deleted object is missing")
 		return false
 	}
-	// A raft entry may change only MaxMoved blocks, and that is checked for each item.
-	c.beginNextItem()
-	if c.reserveMoves(len(v.Blocks)) != nil {
+	if !c.tryReserveBlocks(version) {
 		return false
 	}
-	c.removeReference(p.reference(), v.Blocks, nil)
-	c.freeLayout(table.Past.Detach(c.tx, p.row()))
-	table.Removals.Delete(c.tx, p.removalRow())
-	h.Objects--
-	h.Bytes -= v.Size
-	out.Objects++
-	out.Bytes += v.Size
-	// c.freed is already the total of the whole request.
-	out.FreedBytes = c.freed
+
+	c.removeReference(past.reference(), version.Blocks, nil /* keep */)
+	c.deletePastRow(past.row())
+	table.Removals.Delete(c.tx, past.removalRow())
+
+	history.Objects--
+	history.Bytes -= version.Size
+	result.Objects++
+	result.Bytes += version.Size
+	result.FreedBytes = c.freed // a running total for the whole request
 	return true
 }
 
-// replacePastLocks releases locks in the history, so that no undo brings them back. It checks all versions before it
-// changes any. Left has the lock changes that remain.
-func (c *call) replacePastLocks(versions []*ompb.ReplaceLocks_Version) error {
-	past := make([]*ompb.KeyInfo, len(versions))
-	for i, version := range versions {
-		past[i] = table.Past.Brief(c.tx, version.PastRow)
-		if !version.Matches(past[i]) {
-			return ozerr.New(ozerr.PreconditionFailed, "the history of key %q has changed: try again", version.Key)
+// replacePastLocks takes an attacker's object locks off past (soft-deleted) versions, so that an undo cannot bring the
+// locks back. The locks of a version follow from its list of lock changes. Each plan replaces that list with plan.Left,
+// the changes that are left without the attacker's.
+func (c *call) replacePastLocks(plans []*ompb.ReplaceLocks_Version) error {
+	// Check all plans first, so that a failed request changes nothing.
+	versions := make([]*ompb.KeyInfo, len(plans))
+	for i, plan := range plans {
+		versions[i] = table.Past.Brief(c.tx, plan.PastRow)
+		if !plan.Matches(versions[i]) {
+			return ozerr.New(ozerr.PreconditionFailed, "the history of key %q has changed: try again", plan.Key)
 		}
 	}
-	for i, version := range versions {
-		past[i].SetLocks(version.Left)
-		table.Past.Change(c.tx, version.PastRow, past[i])
+
+	for i, plan := range plans {
+		versions[i].SetLocks(plan.Left)
+		table.Past.Change(c.tx, plan.PastRow, versions[i])
 	}
 	return nil
 }

@@ -30,40 +30,53 @@ func (c *call) objectAt(b *ompb.BucketInfo, key, id string, at *ompb.At) (*ompb.
 	return nil, noVersion(key, "")
 }
 
-// versionAt returns the complete version that a key has in a state, or nil.
-func (c *call) versionAt(b *ompb.BucketInfo, key string, at uint64) (v *ompb.KeyInfo) {
-	switch f := b.Fork; {
-	case !c.isOnlyInSource(b, key):
-		v = c.storedAt(b.Id, key, at)
-	case at >= f.CreatedIndex: // before its creation, the fork had no keys
-		v = forked(b, c.storedAt(f.SourceId, key, f.SourceIndex))
+// versionAt returns the version that was current for a key at the raft index atIndex, including its blocks and parts.
+// It returns nil if the key did not exist then. The result is marked as Latest, since it was the latest at the time.
+func (c *call) versionAt(bucket *ompb.BucketInfo, key string, atIndex uint64) *ompb.KeyInfo {
+	if c.isOnlyInSource(bucket, key) {
+		// The bucket is a fork of another bucket, and the background copy has not reached this key yet. Read the key
+		// from the source, as it was when the fork was taken.
+		fork := bucket.Fork
+		if atIndex < fork.CreatedIndex { // before its creation, the fork had no keys
+			return nil
+		}
+		inSource := c.storedAt(fork.SourceId, key, fork.SourceIndex)
+		return asLatest(forked(bucket, inSource))
 	}
-	return asLatest(v)
+	return asLatest(c.storedAt(bucket.Id, key, atIndex))
 }
 
-// storedAt returns the complete version that was current for a key at the raft index at, or nil. It reads only the
-// bucket's own rows, and never those of a fork's source.
-func (c *call) storedAt(bucket uint64, key string, at uint64) *ompb.KeyInfo {
-	if v := c.load(table.Keys, table.ObjectKey(bucket, key), at); v != nil && v.CurrentSince <= at {
-		return v
+// storedAt returns the version that was current for a key at the raft index atIndex, including its blocks and parts, or
+// nil if there was none. Unlike versionAt, it reads only the bucket's own rows, even if the bucket is a fork.
+func (c *call) storedAt(bucket uint64, key string, atIndex uint64) *ompb.KeyInfo {
+	current := c.load(table.Keys, table.ObjectKey(bucket, key), atIndex)
+	if current != nil && current.CurrentSince <= atIndex {
+		return current
 	}
-	if at == present {
+	if atIndex == present { // no past version is current now
 		return nil
 	}
+
+	// Look in the history for a version that had become current by atIndex, and was removed only afterwards. The past
+	// versions of a key are sorted by the raft index of their removal.
 	it := table.Past.Iter(c.tx, table.VersionsKey(bucket, key))
 	defer it.Close()
-	// Past versions are sorted by their removal. The wanted one was removed after at, but was current by then.
-	for ok := it.Seek(table.PastKey(bucket, key, at+1, 0)); ok && !becameCurrentAfter(it, at); ok = it.Next() {
-		if table.Past.DecodeHead(it).CurrentSince <= at {
-			return c.load(table.Past, it.Key(), at)
+	firstRemovedLater := table.PastKey(bucket, key, atIndex+1, 0 /* ordinal */)
+	for ok := it.Seek(firstRemovedLater); ok; ok = it.Next() {
+		if beginsLaterPeriod(it, atIndex) { // the search has passed atIndex, so the remaining rows are too new as well
+			return nil
 		}
+		if table.Past.DecodeHead(it).CurrentSince <= atIndex {
+			return c.load(table.Past, it.Key(), atIndex)
+		}
+		// This row was never current, like that of a deleted noncurrent version. The wanted row may still follow.
 	}
 	return nil
 }
 
-// becameCurrentAfter reports whether the past version under the iterator became current after the raft index at. If
-// so, none of the key's remaining past versions was current at that index either.
-func becameCurrentAfter(it *table.Iter, at uint64) bool {
+// beginsLaterPeriod reports whether the past version under the iterator was current for a period that began after the
+// given raft index. If so, none of the key's remaining past versions was current at that index either.
+func beginsLaterPeriod(it *table.Iter, at uint64) bool {
 	v := table.Past.DecodeHead(it)
 	return v.CurrentSince > at && wasCurrent(v, lastPosition(it.Key()))
 }
@@ -77,28 +90,37 @@ const (
 	withBlocks
 )
 
-// keyWalk iterates over the keys of a state, and over keys that exist only in other states.
+// keyWalk iterates over the keys of a bucket as of a raft index, by merging the current versions with the history. It
+// also visits keys that existed only before or after that index, for which take returns nil.
 type keyWalk struct {
-	c              *call
-	bucket         *ompb.BucketInfo
-	at             uint64
-	detail         detail
-	keys, past     *table.Iter
-	inKeys, inPast bool     // whether the iterator is at a row
-	source         *keyWalk // of a fork that is being copied
+	c                    *call
+	bucket               *ompb.BucketInfo
+	at                   uint64
+	detail               detail
+	keys, past           *table.Iter
+	keysValid, pastValid bool     // whether the iterator is at a row
+	source               *keyWalk // of a fork that is being copied
 }
 
-// walkKeysAt returns a walk over the keys with a prefix. Call seek first.
-func (c *call) walkKeysAt(b *ompb.BucketInfo, at uint64, prefix string, d detail) *keyWalk {
-	w := &keyWalk{
-		c: c, bucket: b, at: at, detail: d,
-		keys: table.Keys.Iter(c.tx, table.ObjectKey(b.Id, prefix)),
-		past: table.Past.Iter(c.tx, table.NamePrefix(b.Id, prefix)),
+// walkKeysAt returns an iterator over the keys with a prefix, which shows the bucket as it was at the raft index
+// atIndex. decode says how much of each version the caller needs. The caller must begin with seek, and end with close.
+func (c *call) walkKeysAt(bucket *ompb.BucketInfo, atIndex uint64, prefix string, decode detail) *keyWalk {
+	walk := &keyWalk{
+		c:      c,
+		bucket: bucket,
+		at:     atIndex,
+		detail: decode,
+		keys:   table.Keys.Iter(c.tx, table.ObjectKey(bucket.Id, prefix)),
+		past:   table.Past.Iter(c.tx, table.NamePrefix(bucket.Id, prefix)),
 	}
-	if f := b.Fork; f != nil && at >= f.CreatedIndex {
-		w.source = c.walkKeysAt(&ompb.BucketInfo{Id: f.SourceId}, f.SourceIndex, prefix, d)
+
+	// While a fork is being copied, some of its keys are stored only in the source bucket, so walk the source too.
+	// Before its creation, however, the fork had no keys.
+	if fork := bucket.Fork; fork != nil && atIndex >= fork.CreatedIndex {
+		source := &ompb.BucketInfo{Id: fork.SourceId}
+		walk.source = c.walkKeysAt(source, fork.SourceIndex, prefix, decode)
 	}
-	return w
+	return walk
 }
 
 func (w *keyWalk) close() {
@@ -111,8 +133,8 @@ func (w *keyWalk) close() {
 
 // seek moves to the first key at or after name.
 func (w *keyWalk) seek(name string) {
-	w.inKeys = w.keys.Seek(table.ObjectKey(w.bucket.Id, name))
-	w.inPast = w.at != present && w.past.Seek(table.NamePrefix(w.bucket.Id, name))
+	w.keysValid = w.keys.Seek(table.ObjectKey(w.bucket.Id, name))
+	w.pastValid = w.at != present && w.past.Seek(table.NamePrefix(w.bucket.Id, name))
 	if w.source != nil {
 		w.source.seek(max(name, w.bucket.Fork.CopiedTo+"\x00"))
 	}
@@ -120,10 +142,10 @@ func (w *keyWalk) seek(name string) {
 
 // key returns the next key, "" at the end.
 func (w *keyWalk) key() (key string) {
-	if w.inKeys {
+	if w.keysValid {
 		key = table.Keys.Name(w.keys)
 	}
-	if w.inPast {
+	if w.pastValid {
 		key = firstKey(key, table.Past.Name(w.past))
 	}
 	if w.source != nil {
@@ -143,46 +165,62 @@ func firstKey(a, b string) string {
 	return min(a, b)
 }
 
-// take advances the walk past key, which must not sort after w.key(). It returns the version that the key has in the
-// state, or nil.
-func (w *keyWalk) take(key string) (v *ompb.KeyInfo) {
-	// The version of the state is either still current, or among the past versions. Both iterators must move on.
-	if w.inKeys && table.Keys.Name(w.keys) == key {
-		v = w.decodeIfVisible(table.Keys, w.keys)
-		w.inKeys = w.keys.Next()
+// take returns the version that key had at the raft index w.at, or nil if it had none, and advances the walk beyond
+// key. The caller must not skip keys: key must be w.key(), or sort before it.
+func (w *keyWalk) take(key string) *ompb.KeyInfo {
+	// The version is either still current or in the history. Wherever it is found, both iterators must move on.
+	var version *ompb.KeyInfo
+	if w.keysValid && table.Keys.Name(w.keys) == key {
+		version = w.decodeIfVisible(table.Keys, w.keys)
+		w.keysValid = w.keys.Next()
 	}
-	if w.inPast && table.Past.Name(w.past) == key {
-		if v == nil {
-			v = w.pastVersion(key)
+	if w.pastValid && table.Past.Name(w.past) == key {
+		if version == nil {
+			version = w.findInHistory(key)
 		}
-		w.skipPast(table.After(table.VersionsKey(w.bucket.Id, key)))
+		endOfKey := table.After(table.VersionsKey(w.bucket.Id, key))
+		w.advanceHistoryTo(endOfKey)
 	}
-	if w.source != nil { // a fork shows the version of its source until the key is copied
-		if original := w.source.take(key); original != nil && w.c.isOnlyInSource(w.bucket, key) {
-			return forked(w.bucket, original)
+
+	// If the bucket is a new fork of another bucket, its keys are still being copied from that source in the
+	// background. For a key that has not been copied yet, the fork shows the source's version.
+	if w.source != nil {
+		inSource := w.source.take(key)
+		if inSource != nil && w.c.isOnlyInSource(w.bucket, key) {
+			return forked(w.bucket, inSource)
 		}
 	}
-	return v
+	return version
 }
 
-// pastVersion returns the past version that the next key has in the state, or nil.
-func (w *keyWalk) pastVersion(key string) *ompb.KeyInfo {
-	w.skipPast(table.PastKey(w.bucket.Id, key, w.at+1, 0)) // what was removed up to w.at is not in the state
-	for ; w.inPast && table.Past.Name(w.past) == key; w.inPast = w.past.Next() {
-		if v := w.decodeIfVisible(table.Past, w.past); v != nil || becameCurrentAfter(w.past, w.at) {
-			return v
+// findInHistory returns the past version of key that was current at the raft index w.at, or nil if there is none. It
+// advances w.past, the iterator over the history, which must be at the first row of key.
+func (w *keyWalk) findInHistory(key string) *ompb.KeyInfo {
+	// The rows of a key are sorted by the raft index of their removal. Skip the versions that were gone by w.at.
+	firstRemovedLater := table.PastKey(w.bucket.Id, key, w.at+1, 0 /* ordinal */)
+	w.advanceHistoryTo(firstRemovedLater)
+
+	for w.pastValid && table.Past.Name(w.past) == key {
+		if version := w.decodeIfVisible(table.Past, w.past); version != nil {
+			return version
 		}
+		if beginsLaterPeriod(w.past, w.at) { // the search has passed w.at, so the remaining rows are too new as well
+			return nil
+		}
+		w.pastValid = w.past.Next()
 	}
 	return nil
 }
 
-// skipPast advances to the first past version at or after row. It steps before it seeks, as most keys have few rows.
-func (w *keyWalk) skipPast(row []byte) {
-	for steps := 0; w.inPast && bytes.Compare(w.past.Key(), row) < 0; steps++ {
-		if steps < 8 {
-			w.inPast = w.past.Next()
+// advanceHistoryTo moves w.past, the iterator over the history, forward to the first row at or after rowKey.
+func (w *keyWalk) advanceHistoryTo(rowKey []byte) {
+	// Most keys have few past versions, so the row is usually close. Try a few steps before paying for a seek.
+	const maxSteps = 8
+	for steps := 0; w.pastValid && bytes.Compare(w.past.Key(), rowKey) < 0; steps++ {
+		if steps < maxSteps {
+			w.pastValid = w.past.Next()
 		} else {
-			w.inPast = w.past.Seek(row)
+			w.pastValid = w.past.Seek(rowKey)
 		}
 	}
 }
@@ -212,51 +250,63 @@ func (w *keyWalk) decodeIfVisible(rows table.KeyTable, it *table.Iter) (v *ompb.
 	return v
 }
 
-// listKeysAt is listKeys for the past, and for a fork that is being copied. A page ends after maxExamined
-// keys that the state does not have, so a truncated page can be short or empty.
-func (c *call) listKeysAt(b *ompb.BucketInfo, r *ompb.ListKeys) (_ *ompb.Response, err error) {
-	list := &ompb.KeyList{}
-	limit := newPageLimit(r.Limit)
-	at := uint64(present)
-	wanted := headOnly
+// listKeysAt lists a page of the keys that a bucket had at the point in time r.At, or has now if r.At is nil. It serves
+// the two listings for which the bucket's current rows are not enough: of the past, and of a fork that is still being
+// copied from its source.
+func (c *call) listKeysAt(bucket *ompb.BucketInfo, r *ompb.ListKeys) (_ *ompb.Response, err error) {
+	atIndex := uint64(present)
 	if r.At != nil {
-		if at, err = c.resolve(b, r.At); err != nil {
+		if atIndex, err = c.resolve(bucket, r.At); err != nil {
 			return nil, err
 		}
 	}
+	decode := headOnly
 	if r.Metadata {
-		wanted = withMetadata
+		decode = withMetadata
 	}
-	w := c.walkKeysAt(b, at, r.Prefix, wanted)
-	defer w.close()
-	w.seek(listingStart(r.After, r.Prefix, r.Delimiter))
+
+	walk := c.walkKeysAt(bucket, atIndex, r.Prefix, decode)
+	defer walk.close()
+	return &ompb.Response{Result: &ompb.Response_Keys{Keys: walk.listPage(r)}}, nil
+}
+
+// listPage returns the page of keys and common prefixes that r asks for, as of the raft index w.at.
+//
+// The walk also visits keys that did not exist at w.at. To bound the work, the page ends once maxExamined such keys
+// have been skipped. A truncated page can therefore be short, or even empty.
+func (w *keyWalk) listPage(r *ompb.ListKeys) *ompb.KeyList {
+	list := &ompb.KeyList{}
+	limit := newPageLimit(r.Limit)
 	skipped := 0
+
+	w.seek(listingStart(r.After, r.Prefix, r.Delimiter))
 	for key := w.key(); key != "" && !list.Truncated; key = w.key() {
-		v := w.take(key)
-		switch common, isCommon := commonPrefix(key, r.Prefix, r.Delimiter); {
-		case v == nil:
-			// The key exists only in other states.
+		version := w.take(key)
+		folder, isInFolder := commonPrefix(key, r.Prefix, r.Delimiter)
+		switch {
+		case version == nil: // the key did not exist at w.at
 			skipped++
-			// The page must not end at a key such as "dir/", which equals its common prefix: the next page would take
-			// the prefix for listed, and skip all keys below it.
-			if skipped >= maxExamined && key != common {
+			// Never stop at a key such as "dir/". The next page would assume that the folder "dir/" had been listed,
+			// and would skip it.
+			if skipped >= maxExamined && key != folder {
 				list.Truncated = true
 				list.Next = key
 			}
 		case limit.reached(len(list.Keys) + len(list.CommonPrefixes)):
 			list.Truncated = true
-		case isCommon:
-			list.CommonPrefixes = append(list.CommonPrefixes, common)
-			list.Next = common
-			w.seek(afterPrefix(common))
+		case isInFolder:
+			list.CommonPrefixes = append(list.CommonPrefixes, folder)
+			list.Next = folder
+			w.seek(afterPrefix(folder))
 		default:
-			limit.count(v.Meta, v.Acl)
-			list.Keys = append(list.Keys, v)
+			limit.count(version.Meta, version.Acl) // the limit also covers the page's size in bytes
+			list.Keys = append(list.Keys, version)
 			list.Next = key
 		}
 	}
+
 	if !list.Truncated {
 		list.Next = ""
 	}
-	return &ompb.Response{Result: &ompb.Response_Keys{Keys: list}}, nil
+	return list
 }

@@ -20,74 +20,94 @@ type SharingPage struct {
 	Next      []byte // where the next page begins; nil: this is the last page
 }
 
-// MeasureSharing examines a page of a bucket's past versions, beginning at the removal from. It adds up the shared
-// bytes, which a live object, an upload or an earlier past version has too, as after a rename. It also adds up the
-// bytes that an eviction would free. dayAgo is the raft index of a day ago; if it is 0 (unknown), nothing counts as
-// evictable.
-func MeasureSharing(tx *table.Txn, bucket, dayAgo uint64, from []byte) (page SharingPage) {
-	h := table.Histories.Get(tx, table.U64(bucket))
+// MeasureSharing examines one page of a bucket's past (soft-deleted) versions, and adds up two amounts:
+//   - Shared bytes take no extra space, because something else uses the same blocks, for example after a rename.
+//   - Evictable bytes would be freed by dropping the past versions that are not protected.
+//
+// pageToken is the Next of the previous page, or nil. dayAgo is the raft index of a day ago, or 0 if that is unknown.
+func MeasureSharing(tx *table.Txn, bucket, dayAgo uint64, pageToken []byte) (page SharingPage) {
+	history := table.Histories.Get(tx, table.U64(bucket))
 	references := table.References.Iter(tx, nil)
 	defer references.Close()
-	for rm := range removals(tx, bucket, from, present, math.MaxInt) {
+
+	for past := range removals(tx, bucket, pageToken, present /* up to */, math.MaxInt /* limit */) {
 		if page.Examined >= sharingPage {
-			page.Next = rm.removalRow()
+			page.Next = past.removalRow()
 			break
 		}
-		v := table.Past.Get(tx, rm.row())
-		page.Shared += sharedBytes(references, rm.reference(), v)
-		// A version that the bucket had a day ago is never evicted.
-		existedDayAgo := v.GetWrittenIndex() <= dayAgo && dayAgo < rm.removed.index
-		isGuarded := dayAgo == 0 || existedDayAgo
-		if !isGuarded && !rm.pinned(h) {
-			page.Evictable += soleBytes(tx, v)
+		version := table.Past.Get(tx, past.row())
+		page.Shared += sharedBytes(references, past.reference(), version)
+
+		// A version is protected if the bucket may have had it a day ago, or if a snapshot or a fork pins it.
+		existedDayAgo := version.GetWrittenIndex() <= dayAgo && dayAgo < past.removed.index
+		mayHaveExistedDayAgo := dayAgo == 0 || existedDayAgo
+		isProtected := mayHaveExistedDayAgo || past.pinned(history)
+		if !isProtected {
+			page.Evictable += soleBytes(tx, version)
 		}
-		page.Examined += 1 + len(v.GetBlocks())
+		page.Examined += 1 + len(version.GetBlocks())
 	}
 	return page
 }
 
-// soleBytes returns the bytes of a version's blocks that have no other reference, which might be protected.
-func soleBytes(tx *table.Txn, v *ompb.KeyInfo) (sole uint64) {
-	for _, piece := range uniqueBlocks(v.GetBlocks()) {
-		if row, _ := (&call{tx: tx}).blockRow(idOf(piece)); row.refs == 1 {
-			sole += row.length
+// soleBytes returns the total length of the blocks that only this version uses. That much space is certain to be freed
+// if the version is evicted. A shared block does not count, because the other versions that use it may have to stay.
+func soleBytes(tx *table.Txn, version *ompb.KeyInfo) (total uint64) {
+	reader := &call{tx: tx}
+	for _, block := range uniqueBlocks(version.GetBlocks()) {
+		if row, _ := reader.blockRow(idOf(block)); row.refs == 1 { // a missing row has no references
+			total += row.length
 		}
 	}
-	return sole
+	return total
 }
 
-// sharedBytes returns the part of a past version's size that is counted elsewhere. own is the version's reference.
-func sharedBytes(references *table.Iter, own reference, v *ompb.KeyInfo) uint64 {
+// sharedBytes returns how much of a past version's size takes no extra space, because its blocks are already counted
+// for another version or for an upload.
+//
+// references iterates over table.References, which lists the users of each block. versionRef is the name under which
+// this version appears there.
+func sharedBytes(references *table.Iter, versionRef reference, version *ompb.KeyInfo) uint64 {
 	var stored, shared uint64
-	for _, piece := range v.GetBlocks() {
-		stored += piece.Length
-		if isCountedElsewhere(references, idOf(piece), own) {
-			shared += piece.Length
+	for _, block := range version.GetBlocks() {
+		stored += block.Length
+		if isCountedElsewhere(references, idOf(block), versionRef) {
+			shared += block.Length
 		}
 	}
 	if shared == 0 {
 		return 0
 	}
-	// The blocks of an encrypted version are longer than its size. So the result is v.Size * shared / stored, with a
-	// product of 128 bits.
-	high, low := bits.Mul64(v.Size, shared)
-	size, _ := bits.Div64(high, low, stored)
-	return size
+
+	// Encryption makes the stored blocks longer than the version's size, so scale the result: Size * shared / stored.
+	// The product may need 128 bits.
+	high, low := bits.Mul64(version.Size, shared)
+	scaled, _ := bits.Div64(high, low, stored)
+	return scaled
 }
 
-// isCountedElsewhere reports whether the bytes of a block count for something other than the past version whose
-// reference is own. They count for a live version or a part if one refers to the block, and otherwise for the first
-// past version that does.
-func isCountedElsewhere(references *table.Iter, id blockID, own reference) bool {
-	block := id.row()
-	// The reference rows of a block are sorted by kind, and those of past versions come first. hasReferenceFrom moves
-	// the iterator to the block's first reference of this kind or a later one.
-	hasReferenceFrom := func(kind byte) bool {
-		return references.Seek(append(id.row(), kind)) && bytes.HasPrefix(references.Key(), block)
-	}
-	if hasReferenceFrom(pastReferenceKind + 1) { // a later kind: the reference of a part or a version
+// isCountedElsewhere reports whether a block of a past version is counted for another user of that block. versionRef
+// identifies the past version among the block's references.
+//
+// A shared block should be counted only once. Live versions and parts of uploads take precedence. If only past versions
+// use the block, it is counted for the first of them.
+func isCountedElsewhere(references *table.Iter, block blockID, versionRef reference) bool {
+	// References are sorted by kind. Past versions come first, so any higher kind is a live version or a part.
+	const lowestLiveKind = pastReferenceKind + 1
+	if _, isLive := seekReference(references, block, lowestLiveKind); isLive {
 		return true
 	}
-	// Only past versions refer to the block. Is the first of them another one than own?
-	return hasReferenceFrom(pastReferenceKind) && !bytes.Equal(references.Key()[len(block):], own)
+
+	firstPast, found := seekReference(references, block, pastReferenceKind)
+	return found && !bytes.Equal(firstPast, versionRef)
+}
+
+// seekReference moves an iterator over table.References to a block's first reference whose kind is at least minKind,
+// and returns that reference. The result is valid until the iterator moves again.
+func seekReference(references *table.Iter, block blockID, minKind byte) (ref reference, found bool) {
+	// A row key is the block's id followed by the reference, whose first byte is its kind.
+	if !references.Seek(append(block.row(), minKind)) {
+		return nil, false
+	}
+	return bytes.CutPrefix(references.Key(), block.row())
 }

@@ -22,26 +22,31 @@ func (c *call) measureSnapshots(b *ompb.BucketInfo, all []*ompb.SnapshotInfo) {
 	}
 }
 
-// ProtectedBytes adds up the past versions that no budget may evict. There are three kinds: the versions in a snapshot,
-// those replaced by an administrator's undo, and the originals. It reads all of the bucket's past versions.
-func ProtectedBytes(tx *table.Txn, bucket uint64, h *ompb.BucketHistory, index uint64) (bytes uint64) {
-	for rm := range removals(tx, bucket, nil, present, math.MaxInt) {
-		v := table.Past.Head(tx, rm.row())
-		// An original is a version that the bucket held just before the index.
-		original := v.GetWrittenIndex() < index && index <= rm.removed.index
-		// The removals of an administrator's undo are unlisted.
-		alwaysProtected := rm.pinned(h) || rm.Unlisted
-		// Each append raises the generation to its raft index.
-		unchangedOriginal := original && v.GetGeneration() < index
-		if alwaysProtected || unchangedOriginal {
-			bytes += v.GetSize()
-		} else if original { // what was appended from the index on is not protected
-			withParts := cmp.Or(table.Past.Get(tx, rm.row()), &ompb.KeyInfo{})
-			beforeIndex := withoutAppends(withParts, index-1)
-			bytes += beforeIndex.Size
+// ProtectedBytes returns the total size of the past (soft-deleted) versions that must not be evicted when a bucket's
+// history exceeds its space budget. It reads the whole history.
+//
+// firstRecent is the raft index of the bucket's first deletion or overwrite in the last day. The versions that the
+// bucket held just before then are its "originals". They are protected, so that the last day can still be undone.
+func ProtectedBytes(tx *table.Txn, bucket uint64, history *ompb.BucketHistory, firstRecent uint64) (total uint64) {
+	for past := range removals(tx, bucket, nil /* from */, present /* up to */, math.MaxInt /* limit */) {
+		version := table.Past.Head(tx, past.row())
+		isInSnapshot := past.pinned(history)
+		replacedByAdminUndo := past.Unlisted // delete markers have this flag too, but they have no size
+		isOriginal := version.GetWrittenIndex() < firstRecent && firstRecent <= past.removed.index
+		hasRecentAppends := version.GetGeneration() >= firstRecent // an append sets Generation to its raft index
+
+		switch {
+		case isInSnapshot, replacedByAdminUndo: // protected whatever their age
+			total += version.GetSize()
+		case isOriginal && hasRecentAppends:
+			// Only the content from before the appends is protected. Finding its size takes the list of parts.
+			withParts := cmp.Or(table.Past.Get(tx, past.row()), &ompb.KeyInfo{})
+			total += withoutAppends(withParts, firstRecent-1).Size
+		case isOriginal:
+			total += version.GetSize()
 		}
 	}
-	return bytes
+	return total
 }
 
 // BucketOf returns the bucket, possibly deleted, to which a history belongs. The caller must not modify the result.

@@ -417,7 +417,7 @@ func TestUndelete(t *testing.T) {
 	tx := m.db.View()
 	var references []string
 	NewReferences(tx).Of(1, 1, nil, func(o Reference) bool {
-		references = append(references, fmt.Sprint(o.Bucket.Name, "/", o.Key.Key, o.Past))
+		references = append(references, fmt.Sprint(o.Bucket.Name, "/", o.Key.Key, o.PastOrPart))
 		return true
 	})
 	tx.Discard()

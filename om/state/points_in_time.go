@@ -24,18 +24,21 @@ func seconds(ns int64) int64 { return ns / int64(time.Second) }
 // nextSecond returns the beginning of the second after a time.
 func nextSecond(ns int64) int64 { return (seconds(ns) + 1) * int64(time.Second) }
 
-// notePointInTime records which raft index belongs to the present second, so that a time can later be translated to a
-// state. Only the first entry of each second gets a row. One call per entry is enough, because all requests of the
-// entry had arrived when the first of them got its timestamp.
+// notePointInTime records the raft index of the first change in each second. Reads of the past use these records to
+// translate a time into a raft index.
+//
+// Only the first request of a raft entry needs to call it. That request is timestamped after the whole batch has
+// arrived, so its time is valid for the others too.
 func (c *call) notePointInTime() {
-	all := c.clusterHistory()
+	cluster := c.clusterHistory()
 	second := seconds(c.latestNow())
-	if second == all.LastSecond {
+	if second == cluster.LastSecond { // already recorded
 		return
 	}
-	all.LastSecond = second
-	all.LastIndex = c.index
-	table.ClusterHistory.Put(c.tx, nil, all)
+
+	cluster.LastSecond = second
+	cluster.LastIndex = c.index
+	table.ClusterHistory.Put(c.tx, nil, cluster)
 	table.PointsInTime.Put(c.tx, table.U64(uint64(second)), table.U64(c.index))
 }
 
@@ -63,39 +66,46 @@ func (c *call) indexAt(ns int64) uint64 {
 	return c.newestIndex()
 }
 
-// resolve returns the raft index of the state that at names. It fails unless the bucket's history covers that state.
-func (c *call) resolve(b *ompb.BucketInfo, at *ompb.At) (uint64, error) {
-	index, incomplete, err := c.resolveWhatIsLeft(b, at)
-	err = cmp.Or(err, c.checkInWindow(b, at, index))
-	switch {
-	case err != nil:
+// resolve translates a point in time (a date, a snapshot or a raft index) into a raft index. It fails unless the
+// history still has what it takes to show the bucket as it was then.
+func (c *call) resolve(bucket *ompb.BucketInfo, point *ompb.At) (uint64, error) {
+	index, incomplete, resolveErr := c.resolveAllowingIncomplete(bucket, point)
+	if err := cmp.Or(resolveErr, c.checkInWindow(bucket, point, index)); err != nil {
 		return 0, err
-	case at.GetIndex() > index:
-		// resolveWhatIsLeft has lowered the requested index to the newest one, so that state does not exist yet.
-		return 0, ozerr.New(ozerr.InvalidRequest, "@%d is in the future", at.GetIndex())
-	case incomplete && at.GetSnapshot() == "": // a snapshot passes: it lacks only what was purged on purpose
+	}
+	if requested := point.GetIndex(); requested > index { // index has been capped at the newest raft index
+		return 0, ozerr.New(ozerr.InvalidRequest, "@%d is in the future", requested)
+	}
+
+	// Lack of space never costs a snapshot any versions. If a snapshot is incomplete, somebody has deliberately erased
+	// objects from the history, and the rest should stay readable.
+	isSnapshot := point.GetSnapshot() != ""
+	if incomplete && !isSnapshot {
+		completeSince := formatNS(c.history(bucket).ThinnedNs)
 		return 0, ozerr.New(ozerr.HistoryExpired, "space was short, so the history of bucket %s is complete only "+
-			`from %s on; "ozone undo" brings back what is left of earlier times`,
-			b.Name, formatNS(c.history(b).ThinnedNs))
+			`from %s on; "ozone undo" brings back what is left of earlier times`, bucket.Name, completeSince)
 	}
 	return index, nil
 }
 
-// checkInWindow returns an error if the point in time at precedes the creation of the bucket or lies
-// outside its undo window. index is the raft index to which at resolves.
-func (c *call) checkInWindow(b *ompb.BucketInfo, at *ompb.At, index uint64) error {
-	h := c.history(b)
-	// ns is 0 if at is a snapshot or a raft index.
-	ns := at.GetTimeNs()
-	oldest := c.clusterHistory().OldestNs
-	switch {
-	case ns != 0 && seconds(ns) <= seconds(b.CreatedNs):
-		// A time stands for the beginning of its second, so the second of the creation is too early as well.
+// checkInWindow returns an error if a point in time is too early: before the bucket was created, or further back than
+// its history is kept (the undo window). index is the same point in time, translated into a raft index.
+func (c *call) checkInWindow(bucket *ompb.BucketInfo, point *ompb.At, index uint64) error {
+	history := c.history(bucket)
+	oldestKnownNs := c.clusterHistory().OldestNs
+	dateNs := point.GetTimeNs()
+	isDate := dateNs != 0 // as opposed to a snapshot or a raft index
+
+	// Dates are rounded down to a whole second, so the second in which the bucket was created is too early as well.
+	if isDate && seconds(dateNs) <= seconds(bucket.CreatedNs) {
 		return ozerr.New(ozerr.HistoryExpired, `bucket %s exists only since %s; if an earlier one had this name, `+
-			`"ozone undo %[1]s" shows it`, b.Name, formatNS(nextSecond(b.CreatedNs)))
-	case ns != 0 && ns < oldest, hasExpired(h, index):
-		return ozerr.New(ozerr.HistoryExpired, "the history of bucket %s goes back only to %s", b.Name,
-			formatNS(max(oldest, h.OldestNs)))
+			`"ozone undo %[1]s" shows it`, bucket.Name, formatNS(nextSecond(bucket.CreatedNs)))
+	}
+
+	dateIsTooOld := isDate && dateNs < oldestKnownNs
+	if dateIsTooOld || hasExpired(history, index) {
+		return ozerr.New(ozerr.HistoryExpired, "the history of bucket %s goes back only to %s", bucket.Name,
+			formatNS(max(oldestKnownNs, history.OldestNs)))
 	}
 	return nil
 }
@@ -116,30 +126,37 @@ func isThinned(h *ompb.BucketHistory, index uint64) bool {
 	return inThinnedRange && !slices.Contains(h.Pins, index)
 }
 
-// resolveWhatIsLeft returns the raft index of the state that at names, or of the newest state if at is nil. Unlike
-// resolve, it accepts a state that may have lost versions, and reports it as incomplete. A time before the beginning of
-// the history yields the oldest known state.
-func (c *call) resolveWhatIsLeft(b *ompb.BucketInfo, at *ompb.At) (index uint64, incomplete bool, err error) {
-	all := c.clusterHistory()
-	h := c.history(b)
+// resolveAllowingIncomplete translates a point in time (a date, a snapshot or a raft index) into a raft index. A point
+// that is nil or in the future stands for the present.
+//
+// Unlike resolve, it succeeds even if the history may have lost versions that the bucket had then. It sets incomplete
+// in that case.
+func (c *call) resolveAllowingIncomplete(bucket *ompb.BucketInfo,
+	point *ompb.At) (index uint64, incomplete bool, err error) {
+	cluster := c.clusterHistory()
+	history := c.history(bucket)
+
 	index = c.newestIndex()
-	switch p := at.GetPoint().(type) {
+	switch requested := point.GetPoint().(type) {
 	case *ompb.At_Snapshot:
-		s, err := c.snapshot(b, p.Snapshot)
-		return s.GetIndex(), s.GetIncomplete(), err
+		snapshot, err := c.snapshot(bucket, requested.Snapshot)
+		return snapshot.GetIndex(), snapshot.GetIncomplete(), err
 	case *ompb.At_Index:
-		index = min(index, p.Index)
+		index = min(index, requested.Index)
 	case *ompb.At_TimeNs:
-		if p.TimeNs < all.OldestNs {
-			return c.indexAt(all.OldestNs), true, nil
+		if requested.TimeNs < cluster.OldestNs { // go back as far as possible
+			return c.indexAt(cluster.OldestNs), true, nil
 		}
-		// A time after the last change means the newest state. It is not looked up, because a clock that was ahead may
-		// have left rows for later seconds.
-		if seconds(p.TimeNs) <= all.LastSecond {
-			index = c.indexAt(p.TimeNs)
+		// A date after the last change means the present, and must not be looked up. If the clock was once ahead, old
+		// changes are recorded under future dates, and indexAt would find one of those.
+		if seconds(requested.TimeNs) <= cluster.LastSecond {
+			index = c.indexAt(requested.TimeNs)
 		}
 	}
-	return index, hasExpired(h, index) || isThinned(h, index), nil
+
+	lostToAge := hasExpired(history, index)
+	lostToLackOfSpace := isThinned(history, index)
+	return index, lostToAge || lostToLackOfSpace, nil
 }
 
 // maxPointsInTime is the number of rows of table.PointsInTime that one request drops.

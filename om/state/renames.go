@@ -14,37 +14,53 @@ import (
 // maxSharers is how many references of a block are examined in search of a rename.
 const maxSharers = 16
 
-// CurrentCopy returns another key of the bucket whose current version has exactly the stored bytes of a past version,
-// or "". Work files do not count, because FindChangeSets would overlook their deletion.
-func CurrentCopy(tx *table.Txn, bucket uint64, past *ompb.KeyInfo) string {
-	for _, name := range sharers(tx, bucket, past, versionReferenceKind) {
-		key := string(name[:len(name)-orderSize])
-		if key == past.Key || undoplan.IsWorkFile(key, past.Size) {
+// CurrentCopy looks for a live copy of a deleted version: an object under another key of the bucket that uses exactly
+// the same stored bytes. It returns the key of the copy, or "" if it finds none. Such a copy shows that the deletion
+// was part of a rename, and lost no data.
+func CurrentCopy(tx *table.Txn, bucket uint64, deleted *ompb.KeyInfo) string {
+	for _, ref := range sharers(tx, bucket, deleted, versionReferenceKind) {
+		// ref names a live version that shares a block. It consists of the key and a sort order of fixed size.
+		key := string(ref[:len(ref)-orderSize])
+		if key == deleted.Key {
 			continue
 		}
-		if slices.Equal(extentsOf(past), extentsOf(table.Keys.Get(tx, table.ObjectKey(bucket, key)))) {
+		// A copy that looks like a lock file or a temporary file does not count. Programs clean those up all the time,
+		// so its deletion would go unreported, and the data would be lost unnoticed.
+		if undoplan.IsWorkFile(key, deleted.Size) {
+			continue
+		}
+
+		candidate := table.Keys.Get(tx, table.ObjectKey(bucket, key))
+		if slices.Equal(extentsOf(deleted), extentsOf(candidate)) {
 			return key
 		}
 	}
 	return ""
 }
 
-// BeforeRenames finds the original of the renamed version past, and returns its head. If there is none, it returns
-// past. S3 clients rename with a copy and a deletion. So the original shares the blocks, has another key, is older, and
-// was deleted.
-func BeforeRenames(tx *table.Txn, bucket uint64, past *ompb.KeyInfo) *ompb.KeyInfo {
-	for _, name := range sharers(tx, bucket, past, pastReferenceKind) {
-		earlier := pastVersion{bucket: bucket, removed: lastPosition(name)}
-		r := table.Removals.Get(tx, earlier.removalRow())
-		if r == nil || r.Overwritten {
+// BeforeRenames traces a version back to what it was before it was renamed. It returns that original from the history,
+// with only the fields that a listing shows. If there is no sign of a rename, it returns version itself.
+//
+// S3 clients rename an object by copying it and deleting the original. So the original is an older, deleted version of
+// another key that shares the blocks.
+func BeforeRenames(tx *table.Txn, bucket uint64, version *ompb.KeyInfo) *ompb.KeyInfo {
+	for _, ref := range sharers(tx, bucket, version, pastReferenceKind) {
+		// ref names a past version that shares a block. It contains only the position in the raft log at which that
+		// version was removed. The record of the removal has the rest, including the key.
+		candidate := pastVersion{bucket: bucket, removed: lastPosition(ref)}
+		record := table.Removals.Get(tx, candidate.removalRow())
+		wasDeleted := record != nil && !record.Overwritten
+		if !wasDeleted {
 			continue
 		}
-		if r.Key != past.Key && r.AddedIndex < past.AddedIndex {
-			earlier.key = r.Key
-			return table.Past.Head(tx, earlier.row())
+
+		isOlder := record.AddedIndex < version.AddedIndex
+		if isOlder && record.Key != version.Key {
+			candidate.key = record.Key
+			return table.Past.Head(tx, candidate.row())
 		}
 	}
-	return past
+	return version
 }
 
 // sharers finds the versions in a bucket that share the first block of v. kind selects live or past versions. It

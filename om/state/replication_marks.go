@@ -39,18 +39,22 @@ func (c *call) queueEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool)
 	}
 }
 
-// countLeftOut counts a copy from another store that the target does not get, although one of its rules selects the
-// version. Such copies are not sent on, so that two stores cannot send a change back and forth.
-func (c *call) countLeftOut(b *ompb.BucketInfo, t *ompb.ReplicationTarget, e *edit) {
-	v := e.new
-	if v == nil || e.inPlace() {
-		return
+// countLeftOut updates a replication target's count of the versions that match its rules, but are not sent to it.
+//
+// It is called for edits that have arrived from another store. These are never forwarded, because two stores could
+// otherwise send a change back and forth forever.
+func (c *call) countLeftOut(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, incoming *edit) {
+	addsVersion := incoming.new != nil && !incoming.inPlace()
+	if addsVersion && ruleForVersion(target, incoming.new) != nil {
+		target.LeftOut++
+		c.saveModifiedTargets(bucket.Id)
 	}
-	anyTags := v.DeleteMarker // a marker has no tags, so filters by tags do not apply
-	if replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags) != nil {
-		t.LeftOut++
-		c.putTargets(b.Id, c.targets(b.Id)) // t points into that row
-	}
+}
+
+// ruleForVersion returns the first enabled rule of a replication target that matches a version's key and tags, or nil.
+func ruleForVersion(target *ompb.ReplicationTarget, version *ompb.KeyInfo) *ompb.ReplicationRule {
+	ignoreTagFilters := version.DeleteMarker // a delete marker has no tags
+	return replicationrule.Match(target, version.Key, version.Meta.GetTags(), ignoreTagFilters)
 }
 
 // ruleForKey returns the first enabled rule of a target that selects a key, whatever its tags, or nil.
@@ -59,39 +63,52 @@ func ruleForKey(t *ompb.ReplicationTarget, key string) *ompb.ReplicationRule {
 	return replicationrule.Match(t, key, nil, anyTags)
 }
 
-// queueWritten queues a stored version or delete marker for a target, if a rule selects it.
-func (c *call) queueWritten(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
-	anyTags := v.DeleteMarker // a marker has no tags, so filters by tags do not apply
-	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags)
+// queueWritten queues a newly stored version or delete marker for a replication target, if one of the target's rules
+// asks for it.
+func (c *call) queueWritten(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, version *ompb.KeyInfo) {
+	rule := ruleForVersion(target, version)
 	if rule == nil {
 		return
 	}
-	if v.DeleteMarker && !rule.DeleteMarkers {
+	if version.DeleteMarker && !rule.DeleteMarkers {
 		return
 	}
-	// A target without versions gets only the newest version, and a deletion instead of a delete marker.
-	switch {
-	case c.newest(b, v.Key).SameVersion(v):
-		c.queueVersion(t, v, &ompb.Unsent{Written: true, Removed: v.DeleteMarker && !t.Address.Versions})
-	case t.Address.Versions:
-		// The target sorts versions by date, so v is sent with a date before that of the newest version.
-		c.queueVersion(t, v, &ompb.Unsent{Written: true, DateNs: c.dateOfOlder(b, v)})
+
+	isNewest := c.newest(bucket, version.Key).SameVersion(version)
+	if !isNewest && !getsAllVersions(target) { // such a target holds only the newest version of each key
+		return
 	}
+
+	entry := &ompb.Unsent{Written: true}
+	if version.DeleteMarker && !getsAllVersions(target) {
+		// The target cannot store a delete marker, so have the sender delete the target's object instead.
+		entry.Removed = true
+	}
+	if !isNewest {
+		// The target sorts versions by date, so this one must arrive with an earlier date than the newest.
+		entry.DateNs = c.dateOverride(bucket, version)
+	}
+	c.queueVersion(target, version, entry)
 }
 
-// queueChanged queues a version for a target after its tags or its lock have changed.
-func (c *call) queueChanged(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo) {
-	const ignoreTagFilters = false
-	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), ignoreTagFilters)
+// queueChanged queues a version for a replication target after the version's tags or lock have changed.
+func (c *call) queueChanged(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, version *ompb.KeyInfo) {
+	rule := replicationrule.Match(target, version.Key, version.Meta.GetTags(), false /* anyTags */)
 	if rule == nil {
 		return
 	}
-	// Changes to a version that came from another store are sent only if the rule asks for that.
-	ruleApplies := !v.Imported || rule.ReplicaChanges
-	targetHasVersion := t.Address.Versions || isCurrent(v)
-	if ruleApplies && targetHasVersion {
-		c.queueVersion(t, v, &ompb.Unsent{DateNs: c.dateOfOlder(b, v)})
+	// Changes to a version that came from another store are sent only if the rule asks for them.
+	if version.Imported && !rule.ReplicaChanges {
+		return
 	}
+	targetGetsVersion := getsAllVersions(target) || isCurrent(version)
+	if !targetGetsVersion {
+		return
+	}
+
+	// If the target turns out to lack the version, the sender copies all of it. Targets sort versions by date, so a
+	// noncurrent version must then arrive with an earlier date than the newest.
+	c.queueVersion(target, version, &ompb.Unsent{DateNs: c.dateOverride(bucket, version)})
 }
 
 // queueRemoved marks a removed version whose id no other version has taken.
@@ -101,38 +118,53 @@ func (c *call) queueRemoved(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *om
 	}
 }
 
-// unsentRemoval returns the row that queues the removal of v for a target, or nil if the target does not get the
-// removal. A rule has two switches: Deletes sends the deletions of versions, and DeleteMarkers those of keys.
-func unsentRemoval(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo, wasNewest bool) *ompb.Unsent {
-	rule := ruleForKey(t, v.Key)
+// unsentRemoval returns the queue entry that tells a replication target about the removal of a version, or nil if the
+// target is not to be told. wasNewest says whether the version was the newest of its key.
+func unsentRemoval(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, version *ompb.KeyInfo,
+	wasNewest bool) *ompb.Unsent {
+	rule := ruleForKey(target, version.Key)
 	if rule == nil {
 		return nil
 	}
-	deletesVersion := t.Address.Versions && rule.Deletes
-	deletesKey := b.Versioning == "" && rule.DeleteMarkers // without versioning, a deletion stands for a marker
-	if deletesVersion || deletesKey {
+	sendsVersionDeletions := rule.Deletes
+	sendsKeyDeletions := rule.DeleteMarkers // despite its name, this setting also applies without versioning
+
+	if getsAllVersions(target) && sendsVersionDeletions {
 		return &ompb.Unsent{Removed: true}
 	}
-	targetHasOnlyNewest := b.Versioning != "" && !t.Address.Versions
-	affectsTarget := targetHasOnlyNewest && wasNewest
-	// The removal of a delete marker only brings an object back, and so needs neither switch.
-	mayBeSent := rule.Deletes || v.DeleteMarker
-	if affectsTarget && mayBeSent {
-		// An older version may have become current. It replaces the deleted one at the target.
-		return &ompb.Unsent{Written: true, Removed: rule.Deletes}
+	if bucket.Versioning == "" { // the key had only this version, so the key itself was deleted
+		if sendsKeyDeletions {
+			return &ompb.Unsent{Removed: true}
+		}
+		return nil
 	}
-	return nil
+
+	// One case remains: the target mirrors only the newest version of each key, and that version was removed.
+	if getsAllVersions(target) || !wasNewest {
+		return nil
+	}
+	// Removing a delete marker only brings an object back, so it is sent even if deletions are not.
+	if !sendsVersionDeletions && !version.DeleteMarker {
+		return nil
+	}
+	return &ompb.Unsent{
+		Written: true,                  // if an older version has become current, send it
+		Removed: sendsVersionDeletions, // if none has, delete the target's object
+	}
 }
 
-// targetsOfRemoval returns the number of targets whose rules select the removal of v.
-func (c *call) targetsOfRemoval(b *ompb.BucketInfo, v *ompb.KeyInfo) (n uint32) {
+// targetsOfRemoval returns the number of replication targets whose rules ask for the removal of a version to be sent.
+func (c *call) targetsOfRemoval(bucket *ompb.BucketInfo, version *ompb.KeyInfo) (count uint32) {
+	// Some targets are told only about the removal of a key's newest version. Treat the version as the newest, so that
+	// the count includes them.
 	const wasNewest = true
-	for _, t := range c.replicatedTo(b) {
-		if unsentRemoval(b, t, v, wasNewest) != nil {
-			n++
+	for _, target := range c.replicatedTo(bucket) {
+		wouldBeQueued := unsentRemoval(bucket, target, version, wasNewest) != nil
+		if wouldBeQueued {
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 // targetKeepsVersions reports whether any target receives the versions of a key, but not their removals.
@@ -152,83 +184,100 @@ func dateBefore(v *ompb.KeyInfo, newer int64) int64 {
 	return newer - 1
 }
 
-// dateOfOlder returns dateBefore for v and the newest version of its key, or 0 if v is the newest.
-func (c *call) dateOfOlder(b *ompb.BucketInfo, v *ompb.KeyInfo) int64 {
+// dateOverride returns the date with which v must be sent so that a replication target, which sorts versions by date,
+// puts v below the newest version of its key. It returns 0 if v's own date will do.
+func (c *call) dateOverride(b *ompb.BucketInfo, v *ompb.KeyInfo) int64 {
 	if newest := c.newest(b, v.Key); orderOf(v).older(orderOf(newest)) {
 		return dateBefore(v, newest.ModifiedNs)
 	}
 	return 0
 }
 
-// queueVersion adds a row for v to table.Unsent. t must point into the row that c.targets returns in this transaction.
-func (c *call) queueVersion(t *ompb.ReplicationTarget, v *ompb.KeyInfo, row *ompb.Unsent) {
-	row.Position = table.PositionKey(c.index, c.tx.Ordinal(c.index))
-	row.Key = v.Key
-	row.VersionId = sentAs(t, v)
-	row.TimeNs = c.now()
-	c.putUnsent(t, row)
-	c.putTargets(t.BucketId, c.targets(t.BucketId))
+// queueVersion appends an entry about a version to a replication target's queue of unsent changes. The caller has set
+// the fields that describe the change, and queueVersion fills in the rest.
+//
+// target must come from c.targets in this transaction. If it were a copy, the update of its counters would be lost.
+func (c *call) queueVersion(target *ompb.ReplicationTarget, version *ompb.KeyInfo, entry *ompb.Unsent) {
+	entry.Position = table.PositionKey(c.index, c.tx.Ordinal(c.index)) // the queue has the order of the raft log
+	entry.Key = version.Key
+	entry.VersionId = queuedVersionID(target, version)
+	entry.TimeNs = c.now()
+
+	c.putUnsent(target, entry) // also increments target.Waiting
+	c.saveModifiedTargets(target.BucketId)
 }
 
-// sentAs returns the id under which the rows of a target name a version.
-func sentAs(t *ompb.ReplicationTarget, v *ompb.KeyInfo) string {
-	if t.Address.Versions {
-		return versionName(v)
+// queuedVersionID returns the id by which a replication target's queue refers to a version. It is "" for a target that
+// gets only the current version of each key.
+func queuedVersionID(target *ompb.ReplicationTarget, version *ompb.KeyInfo) string {
+	if getsAllVersions(target) {
+		return versionName(version)
 	}
 	return ""
 }
 
-// queueExisting queues one page of a bucket's existing versions for a target, as far as its rules select them. t.Scan
-// is the last version that was examined. The versions of a key come newest first.
-func (c *call) queueExisting(t *ompb.ReplicationTarget) {
-	w := c.walkVersions(&ompb.BucketInfo{Id: t.BucketId}, "")
-	cursor := t.Scan
-	defer w.close()
-	w.metadata = true
-	w.seekOlder(cursor.Key, order{cursor.OrderNs, cursor.Serial})
+// queueExisting does one page of the background scan that queues a bucket's existing versions for a replication target.
+// The scan goes through the keys in order, and through the versions of each key from the newest to the oldest.
+// target.Scan describes the last version that it has visited.
+func (c *call) queueExisting(target *ompb.ReplicationTarget) {
+	versions := c.walkVersions(&ompb.BucketInfo{Id: target.BucketId}, "" /* prefix */)
+	defer versions.close()
+	versions.metadata = true // decode the tags too, because rules can filter by them
+	versions.seekOlder(target.Scan.Key, order{target.Scan.OrderNs, target.Scan.Serial})
+
 	for range scanPage {
-		if w.key() == "" {
-			c.endScan(t)
+		if versions.key() == "" { // the end of the bucket
+			c.endScan(target)
 			return
 		}
-		v := w.take()
-		row := &ompb.Unsent{Scanned: true, Resync: t.Resyncing}
-		isNewest := v.Key != cursor.Key
-		if !isNewest { // the target sorts by date, so v must be dated before the version that was scanned last
-			row.DateNs = dateBefore(v, cursor.DateNs)
+		version := versions.take()
+		isNewest := version.Key != target.Scan.Key
+
+		// The target sorts versions by date. So an older version must arrive with an earlier date than the one that
+		// was visited just before. DateNs overrides the version's own date if necessary, and is 0 otherwise.
+		entry := &ompb.Unsent{Scanned: true, Resync: target.Resyncing}
+		if !isNewest {
+			entry.DateNs = dateBefore(version, target.Scan.DateNs)
 		}
-		cursor.Key = v.Key
-		cursor.OrderNs = v.OrderNs
-		cursor.Serial = v.Serial
-		cursor.DateNs = cmp.Or(row.DateNs, v.ModifiedNs)
-		c.queueScanned(t, v, row, isNewest)
+
+		target.Scan.Key = version.Key
+		target.Scan.OrderNs = version.OrderNs
+		target.Scan.Serial = version.Serial
+		target.Scan.DateNs = cmp.Or(entry.DateNs, version.ModifiedNs)
+		c.queueScanned(target, version, entry, isNewest)
 	}
 }
 
-// queueScanned queues row for the existing version v, if the target should get v. isNewest says whether v is the
-// newest version of its key.
-func (c *call) queueScanned(t *ompb.ReplicationTarget, v *ompb.KeyInfo, row *ompb.Unsent, isNewest bool) {
-	anyTags := v.DeleteMarker // a marker has no tags, so filters by tags do not apply
-	rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), anyTags)
-	// A version that was written after the rule began was queued when it was written.
-	existing := rule.GetScanning() && v.Generation <= rule.Since
-	if !existing {
+// queueScanned decides whether a replication target should get a version that the scan of existing versions has found.
+// If so, it adds entry to the target's queue. isNewest says whether the version is the newest of its key.
+func (c *call) queueScanned(target *ompb.ReplicationTarget, version *ompb.KeyInfo, entry *ompb.Unsent, isNewest bool) {
+	rule := ruleForVersion(target, version)
+	if rule == nil || !rule.Scanning { // the scan is running on behalf of other rules
 		return
 	}
-	isReplica := v.Imported && v.Replicated
-	// A version that replication has brought here may be a stale copy from this very target. Only a resync sends
-	// it.
-	if isReplica && !t.Resyncing {
-		t.LeftOut++
+	writtenUnderRule := version.Generation > rule.Since // both are raft indexes
+	if writtenUnderRule {
+		return // the write itself has queued the version
+	}
+
+	// A version that replication has brought here may be a stale copy from this very target. It is sent only if the
+	// user has asked for a full resync.
+	isReplica := version.Imported && version.Replicated
+	if isReplica && !target.Resyncing {
+		target.LeftOut++
 		return
 	}
-	wanted := t.Address.Versions || isNewest
-	// A scan deletes nothing: where this bucket has a delete marker, an unversioned target may have its own object.
-	if v.DeleteMarker {
-		wanted = t.Address.Versions && rule.DeleteMarkers
+
+	if version.DeleteMarker {
+		// At a target without versions, the marker would turn into the deletion of an object that may be the target's
+		// own. A scan must delete nothing.
+		if getsAllVersions(target) && rule.DeleteMarkers {
+			c.queueVersion(target, version, entry)
+		}
+		return
 	}
-	if wanted {
-		c.queueVersion(t, v, row)
+	if getsAllVersions(target) || isNewest {
+		c.queueVersion(target, version, entry)
 	}
 }
 
@@ -245,63 +294,94 @@ func (c *call) endScan(t *ompb.ReplicationTarget) {
 	}
 }
 
-// replicationStatus returns the value of x-amz-replication-status for a version. It combines all targets that get the
-// version, and the worst status wins. The result is "" if no target gets the version, or if the status is unknown.
-func (c *call) replicationStatus(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
-	const ignoreTagFilters = false
-	var pending, unknown, hasTarget bool
-	for _, t := range c.replicatedTo(b) {
-		rule := replicationrule.Match(t, v.Key, v.Meta.GetTags(), ignoreTagFilters)
-		targetGetsVersion := t.Address.Versions || v.Latest
+// replicationStatus returns the value of x-amz-replication-status for a version. If several targets get the version,
+// the worst status wins. The result is "" if no target gets the version, or if the status is unknown.
+func (c *call) replicationStatus(bucket *ompb.BucketInfo, version *ompb.KeyInfo) string {
+	var anyPending, anyUnknown, anyCompleted bool
+	for _, target := range c.replicatedTo(bucket) {
+		rule := replicationrule.Match(target, version.Key, version.Meta.GetTags(), false /* anyTags */)
+		targetGetsVersion := getsAllVersions(target) || version.Latest
 		if rule == nil || !targetGetsVersion {
 			continue
 		}
-		unsent, failed := c.unsentCount(t, v.Key, sentAs(t, v))
-		if failed > 0 {
+
+		queued, failed := c.unsentCount(target, version.Key, queuedVersionID(target, version))
+		switch {
+		case failed > 0:
 			return "FAILED"
+		case queued > 0:
+			anyPending = true
+		case predatesTracking(version, target, rule): // an empty queue does not prove that the target has the version
+			anyUnknown = true
+		default:
+			anyCompleted = true
 		}
-		pending = pending || unsent > 0
-		hasTarget = true
-		// Nothing was queued for a version that is older than the rule (rule.Since). A target may also lack what is
-		// older than a restore or an undo (t.Unchecked). For such a version, an empty queue proves nothing.
-		unknown = unknown || v.Generation <= max(rule.Since, t.Unchecked)
 	}
+
 	switch {
-	case pending:
+	case anyPending:
 		return "PENDING"
-	case hasTarget && !unknown:
+	case anyCompleted && !anyUnknown:
 		return "COMPLETED"
 	}
 	return ""
 }
 
-// awaitsReplication reports whether the version that d deletes may not have been sent yet. Lifecycle rules spare it.
-func (c *call) awaitsReplication(b *ompb.BucketInfo, d *ompb.KeyToDelete) bool {
-	for _, t := range c.replicatedTo(b) {
-		v := c.find(b, d.Key, d.VersionId)
-		if v == nil || ruleForKey(t, v.Key) == nil {
+// predatesTracking reports whether a version is so old that a replication target may lack it even though nothing is
+// queued for it. rule is the target's rule that matches the version.
+func predatesTracking(version *ompb.KeyInfo, target *ompb.ReplicationTarget, rule *ompb.ReplicationRule) bool {
+	// All three values are raft indexes. Writes have been queued only since the rule took effect. target.Unchecked
+	// marks the last restore or undo that may have left the target without some older versions.
+	writtenAt := version.Generation
+	return writtenAt <= rule.Since || writtenAt <= target.Unchecked
+}
+
+// awaitsReplication reports whether the version that is about to be deleted may still have to be sent to a replication
+// target. Lifecycle rules do not delete such a version.
+func (c *call) awaitsReplication(bucket *ompb.BucketInfo, deletion *ompb.KeyToDelete) bool {
+	targets := c.replicatedTo(bucket)
+	if len(targets) == 0 {
+		return false
+	}
+	version := c.find(bucket, deletion.Key, deletion.VersionId)
+	if version == nil {
+		return false
+	}
+
+	for _, target := range targets {
+		if ruleForKey(target, version.Key) == nil {
 			continue
 		}
-		if !t.Address.Versions && !v.Latest { // such a target gets only current versions
+		targetGetsVersion := getsAllVersions(target) || version.Latest
+		if !targetGetsVersion {
 			continue
 		}
-		unsent, _ := c.unsentCount(t, v.Key, sentAs(t, v)) // unsent includes the failed rows
-		// A scan queues the existing versions in the order of their keys, and has not passed this key yet.
-		awaitsScan := t.Scan != nil && v.Key >= t.Scan.Key
-		if unsent > 0 || awaitsScan {
+		if c.isQueued(target, version.Key, queuedVersionID(target, version)) {
+			return true
+		}
+		// A background scan queues the existing versions in the order of their keys, and may have yet to reach this
+		// one.
+		if target.Scan != nil && version.Key >= target.Scan.Key {
 			return true
 		}
 	}
 	return false
 }
 
-// deletionIsUnsent reports whether a version that no longer exists still has rows in table.Unsent. If so, the other
-// site may not know of the deletion, and a copy from that site must not bring the version back.
-func (c *call) deletionIsUnsent(b *ompb.BucketInfo, key, id string) bool {
-	return slices.ContainsFunc(c.replicatedTo(b), func(t *ompb.ReplicationTarget) bool {
-		// Between stores, an id travels with dashes. If the version was written here, its rows have the id without.
-		asSent, _ := c.unsentCount(t, key, id)
-		asOwn, _ := c.unsentCount(t, key, strings.ReplaceAll(id, "-", ""))
-		return id != nullVersion && asSent+asOwn > 0
-	})
+// deletionIsUnsent reports whether a version that no longer exists is still in the queue of any replication target. If
+// so, the other site may not know of the deletion yet, and a copy from that site must not bring the version back.
+func (c *call) deletionIsUnsent(bucket *ompb.BucketInfo, key, versionID string) bool {
+	// The id "null" is reused by one write after another, so it does not identify the version that was deleted.
+	if versionID == nullVersion {
+		return false
+	}
+
+	for _, target := range c.replicatedTo(bucket) {
+		// Stores exchange ids with dashes, like UUIDs. If the version was first written here, it is queued without.
+		withoutDashes := strings.ReplaceAll(versionID, "-", "")
+		if c.isQueued(target, key, versionID) || c.isQueued(target, key, withoutDashes) {
+			return true
+		}
+	}
+	return false
 }

@@ -94,7 +94,7 @@ func (s *site) compare(m *machine) {
 		if !s.target.Address.Versions && (!head.Latest || head.DeleteMarker) {
 			continue
 		}
-		name, result := [2]string{head.Key, versionid.Dashed(sentAs(s.target, head))}, m.must(getVersion(bucket, head.Key, versionName(head))).GetKey()
+		name, result := [2]string{head.Key, versionid.Dashed(queuedVersionID(s.target, head))}, m.must(getVersion(bucket, head.Key, versionName(head))).GetKey()
 		want, got := copyOfVersion(result.Key), left[name]
 		delete(left, name)
 		if got.content != want.content || got.attributes != want.attributes {

@@ -22,16 +22,29 @@ func (c *call) targets(bucket uint64) *ompb.ReplicationTargets {
 	return table.Targets.GetOrEmpty(c.tx, table.U64(bucket))
 }
 
-// putTargets stores the targets of a bucket, except for removed ones that have no rows left.
-func (c *call) putTargets(bucket uint64, all *ompb.ReplicationTargets) {
-	all.Targets = slices.DeleteFunc(all.Targets, func(t *ompb.ReplicationTarget) bool {
-		return t.Removed && t.Waiting == 0
+// putTargets stores the replication targets of a bucket. A target that the user has removed stays in the list until its
+// queue of unsent changes has been emptied, and is then dropped here.
+func (c *call) putTargets(bucket uint64, list *ompb.ReplicationTargets) {
+	list.Targets = slices.DeleteFunc(list.Targets, func(target *ompb.ReplicationTarget) bool {
+		queueIsEmpty := target.Waiting == 0
+		return target.Removed && queueIsEmpty
 	})
-	if len(all.Targets) == 0 {
-		all = nil
+	if len(list.Targets) == 0 {
+		list = nil // makes Put delete the row
 	}
-	table.Targets.Put(c.tx, table.U64(bucket), all)
+	table.Targets.Put(c.tx, table.U64(bucket), list)
 }
+
+// saveModifiedTargets stores a bucket's replication targets after the caller has modified one of them in place.
+func (c *call) saveModifiedTargets(bucket uint64) {
+	// The transaction caches the decoded list, so this returns the very targets that the caller has modified.
+	modified := c.targets(bucket)
+	c.putTargets(bucket, modified)
+}
+
+// getsAllVersions reports whether a replication target receives every version and delete marker, with its id. Any other
+// target only mirrors the current object of each key.
+func getsAllVersions(target *ompb.ReplicationTarget) bool { return target.Address.Versions }
 
 // replicatedTo returns the targets of a bucket if it has rules. It reads nothing for other buckets.
 func (c *call) replicatedTo(b *ompb.BucketInfo) []*ompb.ReplicationTarget {
@@ -171,44 +184,56 @@ func (c *call) setRules(b *ompb.BucketInfo, all *ompb.ReplicationTargets, set *o
 	return nil
 }
 
-// inheritProgress copies the progress of the old rules to the new ones, and reports whether they are then equal. It
-// stops at the first difference.
-func inheritProgress(rules, old []*ompb.ReplicationRule) (same bool) {
-	if len(rules) != len(old) {
-		return false
+// inheritProgress copies the fields in which om tracks a replication rule's progress from each old rule to the new rule
+// at the same position.
+func inheritProgress(newRules, oldRules []*ompb.ReplicationRule) {
+	for i := range min(len(newRules), len(oldRules)) {
+		newRules[i].Since = oldRules[i].Since
+		newRules[i].Scanning = oldRules[i].Scanning
 	}
-	for i, r := range rules {
-		r.Since = old[i].Since
-		r.Scanning = old[i].Scanning
-		if !proto.Equal(old[i], r) {
-			return false
-		}
-	}
-	return true
 }
 
-// replaceRules gives a target new rules. They all start over, unless they equal the old ones.
-func (c *call) replaceRules(t *ompb.ReplicationTarget, rules []*ompb.ReplicationRule) {
-	same := inheritProgress(rules, t.Rules)
-	t.Rules = rules
-	if same {
+// replaceRules gives a replication target a new list of rules. If the list is the same as before, the rules keep their
+// progress. If anything differs, all rules start over.
+func (c *call) replaceRules(target *ompb.ReplicationTarget, rules []*ompb.ReplicationRule) {
+	oldRules := target.Rules
+	target.Rules = rules
+
+	// Carry the progress over first, so that the comparison finds only differences in what the user has configured.
+	inheritProgress(rules, oldRules)
+	sameRule := func(a, b *ompb.ReplicationRule) bool { return proto.Equal(a, b) }
+	if slices.EqualFunc(oldRules, rules, sameRule) {
 		return
 	}
-	t.Scan = nil
-	for _, r := range rules {
-		c.beginRule(t, r)
+
+	// Abandon any running scan of the existing versions. beginRule sets target.Scan again if its rule needs a scan.
+	target.Scan = nil
+	for _, rule := range rules {
+		c.beginRule(target, rule)
 	}
-	t.Resyncing = t.Resyncing && t.Scan != nil // a resync goes on only if a new rule has begun a scan
+	if target.Scan == nil { // a resync is a kind of scan, and cannot go on without one
+		target.Resyncing = false
+	}
 }
 
-// beginRule applies a rule to all future changes, and to existing versions too if the rule asks for that.
-func (c *call) beginRule(t *ompb.ReplicationTarget, r *ompb.ReplicationRule) {
-	r.Since = c.index
-	r.Scanning = false
-	if r.Existing && !r.Disabled {
-		c.scanFor(t, r)
-	} else if c.req.UndoesSetting && !r.Disabled { // no scan sends what was written while the rule was gone
-		t.Unchecked = c.index
+// beginRule puts a replication rule into effect for all changes from now on. If the rule also covers existing versions,
+// beginRule starts the scan that queues them.
+func (c *call) beginRule(target *ompb.ReplicationTarget, rule *ompb.ReplicationRule) {
+	rule.Since = c.index
+	rule.Scanning = false
+	if rule.Disabled {
+		return
+	}
+	if rule.Existing {
+		c.scanFor(target, rule)
+		return
+	}
+
+	if c.req.UndoesSetting {
+		// An undo is bringing back a rule that had been removed. Without a scan, the objects written in the meantime
+		// will never be sent. Record that the target may lack versions up to this raft index, so that the user is
+		// warned until the next resync.
+		target.Unchecked = c.index
 	}
 }
 
@@ -256,30 +281,35 @@ func (c *call) removeTargets(b *ompb.BucketInfo) {
 	c.putDocument(b, &ompb.BucketDocument{Kind: replicationDocument})
 }
 
-// listTargets returns the targets of a bucket. Without r.Ref, it returns those of all buckets that may have work.
+// listTargets returns the replication targets of the bucket r.Ref. If r.Ref is nil, it searches all buckets for the
+// targets that may have work for a sender.
 func (c *call) listTargets(r *ompb.ListTargets) (*ompb.Response, error) {
-	var prefix []byte
-	if r.Ref != nil {
-		b, err := c.sharedBucket(r.Ref, "")
-		if err != nil {
-			return nil, err
-		}
-		prefix = table.U64(b.Id)
+	if r.Ref == nil {
+		// Even a removed target has work while changes are waiting in its queue, because they must be discarded.
+		mayHaveWork := func(target *ompb.ReplicationTarget) bool { return target.Enabled() || target.Waiting > 0 }
+		return targetsResponse(c.describeTargets(nil /* all buckets */, mayHaveWork)), nil
 	}
-	var list []*ompb.ReplicationTarget
-	for _, all := range table.Targets.Scan(c.tx, prefix, nil) {
-		for _, t := range all.Targets {
-			listed := !t.Removed
-			if r.Ref == nil {
-				// This includes a removed target, as long as it has rows that must be dropped.
-				listed = t.Enabled() || t.Waiting > 0
-			}
-			if listed {
-				list = append(list, c.withBacklog(withoutSecret(t)))
+
+	bucket, err := c.sharedBucket(r.Ref, "" /* expectedOwner */)
+	if err != nil {
+		return nil, err
+	}
+	notRemoved := func(target *ompb.ReplicationTarget) bool { return !target.Removed }
+	return targetsResponse(c.describeTargets(table.U64(bucket.Id), notRemoved)), nil
+}
+
+// describeTargets returns the replication targets that pass a filter, in the form that clients get: with a summary of
+// their backlog, and without their secrets. bucketPrefix is the encoded id of a bucket, or nil for all buckets.
+func (c *call) describeTargets(bucketPrefix []byte,
+	include func(*ompb.ReplicationTarget) bool) (list []*ompb.ReplicationTarget) {
+	for _, ofBucket := range table.Targets.Scan(c.tx, bucketPrefix, nil) {
+		for _, target := range ofBucket.Targets {
+			if include(target) {
+				list = append(list, c.withBacklog(withoutSecret(target)))
 			}
 		}
 	}
-	return targetsResponse(list), nil
+	return list
 }
 
 func withoutSecret(t *ompb.ReplicationTarget) *ompb.ReplicationTarget {

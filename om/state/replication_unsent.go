@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -30,35 +29,50 @@ func unsentCountRow(t *ompb.ReplicationTarget, key, id string) []byte {
 	return append(table.AppendEscaped(append(table.U64(t.BucketId), table.U64(t.Id)...), key), id...)
 }
 
-// unsentCount returns how many rows a target has about a version, and how many of them have failed.
-func (c *call) unsentCount(t *ompb.ReplicationTarget, key, id string) (rows, failed uint32) {
-	if t.Waiting == 0 {
+// unsentCount returns how many changes of one version are in a replication target's queue, and how many of those the
+// sender has tried and failed to send. versionID is "" for a target that gets only current versions.
+func (c *call) unsentCount(target *ompb.ReplicationTarget, key, versionID string) (queued, failed uint32) {
+	if target.Waiting == 0 { // the whole queue is empty
 		return 0, 0
 	}
-	if raw, _ := table.UnsentCount.Get(c.tx, unsentCountRow(t, key, id)); len(raw) == 8 {
-		return binary.BigEndian.Uint32(raw), binary.BigEndian.Uint32(raw[4:])
+
+	// The row holds the two counters, in four bytes each. A version without queued changes has no row.
+	counters, _ := table.UnsentCount.Get(c.tx, unsentCountRow(target, key, versionID))
+	if len(counters) != 8 {
+		return 0, 0
 	}
-	return 0, 0
+	return binary.BigEndian.Uint32(counters), binary.BigEndian.Uint32(counters[4:])
 }
 
-// countUnsent adds n, which is 1 or -1, to the row counts of the row's version and of the target.
-func (c *call) countUnsent(t *ompb.ReplicationTarget, row *ompb.Unsent, n int) {
-	rows, failed := c.unsentCount(t, row.Key, row.VersionId)
+// isQueued reports whether any change of a version has yet to reach a replication target, including a change whose
+// first attempt has failed.
+func (c *call) isQueued(target *ompb.ReplicationTarget, key, versionID string) bool {
+	queued, _ := c.unsentCount(target, key, versionID)
+	return queued > 0
+}
+
+// countUnsent updates the counters of a replication target's queue after an entry was added (delta is 1) or removed
+// (delta is -1). There are two sets of counters: the totals in target, which the caller must store, and those for the
+// entry's version, which are stored here.
+func (c *call) countUnsent(target *ompb.ReplicationTarget, entry *ompb.Unsent, delta int) {
+	queued, failed := c.unsentCount(target, entry.Key, entry.VersionId)
+
 	// As an unsigned number, -1 wraps around, so adding it subtracts 1.
-	rows += uint32(n)
-	t.Waiting += uint64(n)
-	if row.Error != "" {
-		failed += uint32(n)
-		t.Failed += uint64(n)
+	queued += uint32(delta)
+	target.Waiting += uint64(delta)
+	if entry.Error != "" {
+		failed += uint32(delta)
+		target.Failed += uint64(delta)
 	}
-	name := unsentCountRow(t, row.Key, row.VersionId)
-	if rows == 0 {
-		table.UnsentCount.Delete(c.tx, name)
-	} else {
-		value := binary.BigEndian.AppendUint32(nil, rows)
-		value = binary.BigEndian.AppendUint32(value, failed)
-		table.UnsentCount.Put(c.tx, name, value)
+
+	row := unsentCountRow(target, entry.Key, entry.VersionId)
+	if queued == 0 {
+		table.UnsentCount.Delete(c.tx, row)
+		return
 	}
+	counters := binary.BigEndian.AppendUint32(nil, queued)
+	counters = binary.BigEndian.AppendUint32(counters, failed)
+	table.UnsentCount.Put(c.tx, row, counters)
 }
 
 func (c *call) putUnsent(t *ompb.ReplicationTarget, row *ompb.Unsent) {
@@ -139,20 +153,32 @@ func (c *call) firstUnsent(t *ompb.ReplicationTarget, failed bool, after []byte,
 	return rows
 }
 
-// withBacklog fills in the fields of t that only responses have: the time of the oldest unsent change, the first
-// failure, and whether the target may have missed deletions for good.
-func (c *call) withBacklog(t *ompb.ReplicationTarget) *ompb.ReplicationTarget {
-	// Both sides are raft indexes: t.Id is where the target was added, and ThinnedUnsent is the last deletion that was
-	// evicted from the history without having been sent. No undo can send that deletion any more.
-	t.LostDeletions = t.Id < table.Histories.Get(c.tx, table.U64(t.BucketId)).GetThinnedUnsent()
-	const waitingRows, failedRows = false, true
-	firstWaiting := c.firstUnsent(t, waitingRows, nil, 1)
-	firstFailed := c.firstUnsent(t, failedRows, nil, 1)
-	for _, row := range slices.Concat(firstWaiting, firstFailed) {
-		t.OldestNs = min(cmp.Or(t.OldestNs, row.TimeNs), row.TimeNs)
-		if row.Error != "" {
-			t.Failure = fmt.Sprintf("%.200q: %s", row.Key, row.Error)
+// withBacklog fills in the fields of a replication target that only responses have: whether the target may have missed
+// deletions for good, the time of its oldest unsent change, and its first failure. It returns the same target.
+func (c *call) withBacklog(target *ompb.ReplicationTarget) *ompb.ReplicationTarget {
+	target.LostDeletions = c.mayHaveLostDeletions(target)
+
+	// Untried and failed changes are in separate queues, so the oldest change is at the front of one of the two.
+	firstUntried := c.firstUnsent(target, false /* failed */, nil /* after */, 1)
+	firstFailed := c.firstUnsent(target, true /* failed */, nil /* after */, 1)
+	for _, entry := range slices.Concat(firstUntried, firstFailed) {
+		if target.OldestNs == 0 || entry.TimeNs < target.OldestNs {
+			target.OldestNs = entry.TimeNs
+		}
+		if entry.Error != "" {
+			target.Failure = fmt.Sprintf("%.200q: %s", entry.Key, entry.Error)
 		}
 	}
-	return t
+	return target
+}
+
+// mayHaveLostDeletions reports whether a replication target may have missed a deletion that can no longer be sent.
+//
+// Normally "ozone undo --exact" repairs such a target: it finds the missed deletions in the bucket's history, and sends
+// them. That becomes impossible once the history has evicted them to free space.
+func (c *call) mayHaveLostDeletions(target *ompb.ReplicationTarget) bool {
+	history := table.Histories.Get(c.tx, table.U64(target.BucketId))
+	lastLostIndex := history.GetThinnedUnsent() // the raft index of the latest unsent deletion that was evicted
+	addedIndex := target.Id                     // a target's id is the raft index at which it was added
+	return addedIndex < lastLostIndex
 }

@@ -32,17 +32,23 @@ func (c *call) noteRoutine(r *ompb.NoteRoutine) (*ompb.Response, error) {
 	return nil, nil
 }
 
-// retractRoutines marks the routines as undone during which one of the restored keys was removed. A routine is an
-// earlier large change that keeps similar ones from raising the alarm, and an undo shows that it was not harmless.
-func (c *call) retractRoutines(b *ompb.BucketInfo, keys []*ompb.KeyToRestore) {
-	h := c.history(b)
-	for _, routine := range h.Routines {
-		undone := slices.ContainsFunc(keys, func(k *ompb.KeyToRestore) bool {
-			return routine.FirstIndex <= k.RemovedIndex && k.RemovedIndex <= routine.LastIndex
-		})
-		if undone && routine.UndoneNs == 0 {
+// retractRoutines stops treating a mass deletion as routine once an undo restores any of its keys.
+//
+// The status warns when a user deletes or overwrites much of a bucket. The bucket then remembers that change as a
+// "routine", so that a regular job such as a monthly cleanup does not cause the warning again. But a change that had to
+// be undone was not harmless, and must not excuse the next one.
+func (c *call) retractRoutines(bucket *ompb.BucketInfo, restored []*ompb.KeyToRestore) {
+	history := c.history(bucket)
+	for _, routine := range history.Routines {
+		if routine.UndoneNs != 0 { // already retracted
+			continue
+		}
+		removedDuringRoutine := func(key *ompb.KeyToRestore) bool {
+			return routine.FirstIndex <= key.RemovedIndex && key.RemovedIndex <= routine.LastIndex
+		}
+		if slices.ContainsFunc(restored, removedDuringRoutine) {
 			routine.UndoneNs = c.now()
-			c.putHistory(b.Id, h)
+			c.putHistory(bucket.Id, history)
 		}
 	}
 }

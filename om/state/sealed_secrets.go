@@ -69,35 +69,46 @@ func sealedFields(content proto.Message) (fields []sealedField) {
 	return slices.DeleteFunc(fields, func(field sealedField) bool { return len(*field.value) == 0 })
 }
 
-// replaceSecrets stores secrets that were encrypted again with a newer secret key, unless they have changed meanwhile.
-// It raises no version of a document, because the secrets themselves stay the same.
+// replaceSecrets stores secrets that the leader has re-encrypted with a newer key. Only the ciphertexts change, so the
+// IAM documents that contain them keep their version numbers.
 func (c *call) replaceSecrets(r *ompb.ReplaceSecrets) (*ompb.Response, error) {
-	for _, secret := range r.Replacements {
-		if len(secret.Sealed) != len(secret.OldSealed) || len(secret.Row) > maxSealed {
+	const maxRowKeyBytes = maxSealed // a generous bound, as the rows are keyed by names and ids
+	for _, replacement := range r.Replacements {
+		// Encrypting the same secret with another key yields a ciphertext of the same length.
+		sameLength := len(replacement.Sealed) == len(replacement.OldSealed)
+		if !sameLength || len(replacement.Row) > maxRowKeyBytes {
 			return nil, ozerr.New(ozerr.InvalidRequest, "the replacement of a secret is malformed")
 		}
 	}
-	for _, secret := range r.Replacements {
-		switch row := secret.Row; secret.Table {
-		case ompb.ReplaceSecrets_USERS:
-			if user, found := withSecret(table.Users.Get(c.tx, row), secret); found {
-				table.Users.Put(c.tx, row, user)
-			}
-		case ompb.ReplaceSecrets_IAM:
-			if document, found := withSecret(table.IAM.Get(c.tx, row), secret); found {
-				table.IAM.Put(c.tx, row, document)
-			}
-		case ompb.ReplaceSecrets_TARGETS:
-			if targets, found := withSecret(table.Targets.Get(c.tx, row), secret); found {
-				table.Targets.Put(c.tx, row, targets)
-			}
-		case ompb.ReplaceSecrets_TOKEN_KEYS:
-			if keys, found := withSecret(table.TokenKeys.Get(c.tx, row), secret); found {
-				table.TokenKeys.Put(c.tx, row, keys)
-			}
-		}
+
+	for _, replacement := range r.Replacements {
+		c.replaceSecret(replacement)
 	}
 	return nil, nil
+}
+
+// replaceSecret swaps the old ciphertext of a secret for the new one, in the row that the replacement names. If the old
+// ciphertext is not found, the secret has been changed or deleted in the meantime, and the row is left alone.
+func (c *call) replaceSecret(replacement *ompb.ReplaceSecrets_Replacement) {
+	row := replacement.Row
+	switch replacement.Table {
+	case ompb.ReplaceSecrets_USERS:
+		if user, found := withSecret(table.Users.Get(c.tx, row), replacement); found {
+			table.Users.Put(c.tx, row, user)
+		}
+	case ompb.ReplaceSecrets_IAM:
+		if document, found := withSecret(table.IAM.Get(c.tx, row), replacement); found {
+			table.IAM.Put(c.tx, row, document)
+		}
+	case ompb.ReplaceSecrets_TARGETS:
+		if targets, found := withSecret(table.Targets.Get(c.tx, row), replacement); found {
+			table.Targets.Put(c.tx, row, targets)
+		}
+	case ompb.ReplaceSecrets_TOKEN_KEYS:
+		if keys, found := withSecret(table.TokenKeys.Get(c.tx, row), replacement); found {
+			table.TokenKeys.Put(c.tx, row, keys)
+		}
+	}
 }
 
 // withSecret returns a copy of a row's content in which a secret is replaced, and whether the old one was found.

@@ -23,7 +23,7 @@ func Setting(tx *table.Txn, b *ompb.BucketInfo, name string) *ompb.Setting {
 		return c.targets(b.Id).RulesSetting(document.GetContent())
 	}
 	document := table.Documents.Get(tx, table.DocumentKey(b.Id, name))
-	return &ompb.Setting{Value: &ompb.Setting_Property{Property: property(b, name, document)}}
+	return &ompb.Setting{Value: &ompb.Setting_Property{Property: requestToRestore(b, name, document)}}
 }
 
 // watchSettings reads the named settings, and returns a function that records any changes to them in the history.
@@ -66,39 +66,44 @@ func (c *call) unchangedDefault(b *ompb.BucketInfo, index uint64) *ompb.ObjectLo
 	return b.ObjectLock
 }
 
-// property returns the request that gives a setting the value that it has in b. d is the document of that kind, or nil.
-func property(b *ompb.BucketInfo, name string, d *ompb.BucketDocument) *ompb.SetBucket {
-	set := &ompb.SetBucket{}
-	switch name {
+// requestToRestore captures the present value of a bucket's setting, in the form of the request that would set it back
+// to that value. If the setting is kept as a document, such as a policy, stored is that document, or nil if there is
+// none.
+func requestToRestore(bucket *ompb.BucketInfo, setting string, stored *ompb.BucketDocument) *ompb.SetBucket {
+	request := &ompb.SetBucket{}
+	switch setting {
 	case bucketsetting.Versioning:
-		// If versioning was never enabled, the value is "". om refuses that request, so an undo suspends versioning.
-		set.Change = &ompb.SetBucket_Versioning{Versioning: b.Versioning}
+		// The value may be "" (never enabled), to which no bucket can return. It is captured all the same: package
+		// revert substitutes "Suspended" before it sends the request.
+		request.Change = &ompb.SetBucket_Versioning{Versioning: bucket.Versioning}
 	case bucketsetting.ObjectLock:
-		set.Change = &ompb.SetBucket_ObjectLock{ObjectLock: b.ObjectLock}
-		if b.ObjectLock == nil {
-			set.Change = &ompb.SetBucket_NoObjectLock{NoObjectLock: true}
+		request.Change = &ompb.SetBucket_ObjectLock{ObjectLock: bucket.ObjectLock}
+		if bucket.ObjectLock == nil {
+			request.Change = &ompb.SetBucket_NoObjectLock{NoObjectLock: true}
 		}
 	case bucketsetting.PublicAccessBlock:
-		set.Change = &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: b.PublicAccessBlock}
-		if b.PublicAccessBlock == nil {
-			set.Change = &ompb.SetBucket_NoPublicAccessBlock{NoPublicAccessBlock: true}
+		request.Change = &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: bucket.PublicAccessBlock}
+		if bucket.PublicAccessBlock == nil {
+			request.Change = &ompb.SetBucket_NoPublicAccessBlock{NoPublicAccessBlock: true}
 		}
 	case bucketsetting.ACL:
-		set.Change = &ompb.SetBucket_Acl{Acl: b.Acl}
-		if b.Acl == nil {
-			set.Change = &ompb.SetBucket_NoAcl{NoAcl: true}
+		request.Change = &ompb.SetBucket_Acl{Acl: bucket.Acl}
+		if bucket.Acl == nil {
+			request.Change = &ompb.SetBucket_NoAcl{NoAcl: true}
 		}
 	case bucketsetting.Ownership:
-		set.Change = &ompb.SetBucket_ObjectOwnership{ObjectOwnership: b.ObjectOwnership}
+		request.Change = &ompb.SetBucket_ObjectOwnership{ObjectOwnership: bucket.ObjectOwnership}
 	case bucketsetting.Encryption:
-		none := &ompb.DefaultEncryption{BlockCustomerKeys: b.BlocksCustomerKeys}
-		set.Change = &ompb.SetBucket_Encryption{Encryption: cmp.Or(b.Encryption, none)}
+		noEncryption := &ompb.DefaultEncryption{BlockCustomerKeys: bucket.BlocksCustomerKeys}
+		request.Change = &ompb.SetBucket_Encryption{Encryption: cmp.Or(bucket.Encryption, noEncryption)}
 	case bucketsetting.Redundancy:
-		config := &ompb.ReplicationConfig{Replication: b.Replication, Scheme: b.Scheme}
-		set.Change = &ompb.SetBucket_ReplicationConfig{ReplicationConfig: config}
+		config := &ompb.ReplicationConfig{Replication: bucket.Replication, Scheme: bucket.Scheme}
+		request.Change = &ompb.SetBucket_ReplicationConfig{ReplicationConfig: config}
 	default:
-		document := &ompb.BucketDocument{Kind: name, Content: d.GetContent(), Principals: d.GetPrincipals()}
-		set.Change = &ompb.SetBucket_Document{Document: document}
+		document := &ompb.BucketDocument{
+			Kind: setting, Content: stored.GetContent(), Principals: stored.GetPrincipals(),
+		}
+		request.Change = &ompb.SetBucket_Document{Document: document}
 	}
-	return set
+	return request
 }

@@ -23,28 +23,35 @@ func (c *call) checkFolderEmpty(b *ompb.BucketInfo, name string) error {
 	return err
 }
 
-// checkOutsideSnapshots refuses a new key that would hide snapshots. Clients see each snapshot as a virtual folder,
-// ".snapshot/NAME/". They check the key when a write begins, but the snapshot may be taken during the write.
-func (c *call) checkOutsideSnapshots(b *ompb.BucketInfo, why cause, key string) error {
-	rest, below := strings.CutPrefix(key, snapshotRoot)
-	if !below {
+// checkOutsideSnapshots returns an error if storing an object under key would hide snapshots from clients.
+//
+// Clients see each snapshot as a virtual folder, ".snapshot/NAME/", but only while no real object is stored in that
+// folder. The client checks the key before it uploads. om has to check again, because the snapshot may have been taken
+// during the upload.
+func (c *call) checkOutsideSnapshots(bucket *ompb.BucketInfo, why cause, key string) error {
+	relativeKey, isUnderRoot := strings.CutPrefix(key, snapshotRoot)
+	if !isUnderRoot {
 		return nil
 	}
-	name, _, inside := strings.Cut(rest, "/")
-	inSnapshot := inside && table.Snapshots.Has(c.tx, table.ObjectKey(b.Id, name))
-	// Only the first object is refused. A folder that has stored objects hides the snapshot already, and is an ordinary
-	// folder.
-	if inSnapshot && c.checkFolderEmpty(b, name) == nil {
+	// Only a folder's first object does harm. A folder that already has real objects is an ordinary folder.
+	wouldBeFirstIn := func(folder string) bool { return c.checkFolderEmpty(bucket, folder) == nil }
+
+	name, _, isInSubfolder := strings.Cut(relativeKey, "/")
+	isInSnapshot := isInSubfolder && table.Snapshots.Has(c.tx, table.ObjectKey(bucket.Id, name))
+	if isInSnapshot && wouldBeFirstIn(name) {
 		return ozerr.New(ozerr.InvalidRequest, "%s%s/ shows an earlier state of the bucket, which cannot be changed",
 			snapshotRoot, name)
 	}
-	if why.undo { // the bucket has had this object before
+
+	// Likewise, the first object anywhere under ".snapshot/" would hide the list of snapshots. An undo may do that,
+	// since it only brings back an object that the bucket has had before.
+	if why.undo {
 		return nil
 	}
-	// Likewise, the first object anywhere in ".snapshot/" would hide the list of snapshots.
-	h := c.history(b)
-	usesSnapshots := h.Snapshots > 0 || h.Schedule != nil
-	if usesSnapshots && c.checkFolderEmpty(b, "") == nil {
+	const rootFolder = ""
+	history := c.history(bucket)
+	usesSnapshots := history.Snapshots > 0 || history.Schedule != nil
+	if usesSnapshots && wouldBeFirstIn(rootFolder) {
 		return ozerr.New(ozerr.InvalidRequest, "%s shows the snapshots of the bucket, and takes no objects",
 			snapshotRoot)
 	}
@@ -106,22 +113,28 @@ func (c *call) setExpiry(b *ompb.BucketInfo, s *ompb.SnapshotInfo, ns int64) {
 	c.putHistory(b.Id, h)
 }
 
-// keepsFewer reports whether changing a schedule from old to n snapshots of a kind would delete any snapshot earlier.
-func (c *call) keepsFewer(b *ompb.BucketInfo, kind string, n, old uint32) bool {
-	var taken uint32
-	for _, s := range Snapshots(c.tx, b.Id) {
-		if s.Schedule == kind {
-			taken++
+// keepsFewer reports whether a change of a bucket's snapshot schedule weakens its protection, either by taking no more
+// snapshots or by deleting some sooner. kind is "hourly" or "daily". newLimit and oldLimit say how many snapshots of
+// that kind the schedule keeps. A limit of 0 turns the schedule off, so that it neither takes nor deletes any.
+func (c *call) keepsFewer(bucket *ompb.BucketInfo, kind string, newLimit, oldLimit uint32) bool {
+	var existing uint32
+	for _, snapshot := range Snapshots(c.tx, bucket.Id) {
+		if snapshot.Schedule == kind {
+			existing++
 		}
 	}
+
 	switch {
-	case n == old:
+	case newLimit == oldLimit:
 		return false
-	case n == 0: // the schedule ends
+	case newLimit == 0: // no more snapshots will be taken
 		return true
-	case old == 0: // the schedule resumes, and will delete snapshots that would otherwise stay
-		return taken > 0
+	case oldLimit == 0:
+		// Snapshots left over from an earlier schedule would have stayed forever. Now they will be rotated out sooner
+		// or later, however high the new limit is.
+		return existing > 0
+	default:
+		// There may be more snapshots than the old limit allows, and the new limit must cover those too.
+		return newLimit < max(oldLimit, existing)
 	}
-	// More snapshots may exist than the old schedule keeps, and the new one must keep those too.
-	return n < max(old, taken)
 }

@@ -69,13 +69,18 @@ func (c *call) event(b *ompb.BucketInfo, event string, k *ompb.KeyInfo) *ompb.Ev
 	return e
 }
 
-func (c *call) putEvent(b *ompb.BucketInfo, r *notification.Rule, event string, k *ompb.KeyInfo) {
-	e := c.event(b, event, k)
-	e.Ordinal = c.tx.Ordinal(c.index)
-	e.Target = notification.Target(r.Arn)
-	e.ConfigId = r.Id
-	table.Events.Put(c.tx, table.EventKey(e.Target, e.Index, e.Ordinal), e)
-	c.charge(eventCost + proto.Size(e.Meta)/metaPerBlock)
+// putEvent stores an event about a version, for later delivery to the target of one notification rule.
+func (c *call) putEvent(bucket *ompb.BucketInfo, rule *notification.Rule, eventName string, version *ompb.KeyInfo) {
+	event := c.event(bucket, eventName, version)
+	event.Ordinal = c.tx.Ordinal(c.index) // orders the events within this raft entry
+	event.Target = notification.Target(rule.Arn)
+	event.ConfigId = rule.Id
+	table.Events.Put(c.tx, table.EventKey(event.Target, event.Index, event.Ordinal), event)
+
+	// To bound its memory, each raft entry has a budget of writes (MaxMoved), which is measured in blocks. Convert the
+	// size of the event's row into that unit: a fixed cost, plus a share for the object's metadata.
+	metadataCost := proto.Size(event.Meta) / metaPerBlock
+	c.charge(eventCost + metadataCost)
 }
 
 func checkNotification(c *notification.Config) error {

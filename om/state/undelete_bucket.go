@@ -1,8 +1,6 @@
 package state
 
 import (
-	"cmp"
-
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -57,18 +55,24 @@ func isExpiringFork(h *ompb.BucketHistory) bool {
 	return h.ExpiresNs != 0 && h.Snapshots == h.ExpiringSnapshots
 }
 
-// predecessor returns the deleted bucket with an id, if its objects can be brought back into b.
-func (c *call) predecessor(b *ompb.BucketInfo, id uint64) (*ompb.BucketInfo, error) {
-	deleted, err := c.deletedBucket(id)
-	if err == nil && deleted.Owner != b.Owner {
+// restorableDeletedBucket returns the deleted bucket with the given id, after checking that its objects may be restored
+// into the bucket destination.
+func (c *call) restorableDeletedBucket(destination *ompb.BucketInfo, deletedID uint64) (*ompb.BucketInfo, error) {
+	deleted, err := c.deletedBucket(deletedID)
+	if err != nil {
+		return nil, err
+	}
+	if deleted.Owner != destination.Owner {
 		return nil, ozerr.New(ozerr.WrongBucketOwner, "the deleted bucket %s had another owner", deleted.Name)
 	}
-	// The restored objects would be lost again when the fork expires.
-	if h := c.history(b); err == nil && isExpiringFork(h) {
+
+	// In a temporary fork, the restored objects would be lost again when the fork expires. The message suggests a
+	// snapshot because a fork does not expire while it has one.
+	if isExpiringFork(c.history(destination)) {
 		return nil, ozerr.New(ozerr.InvalidBucketState, "bucket %s is a fork that expires with all its objects: "+
-			"delete it first, or take a snapshot of it", b.Name)
+			"delete it first, or take a snapshot of it", destination.Name)
 	}
-	return deleted, cmp.Or(err, checkForkComplete(b))
+	return deleted, checkForkComplete(destination)
 }
 
 // maxDeletedPage is the maximum and default page size of ListDeletedBuckets, whose buckets have ACLs.
@@ -113,43 +117,59 @@ func selectsDeleted(r *ompb.ListDeletedBuckets, b *ompb.BucketInfo) bool {
 // undeleteBucket brings back a deleted bucket with its settings, under r.Name if that is set. The bucket is empty until
 // an undo restores its objects.
 func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
-	b, err := c.deletedBucket(r.Id)
+	bucket, err := c.deletedBucket(r.Id)
 	if err != nil {
 		return nil, err
 	}
 	if r.Name != "" {
-		b.Name = r.Name
-		b.Link = ""
+		bucket.Name = r.Name
+		bucket.Link = "" // the new name also replaces any alias that the bucket had in S3
 	}
-	b.ModifiedNs = c.now()
-	// The name must pass the checks of a new bucket. A different name in S3, the link, must be free too.
-	create := &ompb.CreateBucket{Volume: b.Volume, Bucket: b.Name, S3: b.S3 && b.Link == ""}
-	if err := c.checkCreateBucket(create); err != nil {
+	bucket.ModifiedNs = c.now()
+	if err := c.addBucketAgain(bucket); err != nil {
 		return nil, err
+	}
+
+	// The undo that follows needs the details of the deletion, so put them into the response before clearing them.
+	bucket.History = c.historyInfo(bucket)
+
+	history := c.history(bucket)
+	history.Bucket = bucket.Name
+	history.Deleted = nil
+	history.DeletedNs = 0
+	history.DeletedBy = ""
+	history.LastDeletionNs = 0
+	history.ExpiresNs = 0
+	c.putHistory(bucket.Id, history)
+	return bucketResponse(bucket), nil
+}
+
+// addBucketAgain puts a deleted bucket back into its volume, with the same checks of the name as for a new bucket.
+//
+// Besides its name in the volume, a bucket may have a name in S3's global namespace (bucket.S3). The two are the same
+// unless bucket.Link holds an alias for S3. Another bucket may have taken either name since the deletion.
+func (c *call) addBucketAgain(bucket *ompb.BucketInfo) error {
+	hasAlias := bucket.Link != ""
+	usesOwnNameInS3 := bucket.S3 && !hasAlias
+	create := &ompb.CreateBucket{Volume: bucket.Volume, Bucket: bucket.Name, S3: usesOwnNameInS3}
+	if err := c.checkCreateBucket(create); err != nil {
+		return err
 	}
 	isTaken := c.bucketWithName(create) != nil
-	if !isTaken && b.Link != "" {
-		isTaken = !c.s3NameAvailable(b.Link)
+	if !isTaken && hasAlias {
+		isTaken = !c.s3NameAvailable(bucket.Link)
 	}
 	if isTaken {
-		return nil, ozerr.New(ozerr.BucketAlreadyExists, "bucket %s exists again: choose another name", b.Name)
+		return ozerr.New(ozerr.BucketAlreadyExists, "bucket %s exists again: choose another name", bucket.Name)
 	}
-	v, err := c.volumeFor(create, b.Owner)
+
+	volume, err := c.volumeFor(create, bucket.Owner)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	// Like a new bucket, the bucket becomes visible in S3 if its name is free there.
-	b.S3 = b.S3 || c.s3NameAvailable(b.Name)
-	c.addBucket(v, b)
-	// The response describes the deletion, which the undo needs. So it is filled in before those fields are cleared.
-	b.History = c.historyInfo(b)
-	h := c.history(b)
-	h.Bucket = b.Name
-	h.Deleted = nil
-	h.DeletedNs = 0
-	h.DeletedBy = ""
-	h.LastDeletionNs = 0
-	h.ExpiresNs = 0
-	c.putHistory(b.Id, h)
-	return bucketResponse(b), nil
+	if !bucket.S3 { // like a new bucket, it becomes visible in S3 if its name is free there
+		bucket.S3 = c.s3NameAvailable(bucket.Name)
+	}
+	c.addBucket(volume, bucket)
+	return nil
 }

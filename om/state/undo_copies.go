@@ -33,17 +33,26 @@ func (c *call) returnID(b *ompb.BucketInfo, past *ompb.KeyInfo) error {
 	return c.change(b, c.cause(), edit{old: old, new: v})
 }
 
-// removeCopy carries out a step of an exact undo that moves a copy from another store to the history.
-func (c *call) removeCopy(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
-	v := c.findByOrder(b, r.Key, decodeOrder(r.CopyOrder))
-	switch {
-	case v == nil:
+// removeCopy carries out an undo step that soft-deletes a version which was imported or replicated from another store.
+//
+// The sender of such a copy chooses its date and its id, so the copy can pose as any version of its key. That is why
+// "ozone undo --exact" removes the copies that have arrived since its point in time.
+func (c *call) removeCopy(bucket *ompb.BucketInfo, step *ompb.KeyToRestore) error {
+	sortOrder := decodeOrder(step.CopyOrder) // identifies the copy among the versions of its key
+	version := c.findByOrder(bucket, step.Key, sortOrder)
+	if version == nil { // already gone
 		return nil
-	case !isCopy(v):
-		return ozerr.New(ozerr.InvalidRequest, "an undo removes only versions that are copies from another store")
-	case !r.Noncurrent && c.isNewest(b, v): // a delete marker keeps older versions from becoming current
-		return c.change(b, c.cause(),
-			edit{old: v, new: c.newMarker(r.Key), getsID: true, event: notification.RemovedMarker})
 	}
-	return c.change(b, c.cause(), edit{old: v, event: notification.RemovedDelete})
+	if !isCopy(version) {
+		return ozerr.New(ozerr.InvalidRequest, "an undo removes only versions that are copies from another store")
+	}
+
+	// Removing the newest version would make the next older one current. If the key should end up deleted instead, the
+	// planner has left Noncurrent unset, and a delete marker replaces the copy.
+	wantsDeleteMarker := !step.Noncurrent
+	if wantsDeleteMarker && c.isNewest(bucket, version) {
+		return c.change(bucket, c.cause(),
+			edit{old: version, new: c.newMarker(step.Key), getsID: true, event: notification.RemovedMarker})
+	}
+	return c.change(bucket, c.cause(), edit{old: version, event: notification.RemovedDelete})
 }

@@ -30,13 +30,23 @@ func (k *undoKey) past(end undoplan.Position) pastVersion {
 	return pastVersion{k.source.Id, k.name, position{end.Index, end.Ordinal}}
 }
 
-// Period returns the past version that was removed at a position, with its removal. It caches the last result.
+// Period returns the period of the key's history that ended at the given position in the raft log. A period consists of
+// the version that was current during it, and the record of how that version was removed. The last result is cached.
 func (k *undoKey) Period(end undoplan.Position) undoplan.Period {
-	if k.last.End != end {
-		k.last = undoplan.Period{
-			Version: withoutBody(cmp.Or(table.Past.Brief(k.c.tx, k.past(end).row()), &ompb.KeyInfo{})),
-			End:     end, Removal: table.Removals.Get(k.c.tx, k.past(end).removalRow()),
-		}
+	if k.last.End == end {
+		return k.last
+	}
+
+	past := k.past(end)
+	version := table.Past.Brief(k.c.tx, past.row())
+	if version == nil {
+		// A storage error has occurred, which will fail the request. Until then, the planner needs a non-nil version.
+		version = &ompb.KeyInfo{}
+	}
+	k.last = undoplan.Period{
+		Version: withoutBody(version), // the planner needs no lists of blocks and parts
+		End:     end,
+		Removal: table.Removals.Get(k.c.tx, past.removalRow()),
 	}
 	return k.last
 }
@@ -55,14 +65,27 @@ func (k *undoKey) Truncated(end undoplan.Position, index uint64) *ompb.KeyInfo {
 	return withoutBody(withoutAppends(cmp.Or(k.complete(end), &ompb.KeyInfo{}), index))
 }
 
-// LostMarkerAt reports whether a client erased a delete marker of the key at a raft index.
+// LostMarkerAt reports whether the key lost a delete marker at a raft index, because a client erased the marker by its
+// version id.
 func (k *undoKey) LostMarkerAt(index uint64) bool {
-	it := table.Past.Iter(k.c.tx, table.VersionsKey(k.source.Id, k.name))
+	tx := k.c.tx
+	it := table.Past.Iter(tx, table.VersionsKey(k.source.Id, k.name))
 	defer it.Close()
-	first := table.PastKey(k.source.Id, k.name, index, 0)
-	for ok := it.Seek(first); ok && lastPosition(it.Key()).index == index; ok = it.Next() {
-		past := pastVersion{k.source.Id, k.name, lastPosition(it.Key())}
-		if r := table.Removals.Get(k.c.tx, past.removalRow()); r != nil && (removal{past, r}).erasesMarker(k.c.tx) {
+
+	// One raft entry can remove several versions of the key. The history is sorted by removal, so they are adjacent.
+	firstOfEntry := table.PastKey(k.source.Id, k.name, index, 0 /* ordinal */)
+	for ok := it.Seek(firstOfEntry); ok; ok = it.Next() {
+		removedAt := lastPosition(it.Key())
+		if removedAt.index != index {
+			break
+		}
+		version := pastVersion{bucket: k.source.Id, key: k.name, removed: removedAt}
+		record := table.Removals.Get(tx, version.removalRow())
+		if record == nil {
+			continue
+		}
+		candidate := removal{pastVersion: version, Removal: record}
+		if candidate.erasesMarker(tx) {
 			return true
 		}
 	}

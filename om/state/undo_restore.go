@@ -15,120 +15,192 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// restoreKeys carries out the steps of an undo in order, and returns an error for each; an empty one means success.
-// Once the raft entry has reached its limit of blocks (MaxMoved), all further steps get UNAVAILABLE. If the first step
-// does, the whole request fails.
-func (c *call) restoreKeys(b *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Response, error) {
+// restoreKeys carries out the steps of an undo, in order. The response has one error for each step, which is empty if
+// the step has succeeded.
+//
+// One raft entry may change only a limited number of blocks (MaxMoved). The step that exceeds this budget and all steps
+// after it get UNAVAILABLE, and the client sends them again.
+func (c *call) restoreKeys(bucket *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Response, error) {
 	if len(r.Keys) > 1000 {
 		return nil, ozerr.New(ozerr.InvalidArgument, "%d keys to restore exceed the limit of 1000", len(r.Keys))
 	}
-	out := &ompb.RestoreResults{BeforeIndex: c.index - 1, Actor: c.actor()}
-	var err error
-	for _, k := range r.Keys {
-		// A raft entry may change only MaxMoved blocks, and that is checked for each item.
-		c.beginNextItem()
-		if !errors.Is(err, ozerr.Unavailable) { // once the entry is full, all further keys get that error
-			err = c.restore(b, k)
+
+	results := &ompb.RestoreResults{BeforeIndex: c.index - 1, Actor: c.actor()}
+	for i, step := range r.Keys {
+		c.beginNextItem() // the budget is checked for each step separately
+		err := c.restore(bucket, step)
+		if errors.Is(err, ozerr.Unavailable) {
+			if i == 0 { // nothing has been done, so the request as a whole can be retried
+				return nil, err
+			}
+			for range r.Keys[i:] {
+				results.Errors = append(results.Errors, errorResponse(err))
+			}
+			break
 		}
-		if len(out.Errors) == 0 && errors.Is(err, ozerr.Unavailable) {
-			return nil, err
-		}
-		out.Errors = append(out.Errors, cmp.Or(errorResponse(err), &commonpb.Error{}))
+		results.Errors = append(results.Errors, cmp.Or(errorResponse(err), &commonpb.Error{}))
 	}
-	// A mass change that had to be undone was no routine, so the next one must raise the alarm.
-	c.retractRoutines(b, r.Keys)
-	return &ompb.Response{Result: &ompb.Response_Restores{Restores: out}}, nil
+
+	// The status warns of mass deletions, unless they resemble an earlier one that passed for routine. If these keys
+	// were lost in such a deletion, the undo shows that it was not routine after all.
+	c.retractRoutines(bucket, r.Keys)
+	return &ompb.Response{Result: &ompb.Response_Restores{Restores: results}}, nil
 }
 
-// restore carries out one step of an undo. Restored versions also stay in the history.
+// restore carries out one step of an undo. Most steps copy a version from the history back into the bucket. The version
+// also stays in the history.
 //
-// Invariant: in a bucket that has had versioning, an undo removes nothing but delete markers and copies from
-// another store.
-func (c *call) restore(b *ompb.BucketInfo, r *ompb.KeyToRestore) error {
-	if err := checkKey(r.Key); err != nil {
+// Invariant: in a bucket that has had versioning, an undo removes nothing but delete markers and versions that were
+// copied from another store.
+func (c *call) restore(bucket *ompb.BucketInfo, step *ompb.KeyToRestore) error {
+	if err := checkKey(step.Key); err != nil {
 		return err
 	}
-	// Two kinds of steps restore nothing: one removes a copy from another store, and one only tells the targets of
-	// replication about a removal that they have missed.
-	if len(r.CopyOrder) == orderSize {
-		return c.removeCopy(b, r)
+
+	// Two kinds of steps bring nothing back.
+	namesCopyToRemove := len(step.CopyOrder) == orderSize // the field is empty in all other steps
+	if namesCopyToRemove {
+		return c.removeCopy(bucket, step) // a version that was imported or replicated from another store
 	}
-	if r.Resend {
-		c.resendRemoval(b, pastVersion{b.Id, r.Key, position{r.RemovedIndex, r.RemovedOrdinal}})
+	if step.Resend { // a replication target has missed a deletion
+		removedAt := position{step.RemovedIndex, step.RemovedOrdinal}
+		c.resendRemoval(bucket, pastVersion{bucket: bucket.Id, key: step.Key, removed: removedAt})
 		return nil
 	}
-	why := c.cause()
-	v := c.toRestore(b, r)
-	cur := c.current(b, r.Key)
-	switch {
-	case v == nil && !r.Delete:
+
+	version := c.versionToRestore(bucket, step)
+	if version == nil && !step.Delete { // a step that deletes a newly created key needs no version
 		return ozerr.New(ozerr.HistoryExpired, "the soft-deleted object no longer exists")
-	case !isPossibleStep(b, r, v):
+	}
+	if !isPossibleStep(bucket, step, version) {
 		return ozerr.New(ozerr.InvalidRequest, "the soft-deleted object cannot be restored in this way")
-	case r.Noncurrent && c.hasLostID(b, v):
-		// An earlier undo has put v back under a new id, so only the id has to return.
-		return c.returnID(b, v)
-	case r.Noncurrent:
-		// v only returns among the versions of its key. All later cases change the current version.
-		return c.change(b, why, c.putBackBelowLaterWrites(b, v)...)
-	case cur.GetGeneration() != r.IfGeneration:
+	}
+	if step.Noncurrent {
+		return c.restoreNoncurrent(bucket, version)
+	}
+	return c.restoreCurrent(bucket, step, version)
+}
+
+// restoreNoncurrent puts a version from the history back among the versions of its key, without trying to make it the
+// current one.
+func (c *call) restoreNoncurrent(bucket *ompb.BucketInfo, version *ompb.KeyInfo) error {
+	// An earlier undo may have put the version back already, but under a new version id, because its own id was taken
+	// at the time. Then only the id is left to restore.
+	if c.hasLostID(bucket, version) {
+		return c.returnID(bucket, version)
+	}
+	return c.change(bucket, c.cause(), c.putBackBelowLaterWrites(bucket, version)...)
+}
+
+// restoreCurrent carries out an undo step that changes the current object of a key. The step either deletes the key, or
+// gives it the content of version.
+func (c *call) restoreCurrent(bucket *ompb.BucketInfo, step *ompb.KeyToRestore, version *ompb.KeyInfo) error {
+	current := c.current(bucket, step.Key)
+	if current.GetGeneration() != step.IfGeneration {
 		return ozerr.New(ozerr.PreconditionFailed, "the key has changed since the undo was planned")
-	case r.Delete && cur == nil:
-		return noVersion(r.Key, "")
-	case r.Delete && b.Versioning == "":
-		return c.change(b, why, edit{old: cur, event: notification.RemovedDelete})
-	case r.Delete:
-		return c.change(b, why, edit{new: c.newMarker(r.Key), getsID: true, event: notification.RemovedMarker})
-	case b.Versioning == "":
-		v = withoutAppends(v, cmp.Or(r.AtIndex, present))
-		// If the key has had other content, use a new date, because backups and caches detect changes by date.
-		renewed := cur != nil || c.hadOtherContent(b, r, v)
-		return c.change(b, why, edit{old: cur, new: c.restoredCopy(b, v, renewed), event: notification.CreatedCopy})
 	}
-	return c.change(b, why, c.makeCurrent(b, v, r)...)
+	if step.Delete {
+		return c.undoCreation(bucket, step.Key, current)
+	}
+	if bucket.Versioning != "" {
+		return c.change(bucket, c.cause(), c.makeCurrent(bucket, version, step)...)
+	}
+
+	// Without versioning, a copy of the old content overwrites the current object. Backups and caches detect changes by
+	// date, so the copy needs a new date if the key has had any other content in the meantime.
+	content := truncateToRestorePoint(version, step)
+	needsNewDate := current != nil || c.hadOtherContent(bucket, step, content)
+	restored := c.restoredCopy(bucket, content, needsNewDate)
+	return c.change(bucket, c.cause(), edit{old: current, new: restored, event: notification.CreatedCopy})
 }
 
-// isPossibleStep reports whether the step r suits the bucket and the past version v, which may be nil.
-func isPossibleStep(b *ompb.BucketInfo, r *ompb.KeyToRestore, v *ompb.KeyInfo) bool {
-	if !r.Noncurrent {
-		return !v.GetDeleteMarker()
+// undoCreation deletes a key that did not exist at the undo's point in time. current is its current version, or nil.
+func (c *call) undoCreation(bucket *ompb.BucketInfo, key string, current *ompb.KeyInfo) error {
+	if current == nil {
+		return noVersion(key, "" /* id */)
 	}
-	// A noncurrent version can only return to its own bucket, which needs versioning for that.
-	canReturn := b.Versioning != "" && r.DeletedId == 0
-	return canReturn && !r.Delete
+	if bucket.Versioning == "" {
+		return c.change(bucket, c.cause(), edit{old: current, event: notification.RemovedDelete})
+	}
+	// In a bucket that has had versioning, an undo never removes an object that a client has written there. So hide the
+	// object behind a delete marker, even if versioning is now suspended.
+	return c.change(bucket, c.cause(), edit{new: c.newMarker(key), getsID: true, event: notification.RemovedMarker})
 }
 
-// makeCurrent returns the edits that make a past version's content current, in a bucket with versioning. If possible,
-// the version itself becomes current again. Otherwise a new copy is added on top. whole is the past version with all
-// its appends. Only a copy loses appends, because a truncated original would keep the whole version from returning.
-func (c *call) makeCurrent(b *ompb.BucketInfo, whole *ompb.KeyInfo, r *ompb.KeyToRestore) (edits []edit) {
-	v := withoutAppends(proto.CloneOf(whole), cmp.Or(r.AtIndex, present))
-	// A target of replication that gets no removals still has the past versions. There, only a new version above the
-	// highest of them becomes current. The order stays 0 if there is no such target.
-	var orderAtTarget int64
-	if c.targetKeepsVersions(b, v.Key) {
-		orderAtTarget = c.latestPastOrder(b, v.Key)
+// truncateToRestorePoint cuts off any data that was appended to a version after the raft index to which an undo step
+// goes back. It modifies the version and returns it. If the step has no such index, nothing is cut off.
+func truncateToRestorePoint(version *ompb.KeyInfo, step *ompb.KeyToRestore) *ompb.KeyInfo {
+	return withoutAppends(version, cmp.Or(step.AtIndex, present))
+}
+
+// isPossibleStep reports whether an undo step, as the client has sent it, makes sense for the bucket and for the
+// version that it restores. version may be nil if the step deletes its key.
+func isPossibleStep(bucket *ompb.BucketInfo, step *ompb.KeyToRestore, version *ompb.KeyInfo) bool {
+	if !step.Noncurrent {
+		// The version is to supply the content of the current object, and a delete marker has no content.
+		return !version.GetDeleteMarker()
 	}
-	if r.DeletedId == 0 && !r.OnlyContent { // the version itself returns, with its id and its order
-		// A delete marker above v can be removed. top is the newest version without that marker.
-		var marker *ompb.KeyInfo
-		top := c.newest(b, v.Key)
-		if top.GetDeleteMarker() && orderOf(v).older(orderOf(top)) {
-			marker = asLatest(c.findByOrder(b, v.Key, orderOf(top)))
-			top = c.nextOlder(b, top)
-		}
-		// No copy is needed if the version returns uncut above top, or if top has the wanted content already.
-		returnsOnTop := orderOf(top).older(orderOf(v)) && whole.SameObject(v)
-		onTop := returnsOnTop || top.SameObject(v)
-		if onTop && orderAtTarget == 0 {
-			return c.putBack(b, whole, marker) // at most a delete marker hides the content
-		}
-		edits = c.putBack(b, whole, nil)
+
+	// The step puts the version back among the older versions of its key.
+	if step.Delete { // it cannot delete the key at the same time
+		return false
 	}
-	// Give the copy the current date, because lifecycle rules count the older versions as noncurrent from that date.
-	const renewed = true
-	v = c.restoredCopy(b, v, renewed)
-	return append(edits, edit{new: v, getsID: true, afterNs: orderAtTarget, event: notification.CreatedCopy})
+	if step.DeletedId != 0 { // the version belongs to another, deleted bucket, and was never among these versions
+		return false
+	}
+	return bucket.Versioning != ""
+}
+
+// makeCurrent returns the edits that make the content of a past version current again, in a bucket with versioning.
+// Ideally the version itself becomes current, with its old id. If it cannot, a copy is added as the newest version.
+func (c *call) makeCurrent(bucket *ompb.BucketInfo, past *ompb.KeyInfo, step *ompb.KeyToRestore) (edits []edit) {
+	// The key should show the version without any data that was appended after the undo's point in time. Truncate a
+	// clone: if the version itself came back truncated, it could never be restored in full.
+	wanted := truncateToRestorePoint(proto.CloneOf(past), step)
+
+	// A replication target that is not told of deletions still has all the versions that were deleted here. The only
+	// way to change its current version is to add a copy that is dated after all of them.
+	var newestAtTargetNs int64
+	if c.targetKeepsVersions(bucket, past.Key) {
+		newestAtTargetNs = c.latestPastOrder(bucket, past.Key)
+	}
+	targetNeedsCopy := newestAtTargetNs != 0
+
+	// Whether or not a copy is needed, the version itself returns too, unless it belongs to another (deleted) bucket or
+	// the step asks only for its content.
+	if step.DeletedId == 0 && !step.OnlyContent {
+		markerToRemove, suffices := c.puttingBackSuffices(bucket, past, wanted)
+		if suffices && !targetNeedsCopy {
+			return c.putBack(bucket, past, markerToRemove)
+		}
+		edits = c.putBack(bucket, past, nil /* markerToRemove */)
+	}
+
+	// The copy is dated now, because lifecycle rules count the older versions as noncurrent from its date.
+	newCopy := c.restoredCopy(bucket, wanted, true /* newDate */)
+	return append(edits, edit{new: newCopy, getsID: true, afterNs: newestAtTargetNs, event: notification.CreatedCopy})
+}
+
+// puttingBackSuffices reports whether a key would show the wanted content if a past version simply returned to its old
+// position among the key's versions. wanted is that same version, minus any appended data that the undo cuts off.
+//
+// One delete marker may be in the way. The answer assumes that the caller removes markerToRemove, unless it is nil.
+func (c *call) puttingBackSuffices(bucket *ompb.BucketInfo,
+	past, wanted *ompb.KeyInfo) (markerToRemove *ompb.KeyInfo, suffices bool) {
+	newest := c.newest(bucket, past.Key)
+	isHiddenByMarker := newest.GetDeleteMarker() && orderOf(past).older(orderOf(newest))
+	if isHiddenByMarker {
+		// newest is only partly decoded, and an edit needs all of the marker, so read it again.
+		markerToRemove = asLatest(c.findByOrder(bucket, past.Key, orderOf(newest)))
+		newest = c.nextOlder(bucket, newest) // the newest version once the marker is gone
+	}
+
+	if newest.SameObject(wanted) { // the content is there already
+		return markerToRemove, true
+	}
+	returnsAsNewest := orderOf(newest).older(orderOf(past))
+	nothingIsCutOff := past.SameObject(wanted)
+	return markerToRemove, returnsAsNewest && nothingIsCutOff
 }
 
 // latestPastOrder returns the highest order_ns of the past versions of a key.
@@ -141,85 +213,116 @@ func (c *call) latestPastOrder(b *ompb.BucketInfo, key string) (ns int64) {
 	return ns
 }
 
-// putBack returns an edit that restores v to its order among the versions of its key, unless v is already there. If
-// marker is not nil, the edit also removes that delete marker.
-func (c *call) putBack(b *ompb.BucketInfo, v, marker *ompb.KeyInfo) []edit {
-	e := edit{old: marker}
-	if c.findByOrder(b, v.Key, orderOf(v)) == nil {
-		// Another version may have taken the id in the meantime.
-		if holder := c.find(b, v.Key, versionName(v)); holder != nil && !holder.SameVersion(marker) {
-			// v gets a new id, and remembers its first one, which a later exact undo can give back.
-			v.FormerId = cmp.Or(v.FormerId, v.VersionId)
-			v.VersionId = c.freeVersionID(b, v)
+// putBack returns the edit that reinserts a version from the history at its old position among the versions of its key.
+// The same edit removes the delete marker markerToRemove, unless that is nil. If there is nothing to do, the result is
+// empty.
+func (c *call) putBack(bucket *ompb.BucketInfo, version, markerToRemove *ompb.KeyInfo) []edit {
+	isInBucket := c.findByOrder(bucket, version.Key, orderOf(version)) != nil
+	if isInBucket {
+		if markerToRemove == nil {
+			return nil
 		}
-		e.new = v
+		return []edit{{old: markerToRemove}}
 	}
-	addsObject := e.new != nil && !v.DeleteMarker
-	// The removal of a marker makes the version below it current, which sends this event already.
-	if addsObject && marker == nil {
-		e.event = notification.CreatedCopy
+
+	// Another version may have taken the id in the meantime. The returning version then gets a new id, and remembers
+	// its first one, so that a later undo can give that id back once it is free.
+	idHolder := c.find(bucket, version.Key, versionName(version))
+	if idHolder != nil && !idHolder.SameVersion(markerToRemove) {
+		version.FormerId = cmp.Or(version.FormerId, version.VersionId)
+		version.VersionId = c.unusedVersionID(bucket, version)
 	}
-	if e.old == nil && e.new == nil {
-		return nil
+
+	// A returning object is announced with a CreatedCopy notification. Removing a delete marker already causes that
+	// notification for the object below the marker, so do not send a second one.
+	reinsertion := edit{old: markerToRemove, new: version}
+	if !version.DeleteMarker && markerToRemove == nil {
+		reinsertion.event = notification.CreatedCopy
 	}
-	return []edit{e}
+	return []edit{reinsertion}
 }
 
-// putBackBelowLaterWrites returns the edits that put the erased version v back among the versions of its key. If the
-// date of v came from a clock that was ahead, v would land above what a client has written since, and hide it. In that
-// case, a copy of the newest version is added above v.
-func (c *call) putBackBelowLaterWrites(b *ompb.BucketInfo, v *ompb.KeyInfo) []edit {
-	edits := c.putBack(b, v, nil)
-	// newest returns only a head, so the complete version is read by its order.
-	top := c.findByOrder(b, v.Key, orderOf(c.newest(b, v.Key)))
-	// A copy from another store is no client's write, and belongs where its date puts it.
-	if top == nil || top.Imported {
+// putBackBelowLaterWrites returns the edits that put a deleted version back among the versions of its key, without
+// hiding what a client has written since.
+//
+// The versions of a key are sorted by their timestamps. If the returning version was stamped by a clock that was ahead,
+// it may sort above a later write, and become current. In that case the later write is repeated on top of it.
+func (c *call) putBackBelowLaterWrites(bucket *ompb.BucketInfo, returning *ompb.KeyInfo) []edit {
+	key := returning.Key
+	edits := c.putBack(bucket, returning, nil /* markerToRemove */)
+
+	// c.newest omits the blocks, which are needed to repeat the write. So read that version again, in full.
+	newest := c.findByOrder(bucket, key, orderOf(c.newest(bucket, key)))
+	if newest == nil || !wouldHideLaterWrite(returning, newest) {
 		return edits
 	}
-	// Serials come from a counter, and so show which version was really written later.
-	hidesLaterWrite := top.Serial > v.Serial && orderOf(top).older(orderOf(v))
-	if !hidesLaterWrite {
-		return edits
+
+	if newest.DeleteMarker {
+		return append(edits, edit{new: c.newMarker(key), getsID: true, event: notification.RemovedMarker})
 	}
-	if top.DeleteMarker {
-		return append(edits, edit{new: c.newMarker(v.Key), getsID: true, event: notification.RemovedMarker})
-	}
-	const renewed = true
-	return append(edits, edit{new: c.restoredCopy(b, top, renewed), getsID: true, event: notification.CreatedCopy})
+	repeated := c.restoredCopy(bucket, newest, true /* newDate */)
+	return append(edits, edit{new: repeated, getsID: true, event: notification.CreatedCopy})
 }
 
-// restoredCopy turns a past version into a new version, dated now if renewed is set. A copy without a retention
-// gets the bucket's default, unless the default has changed since v was written: an attacker may have changed it.
-func (c *call) restoredCopy(b *ompb.BucketInfo, v *ompb.KeyInfo, renewed bool) *ompb.KeyInfo {
-	// asNewVersion clears the marks of a copy from another store. A version that keeps its date keeps them too.
-	imported := v.Imported
-	replicated := v.Replicated
-	v = asNewVersion(v)
-	if renewed {
-		v.ModifiedNs = c.now()
+// wouldHideLaterWrite reports whether a version that returns from the history would sort above the key's newest
+// version, even though a client wrote the newest version later.
+func wouldHideLaterWrite(returning, newest *ompb.KeyInfo) bool {
+	if newest.Imported { // a version from another store is no client's write, and belongs wherever its date puts it
+		return false
+	}
+	// The sort order depends on clocks. Serial numbers come from a counter, and so show the true sequence of the
+	// writes.
+	newestWasWrittenLater := newest.Serial > returning.Serial
+	newestSortsAsOlder := orderOf(newest).older(orderOf(returning))
+	return newestWasWrittenLater && newestSortsAsOlder
+}
+
+// restoredCopy turns an existing version into a new one with the same content, for an undo to add to the bucket. It
+// modifies version and returns it. With newDate, the result is dated now. Otherwise it keeps the old date.
+func (c *call) restoredCopy(bucket *ompb.BucketInfo, version *ompb.KeyInfo, newDate bool) *ompb.KeyInfo {
+	// These two flags say that the version and its date came from another store. asNewVersion clears them, but they
+	// remain true for as long as the version keeps that date.
+	wasImported := version.Imported
+	wasReplicated := version.Replicated
+	version = asNewVersion(version)
+	if newDate {
+		version.ModifiedNs = c.now()
 	} else {
-		v.Imported = imported
-		v.Replicated = replicated
+		version.Imported = wasImported
+		version.Replicated = wasReplicated
 	}
-	if !retains(v.Retention, c.latestNow()) {
-		v.Retention = c.unchangedDefault(b, v.WrittenIndex).RetentionFrom(c.latestNow())
+
+	// Like any new version, a copy that is not under retention gets the bucket's default retention. But if the default
+	// has changed since the content was written, an attacker may have changed it, and the copy gets none.
+	latestNow := c.latestNow() // the upper bound of the uncertain present time, so that no retention ends early
+	if !retains(version.Retention, latestNow) {
+		trustedDefault := c.unchangedDefault(bucket, version.WrittenIndex) // nil if it has changed
+		version.Retention = trustedDefault.RetentionFrom(latestNow)
 	}
-	return v
+	return version
 }
 
-// checkKept returns an error if the history would not keep v when an undo removes it at a raft index. v may be nil.
-func (c *call) checkKept(b *ompb.BucketInfo, v *ompb.KeyInfo, index uint64) error {
-	h := c.history(b)
-	if v == nil || v.DeleteMarker {
+// checkHistoryWouldKeep returns an error if a version would be lost for good when an undo removes it at the raft index
+// removalIndex. An undo must itself be reversible, so whatever it removes has to survive in the bucket's history.
+func (c *call) checkHistoryWouldKeep(bucket *ompb.BucketInfo, version *ompb.KeyInfo, removalIndex uint64) error {
+	history := c.history(bucket)
+	if version == nil || version.DeleteMarker { // there is no content to lose
 		return nil
 	}
-	// A snapshot has all of v only if it was taken after v became current, and after the last append (Generation).
-	inSnapshot := isCurrent(v) && pinned(h, max(v.CurrentSince, v.Generation), index)
-	if c.windowOpen(h) || inSnapshot {
+	if c.windowOpen(history) { // the bucket has an undo window, during which it keeps all removed versions
+		return nil
+	}
+
+	// Otherwise only a snapshot can preserve the version. To contain all of it, the snapshot must have been taken after
+	// the version became current, and after the last append to it.
+	lastWriteIndex := version.Generation // each append sets Generation to its raft index
+	unchangedSince := max(version.CurrentSince, lastWriteIndex)
+	isInSnapshot := isCurrent(version) && pinned(history, unchangedSince, removalIndex)
+	if isInSnapshot {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidBucketState,
-		"what the key has now would be lost, because bucket %s has no undo window: take a snapshot first", b.Name)
+		"what the key has now would be lost, because bucket %s has no undo window: take a snapshot first", bucket.Name)
 }
 
 // hadOtherContent reports whether a key has had other content since v, which r brings back.
@@ -234,31 +337,42 @@ func (c *call) hadOtherContent(b *ompb.BucketInfo, r *ompb.KeyToRestore, v *ompb
 	return false
 }
 
-// toRestore returns the complete version that r brings back, or nil. If the bucket blocks public ACLs,
-// public grants are removed from the version's ACL.
-func (c *call) toRestore(b *ompb.BucketInfo, r *ompb.KeyToRestore) *ompb.KeyInfo {
-	past := pastVersion{cmp.Or(r.DeletedId, b.Id), r.Key, position{r.RemovedIndex, r.RemovedOrdinal}}
-	rows := table.Past
-	row := past.row()
-	if r.RemovedIndex == 0 { // the step cuts appends off the current version
-		rows = table.Keys
-		row = table.ObjectKey(b.Id, r.Key)
-	}
-	v := rows.Get(c.tx, row)
-	if v == nil {
+// versionToRestore returns the version that an undo step brings back, with its locks and ACL adjusted for the bucket.
+// It returns nil if the version no longer exists, or if this bucket has no claim to it.
+func (c *call) versionToRestore(bucket *ompb.BucketInfo, step *ompb.KeyToRestore) *ompb.KeyInfo {
+	version := c.readVersionOfStep(bucket, step)
+	if version == nil {
 		return nil
 	}
-	if r.DeletedId != 0 { // the version comes from a deleted bucket, whose locks do not apply in b
-		// Its objects may not go into every bucket: for example, the owner must be the same.
-		if _, err := c.predecessor(b, r.DeletedId); err != nil {
+
+	if step.DeletedId != 0 { // the version comes from a deleted bucket
+		// planUndo has made this check, and has reported any error. It is repeated because the step comes from the
+		// client, which could name the deleted bucket of another owner.
+		if _, err := c.restorableDeletedBucket(bucket, step.DeletedId); err != nil {
 			return nil
 		}
-		v.SetLocks(nil)
+		version.SetLocks(nil) // the locks of the deleted bucket do not apply in this one
 	}
-	if v.Acl != nil && b.PublicAccessBlock.GetBlockPublicAcls() {
-		v.Acl.Grants = slices.DeleteFunc(v.Acl.Grants, func(g *ompb.Grant) bool {
-			return g.Uri == identity.AllUsers || g.Uri == identity.AuthenticatedUsers
-		})
+
+	if version.Acl != nil && bucket.PublicAccessBlock.GetBlockPublicAcls() {
+		isPublic := func(grant *ompb.Grant) bool {
+			return grant.Uri == identity.AllUsers || grant.Uri == identity.AuthenticatedUsers
+		}
+		version.Acl.Grants = slices.DeleteFunc(version.Acl.Grants, isPublic)
 	}
-	return v
+	return version
+}
+
+// readVersionOfStep reads the version that an undo step refers to, with its blocks and parts, or returns nil.
+func (c *call) readVersionOfStep(bucket *ompb.BucketInfo, step *ompb.KeyToRestore) *ompb.KeyInfo {
+	if step.RemovedIndex == 0 {
+		// The version was never removed, and is still current. For example, the step only undoes appends to it.
+		return table.Keys.Get(c.tx, table.ObjectKey(bucket.Id, step.Key))
+	}
+	past := pastVersion{
+		bucket:  cmp.Or(step.DeletedId, bucket.Id), // a step can also draw on the history of a deleted bucket
+		key:     step.Key,
+		removed: position{step.RemovedIndex, step.RemovedOrdinal},
+	}
+	return table.Past.Get(c.tx, past.row())
 }

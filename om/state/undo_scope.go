@@ -8,28 +8,52 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// findUndoScope reports whether an undo would find anything under a key or a prefix, now or in the history. With
-// r.FindUser, it searches for a change by the user r.By instead.
+// findUndoScope checks whether the user, key or prefix to which an undo is to be limited occurs in a bucket at all,
+// either now or in its history.
 func (c *call) findUndoScope(r *ompb.FindUndoScope) (*ompb.Response, error) {
-	b, err := c.bucketOrDeleted(r.Ref, r.DeletedId, "")
+	bucket, err := c.bucketOrDeleted(r.Ref, r.DeletedId, "" /* expectedOwner */)
 	if err != nil {
 		return nil, err
 	}
-	if r.FindUser {
-		return &ompb.Response{Result: &ompb.Response_UndoScope{UndoScope: c.findChangeBy(b.Id, r.By, r.From)}}, nil
+
+	var scope *ompb.UndoScope
+	switch {
+	case r.FindUser:
+		scope = c.findChangeBy(bucket.Id, r.By, r.From)
+	case r.SingleKey: // r.Prefix is a whole key
+		scope = c.findKeyScope(bucket, r.Prefix, r.By)
+	default:
+		scope = &ompb.UndoScope{Exists: c.hasOrHadKeysUnder(bucket, r.Prefix)}
 	}
-	versions := c.walkVersions(b, r.Prefix)
+	return &ompb.Response{Result: &ompb.Response_UndoScope{UndoScope: scope}}, nil
+}
+
+// findKeyScope looks for a single key in a bucket and in its history. The result also says how far an undo of that key
+// has to go back: BeforeLastLoss is the raft index just before user last deleted or overwrote the key, or 0 if that
+// never happened. An empty user stands for anybody.
+func (c *call) findKeyScope(bucket *ompb.BucketInfo, name, user string) *ompb.UndoScope {
+	isStored := c.firstStoredKey(bucket, name) == name
+	key := c.keyWithItsPast(bucket, name)
+	return &ompb.UndoScope{
+		Exists:         isStored || len(key.Removed) > 0,
+		BeforeLastLoss: undoplan.BeforeLastLoss(key, user),
+	}
+}
+
+// hasOrHadKeysUnder reports whether a bucket or its history contains any key with the prefix.
+func (c *call) hasOrHadKeysUnder(bucket *ompb.BucketInfo, prefix string) bool {
+	if c.firstStoredKey(bucket, prefix) != "" {
+		return true
+	}
+	return holdsAny(table.Past.Iter(c.tx, table.NamePrefix(bucket.Id, prefix)))
+}
+
+// firstStoredKey returns the first key with the prefix that has any version or delete marker in the bucket, or "".
+func (c *call) firstStoredKey(bucket *ompb.BucketInfo, prefix string) string {
+	versions := c.walkVersions(bucket, prefix)
 	defer versions.close()
-	versions.seekKey(r.Prefix)
-	found := &ompb.UndoScope{}
-	if r.SingleKey {
-		key := c.keyWithItsPast(b, r.Prefix)
-		found.Exists = versions.key() == r.Prefix || len(key.Removed) > 0
-		found.BeforeLastLoss = undoplan.BeforeLastLoss(key, r.By)
-	} else {
-		found.Exists = versions.key() != "" || holdsAny(table.Past.Iter(c.tx, table.NamePrefix(b.Id, r.Prefix)))
-	}
-	return &ompb.Response{Result: &ompb.Response_UndoScope{UndoScope: found}}, nil
+	versions.seekKey(prefix)
+	return versions.key()
 }
 
 // keyWithItsPast returns a key as the planner needs it, with the positions of all its removals.
@@ -49,26 +73,24 @@ func (c *call) keyWithItsPast(b *ompb.BucketInfo, name string) undoplan.Key {
 	return key
 }
 
-// findChangeBy searches a page of a bucket's removals and versions for a change by a user. A page stays within one
-// table. from is the page token: one byte with the number of the table, and then the first row key.
-func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoScope {
-	prefix := table.U64(bucket)
-	// Number 0 is table.Removals, and these tables have the numbers 1 to 3.
-	tables := []table.KeyTable{table.Past, table.Keys, table.Versions}
-	if len(from) == 0 {
-		from = append([]byte{0}, prefix...)
+// findChangeBy does one page of the search for any change that a user has made to a bucket. The result has Exists set
+// if the page contains such a change. Otherwise its Next is the token of the next page, or nil at the end.
+//
+// Several tables are searched one after another, and a page stays within one table. A token consists of one byte with
+// the number of the table, followed by the row key at which to continue.
+func (c *call) findChangeBy(bucket uint64, user string, pageToken []byte) *ompb.UndoScope {
+	bucketPrefix := table.U64(bucket)
+	if len(pageToken) == 0 {
+		pageToken = append([]byte{0}, bucketPrefix...)
 	}
-	tableNumber := from[0]
-	firstRow := from[1:]
-	open := table.Removals.Iter
-	matches := func(row []byte) bool { return table.Removals.Get(c.tx, row).GetUser() == user }
-	if tableNumber > 0 {
-		validNumber := min(int(tableNumber), len(tables))
-		versions := tables[validNumber-1]
-		open = versions.Iter
-		matches = func(row []byte) bool { return hasWritten(user, versions.Get(c.tx, row)) }
-	}
-	it := open(c.tx, prefix)
+	tableNumber := pageToken[0]
+	firstRow := pageToken[1:]
+
+	searches := c.searchesForChangesBy(user)
+	lastTable := byte(len(searches) - 1)
+	search := searches[min(tableNumber, lastTable)] // the token comes from the client, and may be out of range
+
+	it := search.open(c.tx, bucketPrefix)
 	defer it.Close()
 	examined := 0
 	for ok := it.Seek(firstRow); ok; ok = it.Next() {
@@ -76,24 +98,48 @@ func (c *call) findChangeBy(bucket uint64, user string, from []byte) *ompb.UndoS
 		if examined > maxExamined {
 			return &ompb.UndoScope{Next: slices.Concat([]byte{tableNumber}, it.Key())}
 		}
-		if matches(it.Key()) {
+		if search.matches(it.Key()) {
 			return &ompb.UndoScope{Exists: true}
 		}
 	}
-	// This table has no such change, so the next page begins with the next table.
-	if int(tableNumber) < len(tables) {
-		return &ompb.UndoScope{Next: append([]byte{tableNumber + 1}, prefix...)}
+
+	if tableNumber < lastTable { // continue at the start of the next table
+		return &ompb.UndoScope{Next: append([]byte{tableNumber + 1}, bucketPrefix...)}
 	}
 	return &ompb.UndoScope{}
 }
 
-// hasWritten reports whether a user has added v, made it current or appended to it. v may be nil.
-func hasWritten(user string, v *ompb.KeyInfo) bool {
-	if v == nil {
+// tableSearch says how to iterate over one table, and how to recognize the wanted rows in it.
+type tableSearch struct {
+	open    func(tx *table.Txn, prefix []byte) *table.Iter
+	matches func(rowKey []byte) bool
+}
+
+// searchesForChangesBy returns a search for each table that can show a change by the user: first the records of removed
+// versions, and then the past, current and noncurrent versions. Page tokens depend on this order.
+func (c *call) searchesForChangesBy(user string) []tableSearch {
+	removedByUser := func(rowKey []byte) bool { return table.Removals.Get(c.tx, rowKey).GetUser() == user }
+	searches := []tableSearch{{open: table.Removals.Iter, matches: removedByUser}}
+
+	for _, versions := range []table.KeyTable{table.Past, table.Keys, table.Versions} {
+		writtenByUser := func(rowKey []byte) bool { return hasWritten(user, versions.Get(c.tx, rowKey)) }
+		searches = append(searches, tableSearch{open: versions.Iter, matches: writtenByUser})
+	}
+	return searches
+}
+
+// hasWritten reports whether a user has added a version, made it current, or appended to it. version may be nil.
+func hasWritten(user string, version *ompb.KeyInfo) bool {
+	if version == nil {
 		return false
 	}
-	if v.Author() == user || v.MadeCurrentBy() == user {
+	if version.Author() == user || version.MadeCurrentBy() == user {
 		return true
 	}
-	return slices.ContainsFunc(v.Parts, func(p *ompb.Part) bool { return p.Before.GetUser() == user })
+
+	// Each append adds a part. The part's field Before holds what it takes to undo the append, including who made it.
+	return slices.ContainsFunc(version.Parts, func(part *ompb.Part) bool {
+		appendedBy := part.Before.GetUser()
+		return appendedBy == user
+	})
 }

@@ -55,91 +55,142 @@ func uploadResponse(u *ompb.UploadInfo) *ompb.Response {
 	return &ompb.Response{Result: &ompb.Response_Upload{Upload: u}}
 }
 
-func (c *call) createUpload(b *ompb.BucketInfo, r *ompb.CreateUpload) (*ompb.Response, error) {
-	err := errors.Join(checkKey(r.Key), checkMeta(r.Meta), checkShort(c.req.User, r.GatewayChecksum, r.Initiator),
-		partsums.CheckAlgorithm(r.ChecksumAlgorithm, r.ChecksumType),
-		checkEncryption(b, r.Encryption), checkForeignID(b, r.VersionId),
-		c.checkProtection(b, r.Acl, r.Retention, r.LegalHold))
-	if err != nil {
+// createUpload begins a multipart upload.
+func (c *call) createUpload(bucket *ompb.BucketInfo, r *ompb.CreateUpload) (*ompb.Response, error) {
+	if err := c.checkCreateUpload(bucket, r); err != nil {
 		return nil, err
 	}
-	if len(c.req.Entropy) != 16 {
-		return nil, ozerr.New(ozerr.InvalidRequest, "the request has %d bytes of entropy, not 16", len(c.req.Entropy))
-	}
-	// The id begins with the time, so that the uploads of a key are listed in the order of their initiation.
-	id := append(binary.BigEndian.AppendUint64(nil, uint64(c.now())), c.req.Entropy...)
-	u := &upload{bucket: b, key: r.Key, id: id, info: &ompb.UploadInfo{
-		InitiatedNs: c.now(), Owner: c.req.User, Meta: r.Meta,
-		ChecksumAlgorithm: r.ChecksumAlgorithm,
-		ChecksumType:      partsums.TypeOrDefault(r.ChecksumAlgorithm, r.ChecksumType),
-		Encryption:        r.Encryption, Acl: r.Acl, Retention: r.Retention, LegalHold: r.LegalHold,
-		GatewayChecksum: r.GatewayChecksum, VersionId: r.VersionId, Initiator: r.Initiator, CreatedBy: c.newAuthor(),
-	}}
-	if table.Uploads.Has(c.tx, u.row()) || table.Completed.Has(c.tx, u.row()) {
+	created := c.newUpload(bucket, r)
+	if table.Uploads.Has(c.tx, created.row()) || table.Completed.Has(c.tx, created.row()) {
 		return nil, ozerr.New(ozerr.InvalidRequest, "an upload with the same id already exists")
 	}
-	if c.countsMetadata() {
-		u.info.MetadataBytes = uint64(descriptionBytes(u.key, u.info))
+
+	// The upload has no data yet, but its metadata counts towards the quotas.
+	if c.countsMetadata() { // false in a cluster that has not been upgraded to this feature
+		created.info.MetadataBytes = uint64(descriptionBytes(created.key, created.info))
 	}
-	// An upload without parts adds only its own metadata to the usage.
-	if err := c.checkQuota(b, u.usageWith()); err != nil {
+	added := amount{metadata: int64(created.info.MetadataBytes)}
+	if err := c.checkQuota(bucket, added); err != nil {
 		return nil, err
 	}
-	c.countUsage(b, u.usageWith())
-	table.Uploads.Put(c.tx, u.row(), u.info)
-	return uploadResponse(u.full()), nil
+
+	c.countUsage(bucket, added)
+	table.Uploads.Put(c.tx, created.row(), created.info)
+	return uploadResponse(created.full()), nil
+}
+
+// checkCreateUpload validates a request to begin a multipart upload.
+func (c *call) checkCreateUpload(bucket *ompb.BucketInfo, r *ompb.CreateUpload) error {
+	err := errors.Join(
+		checkKey(r.Key),
+		checkMeta(r.Meta),
+		checkShort(c.req.User, r.GatewayChecksum, r.Initiator), // limits the lengths of these strings
+		partsums.CheckAlgorithm(r.ChecksumAlgorithm, r.ChecksumType),
+		checkEncryption(bucket, r.Encryption),
+		checkForeignID(bucket, r.VersionId), // a copy from another store may bring its own version id
+		c.checkProtection(bucket, r.Acl, r.Retention, r.LegalHold),
+	)
+	if err != nil {
+		return err
+	}
+	if len(c.req.Entropy) != 16 { // the leader adds these random bytes, which become part of the upload's id
+		return ozerr.New(ozerr.InvalidRequest, "the request has %d bytes of entropy, not 16", len(c.req.Entropy))
+	}
+	return nil
+}
+
+// newUpload returns the multipart upload that a request describes, with a new id. It stores nothing.
+func (c *call) newUpload(bucket *ompb.BucketInfo, r *ompb.CreateUpload) *upload {
+	// The id begins with the time, so that the uploads of a key are listed in the order of their initiation.
+	id := append(binary.BigEndian.AppendUint64(nil, uint64(c.now())), c.req.Entropy...)
+	info := &ompb.UploadInfo{
+		InitiatedNs:       c.now(),
+		Owner:             c.req.User,
+		Meta:              r.Meta,
+		ChecksumAlgorithm: r.ChecksumAlgorithm,
+		ChecksumType:      partsums.TypeOrDefault(r.ChecksumAlgorithm, r.ChecksumType),
+		Encryption:        r.Encryption,
+		Acl:               r.Acl,
+		Retention:         r.Retention,
+		LegalHold:         r.LegalHold,
+		GatewayChecksum:   r.GatewayChecksum,
+		VersionId:         r.VersionId,
+		Initiator:         r.Initiator,
+		CreatedBy:         c.newAuthor(),
+	}
+	return &upload{bucket: bucket, key: r.Key, id: id, info: info}
 }
 
 func (c *call) getUpload(u *upload, _ *ompb.GetUpload) (*ompb.Response, error) {
 	return uploadResponse(u.full()), nil
 }
 
-// commitPart stores a part. It replaces an existing part with the same number.
-func (c *call) commitPart(u *upload, r *ompb.CommitPart) (*ompb.Response, error) {
-	if r.Number < 1 || r.Number > MaxPartNumber {
-		return nil, ozerr.New(ozerr.InvalidArgument, "part number %d is not between 1 and %d", r.Number, MaxPartNumber)
-	}
-	if len(r.Blocks) > ompb.MaxPartBlocks {
-		return nil, ozerr.New(ozerr.InvalidRequest, "part of %d blocks exceeds the limit of %d",
-			len(r.Blocks), ompb.MaxPartBlocks)
-	}
-	err := errors.Join(checkDigests(r.Etag, r.Checksums), checkSalt(u.info.Encryption, r.Salt), u.checkEncryption())
-	if err != nil {
+// commitPart stores a part of a multipart upload. It replaces an existing part with the same number.
+func (c *call) commitPart(upload *upload, r *ompb.CommitPart) (*ompb.Response, error) {
+	if err := c.checkCommitPart(upload, r); err != nil {
 		return nil, err
 	}
-	mayShareBlocks := u.info.Encryption == nil // a slice of encrypted bytes could not be decrypted
-	if err := c.checkBlocks(r.Blocks, storedSize(u.info.Encryption, r.Size), mayShareBlocks); err != nil {
+
+	// The blocks of a replaced part have to be released, and one raft entry may update only so many blocks.
+	row := table.PartKey(upload.id, r.Number)
+	replaced := table.Parts.Get(c.tx, row) // usually nil
+	if err := c.reserveBlockUpdates(len(replaced.GetBlocks())); err != nil {
 		return nil, err
 	}
-	// r.Shared says that the part reuses the blocks of another object. If that was deleted long ago, its blocks have no
-	// rows, and checkBlocks has taken them for new ones.
-	if r.Shared && slices.ContainsFunc(r.Blocks, func(b *commonpb.Block) bool { return !BlockReferenced(c.tx, b.Id) }) {
-		return nil, ozerr.New(ozerr.InvalidRequest, "the source of the part was deleted")
-	}
-	row := table.PartKey(u.id, r.Number)
-	old := table.Parts.Get(c.tx, row)
-	if err := c.reserveMoves(len(old.GetBlocks())); err != nil {
-		return nil, err
-	}
-	p := &ompb.PartInfo{
+
+	part := &ompb.PartInfo{
 		Number: r.Number, Size: r.Size, Etag: r.Etag, Checksums: r.Checksums, Blocks: r.Blocks, ModifiedNs: c.now(),
 		Salt: r.Salt,
 	}
-	if c.countsMetadata() { // as much as in the completed object, so that no quota refuses the completion
-		p.MetadataBytes = uint64(listBytes(u.key, len(p.Blocks), 1))
+	if c.countsMetadata() {
+		// Quotas also cover metadata. Charge now for the metadata that the part will need in the finished object, so
+		// that the quota cannot fail the upload at its very end.
+		part.MetadataBytes = uint64(listBytes(upload.key, len(part.Blocks), 1 /* parts */))
 	}
-	added := u.usageWith(p).minus(u.usageWith(old))
-	if err := c.checkQuota(u.bucket, added); err != nil {
+	added := upload.usageWith(part).minus(upload.usageWith(replaced))
+	if err := c.checkQuota(upload.bucket, added); err != nil {
 		return nil, err
 	}
-	c.countUsage(u.bucket, added)
-	ref := partReference(u.id, r.Number)
-	c.addReference(ref, p.Blocks)
-	// The replaced part had the same reference, which stays in the blocks that the new part uses too.
-	c.removeReference(ref, old.GetBlocks(), p.Blocks)
-	table.Parts.Put(c.tx, row, p)
-	p.Blocks = nil
-	return &ompb.Response{Result: &ompb.Response_Part{Part: p}}, nil
+	c.countUsage(upload.bucket, added)
+
+	// Both parts refer to their blocks under the same name. A block that both of them use must keep that reference.
+	ref := partReference(upload.id, r.Number)
+	c.addReference(ref, part.Blocks)
+	c.removeReference(ref, replaced.GetBlocks(), part.Blocks /* keep */)
+	table.Parts.Put(c.tx, row, part)
+
+	part.Blocks = nil // the response omits the blocks, which the client has just sent
+	return &ompb.Response{Result: &ompb.Response_Part{Part: part}}, nil
+}
+
+// checkCommitPart validates a new part of a multipart upload, including its blocks.
+func (c *call) checkCommitPart(upload *upload, r *ompb.CommitPart) error {
+	if r.Number < 1 || r.Number > MaxPartNumber {
+		return ozerr.New(ozerr.InvalidArgument, "part number %d is not between 1 and %d", r.Number, MaxPartNumber)
+	}
+	if len(r.Blocks) > ompb.MaxPartBlocks {
+		return ozerr.New(ozerr.InvalidRequest, "part of %d blocks exceeds the limit of %d",
+			len(r.Blocks), ompb.MaxPartBlocks)
+	}
+	encryption := upload.info.Encryption
+	err := errors.Join(checkDigests(r.Etag, r.Checksums), checkSalt(encryption, r.Salt), upload.checkEncryption())
+	if err != nil {
+		return err
+	}
+
+	// A part made by UploadPartCopy (r.Shared) reuses the blocks of its source object, or slices of them.
+	mayShareBlocks := encryption == nil // a slice of encrypted bytes could not be decrypted
+	if err := c.checkBlocks(r.Blocks, storedSize(encryption, r.Size), mayShareBlocks); err != nil {
+		return err
+	}
+
+	// The source may have been deleted in the meantime. checkBlocks does not always notice: om eventually forgets a
+	// deleted block, which then looks like a newly written one. So make sure that the shared blocks are still in use.
+	isUnused := func(block *commonpb.Block) bool { return !BlockReferenced(c.tx, block.Id) }
+	if r.Shared && slices.ContainsFunc(r.Blocks, isUnused) {
+		return ozerr.New(ozerr.InvalidRequest, "the source of the part was deleted")
+	}
+	return nil
 }
 
 func (c *call) listParts(u *upload, r *ompb.ListParts) (*ompb.Response, error) {
@@ -175,21 +226,30 @@ func (c *call) parts(u *upload) (list []*ompb.PartInfo, blocks int) {
 	return list, blocks
 }
 
-func (c *call) abortUpload(u *upload, _ *ompb.AbortUpload) (*ompb.Response, error) {
-	parts, blocks := c.parts(u)
-	if err := c.reserveMoves(blocks); err != nil {
+// abortUpload discards a multipart upload and all its parts.
+func (c *call) abortUpload(upload *upload, _ *ompb.AbortUpload) (*ompb.Response, error) {
+	parts, blockCount := c.parts(upload)
+
+	// Every block of every part loses a reference. To bound its memory, one raft entry may make only so many changes
+	// to references. If other requests have used up that budget, the client has to retry.
+	if err := c.reserveBlockUpdates(blockCount); err != nil {
 		return nil, err
 	}
-	c.closeUpload(u, parts)
+	c.closeUpload(upload, parts)
 	return nil, nil
 }
 
-// closeUpload removes an upload and its parts. Blocks that belong to a key are kept.
-func (c *call) closeUpload(u *upload, parts []*ompb.PartInfo) {
-	c.countUsage(u.bucket, amount{}.minus(u.usageWith(parts...)))
-	for _, p := range parts {
-		c.removeReference(partReference(u.id, p.Number), p.Blocks, nil)
-		table.Parts.Delete(c.tx, table.PartKey(u.id, p.Number))
+// closeUpload removes a completed or aborted upload and its parts, and subtracts them from the bucket's usage.
+func (c *call) closeUpload(upload *upload, parts []*ompb.PartInfo) {
+	var zero amount
+	released := upload.usageWith(parts...)
+	c.countUsage(upload.bucket, zero.minus(released))
+
+	for _, part := range parts {
+		// A block is deleted only when it loses its last reference. So the blocks of a completed upload survive, since
+		// the new object already refers to them.
+		c.removeReference(partReference(upload.id, part.Number), part.Blocks, nil /* keep */)
+		table.Parts.Delete(c.tx, table.PartKey(upload.id, part.Number))
 	}
-	table.Uploads.Delete(c.tx, u.row())
+	table.Uploads.Delete(c.tx, upload.row())
 }

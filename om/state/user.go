@@ -41,55 +41,66 @@ func noUser(name string) error {
 	return ozerr.New(ozerr.UserNotFound, "user %s does not exist", name)
 }
 
-// setUser creates or changes a user. The response contains the sealed secret only if the request had
-// one, because only om sends such requests.
+// setUser creates a user, or changes an existing one. Properties that are nil in the request stay as they are.
 func (c *call) setUser(r *ompb.SetUser) (*ompb.Response, error) {
 	if err := c.checkUser(r); err != nil {
 		return nil, err
 	}
-	old := table.Users.Get(c.tx, []byte(r.Name))
-	switch {
-	case reserved(r.Name):
-		return nil, ozerr.New(ozerr.InvalidArgument,
-			"%s has the form of an account id or a canonical id, which new users cannot have as their name", r.Name)
-	case old == nil && r.MustExist:
-		return nil, noUser(r.Name)
-	case old != nil && r.Create:
-		return nil, ozerr.New(ozerr.UserAlreadyExists, "user %s already exists", r.Name)
-	case old == nil && table.UserNames.Has(c.tx, []byte(byAccessKey+r.Name)):
-		return nil, ozerr.New(ozerr.UserAlreadyExists, "%s is an access key of another user", r.Name)
-	case r.IfNoSecret && len(old.GetSealedSecret()) > 0:
-		return nil, ozerr.New(ozerr.SecretAlreadyShown,
-			"user %s already has a secret, which was shown when it was created", r.Name)
-	case revokesSecret(r) && len(old.GetSealedSecret()) == 0:
-		return nil, ozerr.New(ozerr.UserNotFound, "user %s has no secret", r.Name)
-	}
-	if err := c.checkEmail(r.Name, r.GetEmail()); err != nil {
+	user := table.Users.Get(c.tx, []byte(r.Name))
+	if err := c.checkUserConflicts(r, user); err != nil {
 		return nil, err
 	}
-	u := old
-	if u == nil {
-		u = c.newUser(r.Name)
+
+	if user == nil {
+		user = c.newUser(r.Name)
 	}
 	if r.Email != nil {
-		c.moveEmail(u, *r.Email)
+		c.moveEmail(user, *r.Email)
 	}
 	if r.DisplayName != nil {
-		u.DisplayName = cmp.Or(*r.DisplayName, r.Name)
+		user.DisplayName = cmp.Or(*r.DisplayName, r.Name)
 	}
-	if r.SealedSecret != nil {
-		u.SealedSecret = r.SealedSecret
-		c.noteIAMChange(&ompb.IAMChange{NewSecrets: []string{u.Name}})
-		// Each change of IAM names the version that it expects. So one that the old secret has authorized now fails.
+	if r.SealedSecret != nil { // an empty, non-nil secret revokes the old one
+		user.SealedSecret = r.SealedSecret
+		c.noteIAMChange(&ompb.IAMChange{NewSecrets: []string{user.Name}})
+		// A request to change IAM that was signed with the old secret may still be in flight. Such requests are
+		// conditional on the version of IAM, so raising the version makes them fail.
 		c.raiseIAMVersion()
 	}
-	u.ModifiedNs = c.now()
-	table.Users.Put(c.tx, []byte(u.Name), u)
-	response := userResponse(u)
+	user.ModifiedNs = c.now()
+	table.Users.Put(c.tx, []byte(user.Name), user)
+
+	// userResponse hides the encrypted secret from clients. But a request that sets a secret always comes from the
+	// leader itself, which needs the secret back: after a retry, the one from the first attempt is the one that counts.
+	response := userResponse(user)
 	if len(r.SealedSecret) > 0 {
 		response.GetUser().SealedSecret = r.SealedSecret
 	}
 	return response, nil
+}
+
+// checkUserConflicts returns an error if the name or e-mail address in a SetUser request is not available, or if a
+// precondition of the request does not hold. existing is the user who has that name now, or nil.
+func (c *call) checkUserConflicts(r *ompb.SetUser, existing *ompb.UserInfo) error {
+	exists := existing != nil
+	hasSecret := len(existing.GetSealedSecret()) > 0
+	switch {
+	case reserved(r.Name): // policies would mistake the name for an id
+		return ozerr.New(ozerr.InvalidArgument,
+			"%s has the form of an account id or a canonical id, which new users cannot have as their name", r.Name)
+	case !exists && r.MustExist:
+		return noUser(r.Name)
+	case exists && r.Create:
+		return ozerr.New(ozerr.UserAlreadyExists, "user %s already exists", r.Name)
+	case !exists && table.UserNames.Has(c.tx, []byte(byAccessKey+r.Name)): // a user's name doubles as an access key
+		return ozerr.New(ozerr.UserAlreadyExists, "%s is an access key of another user", r.Name)
+	case r.IfNoSecret && hasSecret:
+		return ozerr.New(ozerr.SecretAlreadyShown,
+			"user %s already has a secret, which was shown when it was created", r.Name)
+	case revokesSecret(r) && !hasSecret:
+		return ozerr.New(ozerr.UserNotFound, "user %s has no secret", r.Name)
+	}
+	return c.checkEmail(r.Name, r.GetEmail())
 }
 
 // revokesSecret reports whether a request sets an empty secret. A nil secret leaves the old one as it is.
@@ -189,19 +200,25 @@ func (c *call) moveEmail(u *ompb.UserInfo, email string) {
 	}
 }
 
+// deleteUser deletes a user, together with the user's IAM document and the access keys in it.
 func (c *call) deleteUser(r *ompb.DeleteUser) (*ompb.Response, error) {
-	u := table.Users.Get(c.tx, []byte(r.Name))
-	if u == nil {
+	user := table.Users.Get(c.tx, []byte(r.Name))
+	if user == nil {
 		return nil, noUser(r.Name)
 	}
-	// Each change of IAM names the version that it expects. So one that this user has begun now fails.
-	head := c.raiseIAMVersion()
-	if name := userDocument + u.Name; table.IAM.Has(c.tx, []byte(name)) {
-		c.noteDocuments(&ompb.IAMDocument{Name: name})
-		c.deleteIAM(head, name)
+
+	// A request by this user to change IAM may still be in flight. Such requests are conditional on the version of IAM,
+	// so raising the version makes them fail.
+	iamHead := c.raiseIAMVersion() // the row with that version, which also lists the deleted documents
+
+	documentName := userDocument + user.Name
+	if table.IAM.Has(c.tx, []byte(documentName)) {
+		deletion := &ompb.IAMDocument{Name: documentName} // a document without content stands for its deletion
+		c.recordInIAMHistory(deletion)
+		c.deleteIAM(iamHead, documentName)
 	}
-	c.removeUser(u)
-	return userResponse(u), nil
+	c.removeUser(user)
+	return userResponse(user), nil
 }
 
 // removeUser removes the rows of a user.

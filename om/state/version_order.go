@@ -48,15 +48,22 @@ func decodeOrder(b []byte) order {
 // another cluster, or from before a restore, matches no version.
 func (o order) versionID() string { return hex.EncodeToString(o.bytes()) }
 
-// freeVersionID returns an id for v that is unique within its key. Normally the id encodes v's order. If a
-// copy from another store already uses that id, written with dashes, the result is a random UUID.
-func (c *call) freeVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) string {
-	id := orderOf(v).versionID()
-	if c.findExactly(b, v.Key, versionid.Dashed(id)) == nil {
+// unusedVersionID returns an id for a version that no other version of its key has.
+//
+// Normally the id is the version's sort order (its timestamp and unique serial number) in hex, so om's own ids never
+// collide. But a version copied from another store brings its own id. Such an id cannot be plain hex like om's, yet it
+// can be the same digits with dashes, like a UUID, and lookups treat the two spellings as the same id.
+func (c *call) unusedVersionID(bucket *ompb.BucketInfo, version *ompb.KeyInfo) string {
+	id := orderOf(version).versionID()
+	isTaken := c.findExactly(bucket, version.Key, versionid.Dashed(id)) != nil
+	if !isTaken {
 		return id
 	}
-	random := sha256.Sum256(append(orderOf(v).bytes(), c.req.Entropy...))
-	return versionid.Dashed(hex.EncodeToString(random[:orderSize]))
+
+	// Fall back on a random UUID. All oms must compute the same one, so the randomness comes from the request.
+	const uuidBytes = 16
+	random := sha256.Sum256(append(orderOf(version).bytes(), c.req.Entropy...))
+	return versionid.Dashed(hex.EncodeToString(random[:uuidBytes]))
 }
 
 // parseVersionID returns the order in an id, and false if the id does not have the form of versionID.

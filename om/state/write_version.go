@@ -11,12 +11,12 @@ import (
 
 // write is a request to add a version or a delete marker to a key.
 type write struct {
-	version   *ompb.KeyInfo   // without dates
-	condition *ompb.Condition // about the current version
-	original  original
-	prepaid   amount       // see edit
-	lockedBy  *ompb.Author // likewise
-	event     string
+	version       *ompb.KeyInfo   // without dates
+	condition     *ompb.Condition // about the current version
+	original      original
+	prepaid       amount       // see edit
+	uploadCreator *ompb.Author // likewise
+	event         string
 }
 
 // original holds the id and the date that a copied version had in the other store. Copies are ordered by
@@ -29,44 +29,68 @@ type original struct {
 // maxDate is the latest date of a copy, in the year 2116. Any number of newer versions can follow it.
 const maxDate = 1 << 62
 
-// writeVersion dates a new version and adds it to its key, as PutObject does. Its blocks must have been checked.
-func (c *call) writeVersion(b *ompb.BucketInfo, w write) (*ompb.Response, error) {
-	v := w.version
-	// The cause is byCopy if the request comes from another store, by an import or by replication.
-	why := c.cause()
-	originalDate := w.original.modifiedNs // 0 unless v is a copy from another store
-	// A copy that brings no date is treated like a client's own write, and so is replicated to the targets.
-	if why == byCopy && originalDate == 0 {
-		why = byClient
+// writeVersion adds a new version or delete marker to a key, as PutObject does. The caller must have checked its
+// blocks.
+//
+// The version is either a client's own write, or a copy from another store that arrives by import or replication. For a
+// copy, w.original may hold the id and the date that it had in that store.
+func (c *call) writeVersion(bucket *ompb.BucketInfo, w write) (*ompb.Response, error) {
+	version := w.version
+	originalDate := w.original.modifiedNs // 0 if there is none
+	c.setDatesAndProvenance(version, originalDate)
+
+	if !version.DeleteMarker && version.Retention.GetMode() == "" {
+		// Apply the bucket's default retention. For a copy it counts from the original date, so that an import prolongs
+		// no retention. Otherwise it counts from now, rounded up by the uncertainty of the clock.
+		retainFrom := cmp.Or(originalDate, c.latestNow())
+		version.Retention = bucket.ObjectLock.RetentionFrom(retainFrom)
 	}
-	v.CreatedNs = cmp.Or(originalDate, c.now())
-	v.ModifiedNs = v.CreatedNs
-	// Imported marks every copy that keeps its date. Replicated says that replication, not an import, has sent it.
-	v.Imported = v.Imported || originalDate != 0
-	v.Replicated = c.req.Replicated
-	fromOtherStore := originalDate != 0 || c.req.Replica
-	// The other store has chosen the ETag, which therefore need not follow from the bytes.
-	if fromOtherStore && !v.DeleteMarker {
-		v.ForeignEtag = true
-	}
-	if !v.DeleteMarker && v.Retention.GetMode() == "" {
-		// The bucket's default retention applies. For a copy, it counts from the original date, so that an import
-		// prolongs no retention.
-		v.Retention = b.ObjectLock.RetentionFrom(cmp.Or(originalDate, c.latestNow()))
-	}
+
 	if w.condition != nil {
-		if err := precondition.Check(w.condition, c.briefCurrent(b, v.Key)); err != nil {
+		current := c.briefCurrent(bucket, version.Key) // without its blocks, which no condition needs
+		if err := precondition.Check(w.condition, current); err != nil {
 			return nil, err
 		}
 	}
-	asNewest := c.addNewest(b, v, w.event)
-	e, err := c.orderCopy(b, asNewest, w)
+
+	asNewest := c.addNewest(bucket, version, w.event)
+	addition, err := c.applyOriginalIDAndDate(bucket, asNewest, w)
 	if err != nil {
 		return nil, err
 	}
-	e.prepaid = w.prepaid
-	e.lockedBy = w.lockedBy
-	return c.changeKey(b, why, e)
+	// If the write completes a multipart upload, its parts have already been charged to the quotas ("prepaid").
+	addition.prepaid = w.prepaid
+	addition.uploadCreator = w.uploadCreator
+
+	// Copies are not forwarded to this bucket's replication targets. But a copy that brings no date is treated like a
+	// client's own write, and so is forwarded.
+	why := c.cause()
+	if why == byCopy && originalDate == 0 {
+		why = byClient
+	}
+	return c.changeKey(bucket, why, addition)
+}
+
+// setDatesAndProvenance dates a new version, and records whether it was copied from another store. originalDate is the
+// date that it had in that store, or 0 if the version is to be dated now.
+func (c *call) setDatesAndProvenance(version *ompb.KeyInfo, originalDate int64) {
+	version.CreatedNs = cmp.Or(originalDate, c.now())
+	version.ModifiedNs = version.CreatedNs
+
+	// A copy arrives either by an import or by replication. Imported is set in both cases, provided that the copy keeps
+	// its date. Replicated tells the two cases apart.
+	keepsOriginalDate := originalDate != 0
+	if keepsOriginalDate {
+		version.Imported = true
+	}
+	version.Replicated = c.req.Replicated
+
+	// The ETag of a copy was chosen by the other store, so it cannot be trusted to match the bytes.
+	declaredAsCopy := c.req.Replica // by a header of the request, with or without a date
+	fromOtherStore := keepsOriginalDate || declaredAsCopy
+	if fromOtherStore && !version.DeleteMarker {
+		version.ForeignEtag = true
+	}
 }
 
 // addNewest returns the edit that makes v the newest version of its key. As in AWS, v gets an id if versioning is
@@ -78,44 +102,63 @@ func (c *call) addNewest(b *ompb.BucketInfo, v *ompb.KeyInfo, event string) edit
 	return edit{old: c.find(b, v.Key, nullVersion), new: v, event: event}
 }
 
-// orderCopy adjusts an edit that would add the newest version, if that version is a copy from another store and
-// versioning is enabled. The copy is then ordered by its original date, keeps its original id, and replaces any version
-// with that id.
-func (c *call) orderCopy(b *ompb.BucketInfo, e edit, w write) (edit, error) {
+// applyOriginalIDAndDate lets a version that was copied from another store keep the id and the date that it had there
+// (w.original). It fails if the id or the date is not acceptable.
+//
+// addition is the edit for an ordinary write, which adds the version as the newest of its key. The result is that edit,
+// adjusted for the copy. If w brings neither an id nor a date, the edit is returned unchanged.
+func (c *call) applyOriginalIDAndDate(bucket *ompb.BucketInfo, addition edit, w write) (edit, error) {
 	id := w.original.id
 	date := w.original.modifiedNs
 	if date < 0 || date > maxDate {
-		return e, ozerr.New(ozerr.InvalidArgument, "the date of a copy must be between the years 1970 and 2116")
+		return addition, ozerr.New(ozerr.InvalidArgument, "the date of a copy must be between the years 1970 and 2116")
 	}
-	if err := checkForeignID(b, id); err != nil {
-		return e, err
+	if err := checkForeignID(bucket, id); err != nil {
+		return addition, err
 	}
-	if b.Versioning != enabled {
-		return e, nil
+	if bucket.Versioning != enabled { // the copy simply overwrites the object, like any other write
+		return addition, nil
 	}
-	e.byDate = date != 0
+
+	// Copies can arrive in any order, so sort this one in by its date instead of making it the newest version.
+	addition.byDate = date != 0
 	if id == "" {
-		return e, nil
+		return addition, nil
 	}
-	e.old = c.find(b, e.key(), id)
-	e.getsID = false
-	// Rows store the id of the null version as "".
-	if id != nullVersion {
-		e.new.VersionId = id
+
+	// The copy keeps its id instead of getting one from om, and replaces any version that already has this id.
+	addition.getsID = false
+	addition.old = c.find(bucket, addition.key(), id)
+	if id != nullVersion { // the id "null" is stored as ""
+		addition.new.VersionId = id
 	}
-	idWithoutDate := date == 0 && id != nullVersion
-	isNewReplica := e.old == nil && c.req.Replicated
-	switch {
-	case idWithoutDate && c.replicatesVersions(b):
-		// A copy without a date is replicated like a client's write, and would replace that version at the targets.
-		return e, ozerr.New(ozerr.InvalidRequest, "in a replicated bucket, a copy with an id needs a date too")
-	case e.old != nil && w.condition.GetKeepVersions():
-		return e, ozerr.New(ozerr.PermissionDenied, "the version %s exists, and the caller may not delete it", id)
-	case isNewReplica && c.deletionIsUnsent(b, e.key(), id):
-		// The other store does not know of the deletion yet, and must not bring the version back.
-		return e, ozerr.New(ozerr.PreconditionFailed, "the version %s has just been deleted here", id)
+	return addition, c.checkMayKeepID(bucket, w, addition.old)
+}
+
+// checkMayKeepID returns an error if a copy from another store must not be stored under its original version id.
+// replaced is the version that has this id now, or nil.
+func (c *call) checkMayKeepID(bucket *ompb.BucketInfo, w write, replaced *ompb.KeyInfo) error {
+	id := w.original.id
+
+	// A copy without a date is forwarded to this bucket's replication targets like a client's own write. There it would
+	// overwrite the version that has the same id.
+	hasIDButNoDate := id != nullVersion && w.original.modifiedNs == 0
+	if hasIDButNoDate && c.replicatesVersions(bucket) {
+		return ozerr.New(ozerr.InvalidRequest, "in a replicated bucket, a copy with an id needs a date too")
 	}
-	return e, nil
+
+	callerMayDeleteVersions := !w.condition.GetKeepVersions()
+	if replaced != nil && !callerMayDeleteVersions {
+		return ozerr.New(ozerr.PermissionDenied, "the version %s exists, and the caller may not delete it", id)
+	}
+
+	// When two stores replicate to each other, the other store may send a version before it learns that the version was
+	// deleted here. That must not bring the version back.
+	addedByReplication := replaced == nil && c.req.Replicated
+	if addedByReplication && c.deletionIsUnsent(bucket, w.version.Key, id) {
+		return ozerr.New(ozerr.PreconditionFailed, "the version %s has just been deleted here", id)
+	}
+	return nil
 }
 
 // checkForeignID checks the version id that a copy brings from another store. The id must not have the form of om's own

@@ -30,7 +30,7 @@ func failedCheck(f *Facts) *ompb.Problem {
 	switch {
 	case len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR: // the worst finding comes first
 		found.Kind = problems.CheckIncomplete
-		found.First = f.bringBack()
+		found.First = f.reconnectAdvice()
 	case last.DeletionsStopped:
 		found.Detail += " The metadata contradicts itself or the disks. " +
 			"No bytes are deleted, so deleted objects free no space."

@@ -9,7 +9,7 @@ import (
 )
 
 func unconfirmedDate(f *Facts) *ompb.Problem {
-	if !f.Unconfirmed {
+	if !f.DateUnconfirmed {
 		return nil
 	}
 	return problems.DateUnconfirmed.Of(f.Clock)
@@ -21,7 +21,7 @@ func clocks(f *Facts) *ompb.Problem {
 
 // wrongOMClocks describes each om whose clock is wrong. f.Clock is about the leader, and is listed only once.
 func (f *Facts) wrongOMClocks() (wrong []string) {
-	if f.Unconfirmed {
+	if f.DateUnconfirmed {
 		return nil // no other clock confirms the date, which unconfirmedDate reports as a problem of its own
 	}
 	if f.Clock != "" {

@@ -43,7 +43,7 @@ func nameOf(n fleet.Status) string {
 // failureDomain returns the entry of a datanode in problems.Found.Hosts: its machine, or on one server the folder of
 // its disk.
 func (f *Facts) failureDomain(n fleet.Status) string {
-	if f.DisksNamed && len(n.Disks) == 1 {
+	if f.IsMultiDiskServer && len(n.Disks) == 1 {
 		return filepath.Dir(n.Disks[0].Path)
 	}
 	return n.Node.GetHost()
@@ -86,7 +86,7 @@ func deadDatanodes(f *Facts) *ompb.Problem {
 
 // deadMachines reports the machines of "ozone server" from which no datanode sends heartbeats.
 func deadMachines(f *Facts) *ompb.Problem {
-	if !f.OfMachines {
+	if !f.IsServerCluster {
 		return nil
 	}
 	isRunning := map[string]bool{} // by host
@@ -126,8 +126,9 @@ func failedDisks(f *Facts) *ompb.Problem {
 }
 
 func unadoptedDatanodes(f *Facts) *ompb.Problem {
-	if f.Unused != nil {
-		found := problems.Found{Kind: problems.MetadataNotFollowed, Items: f.Unadopted, First: f.Unused.Error() + "."}
+	if f.NotServingErr != nil {
+		found := problems.Found{Kind: problems.MetadataNotFollowed, Items: f.Unadopted,
+			First: f.NotServingErr.Error() + "."}
 		return found.Problem()
 	}
 	return problems.DatanodesNotAdopted.Of(f.Unadopted...)

@@ -22,7 +22,7 @@ func missingObjects(f *Facts) *ompb.Problem {
 			"minutes. That needs a working backup and space for the objects. If either was lacking, the next attempt " +
 			"can take over an hour. The rest applies to objects that stay unreadable, or that the backup leaves out. "
 	}
-	found.First += f.bringBack()
+	found.First += f.reconnectAdvice()
 	if f.Space.Versioned {
 		found.Then = "In a bucket with versioning, only the id from that report deletes the lost version: " +
 			`"ozone mc rm --version-id ID ALIAS/BUCKET/KEY".`
@@ -44,21 +44,29 @@ func (f *Facts) namesLostData() bool {
 	if len(f.Missing) > 0 {
 		return true
 	}
-	return len(f.MissingPast) > 0 && f.allWork()
+	return len(f.MissingPast) > 0 && f.allDatanodesWork()
 }
 
-// unreadableContainers reports the containers that cannot be read, unless another problem already names the objects.
-func unreadableContainers(f *Facts) *ompb.Problem {
-	if f.namesLostData() {
+// unreadableContainers reports how many containers cannot be read. It reports nothing if another problem already names
+// the affected objects.
+func unreadableContainers(facts *Facts) *ompb.Problem {
+	if facts.namesLostData() {
 		return nil
 	}
-	found := problems.Found{Kind: problems.ContainersUnreadable, First: f.bringBack()}
-	if f.EnoughReported { // enough datanodes have reported for the replication manager's counts
-		found.Count = f.Containers[string(evaluation.Missing)] + f.Containers[string(evaluation.Unhealthy)]
+
+	// There are two counts, and the higher one wins. The safety census notices an outage quickly. The replication
+	// manager waits until the datanodes are declared dead, and its count is valid only once enough of them have
+	// reported.
+	count := facts.Safety.GetUnreadableContainers()
+	if facts.EnoughReported {
+		missing := facts.Containers[string(evaluation.Missing)]
+		unhealthy := facts.Containers[string(evaluation.Unhealthy)]
+		count = max(count, missing+unhealthy)
 	}
-	// The replication manager counts a loss only once the datanodes are dead. The census (f.Safety) sees it sooner.
-	found.Count = max(found.Count, f.Safety.GetUnreadableContainers())
-	if f.allWork() {
+
+	// First and Then are shown before and after the standard advice for this kind of problem.
+	found := problems.Found{Kind: problems.ContainersUnreadable, Count: count, First: facts.reconnectAdvice()}
+	if facts.allDatanodesWork() { // no outage explains the problem, so the data itself is damaged
 		found.Then = `The store repairs what it can, and "ozone admin check" names the objects that are damaged. ` +
 			"A repair needs space for a copy of the container: if the disks are nearly full, free space first."
 	}
@@ -73,42 +81,67 @@ func massChanges(f *Facts) *ompb.Problem {
 	return problems.MassChange.Of(f.MassChanges...)
 }
 
-// uploadProblem reports why uploads fail, wait, or get too few copies.
-func uploadProblem(f *Facts) *ompb.Problem {
-	var usable, full int
-	var fullDisks []string
-	for _, n := range f.working() {
-		if n.Remaining > 0 && n.Space(f.MinFree).Available(diskspace.Upload) >= 0 {
-			usable++
+// uploadProblem reports why uploads fail, wait, or get too few copies. It returns nil if uploads work normally.
+func uploadProblem(facts *Facts) *ompb.Problem {
+	writable, full, fullDisks := facts.countWritableDatanodes()
+	detail := fmt.Sprintf("Each object should get %s, and %s can accept data.",
+		english.Plural(facts.Replicas, "copy", "copies"), plural(writable, facts.holder()))
+
+	// An upload may make do with fewer copies, down to facts.LeastReplicas, when datanodes have failed, but not when
+	// any is full.
+	canWriteAllCopies := writable >= facts.Replicas
+	mayWriteFewerCopies := writable >= facts.LeastReplicas && full == 0
+	if canWriteAllCopies || mayWriteFewerCopies {
+		switch {
+		case facts.Refusal != nil: // there are enough datanodes, yet no blocks can be allocated
+			return facts.allocationRefused(fullDisks)
+		case canWriteAllCopies:
+			return nil
+		default:
+			return facts.problemWithDetail(problems.WritesDegraded, detail)
+		}
+	}
+
+	// Too few datanodes can accept data.
+	switch {
+	case writable+full < facts.Replicas: // freeing space would not be enough: datanodes are missing ("safe mode")
+		return facts.problemWithDetail(problems.SafeMode, detail)
+	case facts.Freeing: // deleted blocks are about to free some space
+		return facts.found(problems.WritesWaitForSpace).Problem()
+	default:
+		return facts.storeFull(fullDisks, detail)
+	}
+}
+
+// countWritableDatanodes counts the working datanodes that have space for uploads, and those that are full. fullDisks
+// describes the disks of the full ones.
+func (f *Facts) countWritableDatanodes() (writable, full int, fullDisks []string) {
+	for _, node := range f.working() {
+		hasSpace := node.Remaining > 0 && node.Space(f.MinFree).Available(diskspace.Upload) >= 0
+		if hasSpace {
+			writable++
 		} else {
 			full++
-			fullDisks = append(fullDisks, workingDisks(n)...)
+			fullDisks = append(fullDisks, workingDisks(node)...)
 		}
 	}
-	hasAllCopies := usable >= f.Replicas
-	hasEnoughCopies := usable >= f.Least && full == 0 // only failed datanodes excuse fewer copies, full ones do not
-	lacksOnlySpace := usable+full >= f.Replicas
-	seemsWritable := hasAllCopies || hasEnoughCopies
+	return writable, full, fullDisks
+}
 
-	found := f.found(problems.SafeMode) // uploads fail for lack of datanodes, unless a case below knows better
-	found.Detail = fmt.Sprintf("Each object should get %s, and %s can accept data.",
-		english.Plural(f.Replicas, "copy", "copies"), plural(usable, f.holder()))
-	switch {
-	case seemsWritable && f.Refusal != nil:
-		// The allocator refuses all the same: the datanodes may be on one machine, or too few for the parity.
-		found.Detail = fmt.Sprintf("Uploads fail: %s.", ozerr.ToProto(f.Refusal).GetMessage())
-		if errors.Is(f.Refusal, ozerr.DiskFull) {
-			return f.storeFull(fullDisks, found.Detail)
-		}
-	case hasAllCopies:
-		return nil
-	case hasEnoughCopies:
-		found.Kind = problems.WritesDegraded
-	case lacksOnlySpace && f.Freeing:
-		return f.found(problems.WritesWaitForSpace).Problem()
-	case lacksOnlySpace:
-		return f.storeFull(fullDisks, found.Detail)
+// allocationRefused reports that the block allocator refuses uploads with the error f.Refusal, although enough
+// datanodes seem to accept data. For example, they may all be on one machine, or be too few for erasure coding.
+func (f *Facts) allocationRefused(fullDisks []string) *ompb.Problem {
+	detail := fmt.Sprintf("Uploads fail: %s.", ozerr.ToProto(f.Refusal).GetMessage())
+	if errors.Is(f.Refusal, ozerr.DiskFull) {
+		return f.storeFull(fullDisks, detail)
 	}
+	return f.problemWithDetail(problems.SafeMode, detail) // the kind for uploads that fail for lack of datanodes
+}
+
+// problemWithDetail returns a problem of the given kind, with a sentence added to its standard description.
+func (f *Facts) problemWithDetail(kind problems.Kind, detail string) *ompb.Problem {
+	found := f.found(kind)
+	found.Detail = detail
 	return found.Problem()
 }
 
@@ -131,37 +164,46 @@ func workingDisks(n fleet.Status) (disks []string) {
 	return disks
 }
 
-// shardsWithoutSpare reports the containers whose repair or conversion waits for a datanode with free space.
-func shardsWithoutSpare(f *Facts) *ompb.Problem {
-	n := f.Encoding.GetWithoutSpare() + f.Encoding.GetWaitingFor()[string(evaluation.ForDatanodes)]
-	if !f.EnoughReported || n == 0 {
+// shardsWithoutSpare reports the containers that are waiting for a datanode with free space, either to be repaired or
+// to be converted to another redundancy scheme.
+func shardsWithoutSpare(facts *Facts) *ompb.Problem {
+	awaitingRepair := facts.Encoding.GetWithoutSpare()
+	awaitingConversion := facts.Encoding.GetWaitingFor()[string(evaluation.ForDatanodes)]
+	waiting := awaitingRepair + awaitingConversion
+	if !facts.EnoughReported || waiting == 0 { // the counts are valid only once enough datanodes have reported
 		return nil
 	}
-	found := f.found(problems.NoSpareDisk)
-	found.Count = n
-	found.First = f.bringBack()
-	found.Items = f.shortfalls()
+
+	found := facts.found(problems.NoSpareDisk)
+	found.Count = waiting
+	found.First = facts.reconnectAdvice() // if datanodes are down, the first advice is to start them
+	found.Items = facts.shortfalls()      // the disks that lack space, and how much
 	if len(found.Items) > 0 {
+		// This continues the standard text, "Repairs, removals and conversions ... wait for a disk with free space."
 		found.Detail = "They do not all fit, so they stop before they take the space for uploads."
 	}
 	return found.Problem()
 }
 
 // exposedShards reports the containers that have too many copies or shards on one machine or in one rack.
-func exposedShards(f *Facts) *ompb.Problem {
-	exposed := f.Encoding.GetExposed()
-	if f.OfMachines && f.canSpread() {
-		// Mis-replicated containers count too, although they may survive the loss of one machine. An operator who waits
-		// for a good status before the next step expects all the redundancy that the machines allow.
-		exposed = max(exposed, f.Containers[string(evaluation.MisReplicated)])
+func exposedShards(facts *Facts) *ompb.Problem {
+	report := facts.Encoding
+	exposed := report.GetExposed() // these would not survive the loss of that machine or rack
+
+	// In a cluster of "ozone server" machines, an operator takes a good status to mean that the data is spread as well
+	// as the machines allow. So count every badly spread container there, provided that there is space to move it.
+	if facts.IsServerCluster && facts.canSpread() {
+		badlySpread := facts.Containers[string(evaluation.MisReplicated)]
+		exposed = max(exposed, badlySpread) // the two sets overlap, so a sum would count containers twice
 	}
-	if !f.EnoughReported || exposed == 0 {
+	if !facts.EnoughReported || exposed == 0 { // the counts are valid only once enough datanodes have reported
 		return nil
 	}
-	e := f.Encoding
-	all := e.Replicated.GetContainers() + e.Waiting.GetContainers() + e.Encoded.GetContainers() +
-		e.Degraded.GetContainers()
-	detail := fmt.Sprintf("The store has %s.", plural(int(max(all, exposed)), "container"))
+
+	total := report.Replicated.GetContainers() + report.Waiting.GetContainers() + report.Encoded.GetContainers() +
+		report.Degraded.GetContainers()
+	total = max(total, exposed) // the two are counted separately, and the message must not contradict itself
+	detail := fmt.Sprintf("The store has %s.", plural(int(total), "container"))
 	return problems.Found{Kind: problems.ShardsConcentrated, Count: exposed, Detail: detail}.Problem()
 }
 

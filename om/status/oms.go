@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -11,7 +10,6 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
 	"github.com/mini-ozone/mini-ozone/internal/problems"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
-	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -25,46 +23,52 @@ func (f *Facts) members() (n int) {
 	return n
 }
 
-// majority says how many oms the cluster needs.
-func (f *Facts) majority() string {
+// describeQuorum says how many oms the cluster needs.
+func (f *Facts) describeQuorum() string {
 	if f.members() == 1 {
 		return "Only one metadata server has the metadata. The cluster stops if it fails."
 	}
 	return fmt.Sprintf("The cluster stops if fewer than %d of %d metadata servers run.", f.members()/2+1, f.members())
 }
 
-// unreachableOMs reports the oms that do not answer, or have not joined the group.
-func unreachableOMs(f *Facts) *ompb.Problem {
-	down := problems.Found{Kind: problems.OMsDown, Detail: f.majority()}
-	for _, m := range f.OMs {
-		// A problem of the same host can be shown as the cause of this one. That is right only with "ozone server",
-		// which starts an om together with the datanodes of its machine. Otherwise the om gets a host that matches no
-		// other.
-		host := "om " + m.ID
-		name := m.ID
-		if f.OfMachines {
-			host = m.Host
-			name += " on " + m.Host
-		}
+// unreachableOMs reports the oms that do not answer, or have not joined the raft group.
+func unreachableOMs(facts *Facts) *ompb.Problem {
+	down := problems.Found{Kind: problems.OMsDown, Detail: facts.describeQuorum()}
+	for _, om := range facts.OMs {
+		host, name := facts.hostAndNameOf(om)
 		switch {
-		case m.Foreign != "": // foreignOMs reports it
-		case !m.Member:
-			down.Add(host, m.ID+" has not joined the others")
-		case m.Configured && !m.Reachable:
+		case om.Foreign != "": // it belongs to another cluster, which foreignOMs reports
+		case !om.Member:
+			down.Add(host, om.ID+" has not joined the others")
+		case om.Configured && !om.Reachable:
 			down.Add(host, name)
 		}
 	}
 	return down.IfAny()
 }
 
-func foreignOMs(f *Facts) *ompb.Problem {
-	var found []string
-	for _, m := range f.OMs {
-		if m.Foreign != "" {
-			found = append(found, m.ID+": "+m.Foreign)
+// hostAndNameOf returns the host under which an om's problem is filed, and the name that the user sees for the om.
+//
+// The host matters because the status links problems that have the same host. For example, it shows "this machine is
+// down" as the cause of "this om does not answer".
+func (f *Facts) hostAndNameOf(om OM) (host, name string) {
+	if f.IsServerCluster { // one command, "ozone server", runs the om together with the datanodes of its machine
+		return om.Host, om.ID + " on " + om.Host
+	}
+	// The om is started on its own, so such a link would mislead. Prevent it with a host that no other problem has.
+	return "om " + om.ID, om.ID
+}
+
+// foreignOMs reports the oms at whose address a server of another cluster answers. For this cluster, such an om is as
+// good as down, so the report also says how many oms must keep running.
+func foreignOMs(facts *Facts) *ompb.Problem {
+	var items []string
+	for _, om := range facts.OMs {
+		if otherCluster := om.Foreign; otherCluster != "" {
+			items = append(items, om.ID+": "+otherCluster)
 		}
 	}
-	return problems.Found{Kind: problems.ForeignOMs, Items: found, Detail: f.majority()}.IfAny()
+	return problems.Found{Kind: problems.ForeignOMs, Items: items, Detail: facts.describeQuorum()}.IfAny()
 }
 
 // forgottenOMs reports the members of the raft group that the settings do not name.
@@ -80,63 +84,90 @@ func forgottenOMs(f *Facts) *ompb.Problem {
 			unknown = append(unknown, m.ID+" does not answer: ozone admin om decommission -nodeid "+m.ID)
 		}
 	}
-	return problems.Found{Kind: problems.OMsNotConfigured, Items: unknown, Detail: f.majority()}.IfAny()
+	return problems.Found{Kind: problems.OMsNotConfigured, Items: unknown, Detail: f.describeQuorum()}.IfAny()
 }
 
-// metadataCopies reports if too few datanodes keep a current backup of the metadata.
-func metadataCopies(f *Facts) *ompb.Problem {
-	var lacking []string
-	alive := 0
-	outdated := 0
-	tooSmall := 0
-	for _, n := range f.Datanodes {
-		if n.Health == fleet.Dead || f.OutOfService[n.ID] {
-			continue
-		}
-		alive++
-		name := fmt.Sprintf("%s (%s)", n.Node.GetHost(), n.ID)
-		switch {
-		case isTooSmallForBackups(n):
-			tooSmall++
-			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free, even when empty", name,
-				humanize.IBytes(ombackup.MinFree)))
-		case !n.HasDisk(0):
-			lacking = append(lacking, name+": it has reported no working disk")
-		case !n.HasDisk(ombackup.MinFree):
-			lacking = append(lacking, fmt.Sprintf("%s: no disk has %s free", name, humanize.IBytes(ombackup.MinFree)))
-		case n.OldBackup > 0:
-			outdated++
-			lacking = append(lacking, fmt.Sprintf("%s: its copy is %s old", name, n.OldBackup.Round(time.Second)))
-		}
-	}
-	want := min(alive, f.Backups)
-	// A datanode without space is passed over, and another one keeps the backup instead. A datanode with an outdated
-	// copy is not replaced, so each of those is one backup less.
-	withoutSpace := len(lacking) - outdated
-	keepers := min(alive-withoutSpace, want)
-	have := keepers - outdated
-	if have >= want {
+// metadataCopies reports a problem if too few datanodes keep an up-to-date backup of the metadata.
+func metadataCopies(facts *Facts) *ompb.Problem {
+	nodes := facts.surveyBackupNodes()
+	wanted := min(facts.Backups, nodes.inService)
+
+	// Backups are assigned only to datanodes with space, so a full datanode does no harm while another can stand in.
+	// But no other datanode stands in for one whose backup is outdated.
+	assigned := min(wanted, nodes.withSpace)
+	upToDate := assigned - nodes.outdated
+	if upToDate >= wanted {
 		return nil
 	}
-	found := problems.Found{Kind: problems.TooFewMetadataBackups, Items: lacking}
-	found.Detail = fmt.Sprintf("%s should have one, and only %d do.", plural(want, "datanode"), have)
-	if alive-tooSmall < want {
+
+	found := problems.Found{Kind: problems.TooFewMetadataBackups, Items: nodes.complaints}
+	found.Detail = fmt.Sprintf("%s should have one, and only %d do.", plural(wanted, "datanode"), upToDate)
+	largeEnough := nodes.inService - nodes.tooSmall
+	if largeEnough < wanted { // freeing space cannot solve the problem, so put this before the standard advice
 		found.First = fmt.Sprintf("Enlarge the disks that are too small to at least %s.",
 			humanize.IBytes(2*ombackup.MinFree))
 	}
 	return found.IfAny()
 }
 
-// isTooSmallForBackups reports whether no deletion can free enough space for a backup on a datanode.
-func isTooSmallForBackups(n fleet.Status) bool {
-	if len(n.Disks) == 0 {
+// backupNodes counts the datanodes by their ability to keep a backup of the metadata.
+type backupNodes struct {
+	inService  int      // neither dead nor out of service; the other fields cover only these
+	tooSmall   int      // would lack the space for a backup even if they were empty
+	withSpace  int      // have the space for a backup
+	outdated   int      // have the space, but their backup is too old
+	complaints []string // one for each datanode that lacks the space or has an outdated backup
+}
+
+// surveyBackupNodes finds out which datanodes can keep a backup of the metadata, and what is wrong with the others.
+func (f *Facts) surveyBackupNodes() (nodes backupNodes) {
+	neededSpace := humanize.IBytes(ombackup.MinFree)
+	complain := func(node fleet.Status, reason string) {
+		nodes.complaints = append(nodes.complaints, fmt.Sprintf("%s (%s): %s", node.Node.GetHost(), node.ID, reason))
+	}
+
+	for _, node := range f.Datanodes {
+		if node.Health == fleet.Dead || f.OutOfService[node.ID] {
+			continue
+		}
+		nodes.inService++
+		switch {
+		case isTooSmallForBackups(node):
+			nodes.tooSmall++
+			complain(node, fmt.Sprintf("no disk has %s free, even when empty", neededSpace))
+		case !node.HasDisk(0 /* minFree */):
+			complain(node, "it has reported no working disk")
+		case !node.HasDisk(ombackup.MinFree):
+			complain(node, fmt.Sprintf("no disk has %s free", neededSpace))
+		case node.OldBackup > 0: // the age of the backup, which is set only if the backup is outdated
+			nodes.withSpace++
+			nodes.outdated++
+			complain(node, fmt.Sprintf("its copy is %s old", node.OldBackup.Round(time.Second)))
+		default:
+			nodes.withSpace++
+		}
+	}
+	return nodes
+}
+
+// isTooSmallForBackups reports whether all disks of a datanode are known to be too small for a backup of the metadata,
+// even if they were empty.
+func isTooSmallForBackups(node fleet.Status) bool {
+	if len(node.Disks) == 0 { // nothing is known about its disks
 		return false
 	}
-	mayFit := func(d *dnpb.Disk) bool {
-		isUnknown := d.Failed || d.Capacity == 0
-		return isUnknown || diskspace.FreeWhenEmpty(d.Capacity) >= ombackup.MinFree
+	hasEnoughFreeSpace := node.HasDisk(ombackup.MinFree)
+	if hasEnoughFreeSpace {
+		return false
 	}
-	return !n.HasDisk(ombackup.MinFree) && !slices.ContainsFunc(n.Disks, mayFit)
+
+	for _, disk := range node.Disks {
+		sizeIsUnknown := disk.Failed || disk.Capacity == 0
+		if sizeIsUnknown || diskspace.FreeWhenEmpty(disk.Capacity) >= ombackup.MinFree {
+			return false
+		}
+	}
+	return true
 }
 
 func differingOMs(f *Facts) *ompb.Problem {

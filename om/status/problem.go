@@ -9,13 +9,13 @@ import (
 
 // found begins the description of a problem of this store.
 func (f *Facts) found(kind problems.Kind) problems.Found {
-	return problems.Found{Kind: kind, OneServer: f.DisksNamed}
+	return problems.Found{Kind: kind, OneServer: f.IsMultiDiskServer}
 }
 
 // choose returns the words for a cluster, or the words for a server with several disks. The owner of such a server
 // handles disks, and cannot start or add a datanode.
 func (f *Facts) choose(forCluster, forDisks string) string {
-	if f.DisksNamed {
+	if f.IsMultiDiskServer {
 		return forDisks
 	}
 	return forCluster
@@ -24,12 +24,12 @@ func (f *Facts) choose(forCluster, forDisks string) string {
 // holder returns the operator's word for what holds one copy or shard.
 func (f *Facts) holder() string { return f.choose("datanode", "disk") }
 
-// allWork reports whether no datanode is down, failed or out of service.
-func (f *Facts) allWork() bool { return len(f.working()) == len(f.Datanodes) }
+// allDatanodesWork reports whether no datanode is down, failed or out of service.
+func (f *Facts) allDatanodesWork() bool { return len(f.working()) == len(f.Datanodes) }
 
-// bringBack returns the first sentence of the advice for copies that are out of reach. It
+// reconnectAdvice returns the first sentence of the advice for copies that are out of reach. It
 // returns "" if there is nothing to bring back.
-func (f *Facts) bringBack() string {
+func (f *Facts) reconnectAdvice() string {
 	if !slices.ContainsFunc(f.Datanodes, f.isOutOfReach) {
 		return ""
 	}
@@ -38,7 +38,7 @@ func (f *Facts) bringBack() string {
 
 // scaleUp returns the command for datanodes that Compose has removed, with a space at its end, or "".
 func (f *Facts) scaleUp() string {
-	if !f.OfCompose {
+	if !f.IsComposeService {
 		return ""
 	}
 	return fmt.Sprintf(`Run "docker-compose up -d --scale datanode=%d": without --scale, Compose removes added `+

@@ -7,16 +7,18 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// restoring reports a restore that is still reading from the backup, or cannot read it.
-func restoring(f *Facts) *ompb.Problem {
-	b := f.Backup
+// restoring reports that the store is still copying its data back from a backup, or that it cannot read that backup.
+func restoring(facts *Facts) *ompb.Problem {
+	backup := facts.Backup
 	switch {
-	case !b.GetRestoring():
+	case !backup.GetRestoring():
 		return nil
-	case b.Trouble != "":
-		return problems.BackupUnreadable.Of(b.Trouble)
-	case b.Trial && b.Restore.GetPaused():
-		return nil // a trial copies nothing, and the function paused reports it
+	case backup.Trouble != "":
+		return problems.BackupUnreadable.Of(backup.Trouble)
+	case backup.Trial && backup.Restore.GetPaused():
+		// A trial restore serves objects straight from the backup, and copies nothing. As long as the store is paused,
+		// a separate check reports this as problems.TrialRestore.
+		return nil
 	default:
 		return problems.Found{Kind: problems.Restoring}.Problem()
 	}

@@ -39,15 +39,19 @@ func (f *Facts) disksWithoutFreeSpace() (disks []string) {
 	return disks
 }
 
-// laggingOMs reports oms that answer, but could not stand in for another one.
-func laggingOMs(f *Facts) *ompb.Problem {
-	if !f.Safety.GetShortMetadata() {
+// laggingOMs reports that some oms answer, but have fallen too far behind to stand in for another om.
+//
+// The facts do not say how far behind each om is, so the check works by elimination. If the metadata has too few
+// up-to-date copies, and no other problem of the oms explains why, then an om must be lagging.
+func laggingOMs(facts *Facts) *ompb.Problem {
+	hasTooFewCopies := facts.Safety.GetShortMetadata()
+	if !hasTooFewCopies {
 		return nil
 	}
-	for _, cause := range []check{unreachableOMs, foreignOMs, forgottenOMs, differingOMs} {
-		if cause(f) != nil {
-			return nil // that problem explains the missing copy of the metadata
+	for _, otherExplanation := range []check{unreachableOMs, foreignOMs, forgottenOMs, differingOMs} {
+		if otherExplanation(facts) != nil {
+			return nil
 		}
 	}
-	return f.found(problems.OMsBehind).Problem()
+	return facts.found(problems.OMsBehind).Problem()
 }

@@ -44,10 +44,10 @@ func differingRoots(f *Facts) *ompb.Problem {
 }
 
 func openMode(f *Facts) *ompb.Problem {
-	if f.OpenTo == "" {
+	if f.UnprotectedAddress == "" {
 		return nil
 	}
-	return problems.OpenMode.Of("metadata server at " + f.OpenTo)
+	return problems.OpenMode.Of("metadata server at " + f.UnprotectedAddress)
 }
 
 func unpatchedBuild(f *Facts) *ompb.Problem {

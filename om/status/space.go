@@ -98,20 +98,23 @@ func (f *Facts) disksOutOfUse(kind problems.Kind, matches func(reason string) bo
 	return found.IfAny()
 }
 
-// omDisk reports oms with a full disk. That is an error only if the leader is among them, because changes then fail.
+// omDisk reports the oms whose disk is full, or returns nil if there are none.
 func omDisk(f *Facts) *ompb.Problem {
-	var full []string
-	for _, m := range f.OMs {
-		if m.Disk != "" {
-			full = append(full, m.ID+": "+m.Disk)
+	var fullOMs []string
+	for _, om := range f.OMs {
+		if om.DiskShortage != "" {
+			fullOMs = append(fullOMs, om.ID+": "+om.DiskShortage)
 		}
 	}
-	if !f.OMFull {
-		return problems.OMDisksFull.Of(full...)
+
+	// A leader with a full disk refuses to store more. That is an error, which is reported even if the list is empty.
+	if f.LeaderDiskFull {
+		found := f.found(problems.MetadataDiskFull)
+		found.Items = fullOMs
+		return found.Problem()
 	}
-	found := f.found(problems.MetadataDiskFull)
-	found.Items = full
-	return found.Problem()
+	// Full disks of followers are only a warning. Of returns nil for an empty list.
+	return problems.OMDisksFull.Of(fullOMs...)
 }
 
 func undoWindow(f *Facts) *ompb.Problem {
@@ -131,5 +134,5 @@ func heldHistory(f *Facts) *ompb.Problem {
 }
 
 func lateTasks(f *Facts) *ompb.Problem {
-	return problems.Found{Kind: problems.TasksLate, Items: f.LateTasks, First: f.bringBack()}.IfAny()
+	return problems.Found{Kind: problems.TasksLate, Items: f.LateTasks, First: f.reconnectAdvice()}.IfAny()
 }

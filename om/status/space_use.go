@@ -45,14 +45,12 @@ func (s Space) largest(part func(*ompb.BucketSpace) uint64) []*ompb.BucketSpace 
 
 func everything(b *ompb.BucketSpace) uint64 { return b.Objects + b.History + b.Uploads }
 
-// use splits the measured space into objects, history, uploads, metadata and dead bytes.
+// use splits the used disk space into objects, history, unfinished uploads, metadata and dead bytes.
 //
-// Datanodes do not know what a block belongs to, and copies share blocks, so
-// the live bytes are divided in proportion to the sizes in the metadata. Blocks beyond these sizes are dead: they wait
-// for their deletion, or were never committed.
+// The first three are estimates. Datanodes do not know what a block belongs to, so the bytes that they report as live
+// are divided in proportion to the sizes that om has recorded.
 func (s Space) use() *ompb.SpaceUse {
-	// Bytes on the disks for each byte in the metadata, such as 3 with three replicas.
-	factor := float64(s.Datanodes.Live) / float64(max(s.total(everything), s.Datanodes.Blocks, 1))
+	factor := s.diskBytesPerByte()
 	onDisks := func(part func(*ompb.BucketSpace) uint64) uint64 { return uint64(factor * float64(s.total(part))) }
 	use := &ompb.SpaceUse{
 		Objects:  onDisks((*ompb.BucketSpace).GetObjects),
@@ -61,9 +59,23 @@ func (s Space) use() *ompb.SpaceUse {
 		Metadata: s.OMs + s.Datanodes.Metadata,
 		Largest:  s.largest(everything),
 	}
-	// The live bytes that are left over after objects, history and uploads count as dead too.
-	use.Dead = s.Datanodes.Dead + s.Datanodes.Live - min(s.Datanodes.Live, use.Objects+use.History+use.Uploads)
+
+	// To a datanode, every block is live until it is deleted. But some blocks belong to nothing: they are waiting for
+	// their deletion, or were never committed. The user sees these blocks as dead bytes.
+	referenced := min(s.Datanodes.Live, use.Objects+use.History+use.Uploads)
+	unreferenced := s.Datanodes.Live - referenced
+	use.Dead = s.Datanodes.Dead + unreferenced
 	return use
+}
+
+// diskBytesPerByte returns how much disk space one byte of content takes on average: 3 with three replicas.
+func (s Space) diskBytesPerByte() float64 {
+	// There are two measures of the content, and the larger one is what the disk space is spread over.
+	recordedByOM := s.total(everything)  // larger if copies of an object share their blocks
+	storedInBlocks := s.Datanodes.Blocks // larger if some blocks belong to nothing
+	content := max(recordedByOM, storedInBlocks)
+
+	return float64(s.Datanodes.Live) / float64(max(content, 1)) // an empty store must not divide by zero
 }
 
 // remedy is a part of the used space that can be freed without deleting an object.
@@ -142,14 +154,18 @@ func (f *Facts) withRemedies(found problems.Found) *ompb.Problem {
 	return found.Problem()
 }
 
-// moreDisks says how many disks a small store must add. Each of the first three disks of a server gets a copy of
-// every object.
+// moreDisks returns advice on how to enlarge a store with only one or two disks, and "" for other stores.
+//
+// A server with several disks runs one datanode per disk, and puts a copy of every object on each of its first three
+// disks. So only the fourth disk adds capacity.
 func (f *Facts) moreDisks() string {
-	inService := slices.DeleteFunc(slices.Clone(f.Datanodes), func(n fleet.Status) bool { return f.OutOfService[n.ID] })
+	isOutOfService := func(node fleet.Status) bool { return f.OutOfService[node.ID] }
+	inService := slices.DeleteFunc(slices.Clone(f.Datanodes), isOutOfService)
+
 	switch {
 	case len(inService) == 1:
 		return "Enlarge the one disk, or add three or more disks: fewer may only get further copies."
-	case len(inService) == 2 && f.DisksNamed:
+	case len(inService) == 2 && f.IsMultiDiskServer: // in a cluster, two datanodes need not mean two disks
 		return "Replace both disks with larger ones, or add two or more disks: one would only get a third copy."
 	}
 	return ""

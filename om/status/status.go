@@ -25,7 +25,7 @@ type Facts struct {
 	LackingKeys    []string                // master keys that objects need, and that a gateway lacks
 	Foreign        []string                // datanodes of other clusters
 	Unadopted      []string                // datanodes that follow the metadata from before a recovery
-	Unused         error                   // why the datanodes do not follow this metadata, and what to do
+	NotServingErr  error                   // why the datanodes do not follow this metadata, and what to do
 	OutOfService   map[string]bool         // datanodes that an administrator took out of service
 	Leaving        map[string]bool         // those of them that will not return
 	Left           map[string]bool         // those of them whose decommissioning has finished
@@ -33,7 +33,7 @@ type Facts struct {
 	Usable         fleet.Usable            // for objects with the default redundancy
 	Refusal        error                   // why an upload would get no blocks now
 	Replicas       int                     // copies that new blocks get
-	Least          int                     // copies that a write needs at least
+	LeastReplicas  int                     // copies that a write needs at least
 	MinFree        uint64                  // bytes that a datanode needs for new blocks
 	Containers     map[string]uint64       // by evaluation.Health
 	Safety         *ompb.Safety
@@ -45,23 +45,23 @@ type Facts struct {
 	Stored         uint64   // bytes of all objects and unfinished uploads
 	Space          Space
 	Objects        uint64
-	OMFull         bool   // the leader's disk is full, so it refuses to store more
+	LeaderDiskFull bool   // the leader's disk is full, so it refuses to store more
 	Clock          string // what is wrong with the leader's clock
 	// the leader has started long after the last change, and no other clock confirms the date
-	Unconfirmed bool
-	Offsets     map[string]time.Duration // how far the wrong clocks of datanodes are ahead of the date
-	OpenTo      string                   // address at which anyone can use a cluster that is open by default; "": none
-	Unpatched   bool                     // om was built without our patch of badger
-	Growth      float64                  // bytes per second that datanodes fill up with, 0 if unknown
-	Backups     int                      // how many datanodes should keep copies of the metadata, if there are enough
-	Recovered   time.Time                // when the metadata was last restored or recovered; zero: never
-	Unreadable  []string                 // access keys whose secrets cannot be decrypted
-	DisksNamed  bool                     // the store is on several disks of one machine, and names lost ones itself
-	OfCompose   bool                     // the datanodes are one service of Compose
-	OfMachines  bool                     // the store is a cluster of "ozone server", whose machines run all servers
-	Reported    []*ompb.Problem          // by other servers
-	Jobs        []*ompb.JobStatus
-	Backup      *ompb.BackupState
+	DateUnconfirmed    bool
+	Offsets            map[string]time.Duration // how far the wrong clocks of datanodes are ahead of the date
+	UnprotectedAddress string                   // address at which the cluster is open to anyone by default; "": none
+	Unpatched          bool                     // om was built without our patch of badger
+	Growth             float64                  // bytes per second that datanodes fill up with, 0 if unknown
+	Backups            int                      // how many datanodes should back up the metadata, if there are enough
+	Recovered          time.Time                // when the metadata was last restored or recovered; zero: never
+	Unreadable         []string                 // access keys whose secrets cannot be decrypted
+	IsMultiDiskServer  bool                     // one server with several disks, which names lost disks itself
+	IsComposeService   bool                     // the datanodes are one service of Compose
+	IsServerCluster    bool                     // a cluster of "ozone server", whose machines run all servers
+	Reported           []*ompb.Problem          // by other servers
+	Jobs               []*ompb.JobStatus
+	Backup             *ompb.BackupState
 
 	Backlogs     map[string]repair.Backlog // by the kinds of ompb.Work
 	UntilRebuild map[string]time.Duration  // see repair.Manager.UntilRebuild
@@ -84,67 +84,92 @@ type Facts struct {
 type OM struct {
 	ID, Host                      string
 	Member, Configured, Reachable bool
-	Clock, Disk                   string   // what is wrong with them
+	Clock, DiskShortage           string   // what is wrong with them
 	Replaced                      []string // directories with metadata that it could not use, each with the reason
 	Differs                       string   // how its rows differ from those of the leader
 	Foreign                       string   // the other cluster that the om at its address belongs to
 }
 
-// Assess returns the status of a cluster, with the worst problems first.
+// Assess returns the status of a cluster: its figures, its unfinished work, and its problems, the worst first.
 func Assess(f *Facts) *ompb.ClusterStatus {
-	s := &ompb.ClusterStatus{
+	status := f.figures()
+
+	// Datanodes can refuse to follow this om's metadata. That is then the only problem to report, because all other
+	// checks would judge the cluster without its datanodes.
+	if f.NotServingErr != nil {
+		status.Problems = []*ompb.Problem{unadoptedDatanodes(f)}
+		status.Safety = safety.Unknown()
+		return status
+	}
+
+	status.Work = f.work()
+	status.Problems = f.findProblems()
+	return status
+}
+
+// figures returns a status with the counts and sizes of the cluster, but without work and problems.
+func (f *Facts) figures() *ompb.ClusterStatus {
+	status := &ompb.ClusterStatus{
 		Objects: f.Objects, Use: f.Space.use(), Oms: uint32(f.members()), Datanodes: uint32(len(f.Datanodes)),
 		TimeNs: f.Now.UnixNano(), Encoding: f.Encoding, PastBytes: f.Past, Jobs: f.Jobs, Safety: f.Safety,
 		CheckPassedNs: f.Check.GetPassedNs(), DataCheckPassedNs: f.Check.GetDataPassedNs(),
 	}
-	for _, n := range f.Datanodes {
-		if n.Health != fleet.Dead && !f.Leaving[n.ID] { // a leaving disk keeps what has been copied from it
-			s.UsedBytes += n.Used
+
+	for _, node := range f.Datanodes {
+		// A leaving datanode still holds the data that has been copied to others, which must not count twice.
+		if node.Health != fleet.Dead && !f.Leaving[node.ID] {
+			status.UsedBytes += node.Used
 		}
 	}
-	s.CapacityBytes, s.FreeBytes = f.diskSpace()
-	// Stored includes unfinished uploads, which are not objects yet.
-	s.ObjectBytes = f.Stored - min(f.Stored, f.Space.total((*ompb.BucketSpace).GetUploads))
-	s.RoomBytes = f.Usable.Free
-	s.RoomWhenEmptyBytes = f.Usable.Capacity
-	s.FullNs = f.fullAt()
-	// If the datanodes do not follow this metadata, that is the only problem to report. All others would be judged
-	// without the datanodes.
-	if f.Unused != nil {
-		s.Problems = []*ompb.Problem{unadoptedDatanodes(f)}
-		s.Safety = safety.Unknown()
-		return s
-	}
-	s.Work = f.work()
-	var found []*ompb.Problem
-	for _, check := range []check{
+	status.CapacityBytes, status.FreeBytes = f.diskSpace()
+
+	// f.Stored includes unfinished uploads, which are not objects yet.
+	uploadBytes := f.Space.total((*ompb.BucketSpace).GetUploads)
+	status.ObjectBytes = f.Stored - min(f.Stored, uploadBytes)
+
+	status.RoomBytes = f.Usable.Free
+	status.RoomWhenEmptyBytes = f.Usable.Capacity
+	status.FullNs = f.fullAt()
+	return status
+}
+
+// findProblems runs all checks, and adds the problems of jobs and those that other servers have reported. The worst
+// problems come first.
+func (f *Facts) findProblems() []*ompb.Problem {
+	checks := []check{
 		restoring, paused,
 		missingObjects, missingPastVersions, lackingKeys,
 		unreadableContainers, contradictedBlocks, failedCheck, massChanges, uploadProblem,
-		deadMachines, symptom(deadDatanodes), symptom(failedDisks), symptom(unresponsiveDisks), fullDisks,
+		deadMachines, unlessMultiDisk(deadDatanodes),
+		unlessMultiDisk(failedDisks), unlessMultiDisk(unresponsiveDisks), fullDisks,
 		underReplicated, unconfirmedCopies, silentDatanodes, shardsWithoutSpare, exposedShards,
-		symptom(unreachableOMs), symptom(laggingOMs), foreignOMs, forgottenOMs, foreignDatanodes, unadoptedDatanodes,
-		omDisk, undoWindow, heldHistory, symptom(metadataCopies), unconfirmedDate, clocks, space,
+		unlessMultiDisk(unreachableOMs), unlessMultiDisk(laggingOMs), foreignOMs, forgottenOMs,
+		foreignDatanodes, unadoptedDatanodes,
+		omDisk, undoWindow, heldHistory, unlessMultiDisk(metadataCopies), unconfirmedDate, clocks, space,
 		slowDisks, lateTasks, differingOMs, replacedMetadata, recovered, lostSecrets, differingRoots, openMode,
 		unpatchedBuild,
-	} {
+	}
+
+	var found []*ompb.Problem // nil for each check that passes
+	for _, check := range checks {
 		found = append(found, check(f))
 	}
-	s.Problems = problems.Arrange(slices.Concat(found, jobProblems(f), f.Reported)...)
-	return s
+	return problems.Arrange(slices.Concat(found, jobProblems(f), f.Reported)...)
 }
 
 // check returns a problem, or nil.
 type check func(*Facts) *ompb.Problem
 
-// symptom turns a check off on one server with several disks. There, a failed datanode or om is only the symptom of a
-// lost disk, which the server reports itself. The advice of these checks is for clusters.
-func symptom(c check) check {
+// unlessMultiDisk wraps a check so that it is skipped if the store is a single server with several disks.
+//
+// In such a store, a failed datanode or om is only the symptom of a lost disk, which the server reports itself. The
+// check would add advice that is meant for clusters.
+func unlessMultiDisk(clusterCheck check) check {
 	return func(f *Facts) *ompb.Problem {
-		if f.DisksNamed {
+		if f.IsMultiDiskServer {
 			return nil
 		}
-		return c(f)
+		return clusterCheck(f)
 	}
 }
 

@@ -18,7 +18,7 @@ var now = time.Date(2026, 12, 21, 12, 0, 0, 0, time.UTC)
 
 // healthy returns the facts of a cluster without problems.
 func healthy() *Facts {
-	f := &Facts{Now: now, OutOfService: map[string]bool{}, Replicas: 3, Least: 2, MinFree: 5 << 30, Containers: map[string]uint64{}, EnoughReported: true, Backups: 3}
+	f := &Facts{Now: now, OutOfService: map[string]bool{}, Replicas: 3, LeastReplicas: 2, MinFree: 5 << 30, Containers: map[string]uint64{}, EnoughReported: true, Backups: 3}
 	for _, id := range []string{"1", "2", "3", "4"} {
 		f.Datanodes = append(f.Datanodes, fleet.Status{
 			ID: id, Node: &commonpb.Node{Id: id, Host: "dn" + id}, Health: fleet.Healthy, Seen: now, Capacity: 100 << 30, Remaining: 60 << 30, Used: 40 << 30,
@@ -97,13 +97,13 @@ func TestSharedDiskCountsOnce(t *testing.T) {
 	f := healthy()
 	for i := range f.Datanodes {
 		n := &f.Datanodes[i]
-		n.Machine, n.Disks[0].Device = "machine1", 5
+		n.BootID, n.Disks[0].Device = "machine1", 5
 		n.Disks = append(n.Disks, &dnpb.Disk{Path: "/d2", Capacity: 100 << 30, Remaining: 60 << 30, Device: 5})
 	}
 	if s := Assess(f); s.CapacityBytes != 100<<30 || s.FreeBytes != 60<<30 {
 		t.Errorf("one disk: %d of %d are free", s.FreeBytes, s.CapacityBytes)
 	}
-	f.Datanodes[0].Machine, f.Datanodes[1].Disks[1].Device = "machine2", 6
+	f.Datanodes[0].BootID, f.Datanodes[1].Disks[1].Device = "machine2", 6
 	f.Datanodes[2].Disks[0].Device = 0 // unknown
 	if s := Assess(f); s.CapacityBytes != 400<<30 || s.FreeBytes != 240<<30 {
 		t.Errorf("four disks: %d of %d are free", s.FreeBytes, s.CapacityBytes)
@@ -147,12 +147,12 @@ func TestAssess(t *testing.T) {
 		"om not added":                    {func(f *Facts) { f.OMs[2].Configured = false }, "1 metadata server not in the settings", "om3 is running", false},
 		"foreign datanode":                {func(f *Facts) { f.Foreign = []string{"dn9 (9): CID-2"} }, "1 datanode of another cluster", "dn9 (9): CID-2", false},
 		"wrong clock":                     {func(f *Facts) { f.OMs[1].Clock = "its clock is 2 h ahead" }, "Clocks disagree", "om2: its clock", false},
-		"unconfirmed date":                {func(f *Facts) { f.Clock, f.Unconfirmed = "40 days later", true }, "The date may be wrong", "40 days later", false},
+		"unconfirmed date":                {func(f *Facts) { f.Clock, f.DateUnconfirmed = "40 days later", true }, "The date may be wrong", "40 days later", false},
 		"datanode ahead":                  {func(f *Facts) { f.Offsets = map[string]time.Duration{"2": 2 * time.Hour} }, "Clocks disagree", "dn2 (2) is 2h0m0s ahead of the metadata server", false},
 		"datanodes behind":                {func(f *Facts) { f.Offsets = map[string]time.Duration{"1": -time.Minute, "2": -time.Hour} }, "Clocks disagree", "dn1 (1) is 1m0s behind the metadata server", false},
-		"follower's disk full":            {func(f *Facts) { f.OMs[1].Disk = "no inodes left" }, "1 metadata server with a full disk", "om2: no inodes left", false},
+		"follower's disk full":            {func(f *Facts) { f.OMs[1].DiskShortage = "no inodes left" }, "1 metadata server with a full disk", "om2: no inodes left", false},
 		"no inodes":                       {func(f *Facts) { f.Datanodes[1].Disks[0].Reason = "no free inodes (df -i)" }, "1 disk without free inodes", "/d1 on dn2: no free inodes", false},
-		"metadata disk full":              {func(f *Facts) { f.OMFull = true }, "disk with the metadata is full", "", true},
+		"metadata disk full":              {func(f *Facts) { f.LeaderDiskFull = true }, "disk with the metadata is full", "", true},
 		"full soon":                       {func(f *Facts) { f.Growth = float64(f.Usable.OnDisks) / (24 * 3600) }, "Space is running out", "", false},
 		"nearly full beside a large disk": {func(f *Facts) { f.Usable.Free = f.Usable.Capacity / 10 }, "Space is running out", "", false},
 		"a repair lacks space": {func(f *Facts) {
@@ -168,19 +168,19 @@ func TestAssess(t *testing.T) {
 		"recovered today":        {func(f *Facts) { f.Recovered = now.Add(-time.Hour) }, "metadata was restored or recovered", "", false},
 		"recovered before":       {func(f *Facts) { f.Recovered = now.Add(-48 * time.Hour) }, "", "", false},
 		"lost secrets":           {func(f *Facts) { f.Unreadable = []string{"alice"} }, "1 access key without a usable secret", "alice", false},
-		"open to other machines": {func(f *Facts) { f.OpenTo = "0.0.0.0:9862" }, "Anyone can use this store", "metadata server at 0.0.0.0:9862", false},
+		"open to other machines": {func(f *Facts) { f.UnprotectedAddress = "0.0.0.0:9862" }, "Anyone can use this store", "metadata server at 0.0.0.0:9862", false},
 		"expiring certificate": {func(f *Facts) {
 			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "certificates-expiring", Title: "TLS certificates expire soon", Meaning: "m", Action: "a", Items: []string{"s3g1"}}}
 		}, "TLS certificates expire soon", "s3g1", false},
 		"open gateway and om": {func(f *Facts) {
-			f.OpenTo, f.Reported = "0.0.0.0:9862", []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "open-mode", Title: "Anyone can use this store", Items: []string{"s3g at 0.0.0.0:9878"}}}
+			f.UnprotectedAddress, f.Reported = "0.0.0.0:9862", []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "open-mode", Title: "Anyone can use this store", Items: []string{"s3g at 0.0.0.0:9878"}}}
 		}, "Anyone can use this store", "metadata server at 0.0.0.0:9862\ns3g at 0.0.0.0:9878", false},
 		"disk that hangs": {func(f *Facts) {
 			f.Datanodes[1].Disks[0].Reason = "no answer"
 		}, "1 disk not responding", "/d1 on dn2: no answer", false},
 		"lost disk": {func(f *Facts) {
 			f.Datanodes[0].Disks = append(f.Datanodes[0].Disks, &dnpb.Disk{Path: "/d2", Reason: "no such file or directory"})
-			f.Datanodes[0].Disks[0].Failed, f.OMs[1].Reachable, f.DisksNamed = true, false, true
+			f.Datanodes[0].Disks[0].Failed, f.OMs[1].Reachable, f.IsMultiDiskServer = true, false, true
 			f.Reported = []*ompb.Problem{{Severity: ompb.Problem_WARNING, Kind: "disks-lost", Title: "1 disk lost", Meaning: "m", Action: "a", Items: []string{"/disk2"}}}
 		}, "1 disk lost", "/disk2", false},
 		"space for two copies": {func(f *Facts) { f.OutOfService["1"], f.OutOfService["2"] = true, true }, "New objects get too few copies", "", false},
@@ -229,7 +229,7 @@ func TestAssess(t *testing.T) {
 // The owner of a full server is not sent to look for lost disks, or for datanodes.
 func TestFullStoreSaysThatItIsFull(t *testing.T) {
 	f := healthy()
-	f.DisksNamed, f.Objects = true, 1
+	f.IsMultiDiskServer, f.Objects = true, 1
 	for i := range f.Datanodes {
 		f.Datanodes[i].Remaining = 1 << 20
 	}
@@ -247,7 +247,7 @@ func TestFullStoreSaysThatItIsFull(t *testing.T) {
 func TestAdviceForAFullStoreCountsTheDisks(t *testing.T) {
 	for disks, want := range map[int]string{1: "three or more disks", 2: "two or more disks", 3: "Add disks,"} {
 		f := healthy()
-		f.DisksNamed, f.Datanodes = disks > 1, f.Datanodes[:disks]
+		f.IsMultiDiskServer, f.Datanodes = disks > 1, f.Datanodes[:disks]
 		if advice := f.storeFull(nil, "").Action; !strings.Contains(advice, want) {
 			t.Errorf("with %d disks: %s", disks, advice)
 		}
@@ -256,7 +256,7 @@ func TestAdviceForAFullStoreCountsTheDisks(t *testing.T) {
 
 func TestAdviceSendsNobodyToLookForWorkingDisks(t *testing.T) {
 	f := healthy()
-	f.DisksNamed, f.Encoding = true, &ompb.EncodingReport{WithoutSpare: 1}
+	f.IsMultiDiskServer, f.Encoding = true, &ompb.EncodingReport{WithoutSpare: 1}
 	f.Check = &ompb.CheckRecord{Last: &ompb.CheckReport{}}
 	f.LateTasks = []string{"deletions"}
 	for _, p := range []*ompb.Problem{shardsWithoutSpare(f), failedCheck(f), lateTasks(f)} {
@@ -438,7 +438,7 @@ func TestRunningDatanodesOutOfServiceAreNoted(t *testing.T) {
 			t.Errorf("got the note %q, want it to end in %q", notes[i].Text, want)
 		}
 	}
-	f.DisksNamed = true
+	f.IsMultiDiskServer = true
 	if notes := OutOfService(f); len(notes) != 1 || notes[0].Kind != "datanodes-in-maintenance" {
 		t.Errorf("with a removed disk: %v", notes)
 	}
@@ -447,7 +447,7 @@ func TestRunningDatanodesOutOfServiceAreNoted(t *testing.T) {
 // After the replacement of a machine, two of three copies may be on one machine for a while.
 func TestStatusWaitsForCopiesThatCanSpread(t *testing.T) {
 	f := healthy()
-	f.OfMachines = true
+	f.IsServerCluster = true
 	f.Encoding = &ompb.EncodingReport{}
 	f.Containers[string(evaluation.MisReplicated)] = 1
 	if exposedShards(f) == nil {

@@ -49,22 +49,25 @@ func (f *Facts) comingRebuild() *ompb.Work {
 	}
 }
 
+// restoreWork returns the progress of copying a backup's data to the disks, or nil if no restore is under way.
 func (f *Facts) restoreWork() *ompb.Work {
-	b := f.Backup
-	if !b.GetRestoring() {
+	backup := f.Backup
+	if !backup.GetRestoring() {
 		return nil
 	}
-	all := b.GetRestore().GetBytes()
-	w := &ompb.Work{Kind: ompb.WorkRestore, Done: all - min(all, b.BytesLeft), Total: all}
+
+	total := backup.GetRestore().GetBytes()
+	work := &ompb.Work{Kind: ompb.WorkRestore, Done: total - min(total, backup.BytesLeft), Total: total}
 	switch {
-	case b.Trouble != "":
-		w.WaitsFor = "the backup: " + b.Trouble
-	case b.Trial:
-		w.WaitsFor = `the command "ozone backup wait" or "ozone backup resume"`
+	case backup.Trouble != "":
+		work.WaitsFor = "the backup: " + backup.Trouble
+	case backup.Trial:
+		// A trial restore serves objects straight from the backup, and copies nothing until it is told to.
+		work.WaitsFor = `the command "ozone backup wait" or "ozone backup resume"`
 	default:
-		w.WaitsFor = f.describeObstacle(f.Backlogs[ompb.WorkRestore])
+		work.WaitsFor = f.describeObstacle(f.Backlogs[ompb.WorkRestore])
 	}
-	return w
+	return work
 }
 
 // subjects names datanodes by their hosts, and also by their folder if they have only one.

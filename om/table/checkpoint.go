@@ -57,22 +57,13 @@ func writeCheckpoint(dir string, p position, sync func(string) error) error {
 	return atomicfile.ReplaceFile(filepath.Join(dir, checkpointName), b, sync)
 }
 
-// Barrier makes everything durable that was applied before the call. Then it moves the checkpoint to
-// this position and returns it. Commits and views can run at the same time. After an error, the
-// content of the disk is unknown, because a second fsync may succeed without writing anything. So
-// every later Barrier fails, and om must stop.
+// Barrier makes all commits so far durable, and returns the raft position of the last one. It records that position as
+// the checkpoint, from which the raft log is replayed after a crash. Commits and views can run at the same time.
 //
-// Invariant: every row that was committed at or below the index of the checkpoint is on stable storage. Nothing is
-// assumed about newer rows. Open returns to the checkpoint and hides them, and raft applies the rest of its log again.
+// Invariant: every row that was committed up to the checkpoint is on stable storage. Nothing is assumed about newer
+// rows. DESIGN.md explains why the replay is correct, and why badger's own recovery is not enough.
 //
-// This relies on three things. The files are synced before the checkpoint is replaced, and the position is read before
-// they are synced. Applying an entry is deterministic, so a newer row that survived a crash has the value that the
-// replay would give it. And compactions keep the versions that are visible at the checkpoint (see discard).
-//
-// The rejected alternative is to store the applied index with the rows and to trust badger's recovery. badger rotates
-// its write-ahead logs without syncing them, so after a power loss an older log can lack its end while a newer one is
-// complete. The index would then claim rows that are gone. Syncing every commit avoids that, but costs a second fsync
-// for each entry.
+// After an error, every later Barrier fails too, and om must stop.
 func (db *DB) Barrier() (index, term uint64, err error) {
 	if db.readOnly {
 		return 0, 0, errors.New("barrier of a read-only database")
@@ -82,32 +73,48 @@ func (db *DB) Barrier() (index, term uint64, err error) {
 	if db.failed != nil {
 		return 0, 0, db.failed
 	}
-	db.mu.Lock()
-	p := db.applied
-	durable := db.durable
-	write := db.lastWrite
-	db.mu.Unlock()
-	if p == durable {
-		return p.index, p.term, nil
+
+	// Read the position before syncing, so that the sync covers every row up to it.
+	applied, durable, lastWrite := db.progress()
+	if applied == durable {
+		return applied.index, applied.term, nil
 	}
-	if err = write.wait(); err == nil {
-		err = db.repairManifest()
-	}
-	if err == nil {
-		err = db.syncFiles()
-	}
-	if err == nil {
-		err = writeCheckpoint(db.dir, p, db.sync)
-	}
-	if err != nil {
-		db.failed = fmt.Errorf("metadata barrier at index %d: %w", p.index, err)
+	if err := db.advanceCheckpoint(applied, lastWrite); err != nil {
+		// A retry would prove nothing: after a failed fsync, the next one may succeed without writing the lost pages.
+		db.failed = fmt.Errorf("metadata barrier at index %d: %w", applied.index, err)
 		return 0, 0, db.failed
 	}
+
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	db.durable = p
-	db.discard()
-	return p.index, p.term, nil
+	db.durable = applied
+	db.discard() // lets compactions drop the versions that only the previous checkpoint needed
+	return applied.index, applied.term, nil
+}
+
+// progress returns the raft positions of the last commit and of the last durable commit. lastWrite is the background
+// write of the last commit, or nil if badger has all its rows already.
+func (db *DB) progress() (applied, durable position, lastWrite *pendingWrite) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	return db.applied, db.durable, db.lastWrite
+}
+
+// advanceCheckpoint makes the rows up to target durable, and only then records target in the checkpoint file. write is
+// the background write of the commit at target, or nil if that write has finished.
+func (db *DB) advanceCheckpoint(target position, write *pendingWrite) error {
+	if err := write.wait(); err != nil {
+		return err
+	}
+	// syncFiles records the checksum of badger's MANIFEST, which Open will trust. Repair any damage first, or the
+	// checksum would certify the damaged file.
+	if err := db.repairManifest(); err != nil {
+		return err
+	}
+	if err := db.syncFiles(); err != nil {
+		return err
+	}
+	return writeCheckpoint(db.dir, target, db.sync)
 }
 
 // Failed reports whether a Barrier has failed.

@@ -28,7 +28,7 @@ type position struct{ index, term uint64 }
 // methods are safe for concurrent use.
 type DB struct {
 	dir      string
-	b        *badger.DB
+	badger   *badger.DB
 	readOnly bool
 	sync     func(path string) error // atomicfile.Sync; tests make it fail
 	hot      *hotRows
@@ -39,12 +39,12 @@ type DB struct {
 	readDisk  func(path string) ([]byte, error) // uncached.ReadFile; tests damage the result
 	rewritten atomic.Uint64                     // see Rewritten
 
-	unverified bool // Open has left the blocks of the tables to Verify
-	failure    failure
+	verifyPostponed bool // Open has left the blocks of the tables to Verify
+	failure         failure
 
-	writer  sync.Mutex     // held by the Update transaction; guards the next two
-	sum     Sum            // of the last commit
-	results map[string]Sum // of recent rows of Results, see sumAfterWrites
+	writer     sync.Mutex     // held by the Update transaction; guards the next two
+	sum        Sum            // of the last commit
+	resultSums map[string]Sum // of recent rows of Results, see sumAfterWrites
 
 	barrier sync.Mutex // one Barrier at a time; guards the next three
 	note    []byte     // content of MANIFEST.NOTE
@@ -57,10 +57,13 @@ type DB struct {
 	lastWrite *pendingWrite  // the commit at applied, until badger has all its rows
 }
 
-// Open opens or creates the database in dir. It completes or undoes an interrupted Replace, and verifies the files; for
-// a large database, a part of that is left to Verify. The state is that of the checkpoint, and the raft log must be
-// replayed from there. Applied returns that position, or 0 for a new database.
-func Open(dir string, o Options) (*DB, error) {
+// Open opens or creates the database in dir, and verifies its files. For a large database, part of the verification is
+// postponed; see Unverified.
+//
+// The database returns to its checkpoint, the last raft position that was made durable. The caller must replay the raft
+// log from there. Applied returns that position, or 0 for a new database.
+func Open(dir string, options Options) (*DB, error) {
+	// Complete or undo a Replace that a crash has interrupted.
 	if err := atomicfile.RecoverDir(dir); err != nil {
 		return nil, err
 	}
@@ -71,46 +74,67 @@ func Open(dir string, o Options) (*DB, error) {
 	if err := checkManifest(dir); err != nil {
 		return nil, err
 	}
-	unverified, err := verifyTables(dir, o)
-	// From verifyTables to openBadger, the first error skips the remaining steps. openError then finds out whether the
-	// real reason is that another process has the directory.
-	if err == nil && !o.ReadOnly {
-		err = errors.Join(atomicfile.MkdirAll(dir, 0o700), removeEmptyLogs(dir))
-	}
-	db := &DB{
-		dir:      dir,
-		readOnly: o.ReadOnly,
-		sync:     atomicfile.Sync,
-		applied:  checkpoint,
-		durable:  checkpoint,
-		views:    make(map[uint64]int),
-		hot:      newHotRows(checkpoint.index),
-		gaps:     gaps{index: checkpoint.index},
-		walk:     walkLimits{seekAfter: 32, minGap: 2000},
-		store:    storeRows,
 
-		readDisk:   uncached.ReadFile,
-		results:    make(map[string]Sum),
-		unverified: unverified,
-	}
-	if err == nil {
-		err = db.openBadger(o)
-	}
-	if err != nil {
+	db := newDB(dir, checkpoint, options.ReadOnly)
+	if err := db.openFiles(options); err != nil {
 		return nil, openError(dir, err)
 	}
-	if err = db.checkCheckpoint(); err == nil {
-		err = db.verifyRows()
+	if err := db.finishOpen(options.Failed); err != nil {
+		return nil, errors.Join(err, db.badger.Close())
 	}
-	if err == nil {
-		err = db.reportFailures(o.Failed)
-	}
-	if err != nil {
-		return nil, errors.Join(err, db.b.Close())
-	}
-	// Compactions may drop the old versions of rows that the checkpoint no longer shows.
-	db.b.SetDiscardTs(checkpoint.index)
+
+	// Compactions may drop the versions of rows that were replaced before the checkpoint.
+	db.badger.SetDiscardTs(checkpoint.index)
 	return db, nil
+}
+
+// newDB returns a DB that is positioned at the checkpoint, but has not opened any files yet.
+func newDB(dir string, checkpoint position, readOnly bool) *DB {
+	return &DB{
+		dir:        dir,
+		readOnly:   readOnly,
+		applied:    checkpoint,
+		durable:    checkpoint,
+		views:      make(map[uint64]int),
+		hot:        newHotRows(checkpoint.index),
+		gaps:       gaps{index: checkpoint.index},
+		resultSums: make(map[string]Sum),
+
+		// Tests replace these.
+		walk:     walkLimits{seekAfter: stepsBeforeSeek, minGap: minTombstonesInGap},
+		sync:     atomicfile.Sync,
+		store:    storeRows,
+		readDisk: uncached.ReadFile,
+	}
+}
+
+// openFiles verifies badger's table files, prepares the directory, and opens badger.
+func (db *DB) openFiles(options Options) error {
+	postponed, err := verifyTables(db.dir, options)
+	if err != nil {
+		return err
+	}
+	db.verifyPostponed = postponed
+
+	if !options.ReadOnly {
+		mkdirErr := atomicfile.MkdirAll(db.dir, 0o700)
+		removeErr := removeEmptyLogs(db.dir) // a crash can leave an empty log, which badger refuses to open
+		if err := errors.Join(mkdirErr, removeErr); err != nil {
+			return err
+		}
+	}
+	return db.openBadger(options)
+}
+
+// finishOpen verifies that badger has lost no durable rows, and registers onFailure for damage that is found later.
+func (db *DB) finishOpen(onFailure func(error)) error {
+	if err := db.checkCheckpoint(); err != nil {
+		return err
+	}
+	if err := db.verifyRows(); err != nil {
+		return err
+	}
+	return db.setFailureHandler(onFailure) // returns an error if the database has failed already
 }
 
 // openError explains why Open has failed: with ErrLocked if somebody else has the directory open, or else with err.
@@ -151,7 +175,7 @@ func (db *DB) Close() error {
 	if err == nil && !db.readOnly {
 		_, _, err = db.Barrier()
 	}
-	return errors.Join(err, db.b.Close())
+	return errors.Join(err, db.badger.Close())
 }
 
 // Applied returns index and term of the last committed transaction.
@@ -165,12 +189,12 @@ func (db *DB) Applied() (index, term uint64) {
 // until they are applied again. The raft log must reach this index.
 func (db *DB) Newest() uint64 {
 	index, _ := db.Applied()
-	return max(index, db.b.MaxVersion())
+	return max(index, db.badger.MaxVersion())
 }
 
 // Size returns the bytes of badger's tables. That leaves out the newest rows, which are in memory.
 func (db *DB) Size() (bytes uint64) {
-	for _, level := range db.b.Levels() {
+	for _, level := range db.badger.Levels() {
 		bytes += uint64(level.Size)
 	}
 	return bytes
@@ -183,7 +207,8 @@ func (db *DB) View() *Txn {
 	defer db.mu.Unlock()
 	at := db.applied.index
 	db.views[at]++
-	return &Txn{db: db, index: at, b: db.b.NewTransactionAt(at, false), lastWrite: db.lastWrite, err: db.Err()}
+	snapshot := db.badger.NewTransactionAt(at, false /* update */)
+	return &Txn{db: db, index: at, badger: snapshot, lastWrite: db.lastWrite, err: db.Err()}
 }
 
 // Update returns a transaction that can write. Its reads see the applied state and its own writes.
@@ -215,7 +240,7 @@ func (db *DB) discard() {
 	for at := range db.views {
 		low = min(low, at)
 	}
-	db.b.SetDiscardTs(low)
+	db.badger.SetDiscardTs(low)
 }
 
 // encodeApplied returns the value of the applied row.

@@ -33,38 +33,49 @@ const (
 	maxKey     = 65000   // badger's limit
 )
 
-// Export writes a copy of the state that this view sees, for Import. Commits can run at the same time.
-// Only one row is in memory at a time. The stream gets its end only if the rows agree with their Sum. So an export
-// that lacks rows is never complete, and replaces no older one.
+// Export streams all rows of this view to w, in the format that Import reads: a header, the rows, and a trailer.
+// Commits can run at the same time, and only one row is in memory at a time.
+//
+// The trailer is written only after eachVerifiedRow has confirmed that no row is missing. So an export of a damaged
+// database is never complete, and cannot replace a good one.
 func (t *Txn) Export(w io.Writer) error {
-	p, _ := t.appliedRow() // the other result is the Sum of the rows
-	sum := crc32c.New()    // of the stream
-	out := bufio.NewWriterSize(io.MultiWriter(w, sum), 256<<10)
-	cluster, _ := Cluster.Get(t, nil)
-	header := []byte(exportMagic)
-	header = binary.BigEndian.AppendUint64(header, p.index)
-	header = binary.BigEndian.AppendUint64(header, p.term)
-	header = binary.AppendUvarint(header, uint64(len(cluster)))
-	header = append(header, cluster...)
-	out.Write(header) // bufio keeps the first error for Flush
+	checksum := crc32c.New()
+	out := bufio.NewWriterSize(io.MultiWriter(w, checksum), 256<<10)
+	out.Write(t.exportHeader()) // bufio keeps the first error for Flush
+
 	var frame []byte
-	rows, err := t.eachVerifiedRow(func(key, value []byte) error {
+	rowCount, err := t.eachVerifiedRow(func(key, value []byte) error {
 		frame = binary.AppendUvarint(frame[:0], uint64(len(key)))
 		frame = binary.AppendUvarint(frame, uint64(len(value)))
-		frame = append(append(frame, key...), value...)
+		frame = append(frame, key...)
+		frame = append(frame, value...)
 		_, err := out.Write(frame)
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("export the metadata database: %w", err)
 	}
-	// A key length of 0 ends the rows. Their number follows, and then the checksum of everything before it.
-	out.Write(binary.BigEndian.AppendUint64([]byte{0}, rows))
+
+	// The trailer has an end mark, the number of rows, and the checksum of everything before the checksum.
+	endMark := []byte{0} // a key length that no row has
+	out.Write(binary.BigEndian.AppendUint64(endMark, rowCount))
 	if err := out.Flush(); err != nil {
 		return err
 	}
-	_, err = w.Write(binary.BigEndian.AppendUint32(nil, sum.Sum32()))
+	_, err = w.Write(binary.BigEndian.AppendUint32(nil, checksum.Sum32()))
 	return err
+}
+
+// exportHeader returns the beginning of an export, with the view's raft position and the id of the cluster.
+func (t *Txn) exportHeader() []byte {
+	applied, _ := t.appliedRow()
+	clusterID, _ := Cluster.Get(t, nil) // empty if the cluster has no id yet
+
+	header := []byte(exportMagic)
+	header = binary.BigEndian.AppendUint64(header, applied.index)
+	header = binary.BigEndian.AppendUint64(header, applied.term)
+	header = binary.AppendUvarint(header, uint64(len(clusterID)))
+	return append(header, clusterID...)
 }
 
 // eachVerifiedRow calls f with every row that badger has for a view, and returns their number. It adds up the hashes of

@@ -33,28 +33,38 @@ const suspectName = "SUSPECT"
 // failure holds the first error after which the rows cannot be trusted.
 //
 // Invariant: no transaction uses a result of badger that a failure may have changed. badger reports a block that it
-// cannot read before that read returns, and a transaction asks for the failure after each read (Txn.intact).
+// cannot read before that read returns, and a transaction asks for the failure after each read (Txn.checkHealthy).
 type failure struct {
 	first  atomic.Pointer[error]
 	mu     sync.Mutex  // held while the failure is recorded and reported
 	report func(error) // Options.Failed; nil until Open has succeeded
 }
 
-// openBadger opens badger, which then reports its failures to db.
-func (db *DB) openBadger(o Options) error {
-	options := db.withFullDisk(badgerOptions(db.dir, o))
-	// Only badger with our patch has WithOnFailure. Programs that import this module get the original.
-	if patched, ok := any(options).(patchedOptions); ok {
-		options = patched.WithOnFailure(func(err error) {
-			if !strings.Contains(err.Error(), errClosedWhileFull.Error()) { // badger does not wrap errors
-				_ = db.fail(fmt.Errorf("%w: %w", ErrCorrupt, err))
-			}
-		})
+// openBadger opens badger, configured to cope with a full disk and to report its failures to db.
+func (db *DB) openBadger(options Options) error {
+	config := db.withFullDiskHandling(badgerOptions(db.dir, options))
+	// Only our patched badger has WithOnFailure. Programs that import this module get the original.
+	if patched, ok := any(config).(patchedOptions); ok {
+		config = patched.WithOnFailure(db.onBadgerFailure)
 	}
-	return ballast.Retry(filepath.Join(db.dir, "LOCK"), func() (err error) { // badger writes that file first
-		db.b, err = badger.OpenManaged(options)
+
+	// Opening writes files, which fails on a full disk. ballast.Retry then gives up some reserved space and tries
+	// again. It finds the reserve from the path of a file that is being written, such as badger's lock file.
+	lockFile := filepath.Join(db.dir, "LOCK")
+	return ballast.Retry(lockFile, func() (err error) {
+		db.badger, err = badger.OpenManaged(config)
 		return err
 	})
+}
+
+// onBadgerFailure marks the database as corrupt after badger has failed to read a block or to write a table file.
+func (db *DB) onBadgerFailure(err error) {
+	// Closing the database aborts a write that is waiting for disk space. That loses nothing, because the rows are
+	// still in older files. badger does not wrap errors, so only the text identifies this case.
+	if strings.Contains(err.Error(), errClosedWhileFull.Error()) {
+		return
+	}
+	_ = db.fail(fmt.Errorf("%w: %w", ErrCorrupt, err)) // the result only repeats the recorded failure
 }
 
 // fail makes all transactions fail, and the next Open verify everything. It returns the first failure.
@@ -77,8 +87,9 @@ func (db *DB) fail(err error) error {
 	return err
 }
 
-// reportFailures has a later failure passed to report, or returns the failure if it has happened already.
-func (db *DB) reportFailures(report func(error)) error {
+// setFailureHandler registers report to be called when the database fails. If the database has failed already, it
+// returns that error.
+func (db *DB) setFailureHandler(report func(error)) error {
 	db.failure.mu.Lock()
 	defer db.failure.mu.Unlock()
 	db.failure.report = report
@@ -94,8 +105,9 @@ func (db *DB) Err() error {
 	return nil
 }
 
-// intact reports whether the results that badger has given to t so far can be used. If not, t fails.
-func (t *Txn) intact() bool {
+// checkHealthy reports whether the results of the transaction's reads so far can be trusted. If the database has failed
+// meanwhile, it records that error in the transaction.
+func (t *Txn) checkHealthy() bool {
 	t.Fail(t.db.Err())
 	return t.err == nil
 }

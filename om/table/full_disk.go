@@ -20,8 +20,8 @@ import (
 const (
 	// largestFault is the most space that one access to a mapped file can need, in bytes.
 	largestFault = 4 << 20
-	// blindRetries is how often a write is repeated although the disk has space, which it may have got just now.
-	blindRetries = 3
+	// retriesDespiteSpace is how often a write is repeated although the disk has space, which it may have got just now.
+	retriesDespiteSpace = 3
 	// spacePoll is how often a waiting table looks for space.
 	spacePoll = 200 * time.Millisecond
 	// longestStall is how long a commit may be held up by a waiting table. Then another om or disk has to take over.
@@ -36,8 +36,8 @@ type retryingOptions interface {
 	WithRetries(log func(string, int, error) error, table func(string, int, error, func() bool) error) badger.Options
 }
 
-// withFullDisk returns options with which badger opens and works on a full disk.
-func (db *DB) withFullDisk(options badger.Options) badger.Options {
+// withFullDiskHandling returns options with which badger opens and works on a full disk.
+func (db *DB) withFullDiskHandling(options badger.Options) badger.Options {
 	// Each start on a full disk leaves a small log behind, and badger opens only if all logs fit into its queue.
 	logs, _ := fs.Glob(os.DirFS(db.dir), "*.mem") // fails only for a bad pattern
 	options.NumMemtables = max(options.NumMemtables, len(logs))
@@ -46,7 +46,7 @@ func (db *DB) withFullDisk(options badger.Options) badger.Options {
 	if !ok {
 		return options
 	}
-	return patched.WithRetries(db.retryLog, db.retryTable)
+	return patched.WithRetries(db.retryLog, db.awaitSpaceForTable)
 }
 
 func mayMeanFull(err error) bool { return errors.Is(err, syscall.EFAULT) || ballast.IsFull(err) }
@@ -65,7 +65,7 @@ func (db *DB) retryLog(path string, failures int, cause error) error {
 		return cause
 	case ballast.Release(path, failures): // gives up some of the reserved space
 		return nil
-	case failures < blindRetries:
+	case failures < retriesDespiteSpace:
 		// The disk may have got free space just now.
 		return nil
 	case db.lacksSpace(0):
@@ -75,31 +75,46 @@ func (db *DB) retryLog(path string, failures int, cause error) error {
 	return fmt.Errorf("write %s: %w", path, syscall.EIO)
 }
 
-// retryTable waits until the disk has space for a new table, and returns nil if the table should be written again.
-func (db *DB) retryTable(path string, failures int, cause error, closed func() bool) error {
+// awaitSpaceForTable is called by badger when it has failed to write a table file (an SSTable). If the disk is full, it
+// waits for free space. It returns nil to make badger write the file again, or else the error to report. failures
+// counts the failed attempts so far, and closed reports whether the database has been closed.
+func (db *DB) awaitSpaceForTable(path string, failures int, cause error, closed func() bool) error {
 	if !mayMeanFull(cause) {
 		return cause
 	}
+
 	// Give the space of the half-written file back while waiting.
 	size, err := deallocate(path)
 	if err != nil {
 		return errors.Join(cause, err)
 	}
-	if !db.lacksSpace(size) && failures >= blindRetries { // a full disk is not the reason
+
+	// Space may have been freed just after the write failed, so a few retries are worthwhile. If the write keeps
+	// failing although there is space, the cause is something else.
+	if !db.lacksSpace(size) && failures >= retriesDespiteSpace {
 		return cause
 	}
-	// The table may wait for any time, unless one and the same commit is stuck behind it for longestStall.
-	commit := db.pending()
-	since := time.Now()
+	return db.pollForSpace(path, size, closed)
+}
+
+// pollForSpace waits until the disk has size bytes free for the file at path, or until closed reports true.
+//
+// There is no time limit as long as commits make progress. But if the wait holds up one commit for longestStall, the
+// database fails, so that another om or disk can take over.
+func (db *DB) pollForSpace(path string, size int64, closed func() bool) error {
+	watchedCommit := db.pending()
+	watchedSince := time.Now()
 	for db.lacksSpace(size) {
-		switch current := db.pending(); {
-		case closed():
+		pendingCommit := db.pending()
+		if closed() {
 			return errClosedWhileFull
-		case current == nil || current != commit:
-			// No commit is pending, or another one than before. So commits are not stuck, and the timer starts over.
-			commit = current
-			since = time.Now()
-		case time.Since(since) > longestStall:
+		}
+
+		isStuck := pendingCommit != nil && pendingCommit == watchedCommit
+		if !isStuck {
+			watchedCommit = pendingCommit
+			watchedSince = time.Now()
+		} else if time.Since(watchedSince) > longestStall {
 			return db.fail(fmt.Errorf("write %s: %w", path, syscall.ENOSPC))
 		}
 		time.Sleep(spacePoll)

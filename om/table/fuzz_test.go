@@ -15,12 +15,12 @@ import (
 // FuzzKeyRow: no value of a key row causes a panic, and a decoded row consists of the bytes of the
 // value.
 func FuzzKeyRow(f *testing.F) {
-	row, err := join(&ompb.KeyInfo{Key: "k", Size: 3, Etag: "e"}, body{}, &ompb.KeyInfo{})
+	row, err := joinKeyRow(&ompb.KeyInfo{Key: "k", Size: 3, Etag: "e"}, bodyRef{}, &ompb.KeyInfo{})
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(row)
-	large, err := join(&ompb.KeyInfo{Key: "k"}, body{chunks: 2, index: 9, ordinal: 1}, &ompb.KeyInfo{})
+	large, err := joinKeyRow(&ompb.KeyInfo{Key: "k"}, bodyRef{rowCount: 2, index: 9, ordinal: 1}, &ompb.KeyInfo{})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func FuzzKeyRow(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})
 	f.Fuzz(func(t *testing.T, v []byte) {
-		h, _, rest, err := split(v)
+		h, _, rest, err := splitKeyRow(v)
 		if err == nil && len(h)+len(rest) > len(v) {
 			t.Errorf("split returns %d bytes of a row of %d", len(h)+len(rest), len(v))
 		}

@@ -19,8 +19,14 @@ import (
 // Transactions that write never use gaps, so the state machine does not depend on them.
 
 const (
-	maxGaps = 16
-	gapKept = time.Hour // each commit compares its rows with the gaps
+	maxGaps   = 16
+	maxGapAge = time.Hour // each commit compares its rows with the gaps
+)
+
+// The values of walkLimits outside of tests.
+const (
+	stepsBeforeSeek    = 32
+	minTombstonesInGap = 2000
 )
 
 // walkLimits say how many dead entries a view passes one by one.
@@ -63,33 +69,54 @@ func (g *gaps) around(key []byte, index uint64) (from, to []byte) {
 	return from, to
 }
 
-// record remembers a gap, so that later scans can skip it: the view at index has found no row between from and to. A
-// commit after that index may have written into the range. In that case the gap stays unconfirmed (emptyAt is 0) until
-// a later view finds it empty too.
-func (g *gaps) record(from, to string, index uint64) {
+// record remembers a gap, a range of row keys that later scans can skip: a view at viewIndex has found only deleted
+// rows in [from, to).
+//
+// If there have been commits since the view began, they may have written into the range. The gap is then recorded as
+// unconfirmed, and scans do not use it until a later view has found it empty too.
+func (g *gaps) record(from, to string, viewIndex uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for i, e := range g.list {
-		// Each commit after e.watchedSince has shortened the gap if necessary. A view that has seen all earlier commits
-		// can therefore confirm the gap.
-		canConfirm := e.emptyAt == 0 && e.watchedSince <= index
-		beginsInRange := from <= e.from && e.from < to
-		if canConfirm && beginsInRange {
-			g.list[i].to = min(e.to, to)
-			g.list[i].emptyAt = index
-			return
-		}
+	if g.confirmExisting(from, to, viewIndex) {
+		return
 	}
-	e := gap{from: from, to: to, watchedSince: g.index, recorded: time.Now()}
-	if index == g.index { // otherwise a later commit may have written into the range
-		e.emptyAt = index
+
+	lastCommitIndex := g.index
+	added := gap{from: from, to: to, watchedSince: lastCommitIndex, recorded: time.Now()}
+	if viewIndex == lastCommitIndex {
+		added.emptyAt = viewIndex // confirmed, because the view has missed no commit
 	}
-	excess := max(len(g.list)+1-maxGaps, 0)
-	g.list = append(g.list[excess:], e)
+
+	oldestToDrop := max(len(g.list)+1-maxGaps, 0)
+	g.list = append(g.list[oldestToDrop:], added)
 }
 
-// commit shortens each gap so that it ends before the first row that a commit has written into it. A gap is a range of
-// row keys that scans skip, because it has only deleted rows. Views at the commit's index must not exist yet.
+// confirmExisting confirms that an earlier recorded gap has no rows, after a view at viewIndex has found none in
+// [from, to). It reports whether there was a gap to confirm. The caller holds g.mu.
+func (g *gaps) confirmExisting(from, to string, viewIndex uint64) bool {
+	for i := range g.list {
+		known := &g.list[i]
+		isConfirmed := known.emptyAt != 0
+		beginsInRange := from <= known.from && known.from < to
+		if isConfirmed || !beginsInRange {
+			continue
+		}
+
+		// The view has seen all commits up to viewIndex, and gaps.commit has applied all commits after watchedSince to
+		// the gap. Together, the two must cover every commit.
+		if known.watchedSince <= viewIndex {
+			known.to = min(known.to, to)
+			known.emptyAt = viewIndex
+			return true
+		}
+	}
+	return false
+}
+
+// commit updates the gaps with the writes of the commit at index. A gap is a range of row keys that scans skip because
+// it has only deleted rows. So a gap into which a row is written is cut off before that row.
+//
+// commit must be called before any view can read at index. Otherwise such a view could skip the new rows.
 func (g *gaps) commit(writes map[string][]byte, index uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -97,30 +124,38 @@ func (g *gaps) commit(writes map[string][]byte, index uint64) {
 	if len(g.list) == 0 {
 		return
 	}
+
 	for key, value := range writes {
-		if value == nil { // a deletion leaves a gap empty
+		if value == nil { // a deletion adds no row
 			continue
 		}
 		for i := range g.list {
-			if e := &g.list[i]; e.from <= key && key < e.to {
-				e.to = key
+			if known := &g.list[i]; known.from <= key && key < known.to {
+				known.to = key
 			}
 		}
 	}
-	g.list = slices.DeleteFunc(g.list, func(e gap) bool { return e.from >= e.to || time.Since(e.recorded) > gapKept })
+
+	// Every gap slows down every commit, so forget the old gaps, and those that have shrunk to nothing.
+	g.list = slices.DeleteFunc(g.list, func(known gap) bool {
+		return known.from >= known.to || time.Since(known.recorded) > maxGapAge
+	})
 }
 
-// seekInView moves badger's iterator of a view to the first row at or after key.
-func (i *Iter) seekInView(key []byte) {
+// seekLiveRow moves badger's iterator of a view to the first row at or after key.
+func (i *Iter) seekLiveRow(key []byte) {
 	from, to := i.t.db.gaps.around(key, i.t.index)
 	i.it.Seek(to)
-	i.passTombstones(from)
+	i.skipTombstones(from)
 }
 
-// passVersions moves badger's iterator to the newest version of the next key, and sets i.passed.
-func (i *Iter) passVersions() {
-	i.passed = append(append(i.passed[:0], i.it.Item().Key()...), 0) // the smallest key after the current one
-	key := i.passed[:len(i.passed)-1]
+// skipVersions moves badger's iterator past all versions of the current row key. It sets i.afterSkipped to the smallest
+// possible key after that row key, which tells the caller where a following range of deleted rows would begin.
+func (i *Iter) skipVersions() {
+	// badger's key is valid only until the iterator moves, so copy it. The buffer is reused to avoid an allocation.
+	key := append(i.afterSkipped[:0], i.it.Item().Key()...)
+	i.afterSkipped = append(key, 0)
+
 	// Most rows have few versions, and a few steps cost less than a seek.
 	for range i.t.db.walk.seekAfter {
 		i.it.Next()
@@ -128,39 +163,53 @@ func (i *Iter) passVersions() {
 			return
 		}
 	}
-	i.it.Seek(i.passed)
+	i.it.Seek(i.afterSkipped)
 }
 
-// passTombstones moves badger's iterator past deleted rows, to the next live row. A long walk is remembered as a gap,
-// which later scans skip. The gap begins at start, so the view must have no row between start and the iterator. The
-// iterator must be at the newest version of a key.
-func (i *Iter) passTombstones(start []byte) {
+// skipTombstones moves badger's iterator past deleted rows, to the next live row. If there are many, it records their
+// range as a gap, which later scans can jump over.
+//
+// The iterator must be at the newest version of a row. emptyFrom is where the gap would begin: the caller knows that
+// there is no live row between that key and the iterator.
+func (i *Iter) skipTombstones(emptyFrom []byte) {
 	if !i.atTombstone() {
 		return
 	}
 	db := i.t.db
-	from := string(start)
-	count := 0
+	gapStart := string(emptyFrom) // a copy, because skipVersions may overwrite the caller's buffer
+
+	skipped := 0
 	for i.t.err == nil && i.atTombstone() {
-		i.passVersions()
-		// Now and then, look for a known gap, and jump to its end.
-		count++
-		if count%db.walk.seekAfter == 0 && i.atTombstone() {
-			key := i.it.Item().Key()
-			if _, to := db.gaps.around(key, i.t.index); !bytes.Equal(to, key) {
-				i.it.Seek(to)
-			}
+		i.skipVersions()
+		skipped++
+		// Now and then, see whether an earlier scan has already found the end of these deleted rows.
+		if skipped%db.walk.seekAfter == 0 && i.atTombstone() {
+			i.jumpOverKnownGap()
 		}
 	}
-	if count < db.walk.minGap || !i.t.intact() {
+
+	if skipped < db.walk.minGap {
 		return
 	}
-	// The walk was long, so remember its range for later views.
-	end := After(i.prefix)
-	if i.it.Valid() {
-		end = i.it.Item().Key()
+	if !i.t.checkHealthy() { // after a read error, the range may only have looked empty
+		return
 	}
-	db.gaps.record(from, string(end), i.t.index)
+	gapEnd := After(i.prefix) // if no live row follows, the gap reaches to the end of the scanned range
+	if i.it.Valid() {
+		gapEnd = i.it.Item().Key()
+	}
+	db.gaps.record(gapStart, string(gapEnd), i.t.index)
+}
+
+// jumpOverKnownGap moves badger's iterator to the end of the gap that it is in, if any. A gap is a range of row keys in
+// which an earlier scan has found only deleted rows.
+func (i *Iter) jumpOverKnownGap() {
+	key := i.it.Item().Key()
+	_, gapEnd := i.t.db.gaps.around(key, i.t.index)
+	isInGap := !bytes.Equal(gapEnd, key) // outside a gap, around returns the key itself
+	if isInGap {
+		i.it.Seek(gapEnd)
+	}
 }
 
 func (i *Iter) atTombstone() bool { return i.it.Valid() && i.it.Item().IsDeletedOrExpired() }

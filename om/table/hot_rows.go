@@ -50,9 +50,9 @@ func (r Rows[M, P]) ChangedSince(t *Txn, index uint64) (keys []string, known boo
 
 // hotRow is the content of a row since an index.
 type hotRow struct {
-	value   []byte // nil: the row does not exist
-	since   uint64
-	decoded proto.Message // for Rows.Shared; nil until it is needed
+	value      []byte // nil: the row does not exist
+	validSince uint64
+	decoded    proto.Message // for Rows.Shared; nil until it is needed
 }
 
 func newHotRows(index uint64) *hotRows {
@@ -64,14 +64,16 @@ func (h *hotRows) get(key []byte, index uint64) (row hotRow, ok bool) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	row, ok = h.rows[string(key)]
-	return row, ok && row.since <= index
+	return row, ok && row.validSince <= index
 }
 
-// share keeps the decoded form of a row at an index, unless the row has changed since.
-func (h *hotRows) share(key []byte, decoded proto.Message, index uint64) {
+// cacheDecoded attaches the decoded message to a cached row, so that later readers need not decode the row again.
+// readIndex is the raft index at which the caller has read the row. If a later commit has changed the row, the message
+// is stale, and is not cached.
+func (h *hotRows) cacheDecoded(key []byte, decoded proto.Message, readIndex uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if row, ok := h.rows[string(key)]; ok && row.since <= index {
+	if row, ok := h.rows[string(key)]; ok && row.validSince <= readIndex {
 		row.decoded = decoded
 		h.rows[string(key)] = row
 	}
@@ -82,7 +84,7 @@ func (h *hotRows) add(key, value []byte, index uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if index == h.index {
-		h.put(string(key), hotRow{value: value, since: index})
+		h.put(string(key), hotRow{value: value, validSince: index})
 	}
 }
 
@@ -93,7 +95,7 @@ func (h *hotRows) commit(writes map[string][]byte, index uint64) {
 	h.index = index
 	for key, value := range writes {
 		if isHot(key[0]) {
-			h.put(key, hotRow{value: value, since: index})
+			h.put(key, hotRow{value: value, validSince: index})
 		}
 		// For some tables, ChangedSince also needs a log of the recent writes. key[0] names the table.
 		if strings.IndexByte(watchedTables, key[0]) >= 0 {

@@ -119,13 +119,13 @@ func TestOlderViewDoesNotFillTheCache(t *testing.T) {
 	h.commit(manyContainerRows(), 3)
 	for _, former := range [][]byte{[]byte("old"), nil} {
 		h.add(key, former, 1)
-		h.share(key, &ompb.ContainerInfo{}, 1)
+		h.cacheDecoded(key, &ompb.ContainerInfo{}, 1)
 		if row, ok := h.get(key, 3); ok {
 			t.Fatalf("the newest view finds %q in the cache", row.value)
 		}
 	}
 	h.add(key, []byte("new"), 3)
-	h.share(key, &ompb.ContainerInfo{}, 1)
+	h.cacheDecoded(key, &ompb.ContainerInfo{}, 1)
 	switch row, ok := h.get(key, 3); {
 	case !ok:
 		t.Error("the cache lacks the row that the newest view has read")

@@ -12,40 +12,53 @@ import (
 // Iter iterates over the rows of one table with a prefix, in byte order. Close it before the
 // transaction ends. It may or may not see writes that are made after its creation.
 type Iter struct {
-	t            *Txn
-	table        byte
-	it           *badger.Iterator
-	prefix       []byte   // with the table's byte
-	buffered     []string // names of buffered rows under the prefix, sorted
-	nextBuffered int
-	current      []byte
-	value        []byte // of a buffered row; nil: the current row is badger's
-	ok           bool
+	t             *Txn
+	table         byte
+	it            *badger.Iterator
+	prefix        []byte   // with the table's byte
+	buffered      []string // names of buffered rows under the prefix, sorted
+	nextBuffered  int
+	current       []byte
+	bufferedValue []byte // of a buffered row; nil: the current row is badger's
+	ok            bool
 
-	allVersions bool   // it also returns old versions and tombstones, and gaps are used; buffered is empty
-	passed      []byte // with allVersions: the smallest key after the one that it has last left
+	seesDeadEntries bool   // it also returns old versions and tombstones, and gaps are used; buffered is empty
+	afterSkipped    []byte // the smallest key after the row that skipVersions has last skipped
 }
 
+// iter returns an iterator over the rows of a table whose keys begin with prefix.
 func (t *Txn) iter(table byte, prefix []byte) *Iter {
-	return t.iterWith(table, prefix, badger.IteratorOptions{AllVersions: t.writes == nil})
+	// A view asks badger for old versions and deleted rows too, because it can skip them faster itself; see gaps.go.
+	return t.iterWith(table, prefix, badger.IteratorOptions{AllVersions: t.isView()})
 }
 
-// iterWith returns an iterator over the rows of a table that have a prefix. It also sees the rows that badger lacks so
-// far. Those are the writes of t, and the writes of the last commit while it is being stored in the background.
+// iterWith returns an iterator over the rows of a table whose keys begin with prefix.
+//
+// The iterator must also show two kinds of rows that badger does not have yet: the transaction's own writes, and those
+// of the last commit, which are stored in the background.
 func (t *Txn) iterWith(table byte, prefix []byte, opts badger.IteratorOptions) *Iter {
-	full := append([]byte{table}, prefix...)
-	buffered := t.names(string(full))
-	if t.writes == nil {
-		// A view waits for that commit instead, because its shortcuts (gaps and SinceTs) know only badger's rows.
-		t.Fail(t.lastWrite.wait())
+	fullPrefix := append([]byte{table}, prefix...)
+
+	bufferedKeys := t.keysWithPrefix(string(fullPrefix))
+	if t.isView() {
+		// A read-only view speeds up its scans by skipping ranges of deleted rows, or rows older than opts.SinceTs.
+		// That works only for rows in badger, so wait until the last commit has arrived there.
+		if err := t.lastWrite.wait(); err != nil {
+			t.Fail(err)
+		}
 	} else if t.lastWrite != nil {
-		buffered = append(buffered, t.lastWrite.names(string(full))...)
+		bufferedKeys = append(bufferedKeys, t.lastWrite.keysWithPrefix(string(fullPrefix))...)
 	}
-	slices.Sort(buffered)
-	opts.Prefix = full
+	slices.Sort(bufferedKeys)
+
+	opts.Prefix = fullPrefix
 	return &Iter{
-		t: t, table: table, prefix: full, it: t.b.NewIterator(opts), buffered: slices.Compact(buffered),
-		allVersions: opts.AllVersions,
+		t:               t,
+		table:           table,
+		prefix:          fullPrefix,
+		it:              t.badger.NewIterator(opts),
+		buffered:        slices.Compact(bufferedKeys),
+		seesDeadEntries: opts.AllVersions,
 	}
 }
 
@@ -85,20 +98,22 @@ func (i *Iter) Count(limit int) (n int) {
 // Close frees the iterator.
 func (i *Iter) Close() { i.it.Close() }
 
-// Seek moves to the first row at or after key (without the table's byte).
+// Seek moves to the first row at or after key, and reports whether there is one. key does not include the leading byte
+// that identifies the table.
 func (i *Iter) Seek(key []byte) bool {
-	full := append([]byte{i.table}, key...)
-	if bytes.Compare(full, i.prefix) < 0 {
-		full = i.prefix
+	target := append([]byte{i.table}, key...)
+	if bytes.Compare(target, i.prefix) < 0 {
+		target = i.prefix
 	}
-	// In a view, badger also returns deleted rows, which seekInView skips.
-	if i.allVersions {
-		i.seekInView(full)
+
+	// The rows come from two sources, badger and the buffered writes. Seek in both, and choose the smaller key.
+	if i.seesDeadEntries {
+		// badger was asked not to filter out deleted rows, because we can jump over long runs of them.
+		i.seekLiveRow(target)
 	} else {
-		i.it.Seek(full)
+		i.it.Seek(target)
 	}
-	// Seek in the buffered writes too. chooseRow then picks the smaller of the two rows.
-	i.nextBuffered, _ = slices.BinarySearch(i.buffered, string(full))
+	i.nextBuffered, _ = slices.BinarySearch(i.buffered, string(target))
 	return i.chooseRow()
 }
 
@@ -107,55 +122,68 @@ func (i *Iter) Next() bool {
 	if !i.ok {
 		return false
 	}
+
+	// The rows come from two sources, badger and the buffered writes. Advance the source of the current row.
+	currentIsBuffered := i.bufferedValue != nil
 	switch {
-	case i.value != nil: // the current row is a buffered one
+	case currentIsBuffered:
 		i.nextBuffered++
-	case i.allVersions:
-		// In a view, badger also returns old versions and deleted rows, so skip both.
-		i.passVersions()
-		i.passTombstones(i.passed)
+	case i.seesDeadEntries:
+		// badger was asked to filter out nothing. Skip the older versions of the current row, and then the deleted
+		// rows that follow it.
+		i.skipVersions()
+		i.skipTombstones(i.afterSkipped)
 	default:
 		i.it.Next()
 	}
 	return i.chooseRow()
 }
 
-// chooseRow chooses the smaller of badger's row and the buffered row. A buffered row hides one of badger with the same
-// key. It reports whether there is a row. i.value stays nil if the row is badger's.
+// chooseRow merges the iterator's two sources, badger and the buffered writes: it makes the next row with the smaller
+// key the current row. It returns false if both sources are exhausted, or after a storage error.
 func (i *Iter) chooseRow() bool {
-	for i.t.intact() {
+	// badger's iterator returns no errors, so check for a failure of the database whenever it may have moved.
+	for i.t.checkHealthy() {
 		badgerHasRow := i.it.ValidForPrefix(i.prefix)
-		if i.nextBuffered == len(i.buffered) { // no buffered rows are left
-			i.ok = badgerHasRow
-			i.value = nil
-			if badgerHasRow {
-				i.current = i.it.Item().Key()
+		if i.nextBuffered == len(i.buffered) { // only badger's rows are left
+			if !badgerHasRow {
+				i.bufferedValue = nil
+				break
 			}
-			return i.ok
+			i.useBadgerRow()
+			return true
 		}
-		buffered := i.buffered[i.nextBuffered]
+
+		bufferedKey := i.buffered[i.nextBuffered]
 		if badgerHasRow {
-			cmp := strings.Compare(buffered, string(i.it.Item().Key()))
-			if cmp > 0 { // badger's row comes first
-				i.ok = true
-				i.value = nil
-				i.current = i.it.Item().Key()
+			order := strings.Compare(string(i.it.Item().Key()), bufferedKey)
+			if order < 0 {
+				i.useBadgerRow()
 				return true
 			}
-			if cmp == 0 {
+			if order == 0 { // the buffered write replaces badger's row
 				i.it.Next()
 			}
 		}
-		if value, _ := i.t.unstored(buffered); value != nil {
+
+		value, _ := i.t.bufferedWrite(bufferedKey) // every key in i.buffered has a write
+		if value != nil {
 			i.ok = true
-			i.value = value
-			i.current = []byte(buffered)
+			i.bufferedValue = value
+			i.current = []byte(bufferedKey)
 			return true
 		}
-		i.nextBuffered++ // the buffered write is a deletion
+		i.nextBuffered++ // the write is a deletion, so keep looking
 	}
 	i.ok = false
 	return false
+}
+
+// useBadgerRow makes the row at badger's iterator the current row.
+func (i *Iter) useBadgerRow() {
+	i.ok = true
+	i.bufferedValue = nil
+	i.current = i.it.Item().Key()
 }
 
 // Key returns the row's key without the table's byte. It is valid until the iterator moves.
@@ -163,8 +191,8 @@ func (i *Iter) Key() []byte { return i.current[1:] }
 
 // Value calls f with the row's value, which is valid only inside f.
 func (i *Iter) Value(f func([]byte) error) {
-	if i.value != nil {
-		i.t.decode(i.current, i.value, f)
+	if i.bufferedValue != nil {
+		i.t.decode(i.current, i.bufferedValue, f)
 		return
 	}
 	i.t.Fail(i.it.Item().Value(func(v []byte) error { i.t.decode(i.current, v, f); return nil }))

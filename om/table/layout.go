@@ -14,25 +14,25 @@ import (
 
 // The numbers of the fields that are read without decoding their messages.
 const (
-	keyInfoBlocks = 9
-	keyInfoParts  = 10
-	blockLength   = 5
-	partNumber    = 1
-	partSize      = 2
+	blocksField = 9
+	partsField  = 10
+	blockLength = 5
+	partNumber  = 1
+	partSize    = 2
 )
 
 // LayoutKey returns the row key of a layout in FreedLayouts.
 func LayoutKey(l *ompb.Layout) []byte { return PositionKey(l.GetIndex(), l.GetOrdinal()) }
 
-func bodyOf(l *ompb.Layout) body {
-	return body{chunks: l.GetRows(), index: l.GetIndex(), ordinal: l.GetOrdinal()}
+func bodyOf(l *ompb.Layout) bodyRef {
+	return bodyRef{rowCount: l.GetRows(), index: l.GetIndex(), ordinal: l.GetOrdinal()}
 }
 
-func (b body) layout() *ompb.Layout {
-	if b.chunks == 0 {
+func (b bodyRef) layout() *ompb.Layout {
+	if b.rowCount == 0 {
 		return nil
 	}
-	return &ompb.Layout{Index: b.index, Ordinal: b.ordinal, Rows: b.chunks}
+	return &ompb.Layout{Index: b.index, Ordinal: b.ordinal, Rows: b.rowCount}
 }
 
 // Outline is like Brief, but if the version has body rows, its Layout names them.
@@ -91,30 +91,41 @@ func decodePiece[M proto.Message](t *Txn, encoded []byte, m M) M {
 	return m
 }
 
-// LayoutBlocks returns the blocks of a layout from a body row on, each with the number of its row.
-func LayoutBlocks(t *Txn, l *ompb.Layout, fromRow uint64) iter.Seq2[uint64, StoredBlock] {
+// LayoutBlocks yields the blocks of a large object without decoding them.
+//
+// The object's list of blocks is spread over a series of numbered rows, the body rows, which layout identifies. The
+// iteration begins at fromRow, and yields each block with the number of its row.
+func LayoutBlocks(t *Txn, layout *ompb.Layout, fromRow uint64) iter.Seq2[uint64, StoredBlock] {
 	return func(yield func(uint64, StoredBlock) bool) {
-		for row := fromRow; row < l.GetRows(); row++ {
-			more := bodyOf(l).visit(t, row, keyInfoBlocks, func(b []byte) bool { return yield(row, b) })
-			if !more {
+		body := bodyOf(layout)
+		for row := fromRow; row < body.rowCount; row++ {
+			yieldBlock := func(block []byte) bool { return yield(row, block) }
+			if !body.visit(t, row, blocksField, yieldBlock) {
 				return
 			}
 		}
 	}
 }
 
-// LayoutParts yields the parts in the body rows of a layout. Normally the parts fill the first rows, so a row without
-// parts ends the search. If appended is set, all rows are read, because an append adds its part to the last row.
-func LayoutParts(t *Txn, l *ompb.Layout, appended bool) iter.Seq[StoredPart] {
+// LayoutParts yields the parts of a large object without decoding them. The object's lists of blocks and parts are
+// spread over a series of numbered rows, the body rows, which layout identifies. hasAppends says whether the object has
+// been appended to.
+func LayoutParts(t *Txn, layout *ompb.Layout, hasAppends bool) iter.Seq[StoredPart] {
 	return func(yield func(StoredPart) bool) {
-		for row := range l.GetRows() {
-			found := false
-			more := bodyOf(l).visit(t, row, keyInfoParts, func(p []byte) bool {
-				found = true
-				return yield(p)
-			})
-			partsHaveEnded := !found && !appended
-			if !more || partsHaveEnded {
+		body := bodyOf(layout)
+		for row := range body.rowCount {
+			rowHasParts := false
+			yieldPart := func(part []byte) bool {
+				rowHasParts = true
+				return yield(part)
+			}
+			if !body.visit(t, row, partsField, yieldPart) {
+				return
+			}
+
+			// The parts of an upload fill the first rows, so a row without parts normally ends the list. But an append
+			// adds its part to the last row.
+			if !rowHasParts && !hasAppends {
 				return
 			}
 		}
@@ -122,7 +133,7 @@ func LayoutParts(t *Txn, l *ompb.Layout, appended bool) iter.Seq[StoredPart] {
 }
 
 // visit calls f with each element of one list in a body row. It returns false if f returns false, or after an error.
-func (b body) visit(t *Txn, row uint64, list protowire.Number, f func([]byte) bool) bool {
+func (b bodyRef) visit(t *Txn, row uint64, list protowire.Number, f func([]byte) bool) bool {
 	more := true
 	found := t.get(bodyRows.key(b.key(row)), func(v []byte) error {
 		for more && len(v) > 0 {

@@ -27,36 +27,37 @@ const (
 	noteMagic = "OZMNOTE\x01"
 	noteSize  = 8 + 8 + 4 + 8 + 4
 
-	manifestName = "MANIFEST"
-	manifestHead = 8 // magic and version, before the first change
-	changeHead   = 8 // length u32 and checksum u32 of a change
+	manifestName       = "MANIFEST"
+	manifestHeaderSize = 8 // magic and version, before the first change
+	changeHeaderSize   = 8 // length u32 and checksum u32 of a change
 )
 
 // manifestNote returns the note with which Open can detect that badger's MANIFEST was truncated, or nil if the MANIFEST
 // has no complete change.
 func manifestNote(manifest []byte) []byte {
 	// Find the end of the last complete change. The head of each change begins with its length.
-	end := manifestHead
-	for len(manifest)-end >= changeHead {
-		next := end + changeHead + int(binary.BigEndian.Uint32(manifest[end:]))
+	end := manifestHeaderSize
+	for len(manifest)-end >= changeHeaderSize {
+		next := end + changeHeaderSize + int(binary.BigEndian.Uint32(manifest[end:]))
 		if next > len(manifest) { // the last change is incomplete
 			break
 		}
 		end = next
 	}
-	if end == manifestHead {
+	if end == manifestHeaderSize {
 		return nil
 	}
 	// The note has the length and the checksum of the MANIFEST up to there; the head of the first change, which differs
 	// once badger has rewritten the file; and its own checksum.
 	b := binary.BigEndian.AppendUint64([]byte(noteMagic), uint64(end))
 	b = binary.BigEndian.AppendUint32(b, crc32c.Sum(manifest[:end]))
-	b = append(b, manifest[manifestHead:manifestHead+changeHead]...)
+	b = append(b, manifest[manifestHeaderSize:manifestHeaderSize+changeHeaderSize]...)
 	return binary.BigEndian.AppendUint32(b, crc32c.Sum(b))
 }
 
-// checkManifest returns ErrCorrupt if badger's MANIFEST has lost or changed bytes that were durable. The note, a file
-// from the last checkpoint, has their length and checksum. Without a note, nothing is checked.
+// checkManifest returns ErrCorrupt if badger's MANIFEST has lost or changed bytes that were durable. badger itself
+// would accept a truncated file. So a checkpoint records the MANIFEST's length and checksum in a separate file, the
+// note. If there is no note, nothing is checked.
 func checkManifest(dir string) error {
 	note, err := uncached.ReadFile(filepath.Join(dir, noteName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -68,29 +69,62 @@ func checkManifest(dir string) error {
 	if !isIntactFile(note, noteMagic, noteSize) {
 		return fmt.Errorf("%w: bad note of the manifest in %s", ErrCorrupt, dir)
 	}
+	durable := decodeNote(note)
+
+	// A missing MANIFEST is treated as an empty one, which fails the comparison.
 	manifest, err := uncached.ReadFile(filepath.Join(dir, manifestName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	length := binary.BigEndian.Uint64(note[8:])
-	checksum := binary.BigEndian.Uint32(note[16:])
-	firstChange := note[20:28]
-	if len(manifest) >= manifestHead+changeHead {
-		wasRewritten := !bytes.Equal(manifest[manifestHead:manifestHead+changeHead], firstChange)
-		if wasRewritten { // by badger, so the note does not apply
-			return nil
-		}
-		if uint64(len(manifest)) >= length && crc32c.Sum(manifest[:length]) == checksum {
-			return nil
-		}
+	if !durable.isConsistentWith(manifest) {
+		return fmt.Errorf("%w: the manifest in %s, of %d bytes, is not the one of %d bytes that was made durable",
+			ErrCorrupt, dir, len(manifest), durable.length)
 	}
-	return fmt.Errorf("%w: the manifest in %s, of %d bytes, is not the one of %d bytes that was made durable",
-		ErrCorrupt, dir, len(manifest), length)
+	return nil
 }
 
-// repairManifest has our patch of badger write a damaged MANIFEST again, so that no note vouches for the damage.
+// durableManifest describes badger's MANIFEST as it was at the last checkpoint.
+type durableManifest struct {
+	length            uint64
+	checksum          uint32 // of the first length bytes
+	firstChangeHeader []byte
+}
+
+// decodeNote decodes the file MANIFEST.NOTE. The caller has verified its size and checksum.
+func decodeNote(note []byte) durableManifest {
+	const (
+		lengthOffset   = len(noteMagic)
+		checksumOffset = lengthOffset + 8
+		headerOffset   = checksumOffset + 4
+	)
+	return durableManifest{
+		length:            binary.BigEndian.Uint64(note[lengthOffset:]),
+		checksum:          binary.BigEndian.Uint32(note[checksumOffset:]),
+		firstChangeHeader: note[headerOffset : headerOffset+changeHeaderSize],
+	}
+}
+
+// isConsistentWith reports whether manifest, the present content of badger's MANIFEST, can have evolved from the
+// durable content. The file is a log of changes. badger appends to it, and on rare occasions rewrites it as a whole.
+func (d durableManifest) isConsistentWith(manifest []byte) bool {
+	const firstChangeHeaderEnd = manifestHeaderSize + changeHeaderSize
+	if len(manifest) < firstChangeHeaderEnd {
+		return false
+	}
+
+	wasRewritten := !bytes.Equal(manifest[manifestHeaderSize:firstChangeHeaderEnd], d.firstChangeHeader)
+	if wasRewritten {
+		return true // the recorded length and checksum no longer apply
+	}
+	return uint64(len(manifest)) >= d.length && crc32c.Sum(manifest[:d.length]) == d.checksum
+}
+
+// repairManifest asks badger to compare its MANIFEST file with the list of tables in its memory, and to rewrite the
+// file if it is damaged. Only our patched badger can do that. With the original badger, repairManifest does nothing.
 func (db *DB) repairManifest() error {
-	patched, ok := any(db.b).(interface{ RepairManifest() (bool, error) })
+	patched, ok := any(db.badger).(interface {
+		RepairManifest() (repaired bool, err error)
+	})
 	if !ok {
 		return nil
 	}
@@ -98,23 +132,23 @@ func (db *DB) repairManifest() error {
 	return err
 }
 
-// syncFiles makes the logs and the manifest durable, and then writes the note. The note is a file with the length and
-// the checksum of the manifest.
+// syncFiles makes badger's write-ahead logs and its MANIFEST durable. Then it records the length and the checksum of
+// the MANIFEST in a separate file, the note.
 //
-// Invariant: while there is a note, each row of the checkpoint is in a table that the note covers, or in the one log
-// that has the applied row. Open notices the loss of either without reading the rows. An older log that is still being
-// flushed could be lost unnoticed, so such a checkpoint gets no note, and Open adds up the rows.
+// Invariant: while a note exists, Open can detect a lost file without reading all rows. The note protects the list of
+// table files in the MANIFEST, and the loss of the newest log shows because the last commit is missing.
 func (db *DB) syncFiles() error {
-	entries, err := os.ReadDir(db.dir)
-	logs := slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) != ".mem" })
-	// An older log exists, or that cannot be ruled out. So remove the note, and only sync.
-	if err != nil || len(logs) > 1 {
+	notePath := filepath.Join(db.dir, noteName)
+
+	// Nothing would reveal the loss of an older log. Remove the note, so that Open verifies all rows.
+	if mayHaveOlderLog(db.dir) {
 		db.note = nil
-		removeErr := os.RemoveAll(filepath.Join(db.dir, noteName))
+		removeErr := os.RemoveAll(notePath)
 		syncErr := syncLogs(db.dir, db.sync)
 		return errors.Join(removeErr, syncErr)
 	}
-	// The manifest is read before the sync, so that the note covers only durable bytes.
+
+	// Read the MANIFEST before syncLogs syncs it, so that the note describes only durable bytes.
 	manifest, err := os.ReadFile(filepath.Join(db.dir, manifestName))
 	if err != nil {
 		return err
@@ -122,13 +156,25 @@ func (db *DB) syncFiles() error {
 	if err := syncLogs(db.dir, db.sync); err != nil {
 		return err
 	}
+
 	note := manifestNote(manifest)
-	if note == nil || bytes.Equal(note, db.note) {
+	if note == nil || bytes.Equal(note, db.note) { // the MANIFEST is empty or unchanged
 		return nil
 	}
-	if err := atomicfile.ReplaceFile(filepath.Join(db.dir, noteName), note, db.sync); err != nil {
+	if err := atomicfile.ReplaceFile(notePath, note, db.sync); err != nil {
 		return err
 	}
 	db.note = note
 	return nil
+}
+
+// mayHaveOlderLog reports whether badger may have a write-ahead log besides the active one. It keeps such a log until
+// the log's rows are flushed to a table file.
+func mayHaveOlderLog(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return true // an older log cannot be ruled out
+	}
+	logs := slices.DeleteFunc(entries, func(entry fs.DirEntry) bool { return filepath.Ext(entry.Name()) != ".mem" })
+	return len(logs) > 1
 }

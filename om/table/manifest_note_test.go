@@ -95,7 +95,7 @@ func TestTableWithCutManifest(t *testing.T) {
 func TestManifestIsDamagedBeforeACheckpoint(t *testing.T) {
 	testenv.NeedPatch(t, Patched())
 	for name, harm := range map[string]func(path string) error{
-		"cut between changes": func(path string) error { return os.Truncate(path, manifestHead+changeHead) },
+		"cut between changes": func(path string) error { return os.Truncate(path, manifestHeaderSize+changeHeaderSize) },
 		"cut in a change":     func(path string) error { return os.Truncate(path, 18) },
 		"flipped bit":         func(path string) error { flipBit(t, path, 18); return nil },
 		"deleted":             os.Remove,

@@ -27,21 +27,21 @@ var bodyRows = rowsOf[ompb.KeyInfo]('y')
 
 var errKeyRow = errors.New("key row is cut short")
 
-// body names the body rows of a key.
-type body struct {
-	chunks  uint64
-	index   uint64
-	ordinal uint32
+// bodyRef names the body rows of a key.
+type bodyRef struct {
+	rowCount uint64
+	index    uint64
+	ordinal  uint32
 }
 
-func (b body) key(chunk uint64) []byte {
+func (b bodyRef) key(chunk uint64) []byte {
 	return binary.BigEndian.AppendUint32(PositionKey(b.index, b.ordinal), uint32(chunk))
 }
 
-// split takes the value of a key row apart. The value consists of the length of the head; the head, with the encoded
-// fields that listings need; the number of body rows; their raft index and ordinal, if there are any; and the other
-// encoded fields. Body rows hold long lists of blocks and parts.
-func split(v []byte) (head []byte, b body, rest []byte, err error) {
+// splitKeyRow takes the value of a key row apart. The value consists of the length of the head; the head, with the
+// encoded fields that listings need; the number of body rows; their raft index and ordinal, if there are any; and the
+// other encoded fields. Body rows hold long lists of blocks and parts.
+func splitKeyRow(v []byte) (head []byte, b bodyRef, rest []byte, err error) {
 	headSize, width := binary.Uvarint(v)
 	if width <= 0 || uint64(len(v)-width) < headSize {
 		return nil, b, nil, errKeyRow
@@ -49,12 +49,12 @@ func split(v []byte) (head []byte, b body, rest []byte, err error) {
 	v = v[width:]
 	head = v[:headSize]
 	v = v[headSize:]
-	b.chunks, width = binary.Uvarint(v)
+	b.rowCount, width = binary.Uvarint(v)
 	if width <= 0 {
 		return nil, b, nil, errKeyRow
 	}
 	v = v[width:]
-	if b.chunks == 0 {
+	if b.rowCount == 0 {
 		return head, b, v, nil
 	}
 	if len(v) < positionSize {
@@ -83,7 +83,7 @@ func (k KeyTable) Head(t *Txn, row []byte) *ompb.KeyInfo {
 }
 
 func head(v []byte, info *ompb.KeyInfo) error {
-	h, _, _, err := split(v)
+	h, _, _, err := splitKeyRow(v)
 	if err != nil {
 		return err
 	}
@@ -93,12 +93,12 @@ func head(v []byte, info *ompb.KeyInfo) error {
 // Get returns a complete version, or nil.
 func (k KeyTable) Get(t *Txn, row []byte) *ompb.KeyInfo {
 	info, b := k.get(t, row)
-	return b.read(t, info)
+	return b.readInto(t, info)
 }
 
-// read adds the blocks and parts in the body rows to info. It returns info, or nil after an error.
-func (b body) read(t *Txn, info *ompb.KeyInfo) *ompb.KeyInfo {
-	for c := range b.chunks {
+// readInto adds the blocks and parts in the body rows to info. It returns info, or nil after an error.
+func (b bodyRef) readInto(t *Txn, info *ompb.KeyInfo) *ompb.KeyInfo {
+	for c := range b.rowCount {
 		found := t.get(bodyRows.key(b.key(c)), func(v []byte) error { return merge.Unmarshal(v, info) })
 		if !found {
 			t.Fail(errNoBody)
@@ -119,23 +119,26 @@ var (
 	errNoBody = errors.Join(ErrCorrupt, errors.New("a body row is missing"))
 )
 
-// get reads a row without its body rows.
-func (k KeyTable) get(t *Txn, row []byte) (info *ompb.KeyInfo, b body) {
-	ok := t.get(k.rows.key(row), func(v []byte) (err error) {
+// get reads the version of an object in a row. It returns nil if the row does not exist, or after an error.
+//
+// A large object keeps its lists of blocks and parts in separate rows, the body rows. get does not read those rows, but
+// returns a reference to them.
+func (k KeyTable) get(t *Txn, row []byte) (info *ompb.KeyInfo, body bodyRef) {
+	found := t.get(k.rows.key(row), func(value []byte) (err error) {
 		info = &ompb.KeyInfo{} // allocated only if the row exists, because the message is large
-		b, err = decodeRow(v, info)
+		body, err = decodeRow(value, info)
 		return err
 	})
-	if !ok {
-		return nil, body{}
+	if !found {
+		return nil, bodyRef{}
 	}
 	info.Key = k.name(row)
-	return info, b
+	return info, body
 }
 
 // decodeRow decodes the value of a key row into info, and returns the name of its body rows.
-func decodeRow(v []byte, info *ompb.KeyInfo) (body, error) {
-	h, b, rest, err := split(v)
+func decodeRow(v []byte, info *ompb.KeyInfo) (bodyRef, error) {
+	h, b, rest, err := splitKeyRow(v)
 	if err != nil {
 		return b, err
 	}
@@ -154,26 +157,27 @@ func (k KeyTable) Change(t *Txn, row []byte, info *ompb.KeyInfo) {
 	k.put(t, row, info, k.body(t, row))
 }
 
-// Extend stores a changed version in its row, and appends blocks and parts to it. Get or Brief must
-// have returned the version. Extend rewrites at most one of the existing body rows, so an append to
-// a large object costs no more than one to a small object.
-func (k KeyTable) Extend(t *Txn, index uint64, row []byte, info, more *ompb.KeyInfo) {
-	b := k.body(t, row)
-	// Long lists are in body rows already. Short ones are in the key row, and putBody moves them out once they are
-	// long.
-	if b.chunks > 0 {
-		b = b.extend(t, more)
+// Extend stores the changed version info in its row, and appends the blocks and parts of added to it.
+//
+// Short lists of blocks and parts are stored in the version's own row, which is rewritten from info. So info must come
+// from Get or Brief, which return these lists. Long lists are in separate rows, the body rows. Extend rewrites at most
+// the last of those, so an append to a large object costs no more than an append to a small one.
+func (k KeyTable) Extend(t *Txn, raftIndex uint64, row []byte, info, added *ompb.KeyInfo) {
+	body := k.body(t, row)
+	if body.rowCount > 0 {
+		body = body.extend(t, added)
 	} else {
-		info.Blocks = append(info.Blocks, more.Blocks...)
-		info.Parts = append(info.Parts, more.Parts...)
-		b = putBody(t, index, info)
+		info.Blocks = append(info.Blocks, added.Blocks...)
+		info.Parts = append(info.Parts, added.Parts...)
+		// If the lists have now become too long, they move to new body rows, whose keys contain raftIndex.
+		body = putBody(t, raftIndex, info)
 	}
-	k.put(t, row, info, b)
+	k.put(t, row, info, body)
 }
 
 // extend adds blocks and parts to the last body row, or to new ones if that has many already.
-func (b body) extend(t *Txn, more *ompb.KeyInfo) body {
-	row := b.key(b.chunks - 1)
+func (b bodyRef) extend(t *Txn, more *ompb.KeyInfo) bodyRef {
+	row := b.key(b.rowCount - 1)
 	last := bodyRows.Get(t, row)
 	if last == nil {
 		t.Fail(errNoBody)
@@ -189,13 +193,13 @@ func (b body) extend(t *Txn, more *ompb.KeyInfo) body {
 }
 
 // body returns the name of the body rows of a row.
-func (k KeyTable) body(t *Txn, row []byte) (b body) {
-	t.get(k.rows.key(row), func(v []byte) (err error) { _, b, _, err = split(v); return err })
+func (k KeyTable) body(t *Txn, row []byte) (b bodyRef) {
+	t.get(k.rows.key(row), func(v []byte) (err error) { _, b, _, err = splitKeyRow(v); return err })
 	return b
 }
 
 // put writes a row. b identifies its body rows, if it has any.
-func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
+func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b bodyRef) {
 	if t.pieces == nil { // the two messages are reused for all rows of the transaction
 		t.pieces = new([2]ompb.KeyInfo)
 	}
@@ -204,11 +208,11 @@ func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b body) {
 	// head gets the fields that listings decode, and rest gets all others.
 	splitFields(info, head, rest)
 	// The blocks and parts are in body rows, and are not stored twice.
-	if b.chunks > 0 {
+	if b.rowCount > 0 {
 		rest.Blocks = nil
 		rest.Parts = nil
 	}
-	v, err := join(head, b, rest)
+	v, err := joinKeyRow(head, b, rest)
 	if err != nil {
 		t.Fail(err)
 		return
@@ -277,44 +281,49 @@ func shallowCopy[M any](out, m *M) *M {
 // usualRow is enough bytes for the row of an object with one block and little metadata.
 const usualRow = 320
 
-// join encodes the value of a key row. It is the inverse of split, but also adds the format byte.
-func join(h *ompb.KeyInfo, b body, rest *ompb.KeyInfo) ([]byte, error) {
-	v := append(make([]byte, 0, usualRow), format)
-	v = binary.AppendUvarint(v, uint64(deterministic.Size(h)))
-	v, err := deterministic.MarshalAppend(v, h)
+// joinKeyRow encodes a version of an object as the value of its row. It is the inverse of splitKeyRow, but also adds
+// the format byte with which every value begins.
+//
+// The version comes in two halves, so that a listing has to decode only the first: head has the fields that listings
+// show, and rest has the others. body refers to the separate rows with the blocks and parts of a large object.
+func joinKeyRow(head *ompb.KeyInfo, body bodyRef, rest *ompb.KeyInfo) ([]byte, error) {
+	value := append(make([]byte, 0, usualRow), format)
+	value = binary.AppendUvarint(value, uint64(deterministic.Size(head)))
+	value, err := deterministic.MarshalAppend(value, head)
 	if err != nil {
 		return nil, err
 	}
-	v = binary.AppendUvarint(v, b.chunks)
-	if b.chunks > 0 {
-		v = appendPosition(v, b.index, b.ordinal)
+
+	value = binary.AppendUvarint(value, body.rowCount)
+	if body.rowCount > 0 {
+		value = appendPosition(value, body.index, body.ordinal) // the common prefix of the keys of those rows
 	}
-	return deterministic.MarshalAppend(v, rest)
+
+	return deterministic.MarshalAppend(value, rest)
 }
 
 // putBody writes the body rows of a version, if its blocks and parts do not fit into the key row.
-func putBody(t *Txn, index uint64, info *ompb.KeyInfo) body {
+func putBody(t *Txn, index uint64, info *ompb.KeyInfo) bodyRef {
 	if len(info.Blocks)+len(info.Parts) <= InlinePieces {
-		return body{}
+		return bodyRef{}
 	}
-	return body{index: index, ordinal: t.Ordinal(index)}.add(t, info)
+	return bodyRef{index: index, ordinal: t.Ordinal(index)}.add(t, info)
 }
 
-// add writes the blocks and parts of info into new body rows, up to BodyPieces of each per row. It returns b with the
-// new number of rows.
-func (b body) add(t *Txn, info *ompb.KeyInfo) body {
-	pieces := max(len(info.Blocks), len(info.Parts))
-	for at := 0; at < pieces; at += BodyPieces {
-		bodyRows.Put(t, b.key(b.chunks), &ompb.KeyInfo{
-			Blocks: window(info.Blocks, at), Parts: window(info.Parts, at),
-		})
-		b.chunks++
+// add writes the blocks and parts of info into new rows, after the rows that b already refers to. Each row takes up to
+// BodyPieces blocks and as many parts. The result refers to both the old and the new rows.
+func (b bodyRef) add(t *Txn, info *ompb.KeyInfo) bodyRef {
+	longerList := max(len(info.Blocks), len(info.Parts))
+	for start := 0; start < longerList; start += BodyPieces {
+		row := &ompb.KeyInfo{Blocks: sliceForRow(info.Blocks, start), Parts: sliceForRow(info.Parts, start)}
+		bodyRows.Put(t, b.key(b.rowCount), row)
+		b.rowCount++
 	}
 	return b
 }
 
-// window returns the elements of s for the body row that starts at `at`.
-func window[T any](s []T, at int) []T {
+// sliceForRow returns the elements of s for the body row that starts at `at`.
+func sliceForRow[T any](s []T, at int) []T {
 	return s[min(at, len(s)):min(at+BodyPieces, len(s))]
 }
 
@@ -345,21 +354,33 @@ func (k KeyTable) IterSince(t *Txn, index uint64) *Iter { return k.rows.IterSinc
 // Name returns the key to which the current row of an Iter belongs.
 func (k KeyTable) Name(it *Iter) string { return k.name(it.Key()) }
 
-// Decode returns the complete version in the current row of an Iter.
+// Decode returns the complete version in the iterator's current row. Errors are recorded in the iterator's transaction;
+// see Txn.Err.
 func (k KeyTable) Decode(it *Iter) *ompb.KeyInfo {
 	info := &ompb.KeyInfo{}
-	b := body{}
-	it.Value(func(v []byte) (err error) { b, err = decodeRow(v, info); return err })
+	var body bodyRef
+	it.Value(func(value []byte) (err error) {
+		body, err = decodeRow(value, info)
+		return err
+	})
 	info.Key = k.Name(it)
-	b.read(it.t, info)
+
+	// A large object keeps its blocks and parts in separate rows, to which body refers.
+	body.readInto(it.t, info)
 	return info
 }
 
-// DecodeMeta decodes the current row of an Iter like DecodeHead, but with metadata, tags and the ACL.
+// DecodeMeta returns the version in the iterator's current row with its metadata, tags and ACL, but without its lists
+// of blocks, parts and past changes. Errors are recorded in the iterator's transaction; see Txn.Err.
 func (k KeyTable) DecodeMeta(it *Iter) *ompb.KeyInfo {
 	info := &ompb.KeyInfo{}
-	it.Value(func(v []byte) error { _, err := decodeRow(v, info); return err })
+	it.Value(func(value []byte) error {
+		_, err := decodeRow(value, info)
+		return err
+	})
 	info.Key = k.Name(it)
+
+	// The lists are encoded in the same message as the metadata, so they can be dropped only after decoding.
 	info.Blocks = nil
 	info.Parts = nil
 	info.LockChanges = nil

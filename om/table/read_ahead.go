@@ -2,26 +2,31 @@ package table
 
 import "maps"
 
-// ReadAhead calls read on another goroutine, with a view of the state on which the Update transaction t builds. wait
-// waits for read and hands its rows to t, which then does not have to find them in badger. The caller must call wait
-// before t ends.
+// ReadAhead warms the read cache of an Update transaction in the background. It runs prefetch on another goroutine,
+// with a read-only view at the same index. The returned function waits for that goroutine, and adds the rows that were
+// read to the cache. It must be called before the transaction ends.
 //
-// This cannot change what t reads: badger has the same rows for both, because nothing commits while t is open, and t
-// looks at its own writes first. A row that could not be read is not handed over, so t meets the error itself.
-func (t *Txn) ReadAhead(read func(view *Txn)) (wait func()) {
+// Prefetching cannot change any result. Nothing commits while the transaction is open, and the transaction's own writes
+// take precedence over its cache. A row that could not be read is not cached, so the transaction meets the error
+// itself.
+func (t *Txn) ReadAhead(prefetch func(view *Txn)) (wait func()) {
 	view := &Txn{
-		db: t.db, index: t.index, b: t.db.b.NewTransactionAt(t.index, false), lastWrite: t.lastWrite,
-		reads: make(map[string][]byte, usualReadAhead),
-		done:  true, // so that read can neither commit nor discard the view
+		db:        t.db,
+		index:     t.index,
+		badger:    t.db.badger.NewTransactionAt(t.index, false /* update */),
+		lastWrite: t.lastWrite,
+		reads:     make(map[string][]byte, usualReadAhead),
+		done:      true, // so that prefetch can neither commit nor discard the view
 	}
-	done := make(chan struct{})
+
+	prefetched := make(chan struct{})
 	go func() {
-		defer close(done)
-		defer view.b.Discard()
-		read(view)
+		defer close(prefetched)
+		defer view.badger.Discard()
+		prefetch(view)
 	}()
 	return func() {
-		<-done
+		<-prefetched
 		maps.Copy(t.reads, view.reads)
 	}
 }

@@ -20,7 +20,7 @@ func TestReadAhead(t *testing.T) {
 	tx.SetMeta("added", []byte("new"))
 	Extra.Delete(tx, []byte("deleted"))
 	wait()
-	tx.b.Discard() // so every read from badger fails
+	tx.badger.Discard() // so every read from badger fails
 	for name, value := range want {
 		if got := string(tx.Meta(name)); got != value || tx.Err() != nil {
 			t.Errorf("%s is %q, want %q: %v", name, got, value, tx.Err())

@@ -121,16 +121,16 @@ func AppendEscaped(b []byte, s string) []byte {
 	return append(b, 0, 1)
 }
 
-// appendEscapedPrefix appends esc(s) without its last two bytes. This is a prefix of esc(t) for
-// every t that starts with s.
-func appendEscapedPrefix(b []byte, s string) []byte {
-	for i := range len(s) {
-		b = append(b, s[i])
-		if s[i] == 0 {
-			b = append(b, 0xFF)
+// appendEscapedPrefix appends name to a row key, with each 0x00 escaped as 0x00 0xFF. Unlike AppendEscaped, it does not
+// add the terminator 0x00 0x01. So the result is a prefix of the row keys of all names that begin with name.
+func appendEscapedPrefix(key []byte, name string) []byte {
+	for i := range len(name) {
+		key = append(key, name[i])
+		if name[i] == 0 {
+			key = append(key, 0xFF)
 		}
 	}
-	return b
+	return key
 }
 
 // Unescape returns s for esc(s).

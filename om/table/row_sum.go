@@ -38,67 +38,91 @@ func (t *Txn) StateSum() Sum {
 	return sum
 }
 
-// maxRecentResults limits the memory of DB.results.
+// maxRecentResults limits the memory of DB.resultSums.
 const maxRecentResults = 10_000
 
-// sumAfterWrites returns the Sum of all rows after the commit of t. For each written row, it subtracts the hash of the
-// old value, and adds that of the new one.
+// sumAfterWrites returns the Sum (the count and the checksum) of all rows after the transaction has committed. For each
+// written row, it subtracts the Sum of the old value, and adds the Sum of the new value.
 //
 // The old value is usually in memory, because the request has read it. Rows of the table Results are the exception:
-// they are soon deleted without being read. So DB.results caches their hashes.
+// they are soon deleted without being read. To save that read, their Sums are cached when they are written.
 func (t *Txn) sumAfterWrites() Sum {
-	sum := t.db.sum
-	results := t.db.results
-	before := *t // a copy without the writes, which reads the old values
+	before := *t // a copy without the writes, which therefore reads the old values
 	before.writes = nil
-	for name, value := range t.writes {
+
+	total := t.db.sum
+	for name, stored := range t.writes {
 		key := []byte(name)
-		isResult := name[0] == Results.prefix
-		old := Sum{}
-		known := false
-		if isResult {
-			old, known = results[name]
-			delete(results, name)
+		oldSum, isCached := t.db.takeResultSum(name)
+		if !isCached {
+			oldSum = before.readRowSum(key)
 		}
-		if !known {
-			before.get(key, func(v []byte) error { old = sumOf(key, v); return nil })
+		total = total.minus(oldSum)
+		if stored == nil { // the row is deleted
+			continue
 		}
-		sum = sum.minus(old)
-		if value != nil {
-			written := sumOf(key, value[1:]) // without the format byte
-			sum = sum.plus(written)
-			if isResult {
-				results[name] = written
-			}
+
+		newSum := sumOf(key, stored[1:]) // a Sum never covers the leading format byte
+		total = total.plus(newSum)
+		if name[0] == Results.prefix {
+			t.db.resultSums[name] = newSum
 		}
 	}
-	if len(results) > maxRecentResults {
-		clear(results)
+
+	if len(t.db.resultSums) > maxRecentResults {
+		clear(t.db.resultSums)
 	}
-	t.Fail(before.err)
+	if before.err != nil {
+		t.Fail(before.err)
+	}
+	return total
+}
+
+// takeResultSum removes the checksum of a row from the cache, and returns it. Only recently written rows of the table
+// Results are cached. The caller holds db.writer.
+func (db *DB) takeResultSum(key string) (sum Sum, found bool) {
+	if key[0] != Results.prefix {
+		return Sum{}, false
+	}
+	sum, found = db.resultSums[key]
+	delete(db.resultSums, key)
+	return sum, found
+}
+
+// readRowSum reads a row and returns its checksum, or the zero Sum if the row does not exist.
+func (t *Txn) readRowSum(key []byte) (sum Sum) {
+	t.get(key, func(value []byte) error {
+		sum = sumOf(key, value)
+		return nil
+	})
 	return sum
 }
 
 // tally compares all rows of a database with the Sum in its applied row.
-type tally struct{ found, recorded Sum }
+type tally struct{ computed, recorded Sum }
 
-// add takes one stored row into account. The applied row has the recorded Sum, and all other rows add up to the Sum
-// that is found.
-func (c *tally) add(key, value []byte) (err error) {
-	switch {
-	case len(value) == 0 || value[0] != format:
+// add adds a stored row to the computed checksum of the database.
+//
+// One row is special: in the applied row, each commit records the checksum of all other rows. add keeps that recorded
+// value, so that check can compare the two.
+func (c *tally) add(key, stored []byte) (err error) {
+	if len(stored) == 0 || stored[0] != format {
 		return fmt.Errorf("%w: row %q has an unknown format", ErrCorrupt, key)
-	case key[0] == appliedRowKey[0]:
-		_, c.recorded, err = decodeApplied(value[1:])
-	default:
-		c.found = c.found.plus(sumOf(key, value[1:]))
 	}
-	return err
+	value := stored[1:]
+
+	// The first byte of a key identifies the table, and the applied row has a table to itself.
+	if key[0] == appliedRowKey[0] {
+		_, c.recorded, err = decodeApplied(value)
+		return err
+	}
+	c.computed = c.computed.plus(sumOf(key, value))
+	return nil
 }
 
 func (c *tally) check() error {
-	if c.found != c.recorded {
-		return fmt.Errorf("%w: there are %v, but there should be %v", ErrCorrupt, c.found, c.recorded)
+	if c.computed != c.recorded {
+		return fmt.Errorf("%w: there are %v, but there should be %v", ErrCorrupt, c.computed, c.recorded)
 	}
 	return nil
 }

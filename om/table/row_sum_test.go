@@ -74,7 +74,7 @@ func TestWrongRowsAreNotExported(t *testing.T) {
 				set(t, db, 2, "a", "2")
 				set(t, db, 3, "b", "3")
 				wrong["M"] = encodeApplied(db.applied, db.sum)
-				if err := errors.Join(db.awaitWrite(), storeRows(db.b, wrong, 3)); err != nil {
+				if err := errors.Join(db.awaitWrite(), storeRows(db.badger, wrong, 3)); err != nil {
 					t.Fatal(err)
 				}
 				if writtenAgain {

@@ -43,7 +43,7 @@ func (r Rows[M, P]) Shared(t *Txn, key []byte) P {
 	}
 	m := r.Get(t, key)
 	if m != nil {
-		t.db.hot.share(name, m, t.index)
+		t.db.hot.cacheDecoded(name, m, t.index)
 	}
 	return m
 }

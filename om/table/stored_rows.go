@@ -6,22 +6,29 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// StoredRows returns the rows of a view as badger has them, with the table's byte and the format byte. It begins at the
-// row key from, and ends with the last one that has the prefix. Keys and values are valid for one iteration.
+// StoredRows yields the rows of a view whose keys begin with prefix, starting at startKey. It is meant for exports and
+// for the check of the store, and bypasses all caches.
 //
-// StoredRows and StoredRow are for exports and for the check of the store. They use no cache, and decode nothing.
-func (t *Txn) StoredRows(prefix, from []byte) iter.Seq2[[]byte, []byte] {
+// The rows are exactly as badger stores them: the first byte of a key identifies the table, and the first byte of a
+// value is the version of its format. Keys and values are valid only until the next row. An error ends the iteration;
+// see Txn.Err.
+func (t *Txn) StoredRows(prefix, startKey []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
-		// The last commit may still be on its way into badger. Fail ignores a nil error.
-		t.Fail(t.lastWrite.wait())
-		it := t.b.NewIterator(badger.IteratorOptions{Prefix: prefix})
-		defer it.Close()
-		var value []byte
-		var err error
-		for it.Seek(from); t.intact() && it.Valid(); it.Next() {
-			value, err = it.Item().ValueCopy(value)
+		// The last commit may still be on its way into badger.
+		if err := t.lastWrite.wait(); err != nil {
 			t.Fail(err)
-			if err != nil || !yield(it.Item().Key(), value) {
+		}
+
+		it := t.badger.NewIterator(badger.IteratorOptions{Prefix: prefix})
+		defer it.Close()
+		var value []byte // reused for all rows
+		for it.Seek(startKey); t.checkHealthy() && it.Valid(); it.Next() {
+			var err error
+			if value, err = it.Item().ValueCopy(value); err != nil {
+				t.Fail(err)
+				return
+			}
+			if !yield(it.Item().Key(), value) {
 				return
 			}
 		}

@@ -39,7 +39,7 @@ func closed(t testing.TB, db *DB) {
 }
 
 // abandon closes badger without a barrier, when it has all rows.
-func abandon(db *DB) error { return errors.Join(db.awaitWrite(), db.b.Close()) }
+func abandon(db *DB) error { return errors.Join(db.awaitWrite(), db.badger.Close()) }
 
 // set commits one row at index.
 func set(t testing.TB, db *DB, index uint64, key, value string) {
@@ -323,7 +323,7 @@ func TestViewKeepsItsVersions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := db.b.Flatten(2); err != nil {
+	if err := db.badger.Flatten(2); err != nil {
 		t.Fatal(err)
 	}
 	if got := string(view.Meta("a")); got != "old" {

@@ -25,7 +25,7 @@ var appliedRowKey = []byte{'M'}
 // it.
 type Txn struct {
 	db        *DB
-	b         *badger.Txn
+	badger    *badger.Txn
 	index     uint64
 	buffer                  // its maps are nil in a view
 	lastWrite *pendingWrite // the commit at index, if badger did not have all its rows when the transaction began
@@ -48,16 +48,21 @@ type buffer struct {
 	versions map[string][]string // names of the version rows in writes, by VersionsKey with the table's byte
 }
 
-// Scratch returns a transaction on top of a view that can write, but not commit. It ends with the view, and does not
-// wait for Update.
+// Scratch returns a throwaway transaction for trying out changes. It reads the same state as the view t, and accepts
+// writes, but can never commit them. It is valid until the view is discarded.
+//
+// Unlike DB.Update, Scratch does not take the lock that admits only one writer at a time.
 func (t *Txn) Scratch() *Txn {
-	s := *t
-	s.writes = map[string][]byte{}
-	s.reads = map[string][]byte{}
-	s.decoded = map[decodedName]decodedRow{}
-	s.done = true // so Commit fails, and Discard leaves the view alone
-	return &s
+	scratch := *t
+	scratch.writes = map[string][]byte{}
+	scratch.reads = map[string][]byte{}
+	scratch.decoded = map[decodedName]decodedRow{}
+	scratch.done = true // so that Commit fails, and Discard leaves the view alone
+	return &scratch
 }
+
+// isView reports whether the transaction is read-only.
+func (t *Txn) isView() bool { return t.writes == nil }
 
 // Index returns the applied index at which this transaction reads.
 func (t *Txn) Index() uint64 { return t.index }
@@ -130,34 +135,42 @@ func (t *Txn) NoteChange(e *ompb.EventInfo) { t.changes = append(t.changes, e) }
 // Changes returns the changes of objects in this transaction, for clients that listen to them.
 func (t *Txn) Changes() []*ompb.EventInfo { return t.changes }
 
-// Commit makes the writes the state at index, which becomes the applied index. It must be higher than the current one.
-// badger receives the rows in the background; if that fails, the next Commit or Barrier returns the error. Commit
-// always ends the transaction. After an error, the DB must be closed and reopened.
+// Commit makes the transaction's writes visible, and advances the applied raft position to index and term. It always
+// ends the transaction. After an error, the DB must be closed and reopened.
+//
+// badger receives the rows in the background. If that fails, the next Commit or Barrier returns the error.
 func (t *Txn) Commit(index, term uint64) error {
 	defer t.Discard()
 	switch {
-	case !t.intact():
+	case !t.checkHealthy():
 		return t.err
 	case t.done:
 		return errors.New("commit of a finished transaction")
-	case t.writes == nil:
+	case t.isView():
 		return errors.New("commit of a view")
 	case index <= t.index:
 		return fmt.Errorf("commit at index %d, applied is %d", index, t.index)
 	}
+
+	// Rows that change often have been kept as decoded messages so far. Encode them, so that t.writes is complete.
 	t.writeDecoded()
-	sum := t.sumAfterWrites()
+	checksum := t.sumAfterWrites()
+
 	// badger must have all rows of the previous commit before it gets the next one.
-	t.Fail(t.lastWrite.wait())
+	if err := t.lastWrite.wait(); err != nil {
+		t.Fail(err)
+	}
 	if t.err != nil {
-		// sumAfterWrites has cached the Sums of rows that now will not be written.
-		clear(t.db.results)
+		// sumAfterWrites has cached the checksums of rows that now will not be written.
+		clear(t.db.resultSums)
 		return t.err
 	}
-	p := position{index, term}
-	t.writes[string(appliedRowKey)] = encodeApplied(p, sum)
-	t.db.sum = sum
-	t.db.publish(t.buffer, p)
+
+	// Store the position and the checksum of the whole database with the rows, so that Open can detect lost data.
+	applied := position{index, term}
+	t.writes[string(appliedRowKey)] = encodeApplied(applied, checksum)
+	t.db.sum = checksum
+	t.db.publish(t.buffer, applied)
 	return nil
 }
 
@@ -167,7 +180,7 @@ func (t *Txn) Discard() {
 		return
 	}
 	t.done = true
-	t.b.Discard()
+	t.badger.Discard()
 	t.db.release(t.index)
 	// Only an Update transaction has writes, and it holds the lock that admits one writer.
 	if t.writes != nil {
@@ -175,30 +188,43 @@ func (t *Txn) Discard() {
 	}
 }
 
-// get calls f with the row's value (without the format byte; valid only inside f) and
-// reports whether the row exists.
-func (t *Txn) get(key []byte, f func(value []byte) error) bool {
+// get looks up a row, passes its value to use, and reports whether the row exists. The value lacks the leading format
+// byte, and is valid only during the call. Any error is recorded in t.err, and get then returns false.
+func (t *Txn) get(key []byte, use func(value []byte) error) bool {
 	if t.err != nil {
 		return false
 	}
-	// Ask the writes that badger lacks first, where nil is a deletion; then the caches; and badger last.
-	if value, ok := t.unstored(string(key)); ok {
-		return value != nil && t.decode(key, value, f)
+
+	// A write that has not reached badger yet is newer than anything else. A nil value is a deletion.
+	if value, ok := t.bufferedWrite(string(key)); ok {
+		return value != nil && t.decode(key, value, use)
 	}
-	if isHot(key[0]) {
-		return t.getHot(key, f)
+
+	// The small tables that nearly every request reads have a cache that all transactions share.
+	table := key[0]
+	if isHot(table) {
+		return t.getHot(key, use)
 	}
-	// An Update transaction caches what it reads, except for body rows, which are large and read only once.
-	if t.reads != nil && key[0] != bodyRows.prefix {
-		return t.getCached(key, f)
+	// An Update transaction also has a cache of its own. The block lists in bodyRows are large and read only once, so
+	// they are not worth caching.
+	if t.reads != nil && table != bodyRows.prefix {
+		return t.getCached(key, use)
 	}
-	item, err := t.b.Get(key)
-	if !t.intact() || errors.Is(err, badger.ErrKeyNotFound) {
+	return t.getUncached(key, use)
+}
+
+// getUncached reads a row from badger, and passes its value to use without copying it. It returns false if the row does
+// not exist, or after an error, which is recorded in t.err.
+func (t *Txn) getUncached(key []byte, use func(value []byte) error) bool {
+	item, err := t.badger.Get(key)
+	// badger reports a damaged block to the DB rather than through err, so check for such a failure first.
+	if !t.checkHealthy() || errors.Is(err, badger.ErrKeyNotFound) {
 		return false
 	}
+
 	if err == nil {
-		err = item.Value(func(v []byte) error {
-			t.decode(key, v, f) // records a failure in t.err
+		err = item.Value(func(value []byte) error {
+			t.decode(key, value, use) // records a failure in t.err
 			return nil
 		})
 	}
@@ -208,8 +234,8 @@ func (t *Txn) get(key []byte, f func(value []byte) error) bool {
 	return t.err == nil
 }
 
-// unstored returns a row that this transaction or the pending write has changed. value is nil if it was deleted.
-func (t *Txn) unstored(key string) (value []byte, ok bool) {
+// bufferedWrite returns a row that this transaction or the pending write has changed. value is nil if it was deleted.
+func (t *Txn) bufferedWrite(key string) (value []byte, ok bool) {
 	if value, ok = t.writes[key]; !ok && t.lastWrite != nil {
 		value, ok = t.lastWrite.writes[key]
 	}
@@ -243,7 +269,7 @@ func (t *Txn) getCached(key []byte, f func([]byte) error) bool {
 
 // load returns a copy of a row in badger, nil if it does not exist. ok is false after an error.
 func (t *Txn) load(key []byte) (value []byte, ok bool) {
-	item, err := t.b.Get(key)
+	item, err := t.badger.Get(key)
 	if err == nil {
 		value, err = item.ValueCopy(nil)
 	}
@@ -251,7 +277,7 @@ func (t *Txn) load(key []byte) (value []byte, ok bool) {
 		t.Fail(fmt.Errorf("read row %q: %w", key, err))
 		return nil, false
 	}
-	return value, t.intact()
+	return value, t.checkHealthy()
 }
 
 // decode calls f, which may be nil, with the value of a row, and reports whether the row is intact.
@@ -290,41 +316,61 @@ func (t *Txn) write(key, value []byte) {
 		return
 	}
 	if key[0] == versionRows {
-		t.noteVersion(string(key))
+		t.trackVersionRow(string(key))
 	}
 	t.writes[string(key)] = value
 	t.size += len(key) + len(value)
 }
 
-// noteVersion adds a version row to an index by key. The deletion of a newest version looks for the
-// next one, up to a thousand times in a request. Without the index, it would search all writes each
-// time.
-func (t *Txn) noteVersion(row string) {
-	if _, known := t.writes[row]; known {
-		return
+// trackVersionRow adds a row of the table Versions to t.versions, which groups the written rows by object. It must be
+// called before the row is added to t.writes.
+//
+// Deleting an object's newest version requires finding the next one, up to a thousand times in a request. Without
+// t.versions, each of these lookups would search all writes of the transaction.
+func (t *Txn) trackVersionRow(rowKey string) {
+	if _, writtenBefore := t.writes[rowKey]; writtenBefore {
+		return // the first write has added the row
 	}
 	if t.versions == nil {
 		t.versions = map[string][]string{}
 	}
-	of := row[:len(row)-orderSize]
-	t.versions[of] = append(t.versions[of], row)
+
+	// The row keys of an object's versions differ only in the sort order at their end.
+	objectPrefix := rowKey[:len(rowKey)-orderSize]
+	t.versions[objectPrefix] = append(t.versions[objectPrefix], rowKey)
 }
 
-// names returns the names of the buffered rows under a prefix, in any order.
-func (b buffer) names(prefix string) (names []string) {
-	// The version rows of one object are looked up often, so b.versions indexes them. Other prefixes need a search.
-	const shortest = 1 + 8 + 1 + 2 // the table's byte, the bucket id, a key of one byte, and the end of esc(key)
-	mayNameKey := prefix[0] == versionRows && len(prefix) >= shortest
-	if mayNameKey && strings.HasSuffix(prefix, "\x00\x01") {
-		// The prefix names exactly one object, because an escaped key has these two bytes only at its end.
+// keysWithPrefix returns the row keys of the buffered writes that begin with prefix, in any order.
+func (b buffer) keysWithPrefix(prefix string) (rowKeys []string) {
+	// The versions of one object are looked up so often that they have an index.
+	if selectsVersionsOfOneObject(prefix) {
 		return slices.Clone(b.versions[prefix])
 	}
-	for key := range b.writes {
-		if strings.HasPrefix(key, prefix) {
-			names = append(names, key)
+
+	for rowKey := range b.writes {
+		if strings.HasPrefix(rowKey, prefix) {
+			rowKeys = append(rowKeys, rowKey)
 		}
 	}
-	return names
+	return rowKeys
+}
+
+// selectsVersionsOfOneObject reports whether a prefix of row keys selects the versions of exactly one object. Such a
+// prefix consists of the id of the table Versions, a bucket id, the object's name, and a terminator. Names are escaped
+// so that they never contain the terminator.
+func selectsVersionsOfOneObject(prefix string) bool {
+	const (
+		tableIDSize  = 1
+		bucketIDSize = 8
+		minNameSize  = 1
+		terminator   = "\x00\x01"
+	)
+	if prefix[0] != versionRows {
+		return false
+	}
+	// In a shorter prefix, the end of the bucket id could be mistaken for the terminator.
+	hasName := len(prefix) >= tableIDSize+bucketIDSize+minNameSize+len(terminator)
+	return hasName && strings.HasSuffix(prefix, terminator)
 }
 
 // appliedRow returns the position and the Sum at t's index. Both are zero in an empty database.
@@ -343,16 +389,17 @@ func (t *Txn) Meta(name string) []byte {
 // SetMeta stores a Meta row.
 func (t *Txn) SetMeta(name string, value []byte) { Extra.Put(t, []byte(name), value) }
 
-// All returns every row of the state, in order of keys. The applied row and the Extra rows are not part
-// of the state. A value is valid for one iteration.
+// All yields every row of the replicated state, in the order of the row keys. A value is valid only until the next row.
 func (t *Txn) All() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {
 		// Each table is named by a letter, which is the first byte of its row keys.
 		for table := byte('A'); table <= 'z'; table++ {
+			// Two tables hold bookkeeping rather than state: the position of the last applied raft entry, and raft's
+			// own data, such as its configuration.
 			if table == appliedRowKey[0] || table == Extra.prefix {
 				continue
 			}
-			for key, value := range (Raw{table}).Scan(t, nil, nil) {
+			for key, value := range (Raw{table}).Scan(t, nil /* prefix */, nil /* from */) {
 				if !yield(append([]byte{table}, key...), value) {
 					return
 				}

@@ -17,7 +17,7 @@ import (
 
 // Files returns the numbers of badger's table files, for Verify.
 func (db *DB) Files() (ids []uint64) {
-	for _, t := range db.b.Tables() {
+	for _, t := range db.badger.Tables() {
 		ids = append(ids, t.ID)
 	}
 	return ids
@@ -48,17 +48,27 @@ func (db *DB) isFileDeleted(id uint64) bool {
 	return err != nil || info.Size() == 0 // badger empties a file before it removes it
 }
 
-// verifyTable checks that a table file is intact, is the one that the manifest means, and is the same on the disk.
+// verifyTable checks one of badger's table files for damage.
 func (db *DB) verifyTable(id uint64) error {
-	t, err := verifyFile(db.dir, id)
+	table, err := verifyFile(db.dir, id)
 	if err != nil {
 		return err
 	}
-	manifest, patched := any(db.b).(interface{ IsForeign(*badgertable.Table) bool }) // added by our patch of badger
-	if patched && manifest.IsForeign(t) {
+
+	// Valid checksums do not prove that this is the right file.
+	if db.isForeignTable(table) {
 		return fmt.Errorf("%w: table %d was replaced by another table", ErrCorrupt, id)
 	}
-	return db.compareWithDisk(id, t.Data)
+
+	// The verified bytes may have come from the page cache, which would hide damage on the disk itself.
+	return db.compareWithDisk(id, table.Data)
+}
+
+// isForeignTable reports whether a table file differs from the one that badger's manifest lists under its id. Only our
+// patched badger can tell. Programs that import this module get the original badger, and the result is then false.
+func (db *DB) isForeignTable(table *badgertable.Table) bool {
+	patched, ok := any(db.badger).(interface{ IsForeign(*badgertable.Table) bool })
+	return ok && patched.IsForeign(table)
 }
 
 // compareWithDisk repairs a table file that is damaged on the disk, but still intact in the page cache. content is the
@@ -96,23 +106,28 @@ func (db *DB) Rewritten() uint64 { return db.rewritten.Load() }
 
 // Unverified reports whether Open has verified only the indexes of the tables. Each block is still verified when it is
 // read. The caller should Verify all Files soon.
-func (db *DB) Unverified() bool { return db.unverified }
+func (db *DB) Unverified() bool { return db.verifyPostponed }
 
-// verifyRows reads all rows and compares them with their recorded Sum. If they agree, it removes the file that marks
-// the database as suspect.
+// verifyRows detects lost rows during Open: it reads all rows, and compares them with the checksum that the last commit
+// has recorded. It skips a read-only database, and if possible a large one.
 func (db *DB) verifyRows() error {
+	// The note is a file with the checksum of badger's manifest. If it exists, Open has already ruled out lost files.
+	// That is enough for a database that is so large that the verification of its tables was postponed.
 	_, err := os.Stat(filepath.Join(db.dir, noteName))
-	hasManifestNote := err == nil
-	// With that note, Open notices a lost file without reading the rows. So a large database (db.unverified) can wait.
-	canWait := db.unverified && hasManifestNote
-	if db.readOnly || canWait {
+	hasNote := err == nil
+	canSkip := db.verifyPostponed && hasNote
+	if db.readOnly || canSkip {
 		return nil
 	}
-	t := db.View()
-	defer t.Discard()
-	if _, err := t.eachVerifiedRow(func(_, _ []byte) error { return nil }); err != nil {
+
+	view := db.View()
+	defer view.Discard()
+	ignoreRow := func(_, _ []byte) error { return nil }
+	if _, err := view.eachVerifiedRow(ignoreRow); err != nil {
 		return err
 	}
+
+	// An earlier failure may have marked the database as suspect. It has now proved to be intact.
 	return os.RemoveAll(filepath.Join(db.dir, suspectName))
 }
 

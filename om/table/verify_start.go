@@ -13,42 +13,52 @@ import (
 	"slices"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/y"
+	badgerutil "github.com/dgraph-io/badger/v4/y"
 
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
 
-// VerifyStart checks, while the database is running, that it could be opened again after a crash. It reads the files
-// that only Open needs, and an error does not make the database fail. A change that badger makes meanwhile can cause an
-// error too, so only one that repeats is damage.
+// VerifyStart makes sure that the running database could be opened again after a crash. It verifies the files that only
+// Open reads, and lets badger rewrite its manifest if that file has been replaced.
+//
+// An error does not make the database fail. badger may change the files while they are read, so only an error that
+// repeats means damage.
 func (db *DB) VerifyStart() error {
 	db.barrier.Lock()
 	defer db.barrier.Unlock()
-	db.mu.Lock()
-	applied := db.applied
-	durable := db.durable
-	write := db.lastWrite
-	db.mu.Unlock()
-	if err := write.wait(); err != nil {
+	applied, durable, lastWrite := db.progress()
+	if err := lastWrite.wait(); err != nil {
 		return err
 	}
-	stored, checkpointErr := readCheckpoint(db.dir)
-	if checkpointErr == nil && stored.index < durable.index {
-		checkpointErr = fmt.Errorf("the checkpoint in %s is at entry %d instead of %d",
-			db.dir, stored.index, durable.index)
-	}
-	// Drop the files from the page cache, so that the reads below see what the disk has.
+
+	// Evicting a file from the page cache makes the next read see what the disk has.
+	checkpointErr := verifyCheckpointFile(db.dir, durable.index)
 	uncached.Evict(filepath.Join(db.dir, manifestName))
 	uncached.Evict(filepath.Join(db.dir, badger.KeyRegistryFileName))
-	_, manifestErr := readManifest(db.dir, Options{})
+	_, manifestParseErr := readManifest(db.dir, Options{})
 	_, registryErr := badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: db.dir, ReadOnly: true})
-	logsErr := db.verifyLogs(applied.index) // the next checkpoint will rely on all that is applied
-	if err := cmp.Or(checkpointErr, checkManifest(db.dir), manifestErr, registryErr, logsErr); err != nil {
+	logsErr := db.verifyLogs(applied.index)      // the next checkpoint will rely on all that is applied
+	manifestChecksumErr := checkManifest(db.dir) // a truncated manifest still parses
+	if err := cmp.Or(checkpointErr, manifestChecksumErr, manifestParseErr, registryErr, logsErr); err != nil {
 		return err
 	}
-	// Even an intact manifest may be a copy that has replaced the file to which badger writes.
+
+	// Somebody may have replaced the manifest with an identical copy, which passes all the checks. But badger would
+	// keep appending to the old file that it has open, and the next Open would miss those changes.
 	return db.repairManifest()
+}
+
+// verifyCheckpointFile checks that the checkpoint file in dir is intact, and is not behind durableIndex.
+func verifyCheckpointFile(dir string, durableIndex uint64) error {
+	stored, err := readCheckpoint(dir)
+	if err != nil {
+		return err
+	}
+	if stored.index < durableIndex {
+		return fmt.Errorf("the checkpoint in %s is at entry %d instead of %d", dir, stored.index, durableIndex)
+	}
+	return nil
 }
 
 // logHeaderSize is the size of the header of badger's logs. Without encryption, its first eight bytes are zero.
@@ -85,7 +95,7 @@ func (db *DB) verifyLogs(index uint64) error {
 		}
 	}
 	inTable := func(t badger.TableInfo) bool { return t.MaxVersion >= index }
-	if reached < index && !slices.ContainsFunc(db.b.Tables(), inTable) {
+	if reached < index && !slices.ContainsFunc(db.badger.Tables(), inTable) {
 		return fmt.Errorf("the write-ahead files in %s end before entry %d", db.dir, index)
 	}
 	return nil
@@ -94,39 +104,67 @@ func (db *DB) verifyLogs(index uint64) error {
 // inTransaction is the flag of the records that badger's replay ignores until a record without it ends the transaction.
 const inTransaction = 1 << 6
 
-// lastCommit returns the raft index of the last complete commit in a memtable's log. It reads up to the first invalid
-// record.
+// lastCommit returns the raft index of the last complete commit in one of badger's write-ahead logs, or 0 if there is
+// none. It reads up to the first invalid record.
 //
-// A record has two bytes of flags, three varints (key length, value length, expiry), the key with its version, the
-// value, and a CRC32C of all these.
-func lastCommit(log []byte) (index uint64) {
-	const flagsSize, versionSize, crcSize = 2, 8, 4
-	var pending uint64 // the raft index of the last applied row, whose transaction may not have ended
+// Each of our commits ends by writing the row appliedRowKey, and uses its raft index as badger's timestamp. The commit
+// is complete once the badger transaction with that row has ended.
+func lastCommit(log []byte) uint64 {
+	var lastSeen, lastComplete uint64
 	for {
-		var fields [3]uint64
-		at := flagsSize
-		for i := range fields {
-			value, width := binary.Uvarint(log[min(at, len(log)):])
-			if width <= 0 || value > uint64(len(log)) {
-				return index
-			}
-			fields[i] = value
-			at += width
+		record, ok := parseLogRecord(log)
+		if !ok {
+			return lastComplete
 		}
-		keyLength := fields[0]
-		valueLength := fields[1]
-		end := at + int(keyLength+valueLength)
-		isComplete := keyLength > versionSize && end+crcSize <= len(log)
-		if !isComplete || crc32c.Sum(log[:end]) != binary.BigEndian.Uint32(log[end:]) {
-			return index
+		if bytes.Equal(record.key, appliedRowKey) {
+			lastSeen = record.timestamp
 		}
-		if key := log[at:][:keyLength]; bytes.Equal(y.ParseKey(key), appliedRowKey) {
-			pending = y.ParseTs(key)
+		if record.endsTransaction {
+			lastComplete = max(lastComplete, lastSeen)
 		}
-		// A record without this flag ends the transaction.
-		if log[0]&inTransaction == 0 {
-			index = max(index, pending)
-		}
-		log = log[end+crcSize:]
+		log = log[record.size:]
 	}
+}
+
+// logRecord describes a record in one of badger's write-ahead logs.
+type logRecord struct {
+	key             []byte
+	timestamp       uint64
+	endsTransaction bool
+	size            int // of the encoded record
+}
+
+// parseLogRecord parses the first record of a badger write-ahead log. ok is false if it is incomplete or damaged.
+//
+// A record consists of two bytes of flags, three varints (key length, value length, expiry), the key followed by its
+// timestamp, the value, and a CRC32C of all these.
+func parseLogRecord(log []byte) (record logRecord, ok bool) {
+	const flagsSize, timestampSize, crcSize = 2, 8, 4
+
+	var varints [3]uint64
+	headerSize := flagsSize
+	for i := range varints {
+		value, width := binary.Uvarint(log[min(headerSize, len(log)):])
+		if width <= 0 || value > uint64(len(log)) { // no length exceeds the log, and our rows have no expiry
+			return logRecord{}, false
+		}
+		varints[i] = value
+		headerSize += width
+	}
+	keyLength := varints[0]
+	valueLength := varints[1]
+
+	crcOffset := headerSize + int(keyLength+valueLength)
+	isComplete := keyLength > timestampSize && crcOffset+crcSize <= len(log)
+	if !isComplete || crc32c.Sum(log[:crcOffset]) != binary.BigEndian.Uint32(log[crcOffset:]) {
+		return logRecord{}, false
+	}
+
+	keyWithTimestamp := log[headerSize:][:keyLength]
+	return logRecord{
+		key:             badgerutil.ParseKey(keyWithTimestamp),
+		timestamp:       badgerutil.ParseTs(keyWithTimestamp),
+		endsTransaction: log[0]&inTransaction == 0,
+		size:            crcOffset + crcSize,
+	}, true
 }

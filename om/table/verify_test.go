@@ -13,7 +13,7 @@ func TestVerifyRewritesATableThatDiffersOnTheDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(storeRows(db.b, map[string][]byte{"row": {1}}, 1), db.Close()); err != nil {
+	if err := errors.Join(storeRows(db.badger, map[string][]byte{"row": {1}}, 1), db.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if db, err = Open(dir, Options{}); err != nil {

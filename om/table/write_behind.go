@@ -42,20 +42,26 @@ func (db *DB) pending() *pendingWrite {
 	return db.lastWrite
 }
 
-// publish makes rows the state at p, and begins to write them. The write before must have succeeded. If this one fails,
-// it stays in db.lastWrite, so that every later Commit and Barrier returns its error.
-func (db *DB) publish(rows buffer, p position) {
-	w := &pendingWrite{buffer: rows, done: make(chan struct{})}
-	db.hot.commit(rows.writes, p.index)
-	db.gaps.commit(rows.writes, p.index)
+// publish makes a commit visible to new transactions, and starts writing its rows to badger in the background. Until
+// that write has finished, transactions find the rows in db.lastWrite. The previous write must have succeeded.
+func (db *DB) publish(rows buffer, applied position) {
+	write := &pendingWrite{buffer: rows, done: make(chan struct{})}
+
+	// Update the two caches before a transaction can read at the new position: the frequently read rows, and the key
+	// ranges that are known to be empty.
+	db.hot.commit(rows.writes, applied.index)
+	db.gaps.commit(rows.writes, applied.index)
+
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	db.applied = p
-	db.lastWrite = w
+	db.applied = applied
+	db.lastWrite = write
+
 	go func() {
-		defer close(w.done)
-		if err := db.store(db.b, rows.writes, p.index); err != nil {
-			w.err = fmt.Errorf("commit at index %d: %w", p.index, err)
+		defer close(write.done)
+		if err := db.store(db.badger, rows.writes, applied.index); err != nil {
+			// The failed write stays in db.lastWrite, so that every later Commit and Barrier returns its error.
+			write.err = fmt.Errorf("commit at index %d: %w", applied.index, err)
 			return
 		}
 		db.mu.Lock()
@@ -64,40 +70,48 @@ func (db *DB) publish(rows buffer, p position) {
 	}()
 }
 
-// storeRows writes rows at the timestamp index, the applied row last. It may use several badger transactions. This is
-// safe, because after a crash the database returns to the checkpoint.
+// storeRows writes the rows of a commit to badger, with the commit's raft index as their timestamp. A nil value deletes
+// the row.
+//
+// A large commit is split into several badger transactions. A crash between them is harmless, because Open ignores
+// everything after the last checkpoint.
 func storeRows(db *badger.DB, rows map[string][]byte, index uint64) error {
-	b := db.NewTransactionAt(index, true)
-	defer func() { b.Discard() }()
-	put := func(key, value []byte) error {
-		if value == nil {
-			return b.Delete(key)
+	const writable = true
+	tx := db.NewTransactionAt(index, writable)
+	defer func() { tx.Discard() }()
+
+	// put writes one row. If the transaction is full, put commits it and continues in a new one.
+	put := func(key string, value []byte) error {
+		if err := setOrDelete(tx, key, value); !errors.Is(err, badger.ErrTxnTooBig) {
+			return err
 		}
-		return b.Set(key, value)
-	}
-	// putOrSplit begins another badger transaction if the current one is full.
-	putOrSplit := func(key string, value []byte) error {
-		err := put([]byte(key), value)
-		if errors.Is(err, badger.ErrTxnTooBig) {
-			if err := b.CommitAt(index, nil); err != nil {
-				return err
-			}
-			b = db.NewTransactionAt(index, true)
-			err = put([]byte(key), value)
+		if err := tx.CommitAt(index, nil); err != nil {
+			return err
 		}
-		return err
+		tx = db.NewTransactionAt(index, writable)
+		return setOrDelete(tx, key, value)
 	}
-	last := string(appliedRowKey)
+
+	// The row with the applied raft position goes last, because Open takes it as proof that the commit is complete.
+	lastKey := string(appliedRowKey)
 	for key, value := range rows {
-		if key == last {
+		if key == lastKey {
 			continue
 		}
-		if err := putOrSplit(key, value); err != nil {
+		if err := put(key, value); err != nil {
 			return err
 		}
 	}
-	if err := putOrSplit(last, rows[last]); err != nil {
+	if err := put(lastKey, rows[lastKey]); err != nil {
 		return err
 	}
-	return b.CommitAt(index, nil)
+	return tx.CommitAt(index, nil)
+}
+
+// setOrDelete writes a row, or deletes it if value is nil.
+func setOrDelete(tx *badger.Txn, key string, value []byte) error {
+	if value == nil {
+		return tx.Delete([]byte(key))
+	}
+	return tx.Set([]byte(key), value)
 }

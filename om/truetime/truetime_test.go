@@ -185,9 +185,9 @@ func TestAloneWithAWrongClockAtTheStart(t *testing.T) {
 	w := newWorld(t, false)
 	w.others["dn1"], w.others["dn2"] = 40*day, 40*day
 	w.start(false, 40*day)
-	w.clock.Passed(w.true().UnixNano())
+	w.clock.RecordPastTime(w.true().UnixNano())
 	w.wants("at the start", 40*day, 0, 40*day)
-	if s := w.pass(quiet); s.Gap < 39*day || s.String() == Good {
+	if s := w.pass(quietPeriod); s.Gap < 39*day || s.String() == Good {
 		t.Errorf("the status does not mention the gap: %s", s)
 	}
 	w.wants("after an hour", 40*day, 0, 40*day)
@@ -196,7 +196,7 @@ func TestAloneWithAWrongClockAtTheStart(t *testing.T) {
 
 	logged := w.clock.Now().Earliest.UnixNano()
 	w.start(false, 40*day)
-	w.clock.Passed(logged)
+	w.clock.RecordPastTime(logged)
 	w.wants("after a restart", 40*day, 10*day, 40*day)
 	if s := w.pass(32 * time.Hour); s.String() != Good {
 		t.Errorf("the clock is not accepted: %s", s)
@@ -209,7 +209,7 @@ func TestOtherMachinesConfirmTheStart(t *testing.T) {
 	for there, want := range map[time.Duration]time.Duration{0: 0, -40 * day: -40 * day} {
 		w := newWorld(t, false)
 		w.elsewhere, w.others["dn1"] = true, there
-		w.clock.Passed(w.true().Add(-40 * day).UnixNano())
+		w.clock.RecordPastTime(w.true().Add(-40 * day).UnixNano())
 		w.pass(10 * time.Hour)
 		w.wants("another machine", 0, want, 0)
 	}

@@ -1,7 +1,6 @@
 package undoplan
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 
@@ -18,39 +17,56 @@ type storedVersions struct {
 	relabelled bool          // see isRelabelled
 }
 
-// summarizeVersions divides the stored versions into the copies from another store that an exact undo removes, and
-// the versions that stay.
-func (p *planner) summarizeVersions() (s storedVersions) {
+// summarizeVersions divides the key's versions into the copies that the undo removes, and the versions that stay.
+//
+// A copy is a version that was imported or replicated from another store. Its date and id can be forged. So an undo
+// with --exact removes the copies that have arrived in its time range. For other undos, the summary is empty.
+func (p *planner) summarizeVersions() (summary storedVersions) {
 	if p.Purpose != MakeExact {
-		return s
+		return summary
 	}
-	for v := range p.Stored {
-		if p.isUndone(v) && p.IsCopy(orderOf(v)) {
-			s.copies = append(s.copies, orderOf(v))
-		} else {
-			// The versions come newest first, so the survivor is the newest one that stays.
-			s.survivor = cmp.Or(s.survivor, v)
-			s.relabelled = s.relabelled || p.isRelabelled(v)
+
+	for version := range p.Stored { // newest first
+		order := orderOf(version) // the sort key, which identifies the version
+		if p.undoesArrivalOf(version) && p.IsCopy(order) {
+			summary.copies = append(summary.copies, order)
+			continue
 		}
+		if summary.survivor == nil {
+			summary.survivor = version // the newest version that stays
+		}
+		// An undo does not revert new tags or ACLs ("labels"), but warns about them.
+		summary.relabelled = summary.relabelled || p.isRelabelled(version)
 	}
-	// The copies are removed oldest first.
-	slices.Reverse(s.copies)
-	return s
+
+	// removeCopies pages through the copies from the oldest to the newest.
+	slices.Reverse(summary.copies)
+	return summary
 }
 
-// isUndone reports whether the arrival of a version in a bucket with versioning is among the changes to undo.
-func (p *planner) isUndone(v *ompb.KeyInfo) bool {
+// undoesArrivalOf reports whether the undo may remove a version from a bucket with versioning, judging by who added the
+// version and when.
+func (p *planner) undoesArrivalOf(version *ompb.KeyInfo) bool {
 	if !p.Versioned {
 		return false
 	}
-	selectsAll := p.By == "" && !p.Incomplete
-	selected := selectsAll || p.isLimitedTo(v.Author())
-	inPeriod := p.At < v.Generation && v.Generation <= min(p.Until, p.Began)
-	return selected && inPeriod
+
+	// An undo that names no user (p.By) covers all authors. But if the history is incomplete, what the version has
+	// replaced may be gone. The undo then deletes only the uploads of a user who is named explicitly.
+	coversAllAuthors := p.By == "" && !p.Incomplete
+	if !coversAllAuthors && !p.isNamedUser(version.Author()) {
+		return false
+	}
+
+	// All of these are raft indexes. Versions that arrive while the undo is running always stay.
+	arrivalIndex := version.Generation
+	lastUndoneIndex := min(p.Until, p.BeganIndex)
+	return p.At < arrivalIndex && arrivalIndex <= lastUndoneIndex
 }
 
-// isImpersonated reports whether one of the copies has taken v's id. That copy must be removed before v is restored.
-func (p *planner) isImpersonated(v *ompb.KeyInfo) bool {
+// isIDTakenByCopy reports whether v's version id now belongs to an imported copy that the undo removes. That copy must
+// be removed before v is restored.
+func (p *planner) isIDTakenByCopy(v *ompb.KeyInfo) bool {
 	if len(p.stored.copies) == 0 {
 		return false
 	}
@@ -58,79 +74,112 @@ func (p *planner) isImpersonated(v *ompb.KeyInfo) bool {
 	return !holder.SameVersion(v) && slices.Contains(p.stored.copies, orderOf(holder))
 }
 
-// regainsID reports whether an earlier undo restored a past version under a new id, and the original id is free once
-// the copies are removed.
-func (p *planner) regainsID(past *ompb.KeyInfo) bool {
-	id := past.VersionId
-	if p.Purpose != MakeExact || id == "" {
-		return false
-	}
-	if p.WithOrder(orderOf(past)).GetFormerId() != id {
-		return false
-	}
-	// The id is free already, or belongs to a copy from another store that this undo removes.
-	return p.WithID(id) == nil || p.isImpersonated(past)
-}
-
-// removingCopiesSuffices reports whether the step for the current version can be left out. An exact undo removes copies
-// from another store, and that alone may uncover the right version.
+// regainsID reports whether the undo gives a version its original version id back.
 //
-// The undo relies on this only if the newest copy is dated in the future. The step would then add a version above that
-// date, and so hide copies that arrive later.
+// A copy that is imported from another store chooses its own id, and can take the id of a deleted version. If an
+// earlier undo has restored that version, it had to assign a new id. An undo with --exact removes such copies, and so
+// can return the original id.
+func (p *planner) regainsID(past *ompb.KeyInfo) bool {
+	originalID := past.VersionId
+	if p.Purpose != MakeExact || originalID == "" {
+		return false
+	}
+
+	// A restored version keeps its sort order, so it can be looked up by that.
+	restored := p.WithOrder(orderOf(past))
+	if restored.GetFormerId() != originalID {
+		return false // the version was not restored, or did not lose its id
+	}
+
+	// The id must be free already, or become free when this undo removes the copy.
+	holderOfID := p.WithID(originalID)
+	return holderOfID == nil || p.isIDTakenByCopy(past)
+}
+
+// removingCopiesSuffices reports whether the step that sets the key's current version should be left out. An undo with
+// --exact also removes copies that were imported from another store, and that alone may uncover the right version.
+//
+// The step is left out only where it would do harm. Versions sort by date, and a copy can claim a date in the future.
+// The step would have to add a version with an even later date, which would hide all copies that arrive until then.
 func (p *planner) removingCopiesSuffices(step *ompb.UndoStep) bool {
-	if len(p.stored.copies) == 0 || p.TargetKeepsVersions() {
+	if len(p.stored.copies) == 0 {
 		return false
 	}
-	newest := p.Newest()
-	removesFutureCopy := slices.Contains(p.stored.copies, orderOf(newest)) && newest.OrderNs > newest.WrittenNs
-	if !removesFutureCopy {
+	// A replication target that is not told about removals can only be corrected by a new version.
+	if p.TargetKeepsVersions() {
 		return false
 	}
-	next := p.stored.survivor // becomes the newest version
+	if !p.removesPostdatedCopy(p.Newest()) {
+		return false
+	}
+
+	uncovered := p.stored.survivor // the newest version once the copies are gone, or nil
 	switch {
-	case next != nil && next.Generation >= p.firstChange: // a later write may stay on top if it is another user's
-		return !p.selects(next.Author())
+	case uncovered != nil && uncovered.Generation >= p.firstChange:
+		// The version is too new for the restored state. It may stay only if its author's changes are not undone.
+		return !p.selects(uncovered.Author())
 	case step.Restore.Delete:
-		// The key should end up deleted.
-		return next == nil || next.DeleteMarker
+		return uncovered == nil || uncovered.DeleteMarker
 	default:
-		return next.SameObject(step.Version)
+		return uncovered.SameObject(step.Version)
 	}
 }
 
-// removeCopies yields the steps that remove the copies from another store, the oldest first. current is the step for
-// the current version, or nil. A copy that should end up as the newest version is kept if it is an object. If it is a
-// delete marker, its step lacks Noncurrent, and so replaces it with a new marker.
-func (p *planner) removeCopies(current *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
+// removesPostdatedCopy reports whether a version is one of the imported copies that the undo removes, and claims a date
+// that is later than its arrival in this store.
+func (p *planner) removesPostdatedCopy(version *ompb.KeyInfo) bool {
+	if !slices.Contains(p.stored.copies, orderOf(version)) {
+		return false
+	}
+	claimedDate := version.OrderNs
+	return claimedDate > version.WrittenNs
+}
+
+// removeCopies yields the steps that delete the unwanted copies, oldest first, beginning at a page cursor. A copy is a
+// version that was imported from another store. currentStep is the step that sets the key's current version, or nil.
+func (p *planner) removeCopies(currentStep *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
 	return func(yield func(Cursor, *ompb.UndoStep) bool) {
-		var newest *ompb.KeyInfo // after the undo
-		switch {
-		case len(p.stored.copies) == 0 || from.Erased != (Position{}):
-			// There are no copies, or the cursor is already at the erased versions, which come after the copies.
+		cursorIsPastCopies := from.Erased != (Position{}) // the steps for erased versions come after the copies
+		if len(p.stored.copies) == 0 || cursorIsPastCopies {
 			return
-		case current == nil:
-			newest = p.Newest()
-		case !current.Restore.Delete:
-			newest = current.Version
 		}
-		for _, o := range p.stored.copies {
-			isNewest := o == orderOf(newest)
-			stays := isNewest && !newest.DeleteMarker
-			onEarlierPage := o.older(from.Copy)
-			if stays || onEarlierPage {
-				continue
+
+		newest := p.newestAfterStep(currentStep)
+		for _, order := range p.stored.copies {
+			if order.olderThan(from.Copy) {
+				continue // an earlier page had this copy
 			}
-			v := p.WithOrder(o)
-			if v == nil {
-				return
+			isNewest := order == orderOf(newest)
+			if isNewest && !newest.DeleteMarker {
+				continue // this is the object that the key should show after the undo
 			}
+
+			version := p.WithOrder(order)
+			if version == nil {
+				return // the lookup has met a storage error, which fails the whole request
+			}
+			// If the copy is the delete marker on top, the key must stay deleted. Without Noncurrent, the step puts a
+			// new marker in its position.
+			restore := &ompb.KeyToRestore{Key: p.Name, Delete: true, Noncurrent: !isNewest}
 			step := &ompb.UndoStep{
-				Restore: &ompb.KeyToRestore{Key: p.Name, Delete: true, Noncurrent: !isNewest},
-				Version: v, RemovedNs: v.WrittenNs, RemovedBy: v.Author(),
+				Restore: restore, Version: version, RemovedNs: version.WrittenNs, RemovedBy: version.Author(),
 			}
-			if !yield(Cursor{Copy: o}, step) {
+			if !yield(Cursor{Copy: order}, step) {
 				return
 			}
 		}
+	}
+}
+
+// newestAfterStep returns the version that is on top of the key's versions after a step has run, or nil if the step
+// deletes the key. A nil step changes nothing.
+func (p *planner) newestAfterStep(step *ompb.UndoStep) *ompb.KeyInfo {
+	switch {
+	case step == nil:
+		return p.Newest()
+	case step.Restore.Delete:
+		return nil
+	default:
+		return step.Version
 	}
 }

@@ -10,12 +10,12 @@ import (
 // stepForCurrent returns the step that gives the key its current version, or nil if the key needs none.
 func (p *planner) stepForCurrent() *ompb.UndoStep {
 	switch {
-	case !p.hasChanged():
+	case !p.hasChangeToUndo():
 		return nil
 	case p.Purpose != BringBack && p.Purpose != MakeExact:
 		// The two remaining purposes restore the objects of a deleted bucket.
 		return p.refill()
-	case p.hasChangedAfterPeriod():
+	case p.hasChangedAfterUntil():
 		// A change after the undo's period stays. Warn only if the undo would otherwise have done something.
 		if p.wouldChange() {
 			p.warn(undowarning.KeepsLater)
@@ -27,90 +27,146 @@ func (p *planner) stepForCurrent() *ompb.UndoStep {
 	return p.makeExact()
 }
 
-// wouldChange reports whether the key would get other content if it had not changed after the period.
+// wouldChange reports whether returning the key to its state at p.restoreIndex would change what the key shows. The
+// caller uses it to decide whether skipping the key deserves a warning.
 func (p *planner) wouldChange() bool {
-	want := p.periodAt(p.toIndex)
-	if want.Version == nil {
+	wanted := p.currentAt(p.restoreIndex)
+	if wanted.Version == nil {
+		// The key did not exist then. Only an undo with --exact deletes new keys.
 		return p.Purpose == MakeExact && p.Current != nil
 	}
-	_, staysAway := p.removedWorkFile(want.Removal, want.Version)
-	return !staysAway && p.returnTo(want, p.toIndex) != nil
+
+	// An undo leaves out the work files of programs, such as stale lock files.
+	if _, isLeftOut := p.removedWorkFile(wanted.Removal, wanted.Version); isLeftOut {
+		return false
+	}
+	step := p.restoreIfDifferent(wanted, p.restoreIndex)
+	return step != nil
 }
 
-// bringBack restores the version that the key had. A key that was created later and is deleted gets its last version.
+// bringBack returns the step that restores the version that the key had at p.restoreIndex, or nil if no step is needed.
+// It never deletes the key. If the key was both created and deleted after that index, its last upload comes back.
 func (p *planner) bringBack() *ompb.UndoStep {
+	// Some clients write a file in two steps, first empty and then with content. Do not return to the empty file.
 	p.advanceToFilledFile()
-	switch want := p.periodAt(p.toIndex); {
-	case want.Version.SameVersion(p.Current) && !p.hiddenAtTarget(p.toIndex):
-		return nil // the key has that version already, and keeps what was appended to it
-	case want.Version != nil:
-		return p.returnTo(want, p.toIndex)
-	case p.Current == nil:
-		return p.returnTo(p.lastUpload(p.Until), present)
-	default: // the key is new, and has no earlier content to return to
-		// Warn if the new key was also overwritten, because that overwrite is not undone.
-		replaced := p.periodAt(p.Current.CurrentSince - 1)
-		if replaced.Version != nil && !replaced.isUnfilledNewFile() {
-			p.warn(undowarning.Newer)
+
+	wanted := p.currentAt(p.restoreIndex)
+	if wanted.Version != nil {
+		// A version that is still current is left alone, with all that was appended to it. The exception is a
+		// replication target that shows something else, and needs a new version.
+		isStillCurrent := wanted.Version.SameVersion(p.Current)
+		if isStillCurrent && !p.replicationTargetIsStale(p.restoreIndex) {
+			return nil
 		}
+		return p.restoreIfDifferent(wanted, p.restoreIndex)
 	}
+
+	// The key was created after p.restoreIndex.
+	if p.Current == nil {
+		return p.restoreIfDifferent(p.lastUpload(p.Until), afterAllChanges /* keep all appends */)
+	}
+	p.warnIfNewKeyWasOverwritten()
 	return nil
 }
 
-// advanceToFilledFile keeps the undo from emptying a new file. A mount first creates an empty file, and then fills it.
-// If p.toIndex lies between these two writes, it moves to the second one.
-func (p *planner) advanceToFilledFile() {
-	if empty := p.periodAt(p.toIndex); empty.isUnfilledNewFile() && !p.ToSnapshot {
-		// Warn only if content has followed. pyarrow, for example, overwrites its empty folder markers with empty ones.
-		if p.periodAfter(empty.End.Index).Version.GetSize() > 0 {
-			p.warn(undowarning.Filled)
-		}
-		p.toIndex = empty.End.Index
+// warnIfNewKeyWasOverwritten warns if the current version of a new key has replaced another version. The undo leaves
+// new keys alone, so it does not revert that overwrite.
+func (p *planner) warnIfNewKeyWasOverwritten() {
+	replaced := p.currentAt(p.Current.CurrentSince - 1)
+	// Nothing was lost if a client has merely created an empty file and then filled it.
+	if replaced.Version != nil && !replaced.isUnfilledNewFile() {
+		p.warn(undowarning.Newer)
 	}
 }
 
-// makeExact restores the content that the key had, or deletes the key if it is known to be new.
+// advanceToFilledFile keeps the undo from emptying a file that was just being written.
+//
+// FUSE clients such as goofys store an empty object when a file is opened, and its content when the file is closed. If
+// p.restoreIndex, the raft index to which the key returns, lies between these two writes, it is moved to the second.
+func (p *planner) advanceToFilledFile() {
+	wanted := p.currentAt(p.restoreIndex)
+	if !wanted.isUnfilledNewFile() {
+		return
+	}
+	if p.ToSnapshot {
+		return // the user has asked for the objects that the snapshot shows, even empty ones
+	}
+
+	fillIndex := wanted.End.Index
+	// Warn only if content has followed. pyarrow, for example, overwrites its empty folder markers with empty ones.
+	if filled := p.currentAtOrAfter(fillIndex).Version; filled.GetSize() > 0 {
+		p.warn(undowarning.Filled)
+	}
+	p.restoreIndex = fillIndex
+}
+
+// makeExact returns the step that gives the key exactly the content that it had at p.restoreIndex, or that deletes the
+// key if it did not exist then. It returns nil if no step is needed, or if deleting the key is not safe.
 func (p *planner) makeExact() *ompb.UndoStep {
-	cur := p.Current
-	switch want := p.periodAt(p.toIndex); {
-	case want.Version != nil:
-		return p.returnTo(want, p.toIndex)
-	case cur == nil:
-		return nil
-	case p.Incomplete && p.By == "":
-		// The history has lost versions, so the key may only look new. It is not deleted.
-		return nil
-	case p.Incomplete && cur.WrittenIndex <= p.toIndex:
-		// The key is new but its content is old, so cur comes from a rename, whose source the history may have lost.
-		// So the object stays, and loses only what the user has appended.
-		if index, _ := p.appendAfter(Period{Version: cur}, p.At, p.By); index != 0 {
-			return p.returnTo(Period{Version: cur}, index-1)
-		}
+	if wanted := p.currentAt(p.restoreIndex); wanted.Version != nil {
+		return p.restoreIfDifferent(wanted, p.restoreIndex)
+	}
+	current := p.Current
+	if current == nil {
 		return nil
 	}
+
+	// If the history has lost versions, the key may only look new. The undo then deletes nothing but the uploads of the
+	// user whom the request has named as the culprit (p.By).
+	if p.Incomplete {
+		if p.By == "" {
+			return nil
+		}
+		// Old content under a new key was not uploaded but renamed. The history may have lost the object under its old
+		// name, so this one must stay.
+		wasRenamed := current.WrittenIndex <= p.restoreIndex
+		if wasRenamed {
+			return p.cutAppendsOfUser()
+		}
+	}
+
 	return &ompb.UndoStep{
 		Restore: &ompb.KeyToRestore{Key: p.Name, Delete: true},
-		Version: cur, RemovedNs: cur.ModifiedNs, RemovedBy: cur.MadeCurrentBy(),
+		Version: current, RemovedNs: current.ModifiedNs, RemovedBy: current.MadeCurrentBy(),
 	}
 }
 
-// refill restores a key of a deleted bucket, unless the present bucket has an object of its own there.
-func (p *planner) refill() *ompb.UndoStep {
-	// Refill returns to the point in time. The other purpose, RefillLast, gives a missing key its last version.
-	if p.Purpose == Refill && p.isMissingOrRefilled() {
-		return p.bringBack()
-	}
-	if cur := p.Current; cur != nil {
-		// No warning is needed if the object is one of the deleted bucket, which an earlier refill has restored.
-		if p.DeletedID != 0 && !p.isFirstOrLastUpload(cur) {
-			p.warn(undowarning.Taken)
-		}
+// cutAppendsOfUser returns the step that truncates the current object before the first append that the user p.By has
+// made after the raft index p.At. It returns nil if there is no such append.
+func (p *planner) cutAppendsOfUser() *ompb.UndoStep {
+	current := Period{Version: p.Current}
+	appendIndex, _ := p.appendAfter(current, p.At, p.By)
+	if appendIndex == 0 {
 		return nil
 	}
-	step := p.returnTo(p.lastUpload(present), present)
+	return p.restoreIfDifferent(current, appendIndex-1)
+}
+
+// refill returns the step that restores a key after its bucket was deleted, or nil. The bucket has since been undeleted
+// or created anew, and objects that clients have written to it are never overwritten.
+func (p *planner) refill() *ompb.UndoStep {
+	switch {
+	case p.Purpose == Refill && p.isMissingOrRefilled():
+		// Refill returns to a chosen point in time. It may replace an object that an earlier refill has restored.
+		return p.bringBack()
+	case p.Current == nil:
+		// The purpose is RefillLast, which gives each missing key the last object that it had.
+		return p.refillWithLastUpload()
+	default:
+		p.warnIfKeyIsTaken()
+		return nil
+	}
+}
+
+// refillWithLastUpload returns the step that gives a key of a deleted bucket the last object that it had, or nil if the
+// key stays deleted.
+func (p *planner) refillWithLastUpload() *ompb.UndoStep {
+	last := p.lastUpload(afterAllChanges)
+	step := p.restoreIfDifferent(last, afterAllChanges /* keep all appends */)
 	if step == nil {
 		return nil
 	}
+
 	// If one user has deleted the key and another the bucket, the key may have been deleted on purpose.
 	if p.DeletedBy != "" && step.RemovedBy != p.DeletedBy {
 		p.warn(undowarning.DeletedByOther)
@@ -118,10 +174,23 @@ func (p *planner) refill() *ompb.UndoStep {
 	return step
 }
 
+// warnIfKeyIsTaken warns if an object of a deleted bucket cannot be restored into a new bucket, because the new bucket
+// has an object of its own under the same key.
+func (p *planner) warnIfKeyIsTaken() {
+	if p.DeletedID == 0 {
+		return // the bucket itself was undeleted, so there is no second bucket
+	}
+	// A refill restores either the first object since its point in time, or the last. If the key has one of these two,
+	// an earlier refill has put it there.
+	if !p.isFirstOrLastUpload(p.Current) {
+		p.warn(undowarning.Taken)
+	}
+}
+
 // isFirstOrLastUpload reports whether v has the first content that the key had since Undo.At, or the last. Equal ETags
 // would prove nothing, because the writer of a copy can choose the ETag.
 func (p *planner) isFirstOrLastUpload(v *ompb.KeyInfo) bool {
-	return v.SameObject(p.periodAfter(p.At).Version) || v.SameObject(p.lastUpload(present).Version)
+	return v.SameObject(p.currentAtOrAfter(p.At).Version) || v.SameObject(p.lastUpload(afterAllChanges).Version)
 }
 
 // isMissingOrRefilled reports whether the key has no current version, or a copy of one that the deleted bucket had at
@@ -134,73 +203,93 @@ func (p *planner) isMissingOrRefilled() bool {
 	return slices.ContainsFunc(p.Removed, isSource)
 }
 
-// lastUpload returns the period of the last object that a deleted key had up to a raft index. The result is empty if
-// the key should stay deleted.
+// lastUpload returns the last object that a deleted key had, together with the record of its removal. Removals after
+// the raft index until are ignored. The result is empty if the key should stay deleted.
 func (p *planner) lastUpload(until uint64) Period {
-	for _, end := range slices.Backward(p.Removed) {
-		period := p.Period(end)
-		if period.wasNeverCurrent() || end.Index > until {
+	for _, position := range slices.Backward(p.Removed) {
+		past := p.Period(position)
+		if past.wasNeverCurrent() || position.Index > until {
 			continue
 		}
-		r := period.Removal
-		// Among the removals by undos, only an administrator's are unlisted.
-		byAdminUndo := r.GetByUndo() && r.GetUnlisted()
-		staysDeleted := byAdminUndo && p.Purpose == BringBack
-		// The key also stays deleted if the undo does not cover the user who has deleted it.
-		if staysDeleted || !p.selects(r.GetUser()) {
+		if p.leavesDeleted(past.Removal) {
 			return Period{}
 		}
-		v := period.Version
-		// A wipe that deletes the newest version first makes each older one current in turn. Those are not the last
-		// upload, unless one was current at the undo's point in time already.
-		wasUncovered := !v.ByUndo && v.CurrentSince != v.AddedIndex
-		if !wasUncovered || v.CurrentSince <= p.Existed {
-			return period
+
+		// A client that deletes all versions, newest first, makes each older version current in turn. Skip the versions
+		// that were uncovered like this, unless that happened before the changes that are being undone.
+		version := past.Version
+		wasUncovered := !version.ByUndo && version.CurrentSince != version.AddedIndex
+		if wasUncovered && version.CurrentSince > p.BaselineIndex {
+			continue
 		}
+		return past
 	}
 	return Period{}
 }
 
-// returnTo returns the step that gives the key the content that a period's version had at a raft index. It returns nil
-// if the period has no version, or if the key has that content already.
-func (p *planner) returnTo(period Period, index uint64) *ompb.UndoStep {
-	if period.Version == nil {
+// leavesDeleted reports whether the undo accepts the deletion of a key, instead of bringing its last object back.
+func (p *planner) leavesDeleted(removal *ompb.Removal) bool {
+	// What an administrator's undo has deleted was deleted on purpose. Such an undo can be recognized because its
+	// removals are hidden from the list of changes that users see.
+	byAdminUndo := removal.GetByUndo() && removal.GetUnlisted()
+	if byAdminUndo && p.Purpose == BringBack {
+		return true
+	}
+	// An undo of one user's changes leaves the deletions of other users alone.
+	return !p.selects(removal.GetUser())
+}
+
+// restoreIfDifferent returns the step that restores wanted.Version, without any bytes that were appended after the raft
+// index asOf. It returns nil if there is no such version, or if the key has that content already.
+func (p *planner) restoreIfDifferent(wanted Period, asOf uint64) *ompb.UndoStep {
+	if wanted.Version == nil {
 		return nil
 	}
-	step := p.restoreStep(period, index)
-	// Even with the right content here, a target of replication may still show a version that was removed. Only a new
-	// version corrects that target.
-	if step.Version.SameObject(p.Current) && !p.hiddenAtTarget(index) {
+	step := p.restoreStep(wanted, asOf)
+
+	// Even if the content is right here, a replication target may still show a version that this bucket has removed.
+	// The step is then needed after all, because only a new version corrects the target.
+	hasContentAlready := step.Version.SameObject(p.Current)
+	if hasContentAlready && !p.replicationTargetIsStale(asOf) {
 		return nil
 	}
 	return step
 }
 
-// hiddenAtTarget reports whether the current version was uncovered after a raft index, by removals that a target of
-// replication does not get. Only a new version corrects that target.
-func (p *planner) hiddenAtTarget(index uint64) bool {
+// replicationTargetIsStale reports whether a replication target still shows a version that this bucket has removed.
+// That happens if the removal has uncovered the current version after a raft index, and the target is not told about
+// removals of versions. Only a new version corrects that target.
+func (p *planner) replicationTargetIsStale(index uint64) bool {
 	wasUncovered := p.Current.GetCurrentSince() > index && !p.Current.ByUndo
 	return wasUncovered && p.TargetKeepsVersions()
 }
 
-// restoreStep returns the step that brings back the version of a period as it was at a raft index.
-func (p *planner) restoreStep(period Period, index uint64) *ompb.UndoStep {
+// restoreStep returns the step that restores source.Version, without any bytes that were appended after the raft index
+// asOf. The source is either a removed version from the history, or the current version, which is then only truncated.
+func (p *planner) restoreStep(source Period, asOf uint64) *ompb.UndoStep {
 	step := &ompb.UndoStep{
 		Restore: &ompb.KeyToRestore{
-			Key: p.Name, RemovedIndex: period.End.Index, RemovedOrdinal: period.End.Ordinal, DeletedId: p.DeletedID,
+			Key: p.Name, RemovedIndex: source.End.Index, RemovedOrdinal: source.End.Ordinal, DeletedId: p.DeletedID,
 		},
-		Version: period.Version, RemovedNs: period.Removal.GetTimeNs(), RemovedBy: period.Removal.GetUser(),
+		Version: source.Version,
+		// These two tell the user when the undone change was made, and by whom.
+		RemovedNs: source.Removal.GetTimeNs(),
+		RemovedBy: source.Removal.GetUser(),
 	}
-	if period.Version.Generation <= index { // nothing was appended later
-		return step
+	lastWriteIndex := source.Version.Generation
+	if lastWriteIndex <= asOf {
+		return step // there are no appends to cut off
 	}
-	// A version that is still current has no removal, so the step names the first append that it cuts off.
-	// The user "" selects the appends of all users.
-	if first, user := p.appendAfter(period, index, ""); first != 0 && period.Removal == nil {
-		step.RemovedNs = period.Version.ModifiedNs
-		step.RemovedBy = user
+
+	// For the current version, the undone change is not a removal but the appends. Report who has begun them, and when
+	// the object was last modified.
+	isCurrent := source.Removal == nil
+	if appendIndex, appender := p.appendAfter(source, asOf, anyUser); appendIndex != 0 && isCurrent {
+		step.RemovedNs = source.Version.ModifiedNs
+		step.RemovedBy = appender
 	}
-	step.Restore.AtIndex = index
-	step.Version = p.Truncated(period.End, index)
+
+	step.Restore.AtIndex = asOf
+	step.Version = p.Truncated(source.End, asOf)
 	return step
 }

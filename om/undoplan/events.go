@@ -23,86 +23,143 @@ type event struct {
 	period Period // of the version
 }
 
-// events yields the events after the undo's point in time, the latest first.
+// events yields the writes, appends and removals of the key after the undo's point in time, the latest first.
+//
+// The history stores no events, only periods: the spans of time in which one version was current. So events walks back
+// through the periods, and derives what has happened from each pair of neighbors.
 func (p *planner) events(yield func(event) bool) {
-	next := Period{Version: p.Current} // the period that follows the one in the loop
-	erased := Period{}                 // the nearest later removal of a version that no state shows
-	// Each round yields the events of the following period, and then the removal that has ended this one.
-	for _, end := range slices.Backward(p.Removed) {
-		period := p.Period(end)
-		// The erasure of a noncurrent version does not change what the key shows, and so is no event.
-		if period.wasNeverCurrent() {
-			erased = period
-			continue
-		}
-		erasedInSameEntry := period.Version.SameVersion(erased.Version) && end.Index == erased.End.Index
-		if period.Removal.GetRetagged() && erasedInSameEntry {
-			period.Removal = erased.Removal // the entry that gave the version new tags has also removed it
-		}
-		r := period.Removal
-		// New tags can split the time of one version into two periods. That is neither a removal nor a write.
-		onlyRetagged := r.GetRetagged() && period.Version.SameVersion(next.Version)
-		events := p.eventsOf(next, onlyRetagged)
-		correctAnonymousWriter(events, r, end.Index)
-		if !r.GetRetagged() {
-			events = append(events, event{removed, end.Index, r.GetUser(), r.GetByUndo(), period})
-		}
-		for _, e := range events {
-			if !yield(e) {
+	later := Period{Version: p.Current}
+	for earlier := range p.endedPeriods {
+		for _, change := range p.eventsSinceEndOf(earlier, later) {
+			if !yield(change) {
 				return
 			}
 		}
-		next = period
+		later = earlier
 	}
-	for _, e := range p.eventsOf(next, false) { // of the earliest period
-		if !yield(e) {
+
+	// The oldest period has no neighbor before it.
+	for _, change := range p.eventsOf(later, false /* beganWithNewTags */) {
+		if !yield(change) {
 			return
 		}
 	}
 }
 
-// correctAnonymousWriter clears the actor of the write at a raft index if that write was anonymous. A version cannot
-// record an anonymous writer, and names its owner instead. But r, the removal of the replaced version, has the truth.
-func correctAnonymousWriter(events []event, r *ompb.Removal, index uint64) {
-	isReplaced := r.GetOverwritten() || r.GetErased()
-	if !isReplaced || r.GetUser() != "" {
-		return
-	}
-	for i, e := range events {
-		if e.kind == written && e.index == index {
-			events[i].actor = ""
+// endedPeriods yields the past spans of time in which the key had a current version, the latest first. Each comes with
+// the removal that has ended it.
+func (k *Key) endedPeriods(yield func(Period) bool) {
+	var skipped Period // the record that the loop has skipped last
+	for _, position := range slices.Backward(k.Removed) {
+		period := k.Period(position)
+		// The history also records removals that end no span of time, such as those of noncurrent versions.
+		if period.wasNeverCurrent() {
+			skipped = period
+			continue
+		}
+
+		// If one raft entry changes a version's tags and then removes the version, there are two records. The change of
+		// tags ends the period, and the real removal is in the record that was skipped.
+		removedInSameEntry := period.Version.SameVersion(skipped.Version) && position.Index == skipped.End.Index
+		if period.Removal.GetRetagged() && removedInSameEntry {
+			period.Removal = skipped.Removal
+		}
+		if !yield(period) {
+			return
 		}
 	}
 }
 
-// eventsOf returns what happened during a period, the latest first: the first append to undo, and the write that made
-// the version current. retagged says that the period began only with new tags, which is no write.
-func (p *planner) eventsOf(period Period, retagged bool) (events []event) {
-	v := period.Version
-	if v == nil {
+// eventsSinceEndOf takes two consecutive periods, each a span of time in which one version was current. It returns the
+// events of the later period, followed by the removal that has ended the earlier period.
+func (p *planner) eventsSinceEndOf(earlier, later Period) []event {
+	removal := earlier.Removal
+	// A change of tags can split the time of one version into two periods. That is neither a removal nor a write.
+	endedByNewTags := removal.GetRetagged()
+	beganWithNewTags := endedByNewTags && earlier.Version.SameVersion(later.Version)
+
+	events := p.eventsOf(later, beganWithNewTags)
+	// The later version cannot record that its writer was anonymous. Only the removal shows that.
+	correctAnonymousWriter(events, removal, earlier.End.Index)
+	if endedByNewTags {
+		return events
+	}
+	return append(events, event{
+		kind: removed, index: earlier.End.Index, actor: removal.GetUser(), byUndo: removal.GetByUndo(), period: earlier,
+	})
+}
+
+// correctAnonymousWriter attributes the write at a raft index to the anonymous user, if that user has made it.
+//
+// A version cannot record an anonymous writer, and names its owner instead. But the same request has also removed the
+// previous version, and the record of that removal names the real user.
+func correctAnonymousWriter(events []event, removal *ompb.Removal, index uint64) {
+	const anonymous = ""
+	// An overwrite makes a new version current. An erasure (a deletion by version id) makes the next older version
+	// current, which counts as a write too.
+	madeOtherVersionCurrent := removal.GetOverwritten() || removal.GetErased()
+	if !madeOtherVersionCurrent || removal.GetUser() != anonymous {
+		return
+	}
+
+	for i, change := range events {
+		if change.kind == written && change.index == index {
+			events[i].actor = anonymous
+		}
+	}
+}
+
+// eventsOf returns the events of a period, the span of time in which one version was current. They are the first append
+// to undo, and the write that made the version current, in this order. Only events after the raft index p.At count.
+// beganWithNewTags says that the period began with a mere change of tags, and not with a write.
+func (p *planner) eventsOf(period Period, beganWithNewTags bool) (events []event) {
+	version := period.Version
+	if version == nil {
 		return nil
 	}
+	writeBy := func(actor string, byUndo bool) event {
+		return event{kind: written, index: version.CurrentSince, actor: actor, byUndo: byUndo, period: period}
+	}
+
 	if index, user := p.firstAppend(period); index != 0 {
 		events = append(events, event{kind: appended, index: index, actor: user, period: period})
 	}
-	// A new copy is a version that has arrived from another store after the undo's point in time.
-	newCopy := v.Imported && v.Generation > p.At
-	// An undo that puts an erased version back raises its AddedIndex, but keeps its Generation.
-	wasPutBack := v.ByUndo && v.AddedIndex > v.Generation
-	if newCopy && wasPutBack { // the copy may never have been current before, so no other event names its author
-		events = append(events,
-			event{kind: written, index: v.CurrentSince, actor: v.Author(), byUndo: true, period: period})
+
+	// A version that is imported with an old date does not become current, so its arrival is no event. If an undo later
+	// restores it as the current version, the write below names only the user of that undo. Name the importer too.
+	if p.isNewImport(version) && wasPutBackByUndo(version) {
+		events = append(events, writeBy(version.Author(), true /* byUndo */))
 	}
-	if !retagged && v.CurrentSince > p.At {
-		// A version is uncovered if it became current only after it was added, by the removal of newer ones. If an undo
-		// uncovers another user's new copy, that counts as an ordinary change, not as an undo.
-		copyOfOther := newCopy && !p.isLimitedTo(v.Author())
-		uncovered := copyOfOther && v.AddedIndex < v.CurrentSince
-		byUndo := v.ByUndo && !uncovered
-		events = append(events,
-			event{kind: written, index: v.CurrentSince, actor: v.MadeCurrentBy(), byUndo: byUndo, period: period})
+
+	if !beganWithNewTags && version.CurrentSince > p.At {
+		events = append(events, writeBy(version.MadeCurrentBy(), p.countsAsWriteOfUndo(version)))
 	}
 	return events
+}
+
+// isNewImport reports whether a version has arrived from another store after the undo's point in time.
+func (p *planner) isNewImport(version *ompb.KeyInfo) bool {
+	arrivalIndex := version.Generation
+	return version.Imported && arrivalIndex > p.At
+}
+
+// wasPutBackByUndo reports whether a version was deleted permanently and then restored by an undo. The undo raises the
+// version's AddedIndex, whereas Generation remains the raft index of the original write.
+func wasPutBackByUndo(version *ompb.KeyInfo) bool {
+	return version.ByUndo && version.AddedIndex > version.Generation
+}
+
+// countsAsWriteOfUndo reports whether an earlier undo, rather than a user, is responsible for a version being current.
+// An undo for one user goes back past the writes of earlier undos, but stops at the writes of other users.
+func (p *planner) countsAsWriteOfUndo(version *ompb.KeyInfo) bool {
+	// By removing newer versions, an undo can uncover a version that another user has recently imported. That content
+	// is the other user's change, and not something that the undo has restored.
+	importedByOtherUser := p.isNewImport(version) && !p.isNamedUser(version.Author())
+	wasUncovered := version.AddedIndex < version.CurrentSince
+	if importedByOtherUser && wasUncovered {
+		return false
+	}
+	return version.ByUndo
 }
 
 // firstAppend returns the raft index and the user of the first append to undo in a period, or 0.
@@ -110,61 +167,89 @@ func (p *planner) firstAppend(period Period) (uint64, string) {
 	return p.appendAfter(period, max(p.At, period.Version.AddedIndex), p.By)
 }
 
-// findTarget finds the raft indexes of the first change to undo (p.firstChange), and of the state to which the key
-// returns (p.toIndex).
-func (p *planner) findTarget() {
-	p.toIndex = p.Existed
-	if p.By != "" {
-		p.findFirstChangeOfUser()
-		p.toIndex = max(p.firstChange, p.Existed+1) - 1 // just before that change, but not before p.Existed
+// findRestoreIndex sets two raft indexes: p.firstChange, the first change to undo (0 if there is none), and
+// p.restoreIndex, the state to which the key returns.
+func (p *planner) findRestoreIndex() {
+	// An undo for all users returns every key to the same point in time, the baseline.
+	p.restoreIndex = p.BaselineIndex
+	if p.By == "" {
+		p.firstChange = p.firstChangeOfAnyUser()
 		return
 	}
-	switch first := p.periodAfter(p.At); {
-	case first.Version == nil: // the key has had no object since p.At
-	case first.Version.CurrentSince > p.Existed: // the key was created
-		p.firstChange = first.Version.CurrentSince
+
+	// An undo for one user returns the key to just before that user's changes, but never to before the baseline.
+	p.findFirstChangeOfUser()
+	if p.firstChange > p.BaselineIndex {
+		p.restoreIndex = p.firstChange - 1
+	}
+}
+
+// firstChangeOfAnyUser returns the raft index of the key's first change after the undo's point in time, p.At. It
+// returns 0 if the key has not changed.
+func (p *planner) firstChangeOfAnyUser() uint64 {
+	first := p.currentAtOrAfter(p.At)
+	switch {
+	case first.Version == nil: // the key has had no object since then
+		return 0
+	case first.Version.CurrentSince > p.BaselineIndex:
+		// The key was created. The baseline equals p.At, unless the history no longer reaches back that far.
+		return first.Version.CurrentSince
 	case first.End.Index != 0: // the object was deleted or overwritten
-		p.firstChange = first.End.Index
+		return first.End.Index
 	default: // the object is still current, and can only have grown
-		p.firstChange, _ = p.firstAppend(first)
+		appendIndex, _ := p.firstAppend(first)
+		return appendIndex
 	}
 }
 
-// hasChanged reports whether the current version has a change to undo.
-func (p *planner) hasChanged() bool { return p.firstChange != 0 && p.firstChange <= p.Until }
+// hasChangeToUndo reports whether the current version has a change to undo.
+func (p *planner) hasChangeToUndo() bool { return p.firstChange != 0 && p.firstChange <= p.Until }
 
-// findFirstChangeOfUser sets p.firstChange to the beginning of the last unbroken run of changes by Undo.By. It walks
-// backwards, and stops at a change by another user. It does not stop at undos or at other users' appends (which
-// p.events omits). Otherwise they would shield an attacker's earlier writes.
+// findFirstChangeOfUser sets p.firstChange to the raft index at which the user named in p.By began their latest series
+// of changes to the key. It walks back in time until it meets a change by another user, which the undo must keep.
+//
+// Earlier undos do not end the series, and neither do other users' appends, which p.events omits. Otherwise an innocent
+// append to an attacker's object would make the attacker's write impossible to undo.
 func (p *planner) findFirstChangeOfUser() {
-	for e := range p.events {
-		switch {
-		case e.index > p.Until:
-			continue
-		case p.isLimitedTo(e.actor):
-			if p.firstChange == 0 || e.index < p.firstChange {
-				p.firstChange = e.index
-			}
-		case e.byUndo:
-			continue
-		case p.wroteEvictedVersion(e):
-			// The key should return to what this other user wrote, but that version was evicted. So the key goes back
-			// one change further, to the last version that survives.
-			p.firstChange = e.index
-			p.Incomplete = true
-			return
-		default:
-			return
+	for change := range p.events {
+		if change.index > p.Until {
+			continue // after the undo's time range
 		}
+		if p.isNamedUser(change.actor) {
+			// The events are not strictly sorted: an append can be older than the write that made its version current
+			// again.
+			if p.firstChange == 0 || change.index < p.firstChange {
+				p.firstChange = change.index
+			}
+			continue
+		}
+		if change.byUndo {
+			continue
+		}
+
+		// This is another user's change, and the key should return to its result. If the history has lost that version,
+		// go back one change further, to the last version that survives.
+		if p.isReplacementEvicted(change) {
+			p.firstChange = change.index
+			p.Incomplete = true
+		}
+		return
 	}
 }
 
-// wroteEvictedVersion reports whether e is an overwrite, and the version that firstChange has found was evicted.
-func (p *planner) wroteEvictedVersion(e event) bool {
-	isOverwrite := e.kind == removed && e.period.Removal.GetOverwritten()
-	mayBeEvicted := p.firstChange != 0 && p.firstChange <= p.Thinned
-	if !isOverwrite || !mayBeEvicted {
+// isReplacementEvicted reports whether a change is an overwrite whose new version was later evicted from the history to
+// free space. The change must be the last known one before the raft index p.firstChange.
+//
+// For example, bob overwrites v1 with v2, and eve overwrites v2 at p.firstChange. If v2 is evicted, the history still
+// says that v1 was overwritten, but has no version for the time just before eve's write.
+func (p *planner) isReplacementEvicted(change event) bool {
+	isOverwrite := change.kind == removed && change.period.Removal.GetOverwritten()
+	if !isOverwrite || p.firstChange == 0 {
 		return false
 	}
-	return p.periodAt(p.firstChange-1).Version == nil
+	if p.firstChange > p.EvictedUpTo {
+		return false // no version that was removed so recently has been evicted
+	}
+	replacement := p.currentAt(p.firstChange - 1).Version
+	return replacement == nil
 }

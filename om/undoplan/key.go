@@ -60,7 +60,7 @@ type Order struct {
 
 func orderOf(v *ompb.KeyInfo) Order { return Order{v.GetOrderNs(), v.GetSerial()} }
 
-func (o Order) older(p Order) bool {
+func (o Order) olderThan(p Order) bool {
 	if o.Ns != p.Ns {
 		return o.Ns < p.Ns
 	}
@@ -82,41 +82,58 @@ func (k *Key) removedFrom(first Position) []Position {
 	return k.Removed[i:]
 }
 
-// periodAfter returns the first period that ended after a raft index, or the current period if there is none.
-func (k *Key) periodAfter(index uint64) Period {
-	for _, end := range k.removedFrom(Position{Index: index + 1}) {
-		if period := k.Period(end); !period.wasNeverCurrent() {
-			return period
+// currentAtOrAfter returns the version that was current at a raft index or, if there was none, the next version that
+// became current. The result also says when and how that version was removed. It is empty if the key has had no version
+// since the index.
+func (k *Key) currentAtOrAfter(index uint64) Period {
+	// The wanted version is the first current version that was removed after the index.
+	for _, position := range k.removedFrom(Position{Index: index + 1}) {
+		past := k.Period(position)
+		if past.wasNeverCurrent() {
+			continue // this record is about the deletion of a noncurrent version
 		}
+		return past
 	}
 	return Period{Version: k.Current}
 }
 
-// periodAt returns the period of the version that was current at a raft index. It has no version if the key had none.
-func (p *planner) periodAt(index uint64) Period {
-	from := index
-	// p.Existed equals p.At, unless that state has expired; then it is the oldest complete state. The search still
-	// begins at p.At, to find the surviving version that is closest to the requested point in time.
-	if index == p.Existed {
-		from = p.At
+// currentAt returns the version that was current at a raft index, together with the record of its removal. The result
+// is empty if the key had no version then.
+//
+// The index p.BaselineIndex is special, because it stands for p.At, the point in time that the user has asked for. The
+// two are normally equal. But if the user asks for index 100 and the history is complete only from 150, the baseline is
+// 150. The best answer is then the oldest surviving version that was current at any time from 100 to 150.
+func (p *planner) currentAt(index uint64) Period {
+	searchFrom := index
+	if index == p.BaselineIndex {
+		searchFrom = p.At
 	}
-	if period := p.periodAfter(from); period.Version.GetCurrentSince() <= index {
-		return period
+
+	found := p.currentAtOrAfter(searchFrom)
+	if found.Version.GetCurrentSince() > index {
+		return Period{} // the version became current only later
 	}
-	return Period{}
+	return found
 }
 
-// appendAfter finds the first append to period.Version after index. It returns the raft index and the user of that
-// append, or 0 if there is none. If by names a user, only that user's appends count.
-func (k *Key) appendAfter(period Period, index uint64, by string) (uint64, string) {
-	if period.Version.Generation <= index { // each append raises the generation, so the parts need not be read
+// anyUser makes appendAfter consider the appends of all users.
+const anyUser = ""
+
+// appendAfter finds the first append to period.Version after a raft index. It returns the raft index and the user of
+// that append, or 0 if there is none. Only the appends of byUser count, which may be anyUser.
+func (k *Key) appendAfter(period Period, index uint64, byUser string) (appendIndex uint64, user string) {
+	// Generation is the raft index of the version's last write or append. Checking it usually saves reading the parts.
+	if period.Version.Generation <= index {
 		return 0, ""
 	}
+
+	// Each append adds a part. The parts are loaded on demand, and period.End identifies the version in the history.
 	for _, part := range k.Parts(period.End) {
-		a := part.Before // nil unless the part was appended
-		selected := by == "" || by == ompb.UserName(a.GetUser())
-		if selected && a.GetIndex() > index {
-			return a.Index, a.User
+		// An appended part records what the object was before, and also who made the append and when.
+		appendRecord := part.Before // nil for the parts of the original upload
+		userMatches := byUser == anyUser || byUser == ompb.UserName(appendRecord.GetUser())
+		if userMatches && appendRecord.GetIndex() > index {
+			return appendRecord.Index, appendRecord.User
 		}
 	}
 	return 0, ""

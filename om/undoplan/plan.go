@@ -15,8 +15,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// present is a raft index after all changes.
-const present = math.MaxUint64
+// afterAllChanges is a raft index after all changes.
+const afterAllChanges = math.MaxUint64
 
 // Purpose is what an undo is to achieve.
 type Purpose int
@@ -33,11 +33,11 @@ const (
 type Undo struct {
 	Purpose   Purpose
 	At, Until uint64 // the changes after At are undone, but a key that has changed after Until stays as it is
-	// A version that became current up to Existed counts as having existed at At. Existed equals At or, if that state
-	// has expired, the index of the oldest complete state.
-	Existed uint64
-	Began   uint64 // when the first page was planned; later writes stay
-	By      string // only this user's changes; "": those of all users
+	// A version that became current up to BaselineIndex counts as having existed at At. BaselineIndex equals At or, if
+	// that state has expired, the index of the oldest complete state.
+	BaselineIndex uint64
+	BeganIndex    uint64 // when the first page was planned; later writes stay
+	By            string // only this user's changes; "": those of all users
 
 	ToSnapshot bool   // At is that of a snapshot, whose objects come back even if they were about to be filled
 	WorkFiles  bool   // work files come back too, see work_files.go
@@ -47,7 +47,7 @@ type Undo struct {
 	Versioned     bool   // the bucket has had versioning
 	PastVersioned bool   // the bucket with the past has had versioning
 	Incomplete    bool   // versions of the state At may be gone
-	Thinned       uint64 // versions that were removed up to this index may have been evicted
+	EvictedUpTo   uint64 // versions that were removed up to this index may have been evicted
 }
 
 // Cursor names a step of a key. The zero Cursor names the step for the current version, which comes first.
@@ -69,80 +69,133 @@ type Decision struct {
 type planner struct {
 	Undo
 	Key
-	stored      storedVersions
-	firstChange uint64        // the raft index of the first change to undo; 0: there is none
-	toIndex     uint64        // the raft index of the state to which the key returns
-	visible     *ompb.KeyInfo // see findVisible
-	firstErased func() uint64 // findFirstErased, which reads the whole past, only once and on demand
-	ceiling     *Order        // above which no erased version returns; nil: there is no limit
-	warnings    []undowarning.Kind
+	stored       storedVersions
+	firstChange  uint64        // the raft index of the first change to undo; 0: there is none
+	restoreIndex uint64        // the raft index of the state to which the key returns
+	visible      *ompb.KeyInfo // see findVisible
+	firstErased  func() uint64 // findFirstErased, which reads the whole past, only once and on demand
+	ceiling      *Order        // above which no erased version returns; nil: there is no limit
+	warnings     []undowarning.Kind
 }
 
-// Plan returns the warnings about a key, and its steps from a cursor on.
-func Plan(u Undo, key Key, from Cursor) Decision {
-	p := &planner{Undo: u, Key: key}
-	// First find the state to which the key returns, and the facts that the steps depend on.
-	p.Until = p.endOfLastWrite()
-	p.stored = p.summarizeVersions()
-	p.findTarget()
-	p.visible = p.findVisible()
-	p.firstErased = sync.OnceValue(p.findFirstErased)
-	current := p.stepForCurrent()
-	// The key keeps what it shows, so no outdated version may return above that.
-	if current == nil {
+// Plan decides what an undo does to one key. The result has all warnings about the key, and its steps from a cursor on.
+func Plan(undo Undo, key Key, from Cursor) Decision {
+	p := newPlanner(undo, key)
+
+	currentStep := p.stepForCurrent()
+	if currentStep == nil {
+		// The undo leaves the key's current version alone. It may still put back erased versions, but none of those
+		// may become current and show outdated content.
 		p.holdBackSuperseded()
 	}
-	steps := p.steps(current, from)
-	if warning := p.workFileWarning(current); warning != "" { // the key is a work file, which must not come back
+
+	var steps iter.Seq2[Cursor, *ompb.UndoStep]
+	if warning := p.workFileWarning(currentStep); warning != "" {
+		// The key is a program's work file, such as a lock, which would do harm if it came back. Restore nothing.
 		p.warn(warning)
-		current = nil
+		currentStep = nil
 		steps = onlyDeletions(p.steps(nil, from))
+	} else {
+		steps = p.steps(currentStep, from)
 	}
-	p.addWarnings(current)
-	return Decision{Steps: steps, Warnings: p.warnings, Incomplete: p.Incomplete, KeepsNewer: p.keepsNewer(current)}
+
+	p.addWarnings(currentStep)
+	return Decision{Steps: steps, Warnings: p.warnings, Incomplete: p.Incomplete, KeepsNewer: p.keepsNewer(currentStep)}
 }
 
-// steps yields the step for the current version, which may be nil, then the removals of copies, and then the steps for
-// erased versions.
-func (p *planner) steps(current *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
+// newPlanner returns a planner with the facts about a key that all steps and warnings depend on.
+func newPlanner(undo Undo, key Key) *planner {
+	p := &planner{Undo: undo, Key: key}
+
+	// The end of the undone time range must not split a write that took several operations, so it may move forward.
+	// Everything below depends on that end.
+	p.Until = p.endOfLastWrite()
+	p.stored = p.summarizeVersions()
+
+	// findRestoreIndex sets p.firstChange and p.restoreIndex, which the two searches after it use.
+	p.findRestoreIndex()
+	p.visible = p.findVisible()
+	p.firstErased = sync.OnceValue(p.findFirstErased) // reads the key's whole history, so only on demand
+	return p
+}
+
+// steps yields the key's steps from a cursor on, in this order:
+//
+//  1. currentStep, which changes the key's current version, unless it is nil.
+//  2. The steps that remove copies, which are versions that were imported from another store.
+//  3. The steps that put back erased versions, which were deleted by their version id.
+func (p *planner) steps(currentStep *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
 	return func(yield func(Cursor, *ompb.UndoStep) bool) {
-		// Without versioning, the only further steps send the deletion of a key to the targets of replication.
-		staysDeleted := p.Current == nil && current == nil
-		mayHaveMore := p.Versioned || staysDeleted
-		hasFurtherSteps := mayHaveMore && p.DeletedID == 0 // a deleted bucket gives only current versions
-		// With any other cursor than the zero one, an earlier page had the step for the current version.
-		beginsWithCurrent := from == (Cursor{}) && current != nil
-		if beginsWithCurrent && !p.removingCopiesSuffices(current) {
-			if hasFurtherSteps {
-				// If a client's write makes the step fail, an erased version still returns as a noncurrent one.
-				current.Otherwise = p.fallback(current)
-			}
-			if !yield(Cursor{}, p.withLongestCopy(p.withConditions(current))) {
+		// A nonzero cursor points past currentStep.
+		if currentStep != nil && from == (Cursor{}) {
+			step := p.finishCurrentStep(currentStep)
+			if step != nil && !yield(Cursor{}, step) {
 				return
 			}
 		}
-		if !hasFurtherSteps {
+
+		if !p.mayHaveFurtherSteps(currentStep) {
 			return
 		}
-		for cursor, step := range p.removeCopies(current, from) {
+		for cursor, step := range p.removeCopies(currentStep, from) {
 			if !yield(cursor, step) {
 				return
 			}
 		}
-		p.putBackErased(current, from)(yield)
+		for cursor, step := range p.putBackErased(currentStep, from) {
+			if !yield(cursor, step) {
+				return
+			}
+		}
 	}
 }
+
+// finishCurrentStep makes the step for the key's current version ready for execution. It returns nil if the step is
+// redundant, because removing the versions that were imported from another store uncovers the right version anyway.
+func (p *planner) finishCurrentStep(step *ompb.UndoStep) *ompb.UndoStep {
+	if p.removingCopiesSuffices(step) {
+		return nil
+	}
+
+	// The step is conditional, and fails if a client writes the key during the undo. An erased version should then
+	// still come back, as a noncurrent one.
+	if p.mayHaveFurtherSteps(step) {
+		step.Otherwise = p.fallback(step)
+	}
+	step = p.withConditions(step)
+
+	// The history may have recorded the version both before and after an append. No appended bytes must get lost.
+	return p.withLongestRecord(step)
+}
+
+// mayHaveFurtherSteps reports whether the key can need other steps than currentStep, which changes its current version
+// and may be nil.
+func (p *planner) mayHaveFurtherSteps(currentStep *ompb.UndoStep) bool {
+	if p.restoresDeletedBucket() { // only the current versions of such a bucket are restored
+		return false
+	}
+	if p.Versioned {
+		return true
+	}
+	// Without versioning, a further step can only tell replication targets of a deletion that they have missed.
+	keyIsDeleted := p.Current == nil
+	return keyIsDeleted && currentStep == nil
+}
+
+// restoresDeletedBucket reports whether the undo takes its objects from the history of a deleted bucket, rather than
+// from the history of the bucket that it changes.
+func (u *Undo) restoresDeletedBucket() bool { return u.DeletedID != 0 }
 
 // withConditions makes the step for the current version fail if the key is written after the undo has begun.
 func (p *planner) withConditions(step *ompb.UndoStep) *ompb.UndoStep {
 	step.Replaces = p.Current != nil
-	step.Restore.IfGeneration = min(p.Current.GetGeneration(), p.Began)
-	step.Restore.OnlyContent = step.Restore.OnlyContent || p.isImpersonated(step.Version)
+	step.Restore.IfGeneration = min(p.Current.GetGeneration(), p.BeganIndex)
+	step.Restore.OnlyContent = step.Restore.OnlyContent || p.isIDTakenByCopy(step.Version)
 	return step
 }
 
 // selects reports whether the changes of a user are to be undone.
-func (u *Undo) selects(user string) bool { return u.By == "" || u.isLimitedTo(user) }
+func (u *Undo) selects(user string) bool { return u.By == "" || u.isNamedUser(user) }
 
-// isLimitedTo reports whether the undo is limited to the changes of this user.
-func (u *Undo) isLimitedTo(user string) bool { return u.By == ompb.UserName(user) }
+// isNamedUser reports whether the undo is limited to the changes of this user.
+func (u *Undo) isNamedUser(user string) bool { return u.By == ompb.UserName(user) }

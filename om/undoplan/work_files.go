@@ -17,15 +17,15 @@ import (
 type workFile struct {
 	warning undowarning.Kind
 	matches func(key string, size uint64) bool
-	// corrupts says that such a file changes the data of its program, and does not merely block the program. The file
-	// then stays away whoever has deleted it, and also from an exact undo.
-	corrupts bool
+	// corruptsData says that such a file changes the data of its program, and does not merely block the program. The
+	// file then stays away whoever has deleted it, and also from an exact undo.
+	corruptsData bool
 }
 
 // workFiles lists all that an undo names but does not restore.
 func workFiles() []workFile {
 	return []workFile{
-		{warning: undowarning.JobFile, matches: isJobFile, corrupts: true},
+		{warning: undowarning.JobFile, matches: isJobFile, corruptsData: true},
 		{warning: undowarning.LockFile, matches: isLockFile},
 	}
 }
@@ -79,45 +79,56 @@ func IsCleanup(r *ompb.Removal, v *ompb.KeyInfo) bool {
 	return byItsWriter && time.Duration(r.TimeNs-v.WrittenNs) < 24*time.Hour
 }
 
-// removedWorkFile returns which kind of work file v is, such as a lock file, and whether the undo should leave it
-// deleted. r is the removal of v, or nil.
-func (p *planner) removedWorkFile(r *ompb.Removal, v *ompb.KeyInfo) (kind workFile, staysAway bool) {
-	kind, found := findWorkFile(p.Name, v.GetSize())
-	switch {
-	case !found || r == nil:
+// removedWorkFile reports whether a removed version is a work file that the undo should leave deleted, and of which
+// kind. A work file is a temporary object with which a program coordinates its work: a lock, or the uncommitted output
+// of a job. removal is nil if the version has not been removed.
+func (p *planner) removedWorkFile(removal *ompb.Removal, version *ompb.KeyInfo) (kind workFile, leaveDeleted bool) {
+	kind, isWorkFile := findWorkFile(p.Name, version.GetSize())
+	if !isWorkFile || removal == nil {
 		return kind, false
-	case kind.corrupts:
-		// Such a file would damage the data of its program. It returns only if an undo has removed it, because every
-		// undo must be reversible.
-		return kind, !r.ByUndo
 	}
-	// A lock file stays away only if its own writer has cleaned it up.
-	return kind, IsCleanup(r, v)
+	if kind.corruptsData {
+		// Restoring the file would damage the program's data, whoever has deleted it. The only exception is a file that
+		// an undo has removed, because every undo must be reversible.
+		return kind, !removal.ByUndo
+	}
+	// The file is a lock. If its own writer has released it, restoring it would block the program.
+	return kind, IsCleanup(removal, version)
 }
 
-// workFileWarning returns a warning if a step would bring back a work file, such as a lock. The caller then drops the
-// step. For any other step, and for nil, the result is "". A work file is left out even if it existed at the undo's
-// point in time, as restic's lock does during a prune.
+// workFileWarning returns a warning if a step must be dropped because it would bring back a work file. It returns "" if
+// the step is nil or may go ahead.
+//
+// A work file is a program's temporary object, such as a lock. Restoring one can block the program or corrupt its
+// data, even if the file did exist at the undo's point in time, as restic's lock does during a prune.
 func (p *planner) workFileWarning(step *ompb.UndoStep) undowarning.Kind {
-	// The user has asked for work files, or the step restores no past version.
-	if p.WorkFiles || step.GetRestore().GetRemovedIndex() == 0 {
+	if p.WorkFiles { // the operator has asked for work files too
 		return ""
 	}
-	// This is the removal that the step reverts.
-	r := p.periodAfter(step.Restore.RemovedIndex - 1).Removal
-	kind, staysAway := p.removedWorkFile(r, step.Version)
-	if !staysAway {
+	removedIndex := step.GetRestore().GetRemovedIndex()
+	if removedIndex == 0 { // the step restores nothing from the history
 		return ""
 	}
-	existsAnyway := p.Current != nil && r.GetOverwritten()
-	belongsToState := p.Purpose == MakeExact && !kind.corrupts
-	if existsAnyway || belongsToState {
+
+	// The record of the version that was current just before removedIndex says how that version was removed.
+	removal := p.currentAtOrAfter(removedIndex - 1).Removal
+	kind, leaveDeleted := p.removedWorkFile(removal, step.Version)
+	switch {
+	case !leaveDeleted:
+		return ""
+	case p.Current != nil && removal.GetOverwritten():
+		// The file still exists, so the step only reverts its content.
+		return ""
+	case p.Purpose == MakeExact && !kind.corruptsData:
+		// An exact undo reproduces the earlier state even with its locks, and omits only files that corrupt data.
 		return ""
 	}
 	return kind.warning
 }
 
-// onlyDeletions leaves out the steps that restore a version. An old version of a work file could become current.
+// onlyDeletions yields the steps that delete a version, and drops those that restore one. It is for keys that must not
+// come back, such as released locks. Even restoring an old version of such a key is unsafe, because that version could
+// become current.
 func onlyDeletions(steps iter.Seq2[Cursor, *ompb.UndoStep]) iter.Seq2[Cursor, *ompb.UndoStep] {
 	return func(yield func(Cursor, *ompb.UndoStep) bool) {
 		for cursor, step := range steps {

@@ -27,42 +27,60 @@ type Collector struct {
 	next    []byte   // the row key at which the search for larger buckets goes on
 }
 
-// buckets returns the buckets that get metrics of their own, with their usage. Reading all buckets would cost too much.
-// So each call compares the largest ones so far with the next maxBuckets rows of the table, and over several calls
-// finds the largest of all.
-func (c *Collector) buckets(tx *table.Txn) (list []*ompb.BucketInfo) {
+// largestBuckets returns the largest buckets found so far, at most maxBuckets, with their usage.
+//
+// Reading all buckets for every scrape would cost too much. So each call reads only the next page of the bucket table,
+// and lets that page compete with the result of the previous call. After a full pass, the largest buckets have won.
+func (c *Collector) largestBuckets(tx *table.Txn) []*ompb.BucketInfo {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	found := map[uint64]bool{}
-	from := c.next
-	add := func(b *ompb.BucketInfo) {
-		if b != nil && !found[b.Id] {
-			found[b.Id] = true
-			b.Usage = state.BucketUsage(tx, b)
-			list = append(list, b)
-		}
+
+	page := c.scanNextPage(tx)
+	// The previous winners come first, so that they win ties in the stable sort. Otherwise equally large buckets would
+	// take turns, and their metrics would come and go.
+	candidates := slices.Concat(c.previousLargest(tx, page), page)
+	for _, bucket := range candidates {
+		bucket.Usage = state.BucketUsage(tx, bucket)
 	}
+	largestFirst := func(a, b *ompb.BucketInfo) int { return cmp.Compare(b.Usage.Bytes, a.Usage.Bytes) }
+	slices.SortStableFunc(candidates, largestFirst)
+	winners := candidates[:min(len(candidates), maxBuckets)]
+
+	c.largest = nil
+	for _, bucket := range winners {
+		c.largest = append(c.largest, table.BucketKey(bucket.Volume, bucket.Name))
+	}
+	return winners
+}
+
+// scanNextPage returns up to maxBuckets rows of the bucket table, beginning where the previous call stopped. After the
+// last page, the next call starts over. c.mu must be held.
+func (c *Collector) scanNextPage(tx *table.Txn) (page []*ompb.BucketInfo) {
+	from := c.next
 	c.next = nil
-	for key, b := range table.Buckets.Scan(tx, nil, from) {
-		if len(list) == maxBuckets {
+	for key, bucket := range table.Buckets.Scan(tx, nil, from) {
+		if len(page) == maxBuckets {
 			c.next = slices.Clone(key)
 			break
 		}
-		add(b)
+		page = append(page, bucket)
 	}
-	scanned := len(list)
+	return page
+}
+
+// previousLargest reads the buckets that were the largest at the previous scrape. It leaves out those in except, and
+// those that have been deleted since. c.mu must be held.
+func (c *Collector) previousLargest(tx *table.Txn, except []*ompb.BucketInfo) (buckets []*ompb.BucketInfo) {
+	excluded := map[uint64]bool{}
+	for _, bucket := range except {
+		excluded[bucket.Id] = true
+	}
 	for _, key := range c.largest {
-		add(table.Buckets.Get(tx, key))
+		if bucket := table.Buckets.Get(tx, key); bucket != nil && !excluded[bucket.Id] {
+			buckets = append(buckets, bucket)
+		}
 	}
-	// Move the earlier winners to the front, so that the stable sort prefers them among equally large buckets.
-	list = slices.Concat(list[scanned:], list[:scanned])
-	slices.SortStableFunc(list, func(a, b *ompb.BucketInfo) int { return cmp.Compare(b.Usage.Bytes, a.Usage.Bytes) })
-	list = list[:min(len(list), maxBuckets)]
-	c.largest = nil
-	for _, b := range list {
-		c.largest = append(c.largest, table.BucketKey(b.Volume, b.Name))
-	}
-	return list
+	return buckets
 }
 
 func describe(name, help string) *prometheus.Desc {
@@ -86,7 +104,7 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 			total := prometheus.NewDesc("ozone_om_stored_"+name, "The sum of all buckets.", nil, nil)
 			out <- prometheus.MustNewConstMetric(total, prometheus.GaugeValue, float64(n))
 		}
-		for _, b := range c.buckets(tx) {
+		for _, b := range c.largestBuckets(tx) {
 			u := b.Usage
 			gauge := func(d *prometheus.Desc, n uint64) {
 				out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(n), b.Volume, b.Name)

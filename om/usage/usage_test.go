@@ -36,7 +36,7 @@ func TestTheLargestBucketIsFoundAndKept(t *testing.T) {
 		Blocks: []*commonpb.Block{{Id: &commonpb.BlockID{Container: 1, Local: 1}, Length: 5, BlockLength: 5}}}))
 	c := &Collector{Node: node}
 	for i, want := range []string{"b0000", "b0000", "b2000", "b2000", "b2000"} {
-		list, err := raftnode.Read(node, c.buckets)
+		list, err := raftnode.Read(node, c.largestBuckets)
 		if err != nil {
 			t.Fatalf("collection %d: %v", i, err)
 		}

@@ -18,10 +18,14 @@ func (s Shard) Parity() int { return int(s >> 8 & 0xff) }
 // Number returns the number of the shard. Those below Data are data shards.
 func (s Shard) Number() int { return int(s & 0xff) }
 
-// Valid reports whether s is the replica, or a shard of a possible scheme.
+// Valid reports whether s is well-formed. It must either be zero, which stands for a full replica, or name one of the
+// shards of a possible erasure coding scheme.
 func (s Shard) Valid() bool {
-	const maxShards = 64
-	if s == 0 {
+	const (
+		fullReplica = 0
+		maxShards   = 64
+	)
+	if s == fullReplica {
 		return true
 	}
 	if s.Data() == 0 || s.Parity() == 0 {

@@ -25,25 +25,31 @@ func UserName(recorded string) string { return cmp.Or(recorded, "anonymous") }
 // Objects returns the number of objects that were deleted or overwritten.
 func (a *ChangeSet) Objects() uint64 { return a.Deleted + a.Overwritten }
 
-// Describe returns a sentence such as "alice deleted 48,112 objects (31 GiB) in holiday/".
+// Describe returns a sentence such as "alice deleted 48,112 objects (31 GiB) in holiday/". A single object is named
+// if its key is known, as in "alice deleted holiday/1.jpg (2.0 MiB)".
 func (a *ChangeSet) Describe() string {
 	user := UserName(a.User)
 	size := humanize.IBytes(a.Bytes)
 	verb := "deleted"
-	n := a.Deleted
-	rest := ""
-	if n == 0 {
+	count := a.Deleted
+	alsoOverwrote := ""
+	if a.Deleted == 0 {
 		verb = "overwrote"
-		n = a.Overwritten
+		count = a.Overwritten
 	} else if a.Overwritten > 0 {
-		rest = " and overwrote " + humanize.Comma(int64(a.Overwritten))
+		alsoOverwrote = " and overwrote " + humanize.Comma(int64(a.Overwritten))
 	}
-	// The prefix of a single object is its key, unless erased delete markers have widened the prefix to a folder.
-	if _, name := path.Split(a.Prefix); a.Objects() == 1 && name != "" {
+
+	// Prefix is the key of a single change, or the common folder of several changes. A set with one object can still
+	// have several changes, because removed delete markers are not counted as objects.
+	_, fileName := path.Split(a.Prefix)
+	prefixIsKey := a.Objects() == 1 && fileName != ""
+	if prefixIsKey {
 		return fmt.Sprintf("%s %s %s (%s)", user, verb, a.Prefix, size)
 	}
-	text := fmt.Sprintf("%s %s %s %s%s (%s)", user, verb, humanize.Comma(int64(n)),
-		english.PluralWord(int(n), "object", ""), rest, size)
+
+	text := fmt.Sprintf("%s %s %s %s%s (%s)", user, verb, humanize.Comma(int64(count)),
+		english.PluralWord(int(count), "object", ""), alsoOverwrote, size)
 	if a.Prefix != "" {
 		text += " in " + a.Prefix
 	}

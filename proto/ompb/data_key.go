@@ -21,19 +21,24 @@ func (v *KeyInfo) DataKey() *DataKey { return v.Encryption.dataKey() }
 // DataKey works like KeyInfo.DataKey.
 func (u *UploadInfo) DataKey() *DataKey { return u.Encryption.dataKey() }
 
-// dataKey returns the wrapped data key with the id of the encryption key that unwraps it, which is in Vault or with the
-// gateways. It returns nil without encryption, and if the client has the key.
+// dataKey returns an object's data key in its stored form, wrapped by a master key. The result's KeyId is the bare name
+// of that master key. dataKey returns nil if the object is not encrypted, or if the client supplies the key (SSE-C).
 func (e *Encryption) dataKey() *DataKey {
-	var id string
+	wrappedByVault := bytes.HasPrefix(e.GetWrappedKey(), []byte(vaultPrefix))
+	var masterKeyID string
 	switch {
-	case bytes.HasPrefix(e.GetWrappedKey(), []byte(vaultPrefix)):
-		id = e.KeyId[strings.LastIndexByte(e.KeyId, '/')+1:] // clients may write an ARN or an alias
+	case wrappedByVault:
+		// The client may have given an ARN or an alias. Both have the key's name after the last slash.
+		masterKeyID = e.KeyId[strings.LastIndexByte(e.KeyId, '/')+1:]
 	case e.GetKind() == "SSE-S3" || strings.HasPrefix(e.GetKeyId(), kmsPrefix):
-		id = strings.TrimPrefix(e.KeyId, kmsPrefix)
+		// The gateways hold the master key themselves.
+		masterKeyID = strings.TrimPrefix(e.KeyId, kmsPrefix)
 	default:
 		return nil
 	}
-	return &DataKey{Kind: e.Kind, KeyId: id, Context: e.Context, Wrapped: e.WrappedKey, KeyChecksum: e.KeyChecksum}
+	return &DataKey{
+		Kind: e.Kind, KeyId: masterKeyID, Context: e.Context, Wrapped: e.WrappedKey, KeyChecksum: e.KeyChecksum,
+	}
 }
 
 // InVault reports whether Vault has the encryption key that unwraps the data key.

@@ -32,25 +32,35 @@ func (v *KeyInfo) SetLocks(changes []*LockChange) {
 	}
 }
 
-// AddLockChange appends a change of the retention or of the legal hold to v's list, and updates the locks. A change is
-// skipped if it only repeats what the same access key has done last.
-func (v *KeyInfo) AddLockChange(change *LockChange, finalNs int64) {
-	var kept []*LockChange
+// AddLockChange applies a change of v's retention or legal hold, and records it so that it can be reverted. A change is
+// skipped if it only repeats the last change of that lock, by the same access key.
+//
+// Changes from before revertibleSinceNs can no longer be reverted, so AddLockChange also prunes their records.
+func (v *KeyInfo) AddLockChange(change *LockChange, revertibleSinceNs int64) {
 	var previous *LockChange // the last change of the same lock
 	for _, old := range v.LockChanges {
-		// Nobody can revert a change from before finalNs, so the earlier changes of the same lock are no longer needed.
-		if old.By.GetTimeNs() < finalNs {
-			kept = slices.DeleteFunc(kept, old.isOfSameLock)
-		}
-		kept = append(kept, old)
 		if old.isOfSameLock(change) {
 			previous = old
 		}
 	}
+
+	changes := pruneLockChanges(v.LockChanges, revertibleSinceNs)
 	if previous == nil || !isRepetition(previous, change) {
+		changes = append(changes, change)
+	}
+	v.SetLocks(changes)
+}
+
+// pruneLockChanges returns a copy of changes, which are sorted oldest first, without those that no revert can return
+// to. A change from before revertibleSinceNs is final, and so makes all earlier changes of the same lock obsolete.
+func pruneLockChanges(changes []*LockChange, revertibleSinceNs int64) (kept []*LockChange) {
+	for _, change := range changes {
+		if isFinal := change.By.GetTimeNs() < revertibleSinceNs; isFinal {
+			kept = slices.DeleteFunc(kept, change.isOfSameLock)
+		}
 		kept = append(kept, change)
 	}
-	v.SetLocks(kept)
+	return kept
 }
 
 // isRepetition reports whether two changes of one lock have the same author and the same value.
@@ -67,7 +77,8 @@ const (
 	maxLockChanges       = 400
 )
 
-// HasTooManyLockChanges reports whether v exceeds one of the limits that apply to an access key of a user.
+// HasTooManyLockChanges reports whether the lock changes recorded in v exceed any of three limits: on the changes made
+// with the given access key, on those made by the given user, and on the total of all users.
 func (v *KeyInfo) HasTooManyLockChanges(user, accessKey string) bool {
 	ofUser := 0
 	ofKey := 0

@@ -64,45 +64,62 @@ func (s Scheme) Copies() Scheme {
 	return Scheme{1, s.Parity}
 }
 
-// UsableSpace returns how many bytes of large objects fit on disks with this free space. Each shard of an object needs
-// a disk of its own, so the largest of unequal disks cannot be filled. Fewer data shards may fill them better.
+// UsableSpace returns how many bytes of large objects the scheme can store on disks with the given free space.
+//
+// Each shard of an object needs a disk of its own, so a disk that is much larger than the others cannot be filled.
+// Narrower stripes may use such disks better, so the result is the best for any number of data shards up to s.Data.
 func (s Scheme) UsableSpace(free []uint64) (usable uint64) {
-	free = slices.Sorted(slices.Values(free))
-	for data := 1; data <= s.Data && data+s.Parity <= len(free); data++ {
-		// A large disk takes at most one shard of every object, so the smaller disks must hold all other shards. With
-		// 2+1 shards on disks of 1, 1 and 10 TB, the two small disks hold two shards, which limits each to 1 TB.
-		shardSize := uint64(math.MaxUint64)
-		var onSmaller uint64 // the free space of the disks up to i
-		for i, bytes := range free {
-			onSmaller += bytes
-			largerDisks := len(free) - 1 - i
-			if shardsLeft := data + s.Parity - largerDisks; shardsLeft > 0 {
-				shardSize = min(shardSize, onSmaller/uint64(shardsLeft))
-			}
-		}
-		usable = max(usable, shardSize*uint64(data))
+	ascending := slices.Sorted(slices.Values(free))
+	for data := 1; data <= s.Data && data+s.Parity <= len(ascending); data++ {
+		// Think of stripes with one byte in each shard. Each such stripe stores one byte per data shard.
+		stripes := maxStripes(ascending, data+s.Parity)
+		usable = max(usable, stripes*uint64(data))
 	}
 	return usable
 }
 
-// ResolveScheme returns the erasure coding scheme for a bucket, or the zero Scheme for replicas. name is the bucket's
-// setting, and fallback is the default of the cluster. A bucket without a setting gets the default, unless it has a
-// single replica. For SchemeAuto, the function auto chooses, but the default wins if it survives more failures.
-func ResolveScheme(replication, name, fallback string, auto func() Scheme) Scheme {
-	if name == "" && replication != ReplicationOne {
-		name = fallback
-	}
-	if strings.EqualFold(name, SchemeAuto) {
-		const copiesMayFail = 2 // of three replicas, for which the zero Scheme stands
-		chosen := auto()
-		clusterDefault, ok := ParseScheme(fallback)
-		if ok && clusterDefault.Parity > max(chosen.Parity, copiesMayFail) {
-			return clusterDefault
+// maxStripes returns how many stripes fit on a set of disks, if a stripe takes one byte on each of width different
+// disks. free is the free space of the disks, in ascending order.
+//
+// Split the disks into smaller and larger ones. Each larger disk takes at most one byte of a stripe, so the rest of
+// the stripe must go to the smaller disks. Every such split sets a limit, and the lowest limit is the result. For
+// example, with width 3 and 10, 10 and 100 bytes free, the two small disks take 2 bytes of each stripe: 20/2 = 10 fit.
+func maxStripes(free []uint64, width int) uint64 {
+	stripes := uint64(math.MaxUint64)
+	var freeOnSmaller uint64
+	for i, bytes := range free {
+		freeOnSmaller += bytes
+		largerDisks := len(free) - 1 - i
+		if restOfStripe := width - largerDisks; restOfStripe > 0 {
+			stripes = min(stripes, freeOnSmaller/uint64(restOfStripe))
 		}
-		return chosen
 	}
-	s, _ := ParseScheme(name) // "" and SchemeNone give the zero Scheme
-	return s
+	return stripes
+}
+
+// ResolveScheme returns the erasure coding scheme for a bucket. The zero Scheme means that the bucket uses replicas.
+//
+// replication and name are the bucket's settings, and defaultName is the cluster's default scheme. chooseAuto picks
+// the scheme for the name SchemeAuto.
+func ResolveScheme(replication, name, defaultName string, chooseAuto func() Scheme) Scheme {
+	// A bucket that asks for a single replica does not inherit the default.
+	if name == "" && replication != ReplicationOne {
+		name = defaultName
+	}
+	if !strings.EqualFold(name, SchemeAuto) {
+		scheme, _ := ParseScheme(name) // "" and SchemeNone give the zero Scheme
+		return scheme
+	}
+
+	// The default overrides the automatic choice if it survives more failures. The choice may be three replicas, which
+	// have no parity shards, but survive two failures.
+	const failuresSurvivedByReplicas = 2
+	chosen := chooseAuto()
+	failuresSurvived := max(chosen.Parity, failuresSurvivedByReplicas)
+	if clusterDefault, ok := ParseScheme(defaultName); ok && clusterDefault.Parity > failuresSurvived {
+		return clusterDefault
+	}
+	return chosen
 }
 
 // String returns Ozone's name, such as rs-4-2-1024k, or SchemeNone.

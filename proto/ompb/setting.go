@@ -19,16 +19,18 @@ func (all *ReplicationTargets) RulesSetting(document []byte) *Setting {
 	return &Setting{Value: &Setting_Rules{set}}
 }
 
-// TargetsSetting returns where the targets are.
+// TargetsSetting returns a bucket's replication targets as a Setting, the form in which the history of settings records
+// them. The Setting only says where the data goes: it has the id, URL and bucket of each target that has not been
+// removed. Everything else, including the credentials, stays out of the history.
 func (all *ReplicationTargets) TargetsSetting() *Setting {
-	set := &ReplicationTargets{}
-	for _, t := range all.Targets {
-		if !t.Removed {
-			address := &TargetAddress{Url: t.Address.Url, Bucket: t.Address.Bucket}
-			set.Targets = append(set.Targets, &ReplicationTarget{Id: t.Id, Address: address})
+	stripped := &ReplicationTargets{}
+	for _, target := range all.Targets {
+		if !target.Removed {
+			address := &TargetAddress{Url: target.Address.Url, Bucket: target.Address.Bucket}
+			stripped.Targets = append(stripped.Targets, &ReplicationTarget{Id: target.Id, Address: address})
 		}
 	}
-	return &Setting{Value: &Setting_Targets{set}}
+	return &Setting{Value: &Setting_Targets{stripped}}
 }
 
 // QuotaSetting returns the limits of u.

@@ -23,25 +23,33 @@ func (all Suspects) Include(by *Author) bool {
 	return slices.ContainsFunc(all, func(s *Suspect) bool {
 		beforeEnd := s.UntilNs == 0 || by.DateNs < s.UntilNs
 		inPeriod := s.FromNs <= by.DateNs && beforeEnd
-		return inPeriod && s.names(by)
+		return inPeriod && s.matchesAuthor(by)
 	})
 }
 
-// names reports whether an author has used the suspect's credentials. It prefers the access key to the name, because
-// the sessions of one key act under many names.
-func (s *Suspect) names(by *Author) bool {
-	switch {
-	case strings.HasPrefix(s.User, RolePrefix): // the author's name includes the path of the role
-		return strings.HasPrefix(by.User, RolePrefix) && path.Base(s.User) == path.Base(by.User)
-	case s.User == Root: // without an access key, the author is an operator with that login name
-		return by.User == Root && by.AccessKey != ""
-	case s.AccessKey != "" || by.AccessKey != "":
-		return s.AccessKey == by.AccessKey
-	case s.User == AnyWebIdentity:
-		// The name of a web identity has a space between the provider and the subject, and user names have none.
-		return strings.Contains(by.User, " ")
+// matchesAuthor reports whether the author of a change has used the suspect's credentials.
+func (s *Suspect) matchesAuthor(author *Author) bool {
+	// A role and root are matched by name, whichever access key was used.
+	if strings.HasPrefix(s.User, RolePrefix) {
+		// The author's name includes the path of the role, as in role/team/admin, so only the last parts are compared.
+		return strings.HasPrefix(author.User, RolePrefix) && path.Base(s.User) == path.Base(author.User)
 	}
-	return s.User == by.User
+	if s.User == Root {
+		// The root credentials always have an access key, unlike an operator whose login name happens to be "root".
+		return author.User == Root && author.AccessKey != ""
+	}
+
+	// For other users the access key decides, because the sessions of one key act under many names.
+	if s.AccessKey != "" || author.AccessKey != "" {
+		return s.AccessKey == author.AccessKey
+	}
+
+	// Neither side has an access key, which leaves only the names.
+	if s.User == AnyWebIdentity {
+		// A web identity is named "PROVIDER SUBJECT", whereas user names contain no space.
+		return strings.Contains(author.User, " ")
+	}
+	return s.User == author.User
 }
 
 // HasSigner reports whether a gateway sends the request for a caller whose signature it has verified.

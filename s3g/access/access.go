@@ -42,11 +42,11 @@ type Security struct {
 // Control finds out who sends a request, and decides what the caller may do.
 type Control struct {
 	Security
-	store    storage.Store
-	IAM      *iam.Service
-	keys     *cache.Users[client.Credential] // by access key; secure mode
-	named    *cache.Users[client.User]       // by name; secure mode
-	Policies *cache.Documents[*authz.Policy]
+	store       storage.Store
+	IAM         *iam.Service
+	credentials *cache.Users[client.Credential] // by access key; secure mode
+	usersByName *cache.Users[client.User]       // by name; secure mode
+	Policies    *cache.Documents[*authz.Policy]
 	// Granted is called for each permission that a request gets; may be nil. Tests compare them with what it changes.
 	Granted func(r *request.Request, q *authz.Question)
 
@@ -54,21 +54,35 @@ type Control struct {
 	Guesses     *guessing.Brake
 }
 
-// New returns the access control for store.
-func New(cfg Security, store storage.Store, guesses *guessing.Brake) (*Control, error) {
-	a := &Control{Security: cfg, store: store}
-	a.Policies = cache.NewDocuments(client.DocumentPolicy, store, cfg.CacheBytes, parsePolicy)
-	a.keys = cache.NewUsers(store.Credential, time.Now)
-	a.named = cache.NewUsers(func(ctx context.Context, name string) (client.User, error) {
+// New returns the access control for store. guessBrake slows down clients that try to guess a secret key.
+func New(cfg Security, store storage.Store, guessBrake *guessing.Brake) (*Control, error) {
+	lookUpUser := func(ctx context.Context, name string) (client.User, error) {
 		return store.GetUser(ctx, client.UserQuery{Name: name})
-	}, time.Now)
-	a.signingKeys = sigv4.NewKeyCache()
-	a.Guesses = guesses
+	}
+	a := &Control{
+		Security:    cfg,
+		store:       store,
+		Policies:    cache.NewDocuments(client.DocumentPolicy, store, cfg.CacheBytes, parsePolicy),
+		credentials: cache.NewUsers(store.Credential, time.Now),
+		usersByName: cache.NewUsers(lookUpUser, time.Now),
+		signingKeys: sigv4.NewKeyCache(),
+		Guesses:     guessBrake,
+	}
+
+	iamConfig := iam.Config{
+		RootAccessKey: cfg.RootAccessKey,
+		RootSecretKey: cfg.RootSecretKey,
+		SingleSignOn:  cfg.SingleSignOn,
+		Authorities:   cfg.Authorities,
+		Now:           time.Now,
+		// All gateways share the admin key, so a session token that is encrypted with it is valid at each of them.
+		SessionKey: cfg.AdminKey,
+		// IAM empties the cache of credentials after a change, so that the change applies at once at this gateway.
+		Changed: a.credentials.Known.Purge,
+		// IAM evicts a single cached credential if it seems to be stale.
+		EvictCredential: a.credentials.Outdated,
+	}
 	var err error
-	a.IAM, err = iam.New(store, iam.Config{
-		RootAccessKey: cfg.RootAccessKey, RootSecretKey: cfg.RootSecretKey, SessionKey: cfg.AdminKey, Now: time.Now,
-		Changed:  a.keys.Known.Purge, // so that changes apply at once at the gateway that makes them
-		Outdated: a.keys.Outdated, SingleSignOn: cfg.SingleSignOn, Authorities: cfg.Authorities,
-	}, a.keys.Get)
+	a.IAM, err = iam.New(store, iamConfig, a.credentials.Get)
 	return a, err
 }

@@ -40,36 +40,58 @@ func (a *Control) WriteACL(w http.ResponseWriter, r *request.Request, owner stri
 	return request.WriteXML(w, doc)
 }
 
-// ReadACL reads the ACL of a PUT ?acl request from its headers or its document. It returns nil if
-// the bucket ignores ACLs and the request only grants the owner full control.
-func (a *Control) ReadACL(r *request.Request, owner, bucketOwner string, b client.Bucket) (*client.ACL, error) {
+// ReadACL returns the ACL that a PUT ?acl request sets on a bucket or an object. The request must give the ACL either
+// in headers or as an XML document. If the bucket has ACLs disabled, there is nothing to store, and the ACL is nil.
+//
+// owner owns the bucket or object that gets the ACL. parentOwner is the grantee of canned ACLs such as
+// bucket-owner-read: for an object the owner of its bucket, and for a bucket "".
+func (a *Control) ReadACL(r *request.Request, owner, parentOwner string, bucket client.Bucket) (*client.ACL, error) {
 	doc, err := readACLDocument(r)
 	if err != nil {
 		return nil, err
 	}
-	var acl *client.ACL
+
+	hasHeaders := hasACLHeaders(r.Header)
 	switch {
-	case hasACLHeaders(r.Header) && doc != nil:
+	case hasHeaders && doc != nil:
 		return nil, s3err.UnexpectedContent
 	case doc != nil:
-		acl, err = a.documentACL(r, doc, owner)
-	case !hasACLHeaders(r.Header):
-		return nil, s3err.MissingSecurityHeader.WithField("MissingHeaderName", "x-amz-acl")
-	case b.ObjectOwnership == authz.BucketOwnerEnforced:
-		return nil, requireOwnersACL(r.Header)
-	default:
-		acl, err = a.readACLHeaders(r, owner, bucketOwner)
+		acl, err := a.documentACL(r, doc, owner)
+		if err != nil {
+			return nil, err
+		}
+		return aclToStore(acl, bucket)
+	case hasHeaders:
+		return a.headerACLToStore(r, owner, parentOwner, bucket)
 	}
+	return nil, s3err.MissingSecurityHeader.WithField("MissingHeaderName", "x-amz-acl")
+}
+
+// aclToStore checks a requested ACL against the settings of the bucket, and returns the ACL to store, if any.
+func aclToStore(acl *client.ACL, bucket client.Bucket) (*client.ACL, error) {
+	if bucket.ObjectOwnership != authz.BucketOwnerEnforced {
+		return acl, CheckPublicACL(bucket, acl)
+	}
+	// ACLs are disabled. The only acceptable ACL gives the bucket's owner full control, which changes nothing.
+	if !slices.Equal(acl.Grants, OwnersACL(bucket.Owner).Grants) {
+		return nil, s3err.AccessControlListNotSupported
+	}
+	return nil, nil
+}
+
+// headerACLToStore checks the ACL in the headers of r against the settings of the bucket, and returns the ACL to store,
+// if any. owner owns the resource that gets the ACL, and parentOwner is the grantee of the canned ACLs bucket-owner-*.
+func (a *Control) headerACLToStore(r *request.Request, owner, parentOwner string,
+	bucket client.Bucket) (*client.ACL, error) {
+	if bucket.ObjectOwnership == authz.BucketOwnerEnforced {
+		// ACLs are disabled. Only bucket-owner-full-control is acceptable, which changes nothing.
+		return nil, requireOwnersACL(r.Header)
+	}
+	acl, err := a.readACLHeaders(r, owner, parentOwner)
 	if err != nil {
 		return nil, err
 	}
-	if b.ObjectOwnership == authz.BucketOwnerEnforced {
-		if slices.Equal(acl.Grants, OwnersACL(b.Owner).Grants) {
-			return nil, nil
-		}
-		return nil, s3err.AccessControlListNotSupported
-	}
-	return acl, CheckPublicACL(b, acl)
+	return acl, CheckPublicACL(bucket, acl)
 }
 
 // readACLDocument returns the document of the request, nil if it has no body.
@@ -196,7 +218,7 @@ func (a *Control) ignoresACL(r *request.Request, on *request.Resource, b client.
 	if r.Header.Get(cannedHeader) == "" || !authz.PublicGrants(grantsOf(acl)) {
 		return false
 	}
-	return a.AllowNew(r.Unrecorded(), on, Need{Action: "s3:PutObjectAcl", shares: true}) != nil
+	return a.AllowNew(r.Unrecorded(), on, Need{Action: "s3:PutObjectAcl", aclShares: true}) != nil
 }
 
 const bucketOwnerFullControl = "bucket-owner-full-control"

@@ -2,6 +2,7 @@ package access
 
 import (
 	"errors"
+	"net/http"
 	"net/textproto"
 	"slices"
 	"strings"
@@ -55,7 +56,7 @@ func (a *Control) verify(r *request.Request) error {
 	if err := a.identifySigner(r); err != nil {
 		return err
 	}
-	return checkNoBody(r)
+	return checkEmptyBodyHash(r)
 }
 
 // identifySigner identifies the caller by a recent signature in the headers, or by that of a presigned URL.
@@ -75,7 +76,7 @@ func (a *Control) Identify(r *request.Request, token string, verify func(secret 
 			return err
 		}
 		err = verify(secret)
-		if err != nil && a.keys.Outdated(request.Text(r.Auth.AccessKey)) {
+		if err != nil && a.credentials.Outdated(request.Text(r.Auth.AccessKey)) {
 			continue // Outdated has dropped the cached secret, so findCaller asks om
 		}
 		if token == "" { // the secret of a session is random, and needs no protection from guessing
@@ -91,29 +92,36 @@ func (a *Control) Identify(r *request.Request, token string, verify func(secret 
 	}
 }
 
-// verifySignature verifies the signature for the host that the client addressed. A proxy that signs
-// requests again uses the host of the gateway instead. Such a signature is valid only if that host
-// names the same bucket. Otherwise a signature for one bucket would be valid for another.
+// verifySignature checks that r was signed with secret, and that the signature covers the requested operation.
 func (a *Control) verifySignature(r *request.Request, secret string) error {
-	// Target.Sub is the parameter that selects the operation. If version 2 does not sign it, anyone with the URL could
-	// have added it.
-	if r.Auth.Kind == sigv4.QueryV2 && !sigv4.SignsV2(r.Target.Sub) {
-		return s3err.SignatureDoesNotMatch.Withf("Presigned URLs with %s need AWS Signature Version 4.", r.Target.Sub)
+	// Signature Version 2 covers only certain query parameters. If it omits the subresource, which selects the
+	// operation, anyone who has the presigned URL could have added that parameter.
+	subresource := r.Target.Sub
+	if r.Auth.Kind == sigv4.QueryV2 && !sigv4.SignsV2(subresource) {
+		return s3err.SignatureDoesNotMatch.Withf("Presigned URLs with %s need AWS Signature Version 4.", subresource)
 	}
+
 	r.Auth.HostBucket = request.VirtualBucket(r.Context(), r.Host, a.Domains)
 	r.Auth.Keys = a.signingKeys
 	err := r.Auth.Verify(r.Request, secret)
-	if err == nil || r.Received.Host == r.Host {
-		return err
+	if err != nil && a.isSignedByProxy(r, secret) {
+		return nil
 	}
-	// A proxy has changed the host. r.Received is the request as it arrived, with the host of the gateway.
-	if request.VirtualBucket(r.Context(), r.Received.Host, a.Domains) != r.Auth.HostBucket {
-		return err
+	return err
+}
+
+// isSignedByProxy reports whether r has a valid signature from a proxy that signs requests again when it forwards them.
+// Such a proxy signs the gateway's host name, rather than the host name that the client has addressed.
+func (a *Control) isSignedByProxy(r *request.Request, secret string) bool {
+	forwarded := r.Received // the request as it arrived, before r.Host was set from the forwarding headers
+	if forwarded.Host == r.Host {
+		return false
 	}
-	if r.Auth.Verify(r.Received, secret) != nil {
-		return err
+	// Both host names must imply the same bucket. Otherwise a signature for one bucket would be valid for another.
+	if request.VirtualBucket(r.Context(), forwarded.Host, a.Domains) != r.Auth.HostBucket {
+		return false
 	}
-	return nil
+	return r.Auth.Verify(forwarded, secret) == nil
 }
 
 // maxAccessKey is the longest user name in om, in bytes. Longer access keys are rejected at once,
@@ -146,13 +154,15 @@ func SecurityToken(r *request.Request) string {
 	return r.Header.Get("X-Amz-Security-Token")
 }
 
-// checkNoBody compares the signed hash with that of an empty body if the request has no body. Most
-// operations do not read the body.
-func checkNoBody(r *request.Request) error {
-	hash := r.Auth.PayloadHash
+// checkEmptyBodyHash refuses a request that has no body, but was signed with the hash of a non-empty body.
+//
+// The hash is normally verified while the body is read. Most operations never read a body, so they would not notice the
+// mismatch without this check.
+func checkEmptyBodyHash(r *request.Request) error {
 	if r.ContentLength != 0 {
 		return nil
 	}
+	hash := r.Auth.PayloadHash
 	isDigest := len(hash) == len(sigv4.EmptySHA256) // and not a keyword such as UNSIGNED-PAYLOAD
 	if !isDigest || strings.EqualFold(hash, sigv4.EmptySHA256) {
 		return nil
@@ -185,51 +195,58 @@ func (a *Control) AuthenticateQuery(r *request.Request, hash string) (err error)
 	return nil
 }
 
-// queryToHeaders moves the x-amz-* parameters of a presigned URL to the headers, because SDKs put
-// signed headers into the query. With version 2 it also moves Content-Type and Content-MD5.
-// Existing headers take precedence. Values that are not valid in a header are refused, because
-// responses could not repeat them. Parameters that AWS ignores are removed.
+// queryToHeaders restores the headers of a presigned request. When SDKs presign a URL, they move headers such as
+// x-amz-acl into its query. queryToHeaders moves them back, because handlers expect them among the headers.
 func queryToHeaders(r *request.Request) error {
 	for name, values := range r.Query {
 		switch {
-		case signatureParam(name):
-			continue
-		case !sigv4.QueryHeader(r.Auth.Kind, name):
-			// The parameter is no header. aws-sdk-js v2 adds some, such as Cache-Control, which AWS ignores.
-			if contentHeader(name) {
-				delete(r.Query, name)
+		case isSignatureParam(name):
+			continue // X-Amz-Signature and the like only look like headers
+		case sigv4.IsHeaderParam(r.Auth.Kind, name):
+			if err := setHeaderFromQuery(r.Header, name, values); err != nil {
+				return err
 			}
-			continue
-		case payload.DescribesBody(name):
-			// The URL was signed without the body, so this value describes an empty body and not the real one.
 			delete(r.Query, name)
-			continue
+		case isContentHeader(name):
+			// aws-sdk-js v2 also moves standard headers such as Cache-Control, which AWS ignores in a query.
+			delete(r.Query, name)
 		}
-		// The operation has already been chosen by the headers, so it is too late to turn the request into a copy.
-		if strings.EqualFold(name, "x-amz-copy-source") {
-			return s3err.NotImplemented.With(
-				"x-amz-copy-source as a query parameter is not implemented. Send it as a header.")
-		}
-		invalidValue := func(v string) bool { return !request.HeaderText(v) }
-		if !request.HeaderName(name) || slices.ContainsFunc(values, invalidValue) {
-			return s3err.Argument(name, values[0], "Header value cannot be represented.")
-		}
-		if key := textproto.CanonicalMIMEHeaderKey(name); r.Header[key] == nil {
-			r.Header[key] = values
-		}
-		delete(r.Query, name)
 	}
 	return nil
 }
 
-// contentHeader reports whether a parameter of a presigned URL is the name of a header that
+// setHeaderFromQuery sets the header that a parameter of a presigned URL stands for. An existing header takes
+// precedence, and parameters that describe the body, such as checksums, are ignored.
+func setHeaderFromQuery(header http.Header, name string, values []string) error {
+	// The URL was signed without the body, so such a value describes an empty body and not the real one.
+	if payload.DescribesBody(name) {
+		return nil
+	}
+	// The request has been routed already, so it is too late to turn it into a copy.
+	if strings.EqualFold(name, "x-amz-copy-source") {
+		return s3err.NotImplemented.With(
+			"x-amz-copy-source as a query parameter is not implemented. Send it as a header.")
+	}
+	// A query can carry characters that are illegal in a header. A later response could not send them back.
+	isInvalidValue := func(value string) bool { return !request.IsValidHeaderValue(value) }
+	if !request.IsValidHeaderName(name) || slices.ContainsFunc(values, isInvalidValue) {
+		return s3err.Argument(name, values[0], "Header value cannot be represented.")
+	}
+
+	if key := textproto.CanonicalMIMEHeaderKey(name); header[key] == nil {
+		header[key] = values
+	}
+	return nil
+}
+
+// isContentHeader reports whether a parameter of a presigned URL is the name of a header that
 // describes the body. aws-sdk-js v2 adds such parameters; AWS ignores them.
-func contentHeader(name string) bool {
+func isContentHeader(name string) bool {
 	name = strings.ToLower(name)
 	return strings.HasPrefix(name, "content-") || name == "cache-control"
 }
 
-func signatureParam(name string) bool {
+func isSignatureParam(name string) bool {
 	switch strings.ToLower(name) {
 	case "x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-expires", "x-amz-signedheaders",
 		"x-amz-signature", "x-amz-security-token":

@@ -22,48 +22,64 @@ import (
 // looked up. Handlers use the bucket and the object that were looked up here, so that the decision
 // is about exactly the version that they read.
 
-// AllowOperation decides whether the caller may use the operation of r.
-func (a *Control) AllowOperation(r *request.Request, on *request.Resource) error {
+// AllowOperation returns an error unless the caller may perform the operation of r. It checks the operation's own
+// policy action, and then the additional rights that some requests need.
+func (a *Control) AllowOperation(r *request.Request, resource *request.Resource) error {
 	if strings.HasPrefix(r.Action, "admin:") {
 		return a.allowAdmin(r)
 	}
 	if r.Op == "ListBuckets" || r.Op == "DescribeBuckets" {
-		return a.allowBucketList(r, on)
+		return a.allowBucketList(r, resource)
 	}
-	if err := a.Allow(r, on, r.Action, r.KeyRef()); err != nil {
-		return a.withBucketRegion(r, on, err)
+
+	if err := a.Allow(r, resource, r.Action, r.KeyRef()); err != nil {
+		return a.addRegionToHeadBucketError(r, resource, err)
 	}
-	// A conditional write reveals whether the object has a certain ETag, so it needs the right to read.
-	etags := request.Etags(slices.Concat(r.Header["If-Match"], r.Header["If-None-Match"]))
-	if len(etags) > 0 && slices.Contains(operationsWith("s3:if-match"), r.Op) {
-		// A write compares the ETag of the current version. Only a deletion can address another version.
-		ref := r.CurrentRef()
-		if r.Op == "DeleteObject" {
-			ref = r.KeyRef()
-		}
-		if err := a.AllowETags(r, on, ref, etags); err != nil {
-			return err
-		}
+	if err := a.allowConditionalWrite(r, resource); err != nil {
+		return err
 	}
+
 	switch r.Op {
 	case "GetObjectAttributes":
 		// This operation needs s3:GetObject besides its own action.
-		return a.Allow(r, on, "s3:GetObject", r.KeyRef())
+		return a.Allow(r, resource, "s3:GetObject", r.KeyRef())
 	case "CreateMultipartUpload":
-		// Other anonymous callers could add parts to the upload, so the bucket policy must be meant for such uploads.
-		if client.Caller(r.Context()) == "" && !a.invitesUploads(r, on) {
+		// Anonymous callers cannot be told apart, so any of them could add parts to the upload. The bucket policy has
+		// to opt in to that.
+		isAnonymous := client.Caller(r.Context()) == ""
+		if isAnonymous && !a.allowsAnonymousMultipart(r, resource) {
 			return r.Deny("anonymous").With("Anonymous users cannot initiate multipart uploads.  Please authenticate.")
 		}
 	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload":
-		return a.allowUpload(r, on)
+		return a.allowUpload(r, resource)
 	}
 	return nil
 }
 
-// invitesUploads reports whether the policy of the bucket is meant for uploads in parts by anonymous callers: it lets
-// them abort one, as that of "mc anonymous set upload" does, or it is in MinIO's language. AWS refuses them all,
-// because other anonymous callers could add parts.
-func (a *Control) invitesUploads(r *request.Request, on *request.Resource) bool {
+// allowConditionalWrite authorizes the If-Match and If-None-Match headers of a write or deletion. The outcome of such a
+// request reveals whether the object has a certain ETag, so AllowETags requires the right to read the object.
+func (a *Control) allowConditionalWrite(r *request.Request, resource *request.Resource) error {
+	etags := request.Etags(slices.Concat(r.Header["If-Match"], r.Header["If-None-Match"]))
+	if len(etags) == 0 {
+		return nil
+	}
+	conditionalWrites := operationsWithKey("s3:if-match")
+	if !slices.Contains(conditionalWrites, r.Op) {
+		return nil
+	}
+
+	// A write compares the ETag of the current version. Only a deletion can address another version.
+	ref := r.CurrentRef()
+	if r.Op == "DeleteObject" {
+		ref = r.KeyRef()
+	}
+	return a.AllowETags(r, resource, ref, etags)
+}
+
+// allowsAnonymousMultipart reports whether the policy of the bucket is meant for uploads in parts by anonymous callers:
+// it lets them abort one, as that of "mc anonymous set upload" does, or it is in MinIO's language. AWS refuses them
+// all, because other anonymous callers could add parts.
+func (a *Control) allowsAnonymousMultipart(r *request.Request, on *request.Resource) bool {
 	n := Need{Action: "s3:AbortMultipartUpload", minioAction: "s3:PutObject", Bucket: *on.Bucket, Ref: r.CurrentRef()}
 	return a.Decide(r.Unrecorded(), on, n) == nil
 }
@@ -78,39 +94,43 @@ func (a *Control) allowAdmin(r *request.Request) error {
 	return a.enforce(r, q, q.Decide())
 }
 
-// allowUpload decides whether the caller may add parts to the addressed upload, or complete it.
-func (a *Control) allowUpload(r *request.Request, on *request.Resource) error {
-	up, err := a.UploadOf(r, on)
-	// The handler reports a missing upload. It cannot appear meanwhile, because ids are never used again.
+// allowUpload returns an error unless the caller may add parts to the addressed multipart upload, or complete it. In
+// general, only the upload's owner may.
+func (a *Control) allowUpload(r *request.Request, resource *request.Resource) error {
+	upload, err := a.UploadOf(r, resource)
 	if errors.Is(err, ozerr.NoSuchUpload) {
+		// The handler reports the missing upload. It cannot appear meanwhile, because ids are never reused.
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	caller := client.Caller(r.Context())
-	bothAnonymous := caller == "" && cmp.Or(up.Owner, identity.Anonymous) == identity.Anonymous
+
+	caller := client.Caller(r.Context()) // "" if anonymous
+	ownerIsAnonymous := upload.Owner == "" || upload.Owner == identity.Anonymous
+	bothAnonymous := caller == "" && ownerIsAnonymous
 	switch {
 	case r.IsRoot() && !r.Limited():
 		return nil
-	case bothAnonymous && a.invitesUploads(r, on):
+	case bothAnonymous && a.allowsAnonymousMultipart(r, resource):
 		return nil
-	case caller == "" || caller != up.Owner:
+	case caller == "" || caller != upload.Owner:
 		return r.Deny("another user initiated the upload")
 	}
-	// All users of IAM share one owner, the account, so the caller may not be the user who began the upload. The object
-	// gets the ACL, tags and lock of CreateMultipartUpload. Another user needs the rights to set these, and so do
-	// limited credentials, which may do less than their user.
-	isInitiator := up.Initiator == "" || up.Initiator == r.Initiator()
+
+	// All IAM users write on behalf of one owner, the account. Only upload.Initiator says which of them began the
+	// upload, and was then authorized to set the ACL, tags and lock that the object will get.
+	isInitiator := upload.Initiator == "" || upload.Initiator == r.Initiator()
 	if isInitiator && !r.Limited() {
 		return nil
 	}
-	return a.AllowProperties(r, on, up.Meta.Tags, &up.Protection)
+	// Any other user needs those rights too. So do limited credentials, which have fewer rights than their user.
+	return a.AllowProperties(r, resource, upload.Meta.Tags, &upload.Protection)
 }
 
-// withBucketRegion adds the region to the error of HeadBucket, as AWS does. goofys first sends
+// addRegionToHeadBucketError adds the region to the error of HeadBucket, as AWS does. goofys first sends
 // HeadBucket unsigned, and signs further requests only if the error contains the region.
-func (a *Control) withBucketRegion(r *request.Request, on *request.Resource, err error) error {
+func (a *Control) addRegionToHeadBucketError(r *request.Request, on *request.Resource, err error) error {
 	if r.Op != "HeadBucket" || on.Bucket == nil {
 		return err
 	}
@@ -122,64 +142,96 @@ func (a *Control) withBucketRegion(r *request.Request, on *request.Resource, err
 
 // Need is a permission that a request needs, with the resource as om returned it.
 type Need struct {
-	Action      string
-	Bucket      client.Bucket
-	Ref         client.KeyRef
-	Object      *client.Object // nil: it does not exist, or does not matter for the action
-	isNew       bool           // the request writes the object
-	copied      bool           // the object is the source of a copy
-	shares      bool           // the value of authz.Question.Shares
-	everyKey    bool           // the value of authz.Question.EveryKey
-	minioAction string         // the value of authz.Question.Alias
-	Gives       *request.Gives // nil: what the headers say
+	Action        string
+	Bucket        client.Bucket
+	Ref           client.KeyRef
+	Object        *client.Object      // nil: it does not exist, or does not matter for the action
+	isNew         bool                // the request writes the object
+	isCopySource  bool                // the object is the source of a copy
+	aclShares     bool                // the value of authz.Question.Shares
+	everyKey      bool                // the value of authz.Question.EveryKey
+	minioAction   string              // the value of authz.Question.MinIOAction
+	NewProperties *request.Properties // nil: what the headers say
 }
 
-// Allow decides on an action on the addressed bucket, or on a key in it. The error is AccessDenied, or that of a failed
-// lookup. What it looks up is kept in on, so that the handler uses exactly what was authorized.
-func (a *Control) Allow(r *request.Request, on *request.Resource, action string, ref client.KeyRef) error {
+// Allow checks whether the caller may perform an action on the addressed bucket, or on the key ref in it. It returns
+// AccessDenied if not, or the error of a failed lookup.
+//
+// Everything that Allow looks up is cached in resource, so that the handler works on exactly what was authorized.
+func (a *Control) Allow(r *request.Request, resource *request.Resource, action string, ref client.KeyRef) error {
 	if !a.Secure {
 		return nil
 	}
-	if r.Target.Level == request.Service || action == "s3:CreateBucket" { // there is no bucket to look up
-		q := &authz.Question{
-			Caller:        client.Caller(r.Context()),
-			Principal:     r.Principal(),
-			Action:        action,
-			Bucket:        authz.Bucket{Name: r.Bucket},
-			ConditionKeys: &ConditionKeys{R: r, gives: on.Gives},
-		}
-		return a.enforce(r, q, q.Decide())
+	if r.Target.Level == request.Service || action == "s3:CreateBucket" {
+		return a.allowWithoutBucket(r, resource, action)
 	}
-	if authz.NeedsObject(action) && on.Found == nil {
-		o, err := a.store.GetObject(r.Context(), ref, r.ExpectedOwner(on))
-		if err != nil && !storage.Absent(err) {
+
+	// The object comes first, because its lookup also brings the bucket, which saves a call to om.
+	if authz.NeedsObject(action) && resource.Found == nil {
+		if err := a.loadObject(r, resource, ref); err != nil {
 			return err
 		}
-		on.Found = &request.Found{Object: o, Err: err}
-		if o.Bucket.ID != 0 { // the response includes the bucket, which saves BucketOf a call
-			on.Bucket = &o.Bucket
-		}
 	}
-	b, err := a.BucketOf(r, on)
+	bucket, err := a.BucketOf(r, resource)
 	if err != nil {
 		return err
 	}
-	n := Need{Action: action, Bucket: b, Ref: ref, Gives: on.Gives}
-	switch {
-	case authz.NeedsUpload(action):
-		up, err := a.UploadOf(r, on)
-		if err != nil && !errors.Is(err, ozerr.NoSuchUpload) {
+
+	need := Need{Action: action, Bucket: bucket, Ref: ref, NewProperties: resource.NewProperties}
+	objectExists := resource.Found != nil && resource.Found.Err == nil
+	if authz.NeedsUpload(action) {
+		if need.Object, err = a.uploadAsObject(r, resource, bucket.Owner); err != nil {
 			return err
 		}
-		if err == nil {
-			// The decision needs the owner of the upload, and expects it in the form of an object.
-			n.Object = &client.Object{ObjectInfo: client.ObjectInfo{Key: up.Key, Owner: up.Owner},
-				Bucket: client.Bucket{Owner: b.Owner}}
-		}
-	case on.Found != nil && on.Found.Err == nil:
-		n.Object = &on.Found.Object
+	} else if objectExists {
+		need.Object = &resource.Found.Object
 	}
-	return a.Decide(r, on, n)
+	return a.Decide(r, resource, need)
+}
+
+// allowWithoutBucket authorizes an action that concerns no existing bucket, so that no bucket policy or ACL applies.
+func (a *Control) allowWithoutBucket(r *request.Request, resource *request.Resource, action string) error {
+	question := &authz.Question{
+		Caller:        client.Caller(r.Context()),
+		Principal:     r.Principal(),
+		Action:        action,
+		Bucket:        authz.Bucket{Name: r.Bucket},
+		ConditionKeys: &ConditionKeys{R: r, newProperties: resource.NewProperties},
+	}
+	return a.enforce(r, question, question.Decide())
+}
+
+// loadObject looks up an object, and caches the result in resource. It does not fail for a missing object, because only
+// an authorized caller may learn of that. The error waits in resource.Found for the handler.
+func (a *Control) loadObject(r *request.Request, resource *request.Resource, ref client.KeyRef) error {
+	object, err := a.store.GetObject(r.Context(), ref, r.ExpectedOwner(resource))
+	if err != nil && !storage.Absent(err) {
+		return err
+	}
+	resource.Found = &request.Found{Object: object, Err: err}
+
+	// om's response can include the bucket even if the object is absent.
+	if object.Bucket.ID != 0 {
+		resource.Bucket = &object.Bucket
+	}
+	return nil
+}
+
+// uploadAsObject returns a stand-in object with the key and the owner of the addressed multipart upload, which is the
+// form in which access decisions expect an upload. It returns nil if the upload does not exist.
+func (a *Control) uploadAsObject(r *request.Request, resource *request.Resource,
+	bucketOwner string) (*client.Object, error) {
+	upload, err := a.UploadOf(r, resource)
+	if errors.Is(err, ozerr.NoSuchUpload) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &client.Object{
+		ObjectInfo: client.ObjectInfo{Key: upload.Key, Owner: upload.Owner},
+		Bucket:     client.Bucket{Owner: bucketOwner},
+	}, nil
 }
 
 // AllowNew decides on an action on the object that r writes.
@@ -204,7 +256,7 @@ func (a *Control) AllowSharing(r *request.Request, on *request.Resource, o *clie
 	if !sharesObject(acl, ObjectOwner(o), o.Bucket.Owner) {
 		return nil
 	}
-	return a.Decide(r, on, Need{Action: r.Action, Bucket: o.Bucket, Ref: r.KeyRef(), Object: o, shares: true})
+	return a.Decide(r, on, Need{Action: r.Action, Bucket: o.Bucket, Ref: r.KeyRef(), Object: o, aclShares: true})
 }
 
 // sharesObject reports whether acl, on owner's object in bucketOwner's bucket,
@@ -229,9 +281,9 @@ func (a *Control) AllowSource(r *request.Request, on *request.Resource, src clie
 		if err != nil {
 			return request.SourceError(src, r, err)
 		}
-		return a.Decide(r, on, Need{Action: "s3:GetObject", Bucket: b, Ref: src, copied: true})
+		return a.Decide(r, on, Need{Action: "s3:GetObject", Bucket: b, Ref: src, isCopySource: true})
 	}
-	read := Need{Action: "s3:GetObject", Bucket: o.Bucket, Ref: src, Object: o, copied: true}
+	read := Need{Action: "s3:GetObject", Bucket: o.Bucket, Ref: src, Object: o, isCopySource: true}
 	if err := a.Decide(r, on, read); err != nil {
 		return err
 	}
@@ -244,112 +296,164 @@ func (a *Control) AllowSource(r *request.Request, on *request.Resource, src clie
 		return err
 	}
 	// Conditions on the request's tags must also hold for inherited tags, so s3:PutObject is decided again with them.
-	copied := &request.Gives{Tags: o.Meta.Tags}
-	if err := a.AllowNew(r, on, Need{Action: "s3:PutObject", Gives: copied}); err != nil {
+	copied := &request.Properties{Tags: o.Meta.Tags}
+	if err := a.AllowNew(r, on, Need{Action: "s3:PutObject", NewProperties: copied}); err != nil {
 		return err
 	}
-	return a.AllowNew(r, on, Need{Action: "s3:PutObjectTagging", minioAction: "s3:PutObject", Gives: copied})
+	return a.AllowNew(r, on, Need{Action: "s3:PutObjectTagging", minioAction: "s3:PutObject", NewProperties: copied})
 }
 
-// question returns the question that Decide answers, without the policy of the bucket. Actions on a
-// specific version have their own names.
-func (a *Control) question(r *request.Request, on *request.Resource, n Need) *authz.Question {
-	q := &authz.Question{
-		Caller: client.Caller(r.Context()), Principal: r.Principal(), Action: n.Action, Key: n.Ref.Key,
-		Bucket: AccessBucket(n.Bucket), Shares: n.shares, Budget: r.Budget, Alias: n.minioAction, EveryKey: n.everyKey,
+// question translates a permission that r needs into a question for package authz. The bucket policy is left out, and
+// must be added before the question is decided.
+func (a *Control) question(r *request.Request, resource *request.Resource, need Need) *authz.Question {
+	question := &authz.Question{
+		Caller:        client.Caller(r.Context()),
+		Principal:     r.Principal(),
+		Action:        need.Action,
+		MinIOAction:   need.minioAction,
+		Bucket:        AccessBucket(need.Bucket),
+		Key:           need.Ref.Key,
+		EveryKey:      need.everyKey,
+		Shares:        need.aclShares,
+		ConditionKeys: a.conditionKeys(r, resource, &need),
+		Budget:        r.Budget,
 	}
-	if !n.Ref.At.IsZero() {
-		q.Past = a.pastOf(r, n)
+	if object := need.Object; object != nil {
+		question.Object = &authz.Object{Owner: ObjectOwner(object), Grants: grantsOf(object.ACL), New: need.isNew}
 	}
-	// For an earlier state of the bucket, authz checks the actions on versions itself.
-	if n.Ref.VersionID != "" && q.Past == nil {
-		q.Action = authz.WithVersion(n.Action)
+
+	switch {
+	case !need.Ref.At.IsZero():
+		// The request reads the bucket as it was at an earlier time. authz has its own rules for that, which also cover
+		// access to versions.
+		question.Past = a.pastOf(r, need)
+	case need.Ref.VersionID != "":
+		// Access to a specific version is a separate action, such as s3:GetObjectVersion instead of s3:GetObject.
+		question.Action = authz.WithVersion(need.Action)
 	}
-	// The point in time has selected a version, whose id the condition key s3:VersionId must show.
-	if q.Past != nil && n.Object != nil {
-		n.Ref.VersionID = request.VersionName(n.Object.VersionID)
+	addMinIOExceptions(question, r, need.Action)
+	return question
+}
+
+// conditionKeys returns the values that the conditions of policies see when they decide on a permission for r.
+func (a *Control) conditionKeys(r *request.Request, resource *request.Resource, need *Need) *ConditionKeys {
+	keys := &ConditionKeys{
+		R: r, ref: need.Ref, object: need.Object, newProperties: need.NewProperties, isSource: need.isCopySource,
 	}
-	keys := &ConditionKeys{R: r, ref: n.Ref, object: n.Object, gives: n.Gives, isSource: n.copied}
-	if n.Object == nil && authz.NeedsObject(n.Action) { // a missing object has no tags, not those of the request
+
+	// A read from the bucket's history selects a version by time. s3:VersionId must still show that version's id.
+	readsHistory := !need.Ref.At.IsZero()
+	if readsHistory && need.Object != nil {
+		keys.ref.VersionID = request.VersionName(need.Object.VersionID)
+	}
+
+	// An empty object stands in for a missing one. With nil, conditions on the object's tags could fall back to the
+	// tags in the request.
+	if need.Object == nil && authz.NeedsObject(need.Action) {
 		keys.object = new(client.Object)
 	}
+
 	switch r.Op {
-	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload": // these take some condition keys from their upload
-		keys.upload = func() (client.Upload, error) { return a.UploadOf(r, on) }
+	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload":
+		// Conditions on encryption see the settings with which the upload was created.
+		keys.upload = func() (client.Upload, error) { return a.UploadOf(r, resource) }
 	}
-	addMinIOExceptions(q, r, n.Action)
-	q.ConditionKeys = keys
-	if o := n.Object; o != nil {
-		q.Object = &authz.Object{Owner: ObjectOwner(o), Grants: grantsOf(o.ACL), New: n.isNew}
-	}
-	return q
+	return keys
 }
 
-// addMinIOExceptions notes in q how MinIO authorizes the operation of r, for the policies in MinIO's language. q.Alias
-// is the action that MinIO asks for in place of action. q.OrAlias is a second one that MinIO also accepts.
-func addMinIOExceptions(q *authz.Question, r *request.Request, action string) {
+// addMinIOExceptions adjusts a question for the operations that MinIO authorizes differently from AWS, so that policies
+// written for MinIO keep their meaning. It sets the action that MinIO checks instead (MinIOAction), or an alternative
+// that MinIO accepts as well (SecondMinIOAction). neededAction is the permission that the question is about.
+func addMinIOExceptions(question *authz.Question, r *request.Request, neededAction string) {
 	switch r.Op {
 	case "HeadBucket":
-		q.OrAlias = "s3:HeadBucket"
+		question.SecondMinIOAction = "s3:HeadBucket"
 	case "ListObjectVersions":
-		isListingItself := action == r.Action // and not a decision about a listed object
-		if isListingItself && q.Past == nil {
-			q.OrAlias = "s3:ListBucket"
+		// On MinIO, the right to list objects includes their versions. That does not extend to questions about the
+		// listed objects, nor to listings of the bucket's history.
+		isAboutListing := neededAction == r.Action
+		readsHistory := question.Past != nil
+		if isAboutListing && !readsHistory {
+			question.SecondMinIOAction = "s3:ListBucket"
 		}
 	case "GetObjectAttributes":
-		// MinIO usually asks for s3:GetObject instead of s3:GetObjectVersion, but not in this operation.
-		q.Alias = q.Action
-	case "ListObjectAnnotations": // MinIO lacks it
-		q.Alias = "s3:GetObject"
+		// Left empty, MinIOAction would default to s3:GetObject for s3:GetObjectVersion. But in this operation MinIO
+		// checks the same action as AWS.
+		question.MinIOAction = question.Action
+	case "ListObjectAnnotations":
+		// MinIO lacks this operation, so it counts as a read of the object.
+		question.MinIOAction = "s3:GetObject"
 	case "PostObject":
-		// MinIO refuses anonymous forms whatever its policies say.
-		q.NotOnMinIO = q.Caller == ""
+		// MinIO refuses anonymous form uploads whatever its policies say.
+		question.NotOnMinIO = question.Caller == ""
 	}
 }
 
-// pastOf describes the earlier state of the bucket that n reads, for the decision.
-func (a *Control) pastOf(r *request.Request, n Need) *authz.Past {
-	// beforeCaller reports whether both the bucket and its requested state are older than the caller.
-	beforeCaller := func() bool {
-		// If the time is unknown, at stays zero, which errs towards a denial. That happens for a position in om's log,
-		// and if the snapshot cannot be looked up.
-		at := n.Ref.At.Time
-		if name := n.Ref.At.Snapshot; name != "" {
-			all, _ := a.store.ListSnapshots(r.Context(), n.Ref.BucketRef)
-			if i := slices.IndexFunc(all, func(s client.Snapshot) bool { return s.Name == name }); i >= 0 {
-				at = all[i].Time
+// pastOf returns what authz must know to decide on a read from the bucket's history.
+func (a *Control) pastOf(r *request.Request, need Need) *authz.Past {
+	return &authz.Past{
+		// The virtual folder, such as ".snapshot/monday/", is in the URL or else in the source of a copy.
+		Folder:       cmp.Or(r.Folder.Prefix, r.SourceFolder.Prefix),
+		BeforeCaller: func() bool { return a.mayPredateCaller(r, need) },
+	}
+}
+
+// mayPredateCaller reports whether the past state of the bucket that is being read may be older than the calling user.
+// If so, authz withholds rights that depend on the user's name: a new user "ann" must not read what an earlier "ann"
+// kept in home/${aws:username}/.
+func (a *Control) mayPredateCaller(r *request.Request, need Need) bool {
+	// stateTime stays zero if the state is given as a position in om's log, or if its snapshot cannot be looked up.
+	// The zero time is before every user, which is the safe answer.
+	stateTime := need.Ref.At.Time
+	if name := need.Ref.At.Snapshot; name != "" {
+		snapshots, _ := a.store.ListSnapshots(r.Context(), need.Ref.BucketRef)
+		for _, snapshot := range snapshots {
+			if snapshot.Name == name {
+				stateTime = snapshot.Time
+				break
 			}
 		}
-		// IAM records only the second of the creation, so the end of that second is assumed.
-		callerCreated := r.Caller.Created.Truncate(time.Second).Add(time.Second)
-		return n.Bucket.Created.Before(callerCreated) && at.Before(callerCreated)
 	}
-	return &authz.Past{Folder: cmp.Or(r.Folder.Prefix, r.SourceFolder.Prefix), BeforeCaller: beforeCaller}
+
+	// IAM records only the second in which a user was created, so assume the end of that second.
+	callerCreated := r.Caller.Created.Truncate(time.Second).Add(time.Second)
+	// A bucket that is younger than the user has no older states, even if stateTime is unknown.
+	return need.Bucket.Created.Before(callerCreated) && stateTime.Before(callerCreated)
 }
 
-// MayRead reports whether the caller may perform an action on o, whose data is part of a larger
-// response. The audit log does not contain this decision, only the one on the request.
-func (a *Control) MayRead(r *request.Request, on *request.Resource, action string, b client.Bucket,
-	o *client.Object) (bool, error) {
+// MayRead reports whether the caller may perform a reading action on an object. Handlers use it to decide what to
+// include in a response that is authorized already, such as the tags of each object in a listing. The decision is not
+// recorded in the audit log.
+func (a *Control) MayRead(r *request.Request, resource *request.Resource, action string, bucket client.Bucket,
+	object *client.Object) (bool, error) {
 	if !a.Secure {
 		return true, nil
 	}
-	// In a virtual folder such as ".snapshot/monday/", the reference also gets the point in time.
-	ref := r.Folder.Key(client.KeyRef{BucketRef: r.BucketRef(), Key: o.Key})
-	// A version id makes the decision require the right to versions. Other listings show current versions, and omit the
-	// id.
-	if r.Op == "ListObjectVersions" {
-		ref.VersionID = o.VersionID
-	} else if r.Key != "" {
-		// The request is about one object, and says itself which version it means.
-		ref = r.KeyRef()
-	}
-	q := a.question(r, on, Need{Action: action, Bucket: b, Ref: ref, Object: o})
-	var err error
-	if q.Bucket.Policy, _, err = a.Policies.Of(r.Context(), b); err != nil {
+
+	need := Need{Action: action, Bucket: bucket, Ref: refInResponse(r, object), Object: object}
+	question := a.question(r, resource, need)
+	policy, _, err := a.Policies.Of(r.Context(), bucket)
+	if err != nil {
 		return false, err
 	}
-	return q.Decide().Allowed, nil
+	question.Bucket.Policy = policy
+	return question.Decide().Allowed, nil
+}
+
+// refInResponse returns the reference under which an object in the response to r is authorized.
+func refInResponse(r *request.Request, object *client.Object) client.KeyRef {
+	if r.Key != "" { // the request is for this one object, and says itself which version it means
+		return r.KeyRef()
+	}
+
+	// The object is an entry of a listing. In a virtual folder such as ".snapshot/monday/", Folder.Key adds the
+	// folder's point in time.
+	ref := r.Folder.Key(client.KeyRef{BucketRef: r.BucketRef(), Key: object.Key})
+	// With a version id, the caller needs the right to read versions. A listing of current objects must not require it.
+	if r.Op == "ListObjectVersions" {
+		ref.VersionID = object.VersionID
+	}
+	return ref
 }
 
 // Decide returns AccessDenied if the caller lacks the permission.
@@ -367,7 +471,7 @@ func (a *Control) Decide(r *request.Request, on *request.Resource, n Need) error
 	}
 	// The rights may change while the body arrives, so Confirm must be able to repeat the decision.
 	if r.Incoming != nil && !r.BodyEnded {
-		on.Granted = append(on.Granted, a.repetition(n))
+		on.Granted = append(on.Granted, a.newRecheck(n))
 	}
 	return nil
 }

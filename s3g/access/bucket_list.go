@@ -11,33 +11,49 @@ import (
 // In MinIO's language, a user without s3:ListAllMyBuckets sees the buckets that it may list or locate. The request is
 // refused only if there is none.
 
-// allowBucketList decides whether the caller may list buckets. In MinIO's language, a right to one bucket is enough.
-// on.SomeBuckets then limits the list to the buckets that the caller may see.
-func (a *Control) allowBucketList(r *request.Request, on *request.Resource) error {
-	deniedFullList := r.Principal() != nil && a.Allow(r.Unrecorded(), on, r.Action, r.KeyRef()) != nil
-	if !deniedFullList {
-		return a.Allow(r, on, r.Action, r.KeyRef()) // records the decision for the audit log
+// allowBucketList returns an error unless the caller may list buckets.
+//
+// That normally takes s3:ListAllMyBuckets. But policies written for MinIO also let a user without that right list the
+// buckets that the user has access to. If there is such a bucket, the request is allowed, and resource.SomeBuckets
+// tells the handler to filter the list.
+func (a *Control) allowBucketList(r *request.Request, resource *request.Resource) error {
+	// Only callers with IAM policies can get a filtered list. Their first check is a probe that stays out of the audit
+	// log, because its denial is not final.
+	hasIAMPolicies := r.Principal() != nil
+	if hasIAMPolicies && a.Allow(r.Unrecorded(), resource, r.Action, r.KeyRef()) != nil {
+		question, err := a.findVisibleBucket(r)
+		if err != nil {
+			return err
+		}
+		if question != nil {
+			resource.SomeBuckets = true
+			return a.enforce(r, question, question.Decide()) // records the permission in the audit log
+		}
 	}
-	// Look for one bucket that the caller may see.
+
+	// The decision about the full list is final, and goes into the audit log.
+	return a.Allow(r, resource, r.Action, r.KeyRef())
+}
+
+// findVisibleBucket searches for a bucket that the caller may see in a list of buckets. It returns the access question
+// that was allowed for the first such bucket, or nil if there is none.
+func (a *Control) findVisibleBucket(r *request.Request) (*authz.Question, error) {
 	after := ""
 	for {
 		page, more, err := a.store.ListBuckets(r.Context(), client.ListBucketsOptions{After: after, Limit: 1000})
 		if err != nil {
-			return err
+			return nil, err
 		}
-		for _, b := range page {
-			if q := bucketInList(r, b.Name); q.Decide().Allowed {
-				on.SomeBuckets = true
-				return a.enforce(r, q, q.Decide())
+		for _, bucket := range page {
+			if question := bucketInList(r, bucket.Name); question.Decide().Allowed {
+				return question, nil
 			}
-			after = b.Name
+			after = bucket.Name
 		}
 		if !more {
-			break
+			return nil, nil
 		}
 	}
-	// This time, the decision about all buckets is recorded for the audit log.
-	return a.Allow(r, on, r.Action, r.KeyRef())
 }
 
 // bucketInList returns the question whether the list shows a bucket. For statements in AWS's language it is the
@@ -45,7 +61,7 @@ func (a *Control) allowBucketList(r *request.Request, on *request.Resource) erro
 func bucketInList(r *request.Request, name string) *authz.Question {
 	return &authz.Question{
 		Caller: client.Caller(r.Context()), Principal: r.Principal(), Action: r.Action, ARN: "arn:aws:s3:::",
-		Alias: "s3:ListBucket", OrAlias: "s3:GetBucketLocation", Bucket: authz.Bucket{Name: name},
+		MinIOAction: "s3:ListBucket", SecondMinIOAction: "s3:GetBucketLocation", Bucket: authz.Bucket{Name: name},
 		ConditionKeys: &ConditionKeys{R: r, ref: client.KeyRef{BucketRef: client.S3Bucket(name)}}, Budget: r.Budget,
 	}
 }

@@ -12,28 +12,33 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// Confirm authorizes a slow request again, with the users and policies as they are now. It repeats the decisions in
-// on.Granted. operationAllowed says that the request has passed AllowOperation before, which is then repeated too.
-func (a *Control) Confirm(r *request.Request, on *request.Resource, operationAllowed bool) error {
-	again, err := a.confirmCaller(r)
+// Confirm authorizes a slow request again, with the users and policies as they are now. It rechecks the credentials,
+// and each permission that the request has been granted so far. If operationAllowed says that the request has passed
+// AllowOperation, that check is repeated too. The audit log keeps the original decisions, so the new ones go
+// unrecorded.
+func (a *Control) Confirm(r *request.Request, resource *request.Resource, operationAllowed bool) error {
+	refreshed, err := a.confirmCaller(r)
 	if err != nil {
 		return err
 	}
-	granted := on.Granted
-	r.Caller = again.Caller
-	// Forget the bucket, the object and the upload, so that they are looked up anew. Only what the request's own
-	// document says stays valid.
-	*on = request.Resource{Gives: on.Gives}
-	for _, decideAgain := range granted {
-		if err := decideAgain(r.Unrecorded(), on); err != nil {
+	r.Caller = refreshed.Caller // from here on, r is judged by the caller's current policies
+
+	// Forget the cached bucket, object and upload, so that they are looked up again. Only the properties that were
+	// read from the request's body stay valid.
+	rechecks := resource.Granted
+	*resource = request.Resource{NewProperties: resource.NewProperties}
+	for _, recheck := range rechecks {
+		if err := recheck(r.Unrecorded(), resource); err != nil {
 			return err
 		}
 	}
+
 	if !operationAllowed {
 		return nil
 	}
-	// This also puts the object back into on, so that the handler changes the version that was authorized.
-	return a.AllowOperation(again.Unrecorded(), on)
+	// refreshed is a copy of r with an unspent budget for evaluating policies. AllowOperation also caches the object
+	// in resource again, so that the handler changes the version that was authorized.
+	return a.AllowOperation(refreshed.Unrecorded(), resource)
 }
 
 // Revoked returns the error of Confirm if it is a denial. An upload takes space long before its end, so it must not
@@ -46,31 +51,39 @@ func (a *Control) Revoked(r request.Request, on request.Resource, operationAllow
 	return nil
 }
 
-// repetition returns a function that decides on n again, with the addressed bucket as it is then.
-func (a *Control) repetition(n Need) func(*request.Request, *request.Resource) error {
-	return func(r *request.Request, on *request.Resource) error {
-		b, err := a.BucketOf(r, on)
+// newRecheck returns a function that checks a granted permission again later. The function uses the latest state of
+// the addressed bucket, whose policy or ACL may have changed in the meantime.
+func (a *Control) newRecheck(need Need) func(*request.Request, *request.Resource) error {
+	return func(r *request.Request, resource *request.Resource) error {
+		bucket, err := a.BucketOf(r, resource)
 		if err != nil {
 			return err
 		}
-		present := n
-		if b.Name == n.Bucket.Name { // the source of a copy can be in another bucket
-			present.Bucket = b
+		updated := need
+		if bucket.Name == need.Bucket.Name { // the permission may be for the source of a copy in another bucket
+			updated.Bucket = bucket
 		}
+
+		// A request may spend only so much work on policies. Each recheck gets a full budget, so that the many rechecks
+		// of a long upload do not add up to a denial.
 		r.Budget = new(authz.Budget)
-		return a.Decide(r, on, present)
+		return a.Decide(r, resource, updated)
 	}
 }
 
-// AuthenticateAgain returns the request of an endless response as if it arrived now, with the user or session as it
-// is now. It fails if the credentials are no longer valid.
+// AuthenticateAgain checks that the credentials of a long-running request, such as a stream of events, are still valid.
+// It returns a copy of r that looks as if it had just arrived, and has the current state of its user or session.
 func (a *Control) AuthenticateAgain(r *request.Request) (*request.Request, error) {
-	again := *r
-	again.Start = time.Now()
-	if !r.Auth.Date.IsZero() { // s3:signatureAge limits when a request may begin, not how long it takes
-		again.Auth.Date = r.Auth.Date.Add(again.Start.Sub(r.Start))
+	renewed := *r
+	renewed.Start = time.Now()
+
+	// Advance the date of the signature too, so that its age stays the same. A condition on s3:signatureAge limits when
+	// a request may begin, not how long it may run.
+	if !r.Auth.Date.IsZero() {
+		elapsed := renewed.Start.Sub(r.Start)
+		renewed.Auth.Date = r.Auth.Date.Add(elapsed)
 	}
-	return a.confirmCaller(&again)
+	return a.confirmCaller(&renewed)
 }
 
 // confirmCaller returns a copy of r with the user or session as it is now, and fails if the credentials have been

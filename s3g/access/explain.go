@@ -21,59 +21,95 @@ type Explainer interface {
 	GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error)
 }
 
-// Explain decides whether a user, or the role with an ARN, may perform an action on "bucket" or
-// "bucket/key". If who is "", the caller is anonymous. Since there is no request, the only
-// condition keys are those of the caller, and the key as the prefix of a listing.
+// Explain decides whether a caller would be allowed to perform an action on a resource, and gives the reason. who is a
+// user name, the ARN of a role, or "" for an anonymous caller. resource is "bucket", "bucket/key" or an ARN.
+//
+// There is no real request, so policies see only the condition keys of the caller, and the prefix of a listing.
 func Explain(ctx context.Context, store Explainer, who, action, resource string) (authz.Decision, error) {
-	q := authz.Question{Action: action, ConditionKeys: &iam.Caller{}}
+	question := &authz.Question{Action: action, ConditionKeys: &iam.Caller{}}
 	if who != "" {
 		caller, err := iam.NewDirectory(store, time.Now).Caller(ctx, who)
 		if err != nil {
 			return authz.Decision{}, err
 		}
-		q.Caller = caller.Owner
-		q.Principal = caller.Principal
-		q.ConditionKeys = caller
+		question.Caller = caller.Owner
+		question.Principal = caller.Principal
+		question.ConditionKeys = caller
 	}
-	name, key, _ := strings.Cut(strings.TrimPrefix(resource, "arn:aws:s3:::"), "/")
-	q.Key = key
-	q.Bucket.Name = name
+
+	if err := describeResource(ctx, store, question, resource); err != nil {
+		return authz.Decision{}, err
+	}
+	return question.Decide(), nil
+}
+
+// describeResource adds a resource to a question, and looks up its bucket and its object if the action depends on them.
+// resource is "bucket", "bucket/key" or an ARN.
+func describeResource(ctx context.Context, store Explainer, question *authz.Question, resource string) error {
+	action := question.Action
+	bucketName, key, _ := strings.Cut(strings.TrimPrefix(resource, "arn:aws:s3:::"), "/")
+	question.Bucket.Name = bucketName
 	if action == "s3:ListBucket" || action == "s3:ListBucketVersions" {
-		q.Key = ""
-		q.ConditionKeys = authz.WithPrefix(q.ConditionKeys, key)
+		// A listing acts on the bucket, so the rest of the resource is the prefix to list.
+		question.ConditionKeys = authz.WithPrefix(question.ConditionKeys, key)
+	} else {
+		question.Key = key
 	}
-	if strings.HasPrefix(name, "arn:") { // a resource of another service, such as IAM
-		q.ARN = resource
-		return q.Decide(), nil
+
+	if strings.HasPrefix(bucketName, "arn:") { // not a bucket after all, but a resource of another service, such as IAM
+		question.ARN = resource
+		return nil
 	}
-	if name == "" || action == "s3:CreateBucket" { // there is no bucket to look up
-		return q.Decide(), nil
+	if bucketName == "" || action == "s3:CreateBucket" { // there is no bucket to look up
+		return nil
 	}
-	ref := client.S3Bucket(name)
-	b, err := store.GetBucket(ctx, ref, "")
-	if err != nil {
-		return authz.Decision{}, err
-	}
-	q.Bucket = AccessBucket(b)
-	doc, err := store.GetBucketDocument(ctx, ref, client.DocumentPolicy, "")
-	if err == nil {
-		q.Bucket.Policy, err = parsePolicy(doc)
-	}
-	if err != nil && !errors.Is(err, ozerr.DocumentNotFound) {
-		return authz.Decision{}, err
+
+	ref := client.S3Bucket(bucketName)
+	if err := describeBucket(ctx, store, question, ref); err != nil {
+		return err
 	}
 	if !authz.NeedsObject(action) {
-		return q.Decide(), nil
+		return nil
 	}
-	o, err := store.GetObject(ctx, client.KeyRef{BucketRef: ref, Key: key}, "")
-	if err != nil && !storage.Absent(err) {
-		return authz.Decision{}, err
+	return describeObject(ctx, store, question, client.KeyRef{BucketRef: ref, Key: key})
+}
+
+// describeBucket looks up a bucket and its policy, if it has one, and adds them to a question.
+func describeBucket(ctx context.Context, store Explainer, question *authz.Question, ref client.BucketRef) error {
+	const anyOwner = ""
+	bucket, err := store.GetBucket(ctx, ref, anyOwner)
+	if err != nil {
+		return err
 	}
+	question.Bucket = AccessBucket(bucket)
+
+	doc, err := store.GetBucketDocument(ctx, ref, client.DocumentPolicy, anyOwner)
+	if errors.Is(err, ozerr.DocumentNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	question.Bucket.Policy, err = parsePolicy(doc)
+	return err
+}
+
+// describeObject looks up an object, and adds it to a question that is otherwise complete.
+func describeObject(ctx context.Context, store Explainer, question *authz.Question, ref client.KeyRef) error {
+	const anyOwner = ""
+	object, err := store.GetObject(ctx, ref, anyOwner)
 	if err == nil {
-		q.Object = AccessObject(&o)
-	} else if q.Denied() { // people try out a Deny with a name that they make up, and want to see it apply
-		// A pretended object makes the reason name that Deny, instead of saying that the object is missing.
-		q.Object = &authz.Object{}
+		question.Object = AccessObject(&object)
+		return nil
 	}
-	return q.Decide(), nil
+	if !storage.Absent(err) {
+		return err
+	}
+
+	// People often test a Deny statement with a made-up key. The explanation would then only say that the object is
+	// missing. Pretend that the object exists, so that the explanation names the statement.
+	if matchesDeny := question.Denied(); matchesDeny {
+		question.Object = &authz.Object{}
+	}
+	return nil
 }

@@ -1,44 +1,69 @@
 package access
 
 import (
+	"slices"
+
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
-// AllowFork decides whether the caller may fork source. The policies must let the caller list all of it, and read every
-// key. If that does not include tags, or the objects of other owners, it changes o so that the fork leaves them out.
-func (a *Control) AllowFork(r *request.Request, on *request.Resource, source client.Bucket,
-	o *client.ForkOptions) error {
-	ref := client.KeyRef{BucketRef: client.S3Bucket(source.Name), At: o.At}
-	if err := a.Decide(r, on, Need{Action: "s3:ListBucket", Bucket: source, Ref: ref, everyKey: true}); err != nil {
+// AllowFork returns an error unless the caller may fork the bucket source. The caller must be allowed to list the whole
+// bucket, and to read all objects of the bucket's owner.
+//
+// The fork must not contain anything that the caller cannot read in source. So AllowFork changes options to leave out
+// tags, or the objects of other owners, if the caller has no right to those.
+func (a *Control) AllowFork(r *request.Request, resource *request.Resource, source client.Bucket,
+	options *client.ForkOptions) error {
+	ref := client.KeyRef{BucketRef: client.S3Bucket(source.Name), At: options.At}
+	listAll := Need{Action: "s3:ListBucket", Bucket: source, Ref: ref, everyKey: true}
+	if err := a.Decide(r, resource, listAll); err != nil {
 		return err
 	}
+
+	// onObjectsOf returns the permission for an action on all objects of one owner, which a placeholder stands for.
 	ref.Key = authz.AnyKey
-	decide := func(r *request.Request, action, owner string) error {
-		object := &client.Object{ObjectInfo: client.ObjectInfo{Key: ref.Key, Owner: owner}, Bucket: source}
-		return a.Decide(r, on, Need{Action: action, Bucket: source, Ref: ref, Object: object, everyKey: true})
+	onObjectsOf := func(action, owner string) Need {
+		placeholder := &client.Object{ObjectInfo: client.ObjectInfo{Key: ref.Key, Owner: owner}, Bucket: source}
+		return Need{Action: action, Bucket: source, Ref: ref, Object: placeholder, everyKey: true}
 	}
-	if err := decide(r, "s3:GetObject", source.Owner); err != nil {
+	if err := a.Decide(r, resource, onObjectsOf("s3:GetObject", source.Owner)); err != nil {
 		return err
 	}
-	// Rights to an object depend on its owner: the bucket's owner, the caller, or any other user.
-	const stranger = "another user" // stands for all other users; no user has this name
-	readable := []string{source.Owner}
-	for _, owner := range []string{r.CallerName(), stranger} {
-		if decide(r.Unrecorded(), "s3:GetObject", owner) == nil {
-			readable = append(readable, owner)
+
+	// A denial of the remaining rights does not fail the request, so it stays out of the audit log.
+	allowed := func(action, owner string) bool {
+		return a.Decide(r.Unrecorded(), resource, onObjectsOf(action, owner)) == nil
+	}
+	limitForkToReadable(options, source.Owner, r.CallerName(), allowed)
+	return nil
+}
+
+// limitForkToReadable changes options so that a fork leaves out the objects and tags that the caller may not read. The
+// objects of bucketOwner are known to be readable. allowed reports whether the caller may perform an action on all
+// objects of an owner.
+func limitForkToReadable(options *client.ForkOptions, bucketOwner, caller string,
+	allowed func(action, owner string) bool) {
+	// The rules distinguish only three owners of an object: the bucket's owner, the caller, and anybody else. So one
+	// name that no real user has can stand for all other users.
+	const anybodyElse = "another user"
+	readableOwners := []string{bucketOwner}
+	if allowed("s3:GetObject", caller) {
+		readableOwners = append(readableOwners, caller)
+	}
+	if allowed("s3:GetObject", anybodyElse) {
+		// This right does not depend on ownership, so the fork needs no filter by owner.
+		readableOwners = append(readableOwners, anybodyElse)
+	} else {
+		// Objects without an owner, of anonymous writers, and of the account belong to the bucket's owner.
+		options.Owners = slices.Concat(readableOwners, []string{"", identity.Anonymous, identity.Account})
+	}
+
+	// A fork has either the tags of all its objects, or none.
+	for _, owner := range readableOwners {
+		if !options.NoTags && !allowed("s3:GetObjectTagging", owner) {
+			options.NoTags = true
 		}
 	}
-	for _, owner := range readable {
-		o.NoTags = o.NoTags || decide(r.Unrecorded(), "s3:GetObjectTagging", owner) != nil
-	}
-	readsAllOwners := readable[len(readable)-1] == stranger
-	if !readsAllOwners {
-		// The fork gets only the objects of these owners. Objects of nobody, of anonymous callers and of the account
-		// count as those of the bucket's owner.
-		o.Owners = append(readable, "", identity.Anonymous, identity.Account)
-	}
-	return nil
 }

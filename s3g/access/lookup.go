@@ -30,21 +30,24 @@ func (a *Control) BucketOf(r *request.Request, on *request.Resource) (client.Buc
 	return *on.Bucket, nil
 }
 
-// Lookup returns the addressed version of an object. The result is kept in on, so that the decision and the handler see
-// the same version.
-func (a *Control) Lookup(r *request.Request, on *request.Resource) (client.Object, error) {
-	if on.Found == nil {
-		o, err := a.store.GetObject(r.Context(), r.KeyRef(), r.ExpectedOwner(on))
-		on.Found = &request.Found{Object: o, Err: err}
+// Lookup returns the object version that r addresses. It caches the result in resource, so that the access decision
+// and the handler see the same version.
+func (a *Control) Lookup(r *request.Request, resource *request.Resource) (client.Object, error) {
+	if resource.Found == nil {
+		object, err := a.store.GetObject(r.Context(), r.KeyRef(), r.ExpectedOwner(resource))
+		resource.Found = &request.Found{Object: object, Err: err}
 	}
-	o := on.Found.Object
-	err := on.Found.Err
-	r.NoteCORS(o.Bucket)
+	object := resource.Found.Object
+	err := resource.Found.Err
+
+	// The response needs a Vary header if the bucket has CORS rules. Checking that here saves a lookup of the bucket.
+	r.NoteCORS(object.Bucket)
+
 	// For a delete marker, om returns both an error and the marker, which the response has to describe.
-	if err != nil && o.DeleteMarker {
-		return o, request.MarkerError(r, &o)
+	if err != nil && object.DeleteMarker {
+		return object, request.MarkerError(r, &object)
 	}
-	return o, err
+	return object, err
 }
 
 // UploadOf returns the addressed upload.
@@ -70,8 +73,8 @@ func (a *Control) OwnBuckets(r *request.Request) string {
 // RegionOf returns the region of a bucket.
 func (a *Control) RegionOf(b client.Bucket) string { return cmp.Or(b.Location, a.Region) }
 
-// OfBucket returns the handler that looks up the addressed bucket and calls h with it.
-func (a *Control) OfBucket(h func(http.ResponseWriter, *request.Request, client.Bucket) error) request.Handler {
+// WithBucket returns the handler that looks up the addressed bucket and calls h with it.
+func (a *Control) WithBucket(h func(http.ResponseWriter, *request.Request, client.Bucket) error) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 		b, err := a.BucketOf(r, on)
 		if err != nil {
@@ -81,8 +84,8 @@ func (a *Control) OfBucket(h func(http.ResponseWriter, *request.Request, client.
 	}
 }
 
-// OfObject returns the handler that looks up the addressed version of an object and calls h with it.
-func (a *Control) OfObject(h func(http.ResponseWriter, *request.Request, client.Object) error) request.Handler {
+// WithObject returns the handler that looks up the addressed version of an object and calls h with it.
+func (a *Control) WithObject(h func(http.ResponseWriter, *request.Request, client.Object) error) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 		o, err := a.Lookup(r, on)
 		if err != nil {

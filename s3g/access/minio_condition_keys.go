@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"maps"
 	"path"
 	"slices"
@@ -10,70 +11,112 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/sigv4"
 )
 
-// onMinIO returns the value that a condition key would have on MinIO. MinIO takes most values from the headers and the
-// URL alone, and knows neither the fields of a form, nor the body, nor the upload of a part.
-func (k *ConditionKeys) onMinIO(name string) []string {
+// valuesOnMinIO returns the values that a condition key would have if MinIO had received the request, or nil if the key
+// would be absent. Policies that were written for MinIO rely on these values.
+func (k *ConditionKeys) valuesOnMinIO(name string) []string {
 	r := k.R
-	switch {
-	case name == "s3:prefix", name == "s3:delimiter":
-		// ListBuckets shows a bucket if the caller may list its top level: the prefix "" with the delimiter "/".
-		if r.Target.Level == request.Service && k.ref.Bucket != "" {
-			if name == "s3:delimiter" {
-				return []string{"/"}
-			}
-			return []string{""}
+	switch name {
+	case "s3:prefix", "s3:delimiter":
+		return k.listingValuesOnMinIO(name)
+	case "s3:signatureage":
+		if r.Auth.Kind != sigv4.QueryV4 { // MinIO knows the age only for presigned URLs
+			return nil
 		}
-		// Unlike on AWS, the key exists exactly if the URL has the parameter. Join turns no value into "".
-		return valueIf(strings.Join(k.ofS3(name), ""), r.Query.Has(withoutService(name)))
-	case name == "s3:signatureage":
-		// MinIO knows the age only for presigned URLs.
-		return valueIf(strings.Join(k.signature(name), ""), r.Auth.Kind == sigv4.QueryV4)
-	case name == "s3:versionid":
-		id := r.Query.Get("versionId")
-		if _, ofSource, ok := strings.Cut(r.Header.Get("X-Amz-Copy-Source"), "?versionId="); ok && id == "" {
-			id = ofSource
-		}
-		return []string{id}
-	case strings.HasPrefix(name, "s3:existingobjecttag/"), strings.HasPrefix(name, "s3:requestobjecttag"):
-		return ofTagsOnMinIO(k.tagsOnMinIO(), name)
-	case name == "aws:groups": // only identity providers tell MinIO the groups
-		return k.global("jwt:groups")
-	case r.Op == "PostObject":
-		// The remaining keys would come from fields of the form.
-		return nil
-	case strings.HasPrefix(name, "s3:object-lock-") && r.Op == "PutObjectRetention":
-		// Only in this operation does MinIO read the lock from the body, and compute the remaining days.
-		return k.newLock(name)
-	case name == "s3:object-lock-remaining-retention-days":
-		return nil
-	case strings.HasPrefix(name, "s3:object-lock-"):
-		return header(r.Header, "x-amz-"+withoutService(name))
+		return emptyIfAbsent(k.signatureValues(name))
+	case "s3:versionid":
+		// Without a version in the URL, MinIO takes the version of the source of a copy.
+		_, sourceVersion, _ := strings.Cut(r.Header.Get("X-Amz-Copy-Source"), "?versionId=")
+		return []string{cmp.Or(r.Query.Get("versionId"), sourceVersion)}
+	case "aws:groups": // MinIO knows only the groups that an identity provider reports
+		return k.globalValues("jwt:groups")
 	}
-	return header(r.Header, withoutService(name))
+
+	if strings.HasPrefix(name, "s3:existingobjecttag/") || strings.HasPrefix(name, "s3:requestobjecttag") {
+		return tagValuesOnMinIO(k.tagsOnMinIO(), name)
+	}
+	return k.headerValuesOnMinIO(name)
 }
 
-// tagsOnMinIO returns the one set of tags that MinIO has for all three keys about tags. Unless the operation has
-// others, these are the tags in the header, even if it ignores them.
-func (k *ConditionKeys) tagsOnMinIO() map[string]string {
-	tags := k.tagsInUse()
-	hasOwnTags := len(tags) > 0 || k.R.Op == "PutObjectTagging"
-	if k.R.Op == "PostObject" || !hasOwnTags {
-		tags, _ = request.TagsFromHeader(k.R.Header) // MinIO ignores invalid ones too
+// listingValuesOnMinIO returns the values that the condition key s3:prefix or s3:delimiter would have on MinIO.
+func (k *ConditionKeys) listingValuesOnMinIO(name string) []string {
+	// ListBuckets shows a bucket if the caller may list its top level: the prefix "" with the delimiter "/".
+	isBucketListEntry := k.R.Target.Level == request.Service && k.ref.Bucket != ""
+	if isBucketListEntry {
+		if name == "s3:delimiter" {
+			return []string{"/"}
+		}
+		return []string{""}
 	}
+
+	// Unlike on AWS, the key is present if and only if the URL has the parameter, even an empty one.
+	if !k.R.Query.Has(withoutService(name)) {
+		return nil
+	}
+	return emptyIfAbsent(k.s3Values(name))
+}
+
+// headerValuesOnMinIO returns the values on MinIO of a condition key that corresponds to a request header, such as
+// s3:x-amz-storage-class or s3:object-lock-mode.
+func (k *ConditionKeys) headerValuesOnMinIO(name string) []string {
+	r := k.R
+	if r.Op == "PostObject" { // the values are fields of the form, which MinIO's conditions do not see
+		return nil
+	}
+	if !strings.HasPrefix(name, "s3:object-lock-") {
+		// Only this request's headers count. On MinIO, a part inherits no values from its multipart upload.
+		return firstHeaderLine(r.Header, withoutService(name))
+	}
+
+	// Only in PutObjectRetention does MinIO read the lock from the body, and compute the remaining days.
+	if r.Op == "PutObjectRetention" {
+		return k.newLockValues(name)
+	}
+	if name == "s3:object-lock-remaining-retention-days" {
+		return nil
+	}
+	return firstHeaderLine(r.Header, "x-amz-"+withoutService(name))
+}
+
+// emptyIfAbsent returns the values of a condition key, or a single empty string if the key has none.
+func emptyIfAbsent(values []string) []string {
+	if len(values) == 0 {
+		return []string{""}
+	}
+	return values
+}
+
+// tagsOnMinIO returns the tags that policy conditions would see on MinIO. Unlike AWS, MinIO uses one set of tags for
+// s3:ExistingObjectTag, s3:RequestObjectTag and s3:RequestObjectTagKeys alike.
+func (k *ConditionKeys) tagsOnMinIO() map[string]string {
+	switch k.R.Op {
+	case "PutObjectTagging":
+		// The tags in the body count, even if the set is empty.
+		return k.tagsOfOperation()
+	case "PostObject":
+		// The tags are in a field of the form, which MinIO's conditions do not see.
+	default:
+		if tags := k.tagsOfOperation(); len(tags) > 0 {
+			return tags
+		}
+	}
+
+	// MinIO falls back to the header x-amz-tagging, even in operations on which that header has no effect.
+	tags, _ := request.TagsFromHeader(k.R.Header) // like MinIO, ignore an invalid header
 	return tags
 }
 
-// tagsInUse returns the tags that MinIO's conditions see in this operation: those in the request for a write, none
-// where MinIO decides without reading the object, and otherwise those of the existing object.
-func (k *ConditionKeys) tagsInUse() map[string]string {
+// tagsOfOperation returns the tags that MinIO associates with the operation when it evaluates policies. For a write,
+// these are the tags that the request sets. For most other operations, they are the tags of the existing object.
+func (k *ConditionKeys) tagsOfOperation() map[string]string {
 	switch k.R.Op {
 	case "CopyObject":
-		// Fresh keys see only the headers, and not the tags that the copy inherits from its source.
-		return (&ConditionKeys{R: k.R}).newTags()
+		// MinIO does not see the tags that a copy inherits from its source.
+		return newTagsInHeader(k.R)
 	case "PutObject", "PostObject", "CreateMultipartUpload", "PutObjectTagging":
 		return k.newTags()
 	case "GetObjectAttributes", "UploadPartCopy", "SelectObjectContent", "GetObjectAcl", "PutObjectAcl",
 		"GetObjectLegalHold", "PutObjectLegalHold", "GetObjectRetention", "PutObjectRetention":
+		// MinIO authorizes these operations without reading the object.
 		return nil
 	}
 	if k.object == nil {
@@ -82,19 +125,19 @@ func (k *ConditionKeys) tagsInUse() map[string]string {
 	return k.object.Meta.Tags
 }
 
-// realTags is tagsInUse with the tags of the existing object, if the key is about these. The source of a copy has the
-// same values as in GetObject, because the caller can read the copy.
+// realTags is tagsOfOperation with the tags of the existing object, if the key is about these. The source of a copy has
+// the same values as in GetObject, because the caller can read the copy.
 func (k *ConditionKeys) realTags(name string) map[string]string {
 	aboutExisting := k.isSource || strings.HasPrefix(name, "s3:existingobjecttag/")
 	if k.object != nil && aboutExisting {
 		return k.object.Meta.Tags
 	}
-	return k.tagsInUse()
+	return k.tagsOfOperation()
 }
 
-// ofTagsOnMinIO returns the values of a key about tags. MinIO compares the names of tags with their case, after it has
-// cleaned them like paths.
-func ofTagsOnMinIO(tags map[string]string, name string) (values []string) {
+// tagValuesOnMinIO returns the values of a key about tags. MinIO compares the names of tags with their case, after it
+// has cleaned them like paths.
+func tagValuesOnMinIO(tags map[string]string, name string) (values []string) {
 	kind, tag, namesOneTag := strings.Cut(name, "/")
 	if !namesOneTag { // s3:RequestObjectTagKeys
 		return slices.Sorted(maps.Keys(tags))

@@ -43,7 +43,7 @@ func (a *Control) Owners(r *request.Request) func(name string) s3xml.Owner {
 	}
 	return func(name string) s3xml.Owner {
 		owner := ownerOf(name)
-		if u, err := a.named.Get(r.Context(), name); err == nil && u.DisplayName != "" {
+		if u, err := a.usersByName.Get(r.Context(), name); err == nil && u.DisplayName != "" {
 			owner.DisplayName = u.DisplayName
 		}
 		return owner
@@ -58,7 +58,7 @@ func (a *Control) displayName(r *request.Request, id string, names map[string]st
 	}
 	// Users of IAM have ids that only the directory knows. om knows those of all other users.
 	if a.Secure {
-		name, err := a.IAM.Directory().Grantee(r.Context(), id)
+		name, err := a.IAM.Directory().UserNameByGranteeID(r.Context(), id)
 		names[id] = name
 		if name != "" || err != nil {
 			return name, err
@@ -99,32 +99,37 @@ func (a *Control) grantee(r *request.Request, kind, who string) (authz.Grant, er
 }
 
 // canonicalID checks a grantee of an ACL, given by canonical id or by user name, and returns the canonical id to store.
-func (a *Control) canonicalID(r *request.Request, id string) (string, error) {
-	if id == "" || len(id) > 256 {
-		return "", s3err.Argument("CanonicalUser/ID", id, "Invalid id")
+func (a *Control) canonicalID(r *request.Request, grantee string) (string, error) {
+	const maxLength = 256
+	if grantee == "" || len(grantee) > maxLength {
+		return "", s3err.Argument("CanonicalUser/ID", grantee, "Invalid id")
 	}
 	// There is no user to look up in open mode, nor for the id of the account.
-	if !a.Secure || id == identity.CanonicalID(identity.Account) {
-		return id, nil
+	if !a.Secure || grantee == identity.CanonicalID(identity.Account) {
+		return grantee, nil
 	}
-	// Users of IAM come first, because somebody else could choose a user name that yields the same canonical id.
-	iamUser, err := a.IAM.Directory().Grantee(r.Context(), id)
+
+	// An IAM user's canonical id is derived from a unique id, whereas om derives canonical ids from user names. A user
+	// who is named like that unique id would match in om, and get the grant. So IAM is asked first.
+	directory := a.IAM.Directory()
+	iamUserName, err := directory.UserNameByGranteeID(r.Context(), grantee)
 	if err != nil {
-		return id, err
+		return grantee, err
 	}
-	if iamUser != "" {
-		return id, nil
+	if iamUserName != "" {
+		return grantee, nil
 	}
-	for _, q := range []client.UserQuery{{CanonicalID: id}, {Name: id}} {
-		u, err := a.store.GetUser(r.Context(), q)
+
+	for _, query := range []client.UserQuery{{CanonicalID: grantee}, {Name: grantee}} {
+		user, err := a.store.GetUser(r.Context(), query)
 		if err == nil {
-			return a.IAM.Directory().GranteeID(r.Context(), u)
+			return directory.GranteeID(r.Context(), user) // for an IAM user, this differs from om's id
 		}
 		if !unknownUser(err) {
 			return "", err
 		}
 	}
-	return "", s3err.Argument("CanonicalUser/ID", id, "Invalid id")
+	return "", s3err.Argument("CanonicalUser/ID", grantee, "Invalid id")
 }
 
 // idOfEmail returns the canonical id of the user with that e-mail address.

@@ -25,22 +25,32 @@ type ConditionKeys struct {
 	// upload returns the upload that r adds to or completes; nil for other operations. Parts use the
 	// encryption of their upload, because clients send the encryption headers only with
 	// CreateMultipartUpload.
-	upload func() (client.Upload, error)
-	gives  *request.Gives // nil: what the headers say
+	upload        func() (client.Upload, error)
+	newProperties *request.Properties // nil: what the headers say
 
 	isSource bool // object is the source of a copy
 }
 
-// Values implements authz.ConditionKeys.
+// Values returns the values that a condition key has in the request, or nil if the key is absent. It implements
+// authz.ConditionKeys.
+//
+// A plain name asks for the values as on AWS. For policies that were written for MinIO, authz adds a prefix to the
+// name.
 func (k *ConditionKeys) Values(name string) []string {
-	// Policies in MinIO's language ask with one of two prefixes: for the value that MinIO would see, or for the tags
-	// that the object really has.
-	if key, ok := strings.CutPrefix(name, authz.MinIOKey); ok {
-		return k.onMinIO(key)
+	if key, ok := strings.CutPrefix(name, authz.MinIOValuePrefix); ok {
+		return k.valuesOnMinIO(key)
 	}
-	if key, ok := strings.CutPrefix(name, authz.RealTags); ok {
-		return ofTagsOnMinIO(k.realTags(key), key)
+	// MinIO can mistake the tags in a request header for those of the object. So authz also asks for the values that
+	// follow from the object's real tags.
+	if key, ok := strings.CutPrefix(name, authz.RealTagsPrefix); ok {
+		tags := k.realTags(key)
+		return tagValuesOnMinIO(tags, key)
 	}
+	return k.valuesOnAWS(name)
+}
+
+// valuesOnAWS returns the values of a condition key as AWS defines them, or nil if the key is absent.
+func (k *ConditionKeys) valuesOnAWS(name string) []string {
 	if tag, ok := strings.CutPrefix(name, "s3:existingobjecttag/"); ok {
 		if k.object == nil {
 			return nil
@@ -48,30 +58,31 @@ func (k *ConditionKeys) Values(name string) []string {
 		return tagValues(k.object.Meta.Tags, tag)
 	}
 	if tag, ok := strings.CutPrefix(name, "s3:requestobjecttag/"); ok {
-		// An operation that ignores tags must not meet a condition merely by sending them.
-		if !slices.Contains(operationsWith(name), k.R.Operation()) {
+		// A caller must not be able to meet a condition by sending tags with an operation that ignores them.
+		if !slices.Contains(operationsWithKey(name), k.R.Operation()) {
 			return nil
 		}
 		return tagValues(k.newTags(), tag)
 	}
-	if v := k.global(name); v != nil {
-		return v
+	if values := k.globalValues(name); values != nil {
+		return values
 	}
-	return k.ofS3(name)
+	return k.s3Values(name)
 }
 
-// tagValues returns the values of all tags that a condition key names in lower case. Their case does not matter.
-func tagValues(tags map[string]string, name string) (values []string) {
-	for k, v := range tags {
-		if strings.ToLower(k) == name && !slices.Contains(values, v) {
-			values = append(values, v)
+// tagValues returns the distinct values of the tags whose name, in lower case, is lowerName. For example, "team" finds
+// the values of both the tags "team" and "Team".
+func tagValues(tags map[string]string, lowerName string) (values []string) {
+	for name, value := range tags {
+		if strings.ToLower(name) == lowerName && !slices.Contains(values, value) {
+			values = append(values, value)
 		}
 	}
 	return values
 }
 
-// global returns the condition keys of all AWS services.
-func (k *ConditionKeys) global(name string) []string {
+// globalValues returns the condition keys of all AWS services.
+func (k *ConditionKeys) globalValues(name string) []string {
 	r := k.R
 	if r.Caller != nil {
 		if v := r.Caller.Values(name); v != nil {
@@ -87,9 +98,9 @@ func (k *ConditionKeys) global(name string) []string {
 	case "aws:securetransport":
 		return []string{strconv.FormatBool(r.Client.TLS)}
 	case "aws:useragent":
-		return header(r.Header, "User-Agent")
+		return firstHeaderLine(r.Header, "User-Agent")
 	case "aws:referer":
-		return header(r.Header, "Referer")
+		return firstHeaderLine(r.Header, "Referer")
 	case "aws:currenttime":
 		return []string{r.Start.UTC().Format(time.RFC3339)}
 	case "aws:epochtime":
@@ -106,10 +117,10 @@ func (k *ConditionKeys) global(name string) []string {
 	return nil
 }
 
-// operationsWith returns the operations whose requests carry the S3 condition key name, or nil if all do. The
+// operationsWithKey returns the operations whose requests carry the S3 condition key name, or nil if all do. The
 // other operations ignore the key's header or parameter. They must not carry the key: any caller could add the ignored
 // header to meet a condition of an Allow.
-func operationsWith(name string) []string {
+func operationsWithKey(name string) []string {
 	writes := []string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}
 	switch {
 	case name == "s3:prefix", name == "s3:delimiter", name == "s3:max-keys":
@@ -135,67 +146,80 @@ func operationsWith(name string) []string {
 	return nil
 }
 
-// ofS3 returns the condition keys of S3. Those named after a header take its value.
-func (k *ConditionKeys) ofS3(name string) []string {
+// s3Values returns the values of a condition key that begins with "s3:", or nil if the request does not have the key.
+func (k *ConditionKeys) s3Values(name string) []string {
 	r := k.R
-	operations := operationsWith(name) // nil if all operations have the key
+	operations := operationsWithKey(name) // nil if all operations have the key
 	if operations != nil && !slices.Contains(operations, r.Operation()) {
 		return nil
 	}
+	if strings.HasPrefix(name, "s3:x-amz-") {
+		return k.amzHeaderValues(name)
+	}
+
 	switch name {
 	case "s3:prefix":
 		// A listing without a prefix has the value "". A virtual folder such as ".snapshot/monday/" is not part of the
 		// value.
 		return []string{strings.TrimPrefix(r.Query.Get("prefix"), r.Folder.Prefix)}
 	case "s3:delimiter", "s3:max-keys":
-		v := r.Query.Get(withoutService(name))
-		return valueIf(v, v != "")
+		value := r.Query.Get(withoutService(name))
+		return valueIf(value, value != "")
 	case "s3:versionid":
 		return valueIf(k.ref.VersionID, k.ref.VersionID != "")
 	case "s3:if-match":
-		return headerLines(r.Header, "If-Match")
-	case "s3:if-none-match": // AWS accepts only "*" in writes. Policies rely on that to protect objects.
+		return joinedHeaderLines(r.Header, "If-Match")
+	case "s3:if-none-match": // AWS accepts only "*" in writes. Policies rely on that to forbid overwrites.
 		return valueIf("*", slices.Contains(request.Etags(r.Header["If-None-Match"]), "*"))
 	case "s3:object-lock-mode", "s3:object-lock-legal-hold", "s3:object-lock-retain-until-date",
 		"s3:object-lock-remaining-retention-days":
-		return k.newLock(name)
+		return k.newLockValues(name)
 	case "s3:requestobjecttagkeys":
 		return slices.Sorted(maps.Keys(k.newTags()))
-	case "s3:x-amz-copy-source":
-		src, err := r.Source()
-		return valueIf(src.Bucket+"/"+src.Key, err == nil && r.Target.Copy)
-	case "s3:x-amz-content-sha256": // implied by presigned URLs
-		if hash := r.Auth.PayloadHash; hash != "" {
-			return []string{hash}
-		}
-	case "s3:locationconstraint":
-		if k.gives != nil {
-			return valueIf(k.gives.Location, k.gives.Location != "")
-		}
-	case "s3:objectcreationoperation":
-		return []string{strconv.FormatBool(r.Op != "UploadPart" && r.Op != "UploadPartCopy")}
-	}
-	// Clients send the encryption headers only with CreateMultipartUpload, so a part gets them from its upload.
-	if strings.HasPrefix(name, "s3:x-amz-server-side-encryption") && k.upload != nil {
-		up, err := k.upload()
-		if err != nil || up.Encryption == nil {
+	case "s3:locationconstraint": // the region in the body of CreateBucket
+		if k.newProperties == nil {
 			return nil
 		}
-		h := http.Header{}
-		request.SetEncryptionHeaders(h, up.Encryption)
-		return header(h, withoutService(name))
+		return valueIf(k.newProperties.Location, k.newProperties.Location != "")
+	case "s3:objectcreationoperation": // lets a policy on s3:PutObject exempt parts, which create no object
+		uploadsPart := r.Op == "UploadPart" || r.Op == "UploadPartCopy"
+		return []string{strconv.FormatBool(!uploadsPart)}
+	default:
+		return k.signatureValues(name)
 	}
-	if strings.HasPrefix(name, "s3:x-amz-grant-") {
-		return headerLines(r.Header, withoutService(name))
-	}
-	if strings.HasPrefix(name, "s3:x-amz-") {
-		return header(r.Header, withoutService(name))
-	}
-	return k.signature(name)
 }
 
-// signature returns the condition keys about the signature and the connection.
-func (k *ConditionKeys) signature(name string) []string {
+// amzHeaderValues returns the values of a condition key that is named after a header, such as s3:x-amz-acl. A policy
+// must see the value that the operation will use, which is usually the header's first line.
+func (k *ConditionKeys) amzHeaderValues(name string) []string {
+	r := k.R
+	headerName := withoutService(name)
+	switch {
+	case headerName == "x-amz-copy-source":
+		source, err := r.Source()
+		return valueIf(source.Bucket+"/"+source.Key, err == nil && r.Target.Copy)
+	case headerName == "x-amz-content-sha256" && r.Auth.PayloadHash != "":
+		// A presigned URL implies a value without having the header.
+		return []string{r.Auth.PayloadHash}
+	case strings.HasPrefix(headerName, "x-amz-server-side-encryption") && k.upload != nil:
+		// Clients send the encryption headers only with CreateMultipartUpload, so a part gets them from its upload.
+		upload, err := k.upload()
+		if err != nil || upload.Encryption == nil {
+			return nil
+		}
+		uploadHeaders := http.Header{}
+		request.SetEncryptionHeaders(uploadHeaders, upload.Encryption)
+		return firstHeaderLine(uploadHeaders, headerName)
+	case strings.HasPrefix(headerName, "x-amz-grant-"):
+		// Every line of these headers adds grantees.
+		return joinedHeaderLines(r.Header, headerName)
+	default:
+		return firstHeaderLine(r.Header, headerName)
+	}
+}
+
+// signatureValues returns the condition keys about the signature and the connection.
+func (k *ConditionKeys) signatureValues(name string) []string {
 	auth := &k.R.Auth
 	switch name {
 	case "s3:signatureversion":
@@ -235,28 +259,28 @@ func valueIf(v string, ok bool) []string {
 	return []string{v}
 }
 
-// header returns the value of a header as the operations see it: its first line, nil if it is
+// firstHeaderLine returns the value of a header as the operations see it: its first line, nil if it is
 // empty.
-func header(h http.Header, name string) []string {
+func firstHeaderLine(h http.Header, name string) []string {
 	v := h.Get(name)
 	return valueIf(v, v != "")
 }
 
-// headerLines is header for the few headers of which the operations use all lines.
-func headerLines(h http.Header, name string) []string {
+// joinedHeaderLines is like firstHeaderLine, but for the few headers of which the operations use all lines.
+func joinedHeaderLines(h http.Header, name string) []string {
 	v := strings.Join(h.Values(name), ",")
 	return valueIf(v, v != "")
 }
 
-// newLock returns the condition keys about the lock that the request gives an object, in its
+// newLockValues returns the condition keys about the lock that the request gives an object, in its
 // document or its headers.
-func (k *ConditionKeys) newLock(name string) []string {
+func (k *ConditionKeys) newLockValues(name string) []string {
 	h := k.R.Header
 	mode := h.Get(request.LockModeHeader)
 	until := h.Get(request.LockUntilHeader)
 	hold := h.Get(request.LegalHoldHeader)
-	if k.gives != nil && k.gives.Lock != nil {
-		mode, until, hold = lockValues(k.gives.Lock)
+	if k.newProperties != nil && k.newProperties.Lock != nil {
+		mode, until, hold = lockValues(k.newProperties.Lock)
 	}
 	switch name {
 	case "s3:object-lock-mode":
@@ -289,21 +313,24 @@ func lockValues(c *client.LockChange) (mode, until, hold string) {
 	return c.Retention.Mode, c.Retention.Until.UTC().Format(time.RFC3339), ""
 }
 
-// newTags returns the tags that the request gives an object. It returns nil if they are invalid,
-// because the handler returns that error. If a copy takes the tags of its source, they are
-// available once the source has been looked up.
+// newTags returns the tags that the request sets on an object. Tags that a copy inherits from its source are included
+// only after the source has been looked up.
 func (k *ConditionKeys) newTags() map[string]string {
-	r := k.R
-	switch {
-	case k.gives != nil && k.gives.Tags != nil:
-		// The tags come from the request's document, or from the source of a copy.
-		return k.gives.Tags
-	case r.Op == "CopyObject" && r.Header.Get("X-Amz-Tagging-Directive") != "REPLACE":
-		return nil
+	if k.newProperties != nil && k.newProperties.Tags != nil {
+		// The tags come from the request's body, or from the source of a copy.
+		return k.newProperties.Tags
+	}
+	return newTagsInHeader(k.R)
+}
+
+// newTagsInHeader returns the tags that r sets with its header x-amz-tagging, or nil.
+func newTagsInHeader(r *request.Request) map[string]string {
+	if r.Op == "CopyObject" && r.Header.Get("X-Amz-Tagging-Directive") != "REPLACE" {
+		return nil // such a copy ignores the header
 	}
 	tags, err := request.TagsFromHeader(r.Header)
 	if err != nil {
-		return nil
+		return nil // the handler reports invalid tags
 	}
 	return tags
 }

@@ -14,36 +14,41 @@ import (
 // or lock the object. The permissions for that follow from the options that go to om, so no way to set
 // them can be forgotten.
 
-// AllowProperties decides whether the caller may give the object that r writes these tags, this ACL and
-// this lock. An ACL that shares nothing needs no permission, but a Deny applies: many clients always send one.
-func (a *Control) AllowProperties(r *request.Request, on *request.Resource, tags map[string]string,
-	p *client.Protection) error {
+// AllowProperties returns an error unless the caller may set the given tags, ACL and locks on the object that r writes.
+// Each property has a permission of its own. Policies that were written for MinIO are checked for minioAction instead,
+// where that is set, because MinIO requires only the right to write for those properties.
+func (a *Control) AllowProperties(r *request.Request, resource *request.Resource, tags map[string]string,
+	protection *client.Protection) error {
 	if !a.Secure {
 		return nil
 	}
-	b, err := a.BucketOf(r, on)
+	bucket, err := a.BucketOf(r, resource)
 	if err != nil {
 		return err
 	}
+
 	var needs []Need
-	if p.ACL != nil {
-		n := Need{Action: "s3:PutObjectAcl", shares: sharesObject(p.ACL, r.CallerName(), b.Owner)}
-		if !n.shares {
-			n.minioAction = "s3:PutObject"
+	if protection.ACL != nil {
+		// Many clients send a private ACL with every upload, so authz requires an Allow only if the ACL shares the
+		// object with others. A private ACL is checked nevertheless, because an explicit Deny still applies.
+		need := Need{Action: "s3:PutObjectAcl", aclShares: sharesObject(protection.ACL, r.CallerName(), bucket.Owner)}
+		if !need.aclShares {
+			need.minioAction = "s3:PutObject"
 		}
-		needs = append(needs, n)
+		needs = append(needs, need)
 	}
 	if len(tags) > 0 {
 		needs = append(needs, Need{Action: "s3:PutObjectTagging", minioAction: "s3:PutObject"})
 	}
-	if p.Retention != nil {
+	if protection.Retention != nil {
 		needs = append(needs, Need{Action: "s3:PutObjectRetention"})
 	}
-	if p.LegalHold {
+	if protection.LegalHold {
 		needs = append(needs, Need{Action: "s3:PutObjectLegalHold"})
 	}
-	for _, n := range needs {
-		if err := a.AllowNew(r, on, n); err != nil {
+
+	for _, need := range needs {
+		if err := a.AllowNew(r, resource, need); err != nil {
 			return err
 		}
 	}
@@ -56,7 +61,7 @@ func (a *Control) AllowKeptACL(r *request.Request, on *request.Resource, o *clie
 	if !aclInEffect || !sharesObject(o.ACL, ObjectOwner(o), o.Bucket.Owner) {
 		return nil
 	}
-	return a.AllowNew(r, on, Need{Action: "s3:PutObjectAcl", shares: true})
+	return a.AllowNew(r, on, Need{Action: "s3:PutObjectAcl", aclShares: true})
 }
 
 // AllowETags decides whether a write may depend on the ETag of the existing object. As on AWS, it needs the permission
@@ -100,7 +105,7 @@ func (a *Control) AllowNewBucket(r *request.Request, o *client.CreateBucketOptio
 		q := &authz.Question{
 			Caller: client.Caller(r.Context()), Principal: r.Principal(), Action: property.action,
 			Bucket:        authz.Bucket{Name: o.Bucket, Owner: o.Owner},
-			ConditionKeys: &ConditionKeys{R: r, gives: &request.Gives{Location: o.Location}},
+			ConditionKeys: &ConditionKeys{R: r, newProperties: &request.Properties{Location: o.Location}},
 		}
 		if err := a.enforce(r, q, q.Decide()); err != nil {
 			return err

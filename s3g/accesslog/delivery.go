@@ -203,37 +203,51 @@ func (l *Log) store(ctx context.Context, id batchID, b batch, flush bool) (int, 
 	return len(b.lines), target.Put(ctx, target.key(id.bucket, id.day, time.Now()), content)
 }
 
-// settle updates a batch of log lines after an attempt to store it, and schedules the next attempt. n is the number of
-// bytes that the attempt has stored or dropped, and err is its error.
-func (l *Log) settle(id batchID, n int, err error) {
+// settle updates a batch of log lines after an attempt to deliver it, and schedules the next attempt. The attempt has
+// either failed with err, disposed of the first doneBytes of the batch, or found that it is too early to deliver.
+func (l *Log) settle(id batchID, doneBytes int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b := l.batches[id]
+	pending := l.batches[id]
 	now := time.Now()
+
+	// A batch first collects lines for one interval. After that, its delivery is retried for up to maxAge.
+	collectUntil := pending.since.Add(l.interval)
+	retryUntil := collectUntil.Add(maxAge)
+
 	switch {
-	case err != nil && now.Sub(b.since) > maxAge+l.interval: // retried for too long: give up
-		l.lost(float64(bytes.Count(b.lines, []byte("\n"))))
-		l.dropLines(id, len(b.lines), now)
+	case err != nil && now.After(retryUntil):
+		lineCount := bytes.Count(pending.lines, []byte("\n"))
+		l.lost(float64(lineCount))
+		l.dropLines(id, len(pending.lines), now)
 	case err != nil:
-		b.nextAttempt = now.Add(retryTime)
-	case n != 0:
-		l.dropLines(id, n, now)
-	case len(b.lines) < maxObject: // still collecting; a batch that has filled up meanwhile stays due
-		b.nextAttempt = b.since.Add(l.interval)
+		pending.nextAttempt = now.Add(retryTime)
+	case doneBytes != 0:
+		l.dropLines(id, doneBytes, now)
+	default:
+		// It was too early: a new batch gets an attempt at once, only to find out whether its bucket has a log. Keep
+		// collecting, unless the batch has filled up during the attempt and is therefore due.
+		if len(pending.lines) < maxObject {
+			pending.nextAttempt = collectUntil
+		}
 	}
 }
 
-// dropLines removes the first n bytes of a batch. The remaining lines begin a new interval. The caller holds l.mu.
-func (l *Log) dropLines(id batchID, n int, now time.Time) {
-	b := l.batches[id]
-	l.size -= n
-	b.lines = bytes.Clone(b.lines[n:]) // those added while store ran; the copy frees the memory of the others
-	if len(b.lines) == 0 {
+// dropLines removes the first size bytes from a batch, after those lines have been delivered or given up. It deletes
+// the batch if nothing remains. The caller holds l.mu.
+func (l *Log) dropLines(id batchID, size int, now time.Time) {
+	pending := l.batches[id]
+	l.size -= size
+	pending.lines = bytes.Clone(pending.lines[size:]) // a subslice would keep the dropped lines in memory
+	if len(pending.lines) == 0 {
 		delete(l.batches, id)
 		return
 	}
-	b.since = now
-	b.nextAttempt = now.Add(l.interval)
+
+	// More lines have arrived during the delivery. They begin the next log object, which is due after the usual
+	// interval between deliveries.
+	pending.since = now
+	pending.nextAttempt = now.Add(l.interval)
 }
 
 // putLog stores an object of an access log. It belongs to the owner of the bucket, and gets the default

@@ -112,15 +112,18 @@ func signatureFields(k sigv4.Kind) (version, location string) {
 	return "", ""
 }
 
-// requester returns the caller as access logs name it: the ARN in IAM, or the canonical id. It is ""
-// for anonymous callers.
+// requester returns the Requester field of an access log: the ARN for a user or role of IAM, the canonical id for any
+// other user, and "" for an anonymous request.
 func requester(r *request.Request) string {
-	name := client.Caller(r.Context())
-	switch {
-	case r.Caller != nil && r.Caller.Owner == identity.Account:
+	// Users and roles of IAM can be recognized by the fact that the account owns what they create.
+	isIAMIdentity := r.Caller != nil && r.Caller.Owner == identity.Account
+	if isIAMIdentity {
 		return r.Caller.ARN
-	case name != "":
-		return identity.CanonicalID(name)
 	}
-	return ""
+
+	userName := client.Caller(r.Context())
+	if userName == "" {
+		return ""
+	}
+	return identity.CanonicalID(userName)
 }

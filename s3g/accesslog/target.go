@@ -43,45 +43,58 @@ func (t *Target) key(bucket string, day, now time.Time) string {
 	return t.Prefix + t.Account + "/" + t.Region + "/" + bucket + at.Format("/2006/01/02/") + at.Format(format) + unique
 }
 
-// findTarget returns where the access log of a bucket goes, nil if it has none or if the target bucket
-// no longer accepts it.
-func (s *Service) findTarget(ctx context.Context, name string) (*Target, error) {
-	source, err := s.store.GetBucket(ctx, client.S3Bucket(name), anyOwner)
+// findTarget returns where the access log of a bucket goes. It returns nil if the bucket has no log, if the bucket or
+// its target bucket is gone, or if the target bucket no longer accepts the log.
+func (s *Service) findTarget(ctx context.Context, bucketName string) (*Target, error) {
+	source, err := s.store.GetBucket(ctx, client.S3Bucket(bucketName), anyOwner)
 	if err != nil {
 		return nil, unlessMissing(err)
 	}
-	l, ok, err := s.logging.Of(ctx, source)
-	if !ok || err != nil {
+	config, hasLog, err := s.logging.Of(ctx, source)
+	if !hasLog || err != nil {
 		return nil, err
 	}
-	target, err := s.store.GetBucket(ctx, client.S3Bucket(l.TargetBucket), anyOwner)
+
+	targetBucket, err := s.store.GetBucket(ctx, client.S3Bucket(config.TargetBucket), anyOwner)
 	if err != nil {
 		return nil, unlessMissing(err)
 	}
-	if s.access.Secure {
-		// The logging service needs no Allow, because PutBucketLogging also accepts the permission of its caller. So
-		// only an explicit Deny stops the log.
-		delivery, err := s.deliveryQuestion(ctx, source, target, l.TargetPrefix)
-		if err != nil {
-			return nil, err
-		}
-		// The target may have been replaced, or got another policy, since the log was configured.
-		if target.Owner != source.Owner || delivery.Denied() {
-			return nil, nil
-		}
+	accepts, err := s.stillAcceptsLog(ctx, source, targetBucket, config.TargetPrefix)
+	if !accepts || err != nil {
+		return nil, err
 	}
-	t := &Target{
-		Owner: identity.CanonicalID(source.Owner), Prefix: l.TargetPrefix, Account: identity.AccountID,
+
+	target := &Target{
+		Owner: identity.CanonicalID(source.Owner), Prefix: config.TargetPrefix, Account: identity.AccountID,
 		Region: s.access.RegionOf(source),
 		Put: func(ctx context.Context, key string, content []byte) error {
-			return s.putLog(ctx, target, key, content)
+			return s.putLog(ctx, targetBucket, key, content)
 		},
 	}
-	if l.KeyFormat != nil && l.KeyFormat.Partitioned != nil {
-		t.Partitioned = true
-		t.ByDelivery = l.KeyFormat.Partitioned.DateSource != "EventTime"
+	if config.KeyFormat != nil && config.KeyFormat.Partitioned != nil {
+		target.Partitioned = true
+		target.ByDelivery = config.KeyFormat.Partitioned.DateSource != "EventTime"
 	}
-	return t, nil
+	return target, nil
+}
+
+// stillAcceptsLog reports whether the access log of source may still be written to target, below prefix. Since the log
+// was configured, the target's policy may have changed, or another user may have created a bucket with the same name.
+func (s *Service) stillAcceptsLog(ctx context.Context, source, target client.Bucket, prefix string) (bool, error) {
+	if !s.access.Secure { // open mode enforces no permissions
+		return true, nil
+	}
+	question, err := s.deliveryQuestion(ctx, source, target, prefix)
+	if err != nil {
+		return false, err
+	}
+	if target.Owner != source.Owner {
+		return false, nil
+	}
+
+	// A user who may write to the target can turn on logging without granting anything to the logging service. So a
+	// missing Allow is normal, and only an explicit Deny stops the log.
+	return !question.Denied(), nil
 }
 
 // unlessMissing returns nil for the error that a bucket does not exist, otherwise err.

@@ -87,9 +87,9 @@ func (s *Service) CreateBucket(w http.ResponseWriter, r *request.Request, on *re
 	if o.ACL, o.Ownership, err = s.newBucketAccess(r, on); err != nil {
 		return err
 	}
-	// on.Gives has the region and the tags from the request's document, which was read for the authorization.
-	o.Location = on.Gives.Location
-	o.Documents = on.Gives.Documents
+	// on.NewProperties has the region and the tags from the request's body, which was read for the authorization.
+	o.Location = on.NewProperties.Location
+	o.Documents = on.NewProperties.Documents
 	if err := s.access.AllowNewBucket(r, &o); err != nil {
 		return err
 	}
@@ -110,38 +110,43 @@ func (s *Service) CreateBucket(w http.ResponseWriter, r *request.Request, on *re
 	return request.WriteEmpty(w)
 }
 
-// ReadNewBucket reads the optional document of CreateBucket: the region and the tags of the
-// bucket. Any valid region is accepted, stored and returned by GetBucketLocation, but has no
-// effect.
-func ReadNewBucket(r *request.Request) (*request.Gives, error) {
-	raw, err := request.ReadDocument(r, request.MaxXML)
+// ReadNewBucket reads the optional document of CreateBucket, and returns the settings that the request gives the new
+// bucket: its region and its tags. Any valid region is accepted. GetBucketLocation returns it, but it has no effect.
+//
+// The settings are not nil even after an error, because the gateway authorizes the request with them before it reports
+// that the document is invalid.
+func ReadNewBucket(r *request.Request) (*request.Properties, error) {
+	settings := new(request.Properties)
+	body, err := request.ReadDocument(r, request.MaxXML)
 	switch {
 	case errors.Is(err, s3err.MissingContentLength): // the request has no body
-		return new(request.Gives), nil
+		return settings, nil
 	case err != nil:
-		return new(request.Gives), err
-	case len(raw) == 0:
-		return new(request.Gives), nil
+		return settings, err
+	case len(body) == 0:
+		return settings, nil
 	}
+
 	doc := new(s3xml.CreateBucketConfiguration)
-	if err := s3xml.Unmarshal(raw, doc); err != nil {
-		return new(request.Gives), err
+	if err := s3xml.Unmarshal(body, doc); err != nil {
+		return settings, err
 	}
-	switch {
-	case doc.Location != nil || doc.Bucket != nil:
-		// "session" selects the advice for directory buckets in the message.
-		return new(request.Gives), request.NotImplemented("CreateBucket of a directory bucket", "session")
-	case !request.PlausibleRegion(doc.LocationConstraint):
-		return new(request.Gives), s3err.InvalidLocationConstraint.WithField("LocationConstraint",
-			doc.LocationConstraint)
+	if doc.Location != nil || doc.Bucket != nil { // only AWS's directory buckets have these elements
+		// Give the same advice as for CreateSession (GET ?session), which is also for directory buckets only.
+		const adviceTopic = "session"
+		return settings, request.NotImplemented("CreateBucket of a directory bucket", adviceTopic)
 	}
-	b := &request.Gives{Location: doc.LocationConstraint}
+	if !request.PlausibleRegion(doc.LocationConstraint) {
+		return settings, s3err.InvalidLocationConstraint.WithField("LocationConstraint", doc.LocationConstraint)
+	}
+
+	settings.Location = doc.LocationConstraint
 	if len(doc.Tags) == 0 {
-		return b, nil
+		return settings, nil
 	}
 	tags, err := bucketTags(doc.Tags)
-	b.Documents = []client.Document{{Kind: client.DocumentTagging, Content: tags}}
-	return b, err
+	settings.Documents = []client.Document{{Kind: client.DocumentTagging, Content: tags}}
+	return settings, err
 }
 
 // createAttempts is how often createOrReset tries if the bucket is deleted at the same time.

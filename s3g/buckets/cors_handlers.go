@@ -19,38 +19,49 @@ import (
 // corsTimeout is how long FindCORS waits for the bucket.
 const corsTimeout = 2 * time.Second
 
-// FindCORS looks up whether the addressed bucket has CORS rules, because the response then needs the header "Vary:
-// Origin". It is only for operations that do not look up the bucket anyway, and whose responses a browser or a CDN may
-// cache. In open mode, these are listings and reads of missing objects. The timeout is short: if om does not respond,
-// the operation fails anyway, and this lookup must not double the time until then.
+// FindCORS makes sure that the response has the header "Vary: Origin" if the bucket has CORS rules, so that caches do
+// not reuse the response for another origin.
+//
+// Most operations get the header as a side effect of looking up their bucket. FindCORS is for cacheable responses that
+// may need no such lookup: listings, and reads of missing objects.
 func (s *Service) FindCORS(r *request.Request, on *request.Resource) {
-	if on.Bucket != nil || r.Writer.Vary != nil { // the Vary header has been decided already
+	alreadyLookedUp := on.Bucket != nil
+	alreadyHasHeader := r.Writer.Vary != nil
+	if alreadyLookedUp || alreadyHasHeader {
 		return
 	}
+
+	// If om is down, the operation's own call will time out. Give up early, so that the client does not wait twice.
 	ctx, cancel := context.WithTimeout(r.Context(), corsTimeout)
 	defer cancel()
-	// An error is ignored, because the operation will meet it too.
-	if b, err := s.store.GetBucket(ctx, r.BucketRef(), anyOwner); err == nil {
-		r.NoteCORS(b)
+	bucket, err := s.store.GetBucket(ctx, r.BucketRef(), anyOwner)
+	if err != nil {
+		return // the operation runs into the same error, and reports it
 	}
+	r.NoteCORS(bucket)
 }
 
-// RulesOf returns the CORS rules for the addressed resource, and whether there are any. If the bucket has no rules, it
-// returns those from the gateway's configuration, s.defaultCORS.
-func (s *Service) RulesOf(r *request.Request, on *request.Resource) (rules cors.Rules, ok bool, err error) {
+// RulesOf returns the CORS rules that apply to a request: the bucket's own rules if it has any, and otherwise the
+// gateway's default rules. found is false if no rules apply.
+func (s *Service) RulesOf(r *request.Request, on *request.Resource) (rules cors.Rules, found bool, err error) {
 	if r.Bucket != "" {
-		rules, ok, err = s.bucketCORS(r, on)
-		if ok {
+		rules, found, err = s.bucketCORS(r, on)
+		switch {
+		case found:
 			return rules, true, err
-		}
-		// The default rules also apply to a bucket that does not exist, such as one that a page wants to create.
-		defaultApplies := errors.Is(err, ozerr.BucketNotFound) && s.defaultCORS != nil
-		if err != nil && !defaultApplies {
+		case errors.Is(err, ozerr.BucketNotFound) && s.defaultCORS != nil:
+			// Go on with the default rules, because a web page may be about to create the bucket.
+		case err != nil:
 			return rules, false, err
 		}
 	}
-	if s.cfg.LocalPagesOnly && browser.Page(r.Header, r.Host) != "" { // a page of the internet
-		return nil, false, nil
+
+	// The configuration can limit the default rules to local web pages.
+	if s.cfg.LocalPagesOnly {
+		fromInternetPage := browser.CrossSiteOrigin(r.Header, r.Host) != ""
+		if fromInternetPage {
+			return nil, false, nil
+		}
 	}
 	return s.defaultCORS, s.defaultCORS != nil, nil
 }
@@ -64,29 +75,34 @@ func (s *Service) bucketCORS(r *request.Request, on *request.Resource) (rules co
 	return s.cors.Of(r.Context(), b)
 }
 
-// AllowOrigin sets the CORS headers of the response to a request of a web page, whether it
-// succeeds or not. Like AWS, it uses the method in Access-Control-Request-Method if there is one.
-// Requests without Origin return at once.
+// AllowOrigin sets the CORS headers that let a web page read the response, if the CORS rules allow the page's origin.
+// The headers are sent whether or not the operation succeeds.
 func (s *Service) AllowOrigin(w *frontend.Writer, r *request.Request, on *request.Resource) {
-	q := cors.Request{Origin: r.Header.Get("Origin"), Method: r.Method}
-	// With CORS rules for the whole gateway, every response depends on Origin, and caches must know that.
+	// With CORS rules for the whole gateway, every response depends on the Origin header. Caches must be told so even
+	// if this request has no such header.
 	if s.defaultCORS != nil {
 		w.Vary = request.CORSVary
 	}
-	if q.Origin == "" || r.Method == http.MethodOptions { // Preflight answers OPTIONS
+
+	origin := r.Header.Get("Origin")
+	isPreflight := r.Method == http.MethodOptions // preflight requests have their own handler
+	if origin == "" || isPreflight {
 		return
 	}
 	if r.Bucket == "" && s.defaultCORS == nil { // no rules can apply
 		return
 	}
-	rules, ok, err := s.RulesOf(r, on)
-	if err != nil || !ok { // the operation will meet the same error, and report it
+	rules, found, err := s.RulesOf(r, on)
+	if err != nil || !found { // the operation will run into the same error, and report it
 		return
 	}
-	if m := r.Header.Get("Access-Control-Request-Method"); m != "" {
-		q.Method = m
+
+	// AWS honors this header even outside a preflight request.
+	method := r.Header.Get("Access-Control-Request-Method")
+	if method == "" {
+		method = r.Method
 	}
-	rules.Answer(q, w.Header())
+	rules.Answer(cors.Request{Origin: origin, Method: method}, w.Header())
 }
 
 // Preflight handles OPTIONS: whether a page may send a request. It does not authenticate the

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
@@ -15,11 +14,10 @@ import (
 // maxBuckets is the largest page of ListBuckets.
 const maxBuckets = 10000
 
-// ListBuckets handles GET of the service: the buckets of the caller. In open mode, and for the
-// administrator and the users of IAM, these are all buckets of S3. Without max-buckets the
-// response is not paged.
+// ListBuckets handles GET of the service, which lists the caller's buckets. In open mode, and for the administrator and
+// the users of IAM, it lists all buckets of S3.
 func (s *Service) ListBuckets(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	limit, err := maxBucketsParam(r)
+	limit, err := maxBucketsParam(r) // math.MaxInt without max-buckets, so that the response is not paged
 	if err != nil {
 		return err
 	}
@@ -27,27 +25,33 @@ func (s *Service) ListBuckets(w http.ResponseWriter, r *request.Request, on *req
 	if err != nil {
 		return err
 	}
-	doc := &s3xml.ListAllMyBucketsResult{Owner: s.access.Owners(r)(r.CallerName()), Prefix: r.Query.Get("prefix")}
-	region := r.Query.Get("bucket-region")
-	for more := true; more; {
-		var page []client.Bucket
-		page, more, err = s.access.ListBuckets(r, on, doc.Prefix, after)
+	prefix := r.Query.Get("prefix")
+	wantedRegion := r.Query.Get("bucket-region")
+
+	describeOwner := s.access.Owners(r)
+	result := &s3xml.ListAllMyBucketsResult{Owner: describeOwner(r.CallerName()), Prefix: prefix}
+	for {
+		page, hasMore, err := s.access.ListBuckets(r, on, prefix, after)
 		if err != nil {
 			return err
 		}
-		for _, b := range page {
-			if len(doc.Buckets) == limit { // the response is full, and b shows that there is more
-				doc.ContinuationToken = base64.RawURLEncoding.EncodeToString([]byte(after))
-				return request.WriteXML(w, doc)
+		for _, bucket := range page {
+			if len(result.Buckets) == limit { // the response is full, so the next request starts with this bucket
+				result.ContinuationToken = base64.RawURLEncoding.EncodeToString([]byte(after))
+				return request.WriteXML(w, result)
 			}
-			after = b.Name
-			if region == "" || region == s.access.RegionOf(b) {
-				doc.Buckets = append(doc.Buckets, s3xml.Bucket{Name: b.Name, CreationDate: b.Created,
-					BucketRegion: s.access.RegionOf(b)})
+			after = bucket.Name
+
+			region := s.access.RegionOf(bucket)
+			if wantedRegion == "" || wantedRegion == region {
+				entry := s3xml.Bucket{Name: bucket.Name, CreationDate: bucket.Created, BucketRegion: region}
+				result.Buckets = append(result.Buckets, entry)
 			}
 		}
+		if !hasMore {
+			return request.WriteXML(w, result)
+		}
 	}
-	return request.WriteXML(w, doc)
 }
 
 func maxBucketsParam(r *request.Request) (int, error) {

@@ -117,27 +117,30 @@ func checkAndCompleteRule(c *notification.Config, i int, filter []s3xml.FilterRu
 	return nil
 }
 
-// readKeyFilter checks the prefix and the suffix by which a notification selects keys, and stores them in r.
-func readKeyFilter(r *notification.Rule, filter []s3xml.FilterRule) error {
+// readKeyFilter checks the prefix and the suffix by which a notification selects keys, and stores them in rule.
+func readKeyFilter(rule *notification.Rule, filters []s3xml.FilterRule) error {
 	var seen []string
-	for _, rule := range filter {
-		name := strings.ToLower(rule.Name)
+	for _, filter := range filters {
+		name := strings.ToLower(filter.Name)
 		switch {
 		case name != "prefix" && name != "suffix":
-			return s3err.Argument("FilterRule.Name", rule.Name, "filter rule name must be either prefix or suffix")
+			return s3err.Argument("FilterRule.Name", filter.Name, "filter rule name must be either prefix or suffix")
 		case slices.Contains(seen, name):
 			return s3err.Argument("FilterRule.Name",
-				rule.Name, "Cannot specify more than one "+name+" rule in a filter.")
-		case utf8.RuneCountInString(rule.Value) > maxFilterValue:
-			return s3err.Argument("FilterRule.Value", rule.Value,
+				filter.Name, "Cannot specify more than one "+name+" rule in a filter.")
+		case utf8.RuneCountInString(filter.Value) > maxFilterValue:
+			// The limit is in characters, so the check is more lenient than the message says.
+			return s3err.Argument("FilterRule.Value", filter.Value,
 				"Size of filter rule value cannot exceed 1024 bytes in UTF-8 representation")
-		case name == "prefix":
-			r.Prefix = rule.Value
-		default:
-			r.Suffix = rule.Value
 		}
 		seen = append(seen, name)
-		r.FilterNames = append(r.FilterNames, rule.Name) // GET returns the client's spelling and order
+
+		if name == "prefix" {
+			rule.Prefix = filter.Value
+		} else {
+			rule.Suffix = filter.Value
+		}
+		rule.FilterNames = append(rule.FilterNames, filter.Name) // GET returns the client's spelling and order
 	}
 	return nil
 }

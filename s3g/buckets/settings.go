@@ -93,14 +93,14 @@ func (s *Service) document(r *request.Request, on *request.Resource, kind string
 		return nil, err
 	}
 	if len(doc.Principals) > 0 { // a policy that names identities of IAM, which may have changed
-		return s.access.IAM.Directory().PresentPolicy(r.Context(), doc.Content, doc.Principals)
+		return s.access.IAM.Directory().PolicyWithCurrentNames(r.Context(), doc.Content, doc.Principals)
 	}
 	return doc.Content, nil
 }
 
 // FixedConfiguration returns the handler of GET for a configuration that is the same for all buckets.
 func (s *Service) FixedConfiguration(doc any) request.Handler {
-	return s.access.OfBucket(func(w http.ResponseWriter, _ *request.Request, _ client.Bucket) error {
+	return s.access.WithBucket(func(w http.ResponseWriter, _ *request.Request, _ client.Bucket) error {
 		return request.WriteXML(w, doc)
 	})
 }

@@ -108,13 +108,18 @@ func (s *Service) changeBucketTags(w http.ResponseWriter, r *request.Request, on
 // maxBucketTags is the largest number of tags of a bucket.
 const maxBucketTags = 50
 
-// bucketTags checks the tags of a bucket and returns the document to store, nil without tags.
-func bucketTags(set []s3xml.Tag) ([]byte, error) {
-	if len(set) > maxBucketTags {
+// bucketTags validates the tags of a bucket and returns the XML document to store, or nil if there are no tags.
+func bucketTags(tags []s3xml.Tag) ([]byte, error) {
+	if len(tags) > maxBucketTags {
 		return nil, s3err.BadRequest.Withf("Bucket tag count cannot be greater than %d", maxBucketTags)
 	}
-	if _, err := request.TagMap(set); err != nil || len(set) == 0 {
+	// Converting the tags to a map validates them. The map itself is not needed.
+	if _, err := request.TagMap(tags); err != nil {
 		return nil, err
 	}
-	return s3xml.Marshal(&s3xml.Tagging{TagSet: set}), nil
+
+	if len(tags) == 0 {
+		return nil, nil
+	}
+	return s3xml.Marshal(&s3xml.Tagging{TagSet: tags}), nil
 }

@@ -96,6 +96,9 @@ const (
 	foundTTL   = 30 * time.Second
 	missingTTL = time.Second
 	usersBytes = 3_800_000 // about 10,000 users with ordinary names
+
+	// minRefetchInterval lets wrong signatures cause calls to om no more often than an unknown name does.
+	minRefetchInterval = missingTTL
 )
 
 // Users caches properties of users by name. It also remembers for a short time that a user does
@@ -139,15 +142,18 @@ func (u *Users[V]) Get(ctx context.Context, name string) (V, error) {
 	}
 }
 
-// Outdated is called when the cached value for name seems wrong, as after a failed signature. It removes the value,
-// unless that was looked up within the last missingTTL, and reports whether it did. If so, another Get asks om.
+// Outdated tells the cache that its value for name may be stale, for example because a signature did not match the
+// cached secret. It evicts the value unless the value is very fresh, and reports whether it did. After an eviction, it
+// is worth calling Get again.
 func (u *Users[V]) Outdated(name string) bool {
-	k, ok := u.Known.Get(name)
-	if !ok || k.err != nil {
+	entry, ok := u.Known.Get(name)
+	if !ok || entry.err != nil { // there is no value to evict
 		return false
 	}
-	lookedUp := k.until.Add(-foundTTL)
-	if u.now().Sub(lookedUp) < missingTTL { // so that not every wrong signature causes a call of om
+
+	// Keep a fresh value, or else every wrong signature would cause a call to om.
+	fetchedAt := entry.until.Add(-foundTTL) // an entry records only its expiry, which is foundTTL after the fetch
+	if u.now().Sub(fetchedAt) < minRefetchInterval {
 		return false
 	}
 	return u.Known.Remove(name)

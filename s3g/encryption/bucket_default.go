@@ -23,47 +23,63 @@ func DefaultEncryption(b client.Bucket) Spec {
 		isDefault: true}
 }
 
-// CheckDefault checks and converts the default encryption of a bucket. The document must have one rule, which sets an
-// encryption, blocks SSE-C, or both. The gateway must support that encryption, so that later PUT requests do not fail.
+// CheckDefault validates the default encryption of a bucket, and converts it to the form in which it is stored. The
+// document must have exactly one rule, which sets an encryption, says whether SSE-C is blocked, or does both.
 func (k *Service) CheckDefault(ctx context.Context,
-	doc *s3xml.ServerSideEncryptionConfiguration) (e client.DefaultEncryption, err error) {
+	doc *s3xml.ServerSideEncryptionConfiguration) (client.DefaultEncryption, error) {
+	var setting client.DefaultEncryption
 	if len(doc.Rules) != 1 {
-		return e, s3err.MalformedXML
+		return setting, s3err.MalformedXML
 	}
 	rule := &doc.Rules[0]
-	switch blocked := strings.Join(rule.Blocked, " "); {
-	case blocked == sse.KindCustomer:
-		e.BlockCustomerKeys = true
-	case blocked != "" && blocked != "NONE": // only SSE-C can be blocked
-		return e, s3err.MalformedXML
-	case blocked == "" && rule.Default == nil: // the rule is empty
-		return e, s3err.MalformedXML
+
+	// The list of blocked encryption types may have at most one entry. A longer list ends up in the default case.
+	switch strings.Join(rule.Blocked, " ") {
+	case sse.KindCustomer:
+		setting.BlockCustomerKeys = true
+	case "NONE": // explicitly blocks nothing
+	case "":
+		if rule.Default == nil { // the rule is empty
+			return setting, s3err.MalformedXML
+		}
+	default:
+		return setting, s3err.MalformedXML
 	}
 	if rule.Default == nil {
-		return e, nil
+		return setting, nil
 	}
-	e.Algorithm = rule.Default.SSEAlgorithm
-	e.KeyID = rule.Default.KMSMasterKeyID
+
+	setting.Algorithm = rule.Default.SSEAlgorithm
+	setting.KeyID = rule.Default.KMSMasterKeyID
 	if rule.BucketKey != nil {
-		e.BucketKey = *rule.BucketKey
+		setting.BucketKey = *rule.BucketKey
 	}
-	switch e.Algorithm {
+	return setting, k.checkUsableAsDefault(ctx, setting.Algorithm, setting.KeyID)
+}
+
+// checkUsableAsDefault returns an error if the gateway cannot encrypt with the algorithm and the KMS key. As the
+// default of a bucket, such an encryption would make later PUT requests fail.
+func (k *Service) checkUsableAsDefault(ctx context.Context, algorithm, keyID string) error {
+	switch algorithm {
 	case request.AlgorithmAES:
-		if e.KeyID != "" {
-			return e, s3err.Argument("ApplyServerSideEncryptionByDefault", "",
+		if keyID != "" {
+			return s3err.Argument("ApplyServerSideEncryptionByDefault", "",
 				"a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms or aws:kms:dsse")
 		}
-		return e, k.checkSupportsSSES3()
+		return k.checkSupportsSSES3()
 	case request.AlgorithmKMS:
-		if k.cfg.KMS != nil { // try the key now, as MinIO does; a later failure is reported to the operator
-			_, err = k.cfg.KMS.Wrap(ctx, e.KeyID, "", sse.NewDataKey())
-			return e, kmsError(err)
+		if k.cfg.KMS == nil {
+			// Without an external KMS, aws:kms still works if the cluster keys are configured to serve it.
+			return k.checkSupportsKMS()
 		}
-		return e, k.checkSupportsKMS()
+		// Test the KMS key by wrapping a throwaway data key, as MinIO does.
+		const noEncryptionContext = ""
+		_, err := k.cfg.KMS.Wrap(ctx, keyID, noEncryptionContext, sse.NewDataKey())
+		return kmsError(err)
 	case request.AlgorithmDSSE:
-		return e, noDualLayer()
+		return noDualLayer()
 	}
-	return e, s3err.MalformedXML
+	return s3err.MalformedXML
 }
 
 func noDualLayer() error {

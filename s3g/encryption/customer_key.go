@@ -137,14 +137,21 @@ func (k *Service) uploadKey(r *request.Request, up *client.Upload) (*CustomerKey
 	return customer, nil
 }
 
-// CheckCompleteKey checks the customer key of CompleteMultipartUpload. As AWS documents, uploads
-// that were created with a checksum algorithm need it; for others it is optional.
-func (k *Service) CheckCompleteKey(r *request.Request, up *client.Upload) error {
-	named := up.ChecksumAlgorithm != "" && up.ChecksumAlgorithm != request.DefaultChecksum
-	needsCheck := named || r.Header.Get(request.CustomerPrefix+"Algorithm") != ""
-	if up.ID == "" || !needsCheck {
+// CheckCompleteKey checks the SSE-C key in a CompleteMultipartUpload request against the upload. As on AWS, the key is
+// required if the client chose a checksum algorithm for the upload. Otherwise the key is checked only if it was sent.
+func (k *Service) CheckCompleteKey(r *request.Request, upload *client.Upload) error {
+	// If the client repeats a request that has succeeded, the upload is gone, and there is nothing to compare with.
+	uploadExists := upload.ID != ""
+	if !uploadExists {
 		return nil
 	}
-	_, err := k.uploadKey(r, up)
+
+	// The gateway fills in the default algorithm by itself, so that algorithm does not count as the client's choice.
+	choseChecksum := upload.ChecksumAlgorithm != "" && upload.ChecksumAlgorithm != request.DefaultChecksum
+	sentKey := r.Header.Get(request.CustomerPrefix+"Algorithm") != ""
+	if !choseChecksum && !sentKey {
+		return nil
+	}
+	_, err := k.uploadKey(r, upload) // fails if the key is missing or wrong
 	return err
 }

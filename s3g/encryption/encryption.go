@@ -210,22 +210,26 @@ func (s *Encrypter) Encryption() *client.Encryption {
 	return &s.meta
 }
 
-// Digests returns the ETag and the checksums of body after it has been read. As on AWS, the ETag is
-// the MD5 of the unencrypted bytes, except with SSE-C and SSE-KMS.
+// Digests returns the ETag, the size and the checksums of a body that has been read to its end. The receiver is nil for
+// an object that is not encrypted.
 func (s *Encrypter) Digests(body *payload.Body) (client.Digests, error) {
-	digests, err := body.Digests()
+	plaintext, err := body.Digests()
 	if err != nil {
 		return client.Digests{}, err
 	}
-	out := client.Digests{ETag: digests.MD5, Size: digests.Size}
-	if s != nil && s.meta.Kind != sse.KindS3 {
-		out.ETag = randomETag()
+
+	// As on AWS, the ETag is the MD5 of the plaintext only without encryption or with SSE-S3.
+	result := client.Digests{ETag: plaintext.MD5, Size: plaintext.Size}
+	isEncrypted := s != nil
+	if isEncrypted && s.meta.Kind != sse.KindS3 {
+		result.ETag = randomETag()
 	}
-	for _, c := range digests.Checksums {
-		out.Checksums = append(out.Checksums, client.Checksum{Algorithm: c.Algorithm, Value: c.Value,
-			Type: request.FullObject})
+
+	for _, sum := range plaintext.Checksums {
+		checksum := client.Checksum{Algorithm: sum.Algorithm, Value: sum.Value, Type: request.FullObject}
+		result.Checksums = append(result.Checksums, checksum)
 	}
-	return out, nil
+	return result, nil
 }
 
 // randomETag returns a random ETag in the form of an MD5.
@@ -235,38 +239,54 @@ func randomETag() string {
 	return hex.EncodeToString(b[:])
 }
 
-// DataKey unwraps the data key of an object or upload.
-func (k *Service) DataKey(ctx context.Context, e *client.Encryption, customer *CustomerKey) (sse.DataKey, error) {
-	key, err := k.unwrap(ctx, e, customer)
-	keyFailed := err != nil && ctx.Err() == nil
-	if keyFailed && e.Kind != sse.KindCustomer { // a customer's wrong key does not concern the operator
-		k.failed.add(e.DataKey(), "") // the next retry finds the reason
+// DataKey decrypts the data key of an object or an upload. If one of the store's master keys fails to do so, the
+// failure is also recorded for the operator.
+func (k *Service) DataKey(ctx context.Context, meta *client.Encryption, customer *CustomerKey) (sse.DataKey, error) {
+	key, err := k.unwrap(ctx, meta, customer)
+	if err == nil {
+		return key, nil
+	}
+
+	// Neither a canceled request nor a customer's wrong key says anything about the master keys.
+	concernsOperator := ctx.Err() == nil && meta.Kind != sse.KindCustomer
+	if concernsOperator {
+		// err is meant for the S3 client. The background task retryMissingKeys tries the key again within seconds,
+		// and fills in a reason for the operator.
+		const reasonNotYetKnown = ""
+		k.failed.add(meta.DataKey(), reasonNotYetKnown)
 	}
 	return key, err
 }
 
-// unwrap decrypts the data key of an object with the customer's key, a cluster key or Vault, as e says.
-func (k *Service) unwrap(ctx context.Context, e *client.Encryption, customer *CustomerKey) (sse.DataKey, error) {
+// unwrap decrypts the data key in an object's encryption metadata. Depending on the kind of encryption, it uses the
+// customer's key, a cluster key or Vault.
+func (k *Service) unwrap(ctx context.Context, meta *client.Encryption, customer *CustomerKey) (sse.DataKey, error) {
 	switch {
-	case e.Kind == sse.KindCustomer && customer != nil:
-		key, err := sse.Unwrap(customer.key, e.Kind, "", e.WrappedKey)
+	case meta.Kind == sse.KindCustomer && customer != nil:
+		const noKeyID = ""
+		key, err := sse.Unwrap(customer.key, meta.Kind, noKeyID, meta.WrappedKey)
 		if err != nil {
 			return key, s3err.AccessDenied.Wrap(err)
 		}
 		return key, nil
-	case e.Kind == sse.KindS3 && k.cfg.ClusterKeys != nil:
-		return k.cfg.ClusterKeys.Unwrap(e.KeyID, e.WrappedKey)
-	case e.Kind == sse.KindKMS: // objects with a cluster key stay readable when a Vault is added
-		if key, ok := k.cfg.ClusterKeys.UnwrapKMS(e.KeyID, e.Context, e.WrappedKey); ok {
+
+	case meta.Kind == sse.KindS3 && k.cfg.ClusterKeys != nil:
+		return k.cfg.ClusterKeys.Unwrap(meta.KeyID, meta.WrappedKey)
+
+	case meta.Kind == sse.KindKMS:
+		// A store without Vault can serve SSE-KMS with its cluster keys. Those objects must stay readable after Vault
+		// is added, so try the cluster keys first. UnwrapKMS simply returns false if ClusterKeys is nil.
+		if key, ok := k.cfg.ClusterKeys.UnwrapKMS(meta.KeyID, meta.Context, meta.WrappedKey); ok {
 			return key, nil
 		}
-		if k.cfg.KMS != nil && e.DataKey().InVault {
-			key, err := k.cfg.KMS.Unwrap(ctx, e.KeyID, e.Context, e.WrappedKey)
+		if k.cfg.KMS != nil && meta.DataKey().InVault {
+			key, err := k.cfg.KMS.Unwrap(ctx, meta.KeyID, meta.Context, meta.WrappedKey)
 			return key, kmsError(err)
 		}
 	}
-	return sse.DataKey{}, s3err.InternalError.Wrap(errors.New("no key for objects encrypted with " + e.Kind +
-		" is configured"))
+
+	err := errors.New("no key for objects encrypted with " + meta.Kind + " is configured")
+	return sse.DataKey{}, s3err.InternalError.Wrap(err)
 }
 
 // Read returns a reader of n decrypted bytes of o from offset off.

@@ -42,26 +42,32 @@ func unusable(key client.DataKey, err error) error {
 		client.ErrUnusableKey, key.KeyID, Reason(err))
 }
 
-// rewrapWithClusterKey wraps a data key with the current cluster key. It returns old if that key has wrapped it.
+// rewrapWithClusterKey decrypts a data key and wraps it again with the current cluster key. If old is already wrapped
+// with the current cluster key, it is returned unchanged.
 func (m MasterKeys) rewrapWithClusterKey(old client.DataKey) (client.DataKey, error) {
 	plain, err := m.ClusterKeys.Open(old.Kind, old.KeyID, old.Context, old.Wrapped)
 	if err != nil {
 		return old, unusable(old, err)
 	}
-	key := old
+
+	rewrapped := old
 	if old.Kind == sse.KindS3 {
-		key.Wrapped, key.KeyID = m.ClusterKeys.Wrap(plain)
-	} else { // SSE-KMS keeps its key id
-		key.Wrapped, _, err = m.ClusterKeys.WrapKMS(old.KeyID, old.Context, plain)
+		rewrapped.Wrapped, rewrapped.KeyID = m.ClusterKeys.Wrap(plain)
+	} else {
+		// An SSE-KMS object keeps its key id, and gets the newest cluster key with that id.
+		rewrapped.Wrapped, _, err = m.ClusterKeys.WrapKMS(old.KeyID, old.Context, plain)
 		if err != nil {
 			return old, err
 		}
 	}
-	key.KeyChecksum = m.ClusterKeys.Checksum(key.KeyID)
-	if key.KeyID == old.KeyID && key.KeyChecksum == old.KeyChecksum {
+
+	// After a rotation, several cluster keys can share an id. The checksum of the cluster key tells them apart.
+	rewrapped.KeyChecksum = m.ClusterKeys.Checksum(rewrapped.KeyID)
+	sameClusterKey := rewrapped.KeyID == old.KeyID && rewrapped.KeyChecksum == old.KeyChecksum
+	if sameClusterKey {
 		return old, nil
 	}
-	return key, nil
+	return rewrapped, nil
 }
 
 // rewrapInVault wraps a data key with the newest version of its key in Vault. It returns old if that version has

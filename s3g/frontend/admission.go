@@ -29,20 +29,34 @@ type Admission struct {
 	stall  time.Duration
 }
 
-// NewAdmission returns the limits that cfg sets.
+// NewAdmission returns an Admission whose limits are derived from the memory and the number of connections in cfg.
 func NewAdmission(cfg Config) *Admission {
+	const (
+		minBaseCharge   = 32 << 10
+		maxReportMemory = 16 << 20
+	)
+	capacityBytes := cfg.Memory.Requests() // the part of the gateway's memory that all requests share
+
+	// Every request is charged this much on top of what it asks for, so that at most maxRequests fit at once.
+	baseCharge := max(capacityBytes/maxRequests, minBaseCharge)
+
+	// A report is a large response, such as a listing with metadata. The queue lets one user hold three quarters of the
+	// capacity. At a quarter plus the base charge each, two reports of one user fit, and enough is left for another
+	// user.
+	reportMemory := min(capacityBytes/4, maxReportMemory)
+	reportMemory = max(reportMemory, ListingMemory) // never less than an ordinary listing
+
+	// One user must leave a quarter of the connections to the others.
+	maxRunning := cfg.connections() - cfg.connections()/4
+
 	return &Admission{
-		memory: fairqueue.New(cfg.Memory.Requests()),
-		// Every request is charged at least this much, so no more than maxRequests fit into the memory.
-		baseCharge: max(cfg.Memory.Requests()/maxRequests, 32<<10),
-		// The memory of a report, which is a large response such as a listing with metadata. A quarter of the whole
-		// lets one user have two reports at a time, and leaves enough for another user.
-		reportMemory: max(min(cfg.Memory.Requests()/4, 16<<20), ListingMemory),
+		memory:       fairqueue.New(capacityBytes),
+		baseCharge:   baseCharge,
+		reportMemory: reportMemory,
 		running:      map[string]int{},
-		// One user must leave a quarter of the connections to the others.
-		maxRunning: cfg.connections() - cfg.connections()/4,
-		linger:     newLinger(cfg),
-		stall:      cfg.StallTimeout,
+		maxRunning:   maxRunning,
+		linger:       newLinger(cfg),
+		stall:        cfg.StallTimeout,
 	}
 }
 

@@ -170,17 +170,22 @@ func (b *Body) readWithDeadline(p []byte) (int, error) {
 	return n, err
 }
 
-// checkRate returns RequestTimeout if the client has been too slow. It adds up the reads, here one of n bytes, and
-// judges them whenever they have waited for the stall time in total.
-func (b *Body) checkRate(n int, waited time.Duration) error {
+// checkRate records one read of the body, and returns RequestTimeout if the client sends less than minRate bytes per
+// second. The rate is averaged over a window of several reads. A window ends when the time spent waiting for the client
+// adds up to the stall timeout.
+func (b *Body) checkRate(bytesRead int, waited time.Duration) error {
 	b.waited += waited
-	b.received += int64(n)
+	b.received += int64(bytesRead)
 	if b.waited < b.admission.stall {
 		return nil
 	}
-	if b.received < int64(b.waited.Seconds())*minRate {
+
+	requiredBytes := int64(b.waited.Seconds()) * minRate
+	if b.received < requiredBytes {
 		return s3err.RequestTimeout
 	}
+
+	// Begin the next window.
 	b.waited = 0
 	b.received = 0
 	return nil

@@ -35,7 +35,8 @@ type Config struct {
 	DrainTimeout      time.Duration `conf:"mini.s3g.drain.timeout"`
 }
 
-// DefaultConfig returns the default settings without those that have a key.
+// DefaultConfig returns a Config with defaults for the fields that have no `conf` struct tag. The tagged fields are
+// user settings. They are left zero here, and get their defaults from conf.WithDefaults.
 func DefaultConfig() Config {
 	return Config{
 		Network:           new(rpc.TCP),

@@ -104,26 +104,29 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// startRequest wraps next. It tells the connection that the request's headers have ended and a handler takes over.
-// It also guards against request smuggling.
+// startRequest returns a handler that tells an HTTP/1 connection that the request's headers have been parsed, and then
+// calls next. It also guards against request smuggling.
 func startRequest(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var head *framing
-		switch c := r.Context().Value(connKey{}).(type) {
+		var headScanner *framing // has watched the raw request line and headers on the connection
+		switch connection := r.Context().Value(connKey{}).(type) {
 		case *conn:
-			// Until now, conn.Write has replaced error responses, because they could only come from net/http.
-			c.awaitsHandler.Store(false)
-			head = &c.framing
-		case *tlsConn:
-			head = &c.framing
+			// While this flag is set, the connection rewrites net/http's own plain-text errors as S3 XML. The
+			// handler's response must pass unchanged.
+			connection.awaitsHandler.Store(false)
+			headScanner = &connection.framing
+		case *tlsConn: // never rewrites responses, and so has no such flag
+			headScanner = &connection.framing
+		default: // other connections, such as those of HTTP/2, are not scanned
+			next.ServeHTTP(w, r)
+			return
 		}
-		if head != nil {
-			head.endHead()
-			// With both Content-Length and Transfer-Encoding, for example, a proxy may see the next request begin
-			// elsewhere than net/http does. So the connection ends with this response (RFC 9112, section 6.1).
-			if head.ambiguous(r) {
-				w.Header()["Connection"] = []string{"close"}
-			}
+		headScanner.endHead()
+
+		// If a request has both Content-Length and Transfer-Encoding, for example, a proxy and net/http may disagree on
+		// where the next request begins. So the connection ends with this response (RFC 9112, section 6.1).
+		if headScanner.ambiguous(r) {
+			w.Header()["Connection"] = []string{"close"}
 		}
 		next.ServeHTTP(w, r)
 	})

@@ -30,8 +30,11 @@ var tooManyConnections = []byte(
 // maxTrailers is how many trailers a request may announce. Clients of S3 send at most a checksum and a signature.
 const maxTrailers = 16
 
-// limitTrailers ends a request with more trailers at once. While it waited for its body, net/http would keep a map of
-// them that is thirty times as large as their header (CVE-2026-78659; Go 1.26.9 has a limit of its own).
+// limitTrailers returns a handler that aborts any request that announces more than maxTrailers trailers, and passes all
+// other requests to next.
+//
+// net/http stores the announced names in a map that takes thirty times as much memory as the Trailer header. A client
+// could hold on to that memory by never sending the body (CVE-2026-78659). Go 1.26.9 has a limit of its own.
 func limitTrailers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if len(r.Trailer) > maxTrailers {

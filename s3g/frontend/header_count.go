@@ -34,25 +34,34 @@ func (f *framing) read(from io.Reader, p []byte) (int, error) {
 	return n, err
 }
 
-// readFewLines reads into p, but returns at most readAheadLines lines. It keeps the rest for the next call. This
-// protects the limit on the number of headers: net/http reads ahead into the next request on a connection, and those
-// lines are not counted.
-func (f *framing) readFewLines(from io.Reader, p []byte) (int, error) {
+// readFewLines reads from source into buf, but hands out at most readAheadLines lines per call. It withholds the rest
+// for the following calls.
+//
+// The connection limits the number of headers by counting lines as they are read, but starts counting for a request
+// only after the previous response. If a client sends two requests back to back, net/http may already have buffered the
+// start of the second request by then. Short reads keep the number of these uncounted lines small.
+func (f *framing) readFewLines(source io.Reader, buf []byte) (int, error) {
 	if len(f.withheld) > 0 {
-		n := copy(p, firstLines(f.withheld))
+		n := copy(buf, firstLines(f.withheld))
 		f.withheld = f.withheld[n:]
 		return n, nil
 	}
-	f.withheld = nil // frees the bytes
-	n, err := from.Read(p)
-	// net/http reads headers into a buffer of at most readAheadBytes. A larger p is for a body, whose lines do not
-	// matter.
-	if err != nil || len(p) > readAheadBytes {
+	f.withheld = nil // an empty slice would keep its array in memory
+
+	n, err := source.Read(buf)
+	if err != nil {
 		return n, err
 	}
-	passed := len(firstLines(p[:n]))
-	f.withheld = bytes.Clone(p[passed:n])
-	return passed, nil
+
+	// Headers always pass through net/http's buffer, which has readAheadBytes. A larger buf must therefore belong to a
+	// handler that reads a body, whose lines need no limit.
+	if len(buf) > readAheadBytes {
+		return n, nil
+	}
+
+	handedOut := len(firstLines(buf[:n]))
+	f.withheld = bytes.Clone(buf[handedOut:n])
+	return handedOut, nil
 }
 
 // firstLines returns at most readAheadLines of text.

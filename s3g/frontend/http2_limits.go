@@ -18,18 +18,23 @@ const maxHTTP2Frame = 16 << 10
 
 func (c *Config) http2Window() memory.Budget { return min(c.Memory/128, maxHTTP2Window) }
 
-// http2 returns the limits of one HTTP/2 connection.
+// http2 returns the limits of one HTTP/2 connection. A connection gets two equal memory budgets: one for request bodies
+// that the handlers have not read yet (the flow-control window), and one for its open streams.
 func (c *Config) http2() *http.HTTP2Config {
-	// The window is how many bytes a client may send before the handlers read them.
-	window := c.http2Window()
-	// A stream needs about the memory of an HTTP/1 connection. There may be as many streams as such connections would
-	// fit into the size of the window.
+	budget := c.http2Window()
+
+	connectionWindow := int(budget)
+	streamWindow := connectionWindow / 4 // a single stream cannot fill the connection's window
+
+	// A stream needs about as much memory as an HTTP/1 connection, so ask how many of those the budget would pay for.
+	maxStreams := max(budget.Connections(), 1)
+
 	return &http.HTTP2Config{
 		WriteByteTimeout:              c.StallTimeout,
 		MaxReadFrameSize:              maxHTTP2Frame,
-		MaxConcurrentStreams:          max(window.Connections(), 1),
-		MaxReceiveBufferPerStream:     int(window / 4),
-		MaxReceiveBufferPerConnection: int(window),
+		MaxConcurrentStreams:          maxStreams,
+		MaxReceiveBufferPerStream:     streamWindow,
+		MaxReceiveBufferPerConnection: connectionWindow,
 	}
 }
 

@@ -79,16 +79,27 @@ func (f *framing) endLine(line []byte) {
 	f.lines++
 }
 
-// ambiguous reports whether another server could see a body of another length in r:
-// Transfer-Encoding beside Content-Length, or in HTTP/1.0. A pipelined request may have been
-// read together with the one before, so its head is unknown: if it is chunked or of HTTP/1.0,
-// where net/http drops Transfer-Encoding, it counts as ambiguous.
+// ambiguous reports whether a proxy could disagree with net/http about where the body of r ends. net/http removes
+// conflicting headers from r, so the answer relies on f, which has scanned the raw headers. That scan can miss headers
+// of a pipelined request, because they may have been read together with the previous request.
 func (f *framing) ambiguous(r *http.Request) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(r.TransferEncoding) > 0 {
-		sawWholeHead := f.hasEncoding && f.headEnded
-		return f.hasLength || !sawWholeHead
+
+	isChunked := len(r.TransferEncoding) > 0
+	if isChunked {
+		if f.hasLength { // a proxy may have used Content-Length instead
+			return true
+		}
+		// A complete scan would have seen Transfer-Encoding and the end of the headers. An incomplete scan may have
+		// missed a Content-Length too.
+		scanIsComplete := f.hasEncoding && f.headEnded
+		return !scanIsComplete
 	}
-	return f.hasEncoding || !r.ProtoAtLeast(1, 1)
+
+	if f.hasEncoding { // net/http has ignored a Transfer-Encoding that a proxy may have used
+		return true
+	}
+	// In HTTP/1.0, net/http always ignores Transfer-Encoding, and the scan may have missed that header.
+	return !r.ProtoAtLeast(1, 1)
 }

@@ -95,30 +95,41 @@ func (w *Writer) KeepMemory(n int64) { w.kept = n }
 // Unwrap implements the interface that http.ResponseController uses.
 func (w *Writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// WriteHeader sends the status and the headers.
+// WriteHeader sends the status and the headers. Unless the response is an interim one, such as 100 Continue, it also
+// records that the response has started, and releases the memory that the request no longer needs.
 func (w *Writer) WriteHeader(status int) {
-	if status >= 200 { // not an interim response, such as 100 Continue
+	if isFinal := status >= http.StatusOK; isFinal {
 		w.Status = status
 		w.Started = time.Now()
-		if w.Vary != nil {
-			w.Header()["Vary"] = w.Vary
-		}
-		if w.Isolate {
-			isolate(w.Header()) // makes browsers open the response in a sandbox, depending on its type
-		}
-		if status == http.StatusNotModified {
-			delete(w.Header(), "Content-Type") // the handler has set it only for isolate
-		}
+		w.finishHeaders(status)
 		w.size = w.bodySize()
-		// The client may be slow to receive the response. Meanwhile the request keeps only the memory of the body, and
-		// what the handler has asked to keep.
-		w.memory.Shrink(w.size + w.kept)
+
+		// A slow client can take long to receive the response. During that time, the request holds only enough of its
+		// memory reservation for the body and for what the handler has asked to keep.
+		w.memory.ShrinkTo(w.size + w.kept)
 	}
-	if w.stream != nil { // HTTP/2 has only lower case
+
+	// Some clients expect header names to be capitalized as on AWS. That is impossible in HTTP/2, which sends all
+	// header names in lower case.
+	if isHTTP2 := w.stream != nil; isHTTP2 {
 		w.ResponseWriter.WriteHeader(status)
 		return
 	}
 	writeHeaderAsAWS(w.ResponseWriter, status)
+}
+
+// finishHeaders makes the last changes to the headers that the handler has set, just before they are sent.
+func (w *Writer) finishHeaders(status int) {
+	if w.Vary != nil {
+		w.Header()["Vary"] = w.Vary
+	}
+	if w.Isolate {
+		isolate(w.Header()) // makes browsers open the response in a sandbox, depending on its Content-Type
+	}
+	if status == http.StatusNotModified {
+		// This response has no body. The handler has set a Content-Type only because isolate needs it.
+		delete(w.Header(), "Content-Type")
+	}
 }
 
 // bodySize returns the size of the response's body. All responses with a body state its length.

@@ -45,31 +45,55 @@ func (c *tlsConn) Read(p []byte) (int, error) { return c.framing.read(c.Conn, p)
 // Write writes to the client.
 func (c *tlsConn) Write(p []byte) (int, error) { return c.batch.WriteRecords(c.Conn, p) }
 
-// ConnectionState performs the handshake: net/http calls it first, in the goroutine of the connection. The method
-// cannot return an error, so it ends that goroutine with http.ErrAbortHandler if there is no HTTP/1 to serve.
+// ConnectionState performs the TLS handshake and returns the resulting state. net/http calls this method in the
+// connection's goroutine, before it reads the first HTTP/1 request.
+//
+// If the handshake fails or the client chooses HTTP/2, that goroutine must not go on. The method cannot return an
+// error, so it panics with http.ErrAbortHandler, which makes net/http end the goroutine quietly.
 func (c *tlsConn) ConnectionState() tls.ConnectionState {
+	if err := c.handshakeWithTimeout(); err != nil {
+		c.server.ErrorLog.Printf("TLS handshake error from %s: %v", c.RemoteAddr(), err)
+		panic(http.ErrAbortHandler)
+	}
+
+	state := c.Conn.ConnectionState()
+	if state.NegotiatedProtocol == "h2" {
+		c.handOverForHTTP2() // another goroutine serves the connection from here on
+		panic(http.ErrAbortHandler)
+	}
+	return state
+}
+
+// handshakeWithTimeout performs the TLS handshake within the server's ReadHeaderTimeout. A client that speaks plain
+// HTTP by mistake is sent an explanation.
+func (c *tlsConn) handshakeWithTimeout() error {
 	if limit := c.server.ReadHeaderTimeout; limit > 0 {
 		_ = c.SetDeadline(time.Now().Add(limit)) // if this fails, so does the handshake
 	}
 	if err := c.Handshake(); err != nil {
-		// e.Conn is set if the client's first bytes were not TLS at all.
-		if e, ok := errors.AsType[tls.RecordHeaderError](err); ok && e.Conn != nil {
-			_, _ = io.WriteString(e.Conn,
+		// The error carries the raw connection if the client's first bytes were not TLS at all.
+		if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok && notTLS.Conn != nil {
+			_, _ = io.WriteString(notTLS.Conn,
 				"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
 		}
-		c.server.ErrorLog.Printf("TLS handshake error from %s: %v", c.RemoteAddr(), err)
-		panic(http.ErrAbortHandler)
+		return err
 	}
 	_ = c.SetDeadline(time.Time{})
-	state := c.Conn.ConnectionState()
-	if state.NegotiatedProtocol == "h2" {
-		// net/http speaks HTTP/2 only on a bare *tls.Conn, so the server gets that as a new connection. HTTP/2 does
-		// not need this wrapper, because its lengths are never ambiguous.
-		c.server.ConnState(c, http.StateClosed) // so that it does not count twice
-		_ = c.server.Serve(handOver{c})         // it returns after Accept, or at once if the server is closing
-		panic(http.ErrAbortHandler)
-	}
-	return state
+	return nil
+}
+
+// handOverForHTTP2 passes the *tls.Conn that c wraps to the server as if it were a new connection, because net/http
+// speaks HTTP/2 only on a bare *tls.Conn.
+//
+// It is safe to drop the wrapper. It detects requests that give their length by both Content-Length and
+// Transfer-Encoding, and only HTTP/1 has that ambiguity.
+func (c *tlsConn) handOverForHTTP2() {
+	c.server.ConnState(c, http.StateClosed) // so that the connection is not counted twice
+
+	// A server takes connections only from a listener. This listener yields the one connection and then fails, so Serve
+	// returns at once, with an error that means nothing.
+	listener := handOver{c}
+	_ = c.server.Serve(listener)
 }
 
 // Close closes the connection unless it has been handed over.

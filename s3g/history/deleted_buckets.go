@@ -26,26 +26,32 @@ type deletedBucket struct {
 	MayRestore bool   // the caller has the permissions to bring the bucket back
 }
 
-// ListDeletedBuckets handles GET ?ozone-deleted: the deleted buckets that ListBuckets would show, and whose past
-// is open to the caller.
+// ListDeletedBuckets handles GET ?ozone-deleted. It is like ListBuckets for deleted buckets, but leaves out those whose
+// history the caller may not list and undo.
 func (s *Service) ListDeletedBuckets(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	all, err := s.Store.ListDeletedBuckets(r.Context(), client.BucketRef{}, s.Access.OwnBuckets(r))
 	if err != nil {
 		return err
 	}
-	list := []deletedBucket{}
-	for _, b := range all {
-		// A hidden bucket is no denial of the request, so the audit log does not record these decisions.
-		if s.allowDeleted(r.Unrecorded(), on, b) != nil {
+
+	// The permission checks below only shape the list. Unrecorded keeps them out of the audit log, where a failed check
+	// would look like a denied request.
+	visible := []deletedBucket{}
+	for _, bucket := range all {
+		if s.allowDeleted(r.Unrecorded(), on, bucket) != nil {
 			continue
 		}
-		h := b.History
-		list = append(list, deletedBucket{
-			ID: b.ID, Name: b.Name, Deleted: h.Deleted, DeletedBy: h.DeletedBy, Bytes: h.Bytes, Full: h.Full.String(),
-			MayRestore: s.mayRestore(r.Unrecorded(), on, b),
+		visible = append(visible, deletedBucket{
+			ID:         bucket.ID,
+			Name:       bucket.Name,
+			Deleted:    bucket.History.Deleted,
+			DeletedBy:  bucket.History.DeletedBy,
+			Bytes:      bucket.History.Bytes,
+			Full:       bucket.History.Full.String(), // the point in time before the bucket was emptied
+			MayRestore: s.mayRestore(r.Unrecorded(), on, bucket),
 		})
 	}
-	return request.WriteJSON(w, list)
+	return request.WriteJSON(w, visible)
 }
 
 // mayRestore reports whether the caller may undelete b or, if its name is in use again, undo changes in that bucket.
@@ -118,8 +124,8 @@ func (s *Service) allowUndelete(r *request.Request, on *request.Resource, b clie
 	return s.allowDeleted(r, on, b)
 }
 
-// hasSetting reports whether b differs from a new bucket in one of AWS's settings. A setting that hasSetting does not
-// know counts as present, so that its permission is never skipped.
+// hasSetting reports whether the bucket b differs from a new bucket in the given setting. If so, a caller who undeletes
+// b needs the permission to change that setting.
 func (s *Service) hasSetting(b client.Bucket, setting bucketsetting.Setting) bool {
 	switch setting.Name {
 	case bucketsetting.ACL:
@@ -137,7 +143,10 @@ func (s *Service) hasSetting(b client.Bucket, setting bucketsetting.Setting) boo
 	case bucketsetting.Rules:
 		return b.Documents[client.DocumentReplication] != 0
 	}
-	// The other known settings are documents, stored under their names. One that is no document is unknown here.
-	_, present := b.Documents[setting.Name]
-	return present || !setting.Document
+	if setting.Document { // stored under its name, like the bucket policy
+		_, present := b.Documents[setting.Name]
+		return present
+	}
+	// This function does not know the setting. Assume that b has it, so that no permission check is skipped.
+	return true
 }

@@ -5,6 +5,7 @@ package history
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
@@ -47,36 +48,50 @@ func (s *Service) Locate(r *request.Request) (err error) {
 	return err
 }
 
-// locateListing decides how Store answers the listing of r: with the index of snapshots, with the keys at one point in
-// time, or as an ordinary listing. It sets r.Folder for the authorization, and passes the lister on in the context.
+// locateListing prepares a listing whose prefix may point into the virtual folder .snapshot/. For such a listing, it
+// replaces the function that produces the entries, and sets r.Folder, which tells the authorization what point in time
+// is being read. Other listings run as usual.
 func (s *Service) locateListing(r *request.Request) error {
-	prefix := r.Query.Get("prefix")
-	// The index is the listing of .snapshot/ itself. Clients send start-after in version 2 of a listing, and marker in
-	// version 1, so the concatenation is whichever is present.
-	isIndex, err := snapshotpath.IsIndex(r.Context(), s.Store, r.BucketRef(), client.ListOptions{
-		Prefix: prefix, Delimiter: r.Query.Get("delimiter"), After: r.Query.Get("start-after") + r.Query.Get("marker"),
-	})
+	options := client.ListOptions{
+		Prefix:    r.Query.Get("prefix"),
+		Delimiter: r.Query.Get("delimiter"),
+		// A client sends only one of these two, depending on its version of ListObjects.
+		After: r.Query.Get("start-after") + r.Query.Get("marker"),
+	}
+
+	// A listing of .snapshot/ itself shows the index of all snapshots.
+	isIndex, err := snapshotpath.IsIndex(r.Context(), s.Store, r.BucketRef(), options)
 	if err != nil {
 		return err
 	}
 	if isIndex {
-		// The index needs the permissions for the past of the whole bucket.
-		r.Folder = snapshotpath.Folder{Prefix: prefix, At: client.PointInTime{Time: r.Start}}
-		if r.Query.Get("delimiter") == "" { // the listing shows the keys of snapshots of any age
-			r.Folder.At = client.PointInTime{Index: 1} // the earliest that there can be
-		}
+		r.Folder = snapshotpath.Folder{Prefix: options.Prefix, At: pointInTimeToAuthorize(options, r.Start)}
 		useLister(r, snapshotpath.Index)
 		return nil
 	}
-	r.Folder, err = snapshotpath.Of(r.Context(), s.Store, r.BucketRef(), prefix)
+
+	// A prefix such as .snapshot/monday/ shows the keys at one point in time.
+	r.Folder, err = snapshotpath.Of(r.Context(), s.Store, r.BucketRef(), options.Prefix)
 	if err != nil {
 		return err
 	}
-	if r.Folder.At.IsZero() { // an ordinary prefix
-		return nil
+	if !r.Folder.At.IsZero() {
+		useLister(r, r.Folder.List)
 	}
-	useLister(r, r.Folder.List)
 	return nil
+}
+
+// pointInTimeToAuthorize returns the point in time that a caller must be allowed to read in order to list .snapshot/
+// itself. Any point in time requires the permission to read the bucket's history. An early one can still be denied, for
+// example because the caller did not exist yet.
+func pointInTimeToAuthorize(listing client.ListOptions, now time.Time) client.PointInTime {
+	if listing.Delimiter == "" {
+		// A recursive listing reveals the keys inside the snapshots, however old those are.
+		const firstLogIndex = 1 // the earliest point in time that there can be
+		return client.PointInTime{Index: firstLogIndex}
+	}
+	// The listing shows only the names of the snapshots that exist now.
+	return client.PointInTime{Time: now}
 }
 
 // useLister makes Store answer the listing of r with list.

@@ -38,41 +38,56 @@ func listed(s client.Snapshot) listedSnapshot {
 	return listedSnapshot{s.Name, s.Time, s.LockedUntil, s.Expires, s.Incomplete, s.ExclusiveBytes}
 }
 
-// GetBucketHistory handles GET ?ozone-history: the undo window, the times that can be read, and the snapshots.
-// With ozone-history=sizes, it says what each snapshot alone keeps.
+// GetBucketHistory handles GET ?ozone-history. The response has the undo window, the range of times that can be read,
+// and the snapshots. With ozone-history=sizes, it also says how many bytes each snapshot keeps that nothing else does.
 func (s *Service) GetBucketHistory(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	// A reference with a point in time, even the present one, asks for the permission to list the past.
-	past := client.KeyRef{BucketRef: r.BucketRef(), At: client.PointInTime{Time: r.Start}}
-	if err := s.Access.Allow(r, on, "s3:ListBucket", past); err != nil {
+	// Setting At makes Allow also require the permission to read the bucket's history. Any time will do for that.
+	historyRef := client.KeyRef{BucketRef: r.BucketRef(), At: client.PointInTime{Time: r.Start}}
+	if err := s.Access.Allow(r, on, "s3:ListBucket", historyRef); err != nil {
 		return err
 	}
-	b, err := s.Access.BucketOf(r, on)
+	bucket, err := s.Access.BucketOf(r, on)
 	if err != nil {
 		return err
 	}
-	list := s.Store.ListSnapshots
+
+	listSnapshots := s.Store.ListSnapshots
 	if r.Query.Get("ozone-history") == "sizes" {
-		list = s.Store.MeasureSnapshots
+		listSnapshots = s.Store.MeasureSnapshots
 	}
-	snapshots, err := list(r.Context(), r.BucketRef())
+	snapshots, err := listSnapshots(r.Context(), r.BucketRef())
 	if err != nil {
 		return err
 	}
-	h := cmp.Or(b.History, &client.History{})
-	doc := bucketHistory{
-		settings: settings{int32(h.Window / time.Second), h.Schedule}, DefaultWindow: h.DefaultWindow,
-		Oldest: r.Start.Add(-h.Window), Now: r.Start, Objects: h.Objects, Bytes: h.Bytes, Snapshots: []listedSnapshot{},
+	return request.WriteJSON(w, describeHistory(bucket, snapshots, r.Start))
+}
+
+// describeHistory builds the response to GetBucketHistory.
+func describeHistory(bucket client.Bucket, snapshots []client.Snapshot, now time.Time) bucketHistory {
+	history := cmp.Or(bucket.History, &client.History{})
+
+	// Reads can go back to the start of the undo window, unless the history or the bucket itself is younger.
+	oldestReadable := now.Add(-history.Window)
+	if history.Oldest.After(oldestReadable) {
+		oldestReadable = history.Oldest
 	}
-	// The window may reach back further than the history or the bucket itself.
-	for _, t := range [...]time.Time{h.Oldest, b.Created} {
-		if t.After(doc.Oldest) {
-			doc.Oldest = t
-		}
+	if bucket.Created.After(oldestReadable) {
+		oldestReadable = bucket.Created
 	}
-	for _, n := range snapshots {
-		doc.Snapshots = append(doc.Snapshots, listed(n))
+
+	response := bucketHistory{
+		settings:      settings{WindowSeconds: int32(history.Window / time.Second), SnapshotSchedule: history.Schedule},
+		DefaultWindow: history.DefaultWindow,
+		Oldest:        oldestReadable,
+		Now:           now,
+		Objects:       history.Objects,
+		Bytes:         history.Bytes,
+		Snapshots:     []listedSnapshot{},
 	}
-	return request.WriteJSON(w, doc)
+	for _, snapshot := range snapshots {
+		response.Snapshots = append(response.Snapshots, listed(snapshot))
+	}
+	return response
 }
 
 // SetBucketHistory handles PUT ?ozone-history, which sets the undo window and the schedule of snapshots. In secure

@@ -79,131 +79,186 @@ type change struct {
 	Time   time.Time
 	User   string
 	Error  string `json:",omitempty"` // the code of the reason why it is not undone
+
+	approvedStep *client.UndoStep // undoes the change; nil if that is denied or refused
 }
 
-// UndoChanges handles POST ?ozone-undo=POINT_IN_TIME: one page of an undo, or with dry-run, of its preview. The caller
-// needs authz.Undo, and the permission to list the prefix at that time. Each object also needs the permissions of a
-// copy from the past. An object that fails gets an error in its entry, and the others are restored.
+// UndoChanges handles POST ?ozone-undo=POINT_IN_TIME, which returns objects to their state at that time. Each request
+// undoes one page of changes or, with dry-run, only previews them. A change that cannot be undone gets an error in its
+// entry of the response, and does not affect the others.
 func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	o, selected, err := s.readUndo(r, on)
+	options, selected, err := s.readAndAuthorizeUndo(r, on)
 	if err != nil {
 		return err
 	}
-	plan, err := s.Store.PlanUndo(r.Context(), r.BucketRef(), o)
+	plan, err := s.Store.PlanUndo(r.Context(), r.BucketRef(), options)
 	if err != nil {
 		return err
 	}
-	plan.Steps = slices.DeleteFunc(plan.Steps, func(s client.UndoStep) bool {
-		// A step with Resends only repeats a deletion at the targets of replication, which is for administrators.
-		return !selected.has(s.Version.Key) || s.Resends
+	steps := slices.DeleteFunc(plan.Steps, func(step client.UndoStep) bool {
+		// A step with Resends only repeats a deletion at the replication targets, which is a job for administrators.
+		return !selected.has(step.Version.Key) || step.Resends
 	})
+
 	page := undoPage{
-		Changes: make([]change, len(plan.Steps)), Next: base64.RawURLEncoding.EncodeToString(plan.Next),
-		Warnings: s.describeWarnings(r, on, plan.Warnings, o.By), Began: plan.Began.String(),
-		Folders: describeFolders(plan.Folders),
+		Next:     base64.RawURLEncoding.EncodeToString(plan.Next),
+		Warnings: s.describeWarnings(r, on, plan.Warnings, options.By),
+		Began:    plan.Began.String(),
+		Folders:  describeFolders(plan.Folders),
 	}
-	if page.bucketChanges, err = s.findBucketChanges(r, o); err != nil {
+	if page.bucketChanges, err = s.checkBucketChanges(r, options); err != nil {
 		return err
 	}
-	var allowed []client.UndoStep
-	var results []*change // for each allowed step, its entry in the page
-	for i, step := range plan.Steps {
-		c := &page.Changes[i]
-		*c = change{
-			Key: step.Version.Key, Size: step.Version.Size,
-			Change: step.Change(), Time: step.Changed, User: step.ChangedBy,
-		}
-		switch err := s.allowStep(r, on, o.At, &step); {
-		case errors.Is(err, s3err.AccessDenied):
-			c.Error = s3err.AccessDenied.Code
-		case err != nil:
-			return err
-		case step.Refusal != nil:
-			c.Error = request.Translate(r, step.Refusal).Code
-		case !r.Query.Has("dry-run"):
-			allowed = append(allowed, step)
-			results = append(results, c)
-		}
-	}
-	// In a preview, allowed is empty.
-	done, err := s.Store.Restore(r.Context(), r.BucketRef(), allowed, r.ExpectedOwner(on))
-	if err != nil {
+	if page.Changes, err = s.authorizeSteps(r, on, options.At, steps); err != nil {
 		return err
 	}
-	for i, err := range done.Errs {
-		if err != nil {
-			results[i].Error = request.Translate(r, err).Code
-		}
+	if err := s.undoApprovedChanges(r, on, &page); err != nil {
+		return err
 	}
-	// With these three values, the client can undo this undo.
-	page.Before = done.Before.String()
-	page.After = done.After.String()
-	page.By = done.By
 	return request.WriteJSON(w, page)
 }
 
-// readUndo reads the parameters and the document of UndoChanges, and decides whether the caller may see that past. sel
-// is the optional document, which limits the undo to some keys.
-func (s *Service) readUndo(r *request.Request, on *request.Resource) (o client.UndoOptions, sel selection, err error) {
-	q := r.Query
-	o = client.UndoOptions{
-		At: client.ParsePointInTime(q.Get("ozone-undo")), Until: client.ParsePointInTime(q.Get("until")),
-		Prefix: q.Get("prefix"), By: q.Get("by"), DeletedBy: q.Get("deleted-by"),
-		Exact: q.Has("exact"), LockFiles: q.Has("all"), AcceptIncomplete: true,
-	}
-	o.After, err = base64.RawURLEncoding.DecodeString(q.Get("after"))
-	if err != nil || o.At.IsZero() {
-		return o, sel, s3err.InvalidRequest.With(
-			"An undo needs a time or a snapshot, and the token of its previous page.")
-	}
-	undoErr := s.Access.Allow(r, on, authz.Undo, r.KeyRef())
-	listErr := s.Access.Allow(r, on, "s3:ListBucket", client.KeyRef{BucketRef: r.BucketRef(), At: o.At})
-	if err := cmp.Or(undoErr, listErr); err != nil {
-		return o, sel, err
-	}
-	if q.Has("deleted") { // the objects come from a deleted bucket with the same name
-		deleted, err := s.findDeleted(r, q.Get("deleted"))
-		if err != nil {
-			return o, sel, err
+// authorizeSteps decides which steps of an undo may be carried out. It returns an entry of the response for each step,
+// which is either approved or has an error code. undoTo is the point in time to which the undo goes back.
+func (s *Service) authorizeSteps(r *request.Request, on *request.Resource, undoTo client.PointInTime,
+	steps []client.UndoStep) ([]change, error) {
+	entries := make([]change, 0, len(steps))
+	for _, step := range steps {
+		entry := change{
+			Key: step.Version.Key, Size: step.Version.Size,
+			Change: step.Change(), Time: step.Changed, User: step.ChangedBy,
 		}
-		if err := s.allowDeleted(r, on, deleted); err != nil {
-			return o, sel, err
+		switch err := s.allowStep(r, on, undoTo, &step); {
+		case errors.Is(err, s3err.AccessDenied):
+			entry.Error = s3err.AccessDenied.Code
+		case err != nil:
+			return nil, err
+		case step.Refusal != nil: // the plan already says that om would refuse the step
+			entry.Error = request.Translate(r, step.Refusal).Code
+		default:
+			entry.approvedStep = &step
 		}
-		o.DeletedID = deleted.ID
+		entries = append(entries, entry)
 	}
-	o.ExpectedOwner = r.ExpectedOwner(on)
-	if r.ContentLength != 0 {
-		err = request.ReadJSON(r, &sel)
-	}
-	return o, sel, err
+	return entries, nil
 }
 
-// allowStep authorizes one step of an undo. The caller needs the permissions to do the same by hand: to delete the
-// object, or to copy its version from the point in time at.
-func (s *Service) allowStep(r *request.Request, on *request.Resource, at client.PointInTime,
+// undoApprovedChanges carries out the approved steps of page.Changes, and records the outcome in page. In a preview
+// (dry-run), it carries out none of them.
+func (s *Service) undoApprovedChanges(r *request.Request, on *request.Resource, page *undoPage) error {
+	var steps []client.UndoStep
+	var entryOfStep []*change
+	for i, entry := range page.Changes {
+		if entry.approvedStep != nil && !r.Query.Has("dry-run") {
+			steps = append(steps, *entry.approvedStep)
+			entryOfStep = append(entryOfStep, &page.Changes[i])
+		}
+	}
+
+	outcome, err := s.Store.Restore(r.Context(), r.BucketRef(), steps, r.ExpectedOwner(on))
+	if err != nil {
+		return err
+	}
+	for i, stepErr := range outcome.Errs {
+		if stepErr != nil {
+			entryOfStep[i].Error = request.Translate(r, stepErr).Code
+		}
+	}
+
+	// Tell the client when and by whom the steps were carried out, so that it can undo this undo.
+	page.Before = outcome.Before.String()
+	page.After = outcome.After.String()
+	page.By = outcome.By
+	return nil
+}
+
+// readAndAuthorizeUndo parses a request for an undo. It checks that the caller may undo changes in the bucket, and may
+// list the bucket as it was at the requested time. selected comes from the optional request body, which limits the undo
+// to some keys.
+func (s *Service) readAndAuthorizeUndo(r *request.Request,
+	on *request.Resource) (options client.UndoOptions, selected selection, err error) {
+	if options, err = parseUndoOptions(r); err != nil {
+		return options, selected, err
+	}
+
+	undoErr := s.Access.Allow(r, on, authz.Undo, r.KeyRef())
+	listErr := s.Access.Allow(r, on, "s3:ListBucket", client.KeyRef{BucketRef: r.BucketRef(), At: options.At})
+	if err := cmp.Or(undoErr, listErr); err != nil {
+		return options, selected, err
+	}
+
+	// The objects may come from a deleted bucket with the same name. The caller then needs the permissions there too.
+	if r.Query.Has("deleted") {
+		deleted, err := s.findDeleted(r, r.Query.Get("deleted"))
+		if err != nil {
+			return options, selected, err
+		}
+		if err := s.allowDeleted(r, on, deleted); err != nil {
+			return options, selected, err
+		}
+		options.DeletedID = deleted.ID
+	}
+	options.ExpectedOwner = r.ExpectedOwner(on)
+
+	if r.ContentLength != 0 {
+		err = request.ReadJSON(r, &selected)
+	}
+	return options, selected, err
+}
+
+// parseUndoOptions reads the options of an undo from the query parameters of r.
+func parseUndoOptions(r *request.Request) (client.UndoOptions, error) {
+	undoTo := client.ParsePointInTime(r.Query.Get("ozone-undo"))
+	pageToken, err := base64.RawURLEncoding.DecodeString(r.Query.Get("after"))
+	if err != nil || undoTo.IsZero() {
+		return client.UndoOptions{}, s3err.InvalidRequest.With(
+			"An undo needs a time or a snapshot, and the token of its previous page.")
+	}
+	return client.UndoOptions{
+		At:        undoTo,
+		After:     pageToken,
+		Until:     client.ParsePointInTime(r.Query.Get("until")),
+		Prefix:    r.Query.Get("prefix"),
+		By:        r.Query.Get("by"),
+		DeletedBy: r.Query.Get("deleted-by"),
+		Exact:     r.Query.Has("exact"),
+		// An undo skips the lock files and temporary files of applications, unless the caller asks for all objects.
+		LockFiles: r.Query.Has("all"),
+		// If the history has lost some versions, restore the rest instead of failing.
+		AcceptIncomplete: true,
+	}, nil
+}
+
+// allowStep authorizes one step of an undo. The caller needs the permissions to do the same by hand: either to delete
+// the object, or to copy an earlier version of it. undoTo is the point in time to which the undo goes back.
+func (s *Service) allowStep(r *request.Request, on *request.Resource, undoTo client.PointInTime,
 	step *client.UndoStep) error {
 	if !s.Access.Secure {
 		return nil
 	}
-	if err := r.Context().Err(); err != nil { // the client has gone, and decisions may take long
+	if r.Context().Err() != nil { // evaluating policies can take long, so stop once the client has gone
 		return ozerr.Ended(r.Context(), "undo")
 	}
-	b, err := s.Access.BucketOf(r, on)
+	bucket, err := s.Access.BucketOf(r, on)
 	if err != nil {
 		return err
 	}
-	o := step.Version
-	o.Bucket = b
-	// Policies are evaluated for the PUT that would write this version.
-	put := equivalentPut(r, &o, step.Replaces)
-	if o.DeleteMarker || step.Deletes { // such a step is authorized as a DELETE
-		ref := put.KeyRef()
-		if step.Deletes && step.Noncurrent { // only one version is deleted, and not the key
-			ref.VersionID = cmp.Or(o.VersionID, "null")
-		}
-		return s.Access.Allow(put, on, "s3:DeleteObject", ref)
+	version := step.Version
+	version.Bucket = bucket
+
+	// Policies must see the key and the properties of this version, and not the headers of the undo request. A made-up
+	// request carries them, whichever action is checked.
+	standIn := equivalentPut(r, &version, step.Replaces)
+
+	isDeletion := version.DeleteMarker || step.Deletes
+	if !isDeletion {
+		return s.allowCopyFromPast(standIn, on, undoTo, version)
 	}
-	return s.allowCopyFromPast(put, on, at, o)
+	target := standIn.KeyRef()
+	if step.Deletes && step.Noncurrent { // only one version is deleted, and not the key
+		target.VersionID = cmp.Or(version.VersionID, "null")
+	}
+	return s.Access.Allow(standIn, on, "s3:DeleteObject", target)
 }
 
 // allowCopyFromPast decides whether the caller may read the version o at a point in time, and write it again with its

@@ -24,10 +24,14 @@ func (d AccessKeyDetails) expired(now time.Time) bool {
 	return !d.Expires.IsZero() && !now.Before(d.Expires)
 }
 
-// limitsKeptBy reports whether other has the limits of d: the same policy, and an expiry that is not later.
-func (d AccessKeyDetails) limitsKeptBy(other AccessKeyDetails) bool {
-	keepsPolicy := d.Policy == "" || d.Policy == other.Policy
-	keepsExpiry := d.Expires.IsZero() || other.expired(d.Expires)
+// hasLimits reports whether the access key is limited by a policy or an expiry.
+func (d AccessKeyDetails) hasLimits() bool { return d.Policy != "" || !d.Expires.IsZero() }
+
+// staysWithin reports whether an access key with the details d is at least as limited as another key. If the other key
+// has a policy, d must have the same policy. If the other key expires, d must have expired by then.
+func (d AccessKeyDetails) staysWithin(other AccessKeyDetails) bool {
+	keepsPolicy := other.Policy == "" || d.Policy == other.Policy
+	keepsExpiry := other.Expires.IsZero() || d.expired(other.Expires)
 	return keepsPolicy && keepsExpiry
 }
 
@@ -36,16 +40,22 @@ func beyondAccessKey() error {
 		"access keys of its user that expire no later and have the same policy.")
 }
 
-// checkOwnAccessKeys keeps the holder of an access key with an expiry or a policy from escaping these limits. It
-// refuses a change that creates or widens a key of the same user, unless that key has the same limits.
+// checkOwnAccessKeys refuses a change that would let the caller escape the expiry or the policy of the access key that
+// signed the request. For example, a key that expires tomorrow must not create a permanent key for the same user.
 func (c *Caller) checkOwnAccessKeys(tx *Tx) error {
-	for _, u := range tx.changed {
-		if u.ID != c.ID {
-			continue
+	signingKeyLimits := c.accessKey
+	for _, user := range tx.changed {
+		if user.ID != c.ID {
+			continue // the keys of other users are a matter of permissions alone
 		}
-		for _, k := range u.AccessKeys {
-			details := u.AccessKeyDetails[k.ID]
-			if !c.accessKey.limitsKeptBy(details) && tx.widens(k, details) {
+		for _, key := range user.AccessKeys {
+			details := user.AccessKeyDetails[key.ID]
+			if details.staysWithin(signingKeyLimits) {
+				continue
+			}
+			// The user may already have such a less limited key. But the caller must not create or reactivate one, set
+			// its secret, or relax its limits.
+			if tx.grantsMoreThanStored(key, details) {
 				return beyondAccessKey()
 			}
 		}
@@ -53,9 +63,9 @@ func (c *Caller) checkOwnAccessKeys(tx *Tx) error {
 	return nil
 }
 
-// widens reports whether k is new, or allows more than it does in s: it has another secret, is active again,
-// or has lost a limit.
-func (s *State) widens(k client.AccessKey, details AccessKeyDetails) bool {
+// grantsMoreThanStored reports whether k is new, or allows more than it does in s: it has another secret, is active
+// again, or has lost a limit.
+func (s *State) grantsMoreThanStored(k client.AccessKey, details AccessKeyDetails) bool {
 	owner := s.keys[k.ID]
 	if owner == nil {
 		return true
@@ -65,6 +75,6 @@ func (s *State) widens(k client.AccessKey, details AccessKeyDetails) bool {
 		return true
 	}
 	reactivated := old.Inactive && !k.Inactive
-	lostLimit := !owner.AccessKeyDetails[k.ID].limitsKeptBy(details)
+	lostLimit := !details.staysWithin(owner.AccessKeyDetails[k.ID])
 	return reactivated || lostLimit
 }

@@ -47,12 +47,12 @@ func createAccessKey(c *call) (fields, error) {
 	}
 	key := NewAccessKey()
 	// The audit log shows the new key.
-	c.Name("AccessKeyId", key.ID)
+	c.AddAuditName("AccessKeyId", key.ID)
 	var user string
 	err = c.change(User, func(tx *Tx, u *Identity) error {
 		if details != (AccessKeyDetails{}) {
 			u.AccessKeyDetails[key.ID] = details
-		} else if u.plainKeys() >= maxKeys { // AWS's limit; MinIO has none for keys with details
+		} else if u.countPlainKeys() >= maxKeys { // AWS's limit; MinIO has none for keys with details
 			return limitExceeded("AccessKeysPerUser", maxKeys)
 		}
 		key.Created = tx.Now
@@ -109,14 +109,16 @@ func StorableExpiry(t time.Time) time.Time {
 	return t.UTC()
 }
 
-// plainKeys counts the keys without details. AWS's limit is only for those, because MinIO has none for the others.
-func (i *Identity) plainKeys() (n int) {
-	for _, k := range i.AccessKeys {
-		if i.AccessKeyDetails[k.ID] == (AccessKeyDetails{}) {
-			n++
+// countPlainKeys counts the user's access keys that use none of MinIO's extensions: a name, a description, a policy or
+// an expiry. Only these plain keys count towards AWS's limit on keys per user, because MinIO has no such limit.
+func (i *Identity) countPlainKeys() (count int) {
+	for _, key := range i.AccessKeys {
+		extensions := i.AccessKeyDetails[key.ID]
+		if extensions == (AccessKeyDetails{}) {
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 // AdministratorAccess is the ARN of the policy that allows everything.
@@ -254,12 +256,14 @@ func updateAccessKey(c *call) (fields, error) {
 	})
 }
 
-// CheckActivation returns an error if a request makes an access key of the user active, but the key would not work.
-func (i *Identity) CheckActivation(k *client.AccessKey) error {
-	switch {
-	case k.Inactive || !i.Disabled:
+// CheckActivation refuses to activate an access key of a disabled user, because the key would not work anyway. key
+// already has the status that the request asks for.
+func (i *Identity) CheckActivation(key *client.AccessKey) error {
+	if key.Inactive || !i.Disabled {
 		return nil
-	case i.OfRoot:
+	}
+	if i.OfRoot {
+		// This user holds the additional access keys of root. It is disabled automatically when root is renamed.
 		return invalid("The access key belongs to %s, which is no longer the name of root. Create a new key.", i.Name)
 	}
 	return invalid("The access key belongs to the disabled user %s. Enable that user first.", i.Name)

@@ -33,9 +33,9 @@ func (p parameters) Values(name string) []string {
 	prefix, key, _ := strings.Cut(name, "/")
 	switch prefix {
 	case "aws:requesttag":
-		return valueOf(p.tags(), key)
+		return tagValue(p.tags(), key)
 	case "aws:resourcetag", "iam:resourcetag":
-		return valueOf(p.c.state.tagsOf(p.arn), key)
+		return tagValue(p.c.state.tagsOf(p.arn), key)
 	}
 	if name == "aws:tagkeys" {
 		return p.tagKeys()
@@ -51,12 +51,14 @@ func (p parameters) Values(name string) []string {
 	return p.c.Request.ConditionKeys.Values(name)
 }
 
-// valueOf returns the value of the tag with that key in lower case, nil if there is none. strings.EqualFold would also
-// accept similar letters, which are other keys everywhere else.
-func valueOf(tags []Tag, key string) []string {
-	for _, t := range tags {
-		if strings.ToLower(t.Key) == key {
-			return []string{t.Value}
+// tagValue looks up a tag, ignoring the case of its key. It returns the value as a list of one, which is the form of
+// values in policy conditions, or nil if there is no such tag.
+func tagValue(tags []Tag, lowerCaseKey string) []string {
+	for _, tag := range tags {
+		// strings.EqualFold would match too much. It equates "s" with the long "ſ", for example, which the rest of IAM
+		// treats as different keys.
+		if strings.ToLower(tag.Key) == lowerCaseKey {
+			return []string{tag.Value}
 		}
 	}
 	return nil
@@ -87,28 +89,37 @@ func (p parameters) value(name string, used bool) []string {
 	return nil
 }
 
-// boundary returns the permissions boundary that the request sets. If the request changes the
-// policies of a user or role, or deletes its boundary, it returns the existing boundary.
+// boundary returns the value of the condition key iam:PermissionsBoundary, or nil if the request has none. For actions
+// that set a permissions boundary, the value is the new boundary. For actions that change the policies of a user or
+// role, or delete its boundary, the value is the existing boundary.
 func (p parameters) boundary() []string {
-	var kind Kind
 	switch p.action {
 	case "iam:CreateUser", "iam:CreateRole", "iam:PutUserPermissionsBoundary", "iam:PutRolePermissionsBoundary":
-		const actionUsesIt = true
-		return p.value("PermissionsBoundary", actionUsesIt)
+		if requested := p.c.Form.Get("PermissionsBoundary"); requested != "" {
+			return []string{requested}
+		}
 	case "iam:AttachUserPolicy", "iam:DetachUserPolicy", "iam:PutUserPolicy", "iam:DeleteUserPolicy",
 		"iam:DeleteUserPermissionsBoundary":
-		kind = User
+		return p.existingBoundary(User)
 	case "iam:AttachRolePolicy", "iam:DetachRolePolicy", "iam:PutRolePolicy", "iam:DeleteRolePolicy",
 		"iam:DeleteRolePermissionsBoundary":
-		kind = Role
-	default:
-		return nil
-	}
-	name, _ := p.c.nameOf(kind) // no identity has the empty name
-	if i := p.c.state.Identity(kind, name); i != nil && i.Boundary != "" {
-		return []string{i.Boundary}
+		return p.existingBoundary(Role)
 	}
 	return nil
+}
+
+// existingBoundary returns the permissions boundary of the user or role that the request names, as the value of a
+// condition key. It returns nil if there is no boundary.
+func (p parameters) existingBoundary(kind Kind) []string {
+	name, err := p.c.nameOf(kind)
+	if err != nil {
+		return nil // the request names nobody, which the operation itself will report
+	}
+	target := p.c.state.Identity(kind, name)
+	if target == nil || target.Boundary == "" {
+		return nil
+	}
+	return []string{target.Boundary}
 }
 
 // tagKeys returns the keys of the tags that the request sets or removes.

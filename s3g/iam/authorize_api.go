@@ -35,7 +35,7 @@ func (s *Service) Possible(r *Request, action, alias string) bool {
 	if r.Caller == nil || r.Caller.ofUserSession() {
 		return false
 	}
-	q := authz.Question{Principal: r.Caller.Principal, Action: action, Alias: alias}
+	q := authz.Question{Principal: r.Caller.Principal, Action: action, MinIOAction: alias}
 	return q.Possible()
 }
 
@@ -57,7 +57,7 @@ func (c *call) authorize(action, resource string) error {
 // question returns the question whether the caller may perform an action on the resource with that ARN.
 func (c *call) question(action, resource string) *authz.Question {
 	return &authz.Question{
-		Caller: c.Caller.Owner, Principal: c.Caller.Principal, Action: action, Alias: c.alias, ARN: resource,
+		Caller: c.Caller.Owner, Principal: c.Caller.Principal, Action: action, MinIOAction: c.alias, ARN: resource,
 		OwnAccessKeys: c.ownKeys(action), ConditionKeys: parameters{c, action, resource}, Budget: &c.budget,
 	}
 }
@@ -136,16 +136,20 @@ func (c *call) resource(action string) string {
 	return arnPrefix + "*"
 }
 
-// identityARN returns the ARN of the user, group or role that the request names. The path in the request is
-// only used if the request creates the identity.
+// identityARN returns the ARN of the user, group or role that the request names, as the resource for the permission
+// check. The identity does not have to exist.
 func (c *call) identityARN(kind Kind, createsIdentity bool) string {
 	name, err := c.nameOf(kind)
 	if err != nil {
+		// The request names nobody, so check the permission for the account as a whole. An operation that needs the
+		// name reports the error itself.
 		return arnPrefix + "*"
 	}
-	if i := c.state.Identity(kind, name); i != nil {
-		return i.ARN()
+	if existing := c.state.Identity(kind, name); existing != nil {
+		return existing.ARN()
 	}
+
+	// Only a creation uses the parameter Path. In other requests, the caller could add it to have another ARN checked.
 	path := "/"
 	if createsIdentity {
 		path = cmp.Or(c.Form.Get("Path"), "/")

@@ -74,43 +74,59 @@ func conditionKeys(arn, id, kind string, tags []Tag) map[string][]string {
 }
 
 // OpenCaller returns the caller with an access key in open mode, where every key is a user.
-func OpenCaller(accessKey string) *Caller {
+func OpenCaller(accessKey string) *Caller { return callerWithoutPolicies(accessKey) }
+
+// callerWithoutPolicies returns the caller for a user about whom IAM stores nothing. All its properties follow from the
+// user's name.
+func callerWithoutPolicies(userName string) *Caller {
 	return &Caller{
-		Owner: accessKey, User: accessKey,
-		ID: derivedID("AIDA", accessKey, idLength), ARN: arnPrefix + "user/" + accessKey,
+		Owner: userName, User: userName,
+		ID: derivedID("AIDA", userName, idLength), ARN: arnPrefix + "user/" + userName,
 	}
 }
 
-// callerForKey returns the caller who signs with an access key, nil if the key is not active. c is the
-// credential that om returned for the key. It may come from a cache.
-func (s *State) callerForKey(c client.Credential, accessKey string, now time.Time) *Caller {
-	u := s.Identity(User, c.User)
-	withoutDocument := u == nil && c.IAMVersion == 0 // a user of "ozone s3" whom IAM has never changed
-	switch {
-	case withoutDocument && accessKey == c.User:
-		// Such a user has no policies, and so gets the same kind of caller as in open mode.
-		return OpenCaller(c.User)
-	case u == nil, u.Disabled: // deleted, or disabled
+// callerForKey returns the caller who signs with an access key, or nil if the key is no longer valid. credential is
+// what om returned for the key. It may come from a cache, so the user and the key are checked again here.
+func (s *State) callerForKey(credential client.Credential, accessKey string, now time.Time) *Caller {
+	user := s.Identity(User, credential.User)
+	signsWithUserName := accessKey == credential.User // a user's name is an access key too
+
+	// IAM does not store a user that was created with the command "ozone s3" until it first changes that user.
+	neverStoredInIAM := user == nil && credential.IAMVersion == 0
+	if neverStoredInIAM && signsWithUserName {
+		return callerWithoutPolicies(credential.User)
+	}
+	if user == nil || user.Disabled {
 		return nil
-	case accessKey == c.User:
-		// The user's name is an access key too, which has neither an expiry nor a policy.
-		return s.caller(u)
 	}
-	k := u.key(accessKey)
-	details := u.AccessKeyDetails[accessKey]
-	switch {
-	case k == nil, k.Inactive, details.expired(now):
+	if signsWithUserName { // this key has no status, expiry or policy of its own
+		return s.caller(user)
+	}
+
+	key := user.key(accessKey)
+	details := user.AccessKeyDetails[accessKey]
+	isActive := key != nil && !key.Inactive
+	if !isActive || details.expired(now) {
 		return nil
-	case details.limitsKeptBy(AccessKeyDetails{}): // the key has neither an expiry nor a policy
-		return s.caller(u)
 	}
-	caller := *s.caller(u) // a copy, because the user's other keys share the original
-	caller.accessKey = details
-	if details.parsed == nil { // only an expiry, no policy
-		return &caller
+	return s.caller(user).withKeyLimits(details)
+}
+
+// withKeyLimits returns the caller c, restricted by the expiry and the policy of the access key with which it signs.
+func (c *Caller) withKeyLimits(key AccessKeyDetails) *Caller {
+	if !key.hasLimits() {
+		return c
 	}
-	policies := []authz.Attached{{Name: "of the access key", Policy: details.parsed}}
-	return caller.limited(authz.Limit{Name: "policy of the access key", Policies: policies, Strict: true})
+	restricted := *c // a copy, because the user's other keys share c
+	restricted.accessKey = key
+	if key.parsed == nil { // only an expiry, no policy
+		return &restricted
+	}
+	return restricted.limited(authz.Limit{
+		Name:     "policy of the access key",
+		Policies: []authz.Attached{{Name: "of the access key", Policy: key.parsed}},
+		Strict:   true, // the limit holds even where a bucket policy grants the user access by name
+	})
 }
 
 // limited returns a copy of c with another limit.
@@ -145,31 +161,38 @@ func (d *Directory) Caller(ctx context.Context, name string) (*Caller, error) {
 	return d.callerOf(ctx, s, arnPrefix+"user/"+name)
 }
 
-// callerOf returns the caller with an ARN, which may also be that of a user without a document.
-func (d *Directory) callerOf(ctx context.Context, s *State, arn string) (*Caller, error) {
-	for _, i := range s.identities {
-		if i.ARN() == arn {
-			return s.caller(i), nil
+// callerOf returns the caller for the user, group or role with the given ARN, or NoSuchEntity if there is none.
+func (d *Directory) callerOf(ctx context.Context, state *State, arn string) (*Caller, error) {
+	for _, stored := range state.identities {
+		if stored.ARN() == arn {
+			return state.caller(stored), nil
 		}
 	}
-	name, ok := strings.CutPrefix(arn, arnPrefix+"user/")
-	if !ok || s.Identity(User, name) != nil { // a user with that name but another path is not meant
+
+	// The ARN may still belong to a user that was created with the command "ozone s3". Only om knows such a user, so
+	// IAM has no policies for it.
+	name, isUserARN := strings.CutPrefix(arn, arnPrefix+"user/")
+	if !isUserARN {
 		return nil, noSuchEntity("identity", arn)
 	}
-	if _, err := d.Find(ctx, s, User, name); err != nil {
+	if state.Identity(User, name) != nil { // Find would return this user, whose ARN has a different path
+		return nil, noSuchEntity("identity", arn)
+	}
+	if _, err := d.Find(ctx, state, User, name); err != nil { // asks om whether the user exists
 		return nil, err
 	}
-	// A user of "ozone s3" without a document has no policies, and so gets the same kind of caller as in open mode.
-	return OpenCaller(name), nil
+	return callerWithoutPolicies(name), nil
 }
 
-// Values implements authz.ConditionKeys.
+// Values returns the caller's values for a condition key of policies, such as aws:username. It implements
+// authz.ConditionKeys.
 func (c *Caller) Values(name string) []string {
 	if c.ConditionKeys != nil {
 		return c.ConditionKeys[name]
 	}
-	// A user of "ozone s3" whom IAM has never changed has no map of keys. The values must equal those after a change,
-	// because users can cause one themselves, by creating an access key.
+
+	// The caller was created with the command "ozone s3", and is not stored in IAM yet. Answer exactly as for a stored
+	// user. Users become stored simply by creating an access key, so any difference would let them evade a condition.
 	switch name {
 	case "aws:username":
 		return []string{c.User}
@@ -218,35 +241,62 @@ func (c *Caller) PermanentKey(signedWith string) string {
 	return signedWith
 }
 
-// caller returns the caller for a user or a role. It is built once for each state.
-func (s *State) caller(i *Identity) *Caller {
-	name := string(i.Kind) + "/" + i.Name
-	if c, ok := s.callers.Load(name); ok {
-		return c.(*Caller)
+// caller returns the Caller for a user or a role: its policies, and the names and condition keys by which policies
+// refer to it. The result is cached in s, and must not be modified.
+func (s *State) caller(who *Identity) *Caller {
+	cacheKey := string(who.Kind) + "/" + who.Name
+	if cached, ok := s.callers.Load(cacheKey); ok {
+		return cached.(*Caller)
 	}
-	p := &authz.Principal{Name: i.ID, Policies: s.policiesOf(i)} // a later user with the same name has another id
-	if i.Boundary != "" {
-		boundary := s.attached(i.Boundary)
-		p.Limits = []authz.Limit{{Name: "permissions boundary " + boundary.Name, Policies: []authz.Attached{boundary}}}
+
+	const principalType = "User" // a role acts only through sessions, which replace this value
+	caller := &Caller{
+		Owner:         cmp.Or(who.Owner, identity.Account),
+		Principal:     s.principalOf(who),
+		ID:            who.ID,
+		ARN:           who.ARN(),
+		Created:       who.Created,
+		ConditionKeys: conditionKeys(who.ARN(), who.ID, principalType, who.Tags),
 	}
-	c := &Caller{
-		Owner: cmp.Or(i.Owner, identity.Account), Principal: p, ID: i.ID, ARN: i.ARN(), Created: i.Created,
-		ConditionKeys: conditionKeys(i.ARN(), i.ID, "User", i.Tags),
+	if who.Kind == User {
+		caller.User = who.Name
+		caller.ConditionKeys["aws:username"] = []string{who.Name}
+		caller.ConditionKeys["aws:groups"] = who.Groups // MinIO has this key, although AWS does not
 	}
-	if i.Kind == User {
-		c.User = i.Name
-		c.ConditionKeys["aws:username"] = []string{i.Name}
-		c.ConditionKeys["aws:groups"] = i.Groups // of MinIO
-		// Policies can also name a user of "ozone s3" as an account, as in arn:aws:iam::alice:root. Only such a user
-		// has an id that is derived from its name.
-		countsAsAccount := i.Owner != "" || i.ID == derivedID("AIDA", i.Name, idLength)
-		p.Entities = append(authz.UserEntities(i.Path, i.Name, countsAsAccount), i.entity())
+	s.callers.Store(cacheKey, caller)
+	return caller
+}
+
+// principalOf collects what permission checks need to know about a user or a role: its policies, its permissions
+// boundary, and the names ("entities") by which a bucket policy or a trust policy can refer to it.
+func (s *State) principalOf(who *Identity) *authz.Principal {
+	principal := &authz.Principal{
+		Name:     who.ID, // unlike the name, the id never passes to a later user
+		Policies: s.policiesOf(who),
+	}
+	if who.Boundary != "" {
+		boundary := s.attached(who.Boundary)
+		limit := authz.Limit{Name: "permissions boundary " + boundary.Name, Policies: []authz.Attached{boundary}}
+		principal.Limits = []authz.Limit{limit}
+	}
+
+	if who.Kind == User {
+		principal.Entities = append(authz.UserEntities(who.Path, who.Name, who.countsAsAccount()), who.entity())
 	} else {
-		// A role acts only through its sessions, for which the role is the parent.
-		p.Parents = []authz.Entity{entityOf(i.ARN()), i.entity()}
+		// A role acts only through sessions. Each session fills Entities with its own names, and has the role as its
+		// parent.
+		principal.Parents = []authz.Entity{entityOf(who.ARN()), who.entity()}
 	}
-	s.callers.Store(name, c)
-	return c
+	return principal
+}
+
+// countsAsAccount reports whether policies can name the user as an account of its own, as in arn:aws:iam::alice:root.
+// That is true of users that were created with the command "ozone s3". Either of two traits identifies such a user.
+func (i *Identity) countsAsAccount() bool {
+	if i.Owner != "" { // the user owns its buckets, whereas those of other users belong to the shared account
+		return true
+	}
+	return i.ID == derivedID("AIDA", i.Name, idLength) // other users have random ids
 }
 
 // policiesOf returns the identity policies of a user or role, with those of the user's groups.
@@ -341,7 +391,7 @@ func (c *Caller) becomeSession(id, arn string) {
 func (s *State) limitOf(t *token) authz.Limit {
 	// On AWS, a bucket policy that names the caller overrides the session's policies. MinIO has no bucket policies for
 	// users, so for its kinds of sessions the limit is strict: it always applies.
-	l := authz.Limit{Name: "policy of the session", Strict: t.followsMinIO()}
+	l := authz.Limit{Name: "policy of the session", Strict: t.usesMinIOPolicies()}
 	if t.parsed != nil {
 		l.Policies = append(l.Policies, authz.Attached{Name: "of the session", Policy: t.parsed})
 	}

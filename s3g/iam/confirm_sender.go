@@ -32,35 +32,54 @@ func callerIn(ctx context.Context) *Caller {
 }
 
 // confirmSender keeps a request from changing IAM after its credentials or rights have been revoked. It authenticates
-// the request in ctx again, and repeats its decisions. Call it between reading the newest state and storing a change.
-//
-// Only the first change of a request is confirmed, because that change may replace the sender's own secret or rights.
+// the request in ctx again, and repeats the permission checks that the request has passed. Call it between reading the
+// newest state and storing a change.
 func confirmSender(ctx context.Context) error {
 	c, _ := ctx.Value(requestKey{}).(*call)
 	isSigned := c != nil && c.Secret != ""
-	if !isSigned || c.hasChangedIAM {
+	if !isSigned {
 		return nil
 	}
-	// The zero time skips the expiry of a session, which has to be valid only at the start of a request.
-	caller, secret, err := c.authenticate(ctx, c.storedCredential, c.AccessKey, c.Token, time.Time{})
-	// A failure of om says nothing about the credentials. Any other error means that they are no longer valid.
-	var unavailable *ozerr.Error
-	if errors.As(err, &unavailable) && !errors.Is(err, ozerr.UserNotFound) {
+	if c.hasChangedIAM {
+		// Only a request's first change is confirmed, because that change may replace the sender's secret or rights.
+		return nil
+	}
+
+	caller, err := c.reauthenticate(ctx)
+	if err != nil {
 		return err
 	}
-	sameSecret := err == nil && secret == c.Secret
-	if !sameSecret || caller.ID != c.Caller.ID {
-		return accessDenied("The credentials of the request have been revoked.")
-	}
 	c.Caller = caller
-	for _, q := range c.granted {
-		q.Principal = caller.Principal
-		q.Budget = new(authz.Budget)
-		if d := q.Decide(); !d.Allowed {
-			return c.enforce(q, d)
+
+	for _, question := range c.granted {
+		question.Principal = caller.Principal
+		// A request may spend only so much work on evaluating policies. The repetition is not charged to that budget.
+		question.Budget = new(authz.Budget)
+		if decision := question.Decide(); !decision.Allowed {
+			return c.enforce(question, decision)
 		}
 	}
 	return nil
+}
+
+// reauthenticate checks that the credentials of the request are still valid, bypassing the cache of secrets. It returns
+// the caller with its present rights.
+func (c *call) reauthenticate(ctx context.Context) (*Caller, error) {
+	// A session may expire while its request runs. Passing the zero time skips the check of the expiry.
+	caller, secret, err := c.authenticate(ctx, c.storedCredential, c.AccessKey, c.Token, time.Time{})
+
+	// Invalid credentials yield an S3 error or UserNotFound. Any other error from om means that the lookup has failed,
+	// which says nothing about the credentials.
+	_, isFromOM := errors.AsType[*ozerr.Error](err)
+	if isFromOM && !errors.Is(err, ozerr.UserNotFound) {
+		return nil, err
+	}
+
+	sameSecret := err == nil && secret == c.Secret
+	if !sameSecret || caller.ID != c.Caller.ID {
+		return nil, accessDenied("The credentials of the request have been revoked.")
+	}
+	return caller, nil
 }
 
 // noteChange records that the request of WithRequest has changed IAM.

@@ -61,42 +61,87 @@ func NewDirectory(store Store, now func() time.Time) *Directory {
 // anyVersion is the argument of Directory.State for a caller that needs no particular change.
 const anyVersion = 0
 
-// State returns a state that is at most a few seconds old, and not older than the version atLeast.
-func (d *Directory) State(ctx context.Context, atLeast uint64) (*State, error) {
-	s := d.state.Load()
-	failureOnArrival := d.failure.Load()
-	arrived := d.now()
-	age := arrived.Sub(s.readAt)
-	if age < refreshAfter && s.version >= atLeast {
-		return s, nil
+// State returns a recent state of IAM whose version is at least minVersion.
+//
+// The cached state is refreshed from om once it is older than refreshAfter. So that requests survive a short outage of
+// om, the cached state remains usable as a fallback until it is older than maxAge.
+func (d *Directory) State(ctx context.Context, minVersion uint64) (*State, error) {
+	query := stateQuery{
+		minVersion:     minVersion,
+		cached:         d.state.Load(),
+		earlierFailure: d.failure.Load(),
+		arrived:        d.now(),
 	}
-	// A refresh is due. Up to maxAge the old state may still be used, so the request need not wait for the lock.
-	usable := age < maxAge && s.version >= atLeast
-	if !usable {
-		d.refreshing.Lock()
-	} else if !d.refreshing.TryLock() { // another request refreshes it
-		return s, nil
+	switch {
+	case query.accepts(query.cached, refreshAfter):
+		return query.cached, nil
+	case query.accepts(query.cached, maxAge):
+		return d.refreshOrFallBack(ctx, query), nil
+	default:
+		return d.refreshOrFail(ctx, query)
+	}
+}
+
+// stateQuery describes a call of Directory.State: what the caller needs, and what the directory held when it arrived.
+type stateQuery struct {
+	minVersion     uint64
+	cached         *State
+	earlierFailure *error
+	arrived        time.Time
+}
+
+// accepts reports whether state has the required version, and was younger than ageLimit when the query arrived.
+func (q stateQuery) accepts(state *State, ageLimit time.Duration) bool {
+	return q.arrived.Sub(state.readAt) < ageLimit && state.version >= q.minVersion
+}
+
+// refreshOrFallBack tries to refresh the state for a request that can make do with the cached state. It returns the
+// cached state if another request is already refreshing it, or if om does not answer in time.
+func (d *Directory) refreshOrFallBack(ctx context.Context, query stateQuery) *State {
+	if !d.refreshing.TryLock() {
+		return query.cached
 	}
 	defer d.refreshing.Unlock()
-	// Another request may have refreshed the state before this one got the lock.
-	latest := d.state.Load()
-	recentEnough := latest.version >= atLeast && arrived.Sub(latest.readAt) < refreshAfter
-	if latest != s && recentEnough {
-		return latest, nil
+
+	if state := d.refreshedMeanwhile(query); state != nil {
+		return state
 	}
-	if usable {
-		s, _ = d.refreshBriefly(ctx) // after an error, the old state is good enough
-		return s, nil
+	state, _ := d.refreshWithTimeout(ctx) // returns the cached state along with any error
+	return state
+}
+
+// refreshOrFail refreshes the state for a request that cannot use the cached state. If the request has to wait for
+// another request's refresh, it shares the outcome of that refresh.
+func (d *Directory) refreshOrFail(ctx context.Context, query stateQuery) (*State, error) {
+	d.refreshing.Lock()
+	defer d.refreshing.Unlock()
+
+	if state := d.refreshedMeanwhile(query); state != nil {
+		return state, nil
 	}
-	// A refresh has failed while this request waited. Sharing that error saves each waiter a timeout of its own.
-	if last := d.failure.Load(); last != failureOnArrival {
-		return s, *last
+	// Each failure is stored under a new pointer, so a different pointer means that a refresh has failed during the
+	// wait. Trying again would make the waiting requests time out one after another.
+	if failure := d.failure.Load(); failure != query.earlierFailure {
+		return query.cached, *failure
 	}
-	fresh, err := d.refresh(context.WithoutCancel(ctx)) // waits for a slow om, but not for a silent one
+
+	// Other requests depend on this refresh, so it must not end with ctx. It needs no deadline either: om's client
+	// waits for an om that is merely slow, and gives up on one that does not respond.
+	state, err := d.refresh(context.WithoutCancel(ctx))
 	if err != nil {
 		d.failure.Store(&err)
 	}
-	return fresh, err
+	return state, err
+}
+
+// refreshedMeanwhile returns the state that another request has read from om since the query arrived. It returns nil if
+// there is no such state, or if that state is not recent enough for the query.
+func (d *Directory) refreshedMeanwhile(query stateQuery) *State {
+	latest := d.state.Load()
+	if latest != query.cached && query.accepts(latest, refreshAfter) {
+		return latest
+	}
+	return nil
 }
 
 // Peek reads the newest state for a background task. Requests do not wait for it, and it ends with ctx.
@@ -104,8 +149,8 @@ func (d *Directory) Peek(ctx context.Context) (*State, error) {
 	return d.readAfter(ctx, d.state.Load())
 }
 
-// refreshBriefly is refresh with a time limit.
-func (d *Directory) refreshBriefly(ctx context.Context) (*State, error) {
+// refreshWithTimeout is refresh with a time limit.
+func (d *Directory) refreshWithTimeout(ctx context.Context) (*State, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), refreshTimeout)
 	defer cancel()
 	return d.refresh(ctx)
@@ -198,24 +243,36 @@ type Tx struct {
 	changed   []*Identity // those among the documents
 }
 
-// PutIdentity stores a user, group or role. i must be new or a copy.
-func (tx *Tx) PutIdentity(i *Identity) {
-	// Drop the details of deleted keys. Empty details go too, because they could push a full document over its limit.
+// PutIdentity stores a user, group or role. It first updates the identity's records about its access keys, so updated
+// must be a new identity or an editable copy.
+func (tx *Tx) PutIdentity(updated *Identity) {
+	updated.forgetDeletedKeys()
+
+	// If this change enables an access key again, record when, so that sessions from before do not come back to life.
+	if old := tx.Identity(updated.Kind, updated.Name); old != nil && updated.Kind == User {
+		updated.Reactivated = updated.reactivatedAfter(old, tx.Now)
+	}
+
+	// Root's additional access keys belong to a user with root's name, and end when the root password changes. For that
+	// user, record the present password's hash, and tidy the list of keys that earlier changes have ended.
+	tx.root.updateRootOwnership(updated)
+	updated.pruneEndedKeys()
+
+	tx.put(string(updated.Kind)+"/"+updated.Name, updated, updated.AccessKeys)
+	tx.changed = append(tx.changed, updated)
+}
+
+// forgetDeletedKeys removes the details and the times of last use of access keys that the user no longer has.
+func (i *Identity) forgetDeletedKeys() {
 	maps.DeleteFunc(i.AccessKeyDetails, func(id string, details AccessKeyDetails) bool {
+		// Empty details go too. They say nothing, and could push the stored user over its size limit.
 		isEmpty := details == AccessKeyDetails{}
 		return isEmpty || i.key(id) == nil
 	})
-	// The user's own name is an access key too, although AccessKeys does not list it.
-	maps.DeleteFunc(i.LastUsed, func(id string, _ time.Time) bool { return id != i.Name && i.key(id) == nil })
-	// The time of a reactivation keeps the key's earlier sessions from becoming valid again.
-	if old := tx.Identity(i.Kind, i.Name); old != nil && i.Kind == User {
-		i.Reactivated = i.reactivatedAfter(old, tx.Now)
-	}
-	// These two steps matter only for the user that holds root's additional access keys.
-	tx.root.stamp(i)
-	i.pruneEndedKeys()
-	tx.put(string(i.Kind)+"/"+i.Name, i, i.AccessKeys)
-	tx.changed = append(tx.changed, i)
+	maps.DeleteFunc(i.LastUsed, func(id string, _ time.Time) bool {
+		// The user's own name is an access key too, although i.key does not find it.
+		return id != i.Name && i.key(id) == nil
+	})
 }
 
 // PutPolicy stores a managed policy.

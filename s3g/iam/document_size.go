@@ -20,27 +20,33 @@ const (
 	lastUseSize = len(`"":"2006-01-02T15:04:05Z",`)
 )
 
-// chargedSize returns the size in bytes that counts towards the limit of the identity's document. Disabling the
-// identity, revoking a role and recording the use of a key must work even at the limit, so none of them changes this
-// size.
+// chargedSize returns how many bytes of the identity's stored JSON document count towards its size limit.
+//
+// Some changes must succeed even if the document has reached the limit: locking the identity out, and the gateway's own
+// bookkeeping. The size is computed in such a way that these changes do not affect it.
 func (i *Identity) chargedSize() int {
 	charged := *i
+
+	// Disabling is free. A role is charged as if it were revoked already, because a revocation encodes the trust policy
+	// anew, and the added escapes can make it longer.
 	charged.Disabled = false
-	charged.LastUsed = nil
-	charged.OfRoot = false
-	charged.RootProof = ""
-	// A role is charged as if it were revoked already, because a revocation encodes the trust policy anew, and the
-	// added escapes can make it longer.
 	if i.Kind == Role {
 		charged.Trust, _ = RevokedTrust(i.Trust)
 	}
-	content, _ := json.Marshal(&charged) // Tx.put has encoded the same values
-	size := len(content)
-	// Each key is charged for its entry in LastUsed, whether it has one yet or not.
-	for _, k := range i.AccessKeys {
-		size += len(k.ID) + lastUseSize
+
+	// The gateway sets these two fields by itself whenever it stores the user that holds root's access keys.
+	charged.OfRoot = false
+	charged.RootProof = ""
+
+	// Each access key is charged in advance for its time of last use, whether it has been used or not.
+	charged.LastUsed = nil
+	lastUsedBytes := 0
+	for _, key := range i.AccessKeys {
+		lastUsedBytes += len(key.ID) + lastUseSize
 	}
-	return size
+
+	content, _ := json.Marshal(&charged) // no field of an Identity can fail to encode
+	return len(content) + lastUsedBytes
 }
 
 // checkSizes returns LimitExceeded if a change lets a document grow beyond maxCharged. A document that is larger

@@ -40,19 +40,22 @@ func (c *call) identity(s *State, kind Kind) (*Identity, error) {
 	return c.find(s, kind, name)
 }
 
-// find returns a user, group or role. It also finds callers that om does not know: root, and in open mode all.
-func (c *call) find(s *State, kind Kind, name string) (*Identity, error) {
-	i, err := c.dir.Find(c.ctx, s, kind, name)
-	isCaller := c.Caller != nil && name == c.Caller.User
-	switch {
-	case kind != User || !HasCode(err, "NoSuchEntity"):
-		return i, err
-	case c.IsRoot(name):
-		return c.rootUser(), nil
-	case c.Open && isCaller:
-		return PlainUser(client.User{Name: name}), nil
+// find returns the user, group or role with the given name. Unlike Directory.Find, it also returns an identity for
+// users who can sign requests without being stored anywhere.
+func (c *call) find(state *State, kind Kind, name string) (*Identity, error) {
+	found, err := c.dir.Find(c.ctx, state, kind, name)
+	if kind == User && HasCode(err, "NoSuchEntity") {
+		// Root comes from the gateway's settings.
+		if c.IsRoot(name) {
+			return c.rootUser(), nil
+		}
+		// With security turned off (open mode), callers can use any name that they like.
+		isCaller := c.Caller != nil && name == c.Caller.User
+		if c.Open && isCaller {
+			return PlainUser(client.User{Name: name}), nil
+		}
 	}
-	return nil, err
+	return found, err
 }
 
 // Find returns a user, group or role. A user that was created with "ozone s3" has no document
@@ -217,19 +220,16 @@ func (i *Identity) shown(complete bool) fields {
 // listIdentities returns the operation that lists the users, groups or roles.
 func listIdentities(kind Kind) operation {
 	return func(c *call) (fields, error) {
-		found := c.state.All(kind)
-		if kind == User {
-			var err error
-			if found, err = c.dir.Users(c.ctx); err != nil {
-				return nil, err
-			}
+		all, err := c.allIdentities(kind)
+		if err != nil {
+			return nil, err
 		}
 		items := list{}
-		for _, i := range found {
-			if !strings.HasPrefix(i.Path, c.Form.Get("PathPrefix")) {
+		for _, identity := range all {
+			if !strings.HasPrefix(identity.Path, c.Form.Get("PathPrefix")) {
 				continue
 			}
-			item, err := c.shown(i, asListed)
+			item, err := c.shown(identity, asListed)
 			if err != nil {
 				return nil, err
 			}
@@ -237,6 +237,15 @@ func listIdentities(kind Kind) operation {
 		}
 		return c.page(kind.title()+"s", items)
 	}
+}
+
+// allIdentities returns the users, the groups or the roles, sorted by name.
+func (c *call) allIdentities(kind Kind) ([]*Identity, error) {
+	if kind == User {
+		// c.state may lack users that were created with the command "ozone s3". Users asks om for those too.
+		return c.dir.Users(c.ctx)
+	}
+	return c.state.All(kind), nil
 }
 
 // updateIdentity returns the operation that renames a user or a group, or changes its path. The caller
@@ -269,24 +278,28 @@ func updateIdentity(kind Kind) operation {
 	}
 }
 
-// readNewName gives i the new path and the new name of the request, if it has them.
-func (c *call) readNewName(i *Identity) (err error) {
+// readNewName applies the parameters NewPath and NewUserName or NewGroupName to a user or a group. Each is optional.
+func (c *call) readNewName(target *Identity) (err error) {
 	if c.Form.Get("NewPath") != "" {
-		if i.Path, err = c.path("NewPath"); err != nil {
+		if target.Path, err = c.path("NewPath"); err != nil {
 			return err
 		}
 	}
-	parameter := "New" + i.Kind.parameter()
-	name := c.Form.Get(parameter)
-	involvesRoot := c.IsRoot(i.Name) || c.IsRoot(name)
-	switch {
-	case name == "", name == i.Name:
+
+	parameter := "New" + target.Kind.parameter()
+	newName := c.Form.Get(parameter)
+	if newName == "" || newName == target.Name {
 		return nil
-	case i.Kind == User && involvesRoot: // its access keys have the rights of an administrator
+	}
+	// The user with root's name holds root's additional access keys, which have the rights of an administrator.
+	involvesRoot := c.IsRoot(target.Name) || c.IsRoot(newName)
+	if target.Kind == User && involvesRoot {
 		return fail(http.StatusBadRequest, "InvalidInput",
 			"The user of the root credentials cannot be renamed, and no other user can get its name.")
 	}
-	i.Name, err = c.name(parameter, maxGroupName)
+
+	const maxLength = max(maxUserName, maxGroupName) // a rename has one limit for both kinds
+	target.Name, err = c.name(parameter, maxLength)
 	return err
 }
 
@@ -317,33 +330,47 @@ func (tx *Tx) rename(old, i *Identity) error {
 	return nil
 }
 
-// deleteIdentity returns the operation that deletes a user, group or role without policies.
+// deleteIdentity returns the operation that deletes a user, group or role.
 func deleteIdentity(kind Kind) operation {
 	return func(c *call) (fields, error) {
-		withoutDocument := false // a user of "ozone s3", who has only a row in om
+		// Most identities are documents of IAM. But a user that was created with the command "ozone s3" may exist only
+		// in om's table of users, and must then be deleted there.
+		var hasDocument bool
 		err := c.dir.Update(c.ctx, func(tx *Tx) error {
-			i, err := c.identity(tx.State, kind)
-			switch {
-			case err != nil:
+			target, err := c.identity(tx.State, kind) // searches both the documents and om's table
+			if err != nil {
 				return err
-			case len(i.AccessKeys) > 0:
-				return deleteConflict("must delete access keys first.")
-			case len(i.Attached) > 0:
-				return deleteConflict("must detach all policies first.")
-			case len(i.Inline) > 0:
-				return deleteConflict("must delete policies first.")
-			case len(i.Groups) > 0, kind == Group && len(tx.Members(i.Name)) > 0:
-				return deleteConflict("must remove users from group first.")
 			}
-			withoutDocument = tx.Identity(kind, i.Name) == nil
-			if !withoutDocument {
-				tx.delete(string(kind) + "/" + i.Name)
+			if err := tx.checkDeletable(target); err != nil {
+				return err
+			}
+			hasDocument = tx.Identity(kind, target.Name) != nil
+			if hasDocument {
+				tx.delete(string(kind) + "/" + target.Name)
 			}
 			return nil
 		})
-		if err == nil && withoutDocument {
-			err = c.dir.DeleteUser(c.ctx, c.Form.Get("UserName"))
+		if err != nil {
+			return nil, err
 		}
-		return nil, err
+		if !hasDocument {
+			return nil, c.dir.DeleteUser(c.ctx, c.Form.Get("UserName"))
+		}
+		return nil, nil
 	}
+}
+
+// checkDeletable refuses the deletion of an identity that still has access keys, policies or group memberships.
+func (s *State) checkDeletable(target *Identity) error {
+	switch {
+	case len(target.AccessKeys) > 0:
+		return deleteConflict("must delete access keys first.")
+	case len(target.Attached) > 0:
+		return deleteConflict("must detach all policies first.")
+	case len(target.Inline) > 0:
+		return deleteConflict("must delete policies first.")
+	case len(target.Groups) > 0, target.Kind == Group && len(s.Members(target.Name)) > 0:
+		return deleteConflict("must remove users from group first.")
+	}
+	return nil
 }

@@ -21,20 +21,26 @@ type uses struct {
 	last map[string]time.Time
 }
 
-// signer returns the user who signs with an access key, nil if there is none with a document.
-func (s *State) signer(accessKey string) *Identity {
+// userSigningWith returns the user who signs with an access key, nil if there is none with a document.
+func (s *State) userSigningWith(accessKey string) *Identity {
 	if u := s.keys[accessKey]; u != nil {
 		return u
 	}
 	return s.Identity(User, accessKey)
 }
 
-// Used records that a request had a valid signature of a permanent access key. SaveUses stores the time later.
+// Used notes in memory that a permanent access key has signed a request. SaveUses later stores the time with the key's
+// user.
 func (s *Service) Used(accessKey string, at time.Time) {
-	// Each change of a document costs all gateways something, so a recent use is not replaced.
-	if u := s.dir.state.Load().signer(accessKey); u == nil || at.Sub(u.LastUsed[accessKey]) < usePrecision {
+	user := s.dir.state.Load().userSigningWith(accessKey)
+	if user == nil {
+		return // IAM has no user with which to store the time
+	}
+	// Storing the time makes every gateway load the user again, so do that at most once per usePrecision.
+	if at.Sub(user.LastUsed[accessKey]) < usePrecision {
 		return
 	}
+
 	s.uses.mu.Lock()
 	defer s.uses.mu.Unlock()
 	if s.uses.last == nil {
@@ -71,32 +77,35 @@ func (s *Service) SaveUses(ctx context.Context) error {
 	return nil
 }
 
-// putUses writes the last uses of access keys into the documents of their users, each document once.
-func (tx *Tx) putUses(last map[string]time.Time) {
+// putUses stores when access keys were last used. The times are kept with the keys' users, and a user with several keys
+// is written only once.
+func (tx *Tx) putUses(lastUseByKey map[string]time.Time) {
 	editedCopies := map[*Identity]*Identity{} // by the stored user
-	for key, at := range last {
-		u := tx.signer(key)
-		if u == nil || !at.After(u.LastUsed[key]) {
+	for accessKey, usedAt := range lastUseByKey {
+		user := tx.userSigningWith(accessKey)
+		if user == nil || !usedAt.After(user.LastUsed[accessKey]) {
 			continue
 		}
-		// If this gateway has another root password, it has loaded root's keys as inactive. Storing its copy of u would
-		// deactivate them at the other gateways too.
-		if tx.root.passwordChangedSince(u) {
+		if tx.root.passwordChangedSince(user) {
+			// This user holds root's access keys, and was stored under a different root password than this gateway has.
+			// The keys are therefore inactive in this gateway's memory. Writing the user back would deactivate them at
+			// all gateways.
 			continue
 		}
-		if editedCopies[u] == nil {
-			editedCopies[u] = u.editableCopy()
+		if editedCopies[user] == nil {
+			editedCopies[user] = user.editableCopy()
 		}
-		editedCopies[u].LastUsed[key] = at
+		editedCopies[user].LastUsed[accessKey] = usedAt
 	}
-	for _, u := range editedCopies {
-		tx.PutIdentity(u)
+
+	for _, edited := range editedCopies {
+		tx.PutIdentity(edited)
 	}
 }
 
 // userOfKey returns the user of the access key that ListAccessKeys shows with that id, and the key itself.
 func (s *State) userOfKey(id string) (*Identity, string) {
-	if u := s.signer(id); u != nil {
+	if u := s.userSigningWith(id); u != nil {
 		return u, id
 	}
 	// A key that is the name of its user is shown with an id that is derived from the name.

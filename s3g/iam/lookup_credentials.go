@@ -41,87 +41,110 @@ func (s *Service) authenticate(ctx context.Context, find FindCredential, accessK
 	return caller, c.Secret, nil
 }
 
-// session returns the caller and the secret of a session.
-func (s *Service) session(ctx context.Context, find FindCredential, accessKey, sealed string,
-	began time.Time) (*Caller, string, error) {
-	errInvalid := s3err.InvalidToken.WithField("Token-0", sealed)
-	t, err := s.sealer.unseal(sealed)
-	if err != nil || t.Key != accessKey {
+// session authenticates temporary credentials, and returns their caller and their secret. The session must not have
+// been revoked, and must not have expired before the request began.
+func (s *Service) session(ctx context.Context, find FindCredential, accessKey, sessionToken string,
+	requestBegan time.Time) (*Caller, string, error) {
+	errInvalid := s3err.InvalidToken.WithField("Token-0", sessionToken)
+	session, err := s.sealer.unseal(sessionToken)
+	if err != nil || session.Key != accessKey {
 		return nil, "", errInvalid
 	}
-	if began.Unix() >= t.Expires {
-		return nil, "", s3err.ExpiredToken.WithField("Token-0", sealed)
+	if requestBegan.Unix() >= session.Expires {
+		return nil, "", s3err.ExpiredToken.WithField("Token-0", sessionToken)
 	}
-	base, err := s.sessionOwner(ctx, find, t)
+
+	owner, err := s.sessionOwner(ctx, find, session)
 	if err != nil {
 		return nil, "", err
 	}
-	if base == nil || base.ID != t.ID { // a new user or role with the same name does not inherit sessions
+	if owner == nil || owner.ID != session.ID { // a new user or role with the same name does not inherit sessions
 		return nil, "", errInvalid
 	}
+
 	state, err := s.dir.State(ctx, anyVersion)
 	if err != nil {
 		return nil, "", err
 	}
-	if state.hasLockedOut(t) {
+	if state.hasLockedOut(session) || state.wasKeyDisabledDuring(session) {
 		return nil, "", errInvalid
 	}
-	// Disabling an access key ends its sessions for good, even if the key is enabled again.
-	key := cmp.Or(t.Parent, t.FirstKey)
-	// The key that began the session is either an additional key, or the name of its user.
-	user := cmp.Or(state.AccessKeyOwner(key), state.Identity(User, key))
-	if user != nil && t.Issued < user.Reactivated[key].Unix() {
-		return nil, "", errInvalid
-	}
-	return state.session(base, t), t.secret, nil
+	return state.session(owner, session), session.secret, nil
 }
 
-// sessionOwner returns the user or the role that a session belongs to, or nil if the session has ended. A session ends
-// when the access key that began it becomes inactive or gets another secret. A session of single sign-on ends when the
-// settings change.
-func (s *Service) sessionOwner(ctx context.Context, find FindCredential, t *token) (*Caller, error) {
-	// Both fields name the permanent access key that began the session. A web identity has none.
-	if key := cmp.Or(t.Parent, t.FirstKey); key != "" {
-		// The key must be valid for every kind of session. But the session of a role belongs to the role, which is
-		// looked up below.
-		if user, err := s.sessionStarter(ctx, find, key, t); err != nil || t.Kind != roleSession {
-			return user, err
+// wasKeyDisabledDuring reports whether the access key that began a session has since been disabled and enabled again.
+// Disabling a key ends its sessions for good.
+func (s *State) wasKeyDisabledDuring(session *token) bool {
+	accessKey := session.permanentKey()
+	user := s.userSigningWith(accessKey)
+	return user != nil && session.Issued < user.Reactivated[accessKey].Unix()
+}
+
+// permanentKey returns the permanent access key that began the session, or "" if the session began with a sign-in at an
+// identity provider.
+func (t *token) permanentKey() string {
+	// Parent is set only in a user's own sessions. FirstKey is also passed on when one role assumes the next. If both
+	// are set, they are equal.
+	return cmp.Or(t.Parent, t.FirstKey)
+}
+
+// sessionOwner returns the user or the role whose rights a session has. It fails if the access key that began the
+// session is no longer valid. If the session has ended for another reason, it returns nil without an error.
+func (s *Service) sessionOwner(ctx context.Context, find FindCredential, session *token) (*Caller, error) {
+	// There is no such key if the session began with a sign-in at an identity provider.
+	if permanentKey := session.permanentKey(); permanentKey != "" {
+		user, err := s.authenticateSessionStarter(ctx, find, permanentKey, session)
+		if err != nil {
+			return nil, err
 		}
+		if session.Kind != roleSession {
+			return user, nil
+		}
+		// The key is valid, but the session has the rights of the role, and not those of the user.
 	}
+
 	state, err := s.dir.State(ctx, anyVersion)
 	if err != nil {
 		return nil, err
 	}
-	if t.Kind == signOnSession {
-		if !hmac.Equal(t.Proof, s.signOnProof()) {
+	if session.Kind == signOnSession {
+		// The proof is a hash of the settings of single sign-on. Changing those settings ends the session.
+		if !hmac.Equal(session.Proof, s.signOnProof()) {
 			return nil, nil
 		}
-		return state.signOnCaller(t), nil
+		return state.signOnCaller(session), nil
 	}
-	role := state.Identity(Role, t.Name)
-	// A revocation sets this mark, which ends all sessions of roles that had begun until then.
-	if role == nil || t.Issued <= state.marks[RoleSessionsMark].Time.Unix() {
+
+	role := state.Identity(Role, session.Name)
+	allRevokedAt := state.marks[RoleSessionsMark].Time // when an administrator last ended the sessions of all roles
+	if role == nil || session.Issued <= allRevokedAt.Unix() {
 		return nil, nil
 	}
 	return state.caller(role), nil
 }
 
-// sessionStarter returns the user of the access key that began a session. It fails if that key is no longer valid, or
-// has another secret than the one whose digest is in t.Proof.
-func (s *Service) sessionStarter(ctx context.Context, find FindCredential, key string, t *token) (*Caller, error) {
-	user, secret, err := s.authenticate(ctx, find, key, "", s.now())
-	if err != nil {
-		return user, err
-	}
+// authenticateSessionStarter returns the user of permanentKey, the access key that began a session. It fails if that
+// key is no longer valid, or if its secret has changed since. session.Proof is a hash of the original secret.
+func (s *Service) authenticateSessionStarter(ctx context.Context, find FindCredential, permanentKey string,
+	session *token) (*Caller, error) {
+	const noSessionToken = ""
 	// The release candidate of Mini Ozone issued tokens for roles without a proof, and these stay valid.
-	needsNoProof := t.Proof == nil && t.Kind == roleSession
-	switch {
-	case needsNoProof || hmac.Equal(t.Proof, s.sealer.proof(secret)):
-		return user, nil
-	case s.cfg.Outdated(key):
-		// The session may have begun with a newer secret than the cached one. Outdated has dropped the cached secret,
-		// so the second attempt asks om.
-		return s.sessionStarter(ctx, find, key, t)
+	needsNoProof := session.Proof == nil && session.Kind == roleSession
+
+	for {
+		user, secret, err := s.authenticate(ctx, find, permanentKey, noSessionToken, s.now())
+		if err != nil {
+			return nil, err
+		}
+		if needsNoProof || hmac.Equal(session.Proof, s.sealer.proof(secret)) {
+			return user, nil
+		}
+
+		// The cached secret may be older than the session, so evict it and try again. The cache refuses to evict a
+		// secret that it has only just fetched, which ends the loop.
+		if evicted := s.cfg.EvictCredential(permanentKey); !evicted {
+			temporaryKey := session.Key // the key that the client has sent
+			return nil, s3err.InvalidAccessKeyID.WithField("AWSAccessKeyId", temporaryKey)
+		}
 	}
-	return nil, s3err.InvalidAccessKeyID.WithField("AWSAccessKeyId", t.Key)
 }

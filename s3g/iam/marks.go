@@ -31,7 +31,7 @@ const (
 // MarkExport records in the history of IAM that the caller learns the secrets of all users.
 func (d *Directory) MarkExport(ctx context.Context) error {
 	return d.Update(ctx, func(tx *Tx) error {
-		tx.put(ExportMark, Mark{Time: tx.Now}, nil)
+		tx.putMark(ExportMark, Mark{Time: tx.Now})
 		return nil
 	})
 }
@@ -39,20 +39,24 @@ func (d *Directory) MarkExport(ctx context.Context) error {
 // ExpectsHTTPS reports whether a gateway has served HTTPS, and the operator has not given it up since.
 func (s *State) ExpectsHTTPS() bool { return !s.marks[httpsMark].Time.IsZero() }
 
-// ExpectHTTPS sets what State.ExpectsHTTPS reports.
+// ExpectHTTPS records whether the store's gateways are expected to serve HTTPS, so that a later start without HTTPS is
+// noticed.
 func (d *Directory) ExpectHTTPS(ctx context.Context, expected bool) error {
 	return d.Update(ctx, func(tx *Tx) error {
-		switch {
-		case expected == tx.ExpectsHTTPS():
+		if expected == tx.ExpectsHTTPS() {
 			return nil
-		case expected:
-			tx.put(httpsMark, Mark{Time: tx.Now}, nil)
-		default:
-			tx.put(httpsMark, Mark{}, nil)
 		}
+		var expectedSince time.Time // the zero time stands for "not expected"
+		if expected {
+			expectedSince = tx.Now
+		}
+		tx.putMark(httpsMark, Mark{Time: expectedSince})
 		return nil
 	})
 }
+
+// putMark stores a mark as the document with the given name.
+func (tx *Tx) putMark(name string, mark Mark) { tx.put(name, mark, nil /* no access keys */) }
 
 // clientSecretMark returns a hash of the client secret of single sign-on (Proof), and since when that secret has been
 // in use (Time). The time is zero for the store's first secret.
@@ -71,51 +75,82 @@ func (s *Service) clientSecretMark(state *State) Mark {
 	return Mark{Time: s.started, Proof: proof}
 }
 
-// RecordSecrets stores hashes ("proofs") of the root password and of the client secret of single sign-on, so that the
-// next start notices a change.
+// RecordSecrets stores hashes ("proofs") of the two secrets in the gateway's settings: the client secret of single
+// sign-on, and the root password. A gateway that starts later can then tell whether a secret has changed.
 func (s *Service) RecordSecrets(ctx context.Context) error {
 	return s.dir.Update(ctx, func(tx *Tx) error {
-		mark := s.clientSecretMark(tx.State)
-		if s.cfg.SingleSignOn.ConfigURL != "" && !bytes.Equal(mark.Proof, tx.marks[signOnMark].Proof) {
-			tx.put(signOnMark, mark, nil)
-		}
+		s.recordClientSecret(tx)
 		s.recordRootPassword(tx)
-		// The release candidate of Mini Ozone stored the user with root's access keys without a proof. Storing it again
-		// adds one. An existing proof is not replaced, so a start with a mistyped password does no lasting harm.
-		u := tx.Identity(User, s.cfg.RootAccessKey)
-		holdsRootKeys := u != nil && u.OfRoot
-		if holdsRootKeys && u.RootProof == "" {
-			tx.PutIdentity(u.editableCopy())
-		}
+		s.addMissingRootProof(tx)
 		return nil
 	})
 }
 
-// recordRootPassword stores a hash ("proof") of this gateway's root password, and when that password was first used. A
-// return to an earlier password keeps its first time, and so does not count as a new password.
+// recordClientSecret stores a hash ("proof") of the client secret of single sign-on, if that secret has changed.
+func (s *Service) recordClientSecret(tx *Tx) {
+	current := s.clientSecretMark(tx.State)
+	stored := tx.marks[signOnMark]
+	usesSignOn := s.cfg.SingleSignOn.ConfigURL != ""
+	if usesSignOn && !bytes.Equal(current.Proof, stored.Proof) {
+		tx.putMark(signOnMark, current)
+	}
+}
+
+// addMissingRootProof upgrades data from the release candidate of Mini Ozone.
+//
+// Root's additional access keys belong to a user with root's name. They work only while the root password matches the
+// hash in that user's RootProof. The release candidate did not store this hash.
+func (s *Service) addMissingRootProof(tx *Tx) {
+	user := tx.Identity(User, s.cfg.RootAccessKey)
+	if user == nil || !user.OfRoot {
+		return
+	}
+	if user.RootProof != "" {
+		// If this gateway was started with a mistyped password, storing the user would deactivate the keys permanently.
+		return
+	}
+	tx.PutIdentity(user.editableCopy()) // PutIdentity fills in RootProof
+}
+
+// recordRootPassword makes this gateway's root password the current one in the store's history of root passwords. The
+// history knows each password only by a salted hash, called its proof.
 func (s *Service) recordRootPassword(tx *Tx) {
 	if s.cfg.RootAccessKey == "" {
 		return
 	}
-	stored, exists := tx.marks[RootMark]
-	mark := Mark{Time: s.now(), FirstUses: map[string]time.Time{}}
-	firstUse := time.Time{} // stays zero for the first password of the store
-	if exists {
-		mark.Time = stored.Time // it is the salt of the proofs, and must never change
-		firstUse = s.now()
-		maps.Copy(mark.FirstUses, stored.FirstUses)
+
+	stored, hasHistory := tx.marks[RootMark]
+	history := Mark{Time: s.now(), FirstUses: map[string]time.Time{}}
+	var changedAt time.Time // stays zero for the store's first password, because that is not a change
+	if hasHistory {
+		history.Time = stored.Time // the creation time serves as the salt of all proofs, so it must stay the same
+		maps.Copy(history.FirstUses, stored.FirstUses)
+		changedAt = s.now()
 	}
-	proof := tx.root.proofIn(mark)
-	if _, known := mark.FirstUses[proof]; !known {
-		mark.FirstUses[proof] = firstUse
+
+	proof := tx.root.passwordProofFor(history)
+	if proof == string(stored.Proof) {
+		return // the password is already the current one
 	}
-	// The previous start had another password. All gateways are assumed to have this one from now on, until
-	// RecordRootAgreement says otherwise.
-	if string(stored.Proof) != proof {
-		mark.Proof = []byte(proof)
-		mark.OthersEnded = s.now()
-		tx.put(RootMark, mark, nil)
+	// Going back to an earlier password does not make that password new again.
+	if _, usedBefore := history.FirstUses[proof]; !usedBefore {
+		history.FirstUses[proof] = changedAt
 	}
+	// Assume that all gateways have the password. If some do not, RecordRootAgreement corrects this later.
+	history.setAgreedPassword(proof, s.now())
+	tx.putMark(RootMark, history)
+}
+
+// gatewaysAgree reports whether all gateways have the same root password, according to the password history m.
+func (m *Mark) gatewaysAgree() bool {
+	// OthersEnded is when the last gateway stopped using any other password. It is zero until that has happened.
+	return !m.OthersEnded.IsZero()
+}
+
+// setAgreedPassword notes in the password history m that all gateways now have the root password whose hash is proof.
+func (m *Mark) setAgreedPassword(proof string, now time.Time) {
+	m.Proof = []byte(proof)
+	m.OthersEnded = now // the use of all other passwords has ended
 }
 
 // HasHadSeveralRootPasswords reports whether another gateway may have another root password.
@@ -123,77 +158,105 @@ func (s *Service) HasHadSeveralRootPasswords() bool {
 	return s.cfg.RootAccessKey != "" && len(s.dir.state.Load().marks[RootMark].FirstUses) > 1
 }
 
-// RootPasswordsDiffer reports whether IAM says that another root password is in use.
+// RootPasswordsDiffer reports whether some gateway uses a different root password than this one, according to the
+// stored history of root passwords. That happens while a new password is being rolled out.
 func (s *Service) RootPasswordsDiffer(ctx context.Context) bool {
 	state, err := s.dir.State(ctx, anyVersion)
 	if err != nil {
-		return false
+		return false // no difference is known, and the caller asks again regularly
 	}
-	mark := state.marks[RootMark]
-	return mark.OthersEnded.IsZero() || string(mark.Proof) != state.root.proofIn(mark)
+	history := state.marks[RootMark]
+	if !history.gatewaysAgree() {
+		return true
+	}
+	agreedHash := string(history.Proof)
+	ownHash := state.root.passwordProofFor(history)
+	return agreedHash != ownHash
 }
 
-// RecordRootAgreement stores whether all running gateways have the root password of this one.
+// RecordRootAgreement notes in the store's history of root passwords whether all running gateways have the same root
+// password as this one. It writes nothing if the history already says so.
 func (s *Service) RecordRootAgreement(ctx context.Context, agree bool) error {
 	return s.dir.Update(ctx, func(tx *Tx) error {
-		// The mark has a hash of a password (Proof), and the time since which no gateway has had another password
-		// (OthersEnded). That time is zero while the gateways differ.
-		mark := tx.marks[RootMark]
-		proof := tx.root.proofIn(mark)
-		recordsAgreement := !mark.OthersEnded.IsZero()
-		recordsThisPassword := recordsAgreement && string(mark.Proof) == proof
-		switch {
-		case agree && !recordsThisPassword:
-			mark.Proof = []byte(proof)
-			mark.OthersEnded = s.now()
-		case !agree && recordsAgreement:
-			mark.OthersEnded = time.Time{}
-		default:
-			// The mark is up to date.
-			return nil
+		history := tx.marks[RootMark]
+		storedHash := string(history.Proof)
+		ownHash := tx.root.passwordProofFor(history)
+
+		if agree {
+			if history.gatewaysAgree() && storedHash == ownHash {
+				return nil
+			}
+			history.setAgreedPassword(ownHash, s.now())
+		} else {
+			if !history.gatewaysAgree() {
+				return nil
+			}
+			history.OthersEnded = time.Time{} // the use of other passwords has not ended after all
 		}
-		tx.put(RootMark, mark, nil)
+		tx.putMark(RootMark, history)
 		return nil
 	})
 }
 
-// RootPasswordChange returns the name of root, and when this gateway's root password was new to the store. The time is
-// zero for the first password, and until the gateway has read IAM.
+// RootPasswordChange returns the name of root, and when the root password was changed to the one that this gateway has.
+// The time is zero if that is the store's original password, or if the gateway has not loaded the password history yet.
 func (s *Service) RootPasswordChange() (name string, changed time.Time) {
+	name = s.cfg.RootAccessKey
 	state := s.dir.state.Load()
-	if mark, ok := state.marks[RootMark]; ok {
-		if changed, ok = mark.FirstUses[state.root.proofIn(mark)]; !ok { // RecordSecrets has yet to succeed
-			changed = s.started
-		}
+	history, isLoaded := state.marks[RootMark]
+	if !isLoaded {
+		return name, time.Time{}
 	}
-	return s.cfg.RootAccessKey, changed
+
+	// The history maps the hash of each password to its first use. It lists the original password with the zero time.
+	ownHash := state.root.passwordProofFor(history)
+	if firstUse, isRecorded := history.FirstUses[ownHash]; isRecorded {
+		return name, firstUse
+	}
+	// This gateway has introduced the password, and RecordSecrets has not stored it yet.
+	return name, s.started
 }
 
 // RootPasswordPast is what a store remembers of a root password.
 type RootPasswordPast struct {
-	HasSuccessor bool // a gateway has had this password, and another password was new to the store later
-	IsChange     bool // the latest gateway to start had another password
+	HasSuccessor         bool // a gateway has had this password, and another password was new to the store later
+	DiffersFromLastStart bool // the latest gateway to start had another password
 }
 
-// LookUpRootPassword returns what the store remembers of a password, before a gateway starts with that password.
-func (d *Directory) LookUpRootPassword(ctx context.Context, password string) (past RootPasswordPast, _ error) {
+// LookUpRootPassword looks a password up in the store's history of root passwords, before a gateway starts with it. The
+// result says whether the password differs from the one at the last start, and whether it is an old password that was
+// later replaced.
+func (d *Directory) LookUpRootPassword(ctx context.Context, password string) (RootPasswordPast, error) {
 	state, err := d.State(ctx, anyVersion)
 	if err != nil {
-		return past, err
+		return RootPasswordPast{}, err
 	}
-	mark, exists := state.marks[RootMark]
-	if !exists {
-		return past, nil
+	history, hasHistory := state.marks[RootMark]
+	if !hasHistory {
+		return RootPasswordPast{}, nil
 	}
-	// The store knows each password only by this salted hash.
-	proof := (&rootCredentials{password: password}).proofIn(mark)
-	if firstUse, isKnown := mark.FirstUses[proof]; isKnown {
-		for _, other := range mark.FirstUses {
-			if other.After(firstUse) {
-				past.HasSuccessor = true
-			}
+
+	// The history knows each password only by a salted hash, called its proof.
+	candidate := &rootCredentials{password: password}
+	proof := candidate.passwordProofFor(history)
+	proofAtLastStart := string(history.Proof)
+	return RootPasswordPast{
+		HasSuccessor:         history.hasPasswordNewerThan(proof),
+		DiffersFromLastStart: proof != proofAtLastStart,
+	}, nil
+}
+
+// hasPasswordNewerThan reports whether the password history m contains the password with the given hash, and also a
+// password that was first used later.
+func (m *Mark) hasPasswordNewerThan(passwordHash string) bool {
+	firstUse, isKnown := m.FirstUses[passwordHash]
+	if !isKnown {
+		return false
+	}
+	for _, otherFirstUse := range m.FirstUses {
+		if otherFirstUse.After(firstUse) {
+			return true
 		}
 	}
-	past.IsChange = string(mark.Proof) != proof
-	return past, nil
+	return false
 }

@@ -96,7 +96,7 @@ func (s *Service) SignInPages(ctx context.Context) ([]SignInPage, error) {
 			Provider: p.Name, Title: title, URL: provider.Endpoint().AuthURL, ClientID: id, Scope: scope(doc.Scopes),
 		}
 		if p.signOn != nil {
-			p.signOn.adapt(&page)
+			p.signOn.applyTo(&page)
 		}
 		pages = append(pages, page)
 	}
@@ -114,48 +114,70 @@ func scope(supported []string) string {
 	return strings.Join(slices.DeleteFunc(wanted, missing), " ")
 }
 
-// Redeem exchanges a code for an identity token. r provides the condition keys of the request.
+// Redeem completes a sign-in to the web console with OpenID Connect. It exchanges the authorization code that the
+// browser got from the identity provider for an identity token, and returns that token with the roles that it can
+// assume. r provides the condition keys for the roles' trust policies.
 func (s *Service) Redeem(ctx context.Context, r *Request, sender netip.Addr, code Code) (*SignIn, error) {
 	state, err := s.dir.State(ctx, anyVersion)
 	if err != nil {
 		return nil, err
 	}
-	p := state.providers[code.Provider]
-	if code.Provider == signOnID {
-		if p, err = s.signOnProvider(ctx); err != nil {
+	provider := state.providers[code.Provider]
+	if code.Provider == signOnID { // the provider of single sign-on comes from the settings instead of IAM
+		if provider, err = s.signOnProvider(ctx); err != nil {
 			return nil, err
 		}
 	}
-	if p == nil {
+	if provider == nil {
 		return nil, noSuchEntity("identity provider", code.Provider)
 	}
-	raw, err := s.oidc.redeem(ctx, p, sender, code)
+	idToken, err := s.oidc.redeem(ctx, provider, sender, code)
 	if err != nil {
 		return nil, err
 	}
-	// The token is checked like one in AssumeRoleWithWebIdentity, which the browser calls next.
+
+	// The browser will pass the token to AssumeRoleWithWebIdentity next. Turn r into a trial of that call, so that the
+	// token and the roles are checked now just as they will be then.
 	r.Action = "sts:AssumeRoleWithWebIdentity"
 	r.Form = url.Values{}
-	c := &call{Request: r, Service: s, ctx: ctx, state: state}
-	if err = c.authenticateWebIdentity(p, raw); err != nil {
+	trial := &call{Request: r, Service: s, ctx: ctx, state: state}
+	if err := trial.authenticateWebIdentity(provider, idToken); err != nil {
 		return nil, err
 	}
-	// The nonce is the hash of the verifier, which only the browser that began the sign-in knows. So the gateway does
-	// not lend its client secret to the thief of a code, even if the provider ignores PKCE.
-	if c.web.id.Nonce != oauth2.S256ChallengeFromVerifier(code.Verifier) {
-		return nil, invalidToken("The identity provider sent the token of another sign-in. Try again.")
+	if err := code.checkSameBrowser(trial.web.id.Nonce); err != nil {
+		return nil, err
 	}
-	in := &SignIn{Token: raw, Session: c.personName(p), Roles: []SignInRole{}}
-	// Single sign-on has no roles. The console gets one entry without a name, for the length of the session.
-	if p.signOn != nil {
-		in.Roles = append(in.Roles, SignInRole{Seconds: userSessionDefault})
-		return in, nil
+	sessionName := trial.personName(provider)
+	return &SignIn{Token: idToken, Session: sessionName, Roles: trial.signInRoles(provider, sessionName)}, nil
+}
+
+// checkSameBrowser verifies that the authorization code was sent by the browser that began the sign-in. Otherwise
+// somebody who has stolen a code could have the gateway redeem it, using the gateway's client secret.
+//
+// At the start, the browser picks a secret verifier, and sends its hash to the provider as the nonce. The provider
+// copies the nonce into the identity token. PKCE offers the same protection, but a provider may ignore PKCE.
+func (c Code) checkSameBrowser(nonceInToken string) error {
+	hashOfVerifier := oauth2.S256ChallengeFromVerifier(c.Verifier)
+	if nonceInToken != hashOfVerifier {
+		return invalidToken("The identity provider sent the token of another sign-in. Try again.")
 	}
-	r.Form.Set("RoleSessionName", in.Session)
-	for _, role := range c.webRoles(p) {
-		in.Roles = append(in.Roles, SignInRole{role.Name, role.ARN(), role.MaxSession})
+	return nil
+}
+
+// signInRoles returns the roles that the console offers to the caller, who has just signed in at the provider.
+func (c *call) signInRoles(provider *Provider, sessionName string) []SignInRole {
+	if provider.signOn != nil {
+		// Single sign-on grants policies directly, without a role. The console still has to know how long a session to
+		// ask for, so it gets a single entry that has only a duration.
+		return []SignInRole{{Seconds: userSessionDefault}}
 	}
-	return in, nil
+
+	c.Form.Set("RoleSessionName", sessionName) // the trust policies that webRoles evaluates may depend on it
+	roles := []SignInRole{}
+	for _, role := range c.webRoles(provider) {
+		roles = append(roles, SignInRole{Name: role.Name, ARN: role.ARN(), Seconds: role.MaxSession})
+	}
+	return roles
 }
 
 // webRoles returns the roles that the caller, a user of an identity provider, can assume.
@@ -165,68 +187,100 @@ func (c *call) webRoles(p *Provider) []*Identity {
 	})
 }
 
-// redeem sends a code to the provider and returns the identity token.
-func (v *verifier) redeem(ctx context.Context, p *Provider, sender netip.Addr, code Code) (string, error) {
-	id, _ := p.client()
-	if id == "" {
-		return "", noSuchEntity("identity provider for the console", p.Name)
+// redeem exchanges an OAuth authorization code for an identity token at the provider. It does not verify the token.
+// sender is the address of the browser that has sent the code, for rate limiting.
+func (v *verifier) redeem(ctx context.Context, provider *Provider, sender netip.Addr, code Code) (string, error) {
+	clientID, _ := provider.client()
+	if clientID == "" {
+		return "", noSuchEntity("identity provider for the console", provider.Name)
 	}
 	if err := v.awaitTurn(ctx, sender); err != nil {
 		return "", s3err.SlowDown
 	}
-	provider, err := v.discover(ctx, p)
+	discovered, err := v.discover(ctx, provider)
 	if err != nil {
 		return "", err
 	}
-	// The operator of the gateway chose the provider of single sign-on, so it may name another host, as Google does.
-	if p.signOn == nil && !sameHost(p.URL, provider.Endpoint().TokenURL) {
-		return "", fail(http.StatusBadRequest, "IDPCommunicationError",
-			"The token endpoint of the identity provider %s is at another address.", p.URL)
+	config, err := provider.exchangeConfig(clientID, discovered.Endpoint(), code.Redirect)
+	if err != nil {
+		return "", err
 	}
-	config := oauth2.Config{ClientID: id, Endpoint: provider.Endpoint(), RedirectURL: code.Redirect}
-	// Unless a client secret is configured, the PKCE verifier alone proves who began the sign-in.
-	config.Endpoint.AuthStyle = oauth2.AuthStyleInParams
-	if p.signOn != nil && p.signOn.ClientSecret != "" {
-		config.ClientSecret = p.signOn.ClientSecret
-		config.Endpoint.AuthStyle = oauth2.AuthStyleAutoDetect
-	}
-	// A redirect could lead the code to a host that was not checked above.
+
+	// exchangeConfig has checked the host that receives the code. A redirect could lead to any other host.
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	client := &http.Client{Transport: v.direct, Timeout: fetchTimeout, CheckRedirect: noRedirects}
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, client)
-	token, err := config.Exchange(ctx, code.Code, oauth2.VerifierOption(code.Verifier))
-	// The status tells the operator about failures of single sign-on, but a canceled request is not one.
-	if p.signOn != nil && ctx.Err() == nil {
+	tokens, err := config.Exchange(ctx, code.Code, oauth2.VerifierOption(code.Verifier))
+
+	// The store's status shows whether the provider in the gateway's settings works. A canceled request says nothing
+	// about that.
+	isFromSettings := provider.signOn != nil
+	if isFromSettings && ctx.Err() == nil {
 		v.trouble.noteExchange(err, v.now())
 	}
-	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		reason := refused.Response.Status
-		if slices.Contains(redeemErrors, refused.ErrorCode) { // anyone can send codes, so no other text is shown
-			reason = refused.ErrorCode
-		}
-		return "", invalidToken("The identity provider refused the code: %s", reason)
-	}
 	if err != nil {
-		return "", fail(http.StatusBadRequest, "IDPCommunicationError",
-			"The identity provider %s does not respond.", p.URL)
+		return "", provider.exchangeError(err)
 	}
-	raw, _ := token.Extra("id_token").(string)
-	return raw, nil
+	idToken, _ := tokens.Extra("id_token").(string) // a missing token fails the verification later
+	return idToken, nil
 }
 
-// awaitTurn waits until the rate limit allows another code. Senders take turns, so that a flood of invalid codes only
-// delays the codes of others. A /64 network of IPv6 counts as one sender, because one host can use all its addresses.
+// exchangeConfig returns the OAuth configuration for redeeming an authorization code at endpoint, which the provider
+// has published. It fails if the gateway must not send requests there.
+func (p *Provider) exchangeConfig(clientID string, endpoint oauth2.Endpoint, redirect string) (*oauth2.Config, error) {
+	config := &oauth2.Config{ClientID: clientID, Endpoint: endpoint, RedirectURL: redirect}
+	// Without a client secret, only the client id is sent, and the PKCE verifier alone proves who began the sign-in.
+	config.Endpoint.AuthStyle = oauth2.AuthStyleInParams
+
+	if p.signOn == nil {
+		// A caller of IAM's API has created this provider. It must not direct the gateway to arbitrary hosts.
+		if !sameHost(p.URL, endpoint.TokenURL) {
+			return nil, fail(http.StatusBadRequest, "IDPCommunicationError",
+				"The token endpoint of the identity provider %s is at another address.", p.URL)
+		}
+		return config, nil
+	}
+
+	// The operator has chosen this provider in the gateway's settings, so it may name another host, as Google does.
+	if p.signOn.ClientSecret != "" {
+		config.ClientSecret = p.signOn.ClientSecret
+		config.Endpoint.AuthStyle = oauth2.AuthStyleAutoDetect
+	}
+	return config, nil
+}
+
+// exchangeError turns the failure to redeem an authorization code at the provider into an error for the browser.
+func (p *Provider) exchangeError(err error) error {
+	refusal, hasResponded := errors.AsType[*oauth2.RetrieveError](err)
+	if !hasResponded {
+		return fail(http.StatusBadRequest, "IDPCommunicationError", "The identity provider %s does not respond.", p.URL)
+	}
+	// Anyone can send a code, so reveal no more of the response than its status or a standard error code.
+	reason := refusal.Response.Status
+	if slices.Contains(redeemErrors, refusal.ErrorCode) {
+		reason = refusal.ErrorCode
+	}
+	return invalidToken("The identity provider refused the code: %s", reason)
+}
+
+// awaitTurn waits until the rate limit allows another sign-in attempt to be passed on to an identity provider. It gives
+// up after fetchTimeout.
+//
+// Anyone can send attempts, and all senders share one rate limit. So that a single sender cannot use up the limit and
+// lock everybody else out, the senders take turns in a fair queue.
 func (v *verifier) awaitTurn(ctx context.Context, sender netip.Addr) error {
+	// In IPv6, one host can use all the addresses of a /64 network, so the network counts as one sender.
 	if sender = sender.Unmap(); sender.Is6() {
 		sender = netip.PrefixFrom(sender, 64).Masked().Addr()
 	}
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	done, err := v.senders.Wait(ctx, sender.String())
+
+	endTurn, err := v.senders.Wait(ctx, sender.String())
 	if err != nil {
 		return err
 	}
-	defer done()
+	defer endTurn()
 	return v.redeems.Wait(ctx)
 }
 

@@ -246,29 +246,12 @@ type response struct {
 	err    error
 }
 
-// RoundTrip implements http.RoundTripper. It fetches each URL at most once in fetchEvery, and otherwise repeats the
-// last response.
+// RoundTrip implements http.RoundTripper. It answers from a cache, in which the response for each URL is refreshed at
+// most once per fetchEvery.
 func (f *fetcher) RoundTrip(r *http.Request) (*http.Response, error) {
-	f.mu.Lock()
-	entry := f.known[r.URL.String()]
-	if entry == nil {
-		entry = &fetched{}
-		entry.last.Store(&response{err: errFetching})
-		f.known[r.URL.String()] = entry // the URLs are those of providers that administrators have created
-	}
-	f.mu.Unlock()
-	// One caller fetches while the others wait for its response. If too many wait, the rest get the last response.
-	waiting := entry.waiting.Add(1)
-	if waiting <= maxFetchWaits {
-		entry.turn.Lock()
-		if now := f.now(); now.Sub(entry.tried) >= fetchEvery {
-			entry.tried = now
-			result := fetch(r, f.next, now, entry.last.Load())
-			entry.last.Store(result)
-		}
-		entry.turn.Unlock()
-	}
-	entry.waiting.Add(-1)
+	entry := f.cacheEntry(r.URL.String())
+	f.refreshIfDue(entry, r)
+
 	latest := entry.last.Load()
 	if latest.err != nil {
 		return nil, latest.err
@@ -280,6 +263,37 @@ func (f *fetcher) RoundTrip(r *http.Request) (*http.Response, error) {
 		ContentLength: int64(len(latest.body)),
 		Request:       r,
 	}, nil
+}
+
+// cacheEntry returns the cache's entry for a URL, and creates it if necessary. Entries are never evicted. The cache
+// still stays small, because all URLs belong to identity providers that administrators have set up.
+func (f *fetcher) cacheEntry(url string) *fetched {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	entry := f.known[url]
+	if entry == nil {
+		entry = &fetched{}
+		entry.last.Store(&response{err: errFetching}) // the answer until the first fetch has finished
+		f.known[url] = entry
+	}
+	return entry
+}
+
+// refreshIfDue sends r and stores the response in entry, unless that has been tried within the last fetchEvery.
+//
+// One caller fetches while the others wait for it. If too many are waiting already, refreshIfDue does nothing, so that
+// requests do not pile up behind a provider that does not respond.
+func (f *fetcher) refreshIfDue(entry *fetched, r *http.Request) {
+	if waiting := entry.waiting.Add(1); waiting <= maxFetchWaits {
+		entry.turn.Lock()
+		if now := f.now(); now.Sub(entry.tried) >= fetchEvery {
+			entry.tried = now
+			fallback := entry.last.Load() // stays in use for a while if the provider fails
+			entry.last.Store(fetch(r, f.next, now, fallback))
+		}
+		entry.turn.Unlock()
+	}
+	entry.waiting.Add(-1)
 }
 
 // fetch sends the request. If that fails, an earlier good response remains valid for staleFor. The response is for all

@@ -29,6 +29,9 @@ type Person struct {
 	Disabled bool   `json:",omitempty"`
 }
 
+// PersonRecord is what the store keeps about a person: a Mark of which only Person and Time are used.
+type PersonRecord = Mark
+
 // PersonMark returns the name of the document of a web identity.
 func PersonMark(webIdentity string) string {
 	return fmt.Sprintf("%sperson-%x", markKind, sha256.Sum256([]byte(webIdentity)))
@@ -64,24 +67,29 @@ func nameIn(claims map[string]any) string {
 	return name
 }
 
-// FindPerson returns the one person whom name means; see PeopleNamed. Users and access keys take precedence: the result
-// is nil if one of them has the name, and also if nobody has it. An ambiguous name is an error.
-func (s *State) FindPerson(name string) (*Mark, error) {
+// FindPerson looks up a person by name. A person is somebody who signs in through an external identity provider, as
+// opposed to a user that IAM manages. The result is nil if the name does not refer to a person. An ambiguous name is an
+// error.
+func (s *State) FindPerson(name string) (*PersonRecord, error) {
+	// Users and access keys take precedence over a person with the same name.
 	if s.Identity(User, name) != nil || s.AccessKeyOwner(name) != nil {
 		return nil, nil
 	}
-	people := s.PeopleNamed(name)
-	// Unlike a name, an Actor is unique.
-	if i := slices.IndexFunc(people, func(m Mark) bool { return m.Actor == name }); i >= 0 {
-		return &people[i], nil
+
+	matches := s.PeopleNamed(name)
+	// Several people can be called "ann", but each has a unique name in logs, the Actor: "ann (id.example.com)".
+	for i := range matches {
+		if matches[i].Actor == name {
+			return &matches[i], nil
+		}
 	}
-	switch len(people) {
+	switch len(matches) {
 	case 0:
 		return nil, nil
 	case 1:
-		return &people[0], nil
+		return &matches[0], nil
 	}
-	return nil, invalid("Several people have signed in as %s. Name one of %q.", name, actorsOf(people))
+	return nil, invalid("Several people have signed in as %s. Name one of %q.", name, uniqueNamesOf(matches))
 }
 
 // PeopleNamed searches the people who have signed in through an identity provider. name can be a person's present or
@@ -102,50 +110,66 @@ func (s *State) PeopleNamed(name string) (people []Mark) {
 	return people
 }
 
-func actorsOf(people []Mark) (actors []string) {
+func uniqueNamesOf(people []Mark) (actors []string) {
 	for _, m := range people {
 		actors = append(actors, m.Actor)
 	}
 	return actors
 }
 
-// CheckNamesakes returns an error if a person with the name of a user that was just disabled can still sign in. The
-// administrator may have meant the person.
+// CheckNamesakes is called after an administrator has disabled the IAM user with the given name.
+//
+// A person who signs in through an external identity provider can have the same name, and the administrator may have
+// meant that person. So CheckNamesakes returns an error if any such person can still sign in.
 func (d *Directory) CheckNamesakes(name string) error {
-	admitted := slices.DeleteFunc(d.state.Load().PeopleNamed(name), func(m Mark) bool { return m.Disabled })
-	if len(admitted) == 0 {
+	namesakes := d.state.Load().PeopleNamed(name)
+	stillEnabled := slices.DeleteFunc(namesakes, func(person PersonRecord) bool { return person.Disabled })
+	if len(stillEnabled) == 0 {
 		return nil
 	}
 	return invalid("The user %s is disabled, but a person with that name can still sign in. "+
-		"To lock the person out, disable one of %q.", name, actorsOf(admitted))
+		"To lock the person out, disable one of %q.", name, uniqueNamesOf(stillEnabled))
 }
 
-// SetPersonDisabled locks a person out, or lets the person sign in again. The error is NoSuchEntity if nobody has
-// a similar name.
+// SetPersonDisabled locks out a person who signs in through an identity provider, or lets the person sign in again.
+// Both changes end the person's existing sessions.
 func (d *Directory) SetPersonDisabled(ctx context.Context, name string, disabled bool) error {
 	return d.Update(ctx, func(tx *Tx) error {
-		m, err := tx.FindPerson(name)
+		person, err := tx.FindPerson(name)
 		switch {
 		case err != nil:
 			return err
-		case m == nil:
-			return tx.NoSuchUser(name)
-		case m.Disabled == disabled:
+		case person == nil:
+			return tx.NoSuchUser(name) // NoSuchEntity, unless it can suggest who was meant
+		case person.Disabled == disabled:
 			return nil
 		}
-		// m.Time ends all sessions that began until then. Enabling advances it too, because a gateway may have begun
-		// a session before it knew of the lock-out. It stays a second behind, so that a new sign-in works at once.
-		lastSecond := tx.Now.Add(-time.Second)
+
+		// The field Time is a cutoff: sessions that began in that second or earlier are invalid.
 		if disabled {
-			m.Time = tx.Now
-		} else if lastSecond.After(m.Time) {
-			m.Time = lastSecond
+			person.Time = tx.Now
+		} else {
+			// A gateway that learned of the lock-out late may have begun a session after the cutoff. End such sessions
+			// too, but spare the current second, so that the person can sign in at once.
+			previousSecond := tx.Now.Add(-time.Second)
+			if previousSecond.After(person.Time) {
+				person.Time = previousSecond
+			}
 		}
-		m.Disabled = disabled
-		tx.put(PersonMark(m.WebIdentity), m, nil)
+		person.Disabled = disabled
+		tx.putPerson(*person)
 		return nil
 	})
 }
+
+// person returns the record of the person with the given web identity (identity provider and subject), if there is one.
+func (s *State) person(webIdentity string) (record PersonRecord, exists bool) {
+	record, exists = s.marks[PersonMark(webIdentity)]
+	return record, exists
+}
+
+// putPerson stores the record of a person who signs in through an identity provider.
+func (tx *Tx) putPerson(record PersonRecord) { tx.putMark(PersonMark(record.WebIdentity), record) }
 
 // NoSuchUser returns the error for a name that FindPerson does not know, with the people who may be meant.
 func (s *State) NoSuchUser(name string) error {
@@ -153,7 +177,7 @@ func (s *State) NoSuchUser(name string) error {
 	if len(similar) == 0 {
 		return noSuchEntity("user", name)
 	}
-	return invalid("IAM has no user %s. If you mean a person, name one of %q.", name, actorsOf(similar))
+	return invalid("IAM has no user %s. If you mean a person, name one of %q.", name, uniqueNamesOf(similar))
 }
 
 // hasLockedOut reports whether a session belongs to a person who is or was locked out.
@@ -173,25 +197,27 @@ func (s *State) actorOf(webIdentity string) string {
 	return cmp.Or(s.marks[PersonMark(webIdentity)].Actor, webIdentity)
 }
 
-// notePerson stores the name of a person who signs in through an identity provider, so that histories can show the name
-// and an administrator can lock the person out.
-func (c *call) notePerson(t *token) error {
-	document := PersonMark(t.WebIdentity)
+// recordPerson stores the name of a person who signs in through an identity provider, so that histories can show the
+// name and an administrator can lock the person out.
+func (c *call) recordPerson(session *token) error {
 	name := nameIn(c.web.claims)
-	known, isKnown := c.state.marks[document]
-	// The jobs of a CI system have no name, and assume roles under ever new subjects, so they are not recorded.
-	isProgram := name == "" && t.Kind != signOnSession
-	isUnchanged := isKnown && known.Name == name
-	if isProgram || isUnchanged {
+	if name == "" && session.Kind != signOnSession {
+		// This is a program that assumes a role, such as a CI job. Every job has a new identity, so none is recorded.
 		return nil
 	}
+	if stored, exists := c.state.person(session.WebIdentity); exists && stored.Name == name {
+		return nil // without a write, known people can sign in even while the disk is full
+	}
+
 	return c.dir.Update(c.ctx, func(tx *Tx) error {
-		m := tx.marks[document]
-		m.WebIdentity = t.WebIdentity
-		m.Name = name
-		// The Actor is the name in histories and logs. It is chosen at the first sign-in, and never changes.
-		m.Actor = cmp.Or(m.Actor, tx.unusedActor(name, t.WebIdentity))
-		tx.put(document, m, nil)
+		person, _ := tx.person(session.WebIdentity) // empty at the first sign-in
+		person.WebIdentity = session.WebIdentity
+		person.Name = name
+		// The Actor is the person's unique name in histories and logs. Once chosen, it never changes.
+		if person.Actor == "" {
+			person.Actor = tx.unusedActor(name, session.WebIdentity)
+		}
+		tx.putPerson(person)
 		return nil
 	})
 }

@@ -63,38 +63,59 @@ func (d *Directory) resolve(ctx context.Context, s *State, e authz.Entity) (stri
 		if u := s.grantees()[e.Name]; u != nil {
 			return u.entity().String(), nil
 		}
-		return d.resolveUser(ctx, s, e, client.UserQuery{CanonicalID: e.Name})
 	}
-	return d.resolveUser(ctx, s, e, client.UserQuery{Name: e.Name})
+	return d.resolveUser(ctx, s, e)
 }
 
 // nameWithoutPath returns "alice" for the user or role "team/alice".
 func nameWithoutPath(e authz.Entity) string { return e.Name[strings.LastIndexByte(e.Name, '/')+1:] }
 
-// resolveUser returns the permanent id of the user e, such as "id/AIDA…", or noEntity. It first looks among the
-// documents of IAM in s, and then sends the query to om.
-func (d *Directory) resolveUser(ctx context.Context, s *State, e authz.Entity, query client.UserQuery) (string, error) {
-	// A user of IAM matches only if e has the user's path too.
-	const asOwner = false
-	namesake := s.Identity(User, nameWithoutPath(e))
-	if namesake != nil && slices.Contains(authz.UserEntities(namesake.Path, namesake.Name, asOwner), e) {
-		return namesake.entity().String(), nil
+// resolveUser returns the permanent id, such as "id/AIDA…", of the user to whom a principal in a policy refers. It
+// returns noEntity if there is no such user. The principal can be a user's ARN, a bare name, or a canonical id.
+func (d *Directory) resolveUser(ctx context.Context, state *State, principal authz.Entity) (string, error) {
+	if user := state.userMatching(principal); user != nil {
+		return user.entity().String(), nil
 	}
-	// Only om knows the users without a document, and finds a user by the canonical id of its name.
-	u, err := d.store.GetUser(ctx, query)
-	switch {
-	case errors.Is(err, ozerr.UserNotFound):
+
+	// Ask om, which can search by canonical id, and also knows the users that were created outside IAM.
+	query := client.UserQuery{Name: principal.Name}
+	if principal.Kind == authz.CanonicalUser {
+		query = client.UserQuery{CanonicalID: principal.Name}
+	}
+	omUser, err := d.store.GetUser(ctx, query)
+	if errors.Is(err, ozerr.UserNotFound) {
 		return noEntity, nil
-	case err != nil:
+	}
+	if err != nil {
 		return "", err
 	}
-	if i := s.Identity(User, u.Name); i != nil {
-		if e.Kind == authz.User { // i has another path, so it is another user
-			return noEntity, nil
-		}
-		return i.entity().String(), nil
+
+	// If IAM has the user that om has found, the permanent id comes from IAM.
+	iamUser := state.Identity(User, omUser.Name)
+	if iamUser == nil {
+		return PlainUser(omUser).entity().String(), nil
 	}
-	return PlainUser(u).entity().String(), nil
+	if isUserARN := principal.Kind == authz.User; isUserARN {
+		// The user's real ARN would have matched at the top. om ignores paths, so it has found "user/team/alice" for
+		// "user/alice", which is not the same user.
+		return noEntity, nil
+	}
+	return iamUser.entity().String(), nil
+}
+
+// userMatching returns the user of IAM whom a principal in a policy names, or nil. If the principal is an ARN, its path
+// must match as well as its name.
+func (s *State) userMatching(principal authz.Entity) *Identity {
+	user := s.Identity(User, nameWithoutPath(principal))
+	if user == nil {
+		return nil
+	}
+	const includeAccountARN = false // the form arn:aws:iam::alice:root is not matched here
+	waysToNameUser := authz.UserEntities(user.Path, user.Name, includeAccountARN)
+	if !slices.Contains(waysToNameUser, principal) {
+		return nil
+	}
+	return user
 }
 
 // entity returns the entity that never means another user or role. Users of "ozone s3" are identified by name, like
@@ -106,22 +127,26 @@ func (i *Identity) entity() authz.Entity {
 	return authz.Entity{Kind: authz.ID, Name: i.ID}
 }
 
-// GranteeID returns the canonical id by which ACLs name a user. That of a user of IAM comes from the unique id, so a
-// grant never passes to a later user with the same name.
-func (d *Directory) GranteeID(ctx context.Context, u client.User) (string, error) {
-	s, err := d.newest(ctx)
+// GranteeID returns the canonical id by which ACLs name a user.
+func (d *Directory) GranteeID(ctx context.Context, user client.User) (string, error) {
+	state, err := d.newest(ctx)
 	if err != nil {
 		return "", err
 	}
-	// Only users of "ozone s3" have an Owner. They keep the canonical id of their name.
-	if i := s.Identity(User, u.Name); i != nil && i.Owner == "" {
-		return identity.CanonicalID(i.ID), nil
+	iamUser := state.Identity(User, user.Name)
+	if iamUser == nil || iamUser.createdOutsideIAM() {
+		return user.CanonicalID, nil // derived from the user's name
 	}
-	return u.CanonicalID, nil
+	// IAM gives its users unique ids. Using that id keeps a grant from passing to a later user with the same name.
+	return identity.CanonicalID(iamUser.ID), nil
 }
 
-// Grantee returns the name of the user of IAM whose GranteeID is id, "" if there is none.
-func (d *Directory) Grantee(ctx context.Context, id string) (string, error) {
+// createdOutsideIAM reports whether the user was created with the command "ozone s3". Only such users have an Owner,
+// because they own their buckets themselves. The buckets of other users belong to the account.
+func (i *Identity) createdOutsideIAM() bool { return i.Owner != "" }
+
+// UserNameByGranteeID returns the name of the user of IAM whose GranteeID is id, "" if there is none.
+func (d *Directory) UserNameByGranteeID(ctx context.Context, id string) (string, error) {
 	s, err := d.State(ctx, anyVersion)
 	if err != nil {
 		return "", err

@@ -49,91 +49,139 @@ func resolvePermanent(e authz.Entity) string {
 	return ""
 }
 
-// GrowthByUniqueIDs returns by how many bytes a valid policy gets longer at most, if its principals are deleted. These
-// bytes count towards the policy's limit. bound is the result of Principals.
-func GrowthByUniqueIDs(text []byte, bound map[string]string) (growth int) {
-	_, _ = authz.RenamePrincipals(text, func(key, value string) (string, error) { // only invalid JSON fails
-		named, _ := authz.NamedEntity(key, value)
-		if entity, isBound := bound[named.String()]; isBound {
-			growth += max(len(permanentName(entity))-len(value), 0)
+// GrowthByUniqueIDs returns how many bytes to reserve for a valid policy within its size limit.
+//
+// When a user or role is deleted, policies show its unique id in place of its name, as on AWS. The id can be longer
+// than the name. The result is the growth in the worst case.
+//
+// bindings maps each principal in the policy to whom it means, such as "user/alice" to "id/AIDA…".
+func GrowthByUniqueIDs(policy []byte, bindings map[string]string) (growth int) {
+	forEachPrincipal(policy, func(principalType, name string) {
+		principal, _ := authz.NamedEntity(principalType, name)
+		if target, isBound := bindings[principal.String()]; isBound {
+			shownAfterDeletion := permanentName(target)
+			growth += max(len(shownAfterDeletion)-len(name), 0)
 		}
-		return value, nil
 	})
 	return growth
 }
 
-// PresentPolicy returns the text of a bucket policy with the names that hold now. bound is the result of Principals
-// from the time when the policy was stored. The text is unchanged unless a name has changed its meaning.
-func (d *Directory) PresentPolicy(ctx context.Context, text []byte, bound map[string]string) ([]byte, error) {
+// forEachPrincipal calls visit for each principal in a valid policy. principalType is its JSON key, such as "AWS".
+func forEachPrincipal(policy []byte, visit func(principalType, name string)) {
+	// RenamePrincipals already walks the policy, so use it and keep every name. It fails only for invalid JSON.
+	_, _ = authz.RenamePrincipals(policy, func(principalType, name string) (string, error) {
+		visit(principalType, name)
+		return name, nil
+	})
+}
+
+// PolicyWithCurrentNames returns the text of a bucket policy with the names that hold now. bound is the result of
+// Principals from the time when the policy was stored. The text is unchanged unless a name has changed its meaning.
+func (d *Directory) PolicyWithCurrentNames(ctx context.Context, text []byte, bound map[string]string) ([]byte, error) {
 	return d.withPresentNames(ctx, text, bound, authz.MaxPolicy-len(text))
 }
 
 // withPresentNames updates the principals in a stored policy for display. If alice has been renamed to ann, the result
 // has ann's ARN. If alice has been deleted, it has her unique id.
 //
-// bound says what each name meant when the policy was stored, such as "id/AIDA…" for "user/alice". The text may grow by
-// spare bytes. If a new ARN does not fit, the unique id is shown instead.
+// bindings says whom each principal meant when the policy was stored, such as "id/AIDA…" for "user/alice". maxGrowth is
+// the number of bytes that the policy has left until its size limit.
 func (d *Directory) withPresentNames(
-	ctx context.Context, text []byte, bound map[string]string, spare int,
+	ctx context.Context, policy []byte, bindings map[string]string, maxGrowth int,
 ) ([]byte, error) {
-	if len(bound) == 0 {
-		return text, nil
+	if len(bindings) == 0 {
+		return policy, nil
 	}
-	s, err := d.newest(ctx)
+	state, err := d.newest(ctx)
 	if err != nil {
 		return nil, err
 	}
-	spare -= GrowthByUniqueIDs(text, bound) // reserved, so that the unique ids always fit
-	return authz.RenamePrincipals(text, func(key, value string) (string, error) {
-		named, _ := authz.NamedEntity(key, value)
-		entity, isBound := bound[named.String()]
-		if !isBound {
-			return value, nil
-		}
-		meantNow, err := d.resolve(ctx, s, named)
-		if err != nil {
-			return value, err
-		}
-		if meantNow == entity {
-			return value, nil
-		}
-		// The name no longer means the entity. Show the new ARN of a renamed user, or else the unique id.
-		arn := s.userARN(entity)       // roles cannot be renamed
-		quoted, _ := json.Marshal(arn) // a string cannot fail; a path may have characters that need escapes
-		growth := len(quoted) - len(`""`) - len(value)
-		if renamed, isValid := authz.NamedEntity(key, arn); isValid && growth <= spare {
-			// The new ARN is shown only if storing it would name the same entity again.
-			meantByARN, err := d.resolve(ctx, s, renamed)
-			if err != nil || meantByARN == entity {
-				spare -= growth
-				return arn, err
-			}
-		}
-		return permanentName(entity), nil
+	// Unique ids are the fallback and must always fit, so new ARNs get only the remaining bytes.
+	bytesForARNs := maxGrowth - GrowthByUniqueIDs(policy, bindings)
+	renamer := principalRenamer{dir: d, state: state, bindings: bindings, bytesLeft: bytesForARNs}
+	return authz.RenamePrincipals(policy, func(principalType, storedName string) (string, error) {
+		return renamer.presentName(ctx, principalType, storedName)
 	})
 }
 
-// PermanentTrust returns the trust policy of a role with unique ids in place of the names of users and roles. Whenever
-// that text is stored, the role trusts the same entities as now.
-func (i *Identity) PermanentTrust() string {
-	text, err := authz.RenamePrincipals([]byte(i.Trust), func(key, value string) (string, error) {
-		named, _ := authz.NamedEntity(key, value)
-		if entity, isBound := i.Trusted[named.String()]; isBound {
-			return permanentName(entity), nil
-		}
-		return value, nil
-	})
-	if err != nil { // such a text names nobody
-		return i.Trust
+// principalRenamer finds the present names of the principals in one stored policy.
+type principalRenamer struct {
+	dir       *Directory
+	state     *State
+	bindings  map[string]string // whom each principal meant when the policy was stored; see Directory.Principals
+	bytesLeft int               // by how much new ARNs may still lengthen the policy
+}
+
+// presentName returns the name to show for a principal of a stored policy. That is storedName, as long as it means the
+// same user or role as when the policy was stored. principalType is the principal's JSON key, such as "AWS".
+func (p *principalRenamer) presentName(ctx context.Context, principalType, storedName string) (string, error) {
+	principal, _ := authz.NamedEntity(principalType, storedName)
+	originalID, isBound := p.bindings[principal.String()]
+	if !isBound { // not a particular user or role; "*", for example
+		return storedName, nil
 	}
-	return string(text)
+	presentID, err := p.dir.resolve(ctx, p.state, principal)
+	if err != nil {
+		return "", err
+	}
+	if presentID == originalID {
+		return storedName, nil
+	}
+	return p.replacementName(ctx, principalType, storedName, originalID)
 }
 
-// userARN returns the ARN of the user who is an entity, or "".
-func (s *State) userARN(entity string) string {
-	for _, u := range s.All(User) {
-		if u.entity().String() == entity {
-			return u.ARN()
+// replacementName returns what a policy shows in place of oldName, after the user or role with the given permanent id
+// has been renamed or deleted. It prefers the new ARN of a renamed user, and falls back to showing the id.
+func (p *principalRenamer) replacementName(ctx context.Context, principalType, oldName, id string) (string, error) {
+	fallback := permanentName(id)
+
+	newARN := p.state.userARN(id) // "" for a deleted user, and for roles, which cannot be renamed
+	newPrincipal, isValid := authz.NamedEntity(principalType, newARN)
+	if !isValid {
+		return fallback, nil
+	}
+
+	// The policy must stay within its size limit. Measure the ARN as JSON, because its path may need escapes.
+	quoted, _ := json.Marshal(newARN) // a string cannot fail
+	growth := len(quoted) - len(`""`) - len(oldName)
+	if growth > p.bytesLeft {
+		return fallback, nil
+	}
+
+	// A client may store the policy again as it is shown, so the ARN must lead back to the same user.
+	resolvedID, err := p.dir.resolve(ctx, p.state, newPrincipal)
+	if err != nil {
+		return "", err
+	}
+	if resolvedID != id {
+		return fallback, nil
+	}
+	p.bytesLeft -= growth
+	return newARN, nil
+}
+
+// PermanentTrust returns the trust policy of a role with unique ids in place of the names of users and roles. A name
+// can pass to somebody else, but an id cannot. So the result can be stored again later without changing who is trusted.
+func (i *Identity) PermanentTrust() string {
+	idsByPrincipal := i.Trusted // recorded when the trust policy was stored
+	withIDs, err := authz.RenamePrincipals([]byte(i.Trust), func(principalType, name string) (string, error) {
+		principal, _ := authz.NamedEntity(principalType, name)
+		if id, ok := idsByPrincipal[principal.String()]; ok {
+			return permanentName(id), nil
+		}
+		return name, nil
+	})
+	if err != nil {
+		return i.Trust // the policy is empty or not valid JSON, so there are no names to replace
+	}
+	return string(withIDs)
+}
+
+// userARN returns the present ARN of the user with a permanent id such as "id/AIDA…", or "" if there is no such user.
+func (s *State) userARN(permanentID string) string {
+	for _, user := range s.All(User) {
+		if user.entity().String() == permanentID {
+			return user.ARN()
 		}
 	}
 	return ""

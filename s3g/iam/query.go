@@ -41,8 +41,8 @@ type Request struct {
 	hasChangedIAM bool              // likewise
 }
 
-// Name adds a name for the audit log that is not among the parameters of IAM, such as that of a new access key.
-func (r *Request) Name(parameter string, values ...string) {
+// AddAuditName adds a name for the audit log that is not among the parameters of IAM, such as that of a new access key.
+func (r *Request) AddAuditName(parameter string, values ...string) {
 	for _, v := range values {
 		if v != "" {
 			r.names = append(r.names, parameter+"="+v[:min(len(v), maxAuditedName)])
@@ -56,7 +56,7 @@ const maxAuditedName = 256 // bytes
 func (r *Request) Names() []string {
 	for _, p := range []string{"UserName", "NewUserName", "GroupName", "NewGroupName", "RoleName", "RoleSessionName",
 		"PolicyName", "PolicyArn", "PermissionsBoundary", "AccessKeyId", "Status"} {
-		r.Name(p, r.Form.Get(p))
+		r.AddAuditName(p, r.Form.Get(p))
 	}
 	return r.names
 }
@@ -95,29 +95,33 @@ func (s *Service) Serve(ctx context.Context, w http.ResponseWriter, r *Request) 
 
 // execute authorizes and runs the operation of IAM or STS with that name.
 func (c *call) execute(name string) (result fields, err error) {
-	ofSTS := stsOperations()[name]
-	run := operations()[name]
-	if ofSTS == nil && run == nil {
+	stsOperation := stsOperations()[name]
+	iamOperation := operations()[name]
+	if stsOperation == nil && iamOperation == nil {
 		return nil, unknownOperation(name, c.Form.Get("Version"))
 	}
 	if c.state, err = c.dir.State(c.ctx, anyVersion); err != nil {
 		return nil, err
 	}
-	if ofSTS != nil { // these authorize the caller themselves
+	if stsOperation != nil { // the operations of STS authorize the caller themselves
 		c.Action = "sts:" + name
-		return ofSTS(c)
+		return stsOperation(c)
 	}
-	c.correctNames()
-	resource := c.resource("iam:" + name)
-	if err := c.authorize("iam:"+name, resource); err != nil {
+
+	// A request may write the user alice as "ALICE". Fix the spelling first, or it would evade a Deny on alice's ARN.
+	c.normalizeNameCase()
+	action := "iam:" + name
+	resource := c.resource(action)
+	if err := c.authorize(action, resource); err != nil {
 		return nil, err
 	}
-	if tag := tagging[name]; tag != "" && len(c.tags()) > 0 { // CreateUser with tags also needs iam:TagUser
-		if err := c.authorize(tag, resource); err != nil {
+	// Setting tags takes a permission of its own. For example, CreateUser with tags also needs iam:TagUser.
+	if tagAction := tagging[name]; tagAction != "" && len(c.tags()) > 0 {
+		if err := c.authorize(tagAction, resource); err != nil {
 			return nil, err
 		}
 	}
-	return run(c)
+	return iamOperation(c)
 }
 
 func unknownOperation(name, version string) error {
@@ -138,19 +142,24 @@ var tagging = map[string]string{
 	"CreateOpenIDConnectProvider": "iam:TagOpenIDConnectProvider",
 }
 
-// correctNames gives the names in the request the case of the users, groups and roles that they name. As on AWS, case
-// does not matter. The decision and the operation then see the same name.
-func (c *call) correctNames() {
+// normalizeNameCase rewrites the parameters UserName, GroupName and RoleName to the stored spelling, such as "ALICE" to
+// "alice". As on AWS, requests may use any case. The permission check and the operation then both see the real name.
+func (c *call) normalizeNameCase() {
 	for _, kind := range kinds {
 		parameter := kind.parameter()
 		name := c.Form.Get(parameter)
 		if name == "" || c.state.Identity(kind, name) != nil {
+			continue // absent, or already spelled correctly
+		}
+		stored := c.state.byLowerName()[strings.ToLower(string(kind)+"/"+name)]
+		if stored == nil {
 			continue
 		}
-		i := c.state.byLowerName()[strings.ToLower(string(kind)+"/"+name)]
-		if i != nil && !c.isExistingUser(parameter, name) { // a user without a document may have the exact spelling
-			c.Form.Set(parameter, i.Name)
+		// c.state may lack users that were created with the command "ozone s3". An exact match among those wins.
+		if c.isExistingUser(parameter, name) {
+			continue
 		}
+		c.Form.Set(parameter, stored.Name)
 	}
 }
 

@@ -27,8 +27,12 @@ type rootCredentials struct {
 }
 
 func (r *rootCredentials) proofFor(u *Identity) string { return r.proof(u.ID) }
-func (r *rootCredentials) proofIn(m Mark) string {
-	return r.proof(m.Time.UTC().Format(time.RFC3339Nano))
+
+// passwordProofFor computes the hash by which the store's history of root passwords knows r's password. The salt is the
+// time at which the history was created.
+func (r *rootCredentials) passwordProofFor(history Mark) string {
+	salt := history.Time.UTC().Format(time.RFC3339Nano)
+	return r.proof(salt)
 }
 
 // proof returns a hash that shows whether the password has changed. It is slow to compute, and therefore cached.
@@ -51,9 +55,9 @@ func (r *rootCredentials) passwordChangedSince(i *Identity) bool {
 	return i.RootProof != r.proofFor(i)
 }
 
-// endFormerKeys is called for each identity that is loaded. If i holds the additional access keys of root, it disables
-// i if root has another name now, and deactivates the keys if root has another password.
-func (r *rootCredentials) endFormerKeys(i *Identity) {
+// revokeKeysOfFormerRoot is called for each identity that is loaded. If i holds the additional access keys of root, it
+// disables i if root has another name now, and deactivates the keys if root has another password.
+func (r *rootCredentials) revokeKeysOfFormerRoot(i *Identity) {
 	if r == nil || !i.OfRoot {
 		return
 	}
@@ -72,33 +76,41 @@ func (r *rootCredentials) endFormerKeys(i *Identity) {
 	}
 }
 
-// stamp marks the user that holds root's additional access keys, just before the user is stored. The mark includes a
-// hash of the root password, so that a later change of the password ends the keys.
-func (r *rootCredentials) stamp(i *Identity) {
-	if r == nil {
+// updateRootOwnership sets or clears the fields that tie an identity to root, just before the identity is stored.
+//
+// Root comes from the gateway's settings, and is not stored in IAM. When root creates additional access keys, they are
+// kept in a user that has root's name, the flag OfRoot, and the rights of an administrator.
+func (r *rootCredentials) updateRootOwnership(user *Identity) {
+	if r == nil { // this process does not know the root credentials
 		return
 	}
 	switch {
-	case i.Kind == User && i.Name == r.name:
-		i.OfRoot = true
-		i.RootProof = r.proofFor(i)
-	case i.OfRoot && !i.Disabled:
-		// This user belonged to a former name of root, and was disabled for that reason. Somebody has enabled it again,
-		// so it becomes an ordinary user.
-		i.OfRoot = false
-		i.RootProof = ""
-		i.Attached = slices.DeleteFunc(i.Attached, func(arn string) bool { return arn == AdministratorAccess })
+	case user.Kind == User && user.Name == r.name:
+		user.OfRoot = true
+		user.RootProof = r.proofFor(user) // a hash of the root password, so that changing the password ends the keys
+	case user.OfRoot && !user.Disabled:
+		// Root has been renamed, which disabled the user with its former name. Somebody has now enabled that user
+		// again, so it becomes an ordinary user.
+		user.OfRoot = false
+		user.RootProof = ""
+		user.Attached = slices.DeleteFunc(user.Attached, func(arn string) bool { return arn == AdministratorAccess })
 	}
 }
 
-// pruneEndedKeys forgets the ended keys that were enabled or deleted. A full document forgets all of them, because it
-// must stay possible to store it.
+// pruneEndedKeys tidies i.EndedKeys, the list of root's access keys that were deactivated automatically when the root
+// password changed. It removes the keys that have since been deleted or activated again.
 func (i *Identity) pruneEndedKeys() {
 	i.EndedKeys = slices.DeleteFunc(slices.Clone(i.EndedKeys), func(id string) bool {
-		k := i.key(id)
-		return k == nil || !k.Inactive
+		key := i.key(id)
+		return key == nil || !key.Inactive
 	})
-	if len(i.EndedKeys) > 0 && i.chargedSize() > maxCharged {
+	if len(i.EndedKeys) == 0 {
+		return
+	}
+
+	// A stored user has a size limit. The list only explains why keys are inactive, so it is better to lose the list
+	// than to be unable to store the user.
+	if exceedsSizeLimit := i.chargedSize() > maxCharged; exceedsSizeLimit {
 		i.EndedKeys = nil
 	}
 }
@@ -109,17 +121,20 @@ type RootKey struct {
 	Ended    bool // by another name or password of root
 }
 
-// RootKeys returns the additional access keys of root by id, except those that somebody has deactivated.
+// RootKeys returns the additional access keys of root, sorted by id. Keys that have stopped working because root got a
+// new password or name are included, with Ended set. Keys that somebody has deactivated on purpose are left out.
 func (s *State) RootKeys() (keys []RootKey) {
-	for _, u := range s.identities {
-		if !u.OfRoot {
+	for _, user := range s.identities {
+		if !user.OfRoot {
 			continue
 		}
-		for _, k := range u.AccessKeys {
-			// EndedKeys are inactive only because root got another password, so they are listed too.
-			if !k.Inactive || slices.Contains(u.EndedKeys, k.ID) {
-				keys = append(keys, RootKey{ID: k.ID, User: u.Name, Ended: k.Inactive || u.Disabled})
+		endedByNewName := user.Disabled // renaming root disables the user that holds its keys
+		for _, key := range user.AccessKeys {
+			endedByNewPassword := key.Inactive && slices.Contains(user.EndedKeys, key.ID)
+			if key.Inactive && !endedByNewPassword {
+				continue // deactivated on purpose
 			}
+			keys = append(keys, RootKey{ID: key.ID, User: user.Name, Ended: endedByNewPassword || endedByNewName})
 		}
 	}
 	slices.SortFunc(keys, func(a, b RootKey) int { return cmp.Compare(a.ID, b.ID) })

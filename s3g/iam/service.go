@@ -32,9 +32,9 @@ type Config struct {
 	SessionKey []byte
 	Now        func() time.Time
 	Changed    func() // called after each change of users; may be nil
-	// Outdated removes the credential of an access key from a cache, and reports whether it was there for a while; may
-	// be nil.
-	Outdated func(accessKey string) bool
+	// EvictCredential removes the credential of an access key from a cache, unless it has only just been fetched. It
+	// reports whether it has removed anything. It may be nil.
+	EvictCredential func(accessKey string) bool
 }
 
 // FindCredential returns the user and the secret of an access key, or ozerr.UserNotFound.
@@ -47,8 +47,8 @@ func New(store Store, cfg Config, credential FindCredential) (*Service, error) {
 		cfg.SessionKey = make([]byte, 32)
 		_, _ = rand.Read(cfg.SessionKey) // never fails, see crypto/rand
 	}
-	if cfg.Outdated == nil {
-		cfg.Outdated = func(string) bool { return false }
+	if cfg.EvictCredential == nil {
+		cfg.EvictCredential = func(string) bool { return false }
 	}
 	dir := NewDirectory(store, cfg.Now)
 	if cfg.Changed != nil {

@@ -57,8 +57,9 @@ type token struct {
 	secret string
 }
 
-// followsMinIO reports whether the policy that limits the session is in MinIO's language. AWS has no such sessions.
-func (t *token) followsMinIO() bool { return t.Kind == userSession || t.Kind == signOnSession }
+// usesMinIOPolicies reports whether the policy that limits the session is written in MinIO's dialect. That is the case
+// for the kinds of sessions that cannot have such a policy on AWS.
+func (t *token) usesMinIOPolicies() bool { return t.Kind == userSession || t.Kind == signOnSession }
 
 // sealer encrypts session tokens, and derives the secrets of sessions from them.
 type sealer struct {

@@ -41,7 +41,7 @@ func TestSessionsEndWithTheirSecret(t *testing.T) {
 		t.Error("a session survives the secret that began it")
 	}
 	cached := map[string]string{"owner": "old"}
-	other := newService(t, m, Config{SessionKey: key, Outdated: func(accessKey string) bool {
+	other := newService(t, m, Config{SessionKey: key, EvictCredential: func(accessKey string) bool {
 		was := cached[accessKey]
 		cached[accessKey] = secrets[accessKey]
 		return was != secrets[accessKey]

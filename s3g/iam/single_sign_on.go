@@ -143,22 +143,33 @@ func (s *State) claimedPolicies(claims map[string]any, claim string) (arns []str
 	return slices.Compact(slices.Sorted(slices.Values(arns))), nil
 }
 
-// checkNoDenyMissed refuses a sign-in if the person would escape a Deny merely by the spelling of a claim. For example,
-// the group "/interns" does not get the policy "interns". granted has the ARNs of the policies that the person gets.
-func (s *State) checkNoDenyMissed(claims map[string]any, claim string, granted []string) error {
-	// looseSpelling turns "/interns, dev" into ",interns,dev,", so Contains matches whole names.
-	mentioned := looseSpelling(strings.Join(claimValues(claims[claim]), ","))
-	for name, p := range s.policies {
-		if !p.parsed.HasDeny() || !strings.Contains(mentioned, looseSpelling(name)) {
+// checkNoDenyMissed refuses a sign-in if the person would escape a Deny merely because of how a name is spelled.
+//
+// A claim in the identity token lists the person's policies, and only exact names are granted. If the provider writes
+// "/interns", the person does not get the policy "interns". That is dangerous if the policy takes rights away.
+func (s *State) checkNoDenyMissed(claims map[string]any, claim string, grantedARNs []string) error {
+	claimMayMean := looseMatcher(claimValues(claims[claim]))
+	for name, policy := range s.policies {
+		if !policy.parsed.HasDeny() || !claimMayMean(name) {
 			continue
 		}
-		getsPolicy := s.attachable(name) != nil && slices.Contains(granted, p.ARN())
-		if !getsPolicy {
+		// An imported policy with a slash in its name is never granted, even if its ARN equals that of a granted one.
+		canBeGranted := s.attachable(name) != nil
+		if !canBeGranted || !slices.Contains(grantedARNs, policy.ARN()) {
 			return accessDenied("The claim %q may mean the policy %q, which has a Deny, "+
 				"but a comma, a slash or a space makes the name unclear.", claim, name)
 		}
 	}
 	return nil
+}
+
+// looseMatcher returns a function that reports whether a name occurs in values. It treats commas as separators, and
+// ignores the spaces and slashes around names. For example, "interns" occurs in "/interns, dev".
+func looseMatcher(values []string) func(name string) bool {
+	// looseSpelling puts commas around every name. The example becomes a search for ",interns," in ",interns,dev,",
+	// which cannot match a part of a name.
+	all := looseSpelling(strings.Join(values, ","))
+	return func(name string) bool { return strings.Contains(all, looseSpelling(name)) }
 }
 
 // looseSpelling returns names with a comma before and after each, and without the spaces and slashes around them.
@@ -205,107 +216,158 @@ func (p *Policy) claimable() bool {
 	return !p.aws || ofMinIO
 }
 
-// beginSignOn begins a session for the user of single sign-on. Without DurationSeconds, it ends with the token.
-func (c *call) beginSignOn(p *Provider) (fields, error) {
-	id := c.web.id
-	secondsLeft := int(id.Expiry.Unix() - c.now().Unix())
-	switch {
-	case secondsLeft <= 0: // MinIO has no grace period
-		return nil, expiredToken(id.Expiry)
-	case id.IssuedAt.Before(c.clientSecretMark(c.state).Time):
-		return nil, invalidToken("The web identity token is older than the client secret. Sign in again.")
-	case id.Subject == "":
-		return nil, invalidToken("The web identity token has no subject.")
-	case c.state.role(c.roleARN()) != nil:
-		// Single sign-on cannot assume a role of IAM. Any other RoleArn is ignored: it is a placeholder, or MinIO's
-		// name for the role policy.
-		return nil, accessDenied("To assume a role, the identity provider must be created in IAM.")
+// beginSignOn issues temporary credentials to a person whose identity token from the provider of single sign-on has
+// been verified. By default, the session lasts until that token expires.
+func (c *call) beginSignOn(provider *Provider) (fields, error) {
+	idToken := c.web.id
+	secondsLeft := int(idToken.Expiry.Unix() - c.now().Unix())
+	if secondsLeft <= 0 { // the verification has allowed AWS's grace period, but single sign-on follows MinIO
+		return nil, expiredToken(idToken.Expiry)
 	}
-	policies, err := c.signOnPolicies(p.signOn)
+	if err := c.checkSignOnRequest(); err != nil {
+		return nil, err
+	}
+	policyARNs, err := c.signOnPolicies(provider.signOn)
 	if err != nil {
 		return nil, err
 	}
-	// MinIO derives the person's user name in the same way.
-	sum := sha256.Sum256([]byte("openid:" + id.Subject + ":" + id.Issuer))
-	t := &token{
-		Kind: signOnSession, ID: base64.RawURLEncoding.EncodeToString(sum[:]), Proof: c.signOnProof(),
-		WebIdentity: c.Caller.WebIdentity, Attached: policies, Claims: jwtKeys(c.web.claims),
-	}
-	c.Caller = c.state.signOnCaller(t)
-	// The audit log shows the policies.
-	c.Name("PolicyArn", policies...)
+
+	session := c.newSignOnSession(policyARNs)
+	c.Caller = c.state.signOnCaller(session)
+	c.AddAuditName("PolicyArn", policyARNs...)
+
 	// Signing in needs no Allow, but a Deny in the person's policies applies.
-	if q := c.question(c.Action, c.Caller.ARN); q.Denied() {
-		return nil, c.enforce(q, q.Decide())
+	if question := c.question(c.Action, c.Caller.ARN); question.Denied() {
+		return nil, c.enforce(question, question.Decide())
 	}
 	c.Decision = authz.Decision{Allowed: true, Reason: "single sign-on gives the user policies"}
-	if err := c.readSessionPolicies(t); err != nil {
+
+	if err := c.readSessionPolicies(session); err != nil {
 		return nil, err
 	}
-	return c.issueCredentials(t, secondsLeft, selfSessionMax)
+	return c.issueCredentials(session, secondsLeft, selfSessionMax)
 }
 
-// jwtKeys returns the condition keys jwt:sub and so on. As on MinIO, only the groups can be a list. An empty claim is
-// left out, because home/${jwt:name}* would match every home.
-func jwtKeys(claims map[string]any) map[string][]string {
-	keys := map[string][]string{"jwt:groups": claimValues(claims["groups"])}
-	for name, value := range claims {
-		text, _ := value.(string)
-		lower := strings.ToLower(name)
-		key := "jwt:" + lower
-		if text == "" || !authz.IsClaimKey(key) {
-			continue
-		}
-		switch {
-		case name == lower:
-			keys[key] = []string{text}
-		case claims[lower] == nil:
-			// MinIO would take a claim "Email" for jwt:email, so a Deny on that key must apply here too. Marking the
-			// key as unverified keeps an Allow from relying on it.
-			keys[key] = []string{text}
-			keys[authz.UnverifiedClaims] = append(keys[authz.UnverifiedClaims], key)
-		}
+// checkSignOnRequest makes the checks that single sign-on needs beyond the verification of the identity token.
+func (c *call) checkSignOnRequest() error {
+	idToken := c.web.id
+
+	// Changing the client secret ends all sessions. A token from before the change must not begin a new one.
+	secretChangedAt := c.clientSecretMark(c.state).Time
+	if idToken.IssuedAt.Before(secretChangedAt) {
+		return invalidToken("The web identity token is older than the client secret. Sign in again.")
 	}
+	if idToken.Subject == "" {
+		return invalidToken("The web identity token has no subject.")
+	}
+	// Single sign-on cannot assume roles. Only the ARN of an existing role is refused, because clients that were set up
+	// for MinIO send a placeholder, or an ARN that MinIO has generated.
+	if c.state.role(c.roleARN()) != nil {
+		return accessDenied("To assume a role, the identity provider must be created in IAM.")
+	}
+	return nil
+}
+
+// newSignOnSession returns a session token that gives the policies to the caller, who uses single sign-on.
+func (c *call) newSignOnSession(policyARNs []string) *token {
+	// MinIO derives the person's user name in the same way.
+	userNameHash := sha256.Sum256([]byte("openid:" + c.web.id.Subject + ":" + c.web.id.Issuer))
+	return &token{
+		Kind:        signOnSession,
+		ID:          base64.RawURLEncoding.EncodeToString(userNameHash[:]),
+		Proof:       c.signOnProof(), // a hash of the settings of single sign-on; changing them ends the session
+		WebIdentity: c.Caller.WebIdentity,
+		Attached:    policyARNs,
+		Claims:      jwtKeys(c.web.claims),
+	}
+}
+
+// jwtKeys turns the claims of an identity token into MinIO's condition keys for policies, such as jwt:email. It adds up
+// to two internal keys, which tell the policy evaluation what it cannot take at face value.
+func jwtKeys(claims map[string]any) map[string][]string {
+	// As on MinIO, only the groups can be a list. All other claims must be strings.
+	keys := map[string][]string{"jwt:groups": claimValues(claims["groups"])}
+	unverified := addStringClaims(keys, claims)
+
+	// An unverified key can trigger a Deny, but an Allow cannot rely on it.
 	for _, name := range []string{"email", "phone_number"} {
 		if isUnverified(claims, name) {
-			keys[authz.UnverifiedClaims] = append(keys[authz.UnverifiedClaims], "jwt:"+name)
+			unverified = append(unverified, "jwt:"+name)
 		}
 	}
-	// "a,b" is one group on MinIO, but the provider may mean two. Decisions consider both readings.
-	if text, _ := claims["groups"].(string); strings.Contains(text, ",") {
-		keys[authz.GroupsInText] = namesInClaim(text)
+	if len(unverified) > 0 {
+		keys[authz.UnverifiedClaims] = unverified
+	}
+
+	// The string "a,b" is one group on MinIO, but the provider may mean two. The evaluation considers both readings.
+	if groups, _ := claims["groups"].(string); strings.Contains(groups, ",") {
+		keys[authz.GroupsInText] = namesInClaim(groups)
 	}
 	return keys
 }
 
-// signOnCaller returns the person to whom a session of single sign-on belongs. If one of the policies has been
-// deleted, everything is denied.
-func (s *State) signOnCaller(t *token) *Caller {
-	arn := signOnPrefix + t.ID
-	p := &authz.Principal{Name: arn}
-	for _, policy := range t.Attached {
-		if named := s.Policy(policy); named != nil && named.BuiltIn() {
-			// Since the session began, an import may have created a policy with the name of this built-in one. The
-			// imported policy then applies instead.
-			policy = s.PolicyNamed(named.Name).ARN()
+// addStringClaims adds the condition key jwt:NAME to keys for each supported claim whose value is a string.
+//
+// MinIO ignores case, and takes a claim "Email" for jwt:email. Such a claim is added here too, so that a Deny applies
+// as it does on MinIO. But it is not the standard claim "email", so its key is returned as unverified.
+func addStringClaims(keys map[string][]string, claims map[string]any) (unverified []string) {
+	for name, value := range claims {
+		text, _ := value.(string)
+		if text == "" {
+			continue // with an empty value, home/${jwt:name}* would match everybody's home
 		}
-		p.Policies = append(p.Policies, s.attached(policy))
+		standardName := strings.ToLower(name)
+		key := "jwt:" + standardName
+		if !authz.IsClaimKey(key) {
+			continue
+		}
+		if name != standardName {
+			if claims[standardName] != nil {
+				continue // the standard claim takes precedence
+			}
+			unverified = append(unverified, key)
+		}
+		keys[key] = []string{text}
 	}
-	keys := conditionKeys(arn, t.ID, "FederatedUser", nil)
-	maps.Copy(keys, t.Claims)
-	keys["aws:username"] = []string{t.ID}
-	keys["aws:groups"] = t.Claims["jwt:groups"]
+	return unverified
+}
+
+// signOnCaller returns the caller for a session of single sign-on. There is no stored user behind such a session, so
+// the caller is built from the policy ARNs and the claims in the session's token.
+func (s *State) signOnCaller(session *token) *Caller {
+	arn := signOnPrefix + session.ID
+	principal := &authz.Principal{Name: arn}
+	for _, policyARN := range session.Attached {
+		if policy := s.Policy(policyARN); policy != nil && policy.BuiltIn() {
+			// Since the session began, an import may have created a policy with the name of this built-in one. Looking
+			// the name up again finds the imported policy, which takes precedence.
+			policyARN = s.PolicyNamed(policy.Name).ARN()
+		}
+		// If the policy has been deleted, s.attached substitutes one that denies everything.
+		principal.Policies = append(principal.Policies, s.attached(policyARN))
+	}
+
+	keys := conditionKeys(arn, session.ID, "FederatedUser", nil /* no tags */)
+	maps.Copy(keys, session.Claims)
+	keys["aws:username"] = []string{session.ID}
+	keys["aws:groups"] = session.Claims["jwt:groups"]
 	return &Caller{
-		Owner: identity.Account, Principal: p, ID: t.ID, ARN: arn, ConditionKeys: keys, WebIdentity: t.WebIdentity,
+		Owner: identity.Account, Principal: principal, ID: session.ID, ARN: arn,
+		ConditionKeys: keys, WebIdentity: session.WebIdentity,
 	}
 }
 
 func (c *Caller) isSignOn() bool { return strings.HasPrefix(c.ARN, signOnPrefix) }
 
-// adapt applies the settings to the description of the provider's page.
-func (s *SingleSignOn) adapt(page *SignInPage) {
+// applyTo applies the settings of single sign-on to page, which tells the console how to send a browser to the identity
+// provider's sign-in page.
+func (s *SingleSignOn) applyTo(page *SignInPage) {
+	// The console sends this value back after the sign-in. The reserved id makes Redeem use the provider in the
+	// settings, instead of looking one up in IAM.
 	page.Provider = signOnID
 	page.Redirect = cmp.Or(s.RedirectURI, CallbackPath)
+
+	// Configured scopes replace the default ones. But without "openid", the provider would issue no identity token.
 	page.Scope = cmp.Or(strings.Join(s.Scopes, " "), page.Scope)
 	if !slices.Contains(strings.Fields(page.Scope), "openid") {
 		page.Scope = "openid " + page.Scope

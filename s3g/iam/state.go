@@ -107,59 +107,75 @@ func (s *State) remove(document string) {
 	}
 }
 
-// add adds the entity of a document. A policy that cannot be parsed denies everything.
-func (s *State) add(d client.IAMDocument) {
-	kind, name, _ := strings.Cut(d.Name, "/")
+// add decodes a stored document, whose name has the form KIND/NAME, and adds its content to s. It skips a document that
+// cannot be decoded. That is not expected to happen, because this package has encoded all documents itself.
+func (s *State) add(document client.IAMDocument) {
+	kind, name, _ := strings.Cut(document.Name, "/")
 	switch kind + "/" {
 	case policyKind:
-		p := new(Policy)
-		if json.Unmarshal(d.Content, p) == nil {
-			p.parsed = parseOrDenyAll(p.Document(), authz.ParseIdentity)
-			s.policies[name] = p
+		policy := new(Policy)
+		if json.Unmarshal(document.Content, policy) == nil {
+			// The policy's statements are a string inside the document, and are parsed separately.
+			policy.parsed = parseOrDenyAll(policy.Document(), authz.ParseIdentity)
+			s.policies[name] = policy
 		}
 	case providerKind:
-		p := new(Provider)
-		if json.Unmarshal(d.Content, p) == nil {
-			s.providers[name] = p
+		provider := new(Provider)
+		if json.Unmarshal(document.Content, provider) == nil {
+			s.providers[name] = provider
 		}
-	case markKind:
-		var m Mark
-		if json.Unmarshal(d.Content, &m) == nil {
-			s.marks[d.Name] = m
+	case markKind: // the record of an event, such as a change of the root password
+		var mark Mark
+		if json.Unmarshal(document.Content, &mark) == nil {
+			s.marks[document.Name] = mark // looked up by constants such as RootMark, which include the kind
 		}
 	default:
-		s.addIdentity(Kind(kind), d)
+		s.addIdentity(Kind(kind), document)
 	}
 }
 
-// addIdentity decodes a user, group or role, and parses its policies once for all decisions.
-func (s *State) addIdentity(kind Kind, d client.IAMDocument) {
-	i := &Identity{}
-	if json.Unmarshal(d.Content, i) != nil {
+// addIdentity decodes the stored document of a user, group or role, and adds the identity to s. It skips a document
+// that cannot be decoded. That is not expected to happen, because this package has encoded all documents itself.
+func (s *State) addIdentity(kind Kind, document client.IAMDocument) {
+	loaded := &Identity{}
+	if json.Unmarshal(document.Content, loaded) != nil {
 		return
 	}
-	i.Kind = kind
-	i.AccessKeys = d.Keys
-	i.Boundary = canonicalPolicyARN(i.Boundary)
-	s.root.endFormerKeys(i)
-	for n := range i.Attached {
-		i.Attached[n] = canonicalPolicyARN(i.Attached[n])
+	loaded.Kind = kind
+	loaded.AccessKeys = document.Keys
+
+	// Access keys that root has created must stop working once root has a new name or password.
+	s.root.revokeKeysOfFormerRoot(loaded)
+
+	// A policy may have been attached under another spelling of its ARN, which lookups would not find.
+	loaded.Boundary = canonicalPolicyARN(loaded.Boundary)
+	for i, arn := range loaded.Attached {
+		loaded.Attached[i] = canonicalPolicyARN(arn)
 	}
-	for _, policy := range slices.Sorted(maps.Keys(i.Inline)) {
-		a := authz.Attached{Name: policy, Policy: parseOrDenyAll(i.Inline[policy], authz.ParseIdentity)}
-		i.inline = append(i.inline, a)
+
+	loaded.parsePolicies()
+	s.identities[document.Name] = loaded
+}
+
+// parsePolicies parses the identity's inline policies, the policies of its access keys, and its trust policy, so that
+// requests do not have to.
+func (i *Identity) parsePolicies() {
+	for _, name := range slices.Sorted(maps.Keys(i.Inline)) {
+		policy := parseOrDenyAll(i.Inline[name], authz.ParseIdentity)
+		i.inline = append(i.inline, authz.Attached{Name: name, Policy: policy})
 	}
-	for id, k := range i.AccessKeyDetails {
-		if k.Policy != "" {
-			k.parsed = parseOrDenyAll(k.Policy, authz.ParseIdentity)
-			i.AccessKeyDetails[id] = k
+	for id, details := range i.AccessKeyDetails {
+		if details.Policy != "" {
+			details.parsed = parseOrDenyAll(details.Policy, authz.ParseIdentity)
+			i.AccessKeyDetails[id] = details
 		}
 	}
 	if i.Trust != "" {
 		i.trust = parseOrDenyAll(i.Trust, authz.ParseTrust)
+		// Tie the names in the policy to the ids that they had when it was stored. A later user with one of these names
+		// is then not trusted.
 		i.trust.Bind(i.Trusted)
 	}
-	s.identities[d.Name] = i
 }
 
 // canonicalPolicyARN returns the one spelling of a policy's ARN that lookups accept. Stored users, groups and roles may
@@ -189,13 +205,16 @@ func (s *State) Identity(kind Kind, name string) *Identity {
 	return s.identities[string(kind)+"/"+name]
 }
 
-// Policy returns the managed policy with that ARN, nil if there is none. An entity has only one ARN: permissions are
-// about the ARN in the request, so another one with the same effect would evade a Deny.
+// Policy returns the managed policy with exactly that ARN, or nil if there is none.
 func (s *State) Policy(arn string) *Policy {
 	name := arn[strings.LastIndexByte(arn, '/')+1:]
-	for _, p := range [...]*Policy{s.policies[name], awsPolicies()[name]} {
-		if p != nil && p.ARN() == arn {
-			return p
+	custom := s.policies[name]
+	builtIn := awsPolicies()[name]
+	for _, policy := range [...]*Policy{custom, builtIn} {
+		// A matching name is not enough. Otherwise a caller who is denied access to "policy/admin" could reach the same
+		// policy as "policy/x/admin".
+		if policy != nil && policy.ARN() == arn {
+			return policy
 		}
 	}
 	return nil

@@ -66,86 +66,107 @@ func (c *call) sessionSeconds(defaultSeconds, maxSeconds int) (int, error) {
 	return n, nil
 }
 
-// readSessionPolicies reads the policies that limit the session.
-func (c *call) readSessionPolicies(t *token) error {
+// readSessionPolicies validates the optional policies with which a request limits its new session, and puts them into
+// the session's token. There can be one inline policy, and several ARNs of managed policies.
+func (c *call) readSessionPolicies(session *token) (err error) {
+	session.Policy = c.Form.Get("Policy")
+	session.PolicyARNs = c.listParameter("PolicyArns", ".arn")
+	session.Limited = session.Policy != "" || len(session.PolicyARNs) > 0
+
+	// Both limits share one error, whose message mentions only the length.
 	const maxPolicyARNs = 10 // as on AWS
-	t.Policy = c.Form.Get("Policy")
-	t.PolicyARNs = c.listParameter("PolicyArns", ".arn")
-	t.Limited = t.Policy != "" || len(t.PolicyARNs) > 0
-	if len(t.Policy) > maxSessionPolicy || len(t.PolicyARNs) > maxPolicyARNs {
+	if len(session.Policy) > maxSessionPolicy || len(session.PolicyARNs) > maxPolicyARNs {
 		return fail(http.StatusBadRequest, "PackedPolicyTooLarge",
 			"The session policies have more than %d characters.", maxSessionPolicy)
 	}
-	for _, arn := range t.PolicyARNs {
+	for _, arn := range session.PolicyARNs {
 		if c.state.Policy(arn) == nil {
 			return noSuchPolicy(arn)
 		}
 	}
-	if t.Policy == "" {
+
+	if session.Policy == "" {
 		return nil
 	}
-	if t.followsMinIO() {
-		var err error
-		t.Policy, err = authz.FromMinIO([]byte(t.Policy))
+	if session.usesMinIOPolicies() {
+		// Only MinIO has this kind of session, so the client has written the policy in MinIO's dialect.
+		session.Policy, err = authz.FromMinIO([]byte(session.Policy))
 		return err
 	}
-	return authz.CheckIdentity(t.Policy)
+	return authz.CheckIdentity(session.Policy)
 }
 
-// issueCredentials completes the token t and returns the credentials of the new session. The session lasts
-// defaultSeconds, unless the request has DurationSeconds, which can be up to maxSeconds. It does not outlast the access
-// key that begins it.
-func (c *call) issueCredentials(t *token, defaultSeconds, maxSeconds int) (fields, error) {
+// issueCredentials completes the token of a new session, and returns the response with the temporary credentials. The
+// session lasts defaultSeconds, unless the request has DurationSeconds, which can be up to maxSeconds.
+func (c *call) issueCredentials(session *token, defaultSeconds, maxSeconds int) (fields, error) {
 	seconds, err := c.sessionSeconds(defaultSeconds, maxSeconds)
 	if err != nil {
 		return nil, err
 	}
-	if err := checkTags(t.Tags); err != nil {
+	if err := checkTags(session.Tags); err != nil {
 		return nil, err
 	}
+
+	// A session must not outlast the access key that begins it.
 	expires := c.now().Add(time.Duration(seconds) * time.Second)
-	t.KeyExpires = c.Caller.accessKey.Expires
-	if c.Caller.accessKey.expired(expires) {
-		expires = t.KeyExpires
+	session.KeyExpires = c.Caller.accessKey.Expires
+	if keyExpiresFirst := c.Caller.accessKey.expired(expires); keyExpiresFirst {
+		expires = session.KeyExpires
 	}
-	t.Key = newID("ASIA", keyLength)
-	t.Issued = c.now().Unix()
-	t.Expires = expires.Unix()
-	// The proof is a digest of the permanent key's secret, so the session ends when that secret changes. A session that
-	// assumes a role passes on its own proof. A web identity has no permanent key.
-	if c.Caller.WebIdentity == "" {
-		t.FirstKey = c.Caller.PermanentKey(c.AccessKey)
-		t.Proof = c.Caller.keyProof
-		if !c.Caller.Temporary {
-			t.Proof = c.sealer.proof(c.Secret)
-		}
-	}
-	if c.web != nil {
-		// Unless the person's name is stored, nobody could lock the person out by name. Only new people and new names
-		// need a write, so the others can sign in even while the disk is full.
-		if err := c.notePerson(t); err != nil {
+	session.Key = newID("ASIA", keyLength) // AWS's prefix for temporary access keys
+	session.Issued = c.now().Unix()
+	session.Expires = expires.Unix()
+	c.tieToPermanentKey(session)
+
+	if signsInThroughProvider := c.web != nil; signsInThroughProvider {
+		// An administrator can lock out only people who are on record, so the sign-in fails if recording does.
+		if err := c.recordPerson(session); err != nil {
 			return nil, err
 		}
-		c.Caller.actor = c.dir.state.Load().actorOf(t.WebIdentity)
+		// At a first sign-in, recordPerson has only just chosen the name under which logs show the caller.
+		c.Caller.actor = c.dir.state.Load().actorOf(session.WebIdentity)
 	}
-	// The audit log shows the new key.
-	c.Name("AccessKeyId", t.Key)
-	sealed, secret, err := c.sealer.seal(t)
+
+	c.AddAuditName("AccessKeyId", session.Key)
+	return c.credentialsResponse(session, expires)
+}
+
+// tieToPermanentKey records the caller's permanent access key in a new session, with a hash ("proof") of its secret.
+// The session ends when that key is revoked or gets another secret.
+func (c *call) tieToPermanentKey(session *token) {
+	if c.Caller.WebIdentity != "" {
+		return // the caller has signed in through an identity provider, and has no permanent key
+	}
+	session.FirstKey = c.Caller.PermanentKey(c.AccessKey)
+	if c.Caller.Temporary {
+		// The caller is itself a session, and passes on the proof for the key that began it.
+		session.Proof = c.Caller.keyProof
+	} else {
+		session.Proof = c.sealer.proof(c.Secret)
+	}
+}
+
+// credentialsResponse encrypts the token of a new session, and returns the response with the temporary credentials. It
+// fails if the encrypted token is too long for headers and URLs.
+func (c *call) credentialsResponse(session *token, expires time.Time) (fields, error) {
+	sealed, secret, err := c.sealer.seal(session)
 	if err != nil {
 		return nil, err
 	}
-	percent := len(sealed) * 100 / maxSealed
-	if percent > 100 {
+	percentOfLimit := len(sealed) * 100 / maxSealed
+	if percentOfLimit > 100 {
 		return nil, fail(http.StatusBadRequest, "PackedPolicyTooLarge",
-			"The session policies, tags and claims (such as groups) use %d%% of the allowed size.", percent)
+			"The session policies, tags and claims (such as groups) use %d%% of the allowed size.", percentOfLimit)
 	}
-	result := fields{{"Credentials", fields{
-		{"AccessKeyId", t.Key}, {"SecretAccessKey", secret}, {"SessionToken", sealed}, {"Expiration", expires},
+
+	response := fields{{"Credentials", fields{
+		{"AccessKeyId", session.Key}, {"SecretAccessKey", secret}, {"SessionToken", sealed}, {"Expiration", expires},
 	}}}
-	if t.Limited || len(t.Tags) > 0 {
-		result = append(result, field{"PackedPolicySize", percent})
+	// A caller who has added session policies or tags is told how close they come to the limit.
+	if session.Limited || len(session.Tags) > 0 {
+		response = append(response, field{"PackedPolicySize", percentOfLimit})
 	}
-	return result, nil
+	return response, nil
 }
 
 // ownSession returns the token for a session of the calling user. The session ends when the access
@@ -217,28 +238,37 @@ func (c *call) roleARN() string {
 	return arn
 }
 
-// assumeRole begins a session of a role. MinIO's clients name no real role. As on MinIO, they get a session with the
-// caller's own rights.
+// assumeRole handles AssumeRole, which issues temporary credentials with the rights of a role.
 func assumeRole(c *call) (fields, error) {
 	if err := c.requireSigned(); err != nil {
 		return nil, err
 	}
-	// Such a session could escape its limits through a role that trusts everybody. AWS refuses it too.
+	// Callers from GetFederationToken or single sign-on could escape their limits through a role that trusts everybody.
+	// AWS refuses federated callers too.
 	if c.Caller.isFederated() || c.Caller.isSignOn() {
 		return nil, accessDenied("Cannot call AssumeRole with the credentials of a federated session.")
 	}
+
 	arn := c.roleARN()
-	// SDKs insist on an ARN, which MinIO ignores. One that is not of AWS, or is of S3, is such a placeholder.
-	if !strings.HasPrefix(arn, "arn:aws") || strings.HasPrefix(arn, "arn:aws:s3:") {
+	if isPlaceholderRoleARN(arn) {
+		// MinIO's clients name no real role. As on MinIO, they get a session with their own rights.
 		return c.assumeSelf()
 	}
-	maxDuration := maxRoleSession
+
+	maxSeconds := maxRoleSession
 	if c.Caller.Temporary {
-		maxDuration = defaultSession // AWS's limit for chains of roles
+		maxSeconds = defaultSession // AWS's limit when one session begins another
 	}
-	q := c.question(c.Action, arn)
-	q.Principal = c.Caller.principal() // trust policies can name users without a document
-	return c.roleSession(q, maxDuration, &token{WebIdentity: c.Caller.WebIdentity})
+	question := c.question(c.Action, arn)
+	// The role's trust policy needs a principal to match. principal() supplies one even if IAM does not store the user.
+	question.Principal = c.Caller.principal()
+	return c.roleSession(question, maxSeconds, &token{WebIdentity: c.Caller.WebIdentity})
+}
+
+// isPlaceholderRoleARN reports whether the parameter RoleArn is clearly not meant as a role. SDKs insist on this
+// parameter although MinIO ignores it, so MinIO's clients send values such as "arn:xxx:xxx:xxx:xxxx" or a bucket's ARN.
+func isPlaceholderRoleARN(arn string) bool {
+	return !strings.HasPrefix(arn, "arn:aws") || strings.HasPrefix(arn, "arn:aws:s3:")
 }
 
 // assumeSelf begins a session of the caller. That needs no Allow, but a Deny applies. The resource is the caller.
@@ -344,16 +374,18 @@ type webIdentity struct {
 	tags   []Tag
 }
 
-// chooseRole adds the only role that the user of an identity provider can assume to the request.
-func (c *call) chooseRole(p *Provider) error {
+// chooseRole fills in the parameters RoleArn and RoleSessionName for a caller who has signed in at an identity provider
+// but names no role. It fails unless there is exactly one role that the caller can assume.
+func (c *call) chooseRole(provider *Provider) error {
+	// The session name comes first, because the trust policies of the roles may depend on it.
 	if c.Form.Get("RoleSessionName") == "" {
-		c.Form.Set("RoleSessionName", c.personName(p))
+		c.Form.Set("RoleSessionName", c.personName(provider))
 	}
-	roles := c.webRoles(p)
-	if len(roles) != 1 {
-		return invalid("RoleArn is missing, and the user can assume %d roles, not one.", len(roles))
+	assumable := c.webRoles(provider)
+	if len(assumable) != 1 {
+		return invalid("RoleArn is missing, and the user can assume %d roles, not one.", len(assumable))
 	}
-	c.Form.Set("RoleArn", roles[0].ARN())
+	c.Form.Set("RoleArn", assumable[0].ARN())
 	return nil
 }
 

@@ -44,15 +44,16 @@ func (d *Directory) checkNameUnused(ctx context.Context, name string) error {
 	return nil
 }
 
-// SetSecret sets the secret of the access key that is the user's name. The user must exist: a new one would be one of
-// "ozone s3", with rights to buckets.
+// SetSecret sets the secret with which an existing user signs requests when it uses its own name as the access key.
 func (d *Directory) SetSecret(ctx context.Context, name, secret string) error {
-	// That key has no limits, so the holder of a limited key of the same user must not learn its secret.
+	// These credentials have no expiry and no policy. A caller whose access key has such limits could escape them by
+	// setting the secret of its own user.
 	caller := callerIn(ctx)
-	hasLimitedKey := !caller.accessKey.limitsKeptBy(AccessKeyDetails{})
-	if caller.User == name && hasLimitedKey {
+	if caller.User == name && caller.accessKey.hasLimits() {
 		return beyondAccessKey()
 	}
+	// ChangeSecret never creates a missing user. That matters, because a user that is created outside IAM may create
+	// buckets without any policy.
 	return d.changeUserRow(ctx, func() error { return d.store.ChangeSecret(ctx, name, secret) })
 }
 
@@ -95,25 +96,33 @@ func getUser(c *call) (fields, error) {
 	return fields{{"User", u.shown(inFull)}}, nil
 }
 
-// Users returns all users by name, including those without a document.
+// Users returns the users, sorted by name.
+//
+// All users that IAM stores are included. Users that were created with the command "ozone s3" may exist only in om's
+// table of users. Those are added page by page, and the rest is left out once the list has reached maxUsersShown.
 func (d *Directory) Users(ctx context.Context) ([]*Identity, error) {
-	s, err := d.State(ctx, anyVersion)
+	state, err := d.State(ctx, anyVersion)
 	if err != nil {
 		return nil, err
 	}
-	users := s.All(User)
+	users := state.All(User)
+
+	const anyPrefix = ""
+	const pageSize = 1000
 	after := ""
-	more := true
-	for more && len(users) < maxUsersShown {
-		var page []client.User
-		if page, more, err = d.store.ListUsers(ctx, "", after, 1000); err != nil {
+	for len(users) < maxUsersShown {
+		page, hasMore, err := d.store.ListUsers(ctx, anyPrefix, after, pageSize)
+		if err != nil {
 			return nil, err
 		}
-		for _, u := range page {
-			after = u.Name
-			if s.Identity(User, u.Name) == nil {
-				users = append(users, PlainUser(u))
+		for _, omUser := range page {
+			if state.Identity(User, omUser.Name) == nil {
+				users = append(users, PlainUser(omUser))
 			}
+			after = omUser.Name
+		}
+		if !hasMore {
+			break
 		}
 	}
 	slices.SortFunc(users, byName)

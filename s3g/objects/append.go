@@ -14,20 +14,22 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/storage"
 )
 
-// appendObject handles PUT with x-amz-write-offset-bytes, as S3 Express One Zone does: it adds the
-// body to the end of an object, and with offset 0 it also creates one.
+// appendObject handles PUT with x-amz-write-offset-bytes, as S3 Express One Zone does: it adds the body to the end of
+// an object, or creates the object if it does not exist.
 func (s *Service) appendObject(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	o, err := s.Store.StatObject(r.Context(), r.KeyRef(), r.ExpectedOwner(on))
+	object, err := s.Store.StatObject(r.Context(), r.KeyRef(), r.ExpectedOwner(on))
 	switch {
 	case storage.Absent(err):
-		o, err = s.storeObject(w.Header(), r, on, payload.Options{MaxSize: request.MaxPart})
+		// storeObject passes the request's offset on to om, which refuses to create the object unless the offset is 0.
+		object, err = s.storeObject(w.Header(), r, on, payload.Options{MaxSize: request.MaxPart})
 	case err == nil:
-		o, err = s.extendObject(w.Header(), r, on, &o)
+		object, err = s.extendObject(w.Header(), r, on, &object)
 	}
 	if err != nil {
 		return err
 	}
-	w.Header()["X-Amz-Object-Size"] = []string{strconv.FormatInt(o.Size, 10)}
+
+	w.Header()["X-Amz-Object-Size"] = []string{strconv.FormatInt(object.Size, 10)}
 	return request.WriteEmpty(w)
 }
 
@@ -45,64 +47,78 @@ func writeOffset(h http.Header) (*uint64, error) {
 	return &n, nil
 }
 
-// extendObject adds the body of r to o, and sets the response headers in h. The checksum in the
-// response is that of the body.
-func (s *Service) extendObject(h http.Header, r *request.Request, on *request.Resource,
-	o *client.Object) (client.Object, error) {
-	options, err := s.putOptions(r, on)
+// extendObject appends the body of r to an existing object, sets the response headers, and returns the extended object.
+func (s *Service) extendObject(header http.Header, r *request.Request, on *request.Resource,
+	existing *client.Object) (client.Object, error) {
+	options, err := s.appendOptions(r, on, existing)
 	if err != nil {
-		return *o, err
+		return *existing, err
 	}
-	if err := s.allowAppend(r, on, o); err != nil {
-		return *o, err
-	}
-	// om checks the offset at the commit. Checking it here too saves receiving a large body in vain.
-	// A request with If-Match is left to om, because its error may be the failed condition instead.
-	if uint64(o.Size) != *options.WriteOffset && options.Condition.IfMatch == nil {
-		return *o, s3err.InvalidWriteOffset
-	}
-	encrypter, err := s.appendEncrypter(r, o)
+	encrypter, err := s.appendEncrypter(r, existing)
 	if err != nil {
-		return *o, err
+		return *existing, err
 	}
-	// Whatever checksum the client sends, om needs a CRC of the new bytes to extend the CRC of the object.
 	body, err := r.OpenBody(payload.Options{
-		MaxSize:   min(request.MaxPart, request.MaxObject-o.Size),
-		Algorithm: crcOf(o),
-		Always:    true,
+		MaxSize:   min(request.MaxPart, request.MaxObject-existing.Size),
+		Algorithm: crcOf(existing), // om needs a CRC of the new bytes to extend the CRC of the object
+		Always:    true,            // compute that CRC even if the client sends another kind of checksum
 	})
 	if err != nil {
-		return *o, err
+		return *existing, err
 	}
 	defer func() { _ = body.Close() }()
-	var digests client.Digests
-	options.Storage = s.Classes.config(o.Meta.StorageClass)
+
 	options.Encryption = encrypter.Encryption()
 	options.Size = body.Size()
 	options.ExpectedOwner = r.ExpectedOwner(on)
-	// The new bytes get the redundancy of the old ones. Only a single copy is not inherited, because the bucket may
-	// require more.
-	if o.Replication != client.One {
-		options.Storage.Replication = o.Replication
-	}
+	var digests client.Digests // set by Finish, which the store calls between the last byte and the commit
 	options.Finish = func(int64) (_ client.Digests, err error) {
-		digests, err = encrypter.Digests(body) // kept for the response headers
-		if err != nil {
+		if digests, err = encrypter.Digests(body); err != nil {
 			return digests, err
 		}
-		return digests, s.allowAppendNow(r, on)
+		// The permission depends on the object's tags and ACL, which may have changed while the body arrived.
+		return digests, s.reauthorizeAppend(r, on)
 	}
 	extended, err := s.Store.PutObject(r.Context(), r.KeyRef(), encrypter.Reader(body), options)
 	if err != nil {
 		return extended, err
 	}
-	r.Record.Transferred(extended.Size)
-	h["Etag"] = []string{request.Quote(extended.ETag)}
-	setChecksumHeaders(h, digests.Checksums[:1]) // a second one is the CRC that was computed only for om
-	delete(h, "X-Amz-Checksum-Type")
-	request.SetEncryptionHeaders(h, options.Encryption)
-	s.Buckets.SetExpiration(h, r, &extended)
+
+	r.Record.Transferred(extended.Size) // for the access log's field "object size", which means the whole object
+	header["Etag"] = []string{request.Quote(extended.ETag)}
+	setChecksumHeaders(header, digests.Checksums[:1]) // a second checksum would be the CRC that only om needs
+	// The checksum covers only the appended bytes, whereas a checksum type describes that of a whole object.
+	delete(header, "X-Amz-Checksum-Type")
+	request.SetEncryptionHeaders(header, options.Encryption)
+	s.Buckets.SetExpiration(header, r, &extended)
 	return extended, nil
+}
+
+// appendOptions validates and authorizes a request to append to an existing object, before its body is read. It returns
+// the options for storing the new bytes.
+func (s *Service) appendOptions(r *request.Request, on *request.Resource,
+	existing *client.Object) (client.PutOptions, error) {
+	options, err := s.putOptions(r, on)
+	if err != nil {
+		return options, err
+	}
+	if err := s.allowAppend(r, on, existing); err != nil {
+		return options, err
+	}
+
+	// om checks the offset at the commit, but checking it here too avoids receiving a large body in vain. A request
+	// with If-Match is left to om, because the right error may be that the condition has failed.
+	if uint64(existing.Size) != *options.WriteOffset && options.Condition.IfMatch == nil {
+		return options, s3err.InvalidWriteOffset
+	}
+
+	// The new bytes get the same redundancy as the old ones. The exception is an object with a single replica, because
+	// the bucket may require more than that.
+	options.Storage = s.Classes.config(existing.Meta.StorageClass)
+	if existing.Replication != client.One {
+		options.Storage.Replication = existing.Replication
+	}
+	return options, nil
 }
 
 // allowAppend decides whether the caller may add bytes to o, which get its tags and its ACL.
@@ -110,9 +126,9 @@ func (s *Service) allowAppend(r *request.Request, on *request.Resource, o *clien
 	return s.Access.AllowProperties(r, on, o.Meta.Tags, &client.Protection{ACL: o.ACL})
 }
 
-// allowAppendNow decides once more whether the caller may append, with the object as it is after the body has been
+// reauthorizeAppend decides once more whether the caller may append, with the object as it is after the body has been
 // received. Receiving may take long, and the owner may have created or published the object meanwhile.
-func (s *Service) allowAppendNow(r *request.Request, on *request.Resource) error {
+func (s *Service) reauthorizeAppend(r *request.Request, on *request.Resource) error {
 	if !s.Access.Secure {
 		return nil
 	}

@@ -84,32 +84,40 @@ func objectChecksums(h http.Header, kind string) ([]client.Checksum, error) {
 	return sums, nil
 }
 
-// addComposite handles the checksum of a multipart object for the newer algorithms, which om does not know. It
-// computes the checksum, puts it into o.Computed, and compares it with the one that the client expects.
-func addComposite(o *client.CompleteOptions, up *client.Upload, parts []client.Part) error {
-	expected := o.Checksums // at most one
-	gatewayCompares := len(expected) > 0 && !client.CombinesChecksum(expected[0].Algorithm)
-	if gatewayCompares {
-		o.Checksums = nil           // om must not be asked to compare it
-		uploadExists := up.ID != "" // otherwise the request may be a repetition, which om answers
-		if uploadExists && up.ChecksumAlgorithm != expected[0].Algorithm {
-			return s3err.InvalidRequest.Withf("The parts have no %s checksums to compare with.", expected[0].Algorithm)
+// prepareCompositeChecksum does om's work on the checksum of a multipart object if om does not know the algorithm.
+//
+// When an upload is completed, om normally combines the checksums of the parts, and compares the result with the
+// checksum that the client expects (options.Checksums). For the algorithms that S3 added later, the gateway does both,
+// and hands om the result in options.Computed.
+func prepareCompositeChecksum(options *client.CompleteOptions, upload *client.Upload, parts []client.Part) error {
+	// If om cannot verify the client's checksum, take it out of the options and verify it here.
+	var expected *client.Checksum
+	if len(options.Checksums) > 0 && !client.CombinesChecksum(options.Checksums[0].Algorithm) {
+		expected = &options.Checksums[0] // a request has at most one
+		options.Checksums = nil
+
+		// If the upload is gone, this request may be the retry of a successful completion, which om recognizes.
+		uploadExists := upload.ID != ""
+		if uploadExists && upload.ChecksumAlgorithm != expected.Algorithm {
+			return s3err.InvalidRequest.Withf("The parts have no %s checksums to compare with.", expected.Algorithm)
 		}
 	}
-	omComputes := client.CombinesChecksum(up.ChecksumAlgorithm) // also true without an algorithm
-	if omComputes {
+
+	algorithm := upload.ChecksumAlgorithm
+	if client.CombinesChecksum(algorithm) { // om knows the algorithm, or there is none
 		return nil
 	}
-	// The client's checksums of the parts can be trusted here, because om compares them with the stored ones.
-	sums, err := listedChecksums(parts, up.ChecksumAlgorithm)
+	// The part checksums come from the client. They can be trusted, because om compares them with the stored ones.
+	partSums, err := listedChecksums(parts, algorithm)
 	if err != nil {
 		return err
 	}
-	o.Computed = &client.Checksum{Algorithm: up.ChecksumAlgorithm, Type: request.Composite,
-		Value: payload.Composite(up.ChecksumAlgorithm, sums)}
+	composite := payload.Composite(algorithm, partSums)
+	options.Computed = &client.Checksum{Algorithm: algorithm, Type: request.Composite, Value: composite}
+
 	// A composite checksum may end with the number of parts, such as "-3", which is not compared.
-	if gatewayCompares && withoutCount(expected[0].Value) != withoutCount(o.Computed.Value) {
-		return wrongChecksum(up.ChecksumAlgorithm)
+	if expected != nil && withoutCount(expected.Value) != withoutCount(composite) {
+		return wrongChecksum(algorithm)
 	}
 	return nil
 }
@@ -150,10 +158,10 @@ func setXMLChecksums(to *s3xml.Checksums, from []client.Checksum) {
 	}
 }
 
-// sameAlgorithm refuses a part whose checksum algorithm differs from that of its upload. Uploads
+// checkPartAlgorithm refuses a part whose checksum algorithm differs from that of its upload. Uploads
 // that were created without an algorithm have CRC64NVME. Their parts may have any checksum, and
 // also get a CRC64NVME.
-func sameAlgorithm(upload, part string) error {
+func checkPartAlgorithm(upload, part string) error {
 	acceptsAny := upload == "" || upload == request.DefaultChecksum
 	if acceptsAny || part == upload {
 		return nil
@@ -202,13 +210,13 @@ func crcOf(o *client.Object) string {
 	return o.Checksums[i].Algorithm
 }
 
-// attributeChecksums returns the checksums of o. Only in this operation, composite ones are
-// without the number of parts.
-func attributeChecksums(o *client.Object) *s3xml.Checksums {
+// attributeChecksums returns an object's checksums for the response to GetObjectAttributes. Unlike other operations,
+// GetObjectAttributes shows a composite checksum without the suffix that counts the parts, such as "-3".
+func attributeChecksums(object *client.Object) *s3xml.Checksums {
 	doc := new(s3xml.Checksums)
-	for _, c := range o.Checksums {
-		doc.Set(c.Algorithm, withoutCount(c.Value))
-		doc.ChecksumType = c.Type
+	for _, checksum := range object.Checksums {
+		doc.Set(checksum.Algorithm, withoutCount(checksum.Value))
+		doc.ChecksumType = checksum.Type
 	}
 	return doc
 }

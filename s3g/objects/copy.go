@@ -38,7 +38,7 @@ func (s *Service) CopyObject(w http.ResponseWriter, r *request.Request, on *requ
 	}
 	obj, err := s.copy(r, on, src, o)
 	if err != nil {
-		return s.CopyError(src, r, err)
+		return s.TranslateCopyError(src, r, err)
 	}
 	h := w.Header()
 	request.SetNewVersionHeader(h, &obj)
@@ -60,22 +60,27 @@ func changesProperties(h http.Header, o *client.CopyOptions) bool {
 	return h.Get("X-Amz-Storage-Class") != "" || h.Get(request.RedirectHeader) != ""
 }
 
-// CopyError converts an error of CopyObject. om does not report which of the two buckets does not
-// exist, so CopyError looks up the source bucket.
-func (s *Service) CopyError(src client.KeyRef, r *request.Request, err error) error {
+// TranslateCopyError turns the error of a failed copy into the error for the client. S3 errors normally name the bucket
+// and key in the URL, which are the destination. If it is the source that is missing, the result names src instead.
+func (s *Service) TranslateCopyError(src client.KeyRef, r *request.Request, err error) error {
+	// om does not say which of the two buckets is missing, so look up the source bucket.
 	if request.Translate(r, err).Code == s3err.NoSuchBucket.Code {
-		_, sourceErr := s.Store.GetBucket(r.Context(), src.BucketRef, anyOwner)
-		if !errors.Is(sourceErr, ozerr.BucketNotFound) {
-			return err // it is about the destination
+		_, lookupErr := s.Store.GetBucket(r.Context(), src.BucketRef, anyOwner)
+		sourceBucketMissing := errors.Is(lookupErr, ozerr.BucketNotFound)
+		if !sourceBucketMissing {
+			return err // the missing bucket is the destination
 		}
 	}
-	// om also reports a delete marker as a missing key, but such a source has its own error in S3.
+
+	// om reports a delete marker as a missing key, but S3 has separate errors for copying from one.
 	if errors.Is(err, ozerr.KeyNotFound) {
-		// GetObject returns a delete marker together with an error.
-		if o, _ := s.Store.GetObject(r.Context(), src, anyOwner); o.DeleteMarker {
-			return deleteMarkerSourceError(src, &o)
+		// The error is ignored, because GetObject returns a delete marker together with an error.
+		if source, _ := s.Store.GetObject(r.Context(), src, anyOwner); source.DeleteMarker {
+			return deleteMarkerSourceError(src, &source)
 		}
 	}
+
+	// Any other "not found" is about the source. SourceError leaves the remaining errors unchanged.
 	return request.SourceError(src, r, err)
 }
 
@@ -175,50 +180,67 @@ func (s *Service) copy(r *request.Request, on *request.Resource, src client.KeyR
 	return client.Object{}, s3err.SlowDown // nothing has been changed, and the client may try again
 }
 
-// copyVersion copies exactly the version of src that has been looked up and authorized, which is from. It shares the
-// blocks if it can, and otherwise writes the bytes again.
-func (s *Service) copyVersion(r *request.Request, on *request.Resource, src client.KeyRef, from *client.Object,
-	spec encryption.Spec, o client.CopyOptions) (client.Object, error) {
-	if err := checkSource(o.SourceCondition, from); err != nil {
+// copyVersion copies source to the key that r addresses, encrypted as spec says. source is the version that the caller
+// has found under sourceRef and authorized. The copy shares the blocks of source if it can. Otherwise the gateway reads
+// the bytes and writes them again.
+func (s *Service) copyVersion(r *request.Request, on *request.Resource, sourceRef client.KeyRef, source *client.Object,
+	spec encryption.Spec, options client.CopyOptions) (client.Object, error) {
+	if err := checkSource(options.SourceCondition, source); err != nil {
 		return client.Object{}, err
 	}
-	if !o.ReplaceTags { // the tags of from were authorized, not those that the source may have got since
-		o.ReplaceTags = true
-		o.Meta.Tags = from.Meta.Tags
+
+	// Pass the authorized tags explicitly. Otherwise om would copy whatever tags the source has by then.
+	if !options.ReplaceTags {
+		options.ReplaceTags = true
+		options.Meta.Tags = source.Meta.Tags
 	}
-	replaceRedirect(&o, from.Meta)
-	customer, err := s.Encryption.ReaderKey(r, request.SourcePrefix, from)
+	// As on AWS, a copy never inherits the website redirect of its source, but takes it from the request.
+	replaceRedirect(&options, source.Meta)
+
+	customerKey, err := s.Encryption.ReaderKey(r, request.SourcePrefix, source)
 	if err != nil {
 		return client.Object{}, err
 	}
-	to, err := s.targetBucket(r, on, src, from)
+	target, err := s.targetBucket(r, on, sourceRef, source)
 	if err != nil {
 		return client.Object{}, err
 	}
-	if !sharable(from, spec) || !s.Classes.suits(from, to, o.Meta.StorageClass) {
-		return s.copyBytes(r, from, customer, spec, o)
+
+	if !sharable(source, spec) || !s.Classes.canShareBlocks(source, target, options.Meta.StorageClass) {
+		return s.copyBytes(r, source, customerKey, spec, options)
 	}
-	untrustedETag, err := s.hasUntrustedETag(r, from)
+	// The ETag of an imported source may not match its bytes. Writing the bytes again computes the right one.
+	untrustedETag, err := s.hasUntrustedETag(r, source)
 	if err != nil {
 		return client.Object{}, err
 	}
-	if untrustedETag { // writing the bytes again computes the right one
-		return s.copyBytes(r, from, customer, spec, o)
+	if untrustedETag {
+		return s.copyBytes(r, source, customerKey, spec, options)
 	}
-	// om looks up the source again, and must not share the blocks of a newer version.
-	o.SourceCondition.IfGeneration = from.Generation
-	if o.Encryption, err = s.rewrapped(r, from.Encryption, customer, spec); err != nil {
+	return s.copyBySharing(r, sourceRef, source, customerKey, spec, options)
+}
+
+// copyBySharing asks om to create a copy that shares the blocks of source, the version that was found under sourceRef.
+func (s *Service) copyBySharing(r *request.Request, sourceRef client.KeyRef, source *client.Object,
+	customerKey *encryption.CustomerKey, spec encryption.Spec, options client.CopyOptions) (client.Object, error) {
+	// om looks up sourceRef again. Make the copy fail if the source has been overwritten meanwhile.
+	options.SourceCondition.IfGeneration = source.Generation
+
+	// Encrypted blocks keep their data key, which is wrapped again with the key that spec names for the copy.
+	var err error
+	if options.Encryption, err = s.rewrapped(r, source.Encryption, customerKey, spec); err != nil {
 		return client.Object{}, err
 	}
-	// The rewrapped data key fits only this version. Imported versions can have the same generation, so the version is
-	// also named by its id.
-	if o.Encryption != nil && from.Bucket.Versioning != "" {
-		src.VersionID = request.VersionName(from.VersionID)
+	if options.Encryption != nil && source.Bucket.Versioning != "" {
+		// This data key could not decrypt the blocks of any other version. The condition above does not rule those out,
+		// because imported versions can have the same generation, so name the version by its id too.
+		sourceRef.VersionID = request.VersionName(source.VersionID)
 	}
-	if o.Checksums, err = s.copiedChecksums(r, from, customer); err != nil {
+
+	if options.Checksums, err = s.copiedChecksums(r, source, customerKey); err != nil {
 		return client.Object{}, err
 	}
-	return s.Store.CopyObject(r.Context(), src, r.KeyRef(), o)
+	return s.Store.CopyObject(r.Context(), sourceRef, r.KeyRef(), options)
 }
 
 // targetBucket returns the destination bucket of a copy. It asks om only if that bucket is not known yet.
@@ -306,20 +328,22 @@ func (s *Service) digestSource(r *request.Request, from *client.Object, customer
 	return plain.Digests(body)
 }
 
-// readSource returns a range of the source of a copy as a body that computes the checksum with that algorithm. done
-// closes it.
-func (s *Service) readSource(r *request.Request, from *client.Object, customer *encryption.CustomerKey, part span,
-	algorithm string) (body *payload.Body, done func(), err error) {
-	// A large read gives back the request's memory, and waits for the memory of each piece instead.
-	r.BeginDownload(part.n)
-	source, err := s.Encryption.Read(r.Context(), *from, customer, part.off, part.n)
+// readSource opens a byte range of the source of a copy. The returned body yields the decrypted bytes, and computes
+// their checksum with the given algorithm. The caller must call done to close it.
+func (s *Service) readSource(r *request.Request, source *client.Object, customerKey *encryption.CustomerKey,
+	byteRange span, algorithm string) (body *payload.Body, done func(), err error) {
+	// Each request holds a share of the gateway's memory budget. A large read reserves its buffers separately as it
+	// goes, so release the share first, just as a GET does.
+	r.BeginDownload(byteRange.n)
+
+	reader, err := s.Encryption.Read(r.Context(), *source, customerKey, byteRange.off, byteRange.n)
 	if err != nil {
 		return nil, nil, err
 	}
-	body = payload.Digest(source, part.n, algorithm)
+	body = payload.Digest(reader, byteRange.n, algorithm)
 	done = func() {
 		_ = body.Close()
-		_ = source.Close()
+		_ = reader.Close()
 	}
 	return body, done, nil
 }

@@ -19,26 +19,30 @@ func (s *Service) GetObject(w http.ResponseWriter, r *request.Request, on *reque
 	return s.SendObject(w, r, on, http.StatusOK)
 }
 
-// SendObject responds to a GET or HEAD with an object. status is 200, except for the error page of a website.
-func (s *Service) SendObject(w http.ResponseWriter, r *request.Request, on *request.Resource, status int) error {
-	o, v, err := s.openObject(w, r, on)
+// SendObject responds to a GET or HEAD with an object, or with the range or part of it that the request selects. status
+// is 200, except when the object serves as the error page of a website.
+func (s *Service) SendObject(w http.ResponseWriter, r *request.Request, resource *request.Resource, status int) error {
+	object, selected, err := s.openObject(w, r, resource)
 	if err != nil {
 		return err
 	}
 	if status == http.StatusOK {
-		status = v.status // 206 for a range
+		status = selected.status // 206 for a range
 	}
-	if v.n == 0 || r.Method == http.MethodHead {
+	if selected.n == 0 || r.Method == http.MethodHead { // there are no bytes to send
 		w.WriteHeader(status)
 		return nil
 	}
-	// A large download gives back the request's memory, and waits for the memory of each piece instead.
-	r.BeginDownload(v.n)
-	body, err := s.Encryption.Read(r.Context(), o, v.key, v.off, v.n)
+
+	// Each request holds a share of the gateway's memory budget. A large download reserves its buffers separately as it
+	// goes, so BeginDownload releases the share.
+	r.BeginDownload(selected.n)
+	body, err := s.Encryption.Read(r.Context(), object, selected.key, selected.off, selected.n)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = body.Close() }()
+
 	// The status is sent only once reading has begun, so that an unreadable object is a 503 and not a broken 200.
 	if err := body.Ready(); err != nil {
 		return err
@@ -65,53 +69,74 @@ func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 		return client.Object{}, view{}, s3err.InvalidRequest.With(
 			"Request specific response headers cannot be used for anonymous GET requests.")
 	}
-	o, err := s.Access.Lookup(r, on)
+
+	object, err := s.Access.Lookup(r, on)
 	if err != nil {
-		s.Buckets.FindCORS(r, on) // for the header Vary, because an error can be cached too
-		return o, view{}, err
+		// Browsers and CDNs cache errors too, so add "Vary: Origin" to the response if the bucket has CORS rules.
+		s.Buckets.FindCORS(r, on)
+		return object, view{}, err
 	}
-	r.Record.Transferred(o.Size)
-	key, err := s.Encryption.ReaderKey(r, request.CustomerPrefix, &o)
+	r.Record.Transferred(object.Size) // the access log shows the object's size, however much of it is sent
+	customerKey, err := s.Encryption.ReaderKey(r, request.CustomerPrefix, &object)
 	if err != nil {
-		return o, view{}, err
+		return object, view{}, err
 	}
-	h := w.Header()
-	setValidators(h, &o)
+
+	header := w.Header()
+	setValidators(header, &object) // before the conditions, because a 304 includes ETag and Last-Modified too
+	if err := checkReadConditions(header, r, &object); err != nil {
+		return object, view{}, err
+	}
+
+	selected, err := selectView(r, &object)
+	if err != nil {
+		return object, selected, err
+	}
+	selected.key = customerKey
+	err = s.setReadHeaders(header, r, on, &object, selected)
+	return object, selected, err
+}
+
+// checkReadConditions evaluates the If-* headers of a GET or HEAD. If a condition fails, it returns the error that
+// stands for the response, 304 or 412.
+func checkReadConditions(responseHeader http.Header, r *request.Request, object *client.Object) error {
 	conditions := request.ReadConditions(r.Header, "", r.Start)
-	switch failed := request.FailedCondition(conditions, &o); failed {
+	switch failed := request.FailedCondition(conditions, object); failed {
 	case "": // all conditions hold
+		return nil
 	case "If-None-Match", "If-Modified-Since":
-		// A 304 has no Content-Type. It is set only for frontend.Writer, which decides by the type whether browsers
-		// need a sandbox, and then removes the header.
-		h["Content-Type"] = []string{cmp.Or(r.Query.Get("response-content-type"), o.Meta.Headers["Content-Type"])}
-		return o, view{}, s3err.NotModified
+		// frontend.Writer decides from the Content-Type whether to tell browsers to sandbox the content. It needs the
+		// type even for a 304, which has no such header, and removes it before sending.
+		contentType := cmp.Or(r.Query.Get("response-content-type"), object.Meta.Headers["Content-Type"])
+		responseHeader["Content-Type"] = []string{contentType}
+		return s3err.NotModified
 	default:
-		return o, view{}, s3err.PreconditionFailed.WithField("Condition", failed)
+		return s3err.PreconditionFailed.WithField("Condition", failed)
 	}
-	v, err := selectView(r, &o)
-	if err != nil {
-		return o, v, err
-	}
-	v.key = key
-	setObjectHeaders(h, &o)
-	lockErr := s.setLockHeaders(h, r, on, &o)
-	tagsErr := s.setTagsHeader(h, r, on, &o)
+}
+
+// setReadHeaders sets the headers of a successful GET or HEAD, which describe the object and the selected bytes.
+func (s *Service) setReadHeaders(header http.Header, r *request.Request, on *request.Resource, object *client.Object,
+	selected view) error {
+	setObjectHeaders(header, object)
+	lockErr := s.setLockHeaders(header, r, on, object)
+	tagsErr := s.setTagsHeader(header, r, on, object)
 	if err := cmp.Or(lockErr, tagsErr); err != nil {
-		return o, v, err
+		return err
 	}
+
+	// The expiration date applies only to the current version, not to one that is selected by id or by a point in time.
 	readsCurrentVersion := r.Query.Get("versionId") == "" && r.Folder.At.IsZero()
 	if readsCurrentVersion {
-		s.Buckets.SetExpiration(h, r, &o)
+		s.Buckets.SetExpiration(header, r, object)
 	}
-	setRequestedChecksums(h, r, &o, v)
-	h["Content-Length"] = []string{strconv.FormatInt(v.n, 10)}
-	if v.status == http.StatusPartialContent {
-		h["Content-Range"] = []string{v.contentRange(o.Size)}
+
+	setRequestedChecksums(header, r, object, selected)
+	header["Content-Length"] = []string{strconv.FormatInt(selected.n, 10)}
+	if selected.status == http.StatusPartialContent {
+		header["Content-Range"] = []string{selected.contentRange(object.Size)}
 	}
-	if err := overrideHeaders(h, r); err != nil {
-		return o, v, err
-	}
-	return o, v, nil
+	return overrideHeaders(header, r) // last, so that parameters such as response-content-type win
 }
 
 // setValidators sets the headers that a 304 response includes too.
@@ -204,7 +229,7 @@ func overrideHeaders(h http.Header, r *request.Request) error {
 		if v == "" {
 			continue
 		}
-		if !request.HeaderText(v) {
+		if !request.IsValidHeaderValue(v) {
 			return s3err.Argument(o.param, v, "Header value cannot be represented.")
 		}
 		h[o.header] = []string{v}

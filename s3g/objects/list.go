@@ -98,14 +98,16 @@ func encodingType(r *request.Request) (string, func(string) string, error) {
 
 func plainName(s string) string { return s }
 
-// fetch returns a page of the listing. With max-keys=0 it only checks that the bucket exists.
-func (s *Service) fetch(r *request.Request, on *request.Resource, l listing) (client.Listing, error) {
+// fetch returns a page of the bucket's objects. With max-keys=0 it only checks that the bucket exists.
+func (s *Service) fetch(r *request.Request, on *request.Resource, params listing) (client.Listing, error) {
+	// Browsers and CDNs may cache a listing, so add "Vary: Origin" to the response if the bucket has CORS rules.
 	s.Buckets.FindCORS(r, on)
-	if l.Limit == 0 {
-		_, err := s.Store.GetBucket(r.Context(), r.BucketRef(), l.ExpectedOwner)
+
+	if params.Limit == 0 {
+		_, err := s.Store.GetBucket(r.Context(), r.BucketRef(), params.ExpectedOwner)
 		return client.Listing{}, err
 	}
-	return s.Store.ListObjects(r.Context(), r.BucketRef(), l.ListOptions)
+	return s.Store.ListObjects(r.Context(), r.BucketRef(), params.ListOptions)
 }
 
 // ListObjects handles GET of a bucket, in version 1 of the operation. As on AWS, only responses to requests with a

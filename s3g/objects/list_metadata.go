@@ -13,39 +13,42 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 )
 
-// listedMetadata returns the metadata and tags of o for an entry of a listing with metadata=true,
-// as MinIO does. The permission to list does not include them: entries contain only what the caller
-// could also read from the object.
-func (s *Service) listedMetadata(r *request.Request, on *request.Resource, b client.Bucket,
-	o *client.Object) (m s3xml.ListedMetadata, err error) {
-	// A listing of .snapshot/ can span several snapshots. Policies must see the real key, without .snapshot/NAME/.
-	if folder := r.Folder.Narrow(o.Key); folder.Prefix != r.Folder.Prefix {
-		inFolder := *r
-		inFolder.Folder = folder
-		r = &inFolder
+// listedMetadata returns an object's metadata and tags for a listing with metadata=true, which is an extension of
+// MinIO. The permission to list does not cover them, so it includes only what the caller may read from the object.
+func (s *Service) listedMetadata(r *request.Request, on *request.Resource, bucket client.Bucket,
+	object *client.Object) (listed s3xml.ListedMetadata, err error) {
+	// Policies must see the key ".snapshot/monday/a.txt" as "a.txt", so MayRead strips r.Folder from the key. But in a
+	// listing of all snapshots, r.Folder is just ".snapshot/". Use a copy of the request whose folder is that of this
+	// object's snapshot, ".snapshot/monday/".
+	if snapshotFolder := r.Folder.Narrow(object.Key); snapshotFolder.Prefix != r.Folder.Prefix {
+		inSnapshot := *r
+		inSnapshot.Folder = snapshotFolder
+		r = &inSnapshot
 	}
-	readable, err := s.Access.MayRead(r, on, "s3:GetObject", b, o)
+
+	readable, err := s.Access.MayRead(r, on, "s3:GetObject", bucket, object)
 	if err != nil {
-		return m, err
+		return listed, err
 	}
 	if readable {
-		m.UserMetadata = &s3xml.UserMetadata{Headers: metadataHeaders(o.Meta)}
+		listed.UserMetadata = &s3xml.UserMetadata{Headers: metadataHeaders(object.Meta)}
 	}
-	if len(o.Meta.Tags) == 0 {
-		return m, nil
+
+	if len(object.Meta.Tags) == 0 {
+		return listed, nil
 	}
-	tagsReadable, err := s.Access.MayRead(r, on, "s3:GetObjectTagging", b, o)
+	tagsReadable, err := s.Access.MayRead(r, on, "s3:GetObjectTagging", bucket, object)
 	if err != nil {
-		return m, err
+		return listed, err
 	}
 	if tagsReadable {
 		tags := url.Values{}
-		for name, value := range o.Meta.Tags {
+		for name, value := range object.Meta.Tags {
 			tags.Set(name, value)
 		}
-		m.UserTags = tags.Encode()
+		listed.UserTags = tags.Encode()
 	}
-	return m, nil
+	return listed, nil
 }
 
 // metadataHeaders returns the headers that HeadObject would return for m, as XML elements. Names

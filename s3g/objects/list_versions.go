@@ -65,17 +65,19 @@ func versionMarker(r *request.Request) (string, error) {
 	return v, nil
 }
 
-// fetchVersions returns a page of versions. With max-keys=0 it only checks that the bucket exists.
-func (s *Service) fetchVersions(r *request.Request, on *request.Resource, l listing,
-	marker string) (client.VersionListing, error) {
-	s.Buckets.FindCORS(r, on) // for the header Vary, because a listing can be cached
-	if l.Limit == 0 {
-		_, err := s.Store.GetBucket(r.Context(), r.BucketRef(), l.ExpectedOwner)
+// fetchVersions returns a page of the bucket's versions. With max-keys=0 it only checks that the bucket exists.
+func (s *Service) fetchVersions(r *request.Request, on *request.Resource, params listing,
+	afterVersion string) (client.VersionListing, error) {
+	// Browsers and CDNs may cache a listing, so add "Vary: Origin" to the response if the bucket has CORS rules.
+	s.Buckets.FindCORS(r, on)
+
+	if params.Limit == 0 {
+		_, err := s.Store.GetBucket(r.Context(), r.BucketRef(), params.ExpectedOwner)
 		return client.VersionListing{}, err
 	}
 	return s.Store.ListVersions(r.Context(), r.BucketRef(), client.VersionListOptions{
-		Prefix: l.Prefix, Delimiter: l.Delimiter, AfterKey: l.After, AfterVersion: marker,
-		Limit: l.Limit, ExpectedOwner: l.ExpectedOwner, Metadata: l.Metadata,
+		Prefix: params.Prefix, Delimiter: params.Delimiter, AfterKey: params.After, AfterVersion: afterVersion,
+		Limit: params.Limit, ExpectedOwner: params.ExpectedOwner, Metadata: params.Metadata,
 	})
 }
 

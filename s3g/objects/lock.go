@@ -48,24 +48,24 @@ func (s *Service) GetObjectRetention(w http.ResponseWriter, r *request.Request, 
 // PutObjectRetention handles PUT ?retention. An empty document removes the retention. om decides
 // whether the existing one may be shortened.
 func (s *Service) PutObjectRetention(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	if err := request.FitRetention(r, "RetainUntilDate", on.Gives.Lock.Retention); err != nil {
+	if err := request.FitRetention(r, "RetainUntilDate", on.NewProperties.Lock.Retention); err != nil {
 		return err
 	}
-	on.Gives.Lock.BypassGovernance = s.Access.MayBypass(r, on, r.KeyRef())
+	on.NewProperties.Lock.BypassGovernance = s.Access.MayBypass(r, on, r.KeyRef())
 	return s.SetLock(w, r, on)
 }
 
 // ReadRetention reads the document of PUT ?retention. The result is not nil even with an error, because the request is
 // authorized before the error is reported.
-func ReadRetention(r *request.Request) (*request.Gives, error) {
+func ReadRetention(r *request.Request) (*request.Properties, error) {
 	change := &client.LockChange{}
 	doc := new(s3xml.Retention)
 	if err := request.ReadDigested(r, doc); err != nil {
-		return &request.Gives{Lock: change}, err
+		return &request.Properties{Lock: change}, err
 	}
 	var err error
 	change.Retention, err = parseRetention(doc, r.Start)
-	return &request.Gives{Lock: change}, err
+	return &request.Properties{Lock: change}, err
 }
 
 // parseRetention checks and converts the document of PUT ?retention.
@@ -98,19 +98,20 @@ func (s *Service) GetObjectLegalHold(w http.ResponseWriter, r *request.Request, 
 }
 
 // ReadLegalHold reads the document of PUT ?legal-hold.
-func ReadLegalHold(r *request.Request) (*request.Gives, error) {
+func ReadLegalHold(r *request.Request) (*request.Properties, error) {
 	doc := new(s3xml.LegalHold)
 	err := request.ReadDigested(r, doc)
 	validStatus := doc.Status == request.HoldOn || doc.Status == request.HoldOff
 	if err == nil && !validStatus {
 		err = s3err.MalformedXML
 	}
-	return &request.Gives{Lock: &client.LockChange{LegalHold: doc.Status == request.HoldOn}}, err
+	return &request.Properties{Lock: &client.LockChange{LegalHold: doc.Status == request.HoldOn}}, err
 }
 
 // SetLock changes the lock of a version as the document says.
 func (s *Service) SetLock(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	if _, err := s.Store.SetObjectLock(r.Context(), r.KeyRef(), *on.Gives.Lock, r.ExpectedOwner(on)); err != nil {
+	change := *on.NewProperties.Lock
+	if _, err := s.Store.SetObjectLock(r.Context(), r.KeyRef(), change, r.ExpectedOwner(on)); err != nil {
 		return s.Access.ChangeError(r, on, err)
 	}
 	return request.WriteEmpty(w)

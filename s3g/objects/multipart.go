@@ -83,7 +83,7 @@ func (s *Service) CompleteMultipartUpload(w http.ResponseWriter, r *request.Requ
 	}
 	// om computes the object's checksum from the parts, except in two cases that the gateway adds to o: algorithms that
 	// om does not combine, and the default checksum of an upload that has named none.
-	if err := addComposite(&o, &up, parts); err != nil {
+	if err := prepareCompositeChecksum(&o, &up, parts); err != nil {
 		return err
 	}
 	if usesDefaultChecksum {

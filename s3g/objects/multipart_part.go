@@ -46,15 +46,18 @@ func (s *Service) UploadPart(w http.ResponseWriter, r *request.Request, on *requ
 		return err
 	}
 	up = withDefaultChecksum(up)
-	// With Always, the part gets the upload's checksum even if the client sends one of another algorithm.
+	// Every part needs a checksum with the upload's algorithm. If that is the default algorithm, the client may send
+	// any other checksum, and Always makes the body compute both. For all other uploads, checkPartAlgorithm refuses a
+	// mismatch.
 	body, err := r.OpenBody(payload.Options{MaxSize: request.MaxPart, Algorithm: up.ChecksumAlgorithm, Always: true})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = body.Close() }()
-	if err := sameAlgorithm(up.ChecksumAlgorithm, body.Algorithm()); err != nil {
+	if err := checkPartAlgorithm(up.ChecksumAlgorithm, body.Algorithm()); err != nil {
 		return err
 	}
+
 	encrypter, err := s.Encryption.PartEncrypter(r, &up)
 	if err != nil {
 		return err
@@ -85,91 +88,117 @@ func (s *Service) putPart(r *request.Request, on *request.Resource, up client.Up
 }
 
 // UploadPartCopy handles PUT ?uploadId&partNumber with x-amz-copy-source. If the range is exactly one part of the
-// source, the new part can usually share its blocks. Otherwise the bytes go through the gateway.
+// source, the new part can usually share its blocks. Otherwise the gateway reads the bytes and writes them again.
 func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	number, err := partNumber(r)
 	if err != nil {
 		return err
 	}
-	up, err := s.Access.UploadOf(r, on)
+	upload, err := s.Access.UploadOf(r, on)
 	if err != nil {
 		return err
 	}
-	namesChecksum := up.ChecksumAlgorithm != ""
-	up = withDefaultChecksum(up)
-	encrypter, err := s.Encryption.PartEncrypter(r, &up)
+	showChecksum := upload.ChecksumAlgorithm != "" // AWS shows a checksum here only if the client chose the algorithm
+	upload = withDefaultChecksum(upload)
+	encrypter, err := s.Encryption.PartEncrypter(r, &upload)
 	if err != nil {
 		return err
 	}
-	src, srcRange, err := s.partSource(r, on)
+
+	source, sourceRange, err := s.partSource(r, on)
 	if err != nil {
 		return err
 	}
-	key, err := s.Encryption.ReaderKey(r, request.SourcePrefix, &src)
+	customerKey, err := s.Encryption.ReaderKey(r, request.SourcePrefix, &source)
 	if err != nil {
 		return err
 	}
-	first, err := src.Parts.InRange(r.Context(), srcRange.off, 1) // the part in which the range begins
+
+	part, shared, err := s.trySharePart(r, on, &upload, number, &source, sourceRange)
 	if err != nil {
 		return err
 	}
-	copied, canShare := s.sharablePart(&src, first, srcRange, &up)
-	copied.Number = number
-	if canShare {
-		copied, err = s.Store.SharePart(r.Context(), r.UploadRef(on), &src, srcRange.off, copied)
-	}
-	// Sharing is refused if the range does not consist of whole blocks, or has been deleted meanwhile.
-	sharingRefused := errors.Is(err, ozerr.InvalidRequest)
-	if !canShare || sharingRefused { // read the bytes, and write them as a new part
-		var body *payload.Body
-		var done func()
-		if body, done, err = s.readSource(r, &src, key, srcRange, up.ChecksumAlgorithm); err == nil {
-			defer done()
-			copied, err = s.putPart(r, on, up, number, body, encrypter)
+	if !shared {
+		body, done, err := s.readSource(r, &source, customerKey, sourceRange, upload.ChecksumAlgorithm)
+		if err != nil {
+			return err
+		}
+		defer done()
+		if part, err = s.putPart(r, on, upload, number, body, encrypter); err != nil {
+			return err
 		}
 	}
-	if err != nil {
-		return err
-	}
-	request.SetEncryptionHeaders(w.Header(), up.Encryption)
-	setSourceVersionHeader(w.Header(), &src)
-	doc := &s3xml.CopyPartResult{LastModified: copied.Modified, ETag: request.Quote(copied.ETag)}
-	if namesChecksum { // AWS does not show the default checksum here
-		setXMLChecksums(&doc.Checksums, copied.Checksums)
-		doc.ChecksumType = "" // AWS offers it for objects only
+
+	request.SetEncryptionHeaders(w.Header(), upload.Encryption)
+	setSourceVersionHeader(w.Header(), &source)
+	doc := &s3xml.CopyPartResult{LastModified: part.Modified, ETag: request.Quote(part.ETag)}
+	if showChecksum {
+		setXMLChecksums(&doc.Checksums, part.Checksums)
+		doc.ChecksumType = "" // AWS shows the type only for objects, not for parts
 	}
 	return request.WriteXML(w, doc)
 }
 
-// sharablePart reports whether UploadPartCopy can share the blocks of the range want instead of copying the bytes. If
-// so, it returns the size and the digests of the new part. first has the part of src in which the range begins.
+// trySharePart tries to create a part of an upload that shares the blocks of a range of source, so that no bytes are
+// copied. If that is not possible, it returns shared == false and no error.
+func (s *Service) trySharePart(r *request.Request, on *request.Resource, upload *client.Upload, number int,
+	source *client.Object, sourceRange span) (_ client.Part, shared bool, _ error) {
+	// Find the part of the source that contains the first byte of the range.
+	const oneByte = 1
+	atStart, err := source.Parts.InRange(r.Context(), sourceRange.off, oneByte)
+	if err != nil {
+		return client.Part{}, false, err
+	}
+	part, canShare := s.sharablePart(source, atStart, sourceRange, upload)
+	if !canShare {
+		return client.Part{}, false, nil
+	}
+
+	part.Number = number
+	stored, err := s.Store.SharePart(r.Context(), r.UploadRef(on), source, sourceRange.off, part)
+	if errors.Is(err, ozerr.InvalidRequest) {
+		// Sharing is refused if the range does not consist of whole blocks, or has been deleted meanwhile.
+		return client.Part{}, false, nil
+	}
+	return stored, err == nil, err
+}
+
+// sharablePart reports whether a new part of upload can share the blocks of a range of source. If so, it returns the
+// size and the digests of the new part. atStart holds the part of source in which the range begins, if there is one.
 //
-// The range must be exactly one part of src, or a whole object without parts. The digests of other ranges are unknown,
-// and sharing a piece of a block would keep the whole block on the disks.
-func (s *Service) sharablePart(src *client.Object, first client.PartRange, want span,
-	up *client.Upload) (client.Part, bool) {
-	encrypted := src.Encryption != nil || up.Encryption != nil
-	if encrypted || !s.Classes.suits(src, &up.Bucket, up.Meta.StorageClass) {
+// The range must be exactly one part of source, or a whole object without parts. The digests of other ranges are
+// unknown, and sharing a piece of a block would keep the whole block on the disks.
+func (s *Service) sharablePart(source *client.Object, atStart client.PartRange, sourceRange span,
+	upload *client.Upload) (client.Part, bool) {
+	if source.Encryption != nil || upload.Encryption != nil {
 		return client.Part{}, false
 	}
-	parts := first.Parts
-	offset := first.Offset
-	// A foreign ETag was imported from another store, and one with a dash is computed from parts.
-	etagIsMD5 := !src.ForeignETag && !strings.Contains(src.ETag, "-")
-	if src.Parts.Len() == 0 && etagIsMD5 { // the whole object can serve as one part
-		parts = []client.Part{{Size: src.Size, ETag: src.ETag, Checksums: src.Checksums}}
+	// The blocks must already have the redundancy that the upload's bucket and storage class call for.
+	if !s.Classes.canShareBlocks(source, &upload.Bucket, upload.Meta.StorageClass) {
+		return client.Part{}, false
 	}
-	for _, p := range parts {
-		isWantedRange := offset == want.off && p.Size == want.n
-		if isWantedRange && !p.ForeignETag {
-			sums := slices.DeleteFunc(slices.Clone(p.Checksums),
-				func(c client.Checksum) bool { return c.Algorithm != up.ChecksumAlgorithm })
-			hasNeededChecksum := len(sums) > 0 || up.ChecksumAlgorithm == ""
-			return client.Part{Size: p.Size, ETag: p.ETag, Checksums: sums}, hasNeededChecksum
-		}
-		offset += p.Size
+
+	// The new part inherits an ETag, which must be the MD5 of its bytes. A foreign ETag was imported from another store
+	// and may be anything, and an ETag with a dash was computed from parts.
+	objectETagIsMD5 := !source.ForeignETag && !strings.Contains(source.ETag, "-")
+	var original client.Part
+	switch {
+	case source.Parts.Len() == 0 && objectETagIsMD5: // the whole object serves as one part
+		original = client.Part{Size: source.Size, ETag: source.ETag, Checksums: source.Checksums}
+	case len(atStart.Parts) > 0 && !atStart.Parts[0].ForeignETag:
+		original = atStart.Parts[0]
+	default:
+		return client.Part{}, false
 	}
-	return client.Part{}, false
+	if sourceRange.off != atStart.Offset || sourceRange.n != original.Size {
+		return client.Part{}, false
+	}
+
+	// The bytes will not be read, so the original must already have the checksum that the upload needs.
+	checksums := slices.DeleteFunc(slices.Clone(original.Checksums),
+		func(sum client.Checksum) bool { return sum.Algorithm != upload.ChecksumAlgorithm })
+	hasNeededChecksum := len(checksums) > 0 || upload.ChecksumAlgorithm == ""
+	return client.Part{Size: original.Size, ETag: original.ETag, Checksums: checksums}, hasNeededChecksum
 }
 
 // partSource returns the source object and the range to copy.

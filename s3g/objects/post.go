@@ -80,7 +80,7 @@ func formRequest(r *request.Request, f *form.Form) (*request.Request, error) {
 			continue
 		}
 		value := f.Value(name)
-		if !request.HeaderName(header) || !request.HeaderText(value) {
+		if !request.IsValidHeaderName(header) || !request.IsValidHeaderValue(value) {
 			return nil, s3err.Argument(name, value, "Header value cannot be represented.")
 		}
 		h[header] = []string{value}

@@ -61,7 +61,7 @@ func (s *Service) storeObject(h http.Header, r *request.Request, on *request.Res
 	options.Finish = func(int64) (client.Digests, error) {
 		digests, err := encrypter.Digests(body)
 		if err == nil && appends {
-			err = s.allowAppendNow(r, on)
+			err = s.reauthorizeAppend(r, on)
 		}
 		return digests, err
 	}

@@ -22,46 +22,61 @@ const (
 	renameKeepsTags = true // for AllowSource
 )
 
-// RenameObject handles PUT ?renameObject. om changes the key in one step, and keeps all else about the object. The
-// caller needs the permissions to copy the source, to delete it, and to set its ACL if that grants access to others.
-// AWS is no model for this: it only renames in directory buckets, which lack such permissions.
+// RenameObject handles PUT ?renameObject. om changes the key atomically, and keeps everything else about the object.
+//
+// Permissions depend on the source object, which another client may overwrite after it has been authorized. So om is
+// told to rename only the authorized generation of the source. If that generation is gone, the handler starts over.
 func (s *Service) RenameObject(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	src, err := s.renameSource(r, on)
 	if err != nil {
 		return err
 	}
-	o, err := renameOptions(r, on)
+	opts, err := renameOptions(r, on)
 	if err != nil {
 		return err
 	}
-	// If the source is overwritten between the authorization and the rename, both are repeated.
+
 	for range copyAttempts {
-		from, err := s.allowRename(r, on, src, o.Token)
+		authorized, err := s.allowRename(r, on, src, opts.Token)
 		if err != nil {
 			return err
 		}
-		o.SourceCondition.IfGeneration = from.Generation // om renames only the version that was authorized
-		if err = s.Store.RenameObject(r.Context(), src, r.Key, o); err == nil {
+		opts.SourceCondition.IfGeneration = authorized.Generation
+		renameErr := s.Store.RenameObject(r.Context(), src, r.Key, opts)
+		if renameErr == nil {
 			return request.WriteEmpty(w)
 		}
-		if from.Generation == storage.NoGeneration && o.Token != "" {
-			// The source is missing. allowRename has let that pass, because a request with a client token may repeat a
-			// rename that has succeeded. om has not confirmed that, so the caller now needs the permission to learn
-			// that the source is missing.
-			if err := s.Access.AllowSource(r, on, src, &from, ozerr.KeyNotFound, renameKeepsTags); err != nil {
-				return err
-			}
-		}
-		if !errors.Is(err, ozerr.PreconditionFailed) {
-			return request.SourceError(src, r, err)
-		}
-		wasPinned := from.Generation != 0 // in open mode, allowRename looks up no version
-		retry := wasPinned && s.overwritten(r, src, &from)
-		if !retry {
-			return err // a condition of the client has failed
+		if err := s.checkRenameRetryable(r, on, src, &authorized, opts.Token, renameErr); err != nil {
+			return err
 		}
 	}
 	return s3err.SlowDown // nothing has been changed, and the client may try again
+}
+
+// checkRenameRetryable examines the error of a failed rename. It returns nil if the source has changed since it was
+// authorized, so that another attempt makes sense. Otherwise it returns the error for the client.
+//
+// authorized is the source object that allowRename has returned.
+func (s *Service) checkRenameRetryable(r *request.Request, on *request.Resource, src client.KeyRef,
+	authorized *client.Object, clientToken string, renameErr error) error {
+	sourceWasMissing := authorized.Generation == storage.NoGeneration
+	if sourceWasMissing && clientToken != "" {
+		// In this case allowRename has postponed its check. The error would reveal that the source is missing, and not
+		// every caller may learn that.
+		if err := s.Access.AllowSource(r, on, src, authorized, ozerr.KeyNotFound, renameKeepsTags); err != nil {
+			return err
+		}
+	}
+	if !errors.Is(renameErr, ozerr.PreconditionFailed) {
+		return request.SourceError(src, r, renameErr)
+	}
+
+	// The failed condition is either the gateway's, on the generation of the source, or one that the client has sent.
+	gatewaySetCondition := authorized.Generation != 0 // it sets none in open mode, where nothing is authorized
+	if gatewaySetCondition && s.overwritten(r, src, authorized) {
+		return nil
+	}
+	return renameErr
 }
 
 // renameOptions reads the conditions and the client token.
@@ -82,35 +97,46 @@ func renameOptions(r *request.Request, on *request.Resource) (o client.RenameOpt
 	return o, err
 }
 
-// allowRename decides whether the caller may rename src, and returns the version that the decision is about. In open
-// mode it returns the zero Object. If src does not exist, the version has NoGeneration.
+// allowRename checks that the caller may rename src, and returns the object that it has authorized. If src does not
+// exist, the result has storage.NoGeneration, which matches no object. In open mode nothing is checked, and the result
+// is the zero Object.
 func (s *Service) allowRename(r *request.Request, on *request.Resource, src client.KeyRef,
-	token string) (client.Object, error) {
+	clientToken string) (client.Object, error) {
 	if !s.Access.Secure {
 		return client.Object{}, nil
 	}
-	from, err := s.Store.StatObject(r.Context(), src, r.ExpectedOwner(on))
-	switch {
-	case storage.Absent(err) && token != "":
-		// With a client token, the request may repeat a rename that has succeeded, which only om knows. RenameObject
-		// decides after om has answered.
-		return client.Object{Generation: storage.NoGeneration}, nil
-	case storage.Absent(err):
-		// Not every caller may learn that the source is missing.
-		denied := s.Access.AllowSource(r, on, src, &from, err, renameKeepsTags)
-		return client.Object{Generation: storage.NoGeneration}, denied
-	case err != nil:
-		return from, err
+	source, lookupErr := s.Store.StatObject(r.Context(), src, r.ExpectedOwner(on))
+	if lookupErr == nil {
+		return source, s.allowRenameOfObject(r, on, src, &source)
 	}
-	// A rename reads the source, gives its ACL to the new key, and deletes the source.
-	if err := s.Access.AllowSource(r, on, src, &from, nil, renameKeepsTags); err != nil {
-		return from, err
+	if !storage.Absent(lookupErr) {
+		return source, lookupErr
 	}
-	if err := s.Access.AllowKeptACL(r, on, &from); err != nil {
-		return from, err
+
+	missing := client.Object{Generation: storage.NoGeneration}
+	if clientToken != "" {
+		// The client may be retrying a rename that has already succeeded. om would recognize the token and report
+		// success, so let the request through. If om refuses it, checkRenameRetryable makes up for the check below.
+		return missing, nil
 	}
-	return from, s.Access.Decide(r, on, access.Need{Action: "s3:DeleteObject", Bucket: from.Bucket, Ref: src,
-		Object: &from})
+	// Given the error of the lookup, AllowSource checks that the caller may learn that the source is missing.
+	return missing, s.Access.AllowSource(r, on, src, &source, lookupErr, renameKeepsTags)
+}
+
+// allowRenameOfObject checks that the caller may rename source, the existing object at src. A rename counts as copying
+// the object with its tags, giving its ACL to the new key, and deleting the old key.
+//
+// These rules are our own: AWS renames only in directory buckets, which have no such permissions.
+func (s *Service) allowRenameOfObject(r *request.Request, on *request.Resource, src client.KeyRef,
+	source *client.Object) error {
+	if err := s.Access.AllowSource(r, on, src, source, nil, renameKeepsTags); err != nil {
+		return err
+	}
+	if err := s.Access.AllowKeptACL(r, on, source); err != nil {
+		return err
+	}
+	deletion := access.Need{Action: "s3:DeleteObject", Bucket: source.Bucket, Ref: src, Object: source}
+	return s.Access.Decide(r, on, deletion)
 }
 
 // renameSource parses x-amz-rename-source, an escaped key. Some clients send /bucket/key, as for a
@@ -141,12 +167,14 @@ func (s *Service) renameSource(r *request.Request, on *request.Resource) (client
 	return src, request.CheckKey(src.Key)
 }
 
-// renameCondition reads the conditions for the new key or, with a prefix, for the source.
-func renameCondition(r *request.Request, prefix string) (client.Condition, error) {
-	c := request.ReadConditions(r.Header, prefix, r.Start)
+// renameCondition parses one of the two sets of conditional headers of a rename. With an empty headerPrefix it reads
+// If-Match and the like, which apply to the destination. With "X-Amz-Rename-Source-" it reads
+// X-Amz-Rename-Source-If-Match and the like, which apply to the source.
+func renameCondition(r *request.Request, headerPrefix string) (client.Condition, error) {
+	condition := request.ReadConditions(r.Header, headerPrefix, r.Start)
 	sentButEmpty := func(etags []string) bool { return etags != nil && len(etags) == 0 }
-	if sentButEmpty(c.IfMatch) || sentButEmpty(c.IfNoneMatch) {
-		return c, s3err.InvalidRequest.With("A condition must have an entity tag.")
+	if sentButEmpty(condition.IfMatch) || sentButEmpty(condition.IfNoneMatch) {
+		return condition, s3err.InvalidRequest.With("A condition must have an entity tag.")
 	}
-	return c, nil
+	return condition, nil
 }

@@ -35,8 +35,8 @@ func (c Classes) config(class string) client.ReplicationConfig {
 	return client.ReplicationConfig{Scheme: c[class]}
 }
 
-// suits reports whether the blocks of from are stored as an object of the class in the bucket must be, so that a copy
-// can share them.
-func (c Classes) suits(from *client.Object, to *client.Bucket, class string) bool {
+// canShareBlocks reports whether a copy can share the blocks of the object from. The blocks must already be stored in
+// the way that the copy's bucket and storage class require.
+func (c Classes) canShareBlocks(from *client.Object, to *client.Bucket, class string) bool {
 	return c[from.Meta.StorageClass] == c[class] && !from.WeakerThan(to)
 }

@@ -24,7 +24,7 @@ func TestClasses(t *testing.T) {
 		{"REDUCED_REDUNDANCY", ""}: true,
 	} {
 		from := &client.Object{ObjectInfo: client.ObjectInfo{Meta: client.Meta{StorageClass: pair[0]}}}
-		if classes.suits(from, &client.Bucket{}, pair[1]) != want {
+		if classes.canShareBlocks(from, &client.Bucket{}, pair[1]) != want {
 			t.Errorf("a copy from %q to %q shares blocks: %v", pair[0], pair[1], !want)
 		}
 	}

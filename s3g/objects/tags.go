@@ -24,21 +24,21 @@ func (s *Service) GetObjectTagging(w http.ResponseWriter, r *request.Request, o 
 
 // PutObjectTagging handles PUT ?tagging: it replaces all tags.
 func (s *Service) PutObjectTagging(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	return s.setTags(w, r, on, on.Gives.Tags, request.WriteEmpty)
+	return s.setTags(w, r, on, on.NewProperties.Tags, request.WriteEmpty)
 }
 
 // ReadObjectTags reads the document of PUT ?tagging. The result is not nil even with an error, because the request is
 // authorized before the error is reported.
-func ReadObjectTags(r *request.Request) (*request.Gives, error) {
+func ReadObjectTags(r *request.Request) (*request.Properties, error) {
 	tags, err := request.ReadTagging(r)
 	if err == nil && len(tags) > request.MaxTags {
 		err = s3err.BadRequest.With(request.TooManyTags)
 	}
 	if err != nil {
-		return new(request.Gives), err
+		return new(request.Properties), err
 	}
 	set, err := request.TagMap(tags)
-	return &request.Gives{Tags: set}, err
+	return &request.Properties{Tags: set}, err
 }
 
 // DeleteObjectTagging handles DELETE ?tagging.
@@ -49,16 +49,18 @@ func (s *Service) DeleteObjectTagging(w http.ResponseWriter, r *request.Request,
 // setTags replaces the tags of the version that was authorized, and calls respond if that succeeds.
 func (s *Service) setTags(w http.ResponseWriter, r *request.Request, on *request.Resource, tags map[string]string,
 	respond func(http.ResponseWriter) error) error {
+	// If the authorization found no object, the request must fail. Otherwise it could tag an object that another user
+	// has written in the meantime.
 	if on.Found != nil && on.Found.Err != nil {
-		// The authorization has found no object, so it does not cover one that another user has written since. Lookup
-		// does not ask om again, but returns the error of that first lookup.
+		// Lookup turns the cached on.Found.Err into the error for the client, which differs for a delete marker.
 		_, err := s.Access.Lookup(r, on)
 		return err
 	}
-	o, err := s.Store.SetObjectTags(r.Context(), r.SeenRef(on), tags, r.ExpectedOwner(on))
+
+	tagged, err := s.Store.SetObjectTags(r.Context(), r.SeenRef(on), tags, r.ExpectedOwner(on))
 	if err != nil {
 		return s.Access.ChangeError(r, on, err)
 	}
-	request.SetVersionHeader(w.Header(), &o)
+	request.SetVersionHeader(w.Header(), &tagged)
 	return respond(w)
 }

@@ -245,4 +245,4 @@ func ContentEncoding(h http.Header) string {
 	return strings.Join(keep, ", ")
 }
 
-var errNoVerifier = errors.New("payload: SigV4A chunk signatures cannot be verified")
+var errSigV4AChunks = errors.New("payload: SigV4A chunk signatures cannot be verified")

@@ -72,6 +72,7 @@ type Body struct {
 	digests                              digester
 	md5Index, sha256Index, checksumIndex int        // indexes in digests; -1: not computed
 	extraAlgorithm                       *algorithm // computed in addition to the client's; nil: none
+	extraIndex                           int        // index of extraAlgorithm in digests
 
 	size     int64 // read so far
 	err      error // sticky
@@ -80,41 +81,46 @@ type Body struct {
 	buf      [64]byte // for a digest
 }
 
-// Open prepares to read the body of r. It returns an error at once for invalid headers, such as a
-// malformed digest or a missing length. The caller closes the Body.
-func Open(r *http.Request, o Options) (*Body, error) {
-	c, err := readClaims(r, o.ObjectChecksums)
+// Open returns a reader that decodes the body of r, and verifies it against the size and the digests that the client
+// claims in the headers. Invalid headers, such as a malformed digest or a missing length, are reported at once. The
+// Body must be closed.
+func Open(r *http.Request, opts Options) (*Body, error) {
+	claimed, err := readClaims(r, opts.ObjectChecksums)
 	if err != nil {
 		return nil, err
 	}
-	if c.size > o.MaxSize {
-		return nil, tooLarge(c.size, o.MaxSize)
+	if claimed.size > opts.MaxSize {
+		return nil, tooLarge(claimed.size, opts.MaxSize)
 	}
-	if c.asymmetric && o.Verifier != nil { // chunks with SigV4A signatures cannot be verified
-		return nil, s3err.NotImplemented.Wrap(errNoVerifier)
+	mustVerifySignatures := opts.Verifier != nil
+	if claimed.asymmetric && mustVerifySignatures { // we cannot verify the asymmetric signatures of SigV4A
+		return nil, s3err.NotImplemented.Wrap(errSigV4AChunks)
 	}
-	// The caller's algorithm is computed if the client sends no checksum, or with o.Always in addition to the client's.
-	wanted := byName(o.Algorithm)
-	if c.algorithm == nil {
-		c.algorithm = wanted
+
+	defaultAlgorithm := byName(opts.Algorithm)
+	if claimed.algorithm == nil { // the client sends no checksum
+		claimed.algorithm = defaultAlgorithm
 	}
-	b := newBody(r.Body, c, o.MaxSize)
-	b.minSize = o.MinSize
-	b.confirm = o.Confirm
-	clientSendsOther := wanted != nil && wanted != c.algorithm
-	if o.Always && clientSendsOther {
-		b.extraAlgorithm = wanted
-		b.digests.findOrAdd(wanted)
+	body := newBody(r.Body, claimed, opts.MaxSize)
+	body.minSize = opts.MinSize
+	body.confirm = opts.Confirm
+
+	// opts.Always asks for the default checksum even if the client sends a different one. Then both are computed.
+	clientOverridesDefault := defaultAlgorithm != nil && defaultAlgorithm != claimed.algorithm
+	if opts.Always && clientOverridesDefault {
+		body.extraAlgorithm = defaultAlgorithm
+		body.extraIndex = body.digests.findOrAdd(defaultAlgorithm)
 	}
-	if c.chunked {
-		verifier := o.Verifier
-		if !c.signed { // the chunks have no signatures to verify
+
+	if claimed.chunked {
+		verifier := opts.Verifier
+		if !claimed.signed { // the chunks have no signatures to verify
 			verifier = nil
 		}
-		b.chunks = newChunkReader(r.Body, &b.claims, verifier)
-		b.src = b.chunks
+		body.chunks = newChunkReader(r.Body, &body.claims, verifier)
+		body.src = body.chunks
 	}
-	return b, nil
+	return body, nil
 }
 
 // Digest reads r, of size bytes (-1 if unknown), as a Body without announced properties. It
@@ -167,32 +173,35 @@ func (b *Body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// ReadShared is like Read, but does not wait for the goroutines that hash a large body. So io.EOF does not mean that
-// the body is valid. The caller must check that with Digests before it makes the bytes visible.
+// ReadShared is like Read, but does not wait for the background goroutines that hash a large body. So io.EOF only means
+// that all bytes have arrived. The caller must learn from Digests that they are valid before it makes them visible.
 //
-// With hold, those goroutines read p itself instead of a copy. hold pins p: the caller must not change p until release
-// has been called for each call of hold.
-func (b *Body) ReadShared(p []byte, hold func() (release func())) (int, error) {
+// The optional pin saves copying p for those goroutines. ReadShared calls pin for each goroutine that will read p, and
+// the goroutine calls unpin when it is done. The caller must not modify p while p is pinned.
+func (b *Body) ReadShared(p []byte, pin func() (unpin func())) (int, error) {
 	if b.err != nil {
 		return 0, b.err
 	}
 	if len(p) == 0 {
 		return 0, nil
 	}
+
 	n, err := b.src.Read(p)
-	if hold != nil && err == nil {
-		n, err = b.fillPiece(p, n) // reads on, because few bytes are not worth waking a hashing goroutine
+	if pin != nil && err == nil {
+		n, err = b.fillPiece(p, n) // keep reading, because a few bytes are not worth waking a hashing goroutine
 	}
 	if n > 0 {
-		b.hashBytes(p[:n], hold)
+		b.hashBytes(p[:n], pin)
 	}
+
 	switch {
 	case b.size > b.maxSize:
 		b.err = tooLarge(b.size, b.maxSize)
 	case err == io.EOF:
 		b.err = b.checkFinalSize() // io.EOF if the size is right
-		if b.err == io.EOF && b.digests.lanes == nil {
-			b.verify() // small bodies are hashed already
+		if b.err == io.EOF && !b.hashesInBackground() {
+			// The digests are complete, so there is nothing to wait for. On a mismatch, verify overwrites b.err.
+			b.verify()
 		}
 	case err != nil && b.fromStore: // the bytes come from the store, so the client is not to blame
 		b.err = err
@@ -201,6 +210,9 @@ func (b *Body) ReadShared(p []byte, hold func() (release func())) (int, error) {
 	}
 	return n, b.err
 }
+
+// hashesInBackground reports whether the goroutines that hash a large body (the digester's "lanes") are running.
+func (b *Body) hashesInBackground() bool { return b.digests.lanes != nil }
 
 // fillPiece continues a read that has put n bytes into p, until p is full or has pieceSize bytes, or a read returns
 // nothing. It returns the total. TLS returns one record of 16 KiB at a time, and waking a hashing goroutine costs about
@@ -218,14 +230,18 @@ func (b *Body) fillPiece(p []byte, n int) (int, error) {
 	return n, nil
 }
 
-// hashBytes counts and hashes bytes of the object. A body of unknown size gets its lanes here, once it proves large.
-func (b *Body) hashBytes(p []byte, hold func() func()) {
+// hashBytes adds p to the size and the digests of the body.
+//
+// A large body is hashed by background goroutines, called lanes, which may still need p after the call. pin keeps the
+// owner of p from reusing the buffer until they call unpin. If pin is nil, they get a copy of p.
+func (b *Body) hashBytes(p []byte, pin func() (unpin func())) {
+	// If the client has not announced the size, it shows only now that the body is large.
 	becomesLarge := b.size <= largeBodySize && b.size+int64(len(p)) > largeBodySize
-	if becomesLarge && b.digests.lanes == nil {
+	if becomesLarge && !b.hashesInBackground() {
 		b.digests.startLanes()
 	}
 	b.size += int64(len(p))
-	b.digests.write(p, hold)
+	b.digests.write(p, pin)
 }
 
 // checkFinalSize returns io.EOF if the size is right, otherwise an error.

@@ -9,36 +9,54 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// verify compares a completely read body with the digests that the client has sent. If they match, it fills in
-// b.result. Otherwise it replaces io.EOF in b.err with the mismatch. Further calls do nothing.
+// verify decides whether a completely read body is accepted. If so, it fills in b.result. Otherwise it replaces the
+// io.EOF in b.err with the reason. Further calls do nothing.
 func (b *Body) verify() {
 	if b.verified {
 		return
 	}
 	b.verified = true
+
 	b.digests.finish()
-	checks := [...]func(*Body) error{(*Body).checkSHA256, (*Body).checkMD5, (*Body).checkChecksum, (*Body).checkCaller}
-	for _, check := range checks {
-		if err := check(b); err != nil {
-			b.err = err
-			return
-		}
+	if err := b.checkDigests(); err != nil {
+		b.err = err
+		return
 	}
+	// Options.Confirm has the last word. The gateway uses it to refuse a client whose key was revoked mid-upload.
+	if err := b.runConfirmHook(); err != nil {
+		b.err = err
+		return
+	}
+
 	b.result.Size = b.size
 	b.result.MD5 = hex.EncodeToString(b.sum(b.md5Index))
-	// The result has the client's checksum first, and then the one that was computed in addition, if any.
-	for _, a := range [...]*algorithm{b.claims.algorithm, b.extraAlgorithm} {
-		if a != nil {
-			index := b.digests.findOrAdd(a)
-			sum := base64.StdEncoding.EncodeToString(b.sum(index))
-			b.result.Checksums = append(b.result.Checksums, Checksum{Algorithm: a.name, Value: sum})
-		}
+	if b.claims.algorithm != nil {
+		b.addChecksumToResult(b.claims.algorithm.name, b.sum(b.checksumIndex))
 	}
+	if b.extraAlgorithm != nil {
+		b.addChecksumToResult(b.extraAlgorithm.name, b.sum(b.extraIndex))
+	}
+}
+
+// checkDigests compares the body with each digest that the client has sent, and returns the first mismatch.
+func (b *Body) checkDigests() error {
+	if err := b.checkSHA256(); err != nil {
+		return err
+	}
+	if err := b.checkMD5(); err != nil {
+		return err
+	}
+	return b.checkChecksum()
+}
+
+func (b *Body) addChecksumToResult(algorithm string, sum []byte) {
+	checksum := Checksum{Algorithm: algorithm, Value: base64.StdEncoding.EncodeToString(sum)}
+	b.result.Checksums = append(b.result.Checksums, checksum)
 }
 
 func (b *Body) sum(i int) []byte { return b.digests.sums[i].hash.Sum(b.buf[:0]) }
 
-func (b *Body) checkCaller() error {
+func (b *Body) runConfirmHook() error {
 	if b.confirm == nil {
 		return nil
 	}
@@ -64,6 +82,7 @@ func (b *Body) checkMD5() error {
 		return nil
 	}
 	if got := b.sum(b.md5Index); !bytes.Equal(got, b.claims.md5) {
+		// The encodings differ as they do in AWS's response: hex for the expected digest, base64 for the calculated.
 		return s3err.BadDigest.
 			WithField("ExpectedDigest", hex.EncodeToString(b.claims.md5)).
 			WithField("CalculatedDigest", base64.StdEncoding.EncodeToString(got))

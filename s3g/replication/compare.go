@@ -26,25 +26,32 @@ const writeAgain = "a client wrote the object at the target, or the object staye
 	"To make both buckets agree, save what you need from the target, and then write the right object to this bucket"
 
 const (
-	errNewer  = refusal("the target has a newer object with other content or metadata: " + writeAgain)
-	errSameID = refusal("the target has other content with the id of this version")
+	errNewer             = refusal("the target has a newer object with other content or metadata: " + writeAgain)
+	errVersionIDConflict = refusal("the target has other content with the id of this version")
 )
 
-// difference returns the error for an object at the target that is no copy of this version. It advises a resync only
-// if sendObject would replace that object.
-func (v *version) difference(remote s3client.Version) error {
-	switch {
-	case remote.HasID():
-		return errSameID
-	case v.mayBeNewer(remote):
-		return cmp.Or(v.renamedMetadata(remote), error(errNewer))
+// mismatchError chooses the error to report when remote, the object at the target, differs from this version. The
+// error advises a resync only if a resync would overwrite remote.
+func (v *version) mismatchError(remote s3client.Version) error {
+	if remote.HasID() {
+		// remote was looked up by our version id, so two different objects share that id. A resync leaves both alone.
+		return errVersionIDConflict
 	}
-	return errLacking
+	if !v.mayBeNewer(remote) {
+		return errNeedsResync
+	}
+
+	// A resync never overwrites a newer object. But remote may just be our own copy, whose metadata names the target
+	// has altered. That would be the more helpful explanation.
+	if err := v.checkMetadataNames(remote); err != nil {
+		return err
+	}
+	return errNewer
 }
 
-// renamedMetadata returns an error if the target has turned the underscores in a name of metadata into dashes, as Ceph
-// does. Writing the same object again would not help then.
-func (v *version) renamedMetadata(remote s3client.Version) error {
+// checkMetadataNames returns an error if the target has turned the underscores in a name of metadata into dashes, as
+// Ceph does. Writing the same object again would not help then.
+func (v *version) checkMetadataNames(remote s3client.Version) error {
 	for _, name := range v.FixedDifferences(remote) {
 		dashed := strings.ReplaceAll(name, "_", "-")
 		if remote.Fixed.Values(name) == nil && remote.Fixed.Values(dashed) != nil {
@@ -60,15 +67,17 @@ func (v *version) mayBeNewer(remote s3client.Version) bool {
 	return remote.Date.IsZero() || !remote.Date.Before(v.stored.Modified.Truncate(time.Second))
 }
 
-// isCopy reports whether the object at the target is a copy of this version.
+// isCopy reports whether remote is a copy of this version, without downloading it. remote is what the target has
+// returned for the key and the version id of v. So if v has an id, remote has the same one.
 func (v *version) isCopy(remote s3client.Version) bool {
-	// Encryption at the target may change the ETag, so for an encrypted copy a matching version id is enough.
-	idSuffices := v.HasID() && remote.Encrypted()
-	sameContent := v.SameContent(remote) || idSuffices
-	if !sameContent || !v.sameSizeAndEncryption(remote) {
+	if !v.sameSizeAndEncryption(remote) {
 		return false
 	}
-	return v.HasID() || v.sameMetadata(remote)
+	if v.HasID() {
+		// SameContent compares ETags, which encryption at the target may change. Then the shared id has to suffice.
+		return v.SameContent(remote) || remote.Encrypted()
+	}
+	return v.SameContent(remote) && v.sameMetadata(remote)
 }
 
 // sameSizeAndEncryption reports whether the object at the target has the size of the version, and is encrypted if the
@@ -96,7 +105,7 @@ func (v *version) sameMetadata(remote s3client.Version) bool {
 func (v *version) compareContent(ctx context.Context, remote s3client.Version) error {
 	if !v.sameSizeAndEncryption(remote) || !v.sameMetadata(remote) {
 		// If the target has renamed metadata, that is the more helpful error.
-		return cmp.Or(v.renamedMetadata(remote), error(errNewer))
+		return cmp.Or(v.checkMetadataNames(remote), error(errNewer))
 	} else if v.Size == 0 {
 		return nil
 	}
@@ -111,7 +120,7 @@ func (v *version) compareContent(ctx context.Context, remote s3client.Version) e
 	}
 	r := v.Request(http.MethodGet, "")
 	r.Header.Set("Accept-Encoding", "identity") // the stored bytes, without compression on the way
-	resp, err := v.remote.Do(ctx, r)
+	resp, err := v.targetClient.Do(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -137,9 +146,9 @@ func (v *version) sendTags(ctx context.Context, remote s3client.Version) error {
 	if len(v.Tags) == 0 && !remote.Tagged {
 		return nil
 	} else if !v.scanned {
-		return v.remote.SetTags(ctx, remote, v.Tags)
+		return v.targetClient.SetTags(ctx, remote, v.Tags)
 	}
-	tags, err := v.remote.ReadTags(ctx, remote)
+	tags, err := v.targetClient.ReadTags(ctx, remote)
 	if err == nil && !maps.Equal(tags, v.Tags) {
 		return refusal("the target has other tags, which may be newer: set the right ones here")
 	}
@@ -162,7 +171,7 @@ func (v *version) sendRetention(ctx context.Context, remote s3client.Retention) 
 	}
 	// A change from GOVERNANCE to COMPLIANCE needs the header that bypasses governance.
 	needsBypass := stricter && remote.Mode == "GOVERNANCE"
-	return v.remote.SetRetention(ctx, v.Version, own, needsBypass)
+	return v.targetClient.SetRetention(ctx, v.Version, own, needsBypass)
 }
 
 // sendLegalHold sets the legal hold at the target. remote is the present value there: "ON", "OFF", or "" if it was
@@ -177,5 +186,5 @@ func (v *version) sendLegalHold(ctx context.Context, remote string) error {
 	case v.scanned && !v.Held(): // "OFF" here means the same as no value at the target
 		return nil
 	}
-	return v.remote.SetLegalHold(ctx, v.Version, v.LegalHold)
+	return v.targetClient.SetLegalHold(ctx, v.Version, v.LegalHold)
 }

@@ -25,10 +25,10 @@ const (
 // sender sends changes to one target, during one lease.
 type sender struct {
 	*Service
-	lease  context.Context
-	target atomic.Pointer[client.Target]
-	remote *s3client.Client // nil until om has told the secret
-	large  chan struct{}
+	lease          context.Context
+	target         atomic.Pointer[client.Target]
+	targetClient   *s3client.Client // nil until om has told the secret
+	largeBodySlots chan struct{}
 
 	probing         ticks.Mutex
 	lastGoodProbe   time.Time // the target has answered a probe that began then; needs probing
@@ -78,7 +78,7 @@ func (s *sender) updateTarget(t *client.Target) error {
 	if t.ID == 0 { // the target was removed
 		return errTargetChanged
 	}
-	if s.remote == nil {
+	if s.targetClient == nil {
 		return s.connectTo(t)
 	}
 	old := s.target.Load()
@@ -89,21 +89,25 @@ func (s *sender) updateTarget(t *client.Target) error {
 	return nil
 }
 
-// connectTo creates the sender's client of a target. It stores the target's state even if that fails.
-func (s *sender) connectTo(t *client.Target) (err error) {
-	s.large = make(chan struct{}, maxLarge)
-	s.remote, err = connect(t.TargetAddress, s.Authorities, s.Transport)
-	if err == nil {
-		s.remote.Replicates = true
-		s.remote.Guard = s.lease.Err // no request is sent once the lease has ended
+// connectTo prepares the sender for sending to target: it creates the S3 client, and the semaphore that limits how many
+// large bodies are in flight.
+func (s *sender) connectTo(target *client.Target) (err error) {
+	// target is also om's latest report on the backlog, which holds whether or not a client can be created.
+	defer s.target.Store(target)
+
+	s.largeBodySlots = make(chan struct{}, maxLarge)
+	s.targetClient, err = connect(target.TargetAddress, s.Authorities, s.Transport)
+	if err != nil {
+		return err
 	}
-	s.target.Store(t)
-	return err
+	s.targetClient.Replicates = true   // tells the target not to replicate our writes any further
+	s.targetClient.Guard = s.lease.Err // no request is sent once this gateway has lost its lease on the target
+	return nil
 }
 
 func (s *sender) disconnect() {
-	if s.remote != nil {
-		s.remote.Close()
+	if s.targetClient != nil {
+		s.targetClient.Close()
 	}
 }
 
@@ -203,19 +207,19 @@ func (s *sender) checkForOutage(ctx context.Context) {
 func (s *sender) probe(ctx context.Context, method string, query url.Values) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	_, err := s.remote.Send(ctx, s3client.Request{Method: method, Bucket: s.target.Load().Bucket, Query: query})
+	_, err := s.targetClient.Send(ctx, s3client.Request{Method: method, Bucket: s.target.Load().Bucket, Query: query})
 	return err
 }
 
 // reserveBuffers waits until n bytes of an object may be read. Large reads need buffers, so each takes a slot in
-// s.large until release is called. Small ones never wait.
+// s.largeBodySlots until release is called. Small ones never wait.
 func (s *sender) reserveBuffers(ctx context.Context, n int64) (release func(), _ error) {
 	if n <= smallBody {
 		return func() {}, nil
 	}
 	select {
-	case s.large <- struct{}{}:
-		return func() { <-s.large }, nil
+	case s.largeBodySlots <- struct{}{}:
+		return func() { <-s.largeBodySlots }, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

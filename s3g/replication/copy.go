@@ -49,11 +49,12 @@ func describeObject(o client.Object) s3client.Version {
 	return v
 }
 
-// copy sends the content of the version with all its metadata except the ACL.
-func (v *version) copy(ctx context.Context) error {
+// upload writes the version to the target, with its content and all its metadata except the ACL.
+func (v *version) upload(ctx context.Context) error {
 	if v.stored.Encryption != nil && v.stored.Encryption.Kind == sse.KindCustomer {
 		return refusal("it is encrypted with a key of the client (SSE-C), which this store does not have")
 	}
+
 	storedParts, err := v.stored.Parts.All(ctx)
 	if err != nil {
 		return err
@@ -61,11 +62,15 @@ func (v *version) copy(ctx context.Context) error {
 	parts := v.parts(storedParts) // none if a single PUT will do
 	v.Checksum = v.checksumFor(parts)
 	if len(parts) > 0 {
-		return v.copyInAcceptedParts(ctx, parts)
+		return v.uploadMultipart(ctx, parts)
 	}
+
+	// An MD5 sum lets the target verify the body. The ETag usually is that sum, but need not be if another store has
+	// chosen it (ForeignETag).
+	contentMD5 := v.etagIfMD5(v.ETag, v.stored.ForeignETag)
 	return v.read(ctx, 0, v.Size, func(content io.Reader) error {
-		body := s3client.Body{Reader: content, Size: v.Size, MD5: v.etagIfMD5(v.ETag, v.stored.ForeignETag)}
-		return v.remote.Put(ctx, v.Version, body, nil)
+		body := s3client.Body{Reader: content, Size: v.Size, MD5: contentMD5}
+		return v.targetClient.Put(ctx, v.Version, body, nil)
 	})
 }
 
@@ -91,9 +96,10 @@ func (v *version) equalParts(size int64) (parts []client.Part) {
 	return parts
 }
 
-// copyInAcceptedParts sends the version again in equal parts if the target refuses unequal ones, as Cloudflare R2 does.
-// A version with an id keeps its parts, because its copy is recognized by the ETag.
-func (v *version) copyInAcceptedParts(ctx context.Context, parts []client.Part) error {
+// uploadMultipart sends the version in the given parts. If the target refuses parts of unequal size, as Cloudflare R2
+// does, it tries again with equal ones. A version with an id gets no second try: its copy is recognized by the ETag,
+// which depends on the parts.
+func (v *version) uploadMultipart(ctx context.Context, parts []client.Part) error {
 	err := v.copyParts(ctx, parts)
 	if minio.ToErrorResponse(err).Code != "InvalidPart" || v.ID != "" {
 		return err
@@ -150,7 +156,7 @@ func (v *version) etagIfMD5(etag string, foreign bool) string {
 
 // copyParts sends the version as a multipart upload with these parts, and aborts the upload if that fails.
 func (v *version) copyParts(ctx context.Context, parts []client.Part) error {
-	upload, err := v.remote.Begin(ctx, v.Version)
+	upload, err := v.targetClient.Begin(ctx, v.Version)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"context"
 	"encoding/xml"
 	"net/http"
 	"strings"
@@ -32,7 +33,7 @@ func (s Operations) GetBucketReplication(asStored request.Handler) request.Handl
 		if !isMC {
 			return asStored(w, r, on)
 		}
-		forMC := s.Access.OfBucket(s.getRulesForMC)
+		forMC := s.Access.WithBucket(s.getRulesForMC)
 		return forMC(w, r, on)
 	}
 }
@@ -65,49 +66,66 @@ func (s Operations) PutBucketReplication(w http.ResponseWriter, r *request.Reque
 	return request.WriteEmpty(w)
 }
 
-// DeleteBucketReplication handles DELETE ?replication. The targets stay registered.
+// DeleteBucketReplication handles DELETE ?replication. It deletes the rules, but the targets stay registered.
+//
+// The unused argument is the bucket as it was when the request's access was checked.
 func (s Operations) DeleteBucketReplication(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
-	b, err := s.Store.GetBucket(r.Context(), r.BucketRef(), anyOwner)
-	if err != nil {
+	if err := deleteRules(r.Context(), s.Store, r.BucketRef()); err != nil {
 		return err
 	}
-	if hasDocument := b.Documents[client.DocumentReplication] != 0; hasDocument {
-		// Setting no document and no rules deletes both.
-		if err := s.Store.SetReplicationRules(r.Context(), r.BucketRef(), nil, nil, b.Owner); err != nil {
-			return err
-		}
-	}
-	if strings.Contains(r.UserAgent(), "minio-go/") { // it takes AWS's 204 for an error
+	if strings.Contains(r.UserAgent(), "minio-go/") { // minio-go expects 200, and treats AWS's 204 as an error
 		return request.WriteEmpty(w)
 	}
 	return request.WriteNoContent(w)
 }
 
-// GetMetrics handles MinIO's GET ?replication-metrics, with the counters that exist here. It fails if a
-// target is unverified, because the counters cannot express that and would look healthy.
+// deleteRules deletes the replication rules of a bucket, if it currently has any.
+func deleteRules(ctx context.Context, store Store, ref client.BucketRef) error {
+	bucket, err := store.GetBucket(ctx, ref, anyOwner)
+	if err != nil {
+		return err
+	}
+	if hasRules := bucket.Documents[client.DocumentReplication] != 0; !hasRules {
+		return nil
+	}
+	// om keeps the rules both as an XML document and in parsed form. Passing nil for each deletes them.
+	return store.SetReplicationRules(ctx, ref, nil, nil, bucket.Owner)
+}
+
+// GetMetrics handles MinIO's GET ?replication-metrics. It fills in those of MinIO's counters that this store keeps, for
+// each target and in total.
 func (s Operations) GetMetrics(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
 	targets, err := s.Store.ListTargets(r.Context(), r.BucketRef())
 	if err != nil {
 		return err
 	}
-	m := minio.Metrics{Stats: map[string]minio.TargetMetrics{}}
-	for _, t := range targets {
-		if t.Enabled && t.WhyUnverified != "" {
-			return ozerr.New(ozerr.InvalidRequest, "%s/%s: %s", t.URL, t.Bucket, t.WhyUnverified)
+
+	metrics := minio.Metrics{Stats: map[string]minio.TargetMetrics{}}
+	for _, target := range targets {
+		// After a restore or an undo in this store, a target is "unverified": it may lack objects although no change
+		// is queued for it. The counters would look healthy, so report the warning as an error instead.
+		if target.Enabled && target.WhyUnverified != "" {
+			return ozerr.New(ozerr.InvalidRequest, "%s/%s: %s", target.URL, target.Bucket, target.WhyUnverified)
 		}
-		m.Stats[ARN(t)] = minio.TargetMetrics{ReplicatedCount: t.Sent, ReplicatedSize: t.SentBytes,
-			PendingCount: t.Waiting, FailedCount: t.Failed, Failed: failures(t.Failed)}
-		m.ReplicatedCount += int64(t.Sent)
-		m.ReplicatedSize += t.SentBytes
-		m.PendingCount += t.Waiting
-		m.FailedCount += t.Failed
+		metrics.Stats[ARN(target)] = minio.TargetMetrics{
+			ReplicatedCount: target.Sent,
+			ReplicatedSize:  target.SentBytes,
+			PendingCount:    target.Waiting,
+			FailedCount:     target.Failed,
+			Failed:          failures(target.Failed),
+		}
+		metrics.ReplicatedCount += int64(target.Sent)
+		metrics.ReplicatedSize += target.SentBytes
+		metrics.PendingCount += target.Waiting
+		metrics.FailedCount += target.Failed
 	}
-	m.Errors = failures(m.FailedCount)
-	m.QStats.Curr.Count = float64(m.PendingCount)
+	metrics.Errors = failures(metrics.FailedCount)
+	metrics.QStats.Curr.Count = float64(metrics.PendingCount) // the current length of the queue
+
 	if r.Query.Get("replication-metrics") == "2" {
-		return request.WriteJSON(w, minio.MetricsV2{CurrentStats: m})
+		return request.WriteJSON(w, minio.MetricsV2{CurrentStats: metrics})
 	}
-	return request.WriteJSON(w, m)
+	return request.WriteJSON(w, metrics)
 }
 
 // failures returns MinIO's counters for changes that fail again each minute.
@@ -116,17 +134,25 @@ func failures(n uint64) minio.TimedErrStats {
 	return minio.TimedErrStats{LastMinute: all, LastHour: all, Totals: all}
 }
 
-// resyncState returns MinIO's word for the state of the last resync of a target. It returns "" if there was no resync,
-// or if its result no longer holds. A resync scans all objects, and queues a change for each.
-func resyncState(t client.Target) string {
-	// t.Oldest is the time of the oldest unsent change.
-	unsentFromScan := !t.Oldest.IsZero() && !t.Oldest.After(t.ScanEnded)
-	switch {
-	case t.Scanning, unsentFromScan && t.Waiting > 0:
+// resyncState returns MinIO's word for the state of the target's last resync, or "" if there is nothing to report.
+//
+// A resync scans the bucket, and adds a change for each object to the target's backlog. A change stays in the backlog
+// while it is waiting to be sent, and also if sending it has failed.
+func resyncState(target client.Target) string {
+	if target.Scanning {
 		return "Ongoing"
-	case t.ScanEnded.IsZero() || t.WhyUnverified != "":
+	}
+
+	oldestInBacklog := target.Oldest // zero if the backlog is empty
+	backlogDatesFromScan := !oldestInBacklog.IsZero() && !oldestInBacklog.After(target.ScanEnded)
+	switch {
+	case backlogDatesFromScan && target.Waiting > 0:
+		return "Ongoing"
+	case target.ScanEnded.IsZero(): // there has been no resync
 		return ""
-	case unsentFromScan: // no change waits, so the unsent ones have failed
+	case target.WhyUnverified != "": // a later restore or undo has invalidated the result
+		return ""
+	case backlogDatesFromScan: // nothing is waiting, so only failed changes are left
 		return "Failed"
 	}
 	return "Completed"

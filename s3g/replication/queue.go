@@ -19,6 +19,7 @@ const (
 	busyPause  = 100 * time.Millisecond // between two questions to om
 	idlePause  = 500 * time.Millisecond
 	retryEvery = time.Minute // for failed changes
+	idleAfter  = time.Minute // without work, after which idlePause applies
 )
 
 // queue fetches the changes of one target from om, has them sent, and reports the results. It lasts for one lease.
@@ -34,8 +35,13 @@ type queue struct {
 	slots   chan struct{}
 	mu      sync.Mutex
 	byKey   map[string]*keyChanges // a key is in it while it has a goroutine
-	results []client.Unsent
-	origins []*cursor // where each result came from
+	results []sendResult           // not yet reported to om
+}
+
+// sendResult is the outcome of an attempt to send a change.
+type sendResult struct {
+	change    client.Unsent // its fields Error and Bytes describe the attempt
+	fetchedBy *cursor       // counts the change as in progress until om has the result
 }
 
 // keyChanges are the changes of one key that wait for their turn.
@@ -60,31 +66,43 @@ type cursor struct {
 // errTargetChanged stops a queue. The next queue uses the new address, or drops the changes.
 var errTargetChanged = errors.New("the target has changed")
 
-// run sends the changes of the target until ctx ends, or the target's settings change. ctx is the lease. run polls om
-// often while there is work, and less often after an error or a quiet period.
-func (q *queue) run(ctx context.Context) error {
-	q.lease = ctx
+// run replicates to the target until the target's settings change, or this gateway loses its lease: the exclusive right
+// to send to that target. leaseCtx ends when the lease does.
+func (q *queue) run(leaseCtx context.Context) error {
+	q.lease = leaseCtx
 	q.slots = make(chan struct{}, q.Memory.Replications())
 	q.byKey = map[string]*keyChanges{}
-	defer q.disconnect()
-	defer q.workers.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for lastWork := time.Now(); ; {
-		more, err := q.step(ctx)
+
+	// The workers get their own context, because they must also stop if run returns while the lease is still held.
+	workCtx, stopWorkers := context.WithCancel(leaseCtx)
+	defer func() {
+		stopWorkers()
+		q.workers.Wait()
+		q.disconnect()
+	}()
+	return q.pollOM(workCtx)
+}
+
+// pollOM exchanges results for new changes with om, until ctx ends or the target's settings change. It polls often
+// while there is work, and less often after an error or a quiet period.
+func (q *queue) pollOM(ctx context.Context) error {
+	lastBusy := time.Now()
+	for {
+		hasMore, err := q.step(ctx)
 		if errors.Is(err, errTargetChanged) {
 			return err
 		}
-		q.omTrouble.set(err)
+		q.omTrouble.set(err) // shown in the status of the target; nil clears it
+
 		pause := busyPause
 		switch {
 		case err != nil:
 			pause = idlePause
-		case more:
+		case hasMore:
 			pause = 0
 		case q.waiting.inProgress+q.failed.inProgress > 0: // changes are being sent
-			lastWork = time.Now()
-		case time.Since(lastWork) > retryEvery:
+			lastBusy = time.Now()
+		case time.Since(lastBusy) > idleAfter:
 			pause = idlePause
 		}
 		if !ticks.Sleep(ctx, pause) {
@@ -96,43 +114,55 @@ func (q *queue) run(ctx context.Context) error {
 // step is one round of the exchange with om. It reports the results of sent changes, fetches new changes, and retries
 // failed ones. It returns true if the next round should follow at once.
 func (q *queue) step(ctx context.Context) (more bool, err error) {
-	t := q.target.Load()
-	// q.waiting counts the changes in this gateway, and t.Waiting all that wait in om.
-	hasCapacity := q.waiting.inProgress < maxInProgress
-	smallBacklog := hasCapacity && t.Waiting < maxInProgress
-	scan := t.Scanning && smallBacklog // the scan of existing objects adds to the backlog
-	moreResults, err := q.reportResults(ctx, scan)
+	target := q.target.Load()
+	gatewayHasCapacity := q.waiting.inProgress < maxInProgress
+	omBacklogIsSmall := target.Waiting < maxInProgress
+
+	// While om scans the bucket for existing objects, each report makes it queue another batch of them. Push the scan
+	// forward with extra reports only as long as the sending keeps up.
+	keepsUp := gatewayHasCapacity && omBacklogIsSmall
+	advanceScan := target.Scanning && keepsUp
+	hasMoreResults, err := q.reportResults(ctx, advanceScan)
 	if err != nil {
 		return false, err
 	}
-	fetched, err := q.fetchWaiting(ctx, hasCapacity)
+
+	fetched, err := q.fetchWaiting(ctx, gatewayHasCapacity)
 	if err != nil {
 		return false, err
 	}
 	retried, err := q.retryFailed(ctx)
-	moreToFinish := moreResults || scan
+
+	moreToReport := hasMoreResults || advanceScan
 	moreToFetch := fetched == page || retried == page // a full page may not be the last
-	return moreToFinish || moreToFetch, err
+	return moreToReport || moreToFetch, err
 }
 
 // fetchWaiting fetches the next page of waiting changes, starts to send them, and returns their number.
+//
+// hasCapacity is false if too many changes are in progress already. Then fetchWaiting asks om for an empty page,
+// because the reply also shows whether the target's settings have changed.
 func (q *queue) fetchWaiting(ctx context.Context, hasCapacity bool) (int, error) {
-	after := q.waiting.after
-	// Without capacity for more changes, om is still asked, because its reply shows whether the target has changed.
+	position := q.waiting.after
 	if !hasCapacity {
-		after = bytes.Repeat([]byte{0xff}, len(after)) // the highest position, so that no change follows
+		// Positions are byte strings of a fixed length, so no change comes after ff...ff. The cursor has that length,
+		// because it was set when the changes in progress were fetched.
+		position = bytes.Repeat([]byte{0xff}, len(position))
 	}
-	n, err := q.fetch(ctx, &q.waiting, after)
+	const wantFailed = false
+	changes, err := q.fetch(ctx, wantFailed, position)
 	if err != nil {
 		return 0, err
 	}
-	caughtUp := n == 0 && q.waiting.inProgress == 0
-	if caughtUp && q.target.Load().Waiting > 0 {
-		// om has waiting changes, but none after the cursor. So om has gone back to an older state, and the fetching
-		// starts from the beginning.
+	q.dispatch(ctx, changes, &q.waiting)
+
+	isIdle := len(changes) == 0 && q.waiting.inProgress == 0
+	if isIdle && q.target.Load().Waiting > 0 {
+		// We have finished everything up to the cursor and found nothing after it, yet om has waiting changes. So om
+		// has gone back to an older state. Start again from the beginning.
 		q.waiting.after = nil
 	}
-	return n, nil
+	return len(changes), nil
 }
 
 // retryFailed fetches the failed changes again, a page at a time, so that they do not hold up the others. It returns
@@ -149,42 +179,56 @@ func (q *queue) retryFailed(ctx context.Context) (n int, err error) {
 	if q.failed.inProgress > 0 || tooEarly { // the previous page must be finished first
 		return 0, nil
 	}
-	n, err = q.fetch(ctx, &q.failed, q.failed.after)
-	wasLastPage := err == nil && n < page
-	if wasLastPage {
-		q.failed.after = nil
-		q.nextRetry = time.Now().Add(retryEvery)
-	}
-	return n, err
-}
-
-// fetch gets the next changes from om and starts to send them. It returns their number.
-func (q *queue) fetch(ctx context.Context, from *cursor, after []byte) (int, error) {
-	wantFailed := from == &q.failed
-	t, rows, err := q.Store.ListUnsent(ctx, q.target.Load(), wantFailed, after)
+	const wantFailed = true
+	changes, err := q.fetch(ctx, wantFailed, q.failed.after)
 	if err != nil {
 		return 0, err
 	}
-	isFirst := q.remote == nil // updateTarget connects on its first call
-	if err := q.updateTarget(&t); err != nil {
-		return 0, err
+	q.dispatch(ctx, changes, &q.failed)
+	if wasLastPage := len(changes) < page; wasLastPage {
+		q.failed.after = nil
+		q.nextRetry = time.Now().Add(retryEvery)
 	}
-	if isFirst && t.Enabled {
+	return len(changes), nil
+}
+
+// fetch returns the page of changes that follows a position in om's list of failed changes, or in its list of waiting
+// ones.
+//
+// om's reply also has the current state of the target, which the queue adopts. Only these replies include the target's
+// secret key. So the first fetch is also when the queue connects to the target, and begins to watch it for outages.
+func (q *queue) fetch(ctx context.Context, wantFailed bool, position []byte) ([]client.Unsent, error) {
+	target, changes, err := q.Store.ListUnsent(ctx, q.target.Load(), wantFailed, position)
+	if err != nil {
+		return nil, err
+	}
+
+	wasConnected := q.targetClient != nil
+	if err := q.updateTarget(&target); err != nil { // connects if necessary
+		return nil, err
+	}
+	if !wasConnected && target.Enabled {
 		q.workers.Go(func() { q.watchTarget(ctx) })
 	}
+	return changes, nil
+}
+
+// dispatch hands newly fetched changes to the goroutines that send them, and advances the cursor past them.
+func (q *queue) dispatch(ctx context.Context, changes []client.Unsent, listCursor *cursor) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, row := range rows {
-		from.after = row.Position
-		from.inProgress++
-		// Each key has one goroutine, so that its changes are sent in order.
-		if _, started := q.byKey[row.Key]; !started {
-			q.byKey[row.Key] = &keyChanges{byVersion: map[string][]client.Unsent{}}
-			q.workers.Go(func() { q.sendKey(ctx, row.Key) })
+	for _, change := range changes {
+		listCursor.after = change.Position
+		listCursor.inProgress++
+
+		// Each key has one goroutine, so that its changes are sent in order. A new goroutine waits for q.mu, and thus
+		// finds the change that is added below.
+		if _, hasWorker := q.byKey[change.Key]; !hasWorker {
+			q.byKey[change.Key] = &keyChanges{byVersion: map[string][]client.Unsent{}}
+			q.workers.Go(func() { q.sendKey(ctx, change.Key) })
 		}
-		q.byKey[row.Key].add(row)
+		q.byKey[change.Key].add(change)
 	}
-	return len(rows), nil
 }
 
 // sendKey sends the changes of a key until it has no more.
@@ -236,48 +280,62 @@ func merge(rows []client.Unsent) client.Unsent {
 	return all
 }
 
-// record queues the outcome of sending rows, which are changes of one version, for the next report to om. It returns
-// whether other changes of the same key wait for their turn.
-func (q *queue) record(rows []client.Unsent, sent int64, err error) (more bool) {
+// record saves the outcome of a send for the next report to om. changes all belong to one version, and were sent
+// together. record reports whether their key has more changes to send. If not, it removes the key from the queue.
+func (q *queue) record(changes []client.Unsent, sentBytes int64, sendErr error) (keyHasMore bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	rows[0].Bytes = uint64(sent) // the rows were sent as one change, so the bytes count once
-	for _, row := range rows {
-		from := &q.waiting   // the list from which the row was fetched
-		if row.Error != "" { // of an earlier attempt
-			from = &q.failed
-		}
-		row.Error = describe(err)
-		q.results = append(q.results, row)
-		q.origins = append(q.origins, from)
+
+	changes[0].Bytes = uint64(sentBytes) // the content was sent once, so only one change accounts for it
+	for _, change := range changes {
+		result := sendResult{change: change, fetchedBy: q.cursorOf(change)}
+		result.change.Error = describe(sendErr) // "" after a success
+		q.results = append(q.results, result)
 	}
-	key := rows[0].Key
-	more = len(q.byKey[key].turns) > 0
-	if !more {
-		delete(q.byKey, key)
+
+	key := changes[0].Key
+	if len(q.byKey[key].turns) > 0 {
+		return true
 	}
-	return more
+	delete(q.byKey, key)
+	return false
 }
 
-// reportResults reports a page of results to om. If scan is set, it calls om even without results, because each call
-// advances the scan of existing objects. more means that another full page of results is ready.
-func (q *queue) reportResults(ctx context.Context, scan bool) (more bool, err error) {
+// cursorOf returns the cursor with which a change was fetched. om keeps waiting and failed changes in separate lists,
+// and only the failed ones arrive with an error.
+func (q *queue) cursorOf(fetched client.Unsent) *cursor {
+	if fetched.Error != "" {
+		return &q.failed
+	}
+	return &q.waiting
+}
+
+// reportResults tells om the outcome of up to a page of changes, so that om drops them from its backlog or marks them
+// as failed. more means that another full page of results is ready.
+//
+// Each report also advances om's scan for existing objects. With advanceScan, even an empty report is sent.
+func (q *queue) reportResults(ctx context.Context, advanceScan bool) (more bool, err error) {
 	q.mu.Lock()
-	results := q.results[:min(len(q.results), page)]
+	batch := q.results[:min(len(q.results), page)] // stays valid without the lock, because the workers only append
 	q.mu.Unlock()
-	if len(results) == 0 && !scan {
+	if len(batch) == 0 && !advanceScan {
 		return false, nil
 	}
-	if err := q.Store.FinishUnsent(ctx, q.target.Load(), results); err != nil {
-		return false, err
+
+	attempted := make([]client.Unsent, len(batch))
+	for i, result := range batch {
+		attempted[i] = result.change
 	}
+	if err := q.Store.FinishUnsent(ctx, q.target.Load(), attempted); err != nil {
+		return false, err // the batch stays in q.results for the next call
+	}
+
+	// Now that om knows the outcome, the changes no longer count against the limits on fetching.
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// Each change was fetched from the list of waiting or of failed changes, and is counted there.
-	for _, from := range q.origins[:len(results)] {
-		from.inProgress--
+	for _, result := range batch {
+		result.fetchedBy.inProgress--
 	}
-	q.results = q.results[len(results):]
-	q.origins = q.origins[len(results):]
+	q.results = q.results[len(batch):]
 	return len(q.results) >= page, nil
 }

@@ -40,30 +40,36 @@ func (s *Service) Register(ctx context.Context, store Store, ref client.BucketRe
 	return store.SetTarget(ctx, ref, id, a)
 }
 
-// Register tests and stores a target, for a process that is no gateway, such as a command. It leaves the test with om,
-// where a gateway picks it up, and polls for the result. id names an existing target that gets the new address, or is
-// 0.
+// Register has a gateway test the target at address, and then stores the target for the bucket ref. id is the existing
+// target that gets the address, or 0 to add a target.
+//
+// It is meant for commands. They cannot run the test themselves, because their network and their trusted certificates
+// may differ from a gateway's. So om relays the request to a gateway, and the result back.
 func Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
-	a client.TargetAddress) (client.Target, error) {
+	address client.TargetAddress) (client.Target, error) {
 	source, err := store.GetBucket(ctx, ref, anyOwner)
 	if err != nil {
 		return client.Target{}, err
 	}
-	question := client.TargetTest{ID: rand.Text(), Source: source.Ref(), Address: a}
+
+	// The first call submits the test. Further calls with the same ID poll for its result.
+	test := client.TargetTest{ID: rand.Text(), Source: source.Ref(), Address: address}
 	for began := time.Now(); time.Since(began) < gatewayPatience; {
-		answer, err := store.RelayTargetTest(ctx, question)
+		result, err := store.RelayTargetTest(ctx, test)
 		switch {
 		case err != nil:
 			return client.Target{}, err
-		case answer.Failure != "":
-			return client.Target{}, unusable(a, answer.Failure)
-		case answer.Done:
-			return store.SetTarget(ctx, ref, id, answer.Address)
+		case result.Failure != "":
+			return client.Target{}, unusable(address, result.Failure)
+		case result.Done: // the gateway has completed the address, for example with the region
+			return store.SetTarget(ctx, ref, id, result.Address)
 		}
 		if !ticks.Sleep(ctx, busyPause) {
 			return client.Target{}, ctx.Err()
 		}
 	}
+
+	// A store "counts as a copy" if it was started from copied folders. Its gateway then has replication turned off.
 	return client.Target{}, ozerr.New(ozerr.Unavailable, `no gateway has tested the target: see in "ozone admin `+
 		`status" that a gateway of this release runs, and that the store does not count as a copy`)
 }

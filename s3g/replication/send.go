@@ -26,69 +26,93 @@ type version struct {
 	scanned          bool          // it has not changed here, so it must not replace what may be newer at the target
 }
 
-// send brings a version at the target up to date with this store, and returns the number of bytes sent.
-// Every request that it sends is safe to repeat, even if the response was lost.
+// send brings one version at the target up to date, and returns the number of bytes sent. A change only names the
+// version, so send looks up what has become of the version in this store. It is safe to repeat, even if a response of
+// the target was lost.
 func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, err error) {
-	t := s.target.Load()
-	// The rules may have changed since the change was queued. The tags are not known yet, so only the key is tested.
-	const anyTags = true
-	if _, selected := t.Selects(change.Key, nil, anyTags); !selected {
+	target := s.target.Load()
+	// The rules may have changed since the change was queued. Skip the lookup if the key alone rules the version out.
+	const ignoreTags = true
+	if _, selected := target.Selects(change.Key, nil, ignoreTags); !selected {
 		return 0, nil
 	}
-	ref := client.KeyRef{BucketRef: t.Source, Key: change.Key, VersionID: change.VersionID}
-	o, err := s.Store.GetObject(ctx, ref, anyOwner)
-	// GetObject reports a delete marker as absent, but a target with versions gets a copy of the marker.
-	copiesMarker := o.DeleteMarker && t.Versions
-	absent := storage.Absent(err) && !copiesMarker
-	isOtherBucket := o.Bucket.ID != 0 && o.Bucket.ID != t.SourceID // a new bucket has the same name
-	if errors.Is(err, ozerr.BucketNotFound) || isOtherBucket {
-		return 0, nil // the bucket was deleted, and its changes are dropped
-	} else if err != nil && !storage.Absent(err) {
+
+	// Even with an error, GetObject returns what it has found: the bucket, and perhaps a delete marker.
+	ref := client.KeyRef{BucketRef: target.Source, Key: change.Key, VersionID: change.VersionID}
+	stored, err := s.Store.GetObject(ctx, ref, anyOwner)
+	bucketWasRecreated := stored.Bucket.ID != 0 && stored.Bucket.ID != target.SourceID
+	if errors.Is(err, ozerr.BucketNotFound) || bucketWasRecreated {
+		return 0, nil // the changes of a deleted bucket are dropped
+	}
+	isDeleted := storage.Absent(err)
+	if err != nil && !isDeleted {
 		return 0, err
 	}
-	v := &version{sender: s, Version: describeObject(o), stored: o, scanned: change.Scanned}
-	v.Bucket = t.Bucket
-	v.Key = change.Key
-	v.ID = versionid.Dashed(change.VersionID)
-	v.Date = cmp.Or(change.Date, o.Modified)
-	// A target that gets no version ids may still keep versions of its own, sorted by date. With the present time, the
-	// last request becomes the current version there.
-	if !t.Versions {
-		v.Date = time.Now()
-	}
-	var selected bool
-	v.StorageClass, selected = t.Selects(v.Key, o.Meta.Tags, o.DeleteMarker)
+
+	outgoing, selected := s.prepareVersion(target, change, stored)
+	replicatesMarker := stored.DeleteMarker && target.Versions // only a target with versions can hold a marker
 	switch {
-	case absent:
-		return 0, v.sendRemoval(ctx, t, change)
-	case !selected:
+	case isDeleted && !replicatesMarker:
+		return 0, outgoing.sendRemoval(ctx, target, change)
+	case !selected: // the tags match no rule
 		return 0, nil
-	case o.DeleteMarker:
-		return 0, v.sendMarker(ctx, t)
+	case stored.DeleteMarker:
+		return 0, outgoing.sendMarker(ctx, target)
 	}
-	if err := v.checkKey(ctx); err != nil {
+	if err := outgoing.checkTargetKeepsKeyName(ctx); err != nil {
 		return 0, err
 	}
-	return v.sendObject(ctx, change)
+	return outgoing.sendObject(ctx, change)
 }
 
-// sendRemoval deletes the target's copy of a version that is gone here. Both the change and the present rule must ask
-// for that, because an operator may have changed the rule after the deletion in order to keep the copy.
-func (v *version) sendRemoval(ctx context.Context, t *client.Target, change client.Unsent) error {
-	ofKeys, ofVersions := t.SendsDeletions(v.Key)
-	removesKey := ofKeys && !t.Versions // a target with versions gets a delete marker instead
-	ruleRemoves := ofVersions || removesKey
-	if !change.Removed || !ruleRemoves {
+// prepareVersion describes a stored version as the target should receive it. It also reports whether a replication rule
+// selects the version by its key and tags. That rule determines the storage class.
+func (s *sender) prepareVersion(target *client.Target, change client.Unsent,
+	stored client.Object) (outgoing *version, selected bool) {
+	outgoing = &version{sender: s, Version: describeObject(stored), stored: stored, scanned: change.Scanned}
+	outgoing.Bucket = target.Bucket
+	outgoing.Key = change.Key
+	outgoing.ID = versionid.Dashed(change.VersionID)
+
+	// Targets order the versions of a key by date.
+	if target.Versions {
+		// om sets change.Date if the real date would put the version out of order.
+		outgoing.Date = cmp.Or(change.Date, stored.Modified)
+	} else {
+		// The target gets only current objects, but may keep versions of its own. An old date could hide this write
+		// behind one of them.
+		outgoing.Date = time.Now()
+	}
+
+	ignoreTags := stored.DeleteMarker // a marker has no tags to match
+	outgoing.StorageClass, selected = target.Selects(change.Key, stored.Meta.Tags, ignoreTags)
+	return outgoing, selected
+}
+
+// sendRemoval handles a change whose version no longer exists in this store. It deletes the target's copy, provided
+// that the deletion is meant to be replicated.
+func (v *version) sendRemoval(ctx context.Context, target *client.Target, change client.Unsent) error {
+	if !change.Removed { // the change is about an earlier write, not about the deletion
 		return nil
 	}
-	err := v.checkKey(ctx)
-	if errors.Is(err, errOtherKey) { // the target cannot have this key, so there is nothing to delete
+
+	// Consult the rule again. Since the deletion was queued, an operator may have edited the rule to save the copy.
+	sendsKeyDeletions, sendsVersionDeletions := target.SendsDeletions(v.Key)
+	// At a target with versions, deleting a key only adds a delete marker, and removes nothing.
+	keyDeletionRemovesCopy := sendsKeyDeletions && !target.Versions
+	if !sendsVersionDeletions && !keyDeletionRemovesCopy {
+		return nil
+	}
+
+	err := v.checkTargetKeepsKeyName(ctx)
+	if errors.Is(err, errKeyNameAltered) {
+		// For example, MinIO reads "/a" as "a". Such a key was never copied, and a DELETE would hit the wrong object.
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return v.remote.Remove(ctx, v.Version, nil)
+	return v.targetClient.Remove(ctx, v.Version, nil)
 }
 
 // sendMarker copies a delete marker to the target, if the present rule replicates the deletion of keys.
@@ -96,35 +120,36 @@ func (v *version) sendMarker(ctx context.Context, t *client.Target) error {
 	if ofKeys, _ := t.SendsDeletions(v.Key); !ofKeys {
 		return nil
 	}
-	if err := v.checkKey(ctx); err != nil {
+	if err := v.checkTargetKeepsKeyName(ctx); err != nil {
 		return err
 	}
 	return v.addMarker(ctx)
 }
 
-const errOtherKey = refusal("the target takes this key for another one")
+const errKeyNameAltered = refusal("the target takes this key for another one")
 
-// checkKey returns errOtherKey if the target silently changes the key, because a request would then replace
-// or delete a different object. MinIO drops a leading slash, and treats the suffix __XLDIR__ as a slash.
-func (v *version) checkKey(ctx context.Context) error {
+// checkTargetKeepsKeyName returns errKeyNameAltered if the target silently changes the object's key, because a request
+// would then replace or delete a different object. MinIO drops a leading slash, and treats the suffix __XLDIR__ as a
+// slash.
+func (v *version) checkTargetKeepsKeyName(ctx context.Context) error {
 	hasLeadingSlash := strings.HasPrefix(v.Key, "/")
 	hasDirSuffix := strings.HasSuffix(v.Key, "__XLDIR__")
 	if !hasLeadingSlash && !hasDirSuffix {
 		return nil
 	}
 	// Beginning an upload changes no object, and the response shows the key as the target has understood it.
-	upload, err := v.remote.Begin(ctx, s3client.Version{Bucket: v.Bucket, Key: v.Key})
+	upload, err := v.targetClient.Begin(ctx, s3client.Version{Bucket: v.Bucket, Key: v.Key})
 	if err != nil {
 		return err
 	}
 	upload.Abort(ctx)
 	if hasLeadingSlash && !strings.HasPrefix(upload.Key, "/") {
-		return errOtherKey
+		return errKeyNameAltered
 	}
 	// MinIO is known to change the suffix, whatever key its response shows.
 	changesSuffix := upload.Key != v.Key || strings.HasPrefix(upload.Header.Get("Server"), "MinIO")
 	if hasDirSuffix && changesSuffix {
-		return errOtherKey
+		return errKeyNameAltered
 	}
 	return nil
 }
@@ -135,7 +160,7 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 	if change.Written {
 		return v.sendContent(ctx)
 	}
-	remote, err := v.remote.Head(ctx, v.Version)
+	remote, err := v.targetClient.Head(ctx, v.Version)
 	switch {
 	case s3client.Status(err) == http.StatusNotFound:
 		return v.sendContent(ctx)
@@ -153,7 +178,7 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 	case v.HasID():
 		// The target has other content under the same version id, so one of the two sites has replaced the version.
 		// Nothing is overwritten, because the target may have the only genuine copy.
-		return 0, errSameID
+		return 0, errVersionIDConflict
 	case v.mayBeNewer(remote):
 		// A newer object is never overwritten. If it has the same content, it counts as the copy.
 		if err := v.compareContent(ctx, remote); err != nil {
@@ -167,7 +192,7 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 // sendContent copies the version to the target, and returns the number of bytes sent. A refusal is no error if the
 // target already has the copy.
 func (v *version) sendContent(ctx context.Context) (sent int64, _ error) {
-	copyErr := v.copy(ctx)
+	copyErr := v.upload(ctx)
 	if copyErr == nil {
 		return v.Size, nil
 	}
@@ -175,39 +200,41 @@ func (v *version) sendContent(ctx context.Context) (sent int64, _ error) {
 	status := s3client.Status(copyErr)
 	mayExist := status == http.StatusPreconditionFailed || status == http.StatusForbidden
 	if v.ID != "" && mayExist {
-		if remote, err := v.remote.Head(ctx, v.Version); err == nil && v.isCopy(remote) {
+		if remote, err := v.targetClient.Head(ctx, v.Version); err == nil && v.isCopy(remote) {
 			return 0, v.sendAttributes(ctx, remote)
 		}
 	}
 	return 0, copyErr
 }
 
-// repairCopy reads a copy, and sends the version again if the target has lost the content. An object with another ETag
-// is never replaced, because it may have other content that is unreadable only for the moment.
-func (v *version) repairCopy(ctx context.Context, remote s3client.Version) (sent int64, _ error) {
+// repairCopy downloads replica, the target's copy of this version, and uploads the version again if the replica turns
+// out to be damaged. It returns the number of bytes uploaded.
+func (v *version) repairCopy(ctx context.Context, replica s3client.Version) (sent int64, _ error) {
 	parts, err := v.partsWithMD5(ctx)
 	if err != nil {
 		return 0, err
 	}
-	damage := v.downloadAndCheckCopy(ctx, v.remote, remote, parts)
-	if !errors.Is(damage, errDamaged) {
-		return 0, damage // nil for an intact copy
+	checkErr := v.downloadAndCheckCopy(ctx, v.targetClient, replica, parts)
+	if !errors.Is(checkErr, errDamaged) {
+		return 0, checkErr // nil if the replica is intact
 	}
-	if remote.ETag != v.ETag {
-		return 0, damage
+	if replica.ETag != v.ETag {
+		// The target may hold different content that is only temporarily unreadable. Do not overwrite it.
+		return 0, checkErr
 	}
-	if err := v.copy(ctx); err != nil {
-		return 0, fmt.Errorf("%w, and it was not replaced: %s", damage, s3client.Describe(err))
+
+	if err := v.upload(ctx); err != nil {
+		return 0, fmt.Errorf("%w, and it was not replaced: %s", checkErr, s3client.Describe(err))
 	}
-	// The copy is read once more, because the target may have answered with success and kept the damaged version.
-	return v.Size, v.downloadAndCheckCopy(ctx, v.remote, remote, parts)
+	// Check again, because a target may report success and still keep the damaged version.
+	return v.Size, v.downloadAndCheckCopy(ctx, v.targetClient, replica, parts)
 }
 
 // addMarker adds the delete marker unless the target has it. MinIO removes a marker that it gets a second time.
 func (v *version) addMarker(ctx context.Context) error {
-	switch remote, err := v.remote.Head(ctx, v.Version); {
+	switch remote, err := v.targetClient.Head(ctx, v.Version); {
 	case s3client.Status(err) == http.StatusNotFound:
-		return v.remote.PutMarker(ctx, v.Version)
+		return v.targetClient.PutMarker(ctx, v.Version)
 	case err == nil && !remote.Marker:
 		return refusal("at the target, an object has the id of this delete marker")
 	default: // the target has the marker already, or the HEAD has failed

@@ -90,29 +90,42 @@ func Remove(ctx context.Context, store Store, t client.Target) error {
 	return store.RemoveTarget(ctx, t.Source, t.ID)
 }
 
-// readRules returns the replication rules of a bucket, if it has any. It converts the ARNs of their targets to MinIO's
-// format, which is unique.
-func readRules(ctx context.Context, store Store, ref client.BucketRef) (c Configuration, _ error) {
+// readRules returns the replication rules of a bucket, which may be none. In the result, the rules name their targets
+// by ARNs in MinIO's format, even if they were stored in AWS's.
+func readRules(ctx context.Context, store Store, ref client.BucketRef) (config Configuration, _ error) {
 	doc, err := store.GetBucketDocument(ctx, ref, client.DocumentReplication, anyOwner)
-	if err == nil {
-		if err := s3xml.Unmarshal(doc.Content, &c); err != nil {
-			return c, err
+	switch {
+	case errors.Is(err, ozerr.DocumentNotFound): // the bucket has no rules
+	case err != nil:
+		return config, err
+	default:
+		if err := s3xml.Unmarshal(doc.Content, &config); err != nil {
+			return config, err
 		}
-	} else if !errors.Is(err, ozerr.DocumentNotFound) {
-		return c, err
 	}
+
 	targets, err := store.ListTargets(ctx, ref)
 	if err != nil {
-		return c, err
+		return config, err
 	}
-	// An ARN in AWS's format becomes ambiguous if a target with the same bucket name is added, so use the oldest match.
-	for i, r := range c.Rules {
-		isNamed := func(t client.Target) bool { return r.Destination.Bucket == "arn:aws:s3:::"+t.Bucket }
-		if at := slices.IndexFunc(targets, isNamed); at >= 0 {
-			c.Rules[i].Destination.Bucket = ARN(targets[at])
+	for i := range config.Rules {
+		destination := &config.Rules[i].Destination
+		destination.Bucket = toMinIOARN(destination.Bucket, targets)
+	}
+	return config, nil
+}
+
+// toMinIOARN converts a target's ARN from AWS's format to MinIO's. Any other ARN is returned unchanged.
+//
+// Unlike MinIO's format, AWS's has only the name of the bucket. It may therefore also match a target on another server
+// that was added after the ARN was stored. om lists targets oldest first, so the first match is the intended one.
+func toMinIOARN(arn string, targets []client.Target) string {
+	for _, target := range targets {
+		if arn == "arn:aws:s3:::"+target.Bucket {
+			return ARN(target)
 		}
 	}
-	return c, nil
+	return arn
 }
 
 // editRules replaces the replication rules of t's source bucket with the result of edit. edit gets the rules of all
@@ -148,34 +161,45 @@ func setRules(ctx context.Context, store Store, ref client.BucketRef, doc []byte
 	return store.SetReplicationRules(ctx, ref, doc, rules, expectedOwner)
 }
 
-// Summary describes in one line what a target receives, and its progress.
-func Summary(t client.Target) string {
-	state := "nothing waits" // only Verify can tell that the target is up to date
-	switch {
-	case !t.Enabled:
+// Summary describes a target in one line: what it receives, how far behind it is, and any warnings.
+func Summary(target client.Target) string {
+	if !target.Enabled {
 		return "no rule uses it"
-	case t.Scanning:
-		state = fmt.Sprintf("copying existing objects, %d changes waiting", t.Waiting)
-	case !t.Oldest.IsZero():
-		state = fmt.Sprintf("%s behind, %d waiting", max(time.Since(t.Oldest), 0).Round(time.Second), t.Waiting)
 	}
-	if t.WhyUnverified != "" {
-		state += "; " + t.WhyUnverified
+
+	summary := DescribeScope(target) + "; " + describeProgress(target)
+	if target.WhyUnverified != "" {
+		summary += "; " + target.WhyUnverified
 	}
-	if t.Failed > 0 {
-		state += fmt.Sprintf("; %d failed, such as %s", t.Failed, t.Failure)
+	if target.Failed > 0 {
+		summary += fmt.Sprintf("; %d failed, such as %s", target.Failed, target.Failure)
 	}
-	if t.LeftOut > 0 {
-		state += fmt.Sprintf("; %d versions were received by replication or import, and not forwarded: "+
-			"only a target that they did not come from needs a resync", t.LeftOut)
+	if target.LeftOut > 0 {
+		// Versions that arrive from another store are not replicated any further. If that store is this target, it has
+		// them anyway. Any other target lacks them until the user runs a resync.
+		summary += fmt.Sprintf("; %d versions were received by replication or import, and not forwarded: "+
+			"only a target that they did not come from needs a resync", target.LeftOut)
 	}
-	if t.LostDeletions {
-		state += "; it may still have versions that were deleted here"
+	if target.LostDeletions {
+		summary += "; it may still have versions that were deleted here"
 	}
-	if t.Trouble != "" {
-		state += "; " + t.Trouble
+	if target.Trouble != "" {
+		summary += "; " + target.Trouble
 	}
-	return DescribeScope(t) + "; " + state
+	return summary
+}
+
+// describeProgress says in a few words how much remains to be sent to a target.
+func describeProgress(target client.Target) string {
+	if target.Scanning {
+		return fmt.Sprintf("copying existing objects, %d changes waiting", target.Waiting)
+	}
+	oldestUnsent := target.Oldest
+	if oldestUnsent.IsZero() {
+		return "nothing waits" // not "up to date", which only a comparison of the buckets (Verify) can tell
+	}
+	lag := max(time.Since(oldestUnsent), 0).Round(time.Second)
+	return fmt.Sprintf("%s behind, %d waiting", lag, target.Waiting)
 }
 
 // DescribeScope describes whether a target receives all versions or only current objects.

@@ -32,34 +32,41 @@ type Source interface {
 
 // verifier compares a bucket with one of its targets.
 type verifier struct {
-	source    Source
-	target    client.Target
-	remote    *s3client.Client
-	lifecycle *expiration.Config
-	patience  time.Duration
-	checks    *errgroup.Group
-	reading   ticks.Mutex // held while content of the source is read, which needs large buffers
+	source       Source
+	target       client.Target
+	targetClient *s3client.Client
+	lifecycle    *expiration.Config
+	patience     time.Duration
+	checks       *errgroup.Group
+	reading      ticks.Mutex // held while content of the source is read, which needs large buffers
 }
 
 // Verify returns an error unless the target has exactly what its rules replicate from the source. It lists both
-// buckets, reads each version at the target, and changes nothing. Call it when no change waits to be sent. t must
-// include the secret key. Clients may write to either bucket meanwhile, so a difference counts only if it lasts for the
-// duration patience.
-func Verify(ctx context.Context, source Source, t client.Target, trusted *x509.CertPool, patience time.Duration) error {
-	v := &verifier{source: source, target: t, patience: patience, lifecycle: &expiration.Config{}}
+// buckets, reads each version at the target, and changes nothing. Call it when no change is waiting to be sent. target
+// must include the secret key.
+//
+// Clients may write to either bucket meanwhile. So a difference is reported only if it outlasts gracePeriod.
+func Verify(ctx context.Context, source Source, target client.Target, trusted *x509.CertPool,
+	gracePeriod time.Duration) error {
+	v := &verifier{source: source, target: target, patience: gracePeriod, lifecycle: &expiration.Config{}}
+
 	// Deletions by lifecycle rules are not replicated, so the rules are needed to excuse some differences.
-	doc, err := source.GetBucketDocument(ctx, t.Source, client.DocumentLifecycle, anyOwner)
+	doc, err := source.GetBucketDocument(ctx, target.Source, client.DocumentLifecycle, anyOwner)
 	if err == nil {
 		v.lifecycle, err = expiration.Decode(doc.Content)
 	}
 	if err != nil && !errors.Is(err, ozerr.DocumentNotFound) {
 		return err
 	}
-	if v.remote, err = connect(t.TargetAddress, trusted, nil); err != nil {
+
+	if v.targetClient, err = connect(target.TargetAddress, trusted, nil); err != nil {
 		return err
 	}
-	defer v.remote.Close()
-	v.remote.Replicates = true
+	defer v.targetClient.Close()
+	// This flag also affects reads: HEAD then asks for no checksum, for which AWS may demand more permissions.
+	v.targetClient.Replicates = true
+
+	// Both walks add a check for each listed version to the same group.
 	v.checks, ctx = errgroup.WithContext(ctx)
 	v.checks.SetLimit(maxRequests)
 	v.checks.Go(func() error { return v.walkSource(ctx) })
@@ -93,7 +100,7 @@ func (v *verifier) walkSource(ctx context.Context) error {
 func (v *verifier) walkTarget(ctx context.Context) error {
 	options := minio.ListObjectsOptions{Prefix: v.target.Prefix(), Recursive: true, WithVersions: v.target.Versions,
 		FetchOwner: new(false)}
-	for o := range v.remote.Core.ListObjectsIter(ctx, v.target.Bucket, options) {
+	for o := range v.targetClient.Core.ListObjectsIter(ctx, v.target.Bucket, options) {
 		if o.Err != nil {
 			return fmt.Errorf("the target cannot be listed: %s", s3client.Describe(o.Err))
 		}
@@ -128,22 +135,27 @@ func (v *verifier) startCheck(ctx context.Context, check func(context.Context, c
 	})
 }
 
-// changedDuringVerify reports whether a version has changed since Verify began. It searches om's list of unsent
-// changes, which was empty then. The version's replication status cannot be used, because it does not tell the targets
-// apart.
+// changedDuringVerify reports whether a version is known to have changed since Verify began, which excuses a difference
+// at the target. It searches om's list of the changes that wait for this target, which was empty when Verify began.
+// (The version's own replication status would not do, because it covers all targets together.)
 func (v *verifier) changedDuringVerify(ctx context.Context, ref client.KeyRef) bool {
-	const wantFailed = false // the list of waiting changes
-	for after := []byte(nil); ; {
-		_, changes, err := v.source.ListUnsent(ctx, &v.target, wantFailed, after)
-		if err != nil || len(changes) == 0 {
+	const wantFailed = false
+	var position []byte
+	for {
+		_, changes, err := v.source.ListUnsent(ctx, &v.target, wantFailed, position)
+		if err != nil {
+			return false // without evidence of a change, the difference is not excused
+		}
+		if len(changes) == 0 {
 			return false
 		}
 		for _, change := range changes {
 			sameVersion := change.Key == ref.Key && change.VersionID == ref.VersionID
-			if sameVersion && !change.Scanned { // a scan also lists versions that have not changed
+			// For a resync or a new rule, om also queues existing versions that nobody has touched, marked as Scanned.
+			if sameVersion && !change.Scanned {
 				return true
 			}
-			after = change.Position
+			position = change.Position
 		}
 	}
 }

@@ -24,60 +24,72 @@ const errIncomparable = refusal("the target has another ETag, and this command c
 // errDamaged is wrapped by the error for a copy whose metadata the target has, but not its content.
 var errDamaged = errors.New("the target has the object, but cannot return its content")
 
-// checkContent returns an error unless the object at the target has the content and the metadata of a version.
+// checkContent returns an error unless remote, the object at the target, is a complete and readable copy of our
+// version. It downloads remote, and compares it with the MD5 sums of our parts.
 func (v *verifier) checkContent(ctx context.Context, ours *version, remote s3client.Version) error {
-	// A version id identifies the object at the target. Without an id, the metadata must match instead.
-	sameIDOrMetadata := remote.HasID() || ours.sameMetadata(remote)
-	if !ours.sameSizeAndEncryption(remote) || !sameIDOrMetadata {
-		return ours.difference(remote)
+	if !ours.sameSizeAndEncryption(remote) {
+		return ours.mismatchError(remote)
 	}
+	// An object that was found under our version id stems from our version. Without an id, the metadata must show that.
+	if !remote.HasID() && !ours.sameMetadata(remote) {
+		return ours.mismatchError(remote)
+	}
+
 	parts, err := ours.partsWithMD5(ctx)
 	if err != nil {
 		return err
 	}
-	// With different ETags, only the sums of all parts can show that the content is the same.
+	// Some parts may have no stored sum, so the download would only show that they are readable. That is enough if the
+	// ETags of the two objects agree. Otherwise, compute the missing sums from our own content.
 	if ours.ETag != remote.ETag && ours.Size > 0 {
-		if err := v.completeSums(ctx, ours, parts); err != nil {
+		if err := v.fillInMissingMD5s(ctx, ours, parts); err != nil {
 			return err
 		}
 	}
-	err = ours.downloadAndCheckCopy(ctx, v.remote, remote, parts)
+
+	err = ours.downloadAndCheckCopy(ctx, v.targetClient, remote, parts)
 	if errors.Is(err, errDamaged) {
 		return fmt.Errorf(`%w; "ozone replicate resync" tries to replace it`, err)
 	}
 	return err
 }
 
-// downloadAndCheckCopy reads all of an object at the target, and compares each part with the MD5 sum in its ETag, if it
-// has one. The error is errDamaged if the target cannot deliver the bytes that it claims to have.
+// downloadAndCheckCopy downloads remote, the target's copy of this version, and compares it with the MD5 sums of
+// ourParts. The error wraps errDamaged if the target cannot deliver the bytes that it claims to have.
 func (v *version) downloadAndCheckCopy(ctx context.Context, target *s3client.Client, remote s3client.Version,
-	parts []client.Part) error {
+	ourParts []client.Part) error {
 	if v.Size == 0 {
 		return nil
 	}
+
 	request := remote.Request(http.MethodGet, "")
-	request.Header.Set("Accept-Encoding", "identity")
+	request.Header.Set("Accept-Encoding", "identity") // the stored bytes, without compression on the way
 	resp, err := target.Do(ctx, request)
 	if reportsDamage(err) {
 		return fmt.Errorf("%w (%s)", errDamaged, s3client.Describe(err))
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("the copy at the target cannot be read: %w", err)
 	}
 	defer resp.Body.Close()
-	if remote.DescribedBy(resp.Header).ETag != remote.ETag {
+	if downloaded := remote.DescribedBy(resp.Header); downloaded.ETag != remote.ETag {
 		return errors.New("the object at the target has just been replaced")
 	}
-	for _, part := range parts {
-		switch sum, err := md5Of(resp.Body, part.Size); {
-		case err != nil:
+
+	claimsOurContent := remote.ETag == v.ETag
+	for _, part := range ourParts {
+		gotMD5, err := md5Of(resp.Body, part.Size)
+		if err != nil {
 			return fmt.Errorf("%w (%v)", errDamaged, err)
-		case part.ETag == "" || sum == part.ETag:
-			continue
-		case remote.ETag == v.ETag: // the target claims to have our content
-			return fmt.Errorf("%w (the bytes do not match the ETag)", errDamaged)
-		default: // the target has another object with this key
-			return v.difference(remote)
 		}
+		wantMD5 := part.ETag // "" if the sum is unknown; then the part only has to be readable
+		if wantMD5 == "" || gotMD5 == wantMD5 {
+			continue
+		}
+		if claimsOurContent {
+			return fmt.Errorf("%w (the bytes do not match the ETag)", errDamaged)
+		}
+		return v.mismatchError(remote) // not damage: the target has a different object under this key
 	}
 	return nil
 }
@@ -110,9 +122,9 @@ func (v *version) partsWithMD5(ctx context.Context) ([]client.Part, error) {
 	return parts, nil
 }
 
-// completeSums gives each part without an ETag the MD5 sum of its bytes as the ETag. It reads those bytes at the
+// fillInMissingMD5s gives each part without an ETag the MD5 sum of its bytes as the ETag. It reads those bytes at the
 // source.
-func (v *verifier) completeSums(ctx context.Context, ours *version, parts []client.Part) (err error) {
+func (v *verifier) fillInMissingMD5s(ctx context.Context, ours *version, parts []client.Part) (err error) {
 	var offset int64
 	for i, part := range parts {
 		if part.ETag == "" {

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	errLacking = refusal(`the target lacks it or has other content: "ozone replicate resync" sends it`)
-	errSurplus = refusal("only the target has it: delete it there, or copy it here. If the target replicates to " +
+	errNeedsResync = refusal(`the target lacks it or has other content: "ozone replicate resync" sends it`)
+	errSurplus     = refusal("only the target has it: delete it there, or copy it here. If the target replicates to " +
 		"this bucket, first wait until the target has sent its changes")
 	errOtherCurrent = refusal("another version is current at the target: " + writeAgain)
 	errAttributes   = refusal("the target has other tags or weaker locks: set the right ones here")
@@ -43,7 +43,7 @@ func (v *verifier) checkCopy(ctx context.Context, ref client.KeyRef) error {
 	excused := !found && v.mayBeLifecycleMarker(ref.Key, &o)
 	hasSameKind := found && remote.Marker == o.DeleteMarker
 	if !hasSameKind && !excused {
-		return errLacking
+		return errNeedsResync
 	}
 	if !o.DeleteMarker {
 		ours := &version{Version: describeObject(o), stored: o}
@@ -77,7 +77,7 @@ func (v *verifier) mayBeLifecycleMarker(key string, o *client.Object) bool {
 // stronger lock at the target is accepted.
 func (v *verifier) checkAttributes(ctx context.Context, ours, remote s3client.Version) (err error) {
 	if len(ours.Tags) > 0 || remote.Tagged {
-		if remote.Tags, err = v.remote.ReadTags(ctx, remote); err != nil {
+		if remote.Tags, err = v.targetClient.ReadTags(ctx, remote); err != nil {
 			return unanswered(err)
 		}
 	}
@@ -97,7 +97,7 @@ func (v *verifier) checkAttributes(ctx context.Context, ours, remote s3client.Ve
 // checkIsCurrent verifies that a request without a version id gets the version ref at the target.
 func (v *verifier) checkIsCurrent(ctx context.Context, ref client.KeyRef) error {
 	key := s3client.Version{Bucket: v.target.Bucket, Key: ref.Key}
-	h, err := v.remote.Send(ctx, key.Request(http.MethodHead, ""))
+	h, err := v.targetClient.Send(ctx, key.Request(http.MethodHead, ""))
 	if s3client.Status(err) == http.StatusNotFound {
 		return errOtherCurrent
 	}
@@ -111,72 +111,92 @@ func (v *verifier) checkIsCurrent(ctx context.Context, ref client.KeyRef) error 
 	return nil
 }
 
-// checkKeyIsDeleted verifies that a deleted key shows no object at the target either. marker is a delete marker of
-// that key.
+// checkKeyIsDeleted verifies that a key that a delete marker hides at the source shows no object at the target either.
+//
+// Deletions by lifecycle rules are not replicated, so the target may still show an object that has expired at the
+// source.
 func (v *verifier) checkKeyIsDeleted(ctx context.Context, marker client.KeyRef) error {
-	// om does not say whether a marker is the newest version, so the key is looked up.
-	current := client.KeyRef{BucketRef: marker.BucketRef, Key: marker.Key}
-	if _, err := v.source.GetObject(ctx, current, anyOwner); !storage.Absent(err) {
-		return err // nil: the key was written again after the marker, so there is nothing to check
+	// om does not say whether a marker is the newest version, so look up the key without a version id.
+	sourceKey := client.KeyRef{BucketRef: marker.BucketRef, Key: marker.Key}
+	_, err := v.source.GetObject(ctx, sourceKey, anyOwner)
+	if err == nil {
+		return nil // the key was written again after the marker
 	}
-	key := s3client.Version{Bucket: v.target.Bucket, Key: marker.Key}
-	h, err := v.remote.Send(ctx, key.Request(http.MethodHead, ""))
+	if !storage.Absent(err) {
+		return err
+	}
+
+	targetKey := s3client.Version{Bucket: v.target.Bucket, Key: marker.Key}
+	header, err := v.targetClient.Send(ctx, targetKey.Request(http.MethodHead, ""))
 	if s3client.Status(err) == http.StatusNotFound {
 		return nil
 	}
 	if err != nil {
 		return unanswered(err)
 	}
-	// The target still shows an object. That is right only if a lifecycle rule has deleted it here.
-	const asCurrent = true
-	return v.unlessExpired(ctx, key.DescribedBy(h), asCurrent, errOtherCurrent)
-}
 
-// checkSurplus returns errSurplus if the target still has a version that the source no longer has, although the rules
-// replicate such deletions.
-func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
-	ofKeys, ofVersions := v.target.SendsDeletions(ref.Key)
-	getsDeletions := ofKeys
-	if v.target.Versions {
-		getsDeletions = ofVersions
-	}
-	if !getsDeletions {
-		return nil
-	}
-	_, sourceHasIt, err := v.atSource(ctx, ref)
+	stillVisible, err := v.withTags(ctx, targetKey.DescribedBy(header)) // lifecycle rules can filter by tags
 	if err != nil {
 		return err
 	}
-	if sourceHasIt {
+	const isCurrentVersion = true
+	if v.mayHaveExpired(stillVisible, isCurrentVersion) {
 		return nil
 	}
-	remote, targetHasIt, err := v.atTarget(ctx, ref)
-	switch {
-	case err != nil:
-		return err
-	case !targetHasIt: // deleted since the target was listed
-		return nil
-	case remote.Marker: // walkTarget has left out the markers that may have expired
-		return errSurplus
-	}
-	asCurrent := !v.target.Versions // a target without versions has only current objects
-	return v.unlessExpired(ctx, remote, asCurrent, errSurplus)
+	return errOtherCurrent
 }
 
-// unlessExpired returns the error difference, or nil if a lifecycle rule explains it: the rule may have deleted remote
-// at the source, and such deletions are not replicated. current says whether the rules for current versions apply, or
-// those for noncurrent ones.
-func (v *verifier) unlessExpired(ctx context.Context, remote s3client.Version, current bool,
-	difference error) (err error) {
-	if remote.Tagged { // lifecycle rules can filter by tags
-		if remote.Tags, err = v.remote.ReadTags(ctx, remote); err != nil {
-			return unanswered(err)
-		}
+// checkSurplus returns errSurplus if a version from the target's listing does not exist at the source, and should
+// therefore be gone from the target too.
+//
+// The target may keep such a version in two cases: its rule does not replicate deletions, or a lifecycle rule has
+// expired the version at the source. Expirations are never replicated.
+func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
+	sendsKeyDeletions, sendsVersionDeletions := v.target.SendsDeletions(ref.Key)
+	replicatesDeletions := sendsKeyDeletions
+	if v.target.Versions {
+		replicatesDeletions = sendsVersionDeletions
 	}
-	if v.mayHaveExpired(remote, current) {
+	if !replicatesDeletions {
 		return nil
 	}
-	return difference
+
+	_, existsAtSource, err := v.atSource(ctx, ref)
+	if err != nil || existsAtSource {
+		return err
+	}
+	remote, existsAtTarget, err := v.atTarget(ctx, ref)
+	if err != nil || !existsAtTarget { // it may have been deleted since the listing
+		return err
+	}
+
+	// The caller has ruled out an expiration as far as the listing can tell. But a listing lacks the tags, by which
+	// lifecycle rules can filter. So test again with the tags, except for a delete marker, which has none.
+	if remote.Marker {
+		return errSurplus
+	}
+	if remote, err = v.withTags(ctx, remote); err != nil {
+		return err
+	}
+	isCurrentVersion := !v.target.Versions // a target without versions has only current objects
+	if v.mayHaveExpired(remote, isCurrentVersion) {
+		return nil
+	}
+	return errSurplus
+}
+
+// withTags completes the description of an object at the target with its tags. They need a request of their own,
+// because the response to HEAD only says whether the object has any.
+func (v *verifier) withTags(ctx context.Context, object s3client.Version) (s3client.Version, error) {
+	if !object.Tagged {
+		return object, nil
+	}
+	tags, err := v.targetClient.ReadTags(ctx, object)
+	if err != nil {
+		return object, unanswered(err)
+	}
+	object.Tags = tags
+	return object, nil
 }
 
 // mayHaveExpired reports whether a lifecycle rule may have deleted the source's original of remote. That would explain
@@ -209,7 +229,7 @@ func (v *verifier) atSource(ctx context.Context, ref client.KeyRef) (_ client.Ob
 // atTarget looks up the copy of a version.
 func (v *verifier) atTarget(ctx context.Context, ref client.KeyRef) (_ s3client.Version, found bool, _ error) {
 	name := s3client.Version{Bucket: v.target.Bucket, Key: ref.Key, ID: versionid.Dashed(ref.VersionID)}
-	remote, err := v.remote.Head(ctx, name)
+	remote, err := v.targetClient.Head(ctx, name)
 	if err != nil && s3client.Status(err) != http.StatusNotFound {
 		return remote, false, unanswered(err)
 	}

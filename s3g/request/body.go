@@ -67,31 +67,36 @@ func ReadDigested(r *Request, v any) error {
 	return ReadXML(r, v)
 }
 
-// OpenBody opens the body of the request. In secure mode it verifies the signatures of the chunks
-// and the trailer.
-func (r *Request) OpenBody(o payload.Options) (*payload.Body, error) {
-	if r.Confirm != nil { // secure mode
-		// A key can be revoked while a slow body arrives, so the caller's rights are checked on the way and at the end.
+// OpenBody returns a reader that decodes and verifies the body of the request. In secure mode, the reader also checks
+// the signatures of the chunks and the trailer, and fails if the caller loses its rights during the upload.
+func (r *Request) OpenBody(opts payload.Options) (*payload.Body, error) {
+	if isSecureMode := r.Confirm != nil; isSecureMode {
+		// An access key can be revoked while a slow body arrives. Poll for that during the transfer, and authorize the
+		// request once more before the complete body is accepted.
 		r.Incoming.SetCheck(func() error { return r.Revoked(r) })
-		o.Confirm = func() error {
-			r.BodyEnded = true
-			if time.Since(r.Start) < ConfirmAfter { // the first decision is still fresh
-				return nil
-			}
-			return r.Confirm(r)
-		}
+		opts.Confirm = r.reauthorizeAfterBody
 	}
+
 	if r.Secret == "" { // open mode or an anonymous caller: there are no signatures to verify
-		return payload.Open(r.Request, o)
+		return payload.Open(r.Request, opts)
 	}
 	switch r.Auth.Kind {
 	case sigv4.HeaderV4, sigv4.QueryV4:
-		o.Verifier = r.Auth.ChunkSigner(r.Secret)
+		opts.Verifier = r.Auth.ChunkSigner(r.Secret)
 	default:
 		if strings.HasPrefix(r.Header.Get("X-Amz-Content-Sha256"), "STREAMING-AWS4-") {
 			return nil, s3err.InvalidRequest.With(
 				"Signatures of the body's chunks need a request signed with AWS4-HMAC-SHA256.")
 		}
 	}
-	return payload.Open(r.Request, o)
+	return payload.Open(r.Request, opts)
+}
+
+// reauthorizeAfterBody records that the whole body has arrived, and checks that the caller may still make the request.
+func (r *Request) reauthorizeAfterBody() error {
+	r.BodyEnded = true
+	if time.Since(r.Start) < ConfirmAfter { // the first authorization is recent enough
+		return nil
+	}
+	return r.Confirm(r)
 }

@@ -14,24 +14,29 @@ func (r *Request) CallerName() string { return cmp.Or(client.Caller(r.Context())
 // maxUserAgent is how many bytes of the User-Agent header are in events.
 const maxUserAgent = 256
 
-// PutCallerInContext puts the caller and the client into the context of r. In open mode the caller is the access
-// key, in secure mode the user who will own what the caller creates.
+// PutCallerInContext adds two things to the context of r, which calls to om pass along: the owner of whatever the
+// request creates, and the origin of the request, for events and the history of the bucket.
 func (r *Request) PutCallerInContext() {
 	agent := r.UserAgent()
 	origin := client.Origin{UserAgent: Text(agent[:min(len(agent), maxUserAgent)])}
 	if r.Client.Addr.IsValid() {
 		origin.Address = r.Client.Addr.String()
 	}
-	name := Text(r.Auth.AccessKey)
+
+	accessKey := Text(r.Auth.AccessKey)
+	owner := accessKey // in open mode nobody is authenticated, and the access key serves as the user name
 	if r.Caller != nil {
-		name = r.Caller.Owner
-		origin.AccessKey = r.Caller.PermanentKey(Text(r.Auth.AccessKey))
-		// All users of IAM write for the account, so the owner does not say who has acted.
-		if name == identity.Account {
+		owner = r.Caller.Owner
+		origin.AccessKey = r.Caller.PermanentKey(accessKey) // for a session, the key that began it
+		// As on AWS, everything that IAM users and roles create is owned by their shared account. That owner does not
+		// tell them apart, so the origin names the user or role.
+		if owner == identity.Account {
 			origin.Actor = r.Caller.Actor()
 		}
 	}
-	r.Request = r.WithContext(client.WithOrigin(client.WithCaller(r.Context(), name), origin))
+
+	ctx := client.WithCaller(r.Context(), owner)
+	r.Request = r.WithContext(client.WithOrigin(ctx, origin))
 }
 
 // Principal returns the principal of the caller, nil for anonymous callers and for users without
@@ -49,29 +54,40 @@ func (r *Request) IsRoot() bool { return r.Principal() != nil && r.Principal().R
 // Limited reports whether a permissions boundary, or a policy of the session or the access key, limits the caller.
 func (r *Request) Limited() bool { return r.Principal() != nil && len(r.Principal().Limits) > 0 }
 
-// Initiator returns the id that distinguishes the caller from others of the account, "" for users who own
-// what they create. All sessions of a role have the same one.
+// Initiator returns an id that tells the caller apart from the other identities of the IAM account.
+//
+// Everything that root and the IAM users and roles create has the same owner, identity.Account. So the owner of a
+// multipart upload, for example, does not show who began it. Callers outside IAM need no such id, and get "".
 func (r *Request) Initiator() string {
-	if r.Caller == nil || r.Caller.Owner != identity.Account {
+	belongsToAccount := r.Caller != nil && r.Caller.Owner == identity.Account
+	if !belongsToAccount {
 		return ""
 	}
-	if id := r.Caller.Holder(); id != identity.AccountID {
-		return id
+
+	// A caller's ID is "<holder>" or "<holder>:<session name>", where the holder is normally the id of a user or role.
+	// The session name is dropped, so that all sessions of a role count as one initiator.
+	holder := r.Caller.Holder()
+	if holder == identity.AccountID {
+		// Root and all federated sessions have the account number as their holder. Only their full IDs differ.
+		return r.Caller.ID
 	}
-	return r.Caller.ID // of root or of a federated session
+	return holder
 }
 
-// OwnerHeader returns the bucket owner that a header such as x-amz-expected-bucket-owner names, "" for any owner.
+// OwnerHeader returns the bucket owner that a header such as x-amz-expected-bucket-owner demands, or "" if any owner
+// will do.
+//
+// A client that means "my own bucket" sends the account id that it got from STS. This store gives every user the same
+// account id, so that value has to be translated into an owner's name.
 func (r *Request) OwnerHeader(header string) string {
-	v := r.Header.Get(header)
-	switch {
-	case v != identity.AccountID:
-		return Text(v)
-	// The value is the account id that STS returns to everybody. In open mode it means any owner, because one person
-	// may have created buckets with several access keys.
-	case r.Caller == nil:
+	value := r.Header.Get(header)
+	if value != identity.AccountID {
+		return Text(value)
+	}
+	if r.Caller == nil {
+		// Nobody is authenticated, as in open mode. There, each access key counts as an owner, and one person may have
+		// created buckets with several keys.
 		return ""
 	}
-	// All users have that account id, but own different buckets. So it stands for the caller.
 	return r.Caller.Owner
 }

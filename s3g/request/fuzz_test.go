@@ -91,7 +91,7 @@ func FuzzVersionID(f *testing.F) {
 		case CheckVersion(id) != nil || id == nullVersion: // only accepted ids must have this form
 		case len(id) != versionLength && len(id) != uuidLength:
 			t.Fatalf("accepted %q with %d bytes, want %d or %d", id, len(id), versionLength, uuidLength)
-		case !HeaderText(id):
+		case !IsValidHeaderValue(id):
 			t.Fatalf("accepted %q, which is not valid in a header", id)
 		case URLName(id) != id:
 			t.Fatalf("accepted %q, which is %q in a URL", id, URLName(id))

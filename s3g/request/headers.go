@@ -5,42 +5,45 @@ import (
 	"unicode/utf8"
 )
 
-// latin1 marks a stored header value that was not UTF-8. Its bytes are stored as characters of
+// latin1Prefix marks a stored header value that was not UTF-8. Its bytes are stored as characters of
 // ISO 8859-1. net/http accepts no header value with a NUL.
-const latin1 = "\x00"
+const latin1Prefix = "\x00"
 
-// Text converts a header value to valid UTF-8, because om stores nothing else. HeaderValue is its
-// inverse.
-func Text(v string) string {
-	if utf8.ValidString(v) {
-		return v
+// Text converts a header value to valid UTF-8, because om stores nothing else. HeaderValue is its inverse.
+//
+// Valid UTF-8 is returned unchanged. Any other value is read as Latin-1, where each byte is one character, and is
+// marked with latin1Prefix. For example, "caf\xe9" becomes latin1Prefix + "café".
+func Text(value string) string {
+	if utf8.ValidString(value) {
+		return value
 	}
-	runes := make([]rune, 0, len(v)+1)
-	runes = append(runes, 0) // the mark latin1: each following character stands for one byte
-	for i := range len(v) {
-		runes = append(runes, rune(v[i]))
+	var text strings.Builder
+	text.Grow(len(latin1Prefix) + 2*len(value)) // a Latin-1 character takes at most two bytes in UTF-8
+	text.WriteString(latin1Prefix)
+	for i := range len(value) {
+		text.WriteRune(rune(value[i]))
 	}
-	return string(runes)
+	return text.String()
 }
 
-// HeaderText reports whether v is valid as the value of a header.
-func HeaderText(v string) bool {
+// IsValidHeaderValue reports whether v is valid as the value of a header.
+func IsValidHeaderValue(v string) bool {
 	return !strings.ContainsFunc(v, func(c rune) bool {
 		isControl := c < ' ' || c == 0x7f
 		return isControl && c != '\t'
 	})
 }
 
-// HeaderName reports whether name is valid as the name of a header.
-func HeaderName(name string) bool {
+// IsValidHeaderName reports whether name is valid as the name of a header.
+func IsValidHeaderName(name string) bool {
 	return name != "" && !strings.ContainsFunc(name,
 		func(c rune) bool { return !LetterOrDigit(c) && !strings.ContainsRune("!#$%&'*+-.^_`|~", c) })
 }
 
 // HeaderValue returns the original bytes of a header value that Text has converted for storing. Text leaves valid UTF-8
-// as it is. Any other value gets the prefix latin1, and one character for each byte.
+// as it is. Any other value gets the latin1Prefix, and one character for each byte.
 func HeaderValue(s string) string {
-	rest, ok := strings.CutPrefix(s, latin1)
+	rest, ok := strings.CutPrefix(s, latin1Prefix)
 	if !ok {
 		return s
 	}

@@ -59,26 +59,28 @@ type Outcome struct {
 // maxNames is how many names are kept for a request: more than the keys of DeleteObjects.
 const maxNames = 2000
 
-// Decided implements Recorder. A request can need several decisions, but the audit log has one verdict: the first
-// denial or, without one, the first decision. The other resources that the request was allowed to use are added to
-// o.names, which the audit log lists too.
-func (o *Outcome) Decided(v Verdict) {
-	o.names = append(o.names, v.Names...)
-	if o.Verdict == nil {
-		o.Verdict = new(v)
-		return
-	}
-	listsOneMore := v.Resource != o.Verdict.Resource && len(o.names) < maxNames
+// Decided implements Recorder. A request can need several authorization decisions, but its audit record has only one
+// verdict: the first denial or, if all is allowed, the first decision. The other resources that the request was allowed
+// to use are listed in the record by name.
+func (o *Outcome) Decided(verdict Verdict) {
+	o.names = append(o.names, verdict.Names...) // the users, groups and so on that an IAM request mentions
 	switch {
-	case v.Allowed:
-		if listsOneMore {
-			o.names = append(o.names, v.Resource)
-		}
-	case o.Verdict.Allowed: // v is the first denial, and displaces an allowed resource from the verdict
-		if listsOneMore {
-			o.names = append(o.names, o.Verdict.Resource)
-		}
-		o.Verdict = new(v)
+	case o.Verdict == nil:
+		o.Verdict = new(verdict)
+	case verdict.Allowed:
+		o.listAllowedResource(verdict.Resource)
+	case o.Verdict.Allowed: // this is the first denial, which replaces the earlier verdict
+		allowedEarlier := o.Verdict.Resource
+		o.Verdict = new(verdict)
+		o.listAllowedResource(allowedEarlier)
+	}
+}
+
+// listAllowedResource adds a resource to the names in the audit record, unless the verdict already shows the resource,
+// or the list is full.
+func (o *Outcome) listAllowedResource(resource string) {
+	if resource != o.Verdict.Resource && len(o.names) < maxNames {
+		o.names = append(o.names, resource)
 	}
 }
 

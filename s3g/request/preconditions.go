@@ -60,31 +60,37 @@ func WriteCondition(h http.Header) (client.Condition, error) {
 	return c, nil
 }
 
-// DeleteCondition reads If-Match and the conditions on size and date (to the second), which AWS
-// offers only for directory buckets.
-func DeleteCondition(h http.Header) (c client.Condition, err error) {
-	if v := h["If-Match"]; len(v) == 1 && v[0] == `""` { // only delete markers have an empty ETag
-		c.IfMatch = []string{""}
-	} else if v != nil {
-		if c.IfMatch = Etags(v); len(c.IfMatch) != 1 {
-			return c, s3err.InvalidRequest.With("If-Match must be one entity tag")
+// DeleteCondition parses the conditional headers of DeleteObject. They can demand an ETag, a size, and a modification
+// time (to the second). AWS supports the last two only in directory buckets; here they work in every bucket.
+func DeleteCondition(header http.Header) (condition client.Condition, err error) {
+	ifMatch := header["If-Match"]
+	if len(ifMatch) == 1 && ifMatch[0] == `""` {
+		// Etags would discard an empty ETag. For a deletion it is meaningful, because it matches a delete marker.
+		condition.IfMatch = []string{""}
+	} else if ifMatch != nil {
+		condition.IfMatch = Etags(ifMatch)
+		if len(condition.IfMatch) != 1 {
+			return condition, s3err.InvalidRequest.With("If-Match must be one entity tag")
 		}
 	}
-	if v := h.Get("X-Amz-If-Match-Size"); v != "" {
-		size, err := strconv.ParseInt(v, 10, 64)
+
+	if value := header.Get("X-Amz-If-Match-Size"); value != "" {
+		size, err := strconv.ParseInt(value, 10, 64)
 		if err != nil || size < 0 {
-			return c, s3err.Argument("x-amz-if-match-size", Text(v), "The size must be a number that is not negative.")
+			return condition, s3err.Argument("x-amz-if-match-size", Text(value),
+				"The size must be a number that is not negative.")
 		}
-		c.IfSize = &size
+		condition.IfSize = &size
 	}
-	if v := h.Get("X-Amz-If-Match-Last-Modified-Time"); v != "" {
+
+	if value := header.Get("X-Amz-If-Match-Last-Modified-Time"); value != "" {
 		var ok bool
-		if c.IfModified, ok = ConditionTime(v); !ok {
-			return c, s3err.Argument("x-amz-if-match-last-modified-time", Text(v),
+		if condition.IfModified, ok = ConditionTime(value); !ok {
+			return condition, s3err.Argument("x-amz-if-match-last-modified-time", Text(value),
 				"The time must be a date of HTTP or of ISO 8601.")
 		}
 	}
-	return c, nil
+	return condition, nil
 }
 
 // conditionsOfOM returns the names of the conditional headers that om evaluates for an operation. The conditions of
@@ -121,12 +127,12 @@ func ConditionTime(v string) (time.Time, bool) {
 	if err != nil {
 		t, err = time.Parse(time.RFC3339Nano, v)
 	}
-	return setTime(t), err == nil
+	return epochIfZero(t), err == nil
 }
 
-// setTime returns t, or 1970 for the zero time, which means "no condition" in client.Condition.
+// epochIfZero returns t, or 1970 for the zero time, which means "no condition" in client.Condition.
 // Some clients send a date in the year 1.
-func setTime(t time.Time) time.Time {
+func epochIfZero(t time.Time) time.Time {
 	if t.IsZero() {
 		return time.Unix(0, 0)
 	}
@@ -165,15 +171,16 @@ func matchesAny(tags []string, etag string) bool {
 	return slices.ContainsFunc(tags, func(t string) bool { return t == "*" || t == etag })
 }
 
-// headerTime parses a date in one of the three forms of HTTP. As in RFC 9110, an invalid date is
-// ignored.
-func headerTime(h http.Header, name string) (time.Time, bool) {
-	v := h.Get(name)
-	if v == "" {
+// headerTime parses the HTTP date in a conditional header. ok is false if the header is missing or invalid; RFC 9110
+// says to ignore an invalid date.
+func headerTime(header http.Header, name string) (_ time.Time, ok bool) {
+	value := header.Get(name)
+	if value == "" {
 		return time.Time{}, false
 	}
-	t, err := http.ParseTime(v)
-	return setTime(t), err == nil
+	date, err := http.ParseTime(value)
+	// Some clients send January 1 of the year 1. That is Go's zero time, which would be mistaken for "no condition".
+	return epochIfZero(date), err == nil
 }
 
 // Quote puts an entity tag in quotes.

@@ -50,7 +50,7 @@ type Request struct {
 	// Key is the real key, without it.
 	Folder, SourceFolder snapshotpath.Folder
 
-	// Its row in the route table.
+	// Its route.
 	Op     string // the name of the operation; "" if there is none
 	Action string // the permission that it needs
 
@@ -109,7 +109,7 @@ func (r *Request) BeginDownload(n int64) {
 
 // Endpoint is what clients reach at the address of S3 besides S3 itself, such as the websites of buckets.
 type Endpoint struct {
-	Level Level // of its rows in the route table
+	Level Level // of its routes
 	// Recognises reports whether a request is for this endpoint, and sets the bucket and the key.
 	Recognises func(r *Request) (bool, error)
 	// Document returns the document of an error, and sets its headers. nil: as in S3
@@ -124,14 +124,13 @@ const (
 	Bucket                  // /bucket
 	Object                  // /bucket/key
 	Control                 // /v20180820/tags/ARN, of S3 Control
-	Query                   // / with an Action of IAM or STS
+	IAM                     // / with an Action of IAM or STS
 	MinIOAdmin              // /minio/admin/v3/operation, signed without a region
 	Scrape                  // metrics, for Prometheus
 	Site                    // a page of the website of a bucket, which is in the host name
 )
 
-// Target holds the properties of a request, besides the method, that the router compares with the
-// rows.
+// Target holds the properties of a request, besides the method, that the router compares with the routes.
 type Target struct {
 	Level Level
 	Sub   string

@@ -6,10 +6,10 @@ import "github.com/mini-ozone/mini-ozone/internal/client"
 // same values, so a request returns and changes exactly what was authorized. Each part is looked up when it
 // is first needed, and only once.
 type Resource struct {
-	Bucket *client.Bucket
-	Found  *Found
-	Upload *client.Upload
-	Gives  *Gives // what the document of the request gives the object; nil: what the headers say
+	Bucket        *client.Bucket
+	Found         *Found
+	Upload        *client.Upload
+	NewProperties *Properties // what the request's body sets; nil: what the headers say
 	// SomeBuckets reports whether a list of buckets shows only those to which the caller has rights.
 	SomeBuckets bool
 	// Granted has a function for each permission that a request has got before the end of its body. The function
@@ -47,8 +47,8 @@ func (r *Request) UploadRef(on *Resource) client.UploadRef {
 	return client.UploadRef{KeyRef: r.KeyRef(), ID: r.Query.Get("uploadId"), ExpectedOwner: r.ExpectedOwner(on)}
 }
 
-// Gives holds what a request gives an object or a bucket, for the conditions of policies.
-type Gives struct {
+// Properties holds what a request sets on an object or a bucket, for the conditions of policies.
+type Properties struct {
 	Tags map[string]string
 	Lock *client.LockChange
 

@@ -225,8 +225,9 @@ func NotImplemented(op, sub string) error {
 	return s3err.NotImplemented.Withf("The operation %s is not implemented. %s", op, instead)
 }
 
-// SourceError makes an error about a missing bucket, key or version name src, the source of a copy, instead of the
-// destination that r addresses. It returns other errors unchanged.
+// SourceError translates an error from accessing src, the source of a copy or rename. A "not found" error normally
+// shows the bucket and key of the request, which are those of the destination. SourceError fills in those of src
+// instead. It returns other errors unchanged.
 func SourceError(src client.KeyRef, r *Request, err error) error {
 	switch e := Translate(r, err); e.Code {
 	case s3err.NoSuchBucket.Code:

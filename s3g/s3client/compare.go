@@ -15,31 +15,36 @@ func (v Version) SameContent(other Version) bool {
 	return v.Marker == other.Marker && sameBytes
 }
 
-// FixedDifferences compares v with its copy, other. It returns the lower-case names of the fixed properties that
-// differ. Fixed properties cannot change after a write, such as content headers and metadata. The copy may have a
-// content type, a checksum or an encryption that v lacks, because its store or bucket adds them.
-func (v Version) FixedDifferences(other Version) (names []string) {
-	all := http.Header{}
-	maps.Copy(all, other.Fixed)
-	maps.Copy(all, v.Fixed)
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		hasDefault := name == "Content-Type" || strings.HasPrefix(name, EncryptionHeader)
-		addedByStore := hasDefault && v.Fixed[name] == nil
-		if addedByStore || name == encryptionContext {
-			continue
+// FixedDifferences compares v with its replica in another store, and returns the lower-case names of the fixed
+// properties that differ. Fixed properties are those that cannot change after a write: content headers, metadata,
+// encryption and the checksum.
+//
+// The replica may have a content type, an encryption or a checksum that v lacks, because stores add them by default.
+func (v Version) FixedDifferences(replica Version) (names []string) {
+	headersOfBoth := http.Header{}
+	maps.Copy(headersOfBoth, replica.Fixed)
+	maps.Copy(headersOfBoth, v.Fixed)
+	for _, name := range slices.Sorted(maps.Keys(headersOfBoth)) {
+		if name == encryptionContext {
+			continue // cannot be compared: Mini Ozone, for one, accepts this header but does not return it
 		}
-		if meaning(v.Fixed, name) != meaning(other.Fixed, name) {
+		hasDefault := name == "Content-Type" || strings.HasPrefix(name, EncryptionHeader)
+		if hasDefault && v.Fixed[name] == nil {
+			continue // added by the replica's store
+		}
+		if normalizedValue(v.Fixed, name) != normalizedValue(replica.Fixed, name) {
 			names = append(names, strings.ToLower(name))
 		}
 	}
-	if v.Checksum.Value != "" && v.Checksum != other.Checksum {
+
+	if v.Checksum.Value != "" && v.Checksum != replica.Checksum {
 		names = append(names, "checksum")
 	}
 	return names
 }
 
-// meaning returns the value of a header in a form that does not depend on how a store spells it.
-func meaning(h http.Header, name string) string {
+// normalizedValue returns the value of a header in a form that does not depend on how a store spells it.
+func normalizedValue(h http.Header, name string) string {
 	value := h.Get(name)
 	if name == "Content-Encoding" { // aws-chunked describes an upload, and only some stores keep it
 		return strings.Trim(strings.ReplaceAll(value, "aws-chunked", ""), ", ")

@@ -90,30 +90,35 @@ func (u *Upload) request(method string) Request {
 		Query: url.Values{"uploadId": {u.ID}}}
 }
 
-// Complete makes the parts a version, if the conditions If-Match and If-None-Match are met.
+// Complete assembles the uploaded parts into a version. conditions may hold either If-Match with an ETag, or
+// If-None-Match with "*".
 func (u *Upload) Complete(ctx context.Context, conditions http.Header) error {
+	// Guard lets the user of the client veto a request, for example after losing a lease. Client.Do normally calls it,
+	// but this request goes through minio-go.
 	if err := u.store.Guard(); err != nil {
 		return err
 	}
-	v := u.version
+
+	version := u.version
 	// These options of MinIO's replication ask the store to keep the ETag and the date of the original.
-	o := minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{
-		SourceETag: v.ETag, SourceMTime: v.Date.UTC(), ReplicationRequest: true,
+	opts := minio.PutObjectOptions{Internal: minio.AdvancedPutOptions{
+		SourceETag: version.ETag, SourceMTime: version.Date.UTC(), ReplicationRequest: true,
 	}}
 	if u.store.Replicates {
 		// minio-go sends a name that begins with X-Minio- as a plain header, and not as metadata.
-		o.UserMetadata = map[string]string{api.ReplicaHeader: "true"}
+		opts.UserMetadata = map[string]string{api.ReplicaHeader: "true"}
 	}
-	if etag := conditions.Get("If-Match"); etag != "" {
-		o.SetMatchETag(strings.Trim(etag, `"`))
-	} else if etag := conditions.Get("If-None-Match"); etag != "" {
-		o.SetMatchETagExcept(etag)
+	if quotedETag := conditions.Get("If-Match"); quotedETag != "" {
+		opts.SetMatchETag(strings.Trim(quotedETag, `"`)) // minio-go adds its own quotes
+	} else if wildcard := conditions.Get("If-None-Match"); wildcard != "" {
+		opts.SetMatchETagExcept(wildcard)
 	}
-	done, err := u.store.Core.CompleteMultipartUpload(ctx, v.Bucket, v.Key, u.ID, u.Parts, o)
+
+	completed, err := u.store.Core.CompleteMultipartUpload(ctx, version.Bucket, version.Key, u.ID, u.Parts, opts)
 	if err != nil {
 		return err
 	}
-	return v.checkID(done.VersionID)
+	return version.checkID(completed.VersionID) // the store must have kept the id of the original
 }
 
 // Abort ends the upload. If that fails, the store removes the upload later.

@@ -148,23 +148,35 @@ func (s *Client) PutMarker(ctx context.Context, v Version) error {
 	return err
 }
 
-// Remove deletes a version, or the key if v has no id. The headers are conditions or a bypass of the retention.
-func (s *Client) Remove(ctx context.Context, v Version, headers http.Header) error {
-	r := s.changeRequest(v, http.MethodDelete, "")
-	if v.ID == "" { // the store may add a delete marker, which needs the date
-		r = s.datedRequest(v, http.MethodDelete, "")
+// Remove deletes a version, or its key if the version has no id. It succeeds if there is nothing to delete.
+// extraHeaders can add conditions, or bypass the retention.
+func (s *Client) Remove(ctx context.Context, version Version, extraHeaders http.Header) error {
+	var r Request
+	if version.ID == "" {
+		// In a versioned bucket, deleting a key creates a delete marker. Tell the store which date to give the marker.
+		r = s.datedRequest(version, http.MethodDelete, "")
+	} else {
+		r = s.changeRequest(version, http.MethodDelete, "")
 	}
-	maps.Copy(r.Header, headers)
+	maps.Copy(r.Header, extraHeaders)
+
 	_, err := s.Send(ctx, r)
-	switch response := minio.ToErrorResponse(err); response.Code {
-	case "NoSuchKey", "NoSuchVersion", "XMinioInvalidObjectName": // the store does not have it, or cannot
+	if isNothingToDelete(err) {
 		return nil
-	case "InvalidArgument":
-		if response.Message == "Invalid version id specified" { // no version there can have this id
-			return nil
-		}
 	}
 	return err
+}
+
+// isNothingToDelete reports whether the error of a DELETE shows that the store does not have the version. That includes
+// a store that rejects the key or the version id as invalid, since it cannot have stored anything under them.
+func isNothingToDelete(err error) bool {
+	switch response := minio.ToErrorResponse(err); response.Code {
+	case "NoSuchKey", "NoSuchVersion", "XMinioInvalidObjectName":
+		return true
+	case "InvalidArgument":
+		return response.Message == "Invalid version id specified"
+	}
+	return false
 }
 
 // SetTags replaces the tags of a version. Like the locks, they have a request of their own: after a copy of a version

@@ -214,41 +214,51 @@ func (a *Auth) parseComponents(rest string) (credential string, err error) {
 	return credential, nil
 }
 
-// parseCredential parses AKID/YYYYMMDD/REGION/SERVICE/aws4_request. It starts from the right,
-// because an access key may be a Kerberos principal with a slash. The region may be empty, as in
-// many clients for MinIO.
-func (a *Auth) parseCredential(credential string, bad func(string, ...any) error) error {
+// parseCredential parses the credential of a signature into a.AccessKey and a.Scope. malformed builds the error for an
+// invalid credential. There are two formats:
+//
+//	ACCESSKEY/YYYYMMDD/REGION/SERVICE/aws4_request   SigV4
+//	ACCESSKEY/YYYYMMDD/SERVICE/aws4_request          SigV4A (a.Asymmetric), which has its regions in a header
+func (a *Auth) parseCredential(credential string, malformed func(string, ...any) error) error {
+	// Count the fields from the right, because the access key may be a Kerberos principal that contains a slash.
 	fields := strings.Split(credential, "/")
-	scopeFields := 4  // after the access key
-	if a.Asymmetric { // has its regions in a header
-		scopeFields = 3
+	scopeLen := 4
+	if a.Asymmetric {
+		scopeLen = 3
 	}
-	if len(fields) <= scopeFields {
-		return bad(`the Credential is mal-formed; expecting "<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request".`)
+	scopeStart := len(fields) - scopeLen
+	if scopeStart <= 0 {
+		return malformed(`the Credential is mal-formed; expecting "<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request".`)
 	}
-	head := fields[:len(fields)-scopeFields]
-	tail := fields[len(fields)-scopeFields:]
-	a.AccessKey = strings.Join(head, "/")
-	a.Scope.Date = tail[0]
+
+	a.AccessKey = strings.Join(fields[:scopeStart], "/")
+	scope := fields[scopeStart:]
+	a.Scope.Date = scope[0]
 	if !a.Asymmetric {
-		a.Scope.Region = tail[1]
+		a.Scope.Region = scope[1] // many clients for MinIO leave it empty
 	}
-	a.Scope.Service = tail[len(tail)-2]
+	a.Scope.Service = scope[scopeLen-2]
+
 	if _, err := time.Parse(shortFormat, a.Scope.Date); err != nil {
-		return bad(`incorrect date format %q. This date in the credential must be in the format "yyyyMMdd".`,
+		return malformed(`incorrect date format %q. This date in the credential must be in the format "yyyyMMdd".`,
 			a.Scope.Date)
 	}
-	rightService := a.Scope.Service == "s3"
-	if a.bodyHash != "" { // a request to the query API
-		rightService = a.Scope.Service == "iam" || a.Scope.Service == "sts"
+	if last := scope[scopeLen-1]; last != terminator {
+		return malformed(`incorrect terminal %q. This endpoint uses "aws4_request".`, last)
 	}
-	switch {
-	case tail[len(tail)-1] != terminator:
-		return bad(`incorrect terminal %q. This endpoint uses "aws4_request".`, tail[len(tail)-1])
-	case !rightService:
-		return bad(`incorrect service %q. This endpoint belongs to "s3".`, a.Scope.Service)
+	if !a.isSignedForRightService() {
+		return malformed(`incorrect service %q. This endpoint belongs to "s3".`, a.Scope.Service)
 	}
 	return nil
+}
+
+// isSignedForRightService reports whether the signature's scope names the service that the request was sent to.
+func (a *Auth) isSignedForRightService() bool {
+	// Requests to IAM and STS are parsed by ParseQueryAPI, the only function that sets bodyHash.
+	if isForIAMOrSTS := a.bodyHash != ""; isForIAMOrSTS {
+		return a.Scope.Service == "iam" || a.Scope.Service == "sts"
+	}
+	return a.Scope.Service == "s3"
 }
 
 func serverTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05Z") }

@@ -82,15 +82,18 @@ func (a Auth) verifyV2(r *http.Request, secret string) error {
 	return a.mismatch(first, "")
 }
 
-// checkSignedV2 is checkSigned for version 2, which signs all x-amz-* headers and no others.
-func checkSignedV2(h http.Header) error {
-	var missing []string
-	for name := range h {
+// checkSignedV2 refuses a request with a version 2 signature if it has any x-minio-source-* header (importPrefix).
+//
+// These headers set the date and the ETag of an imported version. They must be signed, or anyone with a presigned URL
+// could backdate an object. But the only extension headers that version 2 can sign are those named x-amz-*.
+func checkSignedV2(header http.Header) error {
+	var unsigned []string
+	for name := range header {
 		if lower := strings.ToLower(name); strings.HasPrefix(lower, importPrefix) {
-			missing = append(missing, lower)
+			unsigned = append(unsigned, lower)
 		}
 	}
-	return notSigned(missing)
+	return notSigned(unsigned) // nil for an empty list
 }
 
 // pathFormsV2 returns the spellings of the path that a client may have signed with version 2. For "/bucket" they
@@ -148,16 +151,16 @@ func withQueryHeaders(r *http.Request) http.Header {
 			continue
 		}
 		key := http.CanonicalHeaderKey(name)
-		if QueryHeader(QueryV2, name) && r.Header[key] == nil {
+		if IsHeaderParam(QueryV2, name) && r.Header[key] == nil {
 			h[key] = append(h[key], value)
 		}
 	}
 	return h
 }
 
-// QueryHeader reports whether a parameter of a presigned URL is a header: x-amz-* in both
+// IsHeaderParam reports whether a parameter of a presigned URL is a header: x-amz-* in both
 // versions, and Content-Type and Content-MD5 in version 2.
-func QueryHeader(kind Kind, name string) bool {
+func IsHeaderParam(kind Kind, name string) bool {
 	if len(name) > len("x-amz-") && hasPrefixFold(name, "x-amz-") {
 		return true
 	}

@@ -69,11 +69,16 @@ func (s *Store) ReadObject(ctx context.Context, o client.Object, off, n int64) c
 	return inMemory{bytes.NewReader(document(o.ETag)[off : off+n])}
 }
 
-// document returns the document with that entity tag: capacity.xml if the tag has three figures, else system.xml.
+// document generates the content of capacity.xml or system.xml from the ETag that GetObject has made up for it.
+//
+// A download has two steps: GetObject announces the size, and ReadObject delivers the bytes. The free space may change
+// in between, and with it the length of capacity.xml. So GetObject freezes the figures in the ETag, as
+// "sosapi-<capacity>-<available>-<used>". The ETag of system.xml has no figures.
 func document(etag string) []byte {
-	var c capacityInfo
-	if n, _ := fmt.Sscanf(etag, etagPrefix+"%d-%d-%d", &c.Capacity, &c.Available, &c.Used); n == 3 {
-		return s3xml.Marshal(&c)
+	var space capacityInfo
+	_, err := fmt.Sscanf(etag, etagPrefix+"%d-%d-%d", &space.Capacity, &space.Available, &space.Used)
+	if hasFigures := err == nil; hasFigures {
+		return s3xml.Marshal(&space)
 	}
 	return s3xml.Marshal(&systemInfo{
 		ProtocolVersion: `"1.0"`, ModelName: `"Mini Ozone ` + version.Get().Version + `"`,

@@ -19,89 +19,109 @@ import (
 
 // keyCopies sorts the disks by their copy of one key file.
 type keyCopies struct {
-	name     string
-	current  []*Disk // have the key that the newest label records
-	other    []*Disk // have a content that no label explains
-	removed  []*Disk // lack the file, although their label records it
-	unusable []*Disk // have an outdated key, or a zeroed sector
+	name         string
+	current      []*Disk // have the key that the newest label records
+	unrecognised []*Disk // have a content that no label explains
+	removed      []*Disk // lack the file, although their label records it
+	unusable     []*Disk // have an outdated key, or a zeroed sector
 }
 
-// classifyKeyCopies groups the disks by the state of their copy of a key file. newestSum is the file's checksum in the
-// newest label, or "" if that label has no such key.
+// classifyKeyCopies groups the disks by the state of their copy of the named key file.
+//
+// The label of each disk records the checksum that the key had when the disk was last in use. newestSum is the checksum
+// in the newest of all labels, or "" if the store no longer has this key. So a file that matches newestSum is current,
+// and a file that matches only the label of its own disk has missed a change of the key.
 func classifyKeyCopies(name, newestSum string, disks []*Disk) keyCopies {
-	c := keyCopies{name: name}
-	for _, d := range disks {
-		key, has := d.keys[name]
-		sumInOwnLabel := d.label.Keys[name]
-		if !has {
+	copies := keyCopies{name: name}
+	for _, disk := range disks {
+		content, hasFile := disk.keys[name]
+		sumInOwnLabel := disk.label.Keys[name]
+		if !hasFile {
 			if sumInOwnLabel != "" {
-				c.removed = append(c.removed, d)
+				copies.removed = append(copies.removed, disk)
 			}
 			continue
 		}
-		fileSum := checksum(key)
-		isZeroed := bytes.HasPrefix(key, []byte{0})
+
+		fileSum := checksum(content)
+		matchesOwnLabel := fileSum == sumInOwnLabel
 		switch {
 		case fileSum == newestSum:
-			c.current = append(c.current, d)
-		case fileSum == sumInOwnLabel && newestSum == "":
-			continue // the key was removed while this disk was absent, see setAsideRemovedKeys
-		// The key was changed while this disk was absent. But if the disk has run without the others, its key may be
-		// the newer one.
-		case fileSum == sumInOwnLabel && !ranApart(d, disks, name):
-			c.unusable = append(c.unusable, d)
-		case isZeroed: // key files are text, so the sector is damaged
-			c.unusable = append(c.unusable, d)
-		default: // edited by an operator, or damaged in another way
-			c.other = append(c.other, d)
+			copies.current = append(copies.current, disk)
+		case matchesOwnLabel && newestSum == "":
+			// The key was removed while this disk was absent. setAsideRemovedKeys deals with the leftover file.
+		case matchesOwnLabel && !mayHaveNewerKey(disk, disks, name):
+			// The key was changed while this disk was absent.
+			copies.unusable = append(copies.unusable, disk)
+		case bytes.HasPrefix(content, []byte{0}):
+			// Key files are text, so this is a zeroed sector.
+			copies.unusable = append(copies.unusable, disk)
+		default:
+			// The file was edited by an operator, is damaged in another way, or may have a newer key than the others.
+			copies.unrecognised = append(copies.unrecognised, disk)
 		}
 	}
-	return c
+	return copies
 }
 
-// ranApart reports whether a disk of a cluster's machine has last run without any of the disks that have another key.
-// Each disk can start that machine by itself, so their labels do not show which key is the newer one.
-func ranApart(d *Disk, all []*Disk, name string) bool {
-	if !d.label.hasLeftJournal() { // the disk is not in a cluster
+// mayHaveNewerKey reports whether the named key on a disk may be newer than the different key on other disks, even
+// though one of those has the newest label.
+//
+// That is possible only on a machine of a cluster, which can start with any one of its disks. If the machine has run
+// once with only disk A and once with only disk B, their labels do not show which run came last.
+func mayHaveNewerKey(disk *Disk, all []*Disk, name string) bool {
+	isInCluster := disk.label.hasJoinedCluster()
+	if !isInCluster {
 		return false
 	}
 	for _, other := range all {
-		hasOtherKey := checksum(other.keys[name]) != d.label.Keys[name]
-		ranTogether := slices.Contains(d.label.InUse, other.label.Disk)
-		if hasOtherKey && ranTogether {
-			return false
+		hasDifferentKey := checksum(other.keys[name]) != disk.label.Keys[name]
+		tookPartInLastRun := slices.Contains(disk.label.InUse, other.label.Disk)
+		if hasDifferentKey && tookPartInLastRun {
+			return false // both disks had the same key during that run, so the other disk got its key later
 		}
 	}
 	return true
 }
 
-// chooseKey decides which content of a key file is right, given the copies on the disks. newestSum is the file's
-// checksum in the newest label. found reports whether any disk has a usable copy. If the copies contradict each other,
-// found is true and the error says so.
+// chooseKey decides which content of the named key file is right, given the copies on the disks. newestSum is the
+// checksum that the store last recorded for the file. found reports whether any disk has a usable copy. If the copies
+// contradict each other, found is true and the error says so.
 func chooseKey(name, newestSum string, disks []*Disk) (key []byte, found bool, err error) {
-	c := classifyKeyCopies(name, newestSum, disks)
-	if len(c.current) > 0 {
-		key = c.current[0].keys[name]
-		return key, true, c.checkUnchanged(key)
-	}
-	// No disk has the recorded key. The operator may have replaced it everywhere, and then the new files must agree.
-	candidates := c.changed(nil)
-	// Without a valid new key, fall back to the invalid files. The server that needs the key then says what is wrong.
-	if len(candidates) == 0 {
-		candidates = c.other
-	}
+	copies := classifyKeyCopies(name, newestSum, disks)
 	switch {
-	case len(candidates) > 0 && c.countSame(candidates[0]) == len(candidates):
-		return candidates[0].keys[name], true, nil
-	case len(candidates) > 0:
-		return nil, true, ozerr.New(ozerr.InvalidRequest, "%s differ, but each disk needs the same keys. Copy the "+
-			"right file to all folders, and keep the others in a safe place; then start again", c.paths(candidates))
-	case len(c.unusable) > 0:
+	case len(copies.current) > 0:
+		// The recorded key still exists. It is right, unless the operator has begun to replace it on other disks.
+		key = copies.current[0].keys[name]
+		return key, true, copies.checkUnchanged(key)
+	case len(copies.unrecognised) > 0:
+		// The recorded key is gone, and the files have a new content. The operator may have replaced the key.
+		key, err = copies.chooseReplacement()
+		return key, true, err
+	case len(copies.unusable) > 0:
 		return nil, false, ozerr.New(ozerr.InvalidRequest, "every copy of a key is damaged or outdated: %s. Mount a "+
 			"disk that has the key, or replace these files with your copy of the key; then start again",
-			c.paths(c.unusable))
+			copies.paths(copies.unusable))
 	}
 	return nil, false, nil
+}
+
+// chooseReplacement returns the new content of a key file whose recorded key is on no disk any more. It returns an
+// error if the disks disagree about the new content. At least one disk must have an unrecognised file.
+func (c keyCopies) chooseReplacement() ([]byte, error) {
+	var noCurrentKey []byte
+	candidates := c.changed(noCurrentKey) // leaves out the files that look damaged rather than edited
+	if len(candidates) == 0 {
+		// All files look damaged. Use them anyway, so that the server that needs the key says what is wrong with it.
+		candidates = c.unrecognised
+	}
+
+	allAgree := c.countSame(candidates[0]) == len(candidates)
+	if !allAgree {
+		return nil, ozerr.New(ozerr.InvalidRequest, "%s differ, but each disk needs the same keys. Copy the "+
+			"right file to all folders, and keep the others in a safe place; then start again", c.paths(candidates))
+	}
+	return candidates[0].keys[c.name], nil
 }
 
 // checkUnchanged returns an error if an operator has changed or removed the current key on only some of the disks.
@@ -119,16 +139,16 @@ func (c keyCopies) checkUnchanged(current []byte) error {
 
 // changed returns the disks on which an operator has replaced the current key, which is nil if no disk has that key.
 func (c keyCopies) changed(current []byte) []*Disk {
-	return slices.DeleteFunc(slices.Clone(c.other), func(d *Disk) bool {
+	return slices.DeleteFunc(slices.Clone(c.unrecognised), func(d *Disk) bool {
 		// Damage produces neither a new valid key, nor the same content on two disks.
 		isDamaged := !isOtherKey(c.name, d.keys[c.name], current) && c.countSame(d) == 1
 		return isDamaged
 	})
 }
 
-// countSame returns how many disks of c.other have the same content as d.
+// countSame returns how many disks of c.unrecognised have the same content as d.
 func (c keyCopies) countSame(d *Disk) (count int) {
-	for _, o := range c.other {
+	for _, o := range c.unrecognised {
 		if checksum(o.keys[c.name]) == checksum(d.keys[c.name]) {
 			count++
 		}
@@ -144,18 +164,25 @@ func (c keyCopies) paths(disks []*Disk) string {
 	return strings.Join(paths, " ")
 }
 
-// isOtherKey reports whether the content of a key file is valid, and is neither key nor a damaged copy of key.
+// isOtherKey reports whether content, read from the named key file, is a valid key that really differs from key, rather
+// than the same key or a damaged copy of it.
 func isOtherKey(name string, content, key []byte) bool {
-	// The file of the master keys has its own format, so for that file the second result counts.
-	_, err := keyfile.ParseList(string(content))
-	if name == SSEKey {
-		_, err = sse.ParseKeyring(content)
-	}
-	if err != nil {
+	if !isValidKeyFile(name, content) {
 		return false
 	}
+	isSame := checksum(content) == checksum(key) // unlike bytes.Equal, this ignores surrounding white space
 	// A flipped bit often turns one hex digit into another, which leaves the file valid.
-	return checksum(content) != checksum(key) && !differsInOneByte(content, key)
+	return !isSame && !differsInOneByte(content, key)
+}
+
+// isValidKeyFile reports whether content has the right format for the named key file.
+func isValidKeyFile(name string, content []byte) bool {
+	if name == SSEKey {
+		_, err := sse.ParseKeyring(content)
+		return err == nil
+	}
+	_, err := keyfile.ParseList(string(content))
+	return err == nil
 }
 
 // differsInOneByte recognises a flipped bit, which often turns one hex digit into another.

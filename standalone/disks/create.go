@@ -21,66 +21,81 @@ import (
 
 func newID() string { return strings.ToLower(rand.Text()[:10]) }
 
-// create labels the disks of a new store, or of a store that had a single folder. It is safe to interrupt at any time.
-// Once enrol has marked the folders, a single-folder server refuses them. The store exists as soon as beginJournal has
-// written one complete label, and only after that does DropOldOM delete the state of the former om.
+// create sets up a store on several disks. The folders are either all empty, or one of them holds a single-folder
+// store, whose metadata is taken over. A crash at any step is harmless, because the old metadata is not deleted here.
 func (s *Set) create(ctx context.Context) error {
 	disks := s.all()
 	if err := s.checkInitialDisks(); err != nil {
 		return err
 	}
-	isIntended := func(d *Disk) bool { return !d.blank() || d.markedNew }
-	if !slices.ContainsFunc(disks, isIntended) { // the paths may be mistyped
+
+	// If no folder has data, the paths may be mistyped, and the real store may be nearby. The operator rules that out
+	// by creating a marker file in one of the folders.
+	hasDataOrMarker := func(disk *Disk) bool { return !disk.blank() || disk.markedNew }
+	if !slices.ContainsFunc(disks, hasDataOrMarker) {
 		if err := s.checkNoneNearby(ctx); err != nil {
 			return err
 		}
 	}
-	omDir, err := findOM(disks)
+	oldMetadataDir, err := findOM(disks) // "" for a new store
 	if err != nil {
 		return err
 	}
+
+	// enrol gives the disks their ids and keys. From then on, a single-folder server refuses the folders.
 	if err := s.enrol(ctx, disks); err != nil {
 		return err
 	}
-	if err := onAll(ctx, s.o.patience, disks, (*Disk).eraseJournal); err != nil {
+	// An interrupted attempt may have left part of a journal.
+	if err := onAll(ctx, s.opts.timeouts, disks, (*Disk).eraseJournal); err != nil {
 		return err
 	}
-	return s.beginJournal(ctx, disks, omDir)
+	// The store exists as soon as beginJournal has written one complete label, the file that ties a disk to its store.
+	return s.beginJournal(ctx, disks, oldMetadataDir)
 }
 
 // HasOnlyBegunToGrow reports whether a folder with the ListFile is still a whole store. No disk gets a state before
 // every disk has a label.
 func HasOnlyBegunToGrow(dir string) bool {
 	_, ofLabel := os.Stat(filepath.Join(dir, labelFile))
-	_, ofLog := os.Stat(filepath.Join(dir, oldOM, "log"))
+	_, ofLog := os.Stat(filepath.Join(dir, omDirName, "log"))
 	return errors.Is(ofLabel, fs.ErrNotExist) && ofLog == nil
 }
 
-// enrol makes the disks the members of a first state, and writes the keys to them, but no labels yet.
+// enrol prepares the disks of a new store: it gives each disk an id, and writes the key files to it. The labels, which
+// record the disks as part of the store, are prepared only in memory. The caller has to commit them.
 func (s *Set) enrol(ctx context.Context, disks []*Disk) error {
-	now := state{Store: newID()}
-	// An interrupted attempt may have written labels. Keep their store id, and do not use their generations again.
-	for _, d := range disks {
-		now.Store = cmp.Or(d.label.Store, now.Store)
-		now.Cluster = cmp.Or(now.Cluster, d.cluster)
-		s.auth.noteReserved(d.label)
-	}
-	for _, d := range disks {
-		d.label = label{Disk: newID(), Reserved: d.label.Reserved, state: state{Store: now.Store}}
-		now.Members = append(now.Members, s.describe(d, Member{ID: d.label.Disk}))
-	}
-	s.auth.state = now
-	s.auth.uncommitted = true
+	s.draftFirstLabels(disks)
 	if err := s.distributeKeys(ctx, disks); err != nil {
 		return err
 	}
-	for _, d := range disks {
-		if err := d.Trouble(); err != nil {
-			return fmt.Errorf("%s: %w", d.Path, err)
+	for _, disk := range disks {
+		if err := disk.Trouble(); err != nil { // distributeKeys tolerates failed disks, but a new store needs all
+			return fmt.Errorf("%s: %w", disk.Path, err)
 		}
-		d.setID(d.label.Disk)
+		disk.setID(disk.label.Disk)
 	}
 	return nil
+}
+
+// draftFirstLabels builds, in memory, the first state of a new store and a label with a new id for each of its disks.
+func (s *Set) draftFirstLabels(disks []*Disk) {
+	first := state{Store: newID()}
+	// An interrupted attempt may have left labels on the disks. Keep their store id. Also note which version numbers
+	// (generations) that attempt has reserved, because no number may be used twice.
+	for _, disk := range disks {
+		first.Store = cmp.Or(disk.label.Store, first.Store)
+		first.Cluster = cmp.Or(first.Cluster, disk.cluster)
+		s.authority.noteReserved(disk.label)
+	}
+
+	for _, disk := range disks {
+		id := newID()
+		disk.label = label{Disk: id, Reserved: disk.label.Reserved, state: state{Store: first.Store}}
+		first.Members = append(first.Members, s.refreshedMember(disk, Member{ID: id}))
+	}
+	s.authority.state = first
+	s.authority.uncommitted = true
 }
 
 // checkInitialDisks returns an error unless all folders can be used to create a store.
@@ -92,7 +107,7 @@ func (s *Set) checkInitialDisks() error {
 			err = cmp.Or(d.unmounted, s.checkNotMistyped(d))
 		}
 		if err == nil {
-			err = cmp.Or(d.unwritable, d.checkNames(), raftnode.CheckNotRestoring(filepath.Join(d.Path, oldOM)))
+			err = cmp.Or(d.unwritable, d.checkNames(), raftnode.CheckNotRestoring(filepath.Join(d.Path, omDirName)))
 		}
 		if err != nil {
 			return s.explainUnusable(d, err)
@@ -101,15 +116,17 @@ func (s *Set) checkInitialDisks() error {
 	return nil
 }
 
-// explainUnusable adds the remedy to the reason why a folder cannot become a disk at a start.
+// explainUnusable returns the error for the operator when a new store cannot use the folder d for the reason why. The
+// message includes the remedy.
 func (s *Set) explainUnusable(d *Disk, why error) error {
 	switch {
 	case errors.Is(why, syscall.EROFS):
 		return ozerr.New(ozerr.Unavailable, "%s is read-only, and a store starts only on disks that it can write "+
 			"to. Nothing was changed. Repair the file systems, or copy the folders to other disks", d.Path)
 	case errors.Is(why, fs.ErrPermission) && d.isMissing:
+		parentAndRemedy := d.checkOwner() // reads like "/mnt: permission denied; run: mkdir -p ..."
 		return ozerr.New(ozerr.Unavailable, "nothing was changed, because a folder cannot be created in %v",
-			d.checkOwner())
+			parentAndRemedy)
 	case errors.Is(why, fs.ErrPermission):
 		return s.explainPermission(why)
 	}
@@ -133,7 +150,7 @@ func findOM(disks []*Disk) (string, error) {
 	var dirs []string
 	for _, d := range disks {
 		if d.hasOM {
-			dirs = append(dirs, filepath.Join(d.Path, oldOM))
+			dirs = append(dirs, filepath.Join(d.Path, omDirName))
 		}
 	}
 	switch {
@@ -166,28 +183,44 @@ func (b firstBase) AddBasePart(index uint64, n int, part []byte, last bool) erro
 	return b.set.addBasePart(b.ctx, index, n, part, last)
 }
 
-// beginJournal writes a new journal to some of the disks, and then writes the labels. The disks must not have a journal
-// yet. If dir is not "", the journal starts with the state of the om in dir.
-func (s *Set) beginJournal(ctx context.Context, disks []*Disk, dir string) error {
+// beginJournal creates a journal on some of the disks, none of which may have one yet. It then commits the labels,
+// which record where the copies of the journal are. If omDir is not "", the journal begins with a base: a snapshot of
+// the metadata in that directory. Otherwise the journal is empty.
+func (s *Set) beginJournal(ctx context.Context, disks []*Disk, omDir string) error {
 	s.journal = journal{fileSizes: map[string]int64{}, tail: logName(1), current: map[*Disk]bool{}}
-	s.auth.state.Journal = nil
-	wanted := min(len(disks), wantedCopies(len(s.auth.state.Members), s.o.Parity))
-	for rest := slices.Clone(disks); len(s.journal.current) < wanted; {
-		d := mostFreeSpace(rest)
-		rest = slices.DeleteFunc(rest, func(o *Disk) bool { return o == d })
-		s.auth.state.Journal = append(s.auth.state.Journal, d.ID())
-		s.journal.current[d] = true
+	s.authority.state.Journal = nil
+	for _, disk := range s.chooseJournalDisks(disks) {
+		s.authority.state.Journal = append(s.authority.state.Journal, disk.ID())
+		s.journal.current[disk] = true // a base is written only to copies that count as up to date
 	}
-	if dir != "" {
-		if err := raftnode.MoveToJournal(ctx, dir, firstBase{s.Journal(ctx)}); err != nil {
-			return fmt.Errorf("take over the metadata in %s: %w", dir, err)
+
+	if omDir != "" {
+		baseWriter := firstBase{s.Journal(ctx)}
+		if err := raftnode.MoveToJournal(ctx, omDir, baseWriter); err != nil {
+			return fmt.Errorf("take over the metadata in %s: %w", omDir, err)
 		}
+		// The log now begins after the base, instead of at entry 1.
+		s.journal.lastIndex = s.journal.base()
+		s.journal.tail = logName(s.journal.lastIndex + 1)
 	}
-	s.journal.lastIndex = s.journal.base()
-	s.journal.tail = logName(s.journal.lastIndex + 1)
-	// The copies still lack their first log file. Marking them as outdated makes step write that file.
+
+	// No copy has the first log file yet. Mark all as outdated, so that the commit below writes that file to them
+	// before it writes the labels.
 	clear(s.journal.current)
-	return s.step(ctx, s.auth.draft())
+	firstState := s.authority.draft()
+	return s.commitOnWorkingDisks(ctx, firstState)
+}
+
+// chooseJournalDisks returns the disks that get a copy of a new journal: those with the most free space.
+func (s *Set) chooseJournalDisks(disks []*Disk) (chosen []*Disk) {
+	count := min(len(disks), wantedCopies(len(s.authority.state.Members), s.opts.Parity))
+	remaining := slices.Clone(disks)
+	for range count {
+		best := mostFreeSpace(remaining)
+		chosen = append(chosen, best)
+		remaining = slices.DeleteFunc(remaining, func(disk *Disk) bool { return disk == best })
+	}
+	return chosen
 }
 
 // restoreJournal replaces the journal by the state of the om in dir. The old journal is kept under another name.
@@ -196,7 +229,7 @@ func (s *Set) restoreJournal(ctx context.Context, disks []*Disk, dir string) err
 	if err != nil {
 		return err
 	}
-	if own := s.auth.state.Cluster; at.Cluster != own && own != "" {
+	if own := s.authority.state.Cluster; at.Cluster != own && own != "" {
 		return ozerr.New(ozerr.InvalidArgument, "%s has the metadata of cluster %s, but the disks belong to %s",
 			dir, at.Cluster, own)
 	}
@@ -208,7 +241,7 @@ func (s *Set) restoreJournal(ctx context.Context, disks []*Disk, dir string) err
 		return err
 	}
 	aside := fmt.Sprintf("%s.replaced-%d", journalDir, time.Now().UnixMilli())
-	err = onAll(ctx, s.o.patience, disks, func(d *Disk) error {
+	err = onAll(ctx, s.opts.timeouts, disks, func(d *Disk) error {
 		if err := d.root.Rename(journalDir, aside); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -226,7 +259,7 @@ func CheckNoNewerBackup(folders []string, dir string) error {
 	var newest ombackup.Header
 	var folder string
 	for _, disk := range folders {
-		path := filepath.Join(disk, firstDir, "om-backup")
+		path := filepath.Join(disk, firstDatanodeDir, "om-backup")
 		_, backup, _, err := ombackup.Find(path)
 		if err != nil {
 			continue
@@ -251,7 +284,7 @@ func (s *Set) DropOldOM() {
 		if d.hasOM {
 			d.enqueue(func() {
 				for _, name := range []string{"table", "snapshot", "backup", "om.id", "cluster", "log"} {
-					_ = d.root.RemoveAll(filepath.Join(oldOM, name)) // the next start tries again
+					_ = d.root.RemoveAll(filepath.Join(omDirName, name)) // the next start tries again
 				}
 			})
 		}

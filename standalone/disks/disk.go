@@ -42,7 +42,7 @@ type Disk struct {
 	id             string        // the member id; "" if the disk is not a member or is not identified yet
 	examined       bool          // the first operation has ended
 	lastDone       chan struct{} // closed when the last operation has ended
-	used           time.Time     // when a caller last got an answer
+	lastAnswer     time.Time     // when a caller last got an answer
 	overdue        int           // operations for which callers have stopped waiting
 	ended          error         // why the folder is not used
 	retryAt        time.Time     // when to examine the folder again; zero means only after it changes
@@ -55,15 +55,20 @@ type Disk struct {
 
 var errNoAnswer = errors.New("it does not answer")
 
-// Trouble returns why the disk cannot be used now, nil if it can.
+// Trouble returns why the disk cannot be used now, or nil if it can. Unlike Ended, it also reports the temporary
+// condition of a disk that does not answer.
 func (d *Disk) Trouble() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	isBusy := d.overdue > 0 || !d.examined
-	if d.ended == nil && isBusy {
+	switch {
+	case d.ended != nil: // the disk was taken out of use
+		return d.ended
+	case !d.examined: // the first read of the folder has not returned yet
+		return errNoAnswer
+	case d.overdue > 0: // a call to the disk has timed out, and still hangs
 		return errNoAnswer
 	}
-	return d.ended
+	return nil
 }
 
 func (d *Disk) answers() bool {
@@ -98,8 +103,8 @@ func (d *Disk) Fail(why error) { d.end(why, retryLater) }
 
 // Values of the parameter retry of end.
 const (
-	retryLater   = true
-	untilChanged = false // the folder is examined again only when it changes
+	retryLater          = true
+	retryOnFolderChange = false // the folder is examined again only when it changes
 )
 
 // end takes the folder out of use, and closes it once the pending operations have finished. With retry, the folder is
@@ -170,20 +175,50 @@ func (d *Disk) failUnlessFull(err error) error {
 func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 // asleep reports whether the disk may have stopped spinning.
-func (d *Disk) asleep(p patience) bool {
+func (d *Disk) asleep(p diskTimeouts) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return time.Since(d.used) > p.awake
+	return time.Since(d.lastAnswer) > p.staysAwake
 }
 
 // onAll runs f on the disks at the same time, and returns all errors.
-func onAll(ctx context.Context, p patience, disks []*Disk, f func(*Disk) error) (err error) {
+func onAll(ctx context.Context, p diskTimeouts, disks []*Disk, f func(*Disk) error) (err error) {
 	for _, o := range each(ctx, p, unhurried, disks, func(d *Disk) (struct{}, error) { return struct{}{}, f(d) }) {
 		if o.err != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", o.Path, o.err))
 		}
 	}
 	return err
+}
+
+// collectFromAll runs f on the disks at the same time, and returns the outcome for each disk, in any order. A disk that
+// hangs gets errNoAnswer, but only after the full timeout, however quickly the other disks answer.
+func collectFromAll[T any](ctx context.Context, timeouts diskTimeouts, disks []*Disk,
+	f func(*Disk) (T, error)) []outcome[T] {
+	return each(ctx, timeouts, unhurried, disks, f)
+}
+
+// probePaths runs probe for all paths at the same time, and returns the outcome for each path, in any order. The paths
+// need not belong to the store. Each is wrapped in a temporary Disk, which provides the timeout for a path that hangs.
+func probePaths[T any](ctx context.Context, timeouts diskTimeouts, paths []string,
+	probe func(*Disk) (T, error)) []outcome[T] {
+	var folders []*Disk
+	for _, path := range paths {
+		folders = append(folders, Folder(path))
+	}
+	return collectFromAll(ctx, timeouts, folders, probe)
+}
+
+// runWithTimeout runs f on the queue of one disk, and waits for the result. If the disk stops making progress, the
+// error is errNoAnswer, and f may still be running.
+func (s *Set) runWithTimeout(ctx context.Context, disk *Disk, f func(*Disk) error) error {
+	return onAll(ctx, s.opts.timeouts, []*Disk{disk}, f)
+}
+
+// awaitQueuedWork waits until the disks have finished all calls that were queued for them so far, or have timed out.
+func awaitQueuedWork(ctx context.Context, timeouts diskTimeouts, disks ...*Disk) error {
+	// A disk runs its calls in order, so an empty call returns only after all earlier ones.
+	return onAll(ctx, timeouts, disks, func(*Disk) error { return nil })
 }
 
 func writeSynced(f *os.File, data []byte, offset int64) error {
@@ -229,13 +264,13 @@ func syncFile(root *os.Root, name string) error {
 func Folder(path string) *Disk { return &Disk{Path: path, examined: true} }
 
 // Asleep reports whether a disk has been idle for so long that Do allows it extra time to spin up.
-func (s *Set) Asleep(d *Disk) bool { return d.asleep(s.o.patience) }
+func (s *Set) Asleep(d *Disk) bool { return d.asleep(s.opts.timeouts) }
 
 // Do runs f as an operation of a disk, and waits until the disk is silent. In that case, f may still be running.
 func (s *Set) Do(ctx context.Context, d *Disk, f func() error) error {
-	p := s.o.patience
+	p := s.opts.timeouts
 	if !d.asleep(p) {
-		p.limit = p.silence // the disk needs no time to spin up
+		p.long = p.short // the disk needs no time to spin up
 	}
 	return onAll(ctx, p, []*Disk{d}, func(*Disk) error { return f() })
 }

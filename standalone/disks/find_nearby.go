@@ -11,29 +11,33 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// findNearby returns the folders with a store that the operator may have meant instead of the blank folders of s: the
-// folders up to two levels above and below them, and Options.DefaultFolders. Folders beside them usually belong to
-// somebody else. As in checkNoneAdded, what is found is never used, and a path that hangs is skipped.
+// findNearby returns the folders of existing stores that the operator may have meant instead of the empty folders on
+// the command line. It searches around those folders, and in the default locations. Paths that hang are skipped.
+//
+// The result is only for error messages. Such a store must not be opened, because it may be a backup copy or somebody
+// else's.
 func (s *Set) findNearby(ctx context.Context) (found []string) {
-	var locations []*Disk
-	for _, path := range slices.Concat(s.o.Paths, s.o.DefaultFolders) {
-		locations = append(locations, Folder(path))
-	}
-	for _, o := range each(ctx, s.o.patience, unhurried, locations, s.storesAround) {
-		found = append(found, o.value...)
+	locations := slices.Concat(s.opts.Paths, s.opts.DefaultFolders)
+	for _, result := range probePaths(ctx, s.opts.timeouts, locations, s.storesAround) {
+		found = append(found, result.value...)
 	}
 	slices.Sort(found)
 	return slices.Compact(found)
 }
 
-// storesAround is an operation that searches one location for findNearby.
+// storesAround returns the folders that hold a store at or near a location. The location is either a default folder or
+// an empty folder from the command line. The error is always nil, and exists for the sake of probePaths.
 func (s *Set) storesAround(location *Disk) ([]string, error) {
-	dirs := []string{location.Path}
-	if slices.Contains(s.o.Paths, location.Path) {
+	candidates := []string{location.Path}
+	if isOnCommandLine := slices.Contains(s.opts.Paths, location.Path); isOnCommandLine {
+		// The operator may have typed too little or too much, such as /mnt/disk for /mnt/disk/data. So look two levels
+		// down and up instead. Sibling folders are left out, because they usually belong to somebody else.
+		const levelsDown = 2
 		parent := filepath.Dir(location.Path)
-		dirs = append(foldersBelow(location.Path, 2), parent, filepath.Dir(parent))
+		grandparent := filepath.Dir(parent)
+		candidates = append(foldersBelow(location.Path, levelsDown), parent, grandparent)
 	}
-	return slices.DeleteFunc(dirs, func(dir string) bool { return !hasStore(dir) }), nil
+	return slices.DeleteFunc(candidates, func(dir string) bool { return !hasStore(dir) }), nil
 }
 
 // foldersBelow returns the entries of dir, which need not exist, down to a depth. It does not look into a store.
@@ -63,23 +67,23 @@ func (s *Set) checkNoneNearby(ctx context.Context) error {
 	}
 	return ozerr.New(ozerr.InvalidRequest, "there is a store in %s, but the command line names only folders without "+
 		"one. Nothing was changed. To keep its objects, name exactly its folders. To begin an empty store beside it, "+
-		"create an empty file %q in %s", strings.Join(found, " "), NewFile, s.o.Paths[0])
+		"create an empty file %q in %s", strings.Join(found, " "), NewFile, s.opts.Paths[0])
 }
 
 // CheckNoneNearby returns an error if there is a store up to two levels above or below a folder that has none, or if
 // the folder is not among the former ones, see Options.FormerFolders.
 func CheckNoneNearby(ctx context.Context, dir string, former []string) error {
-	s := &Set{o: Options{Paths: []string{dir}, FormerFolders: former, patience: defaultPatience()}}
+	s := &Set{opts: Options{Paths: []string{dir}, FormerFolders: former, timeouts: defaultTimeouts()}}
 	return s.checkNoneNearby(ctx)
 }
 
 // forgottenFolders returns Options.FormerFolders if the command line names none of them. It does not look into them,
 // because their disks may not be mounted.
 func (s *Set) forgottenFolders() []string {
-	if slices.ContainsFunc(s.o.FormerFolders, func(dir string) bool { return slices.Contains(s.o.Paths, dir) }) {
+	if slices.ContainsFunc(s.opts.FormerFolders, func(dir string) bool { return slices.Contains(s.opts.Paths, dir) }) {
 		return nil
 	}
-	return s.o.FormerFolders
+	return s.opts.FormerFolders
 }
 
 // checkNotForgotten refuses to create an empty store if the service has run on other folders.
@@ -90,5 +94,5 @@ func (s *Set) checkNotForgotten() error {
 	}
 	return ozerr.New(ozerr.InvalidRequest, "this service has run on %s, but its settings now name only folders "+
 		"without a store. Nothing was changed. Correct MINIO_VOLUMES, and check the other settings too. To begin an "+
-		"empty store, create an empty file %q in %s", strings.Join(former, " "), NewFile, s.o.Paths[0])
+		"empty store, create an empty file %q in %s", strings.Join(former, " "), NewFile, s.opts.Paths[0])
 }

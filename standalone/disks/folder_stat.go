@@ -12,13 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// folderStat identifies a folder, to detect when a different folder appears at the same path. Only the field nearest is
+// folderStat identifies a folder, to detect when a different folder appears at the same path. Only the field access is
 // set if the path does not exist.
 type folderStat struct {
 	device, inode uint64
 	isDir         bool
 	modified      time.Time
-	nearest       access // of the folder, or else of the closest one above it; only statWithAccess sets this
+	access        access // of the folder, or else of the closest one above it; only statWithAccess sets this
 }
 
 func (s folderStat) isSameFolder(other folderStat) bool {
@@ -41,14 +41,17 @@ func nearestExisting(path string) (string, fs.FileInfo) {
 	return path, info
 }
 
-// statWithAccess is like statFolder, but also changes with anything that can make an unusable folder usable.
+// statWithAccess returns a fingerprint of a folder: the result of statFolder, plus the device, owner and mode. If the
+// folder does not exist, these three are taken from its nearest existing ancestor. By comparing fingerprints, the
+// caller notices a mount, chown or chmod that may have made the folder usable.
 func statWithAccess(path string) folderStat {
-	p := statFolder(path)
+	fingerprint := statFolder(path)
 	if _, info := nearestExisting(path); info != nil {
 		stat := info.Sys().(*syscall.Stat_t)
-		p.nearest = access{uint64(stat.Dev), stat.Uid, stat.Gid, info.Mode()} //nolint:unconvert // other systems
+		device := uint64(stat.Dev) //nolint:unconvert // the type differs on other systems
+		fingerprint.access = access{device: device, user: stat.Uid, group: stat.Gid, mode: info.Mode()}
 	}
-	return p
+	return fingerprint
 }
 
 // checkWritable returns an error if this process may not write to a folder, or may not create it.

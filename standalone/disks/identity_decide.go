@@ -22,19 +22,19 @@ type identityFacts struct {
 	diverged     string // a disk has run on its own since a recovery gave it up
 	twoHistories string // labels have different histories
 
-	moved     string // a named folder had a path that is no longer named
-	hasStayed bool   // a folder is where its own label says
-	originals string // former paths still have the same disks
-	hidden    string // former paths cannot be read, which proves nothing
-	unnamed   string // other disks of the store are at paths that are not named
-	isMarked  bool   // a folder has the CopyFile
+	moved           string // a named folder had a path that is no longer named
+	hasUnmovedDisk  bool   // a folder is where its own label says
+	originals       string // former paths still have the same disks
+	unreadablePaths string // former paths cannot be read, which proves nothing
+	unnamedDisks    string // other disks of the store are at paths that are not named
+	isMarkedAsCopy  bool   // a folder has the CopyFile
 
 	tablesDir      string // Options.TablesDir has metadata, or may have some
 	isNewTablesDir bool   // the labels have recorded another one
 }
 
 // mayHaveOriginal is enough to refuse a start that could write to an original, but not to stop a backup.
-func (f identityFacts) mayHaveOriginal() bool { return f.originals != "" || f.hidden != "" }
+func (f identityFacts) mayHaveOriginal() bool { return f.originals != "" || f.unreadablePaths != "" }
 
 // identityRow is a row of the decision.
 type identityRow struct {
@@ -51,37 +51,95 @@ const (
 	rowSame  = "same"
 )
 
-// rows returns the table. The first row that applies decides.
+// rows returns the decision table by which a start tells whether its folders are the same store as before, a moved
+// store, a copy, or a mixture that it must refuse. The first row that applies decides, so the refusals come first.
 func (f identityFacts) rows() []identityRow {
-	isCopyWithNewDir := f.isMarked && f.isNewTablesDir
+	accepted := []identityRow{
+		{name: rowCopy, applies: f.originals != ""}, // the same disks still exist at their former paths
+		{name: rowMoved, applies: f.moved != ""},
+		{name: rowSame, applies: true},
+	}
+	return slices.Concat(f.mixedFolderRows(), f.unsafeCopyRows(), f.splitHistoryRows(), accepted)
+}
+
+// mixedFolderRows returns the rows of the decision table that refuse to start with folders that do not belong together.
+// Each fact in f is a text that names the offending folders, or "" if there are none.
+func (f identityFacts) mixedFolderRows() []identityRow {
+	return []identityRow{
+		{
+			name:    "same-disk-twice",
+			applies: f.sameDisk != "",
+			refusal: f.sameDisk + " are copies of one disk. Mount the right disks, " +
+				"or empty the older copy to use it as a new disk; then start again",
+		},
+		{
+			name:    "two-machines",
+			applies: f.machines != "",
+			refusal: f.machines + ". The cluster needs both: put each disk back into its machine, then start again",
+		},
+		{
+			name:    "two-stores",
+			applies: f.stores != "",
+			refusal: f.stores + ". Mount the right disks. If the data of one of these stores is " +
+				"not needed any more, empty its folders; then start again",
+		},
+		// One folder is a complete single-folder store, and the other disks were added to a copy of that folder.
+		grownApart(f.runsAlone, "the other disks"),
+	}
+}
+
+// unsafeCopyRows returns the rows of the decision table that refuse to start what may be a copy of a store, because the
+// copy could write to folders of its original. A string in f names the folders concerned, or is "" if there are none.
+func (f identityFacts) unsafeCopyRows() []identityRow {
+	// After its first start, a copy no longer knows where its original is. So it cannot tell whether a metadata folder
+	// that it has not used before belongs to the original.
+	isCopyWithNewDir := f.isMarkedAsCopy && f.isNewTablesDir
 	mayShareTablesDir := f.mayHaveOriginal() || isCopyWithNewDir
 	return []identityRow{
-		{"same-disk-twice", f.sameDisk != "", f.sameDisk + " are copies of one disk. Mount the right disks, " +
-			"or empty the older copy to use it as a new disk; then start again"},
-		{"two-machines", f.machines != "", f.machines + ". The cluster needs both: put each disk back into its " +
-			"machine, then start again"},
-		{"two-stores", f.stores != "", f.stores + ". Mount the right disks. If the data of one of these stores is " +
-			"not needed any more, empty its folders; then start again"},
-		grownApart(f.runsAlone, "the other disks"),
-		{"store-and-copy", f.mayHaveOriginal() && f.hasStayed, "the command line mixes the folders of a store with " +
-			"those of its copy. Nothing was changed. Name the folders of only one of the two. Only if the named " +
-			"folders replace their counterparts for good, first unmount or rename " + join(f.originals, f.hidden)},
-		{"shared-metadata-dir", mayShareTablesDir && f.tablesDir != "", "the folders are a copy of a store, which " +
-			"may also use " + f.tablesDir + ". Nothing was changed. Copy its content into one of the folders, and " +
-			"give the copy an empty --metadata-dir, or none. If the store has moved for good, unmount or rename its " +
-			"old folders instead"},
-		{"unnamed-disks", f.moved != "" && f.unnamed != "", f.moved + ", and its store also has disks that the " +
-			"command line does not name: " + f.unnamed + ". Nothing was changed. If this is a copy of the store, " +
-			"copy those folders too, and name their copies. If the store has moved, name all its disks"},
-		{"diverged", f.diverged != "", f.diverged + ": " + errDiverged.Error() + ". Nothing was changed. Start " +
-			"with the disks of only one of the two histories, and keep the others until you are sure that you need " +
-			"none of their data"},
-		{"two-times", f.twoHistories != "", f.twoHistories + " are from different times or copies of the store. " +
-			"Nothing was changed. Mount the right disks, or unmount those that are from a snapshot or a test; " +
-			"then start again"},
-		{rowCopy, f.originals != "", ""},
-		{rowMoved, f.moved != "", ""},
-		{rowSame, true, ""},
+		{
+			name:    "store-and-copy",
+			applies: f.mayHaveOriginal() && f.hasUnmovedDisk,
+			refusal: "the command line mixes the folders of a store with " +
+				"those of its copy. Nothing was changed. Name the folders of only one of the two. Only if the named " +
+				"folders replace their counterparts for good, first unmount or rename " +
+				join(f.originals, f.unreadablePaths),
+		},
+		{
+			name:    "shared-metadata-dir",
+			applies: mayShareTablesDir && f.tablesDir != "",
+			refusal: "the folders are a copy of a store, which may also use " + f.tablesDir +
+				". Nothing was changed. Copy its content into one of the folders, and " +
+				"give the copy an empty --metadata-dir, or none. If the store has moved for good, unmount or rename " +
+				"its old folders instead",
+		},
+		{
+			name:    "unnamed-disks",
+			applies: f.moved != "" && f.unnamedDisks != "",
+			refusal: f.moved + ", and its store also has disks that the command line does not name: " +
+				f.unnamedDisks + ". Nothing was changed. If this is a copy of the store, " +
+				"copy those folders too, and name their copies. If the store has moved, name all its disks",
+		},
+	}
+}
+
+// splitHistoryRows returns the rows of the decision table that refuse to start with disks of one store that have run
+// separately from each other. Each fact in f names the offending disks, or is "" if there are none.
+func (f identityFacts) splitHistoryRows() []identityRow {
+	return []identityRow{
+		{
+			name:    "diverged",
+			applies: f.diverged != "",
+			refusal: f.diverged + ": " + errDiverged.Error() + ". Nothing was changed. Start " +
+				"with the disks of only one of the two histories, and keep the others until you are sure that you " +
+				"need none of their data",
+		},
+		{
+			name:    "two-times",
+			applies: f.twoHistories != "",
+			refusal: f.twoHistories + " are from different times or copies of the store. " +
+				"Nothing was changed. Mount the right disks, or unmount those that are from a snapshot or a test; " +
+				"then start again",
+		},
 	}
 }
 
@@ -97,6 +155,12 @@ func (r identityRow) err() error {
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s (docs/reference/identity.md, row %s)", r.refusal, r.name)
 }
+
+// isAtRecordedPaths reports whether the verdict is that the store has been neither moved nor copied.
+func (r identityRow) isAtRecordedPaths() bool { return r.name == rowSame }
+
+// isCopy reports whether the verdict is that the folders are a copy of a store that still exists.
+func (r identityRow) isCopy() bool { return r.name == rowCopy }
 
 func grownApart(folder, others string) identityRow {
 	return identityRow{"grown-apart", folder != "", fmt.Sprintf("%s is a store of its own, and %s have grown from "+

@@ -10,8 +10,8 @@ import (
 func allIdentityFacts() (all []identityFacts) {
 	var f identityFacts
 	texts := []*string{&f.sameDisk, &f.machines, &f.stores, &f.runsAlone, &f.diverged, &f.twoHistories, &f.moved,
-		&f.originals, &f.hidden, &f.unnamed, &f.tablesDir}
-	flags := []*bool{&f.hasStayed, &f.isMarked, &f.isNewTablesDir}
+		&f.originals, &f.unreadablePaths, &f.unnamedDisks, &f.tablesDir}
+	flags := []*bool{&f.hasUnmovedDisk, &f.isMarkedAsCopy, &f.isNewTablesDir}
 	for bits := range 1 << (len(texts) + len(flags)) {
 		for i, text := range texts {
 			*text = strings.Repeat("/path", bits>>i&1)
@@ -32,17 +32,17 @@ func TestEveryCombinationOfFactsKeepsThePromises(t *testing.T) {
 		reached[row.name] = true
 		refused := row.err() != nil
 		conflicts := f.sameDisk + f.machines + f.stores + f.runsAlone + f.diverged + f.twoHistories
-		mayBeCopy := f.originals+f.hidden != ""
+		mayBeCopy := f.originals+f.unreadablePaths != ""
 		for promise, c := range map[string]struct{ given, then bool }{
 			"different histories never run together":      {conflicts != "", refused},
 			"a copy needs evidence":                       {row.name == rowCopy, f.originals != ""},
 			"a copy spares the backup of its original":    {f.originals != "", refused || row.name == rowCopy},
-			"a copy gets no named disk of its original":   {mayBeCopy && f.hasStayed, refused},
+			"a copy gets no named disk of its original":   {mayBeCopy && f.hasUnmovedDisk, refused},
 			"a copy gets no added disk of its original":   {f.moved != "", row.name != rowSame},
 			"a copy gets no metadata of its original":     {mayBeCopy && f.tablesDir != "", refused},
-			"no disk is left behind silently":             {f.moved != "" && f.unnamed != "", refused},
-			"an honest store starts":                      {conflicts+f.originals+f.hidden+f.unnamed == "" && !f.isMarked, !refused},
-			"a store may leave a path that it cannot see": {conflicts+f.unnamed+f.tablesDir == "" && !f.hasStayed, !refused},
+			"no disk is left behind silently":             {f.moved != "" && f.unnamedDisks != "", refused},
+			"an honest store starts":                      {conflicts+f.originals+f.unreadablePaths+f.unnamedDisks == "" && !f.isMarkedAsCopy, !refused},
+			"a store may leave a path that it cannot see": {conflicts+f.unnamedDisks+f.tablesDir == "" && !f.hasUnmovedDisk, !refused},
 		} {
 			if c.given && !c.then {
 				t.Fatalf("with %+v, the row %s breaks the promise that %s", f, row.name, promise)

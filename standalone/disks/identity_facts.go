@@ -11,46 +11,66 @@ import (
 	"strings"
 )
 
-// gatherIdentity collects the facts by which a start decides whether the folders are the same store as before, a moved
-// store, a copy, or a mixture. labelled is empty if the store has no state yet. added has the recorded paths of the
-// added disks that have not been examined.
-func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, added []string) identityFacts {
+// gatherIdentity collects the facts by which a start decides whether its folders are the same store as before, a moved
+// store, a copy, or a mixture.
+//
+// labelled are the disks with a label, the file that records the store's disks and their paths. A new store and a
+// single-folder store have none. unexamined are the recorded paths of further disks, which the command line does not
+// name. Unless the store has moved, the caller examines those disks next, and calls gatherIdentity again.
+func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, unexamined []string) identityFacts {
 	folders := s.answering()
-	f := identityFacts{
+	facts := identityFacts{
 		sameDisk: describeDuplicateDisk(folders),
 		machines: describeMixedMachines(folders),
 		stores:   describeMixedStores(folders),
 	}
-	// earlierPath is "" for a disk that has not moved. A disk has stayed if its own label says so, and has moved if the
-	// newest label says so. Both can be true if a store and its copy are mixed.
-	for _, d := range labelled {
-		f.hasStayed = f.hasStayed || s.earlierPath(d, d.label.state) == ""
-		f.isMarked = f.isMarked || d.isCopy
-		if earlier := s.earlierPath(d, s.auth.state); earlier != "" && f.moved == "" {
-			f.moved = d.Path + " was at " + earlier + " before"
+	s.gatherMoveFacts(ctx, &facts, labelled, unexamined)
+	if len(labelled) == 0 {
+		return facts
+	}
+
+	// The comparison of the disks' histories goes by majority, so it waits until no more disks will be examined.
+	isLastCall := len(unexamined) == 0 || facts.moved != ""
+	if isLastCall {
+		facts.diverged, facts.twoHistories = s.compareHistories(labelled)
+	}
+	facts.runsAlone = s.folderThatRunsAlone() // a complete single-folder store does not belong among labelled disks
+
+	// A copy must not use the separate metadata folder (Options.TablesDir) of its original.
+	facts.isMarkedAsCopy = slices.ContainsFunc(labelled, func(disk *Disk) bool { return disk.isCopy })
+	facts.isNewTablesDir = s.opts.TablesDir != s.authority.state.TablesDir
+	mayBeCopy := facts.mayHaveOriginal() || facts.isMarkedAsCopy
+	if mayBeCopy && s.tablesDirMayHaveMetadata(ctx) {
+		facts.tablesDir = s.opts.TablesDir
+	}
+	return facts
+}
+
+// gatherMoveFacts adds to facts whether the disks are still at the paths that their labels record, and if not, what is
+// at those paths now. unexamined are the recorded paths of disks that the command line does not name.
+func (s *Set) gatherMoveFacts(ctx context.Context, facts *identityFacts, labelled []*Disk, unexamined []string) {
+	// A disk's own label can contradict the newest label if folders of a store and of its copy are mixed.
+	newest := s.authority.state
+	for _, disk := range labelled {
+		if s.earlierPath(disk, disk.label.state) == "" {
+			facts.hasUnmovedDisk = true
+		}
+		formerPath := s.earlierPath(disk, newest)
+		if formerPath != "" && facts.moved == "" { // one example is enough
+			facts.moved = disk.Path + " was at " + formerPath + " before"
 		}
 	}
-	// If the former paths still have the same disks, those are the originals, and these folders are copies.
-	f.originals, f.unnamed, f.hidden = s.classifyPaths(ctx, s.earlierPaths(labelled))
-	if len(labelled) == 0 {
-		return f
+
+	// If the former paths still have the same disks, those are the originals, and this server's folders are copies.
+	formerPaths := s.earlierPaths(labelled)
+	facts.originals, facts.unnamedDisks, facts.unreadablePaths = s.classifyPaths(ctx, formerPaths)
+
+	// What seems to have moved may be a copy, whose recorded paths lead to disks of the original. So any disk of the
+	// store at such a path is reported instead of used. An unreadable path counts as a lost disk.
+	if facts.moved != "" {
+		duplicates, otherDisks, _ := s.classifyPaths(ctx, unexamined)
+		facts.unnamedDisks = join(duplicates, otherDisks, facts.unnamedDisks)
 	}
-	if f.moved != "" {
-		twins, others, _ := s.classifyPaths(ctx, added) // unreadable disks count as lost
-		f.unnamed = join(twins, others, f.unnamed)
-	}
-	// Histories are compared by a majority of the labels. So the comparison waits for the next round if that round
-	// examines added disks, which it does unless the store has moved.
-	if len(added) == 0 || f.moved != "" {
-		f.diverged, f.twoHistories = s.compareHistories(labelled)
-	}
-	f.runsAlone = s.folderThatRunsAlone()
-	f.isNewTablesDir = s.o.TablesDir != s.auth.state.TablesDir
-	mayBeCopy := f.mayHaveOriginal() || f.isMarked
-	if mayBeCopy && s.hasTablesDir(ctx) {
-		f.tablesDir = s.o.TablesDir
-	}
-	return f
 }
 
 // join lists the paths that are not "".
@@ -77,16 +97,24 @@ func describeDuplicateDisk(folders []*Disk) string {
 	return ""
 }
 
-// describeMixedMachines names two folders that belong to different machines of one cluster, or returns "". Labels with
-// the same Store are of one machine even if their hosts differ, because a disk may have missed a renaming.
+// describeMixedMachines names two folders that belong to different machines of one cluster, or returns "".
 func describeMixedMachines(folders []*Disk) string {
-	ofCluster := slices.DeleteFunc(slices.Clone(folders), func(d *Disk) bool { return d.label.Role == nil })
-	for _, d := range ofCluster {
-		first := ofCluster[0]
-		isOfOtherMachine := d.label.Store != first.label.Store && d.label.Role.Host != first.label.Role.Host
-		if isOfOtherMachine && d.label.Role.Cluster == first.label.Role.Cluster {
+	inCluster := slices.DeleteFunc(slices.Clone(folders), func(disk *Disk) bool { return disk.label.Role == nil })
+	if len(inCluster) == 0 {
+		return ""
+	}
+
+	first := inCluster[0] // if the machines are mixed, some disk differs from this one
+	for _, disk := range inCluster[1:] {
+		// In a cluster, the disks of each machine form a set with its own Store id. Within a set, a different host name
+		// only means that a disk was absent when the machine was renamed.
+		if disk.label.Store == first.label.Store {
+			continue
+		}
+		isSameCluster := disk.label.Role.Cluster == first.label.Role.Cluster
+		if isSameCluster && disk.label.Role.Host != first.label.Role.Host {
 			return fmt.Sprintf("%s is a disk of %s, but %s is a disk of %s",
-				first.Path, first.label.Role.Host, d.Path, d.label.Role.Host)
+				first.Path, first.label.Role.Host, disk.Path, disk.label.Role.Host)
 		}
 	}
 	return ""
@@ -115,74 +143,106 @@ func describeMixedStores(folders []*Disk) string {
 	return ""
 }
 
-// earlierPath returns where a state has recorded a named disk, or "" if the command line still has that path.
-func (s *Set) earlierPath(d *Disk, recorded state) string {
-	m := recorded.member(d.label.Disk)
-	isGivenUp := m != nil && !slices.Contains(s.o.Paths, m.Path)
-	if isGivenUp && slices.Contains(s.o.Paths, d.Path) {
-		return m.Path
+// earlierPath returns the path from which a disk was moved or copied, according to the list of disks in recorded. It
+// returns "" if the disk does not count as moved.
+func (s *Set) earlierPath(disk *Disk, recorded state) string {
+	commandLine := s.opts.Paths
+	entry := recorded.member(disk.label.Disk)
+	switch {
+	case entry == nil:
+		return ""
+	case slices.Contains(commandLine, entry.Path):
+		return "" // the disk is where it was, or the store's disks have only swapped their paths
+	case !slices.Contains(commandLine, disk.Path):
+		return "" // a disk from "ozone admin disk add", which was found by following a recorded path
 	}
-	return ""
+	return entry.Path
 }
 
-// earlierPaths returns the former paths of the named disks. Every label has a say, because a copy that has run may have
-// the newest label. A store in one folder has no label, but its datanode knows the path.
-func (s *Set) earlierPaths(labelled []*Disk) (earlier []string) {
-	for _, d := range s.answering() {
-		if len(labelled) == 0 && !slices.Contains(s.o.Paths, d.lastPath) {
-			earlier = append(earlier, d.lastPath)
-		}
-		for _, witness := range labelled {
-			earlier = append(earlier, s.earlierPath(d, witness.label.state))
-		}
-	}
-	slices.Sort(earlier)
-	return slices.DeleteFunc(slices.Compact(earlier), func(path string) bool { return path == "" })
-}
-
-// classifyPaths reads the folders at some paths, and sorts the paths into three lists, each joined into one string.
-// twins hold a copy of an examined disk. others hold another disk of this store. The unreadable ones fail or hang.
-func (s *Set) classifyPaths(ctx context.Context, paths []string) (twins, others, unreadable string) {
-	var folders []*Disk
-	for _, path := range paths {
-		folders = append(folders, Folder(path))
-	}
-	examined := s.answering()
-	read := func(folder *Disk) (contents, error) {
-		here := statFolder(folder.Path)
-		for _, d := range examined {
-			if statFolder(d.Path).isSameFolder(here) && here.inode != 0 {
-				return contents{}, nil // only a second name, such as a symbolic link
+// earlierPaths returns the paths from which the server's folders were moved or copied, sorted and without duplicates.
+// labelled are the disks with a label. Each label records the paths of all disks of the store.
+func (s *Set) earlierPaths(labelled []*Disk) []string {
+	var paths []string
+	for _, folder := range s.answering() {
+		if len(labelled) == 0 {
+			// A single-folder store has no label, but its datanode remembers the path of its last run.
+			if !slices.Contains(s.opts.Paths, folder.lastPath) {
+				paths = append(paths, folder.lastPath)
 			}
+			continue
+		}
+		// The newest label alone is not enough. It may have been written by a copy of the store, and then has only the
+		// paths of that copy.
+		for _, disk := range labelled {
+			paths = append(paths, s.earlierPath(folder, disk.label.state))
+		}
+	}
+
+	paths = slices.DeleteFunc(paths, func(path string) bool { return path == "" }) // folders that have not moved
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// classifyPaths looks for disks of this store at paths that the server does not use. Each result is a space-separated
+// list of paths:
+//   - duplicates hold the same disk as one of the server's own folders, so one is a copy of the other;
+//   - otherDisks hold a different disk of this store;
+//   - unreadable paths fail or hang, so their content is unknown.
+func (s *Set) classifyPaths(ctx context.Context, paths []string) (duplicates, otherDisks, unreadable string) {
+	ownFolders := s.answering()
+	results := probePaths(ctx, s.opts.timeouts, paths, func(folder *Disk) (contents, error) {
+		if isAliasOfAny(folder.Path, ownFolders) {
+			return contents{}, nil // an alias is no copy, so treat it like an empty folder, which is in no list
 		}
 		err := folder.read()
 		return folder.contents, err
-	}
-	found := each(ctx, s.o.patience, unhurried, folders, read)
-	slices.SortFunc(found, func(a, b outcome[contents]) int { return strings.Compare(a.Path, b.Path) })
-	for _, o := range found {
+	})
+	slices.SortFunc(results, func(a, b outcome[contents]) int { return strings.Compare(a.Path, b.Path) })
+
+	for _, result := range results {
+		found := &result.value
 		switch {
-		case slices.ContainsFunc(examined, func(d *Disk) bool { return d.isSameDisk(&o.value) }):
-			twins = join(twins, o.Path)
-		case s.auth.state.member(o.value.label.Disk) != nil:
-			others = join(others, o.Path)
-		case o.err != nil:
-			unreadable = join(unreadable, o.Path)
+		case slices.ContainsFunc(ownFolders, func(own *Disk) bool { return own.isSameDisk(found) }):
+			duplicates = join(duplicates, result.Path)
+		case s.authority.state.member(found.label.Disk) != nil:
+			otherDisks = join(otherDisks, result.Path)
+		case result.err != nil: // checked last, because a partly readable folder may still have been identified
+			unreadable = join(unreadable, result.Path)
 		}
 	}
-	return twins, others, unreadable
+	return duplicates, otherDisks, unreadable
 }
 
-// hasTablesDir reports whether Options.TablesDir has metadata, or may have some once its disk is mounted or answers.
-func (s *Set) hasTablesDir(ctx context.Context) bool {
-	isMetadata := func(e os.DirEntry) bool { return e.Name() == oldOM || strings.HasPrefix(e.Name(), TablesPrefix) }
-	// Any error counts as "may have metadata": metadata was found, the disk is not mounted, or Do has timed out.
-	checkUnused := func() error {
-		entries, _ := os.ReadDir(s.o.TablesDir) // om cannot use an unreadable folder either
-		if slices.ContainsFunc(entries, isMetadata) {
-			return os.ErrExist
-		}
-		return CheckMounted(s.o.TablesDir, s.o.Fstab)
+// isAliasOfAny reports whether path is only a second name for one of the folders, such as a symbolic link.
+func isAliasOfAny(path string, folders []*Disk) bool {
+	stat := statFolder(path)
+	exists := stat.inode != 0
+	return slices.ContainsFunc(folders, func(folder *Disk) bool {
+		return statFolder(folder.Path).isSameFolder(stat) && exists
+	})
+}
+
+// tablesDirMayHaveMetadata reports whether the folder Options.TablesDir contains metadata of an om. The result is also
+// true if that cannot be ruled out, because the folder's disk hangs or is not mounted.
+func (s *Set) tablesDirMayHaveMetadata(ctx context.Context) bool {
+	dir := s.opts.TablesDir
+	if dir == "" {
+		return false
 	}
-	return s.o.TablesDir != "" && s.Do(ctx, Folder(s.o.TablesDir), checkUnused) != nil
+
+	isMetadata := func(entry os.DirEntry) bool {
+		return entry.Name() == omDirName || strings.HasPrefix(entry.Name(), TablesPrefix)
+	}
+	var hasMetadata bool
+	err := s.Do(ctx, Folder(dir), func() error {
+		entries, _ := os.ReadDir(dir) // an unreadable folder counts as empty, because om cannot use it either
+		if hasMetadata = slices.ContainsFunc(entries, isMetadata); hasMetadata {
+			return nil
+		}
+		return CheckMounted(dir, s.opts.Fstab)
+	})
+	if err != nil { // the disk hangs or is not mounted
+		return true
+	}
+	return hasMetadata
 }

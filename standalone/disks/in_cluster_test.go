@@ -15,9 +15,9 @@ func TestSurveyFindsStoresNearEmptyFolders(t *testing.T) {
 	s := newShelf(t, 2)
 	s.stop()
 	root, single := filepath.Dir(s.path(1)), t.TempDir()
-	s.must(os.MkdirAll(filepath.Join(single, oldOM, "log"), 0o750))
+	s.must(os.MkdirAll(filepath.Join(single, omDirName, "log"), 0o750))
 	outer := t.TempDir()
-	s.must(os.MkdirAll(filepath.Join(outer, "ozone/data", oldOM, "log"), 0o750))
+	s.must(os.MkdirAll(filepath.Join(outer, "ozone/data", omDirName, "log"), 0o750))
 	s.write(root+"/other/backup/packs/0/pack", "")
 	for name, c := range map[string]struct{ paths, defaults, want []string }{
 		"below":          {paths: []string{root}, want: s.o.Paths},

@@ -9,11 +9,11 @@ import (
 // Some labels may have the proposal, and name a copy that would miss the entry.
 func TestNoEntryIsAcknowledgedDuringAProposal(t *testing.T) {
 	s := newShelf(t, 3)
-	if !s.set.auth.propose(new(s.set.auth.draft())) {
+	if !s.set.authority.propose(new(s.set.authority.draft())) {
 		t.Fatal("the proposal is refused")
 	}
 	s.append(1, 10)
-	if !s.set.auth.settled() {
+	if !s.set.authority.settled() {
 		t.Error("the proposal is still open")
 	}
 }
@@ -78,7 +78,7 @@ func TestEveryEntryAfterTheBaseIsKept(t *testing.T) {
 	for name, forget := range map[string]func(*journal){"trim": (*journal).trim, "drop": (*journal).dropPrevious} {
 		for base := uint64(1); base <= 10; base++ {
 			j := journal{tail: logName(10), fileSizes: map[string]int64{
-				logName(1): 1, logName(4): 1, logName(7): 1, partName(base, 0) + lastPart: 1,
+				logName(1): 1, logName(4): 1, logName(7): 1, partName(base, 0) + lastPartSuffix: 1,
 			}}
 			next := j.logWith(base + 1)
 			forget(&j)
@@ -97,8 +97,8 @@ func TestARecoveryForgetsTheTables(t *testing.T) {
 	_, err := Recover(t.Context(), s.o, "")
 	s.must(err)
 	s.starts()
-	if s.set.Tables() != "" {
-		t.Errorf("the tables are %q", s.set.Tables())
+	if s.set.TablesFolderName() != "" {
+		t.Errorf("the tables are %q", s.set.TablesFolderName())
 	}
 }
 

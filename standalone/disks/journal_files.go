@@ -35,15 +35,15 @@ type journal struct {
 }
 
 const (
-	journalDir  = "journal"
-	recordMagic = "\xf0OZJ"
-	lastPart    = ".last"
+	journalDir     = "journal"
+	recordMagic    = "\xf0OZJ"
+	lastPartSuffix = ".last"
 
 	// The offsets of the fields in a record, and the size of its header.
-	sumOffset    = 4
-	lengthOffset = 8
-	indexOffset  = 12
-	recordHead   = 20
+	sumOffset         = 4
+	lengthOffset      = 8
+	indexOffset       = 12
+	recordHeaderBytes = 20
 
 	// fileBytes is the size at which a new log file is started. Files are read and copied as a whole.
 	fileBytes = 1 << 20
@@ -59,11 +59,16 @@ func basePrefix(index uint64) string { return fmt.Sprintf("base-%020d-", index) 
 
 func partName(index uint64, n int) string { return fmt.Sprintf("%s%06d", basePrefix(index), n) }
 
-// indexOf returns the index in the name of a file. ok is false if the file does not belong to a journal.
+// indexOf parses the name of a journal file, and returns the index of the log entry after which the file is named. For
+// a log file, that is its first entry. For a part of a base (a snapshot), it is the last entry that the base includes.
+// ok is false for any other name.
 func indexOf(name string) (index uint64, ok bool) {
+	// Sscanf is lenient: it accepts short numbers, and ignores trailing text such as ".tmp". So a name is valid only if
+	// formatting the parsed numbers gives the same name again.
 	part := 0
 	if _, err := fmt.Sscanf(name, "base-%20d-%6d", &index, &part); err == nil {
-		return index, strings.TrimSuffix(name, lastPart) == partName(index, part)
+		plainName := strings.TrimSuffix(name, lastPartSuffix) // the final part of a base has this suffix
+		return index, plainName == partName(index, part)
 	}
 	_, err := fmt.Sscanf(name, "log-%20d", &index)
 	return index, err == nil && name == logName(index)
@@ -82,27 +87,45 @@ func recordSum(name string, offset int, record []byte) uint32 {
 	return crc32c.Update(crc32c.Sum(position), record[lengthOffset:])
 }
 
-// appendRecord adds a record to the content of a file.
-func appendRecord(file []byte, name string, last uint64, data []byte) []byte {
-	offset := len(file)
-	file = append(file, recordMagic+"\x00\x00\x00\x00"...) // the checksum is filled in last
+// appendRecord encodes data as a record, appends the record to the content of a journal file, and returns the extended
+// content. lastIndex is the index of the last log entry in data.
+func appendRecord(file []byte, fileName string, lastIndex uint64, data []byte) []byte {
+	const checksumPlaceholder = "\x00\x00\x00\x00"
+	start := len(file)
+	file = append(file, recordMagic+checksumPlaceholder...)
 	file = binary.BigEndian.AppendUint32(file, uint32(len(data)))
-	file = append(binary.BigEndian.AppendUint64(file, last), data...)
-	binary.BigEndian.PutUint32(file[offset+sumOffset:], recordSum(name, offset, file[offset:]))
+	file = binary.BigEndian.AppendUint64(file, lastIndex)
+	file = append(file, data...)
+
+	// The checksum includes the file's name and the offset, so that the record is valid only at this position.
+	record := file[start:]
+	binary.BigEndian.PutUint32(record[sumOffset:], recordSum(fileName, start, record))
 	return file
 }
 
-// recordAt returns the record at an offset, nil if there is no good one.
-func recordAt(file []byte, name string, offset int) []byte {
-	if len(file)-offset < recordHead || string(file[offset:offset+sumOffset]) != recordMagic {
+// recordAt returns the record, including its header, that begins at an offset in the content of a journal file. It
+// returns nil if no complete and intact record begins there.
+func recordAt(file []byte, fileName string, offset int) []byte {
+	if len(file)-offset < recordHeaderBytes {
 		return nil
 	}
-	end := offset + recordHead + int(binary.BigEndian.Uint32(file[offset+lengthOffset:]))
-	storedSum := binary.BigEndian.Uint32(file[offset+sumOffset:])
-	if end > len(file) || storedSum != recordSum(name, offset, file[offset:end]) {
+	header := file[offset : offset+recordHeaderBytes]
+	if string(header[:len(recordMagic)]) != recordMagic {
 		return nil
 	}
-	return file[offset:end]
+	dataBytes := int(binary.BigEndian.Uint32(header[lengthOffset:]))
+	end := offset + recordHeaderBytes + dataBytes
+	if end > len(file) {
+		return nil
+	}
+
+	// The checksum includes the file's name and the offset, so it also rejects an intact record that belongs elsewhere.
+	record := file[offset:end]
+	storedSum := binary.BigEndian.Uint32(header[sumOffset:])
+	if storedSum != recordSum(fileName, offset, record) {
+		return nil
+	}
+	return record
 }
 
 // merged is a file, put together from its copies.
@@ -111,7 +134,7 @@ type merged struct {
 	payloads  [][]byte // the data of each record
 	lastIndex uint64   // index in the last record
 
-	repairs []outcome[string] // the paths of the copies that Set.load has written again
+	repairs []outcome[string] // the paths of the copies that Set.loadAndRepair has written again
 }
 
 // merge assembles a file by taking each record from any copy in which the record is valid. It stops at the first offset
@@ -124,7 +147,7 @@ func merge(name string, copies [][]byte) (m merged, damaged bool) {
 			return m, hasRecordAfter(copies, name, len(m.content))
 		}
 		m.content = append(m.content, record...)
-		m.payloads = append(m.payloads, record[recordHead:])
+		m.payloads = append(m.payloads, record[recordHeaderBytes:])
 		m.lastIndex = binary.BigEndian.Uint64(record[indexOffset:])
 	}
 }
@@ -159,17 +182,30 @@ func (m merged) complete(name, next string) bool {
 	return len(m.payloads) == 1 // a part of a base is a single record
 }
 
-// forgetBrokenBases forgets the last part of each base that lacks an earlier part. Such a base then counts as
-// incomplete, and does not supersede older files.
+// forgetBrokenBases makes sure that a base with missing files does not count as complete.
+//
+// A base is a snapshot of om's tables, split into numbered files called parts. The presence of its last part marks a
+// base as complete, and a complete base supersedes older files. So if an earlier part is missing, the last part is
+// removed from the journal's list of files.
 func (j *journal) forgetBrokenBases() {
 	for name := range j.fileSizes {
-		if index, _ := indexOf(name); strings.HasSuffix(name, lastPart) {
-			for n := 0; partName(index, n)+lastPart != name; n++ {
-				if _, ok := j.fileSizes[partName(index, n)]; !ok {
-					delete(j.fileSizes, name)
-					break
-				}
-			}
+		if strings.HasSuffix(name, lastPartSuffix) && !j.hasAllPartsBefore(name) {
+			delete(j.fileSizes, name)
+		}
+	}
+}
+
+// hasAllPartsBefore reports whether the journal has all the numbered files of a snapshot, from part 0 up to the part
+// with the valid file name lastPartName.
+func (j *journal) hasAllPartsBefore(lastPartName string) bool {
+	snapshotIndex, _ := indexOf(lastPartName)
+	for part := 0; ; part++ {
+		name := partName(snapshotIndex, part)
+		if reachedLast := name+lastPartSuffix == lastPartName; reachedLast {
+			return true
+		}
+		if _, exists := j.fileSizes[name]; !exists {
+			return false
 		}
 	}
 }
@@ -191,7 +227,7 @@ func (j *journal) previousBase() uint64 {
 // baseBefore returns the index of the newest complete base below limit, 0 if there is none.
 func (j *journal) baseBefore(limit uint64) (index uint64) {
 	for name := range j.fileSizes {
-		if !strings.HasSuffix(name, lastPart) {
+		if !strings.HasSuffix(name, lastPartSuffix) {
 			continue
 		}
 		if i, _ := indexOf(name); i < limit {
@@ -214,41 +250,49 @@ func (j *journal) logWith(index uint64) (file string) {
 // trim forgets all bases except the last two complete ones, and also forgets the log that precedes those two.
 func (j *journal) trim() { j.fileSizes = j.filesFrom(cmp.Or(j.previousBase(), j.base())) }
 
-// dropPrevious forgets everything that the newest complete base replaces. The parts of a newer base stay.
+// dropPrevious removes from the journal's list of files everything that the newest complete base (a snapshot of om's
+// tables) supersedes: older bases, and log files without any later entry. A base that is still being written stays.
 func (j *journal) dropPrevious() {
-	first := j.logWith(j.base() + 1)
-	newest := basePrefix(j.base())
-	maps.DeleteFunc(j.fileSizes, func(name string, _ int64) bool { // names sort by their index
-		isOlderBase := name < newest
-		isOlderLog := isLog(name) && name < first
-		return isOlderBase || isOlderLog
+	firstNeededLog := j.logWith(j.base() + 1)
+	newestBasePrefix := basePrefix(j.base())
+
+	// The names contain a zero-padded log index, so among files of one kind, a smaller name means an older file.
+	maps.DeleteFunc(j.fileSizes, func(name string, _ int64) bool {
+		if isLog(name) {
+			return name < firstNeededLog
+		}
+		return name < newestBasePrefix
 	})
 }
 
-// filesFrom returns the sizes of the files that are needed from the base with this index on: that base, the log after
-// it, and the newest complete base.
-func (j *journal) filesFrom(base uint64) map[string]int64 {
-	files := maps.Clone(j.fileSizes)
-	first := j.logWith(base + 1)
-	oldest := basePrefix(base)
-	newest := basePrefix(j.base())
-	maps.DeleteFunc(files, func(name string, _ int64) bool {
+// filesFrom returns the files that the journal must keep in order to replay from the base (a snapshot of om's tables)
+// at startIndex. These are that base and the log files after it. If there is a newer complete base, the newest is
+// included too. The result maps file names to sizes.
+func (j *journal) filesFrom(startIndex uint64) map[string]int64 {
+	firstNeededLog := j.logWith(startIndex + 1)
+	startBasePrefix := basePrefix(startIndex)
+	newestBasePrefix := basePrefix(j.base())
+	isNeeded := func(name string) bool {
 		if isLog(name) {
-			return name < first // names sort by their index
+			return name >= firstNeededLog // the names of log files sort from oldest to newest
 		}
-		return !strings.HasPrefix(name, oldest) && !strings.HasPrefix(name, newest)
-	})
+		return strings.HasPrefix(name, startBasePrefix) || strings.HasPrefix(name, newestBasePrefix)
+	}
+
+	files := maps.Clone(j.fileSizes)
+	maps.DeleteFunc(files, func(name string, _ int64) bool { return !isNeeded(name) })
 	return files
 }
 
-// sizes returns the bytes in the newest base and in the log after it, without the tail.
-func (j *journal) sizes() (base, log int64) {
-	for name, size := range j.filesFrom(j.base()) {
+// sizes returns the size of the newest base (a snapshot of om's tables), and of the finished log files that follow it.
+func (j *journal) sizes() (baseBytes, logBytes int64) {
+	finishedFiles := j.filesFrom(j.base()) // never includes the log file that is still being appended to
+	for name, size := range finishedFiles {
 		if isLog(name) {
-			log += size
+			logBytes += size
 		} else {
-			base += size
+			baseBytes += size
 		}
 	}
-	return base, log
+	return baseBytes, logBytes
 }

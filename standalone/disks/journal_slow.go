@@ -65,14 +65,20 @@ func (s *Set) quickSpares(now state) []*Disk {
 	return slices.DeleteFunc(s.quick(s.spares(now)), func(d *Disk) bool { return !s.journal.fitsOn(d) })
 }
 
-// slowDiskLeft returns a slow disk that loses its copy of the journal in the state next, if the commit need not wait
-// for that disk's label. Otherwise it returns nil. Waiting would hold up all appends for four writes to the slow disk.
-// The caller holds s.writing.
-func (s *Set) slowDiskLeft(next state) *Disk {
-	for _, d := range s.working(common(s.auth.state.Journal, next.InUse)) {
-		isRelieved := s.isSlow(d) && !slices.Contains(next.Journal, d.ID())
-		if isRelieved && next.oneMayBeLate() {
-			return d
+// slowDiskToSkip returns a slow disk for which the commit of the state next need not wait, or nil if there is none.
+//
+// A commit writes to every disk several times, and blocks all appends to the journal meanwhile. When the commit moves
+// the journal off a slow disk, that very disk would hold up the appends. So the disk is skipped, provided that enough
+// other disks record the state. The caller holds s.writing.
+func (s *Set) slowDiskToSkip(next state) *Disk {
+	journalDisks := s.working(common(s.authority.state.Journal, next.InUse))
+	for _, disk := range journalDisks {
+		keepsJournal := slices.Contains(next.Journal, disk.ID())
+		if !s.isSlow(disk) || keepsJournal {
+			continue
+		}
+		if next.canCommitWithoutOneDisk() {
+			return disk
 		}
 	}
 	return nil

@@ -29,7 +29,7 @@ func TestJournalLeavesASlowDiskOnlyForASpare(t *testing.T) {
 			}
 			s.must(s.set.SetNodes(t.Context(), "cluster", nodes))
 			s.set.ShareOutlierWatch(watch)
-			s.set.o.patience.awake = time.Hour
+			s.set.opts.timeouts.staysAwake = time.Hour
 			slow := s.copies()[0]
 			for range 10 {
 				time.AfterFunc(2*time.Second, s.hang(slow))

@@ -68,10 +68,10 @@ func (s *shelf) hang(disk int) (thaw func()) {
 func TestHangingDiskStopsNothing(t *testing.T) {
 	s := newShelf(t, 4)
 	hanging := s.copies()[0]
-	s.set.o.patience.silence = time.Second // it applies only when another disk has answered
+	s.set.opts.timeouts.short = time.Second // it applies only when another disk has answered
 	thaw := s.hang(hanging)
 	s.append(1, 10)
-	s.set.o.patience.silence = time.Hour
+	s.set.opts.timeouts.short = time.Hour
 	s.must(s.set.addCopies(t.Context(), ""))
 	if got := s.copies(); len(got) != 3 || slices.Contains(got, hanging) {
 		t.Fatalf("disk %d hangs, and the journal is on %v", hanging, got)
@@ -85,13 +85,13 @@ func TestHangingDiskStopsNothing(t *testing.T) {
 func TestSleepingDiskIsWaitedFor(t *testing.T) {
 	s := newShelf(t, 3)
 	before := s.set.committed().Generation
-	s.set.o.patience = patience{silence: time.Millisecond, limit: time.Hour}
+	s.set.opts.timeouts = diskTimeouts{short: time.Millisecond, long: time.Hour}
 	time.AfterFunc(100*time.Millisecond, s.hang(1))
 	s.append(1, 10)
 	if s.set.committed().Generation != before {
 		t.Error("the labels have changed")
 	}
-	s.set.o.patience = s.o.patience
+	s.set.opts.timeouts = s.o.timeouts
 }
 
 // With too few disks nothing is acknowledged, until one of them returns.
@@ -121,7 +121,7 @@ func TestRottenCopiesRepairEachOther(t *testing.T) {
 	names := s.set.journal.names()
 	rot := func() {
 		for disk := 1; disk <= 3; disk++ { // another record in each copy
-			s.flip(s.path(disk, journalDir, names[0]), disk*(recordHead+12)-1)
+			s.flip(s.path(disk, journalDir, names[0]), disk*(recordHeaderBytes+12)-1)
 		}
 		s.flip(s.path(1, journalDir, names[1]), 30)
 		s.flip(s.path(2, journalDir, names[1]), len(s.set.journal.tailContent)-1)
@@ -250,7 +250,7 @@ func TestFullDisksKeepTheirCopies(t *testing.T) {
 		_, err := s.set.Journal(ctx).Append(5, []byte(record))
 		done <- err
 	}()
-	for !errors.Is(s.set.tend(ctx), ErrFull) {
+	for !errors.Is(s.set.reconcileDisks(ctx), ErrFull) {
 		select {
 		case err := <-done:
 			t.Fatalf("the write has ended with %v, and the journal is on %v", err, s.copies())
@@ -263,7 +263,7 @@ func TestFullDisksKeepTheirCopies(t *testing.T) {
 	for _, n := range full {
 		s.disk(n).full.Store(false)
 	}
-	s.must(<-done, s.set.tend(ctx))
+	s.must(<-done, s.set.reconcileDisks(ctx))
 	s.records = append(s.records, record)
 	s.only(full...)
 	s.starts()
@@ -286,10 +286,10 @@ func TestCopyMovesFromAFullDisk(t *testing.T) {
 func TestStallLeavesTwoCopies(t *testing.T) {
 	s := newShelf(t, 6)
 	before := s.copies()
-	s.set.o.patience.silence = time.Millisecond // it applies only when one has answered
+	s.set.opts.timeouts.short = time.Millisecond // it applies only when one has answered
 	thaw1, thaw2 := s.hang(before[1]), s.hang(before[2])
 	s.append(1, 10)
-	s.set.o.patience = s.o.patience
+	s.set.opts.timeouts = s.o.timeouts
 	thaw1()
 	thaw2()
 	s.await("++++++")
@@ -343,7 +343,7 @@ func TestLastPartWithoutTheOthers(t *testing.T) {
 	s.must(s.writeBase(t.Context()))
 	s.append(2, fileBytes)
 	s.stop()
-	for _, name := range []string{partName(5, 0), partName(5, 4) + lastPart} {
+	for _, name := range []string{partName(5, 0), partName(5, 4) + lastPartSuffix} {
 		s.write(s.path(1, journalDir, name), string(appendRecord(nil, name, 5, []byte("part"))))
 	}
 	s.starts()
@@ -353,8 +353,8 @@ func TestLastPartIsDeletedFirst(t *testing.T) {
 	s := newShelf(t, 2)
 	part := s.path(1, journalDir, partName(3, 0))
 	s.write(part, "part")
-	s.write(s.path(1, journalDir, partName(3, 1)+lastPart, "file"), "keeps the last part from being deleted")
-	s.set.prune([]*Disk{s.disk(1)})
+	s.write(s.path(1, journalDir, partName(3, 1)+lastPartSuffix, "file"), "keeps the last part from being deleted")
+	s.set.deleteObsoleteFiles([]*Disk{s.disk(1)})
 	<-s.disk(1).enqueue(func() {})
 	s.read(part)
 }

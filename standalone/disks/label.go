@@ -33,7 +33,7 @@ type state struct {
 	// Earlier has the stamps of the latest states from which this state descends, oldest first.
 	Earlier []stamped `json:",omitempty"`
 	Members []Member
-	Former  []Former `json:",omitempty"` // the disks that have left most recently, limited to Most entries
+	Former  []Former `json:",omitempty"` // the disks that have left most recently, limited to MaxDisks entries
 	// Before holds the ids of the previous voters while a membership change is in progress.
 	Before    []string          `json:",omitempty"`
 	InUse     []string          // ids of the disks to which this state was written
@@ -118,24 +118,39 @@ func (s state) vacated(path string) bool {
 	return wasRemoved && !isOccupied
 }
 
-// retire moves a member disk to the list of former disks. successor is the id of its replacement, or "". retire does
-// nothing if there is no such member.
-func (s *state) retire(id, successor string) {
-	m := s.member(id)
-	if m == nil {
+// retire moves a member disk to the list of former disks, by which the store recognises the disk if it ever returns.
+// successorID is the id of its replacement, or "". retire does nothing if no member disk has the given id.
+func (s *state) retire(id, successorID string) {
+	member := s.member(id)
+	if member == nil {
 		return
 	}
-	// until is the newest label that this store can have written to the disk. A later one shows that the disk has run
-	// as a separate store. A voter could do that only after a new recovery, so any generation of the present recovery
-	// is fine.
-	until := version{Recovery: s.Recovery, Generation: math.MaxUint64}
-	if m.Lost != nil {
-		until = *m.Lost
+	retired := Former{
+		ID:        id,
+		Path:      member.Path,
+		Nodes:     member.Nodes,
+		Successor: successorID,
+		Until:     s.newestVersionExpectedOn(member),
 	}
-	surplus := max(0, len(s.Former)+1-Most) // the list is limited, so the oldest entries drop out
-	retired := Former{ID: id, Path: m.Path, Nodes: m.Nodes, Successor: successor, Until: until}
-	s.Former = append(s.Former[surplus:], retired)
+
+	const maxFormerDisks = MaxDisks
+	oldestToForget := max(0, len(s.Former)+1-maxFormerDisks)
+	s.Former = append(s.Former[oldestToForget:], retired)
 	s.drop(id)
+}
+
+// newestVersionExpectedOn returns an upper bound for the version of the state that this store has written to a leaving
+// disk. If the disk comes back with a higher version, it has run as a separate store in the meantime.
+//
+// Versions are ordered first by Recovery, which only "ozone admin disk recover" raises, and then by Generation, which
+// every update raises.
+func (s *state) newestVersionExpectedOn(member *Member) version {
+	if givenUpAt := member.Lost; givenUpAt != nil {
+		return *givenUpAt // the store has not written to the disk since the operator gave it up
+	}
+	// Any other disk cannot start without this store's disks, unless the operator runs that command on it. So only a
+	// higher Recovery is suspicious, and any Generation is fine.
+	return version{Recovery: s.Recovery, Generation: math.MaxUint64}
 }
 
 // The label file holds two copies of the label. Each copy consists of the format version, JSON and a

@@ -21,33 +21,60 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
-// CopyMasterKeys makes the copy in a folder equal to inUse, the content of the key file. Keys that only the old copy
-// has are saved first. An unreadable copy may have such keys too, and is renamed.
+// CopyMasterKeys updates the backup of the master key file in a folder. inUse is the current content of the key file.
+// Objects may still need keys that only the old backup has, so such keys are first preserved under another name.
 func CopyMasterKeys(folder *os.Root, inUse []byte, log zerolog.Logger) error {
 	if _, err := sse.ParseKeyring(inUse); err != nil {
-		return nil // the keys are configured, or the gateway will refuse the file
-	}
-	old, err := folder.ReadFile(KeyCopy(SSEKey))
-	dropped := keyfile.Dropped(inUse, old)
-	switch {
-	case bytes.Equal(old, inUse) && !isPublic(folder, KeyCopy(SSEKey)): // a public copy is rewritten as private
+		// There is nothing to back up. Either inUse is empty, because the keys come from the settings instead of a
+		// file, or the file is invalid, which the gateway will report.
 		return nil
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		saved := fmt.Sprintf("%s.removed-unreadable-%d", SSEKey, time.Now().UnixNano())
-		if err := folder.Rename(KeyCopy(SSEKey), saved); err != nil {
-			return err
-		}
-		log.Warn().Err(err).Str("file", filepath.Join(folder.Name(), saved)).
-			Msg(`renamed an unreadable copy of the master keys; delete the file if "ozone admin check" passes`)
-	case len(bytes.Trim(dropped, "\x00")) > 0: // a zeroed sector has no key
-		saved := keyfile.RemovedName(SSEKey, dropped)
-		if err := replaceFile(folder, saved, dropped); err != nil {
-			return err
-		}
-		log.Warn().Str("file", filepath.Join(folder.Name(), saved)).Msg("saved the keys that were removed from " +
-			SSEKey + `; delete the file if "ozone admin check" passes, and otherwise append its lines to ` + SSEKey)
 	}
-	return replaceFile(folder, KeyCopy(SSEKey), inUse)
+
+	backupName := KeyCopy(SSEKey)
+	oldBackup, readErr := folder.ReadFile(backupName)
+	isUpToDate := bytes.Equal(oldBackup, inUse)
+	if isUpToDate && !isPublic(folder, backupName) { // a file that all users can access is rewritten to make it private
+		return nil
+	}
+
+	var preserveErr error
+	if readErr != nil && !errors.Is(readErr, fs.ErrNotExist) {
+		preserveErr = setAsideUnreadableBackup(folder, readErr, log)
+	} else {
+		keysOnlyInBackup := keyfile.Dropped(inUse, oldBackup)
+		preserveErr = saveRemovedMasterKeys(folder, keysOnlyInBackup, log)
+	}
+	if preserveErr != nil {
+		return preserveErr
+	}
+	return replaceFile(folder, backupName, inUse)
+}
+
+// setAsideUnreadableBackup renames a backup of the master keys that could not be read, because it may hold keys that
+// exist nowhere else. It tells the operator, with readErr as the reason.
+func setAsideUnreadableBackup(folder *os.Root, readErr error, log zerolog.Logger) error {
+	savedName := fmt.Sprintf("%s.removed-unreadable-%d", SSEKey, time.Now().UnixNano())
+	if err := folder.Rename(KeyCopy(SSEKey), savedName); err != nil {
+		return err
+	}
+	log.Warn().Err(readErr).Str("file", filepath.Join(folder.Name(), savedName)).
+		Msg(`renamed an unreadable copy of the master keys; delete the file if "ozone admin check" passes`)
+	return nil
+}
+
+// saveRemovedMasterKeys writes the lines that were removed from the master key file to a file of their own, and tells
+// the operator. It does nothing if there are no such lines.
+func saveRemovedMasterKeys(folder *os.Root, removedLines []byte, log zerolog.Logger) error {
+	if len(bytes.Trim(removedLines, "\x00")) == 0 { // zeros come from a damaged sector, and are not a key
+		return nil
+	}
+	savedName := keyfile.RemovedName(SSEKey, removedLines)
+	if err := replaceFile(folder, savedName, removedLines); err != nil {
+		return err
+	}
+	log.Warn().Str("file", filepath.Join(folder.Name(), savedName)).Msg("saved the keys that were removed from " +
+		SSEKey + `; delete the file if "ozone admin check" passes, and otherwise append its lines to ` + SSEKey)
+	return nil
 }
 
 // isPublic reports whether every user of the machine has access to a file.
@@ -78,7 +105,7 @@ func (s *Set) DropMasterKeyCopies(ctx context.Context, configured *sse.Keyring) 
 	if _, isOnDisks := s.keys[SSEKey]; isOnDisks || configured == nil {
 		return nil
 	}
-	return onAll(ctx, s.o.patience, s.InUse(), func(d *Disk) error {
-		return DropMasterKeyCopy(d.root, configured, s.o.Log)
+	return onAll(ctx, s.opts.timeouts, s.InUse(), func(d *Disk) error {
+		return DropMasterKeyCopy(d.root, configured, s.opts.Log)
 	})
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
-// tendInterval is how often the folders are checked for changes.
-const tendInterval = 2 * time.Second
+// reconcileInterval is how often the folders are checked for changes.
+const reconcileInterval = 2 * time.Second
 
 // Why a folder is not used.
 var (
@@ -31,23 +31,23 @@ var (
 func (s *Set) Run(ctx context.Context) {
 	var copying sync.WaitGroup
 	defer copying.Wait()
-	if s.o.Role == nil { // a machine of a cluster has no journal
+	if s.opts.Role == nil { // a machine of a cluster has no journal
 		copying.Go(func() { s.keepCopies(ctx) })
 	}
-	for range ticks.Every(ctx, tendInterval) {
+	for range ticks.Every(ctx, reconcileInterval) {
 		for _, d := range s.all() {
 			d.watch()
 		}
 		if s.admitMu.LockContext(ctx) != nil {
 			return
 		}
-		_ = s.tend(ctx) // Status has the error
+		_ = s.reconcileDisks(ctx) // Status has the error
 		s.admitMu.Unlock()
 	}
 }
 
-// at returns the Disk for a path, or nil if there is none.
-func (s *Set) at(path string) *Disk {
+// diskAt returns the Disk for a path, or nil if there is none.
+func (s *Set) diskAt(path string) *Disk {
 	for _, d := range s.all() {
 		if d.Path == path {
 			return d
@@ -74,146 +74,230 @@ func (d *Disk) setID(id string) {
 	d.id = id
 }
 
-// tend examines the folders that have changed, admits those that belong to the store, and updates the labels.
-func (s *Set) tend(ctx context.Context) error {
-	for _, d := range s.all() {
-		if next := d.renewIfDue(); next != nil {
-			s.register(next)
-			next.enqueue(func() { _ = next.examine(&s.o) }) // a later round finds the result in the Disk
+// reconcileDisks brings the store in line with the disks that are present now. It takes returned and new disks into
+// use, and durably records which disks work and where they are. If that cannot be recorded, the store refuses writes
+// until a later call succeeds.
+func (s *Set) reconcileDisks(ctx context.Context) error {
+	s.reexamineUnusedFolders() // runs in the background, so a later call may be the one that sees the results
+	for _, disk := range s.answering() {
+		if isAdmitted := disk.ID() != ""; !isAdmitted {
+			s.admit(ctx, disk)
 		}
 	}
-	for _, d := range s.answering() {
-		if d.ID() == "" { // examined, but not admitted yet
-			s.admit(ctx, d)
-		}
-	}
+
+	// Besides applying this edit, change records which disks work. It writes to the disks only if anything differs.
 	err := s.change(ctx, func(next *state) {
-		next.TablesDir = s.o.TablesDir
-		for i, m := range next.Members {
-			for _, d := range s.working([]string{m.ID}) { // one disk or none
-				next.Members[i] = s.describe(d, m)
+		next.TablesDir = s.opts.TablesDir // the setting may be new since the last start
+		for i, member := range next.Members {
+			if disk := s.workingDisk(member.ID); disk != nil {
+				next.Members[i] = s.refreshedMember(disk, member)
 			}
 		}
 	})
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stuck = err // while this is set, the store refuses changes
+	s.stuck = err
 	return err
 }
 
-// describe returns m, updated with the current details of its working disk d.
-func (s *Set) describe(d *Disk, m Member) Member {
-	m.Path = d.Path
-	m.Mount = d.mount
-	m.Added = !slices.Contains(s.o.Paths, d.Path)
-	m.Lost = nil // a disk that a recovery has given up gets its vote back
-	if m.Nodes == nil && d.node != "" {
-		m.Nodes = []string{d.node}
+// reexamineUnusedFolders begins a new examination of each folder that is out of use, if the folder has changed or its
+// retry delay has passed. A Disk is examined only once, so the folder gets a fresh Disk that replaces the old one.
+func (s *Set) reexamineUnusedFolders() {
+	for _, disk := range s.all() {
+		if fresh := disk.renewIfDue(); fresh != nil {
+			s.register(fresh)
+			fresh.enqueue(func() { _ = fresh.examine(&s.opts) }) // examine also records its error in the Disk
+		}
 	}
-	return m
 }
 
-// admit decides whether an examined folder returns as a member disk, joins as a new member, or stays unused.
-func (s *Set) admit(ctx context.Context, d *Disk) {
-	refusal := s.checkReturn(ctx, d)
-	if refusal == nil {
-		if err := s.giveKeysAndID(ctx, d, d.label.Disk); err != nil {
-			d.Fail(err)
+// refreshedMember returns the store's record of a member disk, updated with the current details of that working disk.
+func (s *Set) refreshedMember(disk *Disk, member Member) Member {
+	member.Path = disk.Path
+	member.Mount = disk.mount
+
+	// A disk that is in use without being on the command line must have come from "ozone admin disk add".
+	isOnCommandLine := slices.Contains(s.opts.Paths, disk.Path)
+	member.Added = !isOnCommandLine
+
+	member.Lost = nil // the operator may have declared the disk lost, but it is back
+	if member.Nodes == nil && disk.node != "" {
+		member.Nodes = []string{disk.node} // the datanode that was found on the disk
+	}
+	return member
+}
+
+// admit handles a disk that has appeared in one of the store's folders. A member disk returns under its old id. Any
+// other disk joins under a new id, if that is safe without asking the operator. A disk that is not admitted is taken
+// out of use, and keeps the reason for the status.
+func (s *Set) admit(ctx context.Context, disk *Disk) {
+	whyNoReturn := s.approveReturn(ctx, disk)
+	if whyNoReturn == nil {
+		oldID := disk.label.Disk
+		if err := s.giveKeysAndID(ctx, disk, oldID); err != nil {
+			disk.Fail(err)
 		}
 		return
 	}
-	// The folder cannot return under an old id. But if a case below clears the refusal, it joins under a new id, and
-	// replaces the missing member old, if there is one.
-	old := s.findMissingMember(func(m Member) bool { return slices.Contains(m.Nodes, d.node) })
-	if old == "" {
-		old = s.predecessor(d)
+
+	replacedID := s.memberReplacedBy(disk) // "" if the disk replaces no missing disk
+	if refusal := s.checkAutomaticJoin(disk, replacedID, whyNoReturn); refusal != nil {
+		disk.end(refusal, retryOnFolderChange) // unlike an I/O error, a refusal does not go away with time
+		return
 	}
-	now := s.committed()
-	switch former := now.former(&d.contents); {
-	// A replaced disk is back. Its data may be needed, because its successor may be a mistake or not filled yet.
-	case former != nil && former.Successor != "":
-		refusal = s.checkAddable(d)
-	case d.label.Generation > 0: // its label is intact, so the refusal of checkReturn stands
-	case d.isBlankAndUnmarked() && now.vacated(d.Path): // a removed disk, perhaps erased to be given away
-		refusal = errVacated
-	case d.blank() && !d.minIO: // a new, empty disk
-		refusal = cmp.Or(d.checkEmpty(), checkFillable(d, s.InUse(), now.Members), d.checkOwner())
-	case old != "": // its label is damaged, or it was missing when the store got its labels
-		refusal = s.checkAddable(d)
-	}
-	if refusal != nil {
-		d.end(refusal, untilChanged)
-	} else if err := s.join(ctx, d, old); err != nil {
-		d.Fail(err)
+	if err := s.join(ctx, disk, replacedID); err != nil {
+		disk.Fail(err)
 	}
 }
 
-// checkReturn returns nil if d may return under its old id: it is a member disk, has not run as a separate store, and
-// no other folder is in use as the same member.
-func (s *Set) checkReturn(ctx context.Context, d *Disk) error {
+// checkAutomaticJoin returns nil if a disk may join the store under a new id without a command from the operator.
+// replacedID is the missing member disk that it would replace, or "". whyNoReturn says why the disk was not accepted
+// as an existing member, and serves as the default refusal.
+func (s *Set) checkAutomaticJoin(disk *Disk, replacedID string, whyNoReturn error) error {
+	current := s.committed()
+
+	// A disk that was once replaced is welcome back. Its data may be needed, because its replacement may have been a
+	// mistake, or may not be filled yet.
+	if former := current.former(&disk.contents); former != nil && former.Successor != "" {
+		return s.checkAddable(disk)
+	}
+
+	// The label file identifies a disk. If the label is intact, the disk was refused for what it really is.
+	if hasLabel := disk.label.Generation > 0; hasLabel {
+		return whyNoReturn
+	}
+
+	// The operator has removed the disk at this path from the store, and may have erased it to give it away.
+	if disk.isBlankAndUnmarked() && current.vacated(disk.Path) {
+		return errVacated
+	}
+
+	if isNewDisk := disk.blank() && !disk.minIO; isNewDisk {
+		return cmp.Or(disk.checkEmpty(), checkOnOwnDisk(disk, s.InUse(), current.Members), disk.checkOwner())
+	}
+
+	// The disk has data but no label. It may be the missing disk itself, whose label is damaged or was never written.
+	if replacedID != "" {
+		return s.checkAddable(disk)
+	}
+	return whyNoReturn
+}
+
+// approveReturn decides whether a disk that has reappeared may resume its membership under the id in its label. The
+// result is nil if the disk is a member, is not a duplicate of a disk in use, and has not run as a separate store.
+// In that case, the store also takes note of the version numbers that the disk has seen.
+func (s *Set) approveReturn(ctx context.Context, disk *Disk) error {
 	if err := s.writing.LockContext(ctx); err != nil {
 		return err
 	}
 	defer s.writing.Unlock()
-	if err := s.checkLabel(d.label); err != nil {
+
+	if err := s.checkLabel(disk.label); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(s.all(), func(o *Disk) bool { return o.ID() == d.label.Disk && o.Ended() == nil }) {
+	isInUseWithSameID := func(other *Disk) bool { return other.ID() == disk.label.Disk && other.Ended() == nil }
+	if slices.ContainsFunc(s.all(), isInUseWithSameID) {
 		return errClone
 	}
-	if s.auth.state.hasForkedFrom(d.label) {
+	if s.authority.state.hasForkedFrom(disk.label) {
 		return errDiverged
 	}
-	s.auth.noteReserved(d.label) // a generation that this disk has reserved must not be used again
+
+	// An interrupted update of the labels may have reserved a version number on this disk only. No number may be used
+	// twice.
+	s.authority.noteReserved(disk.label)
 	return nil
 }
 
-// checkLabel returns nil if the label belongs to a member disk whose history has not diverged from this server's.
-func (s *Set) checkLabel(l label) error {
-	now := s.auth.state
-	m := now.member(l.Disk)
-	wasGivenUp := m != nil && m.Lost != nil
-	missedRecovery := wasGivenUp && l.Recovery != now.Recovery
-	switch {
-	case l.Store != now.Store:
+// checkLabel returns nil if the label found on a disk shows that the disk is a member of this store, and that no other
+// server has written to the disk independently.
+func (s *Set) checkLabel(found label) error {
+	current := s.authority.state
+	if found.Store != current.Store {
 		return errForeign
-	case m == nil && !slices.Contains(now.Before, l.Disk): // a disk whose removal is unfinished still counts
+	}
+
+	member := current.member(found.Disk)
+	idsBeforePendingChange := current.Before // a disk still counts while its removal is unfinished
+	if member == nil && !slices.Contains(idsBeforePendingChange, found.Disk) {
 		return errRemoved
-	case l.Recovery > now.Recovery, s.isAhead(l): // this server has never written such a label
+	}
+
+	// A label that is newer than anything this store has written comes from another server. Recovery is the time of the
+	// last "ozone admin disk recover", by which an operator gives up the absent disks and continues without them.
+	if found.Recovery > current.Recovery || s.isAhead(found) {
 		return errDiverged
-	case missedRecovery && l.compare(*m.Lost) > 0: // another server has written the label since the disk was given up
-		return errDiverged
+	}
+
+	// The disks that were given up in this way may have continued on their own. Their labels have then advanced without
+	// learning of the recovery.
+	if member != nil && member.Lost != nil {
+		versionWhenGivenUp := *member.Lost
+		hasAdvanced := found.version.compare(versionWhenGivenUp) > 0
+		if hasAdvanced && found.Recovery != current.Recovery {
+			return errDiverged
+		}
 	}
 	return nil
 }
 
-// checkAddable returns an error if a folder has data that must not become part of the store.
-func (s *Set) checkAddable(d *Disk) error {
-	now := s.committed()
-	// Generation 0 means that the folder has no usable label.
-	switch former := now.former(&d.contents); {
-	case d.minIO:
+// checkAddable returns an error if a disk has data that must not become part of the store.
+func (s *Set) checkAddable(disk *Disk) error {
+	current := s.committed()
+	if disk.minIO {
 		return errMinIO
-	case d.label.Generation > 0 && d.label.Store != now.Store:
-		return errForeign
-	case d.cluster != "" && d.cluster != now.Cluster:
-		return errForeign
-	case d.runsAlone(), now.hasForkedFrom(d.label), now.isBehind(d.label):
-		return errDiverged
-	case d.label.Generation == 0 || d.label.Recovery == now.Recovery:
-		// No objection. The remaining cases are about a label from another recovery.
-	case former == nil:
-		return errors.New("it has data from before a recovery, which may not fit the store; " +
-			"keep the disk while \"ozone admin status\" says that objects are missing")
-	case d.label.compare(former.Until) > 0: // the label is newer than any that this store has written to the disk
-		return errDiverged
 	}
-	for _, m := range now.Members {
-		if slices.Contains(m.Nodes, d.node) && len(s.working([]string{m.ID})) > 0 {
+
+	// Both the disk's label file and its datanode record to which store they belong. Either may be missing.
+	hasLabel := disk.label.Generation > 0
+	hasForeignLabel := hasLabel && disk.label.Store != current.Store
+	hasForeignDatanode := disk.cluster != "" && disk.cluster != current.Cluster
+	if hasForeignLabel || hasForeignDatanode {
+		return errForeign
+	}
+	if err := current.checkSameHistory(disk); err != nil {
+		return err
+	}
+
+	// If the same datanode already exists on a working disk, this disk is a copy of that disk.
+	for _, member := range current.Members {
+		if slices.Contains(member.Nodes, disk.node) && s.workingDisk(member.ID) != nil {
 			return errClone
 		}
 	}
-	return d.checkNames()
+	return disk.checkNames() // the store must not overwrite other people's files
+}
+
+// checkSameHistory returns an error if a disk may have been in use apart from the store whose state is s. The evidence
+// is mainly the disk's label, which holds the last state that was written to the disk.
+func (s state) checkSameHistory(disk *Disk) error {
+	switch {
+	case disk.runsAlone(): // the disk holds a complete single-folder store
+		return errDiverged
+	case s.hasForkedFrom(disk.label): // the disk has a different state under a version that this store has used
+		return errDiverged
+	case s.isBehind(disk.label): // the disk has a version that this store has not reached
+		return errDiverged
+	}
+
+	// "ozone admin disk recover" begins a new history, which the field Recovery identifies. Within one history, the
+	// checks above are enough.
+	hasLabel := disk.label.Generation > 0
+	if !hasLabel || disk.label.Recovery == s.Recovery {
+		return nil
+	}
+
+	// A disk from another history is safe only if the store remembers the disk, and its label has not advanced since.
+	former := s.former(&disk.contents)
+	if former == nil {
+		return errors.New("it has data from before a recovery, which may not fit the store; " +
+			"keep the disk while \"ozone admin status\" says that objects are missing")
+	}
+	if newestExpected := former.Until; disk.label.version.compare(newestExpected) > 0 {
+		return errDiverged
+	}
+	return nil
 }
 
 // findMissingMember returns the id of the first member disk that matches and is gone, "" if there is none.
@@ -227,63 +311,87 @@ func (s *Set) findMissingMember(matches func(Member) bool) string {
 	return ""
 }
 
-// predecessor returns the id of the missing member disk that the folder d replaces, "" if there is none. That is the
-// member that was last seen at the same path. If disks have changed their paths and another member has taken the path
-// of a missing one, no folder can appear there, so any empty folder replaces the missing member.
-func (s *Set) predecessor(d *Disk) string {
-	samePath := s.findMissingMember(func(m Member) bool { return m.Path == d.Path })
-	if samePath != "" || !d.blank() {
-		return samePath
+// memberReplacedBy returns the id of the missing member disk that a newly found disk replaces, or "" if there is none.
+func (s *Set) memberReplacedBy(disk *Disk) string {
+	hasSameDatanode := func(member Member) bool { return slices.Contains(member.Nodes, disk.node) }
+	if id := s.findMissingMember(hasSameDatanode); id != "" {
+		return id
 	}
-	return s.findMissingMember(func(m Member) bool {
-		other := s.at(m.Path)
-		isTaken := other != nil && other.ID() != ""
-		return isTaken && other.ID() != m.ID
-	})
+	hadSamePath := func(member Member) bool { return member.Path == disk.Path }
+	if id := s.findMissingMember(hadSamePath); id != "" {
+		return id
+	}
+	if hasStoreData := !disk.blank(); hasStoreData {
+		return ""
+	}
+
+	// Disks can change their paths. Suppose that disk A at /mnt/1 dies, and disk B moves from /mnt/2 to /mnt/1. The
+	// replacement for A then cannot appear at A's old path, so an empty disk at any path is accepted.
+	isPathTakenByOtherMember := func(member Member) bool {
+		occupant := s.diskAt(member.Path)
+		isOccupantAMember := occupant != nil && occupant.ID() != ""
+		return isOccupantAMember && occupant.ID() != member.ID
+	}
+	return s.findMissingMember(isPathTakenByOtherMember)
 }
 
-// giveKeysAndID writes the keys to a folder, and gives it the id of a member disk.
-func (s *Set) giveKeysAndID(ctx context.Context, d *Disk, id string) error {
-	if err := s.checkKeysUnchanged(d); err != nil {
+// giveKeysAndID prepares a returning or joining disk for use. It writes the store's key files (the admin key and the
+// encryption keys) to the disk, and then assigns the id under which the store uses the disk.
+func (s *Set) giveKeysAndID(ctx context.Context, disk *Disk, id string) error {
+	if err := s.checkKeysUnchanged(disk); err != nil { // never overwrite a key that an operator has changed
 		return err
 	}
-	err := onAll(ctx, s.o.patience, []*Disk{d}, s.writeKeyFiles)
-	if err == nil {
-		d.setID(id)
+	if err := s.runWithTimeout(ctx, disk, s.writeKeyFiles); err != nil {
+		return err
 	}
-	return err
+	disk.setID(id)
+	return nil
 }
 
-// join makes a folder a new member disk. old is the id of the member that it replaces, or "". A former member gets a
-// new id too, because its vote and its journal are outdated. But it keeps its datanodes.
-func (s *Set) join(ctx context.Context, d *Disk, old string) error {
-	if now := s.committed(); old == "" && len(now.Members) >= Most {
-		return ozerr.New(ozerr.InvalidRequest, "a store has at most %d disks", Most)
+// join makes a disk a member of the store under a new id. replacedID is the id of the missing member disk that it
+// replaces, or "" if the store grows by one disk.
+func (s *Set) join(ctx context.Context, disk *Disk, replacedID string) error {
+	if replacedID == "" && len(s.committed().Members) >= MaxDisks {
+		return ozerr.New(ozerr.InvalidRequest, "a store has at most %d disks", MaxDisks)
 	}
-	id := newID()
-	var formerSelf Former // stays empty unless the disk has been in the store before
-	if former := s.committed().former(&d.contents); former != nil {
-		formerSelf = *former
+
+	// The disk may have been a member in the past. It then keeps its datanodes. It still needs a new id, because its
+	// label and its copy of the journal are outdated, and must not count.
+	joining := Member{ID: newID()}
+	pastID := ""
+	if past := s.committed().former(&disk.contents); past != nil {
+		pastID = past.ID
+		joining.Nodes = past.Nodes
 	}
-	d.label = label{Disk: id, state: state{Store: s.committed().Store}}
-	if err := s.giveKeysAndID(ctx, d, id); err != nil {
+	joining.Returned = pastID != ""
+
+	disk.label = label{Disk: joining.ID, state: state{Store: s.committed().Store}} // s.change completes and writes it
+	if err := s.giveKeysAndID(ctx, disk, joining.ID); err != nil {
 		return err
 	}
 	err := s.change(ctx, func(next *state) {
-		next.Former = slices.DeleteFunc(next.Former, func(f Former) bool { return f.ID == formerSelf.ID })
-		if m := next.member(old); m != nil && slices.Contains(m.Nodes, d.node) {
-			// The folder has the datanode of old. So it is the same disk with a damaged label, and no disk is replaced.
-			next.drop(old)
-		} else {
-			next.retire(old, id)
+		next.Former = slices.DeleteFunc(next.Former, func(past Former) bool { return past.ID == pastID })
+		if replaced := next.member(replacedID); replaced != nil {
+			next.removeReplaced(*replaced, joining.ID, disk.node)
 		}
-		joining := Member{ID: id, Nodes: formerSelf.Nodes, Returned: formerSelf.ID != ""}
-		next.Members = append(next.Members, s.describe(d, joining))
+		next.Members = append(next.Members, s.refreshedMember(disk, joining))
 	})
-	if err == nil {
-		s.o.Log.Warn().Str("folder", d.Path).Bool("returned", formerSelf.ID != "").Msg("a disk has joined the store")
+	if err != nil {
+		return err
 	}
-	return err
+	s.opts.Log.Warn().Str("folder", disk.Path).Bool("returned", joining.Returned).Msg("a disk has joined the store")
+	return nil
+}
+
+// removeReplaced removes a member disk that is being replaced by the disk successorID. successorDatanode is the id of
+// the datanode that was found on the successor, or "".
+func (s *state) removeReplaced(replaced Member, successorID, successorDatanode string) {
+	if slices.Contains(replaced.Nodes, successorDatanode) {
+		// Both are the same physical disk, which needs a new id because its label was damaged. Just forget the old id.
+		s.drop(replaced.ID)
+		return
+	}
+	s.retire(replaced.ID, successorID) // remembers the replaced disk, in case it comes back
 }
 
 // ClearReturned clears Member.Returned, once om has put the member disk's datanodes back into service.
@@ -300,98 +408,121 @@ func (s *state) drop(id string) {
 	s.Journal = slices.DeleteFunc(s.Journal, func(other string) bool { return other == id })
 }
 
-// Add makes a folder a disk of the store. The new disk replaces a missing member disk that had the same path.
-// Without force, a folder that is new to the store must be empty and on a disk of its own.
+// Add makes the folder at path a disk of the running store. It does nothing if the folder is in use already. force
+// waives the checks that a new folder is empty and on a disk of its own (see addAsNew).
 func (s *Set) Add(ctx context.Context, path string, force bool) error {
 	if err := s.admitMu.LockContext(ctx); err != nil {
 		return err
 	}
 	defer s.admitMu.Unlock()
-	before := s.at(path)
-	d := &Disk{Path: path, fs: s.o.Files, pause: shortestPause}
-	if before != nil {
-		if before.ID() != "" && before.Ended() == nil { // the folder is in use already
+
+	if existing := s.diskAt(path); existing != nil {
+		if isInUse := existing.ID() != "" && existing.Ended() == nil; isInUse {
 			return nil
 		}
-		before.end(errors.New("it is being examined again"), retryLater)
-		// Operations run in order, so an empty one waits until the folder's lock is released.
-		_ = onAll(ctx, s.o.patience, []*Disk{before}, func(*Disk) error { return nil })
+		// The unused Disk may still hold the folder's lock. end queues the release of that lock. If the release hangs,
+		// the examination below reports the problem.
+		existing.end(errors.New("it is being examined again"), retryLater)
+		_ = awaitQueuedWork(ctx, s.opts.timeouts, existing)
 	}
-	err := onAll(ctx, s.o.patience, []*Disk{d}, func(d *Disk) error { return d.examine(&s.o) })
-	if err == nil {
-		err = s.add(ctx, d, force)
-	} else if ctx.Err() == nil {
-		err = ozerr.Wrap(ozerr.InvalidRequest, err, "the folder cannot be used")
+
+	disk := &Disk{Path: path, fs: s.opts.Files, pause: shortestPause}
+	examine := func(disk *Disk) error { return disk.examine(&s.opts) }
+	if err := s.runWithTimeout(ctx, disk, examine); err != nil {
+		if ctx.Err() == nil { // a cancelled request is not the folder's fault
+			err = ozerr.Wrap(ozerr.InvalidRequest, err, "the folder cannot be used")
+		}
+		disk.Fail(err) // releases the folder
+		return err
 	}
-	if err != nil {
-		d.Fail(err) // releases the folder; if add has registered d, the folder is tried again later
+	if err := s.addExamined(ctx, disk, force); err != nil {
+		disk.Fail(err) // releases the folder; if the disk is in the Set by now, it is retried later
+		return err
 	}
-	return err
+	return nil
 }
 
-// add lets an examined folder return under its old id, or else join as a new disk.
-func (s *Set) add(ctx context.Context, d *Disk, force bool) error {
-	switch err := s.checkReturn(ctx, d); {
-	case err == nil:
-		s.register(d)
-		return errors.Join(s.giveKeysAndID(ctx, d, d.label.Disk), s.tend(ctx))
-	case errors.Is(err, errDiverged), errors.Is(err, errClone):
-		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", d.Path, err)
+// addExamined does the work of Add once the contents of the disk have been read. A disk that is still a member of the
+// store resumes under its old id. Other disks are passed on to addAsNew, together with force.
+func (s *Set) addExamined(ctx context.Context, disk *Disk, force bool) error {
+	err := s.approveReturn(ctx, disk)
+	if errors.Is(err, errDiverged) || errors.Is(err, errClone) { // a new id would not make such data safe
+		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", disk.Path, err)
 	}
-	// Any other error only says that the folder is no member, so it may still join as a new disk.
-	return s.addAsNew(ctx, d, force)
+	if err != nil { // the disk is not a member, but may become one
+		return s.addAsNew(ctx, disk, force)
+	}
+
+	s.register(disk)
+	oldID := disk.label.Disk
+	prepareErr := s.giveKeysAndID(ctx, disk, oldID) // also updates the key files on the disk
+	recordErr := s.reconcileDisks(ctx)              // durably records which disks are in use now
+	return errors.Join(prepareErr, recordErr)
 }
 
-// addAsNew lets an examined folder join the store under a new id. It replaces a missing member with the same path.
-// A folder without data of the store must be empty and on a disk of its own, unless force is set.
-func (s *Set) addAsNew(ctx context.Context, d *Disk, force bool) error {
-	if err := s.checkAddable(d); err != nil {
-		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", d.Path, err)
+// addAsNew lets a disk that the operator has added join the store under a new id. If a missing member disk had the same
+// path, the new disk replaces it.
+func (s *Set) addAsNew(ctx context.Context, disk *Disk, force bool) error {
+	// Not even force admits conflicting data, such as that of another store.
+	if err := s.checkAddable(disk); err != nil {
+		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", disk.Path, err)
 	}
-	err := cmp.Or(d.checkEmpty(), checkFillable(d, s.InUse(), s.committed().Members))
-	mustBeFillable := d.blank() && !force
-	if err != nil && mustBeFillable {
-		return ozerr.New(ozerr.InvalidRequest, "%s: %v (\"ozone admin disk add --force\" uses it all the same)",
-			d.Path, err)
+
+	// A folder without data of this store may be the wrong one. Unrelated files in it, or the lack of a disk of its
+	// own, suggest that the right disk is not mounted.
+	hasStoreData := !disk.blank()
+	if !hasStoreData && !force {
+		if err := cmp.Or(disk.checkEmpty(), checkOnOwnDisk(disk, s.InUse(), s.committed().Members)); err != nil {
+			return ozerr.New(ozerr.InvalidRequest, "%s: %v (\"ozone admin disk add --force\" uses it all the same)",
+				disk.Path, err)
+		}
 	}
-	if err := d.checkOwner(); err != nil {
+	if err := disk.checkOwner(); err != nil { // the server needs permission to write
 		return ozerr.New(ozerr.InvalidRequest, "%v", err)
 	}
-	s.register(d)
-	return s.join(ctx, d, s.findMissingMember(func(m Member) bool { return m.Path == d.Path }))
+
+	s.register(disk)
+	replacedID := s.findMissingMember(func(member Member) bool { return member.Path == disk.Path })
+	return s.join(ctx, disk, replacedID)
 }
 
-// Remove takes a member disk out of the store at once. If it has a copy of the journal, another disk gets one first.
-func (s *Set) Remove(ctx context.Context, id string) error {
+// Remove takes the member disk with the id leavingID out of the store at once.
+func (s *Set) Remove(ctx context.Context, leavingID string) error {
 	if err := s.admitMu.LockContext(ctx); err != nil {
 		return err
 	}
 	defer s.admitMu.Unlock()
-	if err := s.CheckEnough(len(s.committed().Members) - 1); err != nil {
+
+	remaining := len(s.committed().Members) - 1
+	if err := s.CheckEnough(remaining); err != nil {
 		return err
 	}
-	if err := s.addCopies(ctx, id); err != nil {
+	// First copy the journal to other disks, so that there are enough copies without the leaving disk.
+	if err := s.addCopies(ctx, leavingID); err != nil {
 		return err
 	}
 	const noSuccessor = ""
-	if err := s.change(ctx, func(next *state) { next.retire(id, noSuccessor) }); err != nil {
+	if err := s.change(ctx, func(next *state) { next.retire(leavingID, noSuccessor) }); err != nil {
 		return fmt.Errorf("remove the disk: %w", err)
 	}
-	for _, d := range s.all() {
-		if d.ID() == id {
-			d.end(errRemoved, untilChanged)
+
+	// Close the disk's folder, and ignore it until it changes, for example because another disk is mounted there.
+	for _, disk := range s.all() {
+		if disk.ID() == leavingID {
+			disk.end(errRemoved, retryOnFolderChange)
 		}
 	}
 	return nil
 }
 
-// CheckEnough returns an error if the server cannot go on with this number of disks.
-func (s *Set) CheckEnough(count int) error {
+// CheckEnough returns an error if a removal would leave the server with too few disks. A store on a single machine
+// needs MinDisks, whereas a machine of a cluster needs only one.
+func (s *Set) CheckEnough(remainingDisks int) error {
 	switch {
-	case s.o.Role == nil && count < Fewest:
+	case !s.isInCluster() && remainingDisks < MinDisks:
 		return ozerr.New(ozerr.InvalidRequest, "a store on several disks needs at least %d; replace the disk instead",
-			Fewest)
-	case count == 0:
+			MinDisks)
+	case remainingDisks == 0:
 		return ozerr.New(ozerr.InvalidRequest, "a machine needs at least one disk; replace the disk instead")
 	}
 	return nil

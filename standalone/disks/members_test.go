@@ -86,13 +86,13 @@ func TestTooFewDisksAreNamed(t *testing.T) {
 	s := newShelf(t, 2)
 	added := []string{s.path(1) + "-added", s.path(2) + "-added"}
 	s.must(s.set.Add(t.Context(), added[0], false), s.set.Add(t.Context(), added[1], false))
-	if got := s.set.Status().Unnamed; !slices.Equal(got, added) {
+	if got := s.set.Status().HardToFind; !slices.Equal(got, added) {
 		t.Errorf("with two named disks: %q", got)
 	}
 	s.stop()
 	s.o.Paths = append(s.o.Paths, added[0])
 	s.starts()
-	if got := s.set.Status().Unnamed; got != nil {
+	if got := s.set.Status().HardToFind; got != nil {
 		t.Errorf("with three named disks: %q", got)
 	}
 }
@@ -200,7 +200,7 @@ func TestAddedDiskIsFoundAtItsMountPoint(t *testing.T) {
 			testenv.MountTmpfs(t, mount, "16m")
 			s, added := newShelf(t, 2), filepath.Join(mount, folder)
 			s.must(s.set.Add(t.Context(), added, true))
-			if s.set.Status().Unnamed != nil {
+			if s.set.Status().HardToFind != nil {
 				t.Error("the status asks to name the disk")
 			}
 			s.stop()

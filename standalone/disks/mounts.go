@@ -22,11 +22,15 @@ const (
 // CheckMounted returns an error if the file system of a folder is listed in fstab, but is not mounted. If fstab is "",
 // /etc/fstab is used.
 func CheckMounted(dir, fstab string) error {
-	if _, err := presence.ReadFile(cmp.Or(fstab, fstabFile)); err != nil {
+	fstab = cmp.Or(fstab, fstabFile)
+
+	// MissingMounts finds nothing if fstab is unreadable, which could hide an unmounted disk. So first make sure that
+	// the file can be read. It may be absent, as in a container: presence.ReadFile does not treat that as an error.
+	if _, err := presence.ReadFile(fstab); err != nil {
 		return fmt.Errorf("its disk may not be mounted: %w", err)
 	}
-	if points := MissingMounts([]string{resolve(dir)}, fstab); len(points) > 0 {
-		return fmt.Errorf("%s is not mounted although %s lists it", points[0], cmp.Or(fstab, fstabFile))
+	if missing := MissingMounts([]string{resolve(dir)}, fstab); len(missing) > 0 {
+		return fmt.Errorf("%s is not mounted although %s lists it", missing[0], fstab)
 	}
 	return nil
 }
@@ -53,24 +57,35 @@ func MissingMounts(dirs []string, fstab string) (points []string) {
 
 var errNoOwnDisk = errors.New("it is empty and on no disk of its own; is its disk mounted?")
 
-// checkFillable returns an error if an empty folder may be below the mount point of an unmounted disk. The folder is
-// safe to fill if it has a file system to itself, mounted either at the folder or at a member disk's mount point. A
-// store that is entirely on one file system, as in a test, may also use more folders on that file system.
-func checkFillable(d *Disk, others []*Disk, members []Member) error {
-	sharesDevice := slices.ContainsFunc(others, func(other *Disk) bool { return other.device == d.device })
-	hasOtherMounts := slices.ContainsFunc(members, func(m Member) bool { return m.Mount != "" && m.Mount != d.mount })
-	isOnKnownMount := slices.ContainsFunc(members, func(m Member) bool { return m.Mount == d.mount })
-	isMountPoint := d.mount == d.resolved
-	switch {
-	case d.markedNew:
+// checkOnOwnDisk returns an error unless an empty folder appears to be on a disk of its own. The folder of an unmounted
+// disk looks empty too, and data written there would end up on the wrong file system. inUse are the store's working
+// disks, and members are the records of all its disks, including missing ones.
+func checkOnOwnDisk(folder *Disk, inUse []*Disk, members []Member) error {
+	if folder.markedNew { // the operator has confirmed with a marker file that this is the right folder
 		return nil
-	case d.unmounted != nil:
-		return d.unmounted
-	case sharesDevice && !hasOtherMounts: // the whole store is on one file system
+	}
+	if folder.unmounted != nil { // fstab lists a disk for the folder, and that disk is not mounted
+		return folder.unmounted
+	}
+
+	// Sharing a file system with another folder is acceptable only if the whole store does so, as in a test.
+	isOnSameDevice := func(other *Disk) bool { return other.device == folder.device }
+	if slices.ContainsFunc(inUse, isOnSameDevice) {
+		isMountedElsewhere := func(member Member) bool { return member.Mount != "" && member.Mount != folder.mount }
+		if slices.ContainsFunc(members, isMountedElsewhere) {
+			return errNoOwnDisk
+		}
 		return nil
-	case sharesDevice || d.isOnSystemDisk():
+	}
+	if folder.isOnSystemDisk() {
 		return errNoOwnDisk
-	case isMountPoint || isOnKnownMount:
+	}
+
+	// The file system must be mounted at the folder itself, or where the store has had a disk before. Any other file
+	// system may merely contain the mount point of the real disk.
+	isMountPoint := folder.mount == folder.resolved
+	isOnKnownMount := slices.ContainsFunc(members, func(member Member) bool { return member.Mount == folder.mount })
+	if isMountPoint || isOnKnownMount {
 		return nil
 	}
 	return errNoOwnDisk
@@ -103,11 +118,15 @@ func mountOf(path string) (mount string, device uint64) {
 	return mount, statFolder(mount).device
 }
 
-// missingMountPoint returns the closest mount point above dir, or dir itself, if it is not mounted. Otherwise it
-// returns "".
-func missingMountPoint(dir string, configured, mounted []string) string {
-	for ; dir != filepath.Dir(dir) && !slices.Contains(mounted, dir); dir = filepath.Dir(dir) {
-		if slices.Contains(configured, dir) {
+// missingMountPoint walks from dir up towards the root, and looks for a mount point that fstab lists, but at which
+// nothing is mounted. It returns "" if it first reaches a mounted file system or the root. For example, it returns
+// /mnt/a for /mnt/a/data if /mnt/a is among inFstab, but not among mounted.
+func missingMountPoint(dir string, inFstab, mounted []string) string {
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if slices.Contains(mounted, dir) {
+			return ""
+		}
+		if slices.Contains(inFstab, dir) {
 			return dir
 		}
 	}

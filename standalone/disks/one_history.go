@@ -20,62 +20,97 @@ func (s state) ancestry() []stamped {
 	return slices.Concat(s.Earlier[surplus:], []stamped{{s.version, s.Stamp}})
 }
 
-// hasForkedFrom reports whether a label belongs to another copy of the store. One store never uses a version twice,
-// even after a crash, because it reserves the version first. Labels of earlier releases have no stamp.
-func (s state) hasForkedFrom(l label) bool {
-	if s.hasLeftJournal() || l.Stamp == "" {
-		return false
+// hasForkedFrom reports whether the label found on a disk was written by a clone of the store whose state is s.
+//
+// Each update of a store's state gets the next version number and a random stamp, and both are written to the labels.
+// A store never uses a version twice, even after a crash. So if the label has one of this store's versions with a
+// different stamp, a clone has written the label.
+func (s state) hasForkedFrom(found label) bool {
+	if s.hasJoinedCluster() {
+		return false // a machine of a cluster may start with any one of its disks, so it can repeat a version
 	}
-	return slices.ContainsFunc(s.ancestry(), func(own stamped) bool {
-		hasOtherStamp := own.Stamp != "" && own.Stamp != l.Stamp
-		return own.version == l.version && hasOtherStamp
-	})
+	if found.Stamp == "" {
+		return false // earlier releases wrote no stamps
+	}
+	for _, own := range s.ancestry() { // s and its recent predecessors
+		hasOtherStamp := own.Stamp != "" && own.Stamp != found.Stamp
+		if own.version == found.version && hasOtherStamp {
+			return true
+		}
+	}
+	return false
 }
 
 // isBehind reports whether a label has a later state, which no disk that has left this store can have.
 func (s state) isBehind(l label) bool {
 	isLater := l.Recovery == s.Recovery && l.Generation > s.Generation
-	return isLater && !s.hasLeftJournal()
+	return isLater && !s.hasJoinedCluster()
 }
 
-// compareHistories detects disks of a clone that has run at the same paths as the store. Otherwise the clone's journal
-// could replace the real one. diverged is the path of a disk that has run as a separate store. twoHistories names two
-// groups of disks with different histories, such as "/a /b and /c /d". Both are "" if the disks belong together.
+// compareHistories checks at startup that the disks have always run together. If a clone of the store has run at the
+// same paths, and its disks are mixed with the real ones, the clone's journal could replace the real journal.
 //
-// A disk may also merely be behind, after a crash or because an older copy was put back. Such disks are accepted while
-// they are a minority, unless the newest state has used them at other paths.
-func (s *Set) compareHistories(labelled []*Disk) (diverged, twoHistories string) {
-	newestState := s.auth.state
-	var upToDate, deviating []string
-	hasForked := false
-	for _, d := range labelled {
-		switch err := s.checkLabel(d.label); {
-		case errors.Is(err, errDiverged):
-			return d.Path, ""
-		case err != nil: // it is no disk of the store any more
-		case newestState.hasForkedFrom(d.label):
-			deviating = append(deviating, d.Path)
-			hasForked = true
-		case d.label.Reserved >= newestState.Generation:
-			upToDate = append(upToDate, d.Path)
-		case slices.Contains(newestState.InUse, d.label.Disk): // the disk should have that state, but lacks it
-			deviating = append(deviating, d.Path)
-			hasForked = hasForked || s.earlierPath(d, newestState) != ""
+// At most one result is set. separateDisk is the path of a disk that is known to have run as a separate store.
+// twoGroups names two groups of disks that disagree about the past, such as "/a /b and /c /d".
+func (s *Set) compareHistories(labelled []*Disk) (separateDisk, twoGroups string) {
+	var members []*Disk // leaves out foreign and removed disks
+	for _, disk := range labelled {
+		err := s.checkLabel(disk.label)
+		if errors.Is(err, errDiverged) {
+			return disk.Path, ""
+		}
+		if err == nil {
+			members = append(members, disk)
 		}
 	}
-	fewDeviate := len(deviating) == 0 || len(deviating) < len(upToDate)
-	areMerelyOlder := !hasForked && fewDeviate
-	if newestState.hasLeftJournal() || areMerelyOlder { // in a cluster, the labels decide about no data
+	if s.authority.state.hasJoinedCluster() {
+		return "", "" // a machine of a cluster has no journal that could be replaced
+	}
+
+	agreeing, disagreeing, hasSignOfClone := s.compareWithNewestState(members)
+	if len(disagreeing) == 0 {
 		return "", ""
 	}
-	return "", join(upToDate...) + " and " + join(deviating...)
+	// A disk can also simply be behind, after a crash or because an older image of it was put back. That is tolerated
+	// for a minority of the disks.
+	if !hasSignOfClone && len(disagreeing) < len(agreeing) {
+		return "", ""
+	}
+	return "", join(agreeing...) + " and " + join(disagreeing...)
+}
+
+// compareWithNewestState returns the paths of the disks whose labels agree with the newest state of the store, and of
+// those whose labels contradict it. A disk that was merely absent when that state was written is in neither list.
+// hasSignOfClone reports that a contradiction points to a clone of the store, rather than to an outdated disk.
+func (s *Set) compareWithNewestState(disks []*Disk) (agreeing, disagreeing []string, hasSignOfClone bool) {
+	newest := s.authority.state
+	for _, disk := range disks {
+		// Before a state is written anywhere, its generation number is reserved on the disks in use. So even after a
+		// crash, the reservation shows whether a disk took part.
+		tookPart := disk.label.Reserved >= newest.Generation
+		shouldHaveTakenPart := slices.Contains(newest.InUse, disk.label.Disk)
+
+		switch {
+		case newest.hasForkedFrom(disk.label): // the disk has a different state under the same version
+			disagreeing = append(disagreeing, disk.Path)
+			hasSignOfClone = true
+		case tookPart:
+			agreeing = append(agreeing, disk.Path)
+		case shouldHaveTakenPart:
+			disagreeing = append(disagreeing, disk.Path)
+			if s.earlierPath(disk, newest) != "" { // the state was written to a disk with this id at another path
+				hasSignOfClone = true
+			}
+		}
+	}
+	return agreeing, disagreeing, hasSignOfClone
 }
 
 // isAhead reports whether a disk has a state that this running store has never written.
 func (s *Set) isAhead(l label) bool {
-	now := s.auth.state
-	isNeverReserved := l.Recovery == now.Recovery && l.Generation > s.auth.reserved
-	return isNeverReserved && !now.hasLeftJournal()
+	now := s.authority.state
+	isNeverReserved := l.Recovery == now.Recovery && l.Generation > s.authority.highestGeneration
+	return isNeverReserved && !now.hasJoinedCluster()
 }
 
 // runsAlone reports whether a folder is a whole store. A growth marks the folder before any other disk gets a state.

@@ -29,10 +29,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
 
-// A store has between Fewest and Most disks.
+// A store has between MinDisks and MaxDisks disks.
 const (
-	Fewest = 2
-	Most   = 60
+	MinDisks = 2
+	MaxDisks = 60
 )
 
 // Options describe a Set.
@@ -58,12 +58,12 @@ type Options struct {
 	Fstab string // for tests; "" is /etc/fstab
 	Log   zerolog.Logger
 
-	patience patience
+	timeouts diskTimeouts
 }
 
 // Set is the disks of a running store. All methods are safe for concurrent use.
 type Set struct {
-	o        Options
+	opts     Options
 	identity identityFacts // of the start
 	keys     map[string][]byte
 	grown    bool
@@ -72,9 +72,9 @@ type Set struct {
 	copying ticks.Mutex // held while a copy of the journal is added
 
 	// writing is held while labels or the journal are written. It guards the next fields and the labels of the disks.
-	writing ticks.Mutex
-	auth    authority
-	journal journal
+	writing   ticks.Mutex
+	authority authority
+	journal   journal
 	// damagedAt is the index of the journal's last entry at the time when a file was found damaged in all copies. A
 	// later base resets it to 0. Status reads it without the lock.
 	damagedAt atomic.Uint64
@@ -120,6 +120,17 @@ func (s *Set) working(ids []string) (disks []*Disk) {
 	return disks
 }
 
+// workingDisk returns the disk with this id, or nil if that disk is missing or does not work.
+func (s *Set) workingDisk(id string) *Disk {
+	if found := s.working([]string{id}); len(found) > 0 {
+		return found[0]
+	}
+	return nil
+}
+
+// isInCluster reports whether the server was started as one machine of a cluster, rather than as a whole store.
+func (s *Set) isInCluster() bool { return s.opts.Role != nil }
+
 // InUse returns the disks that are in use and work.
 func (s *Set) InUse() []*Disk { return s.working(s.committed().InUse) }
 
@@ -139,103 +150,161 @@ func (s *Set) change(ctx context.Context, edit func(*state)) error {
 	return s.settle(ctx, edit)
 }
 
-// settle records in the labels which disks work, and applies edit to the state. edit may be nil, and may be called
-// several times. If nothing has changed, no disk is accessed. After an error, the edit may still take effect at the
-// next start.
+// settle applies edit to the state of the store, and commits the result to the disks, together with the list of the
+// disks that work. If nothing has changed, no disk is accessed. The caller holds s.writing.
+//
+// edit may be nil. It may be called several times, because settle starts over when a disk fails. After an error, the
+// edit may already be on some disks, and may still take effect at the next start.
 func (s *Set) settle(ctx context.Context, edit func(*state)) error {
-	// This can take several steps: an unfinished change is completed before the edit, and an edit of the voters is
-	// followed by a step that drops the old voters (see state.Before).
-	isEditCommitted := false
-	for !isEditCommitted || !s.auth.settled() {
-		next := s.auth.draft()
-		stepHasEdit := !isEditCommitted && s.auth.settled()
-		if stepHasEdit && edit != nil {
+	for {
+		// Only one change may be under way at a time, and a failed attempt may have left one unfinished.
+		if err := s.finishPendingChange(ctx); err != nil {
+			return err
+		}
+
+		next := s.authority.draft() // a copy of the current state
+		if edit != nil {
 			edit(&next)
 		}
-		switch err := s.step(ctx, next); {
-		case errors.Is(err, errTooFew), errors.Is(err, errNoJournal), errors.Is(err, ErrFull):
+		isCommitted, err := s.tryCommit(ctx, next)
+		if err != nil {
 			return err
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err != nil:
-			continue // a disk has dropped out, and the next step is without it
-		case stepHasEdit:
-			isEditCommitted = true
+		}
+		if isCommitted {
+			// An edit that adds or removes disks needs a second commit, as in Raft's joint consensus.
+			return s.finishPendingChange(ctx)
+		}
+	}
+}
+
+// finishPendingChange commits the current state, without any edit, until no change is under way any more. A change is
+// under way at startup, after a failed commit, and between the two commits that add or remove a disk.
+func (s *Set) finishPendingChange(ctx context.Context) error {
+	for !s.authority.settled() {
+		// An attempt that does not commit leaves the change pending, so the loop repeats it.
+		if _, err := s.tryCommit(ctx, s.authority.draft()); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// step makes one change of the state (see authority). It updates next with the disks that work and with the current
-// copies of the journal, and commits the result.
-func (s *Set) step(ctx context.Context, next state) error {
-	ids := slices.Concat(next.voters(), next.Before, s.auth.state.voters()) // both old and new voters get the label
-	slices.Sort(ids)
-	ids = slices.Compact(ids)
-	if next.Role != nil { // a machine of a cluster has only labels, and no journal
-		return s.commit(ctx, next, s.working(ids))
+// tryCommit makes one attempt to commit the state next. It returns an error only if another attempt would not help.
+// If it returns false without an error, the caller should try again.
+func (s *Set) tryCommit(ctx context.Context, next state) (isCommitted bool, err error) {
+	err = s.commitOnWorkingDisks(ctx, next)
+	switch {
+	case errors.Is(err, errTooFew), errors.Is(err, errNoJournal), errors.Is(err, ErrFull):
+		return false, err
+	case ctx.Err() != nil:
+		return false, ctx.Err()
+	case err != nil:
+		return false, nil // a disk has failed, and the next attempt leaves it out
 	}
-	copies := s.completeCopies(ctx, s.working(next.Journal))
-	// Disks may have failed during the copying, so look only now which ones work.
-	disks := s.working(ids)
-	next.InUse = idsOf(disks)
-	copies = slices.DeleteFunc(copies, func(d *Disk) bool { return !slices.Contains(disks, d) })
-	hasLostCopies := len(copies) < len(s.auth.state.Journal)
-	canReplace := hasLostCopies && len(s.working(next.Journal)) > 0 // a working disk must be the source
-	if canReplace && s.auth.wouldAccept(next) {
-		var err error
-		if copies, err = s.replaceCopies(ctx, next, copies); err != nil {
-			return err
-		}
-		disks = slices.DeleteFunc(disks, func(d *Disk) bool { return d.Trouble() != nil }) // a spare may have failed
-		next.InUse = idsOf(disks)
-		if len(common(idsOf(copies), next.InUse)) < len(copies) {
-			return errNoAnswer // a disk with a copy has failed meanwhile; settle repeats the step without it
-		}
-	}
-	// A slow disk gives up its copy once the other disks have enough copies.
-	copies = s.withoutSlow(copies, wantedCopies(len(next.Members), s.o.Parity))
-	next.Journal = common(idsOf(copies), next.InUse)
-	if len(next.Journal) == 0 {
-		return errNoJournal
-	}
-	return s.commit(ctx, next, disks)
+	return true, nil
 }
 
-// commit makes next the state of the store by writing it to the labels of the disks. From then on, exactly these disks
-// count as in use. The error is errTooFew if they are no quorum.
+// commitOnWorkingDisks commits next as the new state of the store, on whichever disks work. A restart trusts every disk
+// in next.Journal to have the whole journal. So those copies are first brought up to date, and the list is corrected
+// for copies that were lost or replaced. The caller holds s.writing.
+func (s *Set) commitOnWorkingDisks(ctx context.Context, next state) error {
+	participantIDs := s.authority.participants(next)
+	if isInCluster := next.Role != nil; isInCluster { // a machine of a cluster has no journal
+		return s.commit(ctx, next, s.working(participantIDs))
+	}
+
+	journalDisks := s.completeCopies(ctx, s.working(next.Journal))
+	// Disks may fail during the copying, so check only now which ones work.
+	workingDisks := s.working(participantIDs)
+	hasFailed := func(disk *Disk) bool { return !slices.Contains(workingDisks, disk) }
+	journalDisks = slices.DeleteFunc(journalDisks, hasFailed)
+
+	if s.shouldReplaceCopies(next, workingDisks, len(journalDisks)) {
+		var err error
+		if journalDisks, err = s.replaceCopies(ctx, next, journalDisks); err != nil {
+			return err
+		}
+		// More disks may have failed during this second round of copying.
+		workingDisks = slices.DeleteFunc(workingDisks, func(disk *Disk) bool { return disk.Trouble() != nil })
+		survivingCopies := common(idsOf(journalDisks), idsOf(workingDisks))
+		if len(survivingCopies) < len(journalDisks) {
+			return errNoAnswer // the caller starts over without the failed disk
+		}
+	}
+
+	// A slow disk gives up its copy once the other disks have enough copies.
+	journalDisks = s.withoutSlow(journalDisks, wantedCopies(len(next.Members), s.opts.Parity))
+	if len(journalDisks) == 0 {
+		return errNoJournal
+	}
+	next.Journal = idsOf(journalDisks)
+	return s.commit(ctx, next, workingDisks)
+}
+
+// shouldReplaceCopies reports whether the journal has lost copies since the last commit, and an attempt to replace them
+// before committing the state next makes sense. intactCopies is the number of copies that are left.
+func (s *Set) shouldReplaceCopies(next state, workingDisks []*Disk, intactCopies int) bool {
+	if copiesAtLastCommit := len(s.authority.state.Journal); intactCopies >= copiesAtLastCommit {
+		return false
+	}
+	if sources := s.working(next.Journal); len(sources) == 0 {
+		return false
+	}
+	// The copying is pointless if the commit will be refused because too few disks work.
+	next.InUse = idsOf(workingDisks)
+	return s.authority.wouldAccept(next)
+}
+
+// commit makes next the state of the store, by writing it to the label file of each of the given disks. The state
+// records those disks as the ones in use. If they are not a quorum, commit returns errTooFew. The caller holds
+// s.writing.
 func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 	next.InUse = idsOf(disks)
-	isUnchanged := !s.auth.uncommitted && reflect.DeepEqual(next, s.auth.state)
-	if isUnchanged {
+	previous := s.authority.state
+	isPreviousOnDisks := !s.authority.uncommitted
+	if isPreviousOnDisks && reflect.DeepEqual(next, previous) {
 		return nil
 	}
-	if !s.auth.propose(&next) {
+
+	// propose checks the quorum, and sets next.Generation to a new version number.
+	if !s.authority.propose(&next) {
 		return errTooFew
 	}
-	// The random stamps of this state and its ancestors tell this store from a clone with the same generations.
+	// A clone of the store would count through the same numbers. A random stamp for each state tells the two apart.
 	next.Stamp = newID()
-	next.Earlier = s.auth.state.ancestry()
-	// A slow disk that is giving up its copy of the journal is not waited for. Usually there is none.
-	slowDisk := s.slowDiskLeft(next)
-	disks = slices.DeleteFunc(slices.Clone(disks), func(d *Disk) bool { return d == slowDisk })
-	// All disks reserve the generation before any gets the state, so that no generation is used twice after a crash.
-	if err := s.writeLabels(ctx, disks, func(l *label) { l.Reserved = next.Generation }); err != nil {
+	next.Earlier = previous.ancestry()
+
+	slowDisk := s.slowDiskToSkip(next) // usually nil
+	awaitedDisks := slices.DeleteFunc(slices.Clone(disks), func(disk *Disk) bool { return disk == slowDisk })
+	if err := s.writeState(ctx, awaitedDisks, next); err != nil {
 		return err
 	}
-	if err := s.writeLabels(ctx, disks, func(l *label) { l.state = next }); err != nil {
-		return err
+	s.authority.commit(next)
+	if slowDisk != nil {
+		slowDisk.writeStateInBackground(next)
 	}
-	s.auth.commit(next)
-	if slowDisk != nil { // the slow disk gets its label in the background
-		l := label{Disk: slowDisk.label.Disk, Reserved: next.Generation, state: next}
-		slowDisk.label = l
-		slowDisk.enqueue(func() { _ = slowDisk.storeLabel(l) }) // the next change leaves out a failed disk
-	}
+
+	// Publish a copy of the state for readers that do not hold s.writing.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.state = next
 	return nil
+}
+
+// writeState writes the state next to the labels of the disks, in two rounds. All disks reserve the state's generation
+// number before any disk gets the state itself. So after a crash, the number cannot be reused for a different state.
+func (s *Set) writeState(ctx context.Context, disks []*Disk, next state) error {
+	if err := s.writeLabels(ctx, disks, func(onDisk *label) { onDisk.Reserved = next.Generation }); err != nil {
+		return err
+	}
+	return s.writeLabels(ctx, disks, func(onDisk *label) { onDisk.state = next })
+}
+
+// writeStateInBackground writes a state that is already committed to the disk's label, without waiting for the disk.
+func (d *Disk) writeStateInBackground(committed state) {
+	updated := label{Disk: d.label.Disk, Reserved: committed.Generation, state: committed}
+	d.label = updated
+	d.enqueue(func() { _ = d.storeLabel(updated) }) // on an error, storeLabel takes the disk out of use
 }
 
 // writeLabels changes the labels of the disks.
@@ -245,7 +314,7 @@ func (s *Set) writeLabels(ctx context.Context, disks []*Disk, edit func(*label))
 		edit(&d.label)
 		labels[d] = d.label
 	}
-	return onAll(ctx, s.o.patience, disks, func(d *Disk) error { return d.storeLabel(labels[d]) })
+	return onAll(ctx, s.opts.timeouts, disks, func(d *Disk) error { return d.storeLabel(labels[d]) })
 }
 
 // storeLabel is an operation that writes a label. A disk that cannot store its label is not used any more.
@@ -257,10 +326,11 @@ func (d *Disk) storeLabel(l label) error {
 	return err
 }
 
-// Tables returns the name of the folder with om's tables, "" if there is none. Folders with other names are outdated.
-func (s *Set) Tables() string { return s.committed().Tables }
+// TablesFolderName returns the name of the folder with om's tables, "" if there is none. Folders with other names are
+// outdated.
+func (s *Set) TablesFolderName() string { return s.committed().Tables }
 
-// SetTables records the name for Tables.
+// SetTables records the name that TablesFolderName returns.
 func (s *Set) SetTables(ctx context.Context, name string) error {
 	return s.change(ctx, func(next *state) { next.Tables = name })
 }
@@ -280,17 +350,19 @@ func (s *Set) SetNodes(ctx context.Context, cluster string, nodes map[string][]s
 // Grown reports whether this start has converted a single-folder store into a store on several disks.
 func (s *Set) Grown() bool { return s.grown }
 
-// Close releases the folders, except those whose disks do not answer. Run must have returned.
+// Close closes and unlocks the folders of all disks. It does not wait for disks that are already known to hang. Run
+// must have returned.
 func (s *Set) Close() error {
-	var answering []*Disk
-	for _, d := range s.all() {
-		if d.answers() {
-			answering = append(answering, d)
+	var responsive []*Disk
+	for _, disk := range s.all() {
+		if disk.answers() {
+			responsive = append(responsive, disk)
 		}
-		d.end(errors.New("the server is stopping"), untilChanged)
+		// end queues the release of the folder. The retry mode does not matter, because only Run retries disks.
+		disk.end(errors.New("the server is stopping"), retryOnFolderChange)
 	}
-	p := s.o.patience
-	p.limit = p.silence // the shorter timeout, without time for a disk to spin up
-	// Operations run in order, so an empty one waits until the folder is released.
-	return onAll(context.Background(), p, answering, func(*Disk) error { return nil })
+
+	timeouts := s.opts.timeouts
+	timeouts.long = timeouts.short // allow no extra time for a sleeping disk to spin up
+	return awaitQueuedWork(context.Background(), timeouts, responsive...)
 }

@@ -37,7 +37,7 @@ func emptyShelf(t *testing.T, disks int) *shelf {
 		s.o.Paths = append(s.o.Paths, fmt.Sprintf("%s/disk%d", root, i+1))
 	}
 	s.o.Fstab = filepath.Join(root, "fstab")
-	s.o.patience = patience{silence: time.Hour, limit: time.Hour, awake: time.Hour}
+	s.o.timeouts = diskTimeouts{short: time.Hour, long: time.Hour, staysAwake: time.Hour}
 	s.o.Keys = func(keys map[string][]byte) error {
 		if keys[SSEKey] == nil {
 			keys[SSEKey] = []byte("the key\n")
@@ -158,7 +158,7 @@ func (s *shelf) only(disks ...int) {
 	}
 }
 
-func (s *shelf) disk(n int) *Disk { return s.set.at(s.path(n)) }
+func (s *shelf) disk(n int) *Disk { return s.set.diskAt(s.path(n)) }
 
 // copies returns the disks with a copy of the journal.
 func (s *shelf) copies() (disks []int) {
@@ -195,7 +195,7 @@ func (s *shelf) await(states string) {
 		for _, d := range s.set.all() {
 			d.watch()
 		}
-		err := s.set.tend(s.t.Context())
+		err := s.set.reconcileDisks(s.t.Context())
 		return []any{s.states(), err}, s.states() == states
 	})
 	s.want(states)

@@ -11,15 +11,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/diskprogress"
 )
 
-// patience says for how long a disk may make no progress.
-type patience struct {
-	silence time.Duration // if the disk is awake, and the store can continue without the disk
-	limit   time.Duration // otherwise; a sleeping disk needs about half of this time to spin up
-	awake   time.Duration // after an operation, a disk is taken to be awake for this long
+// diskTimeouts says for how long a disk may make no progress.
+type diskTimeouts struct {
+	short      time.Duration // if the disk is awake, and the store can continue without the disk
+	long       time.Duration // otherwise; a sleeping disk needs about half of this time to spin up
+	staysAwake time.Duration // after an operation, a disk is taken to be awake for this long
 }
 
-func defaultPatience() patience {
-	return patience{silence: 10 * time.Second, limit: 30 * time.Second, awake: 2 * time.Minute}
+func defaultTimeouts() diskTimeouts {
+	return diskTimeouts{short: 10 * time.Second, long: 30 * time.Second, staysAwake: 2 * time.Minute}
 }
 
 // noticeable is the delay after which a wait for a disk is logged, or its progress is looked at.
@@ -44,76 +44,112 @@ const (
 	unhurried = false
 )
 
-// each runs f on the disks at the same time, and returns one outcome for each, in any order. A disk without progress
-// for p.limit gets errNoAnswer. If hurry is set, p.silence applies instead to the disks that are awake, once another
-// disk has succeeded. After errNoAnswer f may still be running, so it must not use memory that the caller changes.
-func each[T any](ctx context.Context, p patience, hurry bool, disks []*Disk, f func(*Disk) (T, error)) []outcome[T] {
+// each runs f on all the disks concurrently, and returns one outcome per disk, in any order.
+//
+// A disk that makes no progress for timeouts.long gets errNoAnswer. Its f may then still be running, so f must not use
+// memory that the caller changes afterwards.
+//
+// Set hurry if the caller can do without some of the disks. The first success then starts timeouts.short for the rest.
+func each[T any](ctx context.Context, timeouts diskTimeouts, hurry bool, disks []*Disk,
+	f func(*Disk) (T, error)) []outcome[T] {
 	answers := make(chan outcome[T], len(disks))
-	waiting := make(map[*Disk]bool, len(disks)) // true: the disk may have to spin up first
-	for _, d := range disks {
-		waiting[d] = d.asleep(p)
-		d.enqueue(func() {
-			value, err := f(d)
-			answers <- outcome[T]{d, value, err}
+	pending := make(map[*Disk]pendingCall, len(disks))
+	for _, disk := range disks {
+		pending[disk] = pendingCall{mayNeedSpinUp: disk.asleep(timeouts)}
+		disk.enqueue(func() {
+			value, err := f(disk)
+			answers <- outcome[T]{Disk: disk, value: value, err: err}
 		})
 	}
-	all := make([]outcome[T], 0, len(disks))
-	began := time.Now()
-	var firstSuccess time.Time // stays zero without hurry
-	look := time.NewTicker(min(noticeable, p.silence, p.limit))
-	defer look.Stop()
-	for len(waiting) > 0 {
+
+	outcomes := make([]outcome[T], 0, len(disks))
+	timer := stallTimer{timeouts: timeouts, longStart: time.Now()}
+	poll := time.NewTicker(min(noticeable, timeouts.short, timeouts.long))
+	defer poll.Stop()
+	for len(pending) > 0 {
 		select {
-		case a := <-answers:
-			if _, wanted := waiting[a.Disk]; !wanted { // the disk has been given up already
+		case answer := <-answers:
+			if _, isPending := pending[answer.Disk]; !isPending { // the disk has timed out already
 				continue
 			}
-			delete(waiting, a.Disk)
-			a.noteAnswer()
-			all = append(all, a)
-			isFirstSuccess := a.err == nil && firstSuccess.IsZero()
-			if hurry && isFirstSuccess {
-				firstSuccess = time.Now()
+			delete(pending, answer.Disk)
+			answer.Disk.noteAnswer()
+			outcomes = append(outcomes, answer)
+			if hurry && answer.err == nil {
+				timer.startShortTimeoutOnce()
 			}
-		case <-look.C:
-			for d, asleep := range waiting {
-				isSilent := d.silent(began, p.limit)
-				mustHurry := !asleep && !firstSuccess.IsZero()
-				if !isSilent && mustHurry {
-					isSilent = d.silent(firstSuccess, p.silence)
-				}
-				if isSilent {
-					delete(waiting, d)
-					all = append(all, outcome[T]{Disk: d, err: errNoAnswer})
-					d.giveUp()
+		case <-poll.C:
+			for disk, call := range pending {
+				if timer.hasExpired(disk, call) {
+					delete(pending, disk)
+					outcomes = append(outcomes, outcome[T]{Disk: disk, err: errNoAnswer})
+					disk.giveUp() // the disk counts as unresponsive until f returns
 				}
 			}
 		case <-ctx.Done():
-			for d := range waiting {
-				all = append(all, outcome[T]{Disk: d, err: ctx.Err()})
+			for disk := range pending {
+				outcomes = append(outcomes, outcome[T]{Disk: disk, err: ctx.Err()})
 			}
-			return all
+			return outcomes
 		}
 	}
-	return all
+	return outcomes
+}
+
+// pendingCall describes a call to a disk that has not returned yet.
+type pendingCall struct {
+	mayNeedSpinUp bool // the disk had been idle for a long time when the call began
+}
+
+// stallTimer decides when to stop waiting for the disks in one call of each.
+type stallTimer struct {
+	timeouts   diskTimeouts
+	longStart  time.Time // when the long timeout began to run
+	shortStart time.Time // when the short timeout began to run; zero if it does not apply
+}
+
+// startShortTimeoutOnce starts the short timeout, unless it is running already.
+func (t *stallTimer) startShortTimeoutOnce() {
+	if t.shortStart.IsZero() {
+		t.shortStart = time.Now()
+	}
+}
+
+// hasExpired reports whether a disk with a pending call has gone without progress for too long. The long timeout always
+// applies. The short timeout applies once it has been started, but not to a disk that may first have to spin up.
+func (t *stallTimer) hasExpired(disk *Disk, call pendingCall) bool {
+	if disk.pollStalled(t.longStart, t.timeouts.long) {
+		return true
+	}
+	if t.shortStart.IsZero() || call.mayNeedSpinUp {
+		return false
+	}
+	return disk.pollStalled(t.shortStart, t.timeouts.short)
 }
 
 func (d *Disk) noteAnswer() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.used = time.Now()
+	d.lastAnswer = time.Now()
 }
 
-// silent reports whether the disk has made no progress for the time limit, during a wait that began at the given time.
-func (d *Disk) silent(began time.Time, limit time.Duration) bool {
+// pollStalled samples the progress of a disk for which a caller has been waiting since waitStart. It reports whether
+// the disk has been stalled for at least timeout. It also records any progress for Set.SlowProgress, from which clients
+// learn that the disk is merely slow, and that they should keep waiting.
+func (d *Disk) pollStalled(waitStart time.Time, timeout time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	// Progress is an answer to any operation, or other work that the device has completed.
-	last := later(d.used, d.Watch.Last(d.stat.device))
-	if last.After(began) {
-		d.slowProgress = last // tells clients that the disk is only slow, so that they keep waiting
+
+	// Progress is an answer to any of the store's calls, or any other I/O that the device has completed.
+	lastDeviceActivity := d.Watch.Last(d.stat.device)
+	lastProgress := later(d.lastAnswer, lastDeviceActivity)
+	if lastProgress.After(waitStart) {
+		d.slowProgress = lastProgress
 	}
-	return diskprogress.Silence(time.Since(began), time.Since(last)) >= limit
+
+	// Silence is the shorter of the two durations, except that progress no longer excuses an extremely long wait.
+	stalledFor := diskprogress.Silence(time.Since(waitStart), time.Since(lastProgress))
+	return stalledFor >= timeout
 }
 
 // SlowProgress returns when a disk last made progress while the store was waiting noticeably for that disk.

@@ -18,11 +18,11 @@ func TestOnlyASilentDiskLosesItsCopy(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			disks := []*Disk{{used: began}, {used: began}, {used: began}}
+			disks := []*Disk{{lastAnswer: began}, {lastAnswer: began}, {lastAnswer: began}}
 			for at := time.Second; at <= c.works; at += time.Second {
 				defer time.AfterFunc(at, disks[0].Watch.NoteFlush).Stop()
 			}
-			last := each(t.Context(), defaultPatience(), true, disks, func(d *Disk) (bool, error) {
+			last := each(t.Context(), defaultTimeouts(), true, disks, func(d *Disk) (bool, error) {
 				if d == disks[0] {
 					time.Sleep(2 * time.Minute)
 				}

@@ -23,7 +23,7 @@ func TestAnyPathsInAnyOrder(t *testing.T) {
 }
 
 func TestMostDisks(t *testing.T) {
-	s := newShelf(t, Most)
+	s := newShelf(t, MaxDisks)
 	if got := s.copies(); len(got) != 5 {
 		t.Errorf("the journal is on %v", got)
 	}
@@ -265,7 +265,7 @@ func TestWhichEmptyFoldersAreFilled(t *testing.T) {
 		"on the disk of another member": {folder("/b", "/b", first), false},
 		"on the system disk":            {folder("/b", "/b", statFolder("/").device), false},
 	} {
-		if err := checkFillable(c.Disk, others, members); (err == nil) != c.want {
+		if err := checkOnOwnDisk(c.Disk, others, members); (err == nil) != c.want {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -24,9 +24,9 @@ type Status struct {
 	ToleratedLosses int
 	// FewCopies is set if the journal lacks copies although enough disks work, usually because copying is in progress.
 	FewCopies bool
-	// Unnamed lists the paths of members that are not in Options.Paths and that checkNoneAdded may fail to find. It is
-	// set only if the other members number at most ToleratedLosses, so that all of them could be lost.
-	Unnamed []string
+	// HardToFind lists the paths of member disks that are not in Options.Paths and that checkNoneAdded may fail to
+	// find. It is set only if the other disks number at most ToleratedLosses, so that all of them could be lost.
+	HardToFind []string
 	// JournalBytes is the size of all copies of the journal.
 	JournalBytes uint64
 }
@@ -40,43 +40,59 @@ type Info struct {
 	FoundNode      string // the first datanode in an unused folder whose disk is removed or read-only
 }
 
-// Status returns the state of all disks without accessing them.
+// Status describes the disks and the health of the journal, without accessing any disk.
 func (s *Set) Status() Status {
 	s.mu.Lock()
 	current := s.state
-	st := Status{Former: s.state.Former, Stuck: s.whyStuck(), NoSpaceForCopy: s.noSpaceForCopy}
+	whyStuck := s.whyStuck()
+	noSpaceForCopy := s.noSpaceForCopy
 	s.mu.Unlock()
-	st.Damaged = s.damagedAt.Load() > 0
-	st.JournalBytes = s.journalBytes.Load() * uint64(len(current.Journal))
-	inUse := s.InUse()
-	copies := wantedCopies(len(current.Members), s.o.Parity)
-	st.FewCopies = len(current.Journal) < min(len(inUse), copies)
-	st.ToleratedLosses = copies - 1
-	for _, m := range current.Members {
-		st.Disks = append(st.Disks, s.memberInfo(m, current))
+
+	if s.isInCluster() {
+		// A machine of a cluster has no journal, and the cluster survives the loss of all the machine's disks.
+		return Status{Disks: s.describeDisks(current), Former: current.Former, ToleratedLosses: len(current.Members)}
 	}
-	st.Unnamed = disksAStartCouldMiss(current.Members, st.ToleratedLosses)
-	for _, d := range s.all() {
-		listed := slices.ContainsFunc(st.Disks, func(i Info) bool { return i.Path == d.Path })
-		if err := d.Trouble(); err != nil && !listed {
-			st.Disks = append(st.Disks, describeUnused(d, err, current))
-		}
+
+	journalCopies := len(current.Journal)
+	wantedJournalCopies := wantedCopies(len(current.Members), s.opts.Parity)
+	toleratedLosses := wantedJournalCopies - 1 // one copy must survive
+	return Status{
+		Former:          current.Former,
+		Stuck:           whyStuck,
+		NoSpaceForCopy:  noSpaceForCopy,
+		Damaged:         s.damagedAt.Load() > 0,
+		JournalBytes:    s.journalBytes.Load() * uint64(journalCopies),
+		FewCopies:       journalCopies < min(len(s.InUse()), wantedJournalCopies),
+		ToleratedLosses: toleratedLosses,
+		Disks:           s.describeDisks(current),
+		// The operator should add these disks to the command line, so that a start finds them after other disks fail.
+		HardToFind: disksAStartCouldMiss(current.Members, toleratedLosses),
 	}
-	if s.o.Role != nil { // there is no journal, and the cluster survives the loss of all these disks
-		return Status{Disks: st.Disks, Former: st.Former, ToleratedLosses: len(current.Members)}
-	}
-	return st
 }
 
-// memberInfo describes a member disk: its space if it works, or else why it is missing.
-func (s *Set) memberInfo(m Member, now state) Info {
-	info := Info{Member: m, Trouble: s.whyMissing(m)}
-	for _, d := range s.working([]string{m.ID}) { // one disk or none
-		info.Trouble = nil
-		info.Journal = slices.Contains(now.Journal, m.ID)
-		info.Capacity, info.Free = d.Space()
+// describeDisks describes the member disks of the store, followed by any other folders that the server cannot use.
+func (s *Set) describeDisks(current state) (infos []Info) {
+	for _, member := range current.Members {
+		infos = append(infos, s.memberInfo(member, current))
 	}
-	return info
+	for _, folder := range s.all() {
+		isListed := slices.ContainsFunc(infos, func(info Info) bool { return info.Path == folder.Path })
+		if err := folder.Trouble(); err != nil && !isListed {
+			infos = append(infos, describeUnused(folder, err, current))
+		}
+	}
+	return infos
+}
+
+// memberInfo describes a member disk for the status. For a working disk, it reports the space and whether the disk has
+// a copy of the journal. For any other disk, it reports why the disk is missing.
+func (s *Set) memberInfo(member Member, current state) Info {
+	disk := s.workingDisk(member.ID)
+	if disk == nil {
+		return Info{Member: member, Trouble: s.whyMissing(member)}
+	}
+	capacity, free := disk.Space()
+	return Info{Member: member, Journal: slices.Contains(current.Journal, member.ID), Capacity: capacity, Free: free}
 }
 
 // disksAStartCouldMiss returns the added disks that a start may not find after the given number of disk losses.
@@ -95,15 +111,22 @@ func disksAStartCouldMiss(members []Member, losses int) (paths []string) {
 	return paths
 }
 
-// describeUnused describes a folder that has no disk of the store, for the reason why.
-func describeUnused(d *Disk, why error, now state) Info {
-	info := Info{Member: Member{Path: d.Path}, Trouble: why}
-	// Only these errors prove that the examination has ended. Otherwise it may still be writing d.node.
-	if errors.Is(why, errRemoved) || errors.Is(why, syscall.EROFS) {
-		info.FoundNode = d.node
+// describeUnused returns the status of a folder that the store does not use. reason is the error that keeps the folder
+// out of use.
+func describeUnused(folder *Disk, reason error, current state) Info {
+	info := Info{Member: Member{Path: folder.Path}, Trouble: reason}
+	hasDataOfRemovedDisk := errors.Is(reason, errRemoved)
+	isReadOnly := errors.Is(reason, syscall.EROFS)
+
+	// folder.node is set by the goroutine that first reads the folder. Only these two errors prove that the goroutine
+	// has finished, so in other cases reading the field could be a data race.
+	if hasDataOfRemovedDisk || isReadOnly {
+		info.FoundNode = folder.node
 	}
-	// An operator has removed the disk at this path. Say that, even if the folder is also missing or broken.
-	if now.vacated(d.Path) && !errors.Is(why, errRemoved) {
+
+	// After the operator has removed a disk from the store, its folder may well be missing or broken. Report the
+	// removal instead of such an error. But keep errRemoved, which also warns that keys are still on the disk.
+	if current.vacated(folder.Path) && !hasDataOfRemovedDisk {
 		info.Trouble = errVacated
 	}
 	return info
@@ -134,43 +157,58 @@ func (i Info) Removed() bool {
 
 var errNotAdmittedYet = errors.New("the disk is there, but the store has not taken it back yet")
 
-// whyMissing returns the reason why a member disk cannot be used.
-func (s *Set) whyMissing(m Member) error {
-	// d is whatever is at the member's last path now. Its ID is "" unless the store has admitted it.
-	d := s.at(m.Path)
-	hasTakenPath := func(other Member) bool {
-		if other.ID == m.ID {
-			return false
-		}
-		return other.ID == d.ID() || slices.Contains(other.Nodes, d.node)
-	}
-	switch {
-	case d == nil:
+// whyMissing explains to the operator why a member disk is not in use, judging by what is now in the folder where the
+// disk was last seen. The result is never nil.
+func (s *Set) whyMissing(member Member) error {
+	folder := s.diskAt(member.Path)
+	if folder == nil {
 		return errors.New("it is in none of the folders; if it is mounted, add it to the command line")
-	case errors.Is(d.Trouble(), errRemoved):
+	}
+	if err := folder.Trouble(); errors.Is(err, errRemoved) {
 		return errors.New(`the folder has another disk, which was removed; "ozone admin disk add" takes it back`)
-	case d.Trouble() != nil:
-		return d.Trouble()
-	case d.ID() == "" && d.labelledAs == m.ID:
+	} else if err != nil {
+		return err
+	}
+
+	// The folder is readable, so tell the operator what it contains.
+	isAdmitted := folder.ID() != "" // the store gives a folder an id when it takes the folder into use
+	hasRightLabel := folder.labelledAs == member.ID
+	hasDatanode := folder.node != ""
+	hasServedAStore := folder.cluster != ""
+	switch {
+	case !isAdmitted && hasRightLabel:
 		return errNotAdmittedYet
-	case slices.ContainsFunc(s.committed().Members, hasTakenPath):
+	case s.holdsMemberOtherThan(folder, member.ID):
 		return errors.New("the folder has another disk of the store")
-	case d.ID() == "" && d.node == "":
-		return cmp.Or(d.checkEmpty(), errors.New("the folder is empty"))
-	case d.ID() == "" && d.cluster != "":
+	case !isAdmitted && !hasDatanode:
+		return cmp.Or(folder.checkEmpty(), errors.New("the folder is empty")) // checkEmpty names any foreign file
+	case !isAdmitted && hasServedAStore:
 		return errors.New("the folder has an earlier disk, or its label is damaged; keep it, its data may be needed")
 	}
 	return errors.New("the folder does not have its label")
 }
 
-// JournalBytes returns the size of the newest base and the log after it, not counting the newest log file.
-func (s *Set) JournalBytes(ctx context.Context) (bytes int64, err error) {
-	err = s.Journal(ctx).durably(func(files *journal) error {
-		base, log := files.sizes()
-		bytes = base + log
+// holdsMemberOtherThan reports whether a folder holds a member disk other than the one with expectedID. A disk is
+// recognised by its own id or by the id of its datanode.
+func (s *Set) holdsMemberOtherThan(folder *Disk, expectedID string) bool {
+	for _, member := range s.committed().Members {
+		isInFolder := member.ID == folder.ID() || slices.Contains(member.Nodes, folder.node)
+		if isInFolder && member.ID != expectedID {
+			return true
+		}
+	}
+	return false
+}
+
+// JournalBytes returns the size of the journal's newest snapshot plus the finished log files after it. Like every
+// access to the journal, it waits until the copies on the disks are in sync, or until ctx ends.
+func (s *Set) JournalBytes(ctx context.Context) (total int64, err error) {
+	err = s.Journal(ctx).withSyncedCopies(func(files *journal) error {
+		snapshotBytes, logBytes := files.sizes()
+		total = snapshotBytes + logBytes
 		return nil
 	})
-	return bytes, err
+	return total, err
 }
 
 // MostFreeSpace returns the disk in use with the most free space, or nil if no disk works. The disk at the path avoid
@@ -186,25 +224,30 @@ func (s *Set) MostFreeSpace(avoid string) *Disk {
 	return mostFreeSpace(disks)
 }
 
-// JournalProblems returns the problems of the copies of the metadata. working are the folders that work.
-func (st Status) JournalProblems(working []string) (all []problems.Found) {
+// JournalProblems returns the problems of the metadata journal that the operator should know about. workingPaths lists
+// the folders of the disks that still work.
+func (st Status) JournalProblems(workingPaths []string) (found []problems.Found) {
 	if st.Stuck != nil {
-		all = append(all, problems.Found{
+		found = append(found, problems.Found{
 			Kind:   problems.ReadOnly,
 			Detail: fmt.Sprintf("The reason: %v.", st.Stuck),
-			Then:   strings.Join(working, " "), // the arguments of the advised command
+			// This text is appended to the standard advice, which ends in "run: ozone admin disk recover".
+			Then: strings.Join(workingPaths, " "),
 		})
 	}
 	if st.Damaged {
-		all = append(all, problems.Found{Kind: problems.JournalDamaged})
+		found = append(found, problems.Found{Kind: problems.JournalDamaged})
 	}
 	if st.NoSpaceForCopy {
-		all = append(all, problems.Found{Kind: problems.NoSpaceForJournal, Items: st.withoutJournal()})
+		found = append(found, problems.Found{Kind: problems.NoSpaceForJournal, Items: st.withoutJournal()})
 	}
-	if st.FewCopies && len(all) == 0 { // each of the other problems prevents the copy
-		all = append(all, problems.Found{Kind: problems.JournalCopying})
+
+	// A journal with too few copies is normally being copied to another disk. But each problem above blocks that work,
+	// so do not claim that it is in progress.
+	if st.FewCopies && len(found) == 0 {
+		found = append(found, problems.Found{Kind: problems.JournalCopying})
 	}
-	return all
+	return found
 }
 
 // withoutJournal returns the paths of the disks that work and have no copy of the journal.

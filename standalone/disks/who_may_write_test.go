@@ -99,7 +99,7 @@ func (s *search) changeMembers(w world, a authority, mask int, goOn bool) {
 	for _, old := range append(a.state.voters(), "") {
 		next := a.draft()
 		next.drop(old)
-		if old != "" && len(next.Members) >= Fewest {
+		if old != "" && len(next.Members) >= MinDisks {
 			s.propose(w, a, next, mask, goOn, "remove "+old)
 		}
 		if unused >= 0 && mask&(1<<unused) != 0 {
@@ -134,7 +134,7 @@ func (s *search) propose(w world, a authority, next state, mask int, goOn bool, 
 	}
 	s.write(w, a, next, mask, history)
 	for late := range s.disks { // once its write has arrived, the world is the same as if it had not been late
-		if mask&(1<<late) != 0 && next.oneMayBeLate() {
+		if mask&(1<<late) != 0 && next.canCommitWithoutOneDisk() {
 			s.write(w, a, next, mask&^(1<<late), history)
 		}
 	}
@@ -177,8 +177,8 @@ func (s *search) add(w world, a authority, history string) {
 		write(l.state, l.Reserved)
 	}
 	w.server, w.history = &a, history
-	write(a.state, a.reserved)
-	key.WriteString(strings.Join(a.steady, ""))
+	write(a.state, a.highestGeneration)
+	key.WriteString(strings.Join(a.inUseSinceCommit, ""))
 	for _, l := range a.labelsAtStart {
 		key.WriteString("/" + l.Disk + strings.Join(l.InUse, ""))
 	}
@@ -209,9 +209,9 @@ func TestSimplerRulesFail(t *testing.T) {
 		members int
 	}{
 		"any half may start": {search{disks: 2, mutate: func(a *authority, next *state) {
-			a.labelsAtStart, a.steady = nil, next.InUse
+			a.labelsAtStart, a.inUseSinceCommit = nil, next.InUse
 		}}, 2},
-		"any half may go on":  {search{disks: 2, mutate: func(a *authority, next *state) { a.steady = next.InUse }}, 2},
+		"any half may go on":  {search{disks: 2, mutate: func(a *authority, next *state) { a.inUseSinceCommit = next.InUse }}, 2},
 		"nothing is reserved": {search{disks: 3, forget: true}, 3},
 		"only the new members agree": {search{disks: 3, members: true, mutate: func(a *authority, next *state) {
 			a.state.Members = next.Members

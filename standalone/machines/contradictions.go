@@ -10,39 +10,53 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// contradiction says why another machine cannot be in one cluster with this one, and what to do. It returns "" if the
-// other machine agrees or is silent.
-func contradiction(own Greeting, a answer) string {
-	bothHaveData := own.Data != "" && a.Data != ""
-	// Cluster members get a new password one after the other, but none may fall back to the default by mistake.
-	mayBeChangingPassword := own.Role != nil && own.Credentials != ""
-	switch {
-	case errors.Is(a.err, ozerr.AdminKeyRefused):
+// contradiction compares this machine's greeting with the reply of another machine. If the two cannot be in one
+// cluster, it returns a message that tells the operator why, and what to do. Otherwise it returns "".
+func contradiction(own Greeting, reply answer) string {
+	dialledHost := reply.from.Host
+	if errors.Is(reply.err, ozerr.AdminKeyRefused) {
 		return fmt.Sprintf("%s and %s have different admin keys: set the same OZONE_ADMIN_KEY on every machine",
-			own.Host, a.from.Host)
-	case a.err != nil:
-		return ""
-	case own.Role != nil && a.Role == nil: // a newcomer has to agree with a cluster member, and not the reverse
-		return ""
-	case a.Host != a.from.Host:
+			own.Host, dialledHost)
+	}
+	if reply.err != nil {
+		return "" // an unreachable machine contradicts nothing
+	}
+	other := reply.Greeting
+	if own.isClusterMember() && !other.isClusterMember() {
+		return "" // a new machine has to agree with the cluster, and not the reverse
+	}
+
+	bothHaveData := own.hasData() && other.hasData()
+	switch {
+	case other.Host != dialledHost:
 		return fmt.Sprintf("the server at %s calls itself %s: name each machine once, and in the same way everywhere",
-			a.from.Host, a.Host)
-	case bothHaveData && own.Cluster != a.Cluster:
-		return differentStores(own, a.Greeting)
-	case own.Credentials != a.Credentials && !mayBeChangingPassword:
+			dialledHost, other.Host)
+	case bothHaveData && own.Cluster != other.Cluster:
+		return differentStores(own, other)
+	case hasConflictingCredentials(own, other):
 		return fmt.Sprintf("%s and %s have different root credentials: set the same MINIO_ROOT_USER and "+
-			"MINIO_ROOT_PASSWORD on every machine", own.Host, a.Host)
-	case successorOf(own, a.Greeting) != "":
+			"MINIO_ROOT_PASSWORD on every machine", own.Host, other.Host)
+	case successorOf(own, other) != "":
 		return fmt.Sprintf("%s was replaced by %s: keep its server off, or empty its folders to add it anew",
-			own.Host, successorOf(own, a.Greeting))
-	case !shareMasterKeys(own, a.Greeting):
-		return differentMasterKeys(own, a.Greeting)
+			own.Host, successorOf(own, other))
+	case !shareMasterKeys(own, other):
+		return differentMasterKeys(own, other)
 	}
-	if what := topologyDifference(own, a.Greeting); what != "" {
+	if difference := topologyDifference(own, other); difference != "" {
 		return fmt.Sprintf("only one of %s and %s has %s in its arguments: "+
-			"use the same command line on every machine", own.Host, a.Host, what)
+			"use the same command line on every machine", own.Host, other.Host, difference)
 	}
-	return unexpectedFolders(own, a.Greeting)
+	return unexpectedFolders(own, other)
+}
+
+// hasConflictingCredentials reports whether this machine's root credentials differ from those of another machine in a
+// way that a change of the password does not explain.
+func hasConflictingCredentials(own, other Greeting) bool {
+	// A cluster gets a new password by a rolling restart, so its machines may differ for a while. But a machine must
+	// not fall back to the default credentials by mistake.
+	usesDefaultCredentials := own.Credentials == ""
+	mayBeChangingPassword := own.isClusterMember() && !usesDefaultCredentials
+	return own.Credentials != other.Credentials && !mayBeChangingPassword
 }
 
 // runningMembers returns the answers of the machines that are members of a cluster.
@@ -148,36 +162,47 @@ func kindOfStore(g Greeting) string {
 	return "a cluster that began on " + g.Role.OMs[0].Host
 }
 
-// topologyDifference returns a machine or a folder about which two topologies contradict each other, or "". The
-// topologies that found a cluster are equal. Later, machines are added or removed by a rolling restart, and every
-// machine changes its disks.
+// topologyDifference compares the topologies of two machines: the machines and folders that their command lines list.
+// If the two are incompatible, it returns a machine or a folder that only one of them lists. Otherwise it returns "".
 func topologyDifference(own, other Greeting) string {
-	if other.Role == nil { // the other machine is in no cluster yet, so even the folders must agree
-		return cmp.Or(own.Topology.diskBeyond(other.Topology), other.Topology.diskBeyond(own.Topology))
+	if !other.isClusterMember() {
+		// To create a cluster, the command lines must be equal, down to the folder of each disk.
+		onlyInOwn := own.Topology.diskMissingFrom(other.Topology)
+		onlyInOther := other.Topology.diskMissingFrom(own.Topology)
+		return cmp.Or(onlyInOwn, onlyInOther)
 	}
-	// During a rolling restart, one list of machines contains the other. So object only if each has an extra machine.
-	added := own.Topology.machineBeyond(other.Topology)
-	lacking := other.Topology.machineBeyond(own.Topology)
-	if added != "" && lacking != "" {
-		return added
+
+	// In an existing cluster, each machine manages its own disks, so folders are not compared. Machines are added or
+	// removed by a rolling restart, during which one list contains the other. So the lists conflict only if each has a
+	// machine that the other lacks.
+	onlyInOwn := own.Topology.machineMissingFrom(other.Topology)
+	onlyInOther := other.Topology.machineMissingFrom(own.Topology)
+	if onlyInOwn != "" && onlyInOther != "" {
+		return onlyInOwn
 	}
 	return ""
 }
 
-// unexpectedFolders guards against mistyped folders, with which a cluster member would pass for its own empty
-// replacement. It returns an objection if this machine is empty, and the other machine expects entirely different
-// folders here. The result is "" if the operator has marked the folders as new.
+// unexpectedFolders returns a message for the operator if this machine's folders seem to be mistyped, and "" otherwise.
+//
+// With mistyped folders, a machine finds none of its data, and would join the cluster as if all its disks were new. But
+// every command line lists the folders of all machines, so the greeting of another machine can reveal the mistake.
 func unexpectedFolders(own, other Greeting) string {
-	folders := own.Topology.Find(own.Host).Folders
-	expected := other.Topology.Find(own.Host)
-	if !own.isEmptyAndUnmarked() || expected == nil {
-		return ""
+	selfInOwnView := own.Topology.Find(own.Host)
+	selfInOthersView := other.Topology.Find(own.Host)
+	if !own.isEmptyAndUnmarked() {
+		return "" // the folders have data, or the operator has confirmed that they are new
 	}
-	isExpected := func(folder string) bool { return slices.Contains(expected.Folders, folder) }
-	if slices.ContainsFunc(folders, isExpected) {
-		return ""
+	if selfInOthersView == nil {
+		return "" // the other machine does not know this one yet
+	}
+
+	for _, folder := range selfInOwnView.Folders {
+		if slices.Contains(selfInOthersView.Folders, folder) {
+			return "" // only entirely different folders are suspicious
+		}
 	}
 	return fmt.Sprintf("%s has only empty folders, but %s knows it with %s. If the command line is mistyped, "+
 		"correct it. To replace the machine by one with other folders, %s",
-		own.Host, other.Host, strings.Join(expected.Folders, " "), howToMarkNew(own))
+		own.Host, other.Host, strings.Join(selfInOthersView.Folders, " "), howToMarkNew(own))
 }

@@ -21,104 +21,138 @@ type Decision struct {
 	waitsFor string // if it is not "", nothing is decided yet
 }
 
-// decide is the rule for the start of a machine. It does no I/O.
-//
-// Invariant: a machine founds a cluster only after every machine of the topology has said that it has the same
-// topology, and that its own disks are empty. An empty store also needs their word that the topology has missed no
-// store. So there is one founder, and no new store beside existing data.
+// decide determines how this machine starts, given its own greeting and the answers of all other machines. The machine
+// resumes its role in a cluster, joins a cluster, creates one, or waits. An error means that it must not start. decide
+// does no I/O.
 func decide(own Greeting, answers []answer) (Decision, error) {
-	p := groupAnswers(own, answers)
-	agreeing := len(p.members) + len(p.newcomers) + 1 // with this machine
-	switch {
-	case own.Role != nil: // this machine is a cluster member already
-		return decideAsMember(own, p)
-	case len(p.objections) > agreeing: // the mistake is probably on this machine
-		return Decision{}, refusal(p.objections[0])
-	case len(p.members) > 0:
-		return decideAsNewcomer(own, p.members)
-	case len(p.objections) > 0:
-		return Decision{waitsFor: strings.Join(p.objections, "; ")}, nil
-	case len(p.silent) > 0:
-		return Decision{waitsFor: "no answer from " + strings.Join(p.silent, ", ") +
+	others := groupAnswers(own, answers)
+	if own.isClusterMember() {
+		return decideAsMember(own, others)
+	}
+
+	agreeing := len(others.members) + len(others.newcomers) + 1 // including this machine
+	if len(others.objections) > agreeing {
+		return Decision{}, refusal(others.objections[0]) // the mistake is probably on this machine
+	}
+	if clusterExists := len(others.members) > 0; clusterExists {
+		return decideAsNewcomer(own, others.members)
+	}
+
+	// A cluster is created only when every machine has answered, and none disagrees. That ensures that all machines
+	// choose the same founder, and that no new store is created beside existing data.
+	if len(others.objections) > 0 {
+		return Decision{waitsFor: strings.Join(others.objections, "; ")}, nil
+	}
+	if len(others.silent) > 0 {
+		return Decision{waitsFor: "no answer from " + strings.Join(others.silent, ", ") +
 			"; a cluster begins when all its machines run, because a silent one may have data"}, nil
 	}
-	return chooseFounder(own, p.newcomers)
+	return chooseFounder(own, others.newcomers)
 }
 
 func refusal(why string) error {
 	return ozerr.New(ozerr.InvalidRequest, "%s. Nothing was changed", why)
 }
 
-// poll sorts the other machines by their answers.
-type poll struct {
+// answerGroups holds the other machines, grouped by their answers to this machine's greeting.
+type answerGroups struct {
 	members, newcomers []Greeting // agree with this machine
 	objections         []string
 	silent             []string
 }
 
-// groupAnswers sorts the other machines by their answers: those that object to this machine, silent ones, cluster
-// members, and newcomers that are in no cluster yet.
-func groupAnswers(own Greeting, answers []answer) (p poll) {
-	for _, a := range answers {
-		switch why := contradiction(own, a); {
-		case why != "":
-			// A cluster member heeds only the machines with an om, so that a mistake on new machines cannot stop it.
-			if own.Role == nil || own.Role.OMOn(a.from.Host) != "" {
-				p.objections = append(p.objections, why)
+// groupAnswers divides the other machines into four groups: those whose settings or data conflict with this machine's,
+// those that have not answered, cluster members, and newcomers that are in no cluster yet.
+func groupAnswers(own Greeting, answers []answer) (groups answerGroups) {
+	for _, reply := range answers {
+		objection := contradiction(own, reply)
+		switch {
+		case objection != "":
+			if heedsObjectionFrom(own, reply.from.Host) {
+				groups.objections = append(groups.objections, objection)
 			}
-		case errors.As(a.err, new(*net.DNSError)):
-			p.silent = append(p.silent, a.from.Host+" (unknown name)")
-		case a.err != nil:
-			p.silent = append(p.silent, a.from.Address(GreetingPort))
-		case a.Role != nil:
-			p.members = append(p.members, a.Greeting)
+		case errors.As(reply.err, new(*net.DNSError)):
+			groups.silent = append(groups.silent, reply.from.Host+" (unknown name)")
+		case reply.err != nil:
+			groups.silent = append(groups.silent, reply.from.Address(GreetingPort))
+		case reply.isClusterMember():
+			groups.members = append(groups.members, reply.Greeting)
 		default:
-			p.newcomers = append(p.newcomers, a.Greeting)
+			groups.newcomers = append(groups.newcomers, reply.Greeting)
 		}
 	}
-	return p
+	return groups
 }
 
-// decideAsMember decides how a machine starts that is a cluster member already. It may start even if no other machine
-// answers, because the oms decide whether the cluster can work.
-func decideAsMember(own Greeting, p poll) (Decision, error) {
-	// Disks with another name are those of a renamed machine, unless a machine with that name still exists.
-	if was := own.Role.Host; was != own.Host && own.Topology.Find(was) != nil {
+// heedsObjectionFrom reports whether a conflict with the given host counts against the start of this machine. A new
+// machine heeds everyone. A cluster member heeds only the machines that run an om, so that a mistake on newly added
+// machines cannot keep it from starting.
+func heedsObjectionFrom(own Greeting, host string) bool {
+	if !own.isClusterMember() {
+		return true
+	}
+	hostRunsOM := own.Role.OMOn(host) != ""
+	return hostRunsOM
+}
+
+// decideAsMember decides how a machine starts that already belongs to a cluster. others has the answers of the other
+// machines. The machine may start even if none has answered, because the oms decide whether the cluster can work.
+func decideAsMember(own Greeting, others answerGroups) (Decision, error) {
+	// The disks remember the name of their machine. A different name is fine if the machine was renamed. But if the
+	// command line still lists the remembered name, the disks belong to that other machine.
+	hostOnDisks := own.Role.Host
+	if hostOnDisks != own.Host && own.Topology.Find(hostOnDisks) != nil {
 		return Decision{}, refusal(fmt.Sprintf("%s is a disk of %s, but this machine is %s: mount the right disks, "+
-			"or empty ones", own.Data, was, own.Host))
+			"or empty ones", own.Data, hostOnDisks, own.Host))
 	}
-	if len(p.members) == 0 && len(p.objections) >= OMs-1 { // most machines with an om object, and nobody agrees
-		return Decision{}, refusal(p.objections[0])
+
+	// For a cluster member, groupAnswers has kept only the objections of machines that run an om.
+	const majorityOfOMs = OMs/2 + 1
+	isOutvoted := len(others.objections) >= majorityOfOMs
+	anyClusterMemberAgrees := len(others.members) > 0
+	if isOutvoted && !anyClusterMemberAgrees {
+		return Decision{}, refusal(others.objections[0])
 	}
-	role, err := own.Role.forMachine(own, append([]Greeting{own}, p.members...), p.newcomers)
+
+	// Update the remembered role, because machines with an om may have been renamed, or replaced by new machines.
+	clusterMembers := append([]Greeting{own}, others.members...)
+	role, err := own.Role.forMachine(own, clusterMembers, others.newcomers)
 	if err != nil {
-		return Decision{waitsFor: err.Error()}, nil
+		return Decision{waitsFor: err.Error()}, nil // an om has no machine, but that machine may yet start
 	}
-	return Decision{Role: role, Keys: keysOf(p.members)}, nil
+	return Decision{Role: role, Keys: keysOf(others.members)}, nil
 }
 
-// decideAsNewcomer decides for a new machine that has found members of a cluster.
-func decideAsNewcomer(own Greeting, members []Greeting) (Decision, error) {
-	first := members[0]
-	for _, other := range members {
-		if other.Cluster != first.Cluster {
+// decideAsNewcomer decides whether a new machine can join an existing cluster now. clusterMembers has the greetings of
+// the machines that are in the cluster already, and must not be empty.
+func decideAsNewcomer(own Greeting, clusterMembers []Greeting) (Decision, error) {
+	first := clusterMembers[0]
+	for _, other := range clusterMembers {
+		if other.Cluster != first.Cluster { // it is unclear which cluster to join
 			return Decision{waitsFor: differentStores(first, other)}, nil
 		}
+		// This machine may look new only because its disks are not mounted. Suspect that if it has empty folders on the
+		// system disk, while another machine has dedicated disks.
 		mayLackMounts := other.HasOwnDisks && !own.HasOwnDisks
 		if mayLackMounts && own.isEmptyAndUnmarked() {
-			// Without its mounts, a member would pass for its own empty replacement.
 			return Decision{}, refusal(fmt.Sprintf("%s has empty folders on its system disk, unlike %s. Mount all "+
 				"disks, then start again. To use the system disk, %s", own.Host, other.Host, howToMarkNew(own)))
 		}
 	}
-	if keysOf(members) == nil {
-		return Decision{waitsFor: cmp.Or(disputeOverKeys(members), first.Host+" is starting")}, nil
+
+	// A new machine gets the cluster's key files, such as the master keys for encryption, from the other machines.
+	keyFiles := keysOf(clusterMembers)
+	if keyFiles == nil { // they disagree about the keys, or none is ready to share them
+		return Decision{waitsFor: cmp.Or(disputeOverKeys(clusterMembers), first.Host+" is starting")}, nil
 	}
-	role, err := first.Role.forMachine(own, members, nil) // only members choose a replacement
+
+	// If an om has lost its machine, choosing a replacement is up to the cluster members. So offer no candidates.
+	var noCandidates []Greeting
+	role, err := first.Role.forMachine(own, clusterMembers, noCandidates)
 	if err != nil {
 		return Decision{}, refusal(err.Error())
 	}
-	return Decision{Role: role, Keys: keysOf(members)}, nil
+	return Decision{Role: role, Keys: keyFiles}, nil
 }
 
 // keysOf returns the key files for a machine that lacks its own, or nil. A cluster member that does not serve S3 may
@@ -146,34 +180,45 @@ func disputeOverKeys(members []Greeting) string {
 	return ""
 }
 
-// chooseFounder decides which machine founds the cluster: the one with data, or else the first one. The others wait for
-// it. It is called when all machines agree with this one, and none is in a cluster yet.
+// chooseFounder decides which machine creates the cluster: the one that already has data, or else the first one in the
+// topology. It is called when all machines agree with this one, and none is in a cluster yet.
 func chooseFounder(own Greeting, others []Greeting) (Decision, error) {
-	withData := slices.DeleteFunc(slices.Concat(others, []Greeting{own}), func(g Greeting) bool { return g.Data == "" })
-	founder := own.Topology[0].Host
-	// missesStore means that a machine has a store near its empty folders, so the command line may be mistyped. That
-	// matters only if no machine has data, because an empty store would then be founded.
-	firstToMiss := slices.IndexFunc(others, missesStore)
-	switch {
-	case len(withData) > 1:
+	all := slices.Concat(others, []Greeting{own})
+	withData := slices.DeleteFunc(all, func(machine Greeting) bool { return !machine.hasData() })
+	if len(withData) > 1 { // two stores cannot be merged
 		return Decision{waitsFor: differentStores(withData[0], withData[1])}, nil
-	case len(withData) == 1:
-		founder = withData[0].Host
-	case missesStore(own):
-		return Decision{}, refusal(missedStore(own))
-	case firstToMiss >= 0:
-		return Decision{waitsFor: missedStore(others[firstToMiss])}, nil
 	}
-	if founder == own.Host {
-		return Decision{}, nil // without a Role, this machine founds the cluster
+	if len(withData) == 1 {
+		return decisionForFounder(own, withData[0].Host), nil
 	}
-	return Decision{waitsFor: founder + " is preparing the metadata"}, nil
+
+	// The cluster would begin empty. But a machine may have found a store in a folder that the command line does not
+	// name, such as the parent of a named folder. The paths may then be mistyped, so that machine refuses to start, and
+	// the others wait.
+	if hasOverlookedStore(own) {
+		return Decision{}, refusal(describeOverlookedStore(own))
+	}
+	for _, other := range others {
+		if hasOverlookedStore(other) {
+			return Decision{waitsFor: describeOverlookedStore(other)}, nil
+		}
+	}
+	return decisionForFounder(own, own.Topology[0].Host), nil
 }
 
-// missesStore reports whether a machine has a store near its empty folders, which the operator may have meant.
-func missesStore(g Greeting) bool { return len(g.Nearby) > 0 && !g.MarkedNew }
+// decisionForFounder tells this machine to create the cluster if it is founderHost, and otherwise to wait for that
+// host.
+func decisionForFounder(own Greeting, founderHost string) Decision {
+	if own.Host != founderHost {
+		return Decision{waitsFor: founderHost + " is preparing the metadata"}
+	}
+	return Decision{Role: nil} // a machine that may go on without a role in an existing cluster creates a new one
+}
 
-func missedStore(g Greeting) string {
+// hasOverlookedStore reports whether a machine has a store near its empty folders, which the operator may have meant.
+func hasOverlookedStore(g Greeting) bool { return len(g.Nearby) > 0 && !g.MarkedNew }
+
+func describeOverlookedStore(g Greeting) string {
 	return fmt.Sprintf("%s has a store in %s, but the command line names only empty folders. To keep its objects, "+
 		"put exactly its folders into the command line on every machine. To begin an empty store beside it, %s",
 		g.Host, strings.Join(g.Nearby, " "), howToMarkNew(g))

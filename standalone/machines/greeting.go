@@ -45,6 +45,12 @@ type Greeting struct {
 	Finishing bool // the machine is stopping, and still needs the cluster
 }
 
+// isClusterMember reports whether the machine already belongs to a cluster.
+func (g Greeting) isClusterMember() bool { return g.Role != nil }
+
+// hasData reports whether a store has used any of the machine's folders.
+func (g Greeting) hasData() bool { return g.Data != "" }
+
 // isEmptyAndUnmarked reports whether a machine has no data, and no operator has confirmed that it should begin empty.
 func (g Greeting) isEmptyAndUnmarked() bool { return g.Data == "" && !g.MarkedNew }
 
@@ -102,27 +108,35 @@ func (g *Greeter) Meet(ctx context.Context, notice func(why string)) (Decision, 
 	}
 }
 
-// meetOnce greets all machines and decides. Before this machine may go on, the others must reach it under its name.
+// meetOnce greets all other machines once, and decides from their answers how this machine starts. If the decision has
+// waitsFor set, the caller should try again later. An error means that the machine must not start.
 func (g *Greeter) meetOnce(ctx context.Context, own Greeting) (Decision, error) {
 	answers := g.askAll(ctx, own)
 	decision, err := decide(own, answers)
 	if err != nil || decision.waitsFor != "" {
 		return decision, err
 	}
+
+	// This machine may be a clone, or may have been replaced by another with the same host name. So the other machines
+	// act as witnesses: each dials that name, and reports which process has answered.
 	witnesses := g.askWitnesses(ctx, own, answers)
-	switch err := checkName(own, witnesses); {
-	case errors.Is(err, ErrNameTaken):
+	err = checkName(own, witnesses)
+	if errors.Is(err, ErrNameTaken) {
 		return Decision{}, refusal(err.Error())
-	case err != nil:
+	}
+	if err != nil { // a problem with DNS or a firewall, which can be fixed while this machine waits
 		return Decision{waitsFor: err.Error()}, nil
 	}
 	decision.NameChecked = len(witnesses) > 0
 	return decision, nil
 }
 
-// CheckMayServe returns an error while this cluster member must not serve S3, because its master keys differ from those
-// of the others, or because it lacks their HTTPS. Meet cannot decide that, because a member passes it without any
-// answer, and a new machine gets its keys afterwards. The greeting tells the other machines the result.
+// CheckMayServe asks the other machines for their settings, and returns an error if this machine must not serve S3.
+// That is the case if its master keys differ from theirs, or if they serve HTTPS and this machine has no certificate.
+// The result is also published in this machine's greeting, for the other machines to see.
+//
+// The first exchange of greetings, in Meet, is too early for these checks. At that time, the other machines may still
+// be down, and a new machine has no keys yet.
 func (g *Greeter) CheckMayServe(ctx context.Context) error {
 	own := *g.own.Load()
 	answers := g.askAll(ctx, own)

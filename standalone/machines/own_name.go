@@ -27,15 +27,20 @@ type witness struct {
 	process string // Greeting.Process; "" if nobody has answered
 }
 
-// callBack greets an address, and answers with witness.process.
+// callBack handles the RPC by which another machine finds out who is reachable at its own address. It greets that
+// address, and returns the random id of the process that answers there, or "" if none does.
 func (g *Greeter) callBack(ctx context.Context, address *wrapperspb.StringValue) (*wrapperspb.StringValue, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()
 	greeting, err := g.ask(ctx, address.Value)
 	if err != nil {
+		// An unreachable address is a valid finding. After an RPC error, the caller would ignore this machine instead.
 		return wrapperspb.String(""), nil
 	}
-	return wrapperspb.String(cmp.Or(greeting.Process, "of an older release")), nil
+
+	// Older releases send no id. A placeholder keeps their answer from looking like no answer.
+	processID := cmp.Or(greeting.Process, "of an older release")
+	return wrapperspb.String(processID), nil
 }
 
 // CheckName returns an error if the other machines do not reach this one under its name. The error wraps ErrNameTaken

@@ -17,17 +17,18 @@ type Role struct {
 // OM says on which machine an om runs.
 type OM struct{ ID, Host string }
 
-// FounderRole returns the role of the machine whose om has the metadata. The first other machines get the other oms.
+// FounderRole returns the role of the machine that creates a cluster, which includes where the cluster's three oms run.
+// founder is that machine's own om. The remaining oms go to other machines, in the order of the topology.
 func FounderRole(topology Topology, cluster string, founder OM) *Role {
-	role := &Role{Cluster: cluster, Host: founder.Host, OMs: []OM{founder}}
+	oms := []OM{founder}
 	freeIDs := slices.DeleteFunc([]string{"om1", "om2", "om3"}, func(id string) bool { return id == founder.ID })
-	for _, m := range topology {
-		if m.Host != founder.Host && len(role.OMs) < OMs {
-			// role.OMs begins with the founder, which has taken none of the free ids.
-			role.OMs = append(role.OMs, OM{ID: freeIDs[len(role.OMs)-1], Host: m.Host})
+	for _, machine := range topology {
+		if machine.Host != founder.Host && len(oms) < OMs {
+			oms = append(oms, OM{ID: freeIDs[0], Host: machine.Host})
+			freeIDs = freeIDs[1:]
 		}
 	}
-	return role
+	return &Role{Cluster: cluster, Host: founder.Host, OMs: oms}
 }
 
 // OMOn returns the id of the om on a machine, or "" if it has none.
@@ -62,45 +63,58 @@ func (r *Role) Settings(topology Topology) map[string]string {
 	return settings
 }
 
-// forMachine returns this machine's role in the cluster of r. It also finds a new host for each om whose machine has
-// left the topology. A cluster member may know that host already. Otherwise it is the newcomer that the operator has
-// marked as the replacement. Only one om can be replaced, because the two others must have the metadata.
-func (r *Role) forMachine(own Greeting, members, newcomers []Greeting) (*Role, error) {
+// forMachine returns a copy of r for the machine own. A Role also lists the hosts of all the cluster's oms, and the
+// copy has a new host for each om whose old host is no longer in the topology. The error says that none was found.
+func (r *Role) forMachine(own Greeting, clusterMembers, newcomers []Greeting) (*Role, error) {
 	role := &Role{Cluster: r.Cluster, Host: own.Host, OMs: slices.Clone(r.OMs)}
-	var vacant []int // the indexes of the oms without a machine
-	for i, om := range role.OMs {
+
+	// If a host was renamed, or has been replaced already, a cluster member may know the new name.
+	var withoutHost []*OM
+	for i := range role.OMs {
+		om := &role.OMs[i]
 		if own.Topology.Find(om.Host) != nil {
 			continue
 		}
-		if host := presentHost(om.ID, own.Topology, members); host != "" {
-			role.OMs[i].Host = host
+		if host := reportedHostOfOM(om.ID, own.Topology, clusterMembers); host != "" {
+			om.Host = host
 		} else {
-			vacant = append(vacant, i)
+			withoutHost = append(withoutHost, om)
 		}
 	}
-	if len(vacant) == 0 {
+	if len(withoutHost) == 0 {
 		return role, nil
 	}
-	var replacements []string
-	for _, g := range newcomers {
-		isMarkedAndEmpty := g.MarkedNew && g.Data == ""
-		if isMarkedAndEmpty && role.OMOn(g.Host) == "" {
-			replacements = append(replacements, g.Host)
-		}
-	}
-	if len(vacant) > 1 || len(replacements) != 1 {
+
+	// Otherwise the om moves to a new machine, if the choice is unambiguous. Only one of the three oms can begin empty,
+	// because the other two must have the metadata.
+	candidates := role.replacementHosts(newcomers)
+	if len(withoutHost) > 1 || len(candidates) != 1 {
 		return nil, fmt.Errorf("the command line lacks %s, which runs a metadata server: add it, or if it has a "+
 			`new name, start it. If an empty machine replaces it, create an empty file "new" in a folder of that `+
-			"machine only, and restart that machine", role.OMs[vacant[0]].Host)
+			"machine only, and restart that machine", withoutHost[0].Host)
 	}
-	role.OMs[vacant[0]].Host = replacements[0]
+	withoutHost[0].Host = candidates[0]
 	return role, nil
 }
 
-// presentHost returns the machine of the topology on which the cluster members know an om, or "".
-func presentHost(id string, topology Topology, members []Greeting) string {
-	for _, g := range members {
-		if host := g.hostOfOM(id); topology.Find(host) != nil {
+// replacementHosts returns the new machines that could take over the om of a lost machine. Such a machine is empty, is
+// marked as new by the operator, and has no om assigned to it yet.
+func (r *Role) replacementHosts(newcomers []Greeting) (hosts []string) {
+	for _, machine := range newcomers {
+		isMarkedAndEmpty := machine.MarkedNew && !machine.hasData()
+		hasOM := r.OMOn(machine.Host) != ""
+		if isMarkedAndEmpty && !hasOM {
+			hosts = append(hosts, machine.Host)
+		}
+	}
+	return hosts
+}
+
+// reportedHostOfOM looks up the host of an om in the greetings of the cluster members. A greeting may be out of date,
+// so a host counts only if it is in the topology. The result is the first such host, or "" if there is none.
+func reportedHostOfOM(omID string, topology Topology, clusterMembers []Greeting) string {
+	for _, greeting := range clusterMembers {
+		if host := greeting.hostOfOM(omID); topology.Find(host) != nil {
 			return host
 		}
 	}
@@ -122,16 +136,19 @@ func (g Greeting) hostOfOM(id string) string {
 	return ""
 }
 
-// successorOf returns the machine that has replaced own: the one on which, according to the member other, the om of own
-// now runs. The result is "" if own has not been replaced, or if that machine is not in its topology.
+// successorOf returns the host that has replaced this machine, or "" if there is none. This machine counts as replaced
+// if it remembers running an om, but the other machine's greeting says that this om runs on a different host.
 func successorOf(own, other Greeting) string {
-	if own.Role == nil || other.Role == nil {
+	if !own.isClusterMember() || !other.isClusterMember() {
 		return ""
 	}
-	ownOM := own.Role.OMOn(own.Host)
-	host := other.hostOfOM(ownOM)
-	if host != own.Host && own.Topology.Find(host) != nil {
-		return host
+	omID := own.Role.OMOn(own.Host)
+	reportedHost := other.hostOfOM(omID) // "" if this machine has no om
+
+	// A host outside the topology does not count. It may be an outdated name that the other machine still remembers.
+	isInTopology := own.Topology.Find(reportedHost) != nil
+	if reportedHost != own.Host && isInTopology {
+		return reportedHost
 	}
 	return ""
 }

@@ -96,8 +96,8 @@ func (t Topology) MostShards(parity int) (shards int) {
 	return shards
 }
 
-// machineBeyond returns the address of a machine that the other topology lacks, or "".
-func (t Topology) machineBeyond(other Topology) string {
+// machineMissingFrom returns the address of a machine that the other topology lacks, or "".
+func (t Topology) machineMissingFrom(other Topology) string {
 	for _, m := range t {
 		if same := other.Find(m.Host); same == nil || same.Port != m.Port {
 			return m.Address(0)
@@ -106,9 +106,9 @@ func (t Topology) machineBeyond(other Topology) string {
 	return ""
 }
 
-// diskBeyond returns a machine or a folder that the other topology lacks, or "".
-func (t Topology) diskBeyond(other Topology) string {
-	if machine := t.machineBeyond(other); machine != "" {
+// diskMissingFrom returns a machine or a folder that the other topology lacks, or "".
+func (t Topology) diskMissingFrom(other Topology) string {
+	if machine := t.machineMissingFrom(other); machine != "" {
 		return machine
 	}
 	for _, m := range t {

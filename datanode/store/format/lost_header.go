@@ -39,40 +39,68 @@ func (h FileHeader) NewLog() []byte {
 	return mark.Append(h.Encode(), h.Salt, FileHeaderSize)
 }
 
-// ReadHeaderCopy reads the copy of the header in the second sector. The copy lacks the container and the shard, which
-// are in the file's name. The error wraps ErrInvalid if the log has no copy.
+// ReadHeaderCopy reads the backup copy of a log's file header, for when the header itself is lost. The copy lacks the
+// container and the shard, which the file's name provides. The error wraps ErrInvalid if the log has no valid copy.
+//
+// The copy is stored in the first record of the log. That record describes no block, so NewLog reuses its block fields:
+// BlockOffset holds the salt, BlockLength holds Born, and BlockCRC holds State.
 func ReadHeaderCopy(f io.ReaderAt) (FileHeader, error) {
-	b := make([]byte, RecordHeaderSize)
-	if _, err := f.ReadAt(b, FileHeaderSize); err != nil && err != io.EOF {
+	const firstRecordAt = FileHeaderSize
+	encoded := make([]byte, RecordHeaderSize)
+	if _, err := f.ReadAt(encoded, firstRecordAt); err != nil && err != io.EOF {
 		return FileHeader{}, err
 	}
-	salt := binary.LittleEndian.Uint64(b[24:])
-	mark, err := ParseRecord(b, salt, FileHeaderSize)
-	return FileHeader{Salt: salt, Born: mark.BlockLength, State: mark.BlockCRC}, err
+
+	// ParseRecord needs the salt to verify the record, so we have to take that field from the raw bytes.
+	const blockOffsetField = 24 // where BlockOffset is in an encoded record
+	salt := binary.LittleEndian.Uint64(encoded[blockOffsetField:])
+	record, err := ParseRecord(encoded, salt, firstRecordAt)
+	return FileHeader{Salt: salt, Born: record.BlockLength, State: record.BlockCRC}, err
 }
 
-// RecoverSalt computes a salt from the checksum of the first record. The result may differ from the original salt, but
-// gives every record the same checksum. The error wraps ErrInvalid if there is no such record.
+// RecoverSalt works out a salt for a log whose header is lost, from the checksum of the log's first record. The error
+// wraps ErrInvalid if there is no such record.
 //
-// Only the first record is used, because at any other offset the bytes of an object could imitate a record.
+// The original salt has 64 bits, but it only feeds a 32-bit CRC, so many salts are equivalent: they validate exactly
+// the same records. RecoverSalt returns the equivalent salt whose upper 32 bits are zero.
 func RecoverSalt(f io.ReaderAt) (uint64, error) {
-	b := make([]byte, RecordHeaderSize)
-	if _, err := f.ReadAt(b, FileHeaderSize); err != nil && err != io.EOF {
+	// Only the first record will do. At any other offset, the bytes of an object could imitate a record.
+	const firstRecordAt = FileHeaderSize
+	header := make([]byte, RecordHeaderSize)
+	if _, err := f.ReadAt(header, firstRecordAt); err != nil && err != io.EOF {
 		return 0, err
 	}
-	// A CRC is linear. The checksums with a salt of 32 bits and with a salt of zero differ by that salt, shifted
-	// through the CRC's register once for each bit of the input. The loop undoes these shifts.
-	// The input is 16 bytes of salt and offset, and the header without its 8 bytes of magic and checksum.
-	const inputBits = 8 * (16 + RecordHeaderSize - 8)
-	salt := binary.LittleEndian.Uint32(b[4:]) ^ headerCRC(b, 0, FileHeaderSize)
-	for range inputBits {
-		// A step of the CRC shifts right, and adds the polynomial if a 1 falls out. Only that sets the top bit.
-		if salt>>31 == 1 {
-			salt = (salt^crc32.Castagnoli)<<1 | 1
-		} else {
-			salt <<= 1
+
+	// A CRC is linear, so XORing the checksums with and without the salt cancels out everything but the salt's effect.
+	const crcField = 4 // where the checksum is in a record header
+	withSalt := binary.LittleEndian.Uint32(header[crcField:])
+	withZeroSalt := headerCRC(header, 0, firstRecordAt)
+	effectOfSalt := withSalt ^ withZeroSalt
+
+	// The salt comes first in the CRC's input, so it has been through one CRC step for each bit of that input. Undoing
+	// these steps gives the salt back.
+	const (
+		prefixBytes = 8 + 8                // the salt and the record's offset
+		headerBytes = RecordHeaderSize - 8 // all but the magic and the checksum
+	)
+	salt := uint64(undoCRCSteps(effectOfSalt, 8*(prefixBytes+headerBytes)))
+
+	_, err := ReadRecord(f, salt, firstRecordAt) // confirms that this really is a record
+	return salt, err
+}
+
+// undoCRCSteps runs the bitwise CRC32C algorithm backwards, and returns the value that its register had the given
+// number of steps earlier.
+//
+// A forward step shifts the register right by one bit. If the bit that falls out is 1, it then XORs the register with
+// the polynomial. The shift clears the top bit and the polynomial sets it, so the top bit tells us which bit fell out.
+func undoCRCSteps(register uint32, steps int) uint32 {
+	for range steps {
+		droppedBit := register >> 31
+		if droppedBit == 1 {
+			register ^= crc32.Castagnoli
 		}
+		register = register<<1 | droppedBit
 	}
-	_, err := ReadRecord(f, uint64(salt), FileHeaderSize)
-	return uint64(salt), err
+	return register
 }

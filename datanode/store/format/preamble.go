@@ -27,20 +27,24 @@ func (p Preamble) Put(b []byte) []byte {
 }
 
 // Check returns an error that wraps ErrInvalid unless b is a result of Put.
-func (p Preamble) Check(b []byte) error { return p.CheckSum(b, crc32c.Sum(b[min(16, len(b)):])) }
+func (p Preamble) Check(b []byte) error { return p.CheckWithCRC(b, crc32c.Sum(b[min(16, len(b)):])) }
 
-// CheckSum is Check for a file that begins with b, and whose bytes after the preamble have the checksum sum.
-// A preamble has 8 bytes of magic, 4 of version and 4 of checksum.
-func (p Preamble) CheckSum(b []byte, sum uint32) error {
-	le := binary.LittleEndian
-	switch {
-	case len(b) < 16 || string(b[:8]) != p.Magic:
+// CheckWithCRC verifies the preamble of a file without needing the whole file in memory. head is the beginning of the
+// file. contentCRC is the CRC32C that the caller has computed over the bytes after the preamble. Any error wraps
+// ErrInvalid.
+func (p Preamble) CheckWithCRC(head []byte, contentCRC uint32) error {
+	const preambleSize = 16
+	if len(head) < preambleSize || string(head[:8]) != p.Magic {
 		return fmt.Errorf("%w: not %s", ErrInvalid, p.Of)
-	case le.Uint32(b[12:]) != sum:
+	}
+
+	version := binary.LittleEndian.Uint32(head[8:12])
+	storedCRC := binary.LittleEndian.Uint32(head[12:16])
+	if storedCRC != contentCRC {
 		return fmt.Errorf("%w: checksum of %s", ErrInvalid, p.Of)
-	case le.Uint32(b[8:]) != p.Version:
-		return fmt.Errorf("%w: %s has version %d, this program supports %d",
-			ErrInvalid, p.Of, le.Uint32(b[8:]), p.Version)
+	}
+	if version != p.Version {
+		return fmt.Errorf("%w: %s has version %d, this program supports %d", ErrInvalid, p.Of, version, p.Version)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
@@ -35,9 +36,39 @@ type Result struct {
 	UncutEnd int64
 }
 
-// Scan reads the records from offset from to the end, and calls visit with each valid one
-// in order. Everything below from must be durable. The Table passed to visit is valid
-// during the call only. Errors are those of the disk and of visit.
+// Scan reads a log from the offset from to its end, and calls visit for each valid record, in order. The caller must
+// know that the log was durable up to from. The Table of a record is valid only during the call of visit.
+//
+// Damage is not an error: the Result lists it, and says where the next record can be appended. Errors come only from
+// the disk and from visit. See scanner for how damage is told from a write that a crash has interrupted.
+func Scan(f vfs.File, salt uint64, from int64, visit func(Found) error) (Result, error) {
+	size, err := f.Size()
+	if err != nil {
+		return Result{}, err
+	}
+	if size < from {
+		return resultForShortFile(size, from), nil
+	}
+
+	s := scanner{f: f, salt: salt, size: size, durable: from, visit: visit}
+	for off := from; off < size; {
+		if off, err = s.step(off); err != nil {
+			return Result{}, err
+		}
+	}
+	return s.finish(from)
+}
+
+// resultForShortFile describes a log that has lost its end: it was durable up to durableEnd, but has only size bytes
+// now.
+func resultForShortFile(size, durableEnd int64) Result {
+	lost := Gap{Off: size, End: durableEnd}
+	// New records must not reuse the lost offsets, because the checkpoint still points to them.
+	nextRecordAt := AlignUp(durableEnd)
+	return Result{End: nextRecordAt, UncutEnd: nextRecordAt, Size: size, Checked: durableEnd, Corrupt: []Gap{lost}}
+}
+
+// scanner holds the state of a Scan.
 //
 // Invariant: recovery never cuts off bytes that the log itself shows to have been durable.
 //
@@ -53,27 +84,7 @@ type Result struct {
 // bad sector (see package sectors), the damage is no torn write, and nothing is cut off.
 //
 // The rejected alternative is to truncate at the first invalid record, as most write-ahead logs do. One flipped bit
-// would then silently drop all acknowledged blocks behind it.
-func Scan(f vfs.File, salt uint64, from int64, visit func(Found) error) (Result, error) {
-	s := scanner{f: f, salt: salt, durable: from, visit: visit}
-	size, err := f.Size()
-	if err != nil {
-		return Result{}, err
-	}
-	s.size = size
-	// The file has lost durable bytes. New records must not take their offsets, to which the checkpoint still points.
-	if size < from {
-		end := AlignUp(from)
-		return Result{End: end, UncutEnd: end, Size: size, Checked: from, Corrupt: []Gap{{size, from}}}, nil
-	}
-	for off := from; off < size; {
-		if off, err = s.step(off); err != nil {
-			return Result{}, err
-		}
-	}
-	return s.finish(from)
-}
-
+// would then silently drop all acknowledged blocks after it.
 type scanner struct {
 	f        vfs.File
 	salt     uint64
@@ -88,27 +99,29 @@ type scanner struct {
 	bufAt    int64 // where in the log buf begins
 }
 
-// step reads the record or the gap at off, and returns where it ends.
-func (s *scanner) step(off int64) (int64, error) {
-	r, err := s.record(off)
+// step processes the record at off, and returns the offset at which the scan continues. If there is no valid record at
+// off, it skips to the next valid one, and notes the gap.
+func (s *scanner) step(off int64) (next int64, err error) {
+	record, err := s.readRecord(off)
 	if errors.Is(err, ErrInvalid) {
-		end, err := s.resync(off + align)
-		s.gaps = append(s.gaps, Gap{off, end})
-		return end, err
+		next, err = s.resync(off + align)
+		s.gaps = append(s.gaps, Gap{off, next})
+		return next, err
 	}
 	if err != nil {
 		return 0, err
 	}
-	// Each record states how much of the log was synced when it was written. That can only be bytes before the record.
-	s.durable = max(s.durable, min(int64(r.Durable), off))
-	s.validEnd = r.End(off)
-	if off < s.durable && len(s.tail) == 0 {
-		return s.validEnd, s.visit(Found{off, r})
-	}
-	// The record waits in s.tail until a later one shows it to be durable, or finish verifies it. Its table is copied,
-	// because the next read reuses the buffer.
-	r.Table = append([]byte(nil), r.Table...)
-	s.tail = append(s.tail, Found{off, r})
+	s.validEnd = record.End(off)
+
+	// Each record states how much of the log was synced when it was written. It can vouch only for earlier bytes.
+	vouchedFor := min(int64(record.Durable), off)
+	s.durable = max(s.durable, vouchedFor)
+
+	// This record may itself be torn, so it waits in s.tail until a later record vouches for it, or finish verifies it.
+	record.Table = append([]byte(nil), record.Table...) // copied, because the next read reuses the buffer
+	s.tail = append(s.tail, Found{off, record})
+
+	// Earlier records in s.tail may now be known to be durable.
 	return s.validEnd, s.visitDurable()
 }
 
@@ -125,78 +138,114 @@ func (s *scanner) visitDurable() error {
 	return nil
 }
 
-// finish ends a scan that began at the offset from. It decides which invalid bytes are corruption and which are an
-// interrupted write (the torn tail), visits the remaining records, and computes where the next record goes.
+// finish completes a scan that began at the offset from. It decides where to cut off the writes that a crash has
+// interrupted, visits the records that are still waiting before that cut, and works out where the next record goes.
 func (s *scanner) finish(from int64) (Result, error) {
-	res := Result{End: max(from, s.validEnd), Size: s.size, Checked: s.durable}
-	// If nothing is cut off, the next record goes behind the file, and behind the payload that a torn record claims.
-	res.UncutEnd = AlignUp(max(s.size, s.tornEnd))
-	// A gap in durable bytes is corruption. The first gap after them begins the torn tail, which is cut off.
-	cut := s.size
-	for _, g := range s.gaps {
-		if g.Off < s.durable {
-			res.Corrupt = append(res.Corrupt, g)
-		} else {
-			cut = min(cut, g.Off)
-			break
-		}
+	corrupt, firstTornGap := s.classifyGaps()
+	result := Result{
+		Size:    s.size,
+		Checked: s.durable,
+		Corrupt: corrupt,
+		// The next record normally follows the last valid one.
+		End: max(from, s.validEnd),
+		// If the file is not cut, the next record must follow all of it, and also any payload that a torn record
+		// claims.
+		UncutEnd: AlignUp(max(s.size, s.tornEnd)),
 	}
-	cut, err := s.findCut(cut) // an incomplete payload moves the cut further back
+
+	cut, err := s.findCut(firstTornGap)
 	if err != nil {
-		return res, err
+		return result, err
 	}
-	f, ok := s.f.(interface{ FoundBadSector() bool })
-	hasBadSector := ok && f.FoundBadSector()
-	if hasBadSector && cut < s.size { // what looks torn may be acknowledged bytes in that sector
-		res.Corrupt = append(res.Corrupt, Gap{cut, s.size})
+	if s.foundBadSector() && cut < s.size {
+		// What looks like an interrupted write may be acknowledged data in the bad sector, so nothing is cut off.
+		result.Corrupt = append(result.Corrupt, Gap{cut, s.size})
 		cut = s.size
 	}
-	for _, r := range s.tail {
-		if r.Off < cut {
-			if err := s.visit(r); err != nil {
-				return res, err
-			}
-		}
-	}
-	res.End = min(res.End, AlignUp(cut))
-	if len(res.Corrupt) > 0 { // a corrupt log is never truncated
-		res.End = res.UncutEnd
-	}
-	return res, nil
-}
 
-// findCut returns where to truncate the log after a crash: at the first record with a bad payload, and at cut at the
-// latest. It checks only s.tail, the records that are not known to be durable.
-//
-// A bad payload is excused if a later record deletes its block, because a deletion erases the bytes.
-func (s *scanner) findCut(cut int64) (int64, error) {
-	deletedAt := s.deletionsInTail()
-	var excused []Found // records whose payload a later deletion may have punched
-	for _, r := range s.tail {
-		if r.Off >= cut {
+	for _, record := range s.tail {
+		if record.Off >= cut {
 			break
 		}
-		isIntact, err := s.payloadOK(r)
+		if err := s.visit(record); err != nil {
+			return result, err
+		}
+	}
+
+	if len(result.Corrupt) > 0 {
+		result.End = result.UncutEnd // a corrupt log is never truncated
+	} else {
+		result.End = min(result.End, AlignUp(cut))
+	}
+	return result, nil
+}
+
+// classifyGaps judges the ranges in which the scan has found no valid record. A gap in the durable part of the log is
+// corruption. A later gap is a torn write, which a crash has interrupted. firstTornGap is the offset of the first such
+// gap, or the size of the file if there is none.
+func (s *scanner) classifyGaps() (corrupt []Gap, firstTornGap int64) {
+	for _, gap := range s.gaps {
+		if gap.Off >= s.durable {
+			return corrupt, gap.Off
+		}
+		corrupt = append(corrupt, gap)
+	}
+	return corrupt, s.size
+}
+
+// foundBadSector reports whether a read of the file has hit a bad sector. It is false for a file that does not keep
+// track.
+func (s *scanner) foundBadSector() bool {
+	tracker, ok := s.f.(interface{ FoundBadSector() bool })
+	return ok && tracker.FoundBadSector()
+}
+
+// findCut returns the offset at which to truncate the log after a crash. That is the offset of the first record whose
+// payload was not written completely, or limit if there is no such record before limit. Only the records in s.tail need
+// checking, because all others are known to be durable.
+func (s *scanner) findCut(limit int64) (int64, error) {
+	cut := limit
+	deletedAt := s.deletionsInTail()
+	var erased []Found
+	for _, record := range s.tail {
+		if record.Off >= limit {
+			break
+		}
+		isIntact, err := s.payloadOK(record)
 		if err != nil {
 			return 0, err
 		}
 		if isIntact {
 			continue
 		}
-		if isDeletedLater := deletedAt[r.Local] > r.Off; !isDeletedLater {
-			cut = r.Off
-			break
+		// Deleting a block erases its bytes, so a bad payload is to be expected if a later record deletes the block.
+		if deletedAt[record.Local] > record.Off {
+			erased = append(erased, record)
+			continue
 		}
-		excused = append(excused, r)
+		cut = record.Off
+		break
 	}
-	// An excuse is void if the delete record is itself cut off. The cut then moves back, which can void the excuses of
-	// earlier records, so the loop runs backwards.
-	for i := len(excused) - 1; i >= 0; i-- {
-		if deletedAt[excused[i].Local] >= cut {
-			cut = min(cut, excused[i].Off)
+	return cutBeforeRevivedBlocks(cut, erased, deletedAt), nil
+}
+
+// cutBeforeRevivedBlocks lowers the offset cut until truncating the log there cannot bring back an erased block. erased
+// lists the records whose payloads a deletion has erased, in log order. deletedAt maps the id of each block to the
+// offset of its delete record.
+//
+// If a delete record is cut off, its block would return with a bad payload, so the block's record has to go too. That
+// may cut off the deletion of an even earlier block, which is why we go backwards. For example, in the log
+//
+//	write A, write B, delete A, (cut) delete B
+//
+// the cut first moves to "write B". This loses "delete A", so the cut moves on to "write A".
+func cutBeforeRevivedBlocks(cut int64, erased []Found, deletedAt map[uint64]int64) int64 {
+	for _, record := range slices.Backward(erased) {
+		if deletedAt[record.Local] >= cut {
+			cut = min(cut, record.Off)
 		}
 	}
-	return cut, nil
+	return cut
 }
 
 // deletionsInTail returns the blocks that the records in s.tail delete.
@@ -224,26 +273,35 @@ func (s *scanner) payloadOK(r Found) (bool, error) {
 	return crc32c.Sum(p) == r.PayloadCRC, nil
 }
 
-// record reads the header and table at off. They are valid until the next call.
-func (s *scanner) record(off int64) (Record, error) {
-	b, err := s.view(off, RecordHeaderSize)
+// readRecord reads the record at off, except for its payload. The result is valid until the scanner's next read. The
+// error wraps ErrInvalid if there is no valid record at off, or if the file ends inside the payload.
+func (s *scanner) readRecord(off int64) (Record, error) {
+	// A record consists of a fixed-size header, a table of metadata such as checksums, and the payload.
+	header, err := s.view(off, RecordHeaderSize)
 	if err != nil {
 		return Record{}, err
 	}
-	n, err := tableLen(b, s.salt, off)
+	tableSize, err := tableLen(header, s.salt, off)
 	if err != nil {
 		return Record{}, err
 	}
-	if b, err = s.view(off, RecordHeaderSize+n); err != nil {
+	headerAndTable, err := s.view(off, RecordHeaderSize+tableSize)
+	if err != nil {
 		return Record{}, err
 	}
-	r, err := ParseRecord(b, s.salt, off)
-	if err == nil && r.PayloadAt(off)+int64(r.PayloadLen) > s.size {
-		// No new record may go into the range that this header claims, because the next scan would skip it.
-		s.tornEnd = max(s.tornEnd, r.End(off))
-		err = fmt.Errorf("%w: payload cut short", ErrInvalid)
+	record, err := ParseRecord(headerAndTable, s.salt, off)
+	if err != nil {
+		return record, err
 	}
-	return r, err
+
+	payloadEnd := record.PayloadAt(off) + int64(record.PayloadLen)
+	if payloadEnd > s.size {
+		// Remember where the record claims to end. If it stays in the log, appends must resume after that offset, or a
+		// later scan would skip them as part of this payload.
+		s.tornEnd = max(s.tornEnd, record.End(off))
+		return record, fmt.Errorf("%w: payload cut short", ErrInvalid)
+	}
+	return record, nil
 }
 
 // Bytes to read at once: enough for a header and a small table, or for searching.
@@ -286,7 +344,7 @@ func (s *scanner) resync(off int64) (int64, error) {
 		if binary.LittleEndian.Uint32(b) != recordMagic {
 			continue
 		}
-		_, err := s.record(off)
+		_, err := s.readRecord(off)
 		if err == nil {
 			return off, nil
 		}

@@ -32,8 +32,8 @@ type choice struct {
 }
 
 const (
-	askAgain = 5 * time.Second // the time between two questions while the choice is not final
-	trial    = time.Minute     // the time after which it can become final
+	askAgain        = 5 * time.Second // the time between two questions while the choice is not final
+	probationPeriod = time.Minute     // the time after which it can become final
 )
 
 // Join makes the client use only oms of this cluster.
@@ -47,7 +47,7 @@ func (c *Client) Cluster(ctx context.Context) (string, error) {
 	}
 	// An early choice may be wrong, because some oms may have been down. It is used while they are asked again.
 	if !current.final && time.Since(current.askedAt) > askAgain {
-		c.confirmCluster(current)
+		c.recheckCluster(current)
 	}
 	return current.cluster, nil
 }
@@ -69,36 +69,41 @@ func (c *Client) findCluster(ctx context.Context) (string, error) {
 	return next.cluster, nil
 }
 
-// confirmCluster asks the oms again in the background. Without a response, the choice stays.
-func (c *Client) confirmCluster(old *choice) {
-	// Only the caller who succeeds in updating the time asks, so concurrent requests cause one round of questions.
-	waiting := *old
-	waiting.askedAt = time.Now()
-	if !c.choice.CompareAndSwap(old, &waiting) {
+// recheckCluster asks the oms once more which cluster they belong to, in the background. current is the cluster that
+// the client has provisionally chosen from their earlier answers. It stays in use unless the new answers overrule it.
+func (c *Client) recheckCluster(current *choice) {
+	// Many requests may get here at once. Only the request that manages to update askedAt goes on to ask.
+	updated := *current
+	updated.askedAt = time.Now()
+	if !c.choice.CompareAndSwap(current, &updated) {
 		return
 	}
+
 	if !c.addWorkUnlessClosed() {
 		return
 	}
 	go func() {
 		defer c.wg.Done()
-		if next, err := c.askCluster(c.ctx); err == nil {
+		if next, err := c.askCluster(c.ctx); err == nil { // after an error, a later request checks again
 			c.choose(next)
 		}
 	}()
 }
 
-// served notes that the cluster has answered a request. That makes the choice final, if most oms belong to the cluster
-// and the trial period is over.
-func (c *Client) served() {
+// finalizeClusterIfProven binds the client to its current cluster for good, if a majority of the configured oms belong
+// to that cluster and the client has used it for probationPeriod. Until then the client may still switch, because the
+// first oms to answer may have been of the wrong cluster. It is called after each successful request.
+func (c *Client) finalizeClusterIfProven() {
 	current := c.choice.Load()
-	mayBecomeFinal := !current.final && current.hasMajority
-	if !mayBecomeFinal || time.Since(current.chosenAt) < trial {
+	if current.final {
 		return
 	}
-	next := *current
-	next.final = true
-	c.choice.CompareAndSwap(current, &next)
+	if !current.hasMajority || time.Since(current.chosenAt) < probationPeriod {
+		return
+	}
+	finalized := *current
+	finalized.final = true
+	c.choice.CompareAndSwap(current, &finalized) // if this loses a race, the next request tries again
 }
 
 // outranks reports whether ch is better founded than next.

@@ -66,7 +66,7 @@ type Client struct {
 	mu     sync.Mutex
 	all    []*OM // configured, and those learned from hints
 	closed bool
-	wg     sync.WaitGroup // goroutines of watchForNewLeader and confirmCluster
+	wg     sync.WaitGroup // goroutines of watchForNewLeader and recheckCluster
 
 	asking   ticks.Mutex // held while the oms are asked for the leader
 	answered struct {    // the last response
@@ -140,6 +140,8 @@ func (o *OM) Heartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dnpb.Heartbeat
 // Submit sends a request to this om, once. If the om belongs to another cluster than the client, it does
 // not get the request, and the error is ozerr.NotLeader.
 func (o *OM) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	// Make sure that the client has chosen its cluster. The id is not needed here: OM.greet compares it with the om's
+	// cluster whenever o.rpc opens a connection.
 	if _, err := o.client.Cluster(ctx); err != nil {
 		return nil, err
 	}

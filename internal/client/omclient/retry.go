@@ -15,73 +15,103 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// Submit sends req to the leader and returns its response. If the connection is lost, or the om
-// is down, slow or not the leader, it retries with back-off until ctx ends (after
-// Options.Budget, if ctx has no deadline). Then the error is ozerr.Unavailable, or ozerr.Timeout
-// if no om has answered. In this case, it is unknown whether a mutating request took effect.
+// Submit sends req to the leader and returns its response. If the connection is lost, or the om is down, slow or not
+// the leader, Submit retries with back-off until ctx ends. A ctx without a deadline is limited to Options.Budget.
+//
+// When the time is up, the error is ozerr.Unavailable, or ozerr.Timeout if no om has answered. It is then unknown
+// whether a mutating request took effect.
 func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.opts.Budget)
 		defer cancel()
 	}
-	repeatable := mayRepeat(req)
+
+	policy := retryPolicy{repeatable: mayRepeat(req), omCount: len(c.configured)}
+	backoff := ticks.Backoff{First: c.opts.MinBackoff, Longest: c.opts.MaxBackoff}
 	target := c.leader.Load()
 	began := time.Now()
-	var last error
-	var refusers keyRefusers
-	backoff := ticks.Backoff{First: c.opts.MinBackoff, Longest: c.opts.MaxBackoff}
-	for hops := 0; ; {
+	var errToReport error // if the time runs out
+	for attempt := 1; ; attempt++ {
 		resp, err := c.try(ctx, target, req)
 		if err == nil {
 			c.leader.Store(target)
-			c.served()
+			c.finalizeClusterIfProven()
 			return resp, nil
 		}
-		// A refused admin key is final only if at least half of the oms refuse it: a single om may have a wrong key.
-		if !wantsRetry(err, repeatable) && !refusers.areMinority(c, target, err) {
+		if retry := policy.recordFailure(target, err); !retry {
 			return nil, err
 		}
-		if ctx.Err() != nil {
-			return nil, giveUp(ctx, last, err)
+		if ctx.Err() != nil { // this attempt was cut short, so prefer the error of an earlier attempt
+			return nil, giveUp(ctx, cmp.Or(errToReport, err))
 		}
-		if !errors.Is(last, ozerr.NotLeader) || errors.Is(err, ozerr.NotLeader) {
-			last = err // the response of an om says more than a failed connection to another one
+		errToReport = moreInformative(errToReport, err)
+
+		next, isHintedLeader := c.retryTarget(ctx, target, err, began)
+		target = next
+		if isHintedLeader && attempt == 1 {
+			continue // the first redirect to the leader needs no back-off
 		}
-		leader := c.hintedLeader(err)
-		if errors.Is(err, ozerr.NotLeader) && time.Since(began) > c.progressInterval() {
-			c.watchElection(ctx, target, leader) // callers wait longer if a slow disk delays the election
-		}
-		if leader != nil {
-			target = leader
-		} else {
-			target = c.next(target)
-		}
-		hops++
-		if leader != nil && hops == 1 {
-			continue // the first hint is followed at once, further ones after a pause
-		}
-		half := backoff.Next() / 2
-		withJitter := half + rand.N(half+1)
-		if !ticks.Sleep(ctx, withJitter) {
-			return nil, giveUp(ctx, last, err)
+		if !ticks.Sleep(ctx, withJitter(backoff.Next())) {
+			return nil, giveUp(ctx, errToReport)
 		}
 	}
 }
 
-// keyRefusers are the oms that have refused the admin key during one request.
-type keyRefusers []*OM
+// retryTarget returns the om to try after an attempt at the om failed has ended with err. That is the leader if err
+// names one, and otherwise the next om in turn. began is the time of the request's first attempt.
+func (c *Client) retryTarget(ctx context.Context, failed *OM, err error,
+	began time.Time) (target *OM, isHintedLeader bool) {
+	leader := c.hintedLeader(err)
 
-// areMinority notes an om if err is such a refusal, and then reports whether the other oms can still have a leader.
-// So one machine with a wrong key does not fail the requests of all machines.
-func (r *keyRefusers) areMinority(c *Client, om *OM, err error) bool {
+	// If an election drags on, find out whether a slow disk is the cause. Callers then extend their timeouts.
+	if errors.Is(err, ozerr.NotLeader) && time.Since(began) > c.progressInterval() {
+		c.checkElectionDisks(ctx, failed, leader)
+	}
+
+	if leader != nil {
+		return leader, true
+	}
+	return c.next(failed), false
+}
+
+// moreInformative chooses which of two errors of a request to report. That is normally the later error. But NotLeader
+// is the answer of a running om, which says more than a later failure to reach another om. earlier may be nil.
+func moreInformative(earlier, later error) error {
+	if errors.Is(earlier, ozerr.NotLeader) && !errors.Is(later, ozerr.NotLeader) {
+		return earlier
+	}
+	return later
+}
+
+// withJitter returns a random duration between delay/2 and delay.
+func withJitter(delay time.Duration) time.Duration {
+	half := delay / 2
+	return half + rand.N(half+1)
+}
+
+// retryPolicy decides which failed attempts of one request are retried.
+type retryPolicy struct {
+	repeatable  bool  // see mayRepeat
+	omCount     int   // how many oms are configured
+	keyRefusers []*OM // the oms that have refused the admin key so far
+}
+
+// recordFailure takes note that an attempt at om has failed with err, and decides whether to retry the request.
+func (p *retryPolicy) recordFailure(om *OM, err error) (retry bool) {
+	if wantsRetry(err, p.repeatable) {
+		return true
+	}
 	if !errors.Is(err, ozerr.AdminKeyRefused) {
 		return false
 	}
-	if !slices.Contains(*r, om) {
-		*r = append(*r, om)
+
+	// The om that refuses our admin key may itself have the wrong key, and one such machine must not fail everybody's
+	// requests. Keep trying as long as the remaining oms are a majority, and so can have a leader.
+	if !slices.Contains(p.keyRefusers, om) {
+		p.keyRefusers = append(p.keyRefusers, om)
 	}
-	return 2*len(*r) < len(c.configured)
+	return 2*len(p.keyRefusers) < p.omCount
 }
 
 // mayRepeat reports whether a request whose outcome is unknown may be sent again, because om
@@ -111,21 +141,22 @@ func neverSent(err error) bool {
 	return errors.As(err, &failed) && failed.Op == "dial"
 }
 
-// giveUp returns the error for the caller when ctx has ended. It reports last, the most telling error of the earlier
-// attempts. If there is none, it reports err, the error of the final attempt. NotLeader becomes Unavailable.
-func giveUp(ctx context.Context, last, err error) error {
+// giveUp returns the error for a request whose ctx has ended before any attempt succeeded. attemptErr is the error of
+// one of those attempts.
+func giveUp(ctx context.Context, attemptErr error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return &ozerr.Error{Code: ozerr.Canceled,
 			Message: "request to the metadata server was canceled", Err: ctx.Err()}
 	}
-	last = cmp.Or(last, err)
-	code := ozerr.CodeOf(last)
+
+	code := ozerr.CodeOf(attemptErr)
 	var response *ozerr.Error
-	if code == ozerr.NotLeader && errors.As(last, &response) {
-		return &ozerr.Error{Code: ozerr.Unavailable, Message: response.Message, Err: last}
+	if code == ozerr.NotLeader && errors.As(attemptErr, &response) {
+		// An om has answered, but no leader was found. To the caller, that means that the service is unavailable.
+		return &ozerr.Error{Code: ozerr.Unavailable, Message: response.Message, Err: attemptErr}
 	}
 	return &ozerr.Error{Code: code,
-		Message: fmt.Sprintf("no answer from the metadata server in time: %v", last), Err: last}
+		Message: fmt.Sprintf("no answer from the metadata server in time: %v", attemptErr), Err: attemptErr}
 }
 
 // hintedLeader returns the om that an error names as the leader, or nil. It adds an unknown om to c.all, up to

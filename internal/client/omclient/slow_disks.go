@@ -36,59 +36,81 @@ func (c *Client) SlowProgress() time.Time {
 // and may be little longer than one attempt.
 func (c *Client) progressInterval() time.Duration { return c.opts.AttemptTimeout / 5 }
 
-// attemptContext returns the context for one attempt at o. It normally ends after AttemptTimeout. That time starts
-// anew while a slow disk of the oms makes progress, because a repeated request would wait for the log all over again.
-func (c *Client) attemptContext(ctx context.Context, o *OM) (context.Context, context.CancelFunc) {
-	// The callback runs after each progressInterval, and returns when the next interval begins: now, but no later than
-	// lastInterval. The context ends when that last interval is over. Recent progress postpones it.
-	lastInterval := time.Now().Add(c.opts.AttemptTimeout - c.progressInterval())
-	return diskprogress.WithTimeout(ctx, c.progressInterval(), func(ctx context.Context) time.Time {
-		if time.Since(c.lastDiskProgress(ctx, o)) < c.opts.Budget {
-			lastInterval = time.Now().Add(c.opts.AttemptTimeout - c.progressInterval())
+// attemptContext returns the context for one attempt to send a request to target. The context normally expires after
+// AttemptTimeout. The deadline is pushed back while the oms report a disk that is slow but working, because a retry
+// would only have to wait for the same disk all over again.
+func (c *Client) attemptContext(ctx context.Context, target *OM) (context.Context, context.CancelFunc) {
+	deadline := time.Now().Add(c.opts.AttemptTimeout)
+	pollInterval := c.progressInterval()
+
+	poll := func(ctx context.Context) time.Time {
+		if c.isSlowDiskWorking(ctx, target) {
+			deadline = time.Now().Add(c.opts.AttemptTimeout)
 		}
-		if time.Now().Before(lastInterval) {
-			return time.Now()
+		nextPoll := time.Now().Add(pollInterval)
+		if nextPoll.After(deadline) {
+			nextPoll = deadline
 		}
-		return lastInterval
-	})
+		// WithTimeout adds pollInterval back to this result. It polls again at that time, or ends the context if the
+		// time has already passed.
+		return nextPoll.Add(-pollInterval)
+	}
+	return diskprogress.WithTimeout(ctx, pollInterval, poll)
 }
 
-// lastDiskProgress returns when a slow disk of any om last made progress, for a request that waits at o. Concurrent
-// callers share one round of questions.
-func (c *Client) lastDiskProgress(ctx context.Context, o *OM) time.Time {
-	if c.opts.Progress != nil {
+// isSlowDiskWorking reports whether a request to target may be waiting for a disk that is slow but still makes
+// progress. Progress no longer counts once it is older than Options.Budget, the default timeout of a whole request.
+func (c *Client) isSlowDiskWorking(ctx context.Context, target *OM) bool {
+	lastProgress := c.refreshDiskProgress(ctx, target)
+	return time.Since(lastProgress) < c.opts.Budget
+}
+
+// refreshDiskProgress asks leader and its followers when a slow disk of theirs last made progress. It returns the
+// latest such time, and records it for SlowProgress. The zero time means that no progress is known.
+func (c *Client) refreshDiskProgress(ctx context.Context, leader *OM) time.Time {
+	if c.opts.Progress != nil { // this process writes om's log itself, so there is no need to ask
 		return c.opts.Progress()
 	}
-	p := &c.progress
 	if !c.addWorkUnlessClosed() {
 		return time.Time{}
 	}
 	defer c.wg.Done()
-	if p.asking.LockContext(ctx) != nil {
+
+	// A slow disk delays many requests at once. One of them asks, and the others reuse its result for a short while.
+	cache := &c.progress
+	if cache.asking.LockContext(ctx) != nil {
 		return time.Time{}
 	}
-	defer p.asking.Unlock()
-	hasRecentResult := p.target == o && time.Since(p.askedAt) < c.opts.SuspectAfter
-	if !hasRecentResult {
-		last := c.askForProgress(o)
-		p.target = o
-		p.askedAt = time.Now()
-		p.result = last
-		c.noteProgress(last)
+	defer cache.asking.Unlock()
+	if cache.target == leader && time.Since(cache.askedAt) < c.opts.SuspectAfter {
+		return cache.result
 	}
-	return p.result
+
+	lastProgress := c.askForProgress(leader)
+	cache.target = leader
+	cache.askedAt = time.Now()
+	cache.result = lastProgress
+	c.noteProgress(lastProgress)
+	return lastProgress
 }
 
-// watchElection asks for progress if o has refused a request during a change of leader, because votes have to be
-// written too. named is the leader that o has named, or nil.
-func (c *Client) watchElection(ctx context.Context, o, named *OM) {
-	switch named {
+// checkElectionDisks finds out whether a slow disk is holding up a change of leader, which can happen because oms must
+// write their votes to disk. It records the disk's last progress for SlowProgress, by which the users of this client
+// extend their timeouts.
+//
+// om has just answered NotLeader. hintedLeader is the leader that it named in that answer, if any.
+func (c *Client) checkElectionDisks(ctx context.Context, om, hintedLeader *OM) {
+	switch hintedLeader {
 	case nil:
-		if last, err := o.slowProgress(); err == nil {
-			c.noteProgress(last)
+		// An election is under way. Ask om about its own disk. Without an answer, there is no progress to record.
+		if lastProgress, err := om.fetchDiskProgress(); err == nil {
+			c.noteProgress(lastProgress)
 		}
-	case o: // o is handing over its leadership, and waits for the disk of its successor
-		c.lastDiskProgress(ctx, o) // also notes the progress
+	case om:
+		// om is handing over its leadership, and waits for the disk of its successor. So ask all oms.
+		c.refreshDiskProgress(ctx, om)
+	default:
+		// Another om already leads, so there is no election to wait for.
 	}
 }
 
@@ -102,7 +124,7 @@ func (c *Client) noteProgress(at time.Time) {
 // for the disks of its followers. It returns the zero time if the leader is silent, or is of a release that does not
 // know the question.
 func (c *Client) askForProgress(leader *OM) time.Time {
-	own, err := leader.slowProgress()
+	own, err := leader.fetchDiskProgress()
 	if err != nil {
 		return time.Time{}
 	}
@@ -110,15 +132,16 @@ func (c *Client) askForProgress(leader *OM) time.Time {
 	var asked sync.WaitGroup
 	for i, o := range c.configured {
 		if o != leader {
-			asked.Go(func() { others[i], _ = o.slowProgress() }) // an error means no progress
+			asked.Go(func() { others[i], _ = o.fetchDiskProgress() }) // an error means no progress
 		}
 	}
 	asked.Wait()
 	return slices.MaxFunc(append(others, own), time.Time.Compare)
 }
 
-// slowProgress asks this om. The response is an age, so the clocks need not agree.
-func (o *OM) slowProgress() (time.Time, error) {
+// fetchDiskProgress asks this om when its disk last made progress on a slow write, and returns that time by the local
+// clock. The om answers with how long ago that was, so the two clocks need not agree.
+func (o *OM) fetchDiskProgress() (time.Time, error) {
 	ctx, cancel := context.WithTimeout(o.client.ctx, leaderTimeout)
 	defer cancel()
 	var age durationpb.Duration

@@ -11,105 +11,142 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// IsIndex reports whether a listing is about Root itself, and not about one of its folders. With the delimiter "/" it
-// asks for the folders. Without a delimiter it asks for the keys of all snapshots, as DuckDB does for the pattern
-// .snapshot/*/x. In a bucket without snapshots that is an ordinary listing, which needs no right to the past.
-func IsIndex(ctx context.Context, s Store, bucket client.BucketRef, o client.ListOptions) (bool, error) {
-	rest, below := strings.CutPrefix(o.Prefix, Root)
-	if !below || strings.Contains(rest, "/") {
+// IsIndex reports whether a listing asks for the virtual folder .snapshot/ (Root) itself, and must therefore be
+// answered by Index. It is false for a listing within a single snapshot, such as .snapshot/monday/.
+func IsIndex(ctx context.Context, store Store, bucket client.BucketRef, opts client.ListOptions) (bool, error) {
+	rest, isInRoot := strings.CutPrefix(opts.Prefix, Root)
+	if !isInRoot || strings.Contains(rest, "/") {
 		return false, nil
 	}
-	if isOrdinary, err := hasStoredKeys(ctx, s, bucket, o.Prefix); isOrdinary || err != nil {
+
+	// Users may store real objects under .snapshot/, and the virtual folder must never hide them.
+	if isOrdinary, err := hasStoredKeys(ctx, store, bucket, opts.Prefix); isOrdinary || err != nil {
 		return false, err
 	}
-	if o.Delimiter == "/" || beginsAtFolder(o) {
+	if opts.Delimiter == "/" { // asks for the names of the snapshots
 		return true, nil
 	}
-	snapshots, err := s.ListSnapshots(ctx, bucket)
+	if startsAfterFolderName(opts) { // would give a misleading result, so let Index refuse it
+		return true, nil
+	}
+
+	// The listing asks for the keys of all snapshots, as DuckDB does for the pattern .snapshot/*/x. If there are no
+	// snapshots, treat it as an ordinary listing, so that the caller needs no permission to read snapshots.
+	snapshots, err := store.ListSnapshots(ctx, bucket)
 	return len(snapshots) > 0, err
 }
 
-// beginsAtFolder reports whether a listing is that with which goofys tries to read a folder: it lists the parent from
-// that folder on. The folder of a time is not in that listing, and would seem to be empty.
-func beginsAtFolder(o client.ListOptions) bool {
-	return o.After != "" && parse(o.After).Prefix == o.After
+// startsAfterFolderName reports whether the start marker of a listing is exactly the name of a folder in .snapshot/,
+// such as .snapshot/monday/.
+//
+// The file system goofys tries to read a folder in this way: it lists the parent recursively, starting at the folder's
+// name. But a recursive listing of .snapshot/ covers only named snapshots. A folder that is named by a timestamp would
+// wrongly appear to be empty.
+func startsAfterFolderName(opts client.ListOptions) bool {
+	return opts.After != "" && parse(opts.After).Prefix == opts.After
 }
 
-// Index returns a page of a listing for which IsIndex is true. The error is ozerr.InvalidRequest if the listing has
-// another delimiter than "/", or has none and begins at a folder.
-func Index(ctx context.Context, s Store, bucket client.BucketRef, o client.ListOptions) (client.Listing, error) {
-	// goofys tries to read a folder by listing its parent from that folder on. That listing is refused, because the
-	// folder of a time would seem to be empty.
-	wantsKeys := o.Delimiter == "" && !beginsAtFolder(o)
-	if o.Delimiter != "/" && !wantsKeys {
+// Index returns one page of the listing of the virtual folder .snapshot/ (Root). With the delimiter "/", it lists a
+// subfolder for each snapshot of the bucket. Without a delimiter, it lists the keys in all of those subfolders.
+//
+// The error is ozerr.InvalidRequest for any other delimiter, and for the one kind of recursive listing whose result
+// would mislead the client (see startsAfterFolderName).
+func Index(ctx context.Context, store Store, bucket client.BucketRef, opts client.ListOptions) (client.Listing, error) {
+	wantsFolders := opts.Delimiter == "/"
+	wantsKeys := opts.Delimiter == "" && !startsAfterFolderName(opts)
+	if !wantsFolders && !wantsKeys {
 		return client.Listing{}, ozerr.New(ozerr.InvalidRequest,
 			`list %s with the delimiter "/", or one of its folders`, Root)
 	}
-	snapshots, err := s.ListSnapshots(ctx, bucket)
+
+	snapshots, err := store.ListSnapshots(ctx, bucket)
 	if err != nil {
 		return client.Listing{}, err
 	}
-	var names []string
+	var folders []string
 	for _, snapshot := range snapshots {
-		names = append(names, Root+snapshot.Name+"/")
+		folders = append(folders, Root+snapshot.Name+"/")
 	}
+
 	if wantsKeys {
-		return keysIn(ctx, s, bucket, names, o)
+		return listSnapshotKeys(ctx, store, bucket, folders, opts)
 	}
-	return folders(names, o), nil
+	return listFolders(folders, opts), nil
 }
 
-// folders returns a page of the folders in Root. names has those of the snapshots. Every time has a folder too, but
-// that is listed in only two cases:
-//   - The prefix names the time, as in .snapshot/2026-01-02T15:04:05Z.
-//   - Root would be empty. It then shows the current time, because tools that mount a bucket would take an empty
-//     folder for a missing one.
-func folders(names []string, o client.ListOptions) client.Listing {
-	isFirstPageOfRoot := o.Prefix == Root && o.After == ""
-	if _, err := time.Parse(time.RFC3339, strings.TrimPrefix(o.Prefix, Root)); err == nil {
-		names = append(names, o.Prefix+"/")
-	} else if len(names) == 0 && isFirstPageOfRoot {
-		names = append(names, Root+time.Now().UTC().Format(time.RFC3339)+"/")
+// listFolders returns one page of the subfolders of .snapshot/ (Root). The caller passes one folder for each snapshot.
+//
+// Any timestamp is a valid subfolder too, such as .snapshot/2026-01-02T15:04:05Z/. Timestamps cannot be enumerated, so
+// the page includes at most one.
+func listFolders(folders []string, opts client.ListOptions) client.Listing {
+	_, err := time.Parse(time.RFC3339, strings.TrimPrefix(opts.Prefix, Root))
+	asksForTimestamp := err == nil
+	isFirstPageOfRoot := opts.Prefix == Root && opts.After == ""
+	switch {
+	case asksForTimestamp:
+		folders = append(folders, opts.Prefix+"/")
+	case len(folders) == 0 && isFirstPageOfRoot:
+		// Tools that mount a bucket would conclude that an empty .snapshot/ does not exist. Show the current time.
+		folders = append(folders, Root+time.Now().UTC().Format(time.RFC3339)+"/")
 	}
-	names = slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, o.Prefix) || n <= o.After })
-	slices.Sort(names)
-	if o.Limit > 0 && len(names) > o.Limit {
-		return client.Listing{CommonPrefixes: names[:o.Limit], Truncated: true, Next: names[o.Limit-1]}
+
+	folders = slices.DeleteFunc(folders, func(folder string) bool {
+		return !strings.HasPrefix(folder, opts.Prefix) || folder <= opts.After
+	})
+	slices.Sort(folders)
+	if opts.Limit > 0 && len(folders) > opts.Limit {
+		return client.Listing{CommonPrefixes: folders[:opts.Limit], Truncated: true, Next: folders[opts.Limit-1]}
 	}
-	return client.Listing{CommonPrefixes: names}
+	return client.Listing{CommonPrefixes: folders}
 }
 
-// keysIn returns a page of the keys in the folders of the snapshots in names.
-func keysIn(ctx context.Context, s Store, bucket client.BucketRef, names []string,
-	o client.ListOptions) (client.Listing, error) {
-	names = slices.DeleteFunc(names, func(n string) bool { return !strings.HasPrefix(n, o.Prefix) })
-	slices.Sort(names)
-	var all client.Listing
-	for _, name := range names {
-		n := len(all.Objects)
-		// Without a limit, a page has keys of only one snapshot, so that it is no larger than a page of om.
-		isFull := o.Limit == 0 || n == o.Limit
-		if n > 0 && isFull {
-			all.Truncated = true
-			all.Next = all.Objects[n-1].Key
-			break
+// listSnapshotKeys returns one page of a recursive listing across several snapshots. Each snapshot is given by its
+// folder, such as .snapshot/monday/. The folders are listed in sorted order until the page is full.
+func listSnapshotKeys(ctx context.Context, store Store, bucket client.BucketRef, folders []string,
+	opts client.ListOptions) (client.Listing, error) {
+	folders = slices.DeleteFunc(folders, func(folder string) bool { return !strings.HasPrefix(folder, opts.Prefix) })
+	slices.Sort(folders)
+
+	var page client.Listing
+	for _, folder := range folders {
+		if count := len(page.Objects); isPageFull(count, opts.Limit) {
+			page.Truncated = true
+			page.Next = page.Objects[count-1].Key
+			return page, nil
 		}
-		inFolder := o
-		inFolder.Prefix = name
-		inFolder.Limit -= len(all.Objects)
-		page, err := parse(name).List(ctx, s, bucket, inFolder)
-		if errors.Is(err, ozerr.SnapshotNotFound) { // deleted since it was listed
+
+		folderOpts := opts
+		folderOpts.Prefix = folder
+		folderOpts.Limit -= len(page.Objects)
+		folderPage, err := parse(folder).List(ctx, store, bucket, folderOpts)
+		if errors.Is(err, ozerr.SnapshotNotFound) { // the snapshot has just been deleted
 			continue
 		}
 		if err != nil {
 			return client.Listing{}, err
 		}
-		earlier := all.Objects
-		all = page // the last page says whether and where the listing continues
-		all.Objects = append(earlier, page.Objects...)
-		if all.Truncated {
-			break
+		page = joinPages(page, folderPage)
+		if page.Truncated {
+			return page, nil
 		}
 	}
-	return all, nil
+	return page, nil
+}
+
+// isPageFull reports whether a page of a listing that has count keys should end before the next snapshot.
+func isPageFull(count, limit int) bool {
+	if limit == 0 {
+		// The caller has set no limit. Stop after the first snapshot with keys, so that the page is no larger than a
+		// single response of om.
+		return count > 0
+	}
+	return count == limit
+}
+
+// joinPages concatenates the objects of two consecutive pages. All other fields, such as where the listing continues,
+// come from the second page.
+func joinPages(first, second client.Listing) client.Listing {
+	joined := second
+	joined.Objects = append(first.Objects, second.Objects...)
+	return joined
 }

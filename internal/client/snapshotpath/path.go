@@ -32,21 +32,21 @@ type Folder struct {
 	At     client.PointInTime
 }
 
-// Of returns the folder of the past that a key or a prefix is in, or the zero value. Reads in it fail if
-// the bucket does not have that point in time.
-// A folder that has stored objects of its own is an ordinary folder.
-func Of(ctx context.Context, s Store, bucket client.BucketRef, key string) (Folder, error) {
-	f := parse(key)
-	if f.Prefix == "" {
-		return f, nil
+// Of returns the virtual folder, .snapshot/NAME/ or .snapshot/TIMESTAMP/, that contains a key or a prefix. For an
+// ordinary key, it returns the zero Folder. It does not check that the bucket has the snapshot or the point in time.
+func Of(ctx context.Context, store Store, bucket client.BucketRef, key string) (Folder, error) {
+	folder := parse(key)
+	if folder.Prefix == "" {
+		return Folder{}, nil
 	}
-	if isOrdinary, err := hasStoredKeys(ctx, s, bucket, f.Prefix); isOrdinary || err != nil {
+	// Users may store real objects under such a name, and a virtual folder must never hide them.
+	if isOrdinary, err := hasStoredKeys(ctx, store, bucket, folder.Prefix); isOrdinary || err != nil {
 		return Folder{}, err
 	}
-	if time.Until(f.At.Time) > clockSkew { // it would be a second name for the present
-		return Folder{}, ozerr.New(ozerr.InvalidRequest, "%s is in the future", f.At)
+	if time.Until(folder.At.Time) > clockSkew { // a future timestamp would just be an alias for the live bucket
+		return Folder{}, ozerr.New(ozerr.InvalidRequest, "%s is in the future", folder.At)
 	}
-	return f, nil
+	return folder, nil
 }
 
 // clockSkew is how far the clock of a client may be ahead.
@@ -130,7 +130,7 @@ func CheckWrite(ctx context.Context, s Store, bucket client.BucketRef, keys ...s
 		if f.Prefix == "" || f.Prefix == checked.Prefix {
 			continue
 		}
-		showsEarlierState, err := f.exists(ctx, s, bucket)
+		showsEarlierState, err := f.isReadOnly(ctx, s, bucket)
 		if err != nil {
 			return err
 		}
@@ -154,18 +154,23 @@ func CheckDelete(ctx context.Context, s Store, bucket client.BucketRef, keys []c
 	return CheckWrite(ctx, s, bucket, below...)
 }
 
-// exists reports whether f shows a time or a snapshot.
-func (f Folder) exists(ctx context.Context, s Store, bucket client.BucketRef) (bool, error) {
-	if isOrdinary, err := hasStoredKeys(ctx, s, bucket, f.Prefix); isOrdinary || err != nil {
+// isReadOnly reports whether writes into f must be refused, because f is reserved for showing an earlier state of the
+// bucket. Real objects take precedence over such a view, so a single write into the folder would hide the view.
+func (f Folder) isReadOnly(ctx context.Context, store Store, bucket client.BucketRef) (bool, error) {
+	// A folder that already holds real objects is an ordinary folder, and stays writable.
+	if isOrdinary, err := hasStoredKeys(ctx, store, bucket, f.Prefix); isOrdinary || err != nil {
 		return false, err
 	}
-	// Every time has a folder. The names that schedules use count even before their snapshots exist, because an object
-	// in such a folder would hide the future snapshot.
-	if f.At.Snapshot == "" || Scheduled(f.At.Snapshot) {
+
+	name := f.At.Snapshot
+	if name == "" { // f is named by a timestamp, and all timestamps are reserved
 		return true, nil
 	}
-	snapshots, err := s.ListSnapshots(ctx, bucket)
-	return slices.ContainsFunc(snapshots, func(s client.Snapshot) bool { return s.Name == f.At.Snapshot }), err
+	if Scheduled(name) { // a name such as daily-20260102 is reserved even before its snapshot is taken
+		return true, nil
+	}
+	snapshots, err := store.ListSnapshots(ctx, bucket)
+	return slices.ContainsFunc(snapshots, func(snapshot client.Snapshot) bool { return snapshot.Name == name }), err
 }
 
 // Scheduled reports whether schedules give snapshots such a name. Writers could otherwise hide future ones.

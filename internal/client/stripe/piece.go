@@ -36,30 +36,40 @@ func (p *Piece) Next(n int) ([]byte, error) {
 	return next, nil
 }
 
-// nextCell returns the cell of the next stripe, and after the last one the trailer.
+// nextCell advances by one stripe of the block, and returns this piece's share of that stripe: a cell of data or
+// parity. When no stripe is left, it returns the trailer, the checksums with which every piece ends.
 func (p *Piece) nextCell() ([]byte, error) {
-	off := p.off
-	n := min(Size(p.Scheme), p.Length-p.off)
-	p.off += n
-	if n == 0 {
+	stripeStart := p.off
+	stripeLength := min(Size(p.Scheme), p.Length-stripeStart)
+	if stripeLength == 0 {
 		return Trailer(p.Sums, p.Length), nil
 	}
-	if p.data == nil { // the first stripe is the largest
-		p.data = make([]byte, n)
+	p.off += stripeLength
+	if p.data == nil { // no later stripe is larger than the first, so the buffer fits them all
+		p.data = make([]byte, stripeLength)
 	}
-	// A data cell of a full stripe is just a range of the block. Any other cell is computed from the whole stripe.
-	if n == Size(p.Scheme) && p.Number < p.Scheme.Data {
+
+	isFullStripe := stripeLength == Size(p.Scheme)
+	isDataPiece := p.Number < p.Scheme.Data
+	if isFullStripe && isDataPiece { // the cell is a plain range of the block, and needs no encoding
 		cell := p.data[:Cell]
-		err := p.ReadAt(cell, off+uint64(p.Number)*Cell)
+		err := p.ReadAt(cell, stripeStart+uint64(p.Number)*Cell)
 		return cell, err
 	}
-	if err := p.ReadAt(p.data[:n], off); err != nil {
+	return p.encodeCell(stripeStart, stripeLength)
+}
+
+// encodeCell reads a whole stripe of the block, encodes it into its data and parity cells, and returns the cell that
+// belongs to this piece.
+func (p *Piece) encodeCell(stripeStart, stripeLength uint64) ([]byte, error) {
+	if err := p.ReadAt(p.data[:stripeLength], stripeStart); err != nil {
 		return nil, err
 	}
-	size := CellsLength(p.Scheme, n)
-	for len(p.cells) < p.Scheme.Shards() {
-		p.cells = append(p.cells, make([]byte, size))
+	cellLength := CellsLength(p.Scheme, stripeLength)
+	for len(p.cells) < p.Scheme.Shards() { // allocated on the first call, and then reused
+		p.cells = append(p.cells, make([]byte, cellLength))
 	}
-	err := Cut(p.Scheme, [][]byte{p.data}, int(n), nil, p.cells) // fills the cells of all shards
-	return p.cells[p.Number][:size], err
+	var noTrailer []byte
+	err := Cut(p.Scheme, [][]byte{p.data}, int(stripeLength), noTrailer, p.cells)
+	return p.cells[p.Number][:cellLength], err
 }

@@ -41,69 +41,91 @@ func Size(s ompb.Scheme) uint64 { return uint64(s.Data) * Cell }
 func CellsLength(s ompb.Scheme, n uint64) uint64 { return (n + uint64(s.Data) - 1) / uint64(s.Data) }
 
 // TrailerLength returns the length of the trailer of a block.
-func TrailerLength(block uint64) uint64 { return (block+Unit-1)/Unit*4 + Footer }
+func TrailerLength(blockLength uint64) uint64 { return (blockLength+Unit-1)/Unit*4 + Footer }
 
 // PieceLength returns the length of each piece of a block.
-func PieceLength(s ompb.Scheme, block uint64) uint64 {
-	return CellsLength(s, block) + TrailerLength(block)
+func PieceLength(scheme ompb.Scheme, blockLength uint64) uint64 {
+	return CellsLength(scheme, blockLength) + TrailerLength(blockLength)
 }
 
-// Locate returns the data shard with the byte at offset off of a block, its offset in the piece, and how many bytes
-// of the block its cell has from there on.
-func Locate(s ompb.Scheme, block, off uint64) (shard int, at, n uint64) {
-	stripesBefore := off / Size(s)
-	inStripe := off % Size(s)
-	stripeLength := min(Size(s), block-stripesBefore*Size(s)) // the last stripe may be short
-	cellLength := CellsLength(s, stripeLength)
-	inCell := inStripe % cellLength
-	return int(inStripe / cellLength), stripesBefore*Cell + inCell, min(cellLength-inCell, block-off)
+// Locate finds where the byte at offset off of an erasure-coded block is stored. It returns the data shard, the offset
+// within that shard's piece of the block, and how many consecutive bytes of the block can be read from there.
+//
+// A block is dealt out to the data shards in cells of 1 MiB, and one round of cells is a stripe. With 3 data shards,
+// offset 4.25 MiB of a large block is in the second cell of the second stripe: shard 1, at 1.25 MiB, for 0.75 MiB.
+func Locate(scheme ompb.Scheme, blockLength, off uint64) (shard int, offsetInPiece, contiguous uint64) {
+	fullStripe := Size(scheme)
+	stripesBefore := off / fullStripe
+	offsetInStripe := off % fullStripe
+
+	// The last stripe may be short, and its cells are then shorter too.
+	stripeLength := min(fullStripe, blockLength-stripesBefore*fullStripe)
+	cellLength := CellsLength(scheme, stripeLength)
+	offsetInCell := offsetInStripe % cellLength
+
+	shard = int(offsetInStripe / cellLength)
+	offsetInPiece = stripesBefore*Cell + offsetInCell // each earlier stripe has added one full cell to the piece
+	contiguous = min(cellLength-offsetInCell, blockLength-off)
+	return shard, offsetInPiece, contiguous
 }
 
-// Trailer returns the trailer of a block with these checksums of its units.
-func Trailer(sums []uint32, block uint64) []byte {
-	le := binary.LittleEndian
-	b := make([]byte, 0, TrailerLength(block))
+// Trailer encodes the trailer that every shard stores at the end of a block: sums, then the length of the block, then
+// the checksum of the whole block. sums holds one checksum for every Unit bytes of the block.
+func Trailer(sums []uint32, blockLength uint64) []byte {
+	blockCRC := crc32c.Whole(sums, Unit, int64(blockLength))
+
+	trailer := make([]byte, 0, TrailerLength(blockLength))
 	for _, sum := range sums {
-		b = le.AppendUint32(b, sum)
+		trailer = binary.LittleEndian.AppendUint32(trailer, sum)
 	}
-	return le.AppendUint32(le.AppendUint64(b, block), crc32c.Whole(sums, Unit, int64(block)))
+	trailer = binary.LittleEndian.AppendUint64(trailer, blockLength)
+	trailer = binary.LittleEndian.AppendUint32(trailer, blockCRC)
+	return trailer
 }
 
 // ParseFooter returns the length and the checksum of a block from the last Footer bytes of a piece.
-func ParseFooter(b []byte) (block uint64, crc uint32) {
+func ParseFooter(b []byte) (blockLength uint64, crc uint32) {
 	return binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint32(b[8:])
 }
 
-// ParseTrailer returns the checksums of the units, and whether they are those of a block with this length and crc.
-func ParseTrailer(b []byte, block uint64, crc uint32) (sums []uint32, ok bool) {
-	if uint64(len(b)) != TrailerLength(block) {
+// ParseTrailer decodes the checksums in the trailer of a block, one for every Unit bytes of the block. ok reports
+// whether they match the length and the overall checksum that the caller expects of the block.
+func ParseTrailer(trailer []byte, blockLength uint64, blockCRC uint32) (sums []uint32, ok bool) {
+	if uint64(len(trailer)) != TrailerLength(blockLength) {
 		return nil, false
 	}
-	for ; len(b) > Footer; b = b[4:] {
-		sums = append(sums, binary.LittleEndian.Uint32(b))
+	// Skip the footer. It only repeats the length and the checksum of the block, which the caller already knows.
+	encodedSums := trailer[:len(trailer)-Footer]
+	const sumSize = 4
+	for i := 0; i < len(encodedSums); i += sumSize {
+		sums = append(sums, binary.LittleEndian.Uint32(encodedSums[i:]))
 	}
-	return sums, crc32c.Whole(sums, Unit, int64(block)) == crc
+	return sums, crc32c.Whole(sums, Unit, int64(blockLength)) == blockCRC
 }
 
-// Cut fills out with what each shard gets of a stripe of n bytes: its cell, and then the trailer, which is empty unless
-// the stripe ends the block. The bytes are the first n of parts. Each element of out must be able to hold both.
-func Cut(s ompb.Scheme, parts [][]byte, n int, trailer []byte, out [][]byte) error {
-	size := int(CellsLength(s, uint64(n)))
-	cells := make([][]byte, s.Shards())
+// Cut erasure-codes one stripe. It reads stripeLength bytes from the concatenated input buffers, splits them into data
+// cells of equal length, and computes the parity cells.
+//
+// out[i] receives the cell of shard i followed by trailer, and must be long enough for both. trailer is empty except
+// for the last stripe of a block.
+func Cut(scheme ompb.Scheme, input [][]byte, stripeLength int, trailer []byte, out [][]byte) error {
+	cellLength := int(CellsLength(scheme, uint64(stripeLength)))
+	cells := make([][]byte, scheme.Shards())
 	for i := range out {
-		cells[i] = out[i][:size]
-		copy(out[i][size:], trailer)
+		cells[i] = out[i][:cellLength]
+		copy(out[i][cellLength:], trailer)
 	}
-	if size == 0 {
+	if cellLength == 0 { // there is only a trailer
 		return nil
 	}
-	joined := net.Buffers(slices.Clone(parts)) // a clone, because reading consumes the list
-	data := io.LimitReader(&joined, int64(n))
-	for _, cell := range cells[:s.Data] {
-		filled, _ := io.ReadFull(data, cell) // the only error is the end of the data
+
+	joined := net.Buffers(slices.Clone(input)) // a clone, because reading consumes the list
+	data := io.LimitReader(&joined, int64(stripeLength))
+	for _, cell := range cells[:scheme.Data] {
+		filled, _ := io.ReadFull(data, cell) // fails only at the end of the data, where the cell is padded with zeros
 		clear(cell[filled:])
 	}
-	return Encode(s, cells)
+	return Encode(scheme, cells)
 }
 
 // Encode computes the parity cells of a stripe from its data cells. All cells have the same length.

@@ -13,26 +13,53 @@ type Ledger struct {
 	inSeries bool     // the latest change belongs to the last of those series
 }
 
-// Note records the next change of the value. Consecutive changes by suspects form a series. A new series pushes the
-// replaced value onto the stack l.earlier, and reverting the series pops it. For example, a suspect changes A to B and
-// then to C: the stack is [A]. When somebody restores A, it is empty again.
+// Note records that the value has changed from before to after. Changes must be noted in order. bySuspect says that the
+// change was made by a suspect: a user whose credentials may have been stolen.
+//
+// The ledger remembers the values that suspects have overwritten, until somebody restores them.
 func (l *Ledger) Note(before, after string, bySuspect bool) {
-	if bySuspect && !l.inSeries {
+	if bySuspect {
+		l.noteSuspectChange(before, after)
+	} else {
+		l.noteTrustedChange(after)
+	}
+
+	// ChangedSince warns that a trusted user has made a change on top of a suspect's change.
+	allReverted := len(l.earlier) == 0
+	if allReverted {
+		l.ChangedSince = false
+	} else if !bySuspect {
+		l.ChangedSince = true
+	}
+}
+
+// noteSuspectChange records a change by a user whose credentials may have been stolen. Consecutive changes of this kind
+// form a series, and l.earlier keeps the value from before each series. After A → B → C, for example, it keeps only A.
+func (l *Ledger) noteSuspectChange(before, after string) {
+	if !l.inSeries {
 		l.earlier = append(l.earlier, before)
+		l.inSeries = true
 	}
-	l.inSeries = bySuspect
-	// A change back to an earlier value reverts the series that began with that value, and all later ones.
-	first := 0
-	if bySuspect { // a suspect reverts only the last series: an older value would discard somebody else's work
-		first = len(l.earlier) - 1
-	}
-	if i := slices.Index(l.earlier[first:], after); i >= 0 {
-		l.earlier = l.earlier[:first+i]
+
+	// If the suspect puts back the value from before this series, the series has had no effect. Values from before
+	// older series do not count: a trusted user has made a change since then, which the suspect would be wiping out.
+	last := len(l.earlier) - 1
+	if after == l.earlier[last] {
+		l.earlier = l.earlier[:last]
 		l.inSeries = false
 	}
-	// ChangedSince says that somebody else has changed the value after a suspect, as long as a series is not reverted.
-	hasOtherAuthor := l.ChangedSince || !bySuspect
-	l.ChangedSince = hasOtherAuthor && len(l.earlier) > 0
+}
+
+// noteTrustedChange records that a user who is not under suspicion has set a new value. That ends any series of
+// consecutive changes by suspects.
+func (l *Ledger) noteTrustedChange(newValue string) {
+	l.inSeries = false
+
+	// l.earlier holds the values that suspects have overwritten, oldest first. Restoring one of them reverts everything
+	// that suspects have done since.
+	if i := slices.Index(l.earlier, newValue); i >= 0 {
+		l.earlier = l.earlier[:i]
+	}
 }
 
 // Earlier returns the oldest value that suspects have replaced and that differs from the present one, if there is any.

@@ -27,17 +27,22 @@ type Setting struct {
 	Query    string // the query parameter of the S3 operations; "" if AWS has none
 	Document bool   // SetBucket stores the setting as a document of the kind Name
 
-	action      string // AWS's actions, without "s3:Get" or "s3:Put"
-	ownDelete   bool   // DELETE has an action of its own; otherwise it needs the action of PUT
-	importOrder int    // negative: before the objects; positive: after them; 0: not copied as a setting
+	action          string // AWS's actions, without "s3:Get" or "s3:Put"
+	hasDeleteAction bool   // DELETE has an action of its own; otherwise it needs the action of PUT
+	importOrder     int    // negative: before the objects; positive: after them; 0: not copied as a setting
 }
 
-// All returns the table, in the order of an undo. Versioning comes before the settings that need it. An import copies
-// the settings by ascending importOrder: negative ones before the objects, positive ones after them, and those without
-// one not at all.
+// All returns the table of all settings of a bucket. The type Setting explains the columns.
+//
+// When a bucket is rolled back to earlier settings, they are restored in the order of these rows. So versioning must
+// stay above replication and object lock, which require it.
+//
+// An import from another store follows importOrder instead; see Imported. Versioning can come late there, because the
+// import already turns it on when it prepares the bucket.
 func All() []Setting {
 	return []Setting{
-		{Name: "policy", Query: "policy", action: "BucketPolicy", ownDelete: true, Document: true, importOrder: -3},
+		{Name: "policy", Query: "policy", action: "BucketPolicy", Document: true, importOrder: -3,
+			hasDeleteAction: true},
 		{Name: ACL, Query: "acl", action: "BucketAcl"},
 		{Name: PublicAccessBlock, Query: "publicAccessBlock", action: "BucketPublicAccessBlock", importOrder: -2},
 		{Name: Ownership, Query: "ownershipControls", action: "BucketOwnershipControls", importOrder: 4},
@@ -47,7 +52,8 @@ func All() []Setting {
 		{Name: Targets},
 		{Name: Encryption, Query: "encryption", action: "EncryptionConfiguration", importOrder: -4},
 		{Name: "cors", Query: "cors", action: "BucketCORS", Document: true, importOrder: -1},
-		{Name: "website", Query: "website", action: "BucketWebsite", ownDelete: true, Document: true, importOrder: 5},
+		{Name: "website", Query: "website", action: "BucketWebsite", Document: true, importOrder: 5,
+			hasDeleteAction: true},
 		{Name: "notification", Query: "notification", action: "BucketNotification", Document: true, importOrder: 3},
 		{Name: "logging", Query: "logging", action: "BucketLogging", Document: true, importOrder: 6},
 		{Name: "tagging", Query: "tagging", action: "BucketTagging", Document: true, importOrder: 1},
@@ -89,23 +95,31 @@ func (s Setting) Action(method string) string {
 		return ""
 	case method == "GET":
 		return "s3:Get" + s.action
-	case method == "DELETE" && s.ownDelete:
+	case method == "DELETE" && s.hasDeleteAction:
 		return "s3:Delete" + s.action
 	}
 	return "s3:Put" + s.action
 }
 
-// Imported returns the settings that an import copies, in order, by their query parameters or else their names. Some
-// come before the objects: encryption applies to new objects, the public access block may be all that keeps them
-// private, and clients need the policy and CORS. The others would act on the copies as they arrive.
+// Imported returns the settings that an import from another store copies before a bucket's objects, and those that it
+// copies afterwards. Both lists are in the order of copying. A setting is identified by its S3 query parameter, or by
+// its name if it has no parameter.
 func Imported() (beforeObjects, afterObjects []string) {
-	all := All()
-	slices.SortFunc(all, func(a, b Setting) int { return a.importOrder - b.importOrder })
-	for _, s := range all {
-		if name := cmp.Or(s.Query, s.Name); s.importOrder < 0 {
-			beforeObjects = append(beforeObjects, name)
-		} else if s.importOrder > 0 {
-			afterObjects = append(afterObjects, name)
+	settings := All()
+	slices.SortFunc(settings, func(a, b Setting) int { return a.importOrder - b.importOrder })
+
+	for _, setting := range settings {
+		id := cmp.Or(setting.Query, setting.Name)
+		switch {
+		case setting.importOrder == 0: // not imported
+			continue
+		case setting.importOrder < 0:
+			// Needed from the start: encryption applies only to new objects, the public access block may be all that
+			// keeps the objects private, and clients need the policy and CORS.
+			beforeObjects = append(beforeObjects, id)
+		default:
+			// Settings such as lifecycle rules must wait, or they would act on the objects as they arrive.
+			afterObjects = append(afterObjects, id)
 		}
 	}
 	return beforeObjects, afterObjects

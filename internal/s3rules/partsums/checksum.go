@@ -30,6 +30,10 @@ type algorithm struct {
 	poly uint64           // reversed polynomial for full-object checksums; 0: not supported
 }
 
+func (a algorithm) supportsComposite() bool { return a.hash != nil }
+
+func (a algorithm) supportsFullObject() bool { return a.poly != 0 }
+
 // algorithmOf returns how to combine the checksums of an algorithm.
 func algorithmOf(name string) (algorithm, bool) {
 	switch name {
@@ -59,28 +63,28 @@ func CheckAlgorithm(name, typ string) error {
 		return nil
 	}
 	a, ok := algorithmOf(name)
-	// A full-object checksum needs a CRC polynomial, and a composite one needs a hash function.
 	switch {
 	case !ok:
 		return ozerr.New(ozerr.InvalidRequest, "unknown checksum algorithm %q", name)
 	case typ == "",
-		typ == FullObject && a.poly != 0,
-		typ == Composite && a.hash != nil:
+		typ == FullObject && a.supportsFullObject(),
+		typ == Composite && a.supportsComposite():
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidRequest, "checksum algorithm %s does not support type %q", name, typ)
 }
 
-// TypeOrDefault returns typ, or the algorithm's default: composite if it supports that.
+// TypeOrDefault returns the checksum type typ, or the default type of the named algorithm if typ is "". An unknown
+// algorithm has no default, so the result is then "".
 func TypeOrDefault(name, typ string) string {
-	a, ok := algorithmOf(name)
-	switch {
-	case typ != "" || !ok:
+	alg, isKnown := algorithmOf(name)
+	if typ != "" || !isKnown {
 		return typ
-	case a.hash == nil:
-		return FullObject
 	}
-	return Composite
+	if alg.supportsComposite() {
+		return Composite
+	}
+	return FullObject
 }
 
 // Value returns the value of the named algorithm, or "".
@@ -93,46 +97,63 @@ func Value(sums []*ompb.Checksum, name string) string {
 	return ""
 }
 
-// OfUpload computes the object's checksums from those of its parts: the one that the
-// upload was created with, and those that the client expects, which must match. If a part
-// has no value for an algorithm, the object has none either, and an expected one is an error.
-func OfUpload(u *ompb.UploadInfo, expected []*ompb.Checksum, parts []*ompb.PartInfo) ([]*ompb.Checksum, error) {
-	var out []*ompb.Checksum
-	if u.ChecksumAlgorithm != "" {
-		sum, err := combine(u.ChecksumAlgorithm, u.ChecksumType, parts)
+// OfUpload computes the checksums of the object that a multipart upload produces, at most one per algorithm.
+//
+// A client can ask for a checksum in two ways. It can name an algorithm when it creates the upload. It can also send
+// expected values when it completes the upload; OfUpload fails unless the parts confirm each of these values.
+func OfUpload(upload *ompb.UploadInfo, expected []*ompb.Checksum, parts []*ompb.PartInfo) ([]*ompb.Checksum, error) {
+	var sums []*ompb.Checksum
+	if upload.ChecksumAlgorithm != "" {
+		sum, err := combine(upload.ChecksumAlgorithm, upload.ChecksumType, parts)
 		if err != nil {
 			return nil, err
 		}
-		if sum != nil {
-			out = append(out, sum)
+		if sum != nil { // if a part lacks this checksum, so does the object
+			sums = append(sums, sum)
 		}
 	}
+
 	for _, want := range expected {
-		typ := want.Type
-		if typ == "" && want.Algorithm == u.ChecksumAlgorithm {
-			typ = u.ChecksumType
-		}
-		if typ == "" {
-			typ = FullObject // clients can compute it without knowing the parts
-		}
-		if err := CheckAlgorithm(want.Algorithm, typ); err != nil {
+		sum, err := combineAndVerify(want, typeOfExpected(want, upload), parts)
+		if err != nil {
 			return nil, err
 		}
-		sum, err := combine(want.Algorithm, typ, parts)
-		switch {
-		case err != nil:
-			return nil, err
-		case sum == nil:
-			return nil, ozerr.New(ozerr.InvalidRequest, "the parts have no %s checksums to verify", want.Algorithm)
-		case withoutPartCount(sum.Value) != withoutPartCount(want.Value):
-			return nil, ozerr.New(ozerr.BadDigest, "the object's %s checksum is %s, not %s", want.Algorithm, sum.Value,
-				want.Value)
-		}
-		if Value(out, sum.Algorithm) == "" {
-			out = append(out, sum)
+		if Value(sums, sum.Algorithm) == "" {
+			sums = append(sums, sum)
 		}
 	}
-	return out, nil
+	return sums, nil
+}
+
+// typeOfExpected returns the type, FullObject or Composite, of a checksum that a client has sent to complete an upload.
+func typeOfExpected(want *ompb.Checksum, upload *ompb.UploadInfo) string {
+	if want.Type != "" {
+		return want.Type
+	}
+	if want.Algorithm == upload.ChecksumAlgorithm && upload.ChecksumType != "" {
+		return upload.ChecksumType
+	}
+	// The client has never named a type. Assume the type that it can compute without knowing the parts.
+	return FullObject
+}
+
+// combineAndVerify computes an object's checksum of type typ from the checksums of its parts. It returns an error
+// unless the result matches want.
+func combineAndVerify(want *ompb.Checksum, typ string, parts []*ompb.PartInfo) (*ompb.Checksum, error) {
+	if err := CheckAlgorithm(want.Algorithm, typ); err != nil {
+		return nil, err
+	}
+	sum, err := combine(want.Algorithm, typ, parts)
+	switch {
+	case err != nil:
+		return nil, err
+	case sum == nil:
+		return nil, ozerr.New(ozerr.InvalidRequest, "the parts have no %s checksums to verify", want.Algorithm)
+	case withoutPartCount(sum.Value) != withoutPartCount(want.Value):
+		return nil, ozerr.New(ozerr.BadDigest, "the object's %s checksum is %s, not %s", want.Algorithm, sum.Value,
+			want.Value)
+	}
+	return sum, nil
 }
 
 // withoutPartCount removes the number of parts from a checksum.

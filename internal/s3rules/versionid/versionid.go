@@ -23,13 +23,21 @@ func Other(id string) string {
 // nilUUID is the id under which MinIO stores the null version.
 const nilUUID = "00000000-0000-0000-0000-000000000000"
 
-// Ambiguous reports whether another store could take id for a different id. MinIO ignores surrounding white space and
-// the case of a UUID, so replicating a version with such an id would replace or delete another version there.
+// Ambiguous reports whether MinIO would mistake id for a different version id. Replicating a version with such an id
+// would replace or delete another version there.
 func Ambiguous(id string) bool {
-	if id == nilUUID || id != strings.TrimSpace(id) {
+	if id == nilUUID { // MinIO uses this id for the null version
 		return true
 	}
+	if id != strings.TrimSpace(id) { // MinIO ignores surrounding white space
+		return true
+	}
+	// MinIO ignores the case of a UUID.
 	lower := strings.ToLower(id)
-	isUUID := Other(lower) != lower
-	return isUUID && id != lower
+	return isUUID(lower) && id != lower
+}
+
+// isUUID reports whether id is a UUID in lower case, with or without dashes.
+func isUUID(id string) bool {
+	return Other(id) != id // Other adds or removes the dashes of a UUID, and leaves all other ids unchanged
 }

@@ -49,8 +49,11 @@ func Read(path string) ([]byte, error) {
 	return key, nil
 }
 
-// PagesToken returns the token that the web pages of servers require in secure mode, or ""
-// without a key. It gives access to nothing else, because the pages use no encryption.
+// PagesToken derives from the admin key the token that the servers' web pages require in secure mode. It returns "" if
+// key is nil.
+//
+// The pages are served without encryption, so an eavesdropper may learn the token. That is why the token is a one-way
+// hash of the key, and opens nothing but the pages.
 func PagesToken(key []byte) string {
 	if key == nil {
 		return ""

@@ -2,7 +2,7 @@
 // sends the requests of any page to any address, also to a server on the same machine. It does not show
 // the page the response, unless the server allows it or both have the same origin. Two dangers remain:
 //
-//   - The request may change something. Page finds these requests.
+//   - The request may change something. CrossSiteOrigin finds these requests.
 //   - The host name of the page may now resolve to the address of the server (DNS rebinding). Then both have the
 //     same origin, and the page can read everything. RefuseHost finds such names.
 package browser
@@ -17,51 +17,63 @@ import (
 	"strings"
 )
 
-// Sends reports whether a browser sent a request with these headers. Pages can change Accept-Language, but
+// IsBrowserRequest reports whether a browser sent a request with these headers. Pages can change Accept-Language, but
 // not remove it. Programs do not send it.
-func Sends(h http.Header) bool { return h["Accept-Language"] != nil || h["Sec-Fetch-Site"] != nil }
-
-// Page detects a request to host that a foreign website has made a browser send. It returns the site's origin, such as
-// "https://example.com", or "null" if the browser hides it.
-//
-// It returns "" for requests of programs and of people, and for pages on host, this machine or the local network.
-func Page(h http.Header, host string) string {
-	site := h.Get("Sec-Fetch-Site")
-	page := cmp.Or(h.Get("Origin"), h.Get("Referer"))
-	// Over plain HTTP, browsers send Sec-Fetch-Site only to localhost. Without it, the host of the page decides below.
-	onlyPageKnown := site == "" && page != ""
-	mayBeCrossSite := site == "cross-site" || onlyPageKnown
-	if !Sends(h) || !mayBeCrossSite {
-		return ""
-	}
-	u, err := url.Parse(page)
-	if err != nil || u.Host == "" {
-		return "null"
-	}
-	if from := hostname(u.Host); from == hostname(host) || !public(from) {
-		return ""
-	}
-	return u.Scheme + "://" + u.Host
+func IsBrowserRequest(h http.Header) bool {
+	return h["Accept-Language"] != nil || h["Sec-Fetch-Site"] != nil
 }
 
-// RefuseHost protects against DNS rebinding, in which a website points its own host name at this server. A browser may
-// use a public host name only if it is in known, or below a domain in known. The result is the reason for a refusal, or
-// "" if the request is fine.
-func RefuseHost(h http.Header, host string, known []string) string {
+// CrossSiteOrigin detects a request that another website on the internet has made a browser send to host. It returns
+// the origin of that website, such as "https://example.com", or "null" if the browser hides the origin. For all other
+// requests it returns "".
+func CrossSiteOrigin(header http.Header, host string) string {
+	if !IsBrowserRequest(header) {
+		return ""
+	}
+
+	// Sec-Fetch-Site says whether the request comes from another site. Over plain HTTP, however, browsers send that
+	// header only to localhost. Without the header, any request that comes from a page may be cross-site.
+	fetchSite := header.Get("Sec-Fetch-Site")
+	pageURL := cmp.Or(header.Get("Origin"), header.Get("Referer"))
+	mayBeCrossSite := fetchSite == "" && pageURL != ""
+	if fetchSite != "cross-site" && !mayBeCrossSite {
+		return "" // for example, the user has typed the address
+	}
+
+	page, err := url.Parse(pageURL)
+	if err != nil || page.Host == "" {
+		return "null"
+	}
+	pageHost := hostname(page.Host)
+	if pageHost == hostname(host) || !public(pageHost) {
+		return "" // the page is on this server, or in the local network
+	}
+	return page.Scheme + "://" + page.Host
+}
+
+// RefuseHost returns the reason to refuse a request as a possible DNS rebinding attack, or "" if the request is fine.
+//
+// In that attack, a website points its own host name at this server. The browser then takes the website and the server
+// for the same origin, and lets the website read all responses. So a browser may use a public host name only if the
+// name is within one of knownDomains.
+func RefuseHost(header http.Header, host string, knownDomains []string) string {
 	name := hostname(host)
 	if _, err := netip.ParseAddr(name); err == nil {
-		return "" // DNS rebinding needs a name
+		return "" // an IP address cannot be rebound
 	}
-	if !Sends(h) || !public(name) {
+	if !IsBrowserRequest(header) || !public(name) {
 		return ""
 	}
-	if slices.ContainsFunc(known, func(domain string) bool { return within(name, domain) }) {
+	if slices.ContainsFunc(knownDomains, func(domain string) bool { return within(name, domain) }) {
 		return ""
 	}
-	origin, err := url.Parse(h.Get("Origin"))
+
+	// In the attack, the page and the request have the same host name. If the names differ, this is an ordinary
+	// cross-origin request, and the browser itself hides the response from the page.
+	origin, err := url.Parse(header.Get("Origin"))
 	hasOrigin := err == nil && origin.Host != ""
 	if hasOrigin && hostname(origin.Host) != name {
-		return "" // a page with another origin, to which the browser does not show the response
+		return ""
 	}
 	return fmt.Sprintf("This server is in open mode or has the default password, and does not know the host name %s. "+
 		"A website could use it to read everything here. If the name belongs to this server, add it to mini.web.hosts.",

@@ -36,7 +36,7 @@ func TestPage(t *testing.T) {
 		{"10.0.0.7:9878", "Accept-Language: en", ""},
 		{"10.0.0.7:9878", "Origin: http://evil.example", ""}, // not a browser
 	} {
-		if got := Page(header(c.header), c.host); got != c.want {
+		if got := CrossSiteOrigin(header(c.header), c.host); got != c.want {
 			t.Errorf("%s %q: %q, want %q", c.host, c.header, got, c.want)
 		}
 	}

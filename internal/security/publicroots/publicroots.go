@@ -9,37 +9,49 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// Trust makes all TLS clients of the process trust the public authorities, unless the system has its own list. Every
-// program calls Trust once, before anything else.
+// Trust makes sure that the TLS clients of this process trust the public certificate authorities, even on a system that
+// has no CA certificates installed. Every program calls Trust once, before anything else.
 func Trust() {
-	lists := []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem",
-		"/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem"}
-	trust(slices.ContainsFunc(lists, func(file string) bool {
-		_, err := os.Stat(file)
-		return err == nil
-	}))
+	if systemHasPublicRoots() {
+		// Go will use the system's certificates, and turn to the embedded ones only if it finds none after all.
+		x509.SetFallbackRoots(withEmbeddedRoots(x509.NewCertPool()))
+		return
+	}
+	forceEmbeddedRoots()
 }
 
-// trust installs the bundled certificates of the public authorities as Go's fallback roots, which Go uses if the system
-// has no certificates.
-func trust(systemHasList bool) {
-	roots := x509.NewCertPool()
-	// Without a list of public authorities, the system's pool has only what the operator has added, as with
-	// SSL_CERT_FILE. Both these and the bundled certificates must be trusted.
-	if !systemHasList {
-		if private, err := x509.SystemCertPool(); err == nil {
-			roots = private
-		}
-		// Go ignores the fallback as soon as that pool has one certificate, unless this option is set during
-		// SetFallbackRoots.
-		options := os.Getenv("GODEBUG")
-		_ = os.Setenv("GODEBUG", options+",x509usefallbackroots=1") // fails only for an invalid name
-		defer func() { _ = os.Setenv("GODEBUG", options) }()
+// systemHasPublicRoots reports whether one of the usual files with the certificates of the public authorities exists.
+func systemHasPublicRoots() bool {
+	files := []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem",
+		"/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem"}
+	return slices.ContainsFunc(files, func(file string) bool {
+		_, err := os.Stat(file)
+		return err == nil
+	})
+}
+
+// forceEmbeddedRoots makes the process trust the root certificates that are embedded in the program, in addition to any
+// that the operator has given to the system, for example with SSL_CERT_FILE.
+func forceEmbeddedRoots() {
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
 	}
+
+	// Go normally ignores fallback roots if the system has even a single certificate. This GODEBUG option makes Go use
+	// them regardless. The option only has to be set during the call of SetFallbackRoots.
+	oldOptions := os.Getenv("GODEBUG")
+	_ = os.Setenv("GODEBUG", oldOptions+",x509usefallbackroots=1") // fails only for an invalid name
+	defer func() { _ = os.Setenv("GODEBUG", oldOptions) }()
+	x509.SetFallbackRoots(withEmbeddedRoots(roots))
+}
+
+// withEmbeddedRoots adds the program's own copy of the public root certificates to pool, and returns pool.
+func withEmbeddedRoots(pool *x509.CertPool) *x509.CertPool {
 	for root := range bundle.Roots() {
 		if certificate, err := x509.ParseCertificate(root.Certificate); err == nil {
-			roots.AddCertWithConstraint(certificate, root.Constraint)
+			pool.AddCertWithConstraint(certificate, root.Constraint)
 		}
 	}
-	x509.SetFallbackRoots(roots)
+	return pool
 }

@@ -22,7 +22,7 @@ func TestPrivateAuthorityAddsToThePublicOnes(t *testing.T) {
 	}
 	t.Setenv("SSL_CERT_FILE", dir+"/private.crt")
 	t.Setenv("SSL_CERT_DIR", dir)
-	trustOnce.Do(func() { trust(false) })
+	trustOnce.Do(forceEmbeddedRoots)
 	if _, err := server.Certificate().Verify(x509.VerifyOptions{}); err != nil {
 		t.Errorf("the private authority: %v", err)
 	}

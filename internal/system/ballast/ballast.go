@@ -107,19 +107,23 @@ func Release(path string, failures int) bool {
 	return false
 }
 
-// shrink frees up to so many bytes of the ballast file at path, and reports whether it has freed any.
+// shrink gives up to the given number of bytes of the ballast file at path back to the file system. It reports whether
+// any space was freed.
 func shrink(path string, bytes int64) bool {
-	f, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NOFOLLOW, 0)
+	file, err := os.OpenFile(path, os.O_WRONLY|syscall.O_NOFOLLOW, 0)
 	if err != nil {
 		return false
 	}
-	defer f.Close()
-	if unix.Flock(int(f.Fd()), unix.LOCK_EX) != nil {
+	defer file.Close()
+	if unix.Flock(int(file.Fd()), unix.LOCK_EX) != nil {
 		return false
 	}
-	// The space of unused ballast lies beyond the end of an empty file. Only a truncation to a shorter length frees
-	// space, so the file is first extended over its allocated bytes. ext4 hands the space out only after a sync.
-	before := allocated(f)
-	err = errors.Join(f.Truncate(before), f.Truncate(max(before-bytes, 0)), f.Sync())
-	return err == nil && allocated(f) < before
+
+	// The space was reserved with fallocate(FALLOC_FL_KEEP_SIZE), so the file's length may still be 0. Truncate frees
+	// space only when it shortens a file. So first extend the length to cover all reserved space, and then cut it back.
+	reserved := allocated(file)
+	extendErr := file.Truncate(reserved)
+	cutErr := file.Truncate(max(reserved-bytes, 0))
+	syncErr := file.Sync() // ext4 reuses the freed space only after a sync
+	return errors.Join(extendErr, cutErr, syncErr) == nil && allocated(file) < reserved
 }

@@ -36,8 +36,10 @@ func ReadFile(path string) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(NewReader(OSFile{f}), 0, math.MaxInt64))
 }
 
-// FindBad reads the files at or below a path, and returns ErrBad for the first one with a bad sector, or else nil.
-// It explains the failure of a library that does not read through a Reader.
+// FindBad reads all files at or below top, and returns an error that wraps ErrBad for the first file with a bad sector.
+// It returns nil if it finds none. Folders that cannot be listed are skipped.
+//
+// Callers use FindBad after an I/O error, to learn whether a bad sector was the cause.
 func FindBad(top string) error {
 	return filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error {
 		isFile := err == nil && entry.Type().IsRegular()

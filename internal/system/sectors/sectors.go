@@ -23,58 +23,68 @@ type File interface {
 
 // Reader reads a file with zeros in place of bad sectors. It is safe for concurrent use.
 type Reader struct {
-	file  File
-	found atomic.Bool
+	file           File
+	foundBadSector atomic.Bool
 }
 
 // NewReader returns a Reader for a file whose first two sectors and last sector are not holes.
 func NewReader(f File) *Reader { return &Reader{file: f} }
 
 // FoundBadSector reports whether any read has returned zeros in place of a bad sector.
-func (r *Reader) FoundBadSector() bool { return r.found.Load() }
+func (r *Reader) FoundBadSector() bool { return r.foundBadSector.Load() }
 
-// ReadAt implements io.ReaderAt. The error is EIO only if the disk does not answer.
+// ReadAt implements io.ReaderAt, but returns zeros in place of bad sectors. It fails with EIO only if the whole disk
+// has stopped answering.
 //
-// Invariant: a sector counts as bad only if it has failed twice, and the disk has answered after each failure. So one
-// outage of the disk, however long, never passes for damage. Files of one sector are the exception.
+// An outage of the disk must not be mistaken for damage. So a sector counts as bad only if it has failed twice, and
+// diskAnswers has found the disk working after each failure.
 func (r *Reader) ReadAt(p []byte, off int64) (int, error) {
-	n, failure := r.file.ReadAt(p, off)
-	if !errors.Is(failure, syscall.EIO) {
-		return n, failure
+	n, firstErr := r.file.ReadAt(p, off)
+	if !errors.Is(firstErr, syscall.EIO) {
+		return n, firstErr
 	}
-	size, err := r.file.Size()
-	if err != nil || !r.diskAnswers(size) {
-		return n, failure
+	fileSize, err := r.file.Size()
+	if err != nil || !r.diskAnswers(fileSize) {
+		return n, firstErr
 	}
-	// Read the rest again, one sector at a time and without the page cache, which fails for many sectors at once.
+
+	// Read the rest again, one sector at a time. Bypass the page cache, where one bad sector fails its neighbours too.
 	for n < len(p) {
-		at := off + int64(n)
-		if at >= size {
+		pos := off + int64(n)
+		if pos >= fileSize {
 			return n, io.EOF
 		}
-		restOfSector := Size - at%Size
-		part := p[n:][:min(int64(len(p)-n), restOfSector, size-at)]
-		if _, err := r.file.ReadUncached(part, at); errors.Is(err, syscall.EIO) && r.diskAnswers(size) {
+		restOfSector := Size - pos%Size
+		length := int(min(int64(len(p)-n), restOfSector, fileSize-pos))
+		part := p[n : n+length]
+
+		_, err := r.file.ReadUncached(part, pos)
+		isBadSector := errors.Is(err, syscall.EIO) && r.diskAnswers(fileSize)
+		if isBadSector {
 			clear(part)
-			r.found.Store(true)
+			r.foundBadSector.Store(true)
 		} else if err != nil {
 			return n, err
 		}
-		n += len(part)
+		n += length
 	}
 	return n, nil
 }
 
-// diskAnswers reports whether the disk can read some sector of the file. A file of one sector cannot tell, and counts
-// as damaged. If its disk is dead, the attempt to replace the file shows that.
-func (r *Reader) diskAnswers(size int64) bool {
-	if size <= Size {
+// diskAnswers reports whether the disk still works after a failed read, by trying a few sectors of the same file.
+func (r *Reader) diskAnswers(fileSize int64) bool {
+	if fileSize <= Size {
+		// The file has no other sector to try, so assume that the disk works and only this sector is bad. If the disk
+		// is dead, that will show when the caller tries to replace the file.
 		return true
 	}
-	// These are the first, the last and the second sector. Any other may be a hole, which reads well even on a dead
-	// disk.
-	for _, at := range []int64{0, size - 1, Size} {
-		if _, err := r.file.ReadUncached(make([]byte, 1), at); err == nil {
+
+	// A hole in a sparse file can be read even from a dead disk, and so would prove nothing. NewReader requires of its
+	// callers that these three sectors are not holes.
+	const inFirstSector, inSecondSector = 0, Size
+	inLastSector := fileSize - 1
+	for _, offset := range []int64{inFirstSector, inLastSector, inSecondSector} {
+		if _, err := r.file.ReadUncached(make([]byte, 1), offset); err == nil {
 			return true
 		}
 	}

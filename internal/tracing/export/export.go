@@ -54,12 +54,12 @@ func (e *Exporter) Provider() trace.TracerProvider {
 	return e.provider
 }
 
-// Close sends the remaining spans, if the collector responds soon.
+// Close sends the remaining spans, and gives up after closeTimeout. It does nothing on a nil Exporter.
 func (e *Exporter) Close() {
 	if e == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	_ = e.provider.Shutdown(ctx) // the collector has logged why
+	_ = e.provider.Shutdown(ctx) // the code that uploads the spans logs its own failures
 }

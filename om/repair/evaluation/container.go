@@ -31,13 +31,13 @@ type Replica struct {
 
 // Container is the input of Evaluate.
 type Container struct {
-	Info     *ompb.ContainerInfo // as the metadata records it
-	Factor   int                 // replicas wanted
-	Listed   bool                // om lists blocks that are not freed; assumed true where it makes no difference
-	Replicas []Replica
-	Arriving int                   // copies to further nodes under way
-	Domains  []fleet.FailureDomain // of nodes that could take a replica
-	Settled  bool                  // the Suspect condition has lasted for a while
+	Info               *ompb.ContainerInfo // as the metadata records it
+	Factor             int                 // replicas wanted
+	HasListedBlocks    bool                // om lists blocks that are not freed; assumed true where irrelevant
+	Replicas           []Replica
+	Arriving           int                   // copies to further nodes under way
+	Domains            []fleet.FailureDomain // of nodes that could take a replica
+	SuspicionHasLasted bool                  // the Suspect condition has lasted for a while
 	// Incomplete: a datanode has found that its replica lacks blocks that om lists.
 	Incomplete bool
 	// MaintenanceMinimum replicas must be elsewhere while nodes are in maintenance.
@@ -54,23 +54,32 @@ type Container struct {
 	Goal          Goal
 }
 
-// OnlyListedBlocksCount reports whether blocks that om does not list can be ignored when copying. After the fence such
+// IgnoresUnlistedBlocks reports whether blocks that om does not list can be ignored when copying. After the fence such
 // blocks cannot be committed, and after a fruitless order they are known to be unreadable. They may be removed only
 // after the fence.
-func (c *Container) OnlyListedBlocksCount() bool { return c.Info.Fenced || c.Fruitless }
+func (c *Container) IgnoresUnlistedBlocks() bool { return c.Info.Fenced || c.Fruitless }
 
-// AllMayLackBlocks reports whether all members of the replica set may lack the same blocks, so that equal contents
-// prove nothing. That is so if one member is Partial, and none has been verified against om's list. If the container is
-// known to have lost blocks, that explains the partial member, and the result is false.
+// AllMayLackBlocks reports whether there is reason to suspect that every replica or shard of the container lacks the
+// same blocks.
+//
+// Replicas with equal contents normally count as complete. That conclusion is unsafe once a replica has been found
+// incomplete (Partial): any replica with the same content is just as incomplete.
 func (c *Container) AllMayLackBlocks() bool {
-	partial := false
-	for _, r := range c.Members() {
-		if r.Verified {
-			return false
+	anyPartial := false
+	for _, member := range c.Members() {
+		if member.Verified {
+			return false // a comparison with om's list of blocks has shown that this one is complete
 		}
-		partial = partial || r.Partial
+		anyPartial = anyPartial || member.Partial
 	}
-	return partial && !c.HasLostBlocks
+	// Blocks that are already known to be lost explain the incomplete replica, so there is nothing new to suspect.
+	return anyPartial && !c.HasLostBlocks
+}
+
+// LivingDomains returns the failure domains of the nodes in the replica set that are not dead.
+func (c *Container) LivingDomains() []fleet.FailureDomain {
+	const noNode = ""
+	return c.DomainsWithout(noNode)
 }
 
 // DomainsWithout returns the failure domains of all members of the replica set but the dead ones and the given node.

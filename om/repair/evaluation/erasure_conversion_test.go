@@ -20,7 +20,7 @@ func shardsOf(t *testing.T, s ompb.Scheme) (shards []Shard) {
 }
 
 func closedContainer(t *testing.T, replicas ...string) Container {
-	c := Container{Info: &ompb.ContainerInfo{Id: 1, State: dnpb.ContainerState_CLOSED}, Factor: 3, Listed: true}
+	c := Container{Info: &ompb.ContainerInfo{Id: 1, State: dnpb.ContainerState_CLOSED}, Factor: 3, HasListedBlocks: true}
 	for _, r := range replicas {
 		c.Replicas = append(c.Replicas, parse(t, r))
 	}
@@ -58,7 +58,7 @@ func TestWhatWaitsForTheFence(t *testing.T) {
 		degraded.Shards[0].Replica, degraded.Shards[1].Replica = parse(t, "x dead"), parse(t, "y dead")
 		degraded.Goal = Goal{Scheme: ompb.Scheme{Data: 2, Parity: 1}, Fits: true}
 		empty := closedContainer(t, "a blocks=0", "b blocks=0", "c dead decommissioning")
-		empty.Info.Fenced, empty.Listed = fenced, false
+		empty.Info.Fenced, empty.HasListedBlocks = fenced, false
 		if converts, drops := orders(degraded, Encode), orders(empty, Remove); converts != fenced || drops != fenced {
 			t.Errorf("fenced: %v, converts: %v, drops the dead member: %v", fenced, converts, drops)
 		}
@@ -67,7 +67,7 @@ func TestWhatWaitsForTheFence(t *testing.T) {
 
 func TestAnEmptyContainerIsLeftToALivingDatanode(t *testing.T) {
 	empty, scheme := closedContainer(t), ompb.Scheme{Data: 2, Parity: 2}
-	empty.Listed, empty.Info.Encoding, empty.Shards = false, scheme.Encoding(), shardsOf(t, scheme)
+	empty.HasListedBlocks, empty.Info.Encoding, empty.Shards = false, scheme.Encoding(), shardsOf(t, scheme)
 	empty.Info.Nodes = []string{"a", "b", "c", "d"}
 	for i, shard := range []string{"a dead", "b lacking", "c lacking", "d lacking"} {
 		empty.Shards[i].Replica = parse(t, shard)

@@ -13,6 +13,9 @@
 //     is done about it or because of it.
 //   - A shard of an encoded container is sound if a healthy node reports it without damage. It is a stray
 //     if the metadata does not name its node for it, or has another scheme.
+//   - om fences a container some time after closing it. From then on, om refuses to commit further blocks in it.
+//   - A preserved container may hold blocks whose metadata om has lost in a recovery. It is never fenced, and its
+//     replicas and shards are never deleted.
 package evaluation
 
 import (
@@ -28,12 +31,12 @@ import (
 type condition int
 
 const (
-	unsure   condition = iota // its node lives and has not reported to this om yet
-	dead                      // its node is dead
-	lacking                   // its node lives and does not have it
-	damaged                   // UNHEALTHY
-	unclosed                  // still OPEN or CLOSING
-	present                   // CLOSED or QUASI_CLOSED
+	unreported condition = iota // its node lives and has not reported to this om yet
+	dead                        // its node is dead
+	lacking                     // its node lives and does not have it
+	damaged                     // UNHEALTHY
+	unclosed                    // still OPEN or CLOSING
+	present                     // CLOSED or QUASI_CLOSED
 )
 
 // condition classifies a replica by the health of its node and by the node's last report.
@@ -44,7 +47,7 @@ func (r Replica) condition() condition {
 	case r.Report == nil && r.Node.HasReported: // this container was not in its full report
 		return lacking
 	case r.Report == nil:
-		return unsure
+		return unreported
 	}
 	switch r.Report.State {
 	case dnpb.ContainerState_CLOSED, dnpb.ContainerState_QUASI_CLOSED:
@@ -73,7 +76,7 @@ func (n Node) Works() bool { return n.Health == fleet.Healthy && n.inService() }
 
 func (n Node) inService() bool { return n.State == ompb.InService }
 
-func (n Node) maintained() bool {
+func (n Node) inMaintenance() bool {
 	return n.State == ompb.EnteringMaintenance || n.State == ompb.InMaintenance
 }
 
@@ -85,207 +88,251 @@ func (n Node) leaving() bool {
 type evaluator struct {
 	*Container
 	Verdict
-	allAgree  bool // all present replicas, at least two, have the same content
-	alone     bool // there is only one present replica
-	members   []Replica
-	others    []Replica // living nodes that report the container without being members
-	sources   int       // living nodes that report the container, members or not
-	hasBlocks bool      // at least one of the sources has blocks
+	allAgree       bool // all present replicas, at least two, have the same content
+	onlyOnePresent bool // there is only one present replica
+	members        []Replica
+	nonMembers     []Replica // living nodes that report the container without being members
+	livingHolders  int       // living nodes that report the container, members or not
+	hasBlocks      bool      // at least one of the living holders has blocks
 
-	sound         int // members in service
-	present       int // members in service, without those being repaired
-	repairing     int // members in service to be repaired in place
-	inMaintenance int // members in maintenance that will return
+	soundCount       int // members in service
+	presumedIntact   int // members in service, without those being repaired
+	repairableCount  int // members in service to be repaired in place
+	maintenanceCount int // members in maintenance that will return
 }
 
-// Evaluate returns the health of a container and what to do. The next call may return the same
-// actions again: the caller knows which are running (Busy, Arriving).
+// Evaluate returns the health of a container, and the actions that the container needs next.
+//
+// Evaluate remembers nothing between calls, so it may return the same actions again. The caller describes the orders
+// that are already running in the input, for example in Replica.Busy and Container.Arriving.
 func Evaluate(c Container) Verdict {
-	j := &evaluator{Container: &c}
-	j.countReplicas()
+	ev := &evaluator{Container: &c}
+	ev.countReplicas()
+
 	switch {
 	case c.Info.State == dnpb.ContainerState_OPEN, c.Info.State == dnpb.ContainerState_CLOSING:
-		j.evaluateOpen()
+		ev.evaluateOpen()
 	case c.Info.Encoding != nil:
-		j.evaluateEncoded()
+		ev.evaluateEncoded()
 	default:
-		j.evaluateClosed()
+		ev.evaluateClosed()
 	}
-	// A read needs one replica, or as many shards as there are data shards.
-	j.Spare = j.present - max(c.Scheme().Data, 1)
-	j.convert()
-	return j.Verdict
+	neededForRead := max(c.Scheme().Data, 1) // the number of data shards, or one replica
+	ev.Spare = ev.presumedIntact - neededForRead
+
+	// A conversion to another redundancy scheme depends on the health that was just determined.
+	ev.evaluateConversion()
+	return ev.Verdict
 }
 
-func (j *evaluator) do(a Action) { j.Actions = append(j.Actions, a) }
+func (ev *evaluator) addAction(a Action) { ev.Actions = append(ev.Actions, a) }
 
-// countReplicas sorts the replicas and shards into members of the replica set and others, compares the contents of the
-// members, and fills in the evaluator's counts.
-func (j *evaluator) countReplicas() {
-	agree := true
-	presentMembers := 0
-	var first *dnpb.ContainerReport
-	all := j.Replicas
-	if j.Info.Encoding != nil {
-		all = append(j.Members(), all...) // the members are shards, which Replicas does not include
+// countReplicas fills in the lists and counts on which the rest of the evaluation is based.
+func (ev *evaluator) countReplicas() {
+	ev.classifyHolders()
+	ev.compareContents()
+	// The counting comes last, because it needs to know whether the contents agree.
+	for _, member := range ev.members {
+		ev.countMember(member)
 	}
-	j.members = make([]Replica, 0, len(all))
-	for _, r := range all {
-		cond := r.condition()
-		isSource := cond != dead && r.Report != nil
-		if r.Member {
-			j.members = append(j.members, r)
-		} else if isSource {
-			j.others = append(j.others, r)
+}
+
+// classifyHolders divides the container's copies into those that belong to its replica set and those that do not. It
+// also counts the copies that living nodes report, and notes whether any of them contains a block.
+func (ev *evaluator) classifyHolders() {
+	copies := ev.Replicas
+	if ev.Info.Encoding != nil {
+		shards := ev.Members() // the replica set of an encoded container, which Replicas does not include
+		copies = append(shards, copies...)
+	}
+
+	ev.members = make([]Replica, 0, len(copies))
+	for _, held := range copies {
+		isOnLivingNode := held.condition() != dead && held.Report != nil
+		if held.Member {
+			ev.members = append(ev.members, held)
+		} else if isOnLivingNode {
+			ev.nonMembers = append(ev.nonMembers, held)
 		}
-		if !isSource {
+		if isOnLivingNode {
+			ev.livingHolders++
+			ev.hasBlocks = ev.hasBlocks || held.Report.Blocks > 0
+		}
+	}
+}
+
+// compareContents records whether the present copies in the replica set all report the same content. It takes at least
+// two copies to agree, because a single copy has nothing to confirm it.
+func (ev *evaluator) compareContents() {
+	var first *dnpb.ContainerReport
+	presentCount := 0
+	allEqual := true
+	for _, member := range ev.members {
+		if member.condition() != present {
 			continue
 		}
-		j.sources++
-		j.hasBlocks = j.hasBlocks || r.Report.Blocks > 0
-		if cond == present && r.Member {
-			if first == nil {
-				first = r.Report
-			}
-			presentMembers++
-			agree = agree && sameContent(r.Report, first)
+		if first == nil {
+			first = member.Report
 		}
+		presentCount++
+		allEqual = allEqual && sameContent(member.Report, first)
 	}
-	j.allAgree = agree && presentMembers > 1
-	j.alone = presentMembers == 1
-	// This needs a second loop, because whether a replica is sound depends on allAgree.
-	for _, r := range j.members {
-		j.count(r)
-	}
+	ev.allAgree = allEqual && presentCount > 1
+	ev.onlyOnePresent = presentCount == 1
 }
 
-// count adds a member of the replica set to the counts of redundancy.
-func (j *evaluator) count(r Replica) {
+// countMember adds one replica or shard of the replica set to the counts that measure the container's redundancy.
+func (ev *evaluator) countMember(member Replica) {
 	switch {
-	case r.Node.maintained():
-		if r.is(present, dead, unsure) { // a node in maintenance may be off, and is expected back
-			j.inMaintenance++
+	case member.Node.inMaintenance():
+		// The node may be switched off and so look dead, but it is expected back with its data.
+		if member.is(present, dead, unreported) {
+			ev.maintenanceCount++
 		}
-	case !r.Node.inService(): // the node is leaving, so its replica does not count
-	case r.is(present, unclosed, unsure):
-		j.present++       // a replica counts until it is known to be lost
-		if j.isSound(r) { // closed, on a healthy node, and with confirmed content
-			j.sound++
+	case !member.Node.inService():
+		// The node is being decommissioned, so its replica does not count.
+	case member.is(present, unclosed, unreported):
+		// A replica counts until it is known to be lost, even if its node has yet to close it or to report it.
+		ev.presumedIntact++
+		if ev.isSound(member) { // closed, on a healthy node, and with confirmed content
+			ev.soundCount++
 		}
-	case j.repairable(r):
-		j.repairing++
+	case ev.repairable(member):
+		ev.repairableCount++
 	}
 }
 
 // isSound reports whether a replica can be relied on: it is closed, on a healthy node, and its content is confirmed by
 // the other replicas or by a comparison with om's list of blocks.
-func (j *evaluator) isSound(r Replica) bool {
+func (ev *evaluator) isSound(r Replica) bool {
 	if r.condition() != present || r.Node.Health != fleet.Healthy {
 		return false
 	}
-	isConfirmed := j.allAgree || r.Verified
+	isConfirmed := ev.allAgree || r.Verified
 	return isConfirmed && r.Report.State == dnpb.ContainerState_CLOSED
 }
 
 // repairable reports whether the replica can be repaired in place.
-func (j *evaluator) repairable(r Replica) bool {
+func (ev *evaluator) repairable(r Replica) bool {
 	isWorthTrying := r.is(damaged, lacking) && !r.RepairFailed
 	nodeStays := r.Node.Health == fleet.Healthy && !r.Node.leaving()
 	return isWorthTrying && nodeStays
 }
 
-// evaluateOpen closes an open container if a member of the replica set has lost it, because only closed containers can
-// be repaired. Package blocks handles containers that are closing.
-func (j *evaluator) evaluateOpen() {
-	hasData := j.hasBlocks || j.Listed // according to a datanode, or to om's list of blocks
-	seemsLost := false
+// evaluateOpen evaluates a container that is open or closing. Only closed containers can be repaired, so an open
+// container that has lost a replica gets the action Close. Package blocks takes care of one that is closing already.
+func (ev *evaluator) evaluateOpen() {
 	deadMembers := 0
-	for _, r := range j.members {
-		switch r.condition() {
-		case lacking:
-			seemsLost = seemsLost || hasData // a datanode has no replica before the first write
-		case damaged:
-			seemsLost = true
-		case dead:
+	for _, member := range ev.members {
+		if member.is(dead) {
 			deadMembers++
 		}
 	}
-	hasNoHolder := deadMembers == len(j.members) && j.sources == 0
-	if hasNoHolder && j.Listed {
-		j.Health = Missing
+	hasNoHolder := deadMembers == len(ev.members) && ev.livingHolders == 0
+	if hasNoHolder && ev.HasListedBlocks {
+		ev.Verdict.Health = Missing
 	}
-	isCertainlyLost := deadMembers > 0 || j.Incomplete
-	if !seemsLost && !isCertainlyLost {
+
+	isLossCertain := deadMembers > 0 || ev.Incomplete // a node is dead, or has found that it lacks blocks
+	if !isLossCertain && !slices.ContainsFunc(ev.members, ev.seemsLostWhileOpen) {
 		return
 	}
-	// A replica may only seem lost because a report is late. So the container is first marked as Suspect, and is
-	// Settled when that has lasted for a while.
-	isConfirmed := isCertainlyLost || j.Settled
-	j.LostWhileOpen = j.Listed && isConfirmed
-	if j.Info.State == dnpb.ContainerState_OPEN {
-		j.Suspect = true
-		if isConfirmed {
-			j.do(Action{Kind: Close})
+
+	// A replica may seem lost only because a report is late. So the verdict merely calls the container Suspect at
+	// first. After a while, the caller sets Container.SuspicionHasLasted.
+	isLossConfirmed := isLossCertain || ev.Container.SuspicionHasLasted
+	ev.Verdict.LostWhileOpen = ev.HasListedBlocks && isLossConfirmed
+	if ev.Info.State == dnpb.ContainerState_OPEN {
+		ev.Verdict.Suspect = true
+		if isLossConfirmed {
+			ev.addAction(Action{Kind: Close})
 		}
 	}
 }
 
-// evaluateEmpty handles containers without blocks. Nothing has to be copied, so a node that leaves is
-// only removed from the replica set.
-func (j *evaluator) evaluateEmpty() {
-	j.Actions = nil // drops the repairs that were added before the container was known to be empty
-	kept := 0
-	var toRemove []string
-	for _, r := range j.members {
-		if j.mayLeaveEmpty(r) {
-			toRemove = append(toRemove, r.Node.ID)
-		} else {
-			kept++
-		}
-		hasUnlistedBlocks := r.is(present, damaged) && r.Report.Blocks > 0
-		needsComparison := !r.Verified && r.Node.inService()
+// seemsLostWhileOpen reports whether a living node's replica of an open container is damaged or has disappeared.
+func (ev *evaluator) seemsLostWhileOpen(replica Replica) bool {
+	if replica.is(lacking) {
+		// A datanode has no replica before the first write. So the absence is a loss only if another datanode or om
+		// knows of a block.
+		return ev.hasBlocks || ev.HasListedBlocks
+	}
+	return replica.is(damaged)
+}
+
+// evaluateEmpty chooses the actions for a closed, replicated container in which om lists no blocks. Such a container
+// needs no new copies, and is only cleaned up.
+func (ev *evaluator) evaluateEmpty() {
+	ev.Actions = nil // drop the repairs that were added before the container turned out to be empty
+
+	for _, member := range ev.members {
+		hasUnlistedBlocks := member.is(present, damaged) && member.Report.Blocks > 0
+		needsComparison := !member.Verified && member.Node.inService()
 		switch {
-		case r.is(unclosed):
-			j.orderWhenSettled(Close, r)
+		case member.is(unclosed):
+			ev.orderWhenSettled(Close, member)
 		case hasUnlistedBlocks && needsComparison:
-			j.orderWhenSettled(Repair, r) // after the fence, this quarantines the blocks
+			// A repair compares the replica with om's list. Once om has fenced the container against further commits,
+			// the repair also quarantines the blocks that were never committed.
+			ev.orderWhenSettled(Repair, member)
 		}
 	}
-	for _, id := range toRemove {
-		if kept > 0 {
-			j.do(Action{Kind: Remove, Node: id})
-			continue
-		}
-		j.do(Action{Kind: Adopt, Node: id}) // a replica set is never empty, so its last node is exchanged
-		kept++
-	}
-	if j.Info.Fenced { // until then, a replica outside the replica set may have a block that is yet to be committed
-		j.deleteNonMembers()
+	ev.shrinkReplicaSetOfEmpty()
+
+	// Until om fences the container against further commits, a replica outside the replica set may hold a block that
+	// a slow writer is about to commit.
+	if ev.Info.Fenced {
+		ev.deleteNonMembers()
 	}
 }
 
-// mayLeaveEmpty reports whether a node can be removed from the replica set of an empty container.
-func (j *evaluator) mayLeaveEmpty(r Replica) bool {
-	switch r.condition() {
-	case unsure: // the node has not reported yet, and may have blocks
-		return false
-	case dead:
-		// Before the fence, a dead node may have a block that a writer will commit. A preserved container is never
-		// fenced, so an administrator's decommissioning is enough there.
-		if j.Info.Fenced {
-			return !r.Node.maintained()
+// shrinkReplicaSetOfEmpty removes dead and leaving nodes from the replica set of an empty container, where that is
+// safe.
+func (ev *evaluator) shrinkReplicaSetOfEmpty() {
+	var toRemove []string
+	for _, member := range ev.members {
+		if ev.isRemovableWhenEmpty(member) {
+			toRemove = append(toRemove, member.Node.ID)
 		}
-		return j.Info.Preserved && r.Node.leaving()
 	}
-	return r.Node.leaving()
+
+	removesAll := len(toRemove) == len(ev.members)
+	for i, node := range toRemove {
+		if removesAll && i == 0 {
+			// A replica set must keep at least one node, so some other node adopts the container from this one.
+			ev.addAction(Action{Kind: Adopt, Node: node})
+		} else {
+			ev.addAction(Action{Kind: Remove, Node: node})
+		}
+	}
+}
+
+// isRemovableWhenEmpty reports whether a node should be removed from the replica set of an empty container. A living
+// node is removed if it is being decommissioned. A dead node may hold a block that a slow writer has yet to commit, so
+// it normally stays until om has fenced the container against further commits.
+func (ev *evaluator) isRemovableWhenEmpty(member Replica) bool {
+	switch {
+	case member.is(unreported):
+		return false // the node's first report may still show blocks
+	case !member.is(dead):
+		return member.Node.leaving()
+	case ev.Info.Fenced:
+		return !member.Node.inMaintenance() // a node that is off for maintenance is expected back
+	case ev.Info.Preserved:
+		// A container that is preserved after a recovery of om is never fenced, so the dead node would stay forever.
+		// Instead, the administrator gives the node up by decommissioning it.
+		return member.Node.leaving()
+	default:
+		return false // the dead node waits for the fence
+	}
 }
 
 // orderWhenSettled marks the container as suspect. The replica gets its order only when that has lasted for a while,
 // because a report may just be late.
-func (j *evaluator) orderWhenSettled(kind Kind, r Replica) {
-	j.Suspect = true
-	if j.Settled && !r.Busy {
-		j.do(Action{Kind: kind, Node: r.Node.ID})
+func (ev *evaluator) orderWhenSettled(kind Kind, r Replica) {
+	ev.Suspect = true
+	if ev.SuspicionHasLasted && !r.Busy {
+		ev.addAction(Action{Kind: kind, Node: r.Node.ID})
 	}
 }
 
@@ -351,7 +398,7 @@ type Action struct {
 // Verdict is the result of evaluating a container.
 type Verdict struct {
 	Health  Health // "" for an open container that is not Missing
-	Suspect bool   // something looks wrong, and is repaired once it is Settled
+	Suspect bool   // something looks wrong, and is repaired once the suspicion has lasted
 	Actions []Action
 	Spare   int // how many more replicas or shards can be lost
 

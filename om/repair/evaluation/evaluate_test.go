@@ -185,7 +185,7 @@ func TestEvaluate(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			c := Container{Info: &ompb.ContainerInfo{Id: 1, State: dnpb.ContainerState_CLOSED}, Factor: 3,
-				Listed: true, Settled: true, MaintenanceMinimum: 2}
+				HasListedBlocks: true, SuspicionHasLasted: true, MaintenanceMinimum: 2}
 			for _, s := range strings.Split(tt.replicas, ",") {
 				c.Replicas = append(c.Replicas, parse(t, s))
 			}
@@ -201,9 +201,9 @@ func TestEvaluate(t *testing.T) {
 				case "fenced":
 					c.Info.Fenced = true
 				case "unlisted":
-					c.Listed = false
+					c.HasListedBlocks = false
 				case "unsettled":
-					c.Settled = false
+					c.SuspicionHasLasted = false
 				case "arriving":
 					c.Arriving = 1
 				case "racks":

@@ -19,8 +19,8 @@ type Shard struct {
 // ID returns the id of the shard.
 func (sh Shard) ID() dnpb.Shard { return fleet.IDOf(sh.Encoding, sh.Number) }
 
-// of reports whether the shard belongs to an encoding.
-func (sh Shard) of(e *commonpb.Encoding) bool {
+// hasEncoding reports whether the shard belongs to an encoding.
+func (sh Shard) hasEncoding(e *commonpb.Encoding) bool {
 	return sh.Number < ompb.SchemeOf(e).Shards() && sh.ID() == fleet.IDOf(e, sh.Number)
 }
 
@@ -28,7 +28,7 @@ func (sh Shard) of(e *commonpb.Encoding) bool {
 func (sh Shard) readable() bool { return sh.Report != nil && sh.condition() != dead }
 
 // mayBeIntact reports whether the shard is present, or may be.
-func (sh Shard) mayBeIntact() bool { return sh.is(present, unclosed, unsure) }
+func (sh Shard) mayBeIntact() bool { return sh.is(present, unclosed, unreported) }
 
 // Sound reports whether a healthy datanode holds the shard, without damage.
 func (sh Shard) Sound() bool { return sh.condition() == present && sh.Node.Health == fleet.Healthy }
@@ -50,7 +50,7 @@ func (c *Container) Scheme() ompb.Scheme { return ompb.SchemeOf(c.Info.Encoding)
 func (c *Container) countDistinctShards(f func(Shard) bool) int {
 	numbers := map[int]bool{}
 	for _, sh := range slices.Concat(c.Shards, c.Strays) {
-		if sh.of(c.Info.Encoding) && f(sh) {
+		if sh.hasEncoding(c.Info.Encoding) && f(sh) {
 			numbers[sh.Number] = true
 		}
 	}
@@ -60,63 +60,85 @@ func (c *Container) countDistinctShards(f func(Shard) bool) int {
 // TakesShard reports whether a datanode can write its own shard again.
 func (sh Shard) TakesShard() bool { return sh.Node.Health == fleet.Healthy && !sh.Node.leaving() }
 
-// ShardsElsewhere returns how many shards must be on nodes in service while others are in maintenance. These shards
+// MinShardsInService returns how many shards must be on nodes in service while others are in maintenance. These shards
 // tolerate as many losses as MaintenanceMinimum replicas would. The number is capped so that one member can always
 // enter maintenance.
-func (c *Container) ShardsElsewhere() int {
+func (c *Container) MinShardsInService() int {
 	return c.Scheme().Data + min(c.MaintenanceMinimum, c.Scheme().Parity) - 1
 }
 
-// evaluateEncoded decides the health of a closed, encoded container, and adds the actions that keep its shards
-// complete.
-func (j *evaluator) evaluateEncoded() {
-	need := j.Scheme().Data
-	if !j.Listed && !j.shardsMayGetCommit() {
-		j.Health = Empty
-		j.dropEncoding()
+// evaluateEncoded determines the health of a closed, erasure-coded container, and adds the actions that keep its shards
+// complete and well spread.
+func (ev *evaluator) evaluateEncoded() {
+	// The container is empty if om lists no block in it, and no slow writer can still commit one.
+	if !ev.HasListedBlocks && !ev.shardsMayGetCommit() {
+		ev.Health = Empty
+		ev.dropEncoding()
 		return
 	}
-	j.Degraded = slices.ContainsFunc(j.Shards, func(sh Shard) bool {
-		isOffForMaintenance := sh.is(dead) && sh.Node.maintained()
-		return !sh.mayBeIntact() && !isOffForMaintenance
-	})
-	// A readable shard is on a living datanode, but may be damaged. One that may be intact has no known damage, but
-	// its datanode may not have reported it yet.
+
+	ev.Health = ev.healthOfShards()
+	ev.Degraded = ev.Health == Missing || slices.ContainsFunc(ev.Shards, Shard.isLostOrDamaged)
+	if ev.countDistinctShards(Shard.readable) < ev.Scheme().Data {
+		return // too few shards are left to compute the others
+	}
+	ev.repairShards()
+	if ev.Health != Healthy || len(ev.Rebuilding) > 0 {
+		return
+	}
+
+	// Nothing needs a rebuild, so a shard may move to a safer machine or rack.
+	if ev.allShardsSound() && ev.shardsCouldSpreadBetter() {
+		ev.Health = MisReplicated
+		ev.addAction(Action{Kind: Rebuild, Safer: true})
+	}
+}
+
+// isLostOrDamaged reports whether the shard is known to be gone or damaged. The shard of a node that is switched off
+// for maintenance is expected back, and does not count as lost.
+func (sh Shard) isLostOrDamaged() bool {
+	isOffForMaintenance := sh.is(dead) && sh.Node.inMaintenance()
+	return !sh.mayBeIntact() && !isOffForMaintenance
+}
+
+// healthOfShards returns the health of an encoded container that has blocks. If a living node has yet to report, its
+// shard is presumed to be intact.
+func (ev *evaluator) healthOfShards() Health {
+	neededForRead := ev.Scheme().Data
+	mayExist := func(sh Shard) bool { return sh.readable() || sh.mayBeIntact() } // includes damaged shards
 	switch {
-	case j.countDistinctShards(func(sh Shard) bool { return sh.readable() || sh.mayBeIntact() }) < need:
-		j.Health = Missing
-		j.Degraded = true
-	case j.countDistinctShards(Shard.mayBeIntact) < need:
-		j.Health = Unhealthy
-	case len(j.shardsToRebuild()) > 0:
-		j.Health = UnderReplicated
+	case ev.countDistinctShards(mayExist) < neededForRead:
+		return Missing
+	case ev.countDistinctShards(Shard.mayBeIntact) < neededForRead:
+		return Unhealthy
+	case len(ev.shardsToRebuild()) > 0:
+		return UnderReplicated
 	default:
-		j.Health = Healthy
+		return Healthy
 	}
-	if j.countDistinctShards(Shard.readable) < need {
-		return // too few sources for any rebuild
+}
+
+// repairShards adds the actions that rebuild, close and verify the shards of a closed container.
+func (ev *evaluator) repairShards() {
+	for _, shard := range ev.shardsToRebuild() {
+		ev.rebuild(shard)
 	}
-	for _, sh := range j.shardsToRebuild() {
-		j.rebuild(sh)
-	}
-	j.closeShards()
-	contentsDiffer := !j.allAgree && !j.alone
-	hasLeftovers := len(j.Strays)+len(j.others) > 0 // they are deleted only after a comparison
-	j.compare(toCompare{unverified: contentsDiffer, neverCompared: hasLeftovers})
-	if j.Health != Healthy || len(j.Rebuilding) > 0 {
-		return
-	}
-	// With nothing to repair, a shard moves if the shards could be spread better over the failure domains.
-	if j.complete() && j.exposed() {
-		j.Health = MisReplicated
-		j.do(Action{Kind: Rebuild, Safer: true})
-	}
+	ev.closeShards() // a datanode that was offline may have missed the closing of the container
+
+	contentsDiffer := !ev.allAgree && !ev.onlyOnePresent
+	hasLeftovers := len(ev.Strays)+len(ev.nonMembers) > 0
+	ev.orderComparisons(toCompare{
+		// If the shards disagree, only om's list of blocks can tell which of them are complete.
+		unverified: contentsDiffer,
+		// Copies outside the replica set cannot be deleted until every shard has been compared with that list once.
+		neverCompared: hasLeftovers,
+	})
 }
 
 // shardsMayGetCommit reports whether a slow writer may still commit a block that om does not list, because enough
 // shards have blocks.
-func (j *evaluator) shardsMayGetCommit() bool {
-	return !j.OnlyListedBlocksCount() && count(j.Shards, Shard.hasBlocks) >= j.Scheme().Data
+func (ev *evaluator) shardsMayGetCommit() bool {
+	return !ev.IgnoresUnlistedBlocks() && count(ev.Shards, Shard.hasBlocks) >= ev.Scheme().Data
 }
 
 func (sh Shard) hasBlocks() bool { return sh.readable() && sh.Report.Blocks > 0 }
@@ -130,76 +152,86 @@ func (sh Shard) MayLeave() bool {
 }
 
 // closeShards closes the shards of datanodes that were offline when the container was closed.
-func (j *evaluator) closeShards() {
-	for _, sh := range j.Shards {
+func (ev *evaluator) closeShards() {
+	for _, sh := range ev.Shards {
 		if sh.is(unclosed) {
-			j.orderWhenSettled(Close, sh.Replica)
+			ev.orderWhenSettled(Close, sh.Replica)
 		}
 	}
 }
 
-// complete reports whether the container is encoded, and each member of the replica set has its shard and is healthy.
-func (j *evaluator) complete() bool {
-	return len(j.Shards) > 0 && count(j.Shards, Shard.Sound) == len(j.Shards)
+// allShardsSound reports whether the container is encoded, and each member of the replica set has its shard and is
+// healthy.
+func (ev *evaluator) allShardsSound() bool {
+	return len(ev.Shards) > 0 && count(ev.Shards, Shard.Sound) == len(ev.Shards)
 }
 
-// exposed reports whether all shards are on nodes in service, but could be in safer failure domains.
-func (j *evaluator) exposed() bool {
-	return count(j.Shards, func(sh Shard) bool { return sh.Node.inService() }) == len(j.Shards) &&
-		j.Exposure(j.DomainsWithout("")) > j.LeastExposure
+// shardsCouldSpreadBetter reports whether all shards are on nodes in service, but could be in safer failure domains.
+func (ev *evaluator) shardsCouldSpreadBetter() bool {
+	return count(ev.Shards, func(sh Shard) bool { return sh.Node.inService() }) == len(ev.Shards) &&
+		ev.Exposure(ev.LivingDomains()) > ev.LeastExposure
 }
 
-// shardsToRebuild returns the members of the replica set whose shards are lost or damaged, or have to move to other
-// nodes.
-func (j *evaluator) shardsToRebuild() (list []Shard) {
-	inService := count(j.Shards, func(sh Shard) bool { return sh.Node.inService() && sh.mayBeIntact() })
-	var inMaintenance []Shard
-	for _, sh := range j.Shards {
-		// A node in maintenance may be switched off, and is expected back with its shard.
-		isIntactOrOff := sh.mayBeIntact() || sh.is(dead)
+// shardsToRebuild returns the shards of the replica set that have to be written again, because they are lost or
+// damaged, or because their nodes go out of service.
+func (ev *evaluator) shardsToRebuild() []Shard {
+	var toRebuild, inMaintenance []Shard
+	for _, shard := range ev.Shards {
 		switch {
-		case sh.Node.maintained() && isIntactOrOff:
-			inMaintenance = append(inMaintenance, sh)
-		case sh.Node.leaving() || !sh.mayBeIntact():
-			list = append(list, sh)
+		case shard.isLostOrDamaged(), shard.Node.leaving():
+			toRebuild = append(toRebuild, shard)
+		case shard.Node.inMaintenance():
+			inMaintenance = append(inMaintenance, shard)
 		}
 	}
-	// ShardsElsewhere is how many shards must stay in service during a maintenance. Each shard in list will be in
-	// service after its rebuild. Only if that is still too few do shards in maintenance move as well.
-	shortfall := max(j.ShardsElsewhere()-inService-len(list), 0)
-	return append(list, inMaintenance[:min(shortfall, len(inMaintenance))]...)
+
+	// A node in maintenance is expected back, so its shard moves only if too few shards would be in service meanwhile.
+	inServiceNow := count(ev.Shards, func(sh Shard) bool { return sh.Node.inService() && sh.mayBeIntact() })
+	inServiceAfterRebuilds := inServiceNow + len(toRebuild)
+	shortfall := max(ev.MinShardsInService()-inServiceAfterRebuilds, 0)
+	toMove := inMaintenance[:min(shortfall, len(inMaintenance))]
+	return append(toRebuild, toMove...)
 }
 
-// rebuild orders the replacement of a shard, on the first of these nodes:
-//   - A node outside the replica set that has the shard already (a stray), for example from an earlier leader's order.
-//   - The shard's own node, if a rebuild there is likely to succeed.
-//   - A node of the planner's choice. The action then names none.
-func (j *evaluator) rebuild(sh Shard) {
-	if sh.condition() == lacking {
-		j.Suspect = true
-		if !j.Settled {
-			return // the report of the shard may only be late
+// rebuild adds the action that writes a shard again, unless it is too early to tell or the rebuild is running already.
+func (ev *evaluator) rebuild(shard Shard) {
+	if shard.is(lacking) {
+		// The node is alive but does not report the shard. The report may only be late, so mark the container as
+		// Suspect and wait. After a while, the caller sets SuspicionHasLasted.
+		ev.Suspect = true
+		if !ev.SuspicionHasLasted {
+			return
 		}
 	}
-	// There is nothing to do while the shard's node has yet to report, or its rebuild is running.
-	if sh.condition() == unsure || slices.Contains(j.Rebuilding, sh.Number) {
-		return
+	if shard.is(unreported) {
+		return // the node has not sent its first report yet
 	}
-	a := Action{Kind: Rebuild, Shard: sh.Number, Replaces: sh.Node.ID}
-	stray := slices.IndexFunc(j.Strays, func(o Shard) bool {
-		isUsableCopy := o.ID() == sh.ID() && o.usable()
-		isNodeFree := !o.Busy && !slices.Contains(j.Info.Nodes, o.Node.ID)
-		return isUsableCopy && isNodeFree
-	})
-	isLostOnGoodNode := !sh.mayBeIntact() && sh.TakesShard()
-	isLikelyToSucceed := !sh.RepairFailed && sh.Node.Free >= j.RebuildBytes()
-	if stray >= 0 {
-		a.Node = j.Strays[stray].Node.ID
-	} else if isLostOnGoodNode && isLikelyToSucceed {
-		a.Node = sh.Node.ID
-		a.Replaces = ""
+	if !slices.Contains(ev.Rebuilding, shard.Number) {
+		ev.addAction(ev.rebuildAction(shard))
 	}
-	j.do(a)
+}
+
+// rebuildAction returns the action that writes a shard again, on the most suitable node.
+func (ev *evaluator) rebuildAction(shard Shard) Action {
+	// The first choice is a node outside the replica set that has the shard already, for example from an order of an
+	// earlier leader.
+	for _, stray := range ev.Strays {
+		isUsableCopy := stray.ID() == shard.ID() && stray.usable()
+		isNodeFree := !stray.Busy && !slices.Contains(ev.Info.Nodes, stray.Node.ID)
+		if isUsableCopy && isNodeFree {
+			return Action{Kind: Rebuild, Shard: shard.Number, Node: stray.Node.ID, Replaces: shard.Node.ID}
+		}
+	}
+
+	// The second choice is the shard's own node, which leaves the replica set unchanged.
+	isLostOnGoodNode := !shard.mayBeIntact() && shard.TakesShard()
+	isLikelyToSucceed := !shard.RepairFailed && shard.Node.Free >= ev.RebuildBytes()
+	if isLostOnGoodNode && isLikelyToSucceed {
+		return Action{Kind: Rebuild, Shard: shard.Number, Node: shard.Node.ID}
+	}
+
+	// Otherwise the planner chooses a node.
+	return Action{Kind: Rebuild, Shard: shard.Number, Replaces: shard.Node.ID}
 }
 
 // usable reports whether a stray shard can become a member of the replica set after a reconciliation.
@@ -208,34 +240,47 @@ func (sh Shard) usable() bool {
 	return isAvailable && !sh.RepairFailed
 }
 
-// mayHaveBlocks reports whether a shard of an empty container may still hold a block that somebody needs. Clients may
-// read freed blocks until the datanodes have deleted them. And before the fence, a writer may still commit a block.
-func (j *evaluator) mayHaveBlocks(sh Shard) bool {
-	isWrittenOff := sh.is(dead) && sh.Node.leaving()
-	if isWrittenOff && j.Info.Preserved {
-		// A preserved container is never fenced, so the decommissioning of the dead node has to be enough.
+// mayHaveBlocks reports whether a shard may hold a block that a client needs, although om lists no block in the
+// container. That can happen in two ways. A reader may use a freed block until the datanodes have deleted it. And a
+// slow writer may commit a new block until om fences the container against further commits.
+func (ev *evaluator) mayHaveBlocks(shard Shard) bool {
+	isWrittenOff := shard.is(dead) && shard.Node.leaving()
+	if isWrittenOff && ev.Info.Preserved {
+		// A container that is preserved after a recovery of om is never fenced, and would wait for the dead node
+		// forever. By decommissioning the node, the administrator has given up its blocks.
 		return false
 	}
-	if sh.hasBlocks() || sh.is(unsure) {
+	if shard.hasBlocks() || shard.is(unreported) {
 		return true
 	}
-	return !j.Info.Fenced && sh.is(dead, unclosed, damaged)
+	mayHideUncommittedBlock := shard.is(dead, unclosed, damaged)
+	return mayHideUncommittedBlock && !ev.Info.Fenced
 }
 
-// dropEncoding switches an empty container from shards to replicas. An empty replicated container needs no copy on any
-// disk, so the shards can then be discarded. The switch waits until too few shards are left to read any block.
-func (j *evaluator) dropEncoding() {
-	if count(j.Shards, j.mayHaveBlocks) < j.Scheme().Data {
-		// One node stays in the replica set. A living one is better: om could not forget a dead one before the fence.
-		keeper := j.Info.Nodes[0]
-		if i := slices.IndexFunc(j.Shards, func(sh Shard) bool { return sh.condition() != dead }); i >= 0 {
-			keeper = j.Shards[i].Node.ID
-		}
-		j.do(Action{Kind: Switch, Nodes: []string{keeper}})
+// dropEncoding turns an encoded container in which om lists no blocks into a replicated one. An empty replicated
+// container needs no copy on any disk, so the shards can then be deleted. The switch waits until no block can be read
+// from the shards any more.
+func (ev *evaluator) dropEncoding() {
+	if count(ev.Shards, ev.mayHaveBlocks) < ev.Scheme().Data {
+		ev.addAction(Action{Kind: Switch, Nodes: []string{ev.nodeToKeepWhenEmpty()}})
 		return
 	}
-	j.closeShards()
-	// After the fence, a comparison with om's list quarantines the blocks that were never committed, which empties the
-	// shards.
-	j.compare(toCompare{unverified: j.Info.Fenced})
+
+	// Help the shards to become empty. Once om has fenced the container against further commits, a comparison with
+	// om's list takes the uncommitted blocks out of a shard. Before that, the comparison would leave them there.
+	ev.closeShards()
+	comparisonRemovesBlocks := ev.Info.Fenced
+	ev.orderComparisons(toCompare{unverified: comparisonRemovesBlocks})
+}
+
+// nodeToKeepWhenEmpty chooses the one node that stays in the replica set of an empty container, since a replica set
+// must name at least one. It prefers a living node. A dead node would be stuck in the replica set, and thus in the
+// cluster, for as long as the container accepts commits.
+func (ev *evaluator) nodeToKeepWhenEmpty() string {
+	for _, shard := range ev.Shards {
+		if !shard.is(dead) {
+			return shard.Node.ID
+		}
+	}
+	return ev.Info.Nodes[0]
 }

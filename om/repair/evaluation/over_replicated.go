@@ -9,56 +9,68 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 )
 
-// tidy acts only on a container with enough sound replicas. It removes useless and surplus members from the replica
-// set, or adds a copy if that improves the placement. It also deletes replicas outside the replica set.
-func (j *evaluator) tidy() {
-	if j.sound < j.Factor {
+// trimAndSpread gets rid of the replicas that a container does not need, and improves the spread of the rest over
+// machines and racks. It does nothing unless enough replicas are sound: closed, on a healthy node, and with confirmed
+// content.
+func (ev *evaluator) trimAndSpread() {
+	if ev.soundCount < ev.Factor {
 		return
 	}
-	dropped := false
-	for _, r := range j.members {
-		useless := r.is(dead, lacking, damaged) || r.Node.leaving()
-		if useless && !r.Node.maintained() {
-			dropped = true
-			j.do(Action{Kind: Remove, Node: r.Node.ID})
-		}
+	removedAny := ev.removeUselessMembers()
+	if removedAny || ev.Arriving > 0 {
+		return // the replica set is changing, so a later round judges the result
 	}
+
 	switch {
-	case dropped || j.Arriving > 0:
-		return // the replica set is changing; a later round judges the result
-	case j.sound > j.Factor:
-		j.Health = OverReplicated
-		// A sound member is given up only if no member is unconfirmed or in maintenance.
-		if j.sound == j.present && j.inMaintenance == 0 {
-			j.do(Action{Kind: Remove, Node: j.memberToDrop()})
+	case ev.soundCount > ev.Factor:
+		ev.Health = OverReplicated
+		// A sound replica is not given up while another one is unconfirmed or in maintenance.
+		unconfirmedCount := ev.presumedIntact - ev.soundCount
+		if unconfirmedCount == 0 && ev.maintenanceCount == 0 {
+			ev.addAction(Action{Kind: Remove, Node: ev.memberToDrop()})
 		}
-	case j.misplaced():
-		j.Health = MisReplicated
-		j.do(Action{Kind: Copy, Safer: true})
+	case ev.misplaced():
+		// Add a replica in a safer failure domain. A later round removes the one that has become surplus.
+		ev.Health = MisReplicated
+		ev.addAction(Action{Kind: Copy, Safer: true})
 	}
-	j.deleteNonMembers()
+	ev.deleteNonMembers()
+}
+
+// removeUselessMembers orders the removal of nodes from the replica set if they have no intact replica or are being
+// decommissioned. Nodes in maintenance stay, because they are expected back.
+func (ev *evaluator) removeUselessMembers() (removedAny bool) {
+	for _, member := range ev.members {
+		isUseless := member.is(dead, lacking, damaged) || member.Node.leaving()
+		if isUseless && !member.Node.inMaintenance() {
+			ev.addAction(Action{Kind: Remove, Node: member.Node.ID})
+			removedAny = true
+		}
+	}
+	return removedAny
 }
 
 // deleteNonMembers deletes replicas on nodes that are not members of the replica set, if the members certainly hold all
 // of their blocks. Replicas of preserved containers and those on nodes that leave service are kept.
-func (j *evaluator) deleteNonMembers() {
-	if j.Info.Preserved {
+func (ev *evaluator) deleteNonMembers() {
+	if ev.Info.Preserved {
 		return
 	}
-	for _, r := range j.others {
+	for _, r := range ev.nonMembers {
 		takesOrder := r.Node.inService() && !r.Busy
-		if takesOrder && j.covered(r) {
-			j.do(Action{Kind: Delete, Node: r.Node.ID})
+		if takesOrder && ev.isDispensable(r) {
+			ev.addAction(Action{Kind: Delete, Node: r.Node.ID})
 		}
 	}
 }
 
-// covered reports whether each member of the replica set is known to have all blocks that om lists, or has the same
-// content as o.
-func (j *evaluator) covered(o Replica) bool {
-	for _, r := range j.members {
-		mayLackBlocks := r.is(present) && !r.Verified
-		if mayLackBlocks && !sameContent(r.Report, o.Report) {
+// isDispensable reports whether a surplus replica, which is outside the replica set, has no block that the present
+// replicas in the set need. Each of those must either be verified against om's list of blocks, or have the same content
+// as the surplus replica. The caller makes sure that enough replicas are present.
+func (ev *evaluator) isDispensable(surplus Replica) bool {
+	for _, member := range ev.members {
+		mayLackBlocks := member.is(present) && !member.Verified
+		if mayLackBlocks && !sameContent(member.Report, surplus.Report) {
 			return false
 		}
 	}
@@ -67,11 +79,11 @@ func (j *evaluator) covered(o Replica) bool {
 
 // memberToDrop returns the member of the replica set whose removal leaves the safest placement. In a tie, it picks the
 // node with the least free space.
-func (j *evaluator) memberToDrop() string {
+func (ev *evaluator) memberToDrop() string {
 	var list []Replica
 	var domains []fleet.FailureDomain
-	for _, r := range j.members {
-		if r.Node.inService() && j.isSound(r) {
+	for _, r := range ev.members {
+		if r.Node.inService() && ev.isSound(r) {
 			list = append(list, r)
 			domains = append(domains, r.Node.Domain)
 		}
@@ -92,14 +104,18 @@ func (j *evaluator) memberToDrop() string {
 	return list[best].Node.ID
 }
 
-// misplaced reports whether another failure domain for one of the replicas would make the container safer.
-func (j *evaluator) misplaced() bool {
-	domains := make([]fleet.FailureDomain, 0, len(j.members))
-	for _, r := range j.members {
-		if !r.Node.leaving() {
-			domains = append(domains, r.Node.Domain)
+// misplaced reports whether moving one replica to another machine or rack would make the container safer.
+func (ev *evaluator) misplaced() bool {
+	current := make([]fleet.FailureDomain, 0, len(ev.members))
+	for _, member := range ev.members {
+		if !member.Node.leaving() {
+			current = append(current, member.Node.Domain)
 		}
 	}
-	return fleet.Exposure(domains) > 0 && slices.ContainsFunc(j.Domains,
-		func(p fleet.FailureDomain) bool { return fleet.Safer(domains, p) })
+	if fleet.Exposure(current) <= 0 {
+		return false // the spread is ideal: no two replicas share a machine, and not all are in one rack
+	}
+
+	candidates := ev.Domains // the failure domains of the nodes that could take a replica
+	return slices.ContainsFunc(candidates, func(to fleet.FailureDomain) bool { return fleet.Safer(current, to) })
 }

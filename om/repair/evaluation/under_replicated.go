@@ -9,93 +9,112 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// evaluateClosed decides the health of a closed, replicated container, and which replicas to repair, add or remove.
-func (j *evaluator) evaluateClosed() {
-	if !j.Info.InBackup() {
-		j.repairMembers()
+// evaluateClosed determines the health of a closed, replicated container, and which replicas to repair, add or remove.
+func (ev *evaluator) evaluateClosed() {
+	// While a store is being restored, a container may exist only in the backup, and have no replica to repair.
+	isOnlyInBackup := ev.Info.InBackup()
+	if !isOnlyInBackup {
+		ev.repairMembers()
 	}
-	need := j.copiesToOrder() // the missing replicas, less the repairs and copies under way
-	// Until the fence, a slow writer may commit a block that om does not list yet.
-	mayGetCommit := j.hasBlocks && !j.Info.Fenced
+
+	ev.Health = ev.healthOfReplicas()
 	switch {
-	case !j.Listed && !mayGetCommit:
-		j.Health = Empty
-		j.evaluateEmpty()
-		return
-	case j.sources == 0 && !j.anyUnsure(): // no living node has it, and no member has yet to report
-		j.Health = Missing
-		return
-	case !j.anyGood():
-		j.Health = Unhealthy
-	case j.missingReplicas() > 0:
-		j.Health = UnderReplicated
+	case ev.Health == Empty:
+		ev.evaluateEmpty()
+	case ev.Health == Missing:
+		// There is nothing to copy from.
+	case isOnlyInBackup:
+		ev.copyFromBackup()
+	case ev.copiesToOrder() > 0:
+		ev.orderCopies(ev.copiesToOrder())
 	default:
-		j.Health = Healthy
-	}
-	switch {
-	case j.Info.InBackup():
-		j.copyFromBackup()
-	case need > 0:
-		j.orderCopies(need)
-	default:
-		j.tidy() // removes surplus replicas, or improves their placement
+		ev.trimAndSpread()
 	}
 }
 
-// copyFromBackup orders the first replica of a container that is only in the backup. The others are made from that one.
-func (j *evaluator) copyFromBackup() {
-	mayBegin := j.canFetch() && j.Arriving == 0
-	if !mayBegin || j.Goal.Unknown {
+// healthOfReplicas returns the health of a closed, replicated container, without regard to surplus or badly spread
+// replicas.
+func (ev *evaluator) healthOfReplicas() Health {
+	// Datanodes may hold a block that om does not list yet. A slow writer can commit that block until om fences the
+	// container against further commits.
+	mayGetCommit := ev.hasBlocks && !ev.Info.Fenced
+	switch {
+	case !ev.HasListedBlocks && !mayGetCommit:
+		return Empty
+	case ev.livingHolders == 0 && !ev.anyMemberUnreported():
+		return Missing
+	case !ev.anyGood():
+		return Unhealthy
+	case ev.missingReplicas() > 0:
+		return UnderReplicated
+	default:
+		return Healthy
+	}
+}
+
+// copyFromBackup orders the first replica of a container that exists only in the backup. Later rounds make the other
+// replicas from the first.
+func (ev *evaluator) copyFromBackup() {
+	isBeingCopied := ev.Arriving != 0
+	if !ev.canFetch() || isBeingCopied {
 		return
 	}
-	// A container that is to be encoded gets no replica, for which the disks may have no space: convert writes its
-	// shards straight from the backup. But convert refuses a container that lacks blocks, so that one is copied here.
-	getsShards := j.needsConversion() && !j.HasLostBlocks
-	if !getsShards {
-		j.orderCopies(1)
+
+	switch {
+	case ev.Goal.Unknown:
+		// Wait until it is known whether the container should have replicas or shards.
+	case ev.HasLostBlocks:
+		// A container with lost blocks cannot be converted to shards, so it gets a replica in any case.
+		ev.orderCopies(1)
+	case ev.needsConversion():
+		// The conversion writes shards straight from the backup. The disks may have no space for a replica as well.
+	default:
+		ev.orderCopies(1)
 	}
 }
 
 // canFetch reports whether a container that is only in the backup can be fetched now. In a trial restore, nothing is
 // fetched, because the backup node is in maintenance instead of being decommissioned.
-func (j *evaluator) canFetch() bool {
-	backup := j.members[0]
+func (ev *evaluator) canFetch() bool {
+	backup := ev.members[0]
 	isReadable := backup.Node.Health == fleet.Healthy && backup.is(present)
 	return isReadable && backup.Node.leaving()
 }
 
-func (j *evaluator) anyUnsure() bool {
-	return slices.ContainsFunc(j.members, func(r Replica) bool { return r.condition() == unsure })
+func (ev *evaluator) anyMemberUnreported() bool {
+	return slices.ContainsFunc(ev.members, func(r Replica) bool { return r.condition() == unreported })
 }
 
 // anyGood reports whether there is, or may be, a replica that is not damaged.
-func (j *evaluator) anyGood() bool {
-	return slices.ContainsFunc(j.Replicas, func(r Replica) bool {
-		mayBeGood := r.is(unsure) && r.Member
+func (ev *evaluator) anyGood() bool {
+	return slices.ContainsFunc(ev.Replicas, func(r Replica) bool {
+		mayBeGood := r.is(unreported) && r.Member
 		return r.is(present, unclosed) || mayBeGood
 	})
 }
 
 // missingReplicas returns how many replicas are missing, not counting copies under way.
-func (j *evaluator) missingReplicas() int {
-	minimum := min(j.MaintenanceMinimum, j.Factor)
-	if j.inMaintenance == 0 {
+func (ev *evaluator) missingReplicas() int {
+	minimum := min(ev.MaintenanceMinimum, ev.Factor)
+	if ev.maintenanceCount == 0 {
 		minimum = 0
 	}
 	// Replicas in maintenance count towards the factor, as long as the minimum is in service.
-	return max(j.Factor-j.inMaintenance-j.present, minimum-j.present)
+	return max(ev.Factor-ev.maintenanceCount-ev.presumedIntact, minimum-ev.presumedIntact)
 }
 
 // copiesToOrder returns how many copies to order now.
-func (j *evaluator) copiesToOrder() int { return j.missingReplicas() - j.repairing - j.Arriving }
+func (ev *evaluator) copiesToOrder() int {
+	return ev.missingReplicas() - ev.repairableCount - ev.Arriving
+}
 
 // nodesToReplace returns the nodes that should leave the replica set, the least useful first.
-func (j *evaluator) nodesToReplace() (nodes []string) {
-	isDead := func(r Replica) bool { return r.condition() == dead && !r.Node.maintained() }
-	isBeyondRepair := func(r Replica) bool { return r.is(lacking, damaged) && !j.repairable(r) }
+func (ev *evaluator) nodesToReplace() (nodes []string) {
+	isDead := func(r Replica) bool { return r.condition() == dead && !r.Node.inMaintenance() }
+	isBeyondRepair := func(r Replica) bool { return r.is(lacking, damaged) && !ev.repairable(r) }
 	isLeaving := func(r Replica) bool { return r.Node.leaving() }
 	for _, shouldGo := range []func(Replica) bool{isDead, isBeyondRepair, isLeaving} {
-		for _, r := range j.members {
+		for _, r := range ev.members {
 			if shouldGo(r) && !slices.Contains(nodes, r.Node.ID) {
 				nodes = append(nodes, r.Node.ID)
 			}
@@ -106,13 +125,13 @@ func (j *evaluator) nodesToReplace() (nodes []string) {
 
 // orderCopies orders n copies, to nodes that still have an old replica if possible, else to nodes of the
 // caller's choice. Each copy replaces the least useful member of the replica set.
-func (j *evaluator) orderCopies(n int) {
-	if j.sources == 0 { // no living node has the container
+func (ev *evaluator) orderCopies(n int) {
+	if ev.livingHolders == 0 { // no living node has the container
 		return
 	}
-	toReplace := j.nodesToReplace()
+	toReplace := ev.nodesToReplace()
 	var returned []string // nodes with an old replica, which only has to be completed
-	for _, r := range j.others {
+	for _, r := range ev.nonMembers {
 		if r.takesCopy() {
 			returned = append(returned, r.Node.ID)
 		}
@@ -127,93 +146,112 @@ func (j *evaluator) orderCopies(n int) {
 			a.Replaces = toReplace[0]
 			toReplace = toReplace[1:]
 		}
-		j.do(a)
+		ev.addAction(a)
 	}
 }
 
-// repairMembers closes and repairs the members of the replica set on their own nodes. In any case, members whose
-// contents are unconfirmed are compared with om's list (repairDiffering).
-func (j *evaluator) repairMembers() {
-	if j.sound >= j.Factor { // unsound replicas are removed instead of repaired
-		j.repairDiffering()
-		return
-	}
-	for _, r := range j.members {
-		takesRepair := j.repairable(r) && !r.Busy
-		switch {
-		case r.is(unclosed):
-			j.orderWhenSettled(Close, r)
-		case takesRepair && j.gainsFromRepair(r):
-			j.Suspect = true
-			if j.Settled || r.is(damaged) { // damage is certain, but a lacking replica may just be reported late
-				j.do(Action{Kind: Repair, Node: r.Node.ID})
-			}
+// repairMembers orders the repairs that the nodes of the replica set can make to their own replicas.
+func (ev *evaluator) repairMembers() {
+	// With enough good replicas, a bad one is not worth repairing: trimAndSpread removes it later.
+	if ev.soundCount < ev.Factor {
+		for _, member := range ev.members {
+			ev.closeOrRepair(member)
 		}
 	}
-	j.repairDiffering()
+	// Replicas that look intact may still differ in their blocks.
+	ev.repairDiffering()
+}
+
+// closeOrRepair orders a node to close its replica if that is still open, or to repair the replica if it is damaged or
+// has disappeared.
+func (ev *evaluator) closeOrRepair(replica Replica) {
+	if replica.is(unclosed) {
+		ev.orderWhenSettled(Close, replica)
+		return
+	}
+	if !ev.repairable(replica) || replica.Busy {
+		return
+	}
+	if !ev.gainsFromRepair(replica) {
+		return // there is nothing to copy to the replica
+	}
+
+	// Reported damage is certain, and is repaired at once. A replica that has disappeared may just be reported late.
+	// Its repair waits until the container has been Suspect for a while.
+	ev.Suspect = true
+	if replica.is(damaged) || ev.SuspicionHasLasted {
+		ev.addAction(Action{Kind: Repair, Node: replica.Node.ID})
+	}
 }
 
 // gainsFromRepair reports whether there is something to copy to a damaged or lacking replica. A damaged one is also its
 // own source: its blocks may be intact in a file that has a bad record, or that was deleted and is still open.
-func (j *evaluator) gainsFromRepair(r Replica) bool {
+func (ev *evaluator) gainsFromRepair(r Replica) bool {
 	if r.condition() == damaged {
-		return j.Listed || j.sourcesBut(r) > 0
+		return ev.HasListedBlocks || ev.sourcesBut(r) > 0
 	}
-	hasData := j.Listed || j.hasBlocks
-	return hasData && j.sourcesBut(r) > 0
+	hasData := ev.HasListedBlocks || ev.hasBlocks
+	return hasData && ev.sourcesBut(r) > 0
 }
 
 // repairDiffering reconciles replicas with om's list if their contents differ, if a surplus replica or
 // shard can then be removed, or if a single replica has to replace others.
-func (j *evaluator) repairDiffering() {
-	j.compare(toCompare{unverified: j.needsVerification(), neverCompared: len(j.Strays) > 0})
+func (ev *evaluator) repairDiffering() {
+	ev.orderComparisons(toCompare{unverified: ev.needsVerification(), neverCompared: len(ev.Strays) > 0})
 }
 
-// needsVerification reports whether the reports alone cannot show that the container's replicas are complete. They then
-// have to be compared with om's list of blocks.
-func (j *evaluator) needsVerification() bool {
-	// With enough sound members, the replicas outside the replica set are to be deleted. They must not hold the only
-	// copy of a block.
-	mayHaveFurtherBlocks := func(surplus Replica) bool { return !j.covered(surplus) }
-	if j.sound >= j.Factor && slices.ContainsFunc(j.others, mayHaveFurtherBlocks) {
+// needsVerification reports whether the container's replicas have to be compared with om's list of blocks, because the
+// reports of the datanodes cannot show that the replicas are complete.
+func (ev *evaluator) needsVerification() bool {
+	// Once the replica set has enough good replicas, those outside it are to be deleted. But a surplus replica with a
+	// different content might hold the only copy of a block.
+	mayHaveUniqueBlocks := func(surplus Replica) bool { return !ev.isDispensable(surplus) }
+	if ev.soundCount >= ev.Factor && slices.ContainsFunc(ev.nonMembers, mayHaveUniqueBlocks) {
 		return true
 	}
-	if !j.alone { // several replicas confirm each other if they have the same content
-		return !j.allAgree
+
+	// Several replicas confirm each other if they have the same content.
+	if !ev.onlyOnePresent {
+		return !ev.allAgree
 	}
-	// Nothing confirms a single replica. So it is verified if other replicas or stray shards are to be given up in its
-	// favour.
-	replacesOthers := j.present >= j.Factor && len(j.members)+len(j.others) > 1
-	return replacesOthers || len(j.Strays) > 0
+
+	// Nothing confirms a single replica. That matters if other copies are to be given up in its favour: replicas beyond
+	// the replication factor, or shards that a conversion has left behind.
+	hasEnoughReplicas := ev.presumedIntact >= ev.Factor
+	hasOtherReplicas := len(ev.members)+len(ev.nonMembers) > 1
+	hasSurplusReplicas := hasEnoughReplicas && hasOtherReplicas
+	return hasSurplusReplicas || len(ev.Strays) > 0
 }
 
-// toCompare selects the replicas or shards for compare.
+// toCompare selects the replicas or shards for orderComparisons.
 type toCompare struct {
 	unverified    bool // those that are not Verified
 	neverCompared bool // those that are not even Compared
 }
 
-// compare orders the selected replicas or shards, and all QUASI_CLOSED ones, to be reconciled with om's list of blocks.
-// A replica is Compared if that has ever been done, and Verified if it also has not changed since.
-func (j *evaluator) compare(which toCompare) {
-	which.unverified = which.unverified || j.AllMayLackBlocks()
-	for _, r := range j.members {
-		if !r.is(present) {
+// orderComparisons adds a Repair for the selected replicas or shards of the replica set. A Repair makes the datanode
+// compare its copy with om's list of blocks, and fetch what is missing. The copy is Compared from then on, and Verified
+// for as long as its content stays the same.
+func (ev *evaluator) orderComparisons(selected toCompare) {
+	// If all copies are suspected of lacking the same blocks, they need verifying whatever the caller has selected.
+	mustBeVerified := selected.unverified || ev.AllMayLackBlocks()
+	for _, member := range ev.members {
+		if !member.is(present) {
 			continue
 		}
-		lacksVerification := which.unverified && !r.Verified
-		lacksComparison := which.neverCompared && !r.Compared
-		isSelected := lacksVerification || lacksComparison
-		if isSelected || r.Report.State == dnpb.ContainerState_QUASI_CLOSED {
-			j.orderWhenSettled(Repair, r)
+		switch {
+		case mustBeVerified && !member.Verified,
+			selected.neverCompared && !member.Compared,
+			member.Report.State == dnpb.ContainerState_QUASI_CLOSED: // only a fully CLOSED copy can be relied on
+			ev.orderWhenSettled(Repair, member)
 		}
 	}
 }
 
 // sourcesBut returns how many living nodes report the container, apart from the node of r.
-func (j *evaluator) sourcesBut(r Replica) int {
+func (ev *evaluator) sourcesBut(r Replica) int {
 	if r.Report != nil && r.condition() != dead {
-		return j.sources - 1
+		return ev.livingHolders - 1
 	}
-	return j.sources
+	return ev.livingHolders
 }

@@ -24,20 +24,20 @@ type Balance struct {
 
 // Outcome summarizes the balancer's part of a plan.
 type Outcome struct {
-	Ordered  uint64 // bytes
-	Balanced bool   // all datanodes are near the mean, and no container is being moved
-	Idle     bool   // nothing is being moved, and nothing more can be moved
+	OrderedBytes uint64 // bytes
+	Balanced     bool   // all datanodes are near the mean, and no container is being moved
+	Idle         bool   // nothing is being moved, and nothing more can be moved
 }
 
 // Offers are containers that can be moved.
 type Offers struct {
-	byNode  map[string][]*evaluation.Container
-	surplus map[string]uint64 // bytes of replicas and shards that will be deleted, by datanode
+	byNode        map[string][]*evaluation.Container
+	bytesToDelete map[string]uint64 // bytes of replicas and shards that will be deleted, by datanode
 }
 
 // NewOffers returns offers without a container.
 func NewOffers() *Offers {
-	return &Offers{byNode: map[string][]*evaluation.Container{}, surplus: map[string]uint64{}}
+	return &Offers{byNode: map[string][]*evaluation.Container{}, bytesToDelete: map[string]uint64{}}
 }
 
 // Add records a container as movable if it is closed, healthy and idle. It also counts the bytes of the container's
@@ -45,7 +45,7 @@ func NewOffers() *Offers {
 func (o *Offers) Add(c *evaluation.Container, v evaluation.Verdict) {
 	for _, old := range allCopies(c) {
 		if !old.Member {
-			o.surplus[old.Node.ID] += bytesOnDisk(old.Replica)
+			o.bytesToDelete[old.Node.ID] += bytesOnDisk(old.Replica)
 		}
 	}
 	if c.Info.State != dnpb.ContainerState_CLOSED || copyBytes(c) == 0 {
@@ -130,39 +130,50 @@ func (u utilization) fullest(offers map[string][]*evaluation.Container) (fullest
 	return fullest
 }
 
-// balance plans moves that even out the datanodes, and records the outcome in p.Balancing. Each move is from the
-// datanode that is the fullest after the moves so far. That relieves all full datanodes in turn, which matters because
-// a write needs space on several.
-func (p *plan) balance(b *Balance) {
-	u := p.utilization(b.Offers.surplus)
-	isMoving := len(p.load.moves) > 0
-	if !u.isUneven(b.Threshold) {
-		p.Balancing.Balanced = !isMoving
+// balance plans moves that even out how full the datanodes are, and records the outcome in p.Balancing.
+func (p *plan) balance(request *Balance) {
+	usage := p.utilization(request.Offers.bytesToDelete)
+	hasRunningMoves := len(p.load.moves) > 0
+	if !usage.isUneven(request.Threshold) {
+		p.Balancing.Balanced = !hasRunningMoves // the goal is reached when the last move has ended
 		return
 	}
-	for _, s := range p.load.moves { // the running moves count as done
-		u.shift(s.Replaces, s.Node, s.Bytes)
+
+	for _, move := range p.load.moves { // plan as if the running moves had finished
+		usage.shift(move.Replaces, move.Node, move.Bytes)
 	}
-	isHeldUp := false
-	offers := maps.Clone(b.Offers.byNode)
-	for from := u.fullest(offers); from != ""; from = u.fullest(offers) {
-		c := offers[from][0]
-		offers[from] = offers[from][1:]
-		bytes := copyBytes(c)
-		to := p.receiver(u, c, from)
-		exceedsBudget := bytes > b.Bytes-p.Balancing.Ordered
+	anyPostponed := p.planMoves(request, usage)
+
+	// Idle tells the balancer that it can make no progress, although the datanodes are still uneven.
+	hasMoves := p.Balancing.OrderedBytes > 0 || hasRunningMoves
+	p.Balancing.Idle = !hasMoves && !anyPostponed
+}
+
+// planMoves plans to move containers from full datanodes to emptier ones, up to request.Bytes in total, and updates
+// usage accordingly. It reports whether a useful move had to be postponed because of other orders.
+//
+// Each move takes from the datanode that is the fullest after the moves so far. That relieves all full datanodes in
+// turn, which matters because an upload needs space on several.
+func (p *plan) planMoves(request *Balance, usage utilization) (anyPostponed bool) {
+	movable := maps.Clone(request.Offers.byNode) // each datanode's containers that have not been tried yet
+	for from := usage.fullest(movable); from != ""; from = usage.fullest(movable) {
+		container := movable[from][0]
+		movable[from] = movable[from][1:]
+
+		bytes := copyBytes(container)
+		to := p.receiver(usage, container, from)
+		exceedsBudget := bytes > request.Bytes-p.Balancing.OrderedBytes
 		if to == "" || exceedsBudget {
 			continue
 		}
-		if isPlanned := p.move(c, from, to); !isPlanned {
-			isHeldUp = true // other work uses up a limit; try again later
+		if isPlanned := p.move(container, from, to); !isPlanned {
+			anyPostponed = true
 			continue
 		}
-		u.shift(from, to, bytes)
-		p.Balancing.Ordered += bytes
+		usage.shift(from, to, bytes)
+		p.Balancing.OrderedBytes += bytes
 	}
-	hasMoves := p.Balancing.Ordered > 0 || isMoving
-	p.Balancing.Idle = !hasMoves && !isHeldUp
+	return anyPostponed
 }
 
 // move plans to move a replica or a shard, and reports whether that is possible now.
@@ -185,27 +196,31 @@ func (p *plan) move(c *evaluation.Container, from, to string) bool {
 	return true
 }
 
-// receiver returns the emptiest datanode that can take the container, or "". The move must not make the container less
-// safe, or leave the receiver fuller than both the mean and the giver.
-func (p *plan) receiver(u utilization, c *evaluation.Container, from string) (best string) {
-	bytes := copyBytes(c)
-	others := c.DomainsWithout(from)
-	exposureNow := c.Exposure(c.DomainsWithout(""))
-	// A share says how full a datanode is, between 0 and 1. This is the giver's share after the move.
-	giverAfter := u.share[from] - float64(bytes)/max(u.size[from], 1)
-	for _, n := range p.targets {
-		if u.size[n.ID] == 0 || !p.mayHold(c, n) {
+// receiver returns the emptiest datanode to which the balancer may move the giver's replica or shard of a container,
+// or "" if there is none.
+func (p *plan) receiver(usage utilization, container *evaluation.Container, giver string) (best string) {
+	// A share says how full a datanode is, between 0 and 1. If the receiver ended up fuller than both the mean and the
+	// giver, the move would only shift the imbalance.
+	bytes := copyBytes(container)
+	giverShareAfter := usage.share[giver] - float64(bytes)/max(usage.size[giver], 1)
+	maxShare := max(usage.mean, giverShareAfter)
+
+	// The exposure rates how much of the container the loss of one machine or rack would destroy. It must not rise.
+	maxExposure := container.Exposure(container.LivingDomains())
+	stayingDomains := container.DomainsWithout(giver)
+
+	for _, node := range p.targets {
+		if usage.size[node.ID] == 0 || !p.mayHold(container, node) {
 			continue
 		}
-		isEmptiest := best == "" || u.share[n.ID] < u.share[best]
-		overshoots := u.share[n.ID]+float64(bytes)/u.size[n.ID] > max(u.mean, giverAfter)
-		hasSpace := p.levelFor(n, bytes) <= diskspace.Balancing.StopsAt()
-		fits := hasSpace && !overshoots
-		if !isEmptiest || !fits {
+		shareAfter := usage.share[node.ID] + float64(bytes)/usage.size[node.ID]
+		exceedsDiskLimit := p.levelFor(node, bytes) > diskspace.Balancing.StopsAt()
+		if shareAfter > maxShare || exceedsDiskLimit {
 			continue
 		}
-		if c.Exposure(append(others, n.Domain)) <= exposureNow {
-			best = n.ID
+		isEmptiest := best == "" || usage.share[node.ID] < usage.share[best]
+		if isEmptiest && container.Exposure(append(stayingDomains, node.Domain)) <= maxExposure {
+			best = node.ID
 		}
 	}
 	return best

@@ -37,18 +37,23 @@ type Damage struct {
 	Check     *Check   // of the container, if one is pending
 }
 
-// replaceBlocks plans the repair of bad blocks, which comes before all other work.
-func (p *plan) replaceBlocks(d Damage) {
-	c := &d.Container
-	// The first two cases plan nothing, and the blocks wait for a later round.
-	switch {
-	case p.Datanodes[d.Node].Health == fleet.Dead: // the datanode may come back; if not, it is replaced
-	case d.Check.awaitsBackup(c, d.Node): // the check goes first, and may restore the blocks
-	case p.isBeyondRepair(c, d.Node):
-		p.Irreparable = append(p.Irreparable, d)
-	default: // without sources, the datanode only verifies the blocks and reports those that are lost
-		p.repair(c, d.Node, d.Locals)
+// replaceBlocks plans the repair of the bad blocks in one replica or shard. The repair may also be left to a later
+// round, or be recorded as impossible in p.Irreparable.
+func (p *plan) replaceBlocks(damage Damage) {
+	container := &damage.Container
+	if p.Datanodes[damage.Node].Health == fleet.Dead {
+		return // either the datanode comes back, or its whole copy is replaced
 	}
+	if damage.Check.awaitsBackup(container, damage.Node) {
+		return // the datanode is about to be repaired from the backup, which may restore these blocks too
+	}
+	if p.isBeyondRepair(container, damage.Node) {
+		p.Irreparable = append(p.Irreparable, damage)
+		return
+	}
+	// The order is useful even if there is no other copy to read from. The datanode then verifies the blocks, and
+	// reports which of them are lost.
+	p.repair(container, damage.Node, damage.Locals)
 }
 
 // awaitsBackup reports whether a datanode's other repairs must let a check that reads from the backup go first. They
@@ -74,83 +79,101 @@ func (p *plan) isBeyondRepair(c *evaluation.Container, node string) bool {
 	})
 }
 
-// check plans the comparison of every member of the replica set with om's list, as far as the limits allow. A single
-// replica is compared too, to remove blocks that were never committed.
-func (p *plan) check(c *evaluation.Container, check *Check) {
-	planned := CheckSteps{Container: c.Info.Id, Check: check}
-	shareOfLimits := checkShare // a regular check leaves most of the limits on orders to repairs
-	if check.Urgent {
-		shareOfLimits = 1
-	}
-	for _, member := range c.Members() {
+// planCheck plans this round's part of a check, and adds it to p.Checks. In a check, each living node of the replica
+// set compares its copy of the container with om's list of blocks. Even a sole replica is compared, because that
+// removes the blocks that were never committed.
+func (p *plan) planCheck(container *evaluation.Container, check *Check) {
+	planned := CheckSteps{Container: container.Info.Id, Check: check}
+	for _, member := range container.Members() {
 		if check.Ordered[member.Node.ID] || member.Node.Health == fleet.Dead {
 			continue
 		}
-		var s *Step
-		if !member.Busy && p.withinLimits(member.Node.ID, "", shareOfLimits) {
-			s = p.repair(c, member.Node.ID, nil)
+		if step := p.planComparison(container, member, check); step != nil {
+			planned.Steps = append(planned.Steps, step)
+		} else {
+			planned.More = true // this node gets its order in a later round
 		}
-		if s == nil {
-			planned.More = true // this replica or shard gets its order in a later round
-			continue
-		}
-		s.Check = check
-		if check.Backup != nil {
-			s.Sources = append(s.Sources, Source{Node: check.Backup})
-		}
-		planned.Steps = append(planned.Steps, s)
 	}
-	// Dead members were skipped above. If the container is lost with them, other nodes fetch it from the backup.
+
+	// If so many nodes are dead that the container is unreadable, other nodes have to fetch it from the backup.
 	if check.Backup != nil {
-		done := p.fetchFromBackup(c, check)
-		planned.More = planned.More || !done
+		if done := p.fetchFromBackup(container, check); !done {
+			planned.More = true
+		}
 	}
 	p.Checks = append(p.Checks, planned)
 }
 
-// fetchFromBackup plans to read a container from the backup, because its datanodes have died. It returns false if that
-// has to wait for other orders.
+// planComparison plans the order that makes one datanode compare its replica or shard with om's list of blocks, as part
+// of a check. It returns nil if the order has to wait for other orders.
+func (p *plan) planComparison(container *evaluation.Container, replica evaluation.Replica, check *Check) *Step {
+	// Only so many orders may run at once. Routine checks get a small share of them, so as not to crowd out repairs.
+	share := checkShare
+	if check.Urgent {
+		share = fullShare
+	}
+	if replica.Busy || !p.withinLimits(replica.Node.ID, noSource, share) {
+		return nil
+	}
+
+	// To a datanode, a comparison and a repair are the same order: compare with om's list, and fetch what is missing.
+	step := p.repairAllBlocks(container, replica.Node.ID)
+	if step == nil {
+		return nil
+	}
+	step.Check = check
+	if check.Backup != nil {
+		step.Sources = append(step.Sources, Source{Node: check.Backup})
+	}
+	return step
+}
+
+// fetchFromBackup plans to restore a container from the backup, if too many of its datanodes have died to read it. It
+// returns false if a later round has to try again.
 //
-// Invariant: the container is fenced before the first order. Otherwise a writer could commit a block that only the dead
-// datanodes have after the new replicas or shards were found complete, and the block would be deleted when those
-// datanodes return.
-func (p *plan) fetchFromBackup(c *evaluation.Container, check *Check) bool {
-	// There is nothing to plan or to wait for if the container can never be fenced, is being copied already, or can be
-	// read without the backup.
-	neverFenced := c.Info.Preserved && !c.Info.Fenced
-	if neverFenced || c.Arriving > 0 {
-		return true
+// The first step fences the container, which makes om refuse further commits in it. Without the fence, a slow writer
+// could commit a block that only the dead datanodes have. The restored copies would already count as complete, so the
+// block would be deleted with the old copies when those datanodes return.
+func (p *plan) fetchFromBackup(container *evaluation.Container, check *Check) (done bool) {
+	switch {
+	case container.Info.Preserved && !container.Info.Fenced:
+		return true // a container that is preserved after a recovery of om must not be fenced
+	case container.Arriving > 0:
+		return true // a new replica is being written already
+	case evaluation.Evaluate(*container).Health != evaluation.Missing:
+		return true // the container can be read without the backup
 	}
-	if evaluation.Evaluate(*c).Health != evaluation.Missing {
-		return true
-	}
+
 	firstNewStep := len(p.Steps)
-	p.recreateLostCopies(c)
-	// If any datanode is at its limit of orders, a step may have been left out, so a later round has to try again.
-	isLimited := slices.ContainsFunc(p.targets, func(n Datanode) bool { return !p.withinLimits(n.ID, "", 1) })
-	// The steps that were just planned get the backup as a source.
-	for i, s := range p.Steps[firstNewStep:] {
-		s.Fences = i == 0 && !c.Info.Fenced // the first step fences; if it fails, the others are skipped
-		s.Check = check
-		s.Sources = append(s.Sources, Source{Node: check.Backup})
+	p.recreateLostCopies(container)
+	for i, step := range p.Steps[firstNewStep:] {
+		step.Fences = i == 0 && !container.Info.Fenced // if the first step fails, the others are skipped
+		step.Check = check
+		step.Sources = append(step.Sources, Source{Node: check.Backup})
 	}
-	return !isLimited
+
+	// If any datanode can take no further order, a step may have been left out for that reason.
+	isAtLimit := func(node Datanode) bool { return !p.withinLimits(node.ID, noSource, fullShare) }
+	return !slices.ContainsFunc(p.targets, isAtLimit)
 }
 
 // recreateLostCopies plans a new shard for each shard on a dead datanode. A replicated container gets one new replica,
-// if all its datanodes are dead. The caller adds the backup as a source.
-func (p *plan) recreateLostCopies(c *evaluation.Container) {
-	for i, shard := range c.Shards {
-		if shard.Node.Health == fleet.Dead && !slices.Contains(c.Rebuilding, i) {
-			p.rebuild(c, evaluation.Action{Kind: evaluation.Rebuild, Shard: i, Replaces: shard.Node.ID})
+// if all its datanodes are dead. The caller adds the backup as a source to these steps.
+func (p *plan) recreateLostCopies(container *evaluation.Container) {
+	for i, shard := range container.Shards {
+		if shard.Node.Health == fleet.Dead && !slices.Contains(container.Rebuilding, i) {
+			p.rebuild(container, evaluation.Action{Kind: evaluation.Rebuild, Shard: i, Replaces: shard.Node.ID})
 		}
 	}
+
 	isAlive := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead }
-	if c.Info.Encoding == nil && !slices.ContainsFunc(c.Members(), isAlive) {
-		a := evaluation.Action{Kind: evaluation.Copy} // the dead members stay, because the backup may lack blocks
-		a.Node = p.chooseTarget(c, a, urgent)
-		if a.Node != "" {
-			p.order(&Step{Action: a, Container: c.Info.Id, Bytes: copyBytes(c)})
-		}
+	if container.Info.Encoding != nil || slices.ContainsFunc(container.Members(), isAlive) {
+		return
+	}
+	// The new replica replaces none of the dead datanodes, because they may return with blocks that the backup lacks.
+	action := evaluation.Action{Kind: evaluation.Copy, Replaces: ""}
+	action.Node = p.chooseTarget(container, action, urgent)
+	if action.Node != "" {
+		p.order(&Step{Action: action, Container: container.Info.Id, Bytes: copyBytes(container)})
 	}
 }

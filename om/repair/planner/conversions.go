@@ -20,132 +20,178 @@ func isConversion(c *evaluation.Container, a evaluation.Action) bool {
 	return a.Kind == evaluation.Encode || decodes
 }
 
-// convert plans all replicas or shards that the conversion of a container still needs, or none. Otherwise many
-// conversions could each lack one target, never finish, and only fill the disks.
-func (p *plan) convert(c *evaluation.Container, actions []evaluation.Action) {
-	actions = slices.DeleteFunc(slices.Clone(actions), func(a evaluation.Action) bool { return !isConversion(c, a) })
-	if len(actions) == 0 || len(p.load.rebuilds[c.Info.Id]) > 0 {
+// convert plans those of a container's actions that convert it to another redundancy scheme.
+//
+// Either all the new replicas or shards are planned, or none. If conversions could start piecemeal, many of them might
+// each lack one last target, and fill the disks without ever finishing.
+func (p *plan) convert(container *evaluation.Container, actions []evaluation.Action) {
+	isOtherAction := func(action evaluation.Action) bool { return !isConversion(container, action) }
+	actions = slices.DeleteFunc(slices.Clone(actions), isOtherAction)
+	if len(actions) == 0 {
 		return
 	}
-	to := ompb.SchemeOf(actions[0].Encoding)
-	why := p.load.needOf(c)
-	work := func(f Forecast) diskspace.Work { return f.conversionWork(why, c, to, p.Replicas) }
-	stop := work(p.Forecast).StopsAt()
+	if len(p.load.rebuilds[container.Info.Id]) > 0 {
+		return // a shard is being rebuilt, and repairs come before conversions
+	}
+
+	// The kind of work determines how full the targets may get, and depends on the forecast of free space. A trial
+	// plan serves to make that forecast, so it keeps this function and calls it again with its result.
+	scheme := ompb.SchemeOf(actions[0].Encoding)
+	reason := p.load.needOf(container)
+	kindOfWork := func(f Forecast) diskspace.Work { return f.conversionWork(reason, container, scheme, p.Replicas) }
+
+	steps := p.conversionSteps(container, actions, reason, kindOfWork(p.Forecast).StopsAt())
+	hasBusyTarget := slices.ContainsFunc(steps, func(s *Step) bool { return !p.mayConvert(s.Node, s.Container) })
+	if hasBusyTarget {
+		return
+	}
+	for _, step := range steps {
+		step.Sources = p.sources(container, step.Action)
+		p.recordTrialWrite(step, reason, kindOfWork)
+		p.add(step)
+	}
+}
+
+// conversionSteps chooses a datanode for each new replica or shard of a conversion, and returns the steps that write
+// them. It first considers only datanodes with plenty of free space, and then admits fuller ones, up to the fill level
+// maxLevel. It returns nil if too few datanodes qualify even then.
+func (p *plan) conversionSteps(container *evaluation.Container, actions []evaluation.Action, reason need,
+	maxLevel diskspace.Level) []*Step {
 	if p.isTrial {
-		stop = overdrawn // the trial passes all levels, to find out how much space is missing
+		maxLevel = overdrawn // a trial plan is only a simulation, and overfills disks to learn how much space they lack
 	}
-	// First only datanodes with much free space are tried, and then fuller ones, as far as this work may fill them.
-	for level := diskspace.BackfillFull; level <= stop; level++ {
-		targets := p.conversionTargets(c, to, level, why)
+	scheme := ompb.SchemeOf(actions[0].Encoding)
+	const lowestLevel = diskspace.BackfillFull
+	for level := lowestLevel; level <= maxLevel; level++ {
+		targets := p.conversionTargets(container, scheme, level, reason)
 		var steps []*Step
-		if to.Shards() > 0 {
-			steps = p.encode(c, actions[0], targets) // one action stands for all shards
+		if scheme.Shards() > 0 {
+			steps = p.encodingSteps(container, actions[0], targets) // one action stands for all shards
 		} else {
-			steps = p.decode(c, actions, targets)
+			steps = p.decodingSteps(container, actions, targets)
 		}
-		if steps == nil {
-			continue // too few datanodes have space at this level
+		if steps != nil {
+			return steps
 		}
-		if slices.ContainsFunc(steps, func(s *Step) bool { return !p.mayConvert(s.Node, s.Container) }) {
-			return // a target is busy, so the whole conversion waits
-		}
-		for _, s := range steps {
-			s.Sources = p.sources(c, s.Action)
-			p.noteWrite(s, why, work)
-			p.add(s)
-		}
-		return
 	}
+	return nil
 }
 
 // mayConvert reports whether a datanode can begin its part of a conversion. A datanode runs one conversion at a time.
 func (p *plan) mayConvert(node string, container uint64) bool {
-	isIdle := !p.load.converting[node] && p.withinLimits(node, "", conversionShare)
+	isIdle := !p.load.converting[node] && p.withinLimits(node, noSource, conversionShare)
 	isAllowed := p.Unlimited || isIdle
 	return isAllowed && !p.load.IsTaken(container, node)
 }
 
-// conversionTargets returns the datanodes that can take a shard or replica of a container in the scheme to, without
-// getting fuller than level. Those that can begin now come first, and among equals the emptiest ones.
-func (p *plan) conversionTargets(c *evaluation.Container, to ompb.Scheme, level diskspace.Level,
-	why need) []fleet.Candidate {
-	nodes := slices.DeleteFunc(p.working(), func(n Datanode) bool {
-		levelAfter := p.levelFor(n, c.ShardBytes(to))
-		lacksSpace := levelAfter > level || p.awaitsDeletions(n, levelAfter, why)
-		// A datanode gets only one order for a container at a time.
-		return lacksSpace || p.load.IsTaken(c.Info.Id, n.ID)
-	})
-	waits := func(n Datanode) int { return oneIf(!p.mayConvert(n.ID, c.Info.Id)) }
+// conversionTargets returns the datanodes that can take one of the shards or replicas that a container has in
+// newScheme, without getting fuller than maxLevel. reason says how pressing the conversion is. Datanodes that can begin
+// now come first, and among equals the emptiest.
+func (p *plan) conversionTargets(container *evaluation.Container, newScheme ompb.Scheme, maxLevel diskspace.Level,
+	reason need) []fleet.Candidate {
+	isUnsuitable := func(node Datanode) bool {
+		levelAfter := p.levelFor(node, container.ShardBytes(newScheme))
+		if levelAfter > maxLevel {
+			return true
+		}
+		if p.awaitsDeletions(node, levelAfter, reason) {
+			return true // the datanode is nearly full, and should first delete the old copies that it still holds
+		}
+		return p.load.IsTaken(container.Info.Id, node.ID) // a datanode gets one order per container at a time
+	}
+	nodes := slices.DeleteFunc(p.working(), isUnsuitable)
+
+	busyRank := func(node Datanode) int { return oneIf(!p.mayConvert(node.ID, container.Info.Id)) }
 	slices.SortStableFunc(nodes, func(a, b Datanode) int {
-		readyFirst := waits(a) - waits(b)
+		readyFirst := busyRank(a) - busyRank(b)
 		emptiestFirst := cmp.Compare(p.available(b, diskspace.Full), p.available(a, diskspace.Full))
 		return cmp.Or(readyFirst, emptiestFirst)
 	})
 	return candidates(nodes)
 }
 
-// encode returns the steps that write the missing shards of an Encode. It returns nil unless their failure domains are
-// as safe as the cluster allows.
-func (p *plan) encode(c *evaluation.Container, a evaluation.Action, targets []fleet.Candidate) (steps []*Step) {
-	scheme := ompb.SchemeOf(a.Encoding)
-	var domains []fleet.FailureDomain
-	// a.Nodes names the holders of the shards that an earlier attempt has begun, and has "" for the others.
-	for _, id := range a.Nodes {
-		if id != "" {
-			domains = append(domains, p.Datanodes[id].Domain)
-		}
-	}
-	targets = slices.DeleteFunc(targets, func(n fleet.Candidate) bool { return slices.Contains(a.Nodes, n.ID) })
-	// One datanode is chosen for each "". The choice is not random, so that the plan is reproducible.
-	chosen := fleet.Spread(targets, len(a.Nodes)-len(domains), domains, scheme.Parity, pickFirst)
-	if !p.layout(scheme).allows(append(domains, fleet.Domains(chosen)...)) {
+// encodingSteps returns a step for each shard that a conversion to erasure coding has yet to finish. It returns nil if
+// the shards cannot be spread safely over the targets.
+//
+// action.Nodes has an entry for each shard: the node on which an earlier attempt has begun the shard, or "" if the
+// shard needs one of the targets.
+func (p *plan) encodingSteps(container *evaluation.Container, action evaluation.Action,
+	targets []fleet.Candidate) (steps []*Step) {
+	scheme := ompb.SchemeOf(action.Encoding)
+	chosen, isSafe := p.chooseShardNodes(scheme, action.Nodes, targets)
+	if !isSafe {
 		return nil
 	}
-	// Only data shards are read. Each container begins at another datanode, so that all datanodes get some of them.
-	next := int(c.Info.Id % uint64(max(len(chosen), 1)))
-	for i, id := range a.Nodes {
-		isDone := func(sh evaluation.Shard) bool {
-			isThisShard := sh.Node.ID == id && sh.ID() == fleet.IDOf(a.Encoding, i)
-			return isThisShard && sh.Done()
-		}
-		if slices.ContainsFunc(c.Strays, isDone) {
+
+	// Clients normally read only the data shards, which have the lowest numbers. To spread those reads over all
+	// datanodes, each container starts handing out its shards at a different position in chosen.
+	next := int(container.Info.Id % uint64(max(len(chosen), 1)))
+	for i, holder := range action.Nodes {
+		write := evaluation.Action{Kind: evaluation.Rebuild, Node: holder, Encoding: action.Encoding, Shard: i}
+		if isShardWritten(container, write) {
 			continue
 		}
-		shard := evaluation.Action{Kind: evaluation.Rebuild, Node: id, Encoding: a.Encoding, Shard: i}
-		s := &Step{Action: shard, Container: c.Info.Id, Converts: true}
-		if id == "" {
-			s.Node = chosen[next%len(chosen)].ID
-			s.Bytes = c.ShardBytes(scheme)
+		step := &Step{Action: write, Container: container.Info.Id, Converts: true}
+		if holder == "" {
+			step.Node = chosen[next%len(chosen)].ID
+			step.Bytes = container.ShardBytes(scheme)
 			next++
 		}
-		steps = append(steps, s)
+		steps = append(steps, step)
 	}
 	return steps
 }
 
-// decode returns the steps for the copies that bring an encoded container back to replicas, or nil if there are too few
-// targets.
-func (p *plan) decode(c *evaluation.Container, copies []evaluation.Action, targets []fleet.Candidate) (steps []*Step) {
-	var domains []fleet.FailureDomain
-	for _, r := range c.Replicas {
-		if r.Node.Health != fleet.Dead && r.Node.State == ompb.InService {
-			domains = append(domains, r.Node.Domain)
+// chooseShardNodes chooses one of the targets for each shard that has no node yet. holders names the node of each shard
+// of the scheme, or "" if there is none. isSafe reports whether all shards then have a node, and are spread over
+// machines and racks as safely as the cluster allows. The call overwrites targets.
+func (p *plan) chooseShardNodes(scheme ompb.Scheme, holders []string,
+	targets []fleet.Candidate) (chosen []fleet.Candidate, isSafe bool) {
+	var occupied []fleet.FailureDomain
+	for _, id := range holders {
+		if id != "" {
+			occupied = append(occupied, p.Datanodes[id].Domain)
 		}
 	}
-	targets = slices.DeleteFunc(targets, func(n fleet.Candidate) bool { return hasReplica(c, n.ID) })
-	// The choice is not random, so that the plan is reproducible.
-	chosen := fleet.Choose(targets, len(copies), domains, pickFirst)
-	// A copy that names no node yet gets the next of the chosen ones.
-	for _, a := range copies {
-		if a.Node == "" && len(chosen) == 0 {
-			return nil
+	needed := len(holders) - len(occupied)
+	targets = slices.DeleteFunc(targets, func(n fleet.Candidate) bool { return slices.Contains(holders, n.ID) })
+
+	chosen = fleet.Spread(targets, needed, occupied, scheme.Parity, pickFirst) // not random: plans are reproducible
+	return chosen, p.layout(scheme).allows(append(occupied, fleet.Domains(chosen)...))
+}
+
+// isShardWritten reports whether the shard that a conversion would write is already finished on its node. Until the
+// conversion ends, such a shard is among the strays, the shards outside the replica set.
+func isShardWritten(container *evaluation.Container, write evaluation.Action) bool {
+	return slices.ContainsFunc(container.Strays, func(stray evaluation.Shard) bool {
+		return isTargetOf(write, stray) && stray.Done()
+	})
+}
+
+// decodingSteps returns the steps that write whole replicas of an encoded container, one for each action in copies. An
+// action that names no node gets one of the targets. The result is nil if there are too few targets.
+func (p *plan) decodingSteps(container *evaluation.Container, copies []evaluation.Action,
+	targets []fleet.Candidate) (steps []*Step) {
+	// The new replicas should avoid the machines and racks that have a replica already.
+	var occupied []fleet.FailureDomain
+	for _, replica := range container.Replicas {
+		if replica.Node.Health != fleet.Dead && replica.Node.State == ompb.InService {
+			occupied = append(occupied, replica.Node.Domain)
 		}
-		if a.Node == "" {
-			a.Node = chosen[0].ID
+	}
+	targets = slices.DeleteFunc(targets, func(n fleet.Candidate) bool { return hasReplica(container, n.ID) })
+	chosen := fleet.Choose(targets, len(copies), occupied, pickFirst) // not random: plans are reproducible
+
+	replicaBytes := container.ShardBytes(ompb.Scheme{}) // the zero scheme stands for whole replicas
+	for _, action := range copies {
+		if action.Node == "" {
+			if len(chosen) == 0 {
+				return nil
+			}
+			action.Node = chosen[0].ID
 			chosen = chosen[1:]
 		}
-		bytes := c.ShardBytes(ompb.Scheme{}) // of a whole replica
-		steps = append(steps, &Step{Action: a, Container: c.Info.Id, Bytes: bytes, Converts: true})
+		steps = append(steps, &Step{Action: action, Container: container.Info.Id, Bytes: replicaBytes, Converts: true})
 	}
 	return steps
 }

@@ -21,75 +21,93 @@ func (p *plan) copy(c *evaluation.Container, a evaluation.Action) {
 	}
 }
 
-// rebuild plans to write a shard again. If no other datanode can take the shard, its own is tried once more.
-func (p *plan) rebuild(c *evaluation.Container, a evaluation.Action) {
-	if a.Node != "" {
-		p.write(c, a)
+// rebuild plans to write a shard again, and chooses its datanode unless the action names one.
+func (p *plan) rebuild(container *evaluation.Container, action evaluation.Action) {
+	if action.Node != "" {
+		p.write(container, action)
 		return
 	}
-	if a.Safer {
-		a = p.safestMove(c, a)
+
+	if action.Safer {
+		// The action only asks for a safer spread over machines and racks, and leaves open which shard moves.
+		action = p.safestMove(container, action)
 	}
-	if hasTarget := p.writeElsewhere(c, a); hasTarget {
+	if hasTarget := p.writeElsewhere(container, action); hasTarget {
 		return
 	}
-	own := c.Shards[a.Shard]
-	if own.Sound() || !own.TakesShard() {
-		return // the shard was only to be moved, or its datanode cannot write it
+
+	// No other datanode can take the shard. The last resort is to rebuild it on its present datanode.
+	shard := container.Shards[action.Shard]
+	if shard.Sound() || !shard.TakesShard() {
+		return // the shard is intact and was only to be moved, or its datanode cannot write it
 	}
-	a.Node = own.Node.ID
-	a.Replaces = ""
-	p.write(c, a)
+	action.Node = shard.Node.ID
+	action.Replaces = "" // no node leaves the replica set
+	p.write(container, action)
 }
 
-// safestMove chooses the shard of an action with Safer: the one whose move makes the container safest.
-func (p *plan) safestMove(c *evaluation.Container, a evaluation.Action) evaluation.Action {
-	why := p.needFor(c, a)
-	best := a
-	best.Replaces = c.Info.Nodes[a.Shard]
-	least := c.Exposure(c.DomainsWithout("")) // the exposure without any move
-	for shard, holder := range c.Info.Nodes {
-		move := a
+// safestMove finds the shard whose move to another datanode makes a container safest. It returns the action with that
+// shard in Shard, and the shard's present node in Replaces. If no move helps, the action keeps the shard that it has.
+func (p *plan) safestMove(container *evaluation.Container, action evaluation.Action) evaluation.Action {
+	reason := p.needFor(container, action)
+	best := action
+	best.Replaces = container.Info.Nodes[action.Shard]
+
+	// The exposure rates how much of the container the loss of one machine or rack would destroy.
+	leastExposure := container.Exposure(container.LivingDomains())
+	for shard, holder := range container.Info.Nodes {
+		move := action
 		move.Shard = shard
 		move.Replaces = holder
-		to := p.chooseTarget(c, move, why)
-		if to == "" {
+		target := p.chooseTarget(container, move, reason)
+		if target == "" {
 			continue
 		}
-		domainsAfter := append(c.DomainsWithout(holder), p.Datanodes[to].Domain)
-		if exposure := c.Exposure(domainsAfter); exposure < least {
+		domainsAfter := append(container.DomainsWithout(holder), p.Datanodes[target].Domain)
+		if exposure := container.Exposure(domainsAfter); exposure < leastExposure {
 			best = move
-			least = exposure
+			leastExposure = exposure
 		}
 	}
 	return best
 }
 
-// needFor returns why a container needs the replica or shard of an action.
-func (p *plan) needFor(c *evaluation.Container, a evaluation.Action) need {
-	switch {
-	case !a.Safer:
-		return max(p.load.needOf(c), repair) // a replacement is at least as important as a repair
-	case dependsOnOneMachine(c, c.DomainsWithout("")):
+// needFor classifies how badly a container needs the new replica or shard that an action asks for.
+func (p *plan) needFor(container *evaluation.Container, action evaluation.Action) need {
+	if action.Safer {
+		// No copy is missing, and the action only spreads the copies better over machines and racks. That is optional,
+		// unless the loss of a single machine would destroy the container.
+		if dependsOnOneMachine(container, container.LivingDomains()) {
+			return repair
+		}
+		return improvement
+	}
+
+	// Any other action makes up for a copy that is lost or is going away, so it is never a mere improvement.
+	reason := p.load.needOf(container)
+	if reason == improvement {
 		return repair
 	}
-	return improvement
+	return reason
 }
 
-// writeElsewhere plans the replica or shard of an action on the best target, and reports whether there is one.
-func (p *plan) writeElsewhere(c *evaluation.Container, a evaluation.Action) bool {
-	why := p.needFor(c, a)
-	if p.isTrial && why == improvement {
-		return false // the forecast is only about repairs and removals
+// writeElsewhere chooses a datanode for the new replica or shard of an action, and plans the write. It reports whether
+// it has found a datanode, even if the write cannot be ordered yet.
+func (p *plan) writeElsewhere(container *evaluation.Container, action evaluation.Action) (hasTarget bool) {
+	reason := p.needFor(container, action) // the more pressing the reason, the fuller the target may be
+	if p.isTrial && reason == improvement {
+		return false // a trial plan forecasts the space for necessary work, and leaves out optional moves
 	}
-	a.Node = p.chooseTarget(c, a, why)
-	if a.Node == "" {
+	action.Node = p.chooseTarget(container, action, reason)
+	if action.Node == "" {
 		return false
 	}
-	// The step is nil if it cannot be ordered now. The target exists all the same, so the result is true.
-	if s := p.newCopy(c, a); s != nil {
-		p.noteWrite(s, why, func(f Forecast) diskspace.Work { return f.copyWork(why, s.Node) })
-		p.add(s)
+
+	if step := p.newCopy(container, action); step != nil {
+		// A trial can classify its writes only at its end, when the forecast is known, so it is given a function.
+		kindOfWork := func(f Forecast) diskspace.Work { return f.copyWork(reason, step.Node) }
+		p.recordTrialWrite(step, reason, kindOfWork)
+		p.add(step)
 	}
 	return true
 }
@@ -102,26 +120,38 @@ func (p *plan) write(c *evaluation.Container, a evaluation.Action) {
 	}
 }
 
-// newCopy returns the step that writes the replica or shard of an action to its Node, or nil if that cannot be ordered.
-func (p *plan) newCopy(c *evaluation.Container, a evaluation.Action) *Step {
-	a.Encoding = c.Info.Encoding
-	s := &Step{Action: a, Container: c.Info.Id, Sources: p.sources(c, a), Bytes: copyBytes(c)}
-	// The target may hold the replica or shard already, and then fewer bytes are to be written. Such a replica needs no
-	// source: after a datanode has returned under a new id, it may be the only one, and is just compared with om's
-	// list.
-	isHeld := false
-	for _, old := range allCopies(c) {
-		if isTargetOf(a, old) && old.Report != nil {
-			isHeld = true
-			s.Bytes -= min(s.Bytes, old.Report.UsedBytes)
+// newCopy returns the step that writes a replica (Copy) or a shard (Rebuild) to action.Node, or nil if that cannot be
+// ordered now.
+func (p *plan) newCopy(container *evaluation.Container, action evaluation.Action) *Step {
+	action.Encoding = container.Info.Encoding
+	step := &Step{
+		Action:    action,
+		Container: container.Info.Id,
+		Sources:   p.sources(container, action),
+		Bytes:     copyBytes(container),
+	}
+
+	// If the target has an old copy, only the difference has to be written.
+	targetHasCopy := false
+	for _, old := range allCopies(container) {
+		if isTargetOf(action, old) && old.Report != nil {
+			targetHasCopy = true
+			step.Bytes -= min(step.Bytes, old.Report.UsedBytes)
 		}
 	}
-	needsSource := a.Kind == evaluation.Copy && !isHeld
-	lacksSource := needsSource && len(s.Sources) == 0
-	if lacksSource || !p.mayOrder(s) {
+
+	// A step without sources is useless, with two exceptions:
+	//   - A shard may be rebuilt from the backup, which fetchFromBackup adds as a source later.
+	//   - The target may hold the only replica, as when a datanode has returned under a new id. The order then just
+	//     verifies that replica.
+	needsSource := action.Kind == evaluation.Copy && !targetHasCopy
+	if needsSource && len(step.Sources) == 0 {
 		return nil
 	}
-	return s
+	if !p.mayOrder(step) {
+		return nil
+	}
+	return step
 }
 
 // repairAgain plans another repair of a replica whose repairs have failed.
@@ -131,7 +161,7 @@ func (p *plan) repairAgain(c *evaluation.Container, node string) {
 		return r.Node.ID == node && mayRetry
 	})
 	if hasFailed && len(p.sources(c, repairOf(c, node))) > 0 {
-		p.repair(c, node, nil)
+		p.repairAllBlocks(c, node)
 	}
 }
 
@@ -140,6 +170,12 @@ func (p *plan) repairAgain(c *evaluation.Container, node string) {
 func (p *plan) repair(c *evaluation.Container, node string, locals []uint64) *Step {
 	a := repairOf(c, node)
 	return p.order(&Step{Action: a, Container: c.Info.Id, Sources: p.sources(c, a), Locals: locals})
+}
+
+// repairAllBlocks plans the repair of a datanode's whole replica or shard. It returns nil if that cannot be ordered
+// now.
+func (p *plan) repairAllBlocks(container *evaluation.Container, node string) *Step {
+	return p.repair(container, node, nil)
 }
 
 // repairOf returns the repair of a datanode's replica or shard.
@@ -168,22 +204,27 @@ func isTargetOf(a evaluation.Action, held evaluation.Shard) bool {
 }
 
 // sources returns the replicas and shards that an action can read from, the best first.
-func (p *plan) sources(c *evaluation.Container, a evaluation.Action) (list []Source) {
-	all := allCopies(c)
-	slices.SortStableFunc(all, func(x, y evaluation.Shard) int { return p.rank(x.Replica) - p.rank(y.Replica) })
-	for _, from := range all {
-		n, isRegistered := p.Datanodes[from.Node.ID]
-		isReachable := isRegistered && from.Node.Health != fleet.Dead
-		if from.Report == nil || !isReachable {
-			continue
-		}
-		if !c.Info.Fenced && isHandedOver(c, from) {
-			// This shard is on a decommissioned node, which may be switched off, and a member has the same shard.
-			// Listing it would be a risk: before the fence, an order fails unless every source answers.
-			continue
-		}
-		if !isTargetOf(a, from) {
-			list = append(list, Source{n.Address, from.ID()})
+func (p *plan) sources(container *evaluation.Container, action evaluation.Action) (list []Source) {
+	copies := allCopies(container)
+	slices.SortStableFunc(copies, func(a, b evaluation.Shard) int { return p.rank(a.Replica) - p.rank(b.Replica) })
+
+	// Until om fences a container, writers may still commit blocks in it. A datanode that copies such a container
+	// cannot rely on om's list of blocks, and gives up unless every source answers.
+	allMustAnswer := !container.Info.Fenced
+
+	for _, held := range copies {
+		node, isRegistered := p.Datanodes[held.Node.ID]
+		switch {
+		case !isRegistered || held.Node.Health == fleet.Dead:
+			// The node cannot be reached.
+		case held.Report == nil:
+			// The node should have a copy, but has not reported one.
+		case allMustAnswer && isHandedOver(container, held):
+			// The node is decommissioned and may be switched off at any time. Its successor has the same shard.
+		case isTargetOf(action, held):
+			// This is the copy that the action writes.
+		default:
+			list = append(list, Source{node.Address, held.ID()})
 		}
 	}
 	return list

@@ -67,7 +67,7 @@ func (d *disk) free() uint64 { return d.capacity - d.used }
 
 // status returns what the disk's datanode reports.
 func (d *disk) status() fleet.Status {
-	reserve := diskspace.Disk{Settings: diskspace.Defaults(), Capacity: d.capacity}.FreeAt(diskspace.Reserve)
+	reserve := diskspace.Disk{Settings: diskspace.Defaults(), Capacity: d.capacity}.Threshold(diskspace.Reserve)
 	return fleet.Status{
 		ID: d.id, Node: &commonpb.Node{Id: d.id, Host: d.machine},
 		Capacity: d.capacity, Used: d.used, Remaining: d.free() - min(d.free(), reserve),
@@ -259,7 +259,7 @@ func (s *store) cluster() *planner.Cluster {
 func describe(cluster *planner.Cluster, c *container) (_ *evaluation.Container, dependsOnSpace bool) {
 	info := &ompb.ContainerInfo{Id: c.id, State: dnpb.ContainerState_CLOSED, Fenced: true, Nodes: slices.Clone(c.nodes),
 		Encoding: c.scheme.Encoding()}
-	out := &evaluation.Container{Info: info, Factor: cluster.Replicas, Listed: true, Settled: true,
+	out := &evaluation.Container{Info: info, Factor: cluster.Replicas, HasListedBlocks: true, SuspicionHasLasted: true,
 		Domains: cluster.Domains(), Shards: make([]evaluation.Shard, c.scheme.Shards())}
 	for _, held := range c.copies {
 		position := slices.Index(c.nodes, held.disk.id)
@@ -298,7 +298,7 @@ func (s *store) plan(deletes bool) []*planner.Step {
 			continue
 		}
 		described, dependsOnSpace := describe(cluster, c)
-		described.Goal.Young = s.isYoung
+		described.Goal.RecentlyClosed = s.isYoung
 		f := planner.Finding{Container: *described, Verdict: evaluation.Evaluate(*described)}
 		for _, a := range f.Verdict.Actions {
 			if deletes && (a.Kind == evaluation.Delete || a.Kind == evaluation.Discard) {

@@ -26,9 +26,9 @@ type Request struct {
 	Damage   []Damage
 	Balance  *Balance // nil: the balancer does not run
 
-	OrdersPerNode int     // heavy orders to one datanode, and from one datanode
-	OrdersInAll   float64 // in the whole cluster, as a share of what all datanodes could take
-	Unlimited     bool    // plan all steps that are necessary now, regardless of these two limits
+	OrdersPerNode        int     // heavy orders to one datanode, and from one datanode
+	ClusterLimitFraction float64 // in the whole cluster, as a share of what all datanodes could take
+	Unlimited            bool    // plan all steps that are necessary now, regardless of these two limits
 }
 
 // Result is what a round is going to do.
@@ -92,27 +92,32 @@ func mostUrgentFirst(findings []Finding) []*Finding {
 	return sorted
 }
 
-// repairContainer plans everything that a container needs, except for a conversion.
-func (p *plan) repairContainer(f *Finding) {
-	c := &f.Container
-	for _, a := range f.Verdict.Actions {
-		if isConversion(c, a) || isDeletion(a) {
-			continue // conversions follow all repairs, and f.Deletions has the deletions that are due
-		}
-		// A check that reads from the backup goes first. A repair without the backup would keep failing, and delay it.
-		repairsMember := a.Kind == evaluation.Repair && isMember(c, a.Node)
-		yieldsToCheck := repairsMember && f.Check.awaitsBackup(c, a.Node)
-		if !yieldsToCheck {
-			p.act(c, a)
-		}
-	}
-	for _, a := range f.Deletions {
-		if !p.load.IsTaken(c.Info.Id, a.Node) {
-			p.add(&Step{Action: a, Container: c.Info.Id})
+// repairContainer plans a container's repairs, its deletions, and its check against om's list of blocks.
+func (p *plan) repairContainer(finding *Finding) {
+	container := &finding.Container
+	for _, action := range finding.Verdict.Actions {
+		repairsMember := action.Kind == evaluation.Repair && isMember(container, action.Node)
+		switch {
+		case isConversion(container, action):
+			// The caller plans conversions after the repairs of all containers.
+		case isDeletion(action):
+			// A deletion has a grace period. Those that are due are planned below.
+		case repairsMember && finding.Check.awaitsBackup(container, action.Node):
+			// Keep the node free for the check below, which can read lost blocks from the backup. A plain repair would
+			// fail again and again, and each failure would postpone the check.
+		default:
+			p.act(container, action)
 		}
 	}
-	if f.Check != nil {
-		p.check(c, f.Check)
+
+	for _, deletion := range finding.Deletions {
+		isNodeBusy := p.load.IsTaken(container.Info.Id, deletion.Node) // with another order for this container
+		if !isNodeBusy {
+			p.add(&Step{Action: deletion, Container: container.Info.Id})
+		}
+	}
+	if finding.Check != nil {
+		p.planCheck(container, finding.Check)
 	}
 }
 
@@ -122,33 +127,45 @@ func isDeletion(a evaluation.Action) bool {
 
 func isMember(c *evaluation.Container, node string) bool { return slices.Contains(c.Info.Nodes, node) }
 
-// act turns one action into a step of the plan, and chooses the datanodes that the action leaves open.
-func (p *plan) act(c *evaluation.Container, a evaluation.Action) {
-	s := &Step{Action: a, Container: c.Info.Id}
-	switch a.Kind {
+// act turns one action into a step of the plan, and chooses the datanodes that the action leaves open. It adds no step
+// if the action is not possible now.
+func (p *plan) act(container *evaluation.Container, action evaluation.Action) {
+	switch action.Kind {
 	case evaluation.Copy:
-		p.copy(c, a)
+		p.copy(container, action)
 	case evaluation.Rebuild:
-		p.rebuild(c, a)
+		p.rebuild(container, action)
 	case evaluation.Repair:
-		p.repair(c, a.Node, nil) // nil: all blocks
+		p.repairAllBlocks(container, action.Node)
 	case evaluation.Adopt:
-		// The action names the node that leaves an empty container. The step also needs a node to take its place.
-		s.Replaces = a.Node
-		// Nothing is written, so even the fullest disks will do. With urgent, chooseTarget accepts them.
-		s.Node = p.chooseTarget(c, s.Action, urgent)
-		if s.Node != "" {
-			p.add(s)
-		}
+		p.planAdoption(container, action)
 	case evaluation.Switch:
-		s.Before = c.Info.Nodes
-		s.Nodes = p.fillGaps(a.Nodes)
-		if s.Nodes != nil {
-			p.add(s)
-		}
-	default:
-		p.add(s)
+		p.planSwitch(container, action)
+	default: // the other kinds leave nothing to choose
+		p.add(&Step{Action: action, Container: container.Info.Id})
 	}
+}
+
+// planAdoption chooses a datanode to take over an empty container from action.Node, and plans that change of the
+// replica set. In the resulting step, Node is the new datanode and Replaces is the old one.
+func (p *plan) planAdoption(container *evaluation.Container, action evaluation.Action) {
+	step := &Step{Action: action, Container: container.Info.Id}
+	step.Replaces = action.Node
+	// Nothing is written, so even the fullest disks will do. chooseTarget accepts those only for urgent work.
+	step.Node = p.chooseTarget(container, step.Action, urgent)
+	if step.Node != "" {
+		p.add(step)
+	}
+}
+
+// planSwitch plans to replace a container's whole replica set with action.Nodes. That list has a gap ("") for each
+// shard that no datanode holds. The metadata must name a datanode for every shard, so the gaps are filled first.
+func (p *plan) planSwitch(container *evaluation.Container, action evaluation.Action) {
+	action.Nodes = p.fillGaps(action.Nodes)
+	if action.Nodes == nil {
+		return // the cluster has fewer datanodes than the container has shards
+	}
+	p.add(&Step{Action: action, Container: container.Info.Id, Before: container.Info.Nodes})
 }
 
 func (p *plan) add(s *Step) *Step {
@@ -167,22 +184,31 @@ func (p *plan) order(s *Step) *Step {
 }
 
 func (p *plan) mayOrder(s *Step) bool {
-	isWithinLimits := s.Locals != nil || p.withinLimits(s.Node, s.FirstSource(), 1)
+	isWithinLimits := s.Locals != nil || p.withinLimits(s.Node, s.FirstSource(), fullShare)
 	return isWithinLimits && !p.load.IsTaken(s.Container, s.Node)
 }
 
-// withinLimits reports whether the limits allow one more order that copies from source to target. If source is "", no
-// limit of a source applies. share is the part of the limits that this kind of order may use.
+// Arguments of withinLimits.
+const (
+	noSource  = ""  // do not check the limit of a source
+	fullShare = 1.0 // the order may use the whole limit of the cluster
+)
+
+// withinLimits reports whether one more order may copy data from source to target. The number of such orders, running
+// or planned, is limited for the whole cluster, for each source and for each target. share is the fraction of the
+// cluster's limit that this kind of order may use.
 func (p *plan) withinLimits(target, source string, share float64) bool {
 	if p.Unlimited {
 		return true
 	}
-	ofAllNodes := float64(p.OrdersPerNode * len(p.targets))
-	// OrdersInAll is a fraction of what all datanodes together could take.
-	clusterLimit := max(1, int(math.Ceil(p.OrdersInAll*ofAllNodes*share)))
-	if p.load.heavy >= clusterLimit { // the copies, rebuilds and repairs that are running or planned
+
+	sumOfNodeLimits := float64(p.OrdersPerNode * len(p.targets))
+	clusterLimit := p.ClusterLimitFraction * sumOfNodeLimits
+	limitForKind := max(1, int(math.Ceil(clusterLimit*share)))
+	if p.load.heavy >= limitForKind { // heavy counts the copies, rebuilds and repairs
 		return false
 	}
-	isSourceFree := source == "" || p.load.from[source] < p.OrdersPerNode
+
+	isSourceFree := source == noSource || p.load.from[source] < p.OrdersPerNode
 	return isSourceFree && p.load.to[target] < p.OrdersPerNode
 }

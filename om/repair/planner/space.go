@@ -24,11 +24,14 @@ func (p *plan) available(n Datanode, level diskspace.Level) int64 {
 	return n.Space.AvailableBefore(level) - int64(incoming) + int64(p.freed[n.ID])
 }
 
-// levelFor returns the first level that a datanode does not pass if it gets more bytes. Work may write the bytes if
-// the work stops at that level or at a later one.
-func (p *plan) levelFor(n Datanode, bytes uint64) diskspace.Level {
-	for level := diskspace.BackfillFull; level < overdrawn; level++ {
-		if p.available(n, level) >= int64(bytes) {
+// levelFor returns how full a datanode would be after a write of the given size. Levels are the thresholds that a disk
+// reaches as it fills, and the result is the lowest one that the datanode would not exceed. For example, a datanode
+// that ends up between BackfillFull and Full yields Full, so only work that may fill a disk that far may do the write.
+//
+// The result is overdrawn if the write exceeds even the limit for urgent repairs.
+func (p *plan) levelFor(node Datanode, bytes uint64) diskspace.Level {
+	for level := diskspace.BackfillFull; level <= diskspace.UrgentFull; level++ {
+		if p.available(node, level) >= int64(bytes) {
 			return level
 		}
 	}
@@ -43,26 +46,37 @@ func (p *plan) awaitsDeletions(n Datanode, level diskspace.Level, why need) bool
 	return gainsFromWaiting && why != urgent
 }
 
-// deletesOldCopiesSoon reports whether a container's copies outside its replica set are about to be deleted.
-func deletesOldCopiesSoon(v evaluation.Verdict) bool {
-	endsConversion := len(v.Actions) == 1 && v.Actions[0].Kind == evaluation.Switch
-	if endsConversion || slices.ContainsFunc(v.Actions, isDeletion) {
+// deletesOldCopiesSoon reports whether a container's old copies, which are no longer in its replica set, are about to
+// be deleted.
+func deletesOldCopiesSoon(verdict evaluation.Verdict) bool {
+	// A Switch ends a conversion: it puts the new copies into the replica set, which makes the previous ones obsolete.
+	endsConversion := len(verdict.Actions) == 1 && verdict.Actions[0].Kind == evaluation.Switch
+	if endsConversion || slices.ContainsFunc(verdict.Actions, isDeletion) {
 		return true
 	}
-	needsNoRepair := v.Health == evaluation.Healthy || v.Health == evaluation.OverReplicated
-	needsNoConversion := v.Waits == ""
+
+	// The verdict asks for no deletion yet. But if the container needs no repair or conversion, its old copies only
+	// wait for short steps, such as a comparison of the replica set with om's list of blocks.
+	needsNoRepair := verdict.Health == evaluation.Healthy || verdict.Health == evaluation.OverReplicated
+	needsNoConversion := verdict.Waits == ""
 	return needsNoRepair && needsNoConversion
 }
 
-// nodesFreeingSpace returns the datanodes with an old replica or shard that will soon be deleted.
+// nodesFreeingSpace returns the set of datanodes that will soon delete an old copy: a replica or shard that is not in
+// its container's replica set.
 func nodesFreeingSpace(findings []Finding) map[string]bool {
 	nodes := map[string]bool{}
-	for _, f := range findings {
-		if f.Container.Info.Preserved || !deletesOldCopiesSoon(f.Verdict) {
+	for _, finding := range findings {
+		if finding.Container.Info.Preserved {
+			continue // the container may have blocks that om lost track of in a recovery, so all its copies are kept
+		}
+		if !deletesOldCopiesSoon(finding.Verdict) {
 			continue
 		}
-		for _, old := range allCopies(&f.Container) {
-			nodes[old.Node.ID] = nodes[old.Node.ID] || !old.Member
+		for _, held := range allCopies(&finding.Container) {
+			if !held.Member {
+				nodes[held.Node.ID] = true
+			}
 		}
 	}
 	return nodes
@@ -78,41 +92,54 @@ const (
 	urgent                  // one more failed disk would lose the container
 )
 
-// needOf returns why a container needs work, given the orders in l. The result is improvement if nothing is wrong with
-// it.
-func (l *Load) needOf(c *evaluation.Container) need {
-	members := c.Members()
-	isLeaving := func(r evaluation.Replica) bool { return r.Node.State == ompb.Decommissioning }
-	isAway := func(r evaluation.Replica) bool {
-		held := evaluation.Shard{Replica: r} // only Shard has the method Sound
-		return r.Node.State != ompb.InService || !held.Sound()
-	}
-	switch {
-	case l.isUrgent(c): // one more failed disk would lose the container
+// needOf returns the most pressing reason to give a container a new replica or shard.
+func (l *Load) needOf(container *evaluation.Container) need {
+	if l.isUrgent(container) { // one more failed disk would lose the container
 		return urgent
-	case slices.ContainsFunc(members, isLeaving):
+	}
+
+	replicaSet := container.Members()
+	isLeaving := func(r evaluation.Replica) bool { return r.Node.State == ompb.Decommissioning }
+	if slices.ContainsFunc(replicaSet, isLeaving) {
 		return removal
-	case slices.ContainsFunc(members, isAway), c.Info.Encoding == nil && len(members) < c.Factor:
+	}
+
+	isUnavailable := func(r evaluation.Replica) bool { return r.Node.State != ompb.InService || !isSound(r) }
+	hasTooFewReplicas := container.Info.Encoding == nil && len(replicaSet) < container.Factor
+	if slices.ContainsFunc(replicaSet, isUnavailable) || hasTooFewReplicas {
 		return repair
 	}
+
+	// Nothing is wrong with the container, so any work on it is optional.
 	return improvement
 }
 
-// isUrgent reports whether one more failed disk would lose a container, even after the orders that are running or
-// planned. A member of the replica set that is being decommissioned protects the container as long as the member works.
-func (l *Load) isUrgent(c *evaluation.Container) bool {
-	rebuilds := l.rebuilds[c.Info.Id]
-	// Spare is how many more copies may be lost. It counts only members in service, so leaving ones are added below.
-	spare := evaluation.Evaluate(*c).Spare + l.Arriving(c.Info.Id) + len(rebuilds)
-	for _, member := range c.Members() {
-		isMoving := slices.ContainsFunc(rebuilds, func(r *Step) bool { return r.Replaces == member.Node.ID })
-		isSound := evaluation.Shard{Replica: member}.Sound()
-		stillProtects := member.Node.State == ompb.Decommissioning && isSound
-		if stillProtects && !isMoving { // a moving shard is among the rebuilds, and must not count twice
-			spare++
+// isSound reports whether a replica or shard is undamaged and on a healthy datanode. The test for shards applies to
+// whole replicas as well.
+func isSound(replica evaluation.Replica) bool {
+	return evaluation.Shard{Replica: replica}.Sound()
+}
+
+// isUrgent reports whether one more failed disk would lose a container, even after the running and planned orders have
+// finished.
+func (l *Load) isUrgent(container *evaluation.Container) bool {
+	// Count how many copies the container can afford to lose. Each replica or shard that is being written adds one.
+	newReplicas := l.Arriving(container.Info.Id)
+	rebuilds := l.rebuilds[container.Info.Id]
+	spareCopies := evaluation.Evaluate(*container).Spare + newReplicas + len(rebuilds)
+
+	// Evaluate ignores the copies on datanodes that are being decommissioned, but those still protect the data.
+	for _, held := range container.Members() {
+		if held.Node.State != ompb.Decommissioning || !isSound(held) {
+			continue
+		}
+		// A shard that is being moved to another datanode was already counted as a rebuild.
+		isMoving := slices.ContainsFunc(rebuilds, func(step *Step) bool { return step.Replaces == held.Node.ID })
+		if !isMoving {
+			spareCopies++
 		}
 	}
-	return spare < 1
+	return spareCopies < 1
 }
 
 // dependsOnOneMachine reports whether the loss of one machine would destroy a container with replicas or shards in
@@ -124,35 +151,49 @@ func dependsOnOneMachine(c *evaluation.Container, domains []fleet.FailureDomain)
 	return fleet.ReplicaTolerance(domains).Machines == 0
 }
 
-// copyWork classifies the writing of a further replica or shard. The result decides how far the datanode may be filled.
+// copyWork classifies the write of a new replica or shard to a datanode. The class decides how far the write may fill
+// the datanode's disk.
 func (f Forecast) copyWork(why need, node string) diskspace.Work {
-	switch {
-	case why == improvement:
-		return diskspace.Balancing
-	case why == urgent:
-		return diskspace.UrgentRepair
-	// fits means that the disks have space for all such work together. A Tight datanode has to pass the level Full for
-	// that.
-	case f.fits(why) && f.Tight[node]:
-		return diskspace.TightRepair
-	case f.fits(why):
-		return diskspace.FittingRepair
+	switch why {
+	case improvement:
+		return diskspace.Balancing // leaves ample space for uploads
+	case urgent:
+		return diskspace.UrgentRepair // may even use a part of the disk's reserve
 	}
-	return diskspace.Repair
+
+	// An ordinary repair, or the removal of a datanode, may take space from uploads only if the forecast shows that all
+	// such work fits on the disks.
+	if !f.fits(why) {
+		return diskspace.Repair // stops as early as Balancing
+	}
+	if mayUseReserve := f.Tight[node]; mayUseReserve {
+		return diskspace.TightRepair // goes as far as UrgentRepair
+	}
+	return diskspace.FittingRepair // stops where uploads stop
 }
 
-// conversionWork classifies a container's conversion to another scheme. The result decides how far datanodes may be
-// filled.
-func (f Forecast) conversionWork(why need, c *evaluation.Container, to ompb.Scheme, replicas int) diskspace.Work {
+// conversionWork classifies the conversion of a container to another redundancy scheme. The class decides how far the
+// conversion may fill the disks. replicas is the number of new replicas, if the new scheme has no erasure coding.
+//
+// A conversion writes all copies anew. So it also serves as the repair of a container that has lost a copy, or whose
+// datanode is being removed. why says whether that is the case.
+func (f Forecast) conversionWork(why need, container *evaluation.Container, to ompb.Scheme,
+	replicas int) diskspace.Work {
+	// These conversions may fill a disk as far as uploads may.
+	isAffordableRepair := f.fits(why) // the forecast has found space for all repairs of this kind
 	switch {
-	case why == urgent, c.Begun(to), f.fits(why): // fits: it replaces a repair or removal for which there is space
+	case why == urgent, container.Begun(to), isAffordableRepair:
 		return diskspace.NeededConversion
-	case overhead(to, replicas) <= overhead(c.Scheme(), c.Factor): // the new scheme takes no more space
-		return diskspace.SavingConversion
-	case why == improvement:
+	case overhead(to, replicas) <= overhead(container.Scheme(), container.Factor):
+		return diskspace.SavingConversion // the space comes back when the old copies are deleted
+	}
+
+	// The others make the container larger, and must leave ample space for uploads. Both classes have that same low
+	// limit.
+	if why == improvement {
 		return diskspace.GrowingConversion
 	}
-	return diskspace.Repair // it replaces a repair or removal for which space is lacking
+	return diskspace.Repair
 }
 
 // overhead returns the bytes on disk for each byte of data. The zero scheme stands for the given number of replicas.

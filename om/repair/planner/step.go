@@ -38,8 +38,8 @@ func (s *Step) FirstSource() string {
 	return s.Sources[0].Id
 }
 
-// IsHeavy reports whether the step moves many bytes and counts towards the limits.
-func (s *Step) IsHeavy() bool { return s.Adds() || s.Kind == evaluation.Repair }
+// CopiesData reports whether the step moves many bytes and counts towards the limits.
+func (s *Step) CopiesData() bool { return s.Adds() || s.Kind == evaluation.Repair }
 
 // Adds reports whether the step writes a new replica or shard.
 func (s *Step) Adds() bool { return adds(s.Action) }
@@ -93,7 +93,7 @@ func with(steps []*Step, s *Step) []*Step { return append(steps[:len(steps):len(
 func (l *Load) Add(s *Step) {
 	l.taken[replica{s.Container, s.Node}] = true
 	l.Busy[s.Container] = true
-	if s.IsHeavy() { // a copy, rebuild or repair, which counts towards the limits on orders
+	if s.CopiesData() { // a copy, rebuild or repair, which counts towards the limits on orders
 		l.heavy++
 		l.to[s.Node]++
 		l.from[s.FirstSource()]++

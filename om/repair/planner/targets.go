@@ -30,70 +30,119 @@ func compareOptions(a, b option) int {
 		a.exposure-b.exposure)
 }
 
-// chooseTarget returns the datanode for the replica or shard of an action, or "" if the action has to wait. Of the best
-// options, it takes the one with the most free bytes that can get an order now.
-func (p *plan) chooseTarget(c *evaluation.Container, a evaluation.Action, why need) string {
-	options := p.options(c, a, why)
+// chooseTarget returns the datanode that gets the new replica or shard of an action. Among the options with the best
+// rank, it chooses the one with the most free bytes that can take an order now.
+//
+// It returns "" if there is none. The action then waits, instead of settling for an option of a worse rank.
+func (p *plan) chooseTarget(container *evaluation.Container, action evaluation.Action, why need) string {
+	options := p.options(container, action, why)
 	if len(options) == 0 {
 		return ""
 	}
-	// If all of the best options are busy, the action waits instead of taking a worse one.
+
 	best := slices.MinFunc(options, compareOptions)
 	var chosen option
-	for _, o := range options {
-		isEmptier := chosen.node.ID == "" || o.free > chosen.free
-		if compareOptions(o, best) != 0 || !isEmptier {
+	for _, candidate := range options {
+		if compareOptions(candidate, best) != 0 {
 			continue
 		}
-		const anySource, wholeLimit = "", 1
-		if p.withinLimits(o.node.ID, anySource, wholeLimit) && !p.awaitsDeletions(o.node, o.level, why) {
-			chosen = o
+		isEmptiestSoFar := chosen.node.ID == "" || candidate.free > chosen.free
+		if isEmptiestSoFar && p.canTakeOrderNow(candidate, why) {
+			chosen = candidate
 		}
 	}
 	return chosen.node.ID
 }
 
-// options returns the datanodes that may get the replica or shard of an action, even if they are busy now. Each option
-// has the figures by which the caller ranks it.
-func (p *plan) options(c *evaluation.Container, a evaluation.Action, why need) []option {
-	others := p.domainsBesides(c, a.Replaces)
-	barred := p.barredMachines(c, a.Replaces)
-	bytes := copyBytes(c)
-	byDomain := map[fleet.FailureDomain]option{} // caches the figures that all datanodes of a machine have in common
-	options := make([]option, 0, len(p.targets))
-	var mostFree int64
-	for _, n := range p.targets {
-		level := p.levelFor(n, bytes) // how full the datanode would get
-		allowedLevel := p.Forecast.copyWork(why, n.ID).StopsAt()
-		isRefused := level > allowedLevel && !p.isTrial // a trial goes on, to find out how much space is missing
-		if isRefused {
-			continue
-		}
-		if !p.mayHold(c, n) || slices.Contains(barred, n.Domain) {
-			continue
-		}
-		o, known := byDomain[n.Domain]
-		if !known {
-			domains := append(others, n.Domain)
-			o = option{exposure: c.Exposure(domains), oneMachine: oneIf(dependsOnOneMachine(c, domains))}
-			byDomain[n.Domain] = o
-		}
-		// An action with Safer only serves a better spread over the failure domains.
-		if a.Safer && !isSafer(c, others, n.Domain, o.exposure) {
-			continue
-		}
-		o.node = n
-		o.level = level
-		o.overdrawn = oneIf(level > allowedLevel)
-		o.free = p.available(n, diskspace.Full) - int64(bytes)
-		options = append(options, o)
-		mostFree = max(mostFree, o.free)
+// canTakeOrderNow reports whether a datanode can be ordered to write a replica or shard in this round.
+func (p *plan) canTakeOrderNow(target option, why need) bool {
+	if !p.withinLimits(target.node.ID, noSource, fullShare) {
+		return false // the datanode or the cluster is busy with other orders
 	}
-	// Among nearly full datanodes, one with less than half the free space of the emptiest comes later.
-	for i, o := range options {
-		options[i].crowded = oneIf(o.level == diskspace.Full && 2*o.free < mostFree)
+	// A nearly full datanode that is about to delete old copies does that first, so that it does not fill up meanwhile.
+	return !p.awaitsDeletions(target.node, target.level, why)
+}
+
+// options returns the datanodes that may get the new replica or shard of an action, including those that are busy now.
+// Each option is rated for free space and for safety, so that compareOptions can rank it.
+func (p *plan) options(container *evaluation.Container, action evaluation.Action, why need) []option {
+	options := p.optionsWithSpace(container, action, why)
+
+	otherCopies := p.domainsBesides(container, action.Replaces)
+	rateSafety(options, container, otherCopies)
+	if action.Safer {
+		// The action's only purpose is to spread the container better over machines and racks, so drop the datanodes
+		// that would not achieve that.
+		options = slices.DeleteFunc(options, func(candidate option) bool {
+			return !isSafer(container, otherCopies, candidate.node.Domain, candidate.exposure)
+		})
+	}
+
+	markCrowded(options)
+	return options
+}
+
+// optionsWithSpace returns the datanodes that may hold the new replica or shard of an action, and have space for it.
+// Each option says how full its datanode would be after the write.
+func (p *plan) optionsWithSpace(container *evaluation.Container, action evaluation.Action, why need) []option {
+	barredMachines := p.barredMachines(container, action.Replaces)
+	bytes := copyBytes(container)
+
+	options := make([]option, 0, len(p.targets))
+	for _, node := range p.targets {
+		// Each kind of work may fill a disk only up to a certain level.
+		work := p.Forecast.copyWork(why, node.ID)
+		levelAfterWrite := p.levelFor(node, bytes)
+		lacksSpace := levelAfterWrite > work.StopsAt()
+		// A trial is only a simulation. It overfills datanodes to find out how much space is missing.
+		if lacksSpace && !p.isTrial {
+			continue
+		}
+		if !p.mayHold(container, node) || slices.Contains(barredMachines, node.Domain) {
+			continue
+		}
+		options = append(options, option{
+			node:      node,
+			level:     levelAfterWrite,
+			overdrawn: oneIf(lacksSpace),
+			free:      p.available(node, diskspace.Full) - int64(bytes),
+		})
 	}
 	return options
+}
+
+// rateSafety records in each option how badly the loss of one machine or rack could hit a container, if the container's
+// new copy went to that datanode. otherCopies has the failure domains of the container's other copies.
+func rateSafety(options []option, container *evaluation.Container, otherCopies []fleet.FailureDomain) {
+	// All datanodes of a machine get the same rating, so it is computed only once.
+	type rating struct{ exposure, oneMachine int }
+	byMachine := map[fleet.FailureDomain]rating{}
+
+	for i := range options {
+		machine := options[i].node.Domain
+		rated, known := byMachine[machine]
+		if !known {
+			domains := append(otherCopies, machine)
+			rated.exposure = container.Exposure(domains)
+			rated.oneMachine = oneIf(dependsOnOneMachine(container, domains))
+			byMachine[machine] = rated
+		}
+		options[i].exposure = rated.exposure
+		options[i].oneMachine = rated.oneMachine
+	}
+}
+
+// markCrowded lowers the rank of each nearly full datanode that has less than half the free space of the emptiest
+// option.
+func markCrowded(options []option) {
+	var mostFree int64
+	for _, candidate := range options {
+		mostFree = max(mostFree, candidate.free)
+	}
+	for i, candidate := range options {
+		isNearlyFull := candidate.level == diskspace.Full // Full is the next level that the datanode would reach
+		options[i].crowded = oneIf(isNearlyFull && 2*candidate.free < mostFree)
+	}
 }
 
 func oneIf(condition bool) int {
@@ -112,20 +161,25 @@ func isSafer(c *evaluation.Container, others []fleet.FailureDomain, to fleet.Fai
 	return exposure < c.Exposure(c.DomainsWithout(""))
 }
 
-// domainsBesides returns the failure domains that a container's replicas or shards will be in when its running and
-// planned orders are done. It leaves out dead datanodes, and the datanode with the id member.
-func (p *plan) domainsBesides(c *evaluation.Container, member string) []fleet.FailureDomain {
-	replaced := []string{member}
+// domainsBesides returns the failure domains that a container's replicas or shards will be in once its running and
+// planned orders are done. It leaves out the copy on excludedNode, and the copies on dead datanodes.
+func (p *plan) domainsBesides(container *evaluation.Container, excludedNode string) []fleet.FailureDomain {
 	var domains []fleet.FailureDomain
-	for _, s := range p.load.additions(c.Info.Id) {
-		if !isMember(c, s.Node) {
-			domains = append(domains, p.Datanodes[s.Node].Domain)
-			replaced = append(replaced, s.Replaces)
+
+	// The datanodes that are joining the replica set.
+	var replacedNodes []string
+	for _, step := range p.load.additions(container.Info.Id) {
+		if !isMember(container, step.Node) {
+			domains = append(domains, p.Datanodes[step.Node].Domain)
+			replacedNodes = append(replacedNodes, step.Replaces)
 		}
 	}
-	for _, r := range c.Members() {
-		if r.Node.Health != fleet.Dead && !slices.Contains(replaced, r.Node.ID) {
-			domains = append(domains, r.Node.Domain)
+
+	// The datanodes that stay in it.
+	for _, held := range container.Members() {
+		isLeftOut := held.Node.ID == excludedNode || slices.Contains(replacedNodes, held.Node.ID)
+		if !isLeftOut && held.Node.Health != fleet.Dead {
+			domains = append(domains, held.Node.Domain)
 		}
 	}
 	return domains

@@ -64,32 +64,25 @@ func PublicGrants(grants []Grant) bool {
 // awsExec is the canonical id of the AWS service in aws-exec-read.
 const awsExec = "6aa5a366c34c1cbe25dc49211496e913e0351eb0e8c37aa3477e40942ec6b97c"
 
-// byGrant decides by ACL and ownership, for an action that the bucket policy does not allow. Callers who act for the
-// account, such as users and roles of IAM, own nothing themselves, and get no rights merely by signing.
-func (q *Question) byGrant(n need) Decision {
-	switch n {
+// byGrant decides by ownership and ACLs on an action that the bucket policy does not allow. required says what the
+// action demands of the caller.
+//
+// IAM users and roles act on behalf of the account, which owns all that they create. So unlike standalone users, they
+// get no rights from ownership, or merely from having signed the request.
+func (q *Question) byGrant(required need) Decision {
+	switch required {
 	case needSigned:
 		if q.actsForAccount() {
 			return deny("no policy allows it")
 		}
 		return allow("signed")
 	case needBucketOwner:
-		// This is the default for all actions without a rule of their own, including those of IAM.
-		if q.OwnAccessKeys && !q.actsForAccount() {
-			return allow("users may manage their own access keys")
-		}
-		if q.actsForAccount() || q.ARN != "" { // nobody owns a resource outside S3
-			return deny("no policy allows it")
-		}
-		if q.ownsBucket() {
-			return allow("the caller owns the bucket")
-		}
-		return deny("not the owner of the bucket, and no policy allows it")
+		return q.byDefaultOwnerRule()
 	case needInitiator:
-		// For these actions, q.Object stands for the upload.
-		canOwn := q.Caller != "" && !q.actsForAccount()
+		// These actions are about a multipart upload, which q.Object stands for.
+		isStandaloneUser := q.Caller != "" && !q.actsForAccount()
 		matchesOwner := q.Object != nil && q.Object.Owner == q.Caller
-		beganUpload := canOwn && matchesOwner
+		beganUpload := isStandaloneUser && matchesOwner
 		if q.ownsBucket() || beganUpload {
 			return allow("the caller began the upload or owns the bucket")
 		}
@@ -100,7 +93,24 @@ func (q *Question) byGrant(n need) Decision {
 		}
 		return deny("not the owner of the object, and no policy allows it")
 	}
-	return q.byOwnerOrACL(n)
+	return q.byOwnerOrACL(required)
+}
+
+// byDefaultOwnerRule decides on an action that has no rule of its own, which includes all actions of IAM. Without a
+// policy, users may perform such an action only on what they own: their access keys and their buckets.
+func (q *Question) byDefaultOwnerRule() Decision {
+	isOutsideS3 := q.ARN != "" // a resource of S3 is given by q.Bucket and q.Key instead
+	switch {
+	case q.actsForAccount(): // IAM users and roles own nothing themselves
+		return deny("no policy allows it")
+	case q.OwnAccessKeys:
+		return allow("users may manage their own access keys")
+	case isOutsideS3: // such a resource has no owner
+		return deny("no policy allows it")
+	case q.ownsBucket():
+		return allow("the caller owns the bucket")
+	}
+	return deny("not the owner of the bucket, and no policy allows it")
 }
 
 // byOwnerOrACL decides on a need that the ACL of the bucket or of the object can grant.

@@ -29,67 +29,105 @@ func (k ambiguousKey) isTag() bool { return withoutTagName(k.name) != k.name }
 
 func (k ambiguousKey) isGroups() bool { return k.name == "jwt:groups" || k.name == "aws:groups" }
 
-// findAmbiguousKeys collects the statement's condition keys and variables whose value can be understood in several
-// ways: the claims of an identity provider, which may be unverified, and tags, whose names may differ only in case.
+// findAmbiguousKeys fills s.ambiguousKeys with the keys in the statement whose value in a request may be open to
+// interpretation. The statement is later evaluated once for each interpretation.
+//
+// Two kinds of keys are affected. An identity provider's claims may be unverified. And the name of a tag may match
+// several tags, such as "team" and "Team".
 func (s *statement) findAmbiguousKeys() {
-	add := func(k ambiguousKey) {
-		fromProvider := IsClaimKey(k.name) || k.isGroups()
-		// A tag as the key of a condition needs no entry, because holdsFor handles its several values.
-		tagInVariable := k.isVariable && k.isTag()
-		ambiguous := fromProvider || tagInVariable
-		if ambiguous && !slices.Contains(s.ambiguousKeys, k) {
-			s.ambiguousKeys = append(s.ambiguousKeys, k)
+	add := func(key ambiguousKey) {
+		if !slices.Contains(s.ambiguousKeys, key) {
+			s.ambiguousKeys = append(s.ambiguousKeys, key)
 		}
 	}
+
+	// Among the keys that conditions test, tags need no entry, because a condition can test several values itself.
 	patterns := slices.Clone(s.resources)
-	for i := range s.conditions {
-		patterns = append(patterns, s.conditions[i].values...)
-		add(ambiguousKey{name: s.conditions[i].key})
+	for _, condition := range s.conditions {
+		if key := (ambiguousKey{name: condition.key}); key.isClaim() {
+			add(key)
+		}
+		patterns = append(patterns, condition.values...)
 	}
-	for _, p := range patterns {
-		for _, v := range p.vars {
-			add(ambiguousKey{name: v.name, isVariable: true})
+
+	// A ${variable} expands to a single value, so here tags count too.
+	for _, pattern := range patterns {
+		for _, variable := range pattern.vars {
+			key := ambiguousKey{name: variable.name, isVariable: true}
+			if key.isClaim() || key.isTag() {
+				add(key)
+			}
 		}
 	}
 }
 
-// readings returns the ways in which the condition key can be understood in q, each as a list of values. It returns nil
-// if the key is not ambiguous in q, or if the budget is used up.
-func (k ambiguousKey) readings(q *Question) [][]string {
-	if q.ConditionKeys == nil || !q.budget().spend(stepsPerValue) {
+// isClaim reports whether the key's value can come from the token of an identity provider.
+func (k ambiguousKey) isClaim() bool { return IsClaimKey(k.name) || k.isGroups() }
+
+// readings returns the possible interpretations of the key in a request, each as a list of values. It returns nil if
+// there is only one. The key names either a tag or a claim of an identity provider.
+func (k ambiguousKey) readings(question *Question) [][]string {
+	if question.ConditionKeys == nil {
 		return nil
 	}
-	keys := q.ConditionKeys
-	switch values := keys.Values(k.name); {
-	case k.isTag() && len(values) > 1: // tags such as "team" and "Team": each value is a reading
-		return slices.Collect(slices.Chunk(values, 1))
-	case k.isTag(), len(values) != 1:
-		// A single tag is clear, and so is a claim that is absent or a real list.
+	if !question.budget().spend(stepsPerValue) {
+		return nil // the request has used up its budget for evaluating policies, and will be denied anyway
+	}
+
+	values := question.ConditionKeys.Values(k.name)
+	if !k.isTag() {
+		return k.claimReadings(values, question.ConditionKeys)
+	}
+	if len(values) <= 1 {
 		return nil
-	case k.isVariable && !namesOneFolder(values[0]), slices.Contains(keys.Values(UnverifiedClaims), k.name):
-		// In home/${jwt:name}/*, the name "ann/private" would reach into ann's folder, and an unverified claim may be
-		// another person's. So the second reading is that the claim is absent.
-		return [][]string{values, nil}
-	case k.isGroups() && len(keys.Values(GroupsInText)) > 0:
-		// "a,b" is either one group, or also the groups a and b.
-		return [][]string{values, slices.Concat(values, keys.Values(GroupsInText))}
+	}
+	// Several tags match the name, such as "team" and "Team". The value of each tag is one reading.
+	return slices.Collect(slices.Chunk(values, 1))
+}
+
+// claimReadings returns the possible interpretations of an identity provider's claim that has the given values, or nil
+// if there is only one. It gets further facts about the provider's token from two internal entries of keys.
+func (k ambiguousKey) claimReadings(values []string, keys ConditionKeys) [][]string {
+	if len(values) != 1 { // the claim is absent, or a proper list
+		return nil
+	}
+	var absent []string // the second reading of a claim that cannot be trusted
+
+	// In home/${jwt:name}/*, the name "ann/private" would reach into ann's folder.
+	if k.isVariable && !namesOneFolder(values[0]) {
+		return [][]string{values, absent}
+	}
+	// A claim that the provider has not verified, such as an email address, may belong to another person.
+	if unverified := keys.Values(UnverifiedClaims); slices.Contains(unverified, k.name) {
+		return [][]string{values, absent}
+	}
+	// The text "a,b" may name just one group, or the groups a and b as well.
+	if k.isGroups() {
+		if splitAtCommas := keys.Values(GroupsInText); len(splitAtCommas) > 0 {
+			return [][]string{values, slices.Concat(values, splitAtCommas)}
+		}
 	}
 	return nil
 }
 
 func namesOneFolder(value string) bool { return value != "" && !strings.Contains(value, "/") }
 
-// matchesReadings evaluates the statement once for each possible set of values ("reading") of the condition key
-// ambiguousKeys[n]. To be safe, an Allow matches only if it does with all readings, and a Deny if it does with any.
-func (s *statement) matchesReadings(q *Question, n int, readings [][]string) bool {
-	// The copy of the question gets one reading at a time. The copy of the statement recurses into the later keys.
-	withReading := *q
-	withLaterKeys := *s
-	withReading.Budget = q.budget()
-	withLaterKeys.ambiguousKeys = s.ambiguousKeys[n+1:]
+// matchesReadings reports whether the statement matches a question in which the key s.ambiguousKeys[keyIndex] has
+// several possible readings. For example, an unverified email address is read both as given and as absent. To be safe,
+// an Allow must match with every reading, whereas one reading is enough for a Deny.
+func (s *statement) matchesReadings(question *Question, keyIndex int, readings [][]string) bool {
+	keyName := s.ambiguousKeys[keyIndex].name
+
+	// matches calls this function for the first key that it finds ambiguous. Leave it only the later keys, so that the
+	// recursion tries all combinations of readings, and ends.
+	remaining := *s
+	remaining.ambiguousKeys = s.ambiguousKeys[keyIndex+1:]
+
+	variant := *question
+	variant.Budget = question.budget() // the work on the copy counts towards the limit of the original
 	for _, values := range readings {
-		withReading.ConditionKeys = changedKeys{q.ConditionKeys, s.ambiguousKeys[n].name, values}
-		matches, _ := withLaterKeys.matches(&withReading) // the second result only says how the caller is named
+		variant.ConditionKeys = changedKeys{question.ConditionKeys, keyName, values}
+		matches, _ := remaining.matches(&variant)
 		if s.allow && !matches {
 			return false
 		}
@@ -97,5 +135,5 @@ func (s *statement) matchesReadings(q *Question, n int, readings [][]string) boo
 			return true
 		}
 	}
-	return s.allow
+	return s.allow // an Allow has matched with every reading, or a Deny with none
 }

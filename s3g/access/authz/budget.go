@@ -12,7 +12,6 @@ const (
 	stepsPerRequest  = 1 << 28
 	stepsPerDecision = 1 << 17 // are added, so that requests for many keys have more
 	stepsPerValue    = 64      // to look one up or to compare it, apart from its length
-	stepsPerMark     = 32      // for each character in a search for a part with ?
 )
 
 func (b *Budget) usedUp() bool { return b.spent > stepsPerRequest }
@@ -31,32 +30,48 @@ func (q *Question) budget() *Budget {
 	return q.Budget
 }
 
-// withinBudget returns the result of decide, or a denial if statements were skipped because the budget is used up.
+// withinBudget returns the result of decide, or a denial if the request exceeds its budget for evaluating policies.
 func (q *Question) withinBudget(decide func() Decision) Decision {
-	b := q.budget()
-	if !b.usedUp() {
-		// Each decision gets a credit of steps, so that a request with many decisions, such as DeleteObjects, has a
-		// larger budget.
-		b.spent -= stepsPerDecision
-		if d := decide(); !b.usedUp() {
-			return d
-		}
+	const tooMuchWork = "the patterns and conditions of the policies are too much work for this request"
+	budget := q.budget()
+	if budget.usedUp() {
+		return deny(tooMuchWork)
 	}
-	return deny("the patterns and conditions of the policies are too much work for this request")
+
+	// The budget grows with each decision, because a request such as DeleteObjects legitimately needs many.
+	budget.credit(stepsPerDecision)
+	decision := decide()
+	if budget.usedUp() {
+		// The budget ran out midway, so decide may have skipped a Deny statement.
+		return deny(tooMuchWork)
+	}
+	return decision
 }
 
-// searchSteps estimates the work of matching the expanded pattern p against s, in steps of about a nanosecond.
-func searchSteps(p, s string) int {
-	switch {
-	case strings.Count(p, star) < 2:
-		// With at most one *, only the start and the end of s are compared, and the size of policies limits that work.
+// credit makes more steps available.
+func (b *Budget) credit(steps int) { b.spent -= int64(steps) }
+
+// searchSteps estimates the work of matching text against a wildcard pattern, in steps of about a nanosecond.
+func searchSteps(pattern, text string) int {
+	// With at most one *, only the two ends of text are compared. The size limit of policies bounds that work.
+	if strings.Count(pattern, star) < 2 {
 		return 0
-	case strings.Contains(p, questionMark):
-		// This is (characters) * (steps per character). For each character, cutThrough shifts up to len(p) bits.
-		// So a character has a fixed cost, plus one step for every stepsPerMark bits.
-		return (stepsPerValue + len(p) + len(s)) * (stepsPerMark + len(p)/stepsPerMark)
 	}
-	return stepsPerValue + len(p) + len(s)
+
+	// What lies between two stars has to be searched for, which takes a fixed overhead plus one step per byte.
+	plainSearch := stepsPerValue + len(pattern) + len(text)
+	if !strings.Contains(pattern, questionMark) {
+		return plainSearch
+	}
+
+	// A search with ? is many times slower. For each character of text it updates a bit set, which has up to one bit
+	// for each character of the pattern.
+	const (
+		stepsPerUpdate = 32
+		bitsPerStep    = 32
+	)
+	slowdown := stepsPerUpdate + len(pattern)/bitsPerStep
+	return plainSearch * slowdown
 }
 
 // match is the function match within the budget.
@@ -67,15 +82,18 @@ func (q *Question) test(op operator, p, v string) bool {
 	return q.budget().spend(stepsPerValue+len(v)+searchSteps(p, v)) && op.test(p, v)
 }
 
-// expand returns the pattern with its variables replaced, and charges the work to the budget. It returns false if a
-// variable has no value, or if the budget is used up.
-func (q *Question) expand(p *pattern) (string, bool) {
-	if len(p.vars) == 0 {
-		return p.end, true
+// expand returns the text of a pattern with its variables replaced, and charges the work to the budget. It returns
+// false if a variable has no value, or if the budget is used up.
+func (q *Question) expand(pattern *pattern) (string, bool) {
+	if len(pattern.vars) == 0 {
+		return pattern.end, true // this field holds the text after the last variable, so here the whole pattern
 	}
-	if !q.budget().spend(stepsPerValue * len(p.vars)) {
+
+	// The lookups are charged in advance, and the text once its length is known.
+	if !q.budget().spend(stepsPerValue * len(pattern.vars)) {
 		return "", false
 	}
-	text, ok := p.expanded(q.ConditionKeys)
-	return text, q.budget().spend(len(text)) && ok
+	text, hasAllValues := pattern.expanded(q.ConditionKeys)
+	withinBudget := q.budget().spend(len(text))
+	return text, hasAllValues && withinBudget
 }

@@ -75,7 +75,7 @@ var negations = map[string]string{
 
 // parseConditions reads the value of Condition, which has the form {OPERATOR: {KEY: VALUES}}. Each key becomes one
 // condition.
-func parseConditions(n *node, l language, hasVariables bool) ([]condition, error) {
+func parseConditions(n *node, kind policyKind, hasVariables bool) ([]condition, error) {
 	if n.kind != jsonObject {
 		return nil, malformed("Invalid policy syntax.")
 	}
@@ -90,9 +90,9 @@ func parseConditions(n *node, l language, hasVariables bool) ([]condition, error
 		}
 		for _, kv := range f.value.fields {
 			c := withOperator
-			err := c.read(&kv, l, hasVariables)
-			if err == nil && l.minio {
-				err = c.asOnMinIO(f.name, kv.name)
+			err := c.read(&kv, kind, hasVariables)
+			if err == nil && kind.minio {
+				err = c.adaptToMinIO(f.name, kv.name)
 			}
 			if err != nil {
 				return nil, err
@@ -127,9 +127,9 @@ func parseOperator(name string) (c condition, ok bool) {
 }
 
 // read sets the key and the values of c from a field such as "s3:prefix": ["a/", "b/"].
-func (c *condition) read(kv *field, l language, hasVariables bool) error {
+func (c *condition) read(kv *field, kind policyKind, hasVariables bool) error {
 	c.key = strings.ToLower(kv.name)
-	ofAnyService := l.ofIAM && strings.Contains(c.key, ":") // policies of IAM are not limited to the keys of S3
+	ofAnyService := kind.ofIAM && strings.Contains(c.key, ":") // policies of IAM are not limited to the keys of S3
 	if !knownKey(c.key) && !ofAnyService {
 		return malformed("Policy has an invalid condition key")
 	}
@@ -148,54 +148,72 @@ func (c *condition) read(kv *field, l language, hasVariables bool) error {
 	return nil
 }
 
-// holds reports whether the request meets the condition. If the request does not have the key,
-// only negated operators, …IfExists and ForAllValues are met. allow is the effect of the statement.
-func (c *condition) holds(q *Question, allow bool) bool {
+// holds reports whether the request in q meets the condition. inAllow is true if the condition belongs to an Allow, and
+// false for a Deny. The effect matters when the value of the condition key is uncertain.
+func (c *condition) holds(q *Question, inAllow bool) bool {
 	if q.someRequest {
-		return c.holdsForSomeRequest(q, allow)
+		// There is no real request to take values from: q asks whether any request could be allowed.
+		return c.holdsForSomeRequest(q, inAllow)
 	}
 	if c.minioKey != "" {
-		return c.holdsOnMinIO(q, allow)
+		// The policy was written for MinIO, which computes the value of this key differently.
+		return c.holdsOnMinIO(q, inAllow)
 	}
-	return c.holdsFor(q.ConditionKeys.Values(c.key), q, allow)
+	return c.holdsFor(q.ConditionKeys.Values(c.key), q, inAllow)
 }
 
 // UnknownAddress is the value of aws:SourceIp if the client may be anywhere. No Allow that depends on the address
 // applies then, and every such Deny does.
 const UnknownAddress = "unknown"
 
-// holdsFor reports whether the condition is met if its key has these values in the request. allow is true if the
-// condition belongs to an Allow, and false for a Deny.
-func (c *condition) holdsFor(values []string, q *Question, allow bool) bool {
+// holdsFor reports whether the condition is met when the request has the given values for the condition key. inAllow is
+// true if the condition belongs to an Allow, and false for a Deny. An uncertain value counts against the caller.
+func (c *condition) holdsFor(values []string, q *Question, inAllow bool) bool {
 	// On MinIO, keys such as aws:referer are empty instead of absent.
 	if len(values) == 0 && c.neverAbsent {
 		values = []string{""}
 	}
-	switch {
-	case c.key == "aws:sourceip" && slices.Contains(values, UnknownAddress):
-		// The client may be anywhere, so no Allow on addresses applies, and every such Deny does.
-		return !allow
-	case len(values) > 1 && withoutTagName(c.key) != c.key:
-		// The key names a tag, and there are several, such as "team" and "Team". An Allow must hold for all of them,
-		// and a Deny for one.
-		holds := func(v string) bool { return c.holdsFor([]string{v}, q, allow) }
-		if allow {
-			return trueForAll(values, holds)
+
+	// The client may be anywhere, so no Allow that depends on the address applies, and every such Deny does.
+	if c.key == "aws:sourceip" && slices.Contains(values, UnknownAddress) {
+		return !inAllow
+	}
+
+	// A key that names one tag has several values if there are tags such as "team" and "Team". Either tag may be meant,
+	// so an Allow must hold for all of them, while one is enough for a Deny.
+	isAmbiguousTag := len(values) > 1 && withoutTagName(c.key) != c.key
+	if isAmbiguousTag {
+		holdsForTag := func(value string) bool { return c.applyOperator([]string{value}, q, inAllow) }
+		if inAllow {
+			return trueForAll(values, holdsForTag)
 		}
-		return slices.ContainsFunc(values, holds)
-	case c.op.null:
-		return c.null(len(values) == 0)
-	case len(values) == 0 && c.forAny:
+		return slices.ContainsFunc(values, holdsForTag)
+	}
+
+	return c.applyOperator(values, q, inAllow)
+}
+
+// applyOperator evaluates the condition's operator, with modifiers such as ForAllValues, on the values that the request
+// has for the condition key. inAllow says whether the condition belongs to an Allow.
+func (c *condition) applyOperator(values []string, q *Question, inAllow bool) bool {
+	isAbsent := len(values) == 0
+	switch {
+	case c.op.null: // the operator Null only tests whether the key is absent
+		return c.null(isAbsent)
+	case isAbsent && c.forAny: // ForAnyValue needs at least one value, unless IfExists makes the key optional
 		return c.ifExists
-	case len(values) == 0:
+	case isAbsent:
 		return c.toleratesAbsence()
 	}
-	accepted := func(v string) bool { return c.accepts(v, q, allow) }
-	noneMayMatch := c.negated && !c.forAny // such as a plain StringNotEquals
-	if c.forAll || noneMayMatch {
-		return trueForAll(values, accepted)
+
+	// Normally one accepted value is enough. But a negated operator without ForAnyValue works like ForAllValues:
+	// StringNotEquals "a" requires every value to differ from "a".
+	impliesForAll := c.negated && !c.forAny
+	isAccepted := func(value string) bool { return c.accepts(value, q, inAllow) }
+	if c.forAll || impliesForAll {
+		return trueForAll(values, isAccepted)
 	}
-	return slices.ContainsFunc(values, accepted)
+	return slices.ContainsFunc(values, isAccepted)
 }
 
 // trueForAll reports whether no value fails the test.

@@ -38,11 +38,11 @@ type Question struct {
 	Caller    string
 	Principal *Principal // nil for anonymous callers, and for users without IAM policies
 	Action    string     // s3:GetObject
-	// Alias is the action that MinIO asks for in this request, if that does not follow from Action. Statements in
+	// MinIOAction is the action that MinIO asks for in this request, if that does not follow from Action. Statements in
 	// MinIO's language are about it. Those in AWS's language can name it too if it belongs to the admin API.
-	Alias string
-	// OrAlias is a second action that is sufficient on MinIO; "": none.
-	OrAlias string
+	MinIOAction string
+	// SecondMinIOAction is a second action that is sufficient on MinIO; "": none.
+	SecondMinIOAction string
 	// NotOnMinIO reports whether MinIO refuses the request whatever its policies say.
 	NotOnMinIO bool
 	ARN        string // of the resource, if it is not one of S3
@@ -76,7 +76,7 @@ func (q *Question) resourceARN() string {
 		return q.ARN
 	}
 	if q.cachedARN == "" {
-		q.cachedARN = bucketARN + q.Resource()
+		q.cachedARN = s3ARNPrefix + q.Resource()
 	}
 	return q.cachedARN
 }
@@ -98,10 +98,11 @@ type Decision struct {
 func allow(format string, args ...any) Decision { return Decision{true, fmt.Sprintf(format, args...)} }
 func deny(format string, args ...any) Decision  { return Decision{false, fmt.Sprintf(format, args...)} }
 
-// Decide decides in AWS's order. An explicit Deny in any policy wins. Otherwise, the bucket policy,
-// the ACL, ownership or an identity policy must allow the action. The permissions boundary and the
-// session policy limit this, unless the bucket policy names the caller itself (see Limit). Everything else
-// is denied.
+// Decide returns whether the caller may perform the action, and why. It handles the special kinds of questions, and
+// leaves AWS's ordinary rules to decide. If evaluating the policies takes more work than the request's Budget permits,
+// the action is denied.
+//
+// For the actions ReadHistory and Undo, Decide clears q.Bucket.Policy.
 func (q *Question) Decide() Decision {
 	if q.isAboutMissingObject() {
 		return q.decideMissing()
@@ -109,83 +110,114 @@ func (q *Question) Decide() Decision {
 	if q.Past != nil {
 		return q.decidePast()
 	}
+
+	// A bucket policy cannot grant these two rights, or everyone who may write the policy could take them.
 	if q.Action == ReadHistory || q.Action == Undo {
-		q.Bucket.Policy = nil // otherwise everyone who may write a bucket policy could take these rights
+		q.Bucket.Policy = nil
 	}
-	d := q.withinBudget(q.decide)
-	if !d.Allowed && q.OrAlias != "" { // MinIO accepts either of two actions
-		other := *q
-		other.Alias = q.OrAlias
-		if second := other.withinBudget(other.decide); second.Allowed {
-			return second
-		}
+	decision := q.withinBudget(q.decide)
+	if decision.Allowed || q.SecondMinIOAction == "" {
+		return decision
 	}
-	return d
+
+	// For some operations MinIO accepts either of two actions, such as s3:ListBucket or s3:HeadBucket. A policy that
+	// was written for MinIO may allow only the second action, so try again with that name.
+	retry := *q
+	retry.MinIOAction = q.SecondMinIOAction
+	if second := retry.withinBudget(retry.decide); second.Allowed {
+		return second
+	}
+	return decision
 }
 
-// decide applies the rules of Decide to one action on the present state of a bucket. Denials come first. Then the
-// bucket policy, an ACL, ownership or an identity policy must allow the action, within limits such as a permissions
-// boundary.
+// decide applies AWS's rules to one action. An explicit Deny wins. Otherwise something must allow the action, and the
+// caller's limits, such as a permissions boundary, must allow it too.
 func (q *Question) decide() Decision {
-	if by, s := q.Principal.denial(q); s != nil {
-		return deny("%s of policy %s denies it", s.name(), by)
+	if policyName, denial := q.Principal.denial(q); denial != nil {
+		return deny("%s of policy %s denies it", denial.name(), policyName)
 	}
-	// This comes before the bucket policy is read, so that the policy cannot lock out the owner.
+
+	// This check comes before the bucket policy is read, so that the policy cannot lock out the owner.
 	rootOrOwner := q.isRoot() || q.ownsBucket()
 	if rootOrOwner && managesBucketPolicy(q.Action) {
-		return q.Principal.applyLimits(q, notNamed, allow("the bucket's owner may always manage its policy"))
+		return q.Principal.applyAllLimits(q, allow("the bucket's owner may always manage its policy"))
 	}
+
+	bucketStatement, callerNaming := q.Bucket.Policy.find(q)
+	if bucketStatement != nil && !bucketStatement.allow {
+		return deny("policy %s denies it", bucketStatement.name())
+	}
+
+	// Many clients send a private ACL with every upload, so setting such an ACL needs no Allow.
 	setsFirstACL := q.Action == "s3:PutObjectAcl" && q.writesObject()
-	s, how := q.Bucket.Policy.find(q)
-	switch {
-	case s != nil && !s.allow:
-		return deny("policy %s denies it", s.name())
-	case setsFirstACL && !q.Shares:
-		// Many clients send a private ACL with every upload, so that needs no Allow.
+	if setsFirstACL && !q.Shares {
 		return allow("the ACL of the new object shares nothing")
-	case q.isRoot():
-		return q.Principal.applyLimits(q, notNamed, allow("the root credentials"))
-	case how == accountNamed: // an Allow for the whole account leaves the decision to the identity policies
-		s = nil
 	}
-	d, byPolicy := q.byResource(s)
-	// Only here does the naming matter: a bucket policy that names the caller itself overrides ordinary limits.
-	if byPolicy {
-		return q.Principal.applyLimits(q, how, d)
+	if q.isRoot() {
+		return q.Principal.applyAllLimits(q, allow("the root credentials"))
 	}
-	if !d.Allowed {
-		if byIdentity, ok := q.Principal.allowed(q); ok {
-			d = byIdentity
-		}
-	}
-	return q.Principal.applyLimits(q, notNamed, d)
+	return q.findPermission(bucketStatement, callerNaming)
 }
 
-// byResource decides by the bucket policy, the ACLs, and the owners of the bucket and the object. s
-// is the statement of the bucket policy that allows the action, or nil. byPolicy reports whether s
-// decided.
-func (q *Question) byResource(s *statement) (d Decision, byPolicy bool) {
-	n := needs[q.Action]
-	// The Allow of a public policy does not count if the bucket has RestrictPublicBuckets.
-	policyConsents := s != nil && !q.restricted()
-	switch {
-	case n == needSigned && q.Caller == "":
+// findPermission decides on an action that no policy denies. It looks for a permission first on the resource (bucket
+// policy, ACLs and ownership), and then in the caller's identity policies. The result is subject to the caller's
+// limits, such as a permissions boundary.
+//
+// bucketAllow is the matching Allow of the bucket policy, or nil. callerNaming says whether its Principal element names
+// the caller itself, the caller's role, or only the account.
+func (q *Question) findPermission(bucketAllow *statement, callerNaming naming) Decision {
+	// As on AWS, an Allow for the whole account grants nothing by itself. It delegates to the identity policies.
+	if callerNaming == accountNamed {
+		bucketAllow = nil
+	}
+
+	decision, allowedByBucketPolicy := q.byResource(bucketAllow)
+	if allowedByBucketPolicy {
+		// A bucket policy that names the caller itself is exempt from some of the limits.
+		return q.Principal.applyLimits(q, callerNaming, decision)
+	}
+
+	if !decision.Allowed {
+		if byIdentity, found := q.Principal.allowByIdentityPolicy(q); found {
+			decision = byIdentity
+		}
+	}
+	return q.Principal.applyAllLimits(q, decision)
+}
+
+// byResource decides by the permissions on the resource: the bucket policy, the ACLs and ownership. bucketAllow is the
+// Allow of the bucket policy that matches q, or nil. byPolicy is true if that statement is what allows the action.
+func (q *Question) byResource(bucketAllow *statement) (decision Decision, byPolicy bool) {
+	requiredRight := needs[q.Action] // such as READ in the object's ACL, or merely a signed request
+	if requiredRight == needSigned && q.Caller == "" {
 		return deny("anonymous"), false
-	case !policyConsents && q.needsConsent():
-		// In another user's bucket, only the bucket policy can let a caller tag or share an object.
+	}
+	if q.lacksConsentToTagOrShare(bucketAllow) {
 		return deny("the bucket belongs to another user, and no policy allows it"), false
-	case s == nil:
-		return q.byGrant(n), false
 	}
-	reason := q.whyAllowIgnored(n)
-	if reason == "" {
-		return allow("policy %s allows it", s.name()), true
+	if bucketAllow == nil {
+		return q.byGrant(requiredRight), false
 	}
-	// The Allow has no effect, but an ACL or ownership may still be enough.
-	if d := q.byGrant(n); d.Allowed {
-		return d, false
+
+	// A matching Allow can still be ignored, for example for an object that the bucket's owner does not own.
+	whyIgnored := q.whyAllowIgnored(requiredRight)
+	if whyIgnored == "" {
+		return allow("policy %s allows it", bucketAllow.name()), true
 	}
-	return deny("%s", reason), false
+
+	// An ACL or ownership may be enough without the Allow.
+	if byGrant := q.byGrant(requiredRight); byGrant.Allowed {
+		return byGrant, false
+	}
+	return deny("%s", whyIgnored), false
+}
+
+// lacksConsentToTagOrShare reports whether the caller wants to tag or share an object in another user's bucket without
+// that user's consent. The consent is bucketAllow, the matching Allow of the bucket policy, which may be nil.
+func (q *Question) lacksConsentToTagOrShare(bucketAllow *statement) bool {
+	// The Allow of a public policy does not count if the bucket has RestrictPublicBuckets.
+	hasConsent := bucketAllow != nil && !q.publicPolicyIsRestricted()
+	return !hasConsent && q.needsConsent()
 }
 
 // whyAllowIgnored returns why an Allow of the bucket policy has no effect, "" if it has one. It has no effect
@@ -193,7 +225,7 @@ func (q *Question) byResource(s *statement) (d Decision, byPolicy bool) {
 // belong to the owner of the bucket.
 func (q *Question) whyAllowIgnored(n need) string {
 	switch {
-	case q.restricted():
+	case q.publicPolicyIsRestricted():
 		return "the policy is public, which the bucket restricts to its owner"
 	case n.ofObject() && q.objectOwner() != q.Bucket.Owner:
 		return "the policy does not speak for the owner of the object"
@@ -201,9 +233,9 @@ func (q *Question) whyAllowIgnored(n need) string {
 	return ""
 }
 
-// restricted reports whether the policy grants the caller nothing because it is public and
+// publicPolicyIsRestricted reports whether the policy grants the caller nothing because it is public and
 // the bucket restricts public policies to its owner.
-func (q *Question) restricted() bool {
+func (q *Question) publicPolicyIsRestricted() bool {
 	if !q.Bucket.RestrictPublicBuckets || q.inOwnOrAccountBucket() {
 		return false
 	}
@@ -261,14 +293,18 @@ func (q *Question) inOwnOrAccountBucket() bool { return q.Caller != "" && q.Call
 
 func (q *Question) ownsBucket() bool { return q.inOwnOrAccountBucket() && !q.actsForAccount() }
 
+// ownsObject reports whether the caller has an owner's rights to q.Object.
 func (q *Question) ownsObject() bool {
+	// Users and roles of IAM act on behalf of the account. They own nothing personally, not even what they have
+	// written, and get their rights only from policies and ACLs.
 	if q.actsForAccount() {
 		return false
 	}
-	if q.Object.New {
+	if q.Object.New { // the caller is writing the object with this request
 		return true
 	}
-	return q.Caller != "" && q.Caller == q.objectOwner()
+	isAnonymous := q.Caller == ""
+	return !isAnonymous && q.Caller == q.objectOwner()
 }
 
 // writesObject reports whether the question is about the object that the request is creating.
@@ -287,12 +323,17 @@ func (q *Question) objectOwner() string {
 	return q.Object.Owner
 }
 
-// Denied reports whether a policy explicitly denies the action, or may do so beyond the budget.
+// Denied reports whether a policy of the caller or of the bucket explicitly denies the action. Unlike Decide, it does
+// not ask whether anything allows the action.
 func (q *Question) Denied() bool {
-	if _, s := q.Principal.denial(q); s != nil {
+	if _, denial := q.Principal.denial(q); denial != nil {
 		return true
 	}
-	s, _ := q.Bucket.Policy.find(q)
-	bucketDenies := s != nil && !s.allow
-	return bucketDenies || q.budget().usedUp()
+	if matched, _ := q.Bucket.Policy.find(q); matched != nil && !matched.allow {
+		return true
+	}
+
+	// A request may spend only a limited amount of work on policies. Once that budget is used up, patterns stop
+	// matching, so the searches above may have missed a Deny. To be safe, assume that they have.
+	return q.budget().usedUp()
 }

@@ -22,48 +22,74 @@ type Past struct {
 	BeforeCaller func() bool
 }
 
-// decidePast decides on reading a bucket as it was earlier. The caller needs ReadHistory, and the right to the same
-// action on the present bucket. Public rights do not count, because a bucket keeps its history without the owner asking
-// for it. Neither do the grants of an old object to other users, because they can no longer be revoked.
+// decidePast decides whether the caller may read a bucket as it was at an earlier time. The caller needs the right
+// ReadHistory, and must be allowed the same action on the bucket as it is today.
 func (q *Question) decidePast() Decision {
 	if q.Caller == "" {
 		return deny("anonymous callers cannot read the history of a bucket")
 	}
-	// Ask the same question about the present, without public rights and without the object's grants to others.
-	present := *q
-	present.Past = nil
-	present.ignorePublicPolicy = true
-	present.Bucket.IgnorePublicACLs = true
-	if q.Object != nil {
-		owners := []string{identity.CanonicalID(q.Object.Owner), identity.CanonicalID(q.Bucket.Owner)}
-		present.Object = &Object{Owner: q.Object.Owner, Grants: slices.DeleteFunc(slices.Clone(q.Object.Grants),
-			func(g Grant) bool { return !slices.Contains(owners, g.ID) })}
+
+	today := q.aboutPresent()
+	decision := today.decideWithReadHistory()
+	if !decision.Allowed {
+		return decision
 	}
-	d := present.decideWithHistory()
-	if !d.Allowed {
-		return d
-	}
+
 	// The history must not be a way around a Deny on older versions, or on a folder such as ".snapshot/".
-	if older := present.ofVersions(); older.Denied() {
-		return deny("in the history: a policy denies %s", older.Action)
+	if versions := today.aboutVersions(); versions.Denied() {
+		return deny("in the history: a policy denies %s", versions.Action)
 	}
-	if q.Past.Folder != "" && present.deniedIn(q.Past.Folder) {
+	if q.Past.Folder != "" && today.deniedIn(q.Past.Folder) {
 		return deny("a policy denies it for %s", q.Past.Folder)
 	}
-	if len(q.ConditionKeys.Values("jwt:sub")) > 0 { // a session of single sign-on
-		// The right must also hold without claims such as the email address, which can pass to another person.
-		present.ConditionKeys = withoutReusableClaims(q.ConditionKeys)
-		if !present.decideWithHistory().Allowed {
-			return deny("the right depends on a claim that another person may have had at that time")
-		}
+
+	// Email addresses and user names can pass from one person to another. For example, a new user "ann" must not read
+	// what an earlier "ann" kept in home/${aws:username}/.
+	if today.dependsOnReusableClaim() {
+		return deny("the right depends on a claim that another person may have had at that time")
 	}
-	// A new user "ann" must not read what an earlier "ann" kept in home/${aws:username}/. So if the right disappears
-	// without the user name, it holds only for the time since the caller was created.
-	present.ConditionKeys = changedKeys{q.ConditionKeys, "aws:username", nil}
-	if !present.decideWithHistory().Allowed && q.Past.BeforeCaller() {
+	if today.dependsOnUserName() && q.Past.BeforeCaller() {
 		return deny("the right depends on the name of the user, who did not exist at that time")
 	}
-	return d
+	return decision
+}
+
+// aboutPresent turns a question about the history of a bucket into the same question about the bucket today. It leaves
+// out the permissions that do not extend to the history.
+func (q *Question) aboutPresent() Question {
+	present := *q
+	present.Past = nil
+
+	// A bucket keeps its history without the owner asking for it. Making the bucket public must not publish that
+	// history too.
+	present.ignorePublicPolicy = true
+	present.Bucket.IgnorePublicACLs = true
+
+	// The ACL of an object in the history cannot be edited, so its grants to other users could never be revoked.
+	if q.Object != nil {
+		owners := []string{identity.CanonicalID(q.Object.Owner), identity.CanonicalID(q.Bucket.Owner)}
+		isForOthers := func(grant Grant) bool { return !slices.Contains(owners, grant.ID) }
+		ownerGrants := slices.DeleteFunc(slices.Clone(q.Object.Grants), isForOthers)
+		present.Object = &Object{Owner: q.Object.Owner, Grants: ownerGrants}
+	}
+	return present
+}
+
+// dependsOnReusableClaim reports whether an allowed read of the history would be denied without the claims that an
+// identity provider can give to another person, such as the email address.
+func (q Question) dependsOnReusableClaim() bool {
+	usesSingleSignOn := len(q.ConditionKeys.Values("jwt:sub")) > 0
+	if !usesSingleSignOn {
+		return false
+	}
+	q.ConditionKeys = withoutReusableClaims(q.ConditionKeys)
+	return !q.decideWithReadHistory().Allowed
+}
+
+// dependsOnUserName reports whether an allowed read of the history would be denied if aws:username had no value.
+func (q Question) dependsOnUserName() bool {
+	q.ConditionKeys = changedKeys{ConditionKeys: q.ConditionKeys, name: "aws:username", values: nil}
+	return !q.decideWithReadHistory().Allowed
 }
 
 // withoutReusableClaims hides the claims that an identity provider can pass on to another person, such as jwt:email.
@@ -78,8 +104,8 @@ func withoutReusableClaims(keys ConditionKeys) ConditionKeys {
 	return keys
 }
 
-// decideWithHistory decides on q and on ReadHistory.
-func (q Question) decideWithHistory() Decision {
+// decideWithReadHistory is like Decide, but also requires the caller to have the right ReadHistory on the bucket.
+func (q Question) decideWithReadHistory() Decision {
 	history := Question{
 		Caller: q.Caller, Principal: q.Principal, Action: ReadHistory, Bucket: q.Bucket,
 		ConditionKeys: q.ConditionKeys, Budget: q.Budget,
@@ -92,34 +118,48 @@ func (q Question) decideWithHistory() Decision {
 	return d
 }
 
-// ofVersions returns the same question about older versions: s3:GetObjectVersion for s3:GetObject, or
-// s3:ListBucketVersions if the question is not about an object.
-func (q Question) ofVersions() *Question {
-	action := WithVersion(q.Action)
-	if q.Object == nil {
-		action = "s3:ListBucketVersions"
+// aboutVersions returns a copy of q that asks for the same access to older versions. For example, s3:GetObject becomes
+// s3:GetObjectVersion, and a listing becomes s3:ListBucketVersions.
+func (q Question) aboutVersions() *Question {
+	versionAction := WithVersion(q.Action)
+	switch {
+	case q.Object == nil:
+		q.Action = "s3:ListBucketVersions"
 		q.Key = ""
-	} else if action == q.Action { // the action has no counterpart for versions
-		action = "s3:GetObjectVersion"
+	case versionAction != q.Action:
+		q.Action = versionAction
+	default:
+		// The action has no separate name for versions, so the general right to read a version stands in for it.
+		q.Action = "s3:GetObjectVersion"
 	}
-	q.Action = action
-	// Without the alias, statements in MinIO's language would be asked about the action on the current version.
-	q.Alias = action
+
+	// For policies that were written for MinIO, s3:GetObjectVersion is normally translated back to s3:GetObject.
+	// Setting MinIOAction prevents that translation.
+	q.MinIOAction = q.Action
+
+	// These were computed from the old action and key.
 	q.cachedAction = ""
 	q.cachedARN = ""
 	return &q
 }
 
-// deniedIn reports whether a policy denies q with the prefix or the key as the request spells them:
-// below the folder, such as ".snapshot/monday/a.txt" for the key "a.txt".
+// deniedIn reports whether a policy explicitly denies q when it is asked through a virtual folder of the history.
+//
+// A request for ".snapshot/monday/a.txt" is authorized under the real key, "a.txt". But a Deny may name the path that
+// the client has sent, so deniedIn puts the folder ".snapshot/monday/" back.
 func (q Question) deniedIn(folder string) bool {
+	// A Deny can name the folder in a condition on the prefix of a listing. The resource is then unchanged.
+	folderInPrefix := q
 	if prefix := q.ConditionKeys.Values("s3:prefix"); len(prefix) > 0 {
-		q.ConditionKeys = WithPrefix(q.ConditionKeys, folder+prefix[0])
+		folderInPrefix.ConditionKeys = WithPrefix(q.ConditionKeys, folder+prefix[0])
 	}
-	spelled := q
-	spelled.Key = folder + q.Key
-	spelled.cachedARN = "" // was cached for the old key
-	return q.Denied() || spelled.Denied()
+
+	// A Deny can also name the folder in its resource, as in "bucket/.snapshot/*".
+	folderInResource := folderInPrefix
+	folderInResource.Key = folder + q.Key
+	folderInResource.cachedARN = "" // was computed from the old key
+
+	return folderInPrefix.Denied() || folderInResource.Denied()
 }
 
 // WithPrefix returns the condition keys of a listing that has the given prefix.
@@ -135,7 +175,7 @@ type changedKeys struct {
 }
 
 func (k changedKeys) Values(name string) []string {
-	if name == k.name || name == MinIOKey+k.name {
+	if name == k.name || name == MinIOValuePrefix+k.name {
 		return k.values
 	}
 	return k.ConditionKeys.Values(name)

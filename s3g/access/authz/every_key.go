@@ -25,7 +25,7 @@ func (p pattern) differsByObject() bool {
 
 // In MinIO's language, all condition keys about tags see the tags of the object that is read.
 func (c condition) differsByObject() bool {
-	keyDiffers := differsByObject(c.key) || strings.HasPrefix(c.realKey, RealTags)
+	keyDiffers := differsByObject(c.key) || strings.HasPrefix(c.realKey, RealTagsPrefix)
 	return keyDiffers || slices.ContainsFunc(c.values, pattern.differsByObject)
 }
 
@@ -48,28 +48,51 @@ func (s statement) forEveryKey() *statement {
 	return &s
 }
 
-// matchesResource reports whether the statement's expanded pattern p matches a resource. Two kinds of questions are
-// about many keys, and have a resource that ends with AnyKey: q.EveryKey asks whether all keys are allowed, and
-// q.someRequest whether at least one is.
-func (s *statement) matchesResource(q *Question, p, resource string) bool {
+// matchesResource reports whether one of the statement's resource patterns matches the resource of q. The variables in
+// the pattern have already been replaced.
+//
+// Most questions are about a single resource. A question about a whole folder has a resource such as "bucket/photos/*",
+// where the final "*" (AnyKey) is a placeholder for the names in the folder.
+func (s *statement) matchesResource(q *Question, pattern, resource string) bool {
+	if !q.isAboutManyKeys() {
+		return q.match(pattern, resource)
+	}
+
+	// The placeholder can also stand for a bucket, to ask whether the caller may create any. MinIO's rules append a
+	// slash to a bucket's name. Remove the slash, so that the placeholder comes last.
 	if q.someRequest && q.Bucket.Name == AnyKey {
-		// MinIO's language spells "any bucket" as "*/", which would hide the final AnyKey.
 		resource = strings.TrimSuffix(resource, "/")
 	}
-	folder, isAny := strings.CutSuffix(resource, AnyKey)
-	aboutManyKeys := q.EveryKey || q.someRequest
-	if !aboutManyKeys || !isAny {
-		return q.match(p, resource)
+	folder, hasPlaceholder := strings.CutSuffix(resource, AnyKey)
+	if !hasPlaceholder { // the action is on the bucket itself
+		return q.match(pattern, resource)
 	}
-	// A match helps the caller in the Resource of an Allow, and in the NotResource of a Deny. EveryKey is pessimistic:
-	// a pattern that helps must match all keys, and one that hinders only some. someRequest is the opposite.
-	matchHelps := s.allow != s.notResource
-	mustMatchAllKeys := matchHelps == q.EveryKey
-	if mustMatchAllKeys {
+
+	if s.mustMatchWholeFolder(q) {
 		// A pattern that matches the folder and ends with * also matches everything below the folder.
-		return strings.HasSuffix(p, star) && q.match(p, folder)
+		return strings.HasSuffix(pattern, star) && q.match(pattern, folder)
 	}
-	return mayMatchBelow(p, folder)
+	return mayMatchBelow(pattern, folder)
+}
+
+// isAboutManyKeys reports whether q asks about all keys of a bucket, or about any key in a folder, instead of one key.
+func (q *Question) isAboutManyKeys() bool { return q.EveryKey || q.someRequest }
+
+// mustMatchWholeFolder reports whether a resource pattern of the statement counts only if it matches every key in the
+// folder that q asks about. Otherwise it is enough that the pattern may match one key.
+func (s *statement) mustMatchWholeFolder(q *Question) bool {
+	// A match gives access in an Allow, and takes access away in a Deny. NotResource reverses this.
+	matchGivesAccess := s.allow
+	if s.notResource {
+		matchGivesAccess = !s.allow
+	}
+
+	if q.EveryKey {
+		// "Is every key allowed?" Access must be given to the whole folder, while one denied key settles the answer.
+		return matchGivesAccess
+	}
+	// "Is some key allowed?" Access to one key is enough, unless access is taken away from the whole folder.
+	return !matchGivesAccess
 }
 
 // mayMatchBelow reports whether an expanded pattern may match a name that begins with folder.

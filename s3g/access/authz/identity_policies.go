@@ -61,44 +61,61 @@ func denies(policies []Attached, q *Question) (string, *statement) {
 	return "", nil
 }
 
-// allowed returns the decision of the identity policies.
-func (p *Principal) allowed(q *Question) (d Decision, ok bool) {
+// allowByIdentityPolicy looks for an identity policy of the principal that allows the action. If it finds one, it
+// returns a decision that names the policy. It does not report a Deny: call Principal.denial first. p may be nil.
+func (p *Principal) allowByIdentityPolicy(q *Question) (decision Decision, found bool) {
 	if p == nil {
-		return d, false
+		return Decision{}, false
 	}
-	for i := range p.Policies {
-		if s, _ := p.Policies[i].find(q); s != nil && s.allow {
-			return allow("%s of policy %s allows it", s.name(), p.Policies[i].Name), true
+	for _, policy := range p.Policies {
+		matched, _ := policy.find(q) // the second result is about the element Principal, which identity policies lack
+		if matched != nil && matched.allow {
+			return allow("%s of policy %s allows it", matched.name(), policy.Name), true
 		}
 	}
-	return d, false
+	return Decision{}, false
 }
 
-// applyLimits returns d, or a denial if a permissions boundary or the policy of a session or an access key does not
-// allow the action. If a bucket policy or a trust policy has allowed the action, how says how that policy names the
-// caller. Otherwise how is notNamed.
-func (p *Principal) applyLimits(q *Question, how naming, d Decision) Decision {
-	if p == nil || !d.Allowed {
-		return d
+// applyLimits turns a positive decision into a denial if one of the principal's limits does not allow the action. A
+// limit is a permissions boundary, or the policy of a session or of an access key. p may be nil.
+//
+// If the decision comes from a bucket policy or a trust policy, callerNaming says how that policy refers to the caller.
+func (p *Principal) applyLimits(q *Question, callerNaming naming, decision Decision) Decision {
+	if p == nil || !decision.Allowed {
+		return decision
 	}
-	allows := func(a Attached) bool {
-		// Statements in MinIO's language are normally asked about s3:DeleteObject instead. In a limit, MinIO requires
-		// both actions, so the alias makes a second question keep the original name.
-		if q.Action == "s3:DeleteObjectVersion" {
-			underVersionName := *q
-			underVersionName.Alias = q.Action
-			return a.allows(q) && a.allows(&underVersionName)
+
+	allowsAction := func(policy Attached) bool { return policy.allowsAsLimit(q) }
+	for _, limit := range p.Limits {
+		// As on AWS, a policy that names the caller itself, rather than its role or account, bypasses the limits. The
+		// exceptions are marked as Strict, such as the policy of an access key.
+		if callerNaming == named && !limit.Strict {
+			continue
 		}
+		if !slices.ContainsFunc(limit.Policies, allowsAction) {
+			return deny("the %s does not allow it", limit.Name)
+		}
+	}
+	return decision
+}
+
+// applyAllLimits is applyLimits for a decision that comes from neither a bucket policy nor a trust policy, and
+// therefore bypasses no limit.
+func (p *Principal) applyAllLimits(q *Question, decision Decision) Decision {
+	return p.applyLimits(q, notNamed, decision)
+}
+
+// allowsAsLimit reports whether the policy allows the action when it serves as a limit, such as a session policy.
+func (a Attached) allowsAsLimit(q *Question) bool {
+	if q.Action != "s3:DeleteObjectVersion" {
 		return a.allows(q)
 	}
-	for _, l := range p.Limits {
-		// As on AWS, a policy of the resource that names the caller itself overrides ordinary limits.
-		applies := how != named || l.Strict
-		if applies && !slices.ContainsFunc(l.Policies, allows) {
-			return deny("the %s does not allow it", l.Name)
-		}
-	}
-	return d
+
+	// For a policy that was written for MinIO, this action is translated to s3:DeleteObject. But MinIO requires a limit
+	// to allow both actions, so ask a second time without the translation.
+	untranslated := *q
+	untranslated.MinIOAction = q.Action
+	return a.allows(q) && a.allows(&untranslated)
 }
 
 // LogDelivery is the service that writes access logs. Only the policy and the ACL of the target
@@ -107,8 +124,8 @@ func LogDelivery() *Principal {
 	return &Principal{Name: identity.LogDelivery, Entities: []Entity{{Service, "logging.s3.amazonaws.com"}}}
 }
 
-// Possible reports whether an identity policy of the caller allows the action on any resource. If not, there is no need
-// to find out which resource a request is about.
+// Possible reports whether the caller is root, or has an identity policy that allows the action on at least some
+// resource. If not, the request can be refused without finding out which resource it is about.
 func (q *Question) Possible() bool {
 	if q.Principal == nil {
 		return false
@@ -116,13 +133,17 @@ func (q *Question) Possible() bool {
 	if q.Principal.Root {
 		return true
 	}
-	return slices.ContainsFunc(q.Principal.Policies, func(a Attached) bool {
-		return slices.ContainsFunc(a.statements, func(s statement) bool {
-			// Match the actions only. s is a copy, so the policy does not change.
-			s.resources = nil
-			s.conditions = nil
-			matches, _ := s.matches(q) // how it names the caller does not matter
-			return s.allow && matches
-		})
-	})
+
+	for _, policy := range q.Principal.Policies {
+		for _, relaxed := range policy.statements {
+			// A statement without resources and conditions applies to every request for its actions. The loop
+			// variable is a copy, so the policy does not change.
+			relaxed.resources = nil
+			relaxed.conditions = nil
+			if relaxed.appliesTo(q) && relaxed.allow {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/s3g/s3json"
 )
@@ -123,25 +123,26 @@ func (n *node) strings() ([]string, bool) {
 	if n.kind == jsonArray && len(n.fields) == 0 {
 		return nil, false
 	}
-	return n.texts("s")
+	return n.texts(jsonString)
 }
 
 // scalars returns a string, number or bool, or a list of them, as text.
-func (n *node) scalars() ([]string, bool) { return n.texts("snb") }
+func (n *node) scalars() ([]string, bool) { return n.texts(jsonString, jsonNumber, jsonBool) }
 
-// texts returns the text of a value of one of these kinds, or of a list of them. kinds has a letter of node.kind for
-// each: "sn" accepts strings and numbers.
-func (n *node) texts(kinds string) ([]string, bool) {
-	items := n.fields
+// texts returns the text of each element if n is an array, and otherwise the text of n as the only element. It returns
+// false if the kind of an element, such as jsonNumber, is not among allowedKinds.
+func (n *node) texts(allowedKinds ...byte) ([]string, bool) {
+	elements := n.fields
 	if n.kind != jsonArray {
-		items = []field{{value: *n}}
+		elements = []field{{value: *n}}
 	}
-	out := make([]string, len(items))
-	for i, f := range items {
-		if !strings.Contains(kinds, string(f.value.kind)) {
+
+	texts := make([]string, len(elements))
+	for i, element := range elements {
+		if !slices.Contains(allowedKinds, element.value.kind) {
 			return nil, false
 		}
-		out[i] = f.value.text
+		texts[i] = element.value.text
 	}
-	return out, true
+	return texts, true
 }

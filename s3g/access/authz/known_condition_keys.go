@@ -69,27 +69,37 @@ func knownKey(key string) bool {
 	return ofS3 || strings.HasPrefix(key, "aws:")
 }
 
-// CheckDenials returns an error if a Deny can never apply, because no request for its actions has a key in its
-// conditions. Call it before storing a policy: people rely on what they have denied.
+// CheckDenials returns an error if the policy has a Deny that can never apply. Call it before storing a policy, because
+// the author would otherwise rely on a protection that does not exist.
 func (p *Policy) CheckDenials() error {
 	for i := range p.statements {
-		s := &p.statements[i]
-		if s.allow {
+		if p.statements[i].allow {
 			continue
 		}
-		namesNothing := slices.ContainsFunc(s.resources, func(p pattern) bool { return p.source == bucketARN })
-		if !s.notResource && namesNothing {
-			return malformed("The resource %s names nothing, so the Deny would have no effect", bucketARN)
+		if err := p.statements[i].checkDenyCanApply(); err != nil {
+			return err
 		}
-		for _, c := range s.conditions {
-			if s.canHaveKey(withoutTagName(c.key)) {
-				continue
-			}
-			holdsWithoutKey := c.holds(&Question{ConditionKeys: noKeys{}}, s.allow) // such as StringNotEquals
-			if !holdsWithoutKey {
-				return malformed("Requests for these actions never have a value for the condition key %s here, "+
-					"so the Deny would have no effect", c.key)
-			}
+	}
+	return nil
+}
+
+// checkDenyCanApply returns an error if the Deny s has a resource that names nothing, or a condition that no request
+// can meet because the condition key never has a value.
+func (s *statement) checkDenyCanApply() error {
+	lacksBucketName := func(resource pattern) bool { return resource.source == s3ARNPrefix } // just "arn:aws:s3:::"
+	if !s.notResource && slices.ContainsFunc(s.resources, lacksBucketName) {
+		return malformed("The resource %s names nothing, so the Deny would have no effect", s3ARNPrefix)
+	}
+
+	for _, cond := range s.conditions {
+		if s.canHaveKey(withoutTagName(cond.key)) {
+			continue
+		}
+		// The key is always absent. Some operators, such as StringNotEquals, are met all the same.
+		holdsWithoutKey := cond.holds(&Question{ConditionKeys: noKeys{}}, s.allow)
+		if !holdsWithoutKey {
+			return malformed("Requests for these actions never have a value for the condition key %s here, "+
+				"so the Deny would have no effect", cond.key)
 		}
 	}
 	return nil
@@ -110,27 +120,33 @@ type noKeys struct{}
 // Values implements ConditionKeys.
 func (noKeys) Values(string) []string { return nil }
 
-// canHaveKey reports whether some request that the statement covers has a value for the condition key. For keys of
-// other services, such as identity providers, it assumes so.
+// canHaveKey reports whether a request for one of the statement's actions can have a value for the condition key. A key
+// for a tag must be passed without the name of the tag.
 func (s *statement) canHaveKey(key string) bool {
-	service, _, _ := strings.Cut(key, ":")
-	onlyS3Actions := !s.notAction && trueForAll(s.actions, func(a string) bool { return strings.HasPrefix(a, "s3:") })
-	inBucketPolicy := !s.wholeARN
-	coversOnlyS3 := inBucketPolicy || onlyS3Actions
-	switch service {
-	case "jwt":
-		return IsClaimKey(key)
-	case "aws", "iam", "sts", "s3":
-		// The tags are known only to actions that look up the object. As on AWS, writing and deleting do not.
-		if key == "s3:existingobjecttag/" {
-			return slices.ContainsFunc(objectActions, func(action string) bool {
-				return NeedsObject(action) && s.coversAction(&Question{Action: action})
-			})
-		}
-		if slices.Contains(s3Keys, key) || slices.Contains(globalKeys, key) {
-			return true
-		}
-		return !coversOnlyS3 && slices.Contains(iamKeys, key)
+	switch {
+	case key == "s3:existingobjecttag/":
+		// An object's tags are known only to actions that look up the object. As on AWS, writing and deleting do not.
+		return slices.ContainsFunc(objectActions, func(action string) bool {
+			return NeedsObject(action) && s.coversAction(&Question{Action: action})
+		})
+	case slices.Contains(s3Keys, key), slices.Contains(globalKeys, key), IsClaimKey(key):
+		return true
+	case slices.Contains(iamKeys, key): // only requests to IAM and STS have these keys
+		return !s.coversOnlyS3()
 	}
-	return true
+
+	// The lists above are complete for the store's own services. A key of any other service, such as an identity
+	// provider, is assumed to exist.
+	service, _, _ := strings.Cut(key, ":")
+	ownServices := []string{"aws", "iam", "jwt", "s3", "sts"}
+	return !slices.Contains(ownServices, service)
+}
+
+// coversOnlyS3 reports whether the statement can apply only to requests to S3, and not to those to IAM or STS.
+func (s *statement) coversOnlyS3() bool {
+	if !s.inIAMPolicy { // the statement is in a bucket policy
+		return true
+	}
+	isS3Action := func(action string) bool { return strings.HasPrefix(action, "s3:") }
+	return !s.notAction && trueForAll(s.actions, isS3Action)
 }

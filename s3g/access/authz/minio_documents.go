@@ -88,7 +88,7 @@ func FromMinIO(document []byte) (string, error) {
 		s.Principal = nil // MinIO ignores it
 		// MinIO ignores the resources of the action "*", so an Allow of "*" on one bucket would make its user an
 		// administrator, here or in a MinIO that imports the policy. Such an Allow is narrowed to the actions of S3.
-		everywhere := slices.Contains(s.Resource, "*") || slices.Contains(s.Resource, bucketARN+"*")
+		everywhere := slices.Contains(s.Resource, "*") || slices.Contains(s.Resource, s3ARNPrefix+"*")
 		allowsEverything := s.Effect == "Allow" && slices.Contains(s.Action, "*")
 		if allowsEverything && !everywhere {
 			s.Action = set{"s3:*"}
@@ -101,27 +101,34 @@ func FromMinIO(document []byte) (string, error) {
 	return string(text), CheckIdentity(string(text))
 }
 
-// BucketFromMinIO is FromMinIO for a bucket policy, which is checked when it is set. It omits the statements that
-// name users, because they have no effect on MinIO, and returns their numbers, from 1. The text is nil if no statement
-// is left.
+// BucketFromMinIO converts a bucket policy that comes from MinIO into the text to store here. It does not validate the
+// statements; PutBucketPolicy does that later.
+//
+// MinIO applies a bucket policy only to anonymous callers, so a statement has no effect there unless its Principal
+// includes "*". The ineffective statements are left out, and omitted lists their positions, counted from 1. text is nil
+// if no statement remains.
 func BucketFromMinIO(document []byte) (text []byte, omitted []int, err error) {
-	p, err := readMinIO(document)
+	policy, err := readMinIO(document)
 	if err != nil {
 		return nil, nil, err
 	}
-	all := p.Statement
-	p.Statement = nil
-	for i, s := range all {
-		if !includesEverybody(s.Principal) {
+
+	var kept minioStatements
+	for i, stmt := range policy.Statement {
+		if !includesEverybody(stmt.Principal) {
 			omitted = append(omitted, i+1)
 			continue
 		}
-		s.Principal = map[string]set{"AWS": {"*"}}
-		p.Statement = append(p.Statement, s)
+		// Users who are listed beside "*" make no difference either, so keep only the "*".
+		stmt.Principal = map[string]set{"AWS": {"*"}}
+		kept = append(kept, stmt)
 	}
-	if p.Statement != nil {
-		text, err = json.Marshal(p)
+	if len(kept) == 0 {
+		return nil, omitted, nil
 	}
+
+	policy.Statement = kept
+	text, err = json.Marshal(policy)
 	return text, omitted, err
 }
 

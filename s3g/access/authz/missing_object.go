@@ -13,14 +13,18 @@ import (
 // isAboutMissingObject reports whether the action needs an object that does not exist.
 func (q *Question) isAboutMissingObject() bool { return needs[q.Action].ofObject() && q.Object == nil }
 
-// decideMissing decides on an action on an object that does not exist. As on AWS, the right to list with the key as
-// the prefix decides, and what the policies say about the action itself does not matter.
+// decideMissing decides on an action whose object does not exist. The only thing at stake is whether the caller may
+// learn that the object is missing (404), or is refused (403).
 func (q *Question) decideMissing() Decision {
+	// AWS tells callers who could find out anyway, by listing the bucket with the key as the prefix. Whether the action
+	// itself is allowed does not matter for this rule.
 	listing := q.listingOfKey().Decide()
-	switch {
-	case listing.Allowed:
+	if listing.Allowed {
 		return allow("the object does not exist and the caller may list the bucket")
-	case q.allowedOnMinIO():
+	}
+
+	// MinIO tells callers who may perform the action. Policies that were written for MinIO keep that meaning.
+	if q.allowedOnMinIO() {
 		return allow("the object does not exist and a policy in MinIO's language allows the action")
 	}
 	return deny("the object does not exist, which only callers who may list the bucket can learn: %s", listing.Reason)
@@ -40,22 +44,32 @@ func (q *Question) listingOfKey() *Question {
 	}
 }
 
-// allowedOnMinIO reports whether MinIO would tell the caller that the object is missing. Unlike AWS, MinIO does not
-// require the right to list for that. It is enough that the action would be allowed if the object existed, without tags
-// and ACL. The Allow must be in MinIO's language, like that of the policy "readonly".
+// allowedOnMinIO reports whether MinIO's rule lets the caller learn that the object is missing. MinIO does not require
+// the right to list. It is enough that the action would be allowed if the object existed. The rule applies only if a
+// policy that was written for MinIO, such as "readonly", has a matching Allow.
 func (q *Question) allowedOnMinIO() bool {
-	existing := *q
-	existing.Object = &Object{}
-	existing.Budget = q.budget()
-	grants := func(s statement) bool {
-		if !s.minio || !s.allow {
-			return false
+	ifExisting := *q
+	ifExisting.Object = &Object{}  // an object without an ACL
+	ifExisting.Budget = q.budget() // the work for both questions counts against the same limit
+
+	for _, policy := range q.policies() {
+		if policy.hasMinIOAllow(&ifExisting) {
+			// A Deny or a permissions boundary may still override the Allow.
+			return ifExisting.Decide().Allowed
 		}
-		matches, _ := s.matches(&existing)
-		return matches
 	}
-	hasGrant := func(p *Policy) bool { return p != nil && slices.ContainsFunc(p.statements, grants) }
-	return slices.ContainsFunc(q.policies(), hasGrant) && existing.Decide().Allowed
+	return false
+}
+
+// hasMinIOAllow reports whether the policy was written for MinIO and has an Allow that applies to q. p may be nil.
+func (p *Policy) hasMinIOAllow(q *Question) bool {
+	if p == nil {
+		return false
+	}
+	return slices.ContainsFunc(p.statements, func(stmt statement) bool {
+		isMinIOAllow := stmt.minio && stmt.allow
+		return isMinIOAllow && stmt.appliesTo(q)
+	})
 }
 
 // policies returns all policies that take part in the decision. That of the bucket may be nil.
@@ -85,15 +99,22 @@ var connectionKeys = []string{
 // id, the tags and the headers of that request are hidden: they must not meet a condition that no listing can meet.
 type listingKeys struct{ ofRequest ConditionKeys }
 
-// Values implements ConditionKeys for an imagined listing. The listing shares the caller and the connection with the
-// real request, but has none of its other S3 keys, such as tags or a version id.
+// Values returns the values that a condition key would have if the caller had sent a listing instead of the real
+// request. It is used to find out whether the caller may list, and so may learn that an object is missing.
 func (k listingKeys) Values(name string) []string {
-	// These prefixes only select a variant of the key's value, and all variants are hidden alike.
-	key := strings.TrimPrefix(strings.TrimPrefix(name, MinIOKey), RealTags)
-	switch {
-	case key == "s3:objectcreationoperation": // false only for the parts of uploads
+	// Policies that were written for MinIO look up names such as "MinIO:s3:versionid". The rules below go by the plain
+	// key, "s3:versionid".
+	key := strings.TrimPrefix(name, MinIOValuePrefix)
+	key = strings.TrimPrefix(key, RealTagsPrefix)
+
+	// Despite its name, this key is true in every request except the upload of a part, and so also in a real listing.
+	if key == "s3:objectcreationoperation" {
 		return []string{"true"}
-	case strings.HasPrefix(key, "s3:") && !slices.Contains(connectionKeys, key):
+	}
+
+	// The listing would have the same caller and connection, but not the request's tags, version id or S3 headers.
+	describesOperation := strings.HasPrefix(key, "s3:") && !slices.Contains(connectionKeys, key)
+	if describesOperation {
 		return nil
 	}
 	return k.ofRequest.Values(name)

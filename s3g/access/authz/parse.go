@@ -21,8 +21,8 @@ func malformed(format string, args ...any) error {
 	return &Malformed{Message: fmt.Sprintf(format, args...)}
 }
 
-// language describes what a kind of policy can contain.
-type language struct {
+// policyKind describes what a kind of policy can contain.
+type policyKind struct {
 	bucket     string // of a bucket policy; "": resources are not checked
 	principals bool   // statements name principals
 	resources  bool   // statements name resources
@@ -36,7 +36,7 @@ func Parse(text []byte, bucket string) (*Policy, error) {
 	if err := CheckSize(len(text)); err != nil {
 		return nil, err
 	}
-	return parse(text, language{bucket: bucket, principals: true, resources: true})
+	return parse(text, policyKind{bucket: bucket, principals: true, resources: true})
 }
 
 // CheckSize returns a *Malformed if a bucket policy with so many bytes is too large.
@@ -49,16 +49,16 @@ func CheckSize(bytes int) error {
 
 // ParseIdentity parses a policy for users, groups and roles. The error is a *Malformed.
 func ParseIdentity(text []byte) (*Policy, error) {
-	return parse(text, language{resources: true, ofIAM: true})
+	return parse(text, policyKind{resources: true, ofIAM: true})
 }
 
 // ParseTrust parses the trust policy of a role, which says who may assume it. The error is a
 // *Malformed.
 func ParseTrust(text []byte) (*Policy, error) {
-	return parse(text, language{principals: true, ofIAM: true})
+	return parse(text, policyKind{principals: true, ofIAM: true})
 }
 
-func parse(text []byte, l language) (*Policy, error) {
+func parse(text []byte, kind policyKind) (*Policy, error) {
 	if len(text) == 0 || text[0] != '{' {
 		return nil, malformed("Policies must be valid JSON and the first byte must be '{'")
 	}
@@ -69,11 +69,12 @@ func parse(text []byte, l language) (*Policy, error) {
 	case err != nil:
 		return nil, malformed("This policy contains invalid Json")
 	}
-	return parsePolicy(&doc, l)
+	return parsePolicy(&doc, kind)
 }
 
-// parsePolicy converts the JSON tree of a policy into statements. l says which elements this kind of policy may have.
-func parsePolicy(doc *node, l language) (*Policy, error) {
+// parsePolicy converts the JSON tree of a policy into statements. kind says which elements this kind of policy may
+// have.
+func parsePolicy(doc *node, kind policyKind) (*Policy, error) {
 	hasVariables := false
 	var statements *node
 	for i := range doc.fields {
@@ -81,8 +82,8 @@ func parsePolicy(doc *node, l language) (*Policy, error) {
 		switch f.name {
 		case "Version":
 			// Trust policies, the only kind without resources, cannot be in MinIO's language.
-			l.minio = f.value.text == MinIOVersion && l.resources
-			hasVariables = f.value.text == "2012-10-17" || l.minio
+			kind.minio = f.value.text == MinIOVersion && kind.resources
+			hasVariables = f.value.text == "2012-10-17" || kind.minio
 			knownVersion := hasVariables || f.value.text == "2008-10-17" // the only version without variables
 			if f.value.kind != jsonString || !knownVersion {
 				return nil, malformed("The policy must contain a valid version string")
@@ -109,7 +110,7 @@ func parsePolicy(doc *node, l language) (*Policy, error) {
 	}
 	p := &Policy{}
 	for i := range items {
-		s, err := parseStatement(&items[i].value, l, hasVariables)
+		s, err := parseStatement(&items[i].value, kind, hasVariables)
 		if err != nil {
 			return nil, err
 		}
@@ -119,80 +120,102 @@ func parsePolicy(doc *node, l language) (*Policy, error) {
 	return p, nil
 }
 
-// parseStatement parses and checks one statement. hasVariables says whether the policy's version has ${…} variables.
-func parseStatement(n *node, l language, hasVariables bool) (statement, error) {
-	s := statement{wholeARN: l.ofIAM, minio: l.minio}
-	if n.kind != jsonObject {
-		return s, malformed("Invalid policy syntax.")
+// parseStatement parses and checks one statement of a policy of the given kind. hasVariables says whether the policy's
+// version supports ${…} variables.
+func parseStatement(object *node, kind policyKind, hasVariables bool) (statement, error) {
+	stmt := statement{inIAMPolicy: kind.ofIAM, minio: kind.minio}
+	if object.kind != jsonObject {
+		return stmt, malformed("Invalid policy syntax.")
 	}
-	for i := range n.fields {
-		if err := s.parseElement(&n.fields[i], l, hasVariables); err != nil {
-			return s, err
+	for i := range object.fields {
+		if err := stmt.parseElement(&object.fields[i], kind, hasVariables); err != nil {
+			return stmt, err
 		}
 	}
-	if err := s.checkElements(n, l); err != nil {
-		return s, err
+
+	if err := stmt.checkElements(object, kind); err != nil {
+		return stmt, err
 	}
-	if s.allow && s.notPrincipal {
-		return s, malformed("Allow with NotPrincipal is not allowed.")
+	if stmt.allow && stmt.notPrincipal {
+		return stmt, malformed("Allow with NotPrincipal is not allowed.")
 	}
-	inMinIOIdentityPolicy := l.minio && l.ofIAM
-	deniesActions := !s.allow && !s.notAction
-	deniesEverything := deniesActions && slices.Contains(s.actions, star)
-	if inMinIOIdentityPolicy && deniesEverything {
-		// MinIO ignores the resources of the action "*". Without resources, the Deny covers everything here too.
-		s.resources = nil
+
+	// MinIO ignores the resources of the action "*". Dropping them makes such a Deny cover everything here too.
+	inMinIOIdentityPolicy := kind.minio && kind.ofIAM
+	if inMinIOIdentityPolicy && stmt.deniesAllActions() {
+		stmt.resources = nil
 	}
-	s.findAmbiguousKeys()
-	if l.minio {
-		return s, variablesOnMinIO(s.resources)
+
+	// Record the condition keys that need extra care in each request, such as claims that may be unverified.
+	stmt.findAmbiguousKeys()
+
+	if kind.minio {
+		// This fails if a resource has a variable that cannot be given MinIO's meaning.
+		return stmt, adaptVariablesToMinIO(stmt.resources)
 	}
-	return s, s.checkActionsFitResources(l.bucket)
+	return stmt, stmt.checkActionsFitResources(kind.bucket)
 }
 
-// checkElements returns an error unless the statement n has exactly the elements that its language requires. An
-// element and its negation, such as Action and NotAction, exclude each other.
-func (s *statement) checkElements(n *node, l language) error {
-	for _, element := range []struct {
+// deniesAllActions reports whether the statement is a Deny with "Action": "*".
+func (s *statement) deniesAllActions() bool {
+	if s.allow || s.notAction {
+		return false
+	}
+	return slices.Contains(s.actions, star)
+}
+
+// checkElements checks that source, the JSON object from which s was parsed, has the right elements for its kind of
+// policy. For example, a bucket policy requires a Principal, whereas an identity policy must not have one.
+func (s *statement) checkElements(source *node, kind policyKind) error {
+	// As on MinIO, a statement of an IAM policy needs no Resource if it has only actions of the admin API.
+	resourceIsOptional := kind.ofIAM && s.hasOnlyAdminActions()
+	elements := []struct {
 		name, negation       string
 		prohibited, optional bool
 	}{
 		{name: "Effect"},
-		{name: "Principal", negation: "NotPrincipal", prohibited: !l.principals},
+		{name: "Principal", negation: "NotPrincipal", prohibited: !kind.principals},
 		{name: "Action", negation: "NotAction"},
-		// As on MinIO, a statement that has only actions of the admin API needs no Resource.
-		{name: "Resource", negation: "NotResource", prohibited: !l.resources, optional: l.ofIAM && s.administers()},
-	} {
-		plain := n.get(element.name) != nil
-		negated := n.get(element.negation) != nil
-		present := plain || negated
+		{name: "Resource", negation: "NotResource", prohibited: !kind.resources, optional: resourceIsOptional},
+	}
+
+	for _, element := range elements {
+		hasPlain := source.get(element.name) != nil
+		hasNegation := source.get(element.negation) != nil
+		present := hasPlain || hasNegation
 		required := !element.prohibited && !element.optional
 		switch {
 		case element.prohibited && present:
 			return malformed("Has prohibited field %s", element.name)
 		case required && !present:
 			return malformed("Missing required field %s", element.name)
-		case plain && negated:
+		case hasPlain && hasNegation: // such as both Action and NotAction
 			return malformed("Invalid policy syntax.")
 		}
 	}
 	return nil
 }
 
-// administers reports whether all actions belong to MinIO's admin API. In policies for MinIO, such
-// statements have no resources.
-func (s *statement) administers() bool {
-	return !s.notAction && trueForAll(s.actions, func(action string) bool {
-		service, _, _ := strings.Cut(action, ":")
-		if service == "kms" || service == "sts" {
+// hasOnlyAdminActions reports whether the statement covers only administrative actions, which need no Resource. The
+// "admin:" actions always count as administrative. Those of KMS and STS count only in a policy that was written for
+// MinIO, because AWS requires a Resource for them.
+func (s *statement) hasOnlyAdminActions() bool {
+	if s.notAction { // the statement covers everything that it does not list
+		return false
+	}
+	return trueForAll(s.actions, func(action string) bool {
+		switch service, _, _ := strings.Cut(action, ":"); service {
+		case "admin":
+			return true
+		case "kms", "sts":
 			return s.minio
 		}
-		return service == "admin"
+		return false
 	})
 }
 
 // parseElement parses one element of a statement into s.
-func (s *statement) parseElement(f *field, l language, hasVariables bool) (err error) {
+func (s *statement) parseElement(f *field, kind policyKind, hasVariables bool) (err error) {
 	switch f.name {
 	case "Sid":
 		if f.value.kind != jsonString {
@@ -210,38 +233,41 @@ func (s *statement) parseElement(f *field, l language, hasVariables bool) (err e
 		s.principals, err = parsePrincipals(&f.value)
 	case "Action", "NotAction":
 		s.notAction = f.name == "NotAction"
-		err = s.parseActions(&f.value, l)
+		err = s.parseActions(&f.value, kind)
 	case "Resource", "NotResource":
 		s.notResource = f.name == "NotResource"
-		err = s.parseResources(&f.value, l, hasVariables)
+		err = s.parseResources(&f.value, kind, hasVariables)
 	case "Condition":
-		s.conditions, err = parseConditions(&f.value, l, hasVariables)
+		s.conditions, err = parseConditions(&f.value, kind, hasVariables)
 	default:
 		err = malformed("Unknown field %s", f.name)
 	}
 	return err
 }
 
-// parseActions parses the value of Action or NotAction into patterns in lower case.
-func (s *statement) parseActions(n *node, l language) error {
-	values, ok := n.strings()
+// parseActions parses the value of Action or NotAction, and stores the actions in s.actions as lower-case patterns.
+func (s *statement) parseActions(value *node, kind policyKind) error {
+	actions, ok := value.strings()
 	if !ok {
 		return malformed("Policy has invalid action")
 	}
-	for _, v := range values {
-		v = strings.ToLower(v)
-		namesService := v == "*" || strings.Index(v, ":") > 0
-		if l.ofIAM && !namesService {
-			return malformed("Actions/Conditions must be prefaced by a vendor, e.g., iam, sdb, ec2, etc.")
+
+	for _, action := range actions {
+		action = strings.ToLower(action)
+		switch {
+		case kind.ofIAM:
+			// An IAM policy may list any action of any service, in the form "service:name".
+			hasService := strings.Index(action, ":") > 0
+			if !hasService && action != "*" {
+				return malformed("Actions/Conditions must be prefaced by a vendor, e.g., iam, sdb, ec2, etc.")
+			}
+		case !kind.minio:
+			// A bucket policy is limited to the known actions of S3, unless it was written for MinIO.
+			if !s.acceptsAction(action) {
+				return malformed("Policy has invalid action")
+			}
 		}
-		// Only a bucket policy in AWS's language is limited to known actions.
-		strict := !l.ofIAM && !l.minio
-		if strict && !s.acceptsAction(v) {
-			return malformed("Policy has invalid action")
-		}
-		p := wildcardPattern(v)
-		// Actions have no variables, so p.end is the whole pattern.
-		s.actions = append(s.actions, p.end)
+		s.actions = append(s.actions, wildcardPattern(action).fixedText())
 	}
 	return nil
 }
@@ -255,13 +281,13 @@ func (s *statement) acceptsAction(action string) bool {
 }
 
 // parseResources parses the value of Resource or NotResource into s.resources.
-func (s *statement) parseResources(n *node, l language, hasVariables bool) error {
+func (s *statement) parseResources(n *node, kind policyKind, hasVariables bool) error {
 	values, ok := n.strings()
 	if !ok {
 		return malformed("Policy has invalid resource")
 	}
-	normalize := l.bucketPolicyResource
-	if l.ofIAM {
+	normalize := kind.bucketPolicyResource
+	if kind.ofIAM {
 		normalize = identityPolicyResource
 	}
 	for _, v := range values {
@@ -289,13 +315,13 @@ func identityPolicyResource(v string) (string, error) {
 
 // bucketPolicyResource checks that a resource of a bucket policy is the bucket or objects in it. It returns
 // "bucket/key" for "arn:aws:s3:::bucket/key".
-func (l language) bucketPolicyResource(v string) (string, error) {
-	if l.minio && v == "*" { // only MinIO accepts a bare "*"
-		v = bucketARN + v
+func (k policyKind) bucketPolicyResource(v string) (string, error) {
+	if k.minio && v == "*" { // only MinIO accepts a bare "*"
+		v = s3ARNPrefix + v
 	}
 	path, ok := resourcePath(v)
 	name, _, _ := strings.Cut(path, "/")
-	ofOtherBucket := l.bucket != "" && !glob(name, l.bucket)
+	ofOtherBucket := k.bucket != "" && !glob(name, k.bucket)
 	if !ok || ofOtherBucket {
 		return "", malformed("Policy has invalid resource")
 	}
@@ -321,28 +347,33 @@ func resourcePath(resource string) (string, bool) {
 	return arn.resource, true
 }
 
-// checkActionsFitResources returns an error if an action does not fit the resources of the statement: an action on
-// objects if there is only the bucket, or the other way round.
+// checkActionsFitResources returns an error if a statement of a bucket policy has an action that applies to none of its
+// resources. For example, s3:GetObject needs a resource such as "bucket/*", and s3:ListBucket needs the bucket itself.
+// An empty bucket name turns the check off.
 func (s *statement) checkActionsFitResources(bucket string) error {
-	negated := s.notAction || s.notResource
-	// NotAction and NotResource name what is excluded, so they need not fit. Without the name of a bucket, the
-	// resources are not checked at all.
-	if negated || bucket == "" {
+	if bucket == "" {
 		return nil
 	}
-	var onBucket, onObjects bool
-	for _, r := range s.resources {
-		onBucket = onBucket || glob(r.source, bucket)
-		onObjects = onObjects || strings.ContainsAny(r.source, "/*")
+	if s.notAction || s.notResource { // these elements list what is excluded, which need not fit
+		return nil
 	}
-	for _, a := range s.actions {
+
+	var hasBucket, hasObjects bool
+	for _, resource := range s.resources {
+		asWritten := resource.source
+		hasBucket = hasBucket || glob(asWritten, bucket)
+		hasObjects = hasObjects || canMatchObjects(asWritten)
+	}
+
+	for _, action := range s.actions {
 		// Bucket policies that were written for MinIO allow actions such as s3:HeadBucket, which fit no resource here.
-		if s.allow && isIneffective(a) {
+		if s.allow && isIneffective(action) {
 			continue
 		}
-		buckets, objects := actionTargets(unexpanded(a))
-		fitsBucket := buckets && onBucket
-		fitsObjects := objects && onObjects
+		// An action with wildcards, such as "s3:Get*", can be for both buckets and objects.
+		isForBuckets, isForObjects := actionTargets(decodeWildcards(action))
+		fitsBucket := isForBuckets && hasBucket
+		fitsObjects := isForObjects && hasObjects
 		if !fitsBucket && !fitsObjects {
 			return malformed("Action does not apply to any resource(s) in statement")
 		}
@@ -350,14 +381,18 @@ func (s *statement) checkActionsFitResources(bucket string) error {
 	return nil
 }
 
+// canMatchObjects reports whether a resource in a policy can stand for objects. An object is named "bucket/key", so the
+// resource needs a slash, or a * that can match the slash.
+func canMatchObjects(resource string) bool { return strings.ContainsAny(resource, "/*") }
+
 // isIneffective reports whether an action has no effect in a bucket policy, but is in those that are written for MinIO.
 // They may allow it, but not deny it.
 func isIneffective(action string) bool {
 	return action == "s3:headbucket" || action == "s3:listallmybuckets"
 }
 
-// unexpanded returns the source of a pattern without variables.
-func unexpanded(p string) string {
+// decodeWildcards turns the bytes that stand for wildcards in a parsed pattern back into * and ?.
+func decodeWildcards(p string) string {
 	return strings.NewReplacer(star, "*", questionMark, "?").Replace(p)
 }
 

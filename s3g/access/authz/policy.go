@@ -22,7 +22,7 @@ type statement struct {
 	actions       []string // expanded patterns in lower case
 	notAction     bool
 	resources     []pattern // of bucket policies: without the start of the ARN
-	wholeARN      bool      // resources are complete ARNs
+	inIAMPolicy   bool      // in an identity policy or a trust policy, whose resources are complete ARNs
 	notResource   bool
 	conditions    []condition
 	ambiguousKeys []ambiguousKey
@@ -36,52 +36,72 @@ func (s *statement) name() string {
 	return fmt.Sprintf("statement %d", s.number)
 }
 
-// matches reports whether the statement applies to the question, and how it names the caller.
+// matches reports whether the statement applies to the question: its principal, action, resource and conditions must
+// all match. The second result says whether the principal is the caller itself, or only its role or account.
 func (s *statement) matches(q *Question) (bool, naming) {
-	// A question about all objects at once cannot evaluate elements that differ by object, such as tags.
+	// A question about all objects at once cannot evaluate elements that differ by object, such as tags. A Deny is
+	// evaluated without those elements, and an Allow that has any does not apply.
 	if q.EveryKey {
 		if s = s.forEveryKey(); s == nil {
 			return false, notNamed
 		}
 	}
-	how := s.naming(q)
-	if how == notNamed {
+
+	callerNaming := s.naming(q)
+	if callerNaming == notNamed {
 		return false, notNamed
 	}
-	// A key such as an unverified claim has several possible values ("readings"), which are tried one by one.
-	for n, key := range s.ambiguousKeys {
+
+	// Some condition keys can be read in more than one way. For example, an unverified email address may not be the
+	// caller's, so the statement is evaluated both with and without the address.
+	for i, key := range s.ambiguousKeys {
 		if readings := key.readings(q); readings != nil {
-			// matchesReadings calls this function again for each reading, which handles the remaining keys.
-			return s.matchesReadings(q, n, readings), how
+			// For each reading, this calls matches on a copy of s that has only the ambiguous keys after i. The
+			// recursion ends at the last line below, when no ambiguous key is left.
+			return s.matchesReadings(q, i, readings), callerNaming
 		}
 	}
-	return s.coversActionAndResource(q) && s.holds(q), how
+	return s.coversActionAndResource(q) && s.holds(q), callerNaming
 }
 
-// coversActionAndResource reports whether the statement is about the action and the resource of q.
+// appliesTo reports whether the statement applies to q, whether it names the caller itself or only its role or account.
+func (s *statement) appliesTo(q *Question) bool {
+	applies, _ := s.matches(q)
+	return applies
+}
+
+// coversActionAndResource reports whether the statement is about the action and the resource of q. A statement that was
+// written for MinIO follows MinIO's rules. All others follow AWS's, with two additions for MinIO's admin API.
 func (s *statement) coversActionAndResource(q *Question) bool {
 	if s.minio {
 		return s.appliesOnMinIO(q)
 	}
-	// A request to MinIO's admin API has two names, such as iam:CreateUser and, in q.Alias, admin:CreateUser. A
-	// statement in AWS's language may list the second name too.
-	if q.Alias != "" && s.listsWithPrefix(q, "admin:", q.Alias) {
-		return !s.notAction && s.coversAdministration(q)
+
+	// A request to the admin API can have two names, such as iam:CreateUser in q.Action and admin:CreateUser in
+	// q.MinIOAction. The statement may use the second name.
+	listsAdminName := q.MinIOAction != "" && s.listsWithPrefix(q, "admin:", q.MinIOAction)
+	if listsAdminName {
+		if s.notAction { // the action is listed in order to exclude it
+			return false
+		}
+		return s.coversAdminResource(q)
 	}
-	// AWS has no admin: actions, so an Allow of "*" on some buckets must not include them.
+
+	// AWS has no "admin:" actions, so an author who allows "*" on a few buckets does not mean to include them.
 	wouldGrantAdministration := s.allow && strings.HasPrefix(q.Action, "admin:")
-	if wouldGrantAdministration && !s.mayGrantAdministration(q) {
+	if wouldGrantAdministration && !s.intendsAdminActions(q) {
 		return false
 	}
+
 	return s.coversAction(q) && s.coversResource(q)
 }
 
 // coversAction reports whether the action is among those in Action, or is not among those in NotAction.
 func (s *statement) coversAction(q *Question) bool { return s.hasAction(q) != s.notAction }
 
-// mayGrantAdministration reports whether an Allow in AWS's language names the admin: action of q, or is about all
+// intendsAdminActions reports whether an Allow in AWS's language names the admin: action of q, or is about all
 // resources. AWS has no such actions, so whoever allows "*" on buckets means the actions of S3.
-func (s *statement) mayGrantAdministration(q *Question) bool {
+func (s *statement) intendsAdminActions(q *Question) bool {
 	if s.listsWithPrefix(q, "admin:", q.Action) {
 		return true
 	}
@@ -120,7 +140,7 @@ func (s *statement) listsWithPrefix(q *Question, prefix, action string) bool {
 	})
 }
 
-func (s *statement) has(q *Question, action string) bool {
+func (s *statement) listsAction(q *Question, action string) bool {
 	if action == q.Action {
 		return s.hasAction(q)
 	}
@@ -138,72 +158,85 @@ func (s *statement) hasAction(q *Question) bool {
 // in NotResource.
 func (s *statement) coversResource(q *Question) bool {
 	resource := q.Resource()
-	if s.wholeARN {
+	if s.inIAMPolicy {
 		resource = q.resourceARN()
 	}
 	return s.covers(q, func(p string) bool { return s.matchesResource(q, p, resource) })
 }
 
-// covers reports whether the statement's Resource or NotResource covers the resource of q. matches tests one pattern,
-// after its variables have been replaced.
+// covers reports whether the statement covers the resource of q. With Resource, one of the patterns must match. With
+// NotResource, none may match. matches tests one pattern, after its variables have been replaced.
 func (s *statement) covers(q *Question, matches func(pattern string) bool) bool {
 	// Trust policies, and statements for MinIO's admin API, have no resources and apply to all.
 	if s.resources == nil {
 		return true
 	}
+
+	isListed := false
 	hasUnsetVariable := false
 	for i := range s.resources {
-		// MayBeAllowed does not know the variables of the request, and is optimistic: an Allow applies, a Deny does
-		// not.
+		// If q only asks whether some request could be allowed, a variable such as ${s3:prefix} may have any value.
+		// Assume the best for the caller: an Allow applies, and a Deny does not.
 		if q.someRequest && s.resources[i].differsByRequest() {
 			return s.allow
 		}
-		p, isExpanded := q.expand(&s.resources[i])
-		if isExpanded && matches(p) {
-			return !s.notResource
+		expanded, ok := q.expand(&s.resources[i])
+		if !ok {
+			hasUnsetVariable = true
+		} else if matches(expanded) {
+			isListed = true
+			break
 		}
-		hasUnsetVariable = hasUnsetVariable || !isExpanded
 	}
-	// Nothing has matched, which satisfies NotResource. But a variable without a value in this request might have
-	// matched, so an Allow must not rely on the mismatch.
+	if !s.notResource {
+		return isListed
+	}
+
+	// A pattern whose variable has no value might have excluded the resource, so an Allow must not apply.
 	if s.allow && hasUnsetVariable {
 		return false
 	}
-	return s.notResource
+	return !isListed
 }
 
 func (s *statement) holds(q *Question) bool {
 	return !slices.ContainsFunc(s.conditions, func(c condition) bool { return !c.holds(q, s.allow) })
 }
 
-// find returns the first matching Deny. If there is none, it returns the matching Allow that names
-// the caller most specifically, or nil.
-func (p *Policy) find(q *Question) (best *statement, how naming) {
+// find returns the statement of the policy that decides q, or nil if none matches. p may be nil.
+//
+// The first matching Deny wins. Otherwise the result is the Allow that names the caller most specifically. The second
+// result is that rank: notNamed < accountNamed < parentNamed (such as a session's role) < named (the caller itself).
+func (p *Policy) find(q *Question) (*statement, naming) {
 	if p == nil {
 		return nil, notNamed
 	}
+
+	var bestAllow *statement
+	bestRank := notNamed
 	for i := range p.statements {
-		s := &p.statements[i]
-		if s.allow && how == named { // no further Allow can be more specific
+		stmt := &p.statements[i]
+		if stmt.allow && bestRank == named { // only a Deny can still change the result
 			continue
 		}
 		// Questions about the history of a bucket ignore what is allowed to the public.
-		if q.ignorePublicPolicy && s.public() {
+		if q.ignorePublicPolicy && stmt.public() {
 			continue
 		}
-		ok, by := s.matches(q)
-		if !ok {
+
+		applies, rank := stmt.matches(q)
+		if !applies {
 			continue
 		}
-		if !s.allow {
-			return s, by
+		if !stmt.allow {
+			return stmt, rank
 		}
-		if by > how {
-			best = s
-			how = by
+		if rank > bestRank {
+			bestAllow = stmt
+			bestRank = rank
 		}
 	}
-	return best, how
+	return bestAllow, bestRank
 }
 
 // HasDeny reports whether the policy can take a right away.

@@ -128,33 +128,52 @@ func (p *principals) add(kind, value string) error {
 	return nil
 }
 
-// addAWS adds "*", an account by its id or its ARN, another entity by its ARN, or a user by its name.
+// addAWS adds one value of "Principal": {"AWS": …}. The value is "*", the ARN of an entity such as a user or a role, an
+// account, or a plain user name. Entities of the store's own account are also noted in p.ofThisAccount, because they
+// must exist when the policy is stored.
 func (p *principals) addAWS(value string) error {
-	e, isEntity := EntityOf(value)
-	account := accountOf(value)
-	switch {
-	case value == "*":
+	if value == "*" {
 		p.everybody = true
-	case strings.ContainsAny(value, "*?"):
-		return ErrPrincipal
-	case isEntity:
-		p.entities = append(p.entities, e)
-		// Entities of this account must exist when the policy is stored.
-		if arn, _ := parseARN(value); arn.account == "" || arn.account == identity.AccountID {
-			p.ofThisAccount = append(p.ofThisAccount, e)
-		}
-	case account == identity.AccountID:
-		p.account = true
-	case identity.IsAccountID(account): // another account, to which no caller belongs
-	case account != "": // a user of "ozone s3", as in arn:aws:iam::alice:root
-		p.entities = append(p.entities, Entity{Owner, account})
-	case strings.HasPrefix(value, "arn:"):
-		return ErrPrincipal
-	default:
-		p.entities = append(p.entities, userNamed(value))
-		p.ofThisAccount = append(p.ofThisAccount, userNamed(value))
+		return nil
 	}
+	if strings.ContainsAny(value, "*?") { // a principal cannot be a pattern
+		return ErrPrincipal
+	}
+
+	if entity, ok := EntityOf(value); ok {
+		p.entities = append(p.entities, entity)
+		arn, _ := parseARN(value) // EntityOf has accepted the ARN
+		if arn.account == "" || arn.account == identity.AccountID {
+			p.ofThisAccount = append(p.ofThisAccount, entity)
+		}
+		return nil
+	}
+	if account := accountOf(value); account != "" {
+		p.addAccount(account)
+		return nil
+	}
+	if strings.HasPrefix(value, "arn:") { // the ARN of something that cannot be a principal
+		return ErrPrincipal
+	}
+
+	user := userNamed(value)
+	p.entities = append(p.entities, user)
+	p.ofThisAccount = append(p.ofThisAccount, user)
 	return nil
+}
+
+// addAccount adds the account that a policy names, as in arn:aws:iam::ACCOUNT:root.
+func (p *principals) addAccount(idOrUserName string) {
+	switch {
+	case idOrUserName == identity.AccountID: // the store's own account
+		p.account = true
+	case identity.IsAccountID(idOrUserName):
+		// The id of another account is valid, but no caller belongs to that account.
+	default:
+		// A user who was created with the command "ozone s3" owns buckets and objects, as an AWS account does. So
+		// policies can name such a user like an account: arn:aws:iam::alice:root.
+		p.entities = append(p.entities, Entity{Kind: Owner, Name: idOrUserName})
+	}
 }
 
 // accountOf returns the account that value names: with its id, or with an ARN such as
@@ -174,15 +193,26 @@ func accountOf(value string) string {
 	return ""
 }
 
-// namesWithoutPath reports whether p names a user without the path that the user has. A Deny applies all the same.
+// namesWithoutPath reports whether p lists the caller by its bare user name, whatever IAM path the caller has. For
+// example, "user/alice" matches the caller "user/team/alice". Only a Deny is matched this loosely.
 func (p *principals) namesWithoutPath(q *Question) bool {
-	return q.Principal != nil && slices.ContainsFunc(p.entities, func(e Entity) bool {
-		if e.Kind != User {
-			return false
+	caller := q.Principal
+	if caller == nil {
+		return false
+	}
+
+	for _, listed := range p.entities {
+		if listed.Kind != User {
+			continue
 		}
-		e.Kind = AnyPath
-		return slices.Contains(q.Principal.Entities, e) || slices.Contains(q.Principal.Parents, e)
-	})
+		// Every user carries its bare name as an entity of the kind AnyPath. If the caller is a federated session,
+		// the entities of the user who created the session are in Parents.
+		bareName := Entity{Kind: AnyPath, Name: listed.Name}
+		if slices.Contains(caller.Entities, bareName) || slices.Contains(caller.Parents, bareName) {
+			return true
+		}
+	}
+	return false
 }
 
 // naming is how a statement names the caller.

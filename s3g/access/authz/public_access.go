@@ -42,41 +42,70 @@ type PublicAccess struct {
 // Any reports whether anything is public.
 func (p PublicAccess) Any() bool { return p.More || p.Rights != Rights{} }
 
-// PublicAccess returns what callers without a signature may do below a prefix.
+// PublicAccess summarizes what anonymous callers may do below a prefix. budget limits the work spent on policies.
 func (b Bucket) PublicAccess(prefix string, budget *Budget) PublicAccess {
-	p := b.plainAccess(prefix, budget)
-	// More is set if some action may be public although the rights Read, List and Write in p do not account for it.
-	p.More = slices.ContainsFunc(slices.Concat(objectActions, bucketActions), func(action string) bool {
+	// Start with the rights to read, list and write that hold for the whole prefix.
+	access := b.plainAccess(prefix, budget)
+
+	// Anything else may be public too: other actions, single keys, or requests that meet a condition. The summary has
+	// only one flag for all of these.
+	for _, action := range slices.Concat(objectActions, bucketActions) {
 		// s3:GetBucketLocation does not count, because clients need it on the whole bucket for any public folder.
-		if action == locateBucket || p.include(action) {
-			return false
+		if action == locateBucket || access.Rights.include(action) {
+			continue
 		}
-		return Question{Action: action, Bucket: b, ConditionKeys: prefixKey{}, Budget: budget}.MayBeAllowed(prefix)
-	})
-	return p
+		anonymous := Question{Action: action, Bucket: b, ConditionKeys: noKeys{}, Budget: budget}
+		if anonymous.MayBeAllowed(prefix) {
+			access.More = true
+			break
+		}
+	}
+	return access
 }
 
 // plainAccess returns what an anonymous request without special headers may do with an arbitrary key below prefix.
 // Rules for single keys are not considered.
 func (b Bucket) plainAccess(prefix string, budget *Budget) PublicAccess {
-	allowed := func(action, key string, keys prefixKey) bool {
-		q := Question{Action: action, Bucket: b, Key: key, Object: &Object{}, ConditionKeys: keys, Budget: budget}
-		return q.Decide().Allowed
+	isPublic := func(action, key string) bool {
+		anonymous := Question{
+			Action: action, Bucket: b, Key: key, Object: &Object{}, ConditionKeys: noKeys{}, Budget: budget,
+		}
+		return anonymous.Decide().Allowed
 	}
-	showsPrefix := func(listed string) bool { // the listing of a folder above also has the names below the prefix
-		return strings.HasPrefix(prefix, listed) && allowed(listBucket, "", prefixKey{listed})
-	}
-	key := prefix + "\x00" // a key that only a wildcard matches
+
+	arbitraryKey := prefix + "\x00" // only a wildcard matches this key
+	const bucketItself = ""
 	return PublicAccess{
 		Prefix: prefix,
 		Rights: Rights{
-			Read:  allowed("s3:GetObject", key, nil),
-			List:  showsPrefix(prefix) || slices.ContainsFunc(b.Policy.publicPrefixes(b.Name), showsPrefix),
-			Write: allowed("s3:PutObject", key, nil),
+			Read:  isPublic("s3:GetObject", arbitraryKey),
+			List:  b.anyoneMayList(prefix, budget),
+			Write: isPublic("s3:PutObject", arbitraryKey),
 		},
-		Delete:      allowed("s3:DeleteObject", key, nil),
-		ListUploads: allowed(listUploads, "", nil),
+		Delete:      isPublic("s3:DeleteObject", arbitraryKey),
+		ListUploads: isPublic(listUploads, bucketItself),
 	}
+}
+
+// anyoneMayList reports whether anonymous callers can get a listing that shows the keys in a folder.
+func (b Bucket) anyoneMayList(folder string, budget *Budget) bool {
+	mayListWith := func(prefix string) bool {
+		listing := Question{
+			Action: listBucket, Bucket: b, Object: &Object{}, ConditionKeys: prefixOnlyKeys{prefix}, Budget: budget,
+		}
+		return listing.Decide().Allowed
+	}
+	if mayListWith(folder) {
+		return true
+	}
+
+	// A policy may allow only the exact prefix "a/", but that listing shows the keys in "a/b/" too.
+	for _, prefix := range b.Policy.publicPrefixes(b.Name) {
+		if strings.HasPrefix(folder, prefix) && mayListWith(prefix) {
+			return true
+		}
+	}
+	return false
 }
 
 // HonorsPublicACLs reports whether an ACL can make the bucket or one of its objects public.
@@ -84,18 +113,26 @@ func (b Bucket) HonorsPublicACLs() bool {
 	return !b.IgnorePublicACLs && b.Ownership != BucketOwnerEnforced
 }
 
-// PublicByACL reports whether the ACL of an object allows callers without a signature more than the bucket does.
-func (b Bucket) PublicByACL(key string, o *Object, budget *Budget) bool {
-	allowed := func(action string, o *Object) bool {
-		q := Question{Action: action, Bucket: b, Key: key, Object: o, ConditionKeys: prefixKey{}, Budget: budget}
-		q.someRequest = true // as in MayBeAllowed, a Deny counts only if it applies to all requests
-		q.prefix = key
-		return q.Decide().Allowed
+// PublicByACL reports whether an object's ACL makes the object public. That is the case if anonymous callers may
+// perform some action on the object, and could not do so without the ACL.
+func (b Bucket) PublicByACL(key string, object *Object, budget *Budget) bool {
+	mayBePublic := func(action string, target *Object) bool {
+		anonymous := Question{
+			Action: action, Bucket: b, Key: key, Object: target, ConditionKeys: noKeys{}, Budget: budget,
+		}
+		// Ask whether any request for this key could be allowed. For example, an object is still public if a Deny
+		// keeps out only some IP addresses.
+		anonymous.askAboutSomeRequest(key)
+		return anonymous.Decide().Allowed
 	}
-	actions := []string{"s3:GetObject", "s3:GetObjectAcl", "s3:PutObjectAcl"}
-	return slices.ContainsFunc(actions, func(action string) bool {
-		return allowed(action, o) && !allowed(action, &Object{})
-	})
+
+	withoutACL := &Object{}
+	for _, action := range []string{"s3:GetObject", "s3:GetObjectAcl", "s3:PutObjectAcl"} {
+		if mayBePublic(action, object) && !mayBePublic(action, withoutACL) {
+			return true
+		}
+	}
+	return false
 }
 
 // PublicFolders returns the rights at each longer prefix that the policy names, if there are any rights.
@@ -138,12 +175,12 @@ func (p *Policy) publicPrefixes(bucket string) (prefixes []string) {
 	return slices.Compact(prefixes)
 }
 
-// prefixKey holds the value of s3:prefix for a request that has no other condition keys.
-type prefixKey []string
+// prefixOnlyKeys holds the value of s3:prefix for a request that has no other condition keys.
+type prefixOnlyKeys []string
 
 // Values implements ConditionKeys.
-func (k prefixKey) Values(name string) []string {
-	if strings.TrimPrefix(name, MinIOKey) == "s3:prefix" {
+func (k prefixOnlyKeys) Values(name string) []string {
+	if strings.TrimPrefix(name, MinIOValuePrefix) == "s3:prefix" {
 		return k
 	}
 	return nil

@@ -13,31 +13,48 @@ import (
 // A statement stays as it is if it denies, names users, or has a condition other than a prefix. The result is nil if no
 // statement is left.
 func SetPublicRights(document []byte, bucket, prefix string, rights Rights) ([]byte, error) {
-	p, err := splitPolicy(document)
+	policy, err := splitPolicy(document)
 	if err != nil {
 		return nil, err
 	}
-	arn := bucketARN + bucket
-	prefix = strings.TrimRight(prefix, "*")
+
+	// A prefix with wildcards would make other folders public too. Making a folder private must always work, though.
+	prefix = strings.TrimRight(prefix, "*") // "photos/*" means the prefix "photos/"
 	makesPrivate := rights == Rights{}
-	if !makesPrivate && IsPattern(prefix) { // making a folder private must always work
+	if !makesPrivate && IsPattern(prefix) {
 		return nil, malformed(PatternRefusal)
 	}
-	replaced := func(pattern string) bool {
+
+	bucketARN := s3ARNPrefix + bucket
+	policy.revoke(bucketARN, prefix, makesPrivate)
+	policy.grant(bucketARN, prefix, rights)
+	return policy.finish()
+}
+
+// revoke removes the public rights of a prefix. If recursive is set, it also removes those of all longer prefixes.
+func (p *editedPolicy) revoke(bucketARN, prefix string, recursive bool) {
+	isRevoked := func(pattern string) bool {
 		if strings.TrimRight(pattern, "*") == prefix {
 			return true
 		}
-		return makesPrivate && strings.HasPrefix(pattern, prefix)
+		return recursive && strings.HasPrefix(pattern, prefix)
 	}
-	// First remove what the public statements grant for this prefix, then add the new rights.
-	for _, s := range p.public {
-		s.removePrefixes(arn, replaced)
+	for _, stmt := range p.editable {
+		stmt.removePrefixes(bucketARN, isRevoked)
 	}
-	p.removeBucketActions(arn, prefix == "")
-	p.public = slices.DeleteFunc(p.public, func(s *minioStatement) bool { return len(s.Action) == 0 })
-	p.grant(arn, prefix, rights)
-	for _, s := range p.public {
-		p.Statement = append(p.Statement, s)
+
+	// Public rights also come with actions on the bucket itself, such as s3:GetBucketLocation.
+	wholeBucket := prefix == ""
+	p.removeBucketActions(bucketARN, wholeBucket)
+
+	p.editable = slices.DeleteFunc(p.editable, func(stmt *minioStatement) bool { return len(stmt.Action) == 0 })
+}
+
+// finish ends the editing. It appends the editable statements to the untouched ones in p.Statement, and returns the
+// policy as JSON. The result is nil if the policy has no statements.
+func (p *editedPolicy) finish() ([]byte, error) {
+	for _, stmt := range p.editable {
+		p.Statement = append(p.Statement, stmt)
 	}
 	if len(p.Statement) == 0 {
 		return nil, nil
@@ -59,14 +76,18 @@ type editedPolicy struct {
 	ID        string `json:"Id,omitempty"`
 	Version   string `json:",omitempty"`
 	Statement []any
-	public    []*minioStatement
+	editable  []*minioStatement
 }
 
-// splitPolicy separates the simply public statements, which can be edited, from the others, which keep their text.
+// splitPolicy prepares a bucket policy for editing its public rights. An empty document gives an empty policy.
+//
+// A statement is editable if it allows something to everyone, with no condition except the prefix of a listing. Those
+// statements are decoded into the field editable. All others go into the field Statement with their original text.
 func splitPolicy(document []byte) (*editedPolicy, error) {
 	if len(document) == 0 {
 		return &editedPolicy{Version: "2012-10-17"}, nil
 	}
+
 	var stored struct {
 		ID, Version string
 		Statement   json.RawMessage
@@ -78,21 +99,22 @@ func splitPolicy(document []byte) (*editedPolicy, error) {
 	if json.Unmarshal(stored.Statement, &statements) != nil { // a single statement needs no list
 		statements = []json.RawMessage{stored.Statement}
 	}
-	p := &editedPolicy{ID: stored.ID, Version: stored.Version}
+
+	policy := &editedPolicy{ID: stored.ID, Version: stored.Version}
 	for _, text := range statements {
-		s := new(minioStatement)
-		err := decodeStrictly(text, s)
-		if err == nil && s.simplyPublic() {
-			p.public = append(p.public, s)
+		// Decoding fails for an element that minioStatement lacks, such as NotPrincipal. Such a statement is kept.
+		stmt := new(minioStatement)
+		if err := decodeStrictly(text, stmt); err == nil && stmt.isEditable() {
+			policy.editable = append(policy.editable, stmt)
 		} else {
-			p.Statement = append(p.Statement, text)
+			policy.Statement = append(policy.Statement, text)
 		}
 	}
-	return p, nil
+	return policy, nil
 }
 
-// simplyPublic reports whether s allows something to everyone, without any condition but the prefix of a listing.
-func (s *minioStatement) simplyPublic() bool {
+// isEditable reports whether s allows something to everyone, without any condition but the prefix of a listing.
+func (s *minioStatement) isEditable() bool {
 	for operator, keys := range s.Condition {
 		comparesStrings := operator == "StringEquals" || operator == "StringLike"
 		onlyPrefix := len(keys) == 1 && keys["s3:prefix"] != nil
@@ -107,64 +129,80 @@ func (s *minioStatement) simplyPublic() bool {
 	return s.Effect == "Allow" && slices.Contains([]string{`"*"`, `{"AWS":"*"}`, `{"AWS":["*"]}`}, string(principal))
 }
 
-// removePrefixes removes the patterns of keys, such as "photos/*", for which removed is true from the resources and the
-// conditions of a public statement. The statement has no other condition key than s3:prefix. arn is that of the bucket.
-func (s *minioStatement) removePrefixes(arn string, removed func(pattern string) bool) {
-	for _, keys := range s.Condition {
-		keys["s3:prefix"] = slices.DeleteFunc(keys["s3:prefix"], removed)
-		if len(keys["s3:prefix"]) == 0 {
-			s.Resource = nil // without a prefix, the statement has nothing left to allow
+// removePrefixes takes folders out of a public statement. shouldRemove selects the folders; it is called with patterns
+// such as "photos/" or "photos/*". The statement must have no conditions other than those on s3:prefix.
+func (s *minioStatement) removePrefixes(bucketARN string, shouldRemove func(pattern string) bool) {
+	// The right to list names its folders in conditions.
+	for _, condition := range s.Condition {
+		remaining := slices.DeleteFunc(condition["s3:prefix"], shouldRemove)
+		condition["s3:prefix"] = remaining
+		if len(remaining) == 0 {
+			s.Resource = nil // the statement has nothing left to allow
 		}
 	}
+
+	// The rights to read and write name their folders in resources.
 	s.removeResources(func(resource string) bool {
-		pattern, ofObjects := strings.CutPrefix(resource, arn+"/")
-		return ofObjects && removed(pattern)
+		pattern, namesObjects := strings.CutPrefix(resource, bucketARN+"/")
+		return namesObjects && shouldRemove(pattern)
 	})
 }
 
-// removeResources removes the resources for which removed is true. It then removes the actions that apply to no
-// remaining resource, because S3 refuses such a statement.
-func (s *minioStatement) removeResources(removed func(resource string) bool) {
-	s.Resource = slices.DeleteFunc(s.Resource, removed)
-	hasBucket := slices.ContainsFunc(s.Resource, func(resource string) bool { return !strings.Contains(resource, "/") })
-	s.Action = slices.DeleteFunc(s.Action, func(action string) bool {
-		ofBuckets, ofObjects := actionTargets(strings.ToLower(action))
-		if ofObjects {
-			fitsBucket := ofBuckets && hasBucket // a pattern such as s3:Get* has actions of both kinds
-			return !s.hasObjects() && !fitsBucket
-		}
-		return !hasBucket
-	})
+// removeResources removes the resources that shouldRemove selects. It also removes the actions that are left without a
+// resource to apply to, because S3 refuses a statement with such actions.
+func (s *minioStatement) removeResources(shouldRemove func(resource string) bool) {
+	s.Resource = slices.DeleteFunc(s.Resource, shouldRemove)
+	s.Action = slices.DeleteFunc(s.Action, func(action string) bool { return !s.hasResourceFor(action) })
 }
 
-func (s *minioStatement) hasObjects() bool {
-	return slices.ContainsFunc(s.Resource, func(resource string) bool { return strings.ContainsAny(resource, "/*") })
-}
-
-// removeBucketActions removes public actions on the bucket itself, after a folder has lost its public rights. Normally
-// only two helper actions go: s3:GetBucketLocation and s3:ListBucketMultipartUploads. Each stays if another public
-// folder still needs it. With all, the other actions on the bucket go too, such as listing it.
-func (p *editedPolicy) removeBucketActions(arn string, all bool) {
-	needed := map[string]bool{
-		locateBucket: slices.ContainsFunc(p.public, (*minioStatement).hasObjects),
-		listUploads: slices.ContainsFunc(p.public, func(s *minioStatement) bool {
-			return slices.Contains(s.Action, "s3:PutObject") && slices.Contains(s.Resource, arn+"/*")
-		}),
+// hasResourceFor reports whether the statement has the kind of resource that the action needs: objects or a bucket.
+func (s *minioStatement) hasResourceFor(action string) bool {
+	isForBuckets, isForObjects := actionTargets(strings.ToLower(action))
+	switch {
+	case isForBuckets && isForObjects: // a pattern such as s3:Get*
+		return s.hasBucket() || s.hasObjects()
+	case isForObjects:
+		return s.hasObjects()
+	default:
+		return s.hasBucket()
 	}
-	for _, s := range p.public {
-		if len(s.Condition) > 0 { // the listing of a folder, which removePrefixes handles
-			continue
+}
+
+// hasBucket reports whether one of the statement's resources is a bucket, as opposed to "bucket/key".
+func (s *minioStatement) hasBucket() bool {
+	return slices.ContainsFunc(s.Resource, func(resource string) bool { return !strings.Contains(resource, "/") })
+}
+
+// hasObjects reports whether one of the statement's resources can stand for objects.
+func (s *minioStatement) hasObjects() bool { return slices.ContainsFunc(s.Resource, canMatchObjects) }
+
+// removeBucketActions removes the public actions on the bucket itself that are obsolete after public rights have been
+// revoked. wholeBucket is true if the rights of the whole bucket were revoked, and false for those of a folder.
+func (p *editedPolicy) removeBucketActions(bucketARN string, wholeBucket bool) {
+	hasPublicObjects := slices.ContainsFunc(p.editable, (*minioStatement).hasObjects)
+	isWritableEverywhere := slices.ContainsFunc(p.editable, func(stmt *minioStatement) bool {
+		return slices.Contains(stmt.Action, "s3:PutObject") && slices.Contains(stmt.Resource, bucketARN+"/*")
+	})
+	isObsolete := func(action string) bool {
+		switch action {
+		case locateBucket: // clients need the bucket's location for any public folder
+			return !hasPublicObjects
+		case listUploads: // comes with the right to write to the whole bucket
+			return !isWritableEverywhere
+		default: // a right to the whole bucket, such as listing it
+			return wholeBucket
 		}
+	}
+
+	for _, stmt := range p.editable {
 		switch {
-		case !s.hasObjects():
-			s.Action = slices.DeleteFunc(s.Action, func(action string) bool {
-				isNeeded, isHelperAction := needed[action]
-				removable := all || isHelperAction
-				return removable && !isNeeded
-			})
-		case all:
+		case len(stmt.Condition) > 0:
+			// The statement allows listing certain folders, and is left to removePrefixes.
+		case !stmt.hasObjects():
+			stmt.Action = slices.DeleteFunc(stmt.Action, isObsolete)
+		case wholeBucket:
 			// The statement is about objects too, so it loses only the bucket as a resource.
-			s.removeResources(func(resource string) bool { return resource == arn })
+			stmt.removeResources(func(resource string) bool { return resource == bucketARN })
 		}
 	}
 }
@@ -192,27 +230,32 @@ func (p *editedPolicy) grant(arn, prefix string, rights Rights) {
 	}
 }
 
-// allow lets everyone perform the actions on a resource. condition is nil, or a StringEquals on s3:prefix. The size of
-// a policy is limited, so an existing statement with the same actions is extended if possible.
+// allow lets everyone perform the actions on a resource. condition is nil, except for the right to list a folder, where
+// it is a StringEquals on s3:prefix.
 func (p *editedPolicy) allow(actions set, resource string, condition map[string]map[string]set) {
-	for _, s := range p.public {
-		if !slices.Equal(s.Action, actions) {
+	// The size of a policy is limited, so try to extend a statement that has the same actions.
+	for _, stmt := range p.editable {
+		if !slices.Equal(stmt.Action, actions) {
 			continue
 		}
-		equals := s.Condition["StringEquals"]
-		onlyExactPrefixes := equals != nil && len(s.Condition) == 1
-		switch {
-		case reflect.DeepEqual(s.Condition, condition):
-			s.Resource = append(s.Resource, resource)
-			s.Resource = slices.Compact(slices.Sorted(slices.Values(s.Resource)))
+		if reflect.DeepEqual(stmt.Condition, condition) {
+			stmt.Resource = append(stmt.Resource, resource)
+			stmt.Resource = slices.Compact(slices.Sorted(slices.Values(stmt.Resource)))
 			return
-		case condition != nil && onlyExactPrefixes:
-			// Both are listings of this bucket, so the statement only needs another prefix.
-			equals["s3:prefix"] = append(equals["s3:prefix"], condition["StringEquals"]["s3:prefix"]...)
+		}
+
+		// If the statement allows listing other folders, it only needs another prefix. Its resource is already right,
+		// because the resource of a listing is always the policy's one bucket.
+		listsOtherFolders := len(stmt.Condition) == 1 && stmt.Condition["StringEquals"] != nil
+		if condition != nil && listsOtherFolders {
+			oldPrefixes := stmt.Condition["StringEquals"]["s3:prefix"]
+			newPrefixes := condition["StringEquals"]["s3:prefix"]
+			stmt.Condition["StringEquals"]["s3:prefix"] = slices.Concat(oldPrefixes, newPrefixes)
 			return
 		}
 	}
-	p.public = append(p.public, &minioStatement{
+
+	p.editable = append(p.editable, &minioStatement{
 		Effect: "Allow", Principal: map[string]set{"AWS": {"*"}}, Action: actions, Resource: set{resource},
 		Condition: condition,
 	})

@@ -8,42 +8,75 @@ import (
 // MayBeAllowed reports whether some request for the action may be allowed, for a key that begins with prefix. The
 // answer describes rights to people, and never authorizes a request. For s3:CreateBucket, the bucket can be AnyKey.
 //
-// Invariant: the answer is false only if every such request is denied, apart from the ACLs of single objects. So an
-// Allow counts if it may apply to one request, and a Deny counts only if it certainly applies to all of them.
+// Invariant: the answer is false only if every such request is denied, apart from the ACLs of single objects.
 func (q Question) MayBeAllowed(prefix string) bool {
-	q.someRequest = true
-	q.prefix = prefix
+	q.askAboutSomeRequest(prefix)
 	if slices.Contains(objectActions, q.Action) {
 		q.Key = prefix + AnyKey
-		q.Object = &Object{}
+		q.Object = &Object{} // stands for an existing object without an ACL
 	}
-	return q.Decide().Allowed || q.budget().usedUp()
+	if q.Decide().Allowed {
+		return true
+	}
+
+	// Decide also denies when it gives up, because the policies take more work than the budget permits. Such a denial
+	// does not prove that every request would be denied.
+	gaveUp := q.budget().usedUp()
+	return gaveUp
 }
 
-// holdsForSomeRequest evaluates the condition optimistically for MayBeAllowed, which knows only the caller and a
-// prefix. For an Allow it reports whether some request may meet the condition, and for a Deny whether all requests do.
-func (c *condition) holdsForSomeRequest(q *Question, allow bool) bool {
-	requiresPrefix := c.key == "s3:prefix" && c.requiresMatch()
-	switch {
-	case strings.HasPrefix(c.key, "aws:") && slices.Contains(narrowingKeys, c.key):
-		// Keys such as aws:username are the same in all requests of the caller, so the exact answer is known.
-		return c.holdsFor(q.ConditionKeys.Values(c.key), q, allow)
-	case allow && requiresPrefix:
-		return slices.ContainsFunc(c.values, func(p pattern) bool {
-			// A value with variables may stand for any prefix. A fixed value (p.end) gets a wildcard, because a listing
-			// with the prefix "a" also shows the keys below "a/b/".
-			return len(p.vars) > 0 || mayMatchBelow(p.end+star, q.prefix)
-		})
-	}
-	return allow // any other condition may hold for an Allow, and may fail for a Deny
+// askAboutSomeRequest makes q ask whether any request for the keys below prefix could be allowed. An Allow then counts
+// if it may apply to one such request, and a Deny counts only if it certainly applies to all of them.
+func (q *Question) askAboutSomeRequest(prefix string) {
+	q.someRequest = true
+	q.prefix = prefix
 }
 
-// differsByRequest reports whether a pattern has a variable that the caller alone does not determine.
+// holdsForSomeRequest evaluates the condition when q asks whether any request could be allowed. Only the caller and a
+// folder, q.prefix, are known. inAllow is true if the condition belongs to an Allow, and false for a Deny.
+func (c *condition) holdsForSomeRequest(q *Question, inAllow bool) bool {
+	// Keys such as aws:username are the same in all requests of the caller, so the exact answer is known.
+	if strings.HasPrefix(c.key, "aws:") && isFixedForCaller(c.key) {
+		return c.holdsFor(q.ConditionKeys.Values(c.key), q, inAllow)
+	}
+
+	// For other keys, assume the best for the caller: some request escapes a Deny, and some request meets an Allow.
+	if !inAllow {
+		return false
+	}
+	// The exception is an Allow for listing certain prefixes, which may have nothing to do with the folder.
+	if c.key == "s3:prefix" && c.requiresMatch() {
+		return slices.ContainsFunc(c.values, func(prefix pattern) bool { return prefix.mayListKeysIn(q.prefix) })
+	}
+	return true
+}
+
+// mayListKeysIn reports whether a listing whose prefix matches p may show keys in the folder.
+func (p pattern) mayListKeysIn(folder string) bool {
+	if len(p.vars) > 0 { // a variable may stand for any prefix
+		return true
+	}
+	listedKeys := p.fixedText() + star // a listing with the prefix "a" shows the keys "a*"
+	return mayMatchBelow(listedKeys, folder)
+}
+
+// isFixedForCaller reports whether a condition key is taken to have the same value in all requests of a caller. These
+// are the keys with which a policy can narrow a public statement down to certain callers, such as aws:username.
+func isFixedForCaller(key string) bool { return slices.Contains(narrowingKeys, key) }
+
+// differsByRequest reports whether the pattern has a variable whose value can differ between two requests of the same
+// caller. For example, ${s3:prefix} can differ, while ${aws:username} cannot.
 func (p pattern) differsByRequest() bool {
-	return slices.ContainsFunc(p.vars, func(v variable) bool {
-		name := strings.TrimPrefix(v.name, MinIOKey)
-		isOfRequest := strings.HasPrefix(name, "aws:") || strings.HasPrefix(name, "s3:")
-		isOfCaller := slices.Contains(narrowingKeys, name) || strings.HasPrefix(name, "aws:principal")
-		return isOfRequest && !isOfCaller
-	})
+	for _, variable := range p.vars {
+		key := strings.TrimPrefix(variable.name, MinIOValuePrefix) // "MinIO:s3:prefix" counts as "s3:prefix"
+		describesCaller := isFixedForCaller(key) || strings.HasPrefix(key, "aws:principal")
+		if describesCaller {
+			continue
+		}
+		// Only these two services have keys that describe a request. Others, such as "jwt:", describe the caller.
+		if strings.HasPrefix(key, "aws:") || strings.HasPrefix(key, "s3:") {
+			return true
+		}
+	}
+	return false
 }

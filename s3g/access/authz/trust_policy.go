@@ -9,26 +9,33 @@ func (q *Question) DecideTrust(trust *Policy) Decision {
 	return q.withinBudget(func() Decision { return q.decideTrust(trust) })
 }
 
-// decideTrust decides whether the caller may assume a role with this trust policy.
+// decideTrust decides whether the caller may assume a role with this trust policy. The trust policy must allow it, no
+// policy may deny it, and the result is subject to the caller's limits, such as a permissions boundary.
 func (q *Question) decideTrust(trust *Policy) Decision {
-	if by, s := q.Principal.denial(q); s != nil {
-		return deny("%s of policy %s denies it", s.name(), by)
+	if policyName, denial := q.Principal.denial(q); denial != nil {
+		return deny("%s of policy %s denies it", denial.name(), policyName)
 	}
-	s, how := trust.find(q)
-	switch {
-	case s == nil:
+
+	matched, callerNaming := trust.find(q)
+	if matched == nil {
 		return deny("the trust policy of the role does not allow it")
-	case !s.allow:
-		return deny("%s of the trust policy denies it", s.name())
-	case how != accountNamed, q.isRoot():
-		return q.Principal.applyLimits(q, how, allow("%s of the trust policy allows it", s.name()))
 	}
-	// The trust policy names only the account, so an identity policy of the caller must allow the action too.
-	d, ok := q.Principal.allowed(q)
-	if !ok {
-		return deny("the trust policy leaves it to the identity policies, and none allows it")
+	if !matched.allow {
+		return deny("%s of the trust policy denies it", matched.name())
 	}
-	return q.Principal.applyLimits(q, notNamed, d)
+
+	// An Allow that names only the caller's account is enough for root. Everyone else in the account also needs an
+	// Allow in an identity policy.
+	if callerNaming == accountNamed && !q.isRoot() {
+		byIdentity, found := q.Principal.allowByIdentityPolicy(q)
+		if !found {
+			return deny("the trust policy leaves it to the identity policies, and none allows it")
+		}
+		return q.Principal.applyAllLimits(q, byIdentity)
+	}
+
+	// A trust policy that names the caller itself is exempt from some of the limits.
+	return q.Principal.applyLimits(q, callerNaming, allow("%s of the trust policy allows it", matched.name()))
 }
 
 // MayAdmitProviders reports whether a trust policy can let the users of an identity provider assume its role.

@@ -23,6 +23,9 @@ type pattern struct {
 	end    string     // the text after the last variable; all of it if there is none
 }
 
+// fixedText returns the whole text of a pattern that has no variables, in the form that match expects.
+func (p pattern) fixedText() string { return p.end }
+
 // variable is ${name} or ${name, 'fallback'} in a pattern.
 type variable struct {
 	before, name, fallback string
@@ -171,31 +174,36 @@ func cutEnd(s, part string) (string, bool) {
 	return s[:at], ok && rest == ""
 }
 
-// cutThrough finds the first match of part in s, and returns the text after it. part may have the wildcard ?, but no *.
-// For example, s = "abcde" and part = "b?" give "de".
-func cutThrough(s, part string) (string, bool) {
+// cutThrough finds the first match of part in text, and returns the text after the match. part may have the wildcard ?,
+// but no *. For example, text = "abcde" and part = "b?" give "de".
+func cutThrough(text, part string) (after string, found bool) {
 	if !strings.Contains(part, questionMark) {
-		_, after, ok := strings.Cut(s, part)
-		return after, ok
+		_, after, found = strings.Cut(text, part)
+		return after, found
 	}
-	// This is the algorithm Shift-And. Bit n of found says that the text so far ends with the first n+1 characters of
-	// part.
-	masks, length := positionMasks(part)
-	anyChar := masks[questionMark] // the mask of the characters that part does not have
-	found := new(big.Int)
-	for s != "" {
-		_, n := utf8.DecodeRuneInString(s)
-		mask := cmp.Or(masks[s[:n]], anyChar)
-		s = s[n:]
-		// Extend all partial matches, begin a new one, and keep those that this character continues.
-		found.Lsh(found, 1)
-		found.SetBit(found, 0, 1)
-		found.And(found, mask)
-		if found.Bit(length-1) == 1 {
-			return s, true
+
+	// The Shift-And algorithm reads the text once, and tracks all partial matches in one bit set. Bit n is set if the
+	// text so far ends with the first n+1 characters of part. In the example, "a" sets no bit, "b" sets bit 0, and "c"
+	// moves that bit to position 1, which completes the match.
+	partialMatches := new(big.Int)
+	positionsOf, partLength := positionMasks(part) // for each character, the positions in part that accept it
+	wildcardPositions := positionsOf[questionMark]
+	for text != "" {
+		_, size := utf8.DecodeRuneInString(text)
+		char := text[:size]
+		text = text[size:]
+
+		// A character that does not occur in part can only match a ?.
+		acceptingPositions := cmp.Or(positionsOf[char], wildcardPositions)
+
+		partialMatches.Lsh(partialMatches, 1)                  // advance every partial match
+		partialMatches.SetBit(partialMatches, 0, 1)            // begin a new match at this character
+		partialMatches.And(partialMatches, acceptingPositions) // keep the matches that accept the character
+		if partialMatches.Bit(partLength-1) == 1 {
+			return text, true
 		}
 	}
-	return s, false
+	return "", false
 }
 
 // positionMasks returns a bit mask for each character of part, and the length of part in characters. Bit n is set if

@@ -77,26 +77,38 @@ func NewBrake(maxWaiting int, log zerolog.Logger) *Brake {
 	return b
 }
 
-// Judge counts a right or wrong password for an existing access key. If the client seems to be guessing, Judge sleeps,
-// and so delays the answer.
+// Judge records whether a client has sent the right password for an existing access key. If there have been many wrong
+// passwords for that key from the client's address, Judge sleeps, and so delays the answer.
 func (b *Brake) Judge(from forwarded.Client, accessKey string, right bool) {
-	s := senderOf(from.Addr, accessKey)
+	source := senderOf(from.Addr, accessKey)
 	if !right {
-		count := b.countWrong(s)
+		count := b.countWrong(source)
 		b.logWrong(from, accessKey, count)
-	} else if b.isOwner(s) { // a guesser behind the same address must not slow down the owner
+		b.delayIfGuessing(source)
 		return
 	}
-	// The first right password waits too. Otherwise a guesser would know that every late answer is a refusal, and not
-	// wait for it.
-	if queue, wait := b.enter(s); queue != nil {
-		// The sleep ignores the request's context, which a client could end by closing its half of the connection.
-		time.Sleep(wait)
-		b.leave(queue)
+
+	// A guesser may share an address with the key's owner, for example behind a proxy. So that the owner does not
+	// suffer, a right password is never delayed once the key has worked from that address.
+	if hasWorkedBefore := b.countRight(source); hasWorkedBefore {
+		return
 	}
-	if right {
-		b.addOwner(s)
+
+	// The first right password is delayed like a wrong one. Otherwise a guesser would know that every late answer is a
+	// refusal, and would not wait for it.
+	b.delayIfGuessing(source)
+	b.addOwner(source)
+}
+
+// delayIfGuessing sleeps if the sender has recently sent too many wrong passwords.
+func (b *Brake) delayIfGuessing(source sender) {
+	record, wait := b.enter(source)
+	if record == nil { // no delay is due
+		return
 	}
+	// The sleep ignores the request's context, which a client could end by closing its half of the connection.
+	time.Sleep(wait)
+	b.leave(record)
 }
 
 // countWrong counts a wrong password. It returns the sender's total if it is time for a warning in the log, and
@@ -138,16 +150,19 @@ func (b *Brake) recent(s sender) *guesses {
 	return nil
 }
 
-// isOwner counts a right password, and reports whether the sender has sent one before.
-func (b *Brake) isOwner(s sender) bool {
+// countRight credits a right password to a sender that addOwner has registered as the owner of its access key. For any
+// other sender, it does nothing and returns false.
+func (b *Brake) countRight(source sender) (isOwner bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_, known := b.owners.Get(s)
-	if g := b.recent(s); known && g != nil {
-		// Each right password excuses a wrong one, because a client may sign only some of its requests wrongly.
-		g.excused = min(g.excused+1, g.wrong)
+	_, isOwner = b.owners.Get(source)
+
+	// A faulty client may know the password and still sign some of its requests wrongly. So that such a client is not
+	// taken for a guesser, each right password cancels one earlier failure.
+	if record := b.recent(source); isOwner && record != nil {
+		record.excused = min(record.excused+1, record.wrong)
 	}
-	return known
+	return isOwner
 }
 
 func (b *Brake) addOwner(s sender) {
@@ -156,22 +171,29 @@ func (b *Brake) addOwner(s sender) {
 	b.owners.Add(s.detached(), struct{}{})
 }
 
-// enter decides how long the answer to a sender is delayed, and counts the request as waiting. The caller sleeps, and
-// then passes queue to leave. queue is nil if there is no delay: the sender is not guessing, or too many requests wait.
-func (b *Brake) enter(s sender) (queue *guesses, wait time.Duration) {
+// enter decides how long the answer to a sender is delayed, and counts the request as waiting. The caller must sleep
+// for that time, and then pass record to leave. record is nil if the answer is not delayed.
+func (b *Brake) enter(source sender) (record *guesses, wait time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	g := b.recent(s)
-	// Each right password has excused a wrong one, because a client may sign only some of its requests wrongly.
-	isGuessing := g != nil && g.wrong-g.excused > freeGuesses
-	if !isGuessing || b.waiting == b.maxWaiting {
+	record = b.recent(source)
+	if record == nil || !record.looksLikeGuessing() {
 		return nil, 0
 	}
-	g.waiting++
+	// Every waiting request occupies a connection. Without a limit, guessers could tie up all of the connections.
+	if b.waiting == b.maxWaiting {
+		return nil, 0
+	}
+
+	record.waiting++
 	b.waiting++
-	// The delay grows with the queue, so that guessing in parallel gains little.
-	return g, min(time.Duration(g.waiting)*b.Delay, maxDelay)
+	// The delay grows with the number of the sender's waiting requests, so that guessing in parallel gains little.
+	return record, min(time.Duration(record.waiting)*b.Delay, maxDelay)
 }
+
+// looksLikeGuessing reports whether there have been too many wrong passwords. Failures that the key's owner has made up
+// for with successful requests do not count.
+func (g *guesses) looksLikeGuessing() bool { return g.wrong-g.excused > freeGuesses }
 
 func (b *Brake) leave(g *guesses) {
 	b.mu.Lock()

@@ -50,40 +50,56 @@ type listedBucket struct {
 	OwnRights                                 []string     // as in ListOwnRights
 }
 
-// DescribeBuckets handles GET ?ozone-buckets. It returns the buckets of ListBuckets with additional
-// properties, such as their sizes.
-func (c *Service) DescribeBuckets(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
+// DescribeBuckets handles GET ?ozone-buckets. It returns the same buckets as ListBuckets, with additional properties
+// such as their sizes.
+func (c *Service) DescribeBuckets(w http.ResponseWriter, r *request.Request, resource *request.Resource) error {
+	const noNamePrefix = ""
 	all := []listedBucket{}
 	after := ""
 	for {
-		page, hasMore, err := c.Access.ListBuckets(r, on, "", after)
+		page, hasMore, err := c.Access.ListBuckets(r, resource, noNamePrefix, after)
 		if err != nil {
 			return err
 		}
-		for _, b := range page {
-			rules, err := c.Access.WithPolicy(r.Context(), b)
+		for _, bucket := range page {
+			entry, err := c.bucketListEntry(r, bucket)
 			if err != nil {
 				return err
 			}
-			public := rules.PublicAccess("", r.Budget)
-			all = append(all, listedBucket{
-				Name:         b.Name,
-				Created:      b.Created,
-				Versioning:   b.Versioning == "Enabled",
-				ObjectLock:   b.ObjectLock != nil,
-				Encrypted:    b.Encryption != nil,
-				Public:       public.Any(),
-				Usage:        b.Usage,
-				HistoryBytes: cmp.Or(b.History, &client.History{}).Bytes,
-				PublicRights: public.Rights,
-				OwnRights:    c.Access.Possible(r, rules, "", askedActions(r)),
-			})
-			after = b.Name
+			all = append(all, entry)
+			after = bucket.Name
 		}
 		if !hasMore {
 			return request.WriteJSON(w, all)
 		}
 	}
+}
+
+// wholeBucket is the key prefix that includes all objects of a bucket.
+const wholeBucket = ""
+
+// bucketListEntry describes a bucket for the console's list of buckets. Besides the settings and the size, the entry
+// says what anonymous callers may do, and which of the actions in the parameter "actions" the caller may perform.
+func (c *Service) bucketListEntry(r *request.Request, bucket client.Bucket) (listedBucket, error) {
+	accessRules, err := c.Access.WithPolicy(r.Context(), bucket)
+	if err != nil {
+		return listedBucket{}, err
+	}
+	public := accessRules.PublicAccess(wholeBucket, r.Budget) // the budget limits the work spent on policies
+	callerRights := c.Access.Possible(r, accessRules, wholeBucket, askedActions(r))
+
+	return listedBucket{
+		Name:         bucket.Name,
+		Created:      bucket.Created,
+		Versioning:   bucket.Versioning == "Enabled",
+		ObjectLock:   bucket.ObjectLock != nil,
+		Encrypted:    bucket.Encryption != nil,
+		Public:       public.Any(),
+		Usage:        bucket.Usage,
+		HistoryBytes: cmp.Or(bucket.History, &client.History{}).Bytes,
+		PublicRights: public.Rights,
+		OwnRights:    callerRights,
+	}, nil
 }
 
 // GetBucketUsage handles GET ?ozone-quota of a bucket.

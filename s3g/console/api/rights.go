@@ -28,26 +28,38 @@ type PublicAccess struct {
 	ObjectACLs  bool // the ACLs of other objects can make more public than this response says
 }
 
-// GetPublicAccess handles GET ?ozone-public of a bucket: what callers without a signature may do below "prefix". With
-// "propose", a list of the rights Read, List and Write, the response also has the policy that would give these rights.
+// GetPublicAccess handles GET ?ozone-public of a bucket. It reports what anonymous callers may do below the parameter
+// "prefix". The optional parameter "propose" lists some of the rights Read, List and Write. The response then also has
+// the bucket policy that would make those rights public.
 func (c *Service) GetPublicAccess(w http.ResponseWriter, r *request.Request, stored client.Bucket) error {
-	b, err := c.Access.WithPolicy(r.Context(), stored)
+	bucket, err := c.Access.WithPolicy(r.Context(), stored)
 	if err != nil {
 		return err
 	}
 	prefix := r.Query.Get("prefix")
-	// What is public even without the policy must come from the bucket's ACL.
-	withoutPolicy := b
-	withoutPolicy.Policy = nil
 	response := PublicAccess{
-		PublicAccess: b.PublicAccess(prefix, r.Budget), Folders: b.PublicFolders(prefix, r.Budget),
-		ByACL: withoutPolicy.PublicAccess("", r.Budget).Any(), OpenMode: !c.Access.Secure,
-		ObjectACLs: b.HonorsPublicACLs(),
+		PublicAccess: bucket.PublicAccess(prefix, r.Budget),
+		Folders:      bucket.PublicFolders(prefix, r.Budget),
+		OpenMode:     !c.Access.Secure,
 	}
-	if response.ByObjectACL, err = c.namesPublicObject(r, b, prefix); err != nil {
+
+	// Whatever is public even without the policy must come from the bucket's ACL.
+	withoutPolicy := bucket
+	withoutPolicy.Policy = nil
+	response.ByACL = withoutPolicy.PublicAccess(wholeBucket, r.Budget).Any()
+
+	// Objects can also be public through their own ACLs. The response only says whether the bucket permits this. But
+	// if the prefix is the key of an object, that one ACL is checked.
+	response.ObjectACLs = bucket.HonorsPublicACLs()
+	isPublicObject, err := c.namesPublicObject(r, bucket, prefix)
+	if err != nil {
 		return err
 	}
-	response.More = response.More || response.ByObjectACL
+	if isPublicObject {
+		response.ByObjectACL = true
+		response.More = true // more is public than the rights in the response say
+	}
+
 	if r.Query.Has("propose") {
 		if response.Policy, err = c.proposePolicy(r, prefix); err != nil {
 			return err
@@ -70,25 +82,32 @@ func (c *Service) namesPublicObject(r *request.Request, b authz.Bucket, prefix s
 	return b.PublicByACL(prefix, access.AccessObject(&o), r.Budget), nil
 }
 
-// proposePolicy returns the bucket policy that would give everyone the rights in the parameter "propose" below prefix.
+// proposePolicy returns an edited copy of the bucket policy that gives everyone certain rights below prefix. The rights
+// are listed in the parameter "propose". Nothing is stored.
 func (c *Service) proposePolicy(r *request.Request, prefix string) (string, error) {
-	// SetPublicRights would drop a final *, as mc does. In the console, that * is a part of the folder's name.
+	// A folder whose name has a wildcard cannot be written into a policy. SetPublicRights checks this too, but first
+	// drops a final *, as MinIO's client does. In the console, that * is a part of the folder's name.
 	if authz.IsPattern(prefix) {
 		return "", s3err.InvalidRequest.With(authz.PatternRefusal)
 	}
-	doc, err := c.Store.GetBucketDocument(r.Context(), r.BucketRef(), client.DocumentPolicy, "")
-	if err != nil && !errors.Is(err, ozerr.DocumentNotFound) {
+
+	const anyOwner = ""
+	stored, err := c.Store.GetBucketDocument(r.Context(), r.BucketRef(), client.DocumentPolicy, anyOwner)
+	if err != nil && !errors.Is(err, ozerr.DocumentNotFound) { // without a policy, start from an empty one
 		return "", err
 	}
-	// The proposal will be stored, so it must name renamed and deleted users as they are now.
-	present, err := c.Access.IAM.Directory().PresentPolicy(r.Context(), doc.Content, doc.Principals)
+
+	// Users may have been renamed or deleted since the policy was stored. Update their names, so that the proposal
+	// still refers to the same users when the console saves it.
+	current, err := c.Access.IAM.Directory().PolicyWithCurrentNames(r.Context(), stored.Content, stored.Principals)
 	if err != nil {
 		return "", err
 	}
-	has := func(right string) bool { return strings.Contains(r.Query.Get("propose"), right) }
-	rights := authz.Rights{Read: has("Read"), List: has("List"), Write: has("Write")}
-	policy, err := authz.SetPublicRights(present, r.Bucket, prefix, rights)
-	return string(policy), err
+
+	isProposed := func(right string) bool { return strings.Contains(r.Query.Get("propose"), right) }
+	rights := authz.Rights{Read: isProposed("Read"), List: isProposed("List"), Write: isProposed("Write")}
+	proposal, err := authz.SetPublicRights(current, r.Bucket, prefix, rights)
+	return string(proposal), err
 }
 
 // ListOwnRights handles GET ?ozone-rights: those of "actions" that the caller may be able to perform in "bucket",

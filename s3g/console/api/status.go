@@ -46,13 +46,17 @@ func (c *Service) GetClusterStatus(w http.ResponseWriter, r *request.Request, on
 	})
 }
 
-// ChangeDisks handles POST ?ozone-disks: it adds the folder "add" to a store on several disks, and removes the disk
-// "remove", as "ozone admin disk" does. Only that command can force the store to use a folder on no disk of its own.
+// ChangeDisks handles POST ?ozone-disks, which changes the disks of a store that runs on several disks of one machine.
+// The parameter "add" is the folder of a new disk, and "remove" names a disk to take out.
 func (c *Service) ChangeDisks(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	err := c.Store.ChangeDisks(r.Context(), r.Query.Get("add"), r.Query.Get("remove"), false)
+	// The store refuses a folder that contains other files or is not on a separate disk. Only the command
+	// "ozone admin disk" can override that check.
+	const force = false
+	err := c.Store.ChangeDisks(r.Context(), r.Query.Get("add"), r.Query.Get("remove"), force)
 	if errors.Is(err, ozerr.NotSupported) {
 		return s3err.InvalidRequest.Withf("This store is not on several disks of one machine.")
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	return request.WriteJSON(w, struct{}{})

@@ -40,40 +40,52 @@ type Keyring struct {
 // maxKeyID is the largest length of the id of a key. om has the same limit.
 const maxKeyID = 64
 
-// ParseKeyring parses lines of the form `id:base64 of 32 bytes`, with the current key first. A line may end with
-// `:checksum`, as generated lines do. Empty lines and those that start with # are skipped. Errors contain the number
-// of a line, but no keys.
+// ParseKeyring parses a key file, which has one key on each line, with the current key first. Empty lines and comments
+// that start with # are skipped. The special line "use for aws:kms" (keyfile.ServesKMS) lets the keys serve SSE-KMS as
+// well as SSE-S3. Errors never contain a key.
 func ParseKeyring(text []byte) (*Keyring, error) {
-	k := &Keyring{keys: map[string][][]byte{}}
-	for i, line := range bytes.Split(text, []byte("\n")) {
-		line = bytes.TrimSpace(line)
-		if len(line) == 0 || line[0] == '#' {
+	ring := &Keyring{keys: map[string][][]byte{}}
+	for i, line := range strings.Split(string(text), "\n") {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
-		if string(line) == keyfile.ServesKMS {
-			k.kms = true
+		if line == keyfile.ServesKMS {
+			ring.kms = true
 			continue
 		}
-		id, value, _ := strings.Cut(string(line), ":")
-		value, sum, hasSum := strings.Cut(value, ":")
-		key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(value))
-		id = strings.TrimSpace(id)
-		badIDLength := id == "" || len(id) > maxKeyID
-		switch {
-		case hasSum && sum != keyChecksum(id, key):
-			return nil, fmt.Errorf("sse: line %d is damaged: the id and the key do not match their checksum; "+
-				"put back a good copy of the keys", i+1)
-		case badIDLength || strings.ContainsAny(id, " \t"):
-			return nil, fmt.Errorf("sse: line %d: want id:key, with an id of 1 to %d characters", i+1, maxKeyID)
-		case err != nil || len(key) != KeySize:
-			return nil, fmt.Errorf("sse: line %d: the key is not base64 of %d bytes", i+1, KeySize)
+		id, key, err := parseKeyLine(line, i+1)
+		if err != nil {
+			return nil, err
 		}
-		k.add(id, key)
+		ring.add(id, key)
 	}
-	if len(k.ids) == 0 {
+
+	if len(ring.ids) == 0 {
 		return nil, errors.New("sse: no key")
 	}
-	return k, nil
+	return ring, nil
+}
+
+// parseKeyLine parses a line of a key file. The form is "id:key" or, in generated files, "id:key:checksum", with the
+// key in base64. The line is secret, so errors mention only its number.
+func parseKeyLine(line string, number int) (id string, key []byte, err error) {
+	id, rest, _ := strings.Cut(line, ":")
+	id = strings.TrimSpace(id)
+	encodedKey, checksum, hasChecksum := strings.Cut(rest, ":")
+	key, decodeErr := base64.StdEncoding.DecodeString(strings.TrimSpace(encodedKey))
+
+	badIDLength := id == "" || len(id) > maxKeyID
+	switch {
+	case hasChecksum && checksum != keyChecksum(id, key): // comes first, since damage can also cause the errors below
+		return "", nil, fmt.Errorf("sse: line %d is damaged: the id and the key do not match their checksum; "+
+			"put back a good copy of the keys", number)
+	case badIDLength || strings.ContainsAny(id, " \t"):
+		return "", nil, fmt.Errorf("sse: line %d: want id:key, with an id of 1 to %d characters", number, maxKeyID)
+	case decodeErr != nil || len(key) != KeySize:
+		return "", nil, fmt.Errorf("sse: line %d: the key is not base64 of %d bytes", number, KeySize)
+	}
+	return id, key, nil
 }
 
 func (k *Keyring) add(id string, key []byte) {
@@ -175,29 +187,35 @@ func (k *Keyring) Unwrap(id string, wrapped []byte) (DataKey, error) {
 	return k.unwrap(KindS3, id, "", wrapped)
 }
 
-// unwrap decrypts a data key. Several master keys can have the same id, so it tries each of them. The keyring may be
-// nil.
+// unwrap decrypts a data key with the master key that has the given id. A nil keyring has no keys.
 func (k *Keyring) unwrap(kind, id, encryptionContext string, wrapped []byte) (key DataKey, err error) {
-	firstMaster, name := k.kmsKey(id)
-	if firstMaster == nil {
+	bareID := strings.TrimPrefix(id, kmsARNPrefix) // SSE-KMS stores the id in the form of an ARN
+	if k == nil || k.keys[bareID] == nil {
 		return key, fmt.Errorf("%w: %q", ErrUnknownKey, id)
 	}
-	authenticated := name // the same additional data as in Wrap and WrapKMS
+
+	// Decryption succeeds only with the same associated data that Wrap or WrapKMS has used.
+	associatedData := bareID
 	if kind == KindKMS {
-		authenticated += " " + encryptionContext
+		associatedData += " " + encryptionContext
 	}
-	for _, master := range k.keys[name] {
-		if key, err = Unwrap(master, kind, authenticated, wrapped); err == nil {
-			break
+
+	// After a rotation, several master keys can share an id, so try each of them.
+	for _, master := range k.keys[bareID] {
+		if key, err = Unwrap(master, kind, associatedData, wrapped); err == nil {
+			return key, nil
 		}
 	}
 	return key, err
 }
 
+// kmsARNPrefix turns the id of a key into an ARN in MinIO's form.
+const kmsARNPrefix = "arn:aws:kms:"
+
 // kmsKey returns the first key with the name in an id of aws:kms, which MinIO also writes as an ARN. It is nil if
 // there is none.
 func (k *Keyring) kmsKey(id string) (master []byte, name string) {
-	name = strings.TrimPrefix(id, "arn:aws:kms:")
+	name = strings.TrimPrefix(id, kmsARNPrefix)
 	if k == nil || k.keys[name] == nil {
 		return nil, name
 	}
@@ -210,7 +228,7 @@ func (k *Keyring) WrapKMS(id, encryptionContext string, key DataKey) ([]byte, st
 	if master == nil {
 		return nil, "", fmt.Errorf("%w: %q", ErrKMSKey, id)
 	}
-	return Wrap(master, KindKMS, name+" "+encryptionContext, key), "arn:aws:kms:" + name, nil
+	return Wrap(master, KindKMS, name+" "+encryptionContext, key), kmsARNPrefix + name, nil
 }
 
 // UnwrapKMS is the inverse of WrapKMS. It reports whether the key was wrapped by this keyring, which may be nil.

@@ -96,33 +96,51 @@ type VaultWrapped struct {
 // wrapAttempts allows for the first use of a key, and for one rotation during that use.
 const wrapAttempts = 3
 
-// Wrap encrypts key with the key keyID, "" for the default one. keyID may also be an ARN or an alias in AWS's
-// form: only the part after the last slash is used. encryptionContext, "" for none, is authenticated with the
-// wrapped key: Unwrap needs the same one.
+// Wrap encrypts a data key with Vault's key keyID, or with the default key if keyID is empty. keyID may also be an ARN
+// or an alias in AWS's form. Unwrap must be given the same encryptionContext, which may be empty.
 //
-// Invariant: Vault's key had the returned checksum both before and after the encryption.
-func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string, key DataKey) (w VaultWrapped, err error) {
-	w.KeyID = cmp.Or(keyID, v.cfg.Key)
-	cached, _ := v.checksums.Load(VaultKeyName(w.KeyID)) // nil at a key's first use, which forces a second attempt
-	// The checksum identifies the version of Vault's key, but needs a call of its own. If it differs from the cached
-	// one, the key may have been rotated between the two calls, so the encryption is repeated.
+// The result includes a checksum that identifies the version of Vault's key. Fetching the checksum is a separate call,
+// and the key may be rotated between the calls. So Wrap repeats the encryption until it has seen the same checksum both
+// before and after.
+func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string,
+	key DataKey) (result VaultWrapped, err error) {
+	result.KeyID = cmp.Or(keyID, v.cfg.Key)
+	name := VaultKeyName(result.KeyID)
+
+	// The checksum from an earlier Wrap saves a call. The first use of a key has none, and so takes two attempts.
+	checksumBefore := v.lastChecksum(name)
 	for range wrapAttempts {
-		if w.Ciphertext, err = v.encrypt(ctx, w.KeyID, encryptionContext, key); err != nil {
-			return w, err
+		if result.Ciphertext, err = v.encrypt(ctx, result.KeyID, encryptionContext, key); err != nil {
+			return result, err
 		}
-		// NeedsOperator takes any entry as proof that the key has worked. Add one now, since the next call may fail.
-		v.checksums.LoadOrStore(VaultKeyName(w.KeyID), "")
-		if w.KeyChecksum, err = v.checksum(ctx, w.KeyID); err != nil {
-			return w, err
+		v.noteKeyHasWorked(name)
+
+		if result.KeyChecksum, err = v.checksum(ctx, result.KeyID); err != nil {
+			return result, err
 		}
-		if w.KeyChecksum == cached {
-			return w, nil
+		if result.KeyChecksum == checksumBefore {
+			return result, nil
 		}
-		cached = w.KeyChecksum
-		v.checksums.Store(VaultKeyName(w.KeyID), cached)
+		checksumBefore = result.KeyChecksum
+		v.checksums.Store(name, result.KeyChecksum)
 	}
-	return w, fmt.Errorf("sse: the key %q keeps changing in Vault", w.KeyID)
+	return result, fmt.Errorf("sse: the key %q keeps changing in Vault", result.KeyID)
 }
+
+// unknownChecksum stands for the checksum of a key before Vault has returned one. It equals no real checksum.
+const unknownChecksum = ""
+
+// lastChecksum returns the checksum that Wrap has last seen for a key in Vault, or unknownChecksum.
+func (v *Vault) lastChecksum(name string) string {
+	if checksum, ok := v.checksums.Load(name); ok {
+		return checksum.(string)
+	}
+	return unknownChecksum
+}
+
+// noteKeyHasWorked records that Vault has encrypted with a key, by making sure that the key has an entry in
+// v.checksums. If Vault later refuses such a key, the problem is reported to the operator (see NeedsOperator).
+func (v *Vault) noteKeyHasWorked(name string) { v.checksums.LoadOrStore(name, unknownChecksum) }
 
 // NeedsOperator reports whether an error of Wrap is a problem for the operator, and not the mistake of a client.
 // Clients may name keys that do not exist or are forbidden. But the default key must exist, and a refusal of that key,

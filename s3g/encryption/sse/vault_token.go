@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	readTokenEvery = time.Second
-	renewAtLeast   = time.Hour
-	retryRenewal   = 10 * time.Second
-	longestWarning = 14 * 24 * time.Hour
+	readTokenEvery     = time.Second
+	maxRenewalInterval = time.Hour
+	retryRenewal       = 10 * time.Second
+	longestWarning     = 14 * 24 * time.Hour
 )
 
 // tokenState is what Vault has last said about the token.
@@ -25,32 +25,46 @@ type tokenState struct {
 	err      error         // of the last attempt to renew the token
 }
 
-// KeepToken renews the token whenever a third of its remaining time has passed, until ctx ends. A new token in the
-// file is renewed at once.
+// KeepToken renews the Vault token regularly until ctx ends. It also watches the token file, and renews a new token at
+// once. Each renewal updates the expiry dates of the token and of Vault's TLS certificate, so that the operator can be
+// warned in time (see Vault.Expiring).
 func (v *Vault) KeepToken(ctx context.Context) {
 	var currentToken string
 	var state tokenState
 	var nextRenewal time.Time
-	for running := true; running; running = ticks.Sleep(ctx, readTokenEvery) {
+	for {
 		tokenInFile, _ := v.readToken() // renewToken reports an unreadable file
-		if tokenInFile != currentToken {
+		isNewToken := tokenInFile != currentToken
+		if isNewToken {
 			currentToken = tokenInFile
 			state = tokenState{}
-		} else if time.Now().Before(nextRenewal) {
-			continue
 		}
-		v.http.CloseIdleConnections() // only a new connection shows a new certificate
-		pause := renewAtLeast
-		if state.err = v.renewToken(ctx, &state); state.err != nil {
-			pause = retryRenewal
+
+		if isNewToken || !time.Now().Before(nextRenewal) {
+			// Force a new TLS handshake. An old connection would keep showing a certificate that Vault has replaced.
+			v.http.CloseIdleConnections()
+			state.err = v.renewToken(ctx, &state)
+			nextRenewal = time.Now().Add(state.renewalDelay())
+			v.token.Store(new(state)) // publish a copy for other goroutines
 		}
-		if left := time.Until(state.ends); left > 0 {
-			pause = min(pause, left/3)
+
+		if !ticks.Sleep(ctx, readTokenEvery) {
+			return
 		}
-		nextRenewal = time.Now().Add(pause)
-		// Expiring reads this copy, to warn the operator.
-		v.token.Store(new(state))
 	}
+}
+
+// renewalDelay returns how long to wait before the next attempt to renew the token. The delay is short after a failure,
+// and at most a third of the token's remaining lifetime.
+func (s *tokenState) renewalDelay() time.Duration {
+	delay := maxRenewalInterval
+	if s.err != nil {
+		delay = retryRenewal
+	}
+	if remaining := time.Until(s.ends); remaining > 0 {
+		delay = min(delay, remaining/3)
+	}
+	return delay
 }
 
 // renewToken renews the token if it is renewable, and notes its end in state.

@@ -10,22 +10,25 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3xml"
 )
 
-// ChangesInPlace returns the handler for copies. Importing a version onto itself is how another store sends the
-// tags and the lock of a version that have changed.
-func (s Handlers) ChangesInPlace(h request.Handler) request.Handler {
+// WithPropertyImport wraps the handler of CopyObject, so that another store can update a version that it sent earlier.
+//
+// When the tags or the lock of a version change there, the other store sends a CopyObject request that is marked as an
+// import, and whose source and target are the same version. Such a request copies nothing, and changes the version in
+// place. All other requests go to copyObject.
+func (s Handlers) WithPropertyImport(copyObject request.Handler) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-		src, err := request.CopySource(r.Header)
+		source, err := request.CopySource(r.Header)
 		if err != nil || !IsImport(r.Header) {
-			return h(w, r, on)
+			return copyObject(w, r, on) // which also reports an invalid source
 		}
-		to := r.KeyRef()
-		sameKey := src.BucketRef == to.BucketRef && src.Key == to.Key
-		sameVersion := to.VersionID == "" || to.VersionID == src.VersionID
+		target := r.KeyRef()
+		sameKey := source.BucketRef == target.BucketRef && source.Key == target.Key
+		sameVersion := target.VersionID == "" || target.VersionID == source.VersionID
 		if !sameKey || !sameVersion {
-			return h(w, r, on)
+			return copyObject(w, r, on)
 		}
 		r.Imports = true
-		return s.changeImported(w, r, on, src)
+		return s.changeImported(w, r, on, source)
 	}
 }
 
@@ -43,14 +46,14 @@ func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *
 	r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
 	current, err := s.Store.GetObject(r.Context(), src, r.ExpectedOwner(on))
 	if err != nil {
-		return s.CopyError(src, r, err)
+		return s.TranslateCopyError(src, r, err)
 	}
-	allowChange := func(action string, to request.Gives) error {
+	allowChange := func(action string, to request.Properties) error {
 		return s.Access.Decide(r, on,
-			access.Need{Action: action, Bucket: current.Bucket, Ref: src, Object: &current, Gives: &to})
+			access.Need{Action: action, Bucket: current.Bucket, Ref: src, Object: &current, NewProperties: &to})
 	}
 	if !maps.Equal(current.Meta.Tags, requested.Meta.Tags) {
-		if err := allowChange("s3:PutObjectTagging", request.Gives{Tags: requested.Meta.Tags}); err != nil {
+		if err := allowChange("s3:PutObjectTagging", request.Properties{Tags: requested.Meta.Tags}); err != nil {
 			return err
 		}
 		if _, err := s.Store.SetObjectTags(r.Context(), src, requested.Meta.Tags, r.ExpectedOwner(on)); err != nil {
@@ -72,7 +75,7 @@ func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *
 		if lock.Retention != nil {
 			action = "s3:PutObjectRetention"
 		}
-		if err := allowChange(action, request.Gives{Lock: &lock}); err != nil {
+		if err := allowChange(action, request.Properties{Lock: &lock}); err != nil {
 			return err
 		}
 		if _, err := s.Store.SetObjectLock(r.Context(), src, lock, r.ExpectedOwner(on)); err != nil {

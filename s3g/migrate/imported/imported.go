@@ -40,33 +40,47 @@ type original struct {
 // originalKey is the key of the original in the context of requests that import a version.
 type originalKey struct{}
 
-// KeepsOriginal wraps the handler h so that an imported version keeps the id, the date and the ETag of its original. An
-// import needs the permission that action names, because a date in the past can make lifecycle rules delete the object,
-// or end its default retention.
-func (s Handlers) KeepsOriginal(action string, h request.Handler) request.Handler {
-	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-		from := new(original)
-		var err error
+// WithImport wraps the handler of a write, so that a version that is imported from another store keeps the id, the
+// date and the ETag of its original. The wrapper puts these values into the request's context, where Store finds them.
+// importAction is the additional permission that an import needs, such as s3:ReplicateObject.
+func (s Handlers) WithImport(importAction string, next request.Handler) request.Handler {
+	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) (err error) {
+		from := new(original) // an ordinary request has nothing to keep
 		if IsImport(r.Header) {
-			if err := s.allowImport(r, on, action); err != nil {
+			if from, err = s.beginImport(r, on, importAction); err != nil {
 				return err
 			}
-			if from, err = readOriginal(r); err != nil {
-				return err
-			}
-			r.Imports = true
-			r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
 		}
-		// A caller who may not delete a version must not replace it either. This also applies to an ordinary request,
-		// which can complete an upload that an import has begun.
+
+		// Writing a version under an existing id destroys the old version, which not every caller may do. Ordinary
+		// requests are checked too, because they can complete a multipart upload that an import has begun. In that
+		// case, mustNotReplace takes the version id from the upload.
 		if from.mustNotReplace, err = s.mustNotReplace(r, on, from.version); err != nil {
 			return err
 		}
-		if *from != (original{}) { // Store finds it in the context
+
+		if *from != (original{}) {
 			r.Request = r.WithContext(context.WithValue(r.Context(), originalKey{}, from))
 		}
-		return h(w, r, on)
+		return next(w, r, on)
 	}
+}
+
+// beginImport authorizes a request that imports a version from another store, and marks the request as an import. It
+// returns the properties of the original version.
+func (s Handlers) beginImport(r *request.Request, on *request.Resource, importAction string) (*original, error) {
+	// An import needs a permission of its own because it chooses the version's date. A date in the past can make
+	// lifecycle rules delete the object, or end its default retention.
+	if err := s.allowImport(r, on, importAction); err != nil {
+		return nil, err
+	}
+	from, err := readOriginal(r)
+	if err != nil {
+		return nil, err
+	}
+	r.Imports = true
+	r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
+	return from, nil
 }
 
 // mustNotReplace reports whether om must refuse to replace an existing version with this id. Replacing a version

@@ -55,14 +55,15 @@ func (s *Store) CompleteUpload(ctx context.Context, ref client.UploadRef, parts 
 	return s.Store.CompleteUpload(ctx, ref, parts, o)
 }
 
-// DeleteObjects implements storage.Objects. An imported deletion adds the delete marker with the id in the query, or
-// removes the version with that id.
+// DeleteObjects implements storage.Objects. A deletion that is imported from another store keeps its original date, and
+// an imported delete marker also keeps its version id.
 func (s *Store) DeleteObjects(ctx context.Context, ref client.BucketRef, keys []client.DeleteKey,
 	expectedOwner string) ([]client.DeleteResult, error) {
 	if from := originalOf(ctx); from != nil {
 		for i := range keys {
 			keys[i].Modified = from.modified
 			if from.marker {
+				// A version id in a deletion normally names the version to remove. Here it names the marker to create.
 				keys[i].MarkerID = from.version
 				keys[i].VersionID = ""
 			}

@@ -28,13 +28,13 @@ type bucketImport struct {
 	sourceVersioned bool   // versioning is not ""
 	sourceHasLock   bool   // it has an object lock
 	goneFromSource  bool   // it does not have the bucket
-	// minioRules means that ACLs have no effect at the source, and bucket policies none for users.
-	minioRules bool
+	// sourceIsMinIO means that ACLs have no effect at the source, and bucket policies none for users.
+	sourceIsMinIO bool
 
 	// The destination; the check knows only whether it exists:
-	existsHere           bool
-	suspendedHere        bool // its versioning
-	defaultRetentionHere bool // it has a default retention
+	existsAtDestination            bool
+	destinationSuspended           bool // its versioning
+	destinationHasDefaultRetention bool // it has a default retention
 }
 
 func (b *bucketImport) difference(kind string) Difference {
@@ -63,9 +63,23 @@ func (b *bucketImport) reportIfFork(ctx context.Context) (bool, error) {
 	return true, b.fixOrReport(ctx, d, nil)
 }
 
-// prepare reads the properties of the source's bucket, creates the destination's bucket, and compares the settings that
-// must be there before the first object. Clients can then use the bucket while it is copied.
+// prepare reads the properties of the source's bucket, creates the destination's bucket, and reconciles the settings
+// that must be in force before the first object arrives. Clients can then use the bucket while it is being copied.
 func (b *bucketImport) prepare(ctx context.Context) error {
+	if err := b.inspectSource(ctx); err != nil {
+		return err
+	}
+	b.warnOfPossibleOmissions()
+	if err := b.prepareDestination(ctx); err != nil {
+		return err
+	}
+	beforeObjects, _ := bucketsetting.Imported()
+	return b.compareSettings(ctx, beforeObjects)
+}
+
+// inspectSource records in b whether the source's bucket has versioning and an object lock, and whether the source is
+// a MinIO.
+func (b *bucketImport) inspectSource(ctx context.Context) error {
 	versioning, err := b.settings.setting(ctx, b.name, "versioning")
 	if err != nil {
 		return fmt.Errorf("read the versioning of the source: %w", err)
@@ -74,46 +88,63 @@ func (b *bucketImport) prepare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the object lock of the source: %w", err)
 	}
-	if b.minioRules, err = b.hasMinIORules(ctx); err != nil {
+	// MinIO is recognized by asking for the bucket's public access block, which MinIO does not implement.
+	if b.sourceIsMinIO, err = b.isSourceMinIO(ctx); err != nil {
 		return fmt.Errorf("read the public access block of the source: %w", err)
 	}
-	// The two flags in the progress tell the operator what the import may have missed. ACLs have no effect on MinIO.
-	if !b.minioRules {
-		b.progress.MayHaveACLs.Store(true)
-	}
-	listsMinIO := b.minioRules && b.from != nil
-	if listsMinIO && b.Keys == "" { // MinIO's listings can omit objects, which only a file of keys would name
-		b.progress.MayHide.Store(true)
-	}
 	b.versioning = versioningStatus(versioning)
-	b.sourceHasLock = lock != nil
 	b.sourceVersioned = b.versioning != ""
-	if err := b.prepareDestination(ctx); err != nil {
-		return err
-	}
-	beforeObjects, _ := bucketsetting.Imported()
-	return b.compareSettings(ctx, beforeObjects)
+	b.sourceHasLock = lock != nil
+	return nil
 }
 
-// prepareDestination creates the bucket if it is missing, and gives it the source's versioning and object lock. The
-// checking pass changes nothing.
+// warnOfPossibleOmissions sets the flags that tell the operator what an import from this kind of source may miss.
+func (b *bucketImport) warnOfPossibleOmissions() {
+	if !b.sourceIsMinIO {
+		// The import does not copy ACLs, and only on MinIO are they sure to have no effect.
+		b.progress.MayHaveACLs.Store(true)
+		return
+	}
+	// MinIO's listings can omit objects. The import finds those only if the operator names them in a file of keys.
+	hasKeysFile := b.Keys != ""
+	if b.copiesObjects() && !hasKeysFile {
+		b.progress.MayHide.Store(true)
+	}
+}
+
+// copiesObjects reports whether the source is a running store. Otherwise it is an exported file with only settings.
+func (b *bucketImport) copiesObjects() bool { return b.from != nil }
+
+// prepareDestination creates the destination's bucket if it is missing, and gives it the source's versioning and object
+// lock. An import runs twice, first to copy and then to check. The checking pass only reports a missing bucket.
 func (b *bucketImport) prepareDestination(ctx context.Context) (err error) {
-	if b.existsHere, err = b.to.Core.BucketExists(ctx, b.name); err != nil {
+	if b.existsAtDestination, err = b.to.Core.BucketExists(ctx, b.name); err != nil {
 		return err
 	}
-	if !b.existsHere {
-		if err := b.fixOrReport(ctx, b.difference(Missing), func() error { return b.create(ctx) }); err != nil {
-			return err
-		}
-	} else if b.Restore && !b.checking {
+	if !b.existsAtDestination {
+		return b.handleMissingBucket(ctx)
+	}
+	if b.checking {
+		return nil
+	}
+	if b.Restore {
 		// Whatever the destination has is newer than a backup, so a restore fills only a bucket that it has created.
 		return b.refuseExisting()
 	}
-	// create sets b.existsHere. If it has failed, the checking pass reports the missing bucket.
-	if b.checking || !b.existsHere {
+	return b.enableVersioningAndLock(ctx)
+}
+
+// handleMissingBucket handles a bucket that the destination lacks. The import's copying pass creates the bucket with
+// the source's versioning and object lock. The checking pass, which follows, only reports it.
+func (b *bucketImport) handleMissingBucket(ctx context.Context) error {
+	if err := b.fixOrReport(ctx, b.difference(Missing), func() error { return b.create(ctx) }); err != nil {
+		return err
+	}
+	// fixOrReport also returns nil if it has not called create, or has saved create's error for the final report.
+	if wasCreated := b.existsAtDestination; !wasCreated {
 		return nil
 	}
-	return b.enableProtection(ctx)
+	return b.enableVersioningAndLock(ctx)
 }
 
 // create makes the bucket at the destination.
@@ -121,55 +152,75 @@ func (b *bucketImport) create(ctx context.Context) error {
 	if err := b.to.Core.MakeBucket(ctx, b.name, minio.MakeBucketOptions{}); err != nil {
 		return err
 	}
-	b.existsHere = true
-	b.created = append(b.created, b)
-	return b.ignoreACLs(ctx)
+	b.existsAtDestination = true
+
+	// The import as a whole keeps a list of its new buckets, because a restore sets their policies at the very end.
+	wholeImport := b.importer
+	wholeImport.created = append(wholeImport.created, b)
+
+	// MinIO ignores ACLs, so its applications may send "public-read" with objects that must stay private.
+	return b.ignoreACLsIfFromMinIO(ctx)
 }
 
-// enableProtection gives the bucket the versioning and the object lock of the source, if it has none. Clients that
-// use it already need them, and so do the copies. The default retention follows after the objects.
-func (b *bucketImport) enableProtection(ctx context.Context) error {
-	versioningHere, err := b.to.setting(ctx, b.name, "versioning")
+// enableVersioningAndLock turns on versioning and object lock at the destination, if the source's bucket
+// has them. This must precede the objects, because both the copies and the writes of clients depend on these settings.
+func (b *bucketImport) enableVersioningAndLock(ctx context.Context) error {
+	if err := b.prepareVersioning(ctx); err != nil {
+		return err
+	}
+	return b.prepareObjectLock(ctx)
+}
+
+// prepareVersioning gives the destination's bucket the source's versioning status. A status that the destination
+// already has is kept, unless an object lock requires versioning to be enabled.
+func (b *bucketImport) prepareVersioning(ctx context.Context) error {
+	config, err := b.to.setting(ctx, b.name, "versioning")
 	if err != nil {
 		return err
 	}
-	lockNeedsVersioning := b.sourceHasLock && versioningStatus(versioningHere) != minio.Enabled
-	lacksVersioning := versioningHere == nil || lockNeedsVersioning
-	if b.sourceVersioned && lacksVersioning {
-		versioningHere = versioningDocument(b.versioning)
-		if err := b.to.set(ctx, b.name, "versioning", versioningHere); err != nil {
+	if !b.sourceVersioned {
+		return nil
+	}
+
+	lockNeedsVersioning := b.sourceHasLock && versioningStatus(config) != minio.Enabled
+	if config == nil || lockNeedsVersioning {
+		config = versioningDocument(b.versioning)
+		if err := b.to.set(ctx, b.name, "versioning", config); err != nil {
 			return err
 		}
 	}
-	// The copying of objects depends on the destination's versioning and default retention, so both are noted.
-	b.suspendedHere = b.sourceVersioned && versioningStatus(versioningHere) == minio.Suspended
-	lock, err := b.to.setting(ctx, b.name, "object-lock")
+	// Remember a suspension, because it has to be lifted while versions are copied.
+	b.destinationSuspended = versioningStatus(config) == minio.Suspended
+	return nil
+}
+
+// prepareObjectLock enables object lock on the destination's bucket if the source's bucket has it.
+func (b *bucketImport) prepareObjectLock(ctx context.Context) error {
+	config, err := b.to.setting(ctx, b.name, "object-lock")
 	if err != nil {
 		return err
 	}
-	b.defaultRetentionHere = hasDefaultRetention(lock)
-	if b.sourceHasLock && lock == nil {
-		return b.to.Core.SetObjectLockConfig(ctx, b.name, nil, nil, nil) // without a default retention
+	// An existing default retention would lock the copies too, so the code that writes them has to know about it.
+	b.destinationHasDefaultRetention = hasDefaultRetention(config)
+
+	if b.sourceHasLock && config == nil {
+		// The nil arguments leave out the source's default retention, which is copied after the objects.
+		return b.to.Core.SetObjectLockConfig(ctx, b.name, nil, nil, nil)
 	}
 	return nil
 }
 
 func hasDefaultRetention(lock []byte) bool { return bytes.Contains(lock, []byte("<Rule>")) }
 
-// compare compares the objects and the remaining settings.
-func (b *bucketImport) compare(ctx context.Context) error {
-	var err error
-	if b.suspendedHere { // copies keep their ids only while versioning is enabled
-		err = b.to.Core.EnableVersioning(ctx, b.name)
-	}
-	copiesObjects := b.existsHere && b.from != nil // an export has only settings
-	if err == nil && copiesObjects {
-		err = b.compareObjects(ctx)
-	}
-	// Suspend it again even after an interruption, or the next import would take it for a change by an operator.
-	if b.suspendedHere {
-		err = cmp.Or(err, b.to.Core.SuspendVersioning(context.WithoutCancel(ctx), b.name))
-	}
+// reconcile finds the differences between the two stores in a prepared bucket, and fixes or reports them. The objects
+// come first. Then follow settings such as lifecycle rules, which must not act on objects that are still arriving.
+func (b *bucketImport) reconcile(ctx context.Context) error {
+	err := b.withVersioningResumed(ctx, func() error {
+		if b.existsAtDestination && b.copiesObjects() {
+			return b.reconcileObjects(ctx)
+		}
+		return nil
+	})
 	if err != nil {
 		return err
 	}
@@ -177,9 +228,25 @@ func (b *bucketImport) compare(ctx context.Context) error {
 	return b.compareSettings(ctx, afterObjects)
 }
 
-// compareObjects compares the objects of the bucket in both stores. The source's listings can hide objects, so the
+// withVersioningResumed calls copyObjects. If versioning is suspended at the destination, it is enabled for the
+// duration of the call, because the copies would otherwise lose their version ids.
+func (b *bucketImport) withVersioningResumed(ctx context.Context, copyObjects func() error) error {
+	if !b.destinationSuspended {
+		return copyObjects()
+	}
+	err := b.to.Core.EnableVersioning(ctx, b.name)
+	if err == nil {
+		err = copyObjects()
+	}
+	// Suspend versioning again even after a failure or an interruption. Otherwise the next import would assume that an
+	// operator has enabled it.
+	suspendErr := b.to.Core.SuspendVersioning(context.WithoutCancel(ctx), b.name)
+	return cmp.Or(err, suspendErr)
+}
+
+// reconcileObjects compares the objects of the bucket in both stores. The source's listings can hide objects, so the
 // operator may name more keys in the file b.Keys.
-func (b *bucketImport) compareObjects(ctx context.Context) error {
+func (b *bucketImport) reconcileObjects(ctx context.Context) error {
 	if err := b.compareListedKeys(ctx); err != nil || b.Keys == "" {
 		return err
 	}
@@ -195,7 +262,7 @@ func (b *bucketImport) compareListedKeys(ctx context.Context) error {
 		g.Go(func() error { return b.lookUpAndCompare(ctx, key, mustBeAtSource) })
 	}
 	listedAtSource := func(o object, here []version) {
-		g.Go(func() error { return b.compareObject(ctx, o.key, o.versions, here) })
+		g.Go(func() error { return b.reconcileObject(ctx, o.key, o.versions, here) })
 	}
 	err := b.eachListed(ctx, onlyAtDestination, listedAtSource)
 	return cmp.Or(g.Wait(), err)
@@ -221,9 +288,9 @@ func (b *bucketImport) lookUpAndCompare(ctx context.Context, key string, mustBeA
 	}
 	if err != nil {
 		o := objectImport{bucketImport: b, key: key}
-		return b.reportOrStop(ctx, o.difference(kindUnknown, version{}), err)
+		return b.reportOrStop(ctx, o.difference(Unchecked, version{}), err)
 	}
-	return b.compareObject(ctx, key, source, here)
+	return b.reconcileObject(ctx, key, source, here)
 }
 
 // eachListed calls listed for the objects in the source's listing, and unlisted for the other keys of the destination.
@@ -263,32 +330,37 @@ func (b *bucketImport) eachKey(ctx context.Context, f func(key string)) error {
 	return lines.Err()
 }
 
-// find returns the versions of a key in both stores.
-func (b *bucketImport) find(ctx context.Context, key string) (source, here []version, err error) {
+// find returns the versions of a key in both stores, the oldest first.
+func (b *bucketImport) find(ctx context.Context, key string) (atSource, atDestination []version, err error) {
 	if !b.goneFromSource {
-		source, err = b.from.find(ctx, b.name, key, b.sourceVersioned)
+		// The source may be a MinIO, whose listings hide some keys. store.find falls back to a HEAD request for those.
+		if atSource, err = b.from.find(ctx, b.name, key, b.sourceVersioned); err != nil {
+			return nil, nil, err
+		}
 	}
-	if err == nil {
-		here, err = b.to.listed(ctx, b.name, key, withVersions)
-	}
-	return source, here, err
+	// The destination is a Mini Ozone, whose listings are complete.
+	atDestination, err = b.to.listed(ctx, b.name, key, withVersions)
+	return atSource, atDestination, err
 }
 
-// handleExtraBuckets handles the buckets that only the destination has.
-func (im *importer) handleExtraBuckets(ctx context.Context, atSource []string) error {
+// handleExtraBuckets deletes or reports the buckets that only the destination has. It returns an error only if the
+// whole import must stop.
+func (im *importer) handleExtraBuckets(ctx context.Context, namesAtSource []string) error {
 	buckets, err := im.to.Core.ListBuckets(ctx)
 	if err != nil {
 		return im.reportOrStop(ctx, Difference{Subject: "list of buckets"}, err)
 	}
 	for _, bucket := range buckets {
-		if slices.Contains(atSource, bucket.Name) {
+		if slices.Contains(namesAtSource, bucket.Name) {
 			continue
 		}
-		b := &bucketImport{importer: im, name: bucket.Name, sourceVersioned: true, goneFromSource: true}
-		onFailure := b.difference(kindUnknown)
-		failure := b.handleNotAtSource(ctx)
-		if err := im.reportOrStop(ctx, onFailure, failure); err != nil {
-			return err
+		// Treat the missing source as an empty bucket with versioning. Every version at the destination then counts as
+		// a difference, including older versions and delete markers.
+		extra := &bucketImport{importer: im, name: bucket.Name, goneFromSource: true, sourceVersioned: true}
+		if err := extra.handleNotAtSource(ctx); err != nil {
+			if fatal := extra.handleBucketFailure(ctx, err); fatal != nil {
+				return fatal
+			}
 		}
 	}
 	return nil
@@ -297,17 +369,22 @@ func (im *importer) handleExtraBuckets(ctx context.Context, atSource []string) e
 // handleNotAtSource handles a bucket that only the destination lists. If the options allow deletions, it deletes the
 // imported copies, and then the bucket. Objects that clients have written stay, and so does their bucket.
 func (b *bucketImport) handleNotAtSource(ctx context.Context) error {
-	if fork, err := b.reportIfFork(ctx); fork || err != nil {
+	// A fork is a clone that a user has made of another bucket. Its objects can look like imported copies, but they are
+	// not the import's to delete.
+	if isFork, err := b.reportIfFork(ctx); isFork || err != nil {
 		return err
 	}
-	if hidden, err := b.from.Core.BucketExists(ctx, b.name); hidden || err != nil { // its list may omit buckets
+	// The source's list of buckets may be incomplete, so ask for this bucket by name before deleting anything.
+	if existsAtSource, err := b.from.Core.BucketExists(ctx, b.name); existsAtSource || err != nil {
 		return err
 	}
-	return b.fixOrReport(ctx, b.difference(Extra), func() error {
-		// The source has no objects, so the comparison deletes every copy.
-		if err := b.compareObjects(ctx); err != nil {
+
+	deleteBucket := func() error {
+		// Reconciling the objects with a source that has none deletes all imported copies.
+		if err := b.reconcileObjects(ctx); err != nil {
 			return err
 		}
 		return b.to.Core.RemoveBucket(ctx, b.name)
-	})
+	}
+	return b.fixOrReport(ctx, b.difference(Extra), deleteBucket)
 }

@@ -14,37 +14,49 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
-// copy writes a version of the source to the destination, which orders it among the others by its date.
-func (o *objectImport) copy(ctx context.Context, v version) (err error) {
-	c := copied{version: v}
+// copy writes one version of the source to the destination. The copy keeps the date of the original, which determines
+// its position among the other versions of the key.
+func (o *objectImport) copy(ctx context.Context, original version) error {
+	job := versionCopy{version: original}
 	if o.sourceVersioned {
-		c.newID = destinationID(v.ID)
+		job.newID = destinationID(original.ID)
 	} else {
-		// Without versions the copy overwrites the object, so it must fail if a client has written one meanwhile.
-		c.preconditions = ifUnchanged(o.here)
+		// Without versioning, the copy overwrites the destination's object. The write must fail if a client has
+		// changed that object since the import listed it.
+		job.preconditions = ifUnchanged(o.atDestination)
 	}
-	switch {
-	case v.Marker:
-		err = o.patience.retry(ctx, func() error { return o.to.PutMarker(ctx, c.atDestination(v)) })
-	case isMD5(v.ETag): // the ETag of a multipart object has a suffix
-		// An ETag may only look like an MD5, as with SSE-KMS. A multipart copy works without a digest.
-		if err = o.copyWhole(ctx, c); errors.Is(err, errNoDigest) {
-			err = o.copyMultipart(ctx, c)
-		}
-	default:
-		err = o.copyMultipart(ctx, c)
-	}
-	if err != nil {
+
+	if err := o.writeCopy(ctx, job); err != nil {
 		return err
 	}
-	o.copies = append(o.copies, v)
+	o.copies = append(o.copies, original)
 	o.progress.Copied.Add(1)
-	// A copy without a retention was written with a placeholder retention, so that it would not get the bucket's
-	// default. That placeholder is removed now.
-	if v.Marker || !o.needsPlaceholders() {
+
+	if original.Marker || !o.needsPlaceholders() {
 		return nil
 	}
-	return o.patience.retry(ctx, func() error { return o.liftPlaceholder(ctx, c.atDestination(v)) })
+	// To keep the bucket's default retention from applying, the copy may have been written with a temporary
+	// placeholder retention (see describeCopy). The placeholder has now served its purpose.
+	return o.patience.retry(ctx, func() error { return o.liftPlaceholder(ctx, job.atDestination(original)) })
+}
+
+// writeCopy creates a version at the destination in the way that suits the original: as a delete marker, with a single
+// PUT, or with a multipart upload.
+func (b *bucketImport) writeCopy(ctx context.Context, job versionCopy) error {
+	if job.Marker {
+		return b.patience.retry(ctx, func() error { return b.to.PutMarker(ctx, job.atDestination(job.version)) })
+	}
+	if !isMD5(job.ETag) { // typically a multipart object, whose ETag has a suffix such as "-3"
+		return b.copyMultipart(ctx, job)
+	}
+
+	err := b.copyWhole(ctx, job)
+	if errors.Is(err, errNoDigest) {
+		// The ETag only looked like an MD5, as happens with SSE-KMS. copyWhole insists on a digest to verify the
+		// content, whereas copyMultipart can do without.
+		return b.copyMultipart(ctx, job)
+	}
+	return err
 }
 
 // A version that is written without a retention gets the default of its bucket, which in COMPLIANCE mode nobody can
@@ -52,43 +64,52 @@ func (o *objectImport) copy(ctx context.Context, v version) (err error) {
 
 const governance = "GOVERNANCE"
 
-// placeholder is a retention that can be lifted, and is recognized by its date.
-func placeholder() s3client.Retention {
+// placeholderRetention is a retention that can be lifted, and is recognized by its date.
+func placeholderRetention() s3client.Retention {
 	return s3client.Retention{Mode: governance, Until: time.Date(2199, 12, 31, 23, 59, 58, 0, time.UTC)}
 }
 
 // needsPlaceholders reports whether a copy without a retention would get the default retention of the bucket.
-func (b *bucketImport) needsPlaceholders() bool { return b.defaultRetentionHere && b.sourceVersioned }
+func (b *bucketImport) needsPlaceholders() bool {
+	return b.destinationHasDefaultRetention && b.sourceVersioned
+}
 
 // liftPlaceholder removes the retention of a copy if it is the placeholder.
 func (o *objectImport) liftPlaceholder(ctx context.Context, v version) error {
 	v, err := o.to.head(ctx, v)
-	if err != nil || !v.Retention.Until.Equal(placeholder().Until) {
+	if err != nil || !v.Retention.Until.Equal(placeholderRetention().Until) {
 		return err
 	}
 	return o.to.SetRetention(ctx, v, s3client.Retention{}, true)
 }
 
-// describeCopy returns what the destination should have, given what a GET or HEAD at the source has described.
-func (b *bucketImport) describeCopy(ctx context.Context, c copied, source version) (version, error) {
-	err := b.readTagsAndLocks(ctx, b.from, &source)
-	// A retention that ends within a second may be over when the copy is written.
-	unretained := source.Retention.At(time.Now().Add(time.Second)).Mode == ""
-	if unretained && b.needsPlaceholders() {
-		source.Retention = placeholder()
+// describeCopy returns the metadata with which a copy is to be written. It starts with source, the metadata in the
+// source's response to a GET or HEAD, and adds the original's tags and the id, date and ETag from job.
+func (b *bucketImport) describeCopy(ctx context.Context, job versionCopy, source version) (version, error) {
+	if err := b.readTagsAndLocks(ctx, b.from, &source); err != nil {
+		return version{}, err
 	}
-	return c.atDestination(source), err
+
+	// A version that is written without a retention gets the bucket's default retention, which may be impossible to
+	// remove. So if the original has no retention, the copy is written with a removable placeholder, which
+	// liftPlaceholder takes off afterwards.
+	writeTime := time.Now().Add(time.Second) // a retention that ends sooner may be over when the write arrives
+	hasRetention := source.Retention.At(writeTime).Mode != ""
+	if !hasRetention && b.needsPlaceholders() {
+		source.Retention = placeholderRetention()
+	}
+	return job.atDestination(source), nil
 }
 
-// copied is a version that is copied.
-type copied struct {
+// versionCopy is the job of copying one version.
+type versionCopy struct {
 	version                   // as the source lists it
 	newID         string      // at the destination; "" in a bucket without versions
 	preconditions http.Header // conditions of its write
 }
 
 // atDestination returns v with the id, the date and the ETag of the copy.
-func (c copied) atDestination(v version) version {
+func (c versionCopy) atDestination(v version) version {
 	v.ID = c.newID
 	v.Date = c.Date
 	v.ETag = c.ETag
@@ -116,7 +137,7 @@ func orChanged(err error) error {
 }
 
 // copyWhole copies a version with one PUT.
-func (b *bucketImport) copyWhole(ctx context.Context, c copied) error {
+func (b *bucketImport) copyWhole(ctx context.Context, c versionCopy) error {
 	return b.transfer(ctx, func() error { return b.tryCopyWhole(ctx, c) })
 }
 
@@ -139,31 +160,40 @@ func isMD5(etag string) bool {
 // errNoDigest means that the source has no digest with which the content of an object could be verified.
 var errNoDigest = errors.New("the source has no digest of the object")
 
-// tryCopyWhole copies an object with one GET and one PUT. The destination compares the content with the
-// source's digest of it.
-func (b *bucketImport) tryCopyWhole(ctx context.Context, c copied) error {
-	resp, err := b.get(ctx, c.Request(http.MethodGet, ""), c.ETag)
+// tryCopyWhole makes one attempt to copy a version by streaming a GET from the source into a PUT at the destination.
+// The PUT carries the source's MD5 or checksum, so that the destination can verify the content.
+//
+// It returns errNoDigest if the source has no such digest, and errChanged if the object has changed in either store
+// since it was listed.
+func (b *bucketImport) tryCopyWhole(ctx context.Context, job versionCopy) error {
+	resp, err := b.requestIfUnchanged(ctx, job.Request(http.MethodGet, ""), job.ETag)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	if resp.ContentLength != c.Size {
+	if resp.ContentLength != job.Size {
 		return errChanged
 	}
-	v, err := b.describeCopy(ctx, c, c.DescribedBy(resp.Header))
+
+	sourceMetadata := job.DescribedBy(resp.Header)
+	metadata, err := b.describeCopy(ctx, job, sourceMetadata)
 	if err != nil {
 		return err
 	}
-	body := s3client.Body{Reader: resp.Body, Size: c.Size}
-	if isMD5(c.ETag) && !opaqueETag(resp.Header) {
-		body.MD5 = c.ETag
-	} else if v.Checksum.Value == "" || v.Checksum.Composite {
-		// There is neither an MD5 nor a checksum of the whole content. A composite checksum covers only the original
-		// parts.
+
+	etagIsMD5 := isMD5(job.ETag) && !opaqueETag(resp.Header)
+	// A composite checksum is computed from the original parts, so it cannot verify a single PUT.
+	hasFullChecksum := metadata.Checksum.Value != "" && !metadata.Checksum.Composite
+	if !etagIsMD5 && !hasFullChecksum {
 		return errNoDigest
 	}
-	// The preconditions keep the PUT from replacing what a client has written meanwhile.
-	put := func(body s3client.Body) error { return b.to.Put(ctx, v, body, c.preconditions) }
+	body := s3client.Body{Reader: resp.Body, Size: job.Size}
+	if etagIsMD5 {
+		body.MD5 = job.ETag
+	}
+
+	// If a client has written the object meanwhile, the preconditions fail, which orChanged turns into errChanged.
+	put := func(body s3client.Body) error { return b.to.Put(ctx, metadata, body, job.preconditions) }
 	return orChanged(b.putWithProgress(body, put))
 }
 
@@ -201,8 +231,9 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// get reads a version, or a piece of it, if it still has the ETag with which it was listed.
-func (b *bucketImport) get(ctx context.Context, r request, etag string) (*http.Response, error) {
+// requestIfUnchanged sends a GET or HEAD for a version to the source, and asks for the checksums too. It returns
+// errChanged if the version is gone, or no longer has the ETag with which it was listed.
+func (b *bucketImport) requestIfUnchanged(ctx context.Context, r request, etag string) (*http.Response, error) {
 	r.Header.Set("If-Match", quoted(etag))
 	r.Header.Set("X-Amz-Checksum-Mode", "ENABLED")
 	resp, err := b.from.Do(ctx, r)

@@ -27,9 +27,6 @@ const (
 	Note    = "note"
 )
 
-// kindUnknown is for a Difference that only names its subject, and gets its kind if the comparison fails.
-const kindUnknown = ""
-
 // WrittenByClient is the reason of a Kept version that replaces nothing that the source has.
 const WrittenByClient = "a client has written it to Mini Ozone"
 
@@ -106,7 +103,7 @@ func (im *importer) fixOrReport(ctx context.Context, d Difference, fix func() er
 		if err := fix(); err != nil {
 			// The second pass will find the difference again, and show this reason.
 			im.recordFailure(d, s3client.Describe(err))
-			return im.stopIfFatal(ctx, err)
+			return im.fatalError(ctx, err)
 		}
 		// A deletion is reported at once, because the second pass cannot see it.
 		if d.Kind == Extra {
@@ -117,39 +114,47 @@ func (im *importer) fixOrReport(ctx context.Context, d Difference, fix func() er
 	return nil
 }
 
-// reportOrStop handles the error of comparing the subject of d, if there is one. Usually the subject is reported as
-// Unchecked, and the import goes on. It returns an error only if the import must stop.
-func (im *importer) reportOrStop(ctx context.Context, d Difference, err error) error {
+// reportOrStop decides how the import goes on after a comparison has returned err, which may be nil. subject names what
+// was compared, such as a bucket or an object.
+//
+// Most failures affect only the subject, which is then reported as Unchecked. reportOrStop returns an error only if the
+// whole import must stop.
+func (im *importer) reportOrStop(ctx context.Context, subject Difference, err error) error {
 	if err == nil {
 		return nil
 	}
-	// The stores answer with errors of S3. An *ozerr.Error is an earlier decision to stop the import.
+	// The stores answer with S3 errors, so an *ozerr.Error means that the import itself has already decided to stop.
 	if _, stopped := errors.AsType[*ozerr.Error](err); stopped {
 		return err
 	}
-	// An object that keeps changing (errChanged) is no reason to stop.
-	if stop := im.stopIfFatal(ctx, err); stop != nil && !errors.Is(stop, errChanged) {
-		return stop
+
+	// fatalError passes errChanged on for callers that can try again. Here the attempts are over, and an object that
+	// keeps changing is merely left unchecked.
+	fatal := im.fatalError(ctx, err)
+	if fatal != nil && !errors.Is(fatal, errChanged) {
+		return fatal
 	}
-	d.Kind = Unchecked
-	d.Reason = s3client.Describe(err)
-	return im.fixOrReport(ctx, d, nil)
+
+	subject.Kind = Unchecked
+	subject.Reason = s3client.Describe(err)
+	return im.fixOrReport(ctx, subject, nil)
 }
 
-// stopIfFatal decides whether a failed request stops the import. It returns nil if other requests can still succeed.
-// errChanged is returned as it is, so that the caller compares the object again.
-func (im *importer) stopIfFatal(ctx context.Context, err error) error {
+// fatalError examines the error of a failed request. It returns nil if other requests can still succeed, and otherwise
+// the error with which the import ends. As an exception, errChanged is passed on, so that the caller can compare the
+// object again.
+func (im *importer) fatalError(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return im.storeError(im.to, ctx.Err())
 	case errors.Is(err, errChanged):
 		return err
 	case failsAllRequests(err):
-		// A store refuses the credentials, or is full. If both stores still list their buckets, the destination is
-		// blamed.
-		if down := im.checkReachable(ctx); down != nil {
-			return down
+		// One of the stores refuses the credentials or is full. Probing both finds a store that refuses them.
+		if probeErr := im.checkReachable(ctx); probeErr != nil {
+			return probeErr
 		}
+		// Both stores still serve reads. That points to a failed write, and only the destination is written to.
 		return im.storeError(im.to, err)
 	case s3client.Status(err) == 0: // there was no response, so a store may be down
 		return im.checkReachable(ctx)
@@ -186,12 +191,16 @@ func (im *importer) whyLeft(d Difference, fixAllowed bool) string {
 	return ""
 }
 
+// report passes a difference to the Report callback. It also counts the difference among those that make the import
+// fail at the end, unless the operator has accepted it with --accept or it is purely informational.
 func (im *importer) report(d Difference) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	onlyInforms := d.Kind == Deleted || d.Kind == Note
-	if !d.Accepted && !onlyInforms {
-		im.left[d.Kind]++
+
+	// Deleted announces that the import has removed something extra, so the stores no longer differ in it.
+	informational := d.Kind == Deleted || d.Kind == Note
+	if !d.Accepted && !informational {
+		im.remaining[d.Kind]++
 	}
 	if im.Report != nil {
 		im.Report(d)
@@ -202,7 +211,7 @@ func (im *importer) report(d Difference) {
 func (im *importer) result() error {
 	var counts []string
 	for _, kind := range []string{Missing, Outdated, Different, Extra, Kept, Unsupported, Unchecked} {
-		if n := im.left[kind]; n > 0 {
+		if n := im.remaining[kind]; n > 0 {
 			count := strconv.Itoa(n) + " " + kind
 			if kind == Different && !im.Overwrite {
 				count += " (--overwrite replaces them)"

@@ -13,36 +13,41 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
-// compareUsers compares the users, groups, policies and access keys. zipped is an export of them, nil if the source
-// has to be asked for one.
-func (im *importer) compareUsers(ctx context.Context, zipped []byte) (err error) {
-	if zipped == nil {
-		zipped, err = im.exportUsers(ctx)
+// reconcileUsers runs one pass of the import over the users, groups, policies and access keys. It fetches an export of
+// them from the source, and forwards it to the destination, which does the comparing and importing itself.
+func (im *importer) reconcileUsers(ctx context.Context) error {
+	subject := Difference{Subject: "users"}
+	zipped, err := im.exportUsers(ctx)
+	if err != nil {
+		return im.reportOrStop(ctx, subject, err)
 	}
-	if zipped != nil && err == nil {
-		err = im.sendUsers(ctx, zipped)
+	if zipped == nil { // the source has no users
+		return nil
 	}
-	return im.reportOrStop(ctx, Difference{Subject: "users"}, err)
+	err = im.sendUsers(ctx, zipped)
+	return im.reportOrStop(ctx, subject, err)
 }
 
-// exportUsers returns an export of the source, nil if it has no users.
+// exportUsers downloads a zip file with the source's users, groups, policies and access keys. It returns nil without an
+// error if the source does not manage users.
 func (im *importer) exportUsers(ctx context.Context) ([]byte, error) {
 	zipped, err := im.from.admin.Send(ctx, http.MethodGet, "export-iam", nil, nil)
-	if isStatus(err, http.StatusBadRequest) { // another Mini Ozone in open mode
+	switch {
+	case isStatus(err, http.StatusBadRequest): // the source is a Mini Ozone that runs without authentication
 		return nil, nil
-	}
-	if isStatus(err, http.StatusForbidden) {
+	case isStatus(err, http.StatusForbidden):
 		return nil, fmt.Errorf("%w Use the key of an administrator of the source, or name the buckets to copy", err)
-	} else if err != nil {
+	case err != nil:
 		return nil, fmt.Errorf("%w. Use the server's own address, not that of a proxy, and see its log. "+
 			"MinIO cannot export a policy with NotAction: write it with Action", err)
 	}
-	return im.withRoot(zipped)
+	// MinIO leaves its own administrator out of the export.
+	return im.addAdministrator(zipped)
 }
 
-// withRoot adds MinIO's administrator to an export of users, because MinIO leaves it out. That is possible only if the
-// import signs with the administrator's key, and so knows the secret. Otherwise the export stays as it is.
-func (im *importer) withRoot(zipped []byte) ([]byte, error) {
+// addAdministrator adds MinIO's administrator to an export of users, because MinIO leaves it out. That is possible only
+// if the import signs with the administrator's key, and so knows the secret. Otherwise the export stays as it is.
+func (im *importer) addAdministrator(zipped []byte) ([]byte, error) {
 	users, err := api.ReadIAM(zipped)
 	if err != nil {
 		return nil, err
@@ -63,15 +68,17 @@ func (im *importer) withRoot(zipped []byte) ([]byte, error) {
 	return users.Zip()
 }
 
-// sendUsers lets the destination compare its users with an export. Unless this is the check, it also imports them.
+// sendUsers uploads an export of users, groups, policies and access keys to the destination, and handles the
+// differences that the destination reports back. In the copying pass, the destination imports what it can. In the
+// checking pass, it only compares.
 func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 	operation := "import-iam-v2"
-	query := url.Values{"overwrite": {strconv.FormatBool(im.Overwrite)}}
 	if im.checking {
 		operation = "import-iam-dry-run"
 	}
+	query := url.Values{"overwrite": {strconv.FormatBool(im.Overwrite)}}
 	response, err := im.to.admin.Send(ctx, http.MethodPut, operation, query, zipped)
-	if isStatus(err, http.StatusBadRequest) { // as in open mode
+	if isStatus(err, http.StatusBadRequest) { // for example, the destination runs without authentication
 		return im.fixOrReport(ctx, Difference{Kind: Unsupported, Subject: "users", Reason: err.Error()}, nil)
 	}
 	if err != nil {
@@ -81,37 +88,58 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 	if err := json.Unmarshal(response, &result); err != nil {
 		return err
 	}
-	var removed, refused bool
-	for _, e := range result.Differences {
-		d := Difference{Kind: e.Kind, Subject: e.Entity + " " + printable(e.Name), Reason: e.Reason}
-		// The destination has already added and changed what it could. Only removing the extras is left to do.
-		var fix func() error
-		if e.Kind == Extra {
-			fix = func() error {
-				err := im.to.removeEntity(ctx, e)
-				removed = removed || err == nil
-				return err
-			}
-		} else if e.Refusal != "" {
-			refused = true
-			im.recordFailure(d, e.Refusal)
-		}
-		if err := im.fixOrReport(ctx, d, fix); err != nil {
-			return err
-		}
+
+	sendAgain, err := im.handleIAMDifferences(ctx, result.Differences)
+	if err != nil {
+		return err
 	}
-	// An entity may have been refused because an extra one had its name, so the import is repeated after a removal.
-	if removed && refused {
+	if sendAgain { // a removal may have freed a name that the export needs
 		return im.sendUsers(ctx, zipped)
 	}
-	// The key with which the import reads the source is now a user here too, which the operator may not expect.
-	name := im.From.AccessKey
-	addedSourceUser := !im.DryRun && slices.Contains(result.Added.Users, name)
-	if addedSourceUser && name != im.To.AccessKey {
-		return im.fixOrReport(ctx, Difference{Kind: Note, Subject: "on the user " + name,
-			Reason: "it has the same rights as at the source. Disable it if no application needs it"}, nil)
+	return im.noteSourceUser(ctx, result.Added.Users)
+}
+
+// handleIAMDifferences fixes or reports the differences in users, groups, policies and access keys that the destination
+// has found. The destination has already added and changed what it could, so the only fix left is to remove the extra
+// entities, which the source does not have.
+//
+// The destination may have refused an entity only because an extra one had the same name. So sendAgain asks for another
+// import if there was both a refusal and a removal.
+func (im *importer) handleIAMDifferences(ctx context.Context, found []api.Difference) (sendAgain bool, _ error) {
+	var removedAny, refusedAny bool
+	for _, entry := range found {
+		d := Difference{Kind: entry.Kind, Subject: entry.Entity + " " + printable(entry.Name), Reason: entry.Reason}
+		var fix func() error // fixOrReport calls it only if the options allow deletions
+		if entry.Kind == Extra {
+			fix = func() error {
+				if err := im.to.removeEntity(ctx, entry); err != nil {
+					return err
+				}
+				removedAny = true
+				return nil
+			}
+		} else if entry.Refusal != "" {
+			refusedAny = true
+			im.recordFailure(d, entry.Refusal)
+		}
+		if err := im.fixOrReport(ctx, d, fix); err != nil {
+			return false, err
+		}
 	}
-	return nil
+	return removedAny && refusedAny, nil
+}
+
+// noteSourceUser tells the operator if the access key with which the import reads the source has become a user of the
+// destination. The operator may not expect that key to work in both stores.
+func (im *importer) noteSourceUser(ctx context.Context, addedUsers []string) error {
+	name := im.From.AccessKey
+	wasAdded := !im.DryRun && slices.Contains(addedUsers, name)
+	alreadyUsedForBoth := name == im.To.AccessKey
+	if !wasAdded || alreadyUsedForBoth {
+		return nil
+	}
+	return im.fixOrReport(ctx, Difference{Kind: Note, Subject: "on the user " + name,
+		Reason: "it has the same rights as at the source. Disable it if no application needs it"}, nil)
 }
 
 // removeEntity removes a user, a group, a policy or an access key.

@@ -88,9 +88,9 @@ type importer struct {
 	checking          bool            // this pass reports differences, and changes nothing
 	created           []*bucketImport // the buckets that this import has created
 
-	mu       sync.Mutex        // for Report, and:
-	failures map[string]string // why the first pass has left differences, by their names
-	left     map[string]int    // how many differences of each kind the check has found
+	mu        sync.Mutex        // for Report, and:
+	failures  map[string]string // why the first pass has left differences, by their names
+	remaining map[string]int    // how many differences of each kind the check has found
 }
 
 // newImporter returns an importer without a source. The caller closes its destination.
@@ -101,23 +101,24 @@ func newImporter(o Options, p *Progress) (*importer, error) {
 	return &importer{
 		Options: o, to: to, slots: semaphore.NewWeighted(int64(o.Threads)),
 		patience: patience(cmp.Or(o.Patience, 20*time.Second)), progress: p,
-		failures: map[string]string{}, left: map[string]int{},
+		failures: map[string]string{}, remaining: map[string]int{},
 	}, err
 }
 
-// Run copies the buckets. It returns an error if the import had to stop, or if the stores
-// differ at the end.
-func Run(ctx context.Context, o Options, p *Progress) error {
-	im, err := newImporter(o, p)
+// Run imports from a running S3 store: it copies what the destination lacks, and then checks that the stores agree. It
+// returns an error if the import had to stop, or if the stores still differ at the end.
+func Run(ctx context.Context, options Options, progress *Progress) error {
+	im, err := newImporter(options, progress)
 	if err != nil {
 		return err
 	}
 	defer im.to.Close()
-	if im.from, err = newStore(o.From, minio.BucketLookupAuto, im.Threads); err != nil {
+	if im.from, err = newStore(options.From, minio.BucketLookupAuto, im.Threads); err != nil {
 		return err
 	}
 	defer im.from.Close()
-	im.settings = im.from
+	im.settings = im.from // bucket settings are read from the source itself, rather than from an exported file
+
 	if err := im.checkReachable(ctx); err != nil {
 		return err
 	}
@@ -127,48 +128,59 @@ func Run(ctx context.Context, o Options, p *Progress) error {
 	if err := im.confirmSource(ctx); err != nil {
 		return err
 	}
+
+	// The totals for the progress display are counted in the background.
 	stopCounting := ticks.Go(ctx, im.count)
 	defer stopCounting()
-	err = im.run(func() error { return im.compareStores(ctx) })
-	if o.Restore {
-		return im.restorePolicies(ctx, err)
+
+	importErr := im.runPasses(func() error { return im.reconcileStores(ctx) })
+	if options.Restore {
+		// A restore sets the bucket policies last, even after a failure, and returns the more serious error.
+		return im.restorePolicies(ctx, importErr)
 	}
-	return err
+	return importErr
 }
 
-// run calls compare twice: the first pass removes the differences, and the second pass reports those that are left. A
-// dry run has only the second pass.
-func (im *importer) run(compare func() error) error {
+// runPasses calls reconcile once for each pass of an import. In the copying pass, reconcile fixes the differences that
+// it finds. In the checking pass, when im.checking is set, it only reports them. A dry run skips the copying pass.
+func (im *importer) runPasses(reconcile func() error) error {
 	if !im.DryRun {
-		if err := compare(); err != nil {
+		if err := reconcile(); err != nil {
 			return err
 		}
 	}
+
 	im.checking = true
+	// The progress display now switches from counting objects to "checking them". A dry run keeps showing the counts,
+	// because it does its counting in this pass.
 	im.progress.Checking.Store(!im.DryRun)
-	if err := compare(); err != nil {
+	if err := reconcile(); err != nil {
 		return err
 	}
 	return im.result()
 }
 
-// compareStores compares the named buckets, or else the users and all buckets.
-func (im *importer) compareStores(ctx context.Context) error {
+// reconcileStores runs one pass of the import: it compares the stores, and fixes each difference or, in the checking
+// pass, reports it. If the options name buckets, it covers only those. Otherwise it covers the users and all buckets.
+func (im *importer) reconcileStores(ctx context.Context) error {
 	if len(im.Buckets) > 0 {
-		return im.compareBuckets(ctx, im.Buckets)
+		return im.reconcileBuckets(ctx, im.Buckets)
 	}
-	if im.sourceHasAdminAPI { // first, because the policies of buckets name users
-		if err := im.compareUsers(ctx, nil); err != nil {
+
+	// Users come before buckets, because bucket policies refer to users.
+	if im.sourceHasAdminAPI {
+		if err := im.reconcileUsers(ctx); err != nil {
 			return err
 		}
 	} else if im.checking {
 		im.report(Difference{Kind: Note, Subject: "on users", Reason: "not copied, because " + api.ErrNoAPI.Error()})
 	}
+
 	names, err := im.bucketNames(ctx)
 	if err != nil {
 		return im.storeError(im.from, err)
 	}
-	if err := im.compareBuckets(ctx, names); err != nil {
+	if err := im.reconcileBuckets(ctx, names); err != nil {
 		return err
 	}
 	return im.handleExtraBuckets(ctx, names)
@@ -186,29 +198,57 @@ func (im *importer) bucketNames(ctx context.Context) (names []string, err error)
 	return names, err
 }
 
-// compareBuckets prepares all buckets before it compares the first object, because clients may use them meanwhile.
-func (im *importer) compareBuckets(ctx context.Context, names []string) error {
+// reconcileBuckets runs one pass of the import over the named buckets. A bucket that fails is reported and skipped,
+// unless the failure is fatal to the whole import.
+func (im *importer) reconcileBuckets(ctx context.Context, names []string) error {
+	// Copying objects takes long, and clients may start to use the destination meanwhile. So first create and configure
+	// all the buckets.
 	var prepared []*bucketImport
 	for _, name := range names {
-		b := &bucketImport{importer: im, name: name}
-		fork, err := b.reportIfFork(ctx)
-		if err == nil && !fork {
-			if err = b.prepare(ctx); err == nil {
-				prepared = append(prepared, b)
+		bucket := &bucketImport{importer: im, name: name}
+		ready, err := bucket.prepareUnlessFork(ctx)
+		if err != nil {
+			if fatal := bucket.handleBucketFailure(ctx, err); fatal != nil {
+				return fatal
 			}
 		}
-		if err := im.reportOrStop(ctx, b.difference(kindUnknown), err); err != nil {
-			return err
+		if ready {
+			prepared = append(prepared, bucket)
 		}
 	}
-	for _, b := range prepared {
-		subject := b.difference(kindUnknown)
-		failure := b.compare(ctx)
-		if err := im.reportOrStop(ctx, subject, failure); err != nil {
-			return err
+
+	// Then go through their objects and remaining settings.
+	for _, bucket := range prepared {
+		if err := bucket.reconcile(ctx); err != nil {
+			if fatal := bucket.handleBucketFailure(ctx, err); fatal != nil {
+				return fatal
+			}
 		}
 	}
 	return nil
+}
+
+// prepareUnlessFork prepares the destination's bucket, and reports whether the import can go on to its objects.
+func (b *bucketImport) prepareUnlessFork(ctx context.Context) (ready bool, _ error) {
+	isFork, err := b.reportIfFork(ctx)
+	if err != nil {
+		return false, err
+	}
+	if isFork {
+		// A fork is a clone of another bucket, and its objects inherit the mark of imported copies. The import would
+		// mistake them for its own work, which it may replace or delete.
+		return false, nil
+	}
+	if err := b.prepare(ctx); err != nil {
+		return false, err
+	}
+	return true, nil
+}
+
+// handleBucketFailure reports that the bucket could not be compared because of cause. It returns an error only if the
+// whole import must stop.
+func (b *bucketImport) handleBucketFailure(ctx context.Context, cause error) error {
+	return b.reportOrStop(ctx, b.difference(Unchecked), cause)
 }
 
 // checkReachable returns an error if one of the stores does not answer, or refuses the credentials.

@@ -60,10 +60,15 @@ func (s *store) objects(ctx context.Context, bucket, prefix string, versions boo
 	}
 }
 
-// oldestFirst reverses the versions of a listing, and makes their dates rise strictly. This store puts copies in order
-// by their dates, so the order then depends neither on which copy arrives first nor on retries. A version gets a date
-// a nanosecond after that of its predecessor if the listing shows the same date for both, because it has only seconds
-// or milliseconds, or an earlier one, as for AWS's multipart uploads. New versions do not change these dates.
+// oldestFirst reverses the versions of a key, which a listing returns newest first, and makes their dates rise
+// strictly.
+//
+// The destination orders copies by date, but the listed dates do not always reflect the order. Two dates can be equal,
+// because listings show only seconds or milliseconds. A multipart upload on AWS can even be dated before its
+// predecessor. Such a version is therefore dated one nanosecond after its predecessor.
+//
+// Each date depends only on older versions, so a repeated import computes the same dates even if the key has gained
+// versions since.
 func oldestFirst(versions []version) {
 	slices.Reverse(versions)
 	for i := 1; i < len(versions); i++ {
@@ -144,7 +149,7 @@ func (f *finder) find(ctx context.Context, key string) ([]version, error) {
 	if f.current.key != key {
 		return nil, nil
 	}
-	f.currentHandled = true
+	f.currentHandled = true // keeps advance from reporting this key to f.onSkipped as one that nobody asked for
 	return f.current.versions, nil
 }
 
@@ -156,15 +161,17 @@ func (f *finder) finish() (err error) {
 	return err
 }
 
-// advance moves to the next object of the listing. If find has not returned the current object, its key goes to the
-// callback f.onSkipped.
+// advance moves f.current to the next object of the listing, or sets f.ended if there is none. If nobody has asked for
+// the object that it leaves behind, it reports that object's key to f.onSkipped.
 func (f *finder) advance() error {
 	if !f.currentHandled {
 		f.onSkipped(f.current.key)
 	}
-	o, err, more := f.next()
-	f.current = o
-	f.currentHandled = !more // after the end, there is no key to pass
-	f.ended = !more
+
+	next, err, ok := f.next()
+	f.current = next
+	f.ended = !ok
+	// A new object is unhandled until find returns it. Past the end, there is no object left to report.
+	f.currentHandled = f.ended
 	return err
 }

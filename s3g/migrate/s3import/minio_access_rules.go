@@ -15,9 +15,9 @@ import (
 const ignorePublicACLs = `<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls>` +
 	`</PublicAccessBlockConfiguration>`
 
-// hasMinIORules reports whether the source decides about access like MinIO. Having MinIO's admin API does not prove
+// isSourceMinIO reports whether the source decides about access like MinIO. Having MinIO's admin API does not prove
 // that, because another Mini Ozone has it too. Only a real MinIO lacks public access blocks.
-func (b *bucketImport) hasMinIORules(ctx context.Context) (bool, error) {
+func (b *bucketImport) isSourceMinIO(ctx context.Context) (bool, error) {
 	if !b.sourceHasAdminAPI {
 		return false, nil
 	}
@@ -35,10 +35,10 @@ func (b *bucketImport) hasMinIORules(ctx context.Context) (bool, error) {
 	return false, err
 }
 
-// ignoreACLs makes a new bucket ignore public ACLs if the source does. MinIO accepts the header
+// ignoreACLsIfFromMinIO makes a new bucket ignore public ACLs if the source does. MinIO accepts the header
 // x-amz-acl: public-read without an effect, so applications may send it with private objects.
-func (b *bucketImport) ignoreACLs(ctx context.Context) error {
-	if !b.minioRules {
+func (b *bucketImport) ignoreACLsIfFromMinIO(ctx context.Context) error {
+	if !b.sourceIsMinIO {
 		return nil
 	}
 	return b.to.set(ctx, b.name, "publicAccessBlock", []byte(ignorePublicACLs))

@@ -38,41 +38,46 @@ func (e exported) setting(_ context.Context, bucket, name string) ([]byte, error
 	return nil, nil
 }
 
-// Exported imports a zip file that MinIO has exported: either users, groups, policies and access keys, or the
+// RunFromExport imports a zip file that MinIO has exported: either users, groups, policies and access keys, or the
 // settings of buckets, which it creates if necessary. It does not use Options.From.
-func Exported(ctx context.Context, zipped []byte, o Options, p *Progress) error {
+func RunFromExport(ctx context.Context, zipped []byte, o Options, p *Progress) error {
 	files, err := api.Unzip(zipped)
 	if err != nil {
 		return err
 	}
-	return Unzipped(ctx, zipped, files, o, p)
+	return RunFromUnzipped(ctx, zipped, files, o, p)
 }
 
-// Unzipped imports an export of MinIO, which has either users or the settings of buckets. files is the unpacked content
-// of zipped, by name.
-func Unzipped(ctx context.Context, zipped []byte, files map[string][]byte, o Options, p *Progress) error {
-	im, err := newImporter(o, p)
+// RunFromUnzipped imports a zip file that MinIO has exported, for a caller that has already unpacked it. files is the
+// content of zipped, by file name. An export holds either users or the settings of buckets.
+func RunFromUnzipped(ctx context.Context, zipped []byte, files map[string][]byte, options Options,
+	progress *Progress) error {
+	im, err := newImporter(options, progress)
 	if err != nil {
 		return err
 	}
 	defer im.to.Close()
 	im.settings = exported(files)
+	// The export stands in for a MinIO server. This flag makes the import copy quotas and apply MinIO's access rules.
 	im.sourceHasAdminAPI = true
 	if err := im.checkReachable(ctx); err != nil {
 		return err
 	}
+
+	// An export of users has the folder "iam-assets". An export of settings has a folder for each bucket.
 	folders := map[string]bool{}
 	for name := range files {
 		folder, _, _ := strings.Cut(name, "/")
 		folders[folder] = true
 	}
-	return im.run(func() error {
-		if folders["iam-assets"] { // the folder of an export of users
-			return im.compareUsers(ctx, zipped)
-		}
-		buckets := slices.Sorted(maps.Keys(folders))
-		return im.compareBuckets(ctx, buckets)
-	})
+	if folders["iam-assets"] {
+		return im.runPasses(func() error {
+			err := im.sendUsers(ctx, zipped)
+			return im.reportOrStop(ctx, Difference{Subject: "users"}, err)
+		})
+	}
+	buckets := slices.Sorted(maps.Keys(folders))
+	return im.runPasses(func() error { return im.reconcileBuckets(ctx, buckets) })
 }
 
 // exportedFiles are the files of a bucket in an export.
@@ -83,7 +88,7 @@ var exportedFiles = []string{
 }
 
 // awsPolicyFile is beside a bucket policy that is in AWS's language. MinIO ignores it.
-const awsPolicyFile = "/policy-language.txt"
+const awsPolicyFile = "policy-language.txt"
 
 // Export writes a zip file with the settings of buckets, in the form of MinIO. One setting is in memory at a time.
 func Export(ctx context.Context, from Endpoint, buckets []string, to io.Writer) error {
@@ -110,17 +115,21 @@ func Export(ctx context.Context, from Endpoint, buckets []string, to io.Writer) 
 	return w.Close()
 }
 
-// exportSetting adds a setting to an export. A policy in AWS's language gets a second file that says so.
+// exportSetting adds the document of a bucket setting to an export, as the file BUCKET/FILE.
 func exportSetting(w *zip.Writer, bucket, file string, doc []byte) error {
-	ofMinIO := true
-	if file == "policy.json" {
-		doc, ofMinIO = authz.ForMinIO(string(doc))
+	folder := bucket + "/"
+	if file != "policy.json" {
+		return api.Document{Name: folder + file, Content: doc}.AddTo(w)
 	}
-	if !ofMinIO {
-		marker := api.Document{Name: bucket + awsPolicyFile, Content: []byte("AWS\n")}
+
+	// MinIO and AWS interpret the same policy text differently, and an import assumes MinIO's rules. So a policy that
+	// follows AWS's rules gets a marker file beside it.
+	policy, followsMinIORules := authz.ForMinIO(string(doc))
+	if !followsMinIORules {
+		marker := api.Document{Name: folder + awsPolicyFile, Content: []byte("AWS\n")}
 		if err := marker.AddTo(w); err != nil {
 			return err
 		}
 	}
-	return api.Document{Name: bucket + "/" + file, Content: doc}.AddTo(w)
+	return api.Document{Name: folder + file, Content: policy}.AddTo(w)
 }

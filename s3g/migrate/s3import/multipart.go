@@ -15,9 +15,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
-// pieces are the parts in which an object is copied. They are those of the source, so that the
+// partLayout describes the parts in which an object is copied. They are those of the source, so that the
 // copy gets the same ETag.
-type pieces struct {
+type partLayout struct {
 	count int
 	size  int64 // of each but the last; 0: the source returns its parts by number
 	total int64
@@ -25,9 +25,9 @@ type pieces struct {
 	opaqueETags bool
 }
 
-// request returns the request with which the source sends a piece of a version. index counts from 0. If p.size is 0,
-// the piece is requested by its part number, and otherwise as a range of bytes.
-func (p pieces) request(v version, method string, index int) request {
+// request returns the request with which the source sends a part of a version. index counts from 0. If p.size is 0,
+// the part is requested by its number, and otherwise as a range of bytes.
+func (p partLayout) request(v version, method string, index int) request {
 	r := v.Request(method, "")
 	if p.size == 0 {
 		r.Query.Set("partNumber", strconv.Itoa(index+1))
@@ -38,14 +38,18 @@ func (p pieces) request(v version, method string, index int) request {
 	return r
 }
 
+// byPartNumber reports whether the source serves the original parts by their numbers. Only a layout of guessed byte
+// ranges has a part size.
+func (p partLayout) byPartNumber() bool { return p.size == 0 }
+
 // usualSizes are the part sizes of well-known clients, in MiB.
 var usualSizes = []int64{8, 5, 16, 10, 15, 64, 50, 32, 100, 128, 25, 20, 256, 500, 512, 1000, 1024}
 
-// guessPieces returns the likely parts of an object with this size and number of parts, if the
+// guessPartLayout returns the likely parts of an object with this size and number of parts, if the
 // source does not return them: the part size of a well-known client, or else equal parts.
-func guessPieces(total int64, count int) pieces {
+func guessPartLayout(total int64, count int) partLayout {
 	// Both divisions round up.
-	p := pieces{count: count, size: max(1, (total+int64(count)-1)/int64(count)), total: total}
+	p := partLayout{count: count, size: max(1, (total+int64(count)-1)/int64(count)), total: total}
 	for _, mebibytes := range usualSizes {
 		size := mebibytes << 20
 		partsNeeded := (total + size - 1) / size
@@ -69,8 +73,8 @@ func partCount(etag string) int {
 }
 
 // copyMultipart copies a version as a multipart upload.
-func (b *bucketImport) copyMultipart(ctx context.Context, c copied) error {
-	var p pieces
+func (b *bucketImport) copyMultipart(ctx context.Context, c versionCopy) error {
+	var p partLayout
 	var upload *s3client.Upload
 	err := b.patience.retry(ctx, func() error {
 		v, err := b.from.head(ctx, c.version)
@@ -104,72 +108,90 @@ func (b *bucketImport) copyMultipart(ctx context.Context, c copied) error {
 	return err
 }
 
-// findParts finds out in which parts a version was uploaded, or guesses them if the source does not tell.
-func (b *bucketImport) findParts(ctx context.Context, c copied) (p pieces, err error) {
-	// The response to a HEAD of the first part has the number of parts.
-	var byPartNumber pieces // pieces without a size are requested by number, not by range
-	resp, err := b.get(ctx, byPartNumber.request(c.version, http.MethodHead, 0), c.ETag)
-	refused := s3client.Status(err)/100 == 4
-	if refused && !errors.Is(err, errChanged) { // the source does not know the parameter partNumber
-		resp, err = b.get(ctx, c.Request(http.MethodHead, ""), c.ETag)
+// findParts asks the source in how many parts a version was uploaded. If the source does not tell, findParts guesses
+// the layout from the size and the ETag.
+func (b *bucketImport) findParts(ctx context.Context, job versionCopy) (partLayout, error) {
+	// S3 reveals the number of parts in the response to a HEAD of one part.
+	headFirstPart := job.Request(http.MethodHead, "")
+	headFirstPart.Query.Set("partNumber", "1")
+	resp, err := b.requestIfUnchanged(ctx, headFirstPart, job.ETag)
+	isClientError := s3client.Status(err)/100 == 4
+	if isClientError && !errors.Is(err, errChanged) {
+		// The object has not changed, so the source must be refusing partNumber. Fall back to a plain HEAD.
+		resp, err = b.requestIfUnchanged(ctx, job.Request(http.MethodHead, ""), job.ETag)
 	}
 	if err != nil {
-		return p, err
+		return partLayout{}, err
 	}
-	if n, err := strconv.Atoi(resp.Header.Get("X-Amz-Mp-Parts-Count")); err == nil && n > 0 {
-		p = pieces{count: n, total: c.Size}
+
+	var layout partLayout
+	if count, err := strconv.Atoi(resp.Header.Get("X-Amz-Mp-Parts-Count")); err == nil && count > 0 {
+		layout = partLayout{count: count, total: job.Size}
 	} else {
-		p = guessPieces(c.Size, partCount(c.ETag))
+		layout = guessPartLayout(job.Size, partCount(job.ETag))
 	}
-	// An opaque ETag cannot be computed from the MD5s of the parts, and so cannot verify the copy.
-	p.opaqueETags = opaqueETag(resp.Header) || !strings.Contains(c.ETag, "-")
-	return p, resp.Body.Close()
+	// Only an ETag that was computed from the MD5s of the parts can verify the copy. Such an ETag ends in "-COUNT".
+	layout.opaqueETags = opaqueETag(resp.Header) || !strings.Contains(job.ETag, "-")
+	return layout, resp.Body.Close()
 }
 
-// copyParts copies the parts, several at a time. Their ETags must combine to the ETag of the object.
-func (b *bucketImport) copyParts(ctx context.Context, c copied, upload *s3client.Upload, p pieces) error {
-	sizes := make([]int64, p.count)
-	send := func(ctx context.Context, i int, put func(s3client.Body) error) error {
-		return b.transfer(ctx, func() error {
-			resp, err := b.get(ctx, p.request(c.version, http.MethodGet, i), c.ETag)
-			if err != nil {
-				return err
-			}
-			defer func() { _ = resp.Body.Close() }()
-			sizes[i] = resp.ContentLength
-			if sizes[i] < 0 {
-				return errors.New("the source does not say how long the part is")
-			}
-			return b.putWithProgress(s3client.Body{Reader: resp.Body, Size: sizes[i]}, put)
-		})
+// copyParts copies the parts of a version into upload, several at a time, and then verifies them as far as possible.
+func (b *bucketImport) copyParts(ctx context.Context, job versionCopy, upload *s3client.Upload,
+	layout partLayout) error {
+	sizes := make([]int64, layout.count)
+	sendPart := func(ctx context.Context, index int, put func(s3client.Body) error) (err error) {
+		sizes[index], err = b.copyPart(ctx, job, layout, index, put)
+		return err
 	}
-	err := upload.PutParts(ctx, p.count, b.Threads, send)
-	byPartNumber := p.size == 0 // otherwise, the parts are guessed byte ranges
-	// If the original upload skipped some part numbers, the copy starts again with byte ranges.
-	if byPartNumber && missingPart(err) {
-		guessed := guessPieces(c.Size, p.count)
-		guessed.opaqueETags = p.opaqueETags
-		return b.copyParts(ctx, c, upload, guessed)
+	err := upload.PutParts(ctx, layout.count, b.Threads, sendPart)
+	if layout.byPartNumber() && missingPart(err) {
+		// The original upload skipped some part numbers. Start again, and read ranges of bytes instead.
+		byRanges := guessPartLayout(job.Size, layout.count)
+		byRanges.opaqueETags = layout.opaqueETags
+		return b.copyParts(ctx, job, upload, byRanges)
 	}
 	if err != nil {
 		return err
 	}
-	var size int64
-	for _, n := range sizes {
-		size += n
+
+	var total int64
+	for _, size := range sizes {
+		total += size
 	}
-	switch {
-	case size != c.Size:
-		return fmt.Errorf("the parts have %d bytes, the object has %d", size, c.Size)
-	case joinedETag(upload.Parts) == c.ETag:
+	if total != job.Size {
+		return fmt.Errorf("the parts have %d bytes, the object has %d", total, job.Size)
+	}
+
+	if joinedETag(upload.Parts) == job.ETag {
 		return nil
-	case byPartNumber && !p.opaqueETags:
+	}
+	if layout.byPartNumber() && !layout.opaqueETags {
 		// These are the original parts and their ETags are MD5s, so the content must differ.
 		return errors.New("the copied parts do not match the ETag of the object")
-	default: // the part size was guessed, or the ETags are no MD5s, so the difference proves nothing
-		b.progress.Unchecked.Add(1)
 	}
+	// The part size was guessed, or the ETags are not MD5s. The mismatch proves nothing, so the copy stays unverified.
+	b.progress.Unchecked.Add(1)
 	return nil
+}
+
+// copyPart reads one part of a version from the source, passes it to put, and returns its size. b.transfer repeats both
+// steps after a temporary error.
+func (b *bucketImport) copyPart(ctx context.Context, job versionCopy, layout partLayout, index int,
+	put func(s3client.Body) error) (size int64, err error) {
+	err = b.transfer(ctx, func() error {
+		resp, err := b.requestIfUnchanged(ctx, layout.request(job.version, http.MethodGet, index), job.ETag)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = resp.Body.Close() }()
+
+		size = resp.ContentLength
+		if size < 0 {
+			return errors.New("the source does not say how long the part is")
+		}
+		return b.putWithProgress(s3client.Body{Reader: resp.Body, Size: size}, put)
+	})
+	return size, err
 }
 
 // missingPart reports whether err means that the object has no part with the requested number.

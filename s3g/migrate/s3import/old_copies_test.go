@@ -104,7 +104,7 @@ func TestNameIsReused(t *testing.T) {
 		users := api.NewIAM()
 		users.Users[name] = api.User{SecretKey: "password", Status: api.Enabled}
 		zipped, err := users.Zip()
-		if err = errors.Join(err, s3import.Exported(t.Context(), zipped, o, new(s3import.Progress))); err != nil {
+		if err = errors.Join(err, s3import.RunFromExport(t.Context(), zipped, o, new(s3import.Progress))); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

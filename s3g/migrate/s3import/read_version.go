@@ -16,20 +16,28 @@ func (s *store) head(ctx context.Context, v version) (version, error) {
 	return found, orChanged(err)
 }
 
-// readTagsAndLocks adds the tags to a version of s that a GET or HEAD has described, and confirms its locks.
-func (b *bucketImport) readTagsAndLocks(ctx context.Context, s *store, v *version) (err error) {
-	if err = b.confirmLocks(ctx, s, *v); err != nil || !v.Tagged {
+// readTagsAndLocks completes metadata that was taken from the headers of a GET or HEAD response. It asks origin, the
+// store that sent the response, for what the headers leave out.
+func (b *bucketImport) readTagsAndLocks(ctx context.Context, origin *store, metadata *version) (err error) {
+	// A store silently omits the retention and the legal hold if the access key may not read them. That must be an
+	// error, or a locked version would pass for an unlocked one.
+	if err := b.checkLocksVisible(ctx, origin, *metadata); err != nil {
 		return err
 	}
-	if v.Tags, err = s.ReadTags(ctx, *v); err != nil {
-		return fmt.Errorf("read the tags: %w", orChanged(err))
+
+	// The headers only say whether there are tags.
+	if !metadata.Tagged {
+		return nil
+	}
+	if metadata.Tags, err = origin.ReadTags(ctx, *metadata); err != nil {
+		return fmt.Errorf("read the tags: %w", orChanged(err)) // errChanged if the version is gone by now
 	}
 	return nil
 }
 
-// confirmLocks makes sure that a lock which v does not show is really absent in s. If the access key may not read
-// locks, stores silently omit their headers. Only a request for the lock itself is refused, so confirmLocks sends one.
-func (b *bucketImport) confirmLocks(ctx context.Context, s *store, v version) error {
+// checkLocksVisible makes sure that a lock which v does not show is really absent in s. If the access key may not read
+// locks, stores silently omit their headers. Only an explicit request for the lock is refused, so it sends one.
+func (b *bucketImport) checkLocksVisible(ctx context.Context, s *store, v version) error {
 	if !b.sourceHasLock {
 		return nil
 	}

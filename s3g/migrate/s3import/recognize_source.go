@@ -72,42 +72,61 @@ func (s *store) id(ctx context.Context) string {
 	return cmp.Or(info.DeploymentID, s.URL)
 }
 
-// confirmSource guards against a wrong source, unless the operator has accepted it. An import from the destination
-// itself would add its versions again under other ids. With Options.Delete, a wrong or empty source would delete the
-// copies.
+// confirmSource refuses to start an import whose source looks like a mistake that would do damage. The operator can
+// override the refusal with the line "different source" in the file of --accept.
 func (im *importer) confirmSource(ctx context.Context) error {
-	d := Difference{Kind: Different, Subject: "source"}
-	switch {
-	case accepted(im.Accept, d):
+	override := Difference{Kind: Different, Subject: "source"} // prints as that line
+	if accepted(im.Accept, override) {
 		return nil
-	case im.from.id(ctx) == im.to.id(ctx):
+	}
+
+	// Importing a store into itself would add all its versions again under other ids.
+	if im.from.id(ctx) == im.to.id(ctx) {
 		return ozerr.New(ozerr.InvalidArgument, "nothing was changed, because --from and --endpoint name the same "+
-			"store. If one is a restored backup of the other, put the line %q in the file of --accept", d)
-	case !im.Delete || im.DryRun:
+			"store. If one is a restored backup of the other, put the line %q in the file of --accept", override)
+	}
+
+	// With --delete, a wrong or empty source would wipe out what earlier imports have copied.
+	if !im.Delete || im.DryRun {
 		return nil
 	}
-	ours, err := im.to.Core.ListBuckets(ctx)
+	unrelated, err := im.sourceLooksUnrelated(ctx)
 	if err != nil {
-		return im.storeError(im.to, err)
+		return err
 	}
-	ours = slices.DeleteFunc(ours, func(b minio.BucketInfo) bool {
-		return len(im.Buckets) > 0 && !slices.Contains(im.Buckets, b.Name)
-	})
-	theirs, err := im.from.Core.ListBuckets(ctx)
-	if err != nil && s3client.Status(err) != http.StatusForbidden {
-		return im.storeError(im.from, err)
-	}
-	// The right source has the original of at least one bucket here: a bucket with that name that is not newer.
-	// Otherwise the address is probably wrong, or the source has started without its disks.
-	canBeCopy := func(here minio.BucketInfo) bool {
-		return slices.ContainsFunc(theirs, func(b minio.BucketInfo) bool {
-			return b.Name == here.Name && !b.CreationDate.After(here.CreationDate)
-		})
-	}
-	if len(ours) == 0 || slices.ContainsFunc(ours, canBeCopy) {
+	if !unrelated {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidArgument, "nothing was changed, because %s lists no bucket that is older than its "+
 		"copy in Mini Ozone. Check the address, and that the server has its disks. If --delete is right all the same, "+
-		"put the line %q in the file of --accept", im.from.URL, d)
+		"put the line %q in the file of --accept", im.from.URL, override)
+}
+
+// sourceLooksUnrelated reports whether the destination has buckets, but none of them can have been copied from the
+// source. The address is then probably wrong, or the source has started without its disks. If the options name buckets,
+// only those are considered.
+func (im *importer) sourceLooksUnrelated(ctx context.Context) (bool, error) {
+	atDestination, err := im.to.Core.ListBuckets(ctx)
+	if err != nil {
+		return false, im.storeError(im.to, err)
+	}
+	atDestination = slices.DeleteFunc(atDestination, func(bucket minio.BucketInfo) bool {
+		return len(im.Buckets) > 0 && !slices.Contains(im.Buckets, bucket.Name)
+	})
+
+	// An access key can be good for an import without the right to list buckets. The list then counts as empty.
+	atSource, err := im.from.Core.ListBuckets(ctx)
+	if err != nil && s3client.Status(err) != http.StatusForbidden {
+		return false, im.storeError(im.from, err)
+	}
+
+	for _, bucket := range atDestination {
+		for _, original := range atSource {
+			// A copy has the name of its original, and cannot be older.
+			if original.Name == bucket.Name && !original.CreationDate.After(bucket.CreationDate) {
+				return false, nil
+			}
+		}
+	}
+	return len(atDestination) > 0, nil
 }

@@ -23,69 +23,79 @@ func (b *bucketImport) refuseExisting() error {
 		"restore the bucket into another store and copy what you need from there", b.name)
 }
 
-// restoresSetting reports whether a restore applies the setting that d names, with the document doc. For a setting that
-// is left out, the final checking pass reports a note to the operator.
-func (b *bucketImport) restoresSetting(d Difference, doc []byte) bool {
-	switch d.Setting {
+// whyNotRestored explains to the operator why a restore leaves out the bucket setting with this name and document. It
+// returns "" for a setting that is restored.
+func whyNotRestored(name string, doc []byte) string {
+	switch name {
 	case "replication":
-		d.Reason = `not restored, because the targets may be newer; "ozone replicate add" adds a target`
+		return `not restored, because the targets may be newer; "ozone replicate add" adds a target`
 	case "lifecycle":
-		d.Reason = "not restored, because these rules could delete the restored objects: " + string(doc)
-	default:
-		return true
+		return "not restored, because these rules could delete the restored objects: " + string(doc)
 	}
-	if b.checking {
-		d.Kind = Note
-		d.Subject = "on " + d.Subject
-		b.report(d)
-	}
-	return false
+	return ""
 }
 
-// restorePolicies ends a restore with the result outcome. Policies come after the check, because they may deny any
-// request of the restore. They are also set after a failure or an interruption, because they may protect the objects.
-func (im *importer) restorePolicies(ctx context.Context, outcome error) error {
+// reportSettingNote shows the operator a remark about a bucket setting, as the line "note on setting NAME of BUCKET:
+// TEXT".
+func (b *bucketImport) reportSettingNote(name, text string) {
+	note := b.settingDifference(name)
+	note.Kind = Note
+	note.Subject = "on " + note.Subject
+	note.Reason = text
+	b.report(note)
+}
+
+// restorePolicies is the last step of a restore: it sets the policies of the buckets that the restore has created.
+// Policies come last because they may deny the restore's own requests.
+//
+// restoreErr is the result of the earlier steps. It is returned unless a policy fails with a more serious error.
+func (im *importer) restorePolicies(ctx context.Context, restoreErr error) error {
+	// A policy may protect the objects restored so far, so it is set even after a failure or an interruption.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
-	for _, b := range im.created {
-		err := b.restorePolicy(ctx)
-		nothingWorse := outcome == nil || errors.Is(outcome, Incomplete)
-		if err != nil && nothingWorse {
-			outcome = fmt.Errorf("bucket %s lacks its policy or its public access block: %w", b.name, err)
+
+	for _, bucket := range im.created {
+		err := bucket.restorePolicy(ctx)
+		if err == nil {
+			continue
+		}
+		// A missing policy outranks Incomplete, which only says that the stores still differ.
+		if restoreErr == nil || errors.Is(restoreErr, Incomplete) {
+			restoreErr = fmt.Errorf("bucket %s lacks its policy or its public access block: %w", bucket.name, err)
 		}
 	}
-	return outcome
+	return restoreErr
 }
 
-// restorePolicy sets the policy of the source, if it has one, and asks the operator to review it.
+// restorePolicy gives the restored bucket the policy that it has at the source, if any, and asks the operator to review
+// that policy.
 func (b *bucketImport) restorePolicy(ctx context.Context) error {
-	want, _, err := b.usableSetting(ctx, "policy")
-	if want == nil {
-		return err
+	policy, _, err := b.usableSetting(ctx, "policy")
+	if policy == nil {
+		return err // nil if the bucket simply has no policy
 	}
-	d := b.settingDifference("policy")
-	d.Kind = Note
-	d.Subject = "on " + d.Subject
-	d.Reason = "check that you still want the access that the restore point grants: " + string(want)
-	b.report(d)
-	have, err := b.to.setting(ctx, b.name, "policy")
+	b.reportSettingNote("policy", "check that you still want the access that the restore point grants: "+string(policy))
+
+	current, err := b.to.setting(ctx, b.name, "policy")
 	if err != nil {
 		return err
 	}
-	if have != nil && !sameSetting(have, want) {
+	if current != nil && !sameSetting(current, policy) {
 		return ozerr.New(ozerr.InvalidRequest, "somebody has set another policy meanwhile, which stays")
 	}
-	block, err := b.to.setting(ctx, b.name, "publicAccessBlock")
+
+	// The public access block has already been restored. If it rejects the policy as public, it must be lifted briefly.
+	publicAccessBlock, err := b.to.setting(ctx, b.name, "publicAccessBlock")
 	if err != nil {
 		return err
 	}
-	return b.setPolicyDespite(ctx, want, block)
+	return b.setPolicyDespiteBlock(ctx, policy, publicAccessBlock)
 }
 
-// setPolicyDespite sets a bucket policy, even a public one that the bucket's public access block refuses. The source
-// can have both, if its policy came first. block is the document of that block. Only its flag BlockPublicPolicy is
-// lifted for a short time, so nobody gains access.
-func (b *bucketImport) setPolicyDespite(ctx context.Context, policy, block []byte) error {
+// setPolicyDespiteBlock sets a bucket policy, even a public one that the bucket's public access block refuses. The
+// source can have both, if its policy came first. block is the document of that block. Only its flag BlockPublicPolicy
+// is lifted for a short time, so nobody gains access.
+func (b *bucketImport) setPolicyDespiteBlock(ctx context.Context, policy, block []byte) error {
 	set := func(name string, doc []byte) error {
 		return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, name, doc) })
 	}

@@ -59,18 +59,17 @@ func (e *element) textMatters() bool {
 	return strings.TrimSpace(e.Text) != "" && e.Text != "false"
 }
 
-// content returns the content of an XML element in a normal form, so that documents of different stores can be
-// compared. The order of children, the format of dates and empty elements make no difference.
+// content returns the content of an XML element in a normal form, so that the documents of different stores can be
+// compared. The order of children makes no difference. The result is nil for an element that means the same as its
+// absence, such as an empty element or a flag that is false.
 func (e *element) content() (parts []string) {
-	if len(e.Children) == 0 && e.textMatters() {
-		if date, err := time.Parse(time.RFC3339, e.Text); err == nil && e.XMLName.Local == "Date" {
-			return []string{date.UTC().String()}
+	if len(e.Children) == 0 {
+		if !e.textMatters() {
+			return nil
 		}
-		if e.XMLName.Local == "Name" { // of a rule in the filter of a notification
-			return []string{strings.ToLower(e.Text)}
-		}
-		return []string{strconv.Quote(e.Text)}
+		return []string{e.normalizedText()}
 	}
+
 	for _, child := range e.Children {
 		name := child.XMLName.Local
 		content := child.content()
@@ -78,11 +77,25 @@ func (e *element) content() (parts []string) {
 		case name == "Filter" || name == "And":
 			// These only wrap conditions, and are sometimes optional.
 			parts = append(parts, content...)
-		case content != nil && !strings.EqualFold(name, "id"):
+		case strings.EqualFold(name, "id"):
 			// Ids are left out, because stores invent them if they are missing.
+		case content != nil:
 			parts = append(parts, fmt.Sprint(name, content))
 		}
 	}
 	slices.Sort(parts)
 	return parts
+}
+
+// normalizedText returns the text of an element in a form that is the same for all spellings of its value.
+func (e *element) normalizedText() string {
+	switch e.XMLName.Local {
+	case "Date":
+		if date, err := time.Parse(time.RFC3339, e.Text); err == nil {
+			return date.UTC().String()
+		}
+	case "Name": // in the filter rules of a notification, "Prefix" and "prefix" are the same name
+		return strings.ToLower(e.Text)
+	}
+	return strconv.Quote(e.Text)
 }

@@ -33,7 +33,7 @@ func (b *bucketImport) compareSettings(ctx context.Context, names []string) erro
 			continue
 		}
 		// MinIO has no such setting. The destination's block is no difference, because the import itself has set it.
-		if name == "publicAccessBlock" && b.minioRules {
+		if name == "publicAccessBlock" && b.sourceIsMinIO {
 			continue
 		}
 		// A restore sets the policy last, because the policy may deny the restore's own requests.
@@ -53,16 +53,16 @@ func (b *bucketImport) settingDifference(name string) Difference {
 	return Difference{Subject: "setting " + name + " of " + b.name, Bucket: b.name, Setting: name}
 }
 
-// compareSetting compares the bucket setting that d names between the source (want) and the destination (have), and
-// handles the difference.
+// compareSetting compares one bucket setting, d.Setting, between the stores, and fixes or reports any difference. The
+// caller has filled in the subject of d, but not its kind.
 func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
-	var want, have []byte
-	var omitted []string
+	var want, have []byte         // the documents of the source and of the destination; nil if not set
+	var unsupportedParts []string // what was left out of want, because the destination cannot have it
 	err := b.patience.retry(ctx, func() (err error) {
-		if want, omitted, err = b.usableSetting(ctx, d.Setting); err != nil {
+		if want, unsupportedParts, err = b.usableSetting(ctx, d.Setting); err != nil {
 			return err
 		}
-		if b.existsHere {
+		if b.existsAtDestination {
 			have, err = b.to.setting(ctx, b.name, d.Setting)
 		}
 		return err
@@ -70,91 +70,130 @@ func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
 	if err != nil {
 		return err
 	}
-	sourceHasSetting := want != nil || omitted != nil
-	restoring := b.Restore && sourceHasSetting
-	if restoring && !b.restoresSetting(d, want) {
-		return nil
+
+	// A restore skips the settings that could do harm, and tells the operator so in the final, checking pass.
+	sourceHasSetting := want != nil || unsupportedParts != nil
+	if b.Restore && sourceHasSetting {
+		if reason := whyNotRestored(d.Setting, want); reason != "" {
+			if b.checking {
+				b.reportSettingNote(d.Setting, reason)
+			}
+			return nil
+		}
 	}
-	for _, part := range omitted {
+
+	for _, part := range unsupportedParts {
 		unsupported := Difference{Kind: Unsupported, Subject: part + " of " + b.name, Bucket: b.name}
 		if err := b.fixOrReport(ctx, unsupported, nil); err != nil {
 			return err
 		}
 	}
-	offHere := have == nil || versioningStatus(have) == minio.Suspended // versioning cannot be removed
-	switch {
-	case want == nil && offHere, sameSetting(want, have):
+
+	kind, differs := classifySetting(d.Setting, have, want)
+	if !differs {
 		return nil
-	case want == nil:
-		d.Kind = Extra
-	case have == nil, d.Setting == "object-lock" && !hasDefaultRetention(have):
-		// An object lock without a default retention counts as missing, because the import itself has set that bare
-		// lock before it copied the objects.
-		d.Kind = Missing
-	default:
-		d.Kind = Different
 	}
+	d.Kind = kind
 	return b.fixOrReport(ctx, d, func() error { return b.replaceSetting(ctx, d, have, want) })
 }
 
-// replaceSetting changes the setting that d names from have to want.
-func (b *bucketImport) replaceSetting(ctx context.Context, d Difference, have, want []byte) error {
+// classifySetting reports whether and how a bucket setting differs between the stores. have is the destination's
+// document, and want is the source's. A document is nil if its store lacks the setting.
+func classifySetting(name string, have, want []byte) (kind string, differs bool) {
+	if want == nil {
+		// Versioning cannot be removed, so suspended versioning counts as absent.
+		isSuspendedVersioning := versioningStatus(have) == minio.Suspended // false for any other setting
+		if have == nil || isSuspendedVersioning {
+			return "", false
+		}
+		return Extra, true
+	}
+
+	switch {
+	case sameSetting(want, have):
+		return "", false
+	case have == nil:
+		return Missing, true
+	case name == "object-lock" && !hasDefaultRetention(have):
+		// The import itself has turned on this bare lock before copying the objects. The retention is still to come.
+		return Missing, true
+	}
+	return Different, true
+}
+
+// replaceSetting fixes the difference d in a bucket setting by writing newDoc to the destination, which currently has
+// oldDoc. A nil document stands for no setting. If the destination refuses newDoc, replaceSetting returns the refusal,
+// but first removes oldDoc if that is safer than keeping it.
+func (b *bucketImport) replaceSetting(ctx context.Context, d Difference, oldDoc, newDoc []byte) error {
 	set := func(doc []byte) error {
 		return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, d.Setting, doc) })
 	}
-	err := set(want)
-	status := s3client.Status(err)
+	setErr := set(newDoc)
+	status := s3client.Status(setErr)
 	refused := status == http.StatusBadRequest || status == http.StatusNotImplemented
-	hasOutdated := d.Kind == Different && !accepted(b.Accept, d)
-	if !refused || !hasOutdated {
-		return err
+	if !refused {
+		return setErr
 	}
-	// The destination refuses the new document, and still has an outdated one. That is removed if it only grants access
-	// or deletes objects, because the source may have stopped doing so.
-	if b.saferWithout(d.Setting, have) {
-		if removeErr := set(nil); removeErr != nil {
-			return removeErr
+
+	// An outdated document could go on granting access that the source has revoked, or expiring objects that the source
+	// now keeps. Remove such a document, unless the operator has accepted the difference.
+	isOutdated := d.Kind == Different && !accepted(b.Accept, d)
+	if isOutdated && b.saferWithout(d.Setting, oldDoc) {
+		if err := set(nil); err != nil {
+			return err
 		}
-		// The checking pass will find the setting missing, and looks up the reason under that kind.
+		// The checking pass will find the setting missing, and will look up the reason under that kind.
 		d.Kind = Missing
-		b.recordFailure(d, s3client.Describe(err)+"; the earlier one was removed")
+		b.recordFailure(d, s3client.Describe(setErr)+"; the earlier one was removed")
 	}
-	return err
+	return setErr
 }
 
 // saferWithout reports whether a setting only grants access or deletes objects, so that its removal risks nothing.
 func (b *bucketImport) saferWithout(name string, doc []byte) bool {
 	if name == "policy" { // on MinIO, a bucket policy denies users nothing
-		return b.minioRules || !bytes.Contains(doc, []byte(`"Deny"`))
+		return b.sourceIsMinIO || !bytes.Contains(doc, []byte(`"Deny"`))
 	}
 	return name == "cors" || name == "lifecycle"
 }
 
-// usableSetting returns as much of a setting of the source as the destination can have, and describes the rest.
+// usableSetting reads a bucket setting from the source, and strips the parts that the destination does not support.
+// omitted describes those parts for the operator. doc is nil if the source lacks the setting, or nothing of it is left.
 func (b *bucketImport) usableSetting(ctx context.Context, name string) (doc []byte, omitted []string, err error) {
-	// files is nil unless the source is a zip file.
-	files, _ := b.settings.(exported)
-	inMinIOLanguage := b.minioRules && files[b.name+awsPolicyFile] == nil // an export can mark a policy as AWS's
 	doc, err = b.settings.setting(ctx, b.name, name)
-	switch {
-	case name == "policy" && b.Policy != nil:
-		// The policy was removed from the source so that everything can be read, and comes with the options instead.
-		return b.Policy, nil, nil
-	case doc == nil || err != nil:
+	if name == "policy" && b.Policy != nil {
+		return b.Policy, nil, nil // Options.Policy overrides whatever the source has answered, even an error
+	}
+	if err != nil || doc == nil {
 		return nil, nil, err
-	case name == "lifecycle":
+	}
+
+	switch name {
+	case "lifecycle":
 		return usableRules(doc)
-	case name == "policy" && inMinIOLanguage:
-		return usablePolicy(doc)
-	case name == "replication":
+	case "policy":
+		if b.policyFollowsMinIORules() {
+			return usablePolicy(doc)
+		}
+	case "replication":
 		return nil, []string{"setting replication"}, nil
-	case name == "versioning":
+	case "versioning":
 		if bytes.Contains(doc, []byte("<ExcludedPrefixes>")) || bytes.Contains(doc, []byte("<ExcludeFolders>true")) {
 			omitted = []string{"exclusions from the versioning"}
 		}
 		return versioningDocument(versioningStatus(doc)), omitted, nil
 	}
 	return doc, nil, nil
+}
+
+// policyFollowsMinIORules reports whether the source's bucket policy is to be interpreted as MinIO does, rather than as
+// AWS does.
+func (b *bucketImport) policyFollowsMinIORules() bool {
+	// A zip file that Mini Ozone has exported has a marker file beside each policy that follows AWS's rules.
+	if files, isExport := b.settings.(exported); isExport && files[b.name+"/"+awsPolicyFile] != nil {
+		return false
+	}
+	return b.sourceIsMinIO
 }
 
 // versioningStatus returns the status in a configuration of versioning, "" for any other document.

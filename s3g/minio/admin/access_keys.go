@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"maps"
+
 	"net/http"
 	"slices"
 	"time"
@@ -36,14 +36,22 @@ func keyPolicy(document json.RawMessage) (string, error) {
 	return authz.FromMinIO(document)
 }
 
-// noPolicy reports whether a document stands for no policy: it is missing, null, or has only empty elements.
+// noPolicy reports whether a JSON document stands for "no policy". Such a document is absent, null, or an object whose
+// fields are all empty, such as {"Version":"","Statement":null}.
 func noPolicy(document json.RawMessage) bool {
-	var elements map[string]any
-	if s3json.Unmarshal(document, &elements) != nil {
-		return len(document) == 0
+	if len(document) == 0 {
+		return true
 	}
-	maps.DeleteFunc(elements, func(_ string, v any) bool { return v == nil || v == "" })
-	return len(elements) == 0
+	var fields map[string]any
+	if err := s3json.Unmarshal(document, &fields); err != nil {
+		return false // the caller goes on to parse the document as a policy, and reports the error
+	}
+	for _, value := range fields {
+		if value != nil && value != "" {
+			return false
+		}
+	}
+	return true
 }
 
 // expiry returns the time at which a key expires. Clients send 1970 if the key never expires.
@@ -79,13 +87,13 @@ func addKey(c *call) (task, error) {
 	}
 	in.TargetUser = cmp.Or(in.TargetUser, c.self())
 	c.Form.Set("UserName", in.TargetUser)
-	c.needs = c.extraNeedsIfRoot(in.TargetUser)
+	c.requestNeeds = c.extraNeedsIfRoot(in.TargetUser)
 	return func() (any, error) {
 		k := iam.NewAccessKey()
 		k.ID = cmp.Or(in.AccessKey, k.ID)
 		k.Secret = cmp.Or(in.SecretKey, k.Secret)
 		// The audit log shows the new key.
-		c.Name("AccessKeyId", k.ID)
+		c.AddAuditName("AccessKeyId", k.ID)
 		policy, err := keyPolicy(in.Policy)
 		if err != nil {
 			return nil, err
@@ -103,7 +111,7 @@ func addKey(c *call) (task, error) {
 // for the audit log, and puts the user into c.Form, from which the authorization takes its resource.
 func (c *call) readKeyOwner() (*iam.Identity, string) {
 	id := c.Query.Get("accessKey")
-	c.Name("AccessKeyId", id)
+	c.AddAuditName("AccessKeyId", id)
 	u := c.state.AccessKeyOwner(id)
 	if u == nil {
 		c.Form.Set("UserName", "*") // only a caller with rights to all users learns that the key does not exist
@@ -127,41 +135,46 @@ func noSuchKey(id string) error {
 		Message: "The specified service account is not found: " + id, Status: http.StatusNotFound}
 }
 
-// changeKey returns the task that changes or removes the access key in the URL.
-func (c *call) changeKey(change func(u *iam.Identity, n int) error) task {
-	owner, id := c.readKeyOwner()
-	return func() (any, error) {
-		if owner == nil {
-			return nil, noSuchKey(id)
-		}
-		return nil, c.iam.Directory().Change(c.ctx, iam.User, owner.Name, func(_ *iam.Tx, u *iam.Identity) error {
-			if n := u.AccessKeyIndex(id); n >= 0 {
-				return change(u, n)
-			}
-			return noSuchKey(id)
-		})
+// changeKey calls change with the newest state of an access key's owner and the index of the key, and stores the
+// result. owner is nil if the key does not exist, which is an error.
+func (c *call) changeKey(owner *iam.Identity, id string, change func(user *iam.Identity, index int) error) error {
+	if owner == nil {
+		return noSuchKey(id)
 	}
+	return c.iam.Directory().Change(c.ctx, iam.User, owner.Name, func(_ *iam.Tx, user *iam.Identity) error {
+		index := user.AccessKeyIndex(id)
+		if index < 0 { // the key was removed meanwhile
+			return noSuchKey(id)
+		}
+		return change(user, index)
+	})
 }
 
+// removeKey returns the task that deletes the access key in the URL.
 func removeKey(c *call) (task, error) {
-	return c.changeKey(func(u *iam.Identity, n int) error {
-		u.AccessKeys = slices.Delete(u.AccessKeys, n, n+1)
+	owner, id := c.readKeyOwner()
+	remove := func(user *iam.Identity, index int) error {
+		user.AccessKeys = slices.Delete(user.AccessKeys, index, index+1)
 		return nil
-	}), nil
+	}
+	return func() (any, error) { return nil, c.changeKey(owner, id, remove) }, nil
 }
 
-// updateKey returns the task that changes the access key in the URL.
+// updateKey parses a request to change the access key in the URL. The returned task makes the change, and runs only
+// after execute has authorized the caller.
 func updateKey(c *call) (task, error) {
-	var in keyUpdate
-	change := c.changeKey(in.apply) // in is filled in below, after the caller has been authorized
-	// changeKey has put the key's user into the form.
-	c.needs = c.extraNeedsIfRoot(c.Form.Get("UserName"))
+	owner, id := c.readKeyOwner()
+	ownerName := c.Form.Get("UserName") // set by readKeyOwner, even if the key does not exist
+	// Whoever sets the secret of one of root's keys becomes an administrator, so that takes additional permissions.
+	c.requestNeeds = c.extraNeedsIfRoot(ownerName)
+
 	return func() (any, error) {
-		// Decrypting is slow. Within the change, it would make other changes of IAM wait.
-		if err := c.readEncrypted(&in); err != nil {
+		// Decrypting is slow, so it is done before changeKey, where it would hold up other changes to IAM.
+		var update keyUpdate
+		if err := c.readEncrypted(&update); err != nil {
 			return nil, err
 		}
-		return change()
+		return nil, c.changeKey(owner, id, update.apply)
 	}, nil
 }
 
@@ -268,20 +281,26 @@ func keysOf(u *iam.Identity) []key {
 	return all
 }
 
+// listKeys parses a request to list the access keys of a user, by default those of the caller. The returned task builds
+// the list, and runs only after execute has authorized the caller.
 func listKeys(c *call) (task, error) {
 	name := cmp.Or(c.Query.Get("user"), c.self())
-	c.Form.Set("UserName", name)
+	c.Form.Set("UserName", name) // tells the authorization whose keys the caller wants to see
+
 	return func() (any, error) {
-		if c.iam.IsRoot(name) && c.state.Identity(iam.User, name) == nil { // has no additional keys yet
+		// Root is stored as a user only once it has additional access keys.
+		if c.iam.IsRoot(name) && c.state.Identity(iam.User, name) == nil {
 			return map[string]any{"accounts": []key{}}, nil
 		}
-		u, err := c.iam.Directory().Find(c.ctx, c.state, iam.User, name)
+		owner, err := c.iam.Directory().Find(c.ctx, c.state, iam.User, name)
 		if err != nil {
 			return nil, err
 		}
-		keys := keysOf(u)
+
+		// MinIO's client crashes on a key without an expiry. It takes the year 1970 to mean "never".
+		keys := keysOf(owner)
 		never := time.Unix(0, 0).UTC()
-		for i := range keys { // "mc" crashes without an expiry
+		for i := range keys {
 			keys[i].Expiration = cmp.Or(keys[i].Expiration, never)
 		}
 		return map[string]any{"accounts": keys}, nil
@@ -294,12 +313,12 @@ func listAllKeys(c *call) (task, error) {
 	wanted := c.Query["users"]
 	if len(wanted) == 0 && c.Query.Get("all") == "true" {
 		wanted = names(c.state.All(iam.User))
-		c.needs = []need{{action: "iam:ListAccessKeys", user: "*"}}
+		c.requestNeeds = []need{{action: "iam:ListAccessKeys", user: "*"}}
 	} else if len(wanted) == 0 {
 		wanted = []string{c.self()}
 	}
 	for _, name := range wanted {
-		c.needs = append(c.needs, need{action: "iam:ListAccessKeys", user: name})
+		c.requestNeeds = append(c.requestNeeds, need{action: "iam:ListAccessKeys", user: name})
 	}
 	return func() (any, error) {
 		all := map[string]any{}

@@ -29,32 +29,40 @@ func (c *call) authorize(op *operation) error {
 	return nil
 }
 
-// allNeeds returns the actions that the caller needs: those that depend on the request's parameters, and then those
-// that the operation always needs. Each gets its alias, which is MinIO's name for the action.
+// allNeeds returns all the permissions that the caller needs for the request. A policy can grant an action under its
+// AWS name or under its MinIO name, the alias, so each result carries both.
 func (c *call) allNeeds(op *operation) []need {
+	// First come the permissions that op.parse has derived from the request's parameters. Unless op.parse has chosen an
+	// alias, the usual one for the action applies.
 	var needs []need
-	for _, n := range c.needs {
-		n.alias = cmp.Or(n.alias, aliases[n.action])
-		needs = append(needs, n)
+	for _, required := range c.requestNeeds {
+		required.alias = cmp.Or(required.alias, aliases[required.action])
+		needs = append(needs, required)
 	}
+
+	// Then come those that the operation always needs. MinIO has one name for the whole operation, which they share.
 	alias := op.alias
 	if alias == "admin:EnableUser" && c.Query.Get("status") == api.Disabled {
-		// One operation both enables and disables. MinIO asks for admin:EnableUser in both cases, but here a Deny of
-		// admin:DisableUser has its effect.
+		// One operation both enables and disables users. MinIO checks admin:EnableUser in both cases, but this store
+		// honors a Deny of admin:DisableUser.
 		alias = "admin:DisableUser"
 	}
+	targetPolicy := c.Form.Get("PolicyArn") // set by op.parse if the request acts on a policy, for example deletes it
 	for _, action := range op.needs {
-		needs = append(needs, need{action: action, policy: c.Form.Get("PolicyArn"), alias: alias})
+		needs = append(needs, need{action: action, policy: targetPolicy, alias: alias})
 	}
 	return needs
 }
 
-// allow asks IAM whether the caller may perform one action. IAM reads the policy and the user from the form.
-func (c *call) allow(n need) error {
-	c.Form.Set("PolicyArn", n.policy)
-	c.Name("PolicyArn", n.policy)
-	if n.user != "" {
-		c.Form.Set("UserName", n.user)
+// allow returns an error unless IAM permits the caller one action, under either its AWS name or its MinIO alias.
+func (c *call) allow(required need) error {
+	// IAM reads from c.Form which policy and which user the action applies to.
+	c.Form.Set("PolicyArn", required.policy)
+	if required.user != "" {
+		c.Form.Set("UserName", required.user)
 	}
-	return c.iam.Authorize(c.ctx, c.Request, n.action, n.alias, c.resource)
+	// The next check overwrites the form, but the audit log must list every policy that the request involves.
+	c.AddAuditName("PolicyArn", required.policy)
+
+	return c.iam.Authorize(c.ctx, c.Request, required.action, required.alias, c.resource)
 }

@@ -25,7 +25,7 @@ type call struct {
 	ctx          context.Context
 	state        *iam.State // for operations on users, groups, policies and access keys; changes apply to the newest
 	resource     string     // ARN of the bucket that the request is about, "" if it is about what the form names
-	needs        []need     // added by parse
+	requestNeeds []need     // added by parse
 }
 
 // task executes an operation and returns the document of the response, a file, a download or a stream.
@@ -34,27 +34,24 @@ type task func() (any, error)
 // file is a response that is a zip file.
 type file []byte
 
-// execute parses, authorizes and runs an operation.
+// execute parses, authorizes and runs an operation. Parsing comes first, because the parameters determine which
+// permissions the caller needs.
 func (c *call) execute(op *operation) (any, error) {
-	// The response would be encrypted with the caller's secret, which open mode does not know.
+	// The response would be encrypted with the caller's secret key, which a store without authentication does not know.
 	if op.encrypted && c.Secret == "" {
 		return nil, errOpenMode
 	}
-	// Some operations must decrypt their body to learn what to authorize. That is expensive, so callers who cannot
-	// have the right for any resource are refused first.
-	possible := func(action string) bool {
-		return c.iam.Possible(c.Request, action, cmp.Or(aliases[action], op.alias))
-	}
-	if len(op.needsAnyOf) > 0 && !slices.ContainsFunc(op.needsAnyOf, possible) {
+	// Parsing may involve an expensive decryption, so refuse callers right away who are certain to be denied.
+	if !c.mayBeAuthorized(op) {
 		return nil, s3err.AccessDenied
 	}
-	// Only operations on IAM read its state, so that traces also work while om does not respond.
-	// An operation without fixed needs is one on IAM, whose needs depend on its parameters.
-	if len(op.needs) == 0 || strings.HasPrefix(op.needs[0], "iam:") {
+	// Reading IAM's state can block on om. Skip it where possible, so that "mc admin trace" works while om is down.
+	if op.usesIAMState() {
 		if err := c.readState(); err != nil {
 			return nil, err
 		}
 	}
+
 	run, err := op.parse(c)
 	if err != nil {
 		return nil, err
@@ -65,16 +62,29 @@ func (c *call) execute(op *operation) (any, error) {
 	return run()
 }
 
-// withCallersSecret encrypts or decrypts a document with a key that is derived from the caller's secret. Callers take
-// turns.
-func (c *call) withCallersSecret(f func(secret string, document []byte) ([]byte, error),
+// mayBeAuthorized is a cheap test before the real authorization, when the request's resource is still unknown. It
+// reports whether the caller may perform one of the actions in op.needsAnyOf on at least some resource.
+func (c *call) mayBeAuthorized(op *operation) bool {
+	if len(op.needsAnyOf) == 0 { // the operation asks for no such test
+		return true
+	}
+	return slices.ContainsFunc(op.needsAnyOf, func(action string) bool {
+		minioAction := cmp.Or(aliases[action], op.alias)
+		return c.iam.Possible(c.Request, action, minioAction)
+	})
+}
+
+// withCallersSecret applies crypt, which is api.Encrypt or api.Decrypt, to a document, using the secret key that signed
+// the request.
+func (c *call) withCallersSecret(crypt func(secret string, document []byte) ([]byte, error),
 	document []byte) ([]byte, error) {
-	done, err := c.awaitTurn()
+	// Deriving the encryption key from the secret takes 64 MiB of memory, so only one request may do it at a time.
+	release, err := c.acquireSpareMemory()
 	if err != nil {
 		return nil, err
 	}
-	defer done()
-	return f(c.Secret, document)
+	defer release()
+	return crypt(c.Secret, document)
 }
 
 // readEncrypted decrypts and parses the document of the request.

@@ -20,15 +20,19 @@ func isDownload(name string) bool {
 	return false
 }
 
-// sendDownload keeps the memory of the request until the end. An error after the first byte breaks the connection.
-func (c *call) sendDownload(w http.ResponseWriter, d download) error {
+// sendDownload streams a response to the client while content.write produces it.
+func (c *call) sendDownload(w http.ResponseWriter, content download) error {
+	// A request normally returns its share of the gateway's memory budget when the response begins. A download is still
+	// at work then, so it keeps its allowance for a large response (ReportMemory) and the share for the request body.
 	c.received.Writer.KeepMemory(c.ReportMemory + int64(len(c.Body)))
-	w.Header()["Content-Type"] = []string{d.contentType}
+
+	w.Header()["Content-Type"] = []string{content.contentType}
 	w.Header()["Cache-Control"] = []string{"no-store"}
-	if err := d.write(w); err != nil {
+	if err := content.write(w); err != nil {
+		// If the response has already begun, the gateway can signal this error only by breaking the connection.
 		return c.minioError(err)
 	}
-	if c.received.Writer.Status == 0 { // the download is empty
+	if c.received.Writer.Status == 0 { // the download is empty, so no write has sent the status
 		w.WriteHeader(http.StatusOK)
 	}
 	return nil

@@ -19,39 +19,56 @@ type exporter struct {
 	*call
 	*iam.State
 	*api.IAM
-	forMiniOzone   bool // the export is for Mini Ozone, which also understands policies in AWS's language
-	needsOwnExport bool // there is such a policy, or a disabled group or key, and the export is for MinIO
+	forMiniOzone         bool // the export is for Mini Ozone, which also understands policies in AWS's language
+	needsMiniOzoneExport bool // there is such a policy, or a disabled group or key, and the export is for MinIO
 }
 
-// exportIAM returns a zip file with all users, groups, policies and access keys, including the secrets.
+// exportIAM parses a request to export all users, groups, policies and access keys, including their secrets. The
+// returned task builds the zip file, and runs only after execute has authorized the caller.
 func exportIAM(c *call) (task, error) {
-	c.addressAllEntities()
+	c.requireRightsOnAllEntities()
 	return func() (any, error) {
-		if c.Secret == "" {
+		if c.Secret == "" { // the store runs without authentication ("open mode"), so it has no secrets
 			return nil, errOpenMode
 		}
-		done, err := c.awaitTurn() // the export is a copy of the whole state until it has been compressed
+		// Until it is compressed, the export is a second copy of IAM's whole state in memory.
+		release, err := c.acquireSpareMemory()
 		if err != nil {
 			return nil, err
 		}
-		defer done()
-		e := &exporter{call: c, State: c.state, IAM: api.NewIAM()}
-		if err := e.addAll(); err != nil {
+		defer release()
+
+		export, err := c.buildIAMExport()
+		if err != nil {
 			return nil, err
 		}
-		if e.needsOwnExport { // a second export, for mini-ozone, goes into a file that MinIO ignores
-			e.Own = api.NewIAM()
-			own := &exporter{call: c, State: c.state, IAM: e.Own, forMiniOzone: true}
-			if err := own.addAll(); err != nil {
-				return nil, err
-			}
-		}
+		// Record in IAM's history that the caller is about to learn everyone's secrets.
 		if err := c.iam.Directory().MarkExport(c.ctx); err != nil {
 			return nil, err
 		}
-		zipped, err := e.Zip()
+		zipped, err := export.Zip()
 		return file(zipped), err
 	}, nil
+}
+
+// buildIAMExport converts IAM's state to the format of MinIO's exports. If that loses information, it adds a second
+// export that is meant for another Mini Ozone.
+func (c *call) buildIAMExport() (*api.IAM, error) {
+	export := api.NewIAM()
+	forMinIO := &exporter{call: c, State: c.state, IAM: export}
+	if err := forMinIO.addAll(); err != nil {
+		return nil, err
+	}
+	if !forMinIO.needsMiniOzoneExport {
+		return export, nil
+	}
+
+	export.Own = api.NewIAM() // goes into a file that MinIO ignores
+	forMiniOzone := &exporter{call: c, State: c.state, IAM: export.Own, forMiniOzone: true}
+	if err := forMiniOzone.addAll(); err != nil {
+		return nil, err
+	}
+	return export, nil
 }
 
 func (e *exporter) addAll() error {
@@ -74,23 +91,37 @@ func (e *exporter) addAll() error {
 // ofAWS holds a policy in an export for Mini Ozone that is not to be read in MinIO's language.
 type ofAWS struct{ AWS string }
 
-// document converts a stored policy for the export. It returns nil for a policy in AWS's language if the export is for
-// MinIO.
+// document converts the text of a stored policy for the export. It returns nil if the export cannot express the policy.
+//
+// A stored policy follows either MinIO's rules or AWS's, which give the same text different meanings. Only an export
+// for Mini Ozone can carry a policy that follows AWS's rules.
 func (e *exporter) document(text string) json.RawMessage {
-	if _, ofMinIO := authz.ForMinIO(text); ofMinIO {
-		// The policy is checked and normalized again, because somebody may have edited it through the API of IAM.
-		if normal, err := authz.FromMinIO([]byte(text)); err == nil {
-			document, _ := authz.ForMinIO(normal)
-			return document
-		}
+	if document, ok := asMinIOPolicy(text); ok {
+		return document
 	}
-	if !e.forMiniOzone { // MinIO would give the policy another meaning
-		e.needsOwnExport = true
+	if !e.forMiniOzone {
+		e.needsMiniOzoneExport = true // asks for a second export, which will have this policy
 		return nil
 	}
 	// The wrapper tells an importing Mini Ozone to take the text as it is.
 	document, _ := json.Marshal(ofAWS{text}) // a string can always be encoded
 	return document
+}
+
+// asMinIOPolicy converts a stored policy to the document that MinIO reads. ok is false unless the policy was written
+// for MinIO's rules and is valid under them.
+func asMinIOPolicy(stored string) (document json.RawMessage, ok bool) {
+	if _, followsMinIORules := authz.ForMinIO(stored); !followsMinIORules {
+		return nil, false
+	}
+	// Somebody may have edited the policy through the IAM API. So validate and normalize it again, as if it had just
+	// arrived from MinIO. The result is in the stored form, and still has to be converted.
+	normalized, err := authz.FromMinIO([]byte(stored))
+	if err != nil {
+		return nil, false
+	}
+	document, _ = authz.ForMinIO(normalized)
+	return document, true
 }
 
 // exportedPolicy is the reverse of exporter.document.
@@ -102,15 +133,20 @@ func exportedPolicy(document json.RawMessage) (string, error) {
 	return authz.FromMinIO(document)
 }
 
-// addPolicy adds a policy or its placeholder. It reports whether the export can express the policy.
-func (e *exporter) addPolicy(p *iam.Policy) bool {
-	document := e.document(p.Document())
-	if document != nil {
-		e.IAM.Policies[p.Name] = document
-	} else if !p.BuiltIn() {
-		e.IAM.Policies[p.Name], _ = authz.ForMinIO(placeholder)
+// addPolicy adds a policy to the export, and reports whether the export can express it.
+func (e *exporter) addPolicy(policy *iam.Policy) bool {
+	if document := e.document(policy.Document()); document != nil {
+		e.IAM.Policies[policy.Name] = document
+		return true
 	}
-	return document != nil
+
+	// Single sign-on tokens can still name the policy, and would escape its Deny statements if it were missing. So a
+	// policy that denies everything is exported under its name. A built-in policy gets no such substitute. It is only
+	// exported for the users who have it, and addUser disables those users.
+	if !policy.BuiltIn() {
+		e.IAM.Policies[policy.Name], _ = authz.ForMinIO(denyAllPolicy)
+	}
+	return false
 }
 
 // attached returns the policies of a user or group, and whether the export can express all its rights. It also adds
@@ -138,15 +174,22 @@ func (e *exporter) canName(p *iam.Policy) bool {
 	return e.PolicyNamed(p.Name) == p && !strings.Contains(p.Name, ",")
 }
 
-// addGroup adds a group. MinIO ignores the status of a group in an import, so a disabled one has no policies there,
-// and its users are disabled.
-func (e *exporter) addGroup(g *iam.Identity) {
-	members := names(e.Members(g.Name))
-	e.IAM.Groups[g.Name] = api.Group{Version: 1, Status: status(g), Members: members, UpdatedAt: g.Created}
-	if g.Disabled && !e.forMiniOzone {
-		e.needsOwnExport = true
-	} else if policies, _ := e.attached(g); policies.Policies != "" {
-		e.GroupPolicies[g.Name] = policies
+// addGroup adds a group to the export, with the names of its users and with its policies.
+func (e *exporter) addGroup(group *iam.Identity) {
+	users := names(e.Members(group.Name))
+	e.IAM.Groups[group.Name] = api.Group{Version: 1, Status: status(group), Members: users, UpdatedAt: group.Created}
+
+	if group.Disabled && !e.forMiniOzone {
+		// MinIO ignores the status of a group that it imports, so the policies of a disabled group would take effect
+		// there. Leave them out, and ask for a second export, which preserves them for Mini Ozone.
+		e.needsMiniOzoneExport = true
+		return
+	}
+
+	// If some policies cannot be exported, addUser deals with that by disabling the group's users.
+	attached, _ := e.attached(group)
+	if attached.Policies != "" {
+		e.GroupPolicies[group.Name] = attached
 	}
 }
 
@@ -222,7 +265,7 @@ func (e *exporter) addKey(u *iam.Identity, id string, off bool) error {
 	}
 	if off && !e.forMiniOzone {
 		k.SecretKey = e.unknownSecret(id)
-		e.needsOwnExport = true
+		e.needsMiniOzoneExport = true
 	}
 	e.IAM.Keys[id] = k
 	return nil

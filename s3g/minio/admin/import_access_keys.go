@@ -9,146 +9,176 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
-// addKey imports an access key for its user, k.Parent. If the key cannot be imported, the store may still have an older
-// key with its name and the wrong rights. Such a key is reported as extra.
-func (i *importer) addKey(name string, k api.Key) error {
-	ownerHere := i.state.AccessKeyOwner(name)
-	if reason := i.whyKeysUnsupported(k.Parent); reason != "" {
-		i.unsupported(api.KeyEntity, name, "%s", reason)
-		if ownerHere == nil {
+// addKey imports an access key for the user exported.Parent.
+//
+// If the key cannot be imported, this store may still have an older key with the same id and the wrong rights. addKey
+// marks such a key as extra, which tells the client that the key should be deleted.
+func (i *importer) addKey(id string, exported api.Key) error {
+	currentOwner := i.state.AccessKeyOwner(id) // nil if this store has no such key
+	if reason := i.whyKeysUnsupported(exported.Parent); reason != "" {
+		i.unsupported(api.KeyEntity, id, "%s", reason)
+		if currentOwner == nil {
 			return nil
 		}
-		// The existing key has the rights of another user, or those of root.
-		if ownerHere.Name != k.Parent || i.iam.IsRoot(ownerHere.Name) {
-			i.markKeyExtra(name)
+		hasWrongRights := currentOwner.Name != exported.Parent || i.iam.IsRoot(currentOwner.Name)
+		if hasWrongRights {
+			i.markKeyExtra(id)
 		}
 		return nil
 	}
-	policy, err := limitOf(&k)
+
+	policy, err := sessionPolicyOf(&exported)
 	if err != nil {
-		i.unsupported(api.KeyEntity, name, "%v", err)
-		i.markKeyExtra(name) // an earlier import may have copied the key without this policy, and so with more rights
+		i.unsupported(api.KeyEntity, id, "%v", err)
+		i.markKeyExtra(id) // an earlier import may have copied the key without this policy, and so with more rights
 		return nil
 	}
-	wanted := client.AccessKey{ID: name, Secret: k.SecretKey, Inactive: k.Status == api.Off}
+
+	newKey := client.AccessKey{ID: id, Secret: exported.SecretKey, Inactive: exported.Status == api.Off}
 	details := iam.AccessKeyDetails{
-		Name: k.Name, Description: k.Description, Policy: policy, Expires: expiry(k.Expiration),
+		Name: exported.Name, Description: exported.Description, Policy: policy, Expires: expiry(exported.Expiration),
 	}
-	differs, err := i.compareKey(ownerHere, k.Parent, &wanted, details)
+	diff, err := i.compareKey(currentOwner, exported.Parent, &newKey, details)
 	if err != nil {
 		return err
 	}
-	ok, err := i.reconcile(api.KeyEntity, name, differs, func() error {
-		return i.storeKey(ownerHere, k.Parent, &wanted, details)
+	imported, err := i.reconcile(api.KeyEntity, id, diff, func() error {
+		return i.storeKey(currentOwner, exported.Parent, &newKey, details)
 	})
-	if ok {
-		i.result.Added.Keys = append(i.result.Added.Keys, name)
+	if imported {
+		i.result.Added.Keys = append(i.result.Added.Keys, id)
 	}
 	return err
 }
 
-// storeKey gives the access key wanted to a user. ownerHere has a key with that id now, or is nil.
-func (i *importer) storeKey(ownerHere *iam.Identity, user string, wanted *client.AccessKey,
+// storeKey stores newKey as an access key of the user newOwner. If a key with the same id already exists, currentOwner
+// is the user who has it. Otherwise currentOwner is nil.
+func (i *importer) storeKey(currentOwner *iam.Identity, newOwner string, newKey *client.AccessKey,
 	details iam.AccessKeyDetails) error {
-	if ownerHere != nil {
-		// replaceKey updates the key if it belongs to the right user. Otherwise it removes the key, to be added below.
-		err := i.iam.Directory().Change(i.ctx, iam.User, ownerHere.Name, func(_ *iam.Tx, u *iam.Identity) error {
-			return replaceKey(u, user, wanted, details)
-		})
-		if err != nil || ownerHere.Name == user {
-			return err
-		}
+	if currentOwner == nil {
+		return i.iam.AddAccessKey(i.ctx, newOwner, *newKey, details)
 	}
-	return i.iam.AddAccessKey(i.ctx, user, *wanted, details)
+
+	// Update the existing key if the right user has it, and otherwise take it away from the wrong user.
+	err := i.iam.Directory().Change(i.ctx, iam.User, currentOwner.Name, func(_ *iam.Tx, user *iam.Identity) error {
+		return updateOrRemoveKey(user, newOwner, newKey, details)
+	})
+	if err != nil {
+		return err
+	}
+	if currentOwner.Name == newOwner { // the key was updated
+		return nil
+	}
+	return i.iam.AddAccessKey(i.ctx, newOwner, *newKey, details)
 }
 
 // markKeyExtra makes findExtras report the store's access key with this name, by dropping the key from the export.
 func (i *importer) markKeyExtra(name string) { delete(i.Keys, name) }
 
-// whyKeysUnsupported returns why the access keys of a user cannot be copied, "" if they can.
+// whyKeysUnsupported returns why the access keys of a MinIO user cannot be imported, or "" if they can. A key has the
+// rights of its user, so the user of that name in this store must not have more rights than on MinIO.
 func (i *importer) whyKeysUnsupported(user string) string {
-	_, inExport := i.Users[user]
-	switch {
-	case i.importedUsers[user]:
-		// The user has been imported with the same rights.
+	if i.importedUsers[user] {
 		return ""
-	case i.iam.IsRoot(user):
-		// Root's keys have all rights here, so the user must have had all rights on MinIO. That holds for MinIO's own
-		// administrator, whom its export does not list.
-		if !inExport || i.administers(user) {
-			return ""
-		}
-		return "its user " + user + " has the name of the administrator here, but may have fewer rights. " +
-			"If this is the administrator of MinIO, give both the same password during the import"
-	case inExport:
-		return "its user " + user + " is missing or different here"
 	}
-	return "its user " + user +
-		" does not exist here. If this is the administrator of MinIO, import from the running server"
+
+	_, inExport := i.Users[user]
+	if !i.iam.IsRoot(user) {
+		if inExport {
+			return "its user " + user + " is missing or different here"
+		}
+		return "its user " + user +
+			" does not exist here. If this is the administrator of MinIO, import from the running server"
+	}
+
+	// The user has the same name as this store's root, so the keys would get all rights.
+	isMinIOAdministrator := !inExport // MinIO exports its administrator's keys, but not the administrator
+	if isMinIOAdministrator || i.hasAllRightsOnMinIO(user) {
+		return ""
+	}
+	// The advice works because hasAllRightsOnMinIO recognizes the administrator by having root's password.
+	return "its user " + user + " has the name of the administrator here, but may have fewer rights. " +
+		"If this is the administrator of MinIO, give both the same password during the import"
 }
 
-// administers reports whether a user of the export has all rights on MinIO: it is enabled, has the policy consoleAdmin,
-// and no group or Deny limits it. The user has the name of root here, so its access keys would get all rights.
-func (i *importer) administers(user string) bool {
+// hasAllRightsOnMinIO reports whether a user in the export is an unrestricted administrator. Such a user is enabled,
+// has MinIO's all-powerful policy consoleAdmin, and is limited by neither a disabled group nor a Deny.
+func (i *importer) hasAllRightsOnMinIO(user string) bool {
+	const adminPolicy = "consoleAdmin"
 	policies := splitNames(i.UserPolicies[user].Policies)
-	if !slices.Contains(policies, "consoleAdmin") || i.Users[user].Status == api.Disabled {
+	if !slices.Contains(policies, adminPolicy) || i.Users[user].Status == api.Disabled {
 		return false
 	}
-	for name, g := range i.Groups {
-		if !slices.Contains(g.Members, user) {
+
+	for name, group := range i.Groups {
+		if !slices.Contains(group.Members, user) {
 			continue
 		}
-		if g.Status == api.Disabled {
+		if group.Status == api.Disabled {
 			return false
 		}
 		policies = append(policies, splitNames(i.GroupPolicies[name].Policies)...)
 	}
-	if slices.ContainsFunc(policies, func(p string) bool { return p != "consoleAdmin" && i.policyOutcomes[p].denies }) {
-		return false
+	for _, policy := range policies {
+		if policy != adminPolicy && i.policyOutcomes[policy].denies {
+			return false
+		}
 	}
-	// Somebody may have narrowed consoleAdmin on MinIO. That does not limit MinIO's own administrator, who is
-	// recognized by having root's secret: only then has addUser listed this user as added.
-	hasRootSecret := slices.Contains(i.result.Added.Users, user)
-	text, err := exportedPolicy(i.Policies["consoleAdmin"])
-	policyUnchanged := err == nil && text == iam.BuiltInPolicy("consoleAdmin").Document()
-	return hasRootSecret || policyUnchanged
+
+	// A user with the same name and secret as this store's root is taken to be MinIO's root, whom no policy limits.
+	if i.hasRootCredentials[user] {
+		return true
+	}
+	// Anyone else has all rights only if nobody has edited consoleAdmin on MinIO.
+	text, err := exportedPolicy(i.Policies[adminPolicy])
+	return err == nil && text == iam.BuiltInPolicy(adminPolicy).Document()
 }
 
-// limitOf returns the policy that limits the rights of a key, "" for none.
-func limitOf(k *api.Key) (string, error) {
-	switch {
-	case !noPolicy(k.SessionPolicy):
-		return exportedPolicy(k.SessionPolicy)
-	case len(k.SessionPolicy) <= len("null") && k.Claims["sa-policy"] == "embedded-policy":
-		// The claim says that the key is limited, but the policy is missing, null or {}.
+// sessionPolicyOf returns the policy that limits the rights of an exported access key, or "" if the key has all the
+// rights of its user.
+func sessionPolicyOf(exported *api.Key) (string, error) {
+	if !noPolicy(exported.SessionPolicy) {
+		return exportedPolicy(exported.SessionPolicy)
+	}
+
+	// If the key claims to have a policy but the export omits it, importing the key could widen its rights. A blank
+	// policy that is written out, such as {"Version":"","Statement":null}, is different: on MinIO it means "no limit".
+	claimsPolicy := exported.Claims["sa-policy"] == "embedded-policy"
+	policyOmitted := len(exported.SessionPolicy) <= len("null") // nothing, {} or null
+	if claimsPolicy && policyOmitted {
 		return "", errors.New("the export has no policy for it")
 	}
 	return "", nil
 }
 
-// compareKey compares an exported access key of the user parent with the store's key, which belongs to owner. The
-// result says for each property whether it differs. If the store lacks the key, owner and the result are nil.
-func (i *importer) compareKey(owner *iam.Identity, parent string, wanted *client.AccessKey,
-	details iam.AccessKeyDetails) (map[string]bool, error) {
-	if owner == nil {
-		return nil, nil
+// compareKey compares an access key from the export with the stored key that has the same id. newOwner, newKey and
+// newDetails describe the exported key. currentOwner is the user who has the stored key, or nil if there is none.
+func (i *importer) compareKey(currentOwner *iam.Identity, newOwner string, newKey *client.AccessKey,
+	newDetails iam.AccessKeyDetails) (comparison, error) {
+	if currentOwner == nil {
+		return comparison{missing: true}, nil
 	}
-	here := owner.AccessKeyDetails[wanted.ID]
-	inactive := owner.AccessKeys[owner.AccessKeyIndex(wanted.ID)].Inactive
-	secret, err := secretOf(i.call, wanted.ID)
+
+	storedKey := currentOwner.AccessKeys[currentOwner.AccessKeyIndex(newKey.ID)]
+	storedDetails := currentOwner.AccessKeyDetails[newKey.ID]
+	storedSecret, err := secretOf(i.call, newKey.ID)
 	if err != nil {
-		return nil, err
+		return comparison{}, err
 	}
-	return map[string]bool{
-		"user": owner.Name != parent, "status": inactive != wanted.Inactive, "name": here.Name != details.Name,
-		"description": here.Description != details.Description, "policy": here.Policy != details.Policy,
-		"expiry": !here.Expires.Equal(details.Expires), "secret key": secret != wanted.Secret,
-	}, nil
+	return comparison{differs: map[string]bool{
+		"user":        currentOwner.Name != newOwner,
+		"status":      storedKey.Inactive != newKey.Inactive,
+		"name":        storedDetails.Name != newDetails.Name,
+		"description": storedDetails.Description != newDetails.Description,
+		"policy":      storedDetails.Policy != newDetails.Policy,
+		"expiry":      !storedDetails.Expires.Equal(newDetails.Expires),
+		"secret key":  storedSecret != newKey.Secret,
+	}}, nil
 }
 
-// replaceKey updates an access key of u. parent is the user who should have the key. If that is not u, the key is
-// removed from u.
-func replaceKey(u *iam.Identity, parent string, wanted *client.AccessKey, details iam.AccessKeyDetails) error {
+// updateOrRemoveKey updates an access key of u if u is parent, the user who should have the key. Otherwise it removes
+// the key from u.
+func updateOrRemoveKey(u *iam.Identity, parent string, wanted *client.AccessKey, details iam.AccessKeyDetails) error {
 	switch n := u.AccessKeyIndex(wanted.ID); {
 	case n < 0:
 		return &iam.Error{Message: "it was deleted meanwhile"}

@@ -13,51 +13,70 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// endpoint returns this store with the credentials of the caller. So S3 checks the documents, and whether the
-// caller may change each setting.
-func (c *call) endpoint() s3import.Endpoint {
+// loopbackEndpoint returns an endpoint through which an import or export sends S3 requests to this same gateway, signed
+// with the caller's credentials. That way the ordinary S3 handlers validate each bucket setting, and check the caller's
+// permission for it.
+func (c *call) loopbackEndpoint() s3import.Endpoint {
+	adminRequest := c.received.Received // the S3 requests appear to come from the client of this HTTP request
 	return s3import.Endpoint{
-		URL: "http://" + c.received.Host, AccessKey: c.AccessKey,
-		SecretKey:    cmp.Or(c.Secret, "any"), // open mode knows no secrets
+		URL:          "http://" + c.received.Host,
+		AccessKey:    c.AccessKey,
+		SecretKey:    cmp.Or(c.Secret, "any"), // a store without authentication knows no secrets, and accepts any
 		SessionToken: access.SecurityToken(c.received),
-		Region:       "us-east-1", Transport: inside{c.S3, c.received.Received},
+		Region:       "us-east-1",
+		Transport:    loopbackTransport{s3: c.S3, outer: adminRequest},
 	}
 }
 
-// importBuckets creates buckets with the settings in a zip file of MinIO. Settings that exist here and are
-// different stay as they are.
+// importBuckets applies the bucket settings in a zip file that MinIO has exported, and creates missing buckets. An
+// existing setting that differs is replaced only if the request has overwrite=true. The response gives the outcome for
+// each setting.
 func importBuckets(c *call) (any, error) {
-	done, err := c.awaitUnzipping()
+	release, err := c.acquireImportMemory()
 	if err != nil {
 		return nil, err
 	}
-	defer done()
+	defer release()
+
 	files, err := api.Unzip(c.Body)
 	if err != nil {
 		return nil, s3err.InvalidRequest.Wrap(err).Withf("The body is not an export of MinIO: %v.", err)
 	}
+	result := newBucketResult(files)
+	if result.Buckets["iam-assets"] != nil { // not a bucket, but the folder in an export of users
+		return nil, s3err.InvalidRequest.With("This file has users. Import it with \"mc admin cluster iam import\".")
+	}
+
+	// As on MinIO, an import only adds. So accept every difference of the kind Extra: a setting that this store has and
+	// the file lacks.
+	const anyExtraSetting = s3import.Extra + " *"
+	options := s3import.Options{
+		To:        c.loopbackEndpoint(),
+		Overwrite: c.Query.Get("overwrite") == "true",
+		Accept:    []string{anyExtraSetting},
+		Report:    func(d s3import.Difference) { noteDifference(result.Buckets[d.Bucket], d) },
+	}
+	err = s3import.RunFromUnzipped(c.ctx, c.Body, files, options, new(s3import.Progress))
+	if err != nil && ozerr.CodeOf(err) != s3import.Incomplete { // remaining differences are reported in the result
+		return nil, err
+	}
+	return result, nil
+}
+
+// newBucketResult returns the response to an import in which nothing has failed yet. It lists each bucket of the
+// export, and marks the settings for which the export has a file. The files are named BUCKET/FILE.
+func newBucketResult(files map[string][]byte) api.BucketResult {
 	result := api.BucketResult{Buckets: map[string]*api.BucketStatus{}}
 	for name := range files {
 		bucket, file, _ := strings.Cut(name, "/")
 		if result.Buckets[bucket] == nil {
 			result.Buckets[bucket] = &api.BucketStatus{}
 		}
-		if s := result.Buckets[bucket].Setting(s3import.SettingOf(file)); s != nil {
-			s.IsSet = true
+		if setting := result.Buckets[bucket].Setting(s3import.SettingOf(file)); setting != nil {
+			setting.IsSet = true
 		}
 	}
-	if result.Buckets["iam-assets"] != nil { // the folder of an export of users
-		return nil, s3err.InvalidRequest.With("This file has users. Import it with \"mc admin cluster iam import\".")
-	}
-	o := s3import.Options{To: c.endpoint(), Overwrite: c.Query.Get("overwrite") == "true",
-		Accept: []string{s3import.Extra + " *"}, // as on MinIO, a file only adds
-		Report: func(d s3import.Difference) { noteDifference(result.Buckets[d.Bucket], d) },
-	}
-	err = s3import.Unzipped(c.ctx, c.Body, files, o, new(s3import.Progress))
-	if err != nil && ozerr.CodeOf(err) != s3import.Incomplete { // remaining differences are in the result
-		return nil, err
-	}
-	return result, nil
+	return result
 }
 
 // noteDifference records a remaining difference in the status of its bucket. It becomes the error of its setting, or
@@ -89,6 +108,6 @@ func exportBuckets(c *call) (any, error) {
 			names = append(names, b.Name)
 		}
 	}
-	write := func(w io.Writer) error { return s3import.Export(c.ctx, c.endpoint(), names, w) }
+	write := func(w io.Writer) error { return s3import.Export(c.ctx, c.loopbackEndpoint(), names, w) }
 	return download{"application/zip", write}, nil
 }

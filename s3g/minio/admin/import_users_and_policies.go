@@ -26,63 +26,87 @@ type importer struct {
 	dryRun    bool // only compares
 	result    api.ImportResult
 
-	policyOutcomes map[string]rights // by name
-	groupOutcomes  map[string]rights
+	policyOutcomes map[string]importOutcome // by name
+	groupOutcomes  map[string]importOutcome
 	importedUsers  map[string]bool // those with the same rights as on MinIO
+
+	// hasRootCredentials says whether a user in the export has the name and the secret of this store's root.
+	hasRootCredentials map[string]bool
 }
 
-// rights are what a policy or a group of MinIO gives and takes here.
-type rights struct {
+// importOutcome records how the import of a policy or a group went, for the users and groups that depend on it.
+type importOutcome struct {
 	arn    string // of the policy
-	usable bool   // means the same here
-	denies bool   // takes rights away
+	usable bool   // it was imported, and means the same as on MinIO
+	denies bool   // it has a Deny, so a user would gain rights by going without it
 }
 
-// addressAllEntities sets the parameters of IAM for operations on all users, groups and policies. Who may perform them
-// could also create another administrator.
-func (c *call) addressAllEntities() {
+// requireRightsOnAllEntities makes the authorization, which reads its targets from c.Form, check the operation's
+// actions against all users, groups and policies. Such an operation lets the caller become an administrator, so the
+// caller must also be allowed to attach the administrator's policy.
+func (c *call) requireRightsOnAllEntities() {
 	for _, name := range []string{"UserName", "GroupName", "PolicyName"} {
 		c.Form.Set(name, "*")
 	}
 	c.Form.Set("PolicyArn", iam.AdministratorAccess)
 }
 
-// importIAM returns the operation that imports a zip file of MinIO, or with dryRun compares the store with it. version2
-// selects import-iam-v2, whose response lists the failures. The older import-iam has no response, and so returns an
-// error for them.
-func importIAM(version2, dryRun bool) func(c *call) (task, error) {
+// iamImportMode distinguishes the operations that receive an export of users.
+type iamImportMode int
+
+const (
+	iamImportV1     iamImportMode = iota // responds without a document
+	iamImportV2                          // responds with what was added and what still differs
+	iamImportDryRun                      // responds like iamImportV2, but changes nothing
+)
+
+// importIAM returns the parse function of an operation that imports users, groups, policies and access keys. The import
+// itself is in the returned task, which runs only after execute has authorized the caller.
+func importIAM(mode iamImportMode) func(c *call) (task, error) {
 	return func(c *call) (task, error) {
-		if c.Secret == "" {
+		if c.Secret == "" { // the store runs without authentication ("open mode"), so it manages no users
 			return nil, errOpenMode
 		}
-		c.addressAllEntities()
-		return func() (any, error) {
-			done, err := c.awaitUnzipping()
-			if err != nil {
-				return nil, err
-			}
-			defer done()
-			exported, err := api.ReadIAM(c.Body)
-			if err != nil {
-				return nil, s3err.InvalidRequest.Wrap(err).Withf("The body is not an export of MinIO: %v.", err)
-			}
-			i := &importer{call: c, IAM: exported, overwrite: c.Query.Get("overwrite") == "true", dryRun: dryRun}
-			i.policyOutcomes = map[string]rights{}
-			i.groupOutcomes = map[string]rights{}
-			i.importedUsers = map[string]bool{}
-			if err := i.run(); err != nil {
-				return nil, err
-			}
-			if version2 {
-				return i.result, nil
-			}
-			if failed := i.result.Failed.All(); len(failed) > 0 {
-				return nil, s3err.InvalidRequest.Withf("Everything was imported except: %s.",
-					strings.Join(failed, "; "))
-			}
-			return nil, nil
-		}, nil
+		c.requireRightsOnAllEntities()
+		return func() (any, error) { return c.runIAMImport(mode) }, nil
 	}
+}
+
+// runIAMImport imports the zip file of users, groups, policies and access keys in the request body, and returns the
+// document of the response.
+func (c *call) runIAMImport(mode iamImportMode) (any, error) {
+	release, err := c.acquireImportMemory()
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+
+	exported, err := api.ReadIAM(c.Body)
+	if err != nil {
+		return nil, s3err.InvalidRequest.Wrap(err).Withf("The body is not an export of MinIO: %v.", err)
+	}
+	im := &importer{
+		call:               c,
+		IAM:                exported,
+		overwrite:          c.Query.Get("overwrite") == "true",
+		dryRun:             mode == iamImportDryRun,
+		policyOutcomes:     map[string]importOutcome{},
+		groupOutcomes:      map[string]importOutcome{},
+		importedUsers:      map[string]bool{},
+		hasRootCredentials: map[string]bool{},
+	}
+	if err := im.run(); err != nil {
+		return nil, err
+	}
+	if mode != iamImportV1 {
+		return im.result, nil
+	}
+
+	// Version 1 has no response document, so it can report failures only as an error.
+	if failed := im.result.Failed.All(); len(failed) > 0 {
+		return nil, s3err.InvalidRequest.Withf("Everything was imported except: %s.", strings.Join(failed, "; "))
+	}
+	return nil, nil
 }
 
 // run imports the export. Each kind of entity comes before the kinds that refer to it.
@@ -183,34 +207,56 @@ func (i *importer) unsupported(entity, name, reason string, args ...any) {
 	i.result.Add(api.Difference{Kind: api.Unsupported, Entity: entity, Name: name, Reason: reason})
 }
 
-// reconcile calls write to create or overwrite an entity, such as a user, if that is needed and permitted. Otherwise it
-// reports any difference. It returns whether the entity now equals that of the export; a dry run pretends so.
-//
-// differs is the result of a comparison, such as {"status": true, "policy": false}. nil means that the entity is
-// missing.
-func (i *importer) reconcile(entity, name string, differs map[string]bool, write func() error) (bool, error) {
-	d := api.Difference{Kind: api.Missing, Entity: entity, Name: name}
-	if differs != nil {
-		maps.DeleteFunc(differs, func(_ string, different bool) bool { return !different })
-		if len(differs) == 0 {
+// reconcile brings one entity, such as a user, in line with the export. diff says how the two compare. reconcile calls
+// write if the entity is missing, or if it differs and the request allows overwriting. A difference that remains is
+// added to the response. imported reports whether the entity now matches the export.
+func (i *importer) reconcile(entity, name string, diff comparison, write func() error) (imported bool, _ error) {
+	difference := api.Difference{Kind: api.Missing, Entity: entity, Name: name}
+	if !diff.missing {
+		properties := diff.differingProperties()
+		if len(properties) == 0 {
 			return true, nil
 		}
-		d.Kind = api.Different
-		d.Reason = strings.Join(slices.Sorted(maps.Keys(differs)), ", ")
+		difference.Kind = api.Different
+		difference.Reason = strings.Join(properties, ", ")
 	}
-	mayWrite := d.Kind == api.Missing || i.overwrite
-	if mayWrite && !i.dryRun {
-		// If only this entity is refused, the import reports it and goes on. Any other error ends the import.
-		err := write()
-		reason, refused := entityRefusal(err)
-		if !refused {
-			return err == nil, err
+
+	if i.dryRun {
+		// Pretend success, so that the entities that depend on this one are compared as they are in the export.
+		i.result.Add(difference)
+		return true, nil
+	}
+	if !diff.missing && !i.overwrite {
+		i.result.Add(difference)
+		return false, nil
+	}
+
+	err := write()
+	if reason, refused := entityRefusal(err); refused {
+		// The error concerns only this entity, so the import goes on.
+		difference.Refusal = reason
+		i.result.Add(difference)
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// comparison is the result of comparing an entity in the export with its counterpart in this store.
+type comparison struct {
+	missing bool            // this store has no such entity
+	differs map[string]bool // by property, such as {"status": true, "policy": false}; nil if the entity is missing
+}
+
+// differingProperties returns the sorted names of the properties that differ.
+func (c comparison) differingProperties() []string {
+	var properties []string
+	for property, differs := range c.differs {
+		if differs {
+			properties = append(properties, property)
 		}
-		d.Refusal = reason
 	}
-	// The difference remains: the write was refused or not permitted, or this is a dry run.
-	i.result.Add(d)
-	return i.dryRun, nil
+	slices.Sort(properties)
+	return properties
 }
 
 // entityRefusal reports whether err means that om or IAM does not accept one entity, and why.
@@ -224,69 +270,78 @@ func entityRefusal(err error) (reason string, refused bool) {
 	return "", false
 }
 
-// placeholder stands in for a policy that cannot be copied. Tokens of single sign-on still name the policy. They
+// denyAllPolicy stands in for a policy that cannot be copied. Tokens of single sign-on still name the policy. They
 // would otherwise lose its Deny, or get the rights of a built-in policy or of an earlier copy.
-const placeholder = `{"Version":"` + authz.MinIOVersion + `","Statement":[` +
+const denyAllPolicy = `{"Version":"` + authz.MinIOVersion + `","Statement":[` +
 	`{"Sid":"CouldNotBeImported","Effect":"Deny","Action":["*"],"Resource":["arn:aws:s3:::*"]}]}`
 
-// addPolicy imports a policy. One that cannot be copied is replaced by a placeholder that denies everything, unless
-// leaving it out can give nobody more rights.
+// addPolicy imports a policy. It records the outcome in i.policyOutcomes, where the import of users and groups later
+// finds the ARN to attach.
 func (i *importer) addPolicy(name string, document json.RawMessage) error {
-	old := i.state.PolicyNamed(name)
 	text, refusal := exportedPolicy(document)
-	if strings.Contains(name, "/") { // it would look like a path in an ARN
+	if strings.Contains(name, "/") { // the name would look like a path in an ARN
 		refusal = errors.New("its name has a slash")
 	}
-	isBuiltIn := old != nil && old.BuiltIn()
-	sameAsBuiltIn := isBuiltIn && old.Document() == text
-	// The store has this policy already, and no user or group of the export needs an entry for it.
-	if sameAsBuiltIn && !i.attached(name) {
+
+	// An unchanged built-in policy needs no import. If nobody has it attached, nobody will look for its outcome either.
+	existing := i.state.PolicyNamed(name)
+	isBuiltIn := existing != nil && existing.BuiltIn()
+	sameAsBuiltIn := isBuiltIn && existing.Document() == text
+	if sameAsBuiltIn && !i.isAttachedInExport(name) {
 		return nil
 	}
+
 	denies := strings.Contains(string(document), "Deny") // a cautious guess, because the document may not parse
 	if refusal != nil {
 		i.unsupported(api.PolicyEntity, name, "%v", refusal)
-		// No Deny is lost, and no other policy would apply under this name, so the policy can be left out.
-		if old == nil && !denies {
-			i.policyOutcomes[name] = rights{}
+		// Single sign-on tokens can still name this policy. If it were left out, their holders would escape its Deny,
+		// or get the rights of an existing policy with the same name. In those cases, deny everything instead.
+		safeToOmit := !denies && existing == nil
+		if safeToOmit {
+			i.policyOutcomes[name] = importOutcome{usable: false}
 			return nil
 		}
-		text = placeholder
+		text = denyAllPolicy
 	}
+
 	arn, stored, err := i.reconcilePolicy(name, text)
 	usable := stored && refusal == nil
-	i.policyOutcomes[name] = rights{arn: arn, usable: usable, denies: denies}
+	i.policyOutcomes[name] = importOutcome{arn: arn, usable: usable, denies: denies}
 	if usable {
 		i.result.Added.Policies = append(i.result.Added.Policies, name)
 	}
 	return err
 }
 
-// reconcilePolicy stores a policy of the export, or reports how the existing one differs. ok says whether the store now
-// has this text under the name.
-func (i *importer) reconcilePolicy(name, text string) (arn string, ok bool, err error) {
-	var differs map[string]bool
-	p := &iam.Policy{Name: name, Path: "/"}
-	old := i.state.PolicyNamed(name)
-	isBuiltIn := old != nil && old.BuiltIn()
-	hidesBuiltIn := isBuiltIn && old.Document() != text
-	// A built-in policy cannot be changed. If its text differs, differs stays nil, which means "missing": a new policy
-	// is created, and takes over the name.
-	if old != nil && !hidesBuiltIn {
-		differs = map[string]bool{"document": old.Document() != text}
-		p = old
+// reconcilePolicy stores a policy from the export, or reports how the existing one differs. stored says whether the
+// store now has this text under the name.
+func (i *importer) reconcilePolicy(name, text string) (arn string, stored bool, err error) {
+	policy := i.state.PolicyNamed(name)
+	var diff comparison
+	switch {
+	case policy == nil:
+		diff.missing = true
+	case policy.BuiltIn() && policy.Document() != text:
+		// A built-in policy cannot be changed. A new policy is created instead, and takes over the name.
+		diff.missing = true
+	default:
+		diff.differs = map[string]bool{"document": policy.Document() != text}
 	}
-	ok, err = i.reconcile(api.PolicyEntity, p.Name, differs, func() error {
+	if diff.missing {
+		policy = &iam.Policy{Name: name, Path: "/"} // enough to derive the ARN that the new policy will have
+	}
+
+	stored, err = i.reconcile(api.PolicyEntity, policy.Name, diff, func() error {
 		return i.iam.Directory().Update(i.ctx, func(tx *iam.Tx) error {
 			tx.SetPolicyDocument(name, text)
 			return nil
 		})
 	})
-	return p.ARN(), ok, err
+	return policy.ARN(), stored, err
 }
 
-// attached reports whether a policy belongs to a user or group of the export.
-func (i *importer) attached(policy string) bool {
+// isAttachedInExport reports whether a policy belongs to a user or group of the export.
+func (i *importer) isAttachedInExport(policy string) bool {
 	for _, all := range []map[string]api.Attached{i.UserPolicies, i.GroupPolicies} {
 		for _, a := range all {
 			if slices.Contains(splitNames(a.Policies), policy) {
@@ -316,61 +371,88 @@ func (i *importer) usablePolicies(entity, holder string, a api.Attached) (arns, 
 	return slices.Compact(arns), lost
 }
 
-// addGroup imports a group without its users, and records in i.groupOutcomes whether they can join it.
-func (i *importer) addGroup(name string, g api.Group) error {
-	arns, lostDenials := i.usablePolicies(api.GroupEntity, name, i.GroupPolicies[name])
-	wanted := iam.Identity{Kind: iam.Group, Name: name, Attached: arns, Disabled: g.Status == api.Disabled}
-	denies := len(lostDenials) > 0
-	for _, policy := range splitNames(i.GroupPolicies[name].Policies) {
-		denies = denies || i.policyOutcomes[policy].denies
-	}
-	// This entry stays if the group cannot be copied. Its users are then disabled if they would escape a Deny.
-	i.groupOutcomes[name] = rights{denies: denies && !wanted.Disabled}
-	old := i.state.Identity(iam.Group, name)
-	copied, err := i.reconcile(api.GroupEntity, name, compareRights(old, &wanted), func() error {
-		if old == nil {
+// addGroup imports a group with its policies, but without its users. It records the outcome for addUser, which adds
+// users only to a usable group. If an unusable group denies something, addUser disables the group's users, because they
+// would otherwise escape the Deny.
+func (i *importer) addGroup(name string, group api.Group) error {
+	// lostDenyPolicies are the group's policies that have a Deny and could not be imported.
+	arns, lostDenyPolicies := i.usablePolicies(api.GroupEntity, name, i.GroupPolicies[name])
+	wanted := iam.Identity{Kind: iam.Group, Name: name, Attached: arns, Disabled: group.Status == api.Disabled}
+
+	existing := i.state.Identity(iam.Group, name)
+	imported, err := i.reconcile(api.GroupEntity, name, compareRights(existing, &wanted), func() error {
+		if existing == nil {
 			if err := i.iam.Directory().CreateGroup(i.ctx, name); err != nil {
 				return err
 			}
 		}
-		return i.replace(&wanted)
+		return i.replaceRights(&wanted)
 	})
-	if !copied {
+	if !imported {
+		// The users go without all of the group's policies. Those of a disabled group were not in force anyway.
+		denies := !wanted.Disabled && i.anyPolicyDenies(i.GroupPolicies[name])
+		i.groupOutcomes[name] = importOutcome{usable: false, denies: denies}
 		return err
 	}
-	// The group exists now. If it lacks a policy with a Deny, its users are disabled instead of joining it.
-	i.groupOutcomes[name] = rights{usable: len(lostDenials) == 0, denies: len(lostDenials) > 0}
+
+	if len(lostDenyPolicies) > 0 { // the group exists, but would allow more than on MinIO
+		i.groupOutcomes[name] = importOutcome{usable: false, denies: true}
+	} else {
+		i.groupOutcomes[name] = importOutcome{usable: true}
+	}
 	i.result.Added.Groups = append(i.result.Added.Groups, name)
 	return nil
 }
 
-// addUser adds a user, whose access key is its name. If a policy that denies something could not be copied, the
-// user is disabled.
-func (i *importer) addUser(name string, u api.User) error {
-	wanted := iam.Identity{Kind: iam.User, Name: name, Disabled: u.Status == api.Disabled}
-	arns, lost := i.usablePolicies(api.UserEntity, name, i.UserPolicies[name])
-	groups, lostGroups := i.groupsOf(name)
-	wanted.Attached = arns
-	wanted.Groups = groups
-	lost = append(lost, lostGroups...)
+// anyPolicyDenies reports whether one of the attached policies has a Deny in the export.
+func (i *importer) anyPolicyDenies(attached api.Attached) bool {
+	for _, name := range splitNames(attached.Policies) {
+		if i.policyOutcomes[name].denies {
+			return true
+		}
+	}
+	return false
+}
+
+// addUser imports a user with its policies, groups and secret key.
+func (i *importer) addUser(name string, exported api.User) error {
+	wanted := i.wantedUser(name, exported)
+	currentSecret, err := secretOf(i.call, name) // a MinIO user's name is also its access key
+	if err != nil {
+		return err
+	}
+	if !i.iam.IsRoot(name) {
+		return i.reconcileUser(&wanted, currentSecret, exported.SecretKey)
+	}
+
+	// The user has the same name as this store's root, whose credentials an import cannot change.
+	if currentSecret != exported.SecretKey {
+		i.unsupported(api.UserEntity, name, "it is the administrator here, with another secret key")
+		return nil
+	}
+	// The user's credentials already work. Like any user that needed no change, it is reported as added.
+	i.hasRootCredentials[name] = true
+	i.result.Added.Users = append(i.result.Added.Users, name)
+	return nil
+}
+
+// wantedUser returns the identity that a user from the export should have in this store. Policies and groups that could
+// not be imported are left out. If one of them has a Deny, the user would gain rights, and is therefore disabled and
+// reported.
+func (i *importer) wantedUser(name string, exported api.User) iam.Identity {
+	arns, lostDenyPolicies := i.usablePolicies(api.UserEntity, name, i.UserPolicies[name])
+	groups, lostDenyGroups := i.groupsOf(name)
+	wanted := iam.Identity{
+		Kind: iam.User, Name: name, Attached: arns, Groups: groups, Disabled: exported.Status == api.Disabled,
+	}
+
+	lost := slices.Concat(lostDenyPolicies, lostDenyGroups)
 	if len(lost) > 0 && !wanted.Disabled {
 		wanted.Disabled = true
 		i.unsupported(api.UserEntity, name, "it is disabled here, because the %s could not be copied",
 			strings.Join(lost, " and the "))
 	}
-	secret, err := secretOf(i.call, name)
-	switch {
-	case err != nil:
-		return err
-	case !i.iam.IsRoot(name):
-		return i.reconcileUser(&wanted, secret, u.SecretKey)
-	case secret != u.SecretKey:
-		i.unsupported(api.UserEntity, name, "it is the administrator here, with another secret key")
-	default:
-		// The user is root here, with the same secret, so there is nothing to store.
-		i.result.Added.Users = append(i.result.Added.Users, name)
-	}
-	return nil
+	return wanted
 }
 
 // reconcileUser gives a user its rights and its secret. secret is the one that it has now, if any.
@@ -379,22 +461,22 @@ func (i *importer) reconcileUser(wanted *iam.Identity, secret, wantedSecret stri
 	if err != nil && !iam.HasCode(err, "NoSuchEntity") {
 		return err
 	}
-	differs := compareRights(old, wanted)
-	if old != nil {
-		differs["secret key"] = secret != wantedSecret
+	diff := compareRights(old, wanted)
+	if !diff.missing {
+		diff.differs["secret key"] = secret != wantedSecret
 	}
 	writeUser := func() (err error) {
 		if old == nil {
 			_, err = i.iam.Directory().CreateUser(i.ctx, *wanted)
 		} else {
-			err = i.replace(wanted)
+			err = i.replaceRights(wanted)
 		}
 		if err != nil || secret == wantedSecret {
 			return err
 		}
 		return i.iam.Directory().SetSecret(i.ctx, wanted.Name, wantedSecret)
 	}
-	isImported, err := i.reconcile(api.UserEntity, wanted.Name, differs, writeUser)
+	isImported, err := i.reconcile(api.UserEntity, wanted.Name, diff, writeUser)
 	i.importedUsers[wanted.Name] = isImported // false after an error
 	if isImported {
 		i.result.Added.Users = append(i.result.Added.Users, wanted.Name)
@@ -402,29 +484,32 @@ func (i *importer) reconcileUser(wanted *iam.Identity, secret, wantedSecret stri
 	return err
 }
 
-// compareRights says for each property of a user or group whether it differs between this store (here) and the export
-// (wanted, whose lists are sorted). The result is nil if here is nil.
-func compareRights(here, wanted *iam.Identity) map[string]bool {
-	if here == nil {
-		return nil
+// compareRights compares a user or group in this store with the one in the export. existing is nil if this store has
+// none. The lists in wanted must be sorted.
+func compareRights(existing, wanted *iam.Identity) comparison {
+	if existing == nil {
+		return comparison{missing: true}
 	}
-	hasOtherRights := len(here.Inline) > 0 || here.Owner != "" // MinIO has neither inline policies nor owners
+	hasOtherRights := len(existing.Inline) > 0 || existing.Owner != "" // MinIO has neither inline policies nor owners
 	sorted := func(list []string) []string { return slices.Sorted(slices.Values(list)) }
-	return map[string]bool{
-		"status":   here.Disabled != wanted.Disabled,
-		"policies": !slices.Equal(sorted(here.Attached), wanted.Attached) || hasOtherRights,
-		"groups":   !slices.Equal(sorted(here.Groups), wanted.Groups),
-	}
+	return comparison{differs: map[string]bool{
+		"status":   existing.Disabled != wanted.Disabled,
+		"policies": !slices.Equal(sorted(existing.Attached), wanted.Attached) || hasOtherRights,
+		"groups":   !slices.Equal(sorted(existing.Groups), wanted.Groups),
+	}}
 }
 
-// replace gives a user or group the rights that it has on MinIO. A permissions boundary remains.
-func (i *importer) replace(wanted *iam.Identity) error {
-	return i.iam.Directory().Change(i.ctx, wanted.Kind, wanted.Name, func(_ *iam.Tx, u *iam.Identity) error {
-		u.Disabled = wanted.Disabled
-		u.Attached = wanted.Attached
-		u.Groups = wanted.Groups
-		u.Inline = nil
-		u.Owner = ""
+// replaceRights overwrites the rights of an existing user or group with those that it has on MinIO.
+func (i *importer) replaceRights(wanted *iam.Identity) error {
+	return i.iam.Directory().Change(i.ctx, wanted.Kind, wanted.Name, func(_ *iam.Tx, stored *iam.Identity) error {
+		stored.Disabled = wanted.Disabled
+		stored.Attached = wanted.Attached
+		stored.Groups = wanted.Groups
+
+		// Remove the sources of rights that MinIO does not have: inline policies, and Owner, which lets a user create
+		// and own buckets. A permissions boundary stays, since it can only restrict.
+		stored.Inline = nil
+		stored.Owner = ""
 		return nil
 	})
 }

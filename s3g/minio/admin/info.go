@@ -53,35 +53,45 @@ func serverInfo(c *call) (any, error) {
 	}, nil
 }
 
-// disksOfCluster returns the disks that the datanodes have reported, or nil if all are on one host.
+// disksOfCluster returns the disks of a cluster's datanodes, for "mc admin info". It returns nil if all datanodes are
+// on one host: such a store is not a cluster, and is shown as a single drive.
 func (c *call) disksOfCluster() (disks []client.StoreDisk, _ error) {
 	nodes, err := c.Store.ListNodes(c.ctx)
 	if err != nil {
 		return nil, err
 	}
-	nodes = slices.DeleteFunc(nodes, func(n client.NodeInfo) bool {
-		wasReplaced := n.OpState == "DECOMMISSIONING" && n.Health != "HEALTHY"
-		hasLeft := n.OpState == "DECOMMISSIONED" || wasReplaced
-		return n.IsBackup() || hasLeft
-	})
-	severalHosts := slices.ContainsFunc(nodes, func(n client.NodeInfo) bool { return n.Host != nodes[0].Host })
+	nodes = slices.DeleteFunc(nodes, func(node client.NodeInfo) bool { return node.IsBackup() || hasLeftCluster(node) })
+	severalHosts := slices.ContainsFunc(nodes, func(node client.NodeInfo) bool { return node.Host != nodes[0].Host })
 	if !severalHosts {
 		return nil, nil
 	}
-	for _, n := range nodes {
-		if len(n.Disks) == 0 { // the datanode has not reported to this leader
-			n.Disks = []client.DiskInfo{{Path: n.ID, Failed: true}}
+
+	for _, node := range nodes {
+		if len(node.Disks) == 0 {
+			// The datanode has not reported to om's current leader. Show it as one failed disk.
+			node.Disks = []client.DiskInfo{{Path: node.ID, Failed: true}}
 		}
-		for _, d := range n.Disks {
-			disk := client.StoreDisk{Path: n.Host + ":" + d.Path, ID: n.ID, CapacityBytes: d.Capacity,
-				UsedBytes: d.Used, FreeBytes: d.Remaining}
-			if d.Failed || n.Health != "HEALTHY" {
+		for _, reported := range node.Disks {
+			disk := client.StoreDisk{
+				Path: node.Host + ":" + reported.Path, ID: node.ID,
+				CapacityBytes: reported.Capacity, UsedBytes: reported.Used, FreeBytes: reported.Remaining,
+			}
+			if reported.Failed || node.Health != "HEALTHY" {
 				disk.State = client.DiskLost
 			}
 			disks = append(disks, disk)
 		}
 	}
 	return disks, nil
+}
+
+// hasLeftCluster reports whether a datanode is gone for good. That includes a datanode that is down while it is being
+// decommissioned, as after the replacement of a failed machine.
+func hasLeftCluster(node client.NodeInfo) bool {
+	if node.OpState == "DECOMMISSIONING" {
+		return node.Health != "HEALTHY"
+	}
+	return node.OpState == "DECOMMISSIONED"
 }
 
 // describeDrives returns the disks as MinIO's drives in one erasure set, and the summary of them.

@@ -26,20 +26,24 @@ func (s *Service) Demand(r *request.Request) frontend.Demand {
 
 func isImport(name string) bool { return strings.HasPrefix(name, "import-") }
 
-// awaitTurn waits until no other request uses the 64 MiB that a process may take beyond its budget.
-func (c *call) awaitTurn() (done func(), err error) {
-	user := "" // in open mode
+// acquireSpareMemory waits until this request may use the gateway's spare memory. Call release when finished.
+//
+// Requests share a fixed memory budget, but a few steps, such as deriving an encryption key, need far more than a
+// request's share. For those steps, the process may exceed its budget by 64 MiB, for one request at a time.
+func (c *call) acquireSpareMemory() (release func(), err error) {
+	// The queue serves users in turn, so that one user's requests cannot starve the others.
+	user := "" // without authentication, all requests count as one user's
 	if c.Caller != nil {
 		user = c.Caller.Holder()
 	}
-	if done, err = c.turns.Wait(c.ctx, user); err != nil {
+	if release, err = c.turns.Wait(c.ctx, user); err != nil {
 		return nil, s3err.SlowDown.Wrap(err)
 	}
-	return done, nil
+	return release, nil
 }
 
-// awaitUnzipping makes sure that there is memory to unpack the import in c.Body. The caller calls done afterwards.
-func (c *call) awaitUnzipping() (done func(), err error) {
+// acquireImportMemory makes sure that there is memory to unpack the import in c.Body. The caller calls done afterwards.
+func (c *call) acquireImportMemory() (done func(), err error) {
 	limit := c.Memory.Import()
 	switch needed := api.ImportMemory(c.Body, limit); {
 	case needed > limit:
@@ -47,7 +51,7 @@ func (c *call) awaitUnzipping() (done func(), err error) {
 			"has for an import. Give the server more memory (mini.memory), or split the export.", limit>>20)
 	case needed > c.ReportMemory:
 		// The request was admitted with only ReportMemory. One request at a time may use memory beyond the budget.
-		return c.awaitTurn()
+		return c.acquireSpareMemory()
 	}
 	return func() {}, nil
 }

@@ -2,9 +2,8 @@ package admin
 
 import (
 	"net/http"
+	"strings"
 	"sync"
-
-	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
 // operation is an operation of the API.
@@ -22,6 +21,12 @@ type operation struct {
 	parse     func(c *call) (task, error)
 	encrypted bool // the response is encrypted
 	status    int  // of the response; 0: 200
+}
+
+// usesIAMState reports whether the operation works on users, groups, policies or access keys. Such an operation either
+// lists "iam:" actions, or lists none because they depend on the request. All other operations list an "admin:" action.
+func (op *operation) usesIAMState() bool {
+	return len(op.needs) == 0 || strings.HasPrefix(op.needs[0], "iam:")
 }
 
 // administration are the actions with which one can change all users and their rights.
@@ -52,13 +57,13 @@ var operations = sync.OnceValue(func() map[string]operation {
 		"remove-user": {method: "DELETE", needs: needs("iam:DeleteUser", "iam:DeleteAccessKey"),
 			alias: "admin:DeleteUser", parse: removeUser},
 		"set-user-status": {method: "PUT", needs: needs("iam:UpdateAccessKey"), alias: "admin:EnableUser",
-			parse: setStatus(iam.User, "accessKey")},
+			parse: setUserStatus},
 		"user-info": {method: "GET", needs: needs("iam:GetUser"), alias: "admin:GetUser", parse: userInfo},
 		"list-users": {method: "GET", needs: needs("iam:ListUsers"), alias: "admin:ListUsers", parse: ofAll(listUsers),
 			encrypted: true},
 
 		"update-group-members": {method: "PUT", parse: updateGroup},
-		"set-group-status":     {method: "PUT", parse: setStatus(iam.Group, "group")},
+		"set-group-status":     {method: "PUT", parse: setGroupStatus},
 		"group": {
 			method: "GET", needs: needs("iam:GetGroup"), alias: "admin:GetGroup", parse: groupInfo,
 		},
@@ -98,12 +103,12 @@ var operations = sync.OnceValue(func() map[string]operation {
 		"export-iam": {method: "GET", needs: needs("iam:CreateUser", "iam:CreateAccessKey", "iam:AttachUserPolicy"),
 			alias: "admin:ExportIAM", parse: exportIAM},
 		"import-iam": {method: "PUT", needs: administration, alias: "admin:ImportIAM",
-			parse: importIAM(false, false)},
+			parse: importIAM(iamImportV1)},
 		"import-iam-v2": {method: "PUT", needs: administration, alias: "admin:ImportIAM",
-			parse: importIAM(true, false)},
+			parse: importIAM(iamImportV2)},
 		// Not an operation of MinIO.
 		"import-iam-dry-run": {
-			method: "PUT", needs: administration, alias: "admin:ImportIAM", parse: importIAM(true, true),
+			method: "PUT", needs: administration, alias: "admin:ImportIAM", parse: importIAM(iamImportDryRun),
 		},
 
 		"add-service-account": {

@@ -113,9 +113,10 @@ type holder struct {
 	name string
 }
 
-// holder returns the user or group whose policies change, and sets it as a parameter of IAM.
-func (c *call) holder(name string, group bool) holder {
-	if group {
+// selectHolder makes a user or a group the target of the request, and returns it as a holder of policies. It puts the
+// name into c.Form, from which the authorization learns whose policies the caller wants to change.
+func (c *call) selectHolder(name string, isGroup bool) holder {
+	if isGroup {
 		c.Form.Set("GroupName", name)
 		return holder{iam.Group, name}
 	}
@@ -129,9 +130,9 @@ const (
 	detaching = false
 )
 
-// needPolicyChange adds the permissions that are needed to attach policies to h, or to detach them. It also
-// adds one if arns is empty, so that the request is still authorized.
-func (c *call) needPolicyChange(h holder, attach bool, arns []string) {
+// requireRightToChangePolicies makes the authorization check that the caller may attach the policies to h, or detach
+// them. It adds a check even if arns is empty, so that the request still needs a permission.
+func (c *call) requireRightToChangePolicies(h holder, attach bool, arns []string) {
 	if len(arns) == 0 {
 		arns = []string{""}
 	}
@@ -140,83 +141,100 @@ func (c *call) needPolicyChange(h holder, attach bool, arns []string) {
 		action = "iam:Attach" + nouns[h.kind] + "Policy"
 	}
 	for _, arn := range arns {
-		c.needs = append(c.needs, need{action: action, policy: arn})
+		c.requestNeeds = append(c.requestNeeds, need{action: action, policy: arn})
 	}
 }
 
-// needGroupSwitch adds the permissions that are needed to enable or disable a group. This has the same
-// effect as attaching or detaching all of its policies.
-func (c *call) needGroupSwitch(group string, on bool) {
+// requireRightToChangeGroupPolicies makes the authorization check that the caller may attach all of a group's policies
+// (on is true), or detach them. Enabling, disabling or deleting the group has the same effect.
+func (c *call) requireRightToChangeGroupPolicies(group string, on bool) {
 	g := c.state.Identity(iam.Group, group)
 	if g == nil {
 		// A missing group counts as one without policies, so that the request still needs a permission.
 		g = &iam.Identity{}
 	}
 	const isGroup = true
-	c.needPolicyChange(c.holder(group, isGroup), on, g.Attached)
+	c.requireRightToChangePolicies(c.selectHolder(group, isGroup), on, g.Attached)
 	if len(g.Inline) > 0 && on {
-		c.needs = append(c.needs, need{action: "iam:PutGroupPolicy"})
+		c.requestNeeds = append(c.requestNeeds, need{action: "iam:PutGroupPolicy"})
 	} else if len(g.Inline) > 0 {
-		c.needs = append(c.needs, need{action: "iam:DeleteGroupPolicy"})
+		c.requestNeeds = append(c.requestNeeds, need{action: "iam:DeleteGroupPolicy"})
 	}
 }
 
-// replacePolicies replaces the policies of a user or group. Clients from before 2023 use it to
-// attach policies.
+// replacePolicies parses a request to replace all policies of a user or group. Clients from before 2023 attach policies
+// this way. The returned task runs only after execute has checked the rights that are required here.
 func replacePolicies(c *call) (task, error) {
-	h := c.holder(c.Query.Get("userOrGroup"), c.Query.Get("isGroup") == "true")
-	attached, errNoPolicy := arns(c.state, splitNames(c.Query.Get("policyName")))
-	c.needPolicyChange(h, attaching, attached)
-	if old := c.state.Identity(h.kind, h.name); old != nil {
-		c.needPolicyChange(h, detaching, old.Attached)
+	isGroup := c.Query.Get("isGroup") == "true"
+	target := c.selectHolder(c.Query.Get("userOrGroup"), isGroup)
+	newPolicies, lookupErr := arns(c.state, splitNames(c.Query.Get("policyName")))
+
+	// Replacing amounts to attaching the new policies and detaching the current ones.
+	c.requireRightToChangePolicies(target, attaching, newPolicies)
+	if current := c.state.Identity(target.kind, target.name); current != nil {
+		c.requireRightToChangePolicies(target, detaching, current.Attached)
 	}
+
 	return func() (any, error) {
-		if errNoPolicy != nil { // only an authorized caller learns that a policy does not exist
-			return nil, errNoPolicy
+		if lookupErr != nil { // held back, so that only an authorized caller learns that a policy does not exist
+			return nil, lookupErr
 		}
-		return nil, c.iam.Directory().AttachPolicies(c.ctx, h.kind, h.name, attached...)
+		return nil, c.iam.Directory().AttachPolicies(c.ctx, target.kind, target.name, newPolicies...)
 	}, nil
 }
 
-// changePolicies returns the operation that attaches or detaches policies. Doing it again has no
-// effect, so that scripts can be repeated; MinIO reports an error.
+// changePolicies returns the parse function of the operation that attaches policies to a user or group, or detaches
+// them. Unlike on MinIO, repeating a change is not an error, so that scripts can be run again.
 func changePolicies(attach bool) func(c *call) (task, error) {
 	return func(c *call) (task, error) {
-		var in struct {
-			Policies    []string
-			User, Group string
-		}
-		if err := c.readEncrypted(&in); err != nil {
+		target, policyNames, err := c.readPolicyChange()
+		if err != nil {
 			return nil, err
 		}
-		if (in.User == "") == (in.Group == "") {
-			return nil, s3err.InvalidRequest.With("Expected either a user or a group.")
-		}
-		name := in.User
-		isGroup := in.Group != ""
-		if isGroup {
-			name = in.Group
-		}
-		h := c.holder(name, isGroup)
-		wanted, errNoPolicy := arns(c.state, in.Policies)
-		// A name may also mean an attached built-in policy whose name an imported policy has taken over.
+		policyARNs, lookupErr := arns(c.state, policyNames)
 		if !attach {
-			wanted = append(wanted, c.hiddenPolicies(h, in.Policies)...)
+			// An imported policy hides a built-in policy with the same name. The target may still have the built-in
+			// one, so detach both.
+			policyARNs = append(policyARNs, c.hiddenPolicies(target, policyNames)...)
 		}
-		c.needPolicyChange(h, attach, wanted)
+
+		// execute checks this right before it runs the task below.
+		c.requireRightToChangePolicies(target, attach, policyARNs)
 		return func() (any, error) {
-			// The task runs after the authorization, so only an authorized caller learns that a policy does not exist.
-			if errNoPolicy != nil {
-				return nil, errNoPolicy
+			if lookupErr != nil { // held back, so that only an authorized caller learns that a policy does not exist
+				return nil, lookupErr
 			}
 			if attach {
-				err := c.attachAll(h, wanted)
-				return map[string]any{"updatedAt": time.Now().UTC(), "policiesAttached": in.Policies}, err
+				err := c.attachAll(target, policyARNs)
+				return map[string]any{"updatedAt": time.Now().UTC(), "policiesAttached": policyNames}, err
 			}
-			err := c.detachAll(h, wanted)
-			return map[string]any{"updatedAt": time.Now().UTC(), "policiesDetached": in.Policies}, err
+			err := c.detachAll(target, policyARNs)
+			return map[string]any{"updatedAt": time.Now().UTC(), "policiesDetached": policyNames}, err
 		}, nil
 	}
+}
+
+// readPolicyChange decrypts the body of a request to attach or detach policies. It returns the user or group that the
+// request is about, and the names of the policies.
+func (c *call) readPolicyChange() (target holder, policyNames []string, _ error) {
+	var body struct {
+		Policies    []string
+		User, Group string
+	}
+	if err := c.readEncrypted(&body); err != nil {
+		return holder{}, nil, err
+	}
+
+	isUser := body.User != ""
+	isGroup := body.Group != ""
+	if isUser == isGroup { // both or neither
+		return holder{}, nil, s3err.InvalidRequest.With("Expected either a user or a group.")
+	}
+	name := body.User
+	if isGroup {
+		name = body.Group
+	}
+	return c.selectHolder(name, isGroup), body.Policies, nil
 }
 
 // attachAll attaches policies to the user or group h, in one change.

@@ -11,9 +11,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
-// inside implements http.RoundTripper for requests that the gateway sends to itself, on behalf of the client that
-// sent another one.
-type inside struct {
+// loopbackTransport implements http.RoundTripper for requests that the gateway sends to itself, on behalf of the
+// client that sent another one.
+type loopbackTransport struct {
 	s3    http.Handler
 	outer *http.Request
 }
@@ -25,7 +25,7 @@ func (s *Service) HasSent(r *request.Request) bool { return r.Context().Value(in
 
 // RoundTrip implements http.RoundTripper without a network: it calls this gateway's own S3 handler. The request appears
 // to come from the client of the outer request to the admin API.
-func (i inside) RoundTrip(out *http.Request) (*http.Response, error) {
+func (i loopbackTransport) RoundTrip(out *http.Request) (*http.Response, error) {
 	r := out.Clone(context.WithValue(out.Context(), insideKey{}, true))
 	r.RequestURI = r.URL.RequestURI()
 	r.RemoteAddr = i.outer.RemoteAddr

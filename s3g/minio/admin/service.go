@@ -50,7 +50,7 @@ type Service struct {
 	started   time.Time
 	followers followers
 
-	turns fairqueue.Queue // see awaitTurn
+	turns fairqueue.Queue // see acquireSpareMemory
 }
 
 // New returns the service of a gateway.
@@ -90,35 +90,52 @@ func (s *Service) path(r *http.Request) string {
 	return path
 }
 
-// Serve handles a request to the API.
+// Serve handles a request to MinIO's admin API: it reads the body, executes the operation that the path names, and
+// sends the result.
 func (s *Service) Serve(w http.ResponseWriter, r *request.Request, _ *request.Resource) error {
 	name, isVersion3 := strings.CutPrefix(s.path(r.Request), "v3/")
-	op, known := operations()[name]
-	limit, err := s.newCall(r).maxBody(name, &op)
+	body, err := s.readBody(r, name)
 	if err != nil {
 		return err
 	}
-	body, err := request.ReadBody(r, payload.Options{MaxSize: limit})
-	switch {
-	case err != nil:
-		return err
-	case !isVersion3:
+
+	if !isVersion3 {
 		return errVersion
-	case !known || op.method != r.Method:
+	}
+	op, known := operations()[name]
+	if !known || op.method != r.Method {
 		return unavailable(r.Method, name)
 	}
-	c := s.newCall(r) // only now, because the caller may have lost rights during a slow body
+
+	// A call captures the caller's rights. Create it only now, because they may have been revoked during a slow upload.
+	c := s.newCall(r)
 	c.Body = body
+	// The body stays in memory while the response is sent, so it must go on counting against the memory budget.
 	r.Writer.KeepMemory(int64(len(body)))
+
 	result, err := c.execute(&op)
-	// The audit log gets the decision, and the names and the status that the request was about.
-	c.Name("Status", c.Query.Get("status"))
-	r.Record.Decided(request.Verdict{Action: c.Action, Resource: c.Resource, Decision: c.Decision, Op: name,
-		Names: c.Names()})
+	c.recordForAudit(name)
 	if err != nil {
 		return c.minioError(err)
 	}
 	return c.respond(w, &op, result)
+}
+
+// readBody reads the body of a request, which must not exceed the size limit of the named operation.
+func (s *Service) readBody(r *request.Request, opName string) ([]byte, error) {
+	limit, err := s.newCall(r).maxBody(opName)
+	if err != nil {
+		return nil, err
+	}
+	return request.ReadBody(r, payload.Options{MaxSize: limit})
+}
+
+// recordForAudit tells the audit log whether the call was allowed, and which users, groups and policies it was about.
+func (c *call) recordForAudit(opName string) {
+	c.AddAuditName("Status", c.Query.Get("status")) // "enabled" or "disabled", if the request sets a status
+	c.received.Record.Decided(request.Verdict{
+		Action: c.Action, Resource: c.Resource, Decision: c.Decision, Op: opName, Names: c.Names(),
+	})
 }
 
 // newCall returns the call for a request whose sender has been authenticated.
@@ -136,13 +153,16 @@ const (
 	maxImport   = 16 << 20
 )
 
-// maxBody returns the largest size of a request, in bytes. Imports are large, so the error is AccessDenied if the
-// caller cannot be entitled to one.
-func (c *call) maxBody(name string, op *operation) (int64, error) {
-	switch {
-	case op.parse == nil || !isImport(name):
+// maxBody returns the size limit for the body of the named operation, in bytes. Only imports may be large. It returns
+// AccessDenied if the caller is certain to be denied an import, so that the large body is never read.
+func (c *call) maxBody(opName string) (int64, error) {
+	op, known := operations()[opName]
+	if !known || !isImport(opName) {
 		return maxDocument, nil
-	case !c.iam.Possible(c.Request, op.needs[0], op.alias):
+	}
+
+	// The full authorization follows later, and requires all the actions. Testing the first is enough for this filter.
+	if !c.iam.Possible(c.Request, op.needs[0], op.alias) {
 		return 0, s3err.AccessDenied
 	}
 	return maxImport, nil
@@ -155,7 +175,7 @@ func (c *call) respond(w http.ResponseWriter, op *operation, result any) (err er
 	switch result := result.(type) {
 	case nil: // the response has no document
 	case stream:
-		return c.streamRequests(w, op)
+		return c.streamTrace(w, op)
 	case download:
 		return c.sendDownload(w, result)
 	case file:

@@ -139,22 +139,23 @@ func traced(o *request.Outcome) any {
 	}
 }
 
-// streamRequests sends the requests to this gateway, as they end, until the client or the gateway stops, or the caller
-// is no longer allowed to see them. Lines without a request show that the connection works.
-func (c *call) streamRequests(w http.ResponseWriter, op *operation) error {
+// streamTrace serves "mc admin trace": it writes a line of JSON to the client for each request that this gateway
+// finishes. It runs until the client disconnects, the gateway stops, or the caller loses the permission to trace.
+func (c *call) streamTrace(w http.ResponseWriter, op *operation) error {
 	f := &follower{onlyFailed: strings.EqualFold(c.Query.Get("err"), "true")}
 	lines, leave := c.followers.follow(f)
 	defer leave()
+	// Lines queue up if the client reads slowly. Keep that much of the gateway's memory budget for the whole stream.
 	c.received.Writer.KeepMemory(maxUnsentBytes)
 	w.Header()["Content-Type"] = []string{"text/event-stream"}
 	w.WriteHeader(http.StatusOK)
-	check := time.Tick(checkFollower)
+	permissionCheck := time.Tick(checkFollower)
 	out := http.NewResponseController(w)
 	for {
 		if err := out.Flush(); err != nil {
 			return err
 		}
-		line := []byte("\n") // sent after each check, to show that the connection works
+		line := []byte("\n") // after a permission check, this empty line serves as a keep-alive
 		select {
 		case next, open := <-lines:
 			if !open {
@@ -162,8 +163,8 @@ func (c *call) streamRequests(w http.ResponseWriter, op *operation) error {
 			}
 			line = next
 			f.unsent.Add(-int64(len(line)))
-		case <-check:
-			if err := c.stillAllowed(op); err != nil {
+		case <-permissionCheck:
+			if err := c.reauthorizeTrace(op); err != nil {
 				return err
 			}
 		case <-c.ctx.Done():
@@ -175,13 +176,16 @@ func (c *call) streamRequests(w http.ResponseWriter, op *operation) error {
 	}
 }
 
-// stillAllowed decides again whether the caller may perform the operation.
-func (c *call) stillAllowed(op *operation) error {
+// reauthorizeTrace returns an error if the caller of a running trace has lost the credentials or the permission for it.
+func (c *call) reauthorizeTrace(traceOp *operation) error {
 	r, err := c.Access.AuthenticateAgain(c.received)
 	if err != nil {
 		return err
 	}
-	again := c.newCall(r)
-	_, err = again.execute(op) // only authorizes, because the task of a trace does nothing
-	return again.minioError(err)
+
+	// Executing the trace operation only checks the permission. It starts no second stream, which is the job of
+	// respond.
+	fresh := c.newCall(r)
+	_, err = fresh.execute(traceOp)
+	return fresh.minioError(err)
 }

@@ -89,32 +89,49 @@ func removeUser(c *call) (task, error) {
 	return func() (any, error) { return nil, c.iam.Directory().DeleteUser(c.ctx, name) }, err
 }
 
-// setStatus returns the operation that enables and disables users or groups.
-func setStatus(kind iam.Kind, parameter string) func(c *call) (task, error) {
-	return func(c *call) (task, error) {
-		name, err := c.readName(parameter, nouns[kind]+"Name")
-		if err != nil {
-			return nil, err
-		}
-		to := c.Query.Get("status")
-		if to != api.Enabled && to != api.Disabled {
-			return nil, s3err.Argument("status", to, "The status must be enabled or disabled.")
-		}
-		// The status turns all policies of the group on or off, so the caller needs the rights to attach and to detach
-		// them. In MinIO's language, admin:EnableGroup stands for all of these.
-		if kind == iam.Group {
-			c.needGroupSwitch(name, attaching)
-			c.needGroupSwitch(name, detaching)
-			for i := range c.needs {
-				c.needs[i].alias = "admin:EnableGroup"
-			}
-		}
-		disabled := to == api.Disabled
-		if kind == iam.User {
-			return func() (any, error) { return nil, c.setUserOrPersonDisabled(name, disabled) }, nil
-		}
-		return func() (any, error) { return nil, c.setDisabled(kind, name, disabled) }, nil
+// setUserStatus parses a request to enable or disable a user. The name may also be that of a person who signs in
+// through an identity provider. The returned task runs only after execute has authorized the caller.
+func setUserStatus(c *call) (task, error) {
+	name, err := c.readName("accessKey", "UserName")
+	if err != nil {
+		return nil, err
 	}
+	disabled, err := c.readStatus()
+	if err != nil {
+		return nil, err
+	}
+	return func() (any, error) { return nil, c.setUserOrPersonDisabled(name, disabled) }, nil
+}
+
+// setGroupStatus parses a request to enable or disable a group. The returned task runs only after execute has checked
+// the rights that are required here.
+func setGroupStatus(c *call) (task, error) {
+	name, err := c.readName("group", "GroupName")
+	if err != nil {
+		return nil, err
+	}
+	disabled, err := c.readStatus()
+	if err != nil {
+		return nil, err
+	}
+
+	// The status turns all of the group's policies on or off, so the caller needs the rights to attach and detach them.
+	c.requireRightToChangeGroupPolicies(name, attaching)
+	c.requireRightToChangeGroupPolicies(name, detaching)
+	// Those calls have added AWS actions to c.requestNeeds. A MinIO policy grants all of them under a single name.
+	for i := range c.requestNeeds {
+		c.requestNeeds[i].alias = "admin:EnableGroup"
+	}
+	return func() (any, error) { return nil, c.setDisabled(iam.Group, name, disabled) }, nil
+}
+
+// readStatus parses the URL parameter "status", which must be "enabled" or "disabled".
+func (c *call) readStatus() (disabled bool, _ error) {
+	value := c.Query.Get("status")
+	if value != api.Enabled && value != api.Disabled {
+		return false, s3err.Argument("status", value, "The status must be enabled or disabled.")
+	}
+	return value == api.Disabled, nil
 }
 
 // setDisabled disables or enables a user or a group.
@@ -177,7 +194,8 @@ func listUsers(c *call) (any, error) {
 	return all, err
 }
 
-// updateGroup returns the task that adds users to a group, or removes them. A removal without users deletes the group.
+// updateGroup parses a request that adds users to a group, removes users from it, or deletes the group. Each case needs
+// different permissions, which execute finds in c.requestNeeds and checks before it runs the returned task.
 func updateGroup(c *call) (task, error) {
 	var in struct {
 		Group    string
@@ -187,21 +205,21 @@ func updateGroup(c *call) (task, error) {
 	if err := parseDocument(c.Body, &in); err != nil {
 		return nil, err
 	}
-	// The authorization reads the group from c.Form, and checks c.needs. c.Name is for the audit log.
-	c.Form.Set("GroupName", in.Group)
-	c.Name("UserName", in.Members...)
+	c.Form.Set("GroupName", in.Group) // tells the authorization which group the permissions must cover
+	c.AddAuditName("UserName", in.Members...)
+
 	switch {
-	case !in.IsRemove:
-		c.needs = []need{{action: "iam:CreateGroup"}, {action: "iam:AddUserToGroup"}}
+	case !in.IsRemove: // also creates the group if it is missing
+		c.requestNeeds = []need{{action: "iam:CreateGroup"}, {action: "iam:AddUserToGroup"}}
 		return func() (any, error) { return nil, c.addToGroup(in.Group, in.Members) }, nil
 	case len(in.Members) > 0:
-		c.needs = []need{{action: "iam:RemoveUserFromGroup"}}
+		c.requestNeeds = []need{{action: "iam:RemoveUserFromGroup"}}
 		return func() (any, error) { return nil, c.removeFromGroup(in.Group, in.Members) }, nil
+	default: // a removal that names no users deletes the group, which also detaches its policies
+		c.requestNeeds = []need{{action: "iam:DeleteGroup"}}
+		c.requireRightToChangeGroupPolicies(in.Group, detaching)
+		return func() (any, error) { return nil, c.iam.Directory().DeleteGroup(c.ctx, in.Group) }, nil
 	}
-	c.needs = []need{{action: "iam:DeleteGroup"}}
-	// Deleting a group also detaches its policies.
-	c.needGroupSwitch(in.Group, detaching)
-	return func() (any, error) { return nil, c.iam.Directory().DeleteGroup(c.ctx, in.Group) }, nil
 }
 
 // addToGroup adds users to a group, and creates the group if it is missing.

@@ -19,44 +19,48 @@ const (
 // directoryEntry begins each entry in the directory of a zip file.
 const directoryEntry = "PK\x01\x02"
 
-// ImportMemory estimates how many bytes the import of a zip file takes, without keeping its content. The estimate
-// ends soon after it exceeds limit. Errors in the file are left to Unzip.
+// ImportMemory estimates how many bytes of memory it takes to import a zip file. It scans the content without keeping
+// it, and stops soon after the estimate exceeds limit. A damaged file gets an estimate too; Unzip reports the damage.
 func ImportMemory(zipped []byte, limit int64) int64 {
-	// The files are counted by the signatures of their directory entries, because package zip reads all entries,
-	// whatever number the file declares.
-	e := estimate{bytes: fileMemory * int64(bytes.Count(zipped, []byte(directoryEntry)))}
-	if e.bytes > limit {
-		return e.bytes
+	// Even opening the archive takes memory for each file. Count the files by the signatures of their directory
+	// entries, because package zip reads all entries, whatever number the archive declares.
+	fileCount := int64(bytes.Count(zipped, []byte(directoryEntry)))
+	estimate := &estimatingWriter{bytes: fileCount * fileMemory} // grows with the text that is written to it
+	if estimate.bytes > limit {
+		return estimate.bytes
 	}
-	r, err := zip.NewReader(bytes.NewReader(zipped), int64(len(zipped)))
+	archive, err := zip.NewReader(bytes.NewReader(zipped), int64(len(zipped)))
 	if err != nil {
-		return e.bytes
+		return estimate.bytes
 	}
+
+	maxScanned := limit / byteMemory // each byte costs at least byteMemory, so this many bytes reach the limit
 	buffer := make([]byte, 32<<10)
-	for _, f := range r.File {
-		content, err := f.Open()
+	for _, file := range archive.File {
+		content, err := file.Open()
 		if err != nil {
-			break
+			break // the import will get no further either
 		}
-		// Each byte counts at least byteMemory, so reading more than limit/byteMemory would tell nothing new.
-		named := io.MultiReader(strings.NewReader(f.Name), content)
-		_, err = io.CopyBuffer(&e, io.LimitReader(named, limit/byteMemory), buffer)
+		// The import keeps the file's name in memory too, and may repeat it in the response.
+		nameAndContent := io.MultiReader(strings.NewReader(file.Name), content)
+		_, err = io.CopyBuffer(estimate, io.LimitReader(nameAndContent, maxScanned), buffer)
 		_ = content.Close()
-		if err != nil { // Unzip reserves the declared size before it finds the error
-			return e.bytes + int64(min(f.UncompressedSize64, maxUnzipped))
+		if err != nil {
+			// The import will fail at this file, but only after allocating a buffer of the size that the file declares.
+			return estimate.bytes + int64(min(file.UncompressedSize64, maxUnzipped))
 		}
-		if e.bytes > limit {
+		if estimate.bytes > limit {
 			break
 		}
 	}
-	return e.bytes
+	return estimate.bytes
 }
 
-// estimate adds up the memory for the text that is written to it.
-type estimate struct{ bytes int64 }
+// estimatingWriter adds up the memory for the text that is written to it.
+type estimatingWriter struct{ bytes int64 }
 
 // Write adds the memory that importing text will take to the estimate. It does not keep the text.
-func (e *estimate) Write(text []byte) (int, error) {
+func (e *estimatingWriter) Write(text []byte) (int, error) {
 	for _, b := range text {
 		switch {
 		case b == ',', b == '{', b == '[', b == '<': // another value of JSON or XML begins

@@ -88,32 +88,41 @@ func printWaits(out io.Writer, left []*ompb.ContainerInfo, inService int) {
 	}
 }
 
-// waitsFor says why a container still needs a decommissioning datanode. inService is the number of other datanodes.
-func waitsFor(c *ompb.ContainerInfo, inService int) string {
-	// For whole copies, ParseScheme returns the zero scheme, which has no shards.
-	present, _ := client.ParseScheme(schemeOf(c))
-	wanted, _ := client.ParseScheme(cmp.Or(c.WantedScheme, schemeOf(c)))
-	// The container can leave the datanode in either scheme, so the one with fewer shards counts.
-	least := wanted
-	if present.Shards() < wanted.Shards() {
-		least = present
-	}
+// waitsFor tells the operator why a container is still on a datanode that is being decommissioned. inService is the
+// number of datanodes that remain.
+func waitsFor(container *ompb.ContainerInfo, inService int) string {
+	scheme := narrowestScheme(container)
 	switch {
-	case c.State == dnpb.ContainerState_OPEN || c.State == dnpb.ContainerState_CLOSING:
+	case container.State == dnpb.ContainerState_OPEN || container.State == dnpb.ContainerState_CLOSING:
 		return "to be closed"
-	case c.Health == "MISSING":
+	case container.Health == "MISSING":
 		return "without a replica on a living datanode"
-	case c.Health == "UNHEALTHY":
+	case container.Health == "UNHEALTHY":
 		return "with damaged replicas only"
-	case c.Health == "EMPTY" && c.Fenced: // until it is fenced, a slow writer may still use an empty container
+	case container.Health == "EMPTY":
+		// om knows of no block here, but a slow writer may still commit an object. So om first fences the container,
+		// which rules out further commits, and only then clears it.
+		if !container.Fenced {
+			return "without a block, to be fenced"
+		}
 		return "without an object, to be cleared"
-	case c.Health == "EMPTY":
-		return "without a block, to be fenced"
-	case least.Shards() > inService:
-		return fmt.Sprintf("waiting for more datanodes (%s needs %d, %d are in service)", least, least.Shards(),
+	case scheme.Shards() > inService: // each shard needs a datanode of its own
+		return fmt.Sprintf("waiting for more datanodes (%s needs %d, %d are in service)", scheme, scheme.Shards(),
 			inService)
-	case c.Health == "UNDER_REPLICATED":
+	case container.Health == "UNDER_REPLICATED":
 		return "to be copied"
 	}
 	return "to be released: the other replicas are being compared"
+}
+
+// narrowestScheme returns the erasure coding scheme that needs the fewest datanodes for a container. om can either move
+// the container as it is, or convert it to the scheme that it is meant to have, so there are two candidates.
+func narrowestScheme(container *ompb.ContainerInfo) ompb.Scheme {
+	// For plain replication, ParseScheme returns the zero scheme, which has no shards.
+	current, _ := client.ParseScheme(schemeOf(container))
+	wanted, _ := client.ParseScheme(cmp.Or(container.WantedScheme, schemeOf(container)))
+	if current.Shards() < wanted.Shards() {
+		return current
+	}
+	return wanted
 }

@@ -134,49 +134,64 @@ func printDisks(out io.Writer, status client.ClusterStatus) error {
 	return w.Flush()
 }
 
-// newDiskChangeCommand returns the command "disk add", "disk replace" or "disk remove". change says which argument is
-// the folder to add, and which the one to remove. "" stands for none.
+// newDiskChangeCommand returns the command "disk add", "disk replace" or "disk remove". pickDisks says which argument
+// is the disk to add, and which is the disk to remove. "" stands for none.
 func newDiskChangeCommand(s *cli.Session, use, short, long string,
-	change func(args []string) (add, remove string)) *cobra.Command {
+	pickDisks func(args []string) (add, remove string)) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use: use, Short: short, Long: long,
 		RunE: onThisMachine(s, func(ctx context.Context, c cli.Cluster, args []string) error {
 			ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 			defer cancel()
-			status, err := c.Status(ctx)
+			before, err := c.Status(ctx)
 			if err != nil {
 				return err
 			}
-			for i, arg := range args {
-				isID := slices.ContainsFunc(status.Disks, func(d client.StoreDisk) bool { return d.ID == arg })
-				if !isID {
-					args[i] = absolute(arg) // the server has another working directory
-				}
-			}
-			add, remove := change(args)
+
+			makeFoldersAbsolute(args, before.Disks)
+			add, remove := pickDisks(args)
 			if err := c.ChangeDisks(ctx, add, remove, force); err != nil {
 				return err
 			}
 			if add != "" {
-				awaitDatanode(ctx, c, add)
+				awaitDatanode(ctx, c, add) // so that the next status includes the new disk
 			}
-			// A small new disk can lower the usable space, so the space of the empty store is compared.
-			before := status.RoomWhenEmptyBytes
-			if status, err = c.Status(ctx); err != nil {
+
+			after, err := c.Status(ctx)
+			if err != nil {
 				return err
 			}
-			if remove == "" && status.CheckFigures() == nil { // a plain addition, and the sizes are known
-				fmt.Fprint(s.Out, smallDiskWarning(add, before, status.RoomWhenEmptyBytes))
-			}
-			fmt.Fprint(s.Out, unfinishedWork(status, remove != ""))
-			return printDisks(s.Out, status)
+			return printDiskChange(s.Out, add, remove, before, after)
 		}),
 	}
-	if !strings.HasPrefix(use, "remove") {
+	if cmd.Name() != "remove" { // --force is about the new folder, which only "add" and "replace" have
 		cmd.Flags().BoolVar(&force, "force", false, "use the folder even if it has other files, or no disk of its own")
 	}
 	return cmd
+}
+
+// makeFoldersAbsolute replaces the folders in args by their absolute paths, because the server has another working
+// directory. An argument that is the id of a known disk stays as it is.
+func makeFoldersAbsolute(args []string, known []client.StoreDisk) {
+	for i, arg := range args {
+		isID := slices.ContainsFunc(known, func(disk client.StoreDisk) bool { return disk.ID == arg })
+		if !isID {
+			args[i] = absolute(arg)
+		}
+	}
+}
+
+// printDiskChange prints advice and the new table of disks after a disk was added, removed or both. "" stands for none.
+func printDiskChange(out io.Writer, added, removed string, before, after client.ClusterStatus) error {
+	hasRemoved := removed != ""
+	sizesAreKnown := after.CheckFigures() == nil
+	if !hasRemoved && sizesAreKnown {
+		// RoomWhenEmptyBytes is the store's total capacity for objects, which a small new disk can actually reduce.
+		fmt.Fprint(out, smallDiskWarning(added, before.RoomWhenEmptyBytes, after.RoomWhenEmptyBytes))
+	}
+	fmt.Fprint(out, unfinishedWork(after, hasRemoved))
+	return printDisks(out, after)
 }
 
 // awaitDatanode waits until om knows the size of the disk in a folder, so that the usable space includes the disk. A
@@ -202,16 +217,17 @@ func awaitDatanode(ctx context.Context, c cli.Cluster, folder string) {
 	}
 }
 
-// smallDiskWarning returns a warning if a new disk has lowered the usable space of the empty store, as a small third
-// disk of a mirror does. A difference within the error of that estimate gets none.
-func smallDiskWarning(folder string, before, after uint64) string {
-	tolerance := before / 10
-	if after >= before-tolerance {
+// smallDiskWarning returns a warning if adding the disk in folder has reduced the store's total capacity for objects,
+// and otherwise "". For example, if a small disk joins two large mirrored disks, each object needs space on all three,
+// and the small disk becomes the limit.
+func smallDiskWarning(folder string, oldCapacity, newCapacity uint64) string {
+	tolerance := oldCapacity / 10 // the capacities are only estimates
+	if newCapacity >= oldCapacity-tolerance {
 		return ""
 	}
 	return fmt.Sprintf("Warning: this disk lowers the usable space from %s to %s in all, because each object now\n"+
 		"needs space on more disks. Add a larger disk too, or go back with: ozone admin disk remove %s\n\n",
-		humanize.IBytes(before), humanize.IBytes(after), folder)
+		humanize.IBytes(oldCapacity), humanize.IBytes(newCapacity), folder)
 }
 
 // unfinishedWork says what goes on after a change of the disks, which the table of the disks does not show.

@@ -27,6 +27,7 @@ func newLocksCommand(s *cli.Session) *cobra.Command {
 		newLocksListCommand(s), newLocksReleaseCommand(s))
 }
 
+// newLocksListCommand returns "ozone admin locks list", which shows recent changes to S3 object locks.
 func newLocksListCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
@@ -35,17 +36,26 @@ func newLocksListCommand(s *cli.Session) *cobra.Command {
 
   ozone admin locks list`,
 		RunE: s.OnCluster(func(ctx context.Context, c cli.Cluster, _ []string) error {
-			// Without a user or an access key, a release only counts.
-			versions, err := releaseEverywhere(ctx, s.Out, c, client.ReleaseOptions{})
+			versionCount, err := printLockChanges(ctx, s.Out, c)
 			if err != nil {
 				return err
 			}
-			if versions > 0 { // releaseEverywhere has printed the list
-				return nil
+			if versionCount == 0 {
+				return s.Printf("No locks were changed during the last day.\n")
 			}
-			return s.Printf("No locks were changed during the last day.\n")
+			return nil
 		}),
 	}
+}
+
+// printLockChanges prints who has changed object locks during the last day, and returns the number of affected
+// versions.
+//
+// om has no separate request for this list. If a request to release locks names neither a user nor an access key, om
+// releases nothing, and reports everybody's changes instead.
+func printLockChanges(ctx context.Context, out io.Writer, c cli.Cluster) (uint64, error) {
+	reportOnly := client.ReleaseOptions{}
+	return releaseEverywhere(ctx, out, c, reportOnly)
 }
 
 const nothingToRelease = "Nothing to release. \"ozone admin locks list\" shows who has changed locks.\n"
@@ -106,25 +116,28 @@ Older locks and those of other keys stay. Nothing is deleted. Disable the key fi
 	return cmd
 }
 
-// setPeriod limits a release to the values of --since and --until, which may be "".
-func setPeriod(o *client.ReleaseOptions, since, until string) (err error) {
+// setPeriod parses the flags --since and --until into opts. An empty flag leaves its field unset.
+func setPeriod(opts *client.ReleaseOptions, since, until string) (err error) {
 	if since != "" {
-		if o.Since, err = parseSince(since); err != nil {
+		if opts.Since, err = parseSince(since); err != nil {
 			return err
 		}
 	}
 	if until == "" {
 		return nil
 	}
+
+	usageErr := cli.Usagef(`--until needs a time between --since and now, such as 10:05 or "3h ago"`)
 	end, ok := sh.ParseTime(until, time.Now())
-	isValid := ok && end.Unix() > 0
-	// Although the message says "now", a time up to a day ahead is tolerated.
-	tomorrow := time.Now().AddDate(0, 0, 1)
-	isInRange := end.After(o.Since) && !end.After(tomorrow)
-	if !isValid || !isInRange {
-		return cli.Usagef(`--until needs a time between --since and now, such as 10:05 or "3h ago"`)
+	if !ok || end.Unix() <= 0 { // om receives a Unix time, in which 0 means "not set"
+		return usageErr
 	}
-	o.Until = end
+	// An end slightly in the future does no harm, so only a date that is clearly wrong is rejected.
+	tomorrow := time.Now().AddDate(0, 0, 1)
+	if !end.After(opts.Since) || end.After(tomorrow) {
+		return usageErr
+	}
+	opts.Until = end
 	return nil
 }
 
@@ -163,20 +176,22 @@ func releaseEverywhere(ctx context.Context, out io.Writer, c cli.Cluster,
 	return versions, err
 }
 
-// presentAndDeletedBuckets returns the existing and the deleted buckets that have a name in S3, which is what listings
-// without a volume return. The other buckets do not matter, because no access key reaches them.
+// presentAndDeletedBuckets returns all buckets that an access key could have reached, including those that have been
+// deleted since. If only the listing of the deleted buckets fails, the others are returned with the error.
 func presentAndDeletedBuckets(ctx context.Context, c cli.Cluster) (found []client.Bucket, err error) {
-	o := client.ListBucketsOptions{Limit: cli.ListPage}
+	// Neither request names a volume. om then lists the buckets that are visible through S3.
+	opts := client.ListBucketsOptions{Limit: cli.ListPage}
 	for more := true; more; {
 		var page []client.Bucket
-		if page, more, err = c.ListBuckets(ctx, o); err != nil {
+		if page, more, err = c.ListBuckets(ctx, opts); err != nil {
 			return nil, err
 		}
-		for _, b := range page {
-			o.After = b.Name
-			found = append(found, b)
+		for _, bucket := range page {
+			opts.After = bucket.Name
+			found = append(found, bucket)
 		}
 	}
+
 	deleted, err := c.ListDeletedBuckets(ctx, client.BucketRef{}, "")
 	return append(found, deleted...), err
 }

@@ -80,22 +80,31 @@ are lost, although they were acknowledged. Never start the other servers with th
 	return nil
 }
 
-// checkNoLeader returns an error if several oms are configured and have a leader. Then there is nothing to
-// recover, and a recovery would create a second group. cluster is the id of the cluster, or "" if that is unknown.
-func checkNoLeader(ctx context.Context, s *cli.Session, cluster string) error {
-	oms, err := connectToOMs(s)
+// checkNoLeader refuses a recovery while the raft group of the oms still has a leader. Nothing is lost in that case,
+// and the recovered om would form a second group beside the first. clusterID is "" if it is unknown.
+func checkNoLeader(ctx context.Context, s *cli.Session, clusterID string) error {
+	conn, err := connectToOMs(s)
 	if err != nil {
 		return err
 	}
-	if cluster != "" {
-		// Join limits the requests to the oms of this cluster. Oms that have lost their disks form a new cluster, whose
-		// leader must not count.
-		oms.Join(cluster)
+	if clusterID != "" {
+		// Oms that have lost their disks form a new, empty cluster, whose leader must not count. So bind the connection
+		// to our cluster.
+		conn.Join(clusterID)
 	}
-	_, _, hasLeader := ombackup.Sources(ctx, oms.OMs()) // asks each om whether it leads
-	if hasLeader && len(oms.OMs()) > 1 {
+
+	hasLeader := anyIsLeader(ctx, conn.OMs())
+	hasPeers := len(conn.OMs()) > 1 // a sole om has no group that it could rejoin instead
+	if hasLeader && hasPeers {
 		err = ozerr.New(ozerr.InvalidRequest, "the metadata servers have a leader, so nothing is lost: "+
 			"start this metadata server, with an empty directory if it cannot use this one")
 	}
-	return errors.Join(err, oms.Close())
+	return errors.Join(err, conn.Close())
+}
+
+// anyIsLeader reports whether one of the oms is the raft leader. It borrows ombackup.Sources, which asks each om for
+// its role.
+func anyIsLeader[OM ombackup.Source](ctx context.Context, oms []OM) bool {
+	_, _, hasLeader := ombackup.Sources(ctx, oms)
+	return hasLeader
 }

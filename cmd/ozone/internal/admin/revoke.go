@@ -20,6 +20,9 @@ import (
 // maxPasses is how often a revocation looks again while a thief is still making changes.
 const maxPasses = 50
 
+// newRevokeCommand returns "ozone admin revoke", which locks out the thief of a credential. Reverting the thief's
+// changes is left to the operator. As long as any remain, the command exits with an error, so it is repeated until it
+// succeeds.
 func newRevokeCommand(s *cli.Session) *cobra.Command {
 	var yes, dryRun, lockedOut bool
 	var since string
@@ -71,48 +74,65 @@ type revocation struct {
 	// lockedOut is the operator's word for a name that the store can neither disable nor check.
 	lockedOut bool
 
-	plan  *compromise.Plan // the latest one
-	shown []string         // its steps, and those of earlier plans
+	plan         *compromise.Plan // the latest one
+	printedSteps []string         // its steps, and those of earlier plans
 
 	refused []string // what om has refused to disable
 }
 
-// run disables the thief's credentials, and prints the changes that remain. It fails while some are to be reverted.
-func (r *revocation) run(ctx context.Context, dryRun, yes bool) error {
+// run disables the stolen credential and all others that its thief has gained. It then prints the thief's changes,
+// which the operator must revert by hand. Unless this is a dry run, it returns an error as long as any such change
+// remains.
+func (r *revocation) run(ctx context.Context, dryRun, confirmed bool) error {
 	if err := r.makePlan(ctx, time.Now()); err != nil {
 		return err
 	}
 	var disableErr error // returned only at the end, so that the findings are printed in any case
 	if !dryRun {
-		needsConsent := len(r.plan.Steps) > 0 && !yes
+		needsConsent := len(r.plan.Steps) > 0 && !confirmed
 		if needsConsent && !cli.AskYes(r.s) {
 			return ozerr.New(ozerr.Canceled, "nothing was changed: answer 'yes', or use -y")
 		}
 		disableErr = r.disable(ctx)
 	}
+	r.printLockout()
+
+	findings, listErr := r.list(ctx)
+	printFindings(r.s.Out, findings)
+
+	// The revocation also fails if om has refused a step, or if the history does not go back to --since.
+	if err := errors.Join(disableErr, r.checkRefused(), listErr, r.checkHistory()); err != nil {
+		return err
+	}
+	if dryRun {
+		return r.s.Printf("Nothing was changed.\n")
+	}
+	return r.conclude(findings)
+}
+
+// printLockout tells the operator which stolen credentials no longer work.
+func (r *revocation) printLockout() {
 	if len(r.plan.Disabled) > 0 {
 		fmt.Fprintf(r.s.Out, "Disabled: %s.\n", cli.OneLine(strings.Join(r.plan.Disabled, ", ")))
 	}
-	// If the root password was stolen and has been changed, root's later actions count as legitimate.
-	if at, ok := r.plan.RootLockedOut(); ok {
+	// Root cannot be disabled, so the operator replaces a stolen root password instead. We assume that the thief does
+	// not know the new password, and say so. The message identifies that password by its date.
+	if replacedAt, ok := r.plan.RootPasswordReplaced(); ok {
 		fmt.Fprintf(r.s.Out, "The root password of %s is trusted. "+
-			"If the compromise was later, change the password again.\n", at.Format(time.DateTime))
+			"If the compromise was later, change the password again.\n", replacedAt.Format(time.DateTime))
 	}
-	found, err := r.list(ctx)
-	printFindings(r.s.Out, found)
-	// The revocation also fails if om has refused a step, or if the history does not go back to --since.
-	err = errors.Join(disableErr, r.checkRefused(), err, r.checkHistory())
-	switch {
-	case err != nil:
-		return err
-	case dryRun:
-		return r.s.Printf("Nothing was changed.\n")
-	case len(onlyToRevert(found)) > 0:
+}
+
+// conclude prints the last line of the output, or returns an error if the operator still has changes to revert.
+func (r *revocation) conclude(findings []compromise.Finding) error {
+	if len(onlyToRevert(findings)) > 0 {
 		return ozerr.New(ozerr.InvalidRequest, "the revocation is not finished: "+
 			"run the commands above, except for changes that you want to keep, and then repeat this command")
-	case len(found) > 0:
+	}
+	if len(findings) > 0 { // only the operator can judge these
 		return r.s.Printf("The changes above may still give access. Check them.\n")
 	}
+	// Whatever was changed with the stolen key has its original value again.
 	return r.s.Printf("Found no policy, ACL or setting that differs from before the key wrote it.\n")
 }
 
@@ -125,47 +145,57 @@ func (r *revocation) makePlan(ctx context.Context, began time.Time) error {
 	}
 	r.plan = plan
 	for _, step := range r.plan.Steps {
-		if !slices.Contains(r.shown, step) {
-			r.shown = append(r.shown, step)
+		if !slices.Contains(r.printedSteps, step) {
+			r.printedSteps = append(r.printedSteps, step)
 			fmt.Fprintln(r.s.Out, cli.OneLine(step))
 		}
 	}
 	return nil
 }
 
-// disable locks the thief out. The thief may create credentials meanwhile, so it makes and carries out plans again and
-// again. It ends when two passes in a row change nothing, with a wait for the gateways between them.
+// disable locks out the thief of a credential.
+//
+// One pass is not enough, because the thief can create new credentials until the gateways learn that the old ones are
+// disabled. So we repeat until a pass changes nothing, wait for the gateways, and confirm with one more pass.
 func (r *revocation) disable(ctx context.Context) error {
 	began := time.Now()
-	hasWaited := false
+	gatewaysUpToDate := false
 	for range maxPasses {
-		err := r.makePlan(ctx, began)
-		if err != nil {
+		foundMore, err := r.disableOnce(ctx, began)
+		switch {
+		case err != nil:
 			return err
-		}
-		r.refused, err = r.plan.CarryOut(ctx, r.c.Client)
-		// PreconditionFailed means that IAM has changed since the plan was made. The next pass makes a new one.
-		if err != nil && !errors.Is(err, ozerr.PreconditionFailed) {
-			return fmt.Errorf("the thief may not be locked out, so repeat the command: %w", err)
-		}
-		changedNothing := len(r.refused) == r.plan.Changes() // the plan was empty, or om has refused all of it
-		if changedNothing && hasWaited {
+		case foundMore:
+			gatewaysUpToDate = false
+		case gatewaysUpToDate:
 			return nil
-		}
-		hasWaited = false
-		if changedNothing {
-			// The thief can act until the gateways have read the changes, so one more pass follows after that time.
-			// The extra second is needed because the dates of sessions are whole seconds.
-			hasWaited = ticks.Sleep(ctx, compromise.GatewayLag+time.Second)
+		default:
+			// The extra second is needed because sessions are dated in whole seconds. Sleep is false if ctx has ended.
+			gatewaysUpToDate = ticks.Sleep(ctx, compromise.GatewayLag+time.Second)
 		}
 	}
-	// If om refuses to disable a role, every pass ends that role's sessions again, and so changes something. That is no
-	// sign of the thief. The caller reports the refusal.
+
+	// The passes never settled. That also happens without an active thief, if om refuses to disable a role: each pass
+	// then ends the role's sessions anew. The caller reports such refusals.
 	if len(r.refused) > 0 {
 		return nil
 	}
 	return ozerr.New(ozerr.Unavailable, "the thief is still making changes: "+
 		"disable the listed users or change the root password, and repeat the command")
+}
+
+// disableOnce finds the stolen credentials that are still enabled, and disables them. foundMore is false if there were
+// none, apart from those that om refuses to disable. began is when the whole revocation started.
+func (r *revocation) disableOnce(ctx context.Context, began time.Time) (foundMore bool, err error) {
+	if err := r.makePlan(ctx, began); err != nil {
+		return false, err
+	}
+	r.refused, err = r.plan.CarryOut(ctx, r.c.Client)
+	// PreconditionFailed means that IAM has changed since the plan was made. The caller's next pass makes a new plan.
+	if err != nil && !errors.Is(err, ozerr.PreconditionFailed) {
+		return false, fmt.Errorf("the thief may not be locked out, so repeat the command: %w", err)
+	}
+	return r.plan.Changes() != len(r.refused), nil
 }
 
 // checkRefused returns an error if om has refused a step. Version 1.0.0 let a thief fill a document to its last byte.

@@ -14,96 +14,134 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
-// list returns what remains of the compromise. After an error, the list is incomplete.
+// list returns what the operator still has to deal with after a credential was stolen: the ways in which the thief may
+// still sign in, and the thief's changes that are still in effect. After an error, the list is incomplete.
 func (r *revocation) list(ctx context.Context) ([]compromise.Finding, error) {
 	const withLocks = true
-	found, err := r.search(ctx, r.plan, withLocks)
+	changes, err := r.search(ctx, r.plan, withLocks)
+	if err != nil {
+		return changes, err
+	}
+	signIns, err := r.plan.SignIns(r.credentialWasUsed(changes), r.lockedOut)
+	findings := append(signIns, changes...)
+	if err != nil {
+		return findings, err
+	}
+
+	workRemains := len(onlyToRevert(findings)) > 0 || len(r.plan.Steps) > 0
+	if workRemains {
+		return findings, nil
+	}
+	// The period that the operator asked about is clean. But the compromise may have begun earlier.
+	earlier, err := r.earlierChanges(ctx)
+	return append(findings, earlier...), err
+}
+
+// credentialWasUsed reports whether the revocation has found any trace of the credential that the operator has named.
+// If not, the operator may have mistyped the name.
+func (r *revocation) credentialWasUsed(changes []compromise.Finding) bool {
+	hadSomethingToDisable := len(r.printedSteps) > 0
+	// The other findings are mere hints, which unrelated clients can cause too.
+	hasSomethingToRevert := len(onlyToRevert(changes)) > 0
+	return hadSomethingToDisable || hasSomethingToRevert
+}
+
+// search returns the changes in IAM and in all buckets that were made with the stolen credentials in plan. withLocks
+// includes changes to S3 object locks. It searches as many buckets as it can, and returns its findings together with
+// all errors.
+func (r *revocation) search(ctx context.Context, plan *compromise.Plan, withLocks bool) ([]compromise.Finding, error) {
+	found := plan.InIAM()
+	buckets, allErrs := presentAndDeletedBuckets(ctx, r.c) // may return some buckets despite an error
+	for _, bucket := range buckets {
+		var locks []compromise.Finding
+		changes, err := plan.InBucket(ctx, r.c.Client, bucket, deletedID(bucket), r.s.Verbose)
+		if err == nil && withLocks {
+			locks, err = r.locksIn(ctx, bucket)
+		}
+		if err != nil {
+			allErrs = errors.Join(allErrs,
+				fmt.Errorf("bucket %s was not searched, so repeat the command: %w", bucket.Name, err))
+		}
+
+		// The operator reverts the findings in order. The locks on objects come first, because the bucket's object lock
+		// setting cannot be turned off while they exist.
+		found = append(found, locks...)
+		found = append(found, changes...)
+	}
+	return found, allErrs
+}
+
+// locksIn returns a finding for each stolen credential that has changed S3 object locks in a bucket.
+//
+// Most stolen credentials are suspect up to the present. Root is suspect only until its password was replaced, so root
+// needs a second search over that shorter period.
+func (r *revocation) locksIn(ctx context.Context, bucket client.Bucket) ([]compromise.Finding, error) {
+	var openEnded time.Time
+	found, err := r.locksOfSuspectsUntil(ctx, bucket, openEnded)
 	if err != nil {
 		return found, err
 	}
-	// hasChanges is the proof that the name was used, and so is not misspelt: something must be reverted, or a plan has
-	// had steps (r.shown). Findings to check prove nothing, because the writes of any session can cause one.
-	hasChanges := len(onlyToRevert(found)) > 0 || len(r.shown) > 0
-	signIns, err := r.plan.SignIns(hasChanges, r.lockedOut) // the ways in which the thief may still sign in
-	found = append(signIns, found...)
-	isUnfinished := len(onlyToRevert(found)) > 0 || len(r.plan.Steps) > 0
-	if err != nil || isUnfinished {
-		return found, err
+
+	replacedAt, wasReplaced := r.plan.RootPasswordReplaced()
+	if !wasReplaced {
+		return found, nil
 	}
-	// Nothing is left to do since --since, so whatever a search of the whole history finds must be older.
-	earlier, err := r.earlierChanges(ctx)
-	return append(found, earlier...), err
+	byRoot, err := r.locksOfSuspectsUntil(ctx, bucket, replacedAt)
+	return append(found, byRoot...), err
 }
 
-// search returns the thief's changes in IAM and in all buckets. A failure in one bucket does not end the search.
-func (r *revocation) search(ctx context.Context, plan *compromise.Plan, withLocks bool) ([]compromise.Finding, error) {
-	found := plan.InIAM()
-	// A failed listing may still return the present buckets. They are searched, and err collects all failures.
-	buckets, err := presentAndDeletedBuckets(ctx, r.c)
-	for _, b := range buckets {
-		var locks []compromise.Finding
-		changes, bucketErr := plan.InBucket(ctx, r.c.Client, b, deletedID(b), r.s.Verbose)
-		if bucketErr == nil && withLocks {
-			locks, bucketErr = r.locksIn(ctx, b)
-		}
-		if bucketErr != nil {
-			err = errors.Join(err,
-				fmt.Errorf("bucket %s was not searched, so repeat the command: %w", b.Name, bucketErr))
-		}
-		found = append(found, locks...) // first, because object lock cannot be turned off before the release
-		found = append(found, changes...)
-	}
-	return found, err
-}
-
-// locksIn returns the changes of locks that the thief has made with any of the credentials.
-func (r *revocation) locksIn(ctx context.Context, b client.Bucket) ([]compromise.Finding, error) {
-	// The zero time selects the credentials that do not depend on a root password which has been changed since.
-	found, err := r.locksUntil(ctx, b, time.Time{})
-	ended, ok := r.plan.RootLockedOut()
-	if err != nil || !ok {
-		return found, err
-	}
-	// Root's locks need a search of their own, because those after the change of its password are legitimate.
-	ofRoot, err := r.locksUntil(ctx, b, ended)
-	return append(found, ofRoot...), err
-}
-
-// locksUntil returns a finding for each credential with which the thief has changed object locks in a bucket.
-// One call covers only the credentials that the thief lost at the time end, through a new root password.
-// A zero end selects all other credentials.
-func (r *revocation) locksUntil(ctx context.Context, b client.Bucket,
+// locksOfSuspectsUntil returns a finding for each stolen credential that has changed S3 object locks in a bucket
+// between r.since and end. A zero end leaves the period open.
+//
+// Credentials are under suspicion for different periods, and the caller makes one call for each period. So a credential
+// is reported only if its own period has the given end.
+func (r *revocation) locksOfSuspectsUntil(ctx context.Context, bucket client.Bucket,
 	end time.Time) (found []compromise.Finding, _ error) {
-	period := " --since " + r.since.Format(time.RFC3339Nano)
-	if !end.IsZero() {
-		period += " --until " + end.Format(time.RFC3339Nano)
-	}
-	o := client.ReleaseOptions{Since: r.since, Until: end, DeletedID: deletedID(b)}
-	// Without a user or an access key in o, ReleaseLocks releases nothing, and only counts for each credential.
-	locks, err := r.c.ReleaseLocks(ctx, client.S3Bucket(b.Name), o)
-	for _, n := range locks.Counts { // after an error, these are the counts so far
-		if !r.plan.HasUsed(n.User, n.AccessKey) || !r.plan.UsedUntil(n.User, n.AccessKey).Equal(end) {
-			continue
+	// These options name no credential, so ReleaseLocks changes nothing. It just reports who has changed locks.
+	reportOnly := client.ReleaseOptions{Since: r.since, Until: end, DeletedID: deletedID(bucket)}
+	report, err := r.c.ReleaseLocks(ctx, client.S3Bucket(bucket.Name), reportOnly)
+
+	for _, author := range report.Counts { // after an error, the report is partial
+		isStolen := r.plan.HasUsed(author.User, author.AccessKey)
+		if isStolen && r.plan.UsedUntil(author.User, author.AccessKey).Equal(end) {
+			found = append(found, compromise.Finding{
+				Class:    compromise.ToRevert,
+				Text:     "bucket " + bucket.Name + ": changed locks, which are final after a day",
+				Commands: []string{r.releaseCommand(author.User, author.AccessKey, end)},
+			})
 		}
-		who := cli.ShellQuote(n.AccessKey)
-		// The command names the user if the access key alone is no suspect: an honest key may have begun the session
-		// that was stolen.
-		if n.AccessKey == "" || !r.plan.HasUsed("", n.AccessKey) {
-			who = "--user " + cli.ShellQuote(n.User)
-		}
-		found = append(found, compromise.Finding{
-			Class: compromise.ToRevert, Text: "bucket " + b.Name + ": changed locks, which are final after a day",
-			Commands: []string{"ozone admin locks release " + who + period},
-		})
 	}
 	return found, err
 }
 
-// earlierChanges says whether an earlier --since would find more. Thieves prepare their access before they do the
-// damage by which an operator chooses the time.
+// releaseCommand returns the command line that reverts what a stolen credential has done to object locks between
+// r.since and end. A zero end leaves the period open.
+func (r *revocation) releaseCommand(user, accessKey string, end time.Time) string {
+	// A session is recorded with the access key that opened it. If only the session was stolen, that key's other locks
+	// are legitimate, so the command must select by user instead.
+	const withoutUser = ""
+	keyItselfIsStolen := accessKey != "" && r.plan.HasUsed(withoutUser, accessKey)
+	selector := "--user " + cli.ShellQuote(user)
+	if keyItselfIsStolen {
+		selector = cli.ShellQuote(accessKey)
+	}
+
+	command := "ozone admin locks release " + selector + " --since " + r.since.Format(time.RFC3339Nano)
+	if !end.IsZero() {
+		command += " --until " + end.Format(time.RFC3339Nano)
+	}
+	return command
+}
+
+// earlierChanges returns a warning if the stolen credential also made changes before --since. Operators tend to pass
+// the time of the first visible damage, but a thief may have set up other ways in long before.
+//
+// Call it only when nothing after --since is left to disable or revert. It searches the whole history, and concludes
+// that whatever it finds is older.
 func (r *revocation) earlierChanges(ctx context.Context) ([]compromise.Finding, error) {
 	beforeAllHistory := time.Unix(1, 0)
-	whole, err := compromise.NewPlan(ctx, r.c.Client, r.name, beforeAllHistory, time.Time{})
+	var neverCarriedOut time.Time // in lieu of the start of a revocation: this plan only serves the search
+	whole, err := compromise.NewPlan(ctx, r.c.Client, r.name, beforeAllHistory, neverCarriedOut)
 	if err != nil {
 		return nil, err
 	}

@@ -79,8 +79,11 @@ func rewrapDataKeys(ctx context.Context, s *cli.Session, c cli.Cluster, before *
 	return after, err
 }
 
-// checkAllReplaced returns an error if objects still need an old key in sse.key, which the operator may be about to
-// remove. keep has the ids of old keys that are meant to stay.
+// checkAllReplaced fails if, after a rewrap, objects still need an old key in the file sse.key, which the operator may
+// be about to remove. keep lists the ids of old keys that are meant to stay.
+//
+// A rewrap moves most objects to the first key in the file. Only objects encrypted with aws:kms stay behind, because
+// they are tied to the key id that their client chose. Each such id needs a new key of its own.
 func checkAllReplaced(ctx context.Context, c cli.Cluster, uses *ompb.KeyUses, keep []string) error {
 	gateways, err := c.RunningGateways(ctx)
 	if err != nil {
@@ -89,23 +92,33 @@ func checkAllReplaced(ctx context.Context, c cli.Cluster, uses *ompb.KeyUses, ke
 	if len(gateways) == 0 {
 		return nil
 	}
-	var ids []string
-	// keys has "id:checksum" for each line of sse.key. One gateway is enough: a rewrap needs the same keys on all.
-	keys := gateways[0].EncryptionKeys
+	keysInFile := gateways[0].EncryptionKeys // any gateway will do: a rewrap needs the same keys on all
+
+	var stillNeeded []string
 	for _, key := range uses.GetKeys() {
-		sameID := func(fingerprint string) bool { return strings.HasPrefix(fingerprint, key.KeyId+":") }
-		i := slices.Index(keys, key.Fingerprint())
-		// A new key is put at the top of the file, or before the key with the same id that it replaces. So a key is old
-		// if it is not the first one, and no key with its id follows it.
-		isOld := i > 0 && !slices.ContainsFunc(keys[i+1:], sameID)
-		mayBeRemoved := isOld && !slices.Contains(keep, key.KeyId)
+		mayBeRemoved := isOldKey(key, keysInFile) && !slices.Contains(keep, key.KeyId)
 		if mayBeRemoved && key.Total() > 0 { // Total counts what still needs the key
-			ids = append(ids, key.KeyId)
+			stillNeeded = append(stillNeeded, key.KeyId)
 		}
 	}
-	if len(ids) == 0 {
+	if len(stillNeeded) == 0 {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidRequest, "objects with aws:kms still need their old keys: put a new key with the "+
-		"same id before each, or leave them in sse.key and add --keep %s", strings.Join(ids, ","))
+		"same id before each, or leave them in sse.key and add --keep %s", strings.Join(stillNeeded, ","))
+}
+
+// isOldKey tells from a key's position in the file sse.key whether it dates from before a key rotation. keysInFile has
+// the fingerprint "id:checksum" of each line.
+//
+// The operator puts a new key either at the top, or above the key with the same id that it replaces. So in the file
+// [a:2, a:1, b:2, b:1, c:1], the keys a:2 and b:2 are new, and the others are old.
+func isOldKey(key *ompb.KeyUse, keysInFile []string) bool {
+	position := slices.Index(keysInFile, key.Fingerprint())
+	if position <= 0 { // at the top, or not in the file at all
+		return false
+	}
+	hasSameID := func(fingerprint string) bool { return strings.HasPrefix(fingerprint, key.KeyId+":") }
+	replacesAnother := slices.ContainsFunc(keysInFile[position+1:], hasSameID)
+	return !replacesAnother
 }

@@ -15,6 +15,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 )
 
+// newSafemodeCommand returns the command group "ozone admin safemode".
+//
+// Its commands print Apache Ozone's messages, such as "SCM is out of safe mode", so that existing scripts keep working.
+// This store has no SCM (Ozone's Storage Container Manager), which is why the help text explains the word.
 func newSafemodeCommand(s *cli.Session) *cobra.Command {
 	return cli.NewGroup("safemode", "Show whether the cluster accepts writes",
 		`Show whether the cluster accepts writes: the metadata server answers and enough datanodes are

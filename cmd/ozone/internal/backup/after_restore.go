@@ -13,6 +13,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// newWaitCommand returns "ozone backup wait".
+//
+// A restored store starts as a "trial": it serves its objects straight from the backup, and does not yet act in place
+// of the original store. A trial does not copy the objects to its disks by itself, so the command starts that copy
+// before it waits. Only "ozone backup resume" ends the trial.
 func newWaitCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "wait",
@@ -64,7 +69,11 @@ refuses. Targets count as not checked until you run "ozone replicate resync".
 	return cmd
 }
 
-// resume ends the trial of a restored store, unless that could harm a replica or the backup of the original.
+// resume lets a restored store take over from its original. Until then the store is a "trial", whose backups, bucket
+// replication, events and lifecycle rules are paused.
+//
+// Two checks come first. Replication must not overwrite newer objects in its target buckets (the replicas), and the
+// original must have stopped writing to the backup. overwriteReplicas skips the first check, and force the second.
 func resume(ctx context.Context, s *cli.Session, c *client.Client, overwriteReplicas, force bool) error {
 	state, err := c.BackupState(ctx, &ompb.GetBackupState{})
 	if err != nil {
@@ -84,8 +93,10 @@ func resume(ctx context.Context, s *cli.Session, c *client.Client, overwriteRepl
 			return err
 		}
 	}
-	resumeErr := c.ResumeAfterRestore(ctx)
-	if err := s.PrintIfOK(resumeErr, "The store is not a trial any more.\n"); err != nil {
+	if err := c.ResumeAfterRestore(ctx); err != nil {
+		return err
+	}
+	if err := s.Printf("The store is not a trial any more.\n"); err != nil {
 		return err
 	}
 	return printUnverifiedReplicas(ctx, s, c)
@@ -100,28 +111,41 @@ func checkOriginalStopped(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// printUnverifiedReplicas names each replica that may lack objects.
+// printUnverifiedReplicas prints each target of bucket replication that may lack objects, with the reason.
 func printUnverifiedReplicas(ctx context.Context, s *cli.Session, c *client.Client) error {
-	targets, err := c.ListTargets(ctx, client.BucketRef{})
-	for _, t := range targets {
-		mayLackObjects := t.Enabled && t.WhyUnverified != ""
-		if err == nil && mayLackObjects {
-			err = s.Printf("%s/%s: %s.\n", t.URL, t.Bucket, t.WhyUnverified)
+	allBuckets := client.BucketRef{}
+	targets, err := c.ListTargets(ctx, allBuckets)
+	if err != nil {
+		return err
+	}
+	for _, target := range targets {
+		if !target.Enabled || target.WhyUnverified == "" {
+			continue
+		}
+		if err := s.Printf("%s/%s: %s.\n", target.URL, target.Bucket, target.WhyUnverified); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
-// checkReplicasSafe fails if old changes wait for a target that keeps no versions.
+// checkReplicasSafe returns an error if resuming bucket replication in a restored store could destroy data.
+//
+// The store will send the changes that were queued when the backup was made. A target may have received newer objects
+// since then. Unless the target keeps versions, the old changes would replace or delete those objects for good.
 func checkReplicasSafe(ctx context.Context, c *client.Client) error {
-	targets, err := c.ListTargets(ctx, client.BucketRef{})
-	for _, t := range targets {
-		getsOldChanges := t.Enabled && t.Waiting+t.Failed > 0
-		if getsOldChanges && !t.Versions {
+	allBuckets := client.BucketRef{}
+	targets, err := c.ListTargets(ctx, allBuckets)
+	if err != nil {
+		return err
+	}
+	for _, target := range targets {
+		getsOldChanges := target.Enabled && target.Waiting+target.Failed > 0
+		if getsOldChanges && !target.Versions {
 			return ozerr.New(ozerr.InvalidRequest, "old changes of bucket %s would replace or delete newer objects at "+
-				"%s/%s: copy those back first and add --overwrite-replicas, or remove the rule", t.Source.Bucket,
-				t.URL, t.Bucket)
+				"%s/%s: copy those back first and add --overwrite-replicas, or remove the rule", target.Source.Bucket,
+				target.URL, target.Bucket)
 		}
 	}
-	return err
+	return nil
 }

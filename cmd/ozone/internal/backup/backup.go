@@ -126,30 +126,53 @@ func newListCommand(s *cli.Session) *cobra.Command {
 	return cmd
 }
 
-// printPoints prints a line for the last point of each day and lineage, or with all for every point.
+// printPoints lists restore points, which must be sorted oldest first. The points of one day share a line that names
+// the last of them. If all is set, every point gets its own line.
 func printPoints(s *cli.Session, points []backup.Point, all bool) error {
-	dayOf := func(p backup.Point) string { return strings.Fields(timeOf(p))[0] }
-	timeOfDay := func(p backup.Point) string { return strings.Fields(timeOf(p))[1] }
-	first := 0 // of the points that the next line stands for
-	for i, p := range points {
-		if !all && i+1 < len(points) {
-			next := points[i+1]
-			if dayOf(next) == dayOf(p) && next.Recovery().Equal(p.Recovery()) {
-				continue
-			}
+	groups := groupByDay(points)
+	if all {
+		groups = slices.Collect(slices.Chunk(points, 1))
+	}
+	for _, group := range groups {
+		last := group[len(group)-1]
+		line := timeOf(last) + "  " + last.ShortName()
+		if earlier := len(group) - 1; earlier > 0 {
+			_, since := dayAndClock(group[0])
+			line += fmt.Sprintf("  and %s since %s", english.Plural(earlier, "earlier restore point", ""), since)
 		}
-		line := timeOf(p) + "  " + p.ShortName()
-		if i > first {
-			line += fmt.Sprintf("  and %s since %s", english.Plural(i-first, "earlier restore point", ""),
-				timeOfDay(points[first]))
-		}
-		line += remarksOn(p, points[0])
-		if err := s.Printf("%s\n", line); err != nil {
+		oldest := points[0]
+		if err := s.Printf("%s%s\n", line, remarksOn(last, oldest)); err != nil {
 			return err
 		}
-		first = i + 1
 	}
 	return nil
+}
+
+// groupByDay splits sorted restore points into runs that the same store has made on the same day.
+func groupByDay(points []backup.Point) (groups [][]backup.Point) {
+	for len(points) > 0 {
+		length := 1
+		for length < len(points) && sameDayAndStore(points[0], points[length]) {
+			length++
+		}
+		groups = append(groups, points[:length])
+		points = points[length:]
+	}
+	return groups
+}
+
+// sameDayAndStore reports whether two restore points were made on the same day by the same store. A restored store can
+// continue the backup of its original. Their points differ in Recovery, the time at which the store was restored.
+func sameDayAndStore(a, b backup.Point) bool {
+	dayA, _ := dayAndClock(a)
+	dayB, _ := dayAndClock(b)
+	return dayA == dayB && a.Recovery().Equal(b.Recovery())
+}
+
+// dayAndClock returns the local date and time of a restore point, such as "2026-12-24" and "18:00:00".
+func dayAndClock(point backup.Point) (day, clock string) {
+	fields := strings.Fields(timeOf(point))
+	return fields[0], fields[1]
 }
 
 func newForgetCommand(s *cli.Session) *cobra.Command {
@@ -218,36 +241,49 @@ To try the encryption keys of the objects, the command unpacks the metadata in T
 	}
 }
 
-// verifyKeys tries the encryption keys of each restore point, as a restore does.
-func verifyKeys(ctx context.Context, s *cli.Session, repo *backend.Backend, v backup.Verdict) error {
+// verifyKeys checks that the encryption keys for the objects of all intact restore points are available.
+func verifyKeys(ctx context.Context, s *cli.Session, repo *backend.Backend, verdict backup.Verdict) error {
 	settings, err := s.Config()
 	if err != nil {
 		return err
 	}
-	configured, _ := backup.EncryptionKeys(settings) // if unreadable keys are needed, TryKeys names them
-	for _, chain := range v.Chains() {
-		last, _, err := backup.Choose(ctx, repo, v.Intact, backup.Wish{Name: chain[len(chain)-1].ShortName()})
+	// Unreadable keys matter only if an object needs them, and then they are reported as missing below.
+	configuredKeys, _ := backup.EncryptionKeys(settings)
+
+	// A chain is a full restore point and the incremental points that build on it. Checking the last point replays the
+	// whole chain, and so covers the earlier points too.
+	for _, chain := range verdict.Chains() {
+		lastName := chain[len(chain)-1].ShortName()
+		lastPoint, _, err := backup.Choose(ctx, repo, verdict.Intact, backup.Wish{Name: lastName}) // loads the point
 		if err != nil {
 			return err
 		}
-		// The keys in the backup are tried alone first, so that the user learns if the configured ones are needed too.
-		err = restore.TryKeys(ctx, repo, last, keyrings(last, nil))
-		if _, lacks := errors.AsType[*restore.MissingKeysError](err); lacks {
-			hasFurtherKeys := noteFurtherKeys(s, last, configured)
-			if hasFurtherKeys {
-				err = restore.TryKeys(ctx, repo, last, keyrings(last, configured))
-			}
-		}
+
+		err = tryKeys(ctx, s, repo, lastPoint, configuredKeys)
 		if missing, ok := errors.AsType[*restore.MissingKeysError](err); ok {
 			return ozerr.New(ozerr.InvalidArgument, "all files are intact, but at least the restore point of %s lacks "+
 				"encryption keys that its objects need: %s. Name all keys with OZONE_SSE_KEYS or "+
 				"ozone.s3g.sse.key.file, here and for a restore",
 				timeOf(chain[missing.Number]), strings.Join(missing.IDs, ", "))
-		} else if err != nil {
+		}
+		if err != nil {
 			return fmt.Errorf("all files are intact, but the metadata could not be unpacked in TMPDIR: %w", err)
 		}
 	}
 	return nil
+}
+
+// tryKeys checks that the objects of a restore point can be decrypted. It first tries the keys in the backup alone, so
+// that the user learns whether a restore would also depend on the keys in the settings.
+func tryKeys(ctx context.Context, s *cli.Session, repo *backend.Backend, point *backup.Loaded,
+	configuredKeys []byte) error {
+	err := restore.TryKeys(ctx, repo, point, keyrings(point, nil))
+	_, lacksKeys := errors.AsType[*restore.MissingKeysError](err)
+	if lacksKeys && hasExtraKeys(configuredKeys, point) {
+		warnOfExtraKeys(s, point)
+		return restore.TryKeys(ctx, repo, point, keyrings(point, configuredKeys))
+	}
+	return err
 }
 
 // brokenPoints returns the error for a backup with damaged restore points. It advises against deleting files, because a

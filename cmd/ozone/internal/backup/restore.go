@@ -23,11 +23,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/sh"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs"
+	"github.com/mini-ozone/mini-ozone/internal/conf"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/security/adminkey"
 	"github.com/mini-ozone/mini-ozone/internal/security/keyfile"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
+	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
@@ -59,8 +61,8 @@ type restoring struct {
 
 	bucket, endpoint string // to copy only that bucket into the running store at that URL
 
-	configuredKeys []byte // the encryption keys of the settings, which are read once because their file may be a pipe
-	keysErr        error  // why they could not be read
+	configuredKeys    []byte // the encryption keys of the settings, read only once because their file may be a pipe
+	configuredKeysErr error  // why they could not be read
 }
 
 func newRestoreCommand(s *cli.Session) *cobra.Command {
@@ -143,28 +145,51 @@ func (r *restoring) keysDir() string {
 	return r.folders[0]
 }
 
-// choose returns the point that the options ask for.
+// choose opens the backup at address, and loads the restore point that --point or --at selects. The default is the
+// newest point.
 func (r *restoring) choose(ctx context.Context, address string) (*backend.Backend, *backup.Loaded, error) {
-	repo, points, err := open(ctx, r.Session, address, r.Attacked)
-	mayLackPoints := errors.Is(err, backend.ErrHidden)
-	switch {
-	case err != nil && !mayLackPoints, len(points) == 0: // without points, open always returns an error
+	repo, points, err := r.openBackup(ctx, address)
+	if err != nil {
 		return nil, nil, err
-	case mayLackPoints && !r.Incomplete:
-		return nil, nil, withCode(fmt.Errorf(
-			"%w. --incomplete uses the restore points that are left", errors.Unwrap(err)))
-	case mayLackPoints:
-		fmt.Fprintf(r.Err, "Warning: %v.\n", errors.Unwrap(err))
 	}
 	r.Points = points
+
 	point, warnings, err := backup.Choose(ctx, repo, points, r.wish)
 	for _, warning := range warnings {
 		fmt.Fprintf(r.Err, "Warning: %v.\n", warning)
 	}
-	if err == nil && r.wish.Name == "" {
+	if err != nil {
+		return nil, nil, r.withAdvice(err)
+	}
+
+	// The warning suggests choosing another point by name, so it is for users who have not named a point yet.
+	if r.wish.Name == "" {
 		r.warnOfRollback(ctx, repo, point.Point)
 	}
-	return repo, point, r.withAdvice(err)
+	return repo, point, nil
+}
+
+// openBackup opens the backup at address and lists its restore points.
+//
+// At some providers, anyone who can write to the bucket can hide files from a listing. If there are signs of that, the
+// user must agree with --incomplete to go on with the visible points.
+func (r *restoring) openBackup(ctx context.Context, address string) (*backend.Backend, []backup.Point, error) {
+	ignoreAfter := r.Attacked // from --attacked
+	repo, points, err := open(ctx, r.Session, address, ignoreAfter)
+	if err == nil {
+		return repo, points, nil
+	}
+	isPartlyVisible := errors.Is(err, backend.ErrHidden) && len(points) > 0
+	if !isPartlyVisible {
+		return nil, nil, err
+	}
+
+	cause := errors.Unwrap(err) // the bare message, without the error code that open has put in front
+	if !r.Incomplete {
+		return nil, nil, withCode(fmt.Errorf("%w. --incomplete uses the restore points that are left", cause))
+	}
+	fmt.Fprintf(r.Err, "Warning: %v.\n", cause)
+	return repo, points, nil
 }
 
 func (r *restoring) warnOfRollback(ctx context.Context, repo *backend.Backend, chosen backup.Point) {
@@ -194,83 +219,132 @@ func (r *restoring) withAdvice(err error) error {
 	return ozerr.New(ozerr.InvalidArgument, "the oldest restore point is from %s", timeOf(r.Points[0]))
 }
 
-// restore writes the keys and then the metadata, so that a store never starts without its keys.
+// restore creates a new store from a restore point. It writes the keys before the metadata, so that the store never
+// starts without its keys. If it fails, it removes what it has written.
 func (r *restoring) restore(ctx context.Context, repo *backend.Backend,
 	point *backup.Loaded) (_ restore.Result, err error) {
 	settings, err := r.Config()
 	if err != nil {
 		return restore.Result{}, err
 	}
+	// Complete the id and the directory of the new om. For a cluster, --om-dir has set the directory.
 	r.ID = cmp.Or(r.ID, settings.String("ozone.om.node.id"))
 	if r.folders != nil {
 		r.Dir = filepath.Join(r.folders[0], "om")
 	}
-	ignored := []string{"lost+found"}
-	isSecondAttempt := raftnode.CheckNotRestoring(r.Dir) != nil
-	if isSecondAttempt { // the first one may have left these files
-		ignored = append(ignored, "om", raftnode.BuildingDir, "in_use.lock", "secret.key", disks.SSEKey,
-			adminkey.FileName)
-	}
-	// Both the data folders and om's directory must be empty. A cluster has only the latter.
-	if r.Free, err = makeEmptyFolders(r.folders, ignored); err != nil {
+	if err := r.prepareFolders(); err != nil {
 		return restore.Result{}, err
 	}
-	if _, err := makeEmptyFolders([]string{r.Dir}, ignored); err != nil {
-		return restore.Result{}, err
-	}
-	keys := map[string][]byte{filepath.Join(r.Dir, "secret.key"): secretKeyFile(point.Files[0].SecretKey),
-		filepath.Join(r.keysDir(), disks.SSEKey): point.Files[0].EncryptionKeys}
+
+	keyFiles := r.keyFiles(point)
 	defer func() {
 		if err != nil {
-			r.cleanUp(keys)
+			r.cleanUp(keyFiles)
 		}
 	}()
-	// From here on, no store starts in these folders until the metadata are complete.
+	// This directory marks the restore as unfinished: no store starts here until the metadata are complete.
 	if err := atomicfile.MkdirAll(filepath.Join(r.Dir, raftnode.BuildingDir), 0o750); err != nil {
 		return restore.Result{}, err
 	}
-	for path, content := range keys {
-		if len(content) == 0 {
+	if err := writeKeyFiles(keyFiles); err != nil {
+		return restore.Result{}, err
+	}
+	return r.restoreMetadata(ctx, repo, point, settings)
+}
+
+// prepareFolders creates the data folders, if any, and om's directory, and checks that they are empty. It records the
+// free space of each data folder in r.Free.
+func (r *restoring) prepareFolders() error {
+	tolerated := []string{"lost+found"}
+	if err := raftnode.CheckNotRestoring(r.Dir); err != nil {
+		// An earlier restore was interrupted. Its leftovers must not block this attempt.
+		tolerated = append(tolerated, "om", raftnode.BuildingDir, "in_use.lock", "secret.key", disks.SSEKey,
+			adminkey.FileName)
+	}
+
+	freeBytes, err := makeEmptyFolders(r.folders, tolerated)
+	if err != nil {
+		return err
+	}
+	r.Free = freeBytes
+
+	_, err = makeEmptyFolders([]string{r.Dir}, tolerated)
+	return err
+}
+
+// keyFiles returns the contents of the new store's key files, by path.
+func (r *restoring) keyFiles(point *backup.Loaded) map[string][]byte {
+	base := baseOf(point)
+	return map[string][]byte{
+		filepath.Join(r.Dir, "secret.key"):       secretKeyFile(base.SecretKey),
+		filepath.Join(r.keysDir(), disks.SSEKey): base.EncryptionKeys,
+	}
+}
+
+// writeKeyFiles durably writes the key files of a restored store.
+func writeKeyFiles(contentByPath map[string][]byte) error {
+	for path, content := range contentByPath {
+		if len(content) == 0 { // the backup has no such key
 			continue
 		}
 		if err := atomicfile.ReplaceFile(path, content, atomicfile.Sync); err != nil {
-			return restore.Result{}, err
+			return err
 		}
 	}
+	return nil
+}
+
+// restoreMetadata builds om's database from a restore point, and shows a progress bar meanwhile.
+func (r *restoring) restoreMetadata(ctx context.Context, repo *backend.Backend, point *backup.Loaded,
+	settings *conf.Config) (restore.Result, error) {
 	bar := cli.NewProgress(r.Err, -1, "metadata")
 	defer bar.Close()
-	r.configuredKeys, r.keysErr = backup.EncryptionKeys(settings)
 	r.Progress = bar.Add
+
+	// Restore checks that every object's encryption key is available. So a failure to read the configured keys is not
+	// fatal here; their file often does not exist yet. The error is kept for a warning in addConfiguredKeys.
+	r.configuredKeys, r.configuredKeysErr = backup.EncryptionKeys(settings)
 	r.Keyrings = keyrings(point, r.configuredKeys)
-	noteFurtherKeys(r.Session, point, r.configuredKeys)
+	if hasExtraKeys(r.configuredKeys, point) {
+		warnOfExtraKeys(r.Session, point)
+	}
 	return restore.Restore(ctx, repo, point, r.Options)
 }
 
-// keyrings returns the encryption keys in a restore point and in the settings. Keys that cannot be read are left out,
-// because the restore names those that it misses. The configured file often does not exist before the restore.
-func keyrings(point *backup.Loaded, configured []byte) (rings []backup.Keyring) {
-	for _, text := range [][]byte{point.Files[0].EncryptionKeys, configured} {
-		if ring, err := sse.ParseKeyring(text); err == nil {
-			rings = append(rings, ring)
+// keyrings parses the encryption keys that are stored in a restore point, and those from the user's settings.
+func keyrings(point *backup.Loaded, configuredKeys []byte) (rings []backup.Keyring) {
+	storedKeys := baseOf(point).EncryptionKeys
+	for _, text := range [][]byte{storedKeys, configuredKeys} {
+		ring, err := sse.ParseKeyring(text)
+		if err != nil {
+			continue // absent or invalid; if an object needs one of these keys, the restore will report that
 		}
+		rings = append(rings, ring)
 	}
 	return rings
 }
 
-// noteFurtherKeys prints a note if the settings have keys that a restore point lacks, because objects may need them.
-// It reports whether there are such keys.
-func noteFurtherKeys(s *cli.Session, point *backup.Loaded, configuredKeys []byte) (noted bool) {
+// hasExtraKeys reports whether configuredKeys has valid encryption keys that are not stored in a restore point.
+func hasExtraKeys(configuredKeys []byte, point *backup.Loaded) bool {
 	configured, err := sse.ParseKeyring(configuredKeys)
 	if err != nil {
 		return false
 	}
-	if stored, err := sse.ParseKeyring(point.Files[0].EncryptionKeys); err == nil && stored.Includes(configured) {
-		return false
+	stored, err := sse.ParseKeyring(baseOf(point).EncryptionKeys)
+	if err != nil {
+		return true // the point has no usable keys at all
 	}
+	return !stored.Includes(configured)
+}
+
+// warnOfExtraKeys tells the user to keep the configured encryption keys, because a restore point lacks some of them.
+func warnOfExtraKeys(s *cli.Session, point *backup.Loaded) {
 	fmt.Fprintf(s.Err, "Note: your settings have encryption keys that the restore point of %s lacks. "+
 		"Objects may need these keys, so keep them, and give them to a restored store.\n", timeOf(point.Point))
-	return true
 }
+
+// baseOf returns the full backup on which a restore point builds. It has the store's keys and security mode.
+func baseOf(point *backup.Loaded) *backuppb.Point { return point.Files[0] }
 
 func secretKeyFile(keys []byte) (text []byte) {
 	for key := range slices.Chunk(keys, keyfile.Size) {
@@ -365,34 +439,40 @@ func (r *restoring) describe(point *backup.Loaded, result restore.Result) string
 	return b.String()
 }
 
-// explain says what was restored, and what to do next.
+// explain prints what was restored, and what to do next. folderArgs are the folders as the user has typed them.
 func (r *restoring) explain(repo *backend.Backend, point *backup.Loaded, result restore.Result,
-	folders []string) error {
+	folderArgs []string) error {
+	wasAttacked := !r.Attacked.IsZero()
+
 	var b strings.Builder
 	b.WriteString(r.describe(point, result))
-	base := point.Files[0]
-	if base.EncryptionKeys == nil {
+	if baseOf(point).EncryptionKeys == nil {
 		b.WriteString(
 			"This restore point has no keys for server-side encryption. If the store had any, name them again.\n")
 	}
-	b.WriteString(aboutRootKeys(result.IAM.RootKeys(), !r.Attacked.IsZero()))
+	b.WriteString(aboutRootKeys(result.IAM.RootKeys(), wasAttacked))
 	b.WriteString(whatToBring(result.IAM.ExpectsHTTPS()))
-	variables := r.backupVariables(repo.String())
-	switch {
-	case r.folders == nil:
-		b.WriteString(r.howToStartCluster(variables, point))
-	case base.Secure || len(r.folders) > 1:
-		b.WriteString("Set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD again.\n")
-		b.WriteString(howToStart(variables, "server", folders))
-	default:
-		b.WriteString(howToStart(variables, "local run --data-dir", folders[:1]))
-	}
+	b.WriteString(r.startInstructions(repo, point, folderArgs))
 	b.WriteString("\nThe store is a trial, which reads its objects from the backup. When you have checked it, and\n" +
 		"the original is gone for good, run \"ozone backup resume\".\n")
-	if !r.Attacked.IsZero() {
+	if wasAttacked {
 		b.WriteString("Do not back up to this repository again, because the attacker may know its password.\n")
 	}
 	return r.Printf("%s", b.String())
+}
+
+// startInstructions tells the user how to start the restored store. The suggested command repeats folderArgs, the
+// folders as they were typed, such as /disk{1...6}. r.folders is the expanded list.
+func (r *restoring) startInstructions(repo *backend.Backend, point *backup.Loaded, folderArgs []string) string {
+	variables := r.backupVariables(repo.String())
+	if isCluster := r.folders == nil; isCluster {
+		return r.howToStartCluster(variables, point)
+	}
+	// "ozone local run" is meant for a store without authentication in a single folder.
+	if !baseOf(point).Secure && len(r.folders) <= 1 {
+		return howToStart(variables, "local run --data-dir", folderArgs[:1])
+	}
+	return "Set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD again.\n" + howToStart(variables, "server", folderArgs)
 }
 
 // backupVariables returns the environment variables that name the repository for the restored store, as NAME=VALUE.
@@ -409,7 +489,7 @@ func (r *restoring) backupVariables(address string) []string {
 
 // howToStartCluster says in which order the servers of a restored cluster start, and which settings and keys they need.
 func (r *restoring) howToStartCluster(variables []string, point *backup.Loaded) string {
-	base := point.Files[0]
+	base := baseOf(point)
 	advice := fmt.Sprintf("Start this metadata server, then empty datanodes and other metadata servers, "+
 		"and gateways with\n\n  OZONE_BACKUP_PASSWORD\n  %s\n", strings.Join(variables, "\n  "))
 	if base.EncryptionKeys != nil {

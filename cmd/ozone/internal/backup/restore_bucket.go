@@ -30,7 +30,10 @@ import (
 // bucketThreads is how many objects of a bucket are copied at a time.
 const bucketThreads = 16
 
-// restoreBucket runs a trial in a temporary folder, and imports one of its buckets into the running store.
+// restoreBucket copies the bucket r.bucket from a restore point into the user's running store.
+//
+// A backup can only be restored as a whole. So this starts a temporary store, which serves its objects straight from
+// the backup at address, and copies the bucket from there through S3.
 func (r *restoring) restoreBucket(ctx context.Context, address string, repo *backend.Backend,
 	point *backup.Loaded) (err error) {
 	dir, err := os.MkdirTemp("", "ozone-restore-")
@@ -38,62 +41,91 @@ func (r *restoring) restoreBucket(ctx context.Context, address string, repo *bac
 		return err
 	}
 	defer func() { err = cmp.Or(err, os.RemoveAll(dir)) }()
-	r.folders = []string{dir}
-	r.ID = conf.Default().String("ozone.om.node.id")
-	// The import fails for each object of this bucket that cannot be read, and other buckets do not matter.
-	r.Incomplete = true
-	if result, err := r.restore(ctx, repo, point); err != nil {
+	if err := r.prepareTemporaryStore(ctx, dir, repo, point); err != nil {
 		return err
-	} else if slices.Contains(result.Excluded, r.bucket) {
+	}
+
+	source := s3import.Endpoint{AccessKey: rand.Text(), SecretKey: rand.Text()} // root of the temporary store
+	settings, err := r.temporaryStoreSettings(address, point, source)
+	if err != nil {
+		return err
+	}
+	temporary, err := standalone.Start(ctx, standalone.Options{DataDir: dir, Conf: settings})
+	if err != nil {
+		return err
+	}
+	defer func() { err = cmp.Or(err, temporary.Close()) }()
+	source.URL = temporary.Endpoint()
+
+	return r.copyBucket(ctx, temporary.Client(), source, point)
+}
+
+// prepareTemporaryStore restores the metadata and keys of a restore point into dir, for a store whose only purpose is
+// to serve r.bucket. It fails if the backup has left that bucket out.
+func (r *restoring) prepareTemporaryStore(ctx context.Context, dir string, repo *backend.Backend,
+	point *backup.Loaded) error {
+	r.folders = []string{dir}
+	// The temporary store will run with default settings, so its om must have the default id.
+	r.ID = conf.Default().String("ozone.om.node.id")
+	// Tolerate missing objects, since they may be in other buckets. If r.bucket lacks any, the copy will fail for them.
+	r.Incomplete = true
+
+	result, err := r.restore(ctx, repo, point)
+	if err != nil {
+		return err
+	}
+	if slices.Contains(result.Excluded, r.bucket) {
 		return fmt.Errorf("the restore point of %s has no objects of bucket %s, because the backup has left the "+
 			"bucket out (mini.backup.exclude)", timeOf(point.Point), r.bucket)
 	}
-	if err := r.addConfiguredKeys(point.Files[0].EncryptionKeys); err != nil {
-		return err
-	}
-	from := s3import.Endpoint{AccessKey: rand.Text(), SecretKey: rand.Text()}
-	settings, err := r.trialSettings(address, point, from)
-	if err != nil {
-		return err
-	}
-	trial, err := standalone.Start(ctx, standalone.Options{DataDir: dir, Conf: settings})
-	if err != nil {
-		return err
-	}
-	defer func() { err = cmp.Or(err, trial.Close()) }()
-	bucket, err := trial.Client().GetBucket(ctx, client.S3Bucket(r.bucket), "")
+	return r.addConfiguredKeys(baseOf(point).EncryptionKeys)
+}
+
+// copyBucket copies r.bucket into the user's running store, and prints the outcome. source and sourceS3 both lead to
+// the temporary store that serves the restore point.
+func (r *restoring) copyBucket(ctx context.Context, source *client.Client, sourceS3 s3import.Endpoint,
+	point *backup.Loaded) error {
+	bucket, err := source.GetBucket(ctx, client.S3Bucket(r.bucket), "")
 	if err != nil {
 		return fmt.Errorf("%w in the restore point of %s", err, timeOf(point.Point))
 	}
-	policy, err := takePolicy(ctx, trial.Client(), bucket)
+
+	// The import reads over plain HTTP on loopback, which many bucket policies deny. So take the policy off the source,
+	// and hand it to the import separately.
+	policy, err := detachPolicy(ctx, source, bucket)
 	if err != nil {
 		return err
 	}
-	from.URL = trial.Endpoint()
-	copied, err := r.importBucket(ctx, from, policy)
-	if left := leftBehind(bucket); err == nil && len(left) > 0 {
+	copied, err := r.importBucket(ctx, sourceS3, policy)
+	if err != nil {
+		return err
+	}
+
+	if left := leftBehind(bucket); len(left) > 0 {
 		fmt.Fprintf(r.Err, "Note: the bucket also had the following, which this command does not restore:\n  %s\n",
 			strings.Join(left, "\n  "))
 	}
-	return r.PrintIfOK(err, "Bucket %s has all versions of %s again; %d were copied.\n",
-		r.bucket, timeOf(point.Point), copied)
+	return r.Printf("Bucket %s has all versions of %s again; %d were copied.\n", r.bucket, timeOf(point.Point), copied)
 }
 
-// takePolicy removes the policy of a bucket in the trial, and returns the policy or nil. The trial is read over HTTP on
-// loopback, which many policies deny.
-func takePolicy(ctx context.Context, trial *client.Client, b client.Bucket) ([]byte, error) {
-	if _, has := b.Documents[client.DocumentPolicy]; !has {
+// detachPolicy removes the policy from a bucket, and returns that policy. It returns nil if the bucket has none.
+func detachPolicy(ctx context.Context, store *client.Client, bucket client.Bucket) ([]byte, error) {
+	if _, hasPolicy := bucket.Documents[client.DocumentPolicy]; !hasPolicy {
 		return nil, nil
 	}
-	policy, err := trial.GetBucketDocument(ctx, b.Ref(), client.DocumentPolicy, "")
-	if err == nil {
-		removal := client.BucketChange{Document: &client.Document{Kind: client.DocumentPolicy}}
-		_, err = trial.SetBucket(ctx, b.Ref(), removal, "")
+	policy, err := store.GetBucketDocument(ctx, bucket.Ref(), client.DocumentPolicy, "")
+	if err != nil {
+		return nil, err
 	}
+
+	// Setting a document without content deletes the document.
+	removal := client.BucketChange{Document: &client.Document{Kind: client.DocumentPolicy}}
+	_, err = store.SetBucket(ctx, bucket.Ref(), removal, "")
 	return policy.Content, err
 }
 
-// leftBehind describes what a bucket has, and what a copy through S3 does not carry.
+// leftBehind lists the settings and data of a bucket that are lost when the bucket is copied through the S3 API. Each
+// entry is a phrase for the user.
 func leftBehind(b client.Bucket) (left []string) {
 	add := func(has bool, format string, values ...any) {
 		if has {
@@ -112,12 +144,16 @@ func leftBehind(b client.Bucket) (left []string) {
 	return left
 }
 
-// addConfiguredKeys gives the trial the encryption keys of the restore point, and the configured keys.
-func (r *restoring) addConfiguredKeys(keys []byte) error {
-	if r.keysErr != nil { // the restore point usually has all keys
-		fmt.Fprintf(r.Err, "Warning: %v.\n", r.keysErr)
+// addConfiguredKeys rewrites the restored store's file of encryption keys, so that it has the keys from the user's
+// settings in addition to storedKeys, those from the restore point. r.restore must have read the settings before.
+func (r *restoring) addConfiguredKeys(storedKeys []byte) error {
+	if r.configuredKeysErr != nil {
+		// The configured keys could not be read. Go on, because the stored keys are usually enough.
+		fmt.Fprintf(r.Err, "Warning: %v.\n", r.configuredKeysErr)
 	}
-	// One key at a time, so that a key that conflicts with those of the restore point does not spoil the others.
+
+	// Each line is a key. Add them one at a time, and skip any that conflicts with the keys so far.
+	keys := storedKeys
 	for line := range bytes.Lines(r.configuredKeys) {
 		extended := slices.Concat(keys, []byte("\n"), line)
 		if _, err := sse.ParseKeyring(extended); err == nil {
@@ -130,9 +166,13 @@ func (r *restoring) addConfiguredKeys(keys []byte) error {
 	return os.WriteFile(filepath.Join(r.keysDir(), disks.SSEKey), keys, 0o600)
 }
 
-// trialSettings returns the settings of a trial that reads a backup, and has a root user. Of the user's settings, which
-// may name the files and ports of the running store, it takes only those of Vault and the authorities.
-func (r *restoring) trialSettings(address string, point *backup.Loaded, root s3import.Endpoint) (*conf.Config, error) {
+// temporaryStoreSettings returns the settings for a temporary store that serves a restore point from the backup at
+// address.
+//
+// It starts from the defaults, because the user's settings may name the files and ports of a running store. It copies
+// only what is needed to read the objects: the backup's password, the trusted CA certificates, and the access to Vault.
+func (r *restoring) temporaryStoreSettings(address string, point *backup.Loaded,
+	root s3import.Endpoint) (*conf.Config, error) {
 	given, err := r.OutgoingConfig()
 	if err != nil {
 		return nil, err
@@ -142,7 +182,7 @@ func (r *restoring) trialSettings(address string, point *backup.Loaded, root s3i
 		"mini.backup.password": given.String("mini.backup.password"),
 		authorities.Setting:    given.String(authorities.Setting),
 	}
-	if point.Files[0].Secure {
+	if baseOf(point).Secure { // the original store required authentication, but its root credentials are not backed up
 		values["ozone.security.enabled"] = "true"
 		values["mini.s3g.root.access.key"] = root.AccessKey
 		values["mini.s3g.root.secret.key"] = root.SecretKey
@@ -162,42 +202,70 @@ func (r *restoring) trialSettings(address string, point *backup.Loaded, root s3i
 	return settings, nil
 }
 
-// importBucket copies the bucket from the trial into the running store, and returns how many versions it has copied.
-// Objects that only the running store has are no reason to fail.
-func (r *restoring) importBucket(ctx context.Context, from s3import.Endpoint, policy []byte) (copied int64, _ error) {
-	to := s3import.Endpoint{URL: r.endpoint, AccessKey: cmp.Or(r.Variable("AWS_ACCESS_KEY_ID"), r.User, "ozone"),
-		SecretKey: cmp.Or(r.Variable("AWS_SECRET_ACCESS_KEY"), "any"), SessionToken: r.Variable("AWS_SESSION_TOKEN")}
-	trusted, err := r.Authorities()
+// importBucket copies r.bucket from the restored store at source into the user's running store, and gives the copy the
+// bucket policy. It returns the number of copied versions. It fails if the copy differs from the source afterwards.
+func (r *restoring) importBucket(ctx context.Context, source s3import.Endpoint, policy []byte) (copied int64, _ error) {
+	destination, err := r.destination()
 	if err != nil {
 		return 0, err
 	}
-	to.Authorities = trusted
+
 	differences := 0
 	report := func(d s3import.Difference) {
 		if d.Kind == s3import.Extra || d.Reason == s3import.WrittenByClient {
-			return
+			return // the running store may have objects of its own
 		}
 		fmt.Fprintln(r.Err, d)
 		if d.Kind != s3import.Note && !d.Accepted {
 			differences++
 		}
 	}
+
 	var progress s3import.Progress
 	bar := cli.NewProgress(r.Err, -1, "restoring")
 	defer bar.Close()
 	stopUpdates := ticks.Start(200*time.Millisecond, func(time.Time) { bar.Set(progress.CopiedBytes.Load()) })
 	defer stopUpdates()
-	// The import must accept two objections. Its check of the source fails because a trial has the id of its original,
-	// and its check of the quota because the owner of a bucket may not read that setting.
-	accepted := []string{"different source", "unchecked setting quota of " + r.bucket}
-	err = s3import.Run(ctx, s3import.Options{From: from, To: to, Buckets: []string{r.bucket}, Threads: bucketThreads,
-		Restore: true, Policy: policy, Accept: accepted, Report: report}, &progress)
-	switch {
-	case err != nil && !errors.Is(err, s3import.Incomplete): // for Incomplete, only the counted differences matter
+
+	err = s3import.Run(ctx, s3import.Options{
+		From: source, To: destination, Buckets: []string{r.bucket}, Threads: bucketThreads,
+		Restore: true, Policy: policy, Accept: waivedImportChecks(r.bucket), Report: report,
+	}, &progress)
+	// Incomplete may be due to differences that report has ignored, so our own count decides instead.
+	if err != nil && !errors.Is(err, s3import.Incomplete) {
 		return 0, err
-	case differences > 0:
+	}
+	if differences > 0 {
 		return 0, ozerr.New(s3import.Incomplete, "the bucket differs from the restore point as listed above. "+
 			"To start again, delete the bucket and repeat the command")
 	}
 	return progress.Copied.Load(), nil
+}
+
+// destination returns the S3 endpoint that --endpoint names, with the credentials from the environment. Without
+// credentials it uses placeholders, which suffice for a store that has no authentication.
+func (r *restoring) destination() (s3import.Endpoint, error) {
+	trusted, err := r.Authorities()
+	if err != nil {
+		return s3import.Endpoint{}, err
+	}
+	return s3import.Endpoint{
+		URL:          r.endpoint,
+		AccessKey:    cmp.Or(r.Variable("AWS_ACCESS_KEY_ID"), r.User, "ozone"),
+		SecretKey:    cmp.Or(r.Variable("AWS_SECRET_ACCESS_KEY"), "any"),
+		SessionToken: r.Variable("AWS_SESSION_TOKEN"),
+		Authorities:  trusted,
+	}, nil
+}
+
+// waivedImportChecks returns the checks of s3import that must not stop the restore of a bucket. s3import identifies
+// each check by a fixed text.
+func waivedImportChecks(bucket string) []string {
+	return []string{
+		// This check demands that the source is a different store than the destination. But a restored store has the
+		// same id as its original.
+		"different source",
+		// The quota cannot always be compared, because the owner of a bucket is not allowed to read it.
+		"unchecked setting quota of " + bucket,
+	}
 }

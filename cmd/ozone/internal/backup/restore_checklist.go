@@ -8,7 +8,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
-// whatToBring lists what a restored store lacks. release/helm/scripts/restore.sh cuts the output at its first words.
+// whatToBring returns a checklist of the things that are not in a backup, and that the operator must supply.
+//
+// Keep the words "Settings, and keys that are kept in Vault" as they are. release/helm/scripts/restore.sh searches for
+// them to replace the checklist with advice of its own.
 func whatToBring(hadHTTPS bool) string {
 	list := "\nSettings, and keys that are kept in Vault, are not in the backup. Bring along:\n"
 	if hadHTTPS {

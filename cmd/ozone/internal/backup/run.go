@@ -35,8 +35,11 @@ import (
 // attempts is how many rounds the command makes at most. Each has less to send than the one before.
 const attempts = 3
 
+// runOptions are the flags of "ozone backup run".
+type runOptions struct{ create, withoutKeys bool }
+
 func newRunCommand(s *cli.Session) *cobra.Command {
-	var create, withoutKeys bool
+	var o runOptions
 	cmd := &cobra.Command{
 		Use:   "run <repository>",
 		Short: "Add a restore point to a backup",
@@ -48,7 +51,7 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
   ozone backup run --new /mnt/usb/store1     # the first time
   ozone backup run /mnt/usb/store1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			// Most of the memory is buffers and lists without pointers, so collecting it often costs little.
+			// Save memory with frequent garbage collections. They are cheap, because most of the heap has no pointers.
 			oldPercent := debug.SetGCPercent(15)
 			defer debug.SetGCPercent(oldPercent)
 			settings, err := s.OutgoingConfig()
@@ -56,31 +59,45 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 				return err
 			}
 			return withStore(cmd.Context(), s, func(store backup.Store, om string) error {
-				if err := checkNoCopy(localStore(s, om)); err != nil {
-					return err
-				}
-				if store.EncryptionKeys, err = encryptionKeys(s, settings, om); err != nil {
-					return withCode(err)
-				}
-				if err := compareKeys(cmd.Context(), &store, withoutKeys); err != nil {
-					return err
-				}
-				cfg, err := backup.FromConf(settings)
-				if err != nil {
-					return err
-				}
-				cfg.Memory = cfg.Memory.Gateway() // the command often runs in the container of the store
-				err = runAsOwner(cmd.Context(), s, store, cfg, args[0], create)
-				if err != nil || withoutKeys {
-					return withCode(err)
-				}
-				return store.TryKeys(cmd.Context()) // only now, because a lost key must not prevent the backup
+				return o.backUp(cmd.Context(), s, settings, store, om, args[0])
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&create, "new", false, "begin a new backup if the repository is empty")
-	cmd.Flags().BoolVar(&withoutKeys, "without-keys", false, "do without the keys of server-side encryption")
+	cmd.Flags().BoolVar(&o.create, "new", false, "begin a new backup if the repository is empty")
+	cmd.Flags().BoolVar(&o.withoutKeys, "without-keys", false, "do without the keys of server-side encryption")
 	return cmd
+}
+
+// backUp adds a restore point of store, including its encryption keys, to the backup in repository.
+func (o runOptions) backUp(ctx context.Context, s *cli.Session, settings *conf.Config, store backup.Store,
+	omAddress, repository string) (err error) {
+	// A clone of a store must not write to the backup of its original.
+	if err := checkStoreIsOriginal(localStore(s, omAddress)); err != nil {
+		return err
+	}
+
+	if store.EncryptionKeys, err = encryptionKeys(s, settings, omAddress); err != nil {
+		return withCode(err)
+	}
+	if err := checkKeysMatchGateways(ctx, &store, o.withoutKeys); err != nil {
+		return err
+	}
+
+	cfg, err := backup.FromConf(settings)
+	if err != nil {
+		return err
+	}
+	// The command often shares a container with the store, so it takes only part of the memory: as much as a gateway.
+	cfg.Memory = cfg.Memory.Gateway()
+	if err := runAsOwner(ctx, s, store, cfg, repository, o.create); err != nil {
+		return withCode(err)
+	}
+
+	if o.withoutKeys {
+		return nil
+	}
+	// Test the keys against the objects last, because a lost key must not prevent the backup.
+	return store.TryKeys(ctx)
 }
 
 // runAsOwner makes a restore point. The files in a folder go to its owner, whose server may continue the backup.
@@ -99,18 +116,21 @@ func runAsOwner(ctx context.Context, s *cli.Session, store backup.Store, cfg bac
 	return cli.AsOwner(repository, write)
 }
 
-// localStore returns the store with an om if that store runs on this machine, and otherwise the zero value.
-func localStore(s *cli.Session, om string) discovery.Store {
-	for _, r := range discovery.Find(s.Running) {
-		if cli.SameOM(r.OM, om) || slices.Contains(slices.Collect(maps.Values(r.Cluster)), om) {
-			return r
+// localStore looks among the stores that run on this machine for the one that has an om at omAddress. It returns the
+// zero value if there is no such store.
+func localStore(s *cli.Session, omAddress string) discovery.Store {
+	runningStores := discovery.Find(s.Running)
+	for _, store := range runningStores {
+		clusterSettings := slices.Collect(maps.Values(store.Cluster)) // include the addresses of all oms of a cluster
+		if cli.SameOM(store.OM, omAddress) || slices.Contains(clusterSettings, omAddress) {
+			return store
 		}
 	}
 	return discovery.Store{}
 }
 
-// checkNoCopy keeps a copy of a store from adding the newest restore point to the backup of its original.
-func checkNoCopy(local discovery.Store) error {
+// checkStoreIsOriginal keeps a copy of a store from adding the newest restore point to the backup of its original.
+func checkStoreIsOriginal(local discovery.Store) error {
 	if local.Data == "" {
 		return nil
 	}
@@ -121,27 +141,31 @@ func checkNoCopy(local discovery.Store) error {
 		"original for good, delete the file %s in each of its folders, and restart it", local.Data, disks.CopyFile)
 }
 
-// withStore connects to the store, and calls f with it and the address of its first om.
-func withStore(ctx context.Context, s *cli.Session, f func(store backup.Store, om string) error) error {
+// withStore connects to the store, calls use with the store and the address of its first om, and disconnects.
+func withStore(ctx context.Context, s *cli.Session, use func(store backup.Store, omAddress string) error) error {
 	addresses, key, err := s.OMs("")
 	if err != nil {
 		return err
 	}
-	// This connection only serves to fail at once if no store runs. The backup needs a client of each single om.
-	_, disconnect, err := s.Connect(ctx, addresses, key)
+
+	// Probe the store with an ordinary connection, which fails at once if no store runs.
+	_, closeProbe, err := s.Connect(ctx, addresses, key)
 	if err != nil {
 		return err
 	}
+	probeErr := closeProbe()
+
+	// A backup must talk to each om individually, which an ordinary connection cannot do. So build our own client.
 	network := rpc.ClientOptions{Key: key}
 	om, err := omclient.New(addresses, omclient.Options{RPC: network})
-	disconnectErr := disconnect()
-	if err := errors.Join(err, disconnectErr); err != nil {
+	if err := errors.Join(err, probeErr); err != nil {
 		return err
 	}
-	nodes := dnclient.NewPool(dnclient.Options{RPC: network})
-	c := client.New(om, nodes, client.DefaultConfig())
-	err = f(backup.Store{Client: c, OMs: ombackup.AsSources(om.OMs())}, addresses[0])
-	closeErr := errors.Join(c.Close(), nodes.Close(), om.Close())
+	datanodes := dnclient.NewPool(dnclient.Options{RPC: network})
+	c := client.New(om, datanodes, client.DefaultConfig())
+
+	err = use(backup.Store{Client: c, OMs: ombackup.AsSources(om.OMs())}, addresses[0])
+	closeErr := errors.Join(c.Close(), datanodes.Close(), om.Close())
 	return cmp.Or(err, closeErr)
 }
 
@@ -165,10 +189,10 @@ func encryptionKeys(s *cli.Session, settings *conf.Config, om string) ([]byte, e
 	return keys, nil
 }
 
-// compareKeys checks that the backup will get every encryption key that a running gateway uses. On the way, it parses
-// store.EncryptionKeys into store.Keyring. optional is --without-keys: it accepts that no keys are known here, or
-// that no gateway runs.
-func compareKeys(ctx context.Context, store *backup.Store, optional bool) error {
+// checkKeysMatchGateways checks that the backup will get every encryption key that a running gateway uses. On the way,
+// it parses store.EncryptionKeys into store.Keyring. optional is --without-keys: it accepts that no keys are known
+// here, or that no gateway runs.
+func checkKeysMatchGateways(ctx context.Context, store *backup.Store, optional bool) error {
 	if store.EncryptionKeys == nil && optional {
 		return nil
 	} else if store.EncryptionKeys == nil {
@@ -191,7 +215,7 @@ func compareKeys(ctx context.Context, store *backup.Store, optional bool) error 
 	return nil
 }
 
-// run makes a restore point and checks the backup. It repeats both if another round may succeed.
+// run makes a restore point and checks the backup. After a failure it tries again, if another attempt may succeed.
 func run(ctx context.Context, s *cli.Session, store backup.Store, repo *backend.Backend, cfg backup.Config) error {
 	w, err := backup.NewWriter(ctx, store, repo, cfg)
 	if err != nil {
@@ -204,34 +228,47 @@ func run(ctx context.Context, s *cli.Session, store backup.Store, repo *backend.
 		bar.Set(int64(sent))
 	})
 	defer stopUpdates()
-	var total uint64
+
+	var totalSent uint64
 	for attempt := 1; ; attempt++ {
-		acceptLost := attempt == attempts // the last round makes its point even without the unreadable blocks
-		err := w.Round(ctx, acceptLost)
-		sent, _ := w.Progress()
-		total += sent
-		c, checkErr := w.Check(ctx) // also after a failure, because it may free space
-		lacksData := errors.Is(err, backup.ErrUnreadable) || len(c.Damage) > 0
-		mayFitNow := err != nil && c.Pruned > 0
-		again := lacksData || mayFitNow
-		err = cmp.Or(err, checkErr)
-		for _, name := range c.MendedKeys {
-			fmt.Fprintf(s.Err, "Warning: %s/%s was damaged, and is written again.\n", repo, name)
+		isLast := attempt == attempts
+		sent, worthRetrying, err := writeAndCheck(ctx, s, w, repo, isLast)
+		totalSent += sent
+		if err == nil {
+			break
 		}
-		for _, damage := range c.Damage {
-			fmt.Fprintf(s.Err, "Warning: %v. It is replaced, but older restore points may be incomplete.\n", damage)
-			err = cmp.Or(err, damage)
-		}
-		switch {
-		case err == nil:
-			bar.Close()
-			if len(cfg.Exclude) > 0 {
-				fmt.Fprintf(s.Err, "Note: the backup %s.\n", w.DescribeExcluded(ctx))
-			}
-			return s.Printf("Backed up the state of %s to %s; %s of objects were sent.\n", timeOf(w.Last()), repo,
-				humanize.IBytes(total))
-		case !again || attempt == attempts:
+		if isLast || !worthRetrying {
 			return err
 		}
 	}
+
+	bar.Close() // before the summary is printed
+	if len(cfg.Exclude) > 0 {
+		fmt.Fprintf(s.Err, "Note: the backup %s.\n", w.DescribeExcluded(ctx))
+	}
+	return s.Printf("Backed up the state of %s to %s; %s of objects were sent.\n", timeOf(w.Last()), repo,
+		humanize.IBytes(totalSent))
+}
+
+// writeAndCheck makes one attempt to write a restore point, and then checks the backup for damage. It returns the first
+// problem of either step, and whether another attempt may go better.
+func writeAndCheck(ctx context.Context, s *cli.Session, w *backup.Writer, repo *backend.Backend,
+	isLastAttempt bool) (sentBytes uint64, worthRetrying bool, _ error) {
+	acceptLost := isLastAttempt // a point without the unreadable blocks is better than no point
+	writeErr := w.Round(ctx, acceptLost)
+	sentBytes, _ = w.Progress()
+
+	// Check even after a failure: the check also prunes expired files, which frees space.
+	checked, checkErr := w.Check(ctx)
+	for _, name := range checked.MendedKeys {
+		fmt.Fprintf(s.Err, "Warning: %s/%s was damaged, and is written again.\n", repo, name)
+	}
+	for _, damage := range checked.Damage {
+		fmt.Fprintf(s.Err, "Warning: %v. It is replaced, but older restore points may be incomplete.\n", damage)
+	}
+
+	needsResending := errors.Is(writeErr, backup.ErrUnreadable) || len(checked.Damage) > 0
+	mayFitNow := writeErr != nil && checked.Pruned > 0
+	firstDamage := cmp.Or(checked.Damage...)
+	return sentBytes, needsResending || mayFitNow, cmp.Or(writeErr, checkErr, firstDamage)
 }

@@ -44,7 +44,7 @@ func TestBackupNeedsAllKeysOfTheGateways(t *testing.T) {
 	for keys, enough := range map[string]bool{
 		current + old: true, old + current + key("more", "I"): true, current: false, current + key("old", "I"): false,
 	} {
-		err := compareKeys(t.Context(), &backup.Store{Client: c, EncryptionKeys: []byte(keys)}, false)
+		err := checkKeysMatchGateways(t.Context(), &backup.Store{Client: c, EncryptionKeys: []byte(keys)}, false)
 		if (err == nil) != enough {
 			t.Errorf("with the keys %q: %v", keys, err)
 		}
@@ -53,10 +53,10 @@ func TestBackupNeedsAllKeysOfTheGateways(t *testing.T) {
 
 func TestCopyOfAStoreIsNotBackedUp(t *testing.T) {
 	local := discovery.Store{Data: t.TempDir()}
-	if err := errors.Join(checkNoCopy(local), os.WriteFile(filepath.Join(local.Data, "copy-of"), nil, 0o600)); err != nil {
+	if err := errors.Join(checkStoreIsOriginal(local), os.WriteFile(filepath.Join(local.Data, "copy-of"), nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if checkNoCopy(local) == nil {
-		t.Error("checkNoCopy accepts a store that is marked as a copy")
+	if checkStoreIsOriginal(local) == nil {
+		t.Error("checkStoreIsOriginal accepts a store that is marked as a copy")
 	}
 }

@@ -16,36 +16,46 @@ import (
 )
 
 // StoreConfig returns the configuration for calls to a store. host is the om in the command's URI, or "".
-// A store on this machine announces its address and its admin key. If the command goes to such a store, both are added.
+//
+// Stores that run on this machine publish their address and admin key in a file. If the command is meant for such a
+// store, the result includes that address and key, so that the user need not configure them.
 func (s *Session) StoreConfig(host string) (*conf.Config, error) {
-	c, err := s.Config()
+	config, err := s.Config()
 	if err != nil {
 		return nil, err
 	}
-	stores := discovery.Find(s.Running)
-	service, err := c.Service()
-	if err != nil {
-		return c, nil // OMs reports the error
+	localStores := discovery.Find(s.Running)
+	if len(localStores) == 0 || configuresService(config) {
+		return config, nil
 	}
-	if len(stores) == 0 || service != "" { // a configured service names its oms itself
-		return c, nil
-	}
-	addresses, err := s.omAddresses(c, host)
+	addresses, err := s.omAddresses(config, host)
 	if err != nil {
 		return nil, err
 	}
+
 	isOnCommandLine := s.om != "" || host != ""
-	if !isOnCommandLine && !c.IsSet(OMAddressKey) { // addresses[0] is only the default
-		store, err := s.defaultStore(stores, addresses[0])
-		if err != nil {
-			return nil, err
+	userChoseAddress := isOnCommandLine || config.IsSet(OMAddressKey)
+	if userChoseAddress {
+		i := indexOfStore(localStores, addresses[0])
+		if i < 0 {
+			return config, nil // not a local store
 		}
-		return s.withRunningStore(c, store)
+		return s.withRunningStore(config, localStores[i])
 	}
-	if i := indexOfStore(stores, addresses[0]); i >= 0 {
-		return s.withRunningStore(c, stores[i])
+
+	defaultAddress := addresses[0]
+	store, err := s.defaultStore(localStores, defaultAddress)
+	if err != nil {
+		return nil, err
 	}
-	return c, nil
+	return s.withRunningStore(config, store)
+}
+
+// configuresService reports whether the settings define an om service, which is a named list of om addresses. An
+// invalid definition counts too. Its error is reported later, when the command looks up the addresses.
+func configuresService(config *conf.Config) bool {
+	service, err := config.Service()
+	return err != nil || service != ""
 }
 
 // defaultStore chooses a running store for a command that names no address. A single store is used wherever it listens.
@@ -68,14 +78,21 @@ func (s *Session) defaultStore(stores []discovery.Store, defaultAddress string) 
 	return stores[atDefault], nil
 }
 
-// indexOfStore returns the index of the store whose om has this address, or -1.
+// indexOfStore returns the index of the local store that an om address refers to, or -1.
+//
+// If no store listens at the default address, that address refers to the first store that is part of a cluster. A
+// single server may have grown into that cluster, and still have the default address in its settings.
 func indexOfStore(stores []discovery.Store, address string) int {
-	i := slices.IndexFunc(stores, func(r discovery.Store) bool { return SameOM(r.OM, address) })
-	if i < 0 && SameOM("localhost:9862", address) {
-		// A server that has grown into a cluster may still have the default address in its settings.
-		return slices.IndexFunc(stores, func(r discovery.Store) bool { return r.Cluster != nil })
+	listensThere := func(store discovery.Store) bool { return SameOM(store.OM, address) }
+	if i := slices.IndexFunc(stores, listensThere); i >= 0 {
+		return i
 	}
-	return i
+
+	const defaultAddress = "localhost:9862"
+	if !SameOM(defaultAddress, address) {
+		return -1
+	}
+	return slices.IndexFunc(stores, func(store discovery.Store) bool { return store.Cluster != nil })
 }
 
 func (s *Session) hasListener(address string) bool { return s.Listens != nil && s.Listens(address) }
@@ -107,16 +124,19 @@ func (s *Session) withRunningStore(c *conf.Config, store discovery.Store) (*conf
 // machine, or else "". host is as in StoreConfig.
 func (s *Session) RunningS3(host string) string { return ForPeople(s.runningStore(host).S3) }
 
-// runningStore finds the command's store among those that run on this machine, and returns its announcement.
-// For any other store, it returns the zero value. host is the om in the command's URI, or "".
+// runningStore describes the store that the command calls, if that store runs on this machine. Otherwise it returns the
+// zero value. host is the om in the command's URI, or "".
 func (s *Session) runningStore(host string) discovery.Store {
+	// Resolve the store's address again. The command has done so before, and has printed any notes and errors then.
 	quiet := *s
-	quiet.Err = io.Discard   // the command has already said which store it uses
-	quiet.ThisMachine = true // store.OM below is the address of this machine, not those of the cluster's oms
+	quiet.Err = io.Discard
+	// Local stores are listed by their address on this machine. Ask for that address even if the store is a cluster.
+	quiet.ThisMachine = true
 	addresses, _, err := quiet.OMs(host)
 	if err != nil {
-		return discovery.Store{} // the command has already reported that
+		return discovery.Store{}
 	}
+
 	for _, store := range discovery.Find(s.Running) {
 		if SameOM(store.OM, addresses[0]) {
 			return store

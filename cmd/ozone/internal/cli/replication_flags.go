@@ -2,7 +2,6 @@ package cli
 
 import (
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -28,33 +27,55 @@ func ReplicationFlags(f *pflag.FlagSet, config *client.ReplicationConfig, what s
 	f.FuncP("type", "t", "`type` of replication: RATIS for copies, EC for erasure coding", set(&kind))
 }
 
-// replicationConfig returns what the values of --type and --replication stand for. Each may be "".
-func replicationConfig(kind, value string) (c client.ReplicationConfig, err error) {
-	// RATIS is Ozone's name for whole copies, and EC is erasure coding.
-	copies, copiesErr := ParseCopies(value)
-	isDefault := value == "" || value == "DEFAULT"
-	impliesRatis := kind == "" && copiesErr == nil // as in "-r THREE" without --type
-	switch {
-	case kind == "STAND_ALONE" || kind == "CHAINED":
-		return c, ozerr.New(ozerr.NotSupported, "replication type %s; use RATIS or EC", kind)
-	case !slices.Contains([]string{"", "RATIS", "EC"}, kind):
-		return c, errors.New("use RATIS or EC")
-	case kind == "" && isDefault:
-		return c, nil
-	case kind == "EC" && value == "":
+// replicationConfig parses the flags --type (kind) and --replication (value). A flag that was not given is "".
+func replicationConfig(kind, value string) (client.ReplicationConfig, error) {
+	switch kind {
+	case "":
+		return inferReplication(value)
+	case "RATIS": // Ozone's name for whole copies
+		return copiesConfig(value)
+	case "EC":
+		return erasureCodingConfig(value)
+	case "STAND_ALONE", "CHAINED":
+		return client.ReplicationConfig{}, ozerr.New(ozerr.NotSupported, "replication type %s; use RATIS or EC", kind)
+	}
+	return client.ReplicationConfig{}, errors.New("use RATIS or EC")
+}
+
+// inferReplication parses a value of --replication that comes without --type. The value can be a number of copies or a
+// scheme of erasure coding. An empty result selects the store's default.
+func inferReplication(value string) (client.ReplicationConfig, error) {
+	if value == "" || value == "DEFAULT" {
+		return client.ReplicationConfig{}, nil
+	}
+	if config, err := copiesConfig(value); err == nil {
+		return config, nil
+	}
+	config, err := erasureCodingConfig(value)
+	if err != nil { // list the valid values of both types
+		return config, errors.New("use ONE, THREE, auto, or a scheme such as rs-4-2-1024k")
+	}
+	return config, nil
+}
+
+// copiesConfig parses a value of --replication as a number of whole copies, without erasure coding.
+func copiesConfig(value string) (client.ReplicationConfig, error) {
+	copies, err := ParseCopies(value)
+	return client.ReplicationConfig{Replication: copies, Scheme: client.SchemeNone}, err
+}
+
+// erasureCodingConfig parses a value of --replication as a scheme of erasure coding. The default is "auto".
+func erasureCodingConfig(value string) (client.ReplicationConfig, error) {
+	if value == "" {
 		return client.ReplicationConfig{Scheme: client.SchemeAuto}, nil
-	case kind == "RATIS" || impliesRatis:
-		return client.ReplicationConfig{Replication: copies, Scheme: client.SchemeNone}, copiesErr
 	}
-	// The type is EC or missing, and only a scheme of erasure coding is left as a valid value.
-	c.Scheme, err = client.SchemeName(value)
-	switch {
-	case err == nil && c.Scheme != client.SchemeNone:
-		return c, nil
-	case kind == "EC":
-		return c, errors.New("use auto, or a scheme such as rs-4-2-1024k with 2 to 16 data and 1 to 4 parity shards")
+	scheme, err := client.SchemeName(value)
+	config := client.ReplicationConfig{Scheme: scheme}
+	if err != nil || scheme == client.SchemeNone {
+		return config, errors.New(
+			"use auto, or a scheme such as rs-4-2-1024k with 2 to 16 data and 1 to 4 parity shards")
 	}
-	return c, errors.New("use ONE, THREE, auto, or a scheme such as rs-4-2-1024k")
+	return config, nil
 }
 
 // ParseCopies returns ONE or THREE for a value of --replication, and "" for none.

@@ -75,9 +75,10 @@ func (f *files) checkRedundancy(ctx context.Context, from client.KeyRef, to clie
 	return nil
 }
 
-// move renames keys, a folder one key after the other.
+// move implements -mv within a bucket. Moving a folder is not atomic, because its keys are renamed one by one.
 func move(ctx context.Context, f *files, _ flags, args []string) error {
-	return f.transfer(ctx, args, false, func(from, to client.KeyRef) error {
+	const overwrite = false
+	return f.transfer(ctx, args, overwrite, func(from, to client.KeyRef) error {
 		if from.BucketRef != to.BucketRef {
 			return errOtherBucket
 		}

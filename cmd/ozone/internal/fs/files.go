@@ -145,40 +145,50 @@ func (f *files) list(ctx context.Context, p location, do func(file) error) error
 	return f.listNamed(ctx, p, func() { f.reportFailure(pathError(p, errNoFileName)) }, do)
 }
 
-// listNamed calls do for each entry of the folder p: for the volumes of the root, the buckets of a volume, or the files
-// and subfolders in a bucket. It calls onUnnamed instead for an entry whose name in the folder would be empty.
-func (f *files) listNamed(ctx context.Context, p location, onUnnamed func(), do func(file) error) error {
+// listNamed calls do for each entry of the folder dir: for the volumes of the root, the buckets of a volume, or the
+// files and subfolders in a bucket. For an entry whose name would be empty, it calls onUnnamed instead.
+func (f *files) listNamed(ctx context.Context, dir location, onUnnamed func(), do func(file) error) error {
 	switch {
-	case p.Volume == "":
+	case dir.Volume == "":
 		return cli.Volumes(ctx, f.store, "").Each(func(v client.Volume) error {
-			return do(file{location: p.child(v.Name), folder: true, modified: v.Modified, owner: v.Owner})
+			return do(file{location: dir.child(v.Name), folder: true, modified: v.Modified, owner: v.Owner})
 		})
-	case p.Bucket == "":
-		volume := p.BucketRef().Volume
+	case dir.Bucket == "":
+		volume := dir.BucketRef().Volume
 		return cli.Buckets(ctx, f.store, volume, "").Each(func(b client.Bucket) error {
-			return do(file{location: p.child(b.NameIn(volume)), folder: true, modified: b.Modified, owner: b.Owner})
+			return do(file{location: dir.child(b.NameIn(volume)), folder: true, modified: b.Modified, owner: b.Owner})
 		})
 	}
+	return f.listInBucket(ctx, dir, onUnnamed, do)
+}
+
+// listInBucket calls do for each file and subfolder of dir, which is a bucket or a folder in a bucket.
+//
+// Some valid S3 keys give an entry with an empty name, which no path can reach. For those it calls onUnnamed instead.
+func (f *files) listInBucket(ctx context.Context, dir location, onUnnamed func(), do func(file) error) error {
 	prefix := ""
-	if p.Key != "" {
-		prefix = p.Key + "/"
+	if dir.Key != "" {
+		prefix = dir.Key + "/"
 	}
-	return f.keys(ctx, p, prefix, "/", func(name string, o *client.ObjectInfo) error {
-		inside := p.child(strings.TrimPrefix(name, prefix))
-		hasContent := o != nil && o.Size != 0
-		switch {
-		case name == prefix && !hasContent: // the empty key of this folder
+	return f.keys(ctx, dir, prefix, "/", func(key string, object *client.ObjectInfo) error {
+		if key == prefix {
+			// An empty object "dir/" only marks the folder. With content, it is a file without a name.
+			if object != nil && object.Size != 0 {
+				onUnnamed()
+			}
 			return nil
-		// Two kinds of entries have an empty name, so that no path can reach them: an object "dir/" with content, and
-		// the folder before the slash of a key such as "/a".
-		case name == prefix, inside.Key == p.Key:
+		}
+
+		child := dir.child(strings.TrimPrefix(key, prefix))
+		if child.Key == dir.Key {
+			// The name has added nothing to the path. For example, the key "/a" lies in a subfolder named "".
 			onUnnamed()
 			return nil
-		case o == nil: // a common prefix, which is a subfolder
-			return do(file{location: inside, folder: true})
-		default:
-			return do(fileOf(inside, *o))
 		}
+		if object == nil { // a common prefix, which is a subfolder
+			return do(file{location: child, folder: true})
+		}
+		return do(fileOf(child, *object))
 	})
 }
 
@@ -228,58 +238,78 @@ func eachInOrder(page client.Listing, do func(string, *client.ObjectInfo) error)
 // expand returns the files and folders that an argument names. If nothing has exactly that name, the last part of the
 // path may be a pattern with *, ? or [].
 func (f *files) expand(ctx context.Context, arg string) ([]file, error) {
-	p, err := parse(arg)
+	loc, err := parse(arg)
 	if err != nil {
 		return nil, err
 	}
-	found, err := f.statAsWritten(ctx, p, arg)
-	if err == nil {
-		return []file{found}, nil
+
+	exactMatch, statErr := f.statAsWritten(ctx, loc, arg)
+	switch {
+	case statErr == nil:
+		return []file{exactMatch}, nil
+	case errors.Is(statErr, errNotFound) && hasUnsupportedPattern(loc):
+		return nil, pathError(loc, errPattern)
+	case strings.ContainsAny(loc.base(), "*?["):
+		return f.glob(ctx, loc)
 	}
-	// Hadoop also expands {a,b}, and patterns in folders. Those are not supported, and get an error that says so.
-	hasAlternatives, _ := path.Match("*{*,*}*", p.base()) // a comma between braces
-	hasOtherPattern := hasAlternatives || strings.Contains(p.parent().String(), "*")
-	if errors.Is(err, errNotFound) && hasOtherPattern {
-		return nil, pathError(p, errPattern)
-	}
-	if !strings.ContainsAny(p.base(), "*?[") {
-		return nil, err
-	}
-	var matches []file
-	// The listing skips entries with an empty name, such as an object "dir/" with content. That is an error only if the
-	// pattern matches the empty name, as * does.
+	return nil, statErr
+}
+
+// hasUnsupportedPattern reports whether a path has a pattern that Hadoop expands, but we do not: alternatives such as
+// {a,b}, or a * in the name of a parent folder.
+func hasUnsupportedPattern(loc location) bool {
+	const commaBetweenBraces = "*{*,*}*" // to path.Match, braces and commas are ordinary characters
+	hasAlternatives, _ := path.Match(commaBetweenBraces, loc.base())
+	return hasAlternatives || strings.Contains(loc.parent().String(), "*")
+}
+
+// glob returns the files and folders that match a path whose last part is a pattern. It fails if nothing matches. If
+// the listing fails, it returns the matches so far along with the error.
+func (f *files) glob(ctx context.Context, loc location) ([]file, error) {
+	dir := loc.parent()
+	pattern := loc.base()
+
+	// The listing has to skip entries with an empty name, such as an object "dir/" with content. Tell the user only if
+	// the pattern asks for such an entry, as * does.
 	onUnnamed := func() {
-		if isMeant, _ := path.Match(p.base(), ""); isMeant {
-			f.reportFailure(pathError(p.parent(), errNoFileName))
+		if matchesEmptyName, _ := path.Match(pattern, ""); matchesEmptyName {
+			f.reportFailure(pathError(dir, errNoFileName))
 		}
 	}
-	err = f.listNamed(ctx, p.parent(), onUnnamed, func(entry file) error {
-		ok, err := path.Match(p.base(), entry.base())
-		if ok {
+	var matches []file
+	err := f.listNamed(ctx, dir, onUnnamed, func(entry file) error {
+		isMatch, err := path.Match(pattern, entry.base())
+		if isMatch {
 			matches = append(matches, entry)
 		}
 		return err
 	})
-	if err == nil && len(matches) == 0 {
-		err = pathError(p, errNotFound)
+	if err != nil {
+		return matches, asNotFound(loc, err)
 	}
-	return matches, asNotFound(p, err)
+	if len(matches) == 0 {
+		return nil, pathError(loc, errNotFound)
+	}
+	return matches, nil
 }
 
-// statAsWritten is like stat, but respects the slashes in the argument arg, which parse has dropped from its location
-// p. In S3, a//b and a/b are different keys, and there can be an object a beside the folder a/.
-func (f *files) statAsWritten(ctx context.Context, p location, arg string) (file, error) {
-	stat := f.stat
-	if strings.HasSuffix(arg, "/") && p.Key != "" {
-		stat = f.statFolder
+// statAsWritten looks up a path exactly as the user has typed it. cleaned is the parsed form of the same path, without
+// doubled and trailing slashes.
+//
+// Those slashes matter in S3: a//b and a/b are different keys, and an object "a" can exist beside a folder "a/".
+func (f *files) statAsWritten(ctx context.Context, cleaned location, typed string) (file, error) {
+	lookUp := f.stat
+	if strings.HasSuffix(typed, "/") && cleaned.Key != "" {
+		lookUp = f.statFolder
 	}
-	// The key as it was typed (a//b) is tried first, and the cleaned key (a/b) only if that does not exist.
-	if written := p.withKeyOf(arg); written.Key != p.Key {
-		if found, err := stat(ctx, written); !errors.Is(err, errNotFound) {
+
+	// Try a//b first, and fall back to a/b only if a//b does not exist.
+	if literal := cleaned.withKeyOf(typed); literal.Key != cleaned.Key {
+		if found, err := lookUp(ctx, literal); !errors.Is(err, errNotFound) {
 			return found, err
 		}
 	}
-	return stat(ctx, p)
+	return lookUp(ctx, cleaned)
 }
 
 // walk calls do for a file, or for everything below a folder.

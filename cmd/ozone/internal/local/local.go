@@ -138,37 +138,63 @@ func (s service) Close() error {
 	return s.Cluster.Close()
 }
 
-// configure adds the defaults of the command, and sets the keys for which flags are given.
+// configure applies the command's flags to c. The default of a flag becomes the default of its setting, and a flag
+// that the user has given overrides the setting.
 func configure(c *conf.Config, flags *pflag.FlagSet) error {
-	const s3 = "ozone.s3g.http-address"
-	const om = cli.OMAddressKey
-	byDefault := func(flag string) string { return flags.Lookup(flag).DefValue }
+	const s3Address = "ozone.s3g.http-address"
+	const omAddress = cli.OMAddressKey
+	defaultOf := func(flag string) string { return flags.Lookup(flag).DefValue }
 	if err := c.SetDefaults(map[string]string{
-		s3:               net.JoinHostPort(byDefault("host"), byDefault("s3g-port")),
-		om:               net.JoinHostPort(byDefault("host"), byDefault("om-port")),
-		"mini.log.level": byDefault("log-level"),
+		s3Address:        net.JoinHostPort(defaultOf("host"), defaultOf("s3g-port")),
+		omAddress:        net.JoinHostPort(defaultOf("host"), defaultOf("om-port")),
+		"mini.log.level": defaultOf("log-level"),
 	}); err != nil {
 		return err
 	}
-	for _, f := range []struct{ flag, key string }{
-		{"s3g-port", s3}, {"om-port", om}, {"host", s3}, {"host", om},
-		{"replication", "ozone.server.default.replication"}, {"log-level", "mini.log.level"},
-	} {
-		if !flags.Changed(f.flag) {
+
+	overrides := []struct {
+		flag, key string
+		merge     func(setting, flagValue string) string // nil if the flag replaces the whole setting
+	}{
+		{"s3g-port", s3Address, replacePort},
+		{"om-port", omAddress, replacePort},
+		{"host", s3Address, replaceHost}, // --host applies to both addresses
+		{"host", omAddress, replaceHost},
+		{"replication", "ozone.server.default.replication", nil},
+		{"log-level", "mini.log.level", nil},
+	}
+	for _, override := range overrides {
+		if !flags.Changed(override.flag) {
 			continue
 		}
-		value := flags.Lookup(f.flag).Value.String()
-		if f.key == s3 || f.key == om { // the flag replaces one half of the address
-			host, port, _ := net.SplitHostPort(cmp.Or(c.String(f.key), "127.0.0.1:0")) // conf has checked the address
-			if f.flag == "host" {
-				value = net.JoinHostPort(cmp.Or(value, host), port)
-			} else {
-				value = net.JoinHostPort(host, value)
-			}
+		value := flags.Lookup(override.flag).Value.String()
+		if override.merge != nil {
+			value = override.merge(c.String(override.key), value)
 		}
-		if err := c.Set(f.key, value, "command line --"+f.flag); err != nil {
+		if err := c.Set(override.key, value, "command line --"+override.flag); err != nil {
 			return cli.Usagef("%v", err)
 		}
 	}
 	return nil
+}
+
+// replacePort returns address with another port.
+func replacePort(address, newPort string) string {
+	host, _ := splitAddress(address)
+	return net.JoinHostPort(host, newPort)
+}
+
+// replaceHost returns address with another host. An empty newHost keeps the old host.
+func replaceHost(address, newHost string) string {
+	oldHost, port := splitAddress(address)
+	return net.JoinHostPort(cmp.Or(newHost, oldHost), port)
+}
+
+// splitAddress splits the value of an address setting. An empty value stands for any free port on loopback.
+func splitAddress(address string) (host, port string) {
+	if address == "" {
+		return "127.0.0.1", "0"
+	}
+	host, port, _ = net.SplitHostPort(address) // package conf has validated the address
+	return host, port
 }

@@ -89,7 +89,7 @@ func newImportCommand(s *cli.Session) *cobra.Command {
 			r := newImportReport(s, &p)
 			o.Report = r.difference
 			if zipped != nil {
-				err = s3import.Exported(cmd.Context(), zipped, o, &p)
+				err = s3import.RunFromExport(cmd.Context(), zipped, o, &p)
 			} else {
 				err = s3import.Run(cmd.Context(), o, &p)
 			}

@@ -70,6 +70,7 @@ func NewReplicateCommand(s *cli.Session) *cobra.Command {
 			}))
 }
 
+// newAddTargetCommand returns "ozone replicate add". The "key" in its long help is the access key for the other store.
 func newAddTargetCommand(s *cli.Session) *cobra.Command {
 	var o replication.RuleOptions
 	var region string
@@ -83,7 +84,8 @@ OZONE_TARGET_SECRET_KEY.
 
   ozone replicate add photos https://KEY:SECRET@site2.example.com/photos`,
 		RunE: s.OnURI(cli.ParseS3Bucket, func(ctx context.Context, uri cli.URI, c cli.Cluster, args []string) error {
-			address, err := parseTarget(args[0])
+			targetURL := args[0] // OnURI has taken <bucket> off the arguments, and parsed it into uri
+			address, err := parseTarget(targetURL)
 			if err != nil {
 				return err
 			}

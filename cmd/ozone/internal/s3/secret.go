@@ -161,17 +161,18 @@ func printSecret(w io.Writer, name, secret string, export bool) {
 	fmt.Fprintf(w, "awsAccessKey=%s\nawsSecret=%s\n", name, secret)
 }
 
-// onSecrets returns the RunE of a command that manages secrets. If the store is open, the command prints Ozone's
-// message and succeeds. Scripts that set up both modes rely on it.
-func onSecrets(s *cli.Session, f func(context.Context, cli.Cluster) error) func(*cobra.Command, []string) error {
+// onSecrets returns the RunE of a command that manages S3 secrets. It connects to the store and calls run.
+func onSecrets(s *cli.Session, run func(context.Context, cli.Cluster) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
-		err := s.WithCluster(cmd.Context(), "", f)
-		if !isOpenMode(s, err) {
-			return err
+		err := s.WithCluster(cmd.Context(), "", run)
+		if isOpenMode(s, err) {
+			// The store runs without authentication, and so has no secrets. Like Apache Ozone, we print an error but
+			// exit with 0. Scripts that set up stores both with and without security rely on that.
+			fmt.Fprintf(s.Err, "Error: '%s' operation works only when security is enabled. "+
+				"To enable security set ozone.security.enabled to true.\n", cmd.CommandPath())
+			return nil
 		}
-		fmt.Fprintf(s.Err, "Error: '%s' operation works only when security is enabled. "+
-			"To enable security set ozone.security.enabled to true.\n", cmd.CommandPath())
-		return nil
+		return err
 	}
 }
 

@@ -58,8 +58,10 @@ func certificates(dir string) (map[string]string, error) {
 		"mini.s3g.tls.key.file": strings.Join(keys, ",")}, nil
 }
 
-// hasCertificate reports whether a folder names a certificate and its key. Broken links count, so that the start fails
-// when it reads them. A key alone is a mistake only in the top folder.
+// hasCertificate reports whether a folder contains a certificate and its private key. Half a pair is an error. isTop
+// says that folder is the certificate directory itself, rather than one of its subfolders.
+//
+// Only the file names are checked. A broken link thus counts as present, and fails the start when it is read.
 func hasCertificate(folder string, isTop bool) (bool, error) {
 	names, err := presence.Names(folder)
 	if err != nil {
@@ -67,7 +69,10 @@ func hasCertificate(folder string, isTop bool) (bool, error) {
 	}
 	hasCert := slices.Contains(names, certificateFile)
 	hasKey := slices.Contains(names, keyFile)
-	if !hasCert && !isTop {
+
+	// Subfolders only add optional certificates for further host names. Without a certificate a subfolder is ignored,
+	// whatever else it contains.
+	if !isTop && !hasCert {
 		return false, nil
 	}
 	if hasCert != hasKey {

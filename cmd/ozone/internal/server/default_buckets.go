@@ -58,29 +58,36 @@ func defaultBuckets(list string) ([]newBucket, error) {
 	return buckets, nil
 }
 
-// folderBuckets returns a bucket for each empty folder in the data directory: compose files
-// create buckets with "mkdir -p /data/bucket1" before the server starts. withFiles are the other folders that look
-// like buckets.
-func folderBuckets(dir string) (buckets []newBucket, withFiles []string, _ error) {
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) {
+// folderBuckets returns a bucket for each empty folder in the data directory. This supports compose files that create
+// their buckets with "mkdir -p /data/bucket1".
+//
+// Folders that contain files do not become buckets. Their paths are returned in nonEmpty, for a warning. If dir can be
+// listed only in part, the results for that part come along with the error.
+func folderBuckets(dir string) (buckets []newBucket, nonEmpty []string, _ error) {
+	entries, listErr := os.ReadDir(dir)
+	if errors.Is(listErr, fs.ErrNotExist) {
 		return nil, nil, nil
 	}
-	for _, e := range entries {
-		if !e.IsDir() || !s3buckets.ValidName(e.Name()) {
+	for _, entry := range entries {
+		name := entry.Name()
+		if !entry.IsDir() || !s3buckets.ValidName(name) {
 			continue
 		}
-		inside, folderErr := os.ReadDir(filepath.Join(dir, e.Name()))
-		switch {
-		case folderErr != nil:
+		folder := filepath.Join(dir, name)
+		contents, err := os.ReadDir(folder)
+		if err != nil {
 			continue // a folder that cannot be read belongs to something else
-		case !slices.ContainsFunc(inside, isVisible): // a folder with only hidden files counts as empty
-			buckets = append(buckets, newBucket{name: e.Name(), access: "none"})
-		case !strings.HasPrefix(e.Name(), "datanode-"): // the store's own folders also have valid bucket names
-			withFiles = append(withFiles, filepath.Join(dir, e.Name()))
+		}
+
+		isEmpty := !slices.ContainsFunc(contents, isVisible) // hidden files do not count
+		belongsToStore := strings.HasPrefix(name, "datanode-")
+		if isEmpty {
+			buckets = append(buckets, newBucket{name: name, access: "none"})
+		} else if !belongsToStore {
+			nonEmpty = append(nonEmpty, folder)
 		}
 	}
-	return buckets, withFiles, err
+	return buckets, nonEmpty, listErr
 }
 
 // isVisible is false for a file like .gitkeep, without which a repository cannot have an empty folder.
@@ -107,14 +114,18 @@ func watchFolders(ctx context.Context, c *client.Client, dir string) (stop func(
 	})
 }
 
-// createAll creates the buckets, and removes their empty folders in dir.
-func createAll(ctx context.Context, c *client.Client, dir string, buckets []newBucket) error {
-	for _, b := range buckets {
-		if err := create(ctx, c, b); err != nil {
+// createAll creates the buckets that the user has requested for the start of the server.
+//
+// One way to request a bucket is to make an empty folder in dataDir. Such a folder is removed once its bucket exists.
+// dataDir is "" for a store on several disks, which does not offer that way.
+func createAll(ctx context.Context, c *client.Client, dataDir string, buckets []newBucket) error {
+	for _, bucket := range buckets {
+		if err := create(ctx, c, bucket); err != nil {
 			return err
 		}
-		if dir != "" {
-			_ = os.Remove(filepath.Join(dir, b.name)) // a bucket from a variable may have no folder
+		if dataDir != "" {
+			// There may be no folder, because buckets can also be requested with MINIO_DEFAULT_BUCKETS.
+			_ = os.Remove(filepath.Join(dataDir, bucket.name))
 		}
 	}
 	return nil

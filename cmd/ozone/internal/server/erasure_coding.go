@@ -11,30 +11,38 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/conf"
 )
 
-// configureSchemes translates MinIO's variables for storage classes, such as EC:2, into schemes of erasure coding. The
-// user's own settings take precedence. mostShards returns the largest possible number of shards for a given parity.
-func configureSchemes(c *conf.Config, env *environment, mostShards func(parity int) int) error {
-	const classes = "mini.s3g.storage.classes"
-	// That setting is a list of CLASS=scheme, to which the variable for reduced redundancy adds one entry.
-	classesPrefix := strings.Join(append(c.Strings(classes), "REDUCED_REDUNDANCY="), ",")
-	setFrom := func(variable, key, prefix string) error {
+// configureErasureCoding translates MinIO's environment variables for the two storage classes into our settings.
+// mostShards returns how many shards a stripe with a given parity can have in this store.
+func configureErasureCoding(c *conf.Config, env *environment, mostShards func(parity int) int) error {
+	// translate converts a variable such as EC:2 into a scheme, and sets key to format(scheme).
+	translate := func(variable, key string, format func(scheme string) string) error {
 		value := env.get(variable)
 		if value == "" {
 			return nil
 		}
 		scheme, err := schemeOf(value, mostShards)
-		if err == nil {
-			err = env.apply(c, variable, map[string]string{key: prefix + scheme})
-		}
 		if err != nil {
+			return cli.Usagef("%s: %v", variable, err)
+		}
+		// If the user has set the key directly, apply keeps that value and warns.
+		if err := env.apply(c, variable, map[string]string{key: format(scheme)}); err != nil {
 			return cli.Usagef("%s: %v", variable, err)
 		}
 		return nil
 	}
-	if err := setFrom("MINIO_STORAGE_CLASS_STANDARD", "mini.om.encoding.default", ""); err != nil {
+
+	// The standard class becomes the store's default scheme.
+	asIs := func(scheme string) string { return scheme }
+	if err := translate("MINIO_STORAGE_CLASS_STANDARD", "mini.om.encoding.default", asIs); err != nil {
 		return err
 	}
-	return setFrom("MINIO_STORAGE_CLASS_RRS", classes, classesPrefix)
+
+	// Reduced redundancy becomes one more entry in a list of CLASS=scheme.
+	const classesKey = "mini.s3g.storage.classes"
+	return translate("MINIO_STORAGE_CLASS_RRS", classesKey, func(scheme string) string {
+		classes := append(c.Strings(classesKey), "REDUCED_REDUNDANCY="+scheme)
+		return strings.Join(classes, ",")
+	})
 }
 
 // The largest schemes.
@@ -43,19 +51,25 @@ const (
 	maxShards = 16 // as in MinIO
 )
 
-// schemeOf returns the scheme for MinIO's EC:N, which is N parity shards among the shards on all disks. For example,
-// EC:2 on six disks gives four data shards and two parity shards. mostShards returns over how many disks a stripe with
-// some parity can be spread.
+// schemeOf converts MinIO's notation EC:N into the name of an erasure coding scheme. The scheme has N parity shards,
+// and as many data shards as fit. For example, EC:2 with six data folders gives four data and two parity shards.
+//
+// mostShards(N) is the total number of shards that fit. Each shard needs its own folder. In a cluster, no machine may
+// hold more than N shards either, so that the data survive the loss of a machine.
 func schemeOf(value string, mostShards func(parity int) int) (string, error) {
-	number, ok := strings.CutPrefix(value, "EC:")
+	const unlimitedParity = math.MaxInt // leaves the number of folders as the only limit
+	folders := mostShards(unlimitedParity)
+	parityLimit := min(folders/2, maxParity)
+
+	number, hasPrefix := strings.CutPrefix(value, "EC:")
 	parity, err := strconv.Atoi(number)
-	isWellFormed := ok && err == nil
-	folders := mostShards(math.MaxInt) // with unlimited parity, every folder can have a shard
-	mostParity := min(folders/2, maxParity)
-	isInRange := 1 <= parity && parity <= mostParity
+	isWellFormed := hasPrefix && err == nil
+	isInRange := 1 <= parity && parity <= parityLimit
 	if !isWellFormed || !isInRange {
 		return "", fmt.Errorf("invalid value %q; with %d folders, use EC:N with N from 1 to %d",
-			value, folders, mostParity)
+			value, folders, parityLimit)
 	}
-	return client.Scheme{Data: min(mostShards(parity), maxShards) - parity, Parity: parity}.String(), nil
+
+	shards := min(mostShards(parity), maxShards)
+	return client.Scheme{Data: shards - parity, Parity: parity}.String(), nil
 }

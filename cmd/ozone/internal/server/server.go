@@ -118,18 +118,21 @@ func run(ctx context.Context, s *cli.Session, o options, args []string) error {
 			if !cluster.HasOneFolder() {
 				return cluster, nil
 			}
-			return running{cluster, watchFolders(ctx, cluster.Client(), cluster.DataDir())}, nil
+			// With a single data folder, users can create a bucket by making a subfolder, as with MinIO. The folders of
+			// a larger store are not watched, because one of its disks may hang.
+			stopWatching := watchFolders(ctx, cluster.Client(), cluster.DataDir())
+			return watchedStore{Cluster: cluster, stopWatching: stopWatching}, nil
 		})
 }
 
-// running is a store whose data directory is watched for new folders.
-type running struct {
+// watchedStore is a store whose data directory is watched for new folders.
+type watchedStore struct {
 	*standalone.Cluster
 	stopWatching func()
 }
 
 // Close implements daemon.Service.
-func (r running) Close() error {
+func (r watchedStore) Close() error {
 	r.stopWatching()
 	return r.Cluster.Close()
 }
@@ -180,10 +183,13 @@ func start(ctx context.Context, s *cli.Session, c *conf.Config, o options,
 	return cluster, nil
 }
 
-// chooseFolders sets the options and the schemes for the folders or URLs in args. It returns the folder of a store that
-// has only one. Otherwise it returns "": this package must not look into folders whose disks may hang.
+// chooseFolders configures where the store keeps its data. args names a single folder, several folders on this machine,
+// or the URLs of the folders of a cluster. The last two layouts also get their erasure coding configured.
+//
+// The result is the folder if there is only one, so that the caller can look for buckets in it. Otherwise the result is
+// "", because the caller must not touch several disks, of which one may hang.
 func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Config, env *environment,
-	args []string) (only string, _ error) {
+	args []string) (singleFolder string, _ error) {
 	dirs, err := dataDirs(env, args)
 	if err != nil {
 		return "", err
@@ -191,13 +197,16 @@ func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Con
 	if o.FormerFolders, err = o.formerFolders(); err != nil {
 		return "", err
 	}
-	o.Host.LaunchOM = cmdlocal.OMProcess(s)
-	if slices.ContainsFunc(dirs, func(dir string) bool { return strings.Contains(dir, "://") }) {
+	o.Host.LaunchOM = cmdlocal.OMProcess(s) // a store with several folders runs om as a separate process
+
+	isCluster := slices.ContainsFunc(dirs, func(dir string) bool { return strings.Contains(dir, "://") })
+	if isCluster {
 		if o.Machine, err = findMachine(ctx, c, env, dirs); err != nil {
 			return "", err
 		}
-		return "", configureSchemes(c, env, o.Machine.Topology.MostShards)
+		return "", configureErasureCoding(c, env, o.Machine.Topology.MostShards)
 	}
+
 	if env.get(adminKeyVariable) != "" {
 		env.warnings = append(env.warnings, adminKeyVariable+" has no effect on one machine")
 	}
@@ -205,8 +214,10 @@ func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Con
 	if len(dirs) == 1 {
 		return dirs[0], nil
 	}
+
 	o.DataDirs = dirs
-	return "", configureSchemes(c, env, func(int) int { return len(dirs) })
+	mostShards := func(int) int { return len(dirs) } // one shard per folder, whatever the parity
+	return "", configureErasureCoding(c, env, mostShards)
 }
 
 // isRestored reports whether a store is paused after a restore. Its backup did not have the root credentials.

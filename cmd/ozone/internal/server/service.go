@@ -30,16 +30,25 @@ func (o options) recordFolders(folders []string) error {
 	return atomicfile.ReplaceFile(o.foldersFile, []byte(strings.Join(folders, "\n")+"\n"), atomicfile.Sync)
 }
 
-// settingsWithoutEffect returns a warning for each setting that this store ignores. It leaves out the two folders that
-// the ozone-site.xml of the Debian package sets for separate servers, because the administrator has not chosen those.
+// settingsWithoutEffect returns a warning for each setting that the administrator has made, but this store ignores.
 func settingsWithoutEffect(c *conf.Config) []string {
-	state := filepath.Dir(packageDir)
-	return c.WithoutEffect(func(key string) string {
-		switch {
-		case key == "ozone.metadata.dirs" && c.String(key) == state,
-			key == "hdds.datanode.dir" && slices.Equal(c.Strings(key), []string{filepath.Join(state, "hdds")}):
-			return ""
+	return c.WithoutEffect(func(key string) (whyUnused string) {
+		if isPackagePreset(c, key) {
+			return "" // no warning, because the administrator has not chosen this value
 		}
 		return standalone.WhyUnused(key)
 	})
+}
+
+// isPackagePreset reports whether key is one of the two folder settings in the ozone-site.xml of the Debian package,
+// and still has the value from there. The package sets these folders for a separately running om and datanode.
+func isPackagePreset(c *conf.Config, key string) bool {
+	baseDir := filepath.Dir(packageDir) // /var/lib/ozone
+	switch key {
+	case "ozone.metadata.dirs":
+		return c.String(key) == baseDir
+	case "hdds.datanode.dir":
+		return slices.Equal(c.Strings(key), []string{filepath.Join(baseDir, "hdds")})
+	}
+	return false
 }

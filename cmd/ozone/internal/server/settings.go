@@ -62,61 +62,81 @@ func (o options) configure(c *conf.Config, env *environment, home string) error 
 // configureTLS points the TLS settings to the files in the folder of certificates.
 func (o options) configureTLS(c *conf.Config, home string) error {
 	dir := certsDir(o.certsDir, home)
-	if o.certsDir == "" && o.configDir != "" { // without these certificates, the server would fall back to HTTP
+	hasCertsFlag := o.certsDir != ""
+	if !hasCertsFlag && o.configDir != "" {
+		// Older MinIO setups keep their certificates below --config-dir. Ignoring that flag would turn their HTTPS off.
 		dir = filepath.Join(o.configDir, "certs")
 	}
 	if dir == "" {
 		return nil
 	}
-	certs, err := certificates(dir)
+
+	certSettings, err := certificates(dir)
 	if err != nil {
 		return err
 	}
-	defaults := map[string]string{"mini.tls.authorities.dir": filepath.Join(dir, authorities)}
-	if o.certsDir != "" { // certificates that a flag names override the settings; others are only defaults
-		return cmp.Or(c.SetDefaults(defaults), applyFlags(c, certs))
+	caSettings := map[string]string{"mini.tls.authorities.dir": filepath.Join(dir, authorities)}
+
+	// Certificates from --certs-dir override the user's settings. Certificates found elsewhere are only defaults.
+	if hasCertsFlag {
+		return cmp.Or(c.SetDefaults(caSettings), applyFlags(c, certSettings))
 	}
-	return cmp.Or(c.SetDefaults(defaults), c.SetDefaults(certs))
+	return cmp.Or(c.SetDefaults(caSettings), c.SetDefaults(certSettings))
 }
 
-// configureAddresses sets the addresses. As with MinIO, S3 has one address, which uses TLS if there is a certificate.
+// configureAddresses sets the addresses of S3 and the web console.
+//
+// MinIO has a single S3 address, whereas we have one setting for HTTP and one for HTTPS. MinIO's address goes to the
+// setting of the main protocol. The other protocol is off, unless the user has configured it explicitly.
 func (o options) configureAddresses(c *conf.Config, env *environment) error {
-	const console = "mini.s3g.console.address"
-	// s3 is the setting that gets the address. The setting of the other protocol is empty by default.
-	s3 := "ozone.s3g.http-address"
-	unusedS3 := "ozone.s3g.https-address"
-	host := ""
-	if c.String("mini.s3g.tls.cert.file") != "" {
-		s3, unusedS3 = unusedS3, s3 // S3's one address is that for HTTPS
-		// If the user has limited HTTP to one interface, HTTPS must not listen on all of them.
-		if c.IsSet(unusedS3) {
-			host, _, _ = net.SplitHostPort(c.String(unusedS3))
-		}
-	}
-	address := func(variable, portVariable string) string {
-		if port := env.get(portVariable); port != "" {
-			return cmp.Or(env.get(variable), ":"+port)
-		}
-		return env.get(variable)
-	}
+	const consoleKey = "mini.s3g.console.address"
+	mainKey, otherKey, defaultHost := s3AddressKeys(c)
+
 	// All three calls run, from the weakest source to the strongest: defaults, variables, flags.
 	err := cmp.Or(
-		c.SetDefaults(map[string]string{s3: net.JoinHostPort(host, "9000"), unusedS3: ""}),
+		c.SetDefaults(map[string]string{mainKey: net.JoinHostPort(defaultHost, "9000"), otherKey: ""}),
 		env.apply(c, "MinIO's variable", map[string]string{
-			s3:      address("MINIO_ADDRESS", "MINIO_API_PORT_NUMBER"),
-			console: address("MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER"),
+			mainKey:    env.address("MINIO_ADDRESS", "MINIO_API_PORT_NUMBER"),
+			consoleKey: env.address("MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER"),
 		}),
-		applyFlags(c, map[string]string{s3: o.address, console: o.consoleAddress}),
+		applyFlags(c, map[string]string{mainKey: o.address, consoleKey: o.consoleAddress}),
 	)
 	if err != nil {
 		return err
 	}
-	s3Address := c.String(s3)
-	collides := s3Address == c.String(unusedS3) && !strings.HasSuffix(s3Address, ":0") // port 0 is any free port
-	if collides {
-		return cli.Usagef("%s and %s are both %q: remove one setting, or name another port", s3, unusedS3, s3Address)
+
+	address := c.String(mainKey)
+	picksFreePort := strings.HasSuffix(address, ":0")
+	if address == c.String(otherKey) && !picksFreePort {
+		return cli.Usagef("%s and %s are both %q: remove one setting, or name another port", mainKey, otherKey, address)
 	}
 	return nil
+}
+
+// s3AddressKeys returns the names of the address settings for S3's main protocol and for the other one. The main
+// protocol is HTTPS if there is a certificate, and HTTP otherwise. defaultHost is where the main protocol listens by
+// default; "" means all interfaces.
+func s3AddressKeys(c *conf.Config) (mainKey, otherKey, defaultHost string) {
+	const httpKey = "ozone.s3g.http-address"
+	const httpsKey = "ozone.s3g.https-address"
+	if c.String("mini.s3g.tls.cert.file") == "" {
+		return httpKey, httpsKey, ""
+	}
+	// If the user has limited HTTP to one interface, HTTPS must not listen on all of them.
+	if c.IsSet(httpKey) {
+		defaultHost, _, _ = net.SplitHostPort(c.String(httpKey))
+	}
+	return httpsKey, httpKey, defaultHost
+}
+
+// address returns the value of addressVariable, or else ":PORT" from portVariable, or "" if neither is set.
+func (e *environment) address(addressVariable, portVariable string) string {
+	port := e.get(portVariable)
+	address := e.get(addressVariable)
+	if address == "" && port != "" {
+		return ":" + port
+	}
+	return address
 }
 
 // applyFlags sets the keys whose values are not empty.

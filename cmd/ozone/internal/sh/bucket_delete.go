@@ -57,22 +57,30 @@ versions and its unfinished uploads.
 	return cmd
 }
 
-// checkNoLink refuses to delete a bucket by the name of its link. Users of Ozone expect that to remove only the link.
-func checkNoLink(ctx context.Context, c cli.Cluster, named cli.URI, b client.Bucket) error {
-	if named.Volume != cli.S3Volume {
-		return nil
+// checkNoLink returns an error if uri, which the user wants to delete, is only a link to bucket.
+//
+// A link makes a bucket such as /vol1/photos visible to S3 clients, as /s3v/photos or under another name. In Apache
+// Ozone, deleting the link leaves the bucket alone. Here it would delete the bucket, so the user must give the real
+// path.
+func checkNoLink(ctx context.Context, c cli.Cluster, uri cli.URI, bucket client.Bucket) error {
+	if uri.Volume != cli.S3Volume {
+		return nil // links exist only in /s3v
 	}
-	ofS3, err := isVolumeOfS3(ctx, c, b.Volume)
+
+	// /s3v also shows the buckets that belong to S3 in the first place. Those need no link, except to rename them.
+	isNativeToS3, err := isVolumeOfS3(ctx, c, bucket.Volume)
 	if err != nil {
 		return err
 	}
-	// /s3v/NAME is the bucket's own name only if the bucket is in a volume that S3 creates buckets in, and has no
-	// second name (LinkSource). For a bucket of any other volume it counts as a link, even if both names are the same.
-	if ofS3 && b.LinkSource == "" {
+	isRenamedByLink := bucket.LinkSource != ""
+	if isNativeToS3 && !isRenamedByLink {
 		return nil
 	}
-	return ozerr.New(ozerr.NotSupported, `%s is a link: "ozone sh bucket link" changes it, and deleting /%s/%s `+
-		"deletes the bucket with its link", named.Bucket, b.Volume, b.Ref().Bucket)
+
+	realPath := "/" + bucket.Volume + "/" + bucket.Ref().Bucket
+	return ozerr.New(ozerr.NotSupported,
+		`%s is a link: "ozone sh bucket link" changes it, and deleting %s deletes the bucket with its link`,
+		uri.Bucket, realPath)
 }
 
 // isVolumeOfS3 reports whether a volume is s3v, or the volume in which its owner creates buckets through S3.

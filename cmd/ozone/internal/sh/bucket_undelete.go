@@ -68,9 +68,13 @@ func explainMissing(ctx context.Context, c cli.Cluster, a cli.URI, err error) er
 		`the bucket exists, and "ozone undo %s" finishes an interrupted undelete`, bucketPath(b))
 }
 
-// warnOfOlderVersions says that a merge into another bucket brings back only one version of each key.
+// warnOfOlderVersions tells the user that merging a deleted bucket into the present bucket brings back only one version
+// of each key, and how to get the other versions.
 func (u *undo) warnOfOlderVersions(deleted client.Bucket) {
-	if u.options.At.Emptied {
+	// By default, the merge goes back to just before the bucket was emptied for its deletion.
+	restoresLastContents := u.options.At.Emptied
+	if restoresLastContents {
+		// "ozone undo BUCKET" lists the earlier changes line by line, and lets the user choose one.
 		fmt.Fprintf(u.s.Out, "Each key gets its last version. For what was deleted or overwritten earlier, "+
 			"choose its line in \"ozone undo %s\".\n", bucketPath(u.bucket))
 	}
@@ -79,49 +83,67 @@ func (u *undo) warnOfOlderVersions(deleted client.Bucket) {
 	}
 }
 
-// firstDeletedAfter returns the bucket that was the first to be deleted after a time, or else the last deleted one.
-// deleted has the latest deletion first.
-func firstDeletedAfter(deleted []client.Bucket, at client.PointInTime) client.Bucket {
-	chosen := deleted[0]
-	for _, b := range deleted {
-		if !at.Time.IsZero() && !b.History.Deleted.Before(at.Time) {
-			chosen = b
+// firstDeletedAfter returns the first bucket that was deleted at or after a given time. If there is no such bucket, or
+// no time is given, it returns the most recently deleted bucket. newestFirst is sorted by the time of deletion.
+func firstDeletedAfter(newestFirst []client.Bucket, at client.PointInTime) client.Bucket {
+	mostRecent := newestFirst[0]
+	if at.Time.IsZero() {
+		return mostRecent
+	}
+	for _, bucket := range slices.Backward(newestFirst) {
+		if bucket.History.Deleted.Compare(at.Time) >= 0 {
+			return bucket
 		}
 	}
-	return chosen
+	return mostRecent
 }
 
-// undelete brings back a deleted bucket and its keys, under another name unless that is "".
-func (u *undo) undelete(ctx context.Context, deleted client.Bucket, name string) (err error) {
-	u.bucket, err = u.store.UndeleteBucket(ctx, deleted.ID, name)
+// undelete brings back a deleted bucket and then its keys. If newName is "", the bucket keeps its old name.
+func (u *undo) undelete(ctx context.Context, deleted client.Bucket, newName string) (err error) {
+	u.bucket, err = u.store.UndeleteBucket(ctx, deleted.ID, newName)
 	if errors.Is(err, ozerr.BucketAlreadyExists) || errors.Is(err, ozerr.BucketAlreadyOwned) {
 		return ozerr.New(ozerr.BucketAlreadyExists,
 			"the name %s is taken; choose another with --as, or add the keys to the new bucket with --merge",
-			cmp.Or(name, deleted.Name))
-	} else if err != nil {
+			cmp.Or(newName, deleted.Name))
+	}
+	if err != nil {
 		return err
 	}
+
+	if err := u.printUndeleted(ctx, deleted.Name); err != nil {
+		return err
+	}
+	return u.refillUndeleted(ctx, deleted)
+}
+
+// printUndeleted tells the user that u.bucket is back, and which of its settings need attention.
+func (u *undo) printUndeleted(ctx context.Context, oldName string) error {
 	fmt.Fprintf(u.s.Out, "Bucket %s is back. For what was deleted or overwritten earlier, run an undo.\n",
 		bucketPath(u.bucket))
 	cli.WarnIfHiddenFromS3(u.s.Err, u.bucket)
-	if _, ok := u.bucket.Documents[client.DocumentPolicy]; ok && u.bucket.Name != deleted.Name {
+	_, hasPolicy := u.bucket.Documents[client.DocumentPolicy]
+	if hasPolicy && u.bucket.Name != oldName {
 		fmt.Fprintln(u.s.Out, "Its policy has the old name, so it neither allows nor denies anything: write it again.")
 	}
-	if err := u.describeUndeletedSettings(ctx); err != nil {
-		return err
-	}
-	// The bucket is still empty, and an undo restores its keys. Without --at, the undo goes back to History.Full, which
-	// is just before the deletions that emptied the bucket. If that is zero too, there is nothing to restore.
-	u.options.At = cmp.Or(u.options.At, u.bucket.History.Full)
-	u.options.DeletedBy = deleted.History.DeletedBy // om warns of keys that another user has deleted
+	return u.describeUndeletedSettings(ctx)
+}
+
+// refillUndeleted restores the keys of u.bucket, which has just been undeleted and is still empty. It goes back to the
+// time of --at or, by default, to just before the bucket was emptied for its deletion.
+func (u *undo) refillUndeleted(ctx context.Context, deleted client.Bucket) error {
+	beforeEmptying := u.bucket.History.Full
+	u.options.At = cmp.Or(u.options.At, beforeEmptying)
+	u.options.DeletedBy = deleted.History.DeletedBy // lets om warn of keys that another user has deleted
 	if u.options.At.IsZero() {
-		return nil
+		return nil // no time to go back to, so there is nothing to restore
 	}
+
+	// The bucket's settings may be newer than the restored keys, and could make those keys public.
 	if err := u.confirmLaterSettings(ctx); err != nil {
 		return err
 	}
-	done := u.restore(ctx)
-	if err := u.report(ctx, done); err != nil {
+	outcome := u.restore(ctx)
+	if err := u.report(ctx, outcome); err != nil {
 		return ozerr.Wrap(ozerr.Internal, err, `"ozone undo" brings back the other keys`)
 	}
 	return nil

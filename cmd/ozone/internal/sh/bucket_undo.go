@@ -79,6 +79,9 @@ type undo struct {
 // isUndelete reports whether the undo is a part of "ozone sh bucket undelete".
 func (u *undo) isUndelete() bool { return u.command == "" }
 
+// isMerge reports whether the undo restores the objects of a deleted bucket into a new bucket with the same name.
+func (u *undo) isMerge() bool { return u.options.DeletedID != 0 }
+
 // needsConsent reports whether the user sees a preview and a question before anything is changed.
 func (u *undo) needsConsent() bool { return u.asks && !u.yes }
 
@@ -108,33 +111,53 @@ func (u *undo) addFlagsAndAction(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// run finds the scope and the period of the undo, and carries it out. Without --at, the undo of a single object goes
-// back to before its last deletion or overwrite; otherwise the user chooses from a list. a is the parsed argument.
-func (u *undo) run(ctx context.Context, a cli.URI, argument string) error {
+// run works out which keys and which period the user wants to undo, and carries out the undo. argument names a bucket,
+// a folder or an object as the user typed it, and uri is its parsed form.
+func (u *undo) run(ctx context.Context, uri cli.URI, argument string) error {
 	if u.options.At.IsZero() && !u.options.Until.IsZero() {
 		return cli.Usagef("--until needs --at")
 	}
-	// The history may have a user under another name than the one in --by, as it has root.
-	by, err := cli.RecordedName(ctx, u.store.Client, u.options.By)
+
+	// The history does not record every user under their login name, so --by has to be translated.
+	recordedName, err := cli.RecordedName(ctx, u.store.Client, u.options.By)
 	if err != nil {
 		return err
 	}
-	u.options.By = by
-	err = u.findScope(ctx, a, argument)
-	wantsLastContent := u.options.SingleKey && u.options.At.IsZero()
-	if err == nil && wantsLastContent {
-		err = u.selectLastLoss(ctx)
+	u.options.By = recordedName
+
+	err = u.findScopeAndPeriod(ctx, uri, argument)
+	if errors.Is(err, ozerr.BucketNotFound) {
+		return u.handleMissingBucket(ctx, err)
 	}
-	missing := errors.Is(err, ozerr.BucketNotFound)
-	switch {
-	case err != nil && !missing:
+	if err != nil {
 		return err
-	case u.options.At.IsZero():
-		return u.choose(ctx, err) // the list also has deleted buckets
-	case missing:
-		return ozerr.Wrap(ozerr.BucketNotFound, err, `use "ozone sh bucket undelete" for a deleted bucket`)
+	}
+
+	if u.options.At.IsZero() { // there is no period yet, so the user picks one from a list
+		return u.chooseAndUndo(ctx, nil)
 	}
 	return u.undoPeriod(ctx)
+}
+
+// findScopeAndPeriod resolves the argument to a bucket, a folder or an object. For a single object, it also supplies a
+// default for --at: just before the object was last deleted or overwritten.
+func (u *undo) findScopeAndPeriod(ctx context.Context, uri cli.URI, argument string) error {
+	if err := u.findScope(ctx, uri, argument); err != nil {
+		return err
+	}
+	if u.options.SingleKey && u.options.At.IsZero() {
+		return u.beginPeriodBeforeLastLoss(ctx)
+	}
+	return nil
+}
+
+// handleMissingBucket continues an undo whose bucket does not exist, perhaps because it was deleted. Without --at, the
+// user chooses from a list that includes deleted buckets. With --at, the result is notFoundErr plus some advice.
+func (u *undo) handleMissingBucket(ctx context.Context, notFoundErr error) error {
+	if u.options.At.IsZero() {
+		return u.chooseAndUndo(ctx, notFoundErr)
+	}
+	return ozerr.Wrap(ozerr.BucketNotFound, notFoundErr, `use "ozone sh bucket undelete" for a deleted bucket`)
 }
 
 // undoPeriod undoes the changes between --at and --until in the present bucket.
@@ -144,13 +167,18 @@ func (u *undo) undoPeriod(ctx context.Context) error {
 	if err := cmp.Or(atErr, untilErr); err != nil {
 		return err
 	}
-	err := u.confirmAndRestore(ctx)
-	if err != nil && !errors.Is(err, ozerr.HistoryExpired) {
+
+	undoErr := u.confirmAndRestore(ctx)
+	if undoErr != nil && !errors.Is(undoErr, ozerr.HistoryExpired) {
+		return undoErr
+	}
+
+	// If the bucket was deleted and created again after --at, the undo has missed the objects of the earlier bucket.
+	// The user needs to hear this, whether the undo has succeeded or has failed with a less helpful HistoryExpired.
+	if err := u.checkSameBucket(ctx, u.scope.BucketRef()); err != nil {
 		return err
 	}
-	// Even a successful undo misses the objects of an earlier bucket with this name. If there was one in the period,
-	// that error is returned, also instead of HistoryExpired, which explains less.
-	return cmp.Or(u.checkSameBucket(ctx, u.scope.BucketRef()), err)
+	return undoErr
 }
 
 // checkSameBucket returns an error if the name has belonged to another bucket since --at. The undo has not
@@ -205,36 +233,53 @@ const previewLength = 10
 // confirmAndRestore carries out the undo and reports the result. If the command needs consent, it first shows a preview
 // and asks. With --dry-run, it shows only the preview.
 func (u *undo) confirmAndRestore(ctx context.Context) error {
-	if u.dryRun {
+	switch {
+	case u.dryRun:
 		const noLimit = -1
 		return u.report(ctx, u.preview(ctx, noLimit))
+	case u.needsConsent():
+		return u.restoreInteractively(ctx)
+	default:
+		return u.report(ctx, u.restore(ctx))
 	}
-	if !u.needsConsent() {
-		done := u.restore(ctx)
-		return u.report(ctx, done)
-	}
+}
+
+// restoreInteractively shows a preview of the undo, and carries out the undo if the user agrees.
+func (u *undo) restoreInteractively(ctx context.Context) error {
 	preview := u.preview(ctx, previewLength)
-	if preview.err != nil || preview.changes() == 0 {
+	if preview.fatalErr != nil || preview.changes() == 0 { // there is nothing to agree to
 		return u.report(ctx, preview)
 	}
-	// This error only says that not everything can be undone. The rest is still restored, and the report after the undo
-	// returns the error again.
+
+	// report returns an error if some changes cannot be undone. The others are still worth undoing, so we go on. The
+	// final report will return the error again.
 	_ = u.report(ctx, preview)
 	if err := u.confirm(); err != nil {
 		return err
 	}
-	endsNow := u.options.Until.IsZero()
-	if endsNow { // the user has not agreed to revert what was written during the question
-		u.options.Until = preview.began
+
+	if u.options.Until.IsZero() {
+		return u.restoreUpToPreview(ctx, preview)
 	}
+	return u.report(ctx, u.restore(ctx))
+}
+
+// restoreUpToPreview carries out and reports a confirmed undo that has no --until.
+//
+// Clients may have written to the bucket while the user was reading the preview. The user has not agreed to revert
+// those writes, so the period ends at the time of the preview.
+func (u *undo) restoreUpToPreview(ctx context.Context, preview *outcome) error {
+	u.options.Until = preview.began
 	done := u.restore(ctx)
 	if err := u.report(ctx, done); err != nil {
 		return err
 	}
-	// The user has asked for an undo until now. So it is an error if the end that was set above has kept keys or
-	// settings from being reverted.
-	keptLaterChanges := done.warnings.Has(undowarning.KeepsLater) || done.revertedSettings < preview.revertedSettings
-	if endsNow && keptLaterChanges {
+
+	// Keys and settings that changed again after the preview were skipped. The user expects them to be reverted, so the
+	// command must not succeed.
+	skippedKeys := done.warnings.Has(undowarning.KeepsLater)
+	skippedSettings := done.revertedSettings < preview.revertedSettings
+	if skippedKeys || skippedSettings {
 		return ozerr.New(ozerr.PreconditionFailed, "clients have made changes since the preview: if you need the "+
 			"earlier state, stop those clients and repeat the undo")
 	}
@@ -249,11 +294,16 @@ func (u *undo) confirm() error {
 	return ozerr.New(ozerr.Canceled, "nothing was changed: answer 'yes', or use -y")
 }
 
-// commandLine returns the command for an undo of the bucket with these options.
+// commandLine returns the shell command for an undo of the bucket with the given options. It is meant for advice such
+// as "continue it with ...".
+//
+// An undo from a deleted bucket cannot be written as a command, because no flag selects that bucket. The advice then
+// gets the words "the same command".
 func (u *undo) commandLine(o client.UndoOptions) string {
-	if o.DeletedID != 0 { // an undo has no flag that selects a deleted bucket as its source
+	if o.DeletedID != 0 {
 		return "the same command"
 	}
+
 	scope := bucketPath(u.bucket)
 	if o.SingleKey { // Prefix is then the whole key, which belongs in the argument
 		scope = cli.ShellQuote(scope + "/" + o.Prefix)
@@ -272,7 +322,7 @@ func (u *undo) commandLine(o client.UndoOptions) string {
 	if o.Exact {
 		words = append(words, "--exact")
 	}
-	if o.LockFiles {
+	if o.LockFiles { // an undo leaves out lock files unless it is asked for "all" files
 		words = append(words, "--all")
 	}
 	if u.withSettings {

@@ -213,6 +213,10 @@ func kindOf(d client.Difference) (sign, name string) {
 	return "M", "MODIFY"
 }
 
+// newSnapshotRenameCommand returns "ozone sh snapshot rename".
+//
+// Renaming also makes a snapshot permanent. This matters for two kinds of snapshots that would otherwise go away: those
+// that the schedule rotates out, and those deleted through S3, where a deletion only sets an expiry date.
 func newSnapshotRenameCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "rename <bucket-uri> <name> <new-name>",

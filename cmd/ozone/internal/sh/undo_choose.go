@@ -24,44 +24,67 @@ type incident struct {
 	deleted *client.Bucket // nil: the line is about the present bucket
 }
 
-// incidents returns what has happened to the selected keys of the bucket, and of earlier buckets with its name. The
-// latest incident comes first. If a listing fails, it returns the other incidents together with the first error.
-func (u *undo) incidents(ctx context.Context, ref client.BucketRef, o client.UndoOptions) ([]incident, error) {
-	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
+// incidents returns the events that the user can choose to undo, latest first: changes to the keys that query selects,
+// and deletions of earlier buckets with the same name. If a listing fails, the incidents from the other listings are
+// returned along with the first error.
+func (u *undo) incidents(ctx context.Context, ref client.BucketRef, query client.UndoOptions) ([]incident, error) {
+	deletedBuckets, firstErr := u.store.ListDeletedBuckets(ctx, ref, "")
+
 	var all []incident
-	addChangeSets := func(deletedBucket *client.Bucket, suffix string) {
-		query := o
-		if deletedBucket != nil {
-			query.DeletedID = deletedBucket.ID
-		}
-		changeSets, listErr := u.store.ListChangeSets(ctx, ref, query)
-		err = cmp.Or(err, listErr)
-		for _, set := range changeSets {
-			set.Description += suffix
-			all = append(all, incident{ChangeSet: set, deleted: deletedBucket})
-		}
-	}
 	if u.bucketExists() {
-		addChangeSets(nil, "")
-	}
-	for i, b := range deleted {
-		h := b.History
-		// The deletion of the bucket is an incident itself. Its undo goes back to h.Full, before the bucket was
-		// emptied.
-		text := fmt.Sprintf("%s deleted the bucket (%s)", ompb.UserName(h.DeletedBy), humanize.IBytes(h.Bytes))
-		all = append(all, incident{client.ChangeSet{Description: text, Began: h.Deleted, At: h.Full}, &b})
-		// Only the last and the first deleted bucket are searched, because an attacker can create and delete many.
-		if i == 0 || i == len(deleted)-1 {
-			addChangeSets(&b, ", in the deleted bucket")
+		changeSets, err := u.store.ListChangeSets(ctx, ref, query)
+		firstErr = cmp.Or(firstErr, err)
+		for _, set := range changeSets {
+			all = append(all, incident{ChangeSet: set})
 		}
 	}
+
+	for i, bucket := range deletedBuckets {
+		all = append(all, bucketDeletion(&bucket))
+		// An attacker can create and delete any number of buckets, so only the newest and the oldest are searched.
+		if i == 0 || i == len(deletedBuckets)-1 {
+			changes, err := u.incidentsInDeletedBucket(ctx, ref, query, &bucket)
+			firstErr = cmp.Or(firstErr, err)
+			all = append(all, changes...)
+		}
+	}
+
 	slices.SortStableFunc(all, func(a, b incident) int { return b.Began.Compare(a.Began) })
-	return all, err
+	return all, firstErr
 }
 
-// choose lists the incidents of a scope, and undoes the one that the user chooses. missing is the error that says that
-// the bucket does not exist now, or nil.
-func (u *undo) choose(ctx context.Context, missing error) error {
+// bucketDeletion describes the deletion of a bucket as an incident that can be undone.
+func bucketDeletion(bucket *client.Bucket) incident {
+	history := bucket.History
+	user := ompb.UserName(history.DeletedBy)
+	deletion := client.ChangeSet{
+		Description: fmt.Sprintf("%s deleted the bucket (%s)", user, humanize.IBytes(history.Bytes)),
+		Began:       history.Deleted,
+		At:          history.Full, // the point in time to go back to: just before the bucket was emptied
+	}
+	return incident{ChangeSet: deletion, deleted: bucket}
+}
+
+// incidentsInDeletedBucket lists the changes that match query in the history of a deleted bucket.
+func (u *undo) incidentsInDeletedBucket(ctx context.Context, ref client.BucketRef, query client.UndoOptions,
+	bucket *client.Bucket) ([]incident, error) {
+	query.DeletedID = bucket.ID
+	changeSets, err := u.store.ListChangeSets(ctx, ref, query)
+	if err != nil {
+		return nil, err
+	}
+
+	var all []incident
+	for _, set := range changeSets {
+		set.Description += ", in the deleted bucket"
+		all = append(all, incident{ChangeSet: set, deleted: bucket})
+	}
+	return all, nil
+}
+
+// chooseAndUndo lists the incidents of a scope, and undoes the one that the user chooses. missing is the error that
+// says that the bucket does not exist now, or nil.
+func (u *undo) chooseAndUndo(ctx context.Context, missing error) error {
 	all, err := u.incidents(ctx, u.scope.BucketRef(), u.options)
 	name := cli.OneLine(strings.TrimSuffix(u.scope.Bucket+"/"+u.options.Prefix, "/"))
 	switch {
@@ -131,31 +154,40 @@ func (u *undo) ofUser() string {
 	return " from changes by " + cli.OneLine(u.options.By)
 }
 
-// printList prints a numbered line for each incident. A burst within a longer series names the line of that series.
-func (u *undo) printList(all []incident) {
-	for i, in := range all {
-		if whole := indexOfSeries(all, in); whole >= 0 {
-			in.Description += fmt.Sprintf(", as part of line %d", whole+1)
+// printList prints the numbered list of incidents from which the user chooses what to undo.
+func (u *undo) printList(incidents []incident) {
+	for i, entry := range incidents {
+		description := entry.Description
+		// An incident can be part of a longer one, which has its own line in the list.
+		if enclosing := indexOfEnclosing(incidents, entry); enclosing >= 0 {
+			description += fmt.Sprintf(", as part of line %d", enclosing+1)
 		}
-		fmt.Fprintf(u.s.Out, "%2d  %-18s  %s\n", i+1, dayAndTime(in.Began, time.Now()), cli.OneLine(in.Description))
+		fmt.Fprintf(u.s.Out, "%2d  %-18s  %s\n", i+1, dayAndTime(entry.Began, time.Now()), cli.OneLine(description))
 	}
-	// om lists a limited number of change sets. The user must know, because an attacker can cause many to hide one.
-	if len(all) >= ompb.LatestChangeSets+ompb.LargestChangeSets {
+
+	// om limits the length of the list. Tell the user, because an attacker could hide one incident behind many others.
+	const limit = ompb.LatestChangeSets + ompb.LargestChangeSets
+	if len(incidents) >= limit {
 		fmt.Fprintln(u.s.Out, "These are only the latest and the largest changes; --at with --dry-run lists all.")
 	}
 }
 
-// indexOfSeries returns the index of the series of changes to which a burst belongs. It returns -1 if in is no burst,
-// or if its series is not listed.
-func indexOfSeries(all []incident, in incident) int {
-	if !in.IsPart {
+// indexOfEnclosing returns the index of the longer incident that entry is a part of. It returns -1 if entry stands
+// alone, or if the longer incident is not in the list.
+func indexOfEnclosing(incidents []incident, entry incident) int {
+	if !entry.IsPart {
 		return -1
 	}
-	return slices.IndexFunc(all, func(other incident) bool {
-		isSeriesOfSameUser := !other.IsPart && other.By == in.By
-		coversPeriod := other.At.Index <= in.At.Index && in.Until.Index <= other.Until.Index
-		return isSeriesOfSameUser && coversPeriod
-	})
+	for i, other := range incidents {
+		if other.IsPart || other.By != entry.By { // only a whole incident of the same user can enclose entry
+			continue
+		}
+		coversPeriod := other.At.Index <= entry.At.Index && entry.Until.Index <= other.Until.Index
+		if coversPeriod {
+			return i
+		}
+	}
+	return -1
 }
 
 // printUnlisted names what the list cannot show: gaps in the history, and changes of settings.
@@ -203,24 +235,31 @@ func (u *undo) undoInDeletedBucket(ctx context.Context, in incident) error {
 	return u.undelete(ctx, *in.deleted, sameName)
 }
 
-// mentionEarlierChanges names the last series of changes that the selected user has made before the period.
+// mentionEarlierChanges points out that the user named in --by also made changes before --at, if there are any. It
+// describes the latest set of such changes, and prints a command that would undo them too.
 func (u *undo) mentionEarlierChanges(ctx context.Context) error {
-	if u.options.By == "" || u.options.DeletedID != 0 {
+	if u.options.By == "" || u.isMerge() {
 		return nil
 	}
-	before := u.options
-	before.Until = u.options.At
-	earlier, err := u.store.ListChangeSets(ctx, u.bucket.Ref(), before)
+
+	// ListChangeSets ignores At. It searches the whole history up to Until, and returns the latest change set first.
+	query := u.options
+	query.Until = u.options.At
+	earlier, err := u.store.ListChangeSets(ctx, u.bucket.Ref(), query)
 	if err != nil {
 		return err
 	}
-	// The latest change set comes first. One with IsPart is only a burst within a series.
-	if i := slices.IndexFunc(earlier, func(a client.ChangeSet) bool { return !a.IsPart }); i >= 0 {
-		longer := u.options
-		longer.At = earlier[i].At
-		fmt.Fprintf(u.s.Out, "Earlier changes are not included: from %s, %s.\nTo include them: %s\n",
-			dayAndTime(earlier[i].Began, time.Now()), cli.OneLine(earlier[i].Description), u.commandLine(longer))
+	// Skip the change sets that are only a part of a longer one.
+	i := slices.IndexFunc(earlier, func(set client.ChangeSet) bool { return !set.IsPart })
+	if i < 0 {
+		return nil
 	}
+	latest := earlier[i]
+
+	extended := u.options
+	extended.At = latest.At
+	fmt.Fprintf(u.s.Out, "Earlier changes are not included: from %s, %s.\nTo include them: %s\n",
+		dayAndTime(latest.Began, time.Now()), cli.OneLine(latest.Description), u.commandLine(extended))
 	return nil
 }
 

@@ -26,8 +26,8 @@ type outcome struct {
 	bytes            uint64            // that came back
 	raced, failed    uint64
 	firstRaced       string             // the first key that a client has written during the undo
-	failure          error              // of the first step that failed
-	err              error              // that has ended the undo
+	keyFailure       error              // of the first step that failed
+	fatalErr         error              // that has ended the undo
 	began            client.PointInTime // when the plan was made
 	before, after    client.PointInTime // the first and the last change
 	by               string             // whom the history names for them
@@ -37,7 +37,7 @@ type outcome struct {
 	staleTargets []string
 
 	revertedSettings uint64
-	namedSettings    bool
+	printedSettings  bool
 	settingFailure   error // the first one
 }
 
@@ -47,7 +47,7 @@ func (o *outcome) changes() uint64 {
 		o.revertedSettings
 }
 
-// count adds the result of a step.
+// count adds one step of an undo to the totals. err is the result of the step.
 func (o *outcome) count(step *client.UndoStep, err error) {
 	switch {
 	case errors.Is(err, ozerr.PreconditionFailed): // a client has written the key since the step was planned
@@ -55,25 +55,38 @@ func (o *outcome) count(step *client.UndoStep, err error) {
 		o.firstRaced = cmp.Or(o.firstRaced, step.Version.Key)
 	case err != nil:
 		o.failed++
-		o.failure = cmp.Or(o.failure, ozerr.Wrap(ozerr.Internal, err, "%s", cli.OneLine(step.Version.Key)))
-	case step.Noncurrent && !step.Deletes: // an older version, which was deleted by its id, is back
+		o.keyFailure = cmp.Or(o.keyFailure, ozerr.Wrap(ozerr.Internal, err, "%s", cli.OneLine(step.Version.Key)))
+	case step.Deletes:
+		o.countDeletion(step)
+	case step.Noncurrent: // the step has restored an older version of the key
 		o.returnedVersions++
-	case step.Noncurrent && !step.Resends: // deletes a version that replication has brought from another store
-		o.removedCopies++
-	default:
-		// The step restores or deletes a current object, or sends a missed deletion to the targets of replication.
+	default: // the step has restored the current version
 		o.undone[step.Change()]++
-		if !step.Deletes {
-			o.bytes += uint64(step.Version.Size)
-		}
+		o.bytes += uint64(step.Version.Size)
 	}
 }
+
+// countDeletion adds a successful step that deletes something to the totals.
+//
+// An undo deletes a noncurrent version only if replication has copied that version from another store. Such copies are
+// counted separately. A step with Resends removes no copy: it only tells other stores of a deletion that they missed.
+func (o *outcome) countDeletion(step *client.UndoStep) {
+	removesCopy := step.Noncurrent && !step.Resends
+	if removesCopy {
+		o.removedCopies++
+	} else {
+		o.undone[step.Change()]++
+	}
+}
+
+// foundAnything reports whether there was anything to undo, regardless of whether undoing it has succeeded.
+func (o *outcome) foundAnything() bool { return o.changes()+o.raced+o.failed > 0 }
 
 // runPlan drives an undo or its preview. First it handles the bucket's settings; with preview, it changes none.
 // Then it fetches om's plan for the objects, and passes each page to f, in order. Any error is in the outcome.
 func (u *undo) runPlan(ctx context.Context, preview bool, f func(*outcome, []client.UndoStep) error) *outcome {
 	result := &outcome{preview: preview, undone: map[string]uint64{}}
-	if result.err = u.undoSettings(ctx, result); result.err != nil {
+	if result.fatalErr = u.undoSettings(ctx, result); result.fatalErr != nil {
 		return result
 	}
 	// f works on one page in the background while om plans the next. result is touched only after running.Wait.
@@ -84,8 +97,8 @@ func (u *undo) runPlan(ctx context.Context, preview bool, f func(*outcome, []cli
 	for more := true; more; {
 		plan, err := u.store.PlanUndo(ctx, u.bucket.Ref(), o)
 		previousErr := running.Wait()
-		result.err = cmp.Or(previousErr, err)
-		if result.err != nil {
+		result.fatalErr = cmp.Or(previousErr, err)
+		if result.fatalErr != nil {
 			return result
 		}
 		o.After = plan.Next
@@ -95,8 +108,8 @@ func (u *undo) runPlan(ctx context.Context, preview bool, f func(*outcome, []cli
 		result.folders = plan.Folders
 		running.Go(func() error { return f(result, plan.Steps) })
 	}
-	if result.err = running.Wait(); result.err == nil {
-		result.staleTargets, result.err = u.findStaleTargets(ctx, result.warnings)
+	if result.fatalErr = running.Wait(); result.fatalErr == nil {
+		result.staleTargets, result.fatalErr = u.findStaleTargets(ctx, result.warnings)
 	}
 	return result
 }
@@ -146,81 +159,151 @@ func (u *undo) restore(ctx context.Context) *outcome {
 
 const incompleteText = "nothing more is left: versions may have left the undo window, or were purged or evicted"
 
-// report prints an outcome, also that of an undo which has ended early. It returns an error unless all is undone.
-func (u *undo) report(ctx context.Context, o *outcome) error {
-	if errors.Is(o.err, ozerr.DiskFull) && u.options.Exact {
-		o.err = ozerr.Wrap(ozerr.DiskFull, o.err, "there is no space for --exact; without it, the objects come back")
+// report prints the outcome of an undo or a preview, even one that failed halfway. It returns an error unless
+// everything was undone.
+func (u *undo) report(ctx context.Context, result *outcome) error {
+	if errors.Is(result.fatalErr, ozerr.DiskFull) && u.options.Exact {
+		result.fatalErr = ozerr.Wrap(ozerr.DiskFull, result.fatalErr,
+			"there is no space for --exact; without it, the objects come back")
 	}
-	if o.err != nil && o.changes() == 0 {
-		return o.err
+	if result.fatalErr != nil && result.changes() == 0 { // there is no progress to print
+		return result.fatalErr
 	}
-	found := o.changes()+o.raced+o.failed > 0 // there was something to undo, with or without success
-	// A misspelt --by finds nothing, and must not look like success. Unfinished uploads prove that the user exists.
-	userIsKnown := found || o.warnings.Has(undowarning.Uploads)
-	if !userIsKnown && u.verdict(o) == nil {
-		if err := u.checkUser(ctx); err != nil {
-			return err
-		}
+	if err := u.checkForMisspeltUser(ctx, result); err != nil {
+		return err
 	}
-	if found {
-		u.summarize(o)
-	} else if len(o.warnings) == 0 && !o.namedSettings {
-		fmt.Fprintf(u.s.Out, "Nothing to undo%s after %s.\n", u.ofUser(), describePointInTime(u.options.At))
+
+	u.printOutcome(result)
+	if result.fatalErr == nil {
+		// The suggestions need further requests to om. If those fail, so does the command.
+		result.fatalErr = u.suggestFurtherUndos(ctx, result)
 	}
-	// An attacker may have replaced the bucket with a fork that expires, and would take the restored objects with it.
-	if h := u.bucket.History; h != nil && !h.Expires.IsZero() {
-		fmt.Fprintf(u.s.Out, "The bucket is a fork that expires at %s, unless it has a snapshot.\n",
-			h.Expires.Format(time.RFC3339))
-	}
-	u.printWarnings(o.warnings)
-	u.printNewerObjects(o.folders)
-	followsPreview := !o.preview && u.needsConsent() // the preview has mentioned the earlier changes already
-	// After an undo without a result, the user may have meant other changes. That is not so with the warning Taken:
-	// then the objects were found in a deleted bucket, but their keys are in use.
-	if !found && !o.warnings.Has(undowarning.Taken) {
-		o.err = u.suggestOtherChanges(ctx)
-	} else if o.err == nil && !followsPreview {
-		o.err = u.mentionEarlierChanges(ctx)
-	}
-	return u.verdict(o)
+	return u.exitError(result)
 }
 
-// verdict returns the error with which the command ends, or nil if all is undone. Of several reasons, it names the
-// first: what has ended the undo (o.err), then the first failed key (o.failure) or setting, then the warnings.
-func (u *undo) verdict(o *outcome) error {
-	isExactForAllUsers := u.options.Exact && u.options.By == ""
-	hasRaced := o.raced > 0 && !o.preview
-	isMerge := u.options.DeletedID != 0 // the objects come from a deleted bucket into a new one with its name
-	switch {
-	case o.err != nil:
-		return ozerr.Wrap(ozerr.CodeOf(o.err), o.err, "the undo is not complete; continue it with %s",
+// checkForMisspeltUser returns an error if an undo has found nothing because --by names an unknown user. Without this
+// check, a typo would look like success.
+func (u *undo) checkForMisspeltUser(ctx context.Context, result *outcome) error {
+	hasUnfinishedUploads := result.warnings.Has(undowarning.Uploads)
+	if result.foundAnything() || hasUnfinishedUploads {
+		return nil // the user evidently exists
+	}
+	if u.exitError(result) != nil {
+		return nil // the command is going to fail anyway
+	}
+	return u.checkUser(ctx)
+}
+
+// printOutcome prints the totals of an undo or a preview, followed by its warnings.
+func (u *undo) printOutcome(result *outcome) {
+	hasOtherOutput := len(result.warnings) > 0 || result.printedSettings
+	if result.foundAnything() {
+		u.summarize(result)
+	} else if !hasOtherOutput {
+		fmt.Fprintf(u.s.Out, "Nothing to undo%s after %s.\n", u.ofUser(), describePointInTime(u.options.At))
+	}
+
+	// An attacker may have replaced the bucket with a fork that expires. The restored objects would expire with it.
+	if history := u.bucket.History; history != nil && !history.Expires.IsZero() {
+		fmt.Fprintf(u.s.Out, "The bucket is a fork that expires at %s, unless it has a snapshot.\n",
+			history.Expires.Format(time.RFC3339))
+	}
+	u.printWarnings(result.warnings)
+	u.printNewerObjects(result.folders)
+}
+
+// suggestFurtherUndos points the user to changes that this undo does not cover.
+func (u *undo) suggestFurtherUndos(ctx context.Context, result *outcome) error {
+	// An empty result suggests that the user meant other changes, unless the undo did find objects but had to skip them
+	// because their keys are taken.
+	keysAreTaken := result.warnings.Has(undowarning.Taken)
+	if !result.foundAnything() && !keysAreTaken {
+		return u.suggestOtherChanges(ctx)
+	}
+
+	previewWasShownBefore := u.needsConsent() && !result.preview
+	if previewWasShownBefore {
+		return nil // the preview has already mentioned the earlier changes
+	}
+	return u.mentionEarlierChanges(ctx)
+}
+
+// exitError returns the error with which the command ends, or nil if everything was undone. If there are several
+// problems, only the first in the order below is reported.
+func (u *undo) exitError(result *outcome) error {
+	if err := result.fatalErr; err != nil {
+		return ozerr.Wrap(ozerr.CodeOf(err), err, "the undo is not complete; continue it with %s",
 			u.commandLine(u.options))
-	case o.failure != nil:
-		return ozerr.Wrap(ozerr.CodeOf(o.failure), o.failure, "%s cannot be undone", counted(o.failed, "change"))
-	case o.settingFailure != nil:
-		return ozerr.Wrap(ozerr.CodeOf(o.settingFailure), o.settingFailure, "settings cannot be reverted")
-	// The new bucket has other objects under some keys. "undelete --merge" asks only for the missing keys, so that is
-	// no error there.
-	case o.warnings.Has(undowarning.Taken) && !u.isUndelete():
-		return ozerr.New(ozerr.InvalidBucketState, "this brings them back under another name: %s", u.undeleteCommand())
-	// With gaps in the history, a key that seems to be new may be an old one, so --exact has not deleted it.
-	case o.warnings.Has(undowarning.Incomplete) && isExactForAllUsers:
+	}
+	if err := result.keyFailure; err != nil {
+		return ozerr.Wrap(ozerr.CodeOf(err), err, "%s cannot be undone", counted(result.failed, "change"))
+	}
+	if err := result.settingFailure; err != nil {
+		return ozerr.Wrap(ozerr.CodeOf(err), err, "settings cannot be reverted")
+	}
+
+	// Nothing has failed, but the undo may still have achieved less than the user asked for.
+	if err := u.takenKeysError(result); err != nil {
+		return err
+	}
+	if err := u.historyGapError(result); err != nil {
+		return err
+	}
+	return u.unrestoredKeysError(result)
+}
+
+// takenKeysError returns an error if objects of a deleted bucket were left out because the new bucket has other objects
+// under their keys. The error is printed below a warning that lists the objects, so it does not name them again.
+func (u *undo) takenKeysError(result *outcome) error {
+	if !result.warnings.Has(undowarning.Taken) {
+		return nil
+	}
+	if u.isUndelete() { // "undelete --merge" only promises to fill in the missing keys
+		return nil
+	}
+	return ozerr.New(ozerr.InvalidBucketState, "this brings them back under another name: %s", u.undeleteCommand())
+}
+
+// historyGapError returns an error if the bucket's history has lost entries that the undo may have needed.
+func (u *undo) historyGapError(result *outcome) error {
+	warnings := result.warnings
+	isExactForAllUsers := u.options.Exact && u.options.By == ""
+	switch {
+	case warnings.Has(undowarning.Incomplete) && isExactForAllUsers:
+		// --exact normally deletes new keys. With gaps in the history, an old key can look new, so none were deleted.
 		return ozerr.New(ozerr.HistoryExpired, "%s; so keys that seem to be newer were not deleted. "+
 			"Add --by USER to delete those of one user", incompleteText)
-	case len(o.staleTargets) > 0:
+	case len(result.staleTargets) > 0: // replication targets that have missed deletions
 		return ozerr.New(ozerr.HistoryExpired, "deletions that were not sent to %s were dropped from the history for "+
-			"lack of space", strings.Join(o.staleTargets, " and "))
-	case o.warnings.Has(undowarning.Incomplete), o.warnings.Has(undowarning.LostVersions),
-		o.warnings.Has(undowarning.LostNewObjects):
+			"lack of space", strings.Join(result.staleTargets, " and "))
+	case warnings.Has(undowarning.Incomplete), warnings.Has(undowarning.LostVersions),
+		warnings.Has(undowarning.LostNewObjects):
 		return ozerr.New(ozerr.HistoryExpired, incompleteText)
-	case hasRaced && !isMerge: // a merge leaves new objects alone anyway
+	}
+	return nil
+}
+
+// unrestoredKeysError returns an error if the undo had to leave keys in a state that the user does not expect.
+func (u *undo) unrestoredKeysError(result *outcome) error {
+	racedWithClients := result.raced > 0 && !result.preview
+	if racedWithClients && !u.isMerge() { // a merge from a deleted bucket is meant to leave new objects alone
 		return ozerr.New(ozerr.PreconditionFailed, "clients have written keys during the undo, such as %s: if you "+
-			"need the earlier objects, stop those clients and repeat the undo", cli.OneLine(o.firstRaced))
-	case o.warnings.Has(undowarning.Newer) && u.options.SingleKey:
+			"need the earlier objects, stop those clients and repeat the undo", cli.OneLine(result.firstRaced))
+	}
+
+	createdInPeriod := result.warnings.Has(undowarning.Newer)
+	if createdInPeriod && u.options.SingleKey {
 		return ozerr.New(ozerr.KeyNotFound, "the object did not exist then: leave out --at for its last content")
-	case o.warnings.Has(undowarning.ChangedSince), o.warnings.Has(undowarning.Superseded):
+	}
+
+	changedByOtherUsers := result.warnings.Has(undowarning.ChangedSince)
+	blockedByLaterDeletion := result.warnings.Has(undowarning.Superseded)
+	if changedByOtherUsers || blockedByLaterDeletion {
 		return ozerr.New(ozerr.InvalidBucketState, "not all objects are back: see the advice above")
-	case o.warnings.Has(undowarning.Uncovered) && u.options.By != "":
+	}
+
+	deleteMarkersErased := result.warnings.Has(undowarning.Uncovered)
+	if deleteMarkersErased && u.options.By != "" {
 		return ozerr.New(ozerr.InvalidBucketState, "objects that had been deleted are visible: see the advice above")
 	}
 	return nil

@@ -15,36 +15,46 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// undoSettings prints the changes of the bucket's settings, and with --settings reverts them. It comes before the
-// objects, so that no policy, lifecycle rule or default retention of an attacker applies to the restored objects.
-func (u *undo) undoSettings(ctx context.Context, o *outcome) error {
-	if u.options.DeletedID != 0 {
-		// The objects come from a deleted bucket, and the present bucket keeps its settings.
+// undoSettings does the part of an undo that concerns the bucket's settings. It runs before any object is restored, so
+// that an attacker's policy, lifecycle rule or default retention never applies to the restored objects.
+func (u *undo) undoSettings(ctx context.Context, result *outcome) error {
+	switch {
+	case u.isMerge():
+		// The objects of a deleted bucket go into a new bucket, which keeps its own settings. The user has to accept
+		// any differences.
 		return u.compareWithDeleted(ctx)
-	}
-	// Emptied marks the point before a bucket was emptied and deleted. Like an undelete, an undo to that point only
-	// brings back the objects.
-	if u.isUndelete() || u.options.At.Emptied {
+	case u.isUndelete(), u.options.At.Emptied:
+		// The deleted bucket itself is back, with its settings. This undo only refills it with the objects that it had
+		// before it was emptied.
 		return nil
+	default:
+		return u.undoSettingChanges(ctx, result)
 	}
+}
+
+// undoSettingChanges prints the settings that were changed in the period of the undo. With --settings it also reverts
+// them, except in a preview.
+func (u *undo) undoSettingChanges(ctx context.Context, result *outcome) error {
 	ref := u.bucket.Ref()
-	dryRun := o.preview || !u.withSettings
+	dryRun := result.preview || !u.withSettings
 	plan, err := u.store.UndoSettings(ctx, ref, u.options, dryRun)
 	if err != nil {
 		return err
 	}
+
 	if !dryRun && len(plan.Steps) > 0 {
-		// The command that reverses the undo needs the period and the author of these changes.
-		o.before.Index = plan.BeforeIndex
-		o.after.Index = plan.AfterIndex
-		o.by = client.Caller(ctx)
-		// Later advice depends on the settings that the bucket has now.
+		// The final report prints a command that reverses this undo. It needs the period and the author of our changes.
+		result.before.Index = plan.BeforeIndex
+		result.after.Index = plan.AfterIndex
+		result.by = client.Caller(ctx)
+		// Reload the bucket, because later advice depends on its current settings.
 		if u.bucket, err = u.store.GetBucket(ctx, ref, ""); err != nil {
 			return err
 		}
 	}
-	u.reportSettingSteps(o, plan.Steps, dryRun)
-	u.printSettingsAdvice(o, plan)
+
+	u.reportSettingSteps(result, plan.Steps, dryRun)
+	u.printSettingsAdvice(result, plan)
 	return nil
 }
 
@@ -122,7 +132,7 @@ func (u *undo) compareWithDeleted(ctx context.Context) error {
 
 // countSetting adds the result of a step, and returns it in words.
 func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) string {
-	o.namedSettings = true // keeps the report from saying "Nothing to undo"
+	o.printedSettings = true // keeps the report from saying "Nothing to undo"
 	if step.Stays != "" {
 		return "stays: " + step.Stays
 	}
@@ -179,28 +189,31 @@ func survivesDeletion(setting string) bool {
 	return setting != bucketsetting.Targets && setting != bucketsetting.Rules
 }
 
-// confirmLaterSettings asks before an undeleted bucket gets objects of an earlier time. Its later settings may never
-// have applied to those objects, and could make them public.
+// confirmLaterSettings asks for consent if the settings of an undeleted bucket were changed after --at. It returns an
+// error if the user declines.
+//
+// The bucket comes back with its last settings, but is refilled with the objects that it had at --at. Those settings
+// may never have applied to these objects, and could make them public.
 func (u *undo) confirmLaterSettings(ctx context.Context) error {
-	// The undo goes back only to just before the bucket was emptied, and not to an earlier time.
-	if u.options.At.Emptied {
+	restoresLastContents := u.options.At.Emptied // the default for --at: just before the bucket was emptied
+	if restoresLastContents {
 		return nil
 	}
+
 	changed, err := u.store.ChangedSettings(ctx, u.bucket.Ref(), u.options)
 	if err != nil {
 		return err
 	}
-	// The settings of replication do not come back with the bucket, so their changes do not matter.
+	// Replication settings do not come back with the bucket, so changes to them do not matter.
 	if !slices.ContainsFunc(changed, survivesDeletion) {
 		return nil
 	}
+
 	fmt.Fprintln(u.s.Out, "The objects would come back under settings that are newer than that point in time.")
 	if u.confirm() == nil {
 		return nil
 	}
-	// The undo ends here. These two fields only shape the command in the advice.
-	u.command = "ozone undo"
-	u.withSettings = true
+	suggested := undo{s: u.s, command: "ozone undo", withSettings: true, scope: u.scope, bucket: u.bucket}
 	return ozerr.New(ozerr.Canceled, "the bucket is still empty. To revert its settings and restore its objects: %s",
-		u.commandLine(u.options))
+		suggested.commandLine(u.options))
 }

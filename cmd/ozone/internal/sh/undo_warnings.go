@@ -23,14 +23,17 @@ func (u *undo) printWarnings(warnings undowarning.List) {
 	}
 }
 
-// printNewerObjects warns of the folders that mix restored and newer objects, and names a command for each.
+// printNewerObjects warns about each folder in which restored objects end up next to newer ones. It also prints a
+// command that would give the user the earlier objects alone.
 func (u *undo) printNewerObjects(folders []undowarning.Folder) {
 	for _, folder := range folders {
-		if folder.Text() == "" { // the folder has no newer objects
+		warning := folder.Text()
+		if warning == "" { // the folder has no newer objects to warn about
 			continue
 		}
-		fmt.Fprintf(u.s.Out, "%s.\n%s.\n", cli.OneLine(folder.Text()), cli.OneLine(folder.Consequence()))
-		if u.options.DeletedID != 0 { // an undo from a deleted bucket cannot be exact
+		fmt.Fprintf(u.s.Out, "%s.\n%s.\n", cli.OneLine(warning), cli.OneLine(folder.Consequence()))
+
+		if u.isMerge() { // --exact is not available when the objects come from a deleted bucket
 			fmt.Fprintf(u.s.Out, "To get the earlier objects alone, in another bucket: %s\n", u.undeleteCommand())
 			continue
 		}
@@ -38,8 +41,9 @@ func (u *undo) printNewerObjects(folders []undowarning.Folder) {
 		fmt.Fprintf(u.s.Out, "To return %s to how it was, without the newer objects of any user: %s\n",
 			cli.OneLine(folder.Title()), u.commandWithPreview(exact))
 	}
-	// A period from the list begins at the first deletion. Files that the same job wrote before that do not count as
-	// newer, so the commands above would keep them.
+
+	// If the user has picked an incident from the interactive list instead of passing --at, the period begins at the
+	// incident's first deletion. The commands above would keep any files that the same job wrote before then.
 	if u.isFromList && len(folders) > 0 {
 		fmt.Fprintln(u.s.Out, "If a job wrote new files before it deleted the old ones, as a compaction does, "+
 			"use --exact with an --at from before that job.")
@@ -116,18 +120,23 @@ func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
 	return "\nTo revert the later changes too: " + u.commandWithPreview(ofAll) + caution
 }
 
-// adviceForWorkFiles says how to bring back the lock files and temporary files that an undo leaves out. An undelete
-// cannot be repeated with --all, so it gets another command.
+// adviceForWorkFiles says how to bring back the lock files and temporary files that an undo leaves out. The advice is
+// appended to a warning, so it starts with a separator: a space, or a newline if it ends in a command to copy.
 func (u *undo) adviceForWorkFiles() string {
-	switch {
-	case u.options.DeletedID != 0: // a merge from a deleted bucket
+	if u.isMerge() {
+		// The files are in a deleted bucket. "ozone undo" has no flag for that, but offers it in its interactive list.
 		return fmt.Sprintf(` To bring them back, choose the line of the deleted bucket in "ozone undo %s --all".`,
 			bucketPath(u.bucket))
-	case u.options.DeletedBy != "": // an undelete
+	}
+	if u.hasUndeletedBucket() {
+		// The bucket exists again, so the undelete cannot be repeated with --all. An ordinary undo does the job.
 		return "\nTo bring them back: " + u.commandLine(client.UndoOptions{At: u.options.At, LockFiles: true})
 	}
 	return " --all brings them back."
 }
+
+// hasUndeletedBucket reports whether this command has brought back the bucket itself. Only undelete sets DeletedBy.
+func (u *undo) hasUndeletedBucket() bool { return u.options.DeletedBy != "" }
 
 // findStaleTargets returns the targets of replication that may have missed deletions which the undo cannot send.
 func (u *undo) findStaleTargets(ctx context.Context, warnings undowarning.List) (names []string, err error) {

@@ -41,58 +41,62 @@ const (
 
 // entity is a user, a group, a role, a policy, an identity provider or a person.
 type entity struct {
-	id string // outlasts a renaming; "" if the entity does not exist
+	stableID string // outlasts a renaming; "" if the entity does not exist
 	iam.Identity
 	policy   iam.Policy
 	provider iam.Provider
 	mark     iam.Mark
 }
 
-// parse returns the entity in a document, or the zero entity if the document is missing or invalid.
-func parse(d client.IAMDocument) (e entity) {
-	// The document is decoded as every type that it can have. Each type takes only the fields that it knows.
-	for _, part := range []any{&e.Identity, &e.policy, &e.provider, &e.mark} {
-		if json.Unmarshal(d.Content, part) != nil {
+// parse decodes an IAM document, such as a user, a role or a policy. It returns the zero entity if the document is
+// missing or invalid.
+func parse(doc client.IAMDocument) (parsed entity) {
+	// Decode the document as every type that it can have. Each type takes only the fields that it knows.
+	for _, part := range []any{&parsed.Identity, &parsed.policy, &parsed.provider, &parsed.mark} {
+		if json.Unmarshal(doc.Content, part) != nil {
 			return entity{}
 		}
 	}
-	kind, _, _ := strings.Cut(d.Name, "/") // such as user/alice
-	// IAM's unique ID outlasts a renaming, but not every document has one.
-	e.id = cmp.Or(e.ID, d.Name)
-	e.Kind = iam.Kind(kind)
-	e.AccessKeys = slices.Clone(d.Keys)
-	// A person from an identity provider is stored as a mark, whose Actor is the person's name in the history.
-	if isPerson := e.mark.Actor != ""; isPerson {
-		e.Kind = personKind
-		e.Name = e.mark.Actor
+
+	kind, _, _ := strings.Cut(doc.Name, "/") // such as user/alice
+	parsed.Kind = iam.Kind(kind)
+	parsed.AccessKeys = slices.Clone(doc.Keys)
+	// Track the entity by IAM's unique ID, which survives a renaming. Documents without such an ID go by their name.
+	parsed.stableID = cmp.Or(parsed.Identity.ID, doc.Name)
+
+	// People who sign in through an identity provider are not IAM users. Their documents have the general-purpose type
+	// iam.Mark, and are recognized by Actor, the name under which the person's actions are recorded.
+	if parsed.mark.Actor != "" {
+		parsed.Kind = personKind
+		parsed.Name = parsed.mark.Actor
 	}
-	return e
+	return parsed
 }
+
+// exists is false for the entity that stands for a missing document.
+func (e entity) exists() bool { return e.stableID != "" }
+
+// existsOutsideIAM reports whether e is root, or a user that was made with "ozone s3", which has an Owner. IAM's
+// operations do not create these users. IAM only adds a document for them when it has something to store.
+func (e entity) existsOutsideIAM() bool { return e.Owner != "" || e.OfRoot }
 
 func (e entity) title() string { return string(e.Kind) + " " + e.Name }
 
 // item is a part of an entity that is written by itself.
 type item struct{ kind, name string }
 
-// items splits an entity into the properties that can decide a request, each as text, so that two states of the entity
-// can be compared property by property. An absent property has the value "".
+// items flattens an IAM entity into the settings that affect access, such as each attached policy and each tag. Every
+// value is text, so that two states of the entity can be compared item by item. "" means that an item is absent.
 func (e entity) items() map[item]string {
-	// Thumbprints are appended to an empty list so that none are encoded as [], and not as null. PermanentTrust has ids
-	// instead of names, because the thief may have given a trusted name to another user.
+	thumbprints := append([]string{}, e.provider.Thumbprints...) // never nil, which JSON would encode as null
 	items := map[item]string{
 		{kind: nameItem}:       e.Name,
 		{kind: pathItem}:       e.Path,
-		{kind: thumbprintItem}: string(encode(append([]string{}, e.provider.Thumbprints...))),
+		{kind: thumbprintItem}: string(encode(thumbprints)),
 		{kind: boundaryItem}:   e.Boundary,
 		{kind: contentItem}:    e.policy.Document(),
-		{kind: trustItem}:      e.PermanentTrust(),
-	}
-	for kind, names := range map[string][]string{
-		attachedItem: e.Attached, groupItem: e.Groups, clientItem: e.provider.ClientIDs,
-	} {
-		for _, name := range names {
-			items[item{kind, name}] = name
-		}
+		// This form of the trust policy refers to users by id. An attacker could give a trusted name to another user.
+		{kind: trustItem}: e.PermanentTrust(),
 	}
 	if e.MaxSession != 0 {
 		items[item{kind: sessionItem}] = strconv.Itoa(e.MaxSession)
@@ -100,23 +104,33 @@ func (e entity) items() map[item]string {
 	if !e.Disabled {
 		items[item{enabledItem, "enabled"}] = "yes"
 	}
+
+	// Each element of a collection is an item of its own.
+	addNames := func(kind string, names []string) {
+		for _, name := range names {
+			items[item{kind, name}] = name
+		}
+	}
+	addNames(attachedItem, e.Attached)
+	addNames(groupItem, e.Groups)
+	addNames(clientItem, e.provider.ClientIDs)
 	for name, policy := range e.Inline {
 		items[item{inlineItem, name}] = policy
 	}
 	for _, tag := range e.Tags {
 		items[item{tagItem, tag.Key}] = string(encode([]iam.Tag{tag}))
 	}
-	for _, k := range e.AccessKeys {
-		if !k.Inactive {
-			limits := e.AccessKeyDetails[k.ID]
-			items[item{keyItem, k.ID}] = limits.Policy + limits.Expires.String()
+	for _, key := range e.AccessKeys {
+		if !key.Inactive {
+			limits := e.AccessKeyDetails[key.ID]
+			items[item{keyItem, key.ID}] = limits.Policy + limits.Expires.String()
 		}
 	}
 	return items
 }
 
-// differing returns the items that have different values in a and b.
-func differing(a, b map[item]string) []item {
+// differingItems returns the items that have different values in a and b.
+func differingItems(a, b map[item]string) []item {
 	all := maps.Clone(a)
 	maps.Copy(all, b)
 	return slices.DeleteFunc(sorted(all), func(i item) bool { return a[i] == b[i] })
@@ -130,10 +144,10 @@ func sorted[V any](items map[item]V) []item {
 
 // history is what the thief has done to an entity.
 type history struct {
-	ledgers                   map[item]blame.Ledger
-	original                  entity // before the thief's first change
-	changedSince              bool   // by somebody else, after that change
-	touched, created, deleted bool
+	ledgers                                 map[item]blame.Ledger
+	original                                entity // before the thief's first change
+	changedAfterThief                       bool   // by somebody else, after that change
+	changedByThief, createdByThief, deleted bool
 }
 
 // deletion names an entity and the raft index at which its document was deleted.
@@ -146,68 +160,102 @@ type deletion struct {
 func (t *trace) addDeletion(by *ompb.Author, change *ompb.IAMChange) {
 	if len(change.After.GetContent()) == 0 {
 		before := parse(client.IAMDocumentFrom(change.Before))
-		t.deleted[deletion{before.id, by.Index()}] = before
+		t.deleted[deletion{before.stableID, by.Index()}] = before
 	}
 }
 
-// noteChange adds a change of a document to the history of its entity, and returns that history. hostile says that the
-// thief has made the change.
-func (t *trace) noteChange(by *ompb.Author, change *ompb.IAMChange, hostile bool) *history {
-	before := parse(client.IAMDocumentFrom(change.Before))
-	after := parse(client.IAMDocumentFrom(change.After))
-	// An id is "" where the document does not exist.
-	id := cmp.Or(after.id, before.id)
-	if before.id == "" { // after a renaming, the earlier state is in the document that the same request has deleted
-		before = t.deleted[deletion{id, by.Index()}]
-	}
-	h := cmp.Or(t.entities[id], &history{ledgers: map[item]blame.Ledger{}})
-	if isNewDocument := before.id == ""; isNewDocument {
+// noteChange records that an IAM entity, such as a user or a role, was created, edited or deleted. It returns the
+// entity's updated history. byThief says that the change was made with a stolen credential.
+func (t *trace) noteChange(author *ompb.Author, change *ompb.IAMChange, byThief bool) *history {
+	before, after := t.statesAround(author, change)
+	hist := t.historyOf(cmp.Or(after.stableID, before.stableID))
+
+	if !before.exists() {
 		before = withInitialValues(before, after)
-		// Root and the users of "ozone s3", who have an Owner, exist even before they get a document.
-		hasExisted := after.Owner != "" || after.OfRoot
-		h.created = hostile && !hasExisted
+		hist.createdByThief = byThief && !after.existsOutsideIAM()
 	}
-	// h.original is the entity before the thief's first change, from which a deleted entity is created again.
-	lacksOriginal := h.original.id == "" && !h.created
-	if hostile && lacksOriginal {
-		h.original = before
+	hist.noteAuthor(before, byThief)
+	if !after.exists() {
+		hist.noteDeletion(byThief)
+		return hist
 	}
-	if h.touched && !hostile {
-		h.changedSince = true
-	}
-	t.entities[id] = h
-	h.touched = h.touched || hostile
-	if isDeletion := after.id == ""; isDeletion {
-		// The deletion of what the thief has created counts too, whoever makes it: the thief may have replaced a
-		// provider by one with the same id, and then the original is still missing.
-		h.deleted = hostile || h.created
-		return h
-	}
-	if change.ByRevocation { // the statement that disables a role is nobody's edit
+
+	// "ozone admin revoke" disables a role by adding a statement to its trust policy. Do not report our own edit.
+	if change.ByRevocation {
 		after.Trust = before.Trust
 	}
-	h.noteProperties(before, after, hostile)
-	return h
+	hist.noteItems(before, after, byThief)
+	return hist
 }
 
-// withInitialValues returns the state with which an entity's first document is compared. It adds to empty what must
-// not count as a change to revert: the first name and path, and the rights that root has always had.
-func withInitialValues(empty, first entity) entity {
-	empty.Path = first.Path
-	empty.Name = first.Name
-	if first.OfRoot {
-		empty.Attached = []string{iam.AdministratorAccess}
+// statesAround returns an IAM entity as it was before and after a change.
+//
+// A renaming is stored as two changes with the same raft index: one deletes the old document, and one creates the new
+// document. For the latter, statesAround returns the deleted document as before, so that it looks like an ordinary
+// edit.
+func (t *trace) statesAround(author *ompb.Author, change *ompb.IAMChange) (before, after entity) {
+	before = parse(client.IAMDocumentFrom(change.Before))
+	after = parse(client.IAMDocumentFrom(change.After))
+	if !before.exists() {
+		before = t.deleted[deletion{after.stableID, author.Index()}] // the zero entity for a real creation
 	}
-	return empty
+	return before, after
 }
 
-// noteProperties enters each changed property in its ledger. A ledger remembers the values that the thief has replaced.
-func (h *history) noteProperties(before, after entity, hostile bool) {
-	from := before.items()
-	to := after.items()
-	for _, i := range differing(from, to) {
-		ledger := h.ledgers[i]
-		ledger.Note(from[i], to[i], hostile)
-		h.ledgers[i] = ledger
+// historyOf returns the history of an entity, and starts one if there is none yet.
+func (t *trace) historyOf(stableID string) *history {
+	if t.histories[stableID] == nil {
+		t.histories[stableID] = &history{ledgers: map[item]blame.Ledger{}}
+	}
+	return t.histories[stableID]
+}
+
+// noteAuthor records who has changed an entity: the thief of a credential, or a legitimate user. before is the entity
+// as the author found it.
+func (h *history) noteAuthor(before entity, byThief bool) {
+	if !byThief {
+		if h.changedByThief {
+			h.changedAfterThief = true
+		}
+		return
+	}
+
+	h.changedByThief = true
+	// Keep the state before the thief's first change, so that the entity can be recreated if the thief deletes it.
+	if !h.original.exists() && !h.createdByThief {
+		h.original = before
+	}
+}
+
+// noteDeletion records whether the deletion of an entity is to be blamed on the thief of a credential.
+//
+// That can be so even if somebody else deletes it. Suppose that the thief replaces an identity provider by a fake with
+// the same id, and an administrator deletes the fake. The original is then still missing because of the thief.
+func (h *history) noteDeletion(byThief bool) {
+	h.deleted = byThief || h.createdByThief
+}
+
+// withInitialValues prepares the baseline against which a newly created IAM entity is compared. Every difference from
+// the baseline may be reported as a change to revert, so the baseline gets the values that the entity has from the
+// start.
+func withInitialValues(baseline, created entity) entity {
+	baseline.Path = created.Path
+	baseline.Name = created.Name
+	if created.OfRoot { // root had all rights even before IAM stored a document for it
+		baseline.Attached = []string{iam.AdministratorAccess}
+	}
+	return baseline
+}
+
+// noteItems records an edit of an IAM entity for each affected item, such as a tag or an attached policy. byThief says
+// that the edit was made with a stolen credential. Each item has a ledger, which remembers the values that such edits
+// have overwritten, so that they can be restored.
+func (h *history) noteItems(before, after entity, byThief bool) {
+	oldValues := before.items()
+	newValues := after.items()
+	for _, changed := range differingItems(oldValues, newValues) {
+		ledger := h.ledgers[changed]
+		ledger.Note(oldValues[changed], newValues[changed], byThief)
+		h.ledgers[changed] = ledger
 	}
 }

@@ -52,27 +52,37 @@ func withSubject(subject string, findings []Finding) []Finding {
 	return findings
 }
 
-// command returns a line for a shell that runs the AWS CLI. flags are names and values in turn. The thief may have
-// chosen the values, so they are quoted. A value such as file:///etc/passwd goes into --cli-input-json, because in a
-// flag the AWS CLI would replace that URL with the content of the file or page.
-func command(program string, flags ...string) string {
-	urls := map[string]string{}
+// command returns a shell command that runs an operation of the AWS CLI, such as "aws iam create-policy". flags
+// alternates between names and values. An attacker may have chosen the values, so they are quoted.
+func command(operation string, flags ...string) string {
+	words := []string{operation}
+	jsonInput := map[string]string{}
 	for flag := range slices.Chunk(flags, 2) {
 		name := flag[0]
 		value := flag[1]
-		scheme, _, hasSeparator := strings.Cut(value, "://")
-		// A real scheme needs no quoting. That rules out a policy in JSON that merely contains a URL.
-		isURL := hasSeparator && cli.ShellWord(scheme) == scheme
-		if isURL {
-			urls[parameterOf(name)] = value
+		if looksLikeURL(value) {
+			// In a flag, the AWS CLI would replace a value such as file:///etc/passwd with the content of that file. In
+			// JSON input, it takes the value literally.
+			jsonInput[parameterOf(name)] = value
 		} else {
-			program += " --" + name + "=" + cli.ShellWord(value)
+			words = append(words, "--"+name+"="+cli.ShellWord(value))
 		}
 	}
-	if len(urls) > 0 {
-		program += " --cli-input-json " + cli.ShellWord(string(encode(urls)))
+	if len(jsonInput) > 0 {
+		words = append(words, "--cli-input-json", cli.ShellWord(string(encode(jsonInput))))
 	}
-	return program
+	return strings.Join(words, " ")
+}
+
+// looksLikeURL reports whether value begins with a plain word and "://". A JSON policy that merely contains a URL does
+// not qualify, because it has braces and quotes before the "://".
+func looksLikeURL(value string) bool {
+	scheme, _, hasSeparator := strings.Cut(value, "://")
+	if !hasSeparator {
+		return false
+	}
+	isPlainWord := cli.ShellWord(scheme) == scheme // ShellWord quotes any text with special characters
+	return isPlainWord
 }
 
 // parameterOf returns the name that a flag of the AWS CLI has in the JSON input.

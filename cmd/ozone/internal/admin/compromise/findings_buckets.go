@@ -27,37 +27,62 @@ type bucketSearch struct {
 	everyVersion bool
 	ignoresACLs  bool
 
-	found, acls, tags             []Finding
-	runLast                       []Finding // their commands must run after all others
-	aclCount, tagCount, pastCount int       // numbers of versions
-	hasWrites, mayBePublic        bool
+	found, acls, tags                    []Finding
+	deferred                             []Finding // their commands must run after all others
+	aclCount, tagCount, pastVersionCount int       // numbers of versions
+	hasWrites, mayBePublic               bool
 }
 
-// InBucket returns the thief's changes of a bucket that are still in effect. deletedID is 0 for a present bucket. Many
-// versions get one finding together, unless everyVersion is set. An error comes with the findings so far.
-func (p *Plan) InBucket(ctx context.Context, c *client.Client, b client.Bucket, deletedID uint64,
+// InBucket returns the changes that the stolen credentials have made in a bucket and that are still in effect. After an
+// error, it returns the findings so far.
+//
+// deletedID is the id of a deleted bucket, or 0 if the bucket exists. If many object versions are affected, they are
+// summarized in one finding, unless everyVersion is set.
+func (p *Plan) InBucket(ctx context.Context, c *client.Client, bucket client.Bucket, deletedID uint64,
 	everyVersion bool) ([]Finding, error) {
-	query := &ompb.ListOpenings{DeletedId: deletedID, Suspects: p.suspects, SinceNs: p.trace.since.UnixNano()}
-	query.Writers = p.suspectWriters()
-	s := &bucketSearch{name: b.Name, path: cli.ShellWord("/" + b.Volume + "/" + cmp.Or(b.LinkSource, b.Name)),
-		everyVersion: everyVersion, ignoresACLs: b.ObjectOwnership == "BucketOwnerEnforced"}
-	_, s.mayBePublic = b.Documents["policy"] // the policy is not evaluated: any policy counts
-	err := c.VisitOpenings(ctx, client.S3Bucket(b.Name), query, s.addPage)
-	found := s.result()
-	if deletedID != 0 && len(found) > 0 { // no command can change a deleted bucket
-		return []Finding{toCheck("deleted bucket %s: an undelete brings back the key's settings, ACLs or tags, "+
-			"which may make objects public; see docs/guides/ransomware.md", b.Name)}, err
+	// om calls these changes "openings".
+	query := &ompb.ListOpenings{
+		DeletedId: deletedID,
+		SinceNs:   p.trace.since.UnixNano(),
+		Suspects:  p.suspects,         // the stolen credentials
+		Writers:   p.suspectWriters(), // their users, because an object records only which user wrote it
 	}
-	return withSubject("bucket "+b.Name, found), err
+	search := newBucketSearch(bucket, everyVersion)
+	err := c.VisitOpenings(ctx, client.S3Bucket(bucket.Name), query, search.addPage)
+	found := search.result()
+
+	// Nothing can be reverted in a deleted bucket, so only warn. "The key" in the message is the stolen access key.
+	if deletedID != 0 && len(found) > 0 {
+		return []Finding{toCheck("deleted bucket %s: an undelete brings back the key's settings, ACLs or tags, "+
+			"which may make objects public; see docs/guides/ransomware.md", bucket.Name)}, err
+	}
+	return withSubject("bucket "+bucket.Name, found), err
 }
 
-// suspectWriters returns the user names under which the thief may have written objects. om needs them besides the
-// suspects, because a version records only the user who wrote it, and no access key.
+// newBucketSearch returns an empty collector for the findings in a bucket. everyVersion asks for one finding per
+// affected object version, however many there are.
+func newBucketSearch(bucket client.Bucket, everyVersion bool) *bucketSearch {
+	_, hasPolicy := bucket.Documents["policy"]
+	return &bucketSearch{
+		name:         bucket.Name,
+		path:         cli.ShellWord("/" + bucket.Volume + "/" + cmp.Or(bucket.LinkSource, bucket.Name)),
+		everyVersion: everyVersion,
+		ignoresACLs:  bucket.ObjectOwnership == "BucketOwnerEnforced",
+		mayBePublic:  hasPolicy, // we do not evaluate the policy, so assume the worst
+	}
+}
+
+// suspectWriters translates the stolen credentials into the user names under which their thief may have written
+// objects. An object version records only the user who wrote it, not the access key.
 func (p *Plan) suspectWriters() []string {
+	// A thief who has made a bucket public can write to it without any credential.
 	writers := []string{identity.Anonymous}
-	for _, s := range p.suspects {
-		// A key without a known owner stands for itself, because a user's name is an access key too.
-		user := cmp.Or(s.User, p.trace.owners[s.AccessKey], s.AccessKey)
+	for _, suspect := range p.suspects {
+		user := cmp.Or(suspect.User, p.trace.keyOwners[suspect.AccessKey])
+		if user == "" { // users can also sign requests with their own name as the access key
+			user = suspect.AccessKey
+		}
+		// Root's additional access keys belong to a special IAM user, but their writes are recorded as root's.
 		if parse(p.present[userPrefix+user]).OfRoot {
 			user = ompb.Root
 		}
@@ -66,15 +91,17 @@ func (p *Plan) suspectWriters() []string {
 	return writers
 }
 
-// addPage adds the findings for one page of om's list of the thief's changes in the bucket.
+// addPage turns one page of om's report into findings. The report (ompb.Openings) lists what stolen credentials have
+// changed in the bucket.
 func (s *bucketSearch) addPage(page *ompb.Openings) {
 	if page.Created {
 		s.found = append(s.found, toCheck("created; it may have copies of other objects"))
 	}
-	if page.Expires {
+	if page.Expires { // the bucket was created as a fork, a clone of another bucket, with a limited lifetime
 		s.found = append(s.found, finding("the fork expires with all its objects, unless it has a snapshot",
 			"ozone sh snapshot create "+s.path))
 	}
+	// A deleted snapshot is kept for a grace period, during which renaming it cancels the deletion.
 	for _, name := range page.DeletedSnapshots {
 		s.found = append(s.found, finding("the deleted snapshot "+name+" expires, unless it is renamed",
 			"ozone sh snapshot rename "+s.path+" "+cli.ShellWord(name)+" "+cli.ShellWord("kept-"+name)))
@@ -82,42 +109,58 @@ func (s *bucketSearch) addPage(page *ompb.Openings) {
 	for _, setting := range page.Settings {
 		s.addSetting(setting)
 	}
-	for _, v := range page.Versions {
-		s.addVersion(v)
+	for _, version := range page.Versions {
+		s.addVersion(version)
 	}
-	s.pastCount += int(page.PastVersions)
+
+	// These facts are summarized after the last page.
+	s.pastVersionCount += int(page.PastVersions)
 	s.hasWrites = s.hasWrites || page.HasWrites
 	s.mayBePublic = s.mayBePublic || page.HasPublicAcl
 }
 
-// addSetting adds the finding for a changed setting. The operator runs the commands in order, so a setting that can be
-// restored only after other changes goes to the end of the list.
-func (s *bucketSearch) addSetting(open *ompb.OpenSetting) {
-	text := "changed " + open.Name
-	from := settingText(open.Before)
-	to := settingText(open.Present)
+// addSetting adds the finding for a bucket setting that was changed with a stolen credential, with the command that
+// restores the setting.
+func (s *bucketSearch) addSetting(change *ompb.OpenSetting) {
+	text := "changed " + change.Name
+	from := settingText(change.Before)
+	to := settingText(change.Present)
 	if from != to { // both are "" for a setting without a readable form
 		text += fmt.Sprintf(" from %s to %s", cmp.Or(from, "none"), cmp.Or(to, "none"))
 	}
-	f := finding(text+changedSinceNote(open.ChangedSince), fmt.Sprintf("ozone admin restore-setting %s %s %d",
-		cli.ShellWord(s.name), cli.ShellWord(open.Name), open.ChangeIndex))
-	before := open.Before.GetProperty()
+	text += changedSinceNote(change.ChangedSince)
 
-	// Versioning cannot be suspended while the thief's object lock or replication is still on.
-	suspendsVersioning := open.Name == bucketsetting.Versioning && before.GetVersioning() != "Enabled"
-	// The present public access block may be all that keeps the thief's public ACLs from taking effect.
-	isAccessBlock := open.Name == bucketsetting.PublicAccessBlock
-	// Once ACLs are turned off, no ACL can be restored.
-	turnsACLsOff := before.GetObjectOwnership() == "BucketOwnerEnforced"
-	switch {
-	// A bucket cannot become unversioned again, and "Suspended" is the nearest state, so nothing is left to revert.
-	case before.GetVersioning() == "" && open.Present.GetProperty().GetVersioning() == "Suspended":
-		s.found = append(s.found, toCheck("%s; it cannot be turned off entirely", f.Text))
-	case suspendsVersioning, isAccessBlock, turnsACLsOff:
-		s.runLast = append(s.runLast, f)
-	default:
-		s.found = append(s.found, f)
+	// S3 lets no bucket become unversioned again, so suspending versioning is all that can be done. For any setting
+	// other than versioning, GetVersioning returns "", and isSuspended is false.
+	wasUnversioned := change.Before.GetProperty().GetVersioning() == ""
+	isSuspended := change.Present.GetProperty().GetVersioning() == "Suspended"
+	if wasUnversioned && isSuspended {
+		s.found = append(s.found, toCheck("%s; it cannot be turned off entirely", text))
+		return
 	}
+
+	restore := fmt.Sprintf("ozone admin restore-setting %s %s %d",
+		cli.ShellWord(s.name), cli.ShellWord(change.Name), change.ChangeIndex)
+	if mustRevertLast(change) {
+		s.deferred = append(s.deferred, finding(text, restore))
+	} else {
+		s.found = append(s.found, finding(text, restore))
+	}
+}
+
+// mustRevertLast reports whether a bucket setting may be restored only after an attacker's other changes to the bucket
+// have been reverted.
+func mustRevertLast(change *ompb.OpenSetting) bool {
+	toRestore := change.Before.GetProperty()
+	switch {
+	case change.Name == bucketsetting.Versioning && toRestore.GetVersioning() != "Enabled":
+		return true // versioning cannot be suspended while the attacker's object lock or replication is still on
+	case change.Name == bucketsetting.PublicAccessBlock:
+		return true // the current block may be all that keeps the attacker's public ACLs from taking effect
+	case toRestore.GetObjectOwnership() == "BucketOwnerEnforced":
+		return true // this value turns ACLs off, after which no ACL can be restored
+	}
+	return false
 }
 
 // settingText returns the value of a bucket's setting as readable text. That works for versioning, object ownership,
@@ -138,30 +181,47 @@ func settingText(value *ompb.Setting) string {
 	return strings.TrimSpace(strings.Join(words, " "))
 }
 
-// addVersion adds the findings for an upload that the thief has begun, or a version with the thief's ACL or tags.
-// All such versions are counted, but only the first few get a finding, unless all were asked for.
-func (s *bucketSearch) addVersion(v *ompb.OpenVersion) {
-	if v.UploadId != "" {
-		s.found = append(s.found, finding(v.Key+" has an unfinished upload with grants, tags or locks",
-			s.aws("abort-multipart-upload", "key", v.Key, "upload-id", v.UploadId)))
+// addVersion adds the findings for one object that was touched with a stolen credential. om reports either an
+// unfinished multipart upload, or a version whose ACL or tags have been changed.
+func (s *bucketSearch) addVersion(object *ompb.OpenVersion) {
+	if object.UploadId != "" {
+		abort := s.awsCommand("abort-multipart-upload", "key", object.Key, "upload-id", object.UploadId)
+		s.found = append(s.found, finding(object.Key+" has an unfinished upload with grants, tags or locks", abort))
 	}
-	if v.Acl != nil {
+
+	// There may be very many versions. All are counted, but by default only the first few are listed.
+	if object.Acl != nil {
 		s.aclCount++
-		// These are the name and the value of the flag that restores the ACL. om reports a private ACL as "".
-		earlier := []string{"access-control-policy", v.Acl.Earlier}
-		if v.Acl.Earlier == "" {
-			earlier = []string{"acl", "private"}
-		}
-		text := fmt.Sprintf("%s grants %s instead of %s", v.Key, grantsIn(v.Acl.Present), grantsIn(v.Acl.Earlier))
-		s.acls = s.appendUpToLimit(s.acls, finding(text+changedSinceNote(v.Acl.ChangedSince),
-			s.aws("put-object-acl", append(earlier, "key", v.Key, "version-id", v.VersionId)...)))
+		s.acls = s.appendUpToLimit(s.acls, s.changedACLFinding(object))
 	}
-	if tags := v.TagSet; tags != nil {
+	if object.TagSet != nil {
 		s.tagCount++
-		text := fmt.Sprintf("%s has the tags %s instead of %s", v.Key, tags.Present, tags.Earlier)
-		s.tags = s.appendUpToLimit(s.tags, finding(text+changedSinceNote(tags.ChangedSince), s.aws("put-object-tagging",
-			"key", v.Key, "version-id", v.VersionId, "tagging", `{"TagSet":`+tags.Earlier+"}")))
+		s.tags = s.appendUpToLimit(s.tags, s.changedTagsFinding(object))
 	}
+}
+
+// changedACLFinding describes the changed ACL of an object version, with the command that restores the earlier ACL.
+func (s *bucketSearch) changedACLFinding(object *ompb.OpenVersion) Finding {
+	acl := object.Acl
+	text := fmt.Sprintf("%s grants %s instead of %s", object.Key, grantsIn(acl.Present), grantsIn(acl.Earlier))
+
+	aclFlag := "access-control-policy"
+	aclValue := acl.Earlier
+	if acl.Earlier == "" { // this is how om reports a private ACL
+		aclFlag = "acl"
+		aclValue = "private"
+	}
+	restore := s.awsCommand("put-object-acl", aclFlag, aclValue, "key", object.Key, "version-id", object.VersionId)
+	return finding(text+changedSinceNote(acl.ChangedSince), restore)
+}
+
+// changedTagsFinding describes the changed tags of an object version, with the command that restores the earlier tags.
+func (s *bucketSearch) changedTagsFinding(object *ompb.OpenVersion) Finding {
+	tags := object.TagSet
+	text := fmt.Sprintf("%s has the tags %s instead of %s", object.Key, tags.Present, tags.Earlier)
+	restore := s.awsCommand("put-object-tagging",
+		"key", object.Key, "version-id", object.VersionId, "tagging", `{"TagSet":`+tags.Earlier+"}")
+	return finding(text+changedSinceNote(tags.ChangedSince), restore)
 }
 
 func (s *bucketSearch) appendUpToLimit(found []Finding, f Finding) []Finding {
@@ -204,8 +264,9 @@ func (s *bucketSearch) aclFindings() []Finding {
 	text := fmt.Sprintf("%d versions have new grants (%s, and so on); --verbose prints a command for each, "+
 		"and these turn off all ACLs of the bucket", s.aclCount, s.acls[0].Text)
 	return []Finding{finding(text,
-		s.aws("put-bucket-acl", "acl", "private"),
-		s.aws("put-bucket-ownership-controls", "ownership-controls", "Rules=[{ObjectOwnership=BucketOwnerEnforced}]"))}
+		s.awsCommand("put-bucket-acl", "acl", "private"),
+		s.awsCommand("put-bucket-ownership-controls",
+			"ownership-controls", "Rules=[{ObjectOwnership=BucketOwnerEnforced}]"))}
 }
 
 // tagFindings returns a finding for each version with changed tags, or one summary if there are too many.
@@ -217,21 +278,24 @@ func (s *bucketSearch) tagFindings() []Finding {
 	return []Finding{{Class: ToRevert, Text: text}}
 }
 
-// result returns the findings in the order in which their commands must run.
+// result returns the bucket's findings in the order in which the operator must run their commands, followed by general
+// warnings. In the warnings, "the key" is the stolen access key.
 func (s *bucketSearch) result() []Finding {
-	found := slices.Concat(s.found, s.aclFindings(), s.tagFindings(), s.runLast)
+	found := slices.Concat(s.found, s.aclFindings(), s.tagFindings(), s.deferred)
+
 	if s.hasWrites && s.mayBePublic {
 		found = append(found, toCheck("the key may have written here, and a policy or an ACL may let strangers read; "+
 			`"ozone undo" rolls the bucket back`))
 	}
-	if s.pastCount > 0 {
+	// Past versions have been deleted or overwritten, but are still kept for "ozone undo".
+	if s.pastVersionCount > 0 {
 		found = append(found, toCheck("an undo can bring back %s with the key's grants or tags, "+
-			"so repeat this command after an undo", english.Plural(s.pastCount, "version", "")))
+			"so repeat this command after an undo", english.Plural(s.pastVersionCount, "version", "")))
 	}
 	return found
 }
 
-// aws returns a command of the AWS CLI for this bucket.
-func (s *bucketSearch) aws(operation string, flags ...string) string {
+// awsCommand returns a command of the AWS CLI for this bucket.
+func (s *bucketSearch) awsCommand(operation string, flags ...string) string {
 	return command("aws s3api "+operation, append([]string{"bucket", s.name}, flags...)...)
 }

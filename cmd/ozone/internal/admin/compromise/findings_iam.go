@@ -13,193 +13,302 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
-// SignIns lists the ways in which the thief may still sign in after the plan, such as an unchanged root password.
-// It fails if the stolen name seems misspelt: IAM does not know it, and no changes were found under it (hasChanges).
-// With lockedOut (--locked-out), the operator confirms that the thief can no longer sign in.
-func (p *Plan) SignIns(hasChanges, lockedOut bool) (found []Finding, _ error) {
-	t := p.trace
-	add := func(subject, text string) { found = append(found, Finding{ToRevert, subject + ": " + text, nil}) }
-	for _, gateway := range t.oldGateways {
+// SignIns lists the ways in which the thief of a credential may still sign in after the plan has been carried out. The
+// operator must close these by hand, and then confirms that with --locked-out (lockedOut).
+//
+// wasUsed says that changes were found under the name that the operator reported as stolen. A name that is neither used
+// nor known to IAM is probably a typo, for which SignIns normally fails.
+func (p *Plan) SignIns(wasUsed, lockedOut bool) ([]Finding, error) {
+	name := p.trace.stolenName
+	user := parse(p.present[userPrefix+name])
+	canVerify := p.trace.canVerifyLockout(user)
+	isInIAM := user.exists() || p.trace.roleIsStolen
+	isKnown := canVerify || isInIAM
+	if !isKnown && !wasUsed {
+		return reportUnknownName(name, lockedOut)
+	}
+
+	var found []Finding
+	add := func(subject, text string) {
+		found = append(found, Finding{Class: ToRevert, Text: subject + ": " + text})
+	}
+	for _, gateway := range p.trace.oldGateways { // these still accept the stolen root password
 		add("gateway "+gateway, "the root password is not new; change it, and restart")
 	}
-	for _, person := range t.namesakes {
-		if !lockedOut {
-			add(t.stolenName, fmt.Sprintf("a person has this name too; revoke %q or rule that person out, "+
-				"and add --locked-out", person.Actor))
-		}
+	if lockedOut { // we cannot check the remaining risks, so we take the operator's word
+		return found, nil
 	}
-	user := parse(p.present[userPrefix+t.stolenName])
-	isOrdinaryUser := user.id != "" && !user.OfRoot
-	isAccessKey := t.owners[t.stolenName] != ""
-	isInIAM := user.id != "" || t.isRole
-	switch {
-	case t.isRoot: // the gateways were checked above
-	case t.person != nil, isAccessKey, isOrdinaryUser: // the plan disables these
-	case !isInIAM && !hasChanges: // the name may be misspelt
-		if lockedOut && isWebIdentity(t.stolenName) {
-			return []Finding{toCheck("%s: nothing to revert under exactly this name", t.stolenName)}, nil
-		}
-		return nil, ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
-			`use the name that "ozone undo" shows, such as role/NAME for the session of a role, `+
-			`or the value of MINIO_ROOT_USER for root`, t.stolenName)
-	case lockedOut: // the operator has done what the next two cases ask for
-	case t.isRole:
-		add(t.stolenName, "the thief may also have a key that can assume this role, or may have assumed "+
+
+	// The name was taken for a user or a key, but the operator may have meant somebody who uses single sign-on.
+	for _, person := range p.trace.namesakes {
+		add(name, fmt.Sprintf("a person has this name too; revoke %q or rule that person out, "+
+			"and add --locked-out", person.Actor))
+	}
+	if canVerify {
+		return found, nil
+	}
+	if p.trace.roleIsStolen {
+		add(name, "the thief may also have a key that can assume this role, or may have assumed "+
 			"other roles; revoke those or rule that out, and add --locked-out")
-	default:
-		add(t.stolenName, "this is no user, access key or root of a running gateway; lock it out, and add --locked-out")
+	} else {
+		add(name, "this is no user, access key or root of a running gateway; lock it out, and add --locked-out")
 	}
 	return found, nil
 }
 
-// InIAM returns the thief's changes of IAM that are in effect once the plan is carried out.
-// They are in the order in which the operator must run their commands.
-func (p *Plan) InIAM() (found []Finding) {
-	t := p.trace
-	changed := map[iam.Kind][]Finding{}
-	// t.entities has the history of each changed entity. Without those that exist now, the deleted ones remain.
-	gone := maps.Clone(t.entities)
-	for _, e := range p.entities {
-		delete(gone, e.id)
-		if h := t.entities[e.id]; h != nil {
-			changed[e.Kind] = append(changed[e.Kind], withSubject(e.title(), p.findings(e, h))...)
-		}
+// canVerifyLockout reports whether the store can tell by itself that the stolen credential has stopped working. user is
+// the IAM user with the stolen name, or the zero entity.
+func (t *trace) canVerifyLockout(user entity) bool {
+	if t.isRoot { // each gateway reports when its root password was set
+		return true
 	}
-	deleted := map[iam.Kind][]Finding{}
-	for _, id := range slices.Sorted(maps.Keys(gone)) {
-		// An entity without an original was created by the thief, and need not come back.
-		if h := gone[id]; h.deleted && h.original.id != "" {
-			deleted[h.original.Kind] = append(deleted[h.original.Kind], p.deletionFinding(h.original, h.changedSince))
-		}
+
+	// The revocation itself disables people from an identity provider, access keys and ordinary users.
+	isAccessKey := t.keyOwners[t.stolenName] != ""
+	if t.person != nil || isAccessKey {
+		return true
 	}
+	return user.exists() && !user.OfRoot
+}
+
+// reportUnknownName handles a supposedly stolen name of which the store has no trace. That is an error, except for an
+// external web identity, which IAM need not know, if the operator confirms having locked it out.
+func reportUnknownName(name string, lockedOut bool) ([]Finding, error) {
+	if lockedOut && isWebIdentity(name) {
+		return []Finding{toCheck("%s: nothing to revert under exactly this name", name)}, nil
+	}
+	return nil, ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
+		`use the name that "ozone undo" shows, such as role/NAME for the session of a role, `+
+		`or the value of MINIO_ROOT_USER for root`, name)
+}
+
+// InIAM returns the changes to IAM that were made with stolen credentials, and that the operator must revert by hand,
+// because the plan only disables credentials. The findings come with shell commands, and are sorted in the order in
+// which those must run.
+func (p *Plan) InIAM() []Finding {
+	changed := p.changesByKind()
+	deleted := p.deletionsByKind()
+
+	// Deleted policies come back first, so that later commands can attach them.
+	found := deleted[policyKind]
 	// Groups are restored before the users who belong to them.
 	for _, kind := range []iam.Kind{providerKind, iam.Group, iam.User, iam.Role, personKind} {
 		found = slices.Concat(found, deleted[kind], changed[kind])
 	}
+	found = append(found, p.trace.secretWarnings()...)
+	// Changed policies come last, because a policy that the attacker created can be deleted only once it is detached.
+	return append(found, changed[policyKind]...)
+}
+
+// changesByKind returns the findings for the IAM entities that still exist, grouped by their kind, such as user or
+// role.
+func (p *Plan) changesByKind() map[iam.Kind][]Finding {
+	byKind := map[iam.Kind][]Finding{}
+	for _, current := range p.entities {
+		if hist := p.trace.histories[current.stableID]; hist != nil { // nil if nobody has changed the entity
+			found := withSubject(current.title(), p.findings(current, hist))
+			byKind[current.Kind] = append(byKind[current.Kind], found...)
+		}
+	}
+	return byKind
+}
+
+// deletionsByKind returns a finding for each IAM entity that an attacker has deleted and that is still missing, grouped
+// by the kind of the entity.
+func (p *Plan) deletionsByKind() map[iam.Kind][]Finding {
+	existsNow := map[string]bool{}
+	for _, current := range p.entities {
+		existsNow[current.stableID] = true
+	}
+
+	byKind := map[iam.Kind][]Finding{}
+	for _, id := range slices.Sorted(maps.Keys(p.trace.histories)) {
+		hist := p.trace.histories[id]
+		isMissing := hist.deleted && !existsNow[id]
+		// An entity without an original state was the attacker's own creation, and need not come back.
+		if isMissing && hist.original.exists() {
+			kind := hist.original.Kind
+			byKind[kind] = append(byKind[kind], p.deletionFinding(hist.original, hist.changedAfterThief))
+		}
+	}
+	return byKind
+}
+
+// secretWarnings returns warnings about further secrets that the thief of a credential may have.
+func (t *trace) secretWarnings() (found []Finding) {
 	if t.exported {
 		found = append(found, toCheck("the secrets of all users were exported, so enable none without a new secret"))
 	}
-	for _, by := range t.issuers {
+	// Whoever has issued a secret for the stolen name since the compromise may be the thief under another name.
+	for _, issuer := range t.issuers {
 		found = append(found, toCheck("%s got a secret from %s at %s; if that was the thief, lock that one out too",
-			t.stolenName, cmp.Or(by.User, by.AccessKey, "the admin key"),
-			time.Unix(0, by.DateNs).Format(time.DateTime)))
+			t.stolenName, cmp.Or(issuer.User, issuer.AccessKey, "the admin key"),
+			time.Unix(0, issuer.DateNs).Format(time.DateTime)))
 	}
-	// Deleted policies come back first, so that the other commands can attach them. Changed policies come last, because
-	// a policy of the thief can be deleted only after it has been detached.
-	return slices.Concat(deleted[policyKind], found, changed[policyKind])
+	return found
 }
 
-// findings returns the thief's changes of one existing entity that are still in effect.
-func (p *Plan) findings(e entity, h *history) (found []Finding) {
-	canBeDisabled := e.Kind != providerKind && e.Kind != policyKind
-	if h.created && !canBeDisabled {
-		// So the commands delete it. Detaching a policy would not be enough: it still gives rights if a token of single
-		// sign-on names it.
-		return []Finding{finding("created", append(e.versionDeletionCommands(), e.aws("delete-KIND"))...)}
+// findings lists what the thief of a credential has changed in one existing IAM entity, with the commands that revert
+// it.
+func (p *Plan) findings(current entity, hist *history) (found []Finding) {
+	// The plan disables the users and roles that the thief has created. Providers and policies cannot be disabled, and
+	// must be deleted. Even a detached policy still grants rights if a single sign-on token names it.
+	cannotBeDisabled := current.Kind == providerKind || current.Kind == policyKind
+	if hist.createdByThief && cannotBeDisabled {
+		return []Finding{finding("created", current.deletionCommands()...)}
 	}
-	present := e.items()
-	var renamed []Finding // comes last, because the other commands use the present name
-	for _, i := range sorted(h.ledgers) {
-		// The ledger of a property has the values that the thief has replaced. "" means that it was absent.
-		earlier, differs := h.ledgers[i].Earlier(present[i])
+
+	// Each setting has a ledger of the values that the thief has overwritten.
+	values := current.items()
+	var renaming []Finding
+	for _, setting := range sorted(hist.ledgers) {
+		ledger := hist.ledgers[setting]
+		earlier, differs := ledger.Earlier(values[setting])
 		if !differs {
 			continue
 		}
-		verb := "changed"
-		switch {
-		case earlier == "":
-			verb = "new"
-		case present[i] == "":
-			verb = "removed"
-		}
-		text := strings.TrimSpace(verb+" "+i.kind+" "+i.name) + changedSinceNote(h.ledgers[i].ChangedSince)
-		switch commands := e.restoreCommands(i, earlier, present[i]); {
-		case i.kind != nameItem:
+		text := describeChange(setting, earlier, values[setting]) + changedSinceNote(ledger.ChangedSince)
+		commands := current.restoreCommands(setting, earlier, values[setting])
+		if setting.kind != nameItem {
 			found = append(found, finding(text, commands...))
-		case p.hasEntity(e.Kind, earlier):
-			renamed = append(renamed, finding(text+"; another one has its earlier name "+earlier+" now"))
-		default:
-			renamed = append(renamed, finding(text, commands...))
+			continue
 		}
+
+		if nameIsTaken := p.hasEntity(current.Kind, earlier); nameIsTaken {
+			text += "; another one has its earlier name " + earlier + " now"
+			commands = nil
+		}
+		renaming = append(renaming, finding(text, commands...))
 	}
-	return append(found, renamed...)
+	// The name is restored last, because the other commands address the entity by its current name.
+	return append(found, renaming...)
+}
+
+// describeChange returns a phrase such as "new inline policy admin". An empty value means that the setting is absent.
+func describeChange(setting item, earlier, present string) string {
+	verb := "changed"
+	switch {
+	case earlier == "":
+		verb = "new"
+	case present == "":
+		verb = "removed"
+	}
+	return strings.TrimSpace(verb + " " + setting.kind + " " + setting.name) // not every setting has a name
+}
+
+// deletionCommands returns the commands that delete a policy or an identity provider. IAM deletes a policy only after
+// its non-default versions are gone.
+func (e entity) deletionCommands() []string {
+	deleteEntity := e.awsCommand("delete-KIND") // awsCommand fills in KIND, as in "delete-policy"
+	return append(e.versionDeletionCommands(), deleteEntity)
 }
 
 func (p *Plan) hasEntity(kind iam.Kind, name string) bool {
 	return slices.ContainsFunc(p.entities, func(e entity) bool { return e.Kind == kind && e.Name == name })
 }
 
-// deletionFinding reports that the thief has deleted e. If possible, it adds the commands that create e again. A user
-// comes back without credentials. changedSince says that somebody else has changed e after the thief.
-func (p *Plan) deletionFinding(e entity, changedSince bool) Finding {
-	text := e.title() + ": deleted" + changedSinceNote(changedSince)
-	if p.hasEntity(e.Kind, e.Name) {
+// deletionFinding reports that an attacker has deleted an IAM entity. If possible, the finding has the commands that
+// recreate the entity. changedSince says that a legitimate user had edited the entity after the attacker first did.
+func (p *Plan) deletionFinding(original entity, changedSince bool) Finding {
+	text := original.title() + ": deleted" + changedSinceNote(changedSince)
+	if nameIsTaken := p.hasEntity(original.Kind, original.Name); nameIsTaken {
 		return finding(text + "; another one has the name now, but not its rights from policies and ACLs")
-	} else if e.Owner != "" || e.OfRoot { // "aws iam" can create neither a user of "ozone s3" nor root's user
+	}
+	if original.existsOutsideIAM() { // such as root, which no "aws iam" command can create
 		return finding(text)
 	}
-	creations := map[iam.Kind]string{
-		iam.User:     e.aws("create-user", "path", e.Path),
-		iam.Group:    e.aws("create-group", "path", e.Path),
-		iam.Role:     e.aws("create-role", "path", e.Path, "assume-role-policy-document", e.PermanentTrust()),
-		providerKind: command("aws iam create-open-id-connect-provider", "url", e.provider.URL),
-		policyKind: command("aws iam create-policy", "policy-name", e.Name, "path", e.Path,
-			"policy-document", e.policy.Document()),
-	}
-	commands := []string{creations[e.Kind]}
-	// The first command creates a bare entity. Further commands add what that lacks, such as policies and tags.
-	created := entity{Identity: iam.Identity{Path: e.Path, Name: e.Name, Trust: e.PermanentTrust()}, policy: e.policy}
-	earlier := e.items()
-	for _, i := range differing(created.items(), earlier) {
-		commands = append(commands, e.restoreCommands(i, earlier[i], "")...)
-	}
-	return finding(text, commands...)
+	return finding(text, original.recreationCommands()...)
 }
 
-// restoreCommands returns the commands that give an item its earlier value, or nil if there are none.
-// No command enables a user or an access key, because the thief may know the secret.
-func (e entity) restoreCommands(i item, earlier, present string) []string {
-	var words []string
-	if earlier == "" { // the thief has added the item
-		words = removingOperation(i)
-	} else {
-		words = e.settingOperation(i, earlier)
+// recreationCommands returns the commands that recreate a deleted IAM entity. A user comes back without credentials.
+func (e entity) recreationCommands() []string {
+	// The first command yields only a bare entity.
+	commands := []string{e.creationCommand()}
+	bare := entity{Identity: iam.Identity{Path: e.Path, Name: e.Name, Trust: e.PermanentTrust()}, policy: e.policy}
+
+	// Add each setting (item) that the bare entity lacks, such as a tag or an attached policy.
+	const currentlyAbsent = ""
+	wanted := e.items()
+	for _, setting := range differingItems(bare.items(), wanted) {
+		commands = append(commands, e.restoreCommands(setting, wanted[setting], currentlyAbsent)...)
 	}
+	return commands
+}
+
+// creationCommand returns the AWS CLI command that creates an IAM entity, or "" if there is none for its kind.
+func (e entity) creationCommand() string {
+	switch e.Kind {
+	case iam.User:
+		return e.awsCommand("create-user", "path", e.Path)
+	case iam.Group:
+		return e.awsCommand("create-group", "path", e.Path)
+	case iam.Role:
+		return e.awsCommand("create-role", "path", e.Path, "assume-role-policy-document", e.PermanentTrust())
+	// awsCommand would address the next two kinds by ARN, which their create operations do not accept.
+	case providerKind:
+		return command("aws iam create-open-id-connect-provider", "url", e.provider.URL)
+	case policyKind:
+		return command("aws iam create-policy", "policy-name", e.Name, "path", e.Path,
+			"policy-document", e.policy.Document())
+	}
+	return ""
+}
+
+// restoreCommands returns the shell commands that revert an attacker's change to one setting of an IAM entity, such as
+// a tag of a user. earlier and present are the setting's values, where "" means absent. The result is nil if no command
+// reverts the change.
+//
+// Users and access keys are only ever disabled here, never enabled, because the attacker may know their secrets.
+func (e entity) restoreCommands(setting item, earlier, present string) []string {
+	wasAdded := earlier == ""
+	wasRemoved := present == ""
+
+	// Three settings need special commands. In those for mc, "store" stands for the operator's alias of this store.
 	switch {
-	case words != nil:
-		return []string{e.aws(words[0], words[1:]...)}
-	case i.kind == contentItem && earlier != "":
+	case setting.kind == contentItem && !wasAdded: // the document of a policy
 		return e.restoreContentCommands(earlier)
-	case i.kind == keyItem && present != "": // the key is active; "store" stands for the operator's alias in mc
-		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(i.name)}
-	case i.kind == enabledItem && earlier == "": // the thief has enabled the entity
-		kind := strings.Replace(string(e.Kind), personKind, "user", 1)
+	case setting.kind == keyItem && !wasRemoved: // an access key counts as a setting only while it is active
+		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(setting.name)}
+	case setting.kind == enabledItem && wasAdded: // the attacker has enabled the entity
+		kind := strings.Replace(string(e.Kind), personKind, "user", 1) // mc treats a person as a user
 		return []string{"ozone mc admin " + kind + " disable -- store " + cli.ShellWord(e.Name)}
 	}
-	return nil
-}
 
-// settingOperation returns the operation of IAM that sets an item to its earlier value, followed by the names and
-// values of its flags. It returns nil if no single operation does that. KIND is a placeholder for e.aws.
-func (e entity) settingOperation(i item, earlier string) []string {
-	byKind := map[string][]string{
-		attachedItem:   {"attach-KIND-policy", "policy-arn", i.name},
-		inlineItem:     {"put-KIND-policy", "policy-name", i.name, "policy-document", earlier},
-		boundaryItem:   {"put-KIND-permissions-boundary", "permissions-boundary", earlier},
-		groupItem:      {"add-user-to-group", "group-name", i.name},
-		tagItem:        {"tag-KIND", "tags", earlier},
-		clientItem:     {"add-client-id-to-KIND", "client-id", i.name},
-		thumbprintItem: {"update-KIND-thumbprint", "thumbprint-list", earlier},
-		trustItem:      {"update-assume-role-policy", "policy-document", earlier},
-		sessionItem:    {"update-role", "max-session-duration", earlier},
-		nameItem:       {"update-KIND", "new-" + string(e.Kind) + "-name", earlier},
-		pathItem:       {"update-KIND", "new-path", earlier},
+	var operationAndFlags []string
+	if wasAdded {
+		operationAndFlags = removingOperation(setting)
+	} else {
+		operationAndFlags = e.settingOperation(setting, earlier)
 	}
-	return byKind[i.kind]
+	if operationAndFlags == nil {
+		return nil
+	}
+	return []string{e.awsCommand(operationAndFlags[0], operationAndFlags[1:]...)}
 }
 
-// removingOperation returns the operation of IAM that removes an item, followed by the names and values of its flags.
-// It returns nil if there is none. KIND is a placeholder for entity.aws.
+// settingOperation returns the "aws iam" operation that gives one setting of an entity a value, followed by the names
+// and values of its flags. It returns nil if no single operation does that.
+//
+// awsCommand later replaces KIND with the kind of the entity, so that "tag-KIND" becomes "tag-user" or "tag-role".
+func (e entity) settingOperation(setting item, value string) []string {
+	operations := map[string][]string{
+		attachedItem:   {"attach-KIND-policy", "policy-arn", setting.name},
+		inlineItem:     {"put-KIND-policy", "policy-name", setting.name, "policy-document", value},
+		boundaryItem:   {"put-KIND-permissions-boundary", "permissions-boundary", value},
+		groupItem:      {"add-user-to-group", "group-name", setting.name},
+		tagItem:        {"tag-KIND", "tags", value},
+		clientItem:     {"add-client-id-to-KIND", "client-id", setting.name},
+		thumbprintItem: {"update-KIND-thumbprint", "thumbprint-list", value},
+		trustItem:      {"update-assume-role-policy", "policy-document", value},
+		sessionItem:    {"update-role", "max-session-duration", value},
+		nameItem:       {"update-KIND", "new-" + string(e.Kind) + "-name", value},
+		pathItem:       {"update-KIND", "new-path", value},
+	}
+	return operations[setting.kind]
+}
+
+// removingOperation returns the "aws iam" operation that removes a setting, followed by the names and values of its
+// flags. It returns nil if there is none. entity.awsCommand later replaces KIND with a word such as "user" or "role".
 func removingOperation(i item) []string {
 	byKind := map[string][]string{
 		attachedItem: {"detach-KIND-policy", "policy-arn", i.name},
@@ -216,10 +325,10 @@ func removingOperation(i item) []string {
 func (e entity) restoreContentCommands(document string) []string {
 	for _, v := range e.policy.Versions {
 		if v.Document == document {
-			return []string{e.aws("set-default-policy-version", "version-id", fmt.Sprint("v", v.Number))}
+			return []string{e.awsCommand("set-default-policy-version", "version-id", fmt.Sprint("v", v.Number))}
 		}
 	}
-	create := e.aws("create-policy-version --set-as-default", "policy-document", document)
+	create := e.awsCommand("create-policy-version --set-as-default", "policy-document", document)
 	// A policy can have only five versions. To be sure that the new one fits, one old version is deleted first, if
 	// there is any.
 	if deletions := e.versionDeletionCommands(); len(deletions) > 0 {
@@ -231,14 +340,14 @@ func (e entity) restoreContentCommands(document string) []string {
 func (e entity) versionDeletionCommands() (commands []string) {
 	for _, v := range e.policy.Versions {
 		if v.Number != e.policy.Default {
-			commands = append(commands, e.aws("delete-policy-version", "version-id", fmt.Sprint("v", v.Number)))
+			commands = append(commands, e.awsCommand("delete-policy-version", "version-id", fmt.Sprint("v", v.Number)))
 		}
 	}
 	return commands
 }
 
-// aws returns a command of the AWS CLI for this entity. KIND in the operation stands for the kind of the entity.
-func (e entity) aws(operation string, flags ...string) string {
+// awsCommand returns a command of the AWS CLI for this entity. KIND in the operation stands for the kind of the entity.
+func (e entity) awsCommand(operation string, flags ...string) string {
 	kind := strings.Replace(string(e.Kind), providerKind, "open-id-connect-provider", 1)
 	subject := []string{kind + "-name", e.Name}
 	switch e.Kind {

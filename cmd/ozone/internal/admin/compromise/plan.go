@@ -28,64 +28,82 @@ type Plan struct {
 	Disabled  []string  // the credentials of the thief that are disabled already
 	KnownFrom time.Time // the history has no earlier changes
 
-	trace     *trace
-	suspects  ompb.Suspects // whose changes in buckets are the thief's
-	version   uint64
-	present   map[string]client.IAMDocument
-	documents []client.IAMDocument
-	entities  []entity // as they are once the plan is carried out
-	exposed   []string // the users whose own secret the thief knows
+	trace        *trace
+	suspects     ompb.Suspects // whose changes in buckets are the thief's
+	version      uint64
+	present      map[string]client.IAMDocument
+	documents    []client.IAMDocument
+	entities     []entity // as they are once the plan is carried out
+	exposedUsers []string // the users whose own secret the thief knows
 }
 
-// NewPlan reads what was done since a time under a name, which is that of a user, an access key, a role or a web
-// identity. began is the start of the revocation: if the name is a role's, the plan ends all earlier sessions.
-func NewPlan(ctx context.Context, c *client.Client, name string, since, began time.Time) (*Plan, error) {
-	state, err := c.IAM(ctx, 0) // the changes since version 0 are all documents
+// NewPlan works out how to lock out a thief who has stolen a credential. It changes nothing in the store.
+//
+// stolenName names the credential: a user, an access key, a role or a web identity. Everything that was done under that
+// name after stolenAt counts as the thief's work. revocationStart is when the operator started "ozone admin revoke".
+func NewPlan(ctx context.Context, c *client.Client, stolenName string,
+	stolenAt, revocationStart time.Time) (*Plan, error) {
+	const allDocuments = 0 // instead of only the changes after some version
+	state, err := c.IAM(ctx, allDocuments)
 	if err != nil {
 		return nil, err
 	}
-	t := newTrace(name, since)
+	t := newTrace(stolenName, stolenAt)
 	p := &Plan{trace: t, version: state.Version, present: map[string]client.IAMDocument{}}
-	for _, d := range state.Documents {
-		p.present[d.Name] = d
+	for _, doc := range state.Documents {
+		p.present[doc.Name] = doc
 	}
-	// First the trace finds out which credentials the thief has gained. A mark is a document with the time of an event,
-	// here of the changes of the root password.
-	if err := t.addRoot(ctx, c, parse(p.present[iam.RootMark]).mark); err != nil {
+
+	// Find out which further credentials the thief has gained.
+	rootPasswords := parse(p.present[iam.RootMark]).mark
+	if err := t.addRoot(ctx, c, rootPasswords); err != nil {
 		return nil, err
 	}
-	if p.KnownFrom, err = t.follow(ctx, c, state.Documents); err != nil {
+	historyStart, err := t.follow(ctx, c, state.Documents)
+	if err != nil {
 		return nil, err
 	}
+	p.KnownFrom = historyStart
 	if err := p.addUsers(ctx, c); err != nil {
 		return nil, err
 	}
-	// Then the plan gets the steps that disable those credentials.
+
+	// Plan the steps that disable those credentials.
 	for _, name := range slices.Sorted(maps.Keys(p.present)) {
 		p.addDocument(p.present[name])
 	}
-	p.endRoleSessions(began, parse(p.present[iam.RoleSessionsMark]).mark)
+	sessionCutoff := parse(p.present[iam.RoleSessionsMark]).mark
+	p.endRoleSessions(revocationStart, sessionCutoff)
+
+	// Keep the suspects for the later search for the thief's changes in buckets.
+	t.allowForCachedSecrets()
 	p.suspects = t.suspectsInBuckets()
 	return p, nil
 }
 
-// RootLockedOut returns since when the changes of root are no longer the thief's, if there is such a time.
-func (p *Plan) RootLockedOut() (time.Time, bool) {
-	return time.Unix(0, p.trace.rootEndedNs), p.trace.rootEndedNs != 0
+// RootPasswordReplaced returns since when the changes of root are no longer the thief's, if there is such a time.
+func (p *Plan) RootPasswordReplaced() (time.Time, bool) {
+	return time.Unix(0, p.trace.rootPasswordEndNs), p.trace.rootPasswordEndNs != 0
 }
 
 // HasUsed reports whether the thief may have acted as a user with an access key, which may be "", at any time.
 func (p *Plan) HasUsed(user, accessKey string) bool { return len(p.suspectsFor(user, accessKey)) > 0 }
 
-// UsedUntil returns when the thief lost the use of a user and an access key, if that use depended on the root password
-// alone: the time of RootLockedOut. For all other credentials it returns the zero time.
+// UsedUntil returns the time at which a new root password stopped the thief from acting as user with accessKey. It
+// returns the zero time if the root password has not been replaced, or if the thief's access did not end with it.
+//
+// The result is meaningful only if HasUsed is true for the same arguments.
 func (p *Plan) UsedUntil(user, accessKey string) time.Time {
-	ended, ok := p.RootLockedOut()
-	hasOtherEnd := func(s *ompb.Suspect) bool { return s.UntilNs != p.trace.rootEndedNs }
-	if !ok || slices.ContainsFunc(p.suspectsFor(user, accessKey), hasOtherEnd) {
+	replacedAt, isReplaced := p.RootPasswordReplaced()
+	if !isReplaced {
 		return time.Time{}
 	}
-	return ended
+	for _, suspect := range p.suspectsFor(user, accessKey) {
+		if !p.trace.endsWithRootPassword(suspect) {
+			return time.Time{}
+		}
+	}
+	return replacedAt
 }
 
 // suspectsFor returns the suspects that match a user and an access key, regardless of the time.
@@ -93,109 +111,157 @@ func (p *Plan) suspectsFor(user, accessKey string) ompb.Suspects {
 	if user == identity.Anonymous { // the history records anonymous callers without a name
 		user = ""
 	}
-	return slices.DeleteFunc(slices.Clone(p.suspects), func(s *ompb.Suspect) bool {
-		// Include tests the names and the date. The start of the suspect's own period always passes as the date.
-		author := &ompb.Author{User: user, AccessKey: accessKey, DateNs: s.FromNs}
-		return !ompb.Suspects{s}.Include(author)
-	})
-}
-
-// addUsers lists in p.exposed the users whose secret the thief knows. A user of "ozone s3" may have no IAM document, so
-// it also adds one to p.present, in which the plan can disable that user.
-func (p *Plan) addUsers(ctx context.Context, c *client.Client) (err error) {
-	const pageSize = 1000
-	after := ""
-	for more := true; more; {
-		var page []client.User
-		if page, more, err = c.ListUsers(ctx, "", after, pageSize); err != nil {
-			return err
-		}
-		for _, u := range page {
-			after = u.Name
-			if u.HasSecret && p.trace.known[u.Name] != nil {
-				p.exposed = append(p.exposed, u.Name)
-			}
-			name := userPrefix + u.Name
-			if _, hasDocument := p.present[name]; !hasDocument {
-				p.present[name] = client.IAMDocument{Name: name, Content: encode(iam.PlainUser(u))}
-			}
+	var matching ompb.Suspects
+	for _, suspect := range p.suspects {
+		if matchesAtSomeTime(suspect, user, accessKey) {
+			matching = append(matching, suspect)
 		}
 	}
-	return nil
+	return matching
+}
+
+// matchesAtSomeTime reports whether a change by user with accessKey would be blamed on suspect, if the change were made
+// during the period of suspicion.
+func matchesAtSomeTime(suspect *ompb.Suspect, user, accessKey string) bool {
+	atStartOfPeriod := &ompb.Author{User: user, AccessKey: accessKey, DateNs: suspect.FromNs}
+	return ompb.Suspects{suspect}.Include(atStartOfPeriod)
+}
+
+// addUsers calls addUser for every user of the store.
+func (p *Plan) addUsers(ctx context.Context, c *client.Client) error {
+	const pageSize = 1000
+	after := ""
+	for {
+		page, more, err := c.ListUsers(ctx, "", after, pageSize)
+		if err != nil {
+			return err
+		}
+		for _, user := range page {
+			p.addUser(user)
+			after = user.Name
+		}
+		if !more {
+			return nil
+		}
+	}
+}
+
+// addUser records whether the thief knows a user's secret, and makes sure that the plan has a document for the user.
+func (p *Plan) addUser(user client.User) {
+	// The access key that goes with a user's own secret is the user's name.
+	if user.HasSecret && p.trace.exposedKeys[user.Name] != nil {
+		p.exposedUsers = append(p.exposedUsers, user.Name)
+	}
+
+	// The plan disables a user by editing the user's IAM document. Users that were created with "ozone s3" may have no
+	// document yet, so they get a default document.
+	name := userPrefix + user.Name
+	if _, hasDocument := p.present[name]; !hasDocument {
+		p.present[name] = client.IAMDocument{Name: name, Content: encode(iam.PlainUser(user))}
+	}
 }
 
 func (p *Plan) step(format string, args ...any) {
 	p.Steps = append(p.Steps, fmt.Sprintf(format, args...))
 }
 
-// addDocument plans how to lock the thief out of one entity of IAM, such as a user or a role. It changes only a copy of
-// the document, which CarryOut stores later. Whatever is disabled already is listed in p.Disabled.
-func (p *Plan) addDocument(d client.IAMDocument) {
-	e := parse(d)
-	t := p.trace
-	stepsBefore := len(p.Steps)
-	h := cmp.Or(t.entities[e.id], &history{})
-	isNamedUser := d.Name == userPrefix+t.stolenName || e.id == t.stolenUser // the thief may have renamed the user
-	isStolen := isNamedUser && !e.OfRoot
-	p.deactivateExposedKeys(&e, isStolen)
-	if why := p.whyDisable(e, h, isStolen); why != "" {
-		if e.isDisabled() {
-			p.Disabled = append(p.Disabled, e.title())
+// addDocument plans how to lock the thief out of one IAM entity, such as a user or a role. If the entity has to change,
+// the edited document is queued in p.documents for CarryOut to store.
+func (p *Plan) addDocument(doc client.IAMDocument) {
+	edited := parse(doc)
+	isStolenUser := p.trace.isStolenUser(doc.Name, edited)
+
+	changed := p.deactivateExposedKeys(&edited, isStolenUser)
+	if why := p.whyDisable(edited, isStolenUser); why != "" {
+		if edited.isDisabled() {
+			p.Disabled = append(p.Disabled, edited.title()) // nothing to do, but the operator is told
 		} else {
-			p.step("%s: disable, because %s", e.title(), why)
-			e.disable()
+			p.step("%s: disable, because %s", edited.title(), why)
+			edited.disable()
+			changed = true
 		}
 	}
-	p.entities = append(p.entities, e)
-	if isChanged := len(p.Steps) > stepsBefore; isChanged {
-		p.documents = append(p.documents, client.IAMDocument{Name: d.Name, Content: e.content(), Keys: e.AccessKeys})
+
+	p.entities = append(p.entities, edited)
+	if changed {
+		update := client.IAMDocument{Name: doc.Name, Content: edited.content(), Keys: edited.AccessKeys}
+		p.documents = append(p.documents, update)
 	}
 }
 
-// deactivateExposedKeys deactivates the access keys in e that the thief knows, and adds a step for each. If e is the
-// stolen user, that means all its keys. Disabling the user is not enough, because a new password enables it again.
-func (p *Plan) deactivateExposedKeys(e *entity, isStolen bool) {
-	for i, k := range e.AccessKeys {
-		isKnownToThief := k.ID == p.trace.stolenName || p.trace.known[k.ID] != nil
-		if !isStolen && !isKnownToThief {
-			continue
-		}
-		// EndedKeys are inactive only because root has got another password. They count as not yet revoked.
-		isRevoked := k.Inactive && !slices.Contains(e.EndedKeys, k.ID)
-		if isRevoked {
-			p.Disabled = append(p.Disabled, "access key "+k.ID)
-			continue
-		}
-		p.step("%s: deactivate the access key %s", e.title(), k.ID)
-		e.AccessKeys[i].Inactive = true
-		// The status of the store suggests enabling the EndedKeys again, which it must not do for a revoked key.
-		e.EndedKeys = slices.DeleteFunc(e.EndedKeys, func(id string) bool { return id == k.ID })
+// isStolenUser reports whether an IAM entity is the user whom the operator has reported as compromised.
+func (t *trace) isStolenUser(documentName string, candidate entity) bool {
+	// Root is no ordinary user. Its entity only holds additional access keys, and the thief of its password is locked
+	// out by a new password.
+	if candidate.OfRoot {
+		return false
 	}
+	// Compare the id too, because the thief may have renamed the user.
+	return documentName == userPrefix+t.stolenName || candidate.stableID == t.stolenUserID
 }
 
-// whyDisable returns the reason for disabling an entity, or "" if the entity stays as it is.
-// h is what the thief has done to the entity, and isStolen says that it is the user whom the operator has named.
-// In the reasons, "the key" is the stolen one.
-func (p *Plan) whyDisable(e entity, h *history, isStolen bool) string {
-	// The ledger has the trust policies that the thief has replaced. Earlier looks for one that differs from today's.
-	_, hasOtherTrust := h.ledgers[item{kind: trustItem}].Earlier(e.PermanentTrust())
+// deactivateExposedKeys deactivates those access keys of owner whose secrets the thief knows, and adds a step to the
+// plan for each key. It reports whether it has changed owner.
+//
+// The stolen user loses all keys. Disabling that user is not enough, because a new password enables the user again.
+func (p *Plan) deactivateExposedKeys(owner *entity, isStolenUser bool) (changed bool) {
+	for i, key := range owner.AccessKeys {
+		isExposed := key.ID == p.trace.stolenName || p.trace.exposedKeys[key.ID] != nil
+		if !isStolenUser && !isExposed {
+			continue
+		}
+
+		// A new root password suspends root's keys: they become inactive and are listed in EndedKeys. The store then
+		// suggests enabling them again, so an exposed key is not safe until it is off that list.
+		isOnlySuspended := slices.Contains(owner.EndedKeys, key.ID)
+		if key.Inactive && !isOnlySuspended {
+			p.Disabled = append(p.Disabled, "access key "+key.ID) // reported as "disabled already"
+			continue
+		}
+
+		p.step("%s: deactivate the access key %s", owner.title(), key.ID)
+		owner.AccessKeys[i].Inactive = true
+		owner.EndedKeys = slices.DeleteFunc(owner.EndedKeys, func(id string) bool { return id == key.ID })
+		changed = true
+	}
+	return changed
+}
+
+// whyDisable returns the reason for disabling an IAM entity, or "" if the entity can stay enabled. The reason is shown
+// to the operator: "you" is the operator, and "the key" is the stolen credential.
+func (p *Plan) whyDisable(candidate entity, isStolenUser bool) string {
+	changes := cmp.Or(p.trace.histories[candidate.stableID], &history{})
 	switch {
-	case p.trace.person != nil && p.trace.person.WebIdentity == e.mark.WebIdentity:
+	case p.trace.isStolenPerson(candidate):
 		return "you have named this person"
-	case e.OfRoot: // the user that holds root's additional access keys
+	case candidate.OfRoot: // not a real user, only the holder of root's additional access keys
 		return ""
-	case e.Kind != iam.User && e.Kind != iam.Role:
+	case candidate.Kind != iam.User && candidate.Kind != iam.Role:
 		return ""
-	case isStolen:
+	case isStolenUser:
 		return "you have named it"
-	case h.created:
+	case changes.createdByThief:
 		return "the key has created it"
-	case e.Kind == iam.User && slices.Contains(p.exposed, e.Name):
+	case candidate.Kind == iam.User && slices.Contains(p.exposedUsers, candidate.Name):
 		return "the key has set or read its password"
-	case hasOtherTrust:
+	case changes.thiefAlteredTrust(candidate):
 		return "the key has changed who may assume it"
 	}
 	return ""
+}
+
+// isStolenPerson reports whether an IAM entity is the person whose account at an identity provider was compromised.
+func (t *trace) isStolenPerson(candidate entity) bool {
+	return t.person != nil && t.person.WebIdentity == candidate.mark.WebIdentity
+}
+
+// thiefAlteredTrust reports whether the current trust policy of a role, which says who may assume the role, differs
+// from a policy that the thief has overwritten.
+func (h *history) thiefAlteredTrust(role entity) bool {
+	overwrittenPolicies := h.ledgers[item{kind: trustItem}]
+	currentPolicy := role.PermanentTrust() // in the same form: with ids instead of names
+	_, differs := overwrittenPolicies.Earlier(currentPolicy)
+	return differs
 }
 
 func (e entity) isDisabled() bool {
@@ -211,40 +277,52 @@ func (e *entity) disable() {
 	}
 }
 
-// content returns the document of a changed entity. The time in the document of a person ends the earlier sessions.
+// content encodes an edited entity as the content of its IAM document.
 func (e entity) content() []byte {
 	if e.Kind != personKind {
 		return encode(e.Identity)
 	}
-	e.mark.Disabled = e.Disabled
-	e.mark.Time = time.Now()
-	return encode(e.mark)
+
+	// People who sign in through an identity provider are stored in another format, iam.Mark.
+	person := e.mark
+	person.Disabled = e.Disabled
+	person.Time = time.Now() // gateways refuse the person's sessions that began before this time
+	return encode(person)
 }
 
-// endRoleSessions adds a step that ends the sessions of all roles, if the thief may have one.
-// Disabling a role is not enough: its sessions stay valid, and can assume other roles.
-// Gateways refuse all sessions from before ended.Time, so the step moves that time forward. began is the start of the
-// revocation.
-func (p *Plan) endRoleSessions(began time.Time, ended iam.Mark) {
-	// riskUntil is the last time at which the thief could gain a session: the last change of a role or a provider or,
-	// if a role itself was stolen, the start of the revocation. It is zero if there was no such time.
-	riskUntil := p.trace.trustChanged
-	reason := "has changed a role or an identity provider"
-	if p.trace.isRole && riskUntil.Before(began) {
-		riskUntil = began
-		reason = "may have used one to begin others"
-	}
+// endRoleSessions adds a step that ends the sessions of all roles, if the thief may hold such a session.
+//
+// Disabling a role is not enough: its sessions stay valid, and can assume other roles. However, gateways refuse all
+// sessions that began before the time in the IAM document cutoff. The step moves that time forward.
+func (p *Plan) endRoleSessions(revocationStart time.Time, cutoff iam.Mark) {
+	lastChance, reason := p.trace.lastChanceOfSession(revocationStart)
+	mayHoldSession := !lastChance.IsZero() && lastChance.After(sessionsLastEnded(cutoff))
 	disablesRole := slices.ContainsFunc(p.documents, func(d client.IAMDocument) bool { return grantsSessions(d.Name) })
-	// Gateways begin sessions until they have read a change, so the mark is dated ahead by GatewayLag, as below.
-	// Without that lag, it says when a revocation last ended the sessions.
-	lastEnded := ended.Time.Add(-GatewayLag)
-	mayHaveSession := !riskUntil.IsZero() && riskUntil.After(lastEnded)
-	if !disablesRole && !mayHaveSession {
+	if !disablesRole && !mayHoldSession {
 		return
 	}
-	ended.Time = slices.MaxFunc([]time.Time{riskUntil, time.Now()}, time.Time.Compare).Add(GatewayLag)
+
+	end := time.Now()
+	if lastChance.After(end) {
+		end = lastChance
+	}
+	// Gateways keep issuing sessions until they have read our changes. The cutoff must cover those sessions too.
+	cutoff.Time = end.Add(GatewayLag)
 	p.step("all roles: end the sessions, because the key %s", reason)
-	p.documents = append(p.documents, client.IAMDocument{Name: iam.RoleSessionsMark, Content: encode(ended)})
+	p.documents = append(p.documents, client.IAMDocument{Name: iam.RoleSessionsMark, Content: encode(cutoff)})
+}
+
+// sessionsLastEnded returns when endRoleSessions last wrote the document cutoff, which it dates ahead by GatewayLag.
+func sessionsLastEnded(cutoff iam.Mark) time.Time { return cutoff.Time.Add(-GatewayLag) }
+
+// lastChanceOfSession returns the last time at which the thief could gain a session of a role, or the zero time if
+// that was never possible. reason completes the message "end the sessions, because the key ...".
+func (t *trace) lastChanceOfSession(revocationStart time.Time) (_ time.Time, reason string) {
+	// The thief of a role could use its session to begin further sessions, right until the operator stepped in.
+	if t.roleIsStolen && t.trustChanged.Before(revocationStart) {
+		return revocationStart, "may have used one to begin others"
+	}
+	return t.trustChanged, "has changed a role or an identity provider"
 }
 
 func encode(entity any) []byte {

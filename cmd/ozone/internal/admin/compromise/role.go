@@ -16,27 +16,39 @@ type webAccess struct {
 	fromRoles    bool // sessions of roles could assume the stolen role
 }
 
-// addRole traces a stolen role: if d is that role's document, the role's sessions become suspects.
-// A web identity may have reached the stolen role through another role. So t.web notes whom each role admits, and
-// addWebIdentities draws the conclusion.
-func (t *trace) addRole(d client.IAMDocument) {
-	if !strings.HasPrefix(t.stolenName, ompb.RolePrefix) || !strings.HasPrefix(d.Name, ompb.RolePrefix) {
+// addRole examines one version of a role's document, for the case that the stolen credential is a role. It makes the
+// sessions of the stolen role suspects, and records who was allowed to assume each role.
+func (t *trace) addRole(doc client.IAMDocument) {
+	if !strings.HasPrefix(t.stolenName, ompb.RolePrefix) || !strings.HasPrefix(doc.Name, ompb.RolePrefix) {
 		return
 	}
+
 	// The stolen name may include the role's path, as in role/team/app, but the name of a document has none.
-	isStolen := d.Name == ompb.RolePrefix+path.Base(t.stolenName)
-	if isStolen && !t.isRole { // only once, although the history can have many versions of the document
-		t.isRole = true
-		t.suspects = append(t.suspects, &ompb.Suspect{User: d.Name, FromNs: t.since.UnixNano()})
+	isStolenRole := doc.Name == ompb.RolePrefix+path.Base(t.stolenName)
+	if isStolenRole && !t.roleIsStolen { // add the suspect only for the first version
+		t.roleIsStolen = true
+		t.suspects = append(t.suspects, &ompb.Suspect{User: doc.Name, FromNs: t.since.UnixNano()})
 	}
-	trust, err := authz.ParseTrust([]byte(parse(d).Trust))
-	if err != nil { // such a role admits nobody
-		return
+	t.web.addTrustPolicy(parse(doc).Trust, isStolenRole)
+}
+
+// addTrustPolicy records who may assume a role according to its trust policy.
+//
+// The aim is to learn whether users of an identity provider could reach the stolen role. They can do so directly, or in
+// two hops: first to any role, and from there to the stolen role. addWebIdentities evaluates the result.
+func (a *webAccess) addTrustPolicy(policy string, isStolenRole bool) {
+	trust, err := authz.ParseTrust([]byte(policy))
+	if err != nil {
+		return // an invalid policy admits nobody
 	}
-	t.web.toAnyRole = t.web.toAnyRole || trust.MayAdmitProviders()
-	if isStolen {
-		t.web.toStolenRole = t.web.toStolenRole || trust.MayAdmitProviders()
-		t.web.fromRoles = t.web.fromRoles || trust.MayAdmitRoles()
+	if isStolenRole && trust.MayAdmitProviders() {
+		a.toStolenRole = true // directly
+	}
+	if trust.MayAdmitProviders() {
+		a.toAnyRole = true // the first hop
+	}
+	if isStolenRole && trust.MayAdmitRoles() {
+		a.fromRoles = true // the second hop
 	}
 }
 
@@ -49,14 +61,22 @@ func (t *trace) addWebIdentities() {
 	}
 }
 
-// addOpenedRole suspects the sessions of a role from the time at which a stolen role has changed its document. A
-// stolen key needs no such rule, because all its sessions are recorded with that key.
-func (t *trace) addOpenedRole(document string, by *ompb.Author) {
-	if !t.isRole || !strings.HasPrefix(document, ompb.RolePrefix) {
+// suspectEditedRole is called when the thief edits an IAM document. If the document is a role's, the thief may now be
+// able to assume that role, so its sessions become suspects from the time of the edit.
+func (t *trace) suspectEditedRole(documentName string, editedNs int64) {
+	// Only the thief of a role needs this rule. Sessions that stem from a stolen access key are recorded with that key,
+	// and so are suspects anyway.
+	if !t.roleIsStolen {
 		return
 	}
-	ofRole := &ompb.Author{User: document, DateNs: by.DateNs}
-	if !t.suspects.Include(ofRole) {
-		t.suspects = append(t.suspects, &ompb.Suspect{User: document, FromNs: by.DateNs})
+	if !strings.HasPrefix(documentName, ompb.RolePrefix) {
+		return
+	}
+
+	// The history records a role's session as a user with the name of the role's document, such as role/app.
+	sessionUser := documentName
+	isAlreadySuspect := t.suspects.Include(&ompb.Author{User: sessionUser, DateNs: editedNs})
+	if !isAlreadySuspect {
+		t.suspects = append(t.suspects, &ompb.Suspect{User: sessionUser, FromNs: editedNs})
 	}
 }

@@ -22,71 +22,84 @@ const (
 
 // trace follows a thief through the history of IAM.
 type trace struct {
-	stolenName string
-	since      time.Time
-	stolenUser string // the entity.id of the user with that name, which the thief may have changed
-	suspects   ompb.Suspects
-	owners     map[string]string        // the users of all access keys that have existed since the compromise
-	known      map[string]*ompb.Suspect // by access key: the thief has chosen or read its present secret
-	entities   map[string]*history      // by entity.id: the entities that have changed since the compromise
-	deleted    map[deletion]entity      // see addDeletion
-	issuers    []*ompb.Author           // who has given the stolen name a secret since the compromise
-	exported   bool                     // the thief has read all secrets
+	stolenName   string
+	since        time.Time
+	stolenUserID string // the entity.stableID of the user with that name, which the thief may have changed
+	suspects     ompb.Suspects
+	keyOwners    map[string]string        // the users of all access keys that have existed since the compromise
+	exposedKeys  map[string]*ompb.Suspect // by access key: the thief has chosen or read its present secret
+	histories    map[string]*history      // by entity.stableID: the entities that have changed since the compromise
+	deleted      map[deletion]entity      // see addDeletion
+	issuers      []*ompb.Author           // who has given the stolen name a secret since the compromise
+	exported     bool                     // the thief has read all secrets
 	// trustChanged is the time of the thief's last change of a role or an identity provider.
 	trustChanged time.Time
 
-	isRole bool      // see addRole
-	web    webAccess // see addWebIdentities
-	person *iam.Mark // see addPerson
-	isRoot bool      // see addRoot
+	roleIsStolen bool      // see addRole
+	web          webAccess // see addWebIdentities
+	person       *iam.Mark // see addPerson
+	isRoot       bool      // see addRoot
 
 	namesakes []iam.Mark // the people who have the stolen name, if a user or a key has it too
 
-	oldGateways []string // which still have the stolen root password
-	rootEndedNs int64    // since when no gateway accepts the stolen root password; 0: one may still do so
+	oldGateways       []string // which still have the stolen root password
+	rootPasswordEndNs int64    // since when no gateway accepts the stolen root password; 0: one may still do so
 }
 
-// newTrace begins a trace whose only suspect is the stolen name, from the time since on. The history records a web
-// identity as the user of a change. Any other name is first taken for an access key.
-func newTrace(name string, since time.Time) *trace {
-	stolen := &ompb.Suspect{AccessKey: name, FromNs: since.UnixNano()}
-	if isWebIdentity(name) {
-		stolen = &ompb.Suspect{User: name, FromNs: since.UnixNano()}
+// newTrace returns a trace that starts with a single suspect: whoever has acted under stolenName after stolenAt.
+func newTrace(stolenName string, stolenAt time.Time) *trace {
+	stolen := &ompb.Suspect{FromNs: stolenAt.UnixNano()}
+	if isWebIdentity(stolenName) {
+		stolen.User = stolenName // the history records a web identity as the user of a change
+	} else {
+		// If the name turns out to belong to root, a role or a person, further suspects are added later.
+		stolen.AccessKey = stolenName
 	}
 	return &trace{
-		stolenName: name, since: since, suspects: ompb.Suspects{stolen}, owners: map[string]string{},
-		known: map[string]*ompb.Suspect{}, entities: map[string]*history{}, deleted: map[deletion]entity{},
+		stolenName:  stolenName,
+		since:       stolenAt,
+		suspects:    ompb.Suspects{stolen},
+		keyOwners:   map[string]string{},
+		exposedKeys: map[string]*ompb.Suspect{},
+		histories:   map[string]*history{},
+		deleted:     map[deletion]entity{},
 	}
 }
 
-// follow fills the trace from the history of IAM, and returns the time at which that history begins. It reads the
-// history twice, because a key may have been used before the first change that names its user: the first pass collects
-// keys and roles, and the second one decides which changes are the thief's.
+// follow replays the history of IAM since the compromise, and records in t what the thief has changed and gained.
+// present holds the current IAM documents. The result is the time at which the stored history begins.
+//
+// The history is read twice. To judge a change, we must know who owned the access key that made it. But the owner's
+// document may appear only later in the history, or only in present.
 func (t *trace) follow(ctx context.Context, c *client.Client, present []client.IAMDocument) (time.Time, error) {
+	// The stolen name may belong to a person who signs in through an identity provider.
 	if err := t.addPerson(ctx, c, present); err != nil {
 		return time.Time{}, err
 	}
-	_, err := c.VisitIAMHistory(ctx, t.since, func(by *ompb.Author, change *ompb.IAMChange) {
+
+	// First pass: collect the keys and roles from all past and present versions of the documents.
+	_, err := c.VisitIAMHistory(ctx, t.since, func(author *ompb.Author, change *ompb.IAMChange) {
 		before := client.IAMDocumentFrom(change.Before)
 		t.addKeys(before)
 		t.addRole(before)
-		t.addDeletion(by, change)
+		t.addDeletion(author, change) // lets the second pass recognize a deletion plus a creation as a renaming
 	})
 	if err != nil {
 		return time.Time{}, err
 	}
-	for _, d := range present {
-		t.addKeys(d)
-		t.addRole(d)
+	for _, doc := range present {
+		t.addKeys(doc)
+		t.addRole(doc)
 	}
 	t.addWebIdentities()
+
+	// Second pass: decide for each change whether the thief has made it.
 	return c.VisitIAMHistory(ctx, t.since, t.visit)
 }
 
-// addRoot traces a stolen root password. It does nothing unless the stolen name is root's login name.
-// Root's changes become suspect until the last gateway gets a new password. Their login name does not matter, because
-// the operator may have changed it too. mark is IAM's record of the root passwords.
-func (t *trace) addRoot(ctx context.Context, c *client.Client, mark iam.Mark) error {
+// addRoot checks whether the stolen name is root's login name. If so, the thief has the root password, and all changes
+// by root are suspect until every gateway has a new password. passwords is IAM's record of the root passwords.
+func (t *trace) addRoot(ctx context.Context, c *client.Client, passwords iam.Mark) error {
 	gateways, err := c.RunningGateways(ctx)
 	if err != nil {
 		return err
@@ -95,130 +108,193 @@ func (t *trace) addRoot(ctx context.Context, c *client.Client, mark iam.Mark) er
 	if !t.isRoot {
 		return nil
 	}
-	for _, g := range gateways {
-		// A password that was set before the compromise is the stolen one.
-		if g.RootName != "" && g.RootPasswordNs < t.since.UnixNano() {
-			t.oldGateways = append(t.oldGateways, g.Title())
-		}
-	}
-	// The thief is locked out only when no gateway has the stolen password any more.
-	// mark.OthersEnded is that time, once the mark has recorded the present password of each gateway.
-	allHaveNewPassword := len(t.oldGateways) == 0 && hasPasswordsOf(mark, gateways)
-	if allHaveNewPassword && !mark.OthersEnded.IsZero() {
-		t.rootEndedNs = mark.OthersEnded.UnixNano()
-	}
-	t.suspects[0].UntilNs = t.rootEndedNs // the first suspect is always the stolen name itself
-	t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano(), UntilNs: t.rootEndedNs})
+	t.findEndOfRootPassword(gateways, passwords)
+
+	byLoginName := t.suspects[0] // added by newTrace
+	byLoginName.UntilNs = t.rootPasswordEndNs
+
+	// The operator may have changed the login name along with the password, so also suspect root under any other name.
+	byAnyName := &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano(), UntilNs: t.rootPasswordEndNs}
+	t.suspects = append(t.suspects, byAnyName)
 	return nil
 }
 
-// addPerson suspects a person from an identity provider, if the stolen name is a person's.
+// findEndOfRootPassword sets t.rootPasswordEndNs to the time at which the stolen root password stopped working, if that
+// is known. Gateways that still accept the password are listed in t.oldGateways. passwords is IAM's record of the root
+// passwords.
+func (t *trace) findEndOfRootPassword(gateways []*ompb.AnnounceGateway, passwords iam.Mark) {
+	for _, gateway := range gateways {
+		hasRoot := gateway.RootName != ""
+		passwordPredatesCompromise := gateway.RootPasswordNs < t.since.UnixNano()
+		if hasRoot && passwordPredatesCompromise {
+			t.oldGateways = append(t.oldGateways, gateway.Title())
+		}
+	}
+	if len(t.oldGateways) > 0 {
+		return
+	}
+	if !hasPasswordsOf(passwords, gateways) {
+		return // the record is not up to date yet, so its times are still about the stolen password
+	}
+
+	// OthersEnded is when the last gateway switched to the newest password. It is zero while the gateways differ.
+	if !passwords.OthersEnded.IsZero() {
+		t.rootPasswordEndNs = passwords.OthersEnded.UnixNano()
+	}
+}
+
+// endsWithRootPassword reports whether a suspect's period ends when the stolen root password stopped working.
+func (t *trace) endsWithRootPassword(suspect *ompb.Suspect) bool {
+	return suspect.UntilNs == t.rootPasswordEndNs
+}
+
+// addPerson checks whether the stolen name belongs to a person who signs in through an identity provider. If so, it
+// sets t.person and makes that person a suspect. present holds the current IAM documents.
 func (t *trace) addPerson(ctx context.Context, c *client.Client, present []client.IAMDocument) error {
-	recorded, err := cli.RecordedName(ctx, c, t.stolenName)
-	if err != nil || !isWebIdentity(recorded) {
-		// A user or a key takes precedence over people with the same name. SignIns warns of those people.
-		t.namesakes = iam.StateOf(present).PeopleNamed(t.stolenName)
+	nameInHistory, err := cli.RecordedName(ctx, c, t.stolenName)
+	if err != nil {
 		return err
 	}
-	if t.person, err = iam.StateOf(present).FindPerson(recorded); err != nil {
+	state := iam.StateOf(present)
+	if !isWebIdentity(nameInHistory) {
+		// The name is taken to mean a user or a key. Remember any people of the same name, to warn the operator.
+		t.namesakes = state.PeopleNamed(t.stolenName)
+		return nil
+	}
+
+	if t.person, err = state.FindPerson(nameInHistory); err != nil {
 		return err
 	}
 	if t.person == nil {
 		return nil
 	}
-	// Changes from before the store knew the person's name are recorded under the web identity.
+	// The history has two names for the person. It uses the provider's id (WebIdentity) until the store learns the
+	// person's readable name (Actor).
 	for _, name := range []string{t.person.Actor, t.person.WebIdentity} {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: name, FromNs: t.since.UnixNano()})
 	}
 	return nil
 }
 
-// hasPasswordsOf reports whether the root mark knows the password of each gateway. A gateway records its password
-// shortly after its start. Until then, the times in the mark are those of the stolen password.
-func hasPasswordsOf(mark iam.Mark, gateways []*ompb.AnnounceGateway) bool {
-	recorded := map[int64]bool{}
-	for _, firstUse := range mark.FirstUses {
-		recorded[firstUse.UnixNano()] = true
+// hasPasswordsOf reports whether IAM's record of the root passwords includes the current password of every gateway.
+// The record can lag behind, because a gateway adds its password only shortly after it has started.
+func hasPasswordsOf(record iam.Mark, gateways []*ompb.AnnounceGateway) bool {
+	// A gateway identifies its password by the time at which that password was first used.
+	isRecorded := map[int64]bool{}
+	for _, firstUse := range record.FirstUses {
+		isRecorded[firstUse.UnixNano()] = true
 	}
-	return !slices.ContainsFunc(gateways, func(g *ompb.AnnounceGateway) bool {
-		return g.RootName != "" && !recorded[g.RootPasswordNs]
-	})
+	for _, gateway := range gateways {
+		hasRoot := gateway.RootName != ""
+		if hasRoot && !isRecorded[gateway.RootPasswordNs] {
+			return false
+		}
+	}
+	return true
 }
 
 // isWebIdentity relies on the space between provider and subject, which no other kind of name has.
 func isWebIdentity(name string) bool { return strings.Contains(name, " ") }
 
-// addKeys records the owner of each access key in a user's document. A user's name is an access key too. All keys of
-// the stolen user count as known to the thief.
-func (t *trace) addKeys(d client.IAMDocument) {
-	user, ok := strings.CutPrefix(d.Name, userPrefix)
-	if !ok || len(d.Content) == 0 {
+// addKeys adds the access keys in a user's document to t.keyOwners, which lists all keys whose secrets IAM has stored.
+// If the user is the stolen one, the thief is assumed to know all these keys. Other kinds of documents are ignored.
+func (t *trace) addKeys(doc client.IAMDocument) {
+	userName, isUser := strings.CutPrefix(doc.Name, userPrefix)
+	if !isUser || len(doc.Content) == 0 {
 		return
 	}
-	// The keys in t.owners are those that an export of IAM reveals. Root's name is not among them, because IAM does not
-	// store the root password.
-	if !parse(d).OfRoot {
-		t.owners[user] = user
+	user := parse(doc)
+
+	// A user's name is an access key too, with the password as its secret. IAM does not store root's password, though.
+	if !user.OfRoot {
+		t.keyOwners[userName] = userName
 	}
-	if user == t.stolenName {
-		t.stolenUser = parse(d).id // the id finds the user even after a renaming
+	for _, key := range doc.Keys {
+		t.keyOwners[key.ID] = userName
 	}
-	for _, k := range d.Keys {
-		if user == t.stolenName {
-			t.noteKnownToThief(k.ID, t.since.UnixNano())
+
+	if userName == t.stolenName {
+		t.stolenUserID = user.stableID // identifies the user even after a renaming
+		for _, key := range doc.Keys {
+			t.noteKnownToThief(key.ID, t.since.UnixNano())
 		}
-		t.owners[k.ID] = user
 	}
 }
 
-// noteNewSecret records who knows the secret of an access key after that secret was set.
-// by has set it, and hostile says that this author is the thief.
-func (t *trace) noteNewSecret(key string, by *ompb.Author, hostile bool) {
-	isOfStolenName := key == t.stolenName || t.owners[key] == t.stolenName
-	// rootEndedNs is when a stolen root password stopped working. It is 0 in all other cases.
-	beforeLockout := t.rootEndedNs == 0 || by.DateNs < t.rootEndedNs
-	switch {
-	case hostile:
-		t.noteKnownToThief(key, by.DateNs)
-	// Whoever has given the stolen name a secret may be the thief under another name, so the findings list that author.
-	case isOfStolenName && beforeLockout:
-		t.issuers = append(t.issuers, by)
-	case t.known[key] != nil: // somebody else has replaced a secret that the thief knew
-		t.known[key].UntilNs = by.DateNs
-		delete(t.known, key)
+// noteNewSecret updates which access keys the thief knows, after author has given accessKey a new secret.
+func (t *trace) noteNewSecret(accessKey string, author *ompb.Author, byThief bool) {
+	if byThief {
+		t.noteKnownToThief(accessKey, author.DateNs)
+		return
+	}
+
+	// A new secret does not clear a credential that the operator has reported as stolen: the author may be the thief
+	// under another name, and is listed for the operator to check. For root, that suspicion ends with the stolen
+	// password.
+	isStolenKey := accessKey == t.stolenName
+	belongsToStolenUser := t.keyOwners[accessKey] == t.stolenName
+	isReportedStolen := isStolenKey || belongsToStolenUser
+	rootIsSafeAgain := t.rootPasswordEndNs != 0 && author.DateNs >= t.rootPasswordEndNs
+	if isReportedStolen && !rootIsSafeAgain {
+		t.issuers = append(t.issuers, author)
+		return
+	}
+
+	// A legitimate user has replaced the secret. If the thief knew the old secret, the suspicion ends here.
+	if suspect := t.exposedKeys[accessKey]; suspect != nil {
+		suspect.UntilNs = author.DateNs
+		delete(t.exposedKeys, accessKey)
 	}
 }
 
 // visit adds the next change in the history of IAM to the trace. Suspicion spreads: if a suspect creates an access key,
 // for example, that key becomes a suspect too.
-func (t *trace) visit(by *ompb.Author, change *ompb.IAMChange) {
-	hostile := t.suspects.Include(by)
-	name := change.After.GetName()
-	for _, key := range change.NewSecrets {
-		t.noteNewSecret(key, by, hostile)
+func (t *trace) visit(author *ompb.Author, change *ompb.IAMChange) {
+	byThief := t.suspects.Include(author)
+	for _, accessKey := range change.NewSecrets {
+		t.noteNewSecret(accessKey, author, byThief)
 	}
-	switch {
-	case name == iam.ExportMark && hostile: // an export contains all secrets
+
+	documentName := change.After.GetName()
+	if documentName == "" { // only secrets have changed
+		return
+	}
+	if byThief && documentName == iam.ExportMark { // the thief has exported IAM, which reveals all secrets
 		t.exported = true
-		for key := range t.owners {
-			t.noteKnownToThief(key, by.DateNs)
+		for accessKey := range t.keyOwners {
+			t.noteKnownToThief(accessKey, author.DateNs)
 		}
-	case name != "": // a document has changed, and not only a secret
-		h := t.noteChange(by, change, hostile)
-		isRepair := h.touched && !hostile // somebody else changes what the thief has changed
-		if isRepair && strings.HasPrefix(name, providerPrefix) {
-			// Unlike a role, a provider cannot be disabled, so the thief could begin sessions until this repair.
-			t.trustChanged = time.Unix(0, by.DateNs)
-		}
+		return
 	}
-	// With a changed role or identity provider, the thief can begin sessions. The plan ends all sessions unless that
-	// was done after t.trustChanged.
-	if hostile && grantsSessions(name) {
-		if t.trustChanged.IsZero() { // from the first such change on, any web identity may be the thief's
-			t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: by.DateNs})
-		}
-		t.trustChanged = time.Unix(0, by.DateNs)
-		t.addOpenedRole(name, by)
+
+	entityHistory := t.noteChange(author, change, byThief)
+	if byThief {
+		t.noteTrustEdit(documentName, author.DateNs)
+	} else if entityHistory.changedByThief {
+		t.noteRepair(documentName, author.DateNs)
+	}
+}
+
+// noteTrustEdit is called when the thief edits an IAM document. If that is a role or an identity provider, the edit may
+// let the thief begin sessions under other names, so those names become suspects.
+func (t *trace) noteTrustEdit(documentName string, editedNs int64) {
+	if !grantsSessions(documentName) {
+		return
+	}
+	if isFirstEdit := t.trustChanged.IsZero(); isFirstEdit {
+		t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: editedNs})
+	}
+	t.suspectEditedRole(documentName, editedNs)
+	t.trustChanged = time.Unix(0, editedNs) // tells endRoleSessions that the thief may have gained a session
+}
+
+// noteRepair is called when a legitimate user edits an IAM document that the thief has changed before.
+//
+// That matters only for an identity provider. Unlike a role, a provider cannot be disabled, so the thief could begin
+// sessions right until the repair. Advancing t.trustChanged makes the plan end those sessions.
+func (t *trace) noteRepair(documentName string, repairedNs int64) {
+	if strings.HasPrefix(documentName, providerPrefix) {
+		t.trustChanged = time.Unix(0, repairedNs)
 	}
 }
 
@@ -229,22 +305,26 @@ func grantsSessions(name string) bool {
 
 // noteKnownToThief notes that the thief knows the secret of an access key from a time on.
 func (t *trace) noteKnownToThief(accessKey string, fromNs int64) {
-	if t.known[accessKey] == nil {
-		t.known[accessKey] = &ompb.Suspect{AccessKey: accessKey, FromNs: fromNs}
-		t.suspects = append(t.suspects, t.known[accessKey])
+	if t.exposedKeys[accessKey] == nil {
+		t.exposedKeys[accessKey] = &ompb.Suspect{AccessKey: accessKey, FromNs: fromNs}
+		t.suspects = append(t.suspects, t.exposedKeys[accessKey])
+	}
+}
+
+// allowForCachedSecrets extends the period of each suspect whose secret was replaced. Gateways cache secrets, so the
+// thief could use the old secret for up to secretLag longer. The root password is not cached.
+func (t *trace) allowForCachedSecrets() {
+	for _, suspect := range t.suspects {
+		wasReplaced := suspect.UntilNs != 0
+		if wasReplaced && !t.endsWithRootPassword(suspect) {
+			suspect.UntilNs += int64(secretLag)
+		}
 	}
 }
 
 // suspectsInBuckets returns the callers whose changes in buckets count as the thief's. That includes anonymous callers,
-// because a thief who has made a bucket public needs no key there. It also extends the periods in t.suspects.
+// because a thief who has made a bucket public needs no key there.
 func (t *trace) suspectsInBuckets() ompb.Suspects {
-	for _, s := range t.suspects {
-		// UntilNs is when the secret was replaced, or 0. Gateways cache secrets, so the old one works for secretLag
-		// longer. They do not cache the root password, which ended at rootEndedNs.
-		if s.UntilNs != 0 && s.UntilNs != t.rootEndedNs {
-			s.UntilNs += int64(secretLag)
-		}
-	}
 	anonymous := &ompb.Suspect{FromNs: t.since.UnixNano()}
 	return append(t.suspects, anonymous)
 }

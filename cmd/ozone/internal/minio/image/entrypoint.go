@@ -41,10 +41,12 @@ func Command(args []string) []string {
 // healthTimeout is shorter than that of the image's health check.
 const healthTimeout = 4 * time.Second
 
-// Healthcheck returns 0 if the server in this container can serve requests, or if it is not meant to have one, else 1.
+// Healthcheck is the health check of the container image. It returns the exit code: 0 for healthy, and 1 otherwise. A
+// container is healthy if its server is ready for requests. A container that only runs clients is always healthy.
 func Healthcheck(ctx context.Context) int {
-	cmdline, _ := os.ReadFile("/proc/1/cmdline") // without it, the server uses its usual port
+	cmdline, _ := os.ReadFile("/proc/1/cmdline") // if this fails, we assume the usual port
 	mainArgs := words(string(cmdline))
+
 	// The separate servers have their own health checks. Their name is the first or second word: "om" or "ozone om".
 	for _, arg := range mainArgs[:min(2, len(mainArgs))] {
 		if name := filepath.Base(arg); slices.Contains(servers, name) {
@@ -52,20 +54,29 @@ func Healthcheck(ctx context.Context) int {
 			return 1
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
-	defer cancel()
-	for _, store := range discovery.Find(discovery.Dirs(os.Getenv("HOME"))) {
-		if ready(ctx, store.S3) {
-			return 0
-		}
-	}
-	// A server that has no writable folder for its announcement is found by its arguments.
-	address := "localhost:" + port(mainArgs, os.Getenv)
-	isReady := ready(ctx, "http://"+address) || ready(ctx, "https://"+address)
-	if isReady || onlyClients(os.DirFS("/")) {
+
+	rootFS := os.DirFS("/")
+	if storeIsReady(ctx, mainArgs) || isClientContainer(rootFS) {
 		return 0
 	}
 	return 1
+}
+
+// storeIsReady reports whether a store in this container is ready for S3 requests. mainArgs is the command line of the
+// container's main process.
+func storeIsReady(ctx context.Context, mainArgs []string) bool {
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	defer cancel()
+
+	// A store normally publishes its address in a file.
+	for _, store := range discovery.Find(discovery.Dirs(os.Getenv("HOME"))) {
+		if ready(ctx, store.S3) {
+			return true
+		}
+	}
+	// The store may have no writable folder for that file, so also try the port from its arguments and environment.
+	address := "localhost:" + port(mainArgs, os.Getenv)
+	return ready(ctx, "http://"+address) || ready(ctx, "https://"+address)
 }
 
 // words splits a command line. A script is a single argument that contains the arguments of the server.
@@ -73,20 +84,27 @@ func words(cmdline string) []string {
 	return strings.FieldsFunc(cmdline, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`"';&`, r) })
 }
 
-// onlyClients reports whether this container runs only mc or a script: no process names a server, and nothing was
-// written to /data. Such a container replaces one of the image minio/mc, which has no health check to fail.
-func onlyClients(root fs.FS) bool {
-	processes, _ := fs.Glob(root, "proc/[0-9]*/cmdline") // the pattern is valid
-	// The dot in local.run matches the zero byte between two arguments, or the space in a script.
-	server := regexp.MustCompile(`\b(server|local.run|om|datanode|s3g)\b`)
-	data, _ := fs.Glob(root, "data/[^.]*") // the image itself has a hidden file there
-	if len(processes) == 0 || len(data) > 0 {
+// isClientContainer reports whether this container runs only mc or a script: no process looks like a server, and
+// nothing was written to /data. root is the container's file system.
+//
+// People also use our image instead of minio/mc. Their containers must not turn unhealthy for lack of a server.
+func isClientContainer(root fs.FS) bool {
+	// Glob fails only for an invalid pattern.
+	cmdlineFiles, _ := fs.Glob(root, "proc/[0-9]*/cmdline")
+	dataFiles, _ := fs.Glob(root, "data/[^.]*") // skips hidden files, because the image comes with one
+	if len(cmdlineFiles) == 0 || len(dataFiles) > 0 {
 		return false
 	}
-	return !slices.ContainsFunc(processes, func(name string) bool {
+
+	// The dot in local.run matches the zero byte between two arguments, or the space in a script.
+	serverCommand := regexp.MustCompile(`\b(server|local.run|om|datanode|s3g)\b`)
+	for _, name := range cmdlineFiles {
 		cmdline, _ := fs.ReadFile(root, name) // the process may have ended
-		return server.Match(cmdline)
-	})
+		if serverCommand.Match(cmdline) {
+			return false
+		}
+	}
+	return true
 }
 
 // port returns the S3 port of "ozone server" with these arguments and variables.

@@ -65,7 +65,7 @@ func TestOnlyClients(t *testing.T) {
 		{"ozone\x00local\x00run", "other", false},
 		{"sh\x00start.sh", "data/om", false},
 	} {
-		if got := onlyClients(fstest.MapFS{"proc/1/cmdline": {Data: []byte(c.cmdline)}, c.data: {}}); got != c.want {
+		if got := isClientContainer(fstest.MapFS{"proc/1/cmdline": {Data: []byte(c.cmdline)}, c.data: {}}); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

@@ -33,14 +33,16 @@ func (s *session) newUserCommand() *cobra.Command {
 		group("svcacct", "Manage the access keys of users", s.newKeyCommands("add")...))
 }
 
-// newStatusCommand returns the command that enables or disables users or groups.
-func (s *session) newStatusCommand(kind, name, done string) *cobra.Command {
-	parameter := map[string]string{"user": "accessKey", "group": "group"}[kind]
-	return s.adminCommand(name+" ALIAS NAME", capital(name)+" a "+kind,
-		func(ctx context.Context, a *adminAPI, args []string) error {
-			query := url.Values{parameter: {args[0]}, "status": {done}}
-			_, err := a.send(ctx, http.MethodPut, "set-"+kind+"-status", query, nil)
-			return s.printIfOK(err, "%s %s `%s` successfully.\n", capital(done), kind, args[0])
+// newStatusCommand returns a command that enables or disables a user or a group. kind is "user" or "group", and verb is
+// "enable" or "disable". newStatus is the resulting status in MinIO's admin API: "enabled" or "disabled".
+func (s *session) newStatusCommand(kind, verb, newStatus string) *cobra.Command {
+	nameParameter := map[string]string{"user": "accessKey", "group": "group"}[kind]
+	return s.adminCommand(verb+" ALIAS NAME", capital(verb)+" a "+kind,
+		func(ctx context.Context, admin *adminAPI, args []string) error {
+			name := args[0] // adminCommand has consumed ALIAS
+			query := url.Values{nameParameter: {name}, "status": {newStatus}}
+			_, err := admin.send(ctx, http.MethodPut, "set-"+kind+"-status", query, nil)
+			return s.printIfOK(err, "%s %s `%s` successfully.\n", capital(newStatus), kind, name)
 		})
 }
 

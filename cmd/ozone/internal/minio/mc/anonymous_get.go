@@ -33,12 +33,13 @@ func (s *session) listAnonymous(ctx context.Context, t target) error {
 	if err != nil {
 		return err
 	}
-	// More says that more is public than the rights of the whole prefix, which makes its access "custom". Public
-	// folders set More too, but get their own lines, so More stays only if it has another cause.
+	// The flag public.More makes t appear as "custom". It is set by any grant that goes beyond listing, reading or
+	// writing all of t, even by a public subfolder. But subfolders get their own lines here, so clear the flag if they
+	// are its only cause.
 	if public.More && len(public.Folders) > 0 {
 		public.More = !foldersExplainAll(ctx, t, public)
 	}
-	// The list has other words for the access than "anonymous set" has.
+	// accessWord returns the terms of "anonymous set". This listing uses different terms for the same access.
 	names := map[string]string{"download": "readonly", "upload": "writeonly", "public": "readwrite", "custom": "custom"}
 	for _, folder := range append([]authz.PublicAccess{public.PublicAccess}, public.Folders...) {
 		if !folder.Any() {
@@ -53,8 +54,8 @@ func (s *session) listAnonymous(ctx context.Context, t target) error {
 	return nil
 }
 
-// foldersExplainAll reports whether the plain rights (list, read, write) of the prefix and of its public folders
-// describe everything that is public. They do not if an ACL or a statement with a condition allows more, for example.
+// foldersExplainAll reports whether all anonymous access below t can be described folder by folder, as the right to
+// list, read or write a whole folder. That is not so if an ACL or a conditional statement grants access, for example.
 // If the policy cannot be read, the answer is false.
 func foldersExplainAll(ctx context.Context, t target, public api.PublicAccess) bool {
 	if public.ByACL || public.ByObjectACL {
@@ -64,31 +65,37 @@ func foldersExplainAll(ctx context.Context, t target, public api.PublicAccess) b
 	if err != nil {
 		return false
 	}
-	// A public subfolder would count as "more" for the folder around it. So the inner folders are tested first, and
-	// each is then made private in a local copy of the policy.
+
+	// A public folder a/b/ would look like a custom grant within a/. So work from the inside out, and remove each
+	// checked folder from our copy of the policy. The folders are sorted by name, so going backward visits a/b/ first.
 	policy := []byte(content)
+	noRights := authz.Rights{}
 	for _, folder := range slices.Backward(public.Folders) {
-		if mayAllowMore(policy, t.bucket, folder.Prefix) {
+		if mayHaveCustomGrant(policy, t.bucket, folder.Prefix) {
 			return false
 		}
-		if policy, err = authz.SetPublicRights(policy, t.bucket, folder.Prefix, authz.Rights{}); err != nil {
+		if policy, err = authz.SetPublicRights(policy, t.bucket, folder.Prefix, noRights); err != nil {
 			return false
 		}
 	}
-	return !mayAllowMore(policy, t.bucket, public.Prefix)
+	return !mayHaveCustomGrant(policy, t.bucket, public.Prefix)
 }
 
-// mayAllowMore reports whether a policy may allow anonymous callers more below a prefix than the plain rights (list,
-// read, write) of the whole prefix: for some keys, under conditions, or by other actions. An invalid policy may.
-func mayAllowMore(policy []byte, bucket, prefix string) bool {
+// mayHaveCustomGrant reports whether a bucket policy may give anonymous callers custom access below prefix.
+//
+// A standard grant lets them list, read or write everything below the prefix. Any other grant is custom: it covers only
+// some keys, has a condition, or allows other actions.
+func mayHaveCustomGrant(policy []byte, bucket, prefix string) bool {
 	if len(policy) == 0 {
 		return false
 	}
-	parsed, err := authz.Parse(policy, "") // without a bucket, the resources are not checked
+	const anyBucket = "" // do not validate the resources that the policy names
+	parsed, err := authz.Parse(policy, anyBucket)
 	if err != nil {
-		return true
+		return true // we cannot tell what the policy allows
 	}
-	return authz.Bucket{Name: bucket, Policy: parsed}.PublicAccess(prefix, nil).More
+	access := authz.Bucket{Name: bucket, Policy: parsed}.PublicAccess(prefix, nil /* budget */)
+	return access.More
 }
 
 // accessWord returns the word of "anonymous set" that means exactly this access, or "custom".
@@ -101,19 +108,20 @@ func accessWord(public authz.PublicAccess) string {
 	return "custom"
 }
 
-// needsDescription reports whether a sentence must spell out what anyone can do, because the word for the access does
-// not say enough.
+// needsDescription reports whether "mc anonymous get" should add a sentence "Anyone can ..." to its one-word summary
+// of a path's access. The summary is "private", "download", "upload", "public" or "custom".
 func needsDescription(public api.PublicAccess) bool {
 	switch {
-	case public.Write: // "upload" does not say that it includes overwriting and deleting
-		return true
+	case public.Write:
+		return true // no summary reveals that writing includes overwriting and deleting
 	case accessWord(public.PublicAccess) != "custom":
-		return false
+		return false // the summary says it all
 	case public.Read, public.List, public.ListUploads:
-		return true
+		return true // "custom" does not reveal these rights
+	case len(public.Folders) > 0, public.ByObjectACL:
+		return false // public subfolders and ACLs get sentences of their own, which explain "custom"
 	}
-	// The prefix has no plain rights. Public folders and a public ACL get lines of their own, which explain "custom".
-	return len(public.Folders) == 0 && !public.ByObjectACL
+	return true // nothing else would explain "custom"
 }
 
 // remarks returns the lines that follow a word such as "download" or "custom", with the details that it leaves out.

@@ -63,15 +63,19 @@ func (s *session) newMakeBucketCommand() *cobra.Command {
 	return cmd
 }
 
-// isNewFolder reports whether "mb" creates a folder on this machine, as scripts do in the volume of a server. MinIO's
-// client does so for every path without an alias. Here its parent must exist, so that a misspelled alias is an error.
+// isNewFolder reports whether "mc mb" should create path as a local folder, rather than as a bucket in a store. Some
+// scripts run "mc mb /data/photos" on the data directory of a server, which then turns the folder into a bucket.
 func (s *session) isNewFolder(path string) bool {
 	local, err := s.isLocal(path)
 	if err != nil || !local {
 		return false
 	}
-	_, missing := os.Stat(filepath.Dir(filepath.Clean(path)))
-	return missing == nil
+
+	// A path with a misspelled alias looks local too. To catch that mistake, require that the parent folder exists,
+	// although MinIO's client does not.
+	parent := filepath.Dir(filepath.Clean(path))
+	_, err = os.Stat(parent)
+	return err == nil
 }
 
 func (s *session) newRemoveBucketCommand() *cobra.Command {

@@ -69,60 +69,78 @@ func setHeader(o *minio.PutObjectOptions, name, value string) bool {
 	return false
 }
 
+// copyFlags holds the flags of "cp".
+type copyFlags struct {
+	put       putOptions
+	ages      filter // --older-than and --newer-than
+	recursive bool
+}
+
 func (s *session) newCopyCommand() *cobra.Command {
-	var o putOptions
-	var q filter
-	var recursive bool
+	var flags copyFlags
 	cmd := command("cp SOURCE... TARGET", "Copy files and objects; one side or both are ALIAS/BUCKET/KEY",
 		func(ctx context.Context, args []string) error {
-			options, err := o.parse()
-			if err != nil {
-				return err
-			}
-			wanted, err := q.matcher(time.Now())
-			switch {
-			case err != nil:
-				return err
-			case !recursive && q.hasAges():
-				return errors.New("--older-than and --newer-than need --recursive")
-			case recursive && s.version != "":
-				return errors.New("--version-id is for one object, without --recursive")
-			}
-			sources := args[:len(args)-1]
-			to := args[len(args)-1]
-			if len(sources) > 1 {
-				s.copied = map[string]string{} // two sources with the same name must not overwrite each other
-			}
-			copyOne := func(source string) error {
-				var file entry // its date is needed only for the ages, and so only with --recursive
-				if recursive {
-					found, isFile, err := s.statFile(ctx, source)
-					if err != nil {
-						return err
-					}
-					if !isFile {
-						return s.copyFolder(ctx, source, to, wanted, options)
-					}
-					file = found
-				}
-				if !wanted(source, file) {
-					return nil
-				}
-				return s.copyFile(ctx, source, to, len(sources) > 1, options)
-			}
-			for _, source := range sources {
-				if err := copyOne(source); err != nil {
-					return fmt.Errorf("%s: %w", source, err)
-				}
-			}
-			return nil
+			last := len(args) - 1
+			return s.runCopy(ctx, args[:last], args[last], &flags)
 		})
 	cmd.Aliases = []string{"copy", "put", "get"}
-	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "copy folders")
-	o.addFlags(cmd.Flags())
-	q.addAges(cmd.Flags())
+	cmd.Flags().BoolVarP(&flags.recursive, "recursive", "r", false, "copy folders")
+	flags.put.addFlags(cmd.Flags())
+	flags.ages.addAges(cmd.Flags())
 	addIgnoredFlags(cmd.Flags())
+	// Add --version-id and --rewind. The latter reads from the past, and so does not apply to TARGET.
 	return s.withRewind(s.withVersion(cmd), exceptLastPath)
+}
+
+// runCopy checks the flags of "cp", and copies each source to targetPath. It stops at the first failure.
+func (s *session) runCopy(ctx context.Context, sources []string, targetPath string, flags *copyFlags) error {
+	options, err := flags.put.parse()
+	if err != nil {
+		return err
+	}
+	wanted, err := flags.ages.matcher(time.Now())
+	if err != nil {
+		return err
+	}
+	if !flags.recursive && flags.ages.hasAges() {
+		return errors.New("--older-than and --newer-than need --recursive")
+	}
+	if flags.recursive && s.version != "" {
+		return errors.New("--version-id is for one object, without --recursive")
+	}
+
+	intoFolder := len(sources) > 1
+	if intoFolder {
+		s.sourceByTarget = map[string]string{} // turns on the check that no two sources get the same target
+	}
+	for _, source := range sources {
+		if flags.recursive {
+			err = s.copyFileOrFolder(ctx, source, targetPath, intoFolder, wanted, options)
+		} else {
+			err = s.copyFile(ctx, source, targetPath, intoFolder, options)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", source, err)
+		}
+	}
+	return nil
+}
+
+// copyFileOrFolder copies one source of "cp --recursive", and skips the files that wanted rejects. intoFolder says that
+// targetPath is a folder even if the source is a single file.
+func (s *session) copyFileOrFolder(ctx context.Context, source, targetPath string, intoFolder bool,
+	wanted func(string, entry) bool, options minio.PutObjectOptions) error {
+	file, isFile, err := s.statFile(ctx, source)
+	if err != nil {
+		return err
+	}
+	if !isFile {
+		return s.copyFolder(ctx, source, targetPath, wanted, options)
+	}
+	if !wanted(source, file) {
+		return nil
+	}
+	return s.copyFile(ctx, source, targetPath, intoFolder, options)
 }
 
 // addIgnoredFlags adds flags for what this mc always does, or never needs.
@@ -155,31 +173,39 @@ func (s *session) copyFile(ctx context.Context, source, to string, into bool, o 
 	return s.copy(ctx, from, name, target, newName, o)
 }
 
-// destination returns the folder and the name of the copy of a file. If into is set, or the path "to" is an existing
-// folder, the copy goes into that folder and keeps its name. Otherwise the last part of the path is the new name.
-func (s *session) destination(ctx context.Context, to, name string, into bool) (folder, string, error) {
-	target, newName, err := s.split(to)
+// destination returns the folder and the name for the copy of a file. If targetPath is a folder, or mustBeFolder is
+// set, the copy goes into targetPath and keeps sourceName. Otherwise the last part of targetPath is the new name.
+func (s *session) destination(ctx context.Context, targetPath, sourceName string,
+	mustBeFolder bool) (folder, string, error) {
+	dir, lastPart, err := s.split(targetPath)
 	if err != nil {
-		return nil, name, err
+		return nil, sourceName, err
 	}
-	if b, remote := target.(objects); remote && !into {
-		// Only the store knows whether a path without a slash, such as store/photos/2026, is a folder.
-		b.key += newName
-		const withVersions = false
-		named, err := b.asFolder(ctx, withVersions) // adds a slash if it is one
-		if err != nil {
+	if lastPart == "" { // split has recognized the whole path as a folder
+		return dir, sourceName, nil
+	}
+
+	isFolder := mustBeFolder
+	if remoteDir, isRemote := dir.(bucketFolder); isRemote && !mustBeFolder {
+		// Only the store knows whether a path such as store/photos/2026 is a folder.
+		if isFolder, err = remoteDir.hasSubfolder(ctx, lastPart); err != nil {
 			return nil, "", err
 		}
-		into = !named.lacksSlash()
 	}
-	switch {
-	case newName == "": // split has recognized the path as a folder
-		return target, name, nil
-	case into: // the last part of the path belongs to the folder
-		target, err = s.folderAt(to)
-		return target, name, err
+	if !isFolder {
+		return dir, lastPart, nil
 	}
-	return target, newName, nil
+	subfolder, err := s.folderAt(targetPath)
+	return subfolder, sourceName, err
+}
+
+// hasSubfolder asks the store whether name is a folder in b, and not an object.
+func (b bucketFolder) hasSubfolder(ctx context.Context, name string) (bool, error) {
+	child := b.target
+	child.key += name
+	const withVersions = false
+	resolved, err := child.asFolder(ctx, withVersions) // appends a slash to the key of a folder
+	return strings.HasSuffix(resolved.key, "/"), err
 }
 
 // copyFolder copies the files in a folder that are wanted.
@@ -205,7 +231,7 @@ func (s *session) eachInFolder(ctx context.Context, source, to string, wanted fu
 	}
 	// prefix is the folder that the copies get in the target. A whole bucket, "." and ".." give them none.
 	prefix := path.Base(source) + "/"
-	b, remote := from.(objects)
+	b, remote := from.(bucketFolder)
 	isWholeBucket := remote && b.key == ""
 	isDots := prefix == "./" || prefix == "../"
 	hasNoName := isWholeBucket || isDots
@@ -225,31 +251,45 @@ func (s *session) eachInFolder(ctx context.Context, source, to string, wanted fu
 	})
 }
 
-// copy copies one file. The copy gets the metadata and tags of the source, except for those that o sets.
+// copy copies the file from/name to to/newName, and prints both paths. The copy inherits the metadata and tags of the
+// source, except for those that options sets.
 func (s *session) copy(ctx context.Context, from folder, name string, to folder, newName string,
-	o minio.PutObjectOptions) error {
+	options minio.PutObjectOptions) error {
 	source := strings.TrimRight(from.String(), "/") + "/" + name
 	target := strings.TrimRight(to.String(), "/") + "/" + newName
-	// With several sources, s.copied has the source of each target so far, so that no copy overwrites another.
-	if s.copied != nil {
-		if other, taken := s.copied[nameIn(to, target)]; taken && other != source {
-			return fmt.Errorf("%s and %s would both be copied to %s", other, source, target)
-		}
-		s.copied[nameIn(to, target)] = source
+	if err := s.claimTarget(to, source, target); err != nil {
+		return err
 	}
-	content, ofSource, size, err := from.get(ctx, name)
+
+	content, sourceMetadata, size, err := from.get(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = content.Close() }()
-	o = withMetadataOf(ofSource, o)
-	if ofSource.ServerSideEncryption != nil && keepsEncryption(ctx, from, to, name) {
-		o.ServerSideEncryption = ofSource.ServerSideEncryption
+
+	options = withMetadataOf(sourceMetadata, options)
+	// Encryption is not always inherited, because the target may have other keys or a default of its own.
+	if sourceMetadata.ServerSideEncryption != nil && keepsEncryption(ctx, from, to, name) {
+		options.ServerSideEncryption = sourceMetadata.ServerSideEncryption
 	}
-	if err := to.put(ctx, newName, content, size, o); err != nil {
+	if err := to.put(ctx, newName, content, size, options); err != nil {
 		return fmt.Errorf("%s: %w", newName, err)
 	}
 	return s.printf("`%s` -> `%s`\n", source, target)
+}
+
+// claimTarget reserves the path target, which lies in targetDir, for the copy of source. It fails if this command has
+// already copied another source there, as "cp a/notes b/notes dir" would.
+func (s *session) claimTarget(targetDir folder, source, target string) error {
+	if s.sourceByTarget == nil { // the command has only one source
+		return nil
+	}
+	normalized := normalizedName(targetDir, target) // on a local disk, a//b and a/b are the same file
+	if other, taken := s.sourceByTarget[normalized]; taken && other != source {
+		return fmt.Errorf("%s and %s would both be copied to %s", other, source, target)
+	}
+	s.sourceByTarget[normalized] = source
+	return nil
 }
 
 // withMetadataOf returns o with the source's headers, metadata and tags wherever o has none of its own.

@@ -51,11 +51,13 @@ func (t target) download(ctx context.Context, key string) (*download, error) {
 		body, _, _, err := core.GetObject(ctx, t.bucket, key, options)
 		return body, err
 	}
-	if d.digest != nil && info.Size > 0 {
-		return d, nil
+	hasLength := info.Size > 0 // otherwise the length is unknown, or the body is empty
+	if d.digest != nil && hasLength {
+		return d, nil // the digest will reveal any change of the content
 	}
-	// There is no digest, or the response has no length above 0. A proxy that changes a body also changes its
-	// Content-Length, so the length to verify comes from the response to HEAD, which has no body.
+
+	// We need a length that we can trust. A proxy that alters the body of a GET also adjusts its Content-Length, so ask
+	// with HEAD, whose response has no body to alter.
 	stored, err := t.StatObject(ctx, t.bucket, key, options)
 	if err != nil {
 		return nil, errors.Join(err, body.Close())
@@ -129,17 +131,21 @@ func (d *download) verify() error {
 	return err
 }
 
-// Seek can only return to the start, which minio-go does before each attempt of an upload.
+// Seek rewinds the download by requesting the object again. It supports no position other than the start. When a
+// download is the source of an upload, minio-go rewinds it before each attempt.
 func (d *download) Seek(offset int64, whence int) (int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if offset != 0 || whence != io.SeekStart {
 		return 0, errors.ErrUnsupported
 	}
-	// An unread download is at the start already, and one that has differed keeps its error.
-	if d.offset == 0 || errors.Is(d.err, errDiffers) {
-		return 0, d.err
+	if d.offset == 0 {
+		return 0, d.err // already at the start
 	}
+	if errors.Is(d.err, errDiffers) {
+		return 0, d.err // the content had the wrong length or checksum, and that failure is final
+	}
+
 	body, err := d.reopen()
 	if err != nil {
 		return 0, err

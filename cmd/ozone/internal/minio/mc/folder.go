@@ -39,16 +39,16 @@ type entry struct {
 	modified time.Time
 }
 
-// disk is a folder of this machine.
-type disk struct{ dir string }
+// localFolder is a folder of this machine.
+type localFolder struct{ dir string }
 
-func (d disk) String() string { return d.dir }
+func (d localFolder) String() string { return d.dir }
 
-func (d disk) path(name string) string { return filepath.Join(d.dir, filepath.FromSlash(name)) }
+func (d localFolder) path(name string) string { return filepath.Join(d.dir, filepath.FromSlash(name)) }
 
 // list calls f for each regular file below the folder. It goes on after entries that it cannot follow, such as dangling
 // links, and returns them at the end, in an error of the type skipped.
-func (d disk) list(ctx context.Context, f func(string, entry) error) error {
+func (d localFolder) list(ctx context.Context, f func(string, entry) error) error {
 	top := d.dir + "/" // with the slash, a link to a folder is followed, and a file is an error
 	unlisted := skipped{}
 	err := filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error {
@@ -101,24 +101,29 @@ func (s skipped) cover(name string) bool {
 	return false
 }
 
-// asErrorExcept returns an error for the names that match none of the patterns.
-func (s skipped) asErrorExcept(patterns ...string) error {
-	excluded := wildcards(patterns...).MatchString
-	s = maps.Clone(s)
-	maps.DeleteFunc(s, func(name string, _ error) bool { return excluded(name) || excluded(name+"/") })
+// asError returns s as an error, or nil if nothing was skipped.
+func (s skipped) asError() error {
 	if len(s) == 0 {
 		return nil
 	}
 	return s
 }
 
-func (d disk) get(_ context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error) {
+// asErrorExcept returns an error for the names that match none of the patterns.
+func (s skipped) asErrorExcept(patterns ...string) error {
+	excluded := wildcards(patterns...).MatchString
+	s = maps.Clone(s)
+	maps.DeleteFunc(s, func(name string, _ error) bool { return excluded(name) || excluded(name+"/") })
+	return s.asError()
+}
+
+func (d localFolder) get(_ context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error) {
 	o := minio.PutObjectOptions{ContentType: mime.TypeByExtension(path.Ext(name))}
 	f, size, err := cli.OpenFile(d.path(name))
 	return f, o, size, err
 }
 
-func (d disk) put(_ context.Context, name string, content io.Reader, _ int64, _ minio.PutObjectOptions) error {
+func (d localFolder) put(_ context.Context, name string, content io.Reader, _ int64, _ minio.PutObjectOptions) error {
 	if !filepath.IsLocal(filepath.FromSlash(name)) {
 		return fmt.Errorf("the key %q would be a file outside the folder", name)
 	}
@@ -133,7 +138,7 @@ func (d disk) put(_ context.Context, name string, content io.Reader, _ int64, _ 
 	})
 }
 
-func (d disk) remove(ctx context.Context, name string) error {
+func (d localFolder) remove(ctx context.Context, name string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -145,7 +150,7 @@ type localFiles map[string]string
 
 // claim reserves the local file for a name. It fails if another name has the same file, as the keys a//b and a/b do.
 func (l localFiles) claim(to folder, name string) error {
-	d, isLocal := to.(disk)
+	d, isLocal := to.(localFolder)
 	if !isLocal {
 		return nil
 	}
@@ -161,10 +166,10 @@ func (l localFiles) claim(to folder, name string) error {
 	return nil
 }
 
-// objects are the objects of a bucket whose keys begin with the key of the target.
-type objects struct{ target }
+// bucketFolder is a folder in a bucket: the objects whose keys begin with the key of the target.
+type bucketFolder struct{ target }
 
-func (b objects) list(ctx context.Context, f func(string, entry) error) error {
+func (b bucketFolder) list(ctx context.Context, f func(string, entry) error) error {
 	return b.each(ctx, minio.ListObjectsOptions{Recursive: true}, func(o minio.ObjectInfo) error {
 		name := strings.TrimPrefix(o.Key, b.key)
 		if name == "" || strings.HasSuffix(name, "/") {
@@ -176,7 +181,7 @@ func (b objects) list(ctx context.Context, f func(string, entry) error) error {
 
 // get opens an object. It also returns the options that give a copy the same headers, metadata, encryption and tags,
 // and the size.
-func (b objects) get(ctx context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error) {
+func (b bucketFolder) get(ctx context.Context, name string) (io.ReadCloser, minio.PutObjectOptions, int64, error) {
 	var options minio.PutObjectOptions
 	o, err := b.download(ctx, b.key+name)
 	if err != nil {
@@ -211,26 +216,34 @@ func encryptionOf(info minio.ObjectInfo) (sse encrypt.ServerSide, err error) {
 	return sse, err
 }
 
-// keepsEncryption reports whether the copy of the encrypted object from/name should ask for the same encryption. It
-// should not in another store, which has other keys, nor in another bucket that has a default encryption.
+// keepsEncryption reports whether a copy of the encrypted object from/name should request the same server-side
+// encryption as the original.
 func keepsEncryption(ctx context.Context, from, to folder, name string) bool {
-	b, remote := to.(objects)
-	if !remote || !mayBeOneStore(ctx, from, to, name) {
+	destination, isRemote := to.(bucketFolder)
+	if !isRemote {
 		return false
 	}
-	if a, _ := from.(objects); a.bucket == b.bucket {
+	if !mayBeOneStore(ctx, from, to, name) {
+		return false // another store has other encryption keys
+	}
+	if source, _ := from.(bucketFolder); source.bucket == destination.bucket {
 		return true
 	}
-	c, err := b.GetBucketEncryption(ctx, b.bucket)
-	return err != nil || len(c.Rules) == 0 // a bucket without a default answers with an error
+
+	// In another bucket, that bucket's default encryption takes precedence. S3 reports a missing default as an error.
+	// Other errors are treated alike, which leaves the copy encrypted.
+	config, err := destination.GetBucketEncryption(ctx, destination.bucket)
+	hasDefault := err == nil && len(config.Rules) > 0
+	return !hasDefault
 }
 
-func (b objects) put(ctx context.Context, name string, content io.Reader, size int64, o minio.PutObjectOptions) error {
+func (b bucketFolder) put(ctx context.Context, name string, content io.Reader, size int64,
+	o minio.PutObjectOptions) error {
 	_, err := b.PutObject(ctx, b.bucket, b.key+name, content, size, o)
 	return err
 }
 
-func (b objects) remove(ctx context.Context, name string) error {
+func (b bucketFolder) remove(ctx context.Context, name string) error {
 	return b.RemoveObject(ctx, b.bucket, b.key+name, minio.RemoveObjectOptions{})
 }
 
@@ -244,9 +257,9 @@ func (s *session) split(p string) (folder, string, error) {
 		info, err := os.Stat(p)
 		isFolder := err == nil && info.IsDir()
 		if isFolder || strings.HasSuffix(p, "/") {
-			return disk{p}, "", nil
+			return localFolder{p}, "", nil
 		}
-		return disk{filepath.Dir(p)}, filepath.Base(p), nil
+		return localFolder{filepath.Dir(p)}, filepath.Base(p), nil
 	}
 	t, err := s.target(p)
 	if err == nil && t.bucket == "" {
@@ -258,26 +271,29 @@ func (s *session) split(p string) (folder, string, error) {
 	nameStart := strings.LastIndexByte(t.key, '/') + 1
 	name := t.key[nameStart:]
 	t.key = t.key[:nameStart]
-	return objects{t}, name, nil
+	return bucketFolder{t}, name, nil
 }
 
-// folderAt takes all of a path for a folder, even without a slash at its end: store/photos/2026 is the folder 2026/.
-func (s *session) folderAt(p string) (folder, error) {
-	f, name, err := s.split(p)
-	if err != nil || name == "" {
-		return f, err
+// folderAt interprets a local or remote path as a folder, whether or not the path ends with a slash. For example,
+// store/photos/2026 is the prefix 2026/ in the bucket photos.
+func (s *session) folderAt(folderPath string) (folder, error) {
+	dir, lastPart, err := s.split(folderPath)
+	if err != nil || lastPart == "" {
+		return dir, err
 	}
-	if b, ok := f.(objects); ok {
-		b.key += name + "/"
-		return b, nil
+
+	// split has mistaken the last part for the name of a file. Put that part back.
+	if remote, isRemote := dir.(bucketFolder); isRemote {
+		remote.key += lastPart + "/"
+		return remote, nil
 	}
-	return disk{p}, nil
+	return localFolder{dir: folderPath}, nil
 }
 
 // source returns a path as a folder to read from. It fails if a local folder does not exist.
 func (s *session) source(p string) (folder, error) {
 	f, err := s.folderAt(p)
-	if d, ok := f.(disk); ok && err == nil {
+	if d, ok := f.(localFolder); ok && err == nil {
 		_, err = os.Stat(d.dir)
 	}
 	return f, err
@@ -290,7 +306,7 @@ func (s *session) statFile(ctx context.Context, p string) (e entry, isFile bool,
 	if err != nil {
 		return e, false, err
 	}
-	if b, remote := f.(objects); remote {
+	if b, remote := f.(bucketFolder); remote {
 		return b.statFile(ctx, name)
 	}
 	if name == "" { // a local folder
@@ -303,20 +319,34 @@ func (s *session) statFile(ctx context.Context, p string) (e entry, isFile bool,
 	return entry{info.Size(), info.ModTime()}, true, nil
 }
 
-// statFile returns the size and the date of the object with this name in the folder b. isFile is false if the name is
-// that of a subfolder, even if an object has it too. The name "" stands for b itself.
-func (b objects) statFile(ctx context.Context, name string) (e entry, isFile bool, err error) {
-	if b.key == "" && name == "" { // the whole bucket
-		return e, false, nil
+// statFile finds out whether name is a single object in b, and returns its size and date if so. If there are both an
+// object and a subfolder of that name, the subfolder wins. The name "" stands for b itself.
+func (b bucketFolder) statFile(ctx context.Context, name string) (_ entry, isFile bool, _ error) {
+	key := b.key + name
+	if key == "" { // the whole bucket
+		return entry{}, false, nil
 	}
-	below := minio.ListObjectsOptions{Prefix: strings.TrimSuffix(b.key+name, "/") + "/", Recursive: true, MaxKeys: 1}
-	for first := range b.ListObjectsIter(ctx, b.bucket, below) {
-		return e, false, first.Err // any key below the path makes it a folder
+	isFolder, err := b.hasKeyWithPrefix(ctx, strings.TrimSuffix(key, "/")+"/")
+	if err != nil || isFolder {
+		return entry{}, false, err
 	}
-	if name == "" {
-		// The path ends with a slash, but has nothing below it. checkEmptySource returns the error for that.
-		return e, false, checkEmptySource(b)
+	if name == "" { // the user means a folder, but there is nothing in it
+		return entry{}, false, checkEmptySourceExists(b)
 	}
-	info, err := b.StatObject(ctx, b.bucket, b.key+name, minio.StatObjectOptions{})
-	return entry{info.Size, info.LastModified}, err == nil, err
+
+	info, err := b.StatObject(ctx, b.bucket, key, minio.StatObjectOptions{})
+	if err != nil {
+		return entry{}, false, err
+	}
+	return entry{info.Size, info.LastModified}, true, nil
+}
+
+// hasKeyWithPrefix reports whether any key in the bucket begins with prefix.
+func (b bucketFolder) hasKeyWithPrefix(ctx context.Context, prefix string) (bool, error) {
+	options := minio.ListObjectsOptions{Prefix: prefix, Recursive: true, MaxKeys: 1}
+	// The first item, which is either an object or an error, settles the question.
+	for first := range b.ListObjectsIter(ctx, b.bucket, options) {
+		return first.Err == nil, first.Err
+	}
+	return false, nil
 }

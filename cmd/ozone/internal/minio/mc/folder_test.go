@@ -143,7 +143,7 @@ func TestSameBucketNameInTwoStores(t *testing.T) {
 func TestMirrorOfVanishedFolder(t *testing.T) {
 	withFiles(t)
 	s := &session{out: io.Discard}
-	if err := s.mirror(t.Context(), disk{"vanished"}, disk{"dir"}, &mirroring{remove: true}); err == nil {
+	if err := s.mirror(t.Context(), localFolder{"vanished"}, localFolder{"dir"}, &mirroring{remove: true}); err == nil {
 		t.Error("the mirror of a missing folder has succeeded, want an error")
 	}
 	if _, err := os.Stat("dir/file"); err != nil {

@@ -53,31 +53,39 @@ func (s *session) list(ctx context.Context, path string, l *listing) error {
 	if err != nil {
 		return err
 	}
-	if t.bucket == "" && !l.recursive {
+	isWholeStore := t.bucket == ""
+	if isWholeStore && !l.recursive {
 		if err := s.listBuckets(ctx, t, l); err != nil {
 			return fmt.Errorf("%s: %w", t, err)
 		}
 		return nil
 	}
-	return s.eachBucketOrAll(ctx, []string{path}, func(ctx context.Context, listed target) error {
-		// "ls store/photos/2026" lists the folder 2026/ if there is one. For uploads, as in "rm", the path stays a
-		// prefix.
-		if !l.incomplete {
-			if listed, err = listed.asFolder(ctx, l.versions); err != nil {
-				return err
-			}
-		}
-		// Names are shown relative to the listed folder. In a listing of a whole store, they begin with the bucket.
-		folder := listed.key[:strings.LastIndexByte(listed.key, '/')+1]
-		name := func(key string) string { return strings.TrimPrefix(key, folder) }
-		if t.bucket == "" {
-			name = func(key string) string { return listed.bucket + "/" + key }
-		}
-		if l.incomplete {
-			return s.listUploads(ctx, listed, name, l)
-		}
-		return s.listObjects(ctx, listed, name, l)
+	return s.eachBucketOrAll(ctx, []string{path}, func(ctx context.Context, inBucket target) error {
+		return s.listInBucket(ctx, inBucket, l, isWholeStore)
 	})
+}
+
+// listInBucket prints the objects at t or, with --incomplete, the unfinished uploads. Their names are relative to the
+// listed folder. If showBucket is set, the names begin with the bucket instead.
+func (s *session) listInBucket(ctx context.Context, t target, l *listing, showBucket bool) (err error) {
+	// "ls store/photos/2026" lists the folder 2026/ if it exists. For uploads the path stays a prefix, as in "rm".
+	if !l.incomplete {
+		if t, err = t.asFolder(ctx, l.versions); err != nil {
+			return err
+		}
+	}
+
+	listedFolder := t.key[:strings.LastIndexByte(t.key, '/')+1]
+	displayName := func(key string) string {
+		if showBucket {
+			return t.bucket + "/" + key
+		}
+		return strings.TrimPrefix(key, listedFolder)
+	}
+	if l.incomplete {
+		return s.listUploads(ctx, t, displayName, l)
+	}
+	return s.listObjects(ctx, t, displayName, l)
 }
 
 func (s *session) listBuckets(ctx context.Context, t target, l *listing) error {

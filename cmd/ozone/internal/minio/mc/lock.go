@@ -12,28 +12,42 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// lockCommand returns a command that calls f for the object in its last argument or, with --recursive, for all below
-// that prefix. f gets the other arguments.
-func (s *session) lockCommand(use, short string, f func(context.Context, target, []string) error) *cobra.Command {
+// lockAction is what a subcommand of "retention" or "legalhold" does with one object or bucket. args are the arguments
+// before the path.
+type lockAction func(ctx context.Context, t target, args []string) error
+
+// lockCommand returns a subcommand of "retention" or "legalhold", which applies action to the path in its last
+// argument.
+func (s *session) lockCommand(use, short string, action lockAction) *cobra.Command {
 	var recursive bool
 	var cmd *cobra.Command
 	cmd = command(use, short, func(ctx context.Context, args []string) error {
-		last := len(args) - 1
-		one := func(ctx context.Context, t target) error { return f(ctx, t, args[:last]) }
-		return s.eachBucket(ctx, args[last:], func(ctx context.Context, t target) error {
-			namesObjects := recursive || t.key != ""
-			// Only the commands of "retention" add the flag --default.
-			if cmd.Flags().Changed("default") && namesObjects {
-				return errors.New("--default is for a whole bucket; it takes neither a key nor --recursive")
-			}
-			if recursive {
-				return t.changeEachObject(ctx, one)
-			}
-			return one(ctx, t)
-		})
+		// The subcommands of "retention" add the flag --default to cmd. For the others, this is always false.
+		forBucketDefault := cmd.Flags().Changed("default")
+		return s.runLockAction(ctx, action, args, recursive, forBucketDefault)
 	})
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "all objects below the prefix")
 	return cmd
+}
+
+// runLockAction applies action to the path in the last argument or, if recursive is set, to each object below that
+// path. forBucketDefault is the flag --default, with which the path must be a bucket.
+func (s *session) runLockAction(ctx context.Context, action lockAction, args []string,
+	recursive, forBucketDefault bool) error {
+	last := len(args) - 1
+	apply := func(ctx context.Context, t target) error { return action(ctx, t, args[:last]) }
+
+	// eachBucket parses the path, and adds it to any error.
+	return s.eachBucket(ctx, args[last:], func(ctx context.Context, t target) error {
+		namesObjects := recursive || t.key != ""
+		if forBucketDefault && namesObjects {
+			return errors.New("--default is for a whole bucket; it takes neither a key nor --recursive")
+		}
+		if recursive {
+			return t.changeEachObject(ctx, apply)
+		}
+		return apply(ctx, t)
+	})
 }
 
 // changeEachObject calls f for each object below the prefix t. It fails if the prefix is ambiguous or matches nothing.
@@ -67,60 +81,84 @@ func validity(text string) (uint, minio.ValidityUnit, error) {
 	return 0, "", fmt.Errorf("%q is not a period such as 30d or 1y", text)
 }
 
+// retentionCommand implements the subcommands of "retention", and holds their flags.
+type retentionCommand struct {
+	session          *session
+	forBucketDefault bool // --default
+	bypass           bool
+}
+
 func (s *session) newRetentionCommand() *cobra.Command {
-	var ofBucketDefault, bypass bool
+	r := &retentionCommand{session: s}
 	set := s.lockCommand("set governance|compliance PERIOD ALIAS/BUCKET[/KEY]",
-		"Protect objects from deletion for a period such as 30d or 1y",
-		func(ctx context.Context, t target, args []string) error {
-			mode := minio.RetentionMode(strings.ToUpper(args[0]))
-			n, unit, err := validity(args[1])
-			if err != nil {
-				return err
-			}
-			if !mode.IsValid() {
-				return fmt.Errorf("%q is neither governance nor compliance", args[0])
-			}
-			if ofBucketDefault {
-				err = t.SetObjectLockConfig(ctx, t.bucket, &mode, &n, &unit)
-			} else {
-				until := time.Now().UTC().AddDate(0, 0, int(n))
-				if unit == minio.Years {
-					until = time.Now().UTC().AddDate(int(n), 0, 0)
-				}
-				err = t.PutObjectRetention(ctx, t.bucket, t.key,
-					minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &until, GovernanceBypass: bypass})
-			}
-			return s.printIfOK(err, "Object retention successfully set for `%s`.\n", t)
-		})
-	remove := s.lockCommand("clear ALIAS/BUCKET[/KEY]", "Remove the protection",
-		func(ctx context.Context, t target, _ []string) error {
-			if ofBucketDefault {
-				return t.SetObjectLockConfig(ctx, t.bucket, nil, nil, nil) // no mode and no period
-			}
-			// An empty retention removes the present one, which S3 allows only with the bypass.
-			return t.PutObjectRetention(ctx, t.bucket, t.key, minio.PutObjectRetentionOptions{GovernanceBypass: true})
-		})
-	info := s.lockCommand("info ALIAS/BUCKET[/KEY]", "Show the protection",
-		func(ctx context.Context, t target, _ []string) error {
-			if ofBucketDefault {
-				return s.showDefaultRetention(ctx, t)
-			}
-			mode, until, err := t.GetObjectRetention(ctx, t.bucket, t.key, "")
-			isEmpty := err == nil && mode == nil
-			if isEmpty || minio.ToErrorResponse(err).Code == "NoSuchObjectLockConfiguration" {
-				return s.print(document{"urlpath": t.String()}, "%s no retention\n", t)
-			}
-			if err != nil {
-				return err
-			}
-			d := document{"urlpath": t.String(), "mode": *mode, "until": *until}
-			return s.print(d, "%s %s until %s\n", t, *mode, until.Local().Format(listTime))
-		})
+		"Protect objects from deletion for a period such as 30d or 1y", r.set)
+	remove := s.lockCommand("clear ALIAS/BUCKET[/KEY]", "Remove the protection", r.remove)
+	info := s.lockCommand("info ALIAS/BUCKET[/KEY]", "Show the protection", r.show)
+
 	for _, cmd := range []*cobra.Command{set, remove, info} {
-		cmd.Flags().BoolVar(&ofBucketDefault, "default", false, "of new objects in the bucket")
+		cmd.Flags().BoolVar(&r.forBucketDefault, "default", false, "of new objects in the bucket")
 	}
-	set.Flags().BoolVar(&bypass, "bypass", false, "shorten or replace governance")
+	set.Flags().BoolVar(&r.bypass, "bypass", false, "shorten or replace governance")
 	return group("retention", "Protect objects from deletion", set, remove, info)
+}
+
+// set sets the retention of an object, or the default retention of a bucket. args are the mode and a period like 30d.
+func (r *retentionCommand) set(ctx context.Context, t target, args []string) error {
+	count, unit, err := validity(args[1])
+	if err != nil {
+		return err
+	}
+	mode := minio.RetentionMode(strings.ToUpper(args[0]))
+	if !mode.IsValid() {
+		return fmt.Errorf("%q is neither governance nor compliance", args[0])
+	}
+
+	if r.forBucketDefault {
+		err = t.SetObjectLockConfig(ctx, t.bucket, &mode, &count, &unit)
+	} else {
+		until := endOfRetention(count, unit)
+		err = t.PutObjectRetention(ctx, t.bucket, t.key,
+			minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &until, GovernanceBypass: r.bypass})
+	}
+	return r.session.printIfOK(err, "Object retention successfully set for `%s`.\n", t)
+}
+
+// endOfRetention returns the time that is count days or years from now.
+func endOfRetention(count uint, unit minio.ValidityUnit) time.Time {
+	now := time.Now().UTC()
+	if unit == minio.Years {
+		return now.AddDate(int(count), 0, 0)
+	}
+	return now.AddDate(0, 0, int(count))
+}
+
+// remove removes the retention of an object, or the default retention of a bucket.
+func (r *retentionCommand) remove(ctx context.Context, t target, _ []string) error {
+	if r.forBucketDefault {
+		return t.SetObjectLockConfig(ctx, t.bucket, nil, nil, nil) // no mode and no period
+	}
+	// An empty retention removes the present one, which S3 allows only with the bypass.
+	return t.PutObjectRetention(ctx, t.bucket, t.key, minio.PutObjectRetentionOptions{GovernanceBypass: true})
+}
+
+// show prints the retention of an object, or the default retention of a bucket.
+func (r *retentionCommand) show(ctx context.Context, t target, _ []string) error {
+	if r.forBucketDefault {
+		return r.session.showDefaultRetention(ctx, t)
+	}
+
+	const currentVersion = ""
+	mode, until, err := t.GetObjectRetention(ctx, t.bucket, t.key, currentVersion)
+	// For an object without retention, a store sends either an empty answer or this error.
+	isEmpty := err == nil && mode == nil
+	if isEmpty || minio.ToErrorResponse(err).Code == "NoSuchObjectLockConfiguration" {
+		return r.session.print(document{"urlpath": t.String()}, "%s no retention\n", t)
+	}
+	if err != nil {
+		return err
+	}
+	fields := document{"urlpath": t.String(), "mode": *mode, "until": *until}
+	return r.session.print(fields, "%s %s until %s\n", t, *mode, until.Local().Format(listTime))
 }
 
 func (s *session) showDefaultRetention(ctx context.Context, t target) error {

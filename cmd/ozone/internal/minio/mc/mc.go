@@ -33,7 +33,7 @@ type session struct {
 	json      bool   // --json
 	version   string // --version-id
 
-	copied map[string]string // the source of each target, if cp has several sources
+	sourceByTarget map[string]string // the source of each target, if cp has several sources
 }
 
 // Main runs a command line and returns its exit code: 0, or 1 after any error.

@@ -39,7 +39,7 @@ func (s *session) newMirrorCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if b, ok := to.(objects); ok && !m.dryRun { // the bucket of the target is created if it is missing
+			if b, ok := to.(bucketFolder); ok && !m.dryRun { // the bucket of the target is created if it is missing
 				if err := b.create(ctx, region); err != nil {
 					return err
 				}
@@ -62,7 +62,7 @@ func (s *session) newMirrorCommand() *cobra.Command {
 }
 
 // create creates the bucket, unless it exists.
-func (b objects) create(ctx context.Context, region string) error {
+func (b bucketFolder) create(ctx context.Context, region string) error {
 	exists, err := b.BucketExists(ctx, b.bucket)
 	if err != nil || exists {
 		return err
@@ -89,70 +89,100 @@ func (s *session) keepMirroring(ctx context.Context, from, to folder, m *mirrori
 	}
 }
 
+// mirrorPass is the state of one pass of "mirror" over its source.
+type mirrorPass struct {
+	session  *session
+	flags    *mirroring
+	from, to folder
+	wanted   func(name string, e entry) bool
+
+	onlyInTarget     map[string]entry // the files of the target that have not been seen in the source so far
+	unusableInTarget skipped          // such as dangling links
+	localFiles       localFiles
+	sourceFiles      int
+	leftOutdated     int // copies that were not replaced, for lack of --overwrite
+}
+
 // mirror copies the wanted files that the target lacks. With --overwrite, it also replaces outdated ones, and with
 // --remove, it deletes those that the source lacks. A file that fails does not stop the others.
-func (s *session) mirror(ctx context.Context, from, to folder, m *mirroring) error {
-	wanted, err := m.matcher(time.Now())
+func (s *session) mirror(ctx context.Context, from, to folder, flags *mirroring) error {
+	wanted, err := flags.matcher(time.Now())
 	if err != nil {
 		return err
 	}
-	// Each file of the source is taken out of this map, so that only the extra files of the target remain.
-	inTarget, err := entries(ctx, to)
-	// blocked has the names that the listing of the target has skipped, such as a dangling link. A copy must neither
-	// replace nor follow them.
-	var blocked skipped
-	if err != nil && !errors.As(err, &blocked) {
+	pass := &mirrorPass{session: s, flags: flags, from: from, to: to, wanted: wanted, localFiles: localFiles{}}
+	if pass.onlyInTarget, pass.unusableInTarget, err = listFiles(ctx, to); err != nil {
 		return err
 	}
-	outdated := 0
-	sourceFiles := 0
-	files := localFiles{}
-	failed, err := tryEachFile(ctx, from, func(name string, e entry) error {
-		sourceFiles++
-		old, exists := inTarget[nameIn(to, name)]
-		delete(inTarget, nameIn(to, name))
-		if !wanted(name, e) {
-			return nil
-		}
-		if err := files.claim(to, name); err != nil { // two keys, such as a/b and a//b, would be one local file
-			return err
-		}
-		switch {
-		case blocked[nameIn(to, name)] != nil:
-			return blocked[nameIn(to, name)]
-		case exists && !m.isOutdated(old, e):
-			return nil
-		case exists && !m.overwrite:
-			outdated++
-			return nil
-		case m.dryRun:
-			return s.printf("Would copy `%s/%s`.\n", from, name)
-		case m.overwrite:
-			// Dates are compared in seconds, so the next run would miss another change within the same second.
-			awaitEndOfSecond(ctx, e.modified)
-		}
-		return s.copy(ctx, from, name, to, name, minio.PutObjectOptions{})
-	})
+
+	failed, err := tryEachFile(ctx, from, func(name string, file entry) error { return pass.visit(ctx, name, file) })
 	if err != nil {
 		return err
 	}
-	// The source may have files below a skipped name, so --remove must not delete their copies.
-	maps.DeleteFunc(inTarget, func(name string, _ entry) bool { return failed.cover(name) })
-	if sourceFiles == 0 {
-		if err := checkEmptySource(from); err != nil {
+
+	// A misspelled source looks empty, and --remove would then wipe the target.
+	if pass.sourceFiles == 0 {
+		if err := checkEmptySourceExists(from); err != nil {
 			return err
 		}
 	}
-	if m.remove {
-		spareSource(ctx, from, to, inTarget)
-		if err := s.removeExtra(ctx, to, inTarget, m); err != nil {
+	if flags.remove {
+		if err := pass.pruneTarget(ctx, failed); err != nil {
 			return err
 		}
 	}
-	if outdated > 0 {
-		err = fmt.Errorf("%d files differ in the target; replace them with --overwrite", outdated)
+
+	var outdatedErr error
+	if pass.leftOutdated > 0 {
+		outdatedErr = fmt.Errorf("%d files differ in the target; replace them with --overwrite", pass.leftOutdated)
 	}
-	return errors.Join(err, failed.asErrorExcept(m.exclude...))
+	return errors.Join(outdatedErr, failed.asErrorExcept(flags.exclude...))
+}
+
+// visit compares one file of the source with its counterpart in the target, and copies the file if necessary.
+func (p *mirrorPass) visit(ctx context.Context, name string, source entry) error {
+	p.sourceFiles++
+	targetName := normalizedName(p.to, name)
+	counterpart, exists := p.onlyInTarget[targetName]
+	delete(p.onlyInTarget, targetName) // even for an unwanted file, so that --remove keeps its counterpart
+	if !p.wanted(name, source) {
+		return nil
+	}
+
+	if err := p.localFiles.claim(p.to, name); err != nil {
+		return err // two keys, such as a/b and a//b, would become the same local file
+	}
+	if err := p.unusableInTarget[targetName]; err != nil {
+		return err // a dangling link, for example, which the copy must neither replace nor follow
+	}
+
+	if exists && !p.flags.isOutdated(counterpart, source) {
+		return nil
+	}
+	if exists && !p.flags.overwrite {
+		p.leftOutdated++
+		return nil
+	}
+	if p.flags.dryRun {
+		return p.session.printf("Would copy `%s/%s`.\n", p.from, name)
+	}
+
+	if p.flags.overwrite {
+		// Dates are compared in seconds, so the next run would miss another change within the same second.
+		awaitEndOfSecond(ctx, source.modified)
+	}
+	return p.session.copy(ctx, p.from, name, p.to, name, minio.PutObjectOptions{})
+}
+
+// pruneTarget implements --remove: it deletes the files of the target that were not seen in the source. failed has the
+// paths in the source that could not be listed or copied.
+func (p *mirrorPass) pruneTarget(ctx context.Context, failed skipped) error {
+	toDelete := p.onlyInTarget
+	// The source may have unseen files below a failed path, so keep their copies.
+	maps.DeleteFunc(toDelete, func(name string, _ entry) bool { return failed.cover(name) })
+	// If the source is a subfolder of the target, keep the source itself too.
+	excludeNestedSource(ctx, p.from, p.to, toDelete)
+	return p.session.removeExtra(ctx, p.to, toDelete, p.flags)
 }
 
 // tryEachFile calls f for each file of a folder, and goes on if f fails. It returns the failed and the skipped files.
@@ -187,9 +217,9 @@ func isUnavailable(err error) bool {
 	return isUnreachable || cannotServe
 }
 
-// nameIn returns the name under which a folder lists a file. A disk stores the key a//b as a/b.
-func nameIn(f folder, name string) string {
-	if _, isLocal := f.(disk); isLocal {
+// normalizedName returns the name under which a folder lists a file. A disk stores the key a//b as a/b.
+func normalizedName(f folder, name string) string {
+	if _, isLocal := f.(localFolder); isLocal {
 		return path.Clean(name)
 	}
 	return name
@@ -214,13 +244,13 @@ func awaitEndOfSecond(ctx context.Context, changed time.Time) {
 	}
 }
 
-// checkEmptySource is called for a source without files, and returns an error if that source does not exist at all. Its
-// name may be misspelt, or it may have vanished during --watch, and --remove would then empty the target.
-func checkEmptySource(from folder) (err error) {
+// checkEmptySourceExists is called for a source without files, and returns an error if that source does not exist at
+// all. Its name may be misspelt, or it may have vanished during --watch, and --remove would then empty the target.
+func checkEmptySourceExists(from folder) (err error) {
 	switch from := from.(type) {
-	case disk:
+	case localFolder:
 		_, err = os.Stat(from.dir)
-	case objects:
+	case bucketFolder:
 		if from.key != "" { // a bucket can be empty, but a folder in it exists only through its objects
 			err = fmt.Errorf("there are no objects in %s", from)
 		}
@@ -228,26 +258,43 @@ func checkEmptySource(from folder) (err error) {
 	return err
 }
 
-// entries returns the files of a folder by name.
-func entries(ctx context.Context, f folder) (map[string]entry, error) {
-	all := map[string]entry{}
-	err := f.list(ctx, func(name string, e entry) error {
-		all[name] = e
+// listFiles returns the files below a folder by name. Entries that cannot be followed, such as dangling links, do not
+// fail the listing, and are returned in unusable.
+func listFiles(ctx context.Context, dir folder) (files map[string]entry, unusable skipped, _ error) {
+	files = map[string]entry{}
+	err := dir.list(ctx, func(name string, file entry) error {
+		files[name] = file
 		return nil
 	})
-	return all, err
+	if errors.As(err, &unusable) { // list reports such entries at its end, as an error of the type skipped
+		return files, unusable, nil
+	}
+	return files, nil, err
 }
 
-// spareSource keeps --remove from deleting the source if that lies inside of the target, as in "mirror a/b a". It takes
-// the source's own files out of extra.
-func spareSource(ctx context.Context, from, to folder, extra map[string]entry) {
-	// If each folder encloses the other, they have the same path.
-	sourceIsInTarget := encloses(to, from, "") && !encloses(from, to, "")
-	if sourceIsInTarget {
-		maps.DeleteFunc(extra, func(name string, _ entry) bool {
-			return encloses(from, to, name) && mayBeOneStore(ctx, to, from, name)
-		})
+// excludeNestedSource keeps "mirror --remove a/b a" from deleting its own source, which lies inside the target. It
+// takes the source's files out of toDelete, whose names are relative to the target.
+func excludeNestedSource(ctx context.Context, source, target folder, toDelete map[string]entry) {
+	if !isSubfolder(source, target) {
+		return
 	}
+	for name := range toDelete {
+		pathIsInSource := encloses(source, target, name)
+		// Matching paths mean nothing if the two buckets only share their name, and are in different stores.
+		if pathIsInSource && mayBeOneStore(ctx, target, source, name) {
+			delete(toDelete, name)
+		}
+	}
+}
+
+// isSubfolder reports whether the path of inner lies strictly below the path of outer.
+func isSubfolder(inner, outer folder) bool {
+	const folderItself = "" // instead of the name of a file in the folder
+	if !encloses(outer, inner, folderItself) {
+		return false
+	}
+	isSamePath := encloses(inner, outer, folderItself) // each encloses the other
+	return !isSamePath
 }
 
 // removeExtra deletes the files that the source does not have, except excluded ones.
@@ -291,30 +338,33 @@ func (s *session) newDiffCommand() *cobra.Command {
 }
 
 // diff prints the files that only the first folder has (<), that only the second has (>), or that differ in size (!).
+// Entries that cannot be compared, such as dangling links, are reported in the error at the end.
 func (s *session) diff(ctx context.Context, first, second folder) error {
-	show := func(mark string, f folder, name string) error {
-		path := strings.TrimRight(f.String(), "/") + "/" + name
+	show := func(mark string, dir folder, name string) error {
+		path := strings.TrimRight(dir.String(), "/") + "/" + name
 		return s.print(document{"diff": mark, "path": path}, "%s %s\n", mark, path)
 	}
-	// Each file of the first folder is taken out of this map, so that those of the second alone remain.
-	inSecond, err := entries(ctx, second)
-	var unlisted skipped // such as dangling links; they are reported at the end
-	if err != nil && !errors.As(err, &unlisted) {
+	inSecond, unusableInSecond, err := listFiles(ctx, second)
+	if err != nil {
 		return err
 	}
-	err = first.list(ctx, func(name string, e entry) error {
-		other, exists := inSecond[name]
+
+	err = first.list(ctx, func(name string, file entry) error {
+		counterpart, exists := inSecond[name]
 		delete(inSecond, name)
 		switch {
 		case !exists:
 			return show("<", first, name)
-		case other.size != e.size:
+		case counterpart.size != file.size:
 			return show("!", second, name)
 		}
 		return nil
 	})
+
+	// The remaining files were not seen in the first folder. They are printed even after an error, which may only mean
+	// that the listing has skipped a few entries.
 	for _, name := range slices.Sorted(maps.Keys(inSecond)) {
 		err = errors.Join(err, show(">", second, name))
 	}
-	return errors.Join(err, unlisted.asErrorExcept())
+	return errors.Join(err, unusableInSecond.asError())
 }

@@ -85,7 +85,7 @@ func TestMirrorStopsWithoutAStoreOrWhenCancelled(t *testing.T) {
 		func(string, entry) error { return &net.OpError{Err: os.ErrDeadlineExceeded} },
 		func(string, entry) error { cancel(); return ctx.Err() },
 	} {
-		if left, err := tryEachFile(ctx, disk{"."}, f); err == nil {
+		if left, err := tryEachFile(ctx, localFolder{"."}, f); err == nil {
 			t.Errorf("it went on: %v", left)
 		}
 	}

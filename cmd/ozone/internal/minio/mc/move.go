@@ -49,7 +49,7 @@ func (s *session) moveFile(ctx context.Context, source, targetPath string) error
 	}
 	// A move onto itself would delete the only copy. Equal paths are harmless only in two different stores.
 	if same(from, name, to, newName) && mayBeOneStore(ctx, from, to, name) {
-		return errors.New("source and target are the same" + unlessTwoStores)
+		return errors.New("source and target are the same" + adviceForTwoStores)
 	}
 	if err := s.copy(ctx, from, name, to, newName, minio.PutObjectOptions{}); err != nil {
 		return err
@@ -57,35 +57,37 @@ func (s *session) moveFile(ctx context.Context, source, targetPath string) error
 	return from.remove(ctx, name)
 }
 
-// moveFolder moves everything in a folder. Each file is deleted when it has been copied.
-func (s *session) moveFolder(ctx context.Context, source, to string) error {
-	all := func(string, entry) bool { return true }
-	return s.eachInFolder(ctx, source, to, all, func(from folder, name string, target folder, newName string) error {
-		// A copy inside of the source folder would be listed and moved again. The paths alone do not prove that case,
-		// because two stores can have buckets with the same name.
-		if encloses(from, target, newName) && mayBeOneStore(ctx, from, target, name) {
-			return errors.New("the target is in the source" + unlessTwoStores)
+// moveFolder moves everything in a folder. Each file is deleted as soon as it has been copied.
+func (s *session) moveFolder(ctx context.Context, sourcePath, targetPath string) error {
+	moveOne := func(from folder, name string, to folder, newName string) error {
+		// Refuse to move a folder into itself, because each copy would be listed and moved again. Nested paths are
+		// harmless if the two buckets only share their name, and are in different stores.
+		newPathIsInSource := encloses(from, to, newName)
+		if newPathIsInSource && mayBeOneStore(ctx, from, to, name) {
+			return errors.New("the target is in the source" + adviceForTwoStores)
 		}
-		if err := s.copy(ctx, from, name, target, newName, minio.PutObjectOptions{}); err != nil {
+		if err := s.copy(ctx, from, name, to, newName, minio.PutObjectOptions{}); err != nil {
 			return err
 		}
 		return from.remove(ctx, name)
-	})
+	}
+	allFiles := func(string, entry) bool { return true }
+	return s.eachInFolder(ctx, sourcePath, targetPath, allFiles, moveOne)
 }
 
 // encloses reports whether the folder outer contains the path dir/name. It assumes that two buckets are in the same
 // store, which mayBeOneStore checks.
 func encloses(outer, dir folder, name string) bool {
 	switch outer := outer.(type) {
-	case disk:
-		dir, ok := dir.(disk)
+	case localFolder:
+		dir, ok := dir.(localFolder)
 		if !ok {
 			return false
 		}
 		inner, err := filepath.Rel(absolute(outer.dir), absolute(dir.path(name)))
 		return err == nil && filepath.IsLocal(inner)
-	case objects:
-		dir, ok := dir.(objects)
+	case bucketFolder:
+		dir, ok := dir.(bucketFolder)
 		sameBucket := ok && outer.bucket == dir.bucket
 		return sameBucket && strings.HasPrefix(dir.key+name, outer.key)
 	}
@@ -115,8 +117,8 @@ func absolute(p string) string {
 // same store, which mayBeOneStore checks.
 func same(from folder, name string, to folder, newName string) bool {
 	switch from := from.(type) {
-	case disk:
-		to, ok := to.(disk)
+	case localFolder:
+		to, ok := to.(localFolder)
 		if !ok {
 			return false
 		}
@@ -124,22 +126,22 @@ func same(from folder, name string, to folder, newName string) bool {
 		b, errB := os.Stat(to.path(newName))
 		bothExist := errA == nil && errB == nil
 		return bothExist && os.SameFile(a, b)
-	case objects:
-		to, ok := to.(objects)
+	case bucketFolder:
+		to, ok := to.(bucketFolder)
 		sameBucket := ok && from.bucket == to.bucket
 		return sameBucket && from.key+name == to.key+newName
 	}
 	return false
 }
 
-const unlessTwoStores = " (if these are two different stores, use cp and rm)"
+const adviceForTwoStores = " (if these are two different stores, use cp and rm)"
 
 // mayBeOneStore reports whether two folders, both local or both remote, may be in one store. Different addresses can
 // lead to the same store, and S3 has no id for a store. So the object f/name is looked up at both addresses. Only a
 // missing or a different object proves that there are two stores; after any other failure, the answer is true.
 func mayBeOneStore(ctx context.Context, f, other folder, name string) bool {
-	a, remote := f.(objects)
-	b, _ := other.(objects)
+	a, remote := f.(bucketFolder)
+	b, _ := other.(bucketFolder)
 	if !remote || address(a.EndpointURL()) == address(b.EndpointURL()) {
 		return true
 	}

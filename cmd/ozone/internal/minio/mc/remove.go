@@ -171,6 +171,8 @@ func (s *session) removeUploads(ctx context.Context, t target, o *removal, wante
 	return nil
 }
 
+// newUndoCommand returns "mc undo", which works only in buckets with versioning. For other buckets it refers the user
+// to "ozone undo", a different command that uses the store's own history.
 func (s *session) newUndoCommand() *cobra.Command {
 	o := removal{versions: true}
 	var versionsToDelete int
@@ -180,23 +182,14 @@ func (s *session) newUndoCommand() *cobra.Command {
 			if o.recursive && !o.force {
 				return errors.New("--recursive needs --force")
 			}
-			if c, err := t.GetBucketVersioning(ctx, t.bucket); err != nil {
+			versioning, err := t.GetBucketVersioning(ctx, t.bucket)
+			if err != nil {
 				return err
-			} else if c.Status == "" {
+			}
+			if versioning.Status == "" {
 				return errors.New(`the bucket keeps no versions, but "ozone undo" does not need them`)
 			}
-			// The listing has the versions of each key together, the newest first. So the first --last ones are
-			// deleted.
-			key := ""
-			versionsSeen := 0
-			return s.removeAll(ctx, t, &o, func(v minio.ObjectInfo) bool {
-				if v.Key != key {
-					key = v.Key
-					versionsSeen = 0
-				}
-				versionsSeen++
-				return versionsSeen <= versionsToDelete
-			})
+			return s.removeAll(ctx, t, &o, newestVersions(versionsToDelete))
 		})
 	f := cmd.Flags()
 	f.IntVar(&versionsToDelete, "last", 1, "`number` of versions")
@@ -204,4 +197,19 @@ func (s *session) newUndoCommand() *cobra.Command {
 	f.BoolVar(&o.force, "force", false, "confirm --recursive")
 	addDryRun(f, &o.dryRun)
 	return cmd
+}
+
+// newestVersions returns a filter that accepts the newest count versions of each key. The filter must be called in the
+// order of an S3 listing: key by key, and the newest version first.
+func newestVersions(count int) func(minio.ObjectInfo) bool {
+	currentKey := ""
+	versionsSeen := 0
+	return func(version minio.ObjectInfo) bool {
+		if version.Key != currentKey {
+			currentKey = version.Key
+			versionsSeen = 0
+		}
+		versionsSeen++
+		return versionsSeen <= count
+	}
 }

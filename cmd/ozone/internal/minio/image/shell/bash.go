@@ -53,8 +53,9 @@ func (t *traps) intercept(_ context.Context, args []string) ([]string, error) {
 	return append([]string{"trap", command}, rest...), nil
 }
 
-// keepName makes $0 the name of the script also in subshells, as in $(dirname "$0"), where the library forgets it.
-func keepName(program *syntax.File) {
+// preserveScriptName rewrites a script so that $0 is its name even in subshells, as in $(dirname "$0"). The interpreter
+// would lose the name there.
+func preserveScriptName(program *syntax.File) {
 	// Subshells inherit variables. So each $0 is replaced with a variable, which a new first statement sets.
 	const variable = "BASH_ARGV0"
 	for node := range syntax.Preorder(program) {

@@ -114,7 +114,8 @@ func run(ctx context.Context, script io.Reader, name string, params []string) in
 		fmt.Fprintln(os.Stderr, err)
 		return exitUsage
 	}
-	keepName(program)
+	preserveScriptName(program) // the interpreter would lose $0 in subshells
+
 	var t traps // for "trap COMMAND TERM", t.intercept stores COMMAND in t.onStop
 	runner, err := newRunner(interp.Params(params...), interp.CallHandler(t.intercept))
 	if err != nil {
@@ -123,21 +124,27 @@ func run(ctx context.Context, script io.Reader, name string, params []string) in
 	}
 	err = runner.Run(ctx, program)
 	code := exitCode(ctx, err)
-	// A signal always stops the script and its programs. The command of a trap runs after that.
+
+	// A signal cancels ctx, which always stops the script and its programs. The command of a trap runs after that.
 	command := t.onStop.Load()
 	hasTrap := command != nil && *command != "-" // "trap - TERM" removes the trap
 	if ctx.Err() != nil && hasTrap {
-		ctx := context.WithoutCancel(ctx)
-		trap, err := syntax.NewParser().Parse(strings.NewReader(*command), "trap")
-		if err == nil {
-			err = runner.Run(ctx, trap)
-		}
-		trapCode := exitCode(ctx, err)
-		if runner.Exited() { // as after trap "exit 0" TERM
+		trapCode := runTrap(context.WithoutCancel(ctx), runner, *command)
+		if runner.Exited() { // the trap has chosen the exit code, as in: trap "exit 0" TERM
 			return trapCode
 		}
 	}
 	return code
+}
+
+// runTrap runs the command of a shell trap, and returns its exit code.
+func runTrap(ctx context.Context, runner *interp.Runner, command string) int {
+	program, err := syntax.NewParser().Parse(strings.NewReader(command), "trap")
+	if err != nil {
+		return exitCode(ctx, err)
+	}
+	err = runner.Run(ctx, program)
+	return exitCode(ctx, err)
 }
 
 func newRunner(options ...interp.RunnerOption) (*interp.Runner, error) {

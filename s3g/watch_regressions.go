@@ -8,12 +8,14 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
-// watchLosses keeps s.losses up to date: what worked before this start and no longer does with the present settings,
-// namely HTTPS or access keys of root. It returns when the operator has dealt with all losses.
-func (s *Server) watchLosses(ctx context.Context) {
+// watchRegressions looks for features that a restart with different settings has broken: HTTPS, and the access keys of
+// root. It keeps them in s.regressions, from where they are reported to om as problems. It returns when none are left,
+// or when ctx ends.
+func (s *Server) watchRegressions(ctx context.Context) {
 	for {
-		if found, err := s.findLosses(ctx); err == nil { // otherwise om does not respond, and takes no report either
-			s.losses.Store(&found)
+		// An error means that om is unreachable. Nothing could be reported then anyway, so just try again later.
+		if found, err := s.findRegressions(ctx); err == nil {
+			s.regressions.Store(&found)
 			if len(found) == 0 {
 				return
 			}
@@ -24,9 +26,9 @@ func (s *Server) watchLosses(ctx context.Context) {
 	}
 }
 
-// findLosses looks for two things that a restart with other settings can break: HTTPS, and the access keys of root.
-// It returns a problem for each that worked before and no longer does.
-func (s *Server) findLosses(ctx context.Context) (found []problems.Found, _ error) {
+// findRegressions looks for two things that a restart with other settings can break: HTTPS, and the access keys of
+// root. It returns a problem for each that worked before and no longer does.
+func (s *Server) findRegressions(ctx context.Context) (found []problems.Found, _ error) {
 	if err := s.ready(); err != nil {
 		return nil, err
 	}
@@ -49,10 +51,10 @@ func (s *Server) findLosses(ctx context.Context) (found []problems.Found, _ erro
 	return found, nil
 }
 
-// withdrawLosses takes the losses out of the status when the gateway stops. The next start looks again, but cannot
-// replace this report if HTTPS gives the gateway another port.
-func (s *Server) withdrawLosses(ctx context.Context) {
-	if losses := s.losses.Swap(nil); losses != nil && len(*losses) > 0 {
+// withdrawRegressions removes the problems in s.regressions from the cluster's status when the gateway stops. The next
+// start looks for them again, but cannot replace this report if HTTPS gives the gateway another port.
+func (s *Server) withdrawRegressions(ctx context.Context) {
+	if reported := s.regressions.Swap(nil); reported != nil && len(*reported) > 0 {
 		s.reportProblems(ctx)
 	}
 }
