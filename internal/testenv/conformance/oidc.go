@@ -29,8 +29,8 @@ type Provider struct {
 	Secret string
 
 	t     testing.TB
-	key   *rsa.PrivateKey
-	known atomic.Bool // the person has signed in before
+	key   func() *rsa.PrivateKey // generated at the first use, which many tests never reach
+	known atomic.Bool            // the person has signed in before
 
 	mu     sync.Mutex
 	begun  map[string]url.Values // requests for codes, by code
@@ -40,10 +40,13 @@ type Provider struct {
 // NewProvider starts a provider that ends with the test.
 func NewProvider(t testing.TB) *Provider {
 	t.Helper()
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	key := sync.OnceValue(func() *rsa.PrivateKey {
+		key, err := rsa.GenerateKey(rand.Reader, 2048)
+		if err != nil {
+			panic(err) // only an invalid size fails
+		}
+		return key
+	})
 	p := &Provider{t: t, key: key, begun: map[string]url.Values{}}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
@@ -53,7 +56,7 @@ func NewProvider(t testing.TB) *Provider {
 		})
 	})
 	mux.HandleFunc("GET /keys", func(w http.ResponseWriter, _ *http.Request) {
-		p.send(w, jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &key.PublicKey, KeyID: "k1", Algorithm: "RS256", Use: "sig"}}})
+		p.send(w, jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &key().PublicKey, KeyID: "k1", Algorithm: "RS256", Use: "sig"}}})
 	})
 	mux.HandleFunc("GET /authorize", p.authorize)
 	mux.HandleFunc("POST /token", p.redeem)
@@ -85,7 +88,7 @@ func (p *Provider) Token(kid string, changes map[string]any) string {
 	if err != nil {
 		p.t.Error(err)
 	}
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: jose.JSONWebKey{Key: p.key, KeyID: kid}}, nil)
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: jose.JSONWebKey{Key: p.key(), KeyID: kid}}, nil)
 	if err != nil {
 		p.t.Error(err)
 		return ""
