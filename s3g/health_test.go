@@ -37,6 +37,7 @@ func (s *switchedStore) AnnounceGateway(context.Context, client.Announcement) (c
 }
 
 func TestHealthOnS3Port(t *testing.T) {
+	t.Parallel()
 	store := &switchedStore{}
 	store.down.Store(true)
 	cfg := s3g.DefaultConfig()

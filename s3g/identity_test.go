@@ -413,6 +413,7 @@ func TestRenamedUsers(t *testing.T) {
 
 // Endless responses end when their caller could no longer request them.
 func TestStreamsEndWithTheirPermission(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	admin := w.administrator(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -38,6 +38,7 @@ import (
 // The status of the cluster has what only a gateway can know: its certificate expires soon, and
 // other machines can reach it in open mode.
 func TestGatewayProblems(t *testing.T) {
+	t.Parallel()
 	cluster := ozonetest.Start(t)
 	cfg := s3g.DefaultConfig()
 	cfg.HTTPAddress, cfg.HTTPSAddress, cfg.AdminAddress = "0.0.0.0:0", "127.0.0.1:0", ""
@@ -209,6 +210,7 @@ func TestAdviceForRefusedRequests(t *testing.T) {
 
 // A gateway starts with another key than before, for example because the file was lost and created anew.
 func TestMissingClusterKey(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"AES256", "aws:kms"} {
 		t.Run(kind, func(t *testing.T) { testMissingClusterKey(t, kind) })
 	}

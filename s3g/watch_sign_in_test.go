@@ -21,6 +21,7 @@ import (
 )
 
 func TestSignOnFailuresAndANewClientSecret(t *testing.T) {
+	t.Parallel()
 	cluster, p, cfg := ozonetest.Start(t, ozonetest.Secure()), conformance.NewProvider(t), s3g.DefaultConfig()
 	const path = "/.well-known/openid-configuration"
 	cfg.HTTPAddress, cfg.AdminAddress, cfg.Secure, cfg.AdminKey = "127.0.0.1:0", "", true, make([]byte, 32)

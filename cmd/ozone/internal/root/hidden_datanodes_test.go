@@ -11,6 +11,7 @@ import (
 
 // A host may reach om, but not the datanodes in their containers. One line then says how to run the command.
 func TestHiddenDatanodes(t *testing.T) {
+	t.Parallel()
 	store := ozonetest.Start(t, ozonetest.Datanodes(3), ozonetest.Set("hdds.datanode.hostname", "127.0.0.2"))
 	must(t, store.OMAddress(), "sh", "volume", "create", "vol1")
 	must(t, store.OMAddress(), "sh", "bucket", "create", "vol1/bucket1")

@@ -19,6 +19,7 @@ import (
 
 // TestImport copies a bucket from another store and reports what is missing.
 func TestImport(t *testing.T) {
+	t.Parallel()
 	from, to := ozonetest.Start(t), ozonetest.Start(t)
 	source, err := minio.New(strings.TrimPrefix(from.Endpoint(), "http://"), &minio.Options{Creds: credentials.NewStaticV4("theirs", "any", "")})
 	if err != nil {

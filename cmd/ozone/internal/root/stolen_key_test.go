@@ -127,6 +127,7 @@ func (w *compromise) wantPolicy(text string) {
 }
 
 func TestUndoTakesBackSettings(t *testing.T) {
+	t.Parallel()
 	w := newCompromise(t)
 	w.set("alice", policyChange("good"), client.BucketChange{PublicAccessBlock: &client.PublicAccessBlock{}})
 	w.ozone("sh snapshot create s3v/photos before", "", 0)
@@ -179,6 +180,7 @@ func TestUndoTakesBackReplication(t *testing.T) {
 }
 
 func TestUndeleteNamesChangedSettings(t *testing.T) {
+	t.Parallel()
 	w := newCompromise(t)
 	w.put("alice", "a")
 	before := nextSecond(t).UTC().Format(time.RFC3339)
@@ -400,6 +402,7 @@ func TestLocksOfAnUploadBelongToItsCreator(t *testing.T) {
 }
 
 func TestUndoNamesUnfinishedUploads(t *testing.T) {
+	t.Parallel()
 	w := newCompromise(t)
 	w.enableLocks("alice")
 	w.beginUpload("thief", "earlier")

@@ -11,6 +11,7 @@ import (
 
 // An application finds its bucket empty, and writes a new manifest.
 func TestUndoNamesAKeyThatWasWrittenAfterItsPeriod(t *testing.T) {
+	t.Parallel()
 	w := newCompromise(t)
 	w.putAll("app", "manifest", "segment")
 	w.deleteAll("thief", "manifest", "segment")
@@ -21,6 +22,7 @@ func TestUndoNamesAKeyThatWasWrittenAfterItsPeriod(t *testing.T) {
 }
 
 func TestUndoByUserFailsForAKeyThatAnotherUserHasWrittenSince(t *testing.T) {
+	t.Parallel()
 	w := newCompromise(t)
 	w.putAll("app", "manifest", "segment")
 	w.ozone("sh snapshot create /s3v/photos intact", "", 0)
@@ -33,6 +35,7 @@ func TestUndoByUserFailsForAKeyThatAnotherUserHasWrittenSince(t *testing.T) {
 }
 
 func TestReversalNamesTheKeysThatWereWrittenAfterTheUndo(t *testing.T) {
+	t.Parallel()
 	w := newCompromise(t)
 	w.putAll("app", "manifest", "segment")
 	w.deleteAll("thief", "manifest", "segment")

@@ -68,6 +68,7 @@ func (w *compromise) wantKeys(want ...string) {
 }
 
 func TestUndoOfOneObjectOrFolder(t *testing.T) {
+	t.Parallel()
 	w := newCompromise(t)
 	w.addLine("alice", "hello.txt", "hello.txt.bak", "dir/a", "dir2/b", "both", "both/c")
 	for _, bucket := range []string{"photos", "s3://photos", "/s3v/photos"} {
@@ -85,6 +86,7 @@ func TestUndoOfOneObjectOrFolder(t *testing.T) {
 }
 
 func TestUndoRefusesWhatItCannotFind(t *testing.T) {
+	t.Parallel()
 	w := newCompromise(t)
 	w.put("alice", "intact")
 	w.addLine("alice", "hello.txt")
@@ -113,6 +115,7 @@ func TestLineOfTheListStandsForACommand(t *testing.T) {
 
 // A sync from the wrong folder overwrites one object, and deletes the others.
 func TestUndoMentionsEarlierChangesOfItsUser(t *testing.T) {
+	t.Parallel()
 	w := newCompromise(t)
 	old := strings.Fields("0 1 2 3 4 5 6 7 8 9")
 	w.putAll("alice", append(old, "index.html")...)
@@ -161,6 +164,7 @@ func TestPreviewNamesObjectsThatComeBackPublic(t *testing.T) {
 }
 
 func TestUndoFailsForAMistypedUser(t *testing.T) {
+	t.Parallel()
 	w := newCompromise(t)
 	w.putAll("app", "manifest", "segment")
 	w.must(w.c.SetUser(t.Context(), client.UserChange{Name: "idle"}))

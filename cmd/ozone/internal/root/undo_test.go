@@ -18,6 +18,7 @@ import (
 
 // The commands go through all pages, and the command that an undo prints undoes it.
 func TestUndoOfManyKeys(t *testing.T) {
+	t.Parallel()
 	c, ref := standalone.ClientOf(ozonetest.Start(t)), client.BucketRef{Volume: "vol1", Bucket: "many"}
 	ozone := func(line, in, want string) string {
 		t.Helper()
@@ -66,6 +67,7 @@ func TestUndoOfManyKeys(t *testing.T) {
 
 // "ozone undo" shows what has happened, and changes nothing without an answer.
 func TestUndoAsks(t *testing.T) {
+	t.Parallel()
 	c := standalone.ClientOf(ozonetest.Start(t))
 	ozone := func(line, in string, code int, want ...string) string {
 		t.Helper()
@@ -199,6 +201,7 @@ func TestUndoInARecreatedBucket(t *testing.T) {
 
 // An attacker can let lifecycle rules do the deleting. The undo names those objects, and a command that restores them.
 func TestUndoByUserNamesExpiredObjects(t *testing.T) {
+	t.Parallel()
 	c := standalone.ClientOf(ozonetest.Start(t))
 	ozone := func(line, want string) string {
 		t.Helper()
@@ -254,6 +257,7 @@ func TestUndeleteNamesWhatAnotherUserHasDeleted(t *testing.T) {
 }
 
 func TestTwoUndosAreTakenBackInTurn(t *testing.T) {
+	t.Parallel()
 	w := newCompromise(t)
 	for _, snapshot := range []string{"first", "second", "third"} {
 		w.put("app", "k")

@@ -7,6 +7,7 @@ import (
 )
 
 func TestUndoFailsIfAnErasedMarkerLeavesADeletedObjectVisible(t *testing.T) {
+	t.Parallel()
 	w := newCompromise(t)
 	w.set("alice", client.BucketChange{Versioning: "Enabled"})
 	w.put("app", "withdrawn")
