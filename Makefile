@@ -72,13 +72,16 @@ GOTEST := $(shell command -v gotestsum || echo go run gotest.tools/gotestsum@v1.
 export RAPID_SEED ?= 1
 # These packages have only slow tests, or only rules.
 WITHOUT_SHORT_TESTS := /(search|coderules)$$|/integration/(backup|cluster|console|containers|disks|guides|programs)$$
+# go test starts packages in the given order. These wait the longest, and at the end would leave the processors idle.
+START_FIRST := ./standalone ./datanode ./s3g ./cmd/ozone/internal/root ./integration/smoke ./s3g/migrate/s3import \
+  ./s3g/replication ./s3g/minio/admin ./standalone/disks ./s3g/frontend/withstore ./om ./om/raftnode
 
 # Many tests wait for a timer, so more of them run at once than there are processors. The tests start thousands of
 # stores, and with madvdontneed=0 the kernel need not clear the same pages again for each.
 # The tests of the chart and the workflows wait for the gate, because they need the libraries of Kubernetes.
 test: rules ## the short tests, every S3 case and one pass with a real client, without the race detector
-	@GODEBUG=madvdontneed=0 $(GOTEST) -short -p 4 -parallel 8 \
-	  $$(go list -find work | grep -vE -e '$(WITHOUT_SHORT_TESTS)' -e '/release$$')
+	@GODEBUG=madvdontneed=0 $(GOTEST) -short -p 6 -parallel 8 \
+	  $$(go list -find $(START_FIRST) work | grep -vE -e '$(WITHOUT_SHORT_TESTS)' -e '/release$$')
 	@echo 'Passed: the short tests, every S3 case, and one pass with a real client. "make gate" checks more.'
 
 gate: test race end-to-end failed-seeds lint ## all that a commit must pass; with CI=true, a missing tool is a failure
