@@ -35,7 +35,7 @@ func gatewayWithoutStore() *gateway {
 	return g
 }
 
-// No two rows match the same request.
+// No two routes match the same request.
 func TestRoutesAreDistinct(t *testing.T) {
 	seen := map[string]string{}
 	for _, r := range table() {
@@ -66,7 +66,7 @@ func stub(t testing.TB, store storage.Store) *gateway {
 	return g
 }
 
-// Every row matches its own request and no other.
+// Every route matches its own request and no other.
 func TestRoutesLead(t *testing.T) {
 	g := stub(t, down{})
 	var rows []route
@@ -166,7 +166,7 @@ func TestRoutesDoNotFallThrough(t *testing.T) {
 	}
 }
 
-// Every implemented operation is authorized: its row has an action that policies can name, or its
+// Every implemented operation is authorized: its route has an action that policies can name, or its
 // handler authorizes itself.
 func TestRoutesHaveActions(t *testing.T) {
 	g := gatewayWithoutStore()

@@ -20,7 +20,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone"
 )
 
-// The security table combines every row of the router with every way to sign a request and every kind of
+// The security table combines every route with every way to sign a request and every kind of
 // credential. The function want returns the expected response of each combination.
 
 // signing is a way to sign a request and its payload.
@@ -146,7 +146,7 @@ func (w *world) send(t *testing.T, r *http.Request) (status int, code, body stri
 	return resp.StatusCode, doc.Code + doc.Control, string(b)
 }
 
-// request returns the path and the headers of a request for a row, to alice's bucket or a missing one.
+// request returns the path and the headers of a request for a route, to alice's bucket or a missing one.
 func (w *world) request(t *testing.T, row s3g.Route, bucket, version string) (path string, header http.Header) {
 	path = map[string]string{"service": "/", "bucket": "/" + bucket, "object": "/" + bucket + "/key",
 		"control": "/v20180820/tags/arn:aws:s3:::" + bucket}[row.Level]

@@ -57,7 +57,7 @@ func (c *Cluster) isolateIfStoreIsCopy(cfg *gateway.Config) {
 	problem := finding.Problem()
 	c.opts.Log.Warn().Strs("files", markerFiles).Msg(problem.Title + ". " + problem.Meaning + " " + problem.Action)
 
-	// om drops a reported problem from the status after a few minutes, so the report has to be renewed.
+	// om forgets a report after 15 minutes, so the report has to be renewed.
 	c.background(func(ctx context.Context) {
 		var allBuckets client.BucketRef
 		for ctx.Err() == nil { // errors are ignored, because the next iteration tries again

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-
 	"net/http"
 	"slices"
 	"time"
