@@ -64,6 +64,7 @@ func TestBalancerConverges(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)
 		s.repl.cfg.BalancerInterval = maxRetryDelay + time.Minute // long enough to retry failed orders, as by default
+		s.repl.cfg.BalancerThreshold = 100                        // no automatic start on nearly full datanodes
 		s.crowd(rapid.IntRange(5, 18).Draw(rt, "crowd"))
 		// No datanode can be exactly at one of these thresholds, where rounding would decide.
 		threshold := rapid.SampledFrom([]float64{0.060001, 0.100001, 0.200001}).Draw(rt, "threshold")
@@ -109,13 +110,16 @@ func TestBalancerConverges(t *testing.T) {
 func TestBalancerStartedWithinARound(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := newSimulation(rt)
+		s.repl.cfg.BalancerThreshold = 100 // otherwise the balancer starts by itself if a datanode is nearly full
 		s.crowd(18)
 		for range 10 {
 			s.tick()
 		}
-		far := s.farthest() > 0.1
+		const threshold = 0.1
+		far := s.farthest() > threshold
 		s.audit.within = func() error {
-			return s.repl.Control(&ompb.ControlReplication{Action: ompb.ControlReplication_START_BALANCER})
+			return s.repl.Control(&ompb.ControlReplication{Action: ompb.ControlReplication_START_BALANCER,
+				Balancer: &ompb.Balancer{Threshold: threshold}})
 		}
 		if err := s.repl.round(t.Context(), s.now); err != nil {
 			rt.Fatal(err)
