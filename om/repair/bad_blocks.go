@@ -70,6 +70,22 @@ func (d *damage) containers() map[uint64]bool {
 	return setOf(slices.Collect(maps.Keys(d.checks)))
 }
 
+// awaitingRepair returns the containers that have damaged blocks or a pending urgent check.
+func (d *damage) awaitingRepair() map[uint64]bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	containers := map[uint64]bool{}
+	for key := range d.blocks {
+		containers[key.container] = true
+	}
+	for id, check := range d.checks {
+		if check.Urgent {
+			containers[id] = true
+		}
+	}
+	return containers
+}
+
 // pending returns the checks by container.
 func (d *damage) pending() map[uint64]*planner.Check {
 	d.mu.Lock()

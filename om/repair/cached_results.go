@@ -308,7 +308,7 @@ func needsNothing(c *evaluation.Container, v evaluation.Verdict) bool {
 		return false
 	}
 	hasDueWork := len(v.Actions) > 0 || v.Waits != ""
-	hasRunningWork := c.Checking || c.Goal.Converting
+	hasRunningWork := c.Checking || c.Unrepaired || c.Goal.Converting
 	return !hasDueWork && !hasRunningWork
 }
 

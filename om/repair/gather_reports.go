@@ -22,6 +22,8 @@ type survey struct {
 	allReported bool // each node has reported, or is dead
 	uncacheable bool // the container being assessed stays dirty: it is unconfirmed, or depends on om's list or on space
 
+	unrepaired map[uint64]bool // containers whose reported damage is yet to be repaired
+
 	cluster *planner.Cluster
 	domains []fleet.FailureDomain // of the datanodes that can take a new replica
 	load    *planner.Load
@@ -33,12 +35,13 @@ type survey struct {
 func (m *Manager) survey(now time.Time, stateOverrides map[string]ompb.NodeState) *survey {
 	clockMayBeAheadBy := time.Duration(m.lag.Load())
 	s := &survey{
-		Manager:   m,
-		at:        now,
-		earliest:  now.Add(-clockMayBeAheadBy), // the true time is no earlier than this
-		datanodes: map[string]evaluation.Node{},
-		statuses:  map[string]fleet.Status{},
-		load:      m.running.load(),
+		Manager:    m,
+		at:         now,
+		earliest:   now.Add(-clockMayBeAheadBy), // the true time is no earlier than this
+		datanodes:  map[string]evaluation.Node{},
+		statuses:   map[string]fleet.Status{},
+		load:       m.running.load(),
+		unrepaired: m.running.unrepaired(),
 	}
 	replicas := m.view.Copies(3) // three, or two in a store that mirrors two disks
 	datanodes := s.surveyDatanodes(stateOverrides)
@@ -116,6 +119,7 @@ func (s *survey) describe(info *ompb.ContainerInfo, hasBlocksInMetadata func() b
 		Incomplete:         check != nil && check.Urgent,
 		SuspicionHasLasted: isSuspect && s.at.Sub(suspectSince) >= s.cfg.Settle,
 		Arriving:           s.load.Arriving(info.Id),
+		Unrepaired:         s.unrepaired[info.Id],
 		HasLostBlocks:      s.missing.has(info.Id),
 		Fruitless:          s.running.isFruitless(info.Id), // an earlier order found no readable block
 	}

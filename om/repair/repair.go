@@ -145,6 +145,7 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 
 	// Record what has happened since the last round.
 	m.running.expire(now)
+	m.running.withdrawUnsafeDeletions()
 	var errs []error
 	errs = append(errs, m.saveMissing(ctx))
 	errs = append(errs, m.SaveBadBlocks(ctx))

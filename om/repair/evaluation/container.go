@@ -43,6 +43,7 @@ type Container struct {
 	// MaintenanceMinimum replicas must be elsewhere while nodes are in maintenance.
 	MaintenanceMinimum int
 	Checking           bool // its replicas are about to be compared with om's list
+	Unrepaired         bool // the repair of reported bad or absent blocks is waiting or running
 	HasLostBlocks      bool // om lists blocks that are in no replica, or in too few shards
 	Fruitless          bool // a rebuild or a conversion has found no block that can be read
 
@@ -74,6 +75,13 @@ func (c *Container) AllMayLackBlocks() bool {
 	}
 	// Blocks that are already known to be lost explain the incomplete replica, so there is nothing new to suspect.
 	return anyPartial && !c.HasLostBlocks
+}
+
+// mayNeedSurplus reports whether om knows of damage, so that a replica or shard outside the replica set may have the
+// last good copy of a block.
+func (c *Container) mayNeedSurplus() bool {
+	hasReportedDamage := c.Incomplete || c.Unrepaired
+	return hasReportedDamage || c.HasLostBlocks || c.AllMayLackBlocks()
 }
 
 // LivingDomains returns the failure domains of the nodes in the replica set that are not dead.

@@ -465,7 +465,7 @@ func (ev *evaluator) isProvenComplete() bool {
 		return ev.Info.Fenced
 	}
 
-	if !ev.hasFullRedundancy() || ev.Incomplete { // Incomplete: a datanode has reported that it lacks blocks
+	if !ev.hasFullRedundancy() || ev.mayNeedSurplus() {
 		return false
 	}
 	// Copies with equal contents could all lack the same block, so each must have been compared with om's list.

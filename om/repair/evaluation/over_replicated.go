@@ -34,7 +34,9 @@ func (ev *evaluator) trimAndSpread() {
 		ev.Health = MisReplicated
 		ev.addAction(Action{Kind: Copy, Safer: true})
 	}
-	ev.deleteNonMembers()
+	if !ev.mayNeedSurplus() {
+		ev.deleteNonMembers()
+	}
 }
 
 // removeUselessMembers orders the removal of nodes from the replica set if they have no intact replica or are being
