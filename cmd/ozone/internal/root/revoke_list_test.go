@@ -166,6 +166,19 @@ func TestRestoredTrustPolicyAdmitsNoNamesake(t *testing.T) {
 	a.need(answer, !isTrusted)
 }
 
+func TestRevokeRestoresSwappedNames(t *testing.T) {
+	t.Parallel()
+	a := newAttack(t, 1, "AdministratorAccess")
+	since := sinceNow()
+	a.need(a.query(a.loot[0], "iam", "UpdateUser", "UserName", "guest", "NewUserName", "aside"))
+	a.need(a.query(a.loot[0], "iam", "UpdateUser", "UserName", "bob", "NewUserName", "guest"))
+	a.need(a.query(a.loot[0], "iam", "UpdateUser", "UserName", "aside", "NewUserName", "bob"))
+
+	a.closeAll("admin revoke app -y"+since, "user bob: changed name", "user guest: changed name")
+	keys := a.need(a.query(a.root, "iam", "ListAccessKeys", "UserName", "guest"))
+	a.wantElements(keys, "AccessKeyId", a.guest.AccessKey)
+}
+
 func TestRevokeBringsBackUsersRolesAndProviders(t *testing.T) {
 	t.Parallel()
 	a := newAttack(t, 1, "AdministratorAccess")

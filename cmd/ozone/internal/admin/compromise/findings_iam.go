@@ -93,7 +93,8 @@ func (p *Plan) InIAM() []Finding {
 	found := deleted[policyKind]
 	// Groups are restored before the users who belong to them.
 	for _, kind := range []iam.Kind{providerKind, iam.Group, iam.User, iam.Role, personKind} {
-		found = slices.Concat(found, deleted[kind], changed[kind])
+		// Names are restored last, because the other commands address an entity by its current name.
+		found = slices.Concat(found, deleted[kind], changed[kind], p.renamingFindings(kind))
 	}
 	found = append(found, p.trace.secretWarnings()...)
 	// Changed policies come last, because a policy that the attacker created can be deleted only once it is detached.
@@ -149,7 +150,7 @@ func (t *trace) secretWarnings() (found []Finding) {
 }
 
 // findings lists what the thief of a credential has changed in one existing IAM entity, with the commands that revert
-// it.
+// it. A changed name is left to renamingFindings.
 func (p *Plan) findings(current entity, hist *history) (found []Finding) {
 	// The plan disables the users and roles that the thief has created. Providers and policies cannot be disabled, and
 	// must be deleted. Even a detached policy still grants rights if a single sign-on token names it.
@@ -160,28 +161,17 @@ func (p *Plan) findings(current entity, hist *history) (found []Finding) {
 
 	// Each setting has a ledger of the values that the thief has overwritten.
 	values := current.items()
-	var renaming []Finding
 	for _, setting := range sorted(hist.ledgers) {
 		ledger := hist.ledgers[setting]
 		earlier, differs := ledger.Earlier(values[setting])
-		if !differs {
+		if !differs || setting.kind == nameItem {
 			continue
 		}
 		text := describeChange(setting, earlier, values[setting]) + changedSinceNote(ledger.ChangedSince)
 		commands := current.restoreCommands(setting, earlier, values[setting])
-		if setting.kind != nameItem {
-			found = append(found, finding(text, commands...))
-			continue
-		}
-
-		if nameIsTaken := p.hasEntity(current.Kind, earlier); nameIsTaken {
-			text += "; another one has its earlier name " + earlier + " now"
-			commands = nil
-		}
-		renaming = append(renaming, finding(text, commands...))
+		found = append(found, finding(text, commands...))
 	}
-	// The name is restored last, because the other commands address the entity by its current name.
-	return append(found, renaming...)
+	return found
 }
 
 // describeChange returns a phrase such as "new inline policy admin". An empty value means that the setting is absent.

@@ -1,0 +1,109 @@
+package compromise
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/mini-ozone/mini-ozone/s3g/iam"
+)
+
+// renaming is an IAM entity that is to get back the name that it had before the thief changed it.
+type renaming struct {
+	entity  entity
+	earlier string
+	text    string // of the finding
+}
+
+// renamingFindings returns the findings that restore the names of the entities of one kind.
+func (p *Plan) renamingFindings(kind iam.Kind) []Finding {
+	names := nameHolders{}
+	var pending []renaming
+	for _, current := range p.entities {
+		if current.Kind != kind {
+			continue
+		}
+		names.add(current)
+		hist := p.trace.histories[current.stableID]
+		if hist == nil { // nobody has changed the entity
+			continue
+		}
+		ledger := hist.ledgers[item{kind: nameItem}]
+		if earlier, differs := ledger.Earlier(current.Name); differs {
+			text := current.title() + ": changed name" + changedSinceNote(ledger.ChangedSince)
+			pending = append(pending, renaming{current, earlier, text})
+		}
+	}
+	return orderRenamings(pending, names)
+}
+
+// orderRenamings returns findings in an order in which each name is free when its command runs. A renaming gets no
+// command if its name stays taken.
+func orderRenamings(pending []renaming, names nameHolders) (found []Finding) {
+	canRun := func(r renaming) bool { return names.isFreeFor(r.entity, r.earlier) }
+	isInCycle := func(r renaming) bool { return r.waitsForItself(pending) }
+	for {
+		if i := slices.IndexFunc(pending, canRun); i >= 0 {
+			next := &pending[i]
+			found = append(found, finding(next.text, names.rename(&next.entity, next.earlier)...))
+			pending = slices.Delete(pending, i, i+1)
+			continue
+		}
+		i := slices.IndexFunc(pending, isInCycle)
+		if i < 0 {
+			break
+		}
+		next := &pending[i]
+		commands := names.rename(&next.entity, names.temporaryName(next.entity))
+		found = append(found, finding(next.text+"; it needs a temporary name first", commands...))
+	}
+
+	for _, blocked := range pending {
+		found = append(found, finding(blocked.text+"; another one has its earlier name "+blocked.earlier+" now"))
+	}
+	return found
+}
+
+// waitsForItself reports whether r is part of a cycle of renamings, such as a swap of two names.
+func (r renaming) waitsForItself(pending []renaming) bool {
+	wanted := r.earlier
+	for range pending { // no cycle is longer
+		hasWantedName := func(other renaming) bool { return strings.EqualFold(other.entity.Name, wanted) }
+		i := slices.IndexFunc(pending, hasWantedName)
+		if i < 0 {
+			return false
+		}
+		if pending[i].entity.stableID == r.entity.stableID {
+			return true
+		}
+		wanted = pending[i].earlier
+	}
+	return false
+}
+
+// nameHolders maps names to the stable ids of their entities. The names are in lower case, because IAM refuses names
+// that differ only in case.
+type nameHolders map[string]string
+
+func (h nameHolders) add(e entity) { h[strings.ToLower(e.Name)] = e.stableID }
+
+func (h nameHolders) isFreeFor(e entity, name string) bool {
+	holder, isTaken := h[strings.ToLower(name)]
+	return !isTaken || holder == e.stableID
+}
+
+func (h nameHolders) temporaryName(e entity) string {
+	name := "renaming-" + e.stableID
+	for !h.isFreeFor(e, name) {
+		name += "_"
+	}
+	return name
+}
+
+// rename returns the commands that give e a name, and updates e and h as if the commands had run.
+func (h nameHolders) rename(e *entity, name string) []string {
+	commands := e.restoreCommands(item{kind: nameItem}, name, e.Name)
+	delete(h, strings.ToLower(e.Name))
+	e.Name = name
+	h.add(*e)
+	return commands
+}
