@@ -330,7 +330,7 @@ func (s *sending) readPlan(ctx context.Context, plan []wanted, buffer []byte) (s
 func (s *sending) readPieces(ctx context.Context, plan []wanted, slots [][]byte, nextIndex *atomic.Int64) {
 	var container *client.ContainerReader
 	var containerErr error // once set, the remaining pieces of the current container fail without being tried
-	unavailableReads := 0  // counted across all containers
+	unavailableReads := 0  // in the current container
 	for {
 		i := nextIndex.Add(1) - 1
 		if i >= int64(len(plan)) {
@@ -339,6 +339,7 @@ func (s *sending) readPieces(ctx context.Context, plan []wanted, slots [][]byte,
 		piece := plan[i]
 		if container == nil || container.ID != piece.container {
 			container, containerErr = s.store.Client.ReadContainer(ctx, piece.container)
+			unavailableReads = 0
 		}
 
 		err := cmp.Or(ctx.Err(), containerErr)
