@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -73,7 +74,7 @@ func noteDeadData(pack *backuppb.Pack, now time.Time, purged bool) {
 }
 
 // prune deletes the restore points that are no longer needed to cover the retention period, and then the pack files
-// that no remaining point needs. It returns the remaining points and the number of unneeded packs.
+// that no remaining point needs. It returns the remaining points and the number of deleted packs.
 //
 // The caller must list packFiles before points. Otherwise the packs of a point that was added in between would seem to
 // belong to no point. prune modifies both listings.
@@ -102,20 +103,27 @@ func (c *check) prune(ctx context.Context, points []Point,
 	if err != nil {
 		return nil, 0, err
 	}
-	return remaining, len(unneeded), c.removeFiles(ctx, unneeded)
+	packs, err = c.removeFiles(ctx, unneeded)
+	return remaining, packs, err
 }
 
-// removeFiles deletes files from the repository in parallel. A file under object lock stays, which is no error.
-func (c *check) removeFiles(ctx context.Context, files backend.Files) error {
+// removeFiles deletes files from the repository in parallel, and returns how many it has deleted. A file under object
+// lock stays, which is no error.
+func (c *check) removeFiles(ctx context.Context, files backend.Files) (int, error) {
+	var count atomic.Int64
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
 	for name := range files {
 		group.Go(func() error {
-			_, err := c.repo.Remove(ctx, name)
+			removed, err := c.repo.Remove(ctx, name)
+			if removed {
+				count.Add(1)
+			}
 			return err
 		})
 	}
-	return group.Wait()
+	err := group.Wait()
+	return int(count.Load()), err
 }
 
 // unneededPacks reduces candidates, a listing of pack files, to those that may be deleted, and returns it. It spares

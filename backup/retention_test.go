@@ -159,3 +159,21 @@ func TestLockOfTheKeyIsRenewedOnlyWhenDue(t *testing.T) {
 		}
 	})
 }
+
+func TestLockedPacksDoNotCountAsPruned(t *testing.T) {
+	f := newFixture(t)
+	f.writeChains(52, 45, 38, 31, 24, 17, 10, 3)
+	f.restart()
+	packs, err := f.repo.List(t.Context(), packsFolder)
+	must(t, err)
+	oldest := slices.Sorted(maps.Keys(packs))[0]
+	locked := f.files[oldest]
+	locked.lockedUntil = time.Now().Add(day).Format(time.RFC3339)
+	f.files[oldest] = locked
+
+	checked, err := f.w.Check(t.Context())
+	must(t, err)
+	if checked.Pruned != 5 {
+		t.Errorf("%d packs count as pruned, want 5 of the 6 unneeded ones", checked.Pruned)
+	}
+}
