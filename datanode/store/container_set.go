@@ -152,7 +152,7 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 // serve reads.
 func (s *Set) openAllDisks() (int, error) {
 	opened := 0
-	var lastErr error
+	lastErr := errors.New("none is configured") // stays only if the list of disks is empty
 	for _, disk := range s.disks {
 		err := disk.isolationErr() // set if the disk was already known to have failed
 		if err == nil {

@@ -417,3 +417,9 @@ func TestALateAnswerAboutFreeSpaceIsNoFailure(t *testing.T) {
 		must(t, s.Close(ctx))
 	})
 }
+
+func TestOpenWithoutDisks(t *testing.T) {
+	if _, err := store.Open(nil, store.DefaultOptions()); !errors.Is(err, ozerr.DiskFailed) {
+		t.Errorf("got %v, want %v", err, ozerr.DiskFailed)
+	}
+}
