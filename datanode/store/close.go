@@ -71,7 +71,7 @@ func (s *Set) forbid(ctx context.Context, id LogID) error {
 		release()
 		return nil
 	}
-	d, err := s.pickDisk()
+	d, err := s.pickDiskForTombstone()
 	if err != nil {
 		release()
 		return err

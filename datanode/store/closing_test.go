@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store"
+	"github.com/mini-ozone/mini-ozone/datanode/vfs"
 	"github.com/mini-ozone/mini-ozone/datanode/vfs/vfstest"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -215,5 +216,24 @@ func TestClosingUnderLoad(t *testing.T) {
 		t.Fatalf("state: got %v, want %v", r[0].State, dnpb.ContainerState_CLOSED)
 	case r[0].Blocks != n:
 		t.Fatalf("blocks: got %v, want %v", r[0].Blocks, n)
+	}
+}
+
+func TestMissingContainerIsClosedOnFullDisks(t *testing.T) {
+	const capacity = 1 << 20
+	mem := vfstest.NewMem(capacity)
+	s := memSet(t, mem)
+	must(t, vfs.WriteFile(mem, "/d1/filler", pool[:capacity]))
+	data := bytesFor(1, 100)
+	write := commitReq(block(1, 1), 0, data, data)
+	if err := s.Write(ctx, write, data); !errors.Is(err, ozerr.DiskFull) {
+		t.Fatalf("a write to the full disks: got %v, want %v", err, ozerr.DiskFull)
+	}
+	must(t, s.CloseContainer(ctx, 1))
+
+	must(t, s.Close(ctx))
+	must(t, mem.Remove("/d1/filler"))
+	if err := memSet(t, mem).Write(ctx, write, data); !errors.Is(err, ozerr.ContainerClosed) {
+		t.Errorf("a late write: got %v, want %v", err, ozerr.ContainerClosed)
 	}
 }

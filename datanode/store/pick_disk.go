@@ -42,6 +42,21 @@ func (s *Set) pickDisk() (*disk, error) {
 	return d, nil
 }
 
+// pickDiskForTombstone is pickDisk, but falls back to a healthy disk that is too full for a new log. A tombstone is an
+// empty file, which fits into the disk's reserve.
+func (s *Set) pickDiskForTombstone() (*disk, error) {
+	picked, err := s.pickDisk()
+	if err == nil {
+		return picked, nil
+	}
+	for _, d := range s.disks {
+		if d.isolationErr() == nil {
+			return d, nil
+		}
+	}
+	return nil, err
+}
+
 // drawByFreeSpace returns one of the candidates, which are indexes into freeOf. The chance of each is in proportion to
 // its free bytes.
 func drawByFreeSpace(candidates []int, freeOf []uint64) int {
