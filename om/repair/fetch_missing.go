@@ -13,6 +13,7 @@ type Sought struct {
 	blocks     map[uint64]*missingBlocks // by container
 	version    uint64                    // of the missingIndex
 	containers uint64                    // without any replica, or with too few shards
+	isComplete bool                      // the last search has ended without an error
 }
 
 // add adds the missing blocks of a container, and reports whether any is new.
@@ -29,14 +30,16 @@ func (s *Sought) add(container uint64, missing *missingBlocks) bool {
 // source. The call is cheap while nothing changes.
 //
 // history remembers from call to call which blocks have been looked for, so that each is tried only once. To try again,
-// also after an error, the caller resets history.
+// the caller resets history. A search that fails is repeated by the next call.
 func (m *Manager) FetchMissing(backup *commonpb.Node, history *Sought) error {
 	// Two figures show a new loss: the version of the index of missing blocks, and the number of lost containers.
 	version := m.missing.version()
 	lostContainers := m.Status().ByHealth[string(evaluation.Missing)]
 	if isFirstCall := history.blocks == nil; isFirstCall {
 		history.blocks = map[uint64]*missingBlocks{}
-	} else if version == history.version && lostContainers == history.containers {
+	}
+	isUnchanged := version == history.version && lostContainers == history.containers
+	if isUnchanged && history.isComplete {
 		return nil // nothing was lost since the last call
 	}
 
@@ -49,6 +52,7 @@ func (m *Manager) FetchMissing(backup *commonpb.Node, history *Sought) error {
 	}
 	history.version = version
 	history.containers = lostContainers
+	history.isComplete = err == nil
 	m.RunSoon()
 	return err
 }
