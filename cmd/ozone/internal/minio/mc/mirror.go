@@ -360,9 +360,12 @@ func (s *session) diff(ctx context.Context, first, second folder) error {
 		}
 		return nil
 	})
+	onlySkippedFiles := errors.As(err, new(skipped))
+	if err != nil && !onlySkippedFiles {
+		return err // the first folder may have files that the listing has not reached
+	}
 
-	// The remaining files were not seen in the first folder. They are printed even after an error, which may only mean
-	// that the listing has skipped a few entries.
+	// The remaining files were not seen in the first folder.
 	for _, name := range slices.Sorted(maps.Keys(inSecond)) {
 		err = errors.Join(err, show(">", second, name))
 	}

@@ -104,3 +104,13 @@ func TestTwoKeysDoNotShareAFile(t *testing.T) {
 	}
 	c.contains("cat my/bucket/a/b", "two")
 }
+
+func TestDiffClaimsNothingAboutAFolderThatItCannotList(t *testing.T) {
+	out, _, code := withFiles(t).run("", "diff my/absent dir")
+	if code != 1 {
+		t.Errorf("got the exit code %d, want 1", code)
+	}
+	if out != "" {
+		t.Errorf("got the differences %q, want none", out)
+	}
+}
