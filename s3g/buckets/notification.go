@@ -21,7 +21,7 @@ import (
 // AWS's limits on notification configurations.
 const (
 	maxNotifications = 100
-	maxFilterValue   = 1024 // characters
+	maxFilterValue   = 1024 // bytes, like the longest key
 )
 
 // GetBucketNotification handles GET ?notification. Without notifications the response is an empty
@@ -128,8 +128,7 @@ func readKeyFilter(rule *notification.Rule, filters []s3xml.FilterRule) error {
 		case slices.Contains(seen, name):
 			return s3err.Argument("FilterRule.Name",
 				filter.Name, "Cannot specify more than one "+name+" rule in a filter.")
-		case utf8.RuneCountInString(filter.Value) > maxFilterValue:
-			// The limit is in characters, so the check is more lenient than the message says.
+		case len(filter.Value) > maxFilterValue:
 			return s3err.Argument("FilterRule.Value", filter.Value,
 				"Size of filter rule value cannot exceed 1024 bytes in UTF-8 representation")
 		}
