@@ -68,12 +68,15 @@ func (k *Service) checkUsableAsDefault(ctx context.Context, algorithm, keyID str
 		}
 		return k.checkSupportsSSES3()
 	case request.AlgorithmKMS:
-		if k.cfg.KMS == nil {
-			// Without an external KMS, aws:kms still works if the cluster keys are configured to serve it.
-			return k.checkSupportsKMS()
+		if err := k.checkSupportsKMS(); err != nil {
+			return err
 		}
 		// Test the KMS key by wrapping a throwaway data key, as MinIO does.
 		const noEncryptionContext = ""
+		if k.cfg.KMS == nil { // the cluster keys serve aws:kms
+			_, _, err := k.cfg.ClusterKeys.WrapKMS(keyID, noEncryptionContext, sse.NewDataKey())
+			return kmsError(err)
+		}
 		_, err := k.cfg.KMS.Wrap(ctx, keyID, noEncryptionContext, sse.NewDataKey())
 		return kmsError(err)
 	case request.AlgorithmDSSE:
