@@ -196,10 +196,11 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	s.noteBuckets(round.buckets)
 
 	var outcome roundOutcome
-	outcome.add(s.shrink(ctx, round))
-	if !outcome.more {
-		// Writers that find the disks full wait for eviction to free space. Eviction has now finished or failed, so
-		// those that arrived up to this raft index can stop waiting for it.
+	moreToEvict, err := s.shrink(ctx, round)
+	outcome.add(moreToEvict, err)
+	if err == nil && !moreToEvict {
+		// Writers that find the disks full wait for eviction to free space. Eviction has now finished, so those that
+		// arrived up to this raft index can stop waiting for it.
 		s.examinedUpTo.Store(round.applied)
 	}
 

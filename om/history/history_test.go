@@ -1,6 +1,7 @@
 package history
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -523,4 +524,24 @@ func TestLeaderWithoutTheSettingKeepsTheWindow(t *testing.T) {
 	r.wantPast("without the setting", 2, 0)
 	r.cfg.WindowIsDefault = false
 	r.wantPast("with the setting", 0, 0)
+}
+
+// refusingLog is a log on which every change fails.
+type refusingLog struct{ Log }
+
+func (refusingLog) Change(context.Context, *ompb.Request) (*ompb.Response, error) {
+	return nil, ozerr.New(ozerr.Unavailable, "the log is busy")
+}
+
+func TestFailedEvictionExaminesNothing(t *testing.T) {
+	r := newRig(t)
+	r.space.Capacity = 5000
+	r.churn("one", 4)
+	r.Service.node = refusingLog{r.node}
+	if _, err := r.Round(t.Context()); err == nil {
+		t.Fatal("got no error, want that of the eviction")
+	}
+	if r.HasExamined(r.node.Applied()) {
+		t.Error("a writer would be refused, although the next round may free space")
+	}
 }
