@@ -298,7 +298,10 @@ func (c *call) readNewName(target *Identity) (err error) {
 			"The user of the root credentials cannot be renamed, and no other user can get its name.")
 	}
 
-	const maxLength = max(maxUserName, maxGroupName) // a rename has one limit for both kinds
+	maxLength := maxUserName
+	if target.Kind == Group {
+		maxLength = maxGroupName
+	}
 	target.Name, err = c.name(parameter, maxLength)
 	return err
 }

@@ -250,3 +250,18 @@ func TestStoredLimitsOfAccessKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestNewNamesHaveTheLimitOfTheirKind(t *testing.T) {
+	s := newService(t, &fake{documents: map[string]client.IAMDocument{}}, Config{}, nil)
+	do := func(want int, form ...string) {
+		t.Helper()
+		if status, body := serve(t, s, Request{Caller: root()}, form...); status != want {
+			t.Fatalf("%v: got %d %s, want %d", form, status, body, want)
+		}
+	}
+	for kind, limit := range map[string]int{"User": 64, "Group": 128} {
+		do(200, "Create"+kind, kind+"Name", "old")
+		do(400, "Update"+kind, kind+"Name", "old", "New"+kind+"Name", strings.Repeat("x", limit+1))
+		do(200, "Update"+kind, kind+"Name", "old", "New"+kind+"Name", strings.Repeat("x", limit))
+	}
+}
