@@ -1,6 +1,8 @@
 package iam
 
 import (
+	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -213,5 +215,16 @@ func TestAdditionalKeysOfRootEndWithThePassword(t *testing.T) {
 	want[1].Ended = false
 	if got := s.dir.state.Load().RootKeys(); !slices.Equal(got, want) {
 		t.Errorf("after one key was activated: %v", got)
+	}
+}
+
+func TestTooManySessionPoliciesNameTheirLimit(t *testing.T) {
+	c := &call{Request: &Request{Form: url.Values{}}}
+	for i := range 11 {
+		c.Form.Set(fmt.Sprintf("PolicyArns.member.%d.arn", i+1), arnPrefix+"policy/p")
+	}
+	const want = "at most 10 managed policies"
+	if got := fmt.Sprint(c.readSessionPolicies(&token{})); !strings.Contains(got, want) {
+		t.Errorf("got %q, want it to contain %q", got, want)
 	}
 }

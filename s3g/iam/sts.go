@@ -73,9 +73,12 @@ func (c *call) readSessionPolicies(session *token) (err error) {
 	session.PolicyARNs = c.listParameter("PolicyArns", ".arn")
 	session.Limited = session.Policy != "" || len(session.PolicyARNs) > 0
 
-	// Both limits share one error, whose message mentions only the length.
 	const maxPolicyARNs = 10 // as on AWS
-	if len(session.Policy) > maxSessionPolicy || len(session.PolicyARNs) > maxPolicyARNs {
+	if len(session.PolicyARNs) > maxPolicyARNs {
+		return fail(http.StatusBadRequest, "PackedPolicyTooLarge",
+			"A session can have at most %d managed policies.", maxPolicyARNs)
+	}
+	if len(session.Policy) > maxSessionPolicy {
 		return fail(http.StatusBadRequest, "PackedPolicyTooLarge",
 			"The session policies have more than %d characters.", maxSessionPolicy)
 	}
