@@ -48,8 +48,9 @@ type journalOM struct {
 
 // startJournalOM starts om as a child process that is restarted whenever it exits, and waits until om is ready for the
 // first time. It fails if keepRunning gives up before that.
-func startJournalOM(ctx context.Context, c *Cluster, set *disks.Set, adminKey []byte) (om *journalOM, err error) {
-	om = &journalOM{c: c, set: set, log: c.log("om"), began: time.Now(), conns: map[net.Conn]bool{}}
+func startJournalOM(ctx context.Context, c *Cluster, set *disks.Set, adminKey []byte) (*journalOM, error) {
+	var err error
+	om := &journalOM{c: c, set: set, log: c.log("om"), began: time.Now(), conns: map[net.Conn]bool{}}
 	// The address "om" is a placeholder, because om.dial connects to whichever process runs at the time.
 	om.client, err = omclient.New([]string{"om"}, omclient.Options{
 		RPC:      rpc.ClientOptions{Key: adminKey, Dial: om.dial},
