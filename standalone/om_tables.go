@@ -13,6 +13,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/dataformat"
 	"github.com/mini-ozone/mini-ozone/internal/system/atomicfile"
+	"github.com/mini-ozone/mini-ozone/internal/system/ballast"
 	"github.com/mini-ozone/mini-ozone/internal/system/dirlock"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/om"
@@ -118,15 +119,22 @@ func checkDisk(ctx context.Context, set *disks.Set, d *disks.Disk) error {
 		if err := d.Ended(); err != nil {
 			return err
 		}
-		path := filepath.Join(d.Path, "disk-check")
-		err := atomicfile.ReplaceFile(path, nil, atomicfile.Sync)
-		if err == nil || errors.Is(err, syscall.ENOSPC) {
-			_ = os.Remove(path) // a leftover does no harm
-			return nil
+		err := checkWritable(d.Path, atomicfile.Sync)
+		if err != nil {
+			d.Fail(err)
 		}
-		d.Fail(err)
 		return err
 	})
+}
+
+// checkWritable writes and removes a file in dir. A full disk or quota is no error. Tests replace sync.
+func checkWritable(dir string, sync func(path string) error) error {
+	path := filepath.Join(dir, "disk-check")
+	if err := atomicfile.ReplaceFile(path, nil, sync); err != nil && !ballast.IsFull(err) {
+		return err
+	}
+	_ = os.Remove(path) // a leftover does no harm
+	return nil
 }
 
 // watchDisk runs beside om, and returns an error when om must leave the disk with its tables. It returns nil when ctx
