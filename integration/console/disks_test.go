@@ -14,6 +14,8 @@ func consoleDisks(t *testing.T, ctx context.Context) {
 	b := newTab(t, ctx)
 	b.open(store.Endpoint + "/_console/")
 	b.sees("free for objects")
+	// The bar of a new store is empty, whatever other programs have on its disks.
+	b.waits("document.querySelector(%s).value === 0", ".tiles meter")
 	b.click("Remove " + dir + "/disk1")
 	b.within("dialog").click("Remove")
 	b.sees("needs at least 2")
