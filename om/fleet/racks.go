@@ -60,11 +60,11 @@ func (r *Racks) refresh() error {
 	if err != nil || info.ModTime().Equal(r.modTime) {
 		return err
 	}
-	r.modTime = info.ModTime() // even after an error below, the file is read again only when it changes
 	text, err := os.ReadFile(r.path)
 	if err != nil {
 		return err
 	}
+	r.modTime = info.ModTime() // even if the text is malformed, because only a change can mend that
 	rackByHost := map[string]string{}
 	for i, line := range strings.Split(string(text), "\n") {
 		line, _, _ = strings.Cut(line, "#")

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -50,5 +51,27 @@ func TestRacks(t *testing.T) {
 	check("dn1", "10.0.0.1:9859", "", "/c")
 	if _, err := ReadRacks(path, zerolog.Nop()); err == nil || !strings.Contains(err.Error(), "line 1") {
 		t.Errorf("a line without a rack: %v", err)
+	}
+}
+
+// A read can begin to work without a new modification time, for example after chmod.
+func TestFailedReadOfRacksIsRepeated(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "topology")
+	modified := time.Unix(1e9, 0)
+	// Not even root can read a folder as a file.
+	if err := errors.Join(os.Mkdir(path, 0o700), os.Chtimes(path, modified, modified)); err != nil {
+		t.Fatal(err)
+	}
+	racks := &Racks{path: path, log: zerolog.Nop()}
+	node := &commonpb.Node{Host: "dn1"}
+	racks.Locate(node)
+
+	err := errors.Join(os.Remove(path), os.WriteFile(path, []byte("dn1 /a"), 0o600), os.Chtimes(path, modified, modified))
+	if err != nil {
+		t.Fatal(err)
+	}
+	racks.Locate(node)
+	if node.Rack != "/a" {
+		t.Errorf("got the rack %q, want /a", node.Rack)
 	}
 }
