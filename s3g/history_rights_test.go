@@ -339,3 +339,20 @@ func found(pattern, text string) (groups []string) {
 	}
 	return groups
 }
+
+func TestRefusedHistorySettingsChangeNothing(t *testing.T) {
+	w := newTown(t)
+	w.ok("root", "PUT /bucket", "")
+	const want = `"WindowSeconds":172800,"Hourly":0,"Daily":14`
+	w.ok("root", "PUT /bucket?ozone-history", "{"+want+"}")
+	for doc, code := range map[string]string{
+		`{"WindowSeconds": 259200, "Daily": 1}`:   "InvalidRequest",
+		`{"WindowSeconds": 259200, "Daily": 901}`: "InvalidArgument",
+		`{"WindowSeconds": 3600, "Daily": 20}`:    "InvalidRequest",
+	} {
+		w.fails("root", "PUT /bucket?ozone-history", doc, 400, code)
+		if got := w.ok("root", "GET /bucket?ozone-history", ""); !strings.Contains(got, want) {
+			t.Fatalf("after %s: got %s, want %s", doc, got, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/snapshotschedule"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -14,7 +15,6 @@ import (
 // Limits of the snapshots of a bucket. The index of each one is in the row of its history.
 const (
 	maxSnapshots    = 1000
-	maxScheduled    = 900
 	maxSnapshotName = 63 // bytes
 )
 
@@ -158,21 +158,23 @@ func Snapshots(tx *table.Txn, bucket uint64) []*ompb.SnapshotInfo {
 
 // setSchedule sets how many hourly and daily snapshots are kept. With protect, it refuses to keep fewer.
 func (c *call) setSchedule(b *ompb.BucketInfo, s *ompb.SnapshotSchedule, protect bool) error {
-	n := uint64(s.GetHourly()) + uint64(s.GetDaily())
-	if n > maxScheduled {
-		return ozerr.New(ozerr.InvalidArgument, "a schedule can keep at most %d snapshots", maxScheduled)
+	newLimits := snapshotschedule.Counts{Hourly: s.GetHourly(), Daily: s.GetDaily()}
+	if err := snapshotschedule.CheckSize(newLimits); err != nil {
+		return err
 	}
 	h := c.history(b)
 	if protect {
-		keepsFewer := c.keepsFewer(b, "hourly", s.GetHourly(), h.Schedule.GetHourly()) ||
-			c.keepsFewer(b, "daily", s.GetDaily(), h.Schedule.GetDaily())
-		if keepsFewer {
-			return ozerr.New(ozerr.InvalidRequest, "Fewer snapshots would erase history, so this needs the admin key: "+
-				"ozone sh snapshot schedule %s", BucketPath(b))
+		var existing snapshotschedule.Counts
+		for _, snapshot := range Snapshots(c.tx, b.Id) {
+			existing.Add(snapshot.Schedule)
+		}
+		oldLimits := snapshotschedule.Counts{Hourly: h.Schedule.GetHourly(), Daily: h.Schedule.GetDaily()}
+		if err := snapshotschedule.CheckKeepsHistory(BucketPath(b), newLimits, oldLimits, existing); err != nil {
+			return err
 		}
 	}
 	h.Schedule = nil
-	if n > 0 {
+	if newLimits.Hourly > 0 || newLimits.Daily > 0 {
 		h.Schedule = &ompb.SnapshotSchedule{Hourly: s.Hourly, Daily: s.Daily}
 	}
 	c.putHistory(b.Id, h)

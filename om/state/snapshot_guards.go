@@ -112,29 +112,3 @@ func (c *call) setExpiry(b *ompb.BucketInfo, s *ompb.SnapshotInfo, ns int64) {
 	}
 	c.putHistory(b.Id, h)
 }
-
-// keepsFewer reports whether a change of a bucket's snapshot schedule weakens its protection, either by taking no more
-// snapshots or by deleting some sooner. kind is "hourly" or "daily". newLimit and oldLimit say how many snapshots of
-// that kind the schedule keeps. A limit of 0 turns the schedule off, so that it neither takes nor deletes any.
-func (c *call) keepsFewer(bucket *ompb.BucketInfo, kind string, newLimit, oldLimit uint32) bool {
-	var existing uint32
-	for _, snapshot := range Snapshots(c.tx, bucket.Id) {
-		if snapshot.Schedule == kind {
-			existing++
-		}
-	}
-
-	switch {
-	case newLimit == oldLimit:
-		return false
-	case newLimit == 0: // no more snapshots will be taken
-		return true
-	case oldLimit == 0:
-		// Snapshots left over from an earlier schedule would have stayed forever. Now they will be rotated out sooner
-		// or later, however high the new limit is.
-		return existing > 0
-	default:
-		// There may be more snapshots than the old limit allows, and the new limit must cover those too.
-		return newLimit < max(oldLimit, existing)
-	}
-}

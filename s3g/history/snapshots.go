@@ -7,6 +7,8 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/client/snapshotpath"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/bucketname"
+	"github.com/mini-ozone/mini-ozone/internal/s3rules/snapshotschedule"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -98,7 +100,10 @@ func (s *Service) SetBucketHistory(w http.ResponseWriter, r *request.Request, on
 		return err
 	}
 	window := time.Duration(to.WindowSeconds) * time.Second
-	// SetBucket changes only one setting at a time.
+	// SetBucket changes only one setting at a time. If om refused the schedule, the new window would stay.
+	if err := s.checkSchedule(r, on, snapshotschedule.Counts(to.SnapshotSchedule)); err != nil {
+		return err
+	}
 	for _, change := range []client.BucketChange{{UndoWindow: &window}, {Schedule: &to.SnapshotSchedule}} {
 		change.ProtectHistory = s.Access.Secure
 		if _, err := s.Store.SetBucket(r.Context(), r.BucketRef(), change, r.ExpectedOwner(on)); err != nil {
@@ -106,6 +111,31 @@ func (s *Service) SetBucketHistory(w http.ResponseWriter, r *request.Request, on
 		}
 	}
 	return request.WriteEmpty(w)
+}
+
+// checkSchedule returns the error with which om would refuse a new schedule for the bucket.
+func (s *Service) checkSchedule(r *request.Request, on *request.Resource, newLimits snapshotschedule.Counts) error {
+	if err := snapshotschedule.CheckSize(newLimits); err != nil {
+		return err
+	}
+	if !s.Access.Secure {
+		return nil
+	}
+	bucket, err := s.Access.BucketOf(r, on)
+	if err != nil {
+		return err
+	}
+	snapshots, err := s.Store.ListSnapshots(r.Context(), r.BucketRef())
+	if err != nil {
+		return err
+	}
+	var existing snapshotschedule.Counts
+	for _, snapshot := range snapshots {
+		existing.Add(snapshot.Schedule)
+	}
+	oldLimits := snapshotschedule.Counts(cmp.Or(bucket.History, &client.History{}).Schedule)
+	path := "/" + bucketname.PathVolume(bucket.Volume, bucket.S3) + "/" + bucket.Name
+	return snapshotschedule.CheckKeepsHistory(path, newLimits, oldLimits, existing)
 }
 
 var errNoName = s3err.InvalidRequest.With("The request must name a snapshot.")
