@@ -215,7 +215,7 @@ var keys = []Key{
 		Doc: "Serve the web console. Without it, web pages in buckets are not restricted to a sandbox in secure mode."},
 	{Name: "mini.s3g.cors.origins", Kind: KindList, Default: "",
 		Doc: "Origins whose web pages may use buckets without CORS rules, separated by commas; * allows all. " +
-			"By default there are none, as on AWS."},
+			"By default there are none, as on AWS, but ozone server in secure mode allows all, as MinIO does."},
 	{Name: "mini.s3g.drain.timeout", Kind: KindDuration, Default: "60s", Min: "1ms", Max: "1d",
 		Doc: "How long a stopping gateway waits for the S3 requests in progress. The grace period of systemd, " +
 			"Docker or Kubernetes should be 30 seconds longer."},
