@@ -68,15 +68,16 @@ func (d *Documents[T]) Of(ctx context.Context, b client.Bucket) (value T, ok boo
 	if !ok {
 		return value, false, nil
 	}
-	// The index identifies the version of the document. A cached document with a higher index is not good enough,
-	// because after a recovery of om, newer documents have lower ones.
-	if have, ok := d.parsed.Get(b.ID); ok && have.index == index {
-		return have.value, true, nil
+	if value, ok := d.cached(b.ID, index); ok {
+		return value, true, nil
 	}
 	if err := d.loads.Acquire(ctx, 1); err != nil {
 		return value, false, ozerr.Ended(ctx, "waiting for a document of the bucket")
 	}
 	defer d.loads.Release(1)
+	if value, ok := d.cached(b.ID, index); ok { // another request has loaded it while this one waited
+		return value, true, nil
+	}
 	doc, err := d.buckets.GetBucketDocument(ctx, b.Ref(), d.kind, "")
 	if errors.Is(err, ozerr.DocumentNotFound) { // removed since b was read
 		return value, false, nil
@@ -89,6 +90,15 @@ func (d *Documents[T]) Of(ctx context.Context, b client.Bucket) (value T, ok boo
 	}
 	d.parsed.Add(b.ID, parsedDocument[T]{doc.Index, value}, memory.OfParsed(len(doc.Content)))
 	return value, true, nil
+}
+
+// cached returns the document of a bucket if the cache has the version with this index. A higher index is not good
+// enough, because after a recovery of om, newer documents have lower ones.
+func (d *Documents[T]) cached(bucketID, index uint64) (value T, ok bool) {
+	if have, ok := d.parsed.Get(bucketID); ok && have.index == index {
+		return have.value, true
+	}
+	return value, false
 }
 
 // Limits of the caches for users. A revoked secret is valid for at most foundTTL.

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
@@ -173,4 +175,31 @@ func TestUsersAreBounded(t *testing.T) {
 			t.Fatalf("%d names are known", l.Known.Len())
 		}
 	}
+}
+
+func TestWaitingRequestsUseTheDocumentThatOthersHaveLoaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var loads atomic.Int64
+		proceed := make(chan struct{})
+		d := NewDocuments("policy", &policies{document: client.Document{Index: 1}}, 1<<20, func(client.Document) (string, error) {
+			loads.Add(1)
+			<-proceed
+			return "", nil
+		})
+		bucket := client.Bucket{ID: 1, Documents: map[string]uint64{"policy": 1}}
+		var requests sync.WaitGroup
+		for range 5 * maxLoads {
+			requests.Go(func() {
+				if _, _, err := d.Of(t.Context(), bucket); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		synctest.Wait()
+		close(proceed)
+		requests.Wait()
+		if got := loads.Load(); got > maxLoads {
+			t.Errorf("the document was loaded %d times, want at most %d", got, maxLoads)
+		}
+	})
 }
