@@ -214,15 +214,15 @@ func kindOf(d client.Difference) (sign, name string) {
 }
 
 // newSnapshotRenameCommand returns "ozone sh snapshot rename".
-//
-// Renaming also makes a snapshot permanent. This matters for two kinds of snapshots that would otherwise go away: those
-// that the schedule rotates out, and those deleted through S3, where a deletion only sets an expiry date.
 func newSnapshotRenameCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "rename <bucket-uri> <name> <new-name>",
 		Short: "Rename a snapshot",
-		Long: `Rename a snapshot. If the schedule made it, or it was deleted through S3, it now stays. It prints
-nothing on success.
+		Long: `Rename a snapshot. It prints nothing on success.
+
+A renamed snapshot is kept until you delete it. The schedule no longer removes it
+to make room for newer ones. If it was deleted through S3 and has not expired
+yet, renaming cancels the deletion.
 
   ozone sh snapshot rename vol1/bucket1 daily-20261222 release-1`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, args []string) error {
