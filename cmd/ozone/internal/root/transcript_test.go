@@ -115,6 +115,7 @@ func stable(text string) string {
 	text = regexp.MustCompile(`(block \d+/)\d+`).ReplaceAllString(text, "${1}ID")
 	text = regexp.MustCompile(`("(generation|localID)" : "?)\d+`).ReplaceAllString(text, "${1}ID")
 	text = regexp.MustCompile(`\d+(,\s+"localID")`).ReplaceAllString(text, "ID$1")
+	text = regexp.MustCompile(`(--at @)\d+`).ReplaceAllString(text, "${1}INDEX") // om's background work takes log indexes too
 	text = regexp.MustCompile(`(127\.0\.0\.1:)\d{5}`).ReplaceAllString(text, "${1}PORT")
 	return regexp.MustCompile(`20[2-9]\d-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,3})?Z`).ReplaceAllString(text, "TIME")
 }
