@@ -221,7 +221,7 @@ func newSnapshotRenameCommand(s *cli.Session) *cobra.Command {
 		Long: `Rename a snapshot. It prints nothing on success.
 
 A renamed snapshot is kept until you delete it. The schedule no longer removes it
-to make room for newer ones. If it was deleted through S3 and has not expired
+in favour of newer ones. If it was deleted through S3 and has not expired
 yet, renaming cancels the deletion.
 
   ozone sh snapshot rename vol1/bucket1 daily-20261222 release-1`,
