@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -42,13 +41,15 @@ func (s *Service) advanceCheck(ctx context.Context, w *Writer) {
 	}
 }
 
-// startBackgroundCheck starts a check of the repository in a new goroutine. The check also extends the object locks
-// that will soon need renewal, so that the backup rounds need not spend time on them.
+// startBackgroundCheck starts a check of the repository in a new goroutine.
 func (w *Writer) startBackgroundCheck(ctx context.Context) *backgroundCheck {
 	c := w.beginCheck()
-	// The next check begins after one period, and is given half a period to run.
+
+	// S3 object locks protect the backup's files against deletion, and must be renewed before they expire. To spare the
+	// backup rounds that work, this check renews every lock that cannot wait for the next check. The next check begins
+	// one period from now, and we allow it half a period to run.
 	untilNextCheckEnds := w.checkPeriod() * 3 / 2
-	c.renewal = w.dueLocks(c.packs, untilNextCheckEnds)
+	c.lockRenewal = w.dueLocks(c.packs, untilNextCheckEnds)
 
 	done := make(chan struct{})
 	stop := ticks.Go(ctx, func(ctx context.Context) {
@@ -66,22 +67,27 @@ func (s *Service) stopCheck() {
 	}
 }
 
-// noteCheck records the results of a check, and returns what the status must report.
-func (s *Service) noteCheck(w *Writer, ended *check) error {
-	c, err := w.endCheck(ended)
+// noteCheck passes the results of a finished check of the repository on to the Writer, the log and the status. It
+// returns an error if the check has failed, or has found damage.
+func (s *Service) noteCheck(w *Writer, finished *check) error {
+	result, err := w.endCheck(finished)
 	if err != nil {
 		return err
 	}
-	if len(c.MendedKeys) > 0 {
-		s.log.Error().Strs("files", c.MendedKeys).Msg("key files of the backup were damaged, and are written again")
+	if len(result.MendedKeys) > 0 {
+		s.log.Error().Strs("files", result.MendedKeys).
+			Msg("key files of the backup were damaged, and are written again")
 	}
-	if len(c.Damage) == 0 {
-		s.updateStatus(func() {
-			s.verifiedAt = w.verifiedAt
-			s.oldest = cmp.Or(c.Oldest, s.oldest)
-		})
-		return nil
+	if len(result.Damage) > 0 {
+		s.noteDamage()
+		return damageFound(result.Damage[0], len(result.Damage))
 	}
-	s.noteDamage()
-	return damageFound(c.Damage[0], len(c.Damage))
+
+	s.updateStatus(func() {
+		s.verifiedAt = w.verifiedAt
+		if !result.Oldest.IsZero() { // not every check finds out how far back the restore points reach
+			s.oldestPointTime = result.Oldest
+		}
+	})
+	return nil
 }

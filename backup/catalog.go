@@ -90,6 +90,8 @@ func NewCatalog(packs []*backuppb.Pack) *Catalog {
 	return c
 }
 
+// add indexes further pack files. Each run of a pack describes some blocks of one container. The runs of a container
+// are kept sorted by their first block, so that a lookup can stop early.
 func (c *Catalog) add(packs ...*backuppb.Pack) {
 	changed := map[uint64]bool{}
 	for _, p := range packs {
@@ -129,13 +131,16 @@ func (c *Catalog) pieces(container, first, last uint64) iter.Seq[storedPiece] {
 	}
 }
 
-// yieldFromRun decodes the pieces of blocks that appendPiece has recorded in runs[index], and yields those with local
-// block ids in the range [first, last]. It returns false if yield asks to stop.
+// yieldFromRun yields the pieces in runs[index] whose local block ids are in the range [first, last]. It returns false
+// if yield asks to stop.
+//
+// The backup cuts blocks into pieces, and stores the pieces back to back in large files, the packs. A run is the table
+// of contents for one stretch of a pack, with three varints for each piece.
 func yieldFromRun(runs []run, index int, first, last uint64, yield func(storedPiece) bool) bool {
 	run := runs[index]
 	stored := storedPiece{
 		piece:    piece{container: run.Container, local: run.First},
-		runs:     runs,
+		runs:     runs, // lets a reader prefetch the pieces that follow
 		runIndex: index,
 		pack:     run.pack,
 		offset:   run.Offset,
@@ -145,7 +150,8 @@ func yieldFromRun(runs []run, index int, first, last uint64, yield func(storedPi
 	for i := 0; len(encoded) > 0; i++ {
 		stored.local += takeUvarint(&encoded) // a block id is encoded as the difference from the previous id
 		stored.blockLength = takeUvarint(&encoded)
-		stored.number = takeUvarint(&encoded)
+		stored.number = takeUvarint(&encoded) // which piece of its block this is, counted from 0
+
 		if i < len(run.Crcs) { // backups from release candidates have no CRCs
 			stored.crc = &run.Crcs[i]
 		}
@@ -154,7 +160,7 @@ func yieldFromRun(runs []run, index int, first, last uint64, yield func(storedPi
 		if inRange && !yield(stored) {
 			return false
 		}
-		stored.offset += stored.storedSize() // the pieces of a run lie back to back in their pack file
+		stored.offset += stored.storedSize()
 	}
 	return true
 }
@@ -176,15 +182,19 @@ func takeUvarint(encoded *[]byte) uint64 {
 	return value
 }
 
-// piecesOfBlocks yields the pieces that have the id of a block in om's list, each with that block.
+// piecesOfBlocks looks up a list of blocks in the backup, which stores each block in one or more pieces. It yields
+// every piece that it finds, together with the block from the list.
 func (c *Catalog) piecesOfBlocks(pages []ombackup.BlockPage) iter.Seq2[storedPiece, ombackup.Block] {
-	compare := func(b ombackup.Block, local uint64) int { return cmp.Compare(b.Local, local) }
+	compareID := func(block ombackup.Block, local uint64) int { return cmp.Compare(block.Local, local) }
 	return func(yield func(storedPiece, ombackup.Block) bool) {
 		for _, page := range pages {
+			// A page holds blocks of one container, sorted by id. Scan that range of ids, and skip unlisted blocks.
 			blocks := page.Blocks()
-			for at := range c.pieces(page.Container, blocks[0].Local, blocks[len(blocks)-1].Local) {
-				i, found := slices.BinarySearchFunc(blocks, at.local, compare)
-				if found && !yield(at, blocks[i]) {
+			firstID := blocks[0].Local
+			lastID := blocks[len(blocks)-1].Local
+			for stored := range c.pieces(page.Container, firstID, lastID) {
+				i, isListed := slices.BinarySearchFunc(blocks, stored.local, compareID)
+				if isListed && !yield(stored, blocks[i]) {
 					return
 				}
 			}
@@ -192,11 +202,11 @@ func (c *Catalog) piecesOfBlocks(pages []ombackup.BlockPage) iter.Seq2[storedPie
 	}
 }
 
-// find returns a piece of a block.
+// find returns where the backup stores one piece of a block. number counts the pieces of that block from 0.
 func (c *Catalog) find(container, local, number uint64) (storedPiece, bool) {
-	for at := range c.pieces(container, local, local) {
-		if at.number == number {
-			return at, true
+	for stored := range c.pieces(container, local, local) { // a range of one block
+		if stored.number == number {
+			return stored, true
 		}
 	}
 	return storedPiece{}, false

@@ -30,26 +30,39 @@ type Checked struct {
 // CheckDue reports whether the repository should be checked (verified and pruned) before the next backup round. A check
 // is normally due once per checkPeriod, and sooner after a failure.
 func (w *Writer) CheckDue() bool {
-	period := w.checkPeriod()
-
-	// A check is expensive, so keep a pause between attempts: at most an hour if the period is a day.
-	pause := min(w.checkPause, period/24)
-	if time.Since(w.checkBegan).Abs() < pause { // Abs, because the clock may have been set back
+	switch {
+	case w.isCheckBackingOff():
 		return false
+	case w.failureCallsForCheck():
+		return true
+	case w.mustWriteFullPoint():
+		return false // a routine check can wait until that restore point exists
+	case w.chainEndsUnverified():
+		return true // a check covers only the current chain of restore points, so this is the last chance
+	default:
+		return time.Since(w.verifiedAt).Abs() > w.checkPeriod() // Abs, because the clock may have been set back
 	}
+}
 
+// isCheckBackingOff reports whether the last check of the repository began too recently for another attempt. A check
+// downloads many files, so w.checkPause grows with each failure.
+func (w *Writer) isCheckBackingOff() bool {
+	longestPause := w.checkPeriod() / 24             // an hour, with the usual period of a day
+	sinceLastCheck := time.Since(w.checkBegan).Abs() // the clock may have been set back
+	return sinceLastCheck < min(w.checkPause, longestPause)
+}
+
+// failureCallsForCheck reports whether the repository should be checked ahead of schedule, because the last check or
+// the last backup round has failed.
+func (w *Writer) failureCallsForCheck() bool {
 	lastCheckFailed := w.verifiedAt.Before(w.checkBegan) // only a check that passes advances verifiedAt
 	if lastCheckFailed {
 		return true
 	}
+
+	// A round may have failed for lack of space, which a check frees by pruning old restore points, if there are any.
 	hasRestorePoint := !w.lastPoint.Time.IsZero()
-	if w.lastRoundFailed && hasRestorePoint {
-		return true // the repository may be full and need pruning
-	}
-	if w.header.Index == 0 {
-		return false // the next round must write a full restore point (a base), which goes first
-	}
-	return w.chainEndsUnverified() || time.Since(w.verifiedAt).Abs() > period
+	return w.lastRoundFailed && hasRestorePoint
 }
 
 // chainEndsUnverified reports whether the current chain of restore points is old enough to be replaced by a new chain,
@@ -57,7 +70,7 @@ func (w *Writer) CheckDue() bool {
 func (w *Writer) chainEndsUnverified() bool {
 	// A point with a wrong date in the future would look unverified after every check.
 	hasUnverifiedPoint := w.verifiedAt.Before(w.lastPoint.Time) && !w.lastPoint.InFuture()
-	return hasUnverifiedPoint && time.Since(w.chainBegan()) >= w.checkPeriod()
+	return hasUnverifiedPoint && time.Since(w.lastFullPointTime()) >= w.checkPeriod()
 }
 
 func (w *Writer) checkPeriod() time.Duration { return min(day, w.keep/4) }
@@ -67,14 +80,14 @@ func (w *Writer) checkPeriod() time.Duration { return min(day, w.keep/4) }
 // Invariant: a check has a copy of what its Writer knew at the beginning, and changes the Writer only in endCheck. So
 // rounds may run meanwhile. For pruning, their points are like those of a second Writer.
 type check struct {
-	store      Store
-	repo       *backend.Backend
-	keep       time.Duration
-	lastPoint  Point
-	knownSince time.Time
-	packs      []*backuppb.Pack // only their names and sizes are read
-	incomplete bool             // the last point is known to need a damaged file
-	renewal    renewal
+	store           Store
+	repo            *backend.Backend
+	keep            time.Duration
+	lastPoint       Point
+	lastPointSeenAt time.Time
+	packs           []*backuppb.Pack // only their names and sizes are read
+	incomplete      bool             // the last point is known to need a damaged file
+	lockRenewal     renewal
 
 	Checked
 	damagedFiles map[string]error // by the names of the files
@@ -105,13 +118,13 @@ func (w *Writer) beginCheck() *check {
 	w.checkPause = min(max(2*w.checkPause, shortestPause), day)
 
 	return &check{
-		store:      w.store,
-		repo:       w.repo,
-		keep:       w.keep,
-		lastPoint:  w.lastPoint,
-		knownSince: w.knownSince,
-		packs:      slices.Clone(w.catalog.packs),
-		incomplete: w.pointDamaged,
+		store:           w.store,
+		repo:            w.repo,
+		keep:            w.keep,
+		lastPoint:       w.lastPoint,
+		lastPointSeenAt: w.lastPointSeenAt,
+		packs:           slices.Clone(w.catalog.packs),
+		incomplete:      w.pointDamaged,
 	}
 }
 
@@ -119,7 +132,7 @@ func (w *Writer) beginCheck() *check {
 // locks the check has renewed, and stops using the files that the check has found damaged.
 func (w *Writer) endCheck(c *check) (Checked, error) {
 	w.checking = false
-	c.renewal.record()
+	c.lockRenewal.record()
 	if len(c.Damage) > 0 {
 		w.dropDamaged(c.damagedFiles)
 	}
@@ -135,10 +148,12 @@ func (w *Writer) endCheck(c *check) (Checked, error) {
 	return c.Checked, c.err
 }
 
+// run verifies and prunes the repository and, if that has passed, renews the S3 object locks that are due. It leaves
+// the outcome in c.err and c.passed.
 func (c *check) run(ctx context.Context) {
 	c.err = c.verifyAndPrune(ctx)
 	if c.passed {
-		c.err = c.renewal.run(ctx, c.repo)
+		c.err = c.lockRenewal.run(ctx, c.repo)
 		c.passed = c.err == nil
 	}
 }
@@ -147,7 +162,7 @@ func (c *check) run(ctx context.Context) {
 // of its packs. If all is well, it deletes the expired parts of the backup and sets c.passed. Damage is reported in
 // c.Damage, not as an error.
 func (c *check) verifyAndPrune(ctx context.Context) (err error) {
-	if c.MendedKeys, err = c.repo.MendKey(ctx, c.lastPoint.Name()); err != nil {
+	if c.MendedKeys, err = c.repo.CheckIdentityAndMendKey(ctx, c.lastPoint.Name()); err != nil {
 		return err
 	}
 
@@ -155,7 +170,7 @@ func (c *check) verifyAndPrune(ctx context.Context) (err error) {
 	// verifying, so that error is held back until it comes to pruning.
 	packFiles, packsErr := c.repo.List(ctx, packsFolder)
 	points, pointsErr := Points(ctx, c.repo)
-	if err := cmp.Or(backend.UnlessHidden(packsErr), backend.UnlessHidden(pointsErr)); err != nil {
+	if err := cmp.Or(backend.IgnoreErrHidden(packsErr), backend.IgnoreErrHidden(pointsErr)); err != nil {
 		return err
 	}
 	incompleteListingErr := cmp.Or(pointsErr, packsErr)
@@ -195,38 +210,46 @@ func (c *check) oldestRestorableTime(ctx context.Context, points []Point) time.T
 	return time.Time{}
 }
 
-// verifyChain reads the restore point c.lastPoint and the earlier points on which it builds (its chain). It records
-// damage in c.Damage, and returns the metadata files of the intact points, for the caller to verify.
-func (c *check) verifyChain(ctx context.Context, points []Point) ([]*backuppb.Pack, error) {
-	// Begin with the newest point in the repository, because loading it fails if another store has taken over the
-	// backup. Usually that point is ours, and nothing more needs to be read.
+// verifyChain reads the restore point c.lastPoint and the earlier points on which it builds, and records damage in
+// c.Damage. The points refer to further files with om's metadata. verifyChain returns the names and sizes of those
+// files, for the caller to verify.
+func (c *check) verifyChain(ctx context.Context, points []Point) (metadataFiles []*backuppb.Pack, _ error) {
+	// The newest point must be loaded in any case, because that fails if another store has taken over the backup.
 	newest, err := c.store.loadNewestAsOwner(ctx, c.repo, points, withoutBlocks)
 	if err != nil {
 		return nil, err
 	}
-	if newest != nil && newest.Name() == c.lastPoint.Name() {
+	if newest != nil && newest.Name() == c.lastPoint.Name() { // the usual case, with nothing more to read
 		return newest.Metadata(), nil
 	}
 
-	// Our point is not the newest intact one: it is missing or damaged, or a round has added another meanwhile.
-	own := slices.IndexFunc(points, func(p Point) bool { return p.Name() == c.lastPoint.Name() })
-	if own < 0 {
-		c.Damage = append(c.Damage, fmt.Errorf("%s/%s is %w", c.repo, c.lastPoint.Name(), backend.ErrDamaged))
-		return nil, nil
-	}
-	intact, err := loadChain(ctx, c.repo, points, points[own], withoutBlocks)
-	if errors.Is(err, backend.ErrDamaged) {
-		c.Damage = append(c.Damage, err)
-	} else if err != nil {
+	// Either c.lastPoint is damaged, or a newer point was added during this check.
+	intact, err := c.loadLastPoint(ctx, points)
+	if err != nil || intact == nil {
 		return nil, err
-	}
-	if intact == nil { // even the base is damaged
-		return nil, nil
 	}
 	return intact.Metadata(), nil
 }
 
-// sample returns some random packs, and all that the listing lacks.
+// loadLastPoint loads the restore point c.lastPoint with the earlier points on which it builds. A missing or damaged
+// file is no error, but is recorded in c.Damage. The result is then the part before the damage, or nil.
+func (c *check) loadLastPoint(ctx context.Context, listed []Point) (*Loaded, error) {
+	i := slices.IndexFunc(listed, func(p Point) bool { return p.Name() == c.lastPoint.Name() })
+	if i < 0 {
+		c.Damage = append(c.Damage, fmt.Errorf("%s/%s is %w", c.repo, c.lastPoint.Name(), backend.ErrDamaged))
+		return nil, nil
+	}
+
+	intactPart, err := loadChain(ctx, c.repo, listed, listed[i], withoutBlocks)
+	if errors.Is(err, backend.ErrDamaged) {
+		c.Damage = append(c.Damage, err)
+		return intactPart, nil
+	}
+	return intactPart, err
+}
+
+// sample selects the pack files that the check downloads: a random share of c.packs, plus every pack that is absent
+// from the listing of the repository, and therefore probably lost.
 func (c *check) sample(listed backend.Files) (sample []*backuppb.Pack) {
 	sampleSize := max(len(c.packs)/checkedShare, leastChecked)
 	for drawn, i := range rand.Perm(len(c.packs)) {

@@ -29,51 +29,67 @@ func (e *AmbiguousError) Error() string { return e.Reason }
 var ErrNoSuchPoint = errors.New("the backup has no such restore point")
 
 // Choose loads the restore point that matches the user's wish, and returns warnings about the choice. If that point is
-// damaged, Choose falls back to an earlier one, unless the wish names the point. all is the result of Points.
-func Choose(ctx context.Context, repo *backend.Backend, all []Point, wish Wish) (_ *Loaded, warnings []error, _ error) {
+// damaged, Choose falls back to an earlier one, unless the wish names the point. listed is the result of Points.
+func Choose(ctx context.Context, repo *backend.Backend, listed []Point,
+	wish Wish) (_ *Loaded, warnings []error, _ error) {
 	if wish.Name != "" {
-		point, err := loadNamed(ctx, repo, all, wish.Name)
+		point, err := loadNamed(ctx, repo, listed, wish.Name)
 		return point, nil, err
 	}
 
-	// Set aside the files that are named like restore points, but cannot be read.
-	points, unreadable, err := Genuine(ctx, repo, all)
+	readable, unreadable, err := SeparateUnreadable(ctx, repo, listed)
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(points) == 0 {
+	if len(readable) == 0 {
 		return nil, nil, noPointError(slices.Collect(maps.Values(unreadable)))
 	}
+	bestMatch, warnings, err := chooseByTime(ctx, repo, readable, wish.At)
+	if err != nil {
+		return nil, nil, err
+	}
+	loaded, damage, err := loadOrFallBack(ctx, repo, readable, bestMatch)
+	if err != nil {
+		return nil, nil, err
+	}
 
-	// A store and its restored copies may share the backup, so the choice depends on whose points replace whose.
+	// Tell the user about each damaged file that may have cost them a better restore point.
+	for _, point := range listed {
+		if unreadable[point] != nil && wish.mightPrefer(point, bestMatch) {
+			damage = append(damage, unreadable[point])
+		}
+	}
+	for _, cause := range damage {
+		warnings = append(warnings, fmt.Errorf("newer restore points are skipped, because %w", cause))
+	}
+	return loaded, warnings, nil
+}
+
+// chooseByTime returns the last restore point at or before limit, or the last of all if limit is zero.
+func chooseByTime(ctx context.Context, repo *backend.Backend, points []Point,
+	limit time.Time) (_ Point, warnings []error, _ error) {
+	// A store and its restored copies may share the backup. Their clocks can be wrong, so also read what the points
+	// record about the order in which they were written.
 	order, err := readSuccession(ctx, repo, points)
 	if err != nil {
-		return nil, nil, err
+		return Point{}, nil, err
 	}
-	chosen, warnings, err := chooseUpTo(points, order, wish.At)
-	if err != nil {
-		return nil, nil, err
-	}
+	return chooseUpTo(points, order, limit)
+}
 
-	// Load the chosen point or, if it is damaged, the newest intact point before it.
-	upToChosen := points[:slices.Index(points, chosen)+1]
-	loaded, readErrs, err := Newest(ctx, repo, upToChosen)
+// loadOrFallBack loads the target restore point or, if that is damaged, the last intact point before it in points.
+// damage holds the reasons for falling back.
+func loadOrFallBack(ctx context.Context, repo *backend.Backend, points []Point,
+	target Point) (_ *Loaded, damage []error, _ error) {
+	upToTarget := points[:slices.Index(points, target)+1]
+	loaded, damage, err := Newest(ctx, repo, upToTarget)
 	if err != nil {
 		return nil, nil, err
 	}
 	if loaded == nil {
-		return nil, nil, noPointError(readErrs)
+		return nil, nil, noPointError(damage)
 	}
-
-	for _, point := range all {
-		if unreadable[point] != nil && wish.mightPrefer(point, chosen) {
-			readErrs = append(readErrs, unreadable[point])
-		}
-	}
-	for _, readErr := range readErrs {
-		warnings = append(warnings, fmt.Errorf("newer restore points are skipped, because %w", readErr))
-	}
-	return loaded, warnings, nil
+	return loaded, damage, nil
 }
 
 // noPointError explains why no restore point was found: with the first read error, or else with ErrNoSuchPoint.
@@ -115,63 +131,101 @@ func loadNamed(ctx context.Context, repo *backend.Backend, all []Point, name str
 
 // chooseUpTo returns the last restore point at or before limit. A zero limit means no limit.
 //
-// Several points can be "the last" if a clock was wrong, or if a store and its restored copy have both written to the
-// backup, each its own series of points (a lineage). Then the result is usually an AmbiguousError.
+// Several points can claim to be the last, for two reasons: a clock was wrong, or a store and its restored copy have
+// both written to the backup. The user must then pick one, so the result is an AmbiguousError.
 func chooseUpTo(points []Point, order succession, limit time.Time) (_ Point, warnings []error, _ error) {
 	if slices.ContainsFunc(points, Point.InFuture) {
 		warnings = append(warnings, errors.New(
 			"some restore points have a date in the future, so a clock is or was wrong"))
 	}
 
-	candidates, youngestLineage := candidatesUpTo(points, order, limit)
-	if len(candidates) == 0 {
+	candidates := candidatesUpTo(points, order, limit)
+	switch {
+	case len(candidates) == 0:
 		return Point{}, nil, ErrNoSuchPoint
-	}
-	if len(candidates) == 1 {
+	case len(candidates) == 1:
 		return candidates[0], warnings, nil
-	}
-
-	// The first two candidates show the cause. If they are known to have been written one after the other, correct
-	// dates would have left only one of them.
-	writtenInSequence := sameLineage(candidates[0], candidates[1]) || order.supersedes(candidates[0], candidates[1])
-	if writtenInSequence {
+	case order.blamesClock(candidates):
 		return Point{}, nil, &AmbiguousError{"a clock was wrong, so several restore points fit that time", candidates}
 	}
 
-	// Two stores have written. A requested time still identifies one point if they took turns: the copy wrote alone for
-	// a while, and then the original carried on.
-	if len(candidates) == 2 && !limit.IsZero() {
-		ofCopy := candidates[0] // the younger lineage comes first
-		ofOriginal := candidates[1]
-		if ofOriginal.Time.After(ofCopy.Time) && wroteAlone(youngestLineage, points) {
-			return ofOriginal, append(warnings, fmt.Errorf("this restore point is of the original store. "+
-				"A restored copy had written to the backup before, up to restore point %s", ofCopy.ShortName())), nil
-		}
+	// Two stores have written. If the copy was only a rehearsal of a restore, which had ended by the requested time,
+	// the user must mean the original.
+	if ofOriginal, ofCopy, ok := findEndedRehearsal(candidates, points, limit); ok {
+		return ofOriginal, append(warnings, fmt.Errorf("this restore point is of the original store. "+
+			"A restored copy had written to the backup before, up to restore point %s", ofCopy.ShortName())), nil
 	}
 	return Point{}, nil, &AmbiguousError{"a store and its restored copy have both continued this backup", candidates}
 }
 
+// blamesClock reports whether several restore points fit one time because a clock was wrong, rather than because two
+// stores wrote side by side. The clock is to blame if the points belong to a single history: they are from the same
+// store, or one's store has replaced the other's. The user is given only one reason, so one pair is examined.
+func (s succession) blamesClock(candidates []Point) bool {
+	return sameLineage(candidates[0], candidates[1]) || s.supersedes(candidates[0], candidates[1])
+}
+
+// findEndedRehearsal recognizes this course of events before the time limit: a store paused, a restored copy wrote to
+// the backup alone for a while, and then the original store carried on.
+//
+// candidates holds each store's last restore point up to limit, beginning with the most recently restored store. all
+// holds every point in the backup. If ok is true, the results are the candidates of the two stores.
+func findEndedRehearsal(candidates, all []Point, limit time.Time) (ofOriginal, ofCopy Point, ok bool) {
+	// The test relies on dates, so it applies only if the user has chosen by date too.
+	if limit.IsZero() || len(candidates) != 2 {
+		return Point{}, Point{}, false
+	}
+	ofCopy = candidates[0]
+	ofOriginal = candidates[1]
+
+	allOfCopy := youngestLineageUpTo(all, limit)
+	originalCarriedOn := ofOriginal.Time.After(ofCopy.Time)
+	return ofOriginal, ofCopy, originalCarriedOn && wroteAlone(allOfCopy, all)
+}
+
 // candidatesUpTo returns the restore points that a user may mean by "the last point up to limit".
 //
-// Each restore of the store begins a new series of points (a lineage), which supersedes the points that exist by then.
-// Every lineage contributes its last points up to limit, unless the youngest lineage supersedes them. The candidates of
-// younger lineages come first. youngest is the youngest lineage that has a point up to limit.
-func candidatesUpTo(points []Point, order succession, limit time.Time) (candidates, youngest []Point) {
-	for _, lineage := range slices.Backward(lineages(points)) {
+// A store and its restored copies can share a backup, each with its own series of points (a lineage). Every lineage has
+// its own last point. But normally the youngest store has replaced the others, so that only its point remains.
+func candidatesUpTo(points []Point, order succession, limit time.Time) (candidates []Point) {
+	youngest := youngestLineageUpTo(points, limit)
+	if youngest == nil {
+		return nil
+	}
+	for _, lineage := range slices.Backward(lineages(points)) { // the candidates of younger stores come first
 		for _, point := range lastUpTo(lineage, limit) {
-			if youngest == nil {
-				youngest = lineage
-			}
-			superseded := order.supersedes(youngest[0], point)
-			// By the dates, the youngest lineage began before the limit, and this lineage went on after the limit. If
-			// those later points are superseded too, the true order was the reverse, so the dates rule nothing out.
-			clockWasWrong := order.supersedesAnyAfter(youngest[0], lineage, point)
-			if !superseded || clockWasWrong {
+			if !order.rulesOut(youngest[0], point, lineage) { // any of its points can represent the youngest store
 				candidates = append(candidates, point)
 			}
 		}
 	}
-	return candidates, youngest
+	return candidates
+}
+
+// youngestLineageUpTo returns all restore points of the most recently restored store that has a point up to limit, or
+// nil if there is no such store.
+func youngestLineageUpTo(points []Point, limit time.Time) []Point {
+	for _, lineage := range slices.Backward(lineages(points)) { // one lineage per store
+		if len(lastUpTo(lineage, limit)) > 0 {
+			return lineage
+		}
+	}
+	return nil
+}
+
+// rulesOut reports whether the restore point old is certainly not the last one before a requested time, because a
+// restored copy of its store had taken over by then. ofCopy is any point of that copy, and oldLineage holds all points
+// of the old store.
+func (s succession) rulesOut(ofCopy, old Point, oldLineage []Point) bool {
+	if !s.supersedes(ofCopy, old) { // old did not exist yet when the copy was restored
+		return false
+	}
+
+	// Only the copy's clock says that it took over before the requested time. Suppose that the user asks for 10:00, and
+	// the copy has a point dated 9:30. If the copy was restored only after the old store's next point, dated 11:00, one
+	// of the two clocks was wrong, and we cannot tell which.
+	clocksDisagree := s.supersedesAnyAfter(ofCopy, oldLineage, old)
+	return !clocksDisagree
 }
 
 // supersedesAnyAfter reports whether young supersedes any of the restore points that follow old in oldLineage. Points

@@ -67,7 +67,7 @@ func newDatanode(ctx context.Context, repo *backend.Backend, catalog *Catalog, c
 // wait blocks until the datanode's context is done and all downloads have finished.
 func (d *datanode) wait() {
 	<-d.ctx.Done()
-	d.mu.Lock()
+	d.mu.Lock() // downloads start under this lock, so none can slip past Wait
 	defer d.mu.Unlock()
 	d.downloads.Wait()
 }
@@ -192,6 +192,9 @@ func (d *datanode) isReadSequentially(stored storedPiece, packOffset uint64) boo
 
 // precedingSegment returns the segment (the unit of download) that a scan of a container reads just before the segment
 // at packOffset. A container is stored as a list of runs, each a contiguous byte range of some pack file.
+//
+// The very first segment of a container has no predecessor, and gets the last segment of its own run. That inaccuracy
+// is harmless, because the result only serves to guess whether prefetching will pay off.
 func precedingSegment(stored storedPiece, packOffset uint64) segmentID {
 	current := segmentAt(stored.pack, packOffset)
 	firstOfRun := segmentAt(stored.pack, stored.runs[stored.runIndex].Offset)
@@ -199,9 +202,9 @@ func precedingSegment(stored storedPiece, packOffset uint64) segmentID {
 		return segmentID{current.pack, current.number - 1}
 	}
 
-	// The scan comes from the end of the previous run. Nothing precedes the first run, so its own end stands in.
-	previous := stored.runs[max(stored.runIndex-1, 0)]
-	return segmentAt(previous.pack, previous.Offset+previous.Size-1)
+	previousRun := stored.runs[max(stored.runIndex-1, 0)]
+	lastByte := previousRun.Offset + previousRun.Size - 1
+	return segmentAt(previousRun.pack, lastByte)
 }
 
 // readAhead starts to download the data that a sequential reader of a container will need next. The reader is now at
@@ -247,7 +250,7 @@ func (d *datanode) segment(id segmentID) *segment {
 	}
 
 	seg := &segment{done: make(chan struct{})}
-	if seg.err = d.ctx.Err(); seg.err != nil {
+	if seg.err = d.ctx.Err(); seg.err != nil { // the datanode is closing, and starts no more downloads
 		close(seg.done)
 		return seg
 	}

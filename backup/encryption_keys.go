@@ -32,15 +32,15 @@ type Keyring interface {
 // CompareKeys fails if a running gateway has a key of server-side encryption that the backup would not get. It returns
 // the number of running gateways.
 func (s Store) CompareKeys(ctx context.Context) (gateways int, _ error) {
-	return s.compareFirstKeys(ctx, math.MaxInt)
+	return s.checkHasGatewayKeys(ctx, math.MaxInt)
 }
 
-// compareFirstKeys fails if a running gateway has an encryption key that is missing from s.Keyring, the keys that are
-// saved with the backup. It returns the number of running gateways.
+// checkHasGatewayKeys fails if a running gateway has an encryption key that is missing from s.Keyring, the keys that
+// are saved with the backup. It returns the number of running gateways.
 //
 // Only the first keysPerGateway keys of each gateway are compared. That lets a caller ask about just the first key,
 // with which a gateway encrypts new objects.
-func (s Store) compareFirstKeys(ctx context.Context, keysPerGateway int) (gateways int, _ error) {
+func (s Store) checkHasGatewayKeys(ctx context.Context, keysPerGateway int) (gateways int, _ error) {
 	state, err := s.Client.BackupState(ctx, &ompb.GetBackupState{WantGateways: true})
 	if err != nil {
 		return 0, err
@@ -95,7 +95,10 @@ type keySearch struct {
 }
 
 // checkKeys fails if the backup lacks an encryption key that an existing object needs, or that a gateway would use for
-// a new object. current is the chain of restore points that is being written.
+// a new object.
+//
+// current identifies the last full backup and its increments. While it stays the same, objects that an earlier call has
+// tested are skipped.
 func (s *Service) checkKeys(ctx context.Context, current chain) error {
 	if time.Now().Before(s.keys.retryAt) { // a recent search has found a key missing, and that result still stands
 		return s.keys.missing
@@ -103,10 +106,14 @@ func (s *Service) checkKeys(ctx context.Context, current chain) error {
 	if err := s.searchForMissingKeys(ctx, current); err != nil {
 		return err
 	}
+	return s.store.checkHasKeysForNewObjects(ctx)
+}
 
-	// A gateway encrypts new objects with its first key. Its other keys may differ while a key is being changed.
-	const keysPerGateway = 1
-	_, err := s.store.compareFirstKeys(ctx, keysPerGateway)
+// checkHasKeysForNewObjects fails if a running gateway encrypts new objects with a key that the backup lacks.
+func (s Store) checkHasKeysForNewObjects(ctx context.Context) error {
+	// A gateway encrypts with the first key of its list. The rest of the list may differ from ours during a rotation.
+	const onlyFirstKey = 1
+	_, err := s.checkHasGatewayKeys(ctx, onlyFirstKey)
 	return err
 }
 

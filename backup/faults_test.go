@@ -90,7 +90,7 @@ func TestRestoreReadsNothingFromAfterTheAttack(t *testing.T) {
 	must(t, f.round(2))
 	attack, name := time.Now().Add(time.Hour), f.newest().Packs()[1].Name
 	f.files[name] = memoryFile{content: f.files[name].content, stored: attack.Add(time.Second)}
-	s := &Service{finishing: t.Context(), cfg: f.cfg}
+	s := &Service{untilShutdown: t.Context(), cfg: f.cfg}
 	d, err := s.openPoint(t.Context(), &ompb.RestoreInfo{Point: f.w.Last().Name(), AttackedNs: attack.UnixNano()})
 	must(t, err)
 	must(t, restoreBlock(d, 1))
@@ -101,7 +101,7 @@ func TestRestoreReadsNothingFromAfterTheAttack(t *testing.T) {
 func TestNoPointReliesOnAPackThatARestoreFoundDamaged(t *testing.T) {
 	f := newFixture(t)
 	must(t, f.round(1, 2))
-	s := &Service{finishing: t.Context(), cfg: f.cfg, completeUpTo: time.Now()}
+	s := &Service{untilShutdown: t.Context(), cfg: f.cfg, completeUpTo: time.Now()}
 	s.writer.Store(f.w)
 	f.damage(f.newest().Packs()[0].Name)
 	f.lost, f.lacking = 1, true

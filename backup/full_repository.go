@@ -15,52 +15,55 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 )
 
-// needs holds the files that restore points need. It is kept while rounds fail, so that each point is read once.
-type needs struct {
+// referencedFiles holds the files that restore points need. It is kept while rounds fail, so that each point is read
+// once.
+type referencedFiles struct {
 	pointsRead        map[string]bool
 	files             map[string]bool
 	damagedChainStart stamp // a point of this chain cannot be read, and may need any file that is not of a later chain
 }
 
-func (n *needs) includes(name string) bool {
-	return n.files[name] || stampIn(name) <= n.damagedChainStart
+// includes reports whether a restore point refers to the named file, or a damaged point might do so.
+func (r *referencedFiles) includes(name string) bool {
+	return r.files[name] || stampIn(name) <= r.damagedChainStart
 }
 
-// update reads the restore points that n has not seen yet, and records which files they need. Another writer may add
-// points meanwhile, so update repeats until a listing shows no new point.
-func (n *needs) update(ctx context.Context, repo *backend.Backend) error {
+// update reads the restore points that r has not seen yet, and records which files they refer to. Another writer may
+// add points meanwhile, so update repeats until a listing shows no new point.
+func (r *referencedFiles) update(ctx context.Context, repo *backend.Backend) error {
 	for {
 		points, err := Points(ctx, repo)
 		if err != nil {
 			return err
 		}
-		unread := slices.DeleteFunc(points, func(p Point) bool { return n.pointsRead[p.Name()] })
+		unread := slices.DeleteFunc(points, func(p Point) bool { return r.pointsRead[p.Name()] })
 		if len(unread) == 0 {
 			return nil
 		}
 		for _, point := range unread {
-			if err := n.addPoint(ctx, repo, point); err != nil {
+			if err := r.addPoint(ctx, repo, point); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// addPoint reads a restore point, and records which files it needs.
-func (n *needs) addPoint(ctx context.Context, repo *backend.Backend, point Point) error {
+// addPoint reads a restore point, and records the files that it refers to, so that they are not deleted.
+func (r *referencedFiles) addPoint(ctx context.Context, repo *backend.Backend, point Point) error {
 	content, err := readPoint(ctx, repo, point.Name(), point.size, withoutBlocks)
-	if errors.Is(err, backend.ErrDamaged) {
-		// The point's files are unknown. To be safe, needs.includes will assume every file that was written for this
-		// chain of points or for an earlier chain.
-		n.damagedChainStart = max(n.damagedChainStart, point.chain.start)
-	} else if err != nil {
+	switch {
+	case errors.Is(err, backend.ErrDamaged):
+		// The point could refer to any file of its own chain (a full backup with its increments) or of an older chain.
+		// To be safe, all files up to damagedChainStart count as referenced.
+		r.damagedChainStart = max(r.damagedChainStart, point.chain.start)
+	case err != nil:
 		return err
+	default:
+		for _, file := range slices.Concat(content.GetPacks(), content.GetMetadata()) {
+			r.files[file.Name] = true
+		}
 	}
-
-	for _, file := range slices.Concat(content.GetPacks(), content.GetMetadata()) {
-		n.files[file.Name] = true
-	}
-	n.pointsRead[point.Name()] = true
+	r.pointsRead[point.Name()] = true
 	return nil
 }
 
@@ -89,37 +92,48 @@ func (w *Writer) freeUnneeded(ctx context.Context) (freed bool, err error) {
 	return freed, nil
 }
 
-// findOrphanedPacks returns the pack files that no restore point refers to, and that are not worth keeping for the next
-// restore point.
+// findOrphanedPacks returns the pack files that can be deleted. It lists all packs, and spares two kinds: those that
+// the next restore point can reuse, and those to which an existing point refers.
 func (w *Writer) findOrphanedPacks(ctx context.Context) (backend.Files, error) {
+	// List the packs before reading the points, so that a point that another Writer adds in between keeps its packs.
 	candidates, err := w.repo.List(ctx, packsFolder)
 	if err != nil {
 		return nil, err
 	}
-	if err := w.excludeUsefulPacks(ctx, candidates); err != nil {
+	if err := w.spareReusablePacks(ctx, candidates); err != nil {
 		return nil, err
 	}
-
-	// Collect the files that the restore points need. This must follow the listing of the packs, so that a point that
-	// another Writer has added in between keeps its packs.
-	if w.needs == nil {
-		w.needs = &needs{pointsRead: map[string]bool{}, files: map[string]bool{}}
-	}
-	if err := w.needs.update(ctx, w.repo); err != nil {
+	if err := w.spareReferencedPacks(ctx, candidates); err != nil {
 		return nil, err
 	}
-	hasLastPoint := !w.lastPoint.Time.IsZero()
-	if hasLastPoint && !w.needs.pointsRead[w.lastPoint.Name()] {
-		return nil, errUnlisted // a listing that omits our own point may omit others too
-	}
-
-	maps.DeleteFunc(candidates, func(name string, _ []int64) bool { return w.needs.includes(name) })
 	return candidates, nil
 }
 
-// excludeUsefulPacks asks om which blocks are waiting to be backed up. It takes the packs that consist mostly of such
-// blocks out of deletionCandidates, because deleting them would only mean uploading the blocks again.
-func (w *Writer) excludeUsefulPacks(ctx context.Context, deletionCandidates backend.Files) error {
+// spareReferencedPacks takes the files to which any restore point refers out of deletionCandidates.
+func (w *Writer) spareReferencedPacks(ctx context.Context, deletionCandidates backend.Files) error {
+	if w.referencedFiles == nil { // kept between calls, so that each point is read only once
+		w.referencedFiles = &referencedFiles{pointsRead: map[string]bool{}, files: map[string]bool{}}
+	}
+	referenced := w.referencedFiles
+	if err := referenced.update(ctx, w.repo); err != nil {
+		return err
+	}
+
+	// If the repository has not even listed our own last point, it may have omitted others. No deletion is safe then.
+	hasLastPoint := !w.lastPoint.Time.IsZero()
+	if hasLastPoint && !referenced.pointsRead[w.lastPoint.Name()] {
+		return errUnlisted
+	}
+
+	maps.DeleteFunc(deletionCandidates, func(name string, _ []int64) bool { return referenced.includes(name) })
+	return nil
+}
+
+// spareReusablePacks takes the pack files that the next restore point can reuse out of deletionCandidates.
+//
+// A backup round that fails halfway has already uploaded some packs. If the next point still needs most of the blocks
+// in such a pack, deleting the pack would only mean uploading them again. withChanges supplies that point's blocks.
+func (w *Writer) spareReusablePacks(ctx context.Context, deletionCandidates backend.Files) error {
 	return w.withChanges(ctx, func(_ ombackup.Header, blocks []ombackup.BlockPage, _ io.Reader) error {
 		for pack, liveBytes := range w.catalog.liveBytes(blocks) {
 			if isMostlyLive(pack, liveBytes) {
@@ -130,11 +144,14 @@ func (w *Writer) excludeUsefulPacks(ctx context.Context, deletionCandidates back
 	})
 }
 
-// forgetPacks stops using files that are about to be deleted. The next point is a base, which lists all its packs.
+// forgetPacks stops using pack files that are about to be deleted.
 func (w *Writer) forgetPacks(files backend.Files) {
 	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return files[p.Name] != nil })
-	w.endChain()
+
+	// The count of packs since the last restore point is no longer right. A full point lists all packs, and needs none.
+	w.forceFullPoint()
 	w.newPacks = 0
-	w.packs.Store(new(w.catalog.packs))
-	w.repo.Forget(files)
+
+	w.publishPacks()     // repairs of the store must not read from the files any more
+	w.repo.Forget(files) // otherwise their absence would look like a swapped repository
 }

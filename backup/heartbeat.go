@@ -41,46 +41,58 @@ func (s *Service) startHeartbeats(ctx context.Context) (stop func()) {
 	}
 }
 
-// writeHeartbeats renews the heartbeat file regularly while the backup is late, and removes the file when the backup
-// has caught up. It returns when ctx ends.
+// writeHeartbeats shows in the repository that this store is still running, until ctx ends. Normally the regular
+// restore points show that. So a heartbeat file is kept up only while the next point is overdue.
 func (s *Service) writeHeartbeats(ctx context.Context, current *heartbeat) {
-	// After two silent backup intervals, this store would be presumed stopped. With at most a quarter of an interval as
-	// grace, and another quarter until the next poll, the first heartbeat comes well before that.
-	pollEvery := min(s.cfg.Interval/4, heartbeatEvery/2)
-	grace := pollEvery
-
 	wasFailing := false
-	for ticks.Sleep(ctx, pollEvery) {
-		s.mu.Lock()
-		late := time.Since(s.completeUpTo) > s.cfg.Interval+grace
-		s.mu.Unlock()
-		if !late {
+	for ticks.Sleep(ctx, s.heartbeatPollInterval()) {
+		if !s.isPointOverdue() {
 			current.remove(ctx)
 			continue
 		}
-		w := s.writer.Load() // nil while the repository is not open
-		if w == nil || time.Since(current.written) < heartbeatEvery {
+		w := s.writer.Load()
+		if w == nil { // the repository is not open
+			continue
+		}
+		if time.Since(current.written) < heartbeatEvery {
 			continue
 		}
 
 		err := current.renew(ctx, w.repo)
 		beginsToFail := err != nil && !wasFailing
-		if beginsToFail && ctx.Err() == nil {
+		if beginsToFail && ctx.Err() == nil { // warn once per outage, and not for a cancellation
 			s.log.Warn().Err(err).Msg("could not record in the backup that this store is still running")
 		}
 		wasFailing = err != nil
 	}
 }
 
-// renew writes a heartbeat file with a new name, and then removes the old one.
+// heartbeatPollInterval returns how often to test whether a heartbeat must be written.
+func (s *Service) heartbeatPollInterval() time.Duration {
+	forFirstHeartbeat := s.cfg.Interval / 4 // a store counts as stopped once its restore point is a whole interval late
+	forRenewals := heartbeatEvery / 2       // no renewal is more than half a period late
+	return min(forFirstHeartbeat, forRenewals)
+}
+
+// isPointOverdue reports whether the backup is behind its schedule by more than a short grace period.
+func (s *Service) isPointOverdue() bool {
+	grace := s.heartbeatPollInterval()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.completeUpTo) > s.cfg.Interval+grace
+}
+
+// renew replaces the heartbeat file. The new file gets a new name, because observers only list the folder, and take
+// each name that they have not seen before as a sign of life.
 func (h *heartbeat) renew(ctx context.Context, repo *backend.Backend) error {
-	ctx, cancel := context.WithTimeout(ctx, heartbeatSilence/2)
+	ctx, cancel := context.WithTimeout(ctx, heartbeatSilence/2) // leaves time to retry before we count as stopped
 	defer cancel()
 	name := fmt.Sprintf("%s%s/heartbeat", progressFolder, stampOf(time.Now()))
 	next := heartbeat{repo: repo, name: name, written: time.Now()}
-	err := writePoint(ctx, repo, next.name, &backuppb.Point{IntervalNs: int64(heartbeatEvery)}, time.Time{})
-	if err != nil {
-		next.remove(ctx) // the file may have arrived
+
+	content := &backuppb.Point{IntervalNs: int64(heartbeatEvery)} // all files in this folder must decode as a Point
+	if err := writeProgressFile(ctx, repo, next.name, content); err != nil {
+		next.remove(ctx) // the file may have arrived despite the error
 		return err
 	}
 	h.remove(ctx)
@@ -98,10 +110,10 @@ func (h *heartbeat) remove(ctx context.Context) {
 // progressWatch has the time at which a restored store first saw each progress file, by repository and name.
 type progressWatch map[string]map[string]time.Time
 
-// silenceLeft returns how long to wait until the writer of a repository counts as stopped. A busy writer keeps adding
-// progress files, so the newest one must reach the age heartbeatSilence. A file's age counts from the call that first
-// saw it.
-func (w progressWatch) silenceLeft(ctx context.Context, repo *backend.Backend) (left time.Duration, _ error) {
+// timeUntilAbandoned returns how long to wait until the writer of a repository counts as stopped. A busy writer keeps
+// adding progress files, so the newest one must reach the age heartbeatSilence. A file's age counts from the call that
+// first saw it.
+func (w progressWatch) timeUntilAbandoned(ctx context.Context, repo *backend.Backend) (left time.Duration, _ error) {
 	files, err := repo.List(ctx, progressFolder)
 	if err != nil {
 		return 0, err

@@ -23,9 +23,13 @@ import (
 const inquiryTimeout = time.Minute
 
 // inquiryPollEvery is how often om is asked whether a gateway has answered.
-const inquiryPollEvery = offerEvery / 4
+const inquiryPollEvery = advertiseEvery / 4
 
-func sameLineage(a, b Point) bool { return a.chain.recovery == b.chain.recovery }
+// lineageID identifies the series of restore points (the lineage) that p belongs to. A store begins a new lineage
+// whenever it is restored or its metadata are recovered. The id is om's number for that recovery.
+func (p Point) lineageID() uint64 { return p.chain.recovery }
+
+func sameLineage(a, b Point) bool { return a.lineageID() == b.lineageID() }
 
 // lineages groups sorted restore points by lineage, oldest lineage first.
 func lineages(points []Point) (all [][]Point) {
@@ -39,73 +43,78 @@ func lineages(points []Point) (all [][]Point) {
 	return all
 }
 
-// LastPoints returns the last genuine point of each lineage among some points.
+// LastPoints returns the last readable restore point of each store that has written to the backup. The original store
+// and each restored copy have their own series of points (a lineage).
 func LastPoints(ctx context.Context, repo *backend.Backend, points []Point) (last []Point, _ error) {
-	points, _, err := Genuine(ctx, repo, points)
+	points, _, err := SeparateUnreadable(ctx, repo, points)
 	for _, lineage := range lineages(points) {
 		last = append(last, lineage[len(lineage)-1])
 	}
 	return last, err
 }
 
-// supersededBy returns the Supersedes field for the new restore point next. The field tells a later restore which old
-// points it can pass over.
+// supersededSerials returns the Supersedes field for the new restore point next.
 //
-// Whenever a store is restored, or om's metadata are recovered, the store gets a new recovery number and begins a new
-// series of points (a lineage). The new lineage supersedes the points that exist by then. The result maps the recovery
-// number of each older lineage to the serial number of its last superseded point.
-func (w *Writer) supersededBy(next Point, restored *ompb.RestoreInfo) map[uint64]uint64 {
-	lastSerials := map[uint64]uint64{}
-
-	beganWithRestore := restored != nil && restored.Recovery == next.chain.recovery
+// When a store is restored, or its metadata are recovered, it begins a new series of restore points (a lineage), which
+// replaces the older ones. The field records how far each older lineage had come by then: it maps the id of the lineage
+// to the serial number of its last point.
+func (w *Writer) supersededSerials(next Point, restored *ompb.RestoreInfo) map[uint64]uint64 {
+	beganWithRestore := restored != nil && restored.Recovery == next.lineageID()
 	if beganWithRestore { // the restore has recorded where each lineage ended
-		const unknownSize = 0
-		for _, name := range restored.LastPoints {
-			if last, ok := parsePoint(name, unknownSize); ok {
-				lastSerials[last.chain.recovery] = last.serial
-			}
-		}
-		return lastSerials
+		return serialsByLineage(restored.LastPoints)
 	}
 
-	// Inherit the field from the previous point. If om was recovered since, that point is now superseded too.
+	// Otherwise inherit the field from the previous point.
+	lastSerials := map[uint64]uint64{}
 	maps.Copy(lastSerials, w.supersedes)
-	if !sameLineage(w.lastPoint, next) {
-		lastSerials[w.lastPoint.chain.recovery] = w.lastPoint.serial
+	if !sameLineage(w.lastPoint, next) { // a recovery has just ended the lineage of that point
+		lastSerials[w.lastPoint.lineageID()] = w.lastPoint.serial
 	}
 	return lastSerials
 }
 
-// succession has backuppb.Point.Supersedes for each lineage, by its recovery.
+// serialsByLineage parses the file names of restore points, and maps each point's lineage id to its serial number.
+func serialsByLineage(pointNames []string) map[uint64]uint64 {
+	const unknownSize = 0
+	serials := map[uint64]uint64{}
+	for _, name := range pointNames {
+		if point, ok := parsePoint(name, unknownSize); ok {
+			serials[point.lineageID()] = point.serial
+		}
+	}
+	return serials
+}
+
+// succession says where each lineage took over from the older ones. It maps lineage ids to backuppb.Point.Supersedes.
 type succession map[uint64]map[uint64]uint64
 
-// readSuccession reads which restore points have been superseded by a restore of the store. Each restore begins a new
-// series of points (a lineage), identified by its recovery number. Every point records what its lineage supersedes, so
-// one point per lineage is read.
+// readSuccession finds out where each restored copy of the store took over from its predecessors. points must be sorted
+// as by Points, and must not be empty.
 //
-// points must be a non-empty result of Genuine.
+// Each copy writes its own series of restore points (a lineage). All of them carry the same Supersedes field, which
+// names the last points that existed when the copy was restored. So it is enough to read one point per lineage.
 func readSuccession(ctx context.Context, repo *backend.Backend, points []Point) (succession, error) {
 	order := succession{}
-	for _, lineage := range lineages(points)[1:] { // the oldest lineage has nothing to supersede
+	for _, lineage := range lineages(points)[1:] { // the oldest lineage has no predecessor
 		last := lineage[len(lineage)-1]
 		file, err := readPoint(ctx, repo, last.Name(), last.size, withoutBlocks)
-		// One damaged point must not prevent a restore from the others. Without a file, the lineage supersedes nothing.
-		if err != nil && !errors.Is(err, backend.ErrDamaged) {
+		if err != nil && !errors.Is(err, backend.ErrDamaged) { // one damaged point must not prevent every restore
 			return nil, err
 		}
-		order[last.chain.recovery] = file.GetSupersedes()
+		order[last.lineageID()] = file.GetSupersedes() // nil for a damaged point
 	}
 	return order, nil
 }
 
-// supersedes reports whether the lineage of young began when old had been written.
+// supersedes reports whether the restore point old already existed when the store that wrote young was restored.
 func (s succession) supersedes(young, old Point) bool {
-	serial, known := s[young.chain.recovery][old.chain.recovery]
-	return known && old.serial <= serial
+	lastSerial, known := s[young.lineageID()][old.lineageID()]
+	return known && old.serial <= lastSerial
 }
 
-// noticeSuccessor fails if a restored copy of the store has begun to write to the backup. It usually takes one request.
-func (w *Writer) noticeSuccessor(ctx context.Context) error {
+// checkNotTakenOver fails if a restored copy of the store has begun to write to the backup. It usually takes one
+// request.
+func (w *Writer) checkNotTakenOver(ctx context.Context) error {
 	folders, err := w.repo.Folders(ctx, pointsFolder)
 	if err != nil {
 		return err
@@ -138,7 +147,7 @@ func (w *Writer) noticeSuccessor(ctx context.Context) error {
 // checkOwnsNewestPoint fails if the newest readable restore point in the repository belongs to another store.
 func (w *Writer) checkOwnsNewestPoint(ctx context.Context) error {
 	points, err := Points(ctx, w.repo)
-	if backend.UnlessHidden(err) != nil { // a listing that may be incomplete (ErrHidden) must not stop the backup
+	if backend.IgnoreErrHidden(err) != nil { // a listing that may be incomplete (ErrHidden) must not stop the backup
 		return err
 	}
 	_, err = w.store.loadNewestAsOwner(ctx, w.repo, points, withoutBlocks) // called only for its test of the owner
@@ -178,7 +187,7 @@ func CheckOriginalStopped(ctx context.Context, c *client.Client) error {
 // store is not paused.
 func (s *Service) answerInquiries(ctx context.Context) {
 	progress := progressWatch{}
-	for running := true; running; running = ticks.Sleep(ctx, offerEvery) {
+	for running := true; running; running = ticks.Sleep(ctx, advertiseEvery) {
 		state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{})
 		if err != nil {
 			continue // ask again after the sleep
@@ -202,32 +211,43 @@ func (s *Service) answerInquiries(ctx context.Context) {
 }
 
 // checkOriginalSilent fails unless the original store, from whose backup this store was restored, has stopped writing
-// to the backup.
+// to the backup. Two things must hold: nothing was written since the restore, and that silence has lasted long enough.
 func (s *Service) checkOriginalSilent(ctx context.Context, restored *ompb.RestoreInfo, progress progressWatch) error {
-	source, err := s.openSource(ctx, restored)
+	repo, err := s.openSource(ctx, restored)
 	if err != nil {
 		return err
 	}
-	lastPoints, err := checkUnchangedSinceRestore(ctx, source, restored, progress)
+	lastPoints, err := checkUnchangedSinceRestore(ctx, repo, restored, progress)
 	if err != nil {
 		return err
 	}
-
-	// The source may be only a copy of the backup, while the original writes to this store's future destination.
-	if s.cfg.To != "" && s.cfg.To != s.cfg.From {
-		const create = false
-		destination, err := backend.Open(ctx, s.cfg.BackendOptions(s.cfg.To), create)
-		if err == nil {
-			_, err = checkUnchangedSinceRestore(ctx, destination, restored, progress)
-		}
-		if err != nil && !errors.Is(err, backend.ErrNotThere) { // a destination without a backup has no writer
-			return err
-		}
+	// repo may be a mere copy of the backup, so also look at the repository that our own backups will go to.
+	if err := s.checkDestinationUnchanged(ctx, restored, progress); err != nil {
+		return err
 	}
 
-	// Nothing was added since the restore, and this service began after the restore.
+	// This service was started after the restore, so the silence has lasted at least as long as the service has run.
 	silentFor := time.Since(s.began)
-	return checkWritersStopped(ctx, source, lastPoints, silentFor)
+	return checkWritersStopped(ctx, repo, lastPoints, silentFor)
+}
+
+// checkDestinationUnchanged fails if, since this store was restored, another store has written to cfg.To, the
+// repository for this store's future backups. The caller has checked cfg.From, the repository that was restored.
+func (s *Service) checkDestinationUnchanged(ctx context.Context, restored *ompb.RestoreInfo,
+	progress progressWatch) error {
+	if s.cfg.To == "" || s.cfg.To == s.cfg.From { // there is no second repository
+		return nil
+	}
+
+	const create = false
+	destination, err := backend.Open(ctx, s.cfg.BackendOptions(s.cfg.To), create)
+	if err == nil {
+		_, err = checkUnchangedSinceRestore(ctx, destination, restored, progress)
+	}
+	if errors.Is(err, backend.ErrNotThere) { // a repository without a backup has no writer
+		return nil
+	}
+	return err
 }
 
 // checkUnchangedSinceRestore fails if the original store, from whose backup this store was restored, has added a
@@ -235,34 +255,45 @@ func (s *Service) checkOriginalSilent(ctx context.Context, restored *ompb.Restor
 // of each store that has written to repo.
 func checkUnchangedSinceRestore(ctx context.Context, repo *backend.Backend, restored *ompb.RestoreInfo,
 	progress progressWatch) ([]Point, error) {
-	// A writer keeps adding progress files while it works on a point, and removes them when the point is written. Look
-	// at these files first, so that a point that is finished right now shows in one of the two listings.
-	remainingWait, err := progress.silenceLeft(ctx, repo)
+	// An unfinished point shows as progress files, which vanish when the point is written. Look for these files first,
+	// or a point that is finished between our two looks would escape both.
+	remainingWait, err := progress.timeUntilAbandoned(ctx, repo)
 	if err != nil {
 		return nil, err
 	}
-	points, err := Points(ctx, repo)
+	lastPoints, err := checkNoNewPoints(ctx, repo, restored.LastPoints)
+	if err != nil {
+		return nil, err // takes precedence, because waiting would not help
+	}
+
+	if remainingWait > 0 { // a progress file is too recent to count as abandoned
+		return nil, fmt.Errorf("the original has begun another restore point in %s, so it may still write: "+
+			"stop the original, and try again in %s", repo, nextWholeSecond(remainingWait))
+	}
+	return lastPoints, nil
+}
+
+// checkNoNewPoints returns the last restore point of each store that has written to repo. It fails if one of them is
+// not in lastAtRestore, the names of the points that were the last ones when this store was restored.
+func checkNoNewPoints(ctx context.Context, repo *backend.Backend, lastAtRestore []string) ([]Point, error) {
+	all, err := Points(ctx, repo)
 	if err != nil {
 		return nil, err
 	}
-	lastPoints, err := LastPoints(ctx, repo, points)
+	lastNow, err := LastPoints(ctx, repo, all)
 	if err != nil {
 		return nil, err
 	}
 
-	for _, point := range lastPoints {
-		if !slices.Contains(restored.LastPoints, point.Name()) {
+	for _, point := range lastNow {
+		if !slices.Contains(lastAtRestore, point.Name()) {
 			return nil, fmt.Errorf("it seems that the original has added restore points since the restore, because "+
 				"%s ends with another restore point, of %s: "+
 				"stop the original, and restore from there to get its changes",
 				repo, point.Time.Format(time.RFC3339))
 		}
 	}
-	if remainingWait > 0 { // a progress file is too recent to count as abandoned
-		return nil, fmt.Errorf("the original has begun another restore point in %s, so it may still write: "+
-			"stop the original, and try again in %s", repo, nextWholeSecond(remainingWait))
-	}
-	return lastPoints, nil
+	return lastNow, nil
 }
 
 // nextWholeSecond rounds a waiting time up, so that a user who waits that long is not too early.

@@ -31,30 +31,30 @@ func (w *Writer) allInUse(ctx context.Context, pieces []wanted) bool {
 	})
 }
 
-// retryLost tests a random sample of the data that the backup has left out because the store could not read them. If a
-// sample has since been deleted or become readable, retryLost ends the chain of incremental restore points. The next
-// point then goes through all blocks again, and so has a chance to be complete.
-func (w *Writer) retryLost(ctx context.Context) {
+// lostBlocksHaveChanged tests a random sample of the blocks that the backup omits because the store could not read
+// them. It reports whether one of them has since been deleted or become readable. Either way, a new full restore point
+// would lack less data.
+func (w *Writer) lostBlocksHaveChanged(ctx context.Context) bool {
 	for range min(len(w.lost), lostTried) {
 		sample := w.lost[rand.IntN(len(w.lost))]
+
+		// Ask om whether the block is still needed, and where it is stored.
 		inUse, err := w.store.Client.BlockInUse(ctx, sample.container, sample.local)
 		if err != nil {
-			return // the next backup round tries again
+			return false // the next backup round tries again
 		}
 		container, lookupErr := w.store.Client.ReadContainer(ctx, sample.container)
-		if !inUse { // deleted, so it does not matter whether the container was found
-			w.endChain()
-			return
-		}
-		if lookupErr != nil { // still lost
-			continue
-		}
 
-		if err := readPiece(ctx, container, sample, make([]byte, sample.storedSize())); err == nil {
-			w.endChain()
-			return
+		switch {
+		case !inUse:
+			return true // deleted
+		case lookupErr != nil:
+			continue // still lost
+		case readPiece(ctx, container, sample, make([]byte, sample.storedSize())) == nil:
+			return true // readable again
 		}
 	}
+	return false
 }
 
 // checkComplete returns an error if the newest point lacks blocks.

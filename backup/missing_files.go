@@ -17,34 +17,37 @@ import (
 // listedPerRound is how many files a round lists on average at most. S3 charges one request for each thousand.
 const listedPerRound = 5000
 
+// finalListingTimeout is how long a shutdown may spend on listing a large repository.
+const finalListingTimeout = lastRoundTimeout / 3
+
 // errUnlisted means that a file exists, but that a restore would not find it.
 var errUnlisted = errors.New("the repository does not list a file of the newest restore point")
 
 // confirmFiles checks after a backup round that the repository still has the files of the newest restore point, and
-// that no restored copy of this store (a successor) has taken over the backup.
+// that no restored copy of this store has taken over the backup.
 //
-// The full test, examineListing, needs a listing of the whole repository. When that would cost too much, confirmFiles
-// settles for the cheap tests: CheckSame for the most recent files, and noticeSuccessor.
+// A listing of the whole repository answers both questions. When a listing would cost too much, confirmFiles looks only
+// for the most recently written files, and tests for a takeover separately.
 func (w *Writer) confirmFiles(ctx context.Context) error {
-	if err := w.repo.CheckSame(ctx); err != nil {
+	if err := w.repo.CheckEarlierWrites(ctx); err != nil {
 		return err
 	}
 	w.roundsSinceListing++
 	if !w.listingDue() {
-		return w.noticeSuccessor(ctx)
+		return w.checkNotTakenOver(ctx)
 	}
 
 	// A shutdown has little time. Limit the listing of a large repository, or every shutdown would fail.
 	listCtx := ctx
-	isLarge := max(w.listedFiles, len(w.catalog.packs)) > listedPerRound
-	if w.finalRound && isLarge {
+	if w.finalRound && w.isRepositoryLarge() {
 		var cancel context.CancelFunc
-		listCtx, cancel = context.WithTimeout(ctx, lastRoundTimeout/3)
+		listCtx, cancel = context.WithTimeout(ctx, finalListingTimeout)
 		defer cancel()
 	}
 	files, err := w.repo.Inventory(listCtx, w.lastPoint.Name(), packsFolder, pointsFolder)
-	if listCtx.Err() != nil { // out of time, which is an error only if ctx has ended too
-		return cmp.Or(ctx.Err(), w.noticeSuccessor(ctx))
+	if listCtx.Err() != nil { // do without the listing
+		takeoverErr := w.checkNotTakenOver(ctx)
+		return cmp.Or(ctx.Err(), takeoverErr) // our own time limit is no error, but the caller's is
 	}
 	if err != nil {
 		return err
@@ -56,6 +59,16 @@ func (w *Writer) confirmFiles(ctx context.Context) error {
 	return w.examineListing(ctx, files)
 }
 
+// isRepositoryLarge reports whether the repository has too many files to be listed after every backup round.
+func (w *Writer) isRepositoryLarge() bool {
+	// The last listing may be outdated, or there may be none yet. But at least our own pack files exist.
+	fileCount := max(w.listedFiles, len(w.catalog.packs))
+	return fileCount > listedPerRound
+}
+
+// hasListedThisRound reports whether the last successful call of confirmFiles has listed the whole repository.
+func (w *Writer) hasListedThisRound() bool { return w.roundsSinceListing == 0 }
+
 // listingDue reports whether the whole repository should be listed after this backup round. Listings cost money, so
 // each round earns a budget of listedPerRound files. For example, a repository with ten times that many files is listed
 // after every tenth round. The final round before a shutdown always lists.
@@ -66,28 +79,28 @@ func (w *Writer) listingDue() bool {
 
 // examineListing searches a listing of the whole repository for missing files and for signs of other writers.
 func (w *Writer) examineListing(ctx context.Context, files backend.Files) error {
-	// Fail if a restored copy of this store has taken over the backup. Its restore points would sort last, and belong
-	// to another lineage than ours.
+	// If a restored copy of this store has taken over the backup, its restore points sort after ours. File names can be
+	// forged, so they only decide whether a closer look is needed.
 	points := pointsAmong(files)
-	if len(points) > 0 && !sameLineage(points[len(points)-1], w.lastPoint) {
-		if err := w.noticeSuccessor(ctx); err != nil {
+	endsWithOtherStore := len(points) > 0 && !sameLineage(points[len(points)-1], w.lastPoint)
+	if endsWithOtherStore {
+		if err := w.checkNotTakenOver(ctx); err != nil {
 			return err
 		}
 	}
 
-	// Fail if a file of our newest restore point is missing.
-	if err := w.checkListed(ctx, files); err != nil {
+	if err := w.checkNeededFilesListed(ctx, files); err != nil { // a file of our newest point is missing
 		return err
 	}
 
-	// Record the points that others, such as a clone of this machine, have written in the name of this store.
-	return w.noticeRivals(ctx, points)
+	// A clone of this machine would write points in our name. Record them, so that our next point can outrank them.
+	return w.recordRivalPoints(ctx, points)
 }
 
-// checkListed fails if a listing of the repository lacks files that the newest restore point needs:
+// checkNeededFilesListed fails if a listing of the repository lacks files that the newest restore point needs:
 //   - If the files are gone, it returns backend.ErrDamaged, and has the next backup round replace them.
 //   - If the files exist but are not listed, it returns errUnlisted, because a restore would not find them.
-func (w *Writer) checkListed(ctx context.Context, listing backend.Files) error {
+func (w *Writer) checkNeededFilesListed(ctx context.Context, listing backend.Files) error {
 	needed := slices.Concat(w.chainFiles, w.catalog.packs)
 	missing := slices.DeleteFunc(needed, func(file *backuppb.Pack) bool { return listing.Has(file.Name, file.Size) })
 	if len(missing) == 0 {

@@ -68,31 +68,45 @@ func decodePoint(in *bufio.Reader, d detail) (*backuppb.Point, error) {
 	}
 }
 
-// copyField copies one field of a Point in protobuf's encoding: its tag, and a number or a length with so many bytes.
-func copyField(to *bytes.Buffer, in *bufio.Reader) error {
+// copyField copies the next field of an encoded backuppb.Point from in to out. A Point uses only two of protobuf's wire
+// types, and both begin with two varints:
+//
+//	varint: tag, value
+//	bytes:  tag, length, payload
+func copyField(out *bytes.Buffer, in *bufio.Reader) error {
 	tag, err := binary.ReadUvarint(in)
 	if err != nil {
 		return err
 	}
-	value, err := binary.ReadUvarint(in)
+	valueOrLength, err := binary.ReadUvarint(in)
 	if err != nil {
 		return err
 	}
-	to.Write(protowire.AppendVarint(protowire.AppendVarint(nil, tag), value))
-	switch number, kind := protowire.DecodeTag(tag); kind {
+	out.Write(protowire.AppendVarint(protowire.AppendVarint(nil, tag), valueOrLength))
+
+	switch fieldNumber, wireType := protowire.DecodeTag(tag); wireType {
 	case protowire.VarintType:
+		return nil // there is no payload
 	case protowire.BytesType:
-		_, err = io.CopyN(to, in, int64(value))
+		_, err := io.CopyN(out, in, int64(valueOrLength))
+		return err
 	default:
-		err = fmt.Errorf("field %d of the restore point has an unknown type", number)
+		return fmt.Errorf("field %d of the restore point has an unknown type", fieldNumber)
 	}
-	return err
 }
 
-func writePoint(ctx context.Context, repo *backend.Backend, name string, p *backuppb.Point, lock time.Time) error {
-	data, err := proto.MarshalOptions{}.MarshalAppend(backend.Buffer(proto.Size(p)), p)
+// writePoint encodes and uploads a backuppb.Point. Unless lockUntil is zero, nobody can delete the file before then.
+func writePoint(ctx context.Context, repo *backend.Backend, name string, content *backuppb.Point,
+	lockUntil time.Time) error {
+	data, err := proto.MarshalOptions{}.MarshalAppend(backend.Buffer(proto.Size(content)), content)
 	if err != nil {
 		return err
 	}
-	return repo.Write(ctx, name, data, lock)
+	return repo.Write(ctx, name, data, lockUntil)
+}
+
+// writeProgressFile uploads a temporary file. It gets no S3 object lock, because it will soon be deleted.
+func writeProgressFile(ctx context.Context, repo *backend.Backend, name string, content *backuppb.Point) error {
+	var noLock time.Time
+	return writePoint(ctx, repo, name, content, noLock)
 }

@@ -102,15 +102,16 @@ func (p Point) Recovery() time.Time {
 	return time.UnixMicro(int64(p.chain.recovery))
 }
 
-// parsePoint is the inverse of Point.Name. ok is false for the names of other files.
+// parsePoint is the inverse of Point.Name. It parses a name of the form
+// "points/RECOVERY-START-PARENT/NUMBER-SERIAL-TIME". ok is false for the names of other files.
 func parsePoint(name string, size int64) (p Point, ok bool) {
-	var at stamp
-	fields := strings.NewReplacer("/", " ", "-", " ").Replace(strings.TrimPrefix(name, pointsFolder))
-	_, err := fmt.Sscanf(fields, "%d %s %s %d %d %s", &p.chain.recovery, &p.chain.start, &p.chain.parent, &p.number,
-		&p.serial, &at)
-	p.Time = at.time()
+	var timestamp stamp
+	spaceSeparated := strings.NewReplacer("/", " ", "-", " ").Replace(strings.TrimPrefix(name, pointsFolder))
+	_, err := fmt.Sscanf(spaceSeparated, "%d %s %s %d %d %s",
+		&p.chain.recovery, &p.chain.start, &p.chain.parent, &p.number, &p.serial, &timestamp)
+	p.Time = timestamp.time()
 	p.size = size
-	return p, err == nil && p.Name() == name
+	return p, err == nil && p.Name() == name // the round trip rejects the near misses that Sscanf accepts
 }
 
 // Points lists the restore points of a backup, newest last. The points of a restored store come after all points of its
@@ -136,41 +137,44 @@ func pointsAmong(files backend.Files) (points []Point) {
 // smallest size keeps that first read cheap.
 func sizeHint(versionSizes []int64) int64 { return slices.Min(versionSizes) }
 
-// Genuine filters out the files that are named like restore points, but cannot be read or decrypted. Such a file is
-// damaged, or was added by somebody without the password. junk holds the error for each such file.
+// SeparateUnreadable removes from a listing of restore points the files that cannot be read or decrypted, and returns
+// their errors separately. Such a file is damaged, or was forged by somebody without the password.
 //
-// To save requests, Genuine reads only the files that suspectPoints selects.
-func Genuine(ctx context.Context, repo *backend.Backend, points []Point) (_ []Point, junk map[Point]error, _ error) {
-	points = slices.Clone(points)
-	junk = map[Point]error{}
+// To save requests, not every file is read. Points are numbered consecutively, so a point with a unique number is
+// trusted if the next point exists. possiblyForged selects the others.
+func SeparateUnreadable(ctx context.Context, repo *backend.Backend,
+	listed []Point) (remaining []Point, unreadable map[Point]error, _ error) {
+	remaining = slices.Clone(listed)
+	unreadable = map[Point]error{}
 	tested := map[Point]bool{}
 
-	// Removing a file can make the point before it a suspect, so repeat until no more junk is found.
+	// Once point 5 is removed, it no longer vouches for point 4. So repeat until a pass removes nothing.
 	for {
 		var untested []Point
-		for _, point := range suspectPoints(points) {
+		for _, point := range possiblyForged(remaining) {
 			if !tested[point] {
 				tested[point] = true
 				untested = append(untested, point)
 			}
 		}
-		unreadable, err := findUnreadable(ctx, repo, untested)
+		failures, err := findUnreadable(ctx, repo, untested)
 		if err != nil {
 			return nil, nil, err
 		}
-		if len(unreadable) == 0 {
-			return points, junk, nil
+		if len(failures) == 0 {
+			return remaining, unreadable, nil
 		}
-		maps.Copy(junk, unreadable)
-		points = slices.DeleteFunc(points, func(p Point) bool { return junk[p] != nil })
+		maps.Copy(unreadable, failures)
+		remaining = slices.DeleteFunc(remaining, func(p Point) bool { return unreadable[p] != nil })
 	}
 }
 
-// suspectPoints returns the restore points that must be read to tell whether they are real.
+// possiblyForged returns the entries in a listing of restore points that cannot be trusted without decrypting them.
+// Anybody with write access to the bucket can add a file that is named like a restore point.
 //
-// A writer numbers the points of a chain without gaps. So if there is a point 5, a point 4 was written too, and if only
-// one file has the number 4, that file is trusted. All other files are suspects.
-func suspectPoints(points []Point) (suspects []Point) {
+// The backup numbers the points of a chain (a full backup and its increments) without gaps. So if there is a point 5,
+// the backup has written a point 4 too, and if only one file has the number 4, that file must be the backup's.
+func possiblyForged(points []Point) (suspects []Point) {
 	type position struct {
 		chain  chain
 		number int
@@ -218,12 +222,12 @@ func findUnreadable(ctx context.Context, repo *backend.Backend, points []Point) 
 // Loaded is a point with the files that it consists of.
 type Loaded struct {
 	Point
-	Files []*backuppb.Point // the base first
-	began time.Time         // the time of the base
+	Files    []*backuppb.Point // the base first
+	baseTime time.Time         // the time of the base
 }
 
-// own returns the file of the point itself.
-func (l *Loaded) own() *backuppb.Point { return l.Files[len(l.Files)-1] }
+// lastFile returns the file of the point itself.
+func (l *Loaded) lastFile() *backuppb.Point { return l.Files[len(l.Files)-1] }
 
 // Packs returns the packs that have the blocks of the point.
 func (l *Loaded) Packs() (packs []*backuppb.Pack) {
@@ -246,37 +250,58 @@ func Newest(ctx context.Context, repo *backend.Backend, points []Point) (newest 
 	return loadNewest(ctx, repo, points, withBlocks)
 }
 
-// loadNewest loads the newest intact restore point among the sorted points, or returns nil if there is none. damage
-// says why newer points were skipped.
+// loadNewest loads the newest intact restore point, or returns nil if there is none. points is sorted, oldest first.
+// damage says why newer points were skipped.
 //
-// Points form chains, in which each point builds on the one before. So a chain is intact only up to its first damaged
-// file.
+// A chain is a full backup with its increments, and is intact up to its first damaged file. So the result is the newest
+// point that is the last intact one of its chain.
 func loadNewest(ctx context.Context, repo *backend.Backend, points []Point,
 	level detail) (_ *Loaded, damage []error, _ error) {
-	ends := chainEnds(points)
-	lastIntactOf := map[chain]*Loaded{} // nil for a chain without an intact point
-	for _, point := range slices.Backward(points) {
-		if _, tried := lastIntactOf[point.chain]; !tried {
-			loaded, err := loadChain(ctx, repo, points, ends[point.chain], level)
-			if errors.Is(err, backend.ErrDamaged) {
-				damage = append(damage, err)
-			} else if err != nil {
-				return nil, nil, err
-			}
-			lastIntactOf[point.chain] = loaded
+	chains := chainLoader{
+		repo: repo, points: points, level: level, ends: lastPointPerChain(points), cache: map[chain]*Loaded{},
+	}
+	for _, point := range slices.Backward(points) { // point by point, because the chains of two writers can interleave
+		lastIntact, err := chains.lastIntactPoint(ctx, point.chain)
+		if err != nil {
+			return nil, nil, err
 		}
-
-		// Chains can overlap in time. If this chain is intact only up to an older point, keep walking until that point
-		// comes up, because another chain may have an intact point in between.
-		if lastIntact := lastIntactOf[point.chain]; lastIntact != nil && lastIntact.Point == point {
-			return lastIntact, damage, nil
+		if lastIntact != nil && lastIntact.Point == point {
+			return lastIntact, chains.damage, nil
 		}
 	}
-	return nil, damage, nil
+	return nil, chains.damage, nil
 }
 
-// chainEnds returns the point with the highest number of each chain.
-func chainEnds(points []Point) map[chain]Point {
+// chainLoader loads chains of restore points on demand, each at most once.
+type chainLoader struct {
+	repo   *backend.Backend
+	points []Point
+	level  detail
+	ends   map[chain]Point // the last listed point of each chain
+
+	cache  map[chain]*Loaded // the results of lastIntactPoint, including nil
+	damage []error           // one for each damaged chain
+}
+
+// lastIntactPoint loads a chain of restore points up to its first damaged file, and returns nil if no point is intact.
+// Damage is no error, but is recorded in l.damage.
+func (l *chainLoader) lastIntactPoint(ctx context.Context, id chain) (*Loaded, error) {
+	if cached, ok := l.cache[id]; ok {
+		return cached, nil
+	}
+
+	lastIntact, err := loadChain(ctx, l.repo, l.points, l.ends[id], l.level)
+	if errors.Is(err, backend.ErrDamaged) { // loadChain has still returned the part before the damage
+		l.damage = append(l.damage, err)
+	} else if err != nil {
+		return nil, err
+	}
+	l.cache[id] = lastIntact
+	return lastIntact, nil
+}
+
+// lastPointPerChain returns the point with the highest number of each chain.
+func lastPointPerChain(points []Point) map[chain]Point {
 	ends := map[chain]Point{}
 	for _, p := range points {
 		if end, known := ends[p.chain]; !known || p.number > end.number {
@@ -286,14 +311,14 @@ func chainEnds(points []Point) map[chain]Point {
 	return ends
 }
 
-// loadChain loads the restore point last with all points on which it builds: those of the same chain with the numbers 0
-// to last.number.
+// loadChain loads the target restore point together with the points on which it builds. These form a chain: a full
+// backup with the number 0, followed by increments up to target.number.
 //
-// If one of them is missing or damaged, loadChain returns backend.ErrDamaged together with the last point before the
-// gap, or nil if there is none.
-func loadChain(ctx context.Context, repo *backend.Backend, all []Point, last Point, level detail) (*Loaded, error) {
+// If a missing or damaged file leaves a gap in the chain, loadChain returns backend.ErrDamaged. It then also returns
+// the part before the gap, if there is one, because that part can still be restored.
+func loadChain(ctx context.Context, repo *backend.Backend, all []Point, target Point, level detail) (*Loaded, error) {
 	points := slices.DeleteFunc(slices.Clone(all), func(p Point) bool {
-		return p.chain != last.chain || p.number > last.number
+		return p.chain != target.chain || p.number > target.number
 	})
 	slices.SortStableFunc(points, func(a, b Point) int { return a.number - b.number })
 	files, err := readPoints(ctx, repo, points, level)
@@ -301,27 +326,34 @@ func loadChain(ctx context.Context, repo *backend.Backend, all []Point, last Poi
 		return nil, err
 	}
 
-	// Take one readable file for each number. Anybody with access to the bucket can add a bogus file with the number of
-	// a real point, so an unreadable file matters only if it leaves a gap.
-	loaded := &Loaded{}
-	nextNumber := 0
-	for i, point := range points {
-		if files[i] != nil && point.number == nextNumber {
-			loaded.Point = point
-			loaded.Files = append(loaded.Files, files[i])
-			loaded.began = cmp.Or(loaded.began, point.Time)
-			nextNumber++
-		}
-	}
-	if nextNumber > last.number {
+	loaded := joinUpToGap(points, files)
+	firstMissing := len(loaded.Files)
+	if firstMissing > target.number {
 		return loaded, nil
 	}
 
-	gapErr := fmt.Errorf("%s/%s/%06d-* is %w", repo, path.Dir(last.Name()), nextNumber, backend.ErrDamaged)
-	if nextNumber == 0 {
+	gapErr := fmt.Errorf("%s/%s/%06d-* is %w", repo, path.Dir(target.Name()), firstMissing, backend.ErrDamaged)
+	if firstMissing == 0 {
 		return nil, gapErr
 	}
 	return loaded, gapErr
+}
+
+// joinUpToGap collects the files of the restore points with the numbers 0, 1, 2 and so on, until a number has no
+// readable file. points is sorted by number. files[i] is the content of points[i], or nil if that is unreadable.
+func joinUpToGap(points []Point, files []*backuppb.Point) *Loaded {
+	loaded := &Loaded{}
+	for i, point := range points {
+		// Do not stop at an unreadable file. It may be a forgery, followed by the real file with the same number.
+		nextNumber := len(loaded.Files)
+		if files[i] == nil || point.number != nextNumber {
+			continue
+		}
+		loaded.Point = point
+		loaded.Files = append(loaded.Files, files[i])
+		loaded.baseTime = cmp.Or(loaded.baseTime, point.Time) // keeps the time of point 0
+	}
+	return loaded
 }
 
 // readPoints reads the files of restore points in parallel, and returns them in the same order. A missing or damaged
@@ -333,7 +365,7 @@ func readPoints(ctx context.Context, repo *backend.Backend, points []Point, leve
 	for i, point := range points {
 		group.Go(func() (err error) {
 			files[i], err = readPoint(ctx, repo, point.Name(), point.size, level)
-			if errors.Is(err, backend.ErrDamaged) {
+			if errors.Is(err, backend.ErrDamaged) { // the backend reports a missing file as ErrDamaged too
 				return nil
 			}
 			return err

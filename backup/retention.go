@@ -76,8 +76,8 @@ func noteDeadData(pack *backuppb.Pack, now time.Time, purged bool) {
 // prune deletes the restore points that are no longer needed to cover the retention period, and then the pack files
 // that no remaining point needs. It returns the remaining points and the number of deleted packs.
 //
-// The caller must list packFiles before points. Otherwise the packs of a point that was added in between would seem to
-// belong to no point. prune modifies both listings.
+// points and packFiles are listings of the repository, and prune modifies both. The listing of the points must be the
+// more recent one. Otherwise the packs of a point that was added in between would seem to belong to no point.
 func (c *check) prune(ctx context.Context, points []Point,
 	packFiles backend.Files) (remaining []Point, packs int, _ error) {
 	state, err := c.store.Client.BackupState(ctx, &ompb.GetBackupState{})
@@ -85,18 +85,14 @@ func (c *check) prune(ctx context.Context, points []Point,
 		return points, 0, err
 	}
 
-	// The cutoff is the first point to keep. It is zero, which keeps all points, if the backup is still too young.
-	cutoff, err := c.oldestNeededBase(ctx, points)
+	firstKept, err := c.oldestNeededBase(ctx, points) // zero if the backup is so young that all points are kept
 	if err != nil {
 		return nil, 0, err
 	}
 	// Recent packs stay even if no point refers to them, because their point may still be in the making.
-	keepPacksFrom := cutoff.chain.start
-	if keepPacksFrom == "" {
-		keepPacksFrom = stampOf(time.Now().Add(-c.keep))
-	}
+	keepPacksFrom := c.startOfRetention(firstKept)
 
-	if remaining, err = c.pruneChains(ctx, points, cutoff); err != nil {
+	if remaining, err = c.pruneChains(ctx, points, firstKept); err != nil {
 		return nil, 0, err
 	}
 	unneeded, err := c.unneededPacks(ctx, packFiles, remaining, keepPacksFrom)
@@ -105,6 +101,15 @@ func (c *check) prune(ctx context.Context, points []Point,
 	}
 	packs, err = c.removeFiles(ctx, unneeded)
 	return remaining, packs, err
+}
+
+// startOfRetention returns how far back the backup is kept, as a timestamp in the text form that file names use.
+// firstKept is the oldest restore point that survives pruning, or the zero Point if no point has expired yet.
+func (c *check) startOfRetention(firstKept Point) stamp {
+	if noneExpired := firstKept.chain.start == ""; noneExpired {
+		return stampOf(time.Now().Add(-c.keep))
+	}
+	return firstKept.chain.start
 }
 
 // removeFiles deletes files from the repository in parallel, and returns how many it has deleted. A file under object
@@ -126,54 +131,59 @@ func (c *check) removeFiles(ctx context.Context, files backend.Files) (int, erro
 	return int(count.Load()), err
 }
 
-// unneededPacks reduces candidates, a listing of pack files, to those that may be deleted, and returns it. It spares
-// the packs that the restore points or the Writer use, and all packs dated keepFrom or later.
-//
-// Restore points form chains. A chain uses packs that were written for it, and older packs that it has inherited. The
-// first point of a chain, its base, lists the inherited packs.
+// unneededPacks reduces candidates, a listing of pack files, to those that may be deleted, and returns it. A pack stays
+// if one of the restore points may use it, if the Writer plans to use it, or if it is dated keepFrom or later.
 func (c *check) unneededPacks(ctx context.Context, candidates backend.Files, points []Point,
 	keepFrom stamp) (backend.Files, error) {
-	bases := slices.DeleteFunc(slices.Clone(points), func(p Point) bool { return !p.IsBase() })
-	slices.SortFunc(bases, func(a, b Point) int { return cmp.Compare(a.chain.start, b.chain.start) })
-	if err := c.spareInheritedPacks(ctx, candidates, bases, points); err != nil {
+	if err := c.sparePacksOfPoints(ctx, candidates, points); err != nil {
 		return nil, err
 	}
-
-	for _, pack := range c.packs { // the Writer may use these for its next point
+	for _, pack := range c.packs { // the Writer's packs for its next point
 		delete(candidates, pack.Name)
 	}
-
-	// The packs that were written for the chains are spared by their date: none is older than the oldest chain.
-	if len(bases) > 0 {
-		keepFrom = min(keepFrom, bases[0].chain.start)
-	}
-	maps.DeleteFunc(candidates, func(name string, _ []int64) bool { return stampIn(name) >= keepFrom })
+	sparePacksSince(candidates, keepFrom)
 	return candidates, nil
 }
 
-// spareInheritedPacks takes the old pack files that chains of restore points still use out of the candidates for
-// deletion. bases holds the first point of each chain, which lists those packs. The oldest base comes first.
+// sparePacksSince takes the pack files whose names are dated start or later out of the candidates for deletion.
+func sparePacksSince(candidates backend.Files, start stamp) {
+	maps.DeleteFunc(candidates, func(name string, _ []int64) bool { return stampIn(name) >= start })
+}
+
+// sparePacksOfPoints takes the pack files that the restore points may use out of the candidates for deletion.
 //
-// Invariant: a chain inherits old packs only from the chain before it, its parent. Its other packs were written after
-// the parent began, and the caller spares those. So usually only the oldest base needs to be read.
+// It avoids reading every point. All packs since the oldest full point (a base) are simply spared by their date. An
+// older pack is in use only if a base has inherited it from an earlier backup, and then that base lists it.
+func (c *check) sparePacksOfPoints(ctx context.Context, candidates backend.Files, points []Point) error {
+	bases := slices.DeleteFunc(slices.Clone(points), func(p Point) bool { return !p.IsBase() })
+	if len(bases) == 0 {
+		return nil
+	}
+	slices.SortFunc(bases, func(a, b Point) int { return cmp.Compare(a.chain.start, b.chain.start) })
+
+	sparePacksSince(candidates, bases[0].chain.start)
+	return c.spareInheritedPacks(ctx, candidates, bases, points)
+}
+
+// spareInheritedPacks takes the pack files that full restore points (bases) still use out of the candidates for
+// deletion. bases is sorted, oldest first, and all candidates are older than the first base.
+//
+// Invariant: a base inherits old packs only from the backup that it continues, its parent. So once the parent's packs
+// are spared, the base has none to add, and need not be downloaded.
 func (c *check) spareInheritedPacks(ctx context.Context, candidates backend.Files, bases, allPoints []Point) error {
-	spared := map[stamp]bool{} // the chains that are done, identified by their start
+	spared := map[stamp]bool{} // the bases whose packs are safe; chain.start is the id of a base
 	for _, base := range bases {
 		if spared[base.chain.parent] {
 			spared[base.chain.start] = true
 			continue
 		}
 
-		file, err := readPoint(ctx, c.repo, base.Name(), base.size, withoutBlocks)
-		switch {
-		case errors.Is(err, backend.ErrRefused) && c.hasRelative(ctx, base, allPoints):
-			// The bucket denies access to a base that seems to be real. Access may return, and the base may need any of
-			// the candidates.
-			return fmt.Errorf("no packs are pruned: %w", err)
-		case errors.Is(err, backend.ErrDamaged):
-			continue // a damaged or bogus base cannot be restored, so it needs no packs
-		case err != nil:
+		file, err := c.readBaseForPruning(ctx, base, allPoints)
+		if err != nil {
 			return err
+		}
+		if file == nil { // a damaged or forged base cannot be restored, so it needs no packs
+			continue
 		}
 		for _, pack := range file.Packs {
 			delete(candidates, pack.Name)
@@ -183,16 +193,39 @@ func (c *check) spareInheritedPacks(ctx context.Context, candidates backend.File
 	return nil
 }
 
-// hasRelative guesses whether an unreadable restore point, base, is real rather than a file that a stranger has added.
-// The evidence is a related point that decrypts. A wrong "yes" lasts only until that point expires.
+// readBaseForPruning reads a full restore point (a base) to learn which pack files must be kept. It returns nil if the
+// base is damaged or forged. It fails if the base may become readable again, because no pack can be deleted safely
+// then.
+func (c *check) readBaseForPruning(ctx context.Context, base Point, allPoints []Point) (*backuppb.Point, error) {
+	file, err := readPoint(ctx, c.repo, base.Name(), base.size, withoutBlocks)
+	switch {
+	case errors.Is(err, backend.ErrRefused): // the bucket denies access to this file
+		if c.seemsAuthentic(ctx, base, allPoints) { // access may return
+			return nil, fmt.Errorf("no packs are pruned: %w", err)
+		}
+		return nil, nil // a stranger's file must not block pruning
+	case errors.Is(err, backend.ErrDamaged):
+		return nil, nil
+	default:
+		return file, err
+	}
+}
+
+// seemsAuthentic guesses whether an unreadable restore point, base, was written by the backup rather than forged by a
+// stranger. The evidence is a related point that decrypts. A forger can fake the relation, but only until that related
+// point expires.
 //
-// Points form chains. A chain is identified by its start time, and names the chain before it as its parent.
-func (c *check) hasRelative(ctx context.Context, base Point, points []Point) bool {
+// A chain is a full point (a base) with its increments. It is identified by its start time, and names the chain before
+// it as its parent.
+func (c *check) seemsAuthentic(ctx context.Context, base Point, points []Point) bool {
 	return slices.ContainsFunc(points, func(other Point) bool {
-		isDescendant := other.chain == base.chain || other.chain.parent == base.chain.start
+		inSameChain := other.chain == base.chain
+		inChildChain := other.chain.parent == base.chain.start
+		buildsOnBase := inSameChain || inChildChain
 		// Two chains share a parent if "ozone backup run" was used while a gateway was making backups too.
-		isSibling := other.chain.parent == base.chain.parent && other.chain.parent != noParent
-		isRelated := isDescendant || isSibling
+		inSiblingChain := other.chain.parent == base.chain.parent && other.chain.parent != noParent
+
+		isRelated := buildsOnBase || inSiblingChain
 		return isRelated && c.decrypts(ctx, other)
 	})
 }
@@ -203,12 +236,13 @@ func (c *check) hasRelative(ctx context.Context, base Point, points []Point) boo
 // Each point builds on a preceding full point, its base. To cover the whole retention period, the backup must therefore
 // keep the newest base from before that period.
 func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, error) {
-	readable, _, err := Genuine(ctx, c.repo, points) // the dates of bogus files must not count
+	trusted, _, err := SeparateUnreadable(ctx, c.repo, points) // the dates of forged files must not count
 	if err != nil {
 		return Point{}, err
 	}
 
-	expired := expiredPoints(readable, time.Now(), time.Since(c.knownSince), c.keep)
+	minAgeOfLastPoint := time.Since(c.lastPointSeenAt) // by the monotonic clock, so it holds even if the date jumps
+	expired := expiredPoints(trusted, time.Now(), minAgeOfLastPoint, c.keep)
 	for _, point := range slices.Backward(expired) {
 		if !point.IsBase() {
 			continue
@@ -219,7 +253,7 @@ func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, er
 		if point.chain.start > c.lastPoint.chain.start {
 			continue // never cut off c.lastPoint, the only point that this check has verified
 		}
-		if c.decrypts(ctx, point) {
+		if c.decrypts(ctx, point) { // SeparateUnreadable reads only some files, so this one may still be damaged
 			return point, nil
 		}
 	}

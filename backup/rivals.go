@@ -18,37 +18,51 @@ import (
 )
 
 const (
-	// strayPoints is how many points a gateway may add after it has lost the lease.
-	strayPoints = 2
+	// maxPointsAfterLease is how many points a gateway may add after it has lost the lease.
+	maxPointsAfterLease = 2
 	// cloneSilence is how long a clone is reported after its last point. Even an idle clone writes more often.
 	cloneSilence = 3 * shortestChain
+	// minCatchUpInterval limits how often a Writer answers the points of a running clone with a full point.
+	minCatchUpInterval = shortestChain
 )
 
 var errOvertaken = errors.New("a restore would return a restore point that this server has not written")
 
 // rivals is what a Writer knows of the points that others add to its lineage.
 type rivals struct {
-	known        map[chain]Point // the last point of each chain that the Writer has found or written
-	junk         map[Point]bool  // files that only have the names of points
-	newest       Point           // among the points of rivals
-	serverPoints int             // how many points are not from "ozone backup run"
-	serverSeenAt time.Time       // when the last of those was found
-	overtakenAt  time.Time       // when the Writer has last ended its chain because of a clone
+	known           map[chain]Point // the last point of each chain that the Writer has found or written
+	junk            map[Point]bool  // files that only have the names of points
+	newest          Point           // among the points of rivals
+	scheduledPoints int             // how many points are not from "ozone backup run"
+	scheduledSeenAt time.Time       // when the last of those was found
+	lastCatchUp     time.Time       // when the Writer has last ended its chain because of a clone
 }
 
-// cloneWarning returns an error if another server has lately kept adding points.
+// watchForRivals returns a record of rivals in which the existing restore points count as known.
+func watchForRivals(existing []Point) rivals {
+	return rivals{known: lastPointPerChain(existing), junk: map[Point]bool{}}
+}
+
+// markKnown keeps a restore point, and the earlier points of its chain, from being discovered as a rival's.
+func (r *rivals) markKnown(point Point) { r.known[point.chain] = point }
+
+// cloneWarning returns an error if a clone of this store seems to be writing to the same backup. The evidence is
+// r.scheduledPoints, the number of restore points that the backup schedules of other servers have added.
 func (r *rivals) cloneWarning() error {
-	if r.serverPoints <= strayPoints || time.Since(r.serverSeenAt) > cloneSilence {
-		return nil
+	if r.scheduledPoints <= maxPointsAfterLease {
+		return nil // so few points may come from our own store: from a gateway that has just lost the backup lease
+	}
+	if time.Since(r.scheduledSeenAt) > cloneSilence {
+		return nil // the clone has stopped
 	}
 	return fmt.Errorf("a clone of this store has added restore points to the same backup, last seen at %s: "+
 		"if the clone still runs, stop it, or give it a repository of its own",
-		r.serverSeenAt.UTC().Format(time.RFC3339))
+		r.scheduledSeenAt.UTC().Format(time.RFC3339))
 }
 
-// noticeRivals searches a sorted listing for new restore points of rivals, and records them in w.rivals. A rival is
-// another process that writes backups in the name of this store, such as a clone of this machine.
-func (w *Writer) noticeRivals(ctx context.Context, points []Point) error {
+// recordRivalPoints searches a sorted listing for new restore points of rivals, and records them in w.rivals. A rival
+// is another process that writes backups in the name of this store, such as a clone of this machine.
+func (w *Writer) recordRivalPoints(ctx context.Context, points []Point) error {
 	for _, point := range points {
 		// Points of another lineage are from before or after a restore, and do not compete with ours.
 		if !sameLineage(point, w.lastPoint) || w.rivals.isKnown(point) {
@@ -79,36 +93,36 @@ func (r *rivals) isKnown(point Point) bool {
 
 // add records a restore point that another writer has made. file is the content of the point.
 func (r *rivals) add(point Point, file *backuppb.Point) {
-	r.known[point.chain] = point
+	r.markKnown(point)
 	if comparePoints(point, r.newest) > 0 {
 		r.newest = point
 	}
 	// Only a server has a backup interval. Its points hint at a running clone of this store, whereas those of a manual
 	// "ozone backup run" do not.
 	if file.IntervalNs > 0 {
-		r.serverPoints++
-		r.serverSeenAt = time.Now()
+		r.scheduledPoints++
+		r.scheduledSeenAt = time.Now()
 	}
 }
 
-// confirmNewest returns errOvertaken if a restore would prefer the restore point of another writer (a rival) to ours.
-// To get ahead again, it ends the current chain of points. That forces the next backup round to write a new full point,
-// even if nothing has changed.
-func (w *Writer) confirmNewest() error {
-	if comparePoints(w.rivals.newest, w.lastPoint) <= 0 {
+// catchUpIfOvertaken returns errOvertaken if another writer (a rival) has added a newer restore point than our last
+// one, so that a restore would choose the rival's data. To get ahead again, it has the next backup round write a full
+// point.
+func (w *Writer) catchUpIfOvertaken() error {
+	if oursIsNewest := comparePoints(w.rivals.newest, w.lastPoint) <= 0; oursIsNewest {
 		return nil
 	}
 
-	// If the rival is a running clone of this store, it reacts in the same way, and the two would overtake each other
-	// without a break. So limit the rate, except at a shutdown, which is our last chance.
+	// A running clone of this store reacts in the same way, so the two would write full points without a break. Limit
+	// the rate, except in the final round before a shutdown, which is our last chance.
 	cloneIsRunning := w.rivals.cloneWarning() != nil
 	if cloneIsRunning && !w.finalRound {
-		if time.Since(w.rivals.overtakenAt) < shortestChain {
-			return errOvertaken
+		if time.Since(w.rivals.lastCatchUp) < minCatchUpInterval {
+			return errOvertaken // stay behind for now
 		}
-		w.rivals.overtakenAt = time.Now()
+		w.rivals.lastCatchUp = time.Now()
 	}
-	w.endChain()
+	w.forceFullPoint()
 	return errOvertaken
 }
 
@@ -125,39 +139,43 @@ func (w *Writer) checkNumberFree(ctx context.Context, next Point) error {
 	}
 
 	if len(sameNumber) > 0 {
-		// The file may be bogus. noticeRivals reads all new points, and records the real ones in w.rivals.known.
+		// The file may be bogus. recordRivalPoints reads all new points, and records the real ones in w.rivals.known.
 		pointFiles, err := w.repo.WithPrefix(ctx, pointsFolder)
 		if err != nil {
 			return err
 		}
-		if err := w.noticeRivals(ctx, pointsAmong(pointFiles)); err != nil {
+		if err := w.recordRivalPoints(ctx, pointsAmong(pointFiles)); err != nil {
 			return err
 		}
 	}
 
 	if highestUsed := w.rivals.known[next.chain].number; highestUsed >= next.number {
-		w.endChain()
+		w.forceFullPoint()
 		return errOvertaken
 	}
 	return nil
 }
 
-// dropRivalPacks compares the store's blocks, given in pages, with the backed-up blocks of the same ids. It stops using
-// each pack file in which a length or a checksum differs, and reports whether there was such a pack.
+// resolveBlockIDConflicts stops using the pack files in which the id of one of the store's blocks stands for different
+// data. Such files come from a clone of this store that has written to the same backup, because a clone hands out the
+// same ids.
 //
-// A clone of this store (a rival) hands out the same block ids for different data. If the clone has written the newest
-// restore point, a new Writer inherits its packs, and would mistake their blocks for ours.
-func (w *Writer) dropRivalPacks(pages []ombackup.BlockPage) bool {
+// header and blocks describe the restore point that is about to be written. An error means that it must be abandoned.
+func (w *Writer) resolveBlockIDConflicts(header ombackup.Header, blocks []ombackup.BlockPage) error {
 	conflicting := map[string]error{}
-	for stored, block := range w.catalog.piecesOfBlocks(pages) {
-		hasOtherCRC := stored.crc != nil && *stored.crc != block.CRC
+	for stored, block := range w.catalog.piecesOfBlocks(blocks) {
+		hasOtherCRC := stored.crc != nil && *stored.crc != block.CRC // old backups have no CRCs
 		if stored.blockLength != block.Length || hasOtherCRC {
 			conflicting[stored.pack.Name] = errOvertaken
 		}
 	}
 	if len(conflicting) == 0 {
-		return false
+		return nil
 	}
-	w.dropDamaged(conflicting)
-	return true
+
+	w.dropDamaged(conflicting) // also makes the next attempt a full point
+	if isIncremental(header) {
+		return errOvertaken // an incremental point would still inherit the files from the points before it
+	}
+	return nil
 }

@@ -15,29 +15,35 @@ const examinedBases = 10
 // intended, or an old disk was started by mistake.
 //
 // A rollback shows as two consecutive points between which time advances, but the index of om's log goes back. points
-// must be sorted. Files that cannot be read are skipped.
+// is the result of Points, which sorts by serial number and not by time.
 func BeforeRollback(ctx context.Context, repo *backend.Backend, points []Point, chosen Point) (_ Point, found bool) {
-	examined := 0
+	examined := 0 // limits the downloads
 	for i := slices.Index(points, chosen); i > 0 && examined < examinedBases; i-- {
-		earlier := points[i-1]
-		later := points[i]
-		if !sameLineage(earlier, chosen) {
+		previous := points[i-1]
+		current := points[i]
+		if !sameLineage(previous, chosen) {
 			break // the remaining points are from before a restore or a recovery of the store
 		}
-		if !later.IsBase() {
+		if !current.IsBase() {
 			continue // an incremental point always continues the log
 		}
-		if earlier.Time.After(later.Time) {
-			continue // the two were made in the opposite order, so a lower index would prove nothing
+		if previous.Time.After(current.Time) {
+			continue // current was made first, so a lower index would prove nothing
 		}
 
 		examined++
-		earlierFile, earlierErr := readPoint(ctx, repo, earlier.Name(), earlier.size, withoutBlocks)
-		laterFile, laterErr := readPoint(ctx, repo, later.Name(), later.size, withoutBlocks)
-		readable := earlierErr == nil && laterErr == nil
-		if readable && laterFile.Index < earlierFile.Index {
-			return earlier, true
+		if logIndexGoesBack(ctx, repo, previous, current) {
+			return previous, true
 		}
 	}
 	return Point{}, false
+}
+
+// logIndexGoesBack reports whether the index of om's log decreases from the first restore point to the second. It
+// returns false if either point cannot be read.
+func logIndexGoesBack(ctx context.Context, repo *backend.Backend, from, to Point) bool {
+	fromFile, fromErr := readPoint(ctx, repo, from.Name(), from.size, withoutBlocks)
+	toFile, toErr := readPoint(ctx, repo, to.Name(), to.size, withoutBlocks)
+	readable := fromErr == nil && toErr == nil
+	return readable && toFile.Index < fromFile.Index
 }

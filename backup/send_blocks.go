@@ -4,22 +4,18 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/backup/backend"
-	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ombackup"
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
 	"github.com/mini-ozone/mini-ozone/proto/backuppb"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
@@ -28,8 +24,8 @@ import (
 const (
 	// packers is how many packs are in memory. One is filled while the others are sent.
 	packers = 3
-	// A pack is filled by fewestReaders goroutines, plus one for every readerPieces pieces, up to mostReaders.
-	fewestReaders, mostReaders, readerPieces = 3, 48, 64
+	// A pack is filled by fewestReaders goroutines, plus one for every piecesPerReader pieces, up to mostReaders.
+	fewestReaders, mostReaders, piecesPerReader = 3, 48, 64
 	// packPieces limits a pack of tiny blocks, so that it is filled in a short time.
 	packPieces = 32 << 10
 	// saveProgress is the interval between progress files, which limits the work that is repeated after a crash.
@@ -160,14 +156,18 @@ planning:
 	return cmp.Or(workers.Wait(), interrupted)
 }
 
-// acceptedLosses decides whether a restore point may be made without the pieces that the store could not read during
-// the upload. If so, it returns those pieces. Otherwise it returns ErrUnreadable.
+// acceptedLosses decides whether a restore point may be made without the pieces of blocks that the store could not read
+// during the upload. If so, it returns those pieces. Otherwise it returns ErrUnreadable.
+//
+// A point with gaps is the last resort, for when another attempt would do no better.
 func (s *sending) acceptedLosses(ctx context.Context, acceptLost bool) ([]wanted, error) {
 	if s.unreadable == 0 {
 		return nil, nil
 	}
-	mayOmit := acceptLost && s.unreadable <= maxLost
-	// A piece is really lost only if an object still uses it. Otherwise it was just deleted during the upload.
+
+	mayOmit := acceptLost && s.unreadable <= maxLost // more than that suggests that datanodes are only down
+	// A piece that is no longer in use was deleted during the upload. The next attempt will not need that piece, so it
+	// is better to fail now than to record a gap.
 	if mayOmit && s.allInUse(ctx, s.lost) {
 		return s.lost, nil
 	}
@@ -277,111 +277,8 @@ func (s *sending) uploadPack(ctx context.Context, pack *backuppb.Pack, content [
 	return s.recordPack(ctx, pack)
 }
 
-// fill builds a pack file from the pieces of blocks in plan, leaving out those that the store cannot read. It returns
-// the description of the pack, whose content is then in buffer[:pack.Size].
-func (s *sending) fill(ctx context.Context, plan []wanted, buffer []byte) *backuppb.Pack {
-	contents := s.readPlan(ctx, plan, buffer)
-
-	pack := &backuppb.Pack{Name: newName(packsFolder, s.point)}
-	piecesInPack := 0
-	for i, piece := range plan {
-		if contents[i] == nil { // unreadable
-			continue
-		}
-		copy(buffer[pack.Size:], contents[i])  // closes the gaps that unreadable pieces have left in buffer
-		appendPiece(pack, piece, piecesInPack) // advances pack.Size
-		piecesInPack++
-	}
-
-	// The pack's index stays in memory. Cloning drops its spare capacity, which would cost a third more.
-	for _, run := range pack.Runs {
-		run.Pieces = slices.Clone(run.Pieces)
-		run.Crcs = slices.Clone(run.Crcs)
-	}
-	return pack
-}
-
-// readPlan reads the pieces of blocks in plan from the store, in parallel, into consecutive slots of buffer. It returns
-// the slot of each piece, or nil for a piece that could not be read.
-func (s *sending) readPlan(ctx context.Context, plan []wanted, buffer []byte) (slots [][]byte) {
-	slots = make([][]byte, len(plan))
-	rest := buffer
-	for i, piece := range plan {
-		slots[i] = rest[:piece.storedSize()]
-		rest = rest[piece.storedSize():]
-	}
-
-	// Only one upload worker reads at a time. Otherwise all would read at once, and leave the network idle meanwhile.
-	s.filling.Lock()
-	defer s.filling.Unlock()
-
-	var readers sync.WaitGroup
-	var nextIndex atomic.Int64 // shared by the readers, so that the disk sees the pieces almost in order
-	readerCount := min(fewestReaders+len(plan)/readerPieces, mostReaders, len(plan))
-	for range readerCount {
-		readers.Go(func() { s.readPieces(ctx, plan, slots, &nextIndex) })
-	}
-	readers.Wait()
-	return slots
-}
-
-// readPieces is one of several goroutines that read the pieces of plan from the store. It repeatedly claims an index i
-// from nextIndex, and reads plan[i] into slots[i]. If the read fails, it sets the slot to nil and records the failure.
-func (s *sending) readPieces(ctx context.Context, plan []wanted, slots [][]byte, nextIndex *atomic.Int64) {
-	var container *client.ContainerReader
-	var containerErr error // once set, the remaining pieces of the current container fail without being tried
-	unavailableReads := 0  // in the current container
-	for {
-		i := nextIndex.Add(1) - 1
-		if i >= int64(len(plan)) {
-			return
-		}
-		piece := plan[i]
-		if container == nil || container.ID != piece.container {
-			container, containerErr = s.store.Client.ReadContainer(ctx, piece.container)
-			unavailableReads = 0
-		}
-
-		err := cmp.Or(ctx.Err(), containerErr)
-		if err == nil {
-			err = readPiece(ctx, container, piece, slots[i])
-		}
-		if err == nil {
-			continue
-		}
-
-		slots[i] = nil
-		s.noteUnreadable(piece, err)
-		if errors.Is(err, ozerr.Unavailable) {
-			unavailableReads++
-			if unavailableReads >= maxUnavailable { // leave the rest of the container to the next backup round
-				containerErr = err
-			}
-		}
-	}
-}
-
-// noteUnreadable counts a piece that could not be read. Only the first error and the first maxLost pieces are kept.
-func (s *sending) noteUnreadable(p wanted, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.unreadable++
-	if len(s.lost) < maxLost {
-		s.lost = append(s.lost, p)
-	}
-	s.readError = cmp.Or(s.readError, fmt.Errorf("block %d/%d (%s)", p.container, p.local, ozerr.CodeOf(err)))
-}
-
-// readPiece fills to with a piece as it is stored: the checksums of its block, 4 bytes each, and then its data.
-func readPiece(ctx context.Context, from *client.ContainerReader, p wanted, to []byte) error {
-	sums, err := from.ReadAt(ctx, p.local, p.blockLength, p.crc, to[p.sumsLength():], p.number*pieceSize)
-	for i := 0; err == nil && i < int(p.sumsLength()/4); i++ {
-		binary.BigEndian.PutUint32(to[4*i:], sums[i])
-	}
-	return err
-}
-
-// recordPack records an uploaded pack, and periodically writes a progress file that lists the newly uploaded packs.
+// recordPack records an uploaded pack file. From time to time, it writes a progress file that lists the packs since the
+// last such file, so that they need not be uploaded again after a crash.
 func (s *sending) recordPack(ctx context.Context, pack *backuppb.Pack) error {
 	s.mu.Lock()
 	s.packs = append(s.packs, pack)
@@ -395,7 +292,7 @@ func (s *sending) recordPack(ctx context.Context, pack *backuppb.Pack) error {
 	s.savedAt = time.Now()
 	s.progressFiles = append(s.progressFiles, name)
 	s.mu.Unlock()
-	return writePoint(ctx, s.repo, name, file, time.Time{})
+	return writeProgressFile(ctx, s.repo, name, file)
 }
 
 // loadProgress resumes interrupted uploads. A long upload periodically writes a progress file, which lists the packs
@@ -404,7 +301,7 @@ func (w *Writer) loadProgress(ctx context.Context) error {
 	// Overlooking a progress file only costs a repeated upload. So an incomplete listing (ErrHidden) is tolerated here,
 	// and a damaged file below.
 	files, err := w.repo.List(ctx, progressFolder)
-	if backend.UnlessHidden(err) != nil {
+	if backend.IgnoreErrHidden(err) != nil {
 		return err
 	}
 	inCatalog := map[string]bool{}

@@ -12,8 +12,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// serveMissing lets datanodes fetch the blocks that the store has lost from the backup, for as long as
-// offerWhileMissing runs. There are two possible sources:
+// serveMissing helps to repair a store that has lost blocks. It runs a server from which datanodes can fetch the
+// backup's copies, until no block is missing any more or the gateway's Writer changes. There are two possible sources:
 //   - the current backup, if this gateway is the one that writes it;
 //   - the restore point from which the store was recently restored.
 func (s *Service) serveMissing(ctx context.Context, state *ompb.BackupState) {
@@ -33,60 +33,71 @@ func (s *Service) serveMissing(ctx context.Context, state *ompb.BackupState) {
 		s.closeSources() // waits for the downloads
 	}()
 
-	if s.servesRestoredPoint(state) {
-		closePoint := ticks.Go(ctx, func(ctx context.Context) { s.keepPointOpen(ctx, state.Restore) })
-		defer closePoint()
+	if s.servesRestoredPoint(state) { // opening the point may take many attempts, so do it in the background
+		stopGoroutine := ticks.Go(ctx, func(ctx context.Context) { s.keepPointOpen(ctx, state.Restore) })
+		defer stopGoroutine()
 	}
-	s.offerWhileMissing(ctx, w, address, state)
+	s.advertiseWhileMissing(ctx, w, address, state) // keeps telling om our address, and blocks until we are done
 }
 
-// offerWhileMissing periodically tells om that lost blocks can be fetched from address, and keeps the served blocks up
-// to date with the backup that w writes. w is nil if this gateway writes no backup. offerWhileMissing returns when no
-// block is missing any more, or when w is no longer the gateway's Writer.
-func (s *Service) offerWhileMissing(ctx context.Context, w *Writer, address string, state *ompb.BackupState) {
+// advertiseWhileMissing periodically tells om that lost blocks can be fetched from address. It returns when no block is
+// missing any more, or when w is no longer the gateway's Writer. w is nil if this gateway writes no backup.
+func (s *Service) advertiseWhileMissing(ctx context.Context, w *Writer, address string, state *ompb.BackupState) {
 	var servedPacks *[]*backuppb.Pack
-	for state.Lacking && ticks.Sleep(ctx, offerEvery) {
+	for state.Lacking && ticks.Sleep(ctx, advertiseEvery) {
 		if s.writer.Load() != w {
 			return
 		}
-		if w != nil && w.packs.Load() != servedPacks { // w publishes a new list of its files after each backup round
+
+		// Keep up with the growing backup. After each round, w stores a pointer to a new list of its pack files, so a
+		// different pointer means that our list is outdated.
+		if w != nil && w.packs.Load() != servedPacks {
 			servedPacks = w.packs.Load()
 			s.serveNewest(ctx, w, NewCatalog(*servedPacks))
 		}
 
-		// The request always fetches the new state. It names our address only if there is something to serve: the
-		// backup of w, or the point from which the store was restored.
-		request := &ompb.GetBackupState{}
-		restoredPointIsOpen := s.restoredNode.Load() != nil
-		offersRestoredPoint := restoredPointIsOpen && s.servesRestoredPoint(state)
-		if w != nil || offersRestoredPoint {
-			request.Address = address
+		// om has no separate call for advertising: the address is piggybacked on the poll for its state.
+		poll := &ompb.GetBackupState{}
+		if s.hasBlocksToServe(w, state) {
+			poll.Address = address
 		}
-		if newState, err := s.store.Client.BackupState(ctx, request); err == nil {
+		if newState, err := s.store.Client.BackupState(ctx, poll); err == nil { // after an error, just poll again
 			state = newState
 		}
 	}
 }
 
-// servesRestoredPoint reports whether this gateway should answer reads of lost blocks from the restore point from which
-// the store was restored. That point is used for one retention period after the restore.
+// hasBlocksToServe reports whether this gateway has a source for lost blocks: the backup that w writes, or the restore
+// point from which the store was restored.
+func (s *Service) hasBlocksToServe(w *Writer, state *ompb.BackupState) bool {
+	restoredPointIsOpen := s.restoredNode.Load() != nil
+	hasRestoredPoint := restoredPointIsOpen && s.servesRestoredPoint(state)
+	return w != nil || hasRestoredPoint
+}
+
+// servesRestoredPoint reports whether this gateway should serve the restore point that the store was restored from.
+// For one retention period after the restore, that point remains a source for blocks that the store loses.
 func (s *Service) servesRestoredPoint(state *ompb.BackupState) bool {
 	if state.Restore == nil { // the store was never restored
 		return false
 	}
-	restoredAt := time.UnixMicro(int64(state.Recovery)) // the id of a recovery is its time
-	if time.Since(restoredAt) > s.cfg.Keep {
+	if time.Since(restoreTime(state)) > s.cfg.Keep {
 		return false
 	}
 
-	// A restored store makes no backups until it is resumed. Once it does, the reads are left to the gateway with the
-	// backup lease, because that gateway knows the newer blocks too.
-	makesBackups := !state.Restore.Paused && s.cfg.To != ""
+	// Once the store makes backups of its own, only the gateway that writes them (the holder of the backup lease)
+	// should serve lost blocks, because it has the newer blocks too. Until then, any gateway will do.
+	hasBackupDestination := s.cfg.To != ""
+	makesBackups := hasBackupDestination && !state.Restore.Paused
 	if makesBackups {
 		return s.leased.Load()
 	}
 	return true
 }
+
+// restoreTime returns when the store was last restored, or its metadata recovered. om counts both as a recovery, and
+// identifies a recovery by its time. The result is in 1970 if neither has ever happened.
+func restoreTime(state *ompb.BackupState) time.Time { return time.UnixMicro(int64(state.Recovery)) }
 
 // keepPointOpen opens the restore point from which the store was restored, and makes its blocks available to
 // Service.Read. It retries until the point opens, and returns only when ctx ends.
@@ -105,7 +116,8 @@ func (s *Service) keepPointOpen(ctx context.Context, restored *ompb.RestoreInfo)
 	}
 }
 
-// serveNewest serves a catalog of the Writer's packs. Reads from the catalog before it go on.
+// serveNewest makes Service.Read answer from catalog, the index of the backup that w writes. The first call creates the
+// simulated datanode for that. Later calls only replace its catalog, so that running reads are not disturbed.
 func (s *Service) serveNewest(ctx context.Context, w *Writer, catalog *Catalog) {
 	if d := s.newestNode.Load(); d != nil {
 		d.catalog.Store(catalog)

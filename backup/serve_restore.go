@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/backup/backend"
@@ -19,8 +18,10 @@ import (
 )
 
 const (
-	// offerEvery is how often a gateway tells om that it serves the backup.
-	offerEvery = time.Second
+	// advertiseEvery is how often a gateway tells om that it serves the backup.
+	advertiseEvery = time.Second
+	// retryPollAfter is the pause after om could not be asked for its state.
+	retryPollAfter = advertiseEvery
 	// reopenAfter is the pause after the backup could not be opened.
 	reopenAfter = 3 * time.Second
 	// watchEvery is how often a gateway asks om, outside of a restore, whether any blocks are missing.
@@ -77,36 +78,33 @@ func (s *Service) Write(context.Context, *dnpb.WriteRequest, []byte) error {
 	return ozerr.New(ozerr.NotSupported, "a backup is only read")
 }
 
-// serveRestore polls om until ctx ends, and serves the blocks of the backup whenever om needs them: during a restore,
-// and while the store has lost blocks.
-func (s *Service) serveRestore(ctx context.Context) {
-	// After a start, Read and AwaitOffer block until the backup is served, or turns out not to be needed.
-	unblockReads := sync.OnceFunc(func() { close(s.readsUnblocked) })
-	defer unblockReads()
-	defer s.unblockAwaitOffer()
+// serveWhenNeeded polls om until ctx ends, and serves the blocks of the backup whenever om needs them: during a
+// restore, and while the store has lost blocks.
+func (s *Service) serveWhenNeeded(ctx context.Context) {
+	// After a start, callers wait until the backup is served or turns out not to be needed. Never leave them hanging.
+	defer s.releaseWaiters()
 	if s.cfg.From == "" { // no backup is configured
 		return
 	}
 
-	lastFailure := "" // why the last attempt to serve a restore failed; each poll reports it to om
+	restore := restoreAttempts{service: s}
 	var untilNextPoll time.Duration
 	for ticks.Sleep(ctx, untilNextPoll) {
-		state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{Error: lastFailure})
+		// The poll also tells om why we could not serve a restore, so that om can show the reason to the operator.
+		state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{Error: restore.lastFailure})
 		switch {
 		case err != nil:
-			untilNextPoll = offerEvery
+			untilNextPoll = retryPollAfter
 
 		case state.Restoring:
-			// Back off here, after the poll, so that om learns of a failure without delay.
-			if lastFailure != "" && !ticks.Sleep(ctx, reopenAfter) {
+			if !restore.backOffIfFailed(ctx) {
 				return
 			}
-			lastFailure = s.tryServePoint(ctx, state.Restore, unblockReads, lastFailure)
-			untilNextPoll = 0
+			restore.serve(ctx, state.Restore) // blocks until the restore has ended, or serving has failed
+			untilNextPoll = 0                 // om should learn of a failure at once
 
 		default: // normal operation, with no restore to wait for
-			unblockReads()
-			s.unblockAwaitOffer()
+			s.releaseWaiters()
 			if state.Lacking {
 				s.serveMissing(ctx, state)
 			}
@@ -115,32 +113,51 @@ func (s *Service) serveRestore(ctx context.Context) {
 	}
 }
 
-// tryServePoint calls servePoint, and returns the text of its error, or "" if it has succeeded or was cancelled. The
-// error is logged, unless it only repeats lastFailure.
-func (s *Service) tryServePoint(ctx context.Context, restored *ompb.RestoreInfo, unblockReads func(),
-	lastFailure string) (failure string) {
-	err := s.servePoint(ctx, restored, unblockReads)
-	if err == nil || ctx.Err() != nil {
-		return ""
-	}
-	unblockReads() // reads that wait for the backup should fail rather than hang
-	if err.Error() != lastFailure {
-		s.log.Error().Err(err).Msg("the restore cannot read the backup, will retry")
-	}
-	return err.Error()
+// releaseWaiters wakes the callers of Read and AwaitStartup that wait for the backup to be served.
+func (s *Service) releaseWaiters() {
+	s.unblockReads()
+	s.endStartup()
 }
 
-// AwaitOffer waits a few seconds at most until om knows where the backup is served, or does not need it. Before that,
+// restoreAttempts tracks a gateway's repeated attempts to serve the blocks for a restore.
+type restoreAttempts struct {
+	service     *Service
+	lastFailure string // the error of the last attempt; "" if it has succeeded or was cancelled
+}
+
+// backOffIfFailed pauses if the last attempt has failed. It returns false if ctx ends during the pause.
+func (a *restoreAttempts) backOffIfFailed(ctx context.Context) bool {
+	return a.lastFailure == "" || ticks.Sleep(ctx, reopenAfter)
+}
+
+// serve makes one attempt to serve the backup until the restore has ended, and records the outcome in a.lastFailure.
+func (a *restoreAttempts) serve(ctx context.Context, restored *ompb.RestoreInfo) {
+	err := a.service.servePoint(ctx, restored)
+	if err == nil || ctx.Err() != nil { // a cancellation is no failure
+		a.lastFailure = ""
+		return
+	}
+
+	a.service.unblockReads() // reads that wait for the backup should fail rather than hang
+	if isNew := err.Error() != a.lastFailure; isNew {
+		a.service.log.Error().Err(err).Msg("the restore cannot read the backup, will retry")
+	}
+	a.lastFailure = err.Error()
+}
+
+// AwaitStartup waits a few seconds at most until om knows where the backup is served, or does not need it. Before that,
 // the objects of a restored cluster cannot be read.
-func (s *Service) AwaitOffer() { ticks.Sleep(s.offered, 3*offerEvery) }
+func (s *Service) AwaitStartup() { ticks.Sleep(s.startup, 3*advertiseEvery) }
 
 // openSource opens the backup from which the store was restored.
 func (s *Service) openSource(ctx context.Context, restored *ompb.RestoreInfo) (*backend.Backend, error) {
-	where := s.cfg.BackendOptions(s.cfg.From)
+	options := s.cfg.BackendOptions(s.cfg.From)
+	// If the operator has told the restore when an attacker got access to the backup, keep ignoring all later files.
 	if ns := restored.GetAttackedNs(); ns != 0 {
-		where.Attacked = time.Unix(0, ns)
+		options.Attacked = time.Unix(0, ns)
 	}
-	return backend.Open(ctx, where, false)
+	const create = false
+	return backend.Open(ctx, options, create)
 }
 
 // openPoint opens the restore point from which the store was restored. It returns a simulated datanode, which answers
@@ -171,11 +188,9 @@ func (s *Service) openPoint(ctx context.Context, restored *ompb.RestoreInfo) (*d
 	return newDatanode(ctx, repo, NewCatalog(point.Packs()), s.cfg.buffers()), nil
 }
 
-// servePoint runs a server from which the cluster reads the blocks of the restore point that is being restored. It
-// returns when the restore has ended.
-//
-// Reads that arrive early wait for unblockReads. servePoint calls it once the point is open, or has failed to open.
-func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, unblockReads func()) error {
+// servePoint runs a server from which the cluster reads the blocks of the restore point that is being restored, and
+// advertises the server's address to om. It returns when the restore has ended.
+func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo) error {
 	ctx, cancelDownloads := context.WithCancel(ctx)
 	defer cancelDownloads()
 	address, closeServer, err := s.listen(ctx)
@@ -183,21 +198,21 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, un
 		return err
 	}
 
-	stopOffering := s.offerDuringStartup(ctx, address)
+	// Opening a large point takes a while. A starting gateway advertises the address already, and lets reads wait.
+	stopAdvertising := s.advertiseDuringStartup(ctx, address)
 	node, err := s.openPoint(ctx, restored)
-	stopOffering()
+	stopAdvertising()
 	if err != nil {
-		s.unblockAwaitOffer() // the gateway's startup must not wait for a backup that does not open
-		unblockReads()        // before closeServer, which waits for the reads
+		s.releaseWaiters() // otherwise the waiting reads would block closeServer
 		closeServer()
 		return err
 	}
 
-	// Let Service.Read answer from the point, and keep telling om our address until the restore has ended.
-	s.restoredNode.Store(node)
-	unblockReads()
-	s.offer(ctx, address, node.trouble)
+	s.restoredNode.Store(node) // from now on, the server answers reads from node
+	s.unblockReads()
+	s.advertiseUntilRestored(ctx, address, node.trouble)
 
+	// The order matters: first stop the reads, and only then the downloads on which they depend.
 	s.restoredNode.Store(nil)
 	closeServer()
 	cancelDownloads()
@@ -205,22 +220,22 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo, un
 	return nil
 }
 
-// offerDuringStartup tells om that the backup is served at address, although the backup is not open yet. It does so in
-// the background until stop is called.
+// advertiseDuringStartup tells om that the backup is served at address, although the backup is not open yet. It does so
+// in the background until stop is called.
 //
 // That is safe only while the gateway starts, because reads then wait for the backup to open. Later they would fail, so
-// offerDuringStartup then does nothing.
-func (s *Service) offerDuringStartup(ctx context.Context, address string) (stop func()) {
-	if startupIsOver := s.offered.Err() != nil; startupIsOver {
+// advertiseDuringStartup then does nothing.
+func (s *Service) advertiseDuringStartup(ctx context.Context, address string) (stop func()) {
+	if startupIsOver := s.startup.Err() != nil; startupIsOver {
 		return func() {}
 	}
 	noTrouble := func() error { return nil }
-	return ticks.Go(ctx, func(ctx context.Context) { s.offer(ctx, address, noTrouble) })
+	return ticks.Go(ctx, func(ctx context.Context) { s.advertiseUntilRestored(ctx, address, noTrouble) })
 }
 
-// offer tells om periodically that the backup is served at address, until the restore or ctx has ended.
-// trouble returns why the backup cannot be read at present, or nil. om gets that error with each offer.
-func (s *Service) offer(ctx context.Context, address string, trouble func() error) {
+// advertiseUntilRestored tells om periodically that the backup is served at address, until the restore or ctx has
+// ended. trouble returns why the backup cannot be read at present, or nil. Each request passes that error on to om.
+func (s *Service) advertiseUntilRestored(ctx context.Context, address string, trouble func() error) {
 	// For a backup in a folder, name the machine and the disk. om needs them to judge which failures the data survive.
 	var folder *ompb.BackupFolder
 	if backend.IsFolder(s.cfg.From) {
@@ -229,18 +244,18 @@ func (s *Service) offer(ctx context.Context, address string, trouble func() erro
 	}
 
 	for {
-		// One request both delivers the offer and fetches the state of the restore. If it fails, it is just repeated.
+		// One request both delivers the address and fetches the state of the restore. If it fails, it is just repeated.
 		request := &ompb.GetBackupState{Address: address, Folder: folder}
 		if err := trouble(); err != nil {
 			request.Error = err.Error()
 		}
 		if state, err := s.store.Client.BackupState(ctx, request); err == nil {
-			s.unblockAwaitOffer()
+			s.endStartup() // a starting gateway waits until om knows the address
 			if !state.Restoring {
 				return
 			}
 		}
-		if !ticks.Sleep(ctx, offerEvery) {
+		if !ticks.Sleep(ctx, advertiseEvery) {
 			return
 		}
 	}

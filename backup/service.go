@@ -4,20 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"math/rand/v2"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/rs/zerolog"
 
 	"github.com/mini-ozone/mini-ozone/backup/backend"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ticks"
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 // lostAfter is for how long rounds must have failed before a block counts as lost.
@@ -43,16 +38,17 @@ type Service struct {
 	running sync.WaitGroup
 	began   time.Time
 
-	wake              chan struct{}   // starts a round before it is due
-	finishing         context.Context // ends when the last round is due
-	requestFinalRound context.CancelFunc
-	leased            atomic.Bool // this gateway has the lease, or had it for the last round
-	finished          chan error  // receives the result of the last round
+	wake          chan struct{}   // starts a round before it is due
+	untilShutdown context.Context // ends when the last round is due
+	beginShutdown context.CancelFunc
+	leased        atomic.Bool // this gateway has the lease, or had it for the last round
+	finished      chan error  // receives the result of the last round
 
-	offered           context.Context // ends when AwaitOffer need not wait any longer
-	unblockAwaitOffer context.CancelFunc
+	startup    context.Context // ends when AwaitStartup need not wait any longer
+	endStartup context.CancelFunc
 
 	readsUnblocked chan struct{}            // closed after the first attempt to serve a restore
+	unblockReads   func()                   // closes readsUnblocked; may be called repeatedly
 	restoredNode   atomic.Pointer[datanode] // nil unless a restore is served
 	newestNode     atomic.Pointer[datanode] // nil unless the packs of the Writer are served
 	writer         atomic.Pointer[Writer]   // nil without the lease
@@ -64,14 +60,14 @@ type Service struct {
 	keys         keySearch
 	probeErr     error // of the last probe between rounds
 
-	mu           sync.Mutex
-	completeUpTo time.Time // everything before it is in a point
-	verifiedAt   time.Time
-	oldest       time.Time
-	size         string // describes the size of the repository
-	excluded     string // describes the buckets that are left out
-	failure      error
-	damage       string // what the last check has found, and the round after it has replaced
+	mu              sync.Mutex
+	completeUpTo    time.Time // everything before it is in a point
+	verifiedAt      time.Time
+	oldestPointTime time.Time
+	size            string // describes the size of the repository
+	excluded        string // describes the buckets that are left out
+	failure         error
+	damage          string // what the last check has found, and the round after it has replaced
 }
 
 // Start starts the service in the background. The service writes backups to the repository cfg.To, and reads from the
@@ -80,7 +76,22 @@ func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
 	if cfg.From != "" && cfg.Password == "" { // covers cfg.To too, which FromConf makes the default of cfg.From
 		return nil, errors.New("a backup needs a password: set OZONE_BACKUP_PASSWORD, and keep a copy of it elsewhere")
 	}
+	s, ctx := newService(cfg, store, log)
 
+	// This runs even without cfg.From, because it must release the callers that wait for the service to be ready.
+	s.running.Go(func() { s.serveWhenNeeded(ctx) })
+	if cfg.From != "" {
+		// After a restore, "ozone backup resume" inquires whether the original store still writes to the backup.
+		s.running.Go(func() { s.answerInquiries(ctx) })
+	}
+	if cfg.To != "" {
+		s.running.Go(func() { s.finished <- s.run(ctx) }) // makes the backups; Shutdown waits for the result
+	}
+	return s, nil
+}
+
+// newService returns a Service that does not run yet, and the context for its goroutines, which Close cancels.
+func newService(cfg Config, store Store, log zerolog.Logger) (*Service, context.Context) {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{
 		cfg:            cfg,
@@ -92,22 +103,16 @@ func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
 		finished:       make(chan error, 1),
 		readsUnblocked: make(chan struct{}),
 	}
-	// These two contexts serve as one-time signals, which their cancel functions send.
-	s.finishing, s.requestFinalRound = context.WithCancel(ctx) // Shutdown has been called
-	s.offered, s.unblockAwaitOffer = context.WithCancel(ctx)   // om knows where to read the backup, if it needs to
+	s.unblockReads = sync.OnceFunc(func() { close(s.readsUnblocked) })
 
-	s.running.Go(func() { s.serveRestore(ctx) }) // without cfg.From, this only unblocks Read and AwaitOffer
-	if cfg.From != "" {
-		s.running.Go(func() { s.answerInquiries(ctx) })
-	}
-	if cfg.To != "" {
-		s.running.Go(func() { s.finished <- s.run(ctx) })
-	}
-	return s, nil
+	// Each of these contexts spans a phase in the life of the service, so that goroutines can wait for its end.
+	s.startup, s.endStartup = context.WithCancel(ctx)
+	s.untilShutdown, s.beginShutdown = context.WithCancel(ctx)
+	return s, ctx
 }
 
 // isStopping reports whether Shutdown or Close has been called.
-func (s *Service) isStopping() bool { return s.finishing.Err() != nil }
+func (s *Service) isStopping() bool { return s.untilShutdown.Err() != nil }
 
 // run competes for the lease that lets one gateway write the backup, and calls backUp whenever it gets the lease. It
 // returns when the service stops. The result is nil only if the final backup for Shutdown has succeeded.
@@ -120,137 +125,49 @@ func (s *Service) run(ctx context.Context) error {
 
 		s.leased.Store(false) // backUp has set it
 		s.log.Warn().Err(err).Msg("this gateway has stopped making the backup, and will try again")
-		ticks.Sleep(s.finishing, time.Second) // a shutdown cuts the pause short
+		ticks.Sleep(s.untilShutdown, time.Second) // a shutdown cuts the pause short
 	}
 }
 
-// WhileDraining calls drain, which waits for the clients of a stopping gateway. If drain takes longer than slowDrain,
-// WhileDraining wakes the backup loop, so that it makes a restore point right away.
-//
-// Normally Shutdown backs up the last changes after the drain. But with slow clients, the process may be killed before
-// it gets there: by default, Docker waits only ten seconds.
-func (s *Service) WhileDraining(drain func() error) error {
-	timer := time.AfterFunc(slowDrain, func() {
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
-	})
-	defer timer.Stop()
-	return drain()
-}
-
-// Shutdown sees to it that the last changes are backed up, and closes the service. It fails if the final restore point
-// fails or times out. The caller must have stopped serving clients.
-func (s *Service) Shutdown() error {
-	timeout := lastRoundTimeout
-	if !s.leased.Load() { // only the holder of om's backup lease may write, so allow time to acquire the lease
-		timeout = leaseAndRoundTimeout
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	context.AfterFunc(ctx, s.stop) // aborts all work when the time is up
-
-	s.requestFinalRound()
-	err := s.awaitFinalPoint(ctx)
-	return errors.Join(err, s.Close())
-}
-
-// awaitFinalPoint waits during a shutdown until this gateway has made its final restore point, or until it is clear
-// that the gateway need not make one.
-func (s *Service) awaitFinalPoint(ctx context.Context) error {
-	if s.cfg.To == "" { // backups are turned off
-		return nil
-	}
-	if !s.leased.Load() && s.isTrial(ctx) { // a restored store makes no backups until it is resumed
-		return nil
-	}
-	// Wait until we hold the backup lease, or see that another gateway does. That gateway backs up our changes too.
-	if continues, otherGatewayErr := s.anotherContinues(ctx); continues {
-		return otherGatewayErr
-	}
-
-	err := <-s.finished
-	pointWasMade := err == nil || errors.Is(err, errAfterFinalPoint)
-	if pointWasMade {
-		return err
-	}
-	return fmt.Errorf("the final restore point has failed, so the backup may lack the last changes: %w",
-		cmp.Or(ctx.Err(), err))
-}
-
-// isTrial reports whether the store is known to be a trial, which makes no backups.
-func (s *Service) isTrial(ctx context.Context) bool {
-	state, err := s.store.Client.BackupState(ctx, &ompb.GetBackupState{})
-	return err == nil && state.GetRestore().GetPaused()
-}
-
-// anotherContinues waits until another gateway has confirmed that it continues the backup. That gateway's next restore
-// point will have all that this one has written. The first new heartbeat may have been under way already, so only the
-// second is proof. The result is false if this gateway gets the lease first, or ctx ends. failure is the error that the
-// other gateway reports.
-func (s *Service) anotherContinues(ctx context.Context) (continues bool, failure error) {
-	const oldAndTwoNew = 3
-	seen := map[uint64]bool{}
-	reported := ""
-	for !s.leased.Load() {
-		status, _ := s.store.Client.Status(ctx) // after an error it has no jobs, and the loop asks again
-		for _, j := range status.Jobs {
-			if j.Job == client.BackupJob && j.Heartbeat != 0 {
-				seen[j.Heartbeat] = true
-				reported = j.Error
-			}
-		}
-		if len(seen) >= oldAndTwoNew {
-			if reported != "" {
-				failure = errors.New("another gateway continues the backup, but reports an error: " + reported)
-			}
-			return true, failure
-		}
-		if !ticks.Sleep(ctx, time.Second/2) {
-			break
-		}
-	}
-	return false, nil
-}
-
-// Close stops the service. A round that is under way is given up.
-func (s *Service) Close() error {
-	s.stop()
-	s.running.Wait()
-	return nil
-}
-
-// backUp runs one backup round per interval while this gateway holds the backup lease. ctx ends when the lease is lost.
-// At a shutdown, backUp runs one final round, and returns its result.
+// backUp makes backups for as long as this gateway holds the backup lease. ctx ends when the lease is lost. If the
+// gateway shuts down first, backUp runs one final round, and returns its result.
 func (s *Service) backUp(ctx context.Context) error {
-	s.leased.Store(true)
+	s.leased.Store(true) // our caller, run, resets it
+
+	// The rounds open a Writer and start background checks of the repository. Neither may outlive the lease.
 	defer s.writer.Store(nil)
 	defer s.stopCheck()
-	stopHeartbeats := s.startHeartbeats(ctx)
+
+	stopHeartbeats := s.startHeartbeats(ctx) // they show in the repository that the store is alive, even if rounds fail
 	defer stopHeartbeats()
 
-	// untilShutdown is like ctx, but also ends when Shutdown is called. ctx itself stays alive for the final round.
+	// A shutdown must interrupt pauses and checks, but not the writing of a restore point. So pauses and checks get a
+	// context of their own, which a shutdown cancels.
 	untilShutdown, cancel := context.WithCancel(ctx)
 	defer cancel()
-	unregister := context.AfterFunc(s.finishing, cancel)
+	unregister := context.AfterFunc(s.untilShutdown, cancel)
 	defer unregister()
 
+	s.runScheduledRounds(ctx, untilShutdown)
+	if !s.isStopping() { // the lease was lost
+		return ctx.Err()
+	}
+	return s.step(ctx, untilShutdown) // the final round
+}
+
+// runScheduledRounds runs one backup round per interval, and publishes each result in the status, until either context
+// ends. The end of ctx aborts a running round, whereas the end of untilShutdown lets it finish its restore point.
+func (s *Service) runScheduledRounds(ctx, untilShutdown context.Context) {
 	var pause time.Duration // none before the first round
 	for s.awaitRound(untilShutdown, pause) && ctx.Err() == nil {
 		began := time.Now()
 		err := s.step(ctx, untilShutdown)
 		if untilShutdown.Err() != nil {
-			break
+			return // err may only be due to the interruption
 		}
 		s.publishResult(err)
 		pause = s.cfg.Interval - time.Since(began)
 	}
-
-	if !s.isStopping() { // the lease was lost
-		return ctx.Err()
-	}
-	return s.step(ctx, untilShutdown) // untilShutdown has ended, which tells step that this round is the final one
 }
 
 // publishResult stores the result of a backup round for the status report. It also logs a failure, unless the previous
@@ -309,34 +226,40 @@ func (s *Service) step(ctx, untilShutdown context.Context) error {
 // noteFailure updates the service after a backup round, started at began, has failed with err. It returns the error
 // that the status should show.
 func (s *Service) noteFailure(w *Writer, began time.Time, err error) error {
-	if needsNewWriter(err) {
+	if needsNewWriter(err) { // the repository is no longer as w knows it
 		s.discardWriter(w, err)
 	}
 
 	if errors.Is(err, errOvertaken) {
-		// A restore would choose the newer restore point of another writer, so our changes do not count as backed up.
-		// This says nothing about unreadable blocks, so it does not start the timer below.
+		// Nothing is broken, but a restore would choose another writer's newer restore point, which lacks our changes.
 		s.markIncomplete()
-		return cmp.Or(w.rivals.cloneWarning(), err)
+		return cmp.Or(w.rivals.cloneWarning(), err) // the warning, if there is one, names the cause
 	}
 
-	// If the background check of the repository has failed too, it probably hit the same problem, and will be repeated.
-	// Only a finding of damage remains worth reporting.
-	if !errors.Is(s.checkErr, backend.ErrDamaged) {
-		s.checkErr = nil
-	}
-
-	// The previous restore point normally still counts, but not if the repository has lost files.
-	lacksFiles := errors.Is(err, backend.ErrSwapped) || errors.Is(err, errUnlisted)
-	if w.pointDamaged || lacksFiles {
+	s.dropTransientCheckError()
+	if backupHasLostFiles(w, err) { // then not even the previous restore point counts any more
 		s.markIncomplete()
 	}
-
-	// Start the timer after which rounds give up on unreadable blocks.
 	if s.failingSince.IsZero() {
 		s.failingSince = began
 	}
 	return err
+}
+
+// dropTransientCheckError forgets the error of the last background check, unless the check has found damage. It is
+// called when a backup round has failed too. The two have then probably hit the same outage, which the status should
+// not keep showing once rounds succeed again. The check will be repeated in any case.
+func (s *Service) dropTransientCheckError() {
+	if !errors.Is(s.checkErr, backend.ErrDamaged) {
+		s.checkErr = nil
+	}
+}
+
+// backupHasLostFiles reports whether the Writer, or the error of its last round, shows that a restore would miss files
+// of the newest restore point.
+func backupHasLostFiles(w *Writer, roundErr error) bool {
+	roundMissedFiles := errors.Is(roundErr, backend.ErrSwapped) || errors.Is(roundErr, errUnlisted)
+	return w.pointDamaged || roundMissedFiles
 }
 
 // discardWriter drops the Writer and its background check, after cause has shown that the repository was swapped, or
@@ -398,19 +321,28 @@ func (s *Service) round(ctx context.Context, w *Writer) error {
 		return err
 	}
 
-	filesErr := w.confirmFiles(ctx)
+	filesErr := s.confirmFilesAndReport(ctx, w)
+	overtakenErr := w.catchUpIfOvertaken()
+	return cmp.Or(filesErr, overtakenErr)
+}
+
+// confirmFilesAndReport has the Writer look for the files of its newest restore point, usually by listing the
+// repository. It tells the operator what that has revealed: the size of the repository, and any damage.
+func (s *Service) confirmFilesAndReport(ctx context.Context, w *Writer) error {
+	err := w.confirmFiles(ctx)
 	s.updateStatus(func() { s.size = w.describeSize() })
-	if errors.Is(filesErr, backend.ErrDamaged) {
+	if errors.Is(err, backend.ErrDamaged) {
 		s.noteDamage()
 	}
-	// At a shutdown, confirmFiles gives up without an error if listing the repository takes too long.
-	gaveUpListing := w.finalRound && w.roundsSinceListing > 0
-	if filesErr == nil && gaveUpListing {
-		s.log.Warn().Msg(`the backup is too large to be listed at a stop; "ozone backup verify" checks its older files`)
+	if err != nil {
+		return err
 	}
 
-	newestErr := w.confirmNewest()
-	return cmp.Or(filesErr, newestErr)
+	// The final round before a shutdown always attempts a listing, but gives up silently if it takes too long.
+	if w.finalRound && !w.hasListedThisRound() {
+		s.log.Warn().Msg(`the backup is too large to be listed at a stop; "ozone backup verify" checks its older files`)
+	}
+	return nil
 }
 
 func (s *Service) noteDamage() {
@@ -432,75 +364,12 @@ func (s *Service) openWriter(ctx context.Context) (*Writer, error) {
 		return nil, err
 	}
 	s.writer.Store(w)
+
+	// The repository may be another one than before, so the status starts over with what the Writer has found there.
 	s.updateStatus(func() {
 		s.completeUpTo = w.completeUpTo
 		s.verifiedAt = w.verifiedAt
-		s.oldest = time.Time{}
+		s.oldestPointTime = time.Time{} // unknown until the next check
 	})
 	return w, nil
-}
-
-// updateStatus changes the fields that report reads, under their lock.
-func (s *Service) updateStatus(change func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	change()
-}
-
-// report describes the backup for "ozone admin status".
-func (s *Service) report() client.JobReport {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	report := client.JobReport{
-		Title:     "Backup",
-		Text:      s.statusText(),
-		Complete:  s.completeUpTo,
-		LateAfter: 2*s.cfg.Interval + 3*time.Minute,
-		Keep:      s.cfg.Keep,
-	}
-	if !s.isStopping() {
-		// Other gateways conclude from a changing value that this gateway continues the backup (see anotherContinues).
-		// Any new value will do, except 0, which means that this gateway is stopping.
-		report.Heartbeat = rand.Uint64() | 1
-	}
-	if s.failure != nil {
-		report.Error = s.failure.Error()
-		report.Failed = 1
-	}
-	return report
-}
-
-// statusText summarizes the location, the progress and the health of the backup in one line. The caller holds s.mu.
-func (s *Service) statusText() string {
-	var parts []string
-	if w := s.writer.Load(); w != nil {
-		location := "in " + w.repo.String()
-		if w.locked.Load() {
-			location += ", locked"
-			if w.repo.AtMinIO() {
-				location += " (but MinIO's locks do not hold against a stolen key)"
-			}
-		}
-		parts = append(parts, location)
-		if sent, needed := w.Progress(); sent < needed {
-			parts = append(parts, fmt.Sprintf("%s of %s sent", humanize.IBytes(sent), humanize.IBytes(needed)))
-		}
-	}
-
-	if s.size != "" {
-		parts = append(parts, s.size)
-	}
-	if s.excluded != "" {
-		parts = append(parts, s.excluded)
-	}
-	if !s.oldest.IsZero() {
-		parts = append(parts, "restore points back to "+s.oldest.UTC().Format(time.DateOnly))
-	}
-	if !s.verifiedAt.IsZero() {
-		parts = append(parts, "checked "+humanize.Time(s.verifiedAt))
-	}
-	if s.damage != "" {
-		parts = append(parts, s.damage)
-	}
-	return strings.Join(parts, "; ")
 }

@@ -17,7 +17,7 @@ import (
 
 // service returns a Service that uses the current Writer, and does not run yet.
 func (f *fixture) service() *Service {
-	s := &Service{cfg: Config{Interval: time.Minute}, store: f.store, finishing: f.t.Context(),
+	s := &Service{cfg: Config{Interval: time.Minute}, store: f.store, untilShutdown: f.t.Context(),
 		wake: make(chan struct{}, 1)}
 	s.writer.Store(f.w)
 	return s
@@ -72,7 +72,7 @@ func TestBackupRunIsNoClone(t *testing.T) {
 	f := newFixture(t)
 	must(t, f.step(1))
 	s := f.service()
-	for range 2 * strayPoints {
+	for range 2 * maxPointsAfterLease {
 		f.restart()
 		must(t, f.round())
 		must(t, s.step(t.Context(), t.Context()))
@@ -252,7 +252,7 @@ func TestStopWithAFailedSearchSaysThatThePointWasMade(t *testing.T) {
 		s := f.service()
 		wantError(t, s.step(t.Context(), t.Context()), ozerr.InvalidArgument)
 		f.searchError = searchError
-		s.cfg.To, s.stop, s.requestFinalRound, s.finished = "repository", func() {}, func() {}, make(chan error, 1)
+		s.cfg.To, s.stop, s.beginShutdown, s.finished = "repository", func() {}, func() {}, make(chan error, 1)
 		s.leased.Store(true)
 		s.finished <- f.stop(s)
 		if err := s.Shutdown(); err == nil || !strings.HasPrefix(err.Error(), "the final restore point was made") {
@@ -266,7 +266,7 @@ func TestStopWithoutTheLeaseFailsIfTheBackupDoes(t *testing.T) {
 		f := newFixture(t)
 		for _, f.otherError = range []string{"", "the repository is gone"} {
 			s := f.service()
-			s.cfg.To, s.stop, s.requestFinalRound = "repository", func() {}, func() {}
+			s.cfg.To, s.stop, s.beginShutdown = "repository", func() {}, func() {}
 			if err := s.Shutdown(); (err == nil) != (f.otherError == "") {
 				t.Errorf("the other gateway reports %q, and the stop returns %v", f.otherError, err)
 			}

@@ -6,8 +6,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/backup/backend"
 )
 
-// leastChurn is how many bytes of history a bucket must have to be named. Below that, metadata may outweigh them.
-const leastChurn = 1 << 20
+// minReportedChurn is how many bytes of history a bucket must have to be named. Below that, metadata may outweigh them.
+const minReportedChurn = 1 << 20
 
 // bytesOf returns the total size of the files in a listing. In an S3 bucket, a file can have several versions, and all
 // of them count.
@@ -39,15 +39,22 @@ func (w *Writer) describeSize() string {
 // churnDominates estimates whether the deleted and overwritten objects of one bucket (its churn) fill more than half of
 // the repository.
 func (w *Writer) churnDominates() bool {
-	churn := w.header.Churn // om's figures for the bucket with the most churn
 	halfOfRepository := w.listedBytes / 2
-	if churn.LiveBytes >= halfOfRepository { // LiveBytes counts the current objects of all backed-up buckets
-		return false
-	}
-	if churn.Bytes < leastChurn {
-		return false
-	}
+	liveBytesOfStore := w.header.Churn.LiveBytes
+	churnOfBusiestBucket := w.header.Churn.Bytes
 
+	if liveBytesOfStore >= halfOfRepository {
+		return false // current objects fill one half, so deleted ones cannot fill more than the other
+	}
+	if churnOfBusiestBucket < minReportedChurn {
+		return false // with so little data, the space may just as well be taken by metadata
+	}
+	return w.estimateRetainedChurn() > float64(halfOfRepository)
+}
+
+// estimateRetainedChurn estimates how many bytes of deleted and overwritten objects (churn) the backup holds for the
+// bucket with the most churn.
+func (w *Writer) estimateRetainedChurn() float64 {
 	retention := w.keep
 	if w.hasLocks {
 		retention *= 2 // files are locked against deletion for two retention periods
@@ -55,9 +62,10 @@ func (w *Writer) churnDominates() bool {
 
 	// om counts only the churn of a recent time window. The backup holds that window and the retention before it, so
 	// extrapolate: 1 GiB in a window of one day becomes 31 GiB with a retention of 30 days.
+	churn := w.header.Churn
 	windowsInBackup := 1.0
 	if churn.Window > 0 {
 		windowsInBackup += float64(retention) / float64(churn.Window)
 	}
-	return float64(churn.Bytes)*windowsInBackup > float64(halfOfRepository)
+	return float64(churn.Bytes) * windowsInBackup
 }

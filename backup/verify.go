@@ -19,7 +19,7 @@ import (
 // dropDamaged makes the next point a base that needs none of the damaged files.
 func (w *Writer) dropDamaged(damaged map[string]error) {
 	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return damaged[p.Name] != nil })
-	w.endChain()
+	w.forceFullPoint()
 	w.newPacks = 0
 	w.pointDamaged = true
 }
@@ -147,27 +147,27 @@ func (v Verdict) Chains() [][]Point {
 // with the size of each file.
 func Verify(ctx context.Context, repo *backend.Backend, points []Point,
 	progress func(bytes int)) (verdict Verdict, err error) {
-	listing, err := repo.List(ctx, packsFolder)
+	packFiles, err := repo.List(ctx, packsFolder)
 	if err != nil {
 		return verdict, err
 	}
 
-	// Some unreadable files were evidently added by somebody else, and are only reported as junk. The other unreadable
-	// files stay in points, and count as broken below.
-	readable, unreadable, err := Genuine(ctx, repo, points)
+	// An unreadable point that has the same number as a readable one cannot be ours, and is only reported as junk. Any
+	// other unreadable point stays in points, and counts as broken below.
+	readable, unreadable, err := SeparateUnreadable(ctx, repo, points)
 	if err != nil {
 		return verdict, err
 	}
 	points, verdict.Junk = withoutForeign(points, readable, unreadable)
 
 	// In a chain, each point builds on the one before. Find out how far each chain is intact.
-	files := verifier{repo: repo, listing: listing, seen: map[string]bool{}, damaged: map[string]error{}}
+	files := verifier{repo: repo, listing: packFiles, seen: map[string]bool{}, damaged: map[string]error{}}
 	files.progress = func(bytes int) {
 		verdict.Bytes += uint64(bytes)
 		progress(bytes)
 	}
 	intactLength := map[chain]int{}
-	for _, last := range chainEnds(points) {
+	for _, last := range lastPointPerChain(points) {
 		if intactLength[last.chain], err = files.verifyChain(ctx, points, last); err != nil {
 			return verdict, err
 		}

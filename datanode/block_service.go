@@ -90,14 +90,18 @@ func (s *Server) TestSpeed(ctx context.Context, bytes int) error {
 	return s.store.TestSpeed(ctx, bytes)
 }
 
-// testSpeedRemote answers with as many bytes as it has got, because a link can be slow in one direction only.
+// testSpeedRemote answers "dn.TestSpeed", a call that the client times to measure this datanode's network and disks.
+// The size of the payload sets the size of the test.
 func (s *Server) testSpeedRemote(ctx context.Context, req *dnpb.ProbeRequest,
-	in []byte) (*dnpb.ProbeResponse, rpc.Payload, error) {
+	payload []byte) (*dnpb.ProbeResponse, rpc.Payload, error) {
 	if err := s.checkNode(req.GetNode()); err != nil {
 		return nil, rpc.Payload{}, err
 	}
-	err := s.TestSpeed(ctx, len(in))
-	return &dnpb.ProbeResponse{}, rpc.Payload{Bytes: make([]byte, len(in))}, err
+	size := len(payload)
+	err := s.TestSpeed(ctx, size) // writes and reads a file of this size on each disk
+
+	// A network can be slow in one direction only, so send the same amount back.
+	return &dnpb.ProbeResponse{}, rpc.Payload{Bytes: make([]byte, size)}, err
 }
 
 // ListBlocks returns a page of a container's committed blocks.

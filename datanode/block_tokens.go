@@ -34,11 +34,17 @@ func newGuard(cfg Config, ask func()) *guard {
 	return &guard{now: cfg.Now, requestKeys: ask, changed: make(chan struct{})}
 }
 
-// addKeys adds token keys from a heartbeat response.
+// addKeys stores the keys that om has sent for verifying block tokens.
 func (g *guard) addKeys(keys []*dnpb.TokenKey) {
-	if g == nil || !g.keys.Add(keys, g.now()) {
+	if g == nil { // security is off, so there are no tokens to verify
 		return
 	}
+	anyIsNew := g.keys.Add(keys, g.now())
+	if !anyIsNew {
+		return
+	}
+
+	// Wake the requests that are waiting because their token was signed with a key that we did not have yet.
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	close(g.changed)

@@ -62,8 +62,11 @@ func (l *link) beatSoon() { signal(l.wake) }
 // maxDone bounds the finished orders that are kept for an om that does not answer. om repeats those that it misses.
 const maxDone = 8 * maxOrders
 
+// acknowledge arranges for the next heartbeat to tell om that an order is done.
 func (l *link) acknowledge(order uint64) {
 	l.mu.Lock()
+	// The list must not grow without bound while om is unreachable. Dropping an entry is safe, because om repeats an
+	// order until it hears the result.
 	if len(l.doneOrders) < maxDone {
 		l.doneOrders = append(l.doneOrders, order)
 	}
@@ -89,7 +92,7 @@ const maxLost = 10_000
 // that all are readable.
 func (l *link) reportFailure(order uint64, err error) {
 	l.mu.Lock()
-	if len(l.failedOrders) < maxFails {
+	if len(l.failedOrders) < maxFails { // dropping a failure is safe: om repeats an order until it hears the result
 		f := &dnpb.OrderFailure{Id: order, Code: string(ozerr.CodeOf(err)), Reason: oneLine(err.Error())}
 		if lost, ok := errors.AsType[*lostError](err); ok {
 			f.Lost = lost.locals[:min(len(lost.locals), maxLost)]
@@ -128,21 +131,27 @@ func (l *link) run(ctx context.Context) {
 	}
 }
 
-// waitForNextHeartbeat waits until the next regular heartbeat is due, or until l.wake signals a change to report. If
-// the next heartbeat is urgent, it waits only briefly.
+// waitForNextHeartbeat pauses between two heartbeats. A signal on l.wake, which means that there is a change to report,
+// cuts the pause short.
 func (l *link) waitForNextHeartbeat(ctx context.Context, urgent bool) {
 	if urgent {
-		ticks.Wait(ctx, coalesceTime, l.wake)
+		// om is waiting for this heartbeat, so never hold it back for more than a few milliseconds.
+		const longestPause = coalesceTime
+		ticks.Wait(ctx, longestPause, l.wake)
 		return
 	}
+
 	if !ticks.Wait(ctx, untilHeartbeat(l.s.cfg.Heartbeat), l.wake) {
 		return // ctx has ended
 	}
-	ticks.Sleep(ctx, coalesceTime) // lets a burst of changes share one heartbeat
+	// Changes come in bursts. If the first one has just woken us, linger so that the rest can share its heartbeat.
+	ticks.Sleep(ctx, coalesceTime)
 }
 
-// untilHeartbeat returns the pause before a regular heartbeat, which is at most interval. The pause ends at a third of
-// the interval on the clock. So the datanodes of a process share their wake-ups, but need not all report at once.
+// untilHeartbeat returns the pause before a regular heartbeat, which is between two thirds of interval and all of it.
+//
+// The pause ends when the clock reaches a multiple of interval/3. With an interval of 3 s, that is on a full second.
+// This way the datanodes in one process share their wake-ups, without all having to report at once.
 func untilHeartbeat(interval time.Duration) time.Duration {
 	step := interval / 3
 	return interval - step + ticks.UntilNext(step)
@@ -164,8 +173,8 @@ func (l *link) setForeignErr(why error) {
 
 // sendHeartbeat sends one heartbeat and acts on the response. again reports that om needs another heartbeat at once.
 //
-// A datanode follows one version of one cluster's metadata. Each restore of the metadata begins a new version, called a
-// recovery. An om from another cluster or recovery is "foreign", and its response is rejected with an error.
+// A datanode follows only the oms of its own cluster and recovery (each restore of om's metadata begins a new
+// recovery). Any other om is "foreign", and its response is rejected with an error.
 func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
@@ -174,9 +183,8 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 		return false, err
 	}
 
+	lastProbe := l.s.probes.latest() // the heartbeat will carry the findings of all health probes up to this one
 	wasForeign := l.foreignErr() != nil
-	// Health probes wait for a heartbeat that is built after they began, so note beforehand which ones qualify.
-	lastProbe := l.s.probes.latest()
 	hb, changesUpTo := l.newHeartbeat(node, wasForeign)
 	response, err := l.om.Heartbeat(ctx, hb)
 	if errors.Is(err, ozerr.DuplicateNode) { // another datanode has the same id, so this one stops
@@ -189,30 +197,34 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	if err := l.followOrReject(ctx, response); err != nil {
 		return false, err
 	}
-	justBeganToFollow := wasForeign || hb.Recovery != l.s.latestOM.get().recovery
-	if justBeganToFollow {
-		// We follow this om now, but did not when we built the heartbeat, so om has ignored our container reports.
-		// Send all of them again.
+	if wasForeign || hb.Recovery != l.s.followedRecovery() {
+		// We have only just begun to follow this om, so it has ignored our container reports. Send all of them again.
 		l.setForeignErr(nil)
 		l.reportedUpTo = sinceBeginning
 		return true, nil
 	}
 
+	l.applyResponse(hb, response, changesUpTo, lastProbe)
+	return response.GetWantFullReport(), nil
+}
+
+// applyResponse passes om's response to the heartbeat hb on to the parts of the datanode that depend on it. changesUpTo
+// and lastProbe are the last change of the store and the last health probe that hb has covered.
+func (l *link) applyResponse(hb *dnpb.Heartbeat, response *dnpb.HeartbeatResponse, changesUpTo, lastProbe uint64) {
 	l.s.guard.addKeys(response.GetTokenKeys()) // for verifying the block tokens of clients
 	l.markReported(hb, changesUpTo, response)
 	if response.GetLeader() {
 		l.obeyLeader(hb, response)
 	}
-	l.s.comparison.handleResponse(l, response)
+	l.s.comparison.handleResponse(l, response) // the task that compares our replicas with om's block lists
 	l.s.probes.handleResponse(lastProbe, hb, response)
-	return response.GetWantFullReport(), nil
 }
 
 // followOrReject returns nil if this datanode follows the om that has sent response, or begins to follow it now.
-// checkOM makes that decision. If om turns out to be foreign, as when it belongs to another cluster, the link remembers
-// the reason.
+// tryFollowOM makes that decision. If om turns out to be foreign, as when it belongs to another cluster, the link
+// remembers the reason.
 func (l *link) followOrReject(ctx context.Context, response *dnpb.HeartbeatResponse) error {
-	err := l.s.checkOM(ctx, l, response)
+	err := l.s.tryFollowOM(ctx, l, response)
 	if !errors.Is(err, errForeignOM) {
 		return err
 	}
@@ -247,7 +259,7 @@ func (l *link) markReported(hb *dnpb.Heartbeat, changesUpTo uint64, response *dn
 		l.lastFull = time.Now()
 	}
 	if response.GetWantFullReport() {
-		l.reportedUpTo = 0
+		l.reportedUpTo = sinceBeginning
 	}
 	l.mu.Lock()
 	// Orders that have ended during the call stay for the next heartbeat.

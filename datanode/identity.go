@@ -62,16 +62,17 @@ type identity struct {
 	watches  []func()             // end the watches of the locks
 }
 
-// claimIdentity locks the directories, reads their files, and initializes new ones. It excludes
-// a directory that fails, does not respond within timeout, or is empty although it was in
-// use, unless no other one works. A directory of another datanode, or with invalid files,
-// is an error.
+// claimIdentity takes over the data directories at startup. It locks them, reads the ids of the datanode and its
+// cluster, and initializes the directories that are new.
+//
+// A directory is left out if its disk has failed, is missing, or does not respond within timeout. claimIdentity fails
+// if no directory remains, or if a directory has invalid id files or belongs to another datanode.
 func claimIdentity(fsys vfs.FS, dirs []string, timeout time.Duration, log zerolog.Logger) (*identity, error) {
 	id := &identity{fs: fsys, log: log, excluded: map[string]error{}, locks: map[string]io.Closer{}}
 	if err := id.claimAll(dirs, timeout); err != nil {
 		return nil, errors.Join(err, id.release())
 	}
-	id.watch()
+	id.watchMounts() // a lock cannot keep another disk from being mounted over its directory
 	return id, nil
 }
 
@@ -91,9 +92,9 @@ func readIdentity(fsys vfs.FS, dirs []string, log zerolog.Logger) (*identity, er
 	return id, nil
 }
 
-// watch starts a background watcher for each data directory in use. If another disk is mounted over the directory, the
-// watcher exits the process, because further writes would damage the data on that disk.
-func (id *identity) watch() {
+// watchMounts starts a background watcher for each data directory in use. If another disk is mounted over the
+// directory, the watcher exits the process, because further writes would damage the data on that disk.
+func (id *identity) watchMounts() {
 	exitProcess := dirlock.End
 	for dir, lock := range id.locks {
 		if _, isExcluded := id.excluded[dir]; isExcluded { // the directory is locked, but not in use
@@ -283,8 +284,8 @@ func (id *identity) claim(dir string) (isNew bool, err error) {
 	return id.loadIDs(dir)
 }
 
-// loadIDs reads the id files of a data directory. If they agree with the directories read so far, check stores the ids
-// in id.node and id.cluster. isNew reports that the directory has no datanode id yet.
+// loadIDs reads the ids of the datanode and its cluster from a data directory into id. It fails if they contradict the
+// directories that were loaded before. isNew reports that the directory has no datanode id yet.
 func (id *identity) loadIDs(dir string) (isNew bool, err error) {
 	version, err := id.read(dir, versionFile)
 	if err != nil {
@@ -298,23 +299,29 @@ func (id *identity) loadIDs(dir string) (isNew bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	return node == "", id.check(dir, version, node, cluster)
+	if node == "" {
+		return true, id.checkNeverUsed(dir)
+	}
+	return false, id.adoptIDs(dir, version, node, cluster)
 }
 
-// check compares a directory's files with those of the earlier directories, and adopts its ids if they agree.
-func (id *identity) check(dir, version, node, cluster string) error {
-	if node == "" { // the directory is new, unless it has only lost its id
-		names, err := id.fs.List(dir)
-		if err != nil {
-			return err
-		}
-		for _, name := range names {
-			if name == "containers" || name == clusterFile {
-				return refused(dir, "it has %s but no %s", name, nodeFile)
-			}
-		}
-		return nil
+// checkNeverUsed makes sure that a directory without a datanode id is really new, and has not merely lost that file.
+func (id *identity) checkNeverUsed(dir string) error {
+	names, err := id.fs.List(dir)
+	if err != nil {
+		return err
 	}
+	for _, name := range names {
+		if name == "containers" || name == clusterFile {
+			return refused(dir, "it has %s but no %s", name, nodeFile)
+		}
+	}
+	return nil
+}
+
+// adoptIDs sets id.node and id.cluster to the ids that were read from dir. It refuses the directory if its files are
+// invalid, or contradict the directories that were loaded before.
+func (id *identity) adoptIDs(dir, version, node, cluster string) error {
 	if version != strconv.Itoa(dataformat.Version) {
 		return refused(dir, "format version %q, this program supports %d", version, dataformat.Version)
 	}
@@ -404,16 +411,17 @@ func (id *identity) writeDirs(known map[string]bool) error {
 // join records the cluster in every directory.
 func (id *identity) join(cluster string) error {
 	for _, dir := range id.dirs {
-		if err := id.record(dir, cluster); err != nil {
+		if err := id.writeClusterID(dir, cluster); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (id *identity) record(dir, cluster string) error {
-	has, err := id.read(dir, clusterFile)
-	if err != nil || has != "" {
+// writeClusterID writes the cluster's id to a data directory, unless the directory already has one.
+func (id *identity) writeClusterID(dir, cluster string) error {
+	existing, err := id.read(dir, clusterFile)
+	if err != nil || existing != "" {
 		return err
 	}
 	return id.write(dir, clusterFile, cluster)

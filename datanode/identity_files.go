@@ -47,32 +47,42 @@ func peek(dir, name string) (string, error) {
 // restores it from the copy.
 func (id *identity) read(dir, name string) (string, error) {
 	content, err := vfs.ReadFile(id.fs, path.Join(dir, name), maxIDFile)
-	exists := !isNotExist(err)
-	copyText := id.readCopy(dir, name)
-	hasCopy := copyText != ""
-	isDispensable := name == dirsFile // every start writes the list of directories anew
+	text := strings.TrimSpace(strings.Trim(string(content), "\x00")) // a file that damage has zeroed counts as empty
 
-	if err != nil && exists {
-		// A bad sector affects only this file, so we can go on if we do not need it. Any other error may mean that the
-		// whole disk is failing.
-		canDoWithout := hasCopy || isDispensable
-		canGoOn := canDoWithout && id.hasBadSector(dir, name)
-		if !canGoOn {
+	if copyText := id.readCopy(dir, name); copyText != "" {
+		if id.suggestsDiskFailure(err, dir, name) {
 			return "", err
 		}
-	}
-
-	text := strings.TrimSpace(strings.Trim(string(content), "\x00")) // a file that damage has zeroed counts as empty
-	if hasCopy && copyText != text {
-		id.restoreFromCopy(dir, name, text, copyText)
+		if text != copyText {
+			id.restoreFromCopy(dir, name, text, copyText)
+		}
 		return copyText, nil
 	}
 
-	isEmpty := exists && text == ""
-	if isEmpty && !isDispensable { // no crash can leave an empty file, so this is damage
+	switch {
+	case isNotExist(err):
+		return "", nil
+	case name == dirsFile: // every start writes this file anew, so damage to the file alone does no harm
+		if id.suggestsDiskFailure(err, dir, name) {
+			return "", err
+		}
+		return text, nil
+	case err != nil:
+		return "", err
+	case text == "": // no crash can leave an empty file, so this is damage
 		return "", refused(dir, "%s is empty; %s", name, remedy)
+	default:
+		return text, nil
 	}
-	return text, nil
+}
+
+// suggestsDiskFailure reports whether readErr, the result of reading an id file, may mean that the whole disk is
+// failing. A missing file or a bad sector affects only that file.
+func (id *identity) suggestsDiskFailure(readErr error, dir, name string) bool {
+	if readErr == nil || isNotExist(readErr) {
+		return false
+	}
+	return !id.hasBadSector(dir, name)
 }
 
 // restoreFromCopy overwrites a damaged id file with the text of its intact copy, and logs the damage. A failed write is
@@ -103,9 +113,10 @@ func (id *identity) readCopy(dir, name string) string {
 	return ""
 }
 
-// write replaces an id file. It writes the copy first, from which the next start completes
-// an interrupted write.
+// write replaces the content of an id file.
 func (id *identity) write(dir, name, text string) error {
+	// Some id files are protected by a checksummed copy, which wins if the two differ. Write the copy first, so that
+	// after a crash in between, the next start completes the change.
 	if slices.Contains(copiedFiles[:], name) {
 		if err := id.put(dir, name+copySuffix, crc32c.FormatLine(text)); err != nil {
 			return err

@@ -20,37 +20,50 @@ func (s *Server) joinedCluster() string {
 // disks were mixed up, or om has lost its metadata, or it was recovered.
 var errForeignOM = errors.New("metadata server ignored")
 
-// checkOM returns errForeignOM unless this datanode follows the om that has sent the response. A new datanode follows
-// the first om that answers. Others change only to a later recovery of their cluster, and only if an operator says so.
-// A recovery is a restoration of om's metadata, and later ones have higher numbers.
-func (s *Server) checkOM(ctx context.Context, l *link, response *dnpb.HeartbeatResponse) error {
-	cluster := response.GetClusterId()
-	recovery := response.GetRecovery()
-	if cluster == "" { // the om names no cluster, so there is nothing to compare
+// tryFollowOM decides whether this datanode may take orders from the om that has sent response. It returns errForeignOM
+// if that om has the wrong metadata. A datanode that has no cluster yet joins one first.
+func (s *Server) tryFollowOM(ctx context.Context, om *link, response *dnpb.HeartbeatResponse) error {
+	omCluster := response.GetClusterId()
+	if omCluster == "" { // the om names no cluster, so there is nothing to compare
 		return nil
 	}
-	ownCluster, err := s.joinCluster(ctx, cluster, recovery)
+	ownCluster, err := s.joinCluster(ctx, omCluster, response.GetRecovery()) // changes nothing if we have joined before
 	if err != nil {
 		return err
 	}
-	if ownCluster != cluster {
-		return fmt.Errorf("%w: %s belongs to cluster %s, this datanode to %s", errForeignOM, l, cluster, ownCluster)
+	if ownCluster != omCluster {
+		return fmt.Errorf("%w: %s belongs to cluster %s, this datanode to %s", errForeignOM, om, omCluster, ownCluster)
 	}
-	if response.GetAdopt() { // an operator has approved this om's recovery
-		if err := s.followRecovery(recovery); err != nil {
+
+	// The cluster is right, but its metadata may have been restored from a backup.
+	return s.agreeOnRecovery(om, response)
+}
+
+// agreeOnRecovery returns errForeignOM unless an om and this datanode end up with the same recovery number.
+//
+// The recovery number works like an epoch: it rises each time om's metadata is restored. The datanode moves on to a
+// higher number only with an operator's approval.
+func (s *Server) agreeOnRecovery(om *link, response *dnpb.HeartbeatResponse) error {
+	omRecovery := response.GetRecovery()
+	if isApproved := response.GetAdopt(); isApproved {
+		if err := s.followRecovery(omRecovery); err != nil {
 			return err
 		}
 	}
-	switch own := s.latestOM.get().recovery; {
-	case recovery > own:
+
+	switch ownRecovery := s.followedRecovery(); {
+	case omRecovery > ownRecovery:
 		return fmt.Errorf("%w: the metadata of %s was recovered or restored; if it is the right one, run: %s",
-			errForeignOM, l, ompb.AdoptCommand)
-	case recovery < own:
+			errForeignOM, om, ompb.AdoptCommand)
+	case omRecovery < ownRecovery:
 		return fmt.Errorf("%w: %s does not report the last recovery; see docs/guides/metadata-recovery.md",
-			errForeignOM, l)
+			errForeignOM, om)
 	}
 	return nil
 }
+
+// followedRecovery returns the recovery number that an om must have for this datanode to obey it.
+func (s *Server) followedRecovery() uint64 { return s.latestOM.get().recovery }
 
 // joinCluster makes a new datanode join the cluster that an om has offered in its response. recovery identifies the
 // last restore of that cluster's metadata, and is recorded along with the cluster's id.
@@ -89,7 +102,7 @@ func (s *Server) recordCluster(clusterID string, recovery uint64) error {
 	if err := s.followRecovery(recovery); err != nil {
 		return err
 	}
-	if err := s.onAnyDisk(func(dir string) error { return s.id.record(dir, clusterID) }); err != nil {
+	if err := s.onAnyDisk(func(dir string) error { return s.id.writeClusterID(dir, clusterID) }); err != nil {
 		return fmt.Errorf("recording the cluster: %w", err)
 	}
 

@@ -98,31 +98,34 @@ func (o *orders) work(ctx context.Context, queue <-chan *dnpb.Order, timeout tim
 	}
 }
 
-// execute carries out an order, and has the result reported to every om. There is no result yet if a container still
-// waits for unfinished blocks, or if the datanode is stopping. om then repeats the order.
+// execute carries out an order, and queues its result for the next heartbeat to every om.
 func (o *orders) execute(ctx context.Context, order *dnpb.Order, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	start := time.Now()
 	err := o.do(ctx, order)
-	wasInterrupted := err != nil && errors.Is(ctx.Err(), context.Canceled)
-	// The result is reported before the order can be queued again, so that it is not done twice.
+
+	isStillClosing := errors.Is(err, store.ErrClosing) // a container cannot close until its writers have finished
+	isShuttingDown := err != nil && errors.Is(ctx.Err(), context.Canceled)
 	switch {
-	case errors.Is(err, store.ErrClosing), wasInterrupted:
+	case isStillClosing, isShuttingDown:
+		// Report nothing, so that om repeats the order.
 		o.s.log.Debug().Err(err).Uint64("order", order.GetId()).Msg("order not done yet")
 	case err != nil:
 		o.s.metrics.ordered(err)
 		o.s.log.Warn().Err(err).Uint64("order", order.GetId()).Msg("order failed")
-		for _, l := range o.s.links {
-			l.reportFailure(order.GetId(), err)
+		for _, om := range o.s.links {
+			om.reportFailure(order.GetId(), err)
 		}
 	default:
 		o.s.metrics.ordered(nil)
 		o.s.log.Debug().Uint64("order", order.GetId()).Dur("took", time.Since(start)).Msg("order carried out")
-		for _, l := range o.s.links {
-			l.acknowledge(order.GetId())
+		for _, om := range o.s.links {
+			om.acknowledge(order.GetId())
 		}
 	}
+
+	// Forget the order only now that its result is recorded. Otherwise a repetition from om could run it twice.
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.queued, order.GetId())

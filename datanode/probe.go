@@ -9,7 +9,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// probe answers "dn.Probe". It checks the disks, and returns once the leader has received an up-to-date heartbeat.
+// probe answers "dn.Probe", a health check. It tests the disks, and returns once a heartbeat has carried the findings
+// to om's leader.
 func (s *Server) probe(ctx context.Context, req *dnpb.ProbeRequest) (*dnpb.ProbeResponse, error) {
 	if err := s.checkNode(req.GetNode()); err != nil {
 		return nil, err
@@ -17,29 +18,38 @@ func (s *Server) probe(ctx context.Context, req *dnpb.ProbeRequest) (*dnpb.Probe
 	if err := s.store.ProbeDisks(ctx, req.GetWrite()); err != nil {
 		return nil, err
 	}
-	number := s.probes.begin()
+	if err := s.reportToLeader(ctx, req.GetTerm()); err != nil {
+		return nil, err
+	}
+	hostname, _ := os.Hostname() // after an error, the response has no name
+	return &dnpb.ProbeResponse{Hostname: hostname}, nil
+}
+
+// reportToLeader triggers heartbeats until om's leader in the given raft term knows the current state of this datanode.
+func (s *Server) reportToLeader(ctx context.Context, leaderTerm uint64) error {
+	// A heartbeat that is already on its way may be out of date. Only those that are built after this call count.
+	probeNumber := s.probes.begin()
 	for {
-		next := s.probes.pending(number, req.GetTerm())
-		if next == nil { // the leader has the heartbeat
-			hostname, _ := os.Hostname() // after an error, the response has no name
-			return &dnpb.ProbeResponse{Hostname: hostname}, nil
+		isReported, leaderAnswered := s.probes.poll(probeNumber, leaderTerm)
+		if isReported {
+			return nil
 		}
 		s.heartbeatSoon()
 		select {
-		case <-next:
+		case <-leaderAnswered:
 		case <-ctx.Done():
-			return nil, ozerr.Ended(ctx, "reporting to the leader")
+			return ozerr.Ended(ctx, "reporting to the leader")
 		}
 	}
 }
 
 // probes lets a probe wait for a heartbeat that was put together after the probe had begun.
 type probes struct {
-	mu       sync.Mutex
-	begun    uint64        // the number of the latest probe
-	reported uint64        // the latest probe that a heartbeat has covered
-	term     uint64        // of the leader that has taken this heartbeat
-	next     chan struct{} // closed at the next response of a leader; nil: no probe waits
+	mu             sync.Mutex
+	begun          uint64        // the number of the latest probe
+	lastReported   uint64        // the latest probe that a heartbeat has covered
+	reportedInTerm uint64        // of the leader that has taken this heartbeat
+	leaderAnswered chan struct{} // closed at the next response of a leader; nil: no probe waits
 }
 
 // begin returns the number of a new probe.
@@ -57,41 +67,39 @@ func (p *probes) latest() uint64 {
 	return p.begun
 }
 
-// pending returns nil if the probe with this number is done. Otherwise it returns a channel on which the caller should
-// wait before asking again. The channel is closed when a leader next answers a heartbeat.
-//
-// A probe is a health check by om. It is done once the leader of the given term has received a fresh heartbeat. Probes
-// are numbered in order, and p.reported is the last one for which such a heartbeat has arrived.
-func (p *probes) pending(number, term uint64) <-chan struct{} {
+// poll reports whether the findings of a health probe have reached om's leader in the given raft term. If they have
+// not, it also returns a channel that is closed when a leader next answers a heartbeat.
+func (p *probes) poll(probeNumber, leaderTerm uint64) (isReported bool, leaderAnswered <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.reported >= number && p.term == term {
-		return nil
+	if probeNumber <= p.lastReported && p.reportedInTerm == leaderTerm {
+		return true, nil
 	}
-	if p.next == nil {
-		p.next = make(chan struct{})
+	if p.leaderAnswered == nil { // all waiting probes share one channel
+		p.leaderAnswered = make(chan struct{})
 	}
-	return p.next
+	return false, p.leaderAnswered
 }
 
-// handleResponse wakes the waiting probes when the leader has answered the heartbeat hb.
-//
-// A probe is a health check that waits until the leader knows the current state of this datanode. Probes are numbered
-// in the order in which they begin. Those up to lastProbe began before hb was built, so they are done if hb has told
-// the leader everything.
+// handleResponse wakes the health probes that are waiting for their findings to reach om's leader. Probes are numbered
+// in order, and lastProbe is the last one that began before the heartbeat hb was built.
 func (p *probes) handleResponse(lastProbe uint64, hb *dnpb.Heartbeat, response *dnpb.HeartbeatResponse) {
 	if !response.GetLeader() {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
+	// One heartbeat is not always enough, for example if there are more bad blocks than it can carry.
 	if leaderKnowsEverything(hb, response) {
-		p.reported = lastProbe
-		p.term = response.Term
+		p.lastReported = lastProbe
+		p.reportedInTerm = response.Term // each probe waits for the leader of a particular raft term
 	}
-	if p.next != nil {
-		close(p.next)
-		p.next = nil
+
+	// Wake the probes in either case. Those that are not done will request another heartbeat.
+	if p.leaderAnswered != nil {
+		close(p.leaderAnswered)
+		p.leaderAnswered = nil
 	}
 }
 

@@ -60,13 +60,16 @@ func openConfigured(c *conf.Config, traces trace.TracerProvider, log zerolog.Log
 	return OpenSeparate(cfg, log)
 }
 
-// claimSlot locks a free slot of the first data directory and uses the slot of the same
-// name in the other directories.
+// claimSlot lets several datanodes share the same configured data directories, by giving each a subdirectory of its
+// own, called a slot. It locks a free slot, and changes c to point there: "/a,/b" may become "/a/slot-2,/b/slot-2".
 func claimSlot(c *conf.Config) (*dirlock.Lock, error) {
-	dirs := c.Strings("hdds.datanode.dir")
+	const setting = "hdds.datanode.dir"
+	dirs := c.Strings(setting)
 	if len(dirs) == 0 {
 		return nil, errors.New("hdds.datanode.dir is not set")
 	}
+
+	// Whoever locks a slot in the first directory owns the slot of that name in all directories.
 	if err := dataformat.CheckDir(dirs[0]); err != nil {
 		return nil, err
 	}
@@ -74,11 +77,12 @@ func claimSlot(c *conf.Config) (*dirlock.Lock, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for i, dir := range dirs {
 		dirs[i] = filepath.Join(dir, filepath.Base(slot.Dir))
 	}
-	// The last argument says where the new value comes from.
-	return slot, c.Set("hdds.datanode.dir", strings.Join(dirs, ","), "slot of "+c.Source("hdds.datanode.dir"))
+	sourceOfValue := "slot of " + c.Source(setting)
+	return slot, c.Set(setting, strings.Join(dirs, ","), sourceOfValue)
 }
 
 // nameHost sets the name by which others reach this datanode to the name of the host if

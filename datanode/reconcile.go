@@ -13,10 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store"
-	"github.com/mini-ozone/mini-ozone/datanode/store/format"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
-	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -78,29 +76,41 @@ func (o *orders) repairLog(ctx context.Context, order *dnpb.ReconcileContainer) 
 	return err
 }
 
-// concludeFullRepair closes a log after a repair of all its blocks, and records whether it is complete now. It returns
-// the result of the order. repairErr is BlockNotFound if the repair has finished, but some blocks are lost.
-func (o *orders) concludeFullRepair(ctx context.Context, what *dnpb.ReconcileContainer, repairErr error) error {
-	if repairErr != nil && !errors.Is(repairErr, ozerr.BlockNotFound) {
+// concludeFullRepair closes a replica or shard after a repair of all its blocks, and records whether it is complete
+// now. repairErr is the result of the repair. The returned error is what om is told.
+func (o *orders) concludeFullRepair(ctx context.Context, order *dnpb.ReconcileContainer, repairErr error) error {
+	// BlockNotFound means that the repair ran to its end, but found no good copy of some blocks.
+	ranToEnd := repairErr == nil || errors.Is(repairErr, ozerr.BlockNotFound)
+	if !ranToEnd {
 		return repairErr
 	}
-	log := logOf(what)
+
 	// om orders a full repair only for closed containers. Yet this replica may be open if om did not know of it, for
 	// example because the datanode came back with another id.
-	closeErr := o.s.store.CloseLog(ctx, log)
+	closeErr := o.s.store.CloseLog(ctx, logOf(order))
+
 	err := cmp.Or(closeErr, repairErr)
-	if errors.Is(err, ozerr.BlockNotFound) {
-		o.s.comparison.rememberIncomplete(what.GetContainer()) // a later leader must be told too
+	switch {
+	case err == nil:
+		o.noteComplete(order)
+	case errors.Is(err, ozerr.BlockNotFound):
+		// The error tells the current leader that blocks are missing. A future leader will have to be told too.
+		o.s.comparison.rememberIncomplete(order.GetContainer())
 	}
-	if err != nil {
-		return err
+	return err
+}
+
+// noteComplete cleans up after a repair that has left a replica or shard with all its blocks.
+func (o *orders) noteComplete(order *dnpb.ReconcileContainer) {
+	// There is no more damage to report to om.
+	container := order.GetContainer()
+	o.s.badBlocks.repaired(container, order.GetLocals())
+	o.s.comparison.setIncomplete(container, false)
+
+	// Another disk may hold a spare copy, which was kept only in case this one lacked blocks.
+	if err := o.s.store.RemoveSpares(logOf(order)); err != nil {
+		o.s.log.Warn().Err(err).Uint64("container", container).Msg("removing a spare log failed")
 	}
-	o.s.badBlocks.repaired(what.GetContainer(), what.GetLocals())
-	o.s.comparison.setIncomplete(what.GetContainer(), false)
-	if err := o.s.store.RemoveSpares(log); err != nil {
-		o.s.log.Warn().Err(err).Uint64("container", what.GetContainer()).Msg("removing a spare log failed")
-	}
-	return nil
 }
 
 // reconcile is a running ReconcileContainer order of om/repair. It copies blocks from other datanodes until the
@@ -118,9 +128,9 @@ type reconcile struct {
 	throttle func(context.Context, int) error // called before bytes are copied
 	fetched  func(bytes int)                  // for the metrics
 
-	indexFailed bool // the old log may have more blocks than storedBlocks returns
-	converts    bool // the log is of another scheme than the container
-	fenced      bool // no writer could commit a further block when om listed the current page
+	indexFailed     bool // the old log may have more blocks than storedBlocks returns
+	changesEncoding bool // the log is of another scheme than the container
+	fenced          bool // no writer could commit a further block when om listed the current page
 
 	mu           sync.Mutex
 	slow         map[string]bool       // sources that failed to answer, which are asked last
@@ -238,41 +248,53 @@ func (r *reconcile) list(ctx context.Context, after uint64, limit uint32) (*ompb
 
 // reconcilePage makes the replica agree with one page of om's block list, which covers the ids in (after, last].
 // With verify, the blocks that are already here are read and checked.
-//
-// Blocks that om does not list are preserved too, because their writers may yet commit them. That possibility ends when
-// om "fences" the container.
 func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlocks, after, last uint64,
 	verify bool) error {
-	// The repair is a conversion if it changes the container's encoding, for example from replicas to shards.
-	r.converts = page.GetContainer().Stripes() != ompb.SchemeOfShard(r.shard)
 	stored, err := r.storedBlocks(ctx, after, last)
 	if err != nil {
 		return err
 	}
-	r.fenced = page.GetContainer().GetFenced()
+	r.noteContainerState(page.GetContainer())
 
 	workers, workerCtx := errgroup.WithContext(ctx)
 	workers.SetLimit(fetchers)
 	r.startListedBlocks(workerCtx, workers, page, stored, verify)
 
+	// A block that om does not list must be preserved too, because its writer may be about to commit it. Such blocks
+	// come from other datanodes or, if the repair is rewriting our replica, from our old file.
 	ownUnlisted := withoutListed(stored, page)
 	unlistedToCopy, err := r.unlistedBlocks(ctx, after, last, page, ownUnlisted)
 	if err != nil {
 		return errors.Join(err, workers.Wait())
 	}
 	for _, block := range unlistedToCopy {
-		_, isStored := ownUnlisted[block.Local]
-		workers.Go(func() error { return r.copyUnused(workerCtx, block, isStored) })
+		_, hasOwnCopy := ownUnlisted[block.Local]
+		workers.Go(func() error { return r.copyUnused(workerCtx, block, hasOwnCopy) })
 	}
 	if err := workers.Wait(); err != nil {
 		return err
 	}
 
-	if r.fenced { // the unlisted blocks are garbage now, and will be deleted after a time in quarantine
+	return r.disposeOfGarbage(ctx, page, ownUnlisted)
+}
+
+// noteContainerState remembers the facts about the container that decide which blocks the repair may leave out.
+func (r *reconcile) noteContainerState(container *ompb.ContainerInfo) {
+	r.changesEncoding = container.Stripes() != ompb.SchemeOfShard(r.shard) // for example, from replicas to shards
+	r.fenced = container.GetFenced()
+}
+
+// disposeOfGarbage deals with the blocks that no object will ever use, within the range of one page of om's block list.
+// ownUnlisted holds the blocks that this datanode has, but the page does not list.
+func (r *reconcile) disposeOfGarbage(ctx context.Context, page *ompb.ContainerBlocks,
+	ownUnlisted map[uint64]store.Block) error {
+	// Once om has fenced the container, no writer can commit a block, so an unlisted block will stay unlisted.
+	if r.fenced {
 		for blockID := range ownUnlisted {
-			r.repair.Quarantine(blockID)
+			r.repair.Quarantine(blockID) // deletes the block after a grace period
 		}
 	}
+	// The page also lists "freed" blocks, whose objects have been deleted.
 	return r.recordFreedAsDeleted(ctx, page)
 }
 
@@ -284,23 +306,29 @@ func (r *reconcile) startListedBlocks(ctx context.Context, workers *errgroup.Gro
 		block := fromList(entry)
 		ownCopy, isStored := stored[block.Local]
 
-		if entry.GetFreed() {
-			// A freed block only awaits its deletion, so it is normally not worth copying. But it may still have
-			// readers, and a conversion to another encoding is about to remove the replicas that they read from.
-			if r.converts && !isStored {
-				workers.Go(func() error { return r.copyUnused(ctx, block, isStored) })
-			}
+		if isInUse := !entry.GetFreed(); isInUse {
+			r.protectFromExpiry(block.Local)
+			hasOwnCopy := isStored && block.matches(ownCopy, r.shard)
+			workers.Go(func() error { return r.reconcileBlock(ctx, block, hasOwnCopy, verify) })
 			continue
 		}
 
-		// An object uses the block, so it must not expire in quarantine. A partial copy from an earlier repair is the
-		// exception: it stays there until it is complete, so that om does not take it for a good copy.
-		isPartialCopy := r.repair.HasRemains(block.Local)
-		if !isPartialCopy {
-			r.repair.EndQuarantine(block.Local)
+		// The block's object was deleted, so the block is normally not worth fetching. But clients may still be reading
+		// it, and after a change of encoding, the replicas that they read from will be removed.
+		if r.changesEncoding && !isStored {
+			const hasOwnCopy = false
+			workers.Go(func() error { return r.copyUnused(ctx, block, hasOwnCopy) })
 		}
-		hasOwnCopy := isStored && block.matches(ownCopy, r.shard)
-		workers.Go(func() error { return r.reconcileBlock(ctx, block, hasOwnCopy, verify) })
+	}
+}
+
+// protectFromExpiry takes a block that an object uses out of quarantine, where it would eventually be deleted.
+func (r *reconcile) protectFromExpiry(blockID uint64) {
+	// A partial copy from an earlier repair stays in quarantine, so that om does not take it for a good copy. Such a
+	// quarantine never expires.
+	isPartialCopy := r.repair.HasRemains(blockID)
+	if !isPartialCopy {
+		r.repair.EndQuarantine(blockID)
 	}
 }
 
@@ -313,13 +341,17 @@ func withoutListed(blocks map[uint64]store.Block, page *ompb.ContainerBlocks) ma
 	return rest
 }
 
-// recordFreedAsDeleted handles the freed blocks on a page of om's list, which no object uses any more. A repair that
-// builds a new log leaves them out, and records them there as deleted.
+// recordFreedAsDeleted writes deletion records for the freed blocks on a page of om's list, if the repair has dropped
+// them. A block is freed when no object uses it any more.
 func (r *reconcile) recordFreedAsDeleted(ctx context.Context, page *ompb.ContainerBlocks) error {
-	// A repair in place and a conversion keep freed blocks for their last readers. om orders the deletion later.
-	if !r.repair.WritesNewLog() || r.converts {
-		return nil
+	if !r.repair.WritesNewLog() {
+		return nil // the repair only adds to the existing file, where freed blocks stay until om orders their deletion
 	}
+	if r.changesEncoding {
+		return nil // such a repair copies even the freed blocks, for clients that are still reading them
+	}
+
+	// The repair is building a new file, and has left the freed blocks out.
 	var freed []uint64
 	for _, entry := range page.GetBlocks() {
 		if entry.GetFreed() {
@@ -339,342 +371,4 @@ func (r *reconcile) storedBlocks(ctx context.Context, after, last uint64) (map[u
 		return stored, nil
 	}
 	return stored, err
-}
-
-// reconcileBlock gives the repaired replica a good copy of a block that om lists. It uses this datanode's own copy if
-// there is one and it is intact, and otherwise fetches the block from other datanodes. A good copy is released from
-// quarantine, where a partial copy from an earlier repair may have been.
-//
-// An error aborts the whole repair. Failures that affect only this block are recorded in r instead.
-func (r *reconcile) reconcileBlock(ctx context.Context, block wantedBlock, hasOwnCopy, verify bool) error {
-	if hasOwnCopy {
-		err := r.useOwnCopy(ctx, block.Local, verify)
-		if err == nil {
-			r.repair.EndQuarantine(block.Local)
-			return nil
-		}
-		if ctx.Err() != nil || !isUnreadable(err) {
-			return err
-		}
-		// Our copy is damaged, but fetch can still use its intact parts.
-	}
-
-	err := r.fetch(ctx, block, hasOwnCopy, r.storeBlock)
-	switch {
-	case err == nil:
-		r.repair.EndQuarantine(block.Local)
-		return nil
-	case ctx.Err() != nil, errors.Is(err, errLocalStore):
-		return err
-	case isLost(err): // nobody has the whole block intact, so save what is left of it
-		return r.keepRemains(ctx, block, hasOwnCopy)
-	default:
-		r.noteTransientError(err)
-		return nil
-	}
-}
-
-// noteTransientError remembers the first failure of a block that a retry may cure. The repair goes on with the other
-// blocks, and fails with this error at the end.
-func (r *reconcile) noteTransientError(err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.transientErr = cmp.Or(r.transientErr, err)
-}
-
-// useOwnCopy keeps this datanode's copy of a block, or returns why it cannot. A new log gets a verified copy. A repair
-// in place trusts the block, unless verify is set or an earlier repair could store only parts of it.
-func (r *reconcile) useOwnCopy(ctx context.Context, local uint64, verify bool) error {
-	switch {
-	case r.repair.WritesNewLog():
-		return r.repair.Keep(ctx, local)
-	case verify, r.repair.HasRemains(local):
-		return r.repair.Verify(ctx, local)
-	}
-	return nil
-}
-
-// keepRemains handles a block that cannot be made whole. It saves the parts that are still intact (the remains), and
-// records the block as lost.
-//
-// A repair must never make things worse: whatever could be read on this datanode before must stay readable. So the
-// remains of our own copy are preferred to those of other datanodes.
-func (r *reconcile) keepRemains(ctx context.Context, block wantedBlock, hasOwnCopy bool) error {
-	var ownCopyErr error
-	if hasOwnCopy {
-		ownCopyErr = r.repair.KeepDamaged(ctx, block.Local)
-		if ownCopyErr != nil && !isUnreadable(ownCopyErr) {
-			return ownCopyErr
-		}
-	}
-
-	keptOwnCopy := hasOwnCopy && ownCopyErr == nil
-	if !keptOwnCopy {
-		if err := r.fetchRemains(ctx, block); err != nil {
-			return err
-		}
-	}
-
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.lost = append(r.lost, block.Local)
-	// The log file under repair may hold more of the block than we could read. If so, it must not be replaced.
-	r.keepReasons[block.Local] = r.reasonToKeepOldLog(keptOwnCopy, ownCopyErr)
-	return nil
-}
-
-// fetchRemains copies the intact parts of a lost block from other datanodes into the new log that the repair is
-// building. It does nothing in a repair in place. Finding no intact part is not an error.
-func (r *reconcile) fetchRemains(ctx context.Context, block wantedBlock) error {
-	if !r.repair.WritesNewLog() {
-		return nil
-	}
-	if block.Length <= format.Unit { // one checksum covers the whole block, so no part of it can be verified alone
-		return nil
-	}
-	const withOwnCopy = false
-	err := r.fetch(ctx, block, withOwnCopy, r.storeRemains)
-	if isLost(err) {
-		return nil
-	}
-	return err
-}
-
-// isUnreadable reports whether err means that the stored bytes of a block are bad.
-func isUnreadable(err error) bool {
-	return isLost(err) || errors.Is(err, ozerr.DiskFailed)
-}
-
-// isLost reports whether err means that a source will never have good bytes of a block.
-func isLost(err error) bool {
-	return errors.Is(err, ozerr.ChecksumMismatch) || errors.Is(err, ozerr.BlockNotFound)
-}
-
-// unlistedBlocks returns the blocks with ids in (after, last] that the repair should copy although om does not list
-// them, sorted by id. page is om's list for that range. ownUnlisted holds this datanode's blocks that are not on it.
-func (r *reconcile) unlistedBlocks(ctx context.Context, after, last uint64, page *ompb.ContainerBlocks,
-	ownUnlisted map[uint64]store.Block) ([]wantedBlock, error) {
-	var toCopy []wantedBlock
-	if r.repair.WritesNewLog() { // our own blocks have to move to the new file
-		for _, block := range ownUnlisted {
-			toCopy = append(toCopy, unlisted(block, r.shard))
-		}
-	}
-
-	// Other datanodes may hold a block that its writer has yet to commit at om. Unless we copy it now, this replica
-	// will lack it for a long time.
-	omAcceptsCommits := !r.fenced
-	namedBlocks := r.order.GetLocals()
-	repairsWholeReplica := r.repair.WritesNewLog() || len(namedBlocks) == 0
-	if omAcceptsCommits && repairsWholeReplica {
-		remote, err := r.blocksOnlyAtSources(ctx, after, last, page, ownUnlisted)
-		if err != nil {
-			return nil, err
-		}
-		toCopy = append(toCopy, remote...)
-	}
-
-	slices.SortFunc(toCopy, func(a, b wantedBlock) int { return cmp.Compare(a.Local, b.Local) })
-	return toCopy, nil
-}
-
-// blocksOnlyAtSources returns the blocks with ids in (after, last] that other datanodes have, but that are neither on
-// the page of om's list nor among our own blocks. Each block is returned once.
-func (r *reconcile) blocksOnlyAtSources(ctx context.Context, after, last uint64, page *ompb.ContainerBlocks,
-	own map[uint64]store.Block) ([]wantedBlock, error) {
-	seen := make(map[uint64]bool, len(page.GetBlocks()))
-	for _, entry := range page.GetBlocks() {
-		seen[entry.GetLocal()] = true
-	}
-	for blockID := range own {
-		seen[blockID] = true
-	}
-
-	var found []wantedBlock
-	err := r.listSources(ctx, after, last, func(block store.Block, shard dnpb.Shard) {
-		if !seen[block.Local] {
-			seen[block.Local] = true
-			found = append(found, unlisted(block, shard))
-		}
-	})
-	return found, err
-}
-
-// unlisted describes a block that om does not list. A shard reveals only the block's id, not its length or checksum.
-func unlisted(b store.Block, in dnpb.Shard) wantedBlock {
-	if in != 0 {
-		return wantedBlock{Block: store.Block{Local: b.Local}}
-	}
-	return wantedBlock{b, true}
-}
-
-// hasShards reports whether the order writes or reads shards. Then no source may be skipped for a block that om does
-// not list yet: once the block is committed, the other sources may have too few pieces, or be gone after a conversion.
-func (r *reconcile) hasShards() bool {
-	return r.shard != 0 || slices.ContainsFunc(r.order.GetSourceShards(), func(s uint32) bool { return s != 0 })
-}
-
-// isDatanode reports whether a source is not the backup, which has only some of the blocks that om lists.
-func isDatanode(source *commonpb.Node) bool { return source.GetId() != ompb.BackupNode }
-
-// listSources asks the datanodes that this repair copies from for their blocks with ids in (after, last], and calls
-// visit for each block. It returns an error if too few datanodes have answered for the repair to go on.
-func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit func(store.Block, dnpb.Shard)) error {
-	answers := r.listEachSource(ctx, after, last, visit)
-
-	// If our own index is unreadable too, the log under repair may hold blocks that nobody has told us about.
-	// Replacing that log would lose them.
-	if r.indexFailed && !answers.isComplete() {
-		r.keepOldLogForUnlisted()
-	}
-	return r.checkEnoughAnswers(answers)
-}
-
-// sourceAnswers sums up how the sources of a repair have responded when asked for their blocks.
-type sourceAnswers struct {
-	anyListed   bool  // at least one datanode has listed its blocks
-	diskErr     error // from the last datanode that has reported a failed disk
-	noAnswerErr error // from the last datanode that has failed in any other way
-}
-
-// isComplete reports whether there were datanodes to ask, and all of them have listed their blocks.
-func (a sourceAnswers) isComplete() bool {
-	anyFailed := a.diskErr != nil || a.noAnswerErr != nil
-	return a.anyListed && !anyFailed
-}
-
-// listEachSource calls visit for the blocks with ids in (after, last] on each datanode that this repair copies from.
-// It carries on after a failure, and returns a summary of the results.
-func (r *reconcile) listEachSource(ctx context.Context, after, last uint64,
-	visit func(store.Block, dnpb.Shard)) (answers sourceAnswers) {
-	for i, node := range r.order.GetSources() {
-		if !isDatanode(node) { // the cluster's backup can be a source too, but cannot be listed
-			continue
-		}
-		source, ok := r.nodes.Node(node).(lister)
-		if !ok {
-			answers.noAnswerErr = ozerr.New(ozerr.Unavailable, "datanode %s does not support listing its blocks",
-				node.GetId())
-			continue
-		}
-
-		err := r.listSource(ctx, source, node.GetId(), r.sourceShard(i), after, last, visit)
-		switch {
-		case err == nil:
-			answers.anyListed = true
-		case errors.Is(err, ozerr.DiskFailed):
-			answers.diskErr = err
-		default:
-			answers.noAnswerErr = err
-		}
-	}
-	return answers
-}
-
-// checkEnoughAnswers decides whether the repair can go on although some datanodes may have failed to list their blocks.
-// If it cannot, the result is the error of such a datanode.
-//
-// A datanode with a failed disk is tolerated whenever another source can stand in for it. Waiting for that datanode
-// would be futile, since this very repair may be meant to replace it.
-func (r *reconcile) checkEnoughAnswers(answers sourceAnswers) error {
-	if answers.anyListed {
-		if r.hasShards() {
-			// An erasure-coded block needs pieces from several datanodes, so every working datanode must answer.
-			return answers.noAnswerErr
-		}
-		return nil // one whole replica is enough
-	}
-
-	isBackup := func(source *commonpb.Node) bool { return !isDatanode(source) }
-	if slices.ContainsFunc(r.order.GetSources(), isBackup) {
-		return answers.noAnswerErr // the cluster's backup stands in for failed disks
-	}
-	return cmp.Or(answers.noAnswerErr, answers.diskErr)
-}
-
-// listSource calls visit with the blocks of one source with ids in (after, last]. A source without the log has none.
-func (r *reconcile) listSource(ctx context.Context, src lister, node string, shard dnpb.Shard, after, last uint64,
-	visit func(store.Block, dnpb.Shard)) error {
-	for {
-		resp, err := listBlocks(ctx, src, &dnpb.ListBlocksRequest{
-			Container: r.order.GetContainer(), AfterLocal: after, Limit: 10_000, Token: r.order.GetToken(), Node: node,
-			Shard: uint32(shard),
-		})
-		if errors.Is(err, ozerr.ContainerNotFound) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		for _, b := range resp.GetBlocks() {
-			if b.GetLocal() > last {
-				return nil
-			}
-			visit(store.Block{Local: b.GetLocal(), Length: b.GetLength(), CRC: b.GetCrc32C()}, shard)
-			after = b.GetLocal()
-		}
-		if !resp.GetTruncated() || len(resp.GetBlocks()) == 0 {
-			return nil
-		}
-	}
-}
-
-func listBlocks(ctx context.Context, src lister, req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, sourceTimeout)
-	defer cancel()
-	return src.ListBlocks(ctx, req)
-}
-
-// copyUnused tries to copy a block that no object uses at present. Such a block can still matter: its writer may be
-// about to commit it, or a client may still be reading a deleted object. The block comes from this datanode's own copy
-// if possible, and otherwise from other datanodes.
-//
-// A block that cannot be read anywhere is usually skipped, because it was never acknowledged or has been deleted.
-func (r *reconcile) copyUnused(ctx context.Context, block wantedBlock, hasOwnCopy bool) error {
-	var ownCopyErr error
-	if hasOwnCopy {
-		ownCopyErr = r.repair.Keep(ctx, block.Local)
-		if ownCopyErr == nil {
-			return nil
-		}
-		if ctx.Err() != nil || !isUnreadable(ownCopyErr) {
-			return ownCopyErr
-		}
-	}
-
-	fetchErr := r.fetch(ctx, block, hasOwnCopy, r.storeBlock)
-	if fetchErr == nil {
-		return nil
-	}
-
-	// If our disk is failing, the log under repair may have a good copy that is only unreadable for now.
-	ownDiskFailed := r.indexFailed || errors.Is(ownCopyErr, ozerr.DiskFailed)
-	if ownDiskFailed {
-		r.keepOldLogForUnlisted()
-	}
-	if ctx.Err() == nil && r.maySkipUnused(fetchErr) {
-		return nil
-	}
-	return fetchErr
-}
-
-// maySkipUnused reports whether the repair may go on without a block that no object uses, after failing to fetch it.
-// The risk is that the block's writer commits it later. If the result is false, the repair fails, and om can retry it.
-func (r *reconcile) maySkipUnused(fetchErr error) bool {
-	if errors.Is(fetchErr, errLocalStore) { // the problem is this datanode, not the block
-		return false
-	}
-
-	// With erasure coding, the block could end up with too few pieces. So wait for the source to come back.
-	sourceIsUnreachable := errors.Is(fetchErr, ozerr.Unavailable) || errors.Is(fetchErr, ozerr.Timeout)
-	if sourceIsUnreachable && r.hasShards() {
-		return false
-	}
-
-	// A conversion to another encoding removes its sources afterwards, so a skipped block is gone for good. That is
-	// acceptable only if om has fenced the container, which rules out further commits.
-	if r.converts && errors.Is(fetchErr, ozerr.DiskFailed) {
-		return r.fenced
-	}
-	return true
 }

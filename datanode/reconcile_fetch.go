@@ -130,12 +130,9 @@ func (r *reconcile) setSlow(node string, slow bool) {
 	r.slow[node] = slow
 }
 
-// storeBlock reads a block from src and stores it in the replica or shard under repair. If this datanode is to blame
-// for a failure, the error wraps errLocalStore, which tells the caller not to try other sources.
-//
-// block may point to src's own description of the block, whose length and checksum are known only after src.Sums.
+// storeBlock reads a block from src and stores it in the replica or shard under repair.
 func (r *reconcile) storeBlock(ctx context.Context, src blockSource, block *store.Block) error {
-	sums, err := src.Sums(ctx)
+	sums, err := src.Sums(ctx) // also fills in the length and checksum of *block, if om did not know them
 	if err != nil {
 		return err
 	}
@@ -148,18 +145,27 @@ func (r *reconcile) storeBlock(ctx context.Context, src blockSource, block *stor
 			return err
 		}
 	}
+	return r.transferBlock(ctx, src, *block, sums)
+}
 
+// transferBlock streams a block from src to the disk. If this datanode is to blame for a failure, the error wraps
+// errLocalStore, which tells the caller not to try other sources.
+func (r *reconcile) transferBlock(ctx context.Context, src blockSource, block store.Block, sums []uint32) error {
+	// writeChunks returns read errors and write errors alike, so watch the reads to tell them apart. The flag is atomic
+	// because the store reads on another goroutine, which can outlive a timeout.
 	var sourceFailed atomic.Bool
 	readSource := func(dst []byte, off uint64) error {
 		err := src.ReadAt(ctx, dst, off)
 		sourceFailed.Store(err != nil)
 		return err
 	}
-	length, nextChunk := r.bytesToStore(ctx, block.Length, sums, readSource)
-	err = r.writeChunks(ctx, *block, length, nextChunk)
+	nextChunk := r.newChunkReader(ctx, block.Length, sums, readSource)
+
+	length := r.storedLength(block.Length)
+	err := r.writeChunks(ctx, block, length, nextChunk)
 	switch {
 	case err == nil:
-		r.fetched(int(length))
+		r.fetched(int(length)) // for the metrics
 		return nil
 	case sourceFailed.Load(), errors.Is(err, ozerr.ChecksumMismatch): // the source is to blame
 		return err
@@ -170,8 +176,7 @@ func (r *reconcile) storeBlock(ctx context.Context, src blockSource, block *stor
 
 // writeChunks stores the length bytes that successive calls of nextChunk return. For a replica, these bytes are the
 // block itself. For an erasure-coded shard, they are the shard's piece of the block.
-func (r *reconcile) writeChunks(ctx context.Context, block store.Block, length uint64,
-	nextChunk func(n int) ([]byte, error)) error {
+func (r *reconcile) writeChunks(ctx context.Context, block store.Block, length uint64, nextChunk chunkReader) error {
 	if r.shard != 0 {
 		return r.repair.PutPiece(ctx, block.Local, length, nextChunk)
 	}
@@ -192,7 +197,8 @@ func (r *reconcile) expectsDamage() bool {
 // and again, so without this check its readable first chunks would pile up in the file.
 func (r *reconcile) dryRun(ctx context.Context, src blockSource, blockLength uint64, sums []uint32) error {
 	readSource := func(dst []byte, off uint64) error { return src.ReadAt(ctx, dst, off) }
-	length, nextChunk := r.bytesToStore(ctx, blockLength, sums, readSource)
+	nextChunk := r.newChunkReader(ctx, blockLength, sums, readSource)
+	length := r.storedLength(blockLength)
 	for off := uint64(0); off < length; off += fetchStep {
 		chunkSize := int(min(fetchStep, length-off))
 		if _, err := nextChunk(chunkSize); err != nil {
@@ -202,28 +208,47 @@ func (r *reconcile) dryRun(ctx context.Context, src blockSource, blockLength uin
 	return nil
 }
 
-// bytesToStore prepares the bytes that this log must store for a block. A replica (shard 0) stores the block itself.
-// A shard stores a piece that is computed from the block. read supplies the block. The results are the number of bytes
-// to store, and a function that returns the next n of them.
-func (r *reconcile) bytesToStore(ctx context.Context, length uint64, sums []uint32,
-	read func(dst []byte, off uint64) error) (uint64, func(n int) ([]byte, error)) {
-	if r.shard == 0 {
-		buf := make([]byte, min(fetchStep, length))
-		off := uint64(0)
-		return length, func(n int) ([]byte, error) {
-			throttleErr := r.throttle(ctx, n)
-			readErr := read(buf[:n], off)
-			off += uint64(n)
-			return buf[:n], cmp.Or(throttleErr, readErr)
-		}
+// storedLength returns how many bytes the replica or shard under repair stores for a block.
+func (r *reconcile) storedLength(blockLength uint64) uint64 {
+	if isReplica := r.shard == 0; isReplica {
+		return blockLength
 	}
-	scheme := ompb.SchemeOfShard(r.shard)
-	piece := stripe.Piece{Scheme: scheme, Number: r.shard.Number(), Length: length, Sums: sums, ReadAt: read}
-	return stripe.PieceLength(scheme, length), func(n int) ([]byte, error) {
+	return stripe.PieceLength(ompb.SchemeOfShard(r.shard), blockLength)
+}
+
+// A chunkReader returns the next n bytes of a stream, at most fetchStep. They are valid until the next call.
+type chunkReader func(n int) ([]byte, error)
+
+// newChunkReader returns a throttled stream of the bytes that the repair must store for a block. A replica stores the
+// block itself. An erasure-coded shard stores a piece that is computed from the block.
+func (r *reconcile) newChunkReader(ctx context.Context, blockLength uint64, sums []uint32,
+	readBlockAt func(dst []byte, off uint64) error) chunkReader {
+	if isReplica := r.shard == 0; isReplica {
+		return r.newReplicaChunkReader(ctx, blockLength, readBlockAt)
+	}
+
+	piece := stripe.Piece{
+		Scheme: ompb.SchemeOfShard(r.shard), Number: r.shard.Number(),
+		Length: blockLength, Sums: sums, ReadAt: readBlockAt,
+	}
+	return func(n int) ([]byte, error) {
 		if err := r.throttle(ctx, n); err != nil {
 			return nil, err
 		}
 		return piece.Next(n)
+	}
+}
+
+// newReplicaChunkReader returns a throttled stream of a block's bytes. All chunks share one buffer.
+func (r *reconcile) newReplicaChunkReader(ctx context.Context, blockLength uint64,
+	readBlockAt func(dst []byte, off uint64) error) chunkReader {
+	buf := make([]byte, min(fetchStep, blockLength))
+	off := uint64(0)
+	return func(n int) ([]byte, error) {
+		chunk := buf[:n]
+		err := cmp.Or(r.throttle(ctx, n), readBlockAt(chunk, off))
+		off += uint64(n)
+		return chunk, err
 	}
 }
 
@@ -242,7 +267,7 @@ type sourceReader struct {
 func (s *sourceReader) Sums(ctx context.Context) ([]uint32, error) {
 	// Any read can return the checksums, so we read the first chunk and keep it for ReadAt. If the block's length is
 	// unknown (0), the read is empty and returns only the checksums.
-	resp, firstChunk, err := s.ask(ctx, 0, make([]byte, min(fetchStep, s.block.Length)))
+	resp, firstChunk, err := s.readUnverified(ctx, 0, make([]byte, min(fetchStep, s.block.Length)))
 	if err != nil {
 		return nil, err
 	}
@@ -268,29 +293,51 @@ func (s *sourceReader) Sums(ctx context.Context) ([]uint32, error) {
 	return s.sums, nil
 }
 
-// ReadAt fills dst with the block's bytes from off on, and verifies each unit. Sums must have been called before.
-func (s *sourceReader) ReadAt(ctx context.Context, dst []byte, off uint64) (err error) {
-	for part := range slices.Chunk(dst, fetchStep) {
-		data := s.firstChunk // came with the checksums, and saves a call for the beginning of the block
-		if off > 0 || len(data) != len(part) {
-			if _, data, err = s.ask(ctx, off, part); err != nil {
-				return err
-			}
+// ReadAt fills dst with the block's bytes from off on, and verifies them. Sums must have been called before.
+func (s *sourceReader) ReadAt(ctx context.Context, dst []byte, off uint64) error {
+	for chunk := range slices.Chunk(dst, fetchStep) {
+		if err := s.fillChunk(ctx, chunk, off); err != nil {
+			return err
 		}
-		copy(part, data)
-		for i, got := range crc32c.Units(nil, part, format.Unit) {
-			if at := int(off/format.Unit) + i; got != s.sums[at] {
-				return s.mismatch("unit %d sums to %08x, not %08x", at, got, s.sums[at])
-			}
+		if err := s.verifyChunk(chunk, off); err != nil {
+			return err
 		}
-		off += uint64(len(part))
+		off += uint64(len(chunk))
 	}
 	return nil
 }
 
-// ask reads len(buf) bytes of the block at off from the source, without verifying them. Until s.sums is known, it also
-// asks for the checksums of the whole block.
-func (s *sourceReader) ask(ctx context.Context, off uint64, buf []byte) (*dnpb.ReadResponse, []byte, error) {
+// fillChunk fills chunk with the block's bytes from off on, without verifying them.
+func (s *sourceReader) fillChunk(ctx context.Context, chunk []byte, off uint64) error {
+	// The block's first chunk has already arrived, along with the checksums.
+	if off == 0 && len(chunk) == len(s.firstChunk) {
+		copy(chunk, s.firstChunk)
+		return nil
+	}
+
+	_, data, err := s.readUnverified(ctx, off, chunk)
+	if err != nil {
+		return err
+	}
+	copy(chunk, data) // the read is free to use a buffer of its own instead of chunk
+	return nil
+}
+
+// verifyChunk checks the chunk at offset off against the block's checksums, each of which covers format.Unit bytes.
+func (s *sourceReader) verifyChunk(chunk []byte, off uint64) error {
+	firstUnit := int(off / format.Unit)
+	for i, got := range crc32c.Units(nil, chunk, format.Unit) {
+		unit := firstUnit + i
+		if want := s.sums[unit]; got != want {
+			return s.mismatch("unit %d sums to %08x, not %08x", unit, got, want)
+		}
+	}
+	return nil
+}
+
+// readUnverified reads len(buf) bytes of the block at off from the source, without verifying them. Until s.sums is
+// known, it also asks for the checksums of the whole block.
+func (s *sourceReader) readUnverified(ctx context.Context, off uint64, buf []byte) (*dnpb.ReadResponse, []byte, error) {
 	resp, data, err := s.reconcile.reader.ReadBlock(ctx, s.node, &dnpb.ReadRequest{
 		Block:  &commonpb.BlockID{Container: s.reconcile.order.GetContainer(), Local: s.block.Local},
 		Offset: off, Length: uint64(len(buf)), WantChecksums: s.sums == nil, Token: s.reconcile.order.GetToken(),

@@ -49,25 +49,30 @@ func (o *orders) repairWithFallback(ctx context.Context, order *dnpb.ReconcileCo
 	return findings.attachTo(repairErr)
 }
 
-// repairOnlyCopy repairs a log whose container no other datanode has. Replacing such a log could destroy the last copy
-// of a block, so the log is repaired in place first.
+// repairOnlyCopy repairs the log file of a container that no other datanode has.
 func (o *orders) repairOnlyCopy(ctx context.Context, order *dnpb.ReconcileContainer) error {
+	// First heal what can be healed within the existing file. This destroys nothing, and it fails if the file may hold
+	// the last copy of a block that we cannot extract.
 	findings, err := o.repairDamagedInPlace(ctx, order)
 	if err != nil {
-		return err // it is not safe to replace the log
+		return err
 	}
+
+	// The file still has its damaged records, and so counts as unhealthy. It is now safe to run the regular repair,
+	// which copies the blocks to a new file and discards the old one.
 	if err := o.repairLog(ctx, order); err != nil {
 		return findings.attachTo(err) // lets om know whether any blocks are lost
 	}
 	return nil
 }
 
-// repairDamagedInPlace makes a best effort to repair all blocks of a damaged log without replacing its file, and
-// returns what it has learned about them. It does nothing if the log is healthy or missing.
+// repairDamagedInPlace appends good copies of the bad blocks to a damaged log file, as far as it can, and returns what
+// it has learned about the blocks. It does nothing if the log is healthy or missing.
 //
-// It returns an error only if the caller must not go on to replace the log.
+// This makes the blocks readable, but the file keeps its damaged records, and should be replaced afterwards. An error
+// means that the caller must not do so.
 func (o *orders) repairDamagedInPlace(ctx context.Context, order *dnpb.ReconcileContainer) (blockFindings, error) {
-	repair, err := o.s.store.RepairDamagedInPlace(ctx, logOf(order), o.throttle)
+	repair, err := o.s.store.BeginInPlaceRepair(ctx, logOf(order), o.throttle)
 	if err != nil {
 		return blockFindings{}, err
 	}
@@ -77,7 +82,7 @@ func (o *orders) repairDamagedInPlace(ctx context.Context, order *dnpb.Reconcile
 
 	// Verify every block, even if om has asked for only a few.
 	verifyAll := proto.CloneOf(order)
-	verifyAll.Locals = nil
+	verifyAll.Locals = nil // the ids of the blocks to repair; none means all
 	verifyAll.Verify = true
 	job := o.newReconcile(verifyAll, repair)
 	repairErr := job.run(ctx)

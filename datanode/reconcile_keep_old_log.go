@@ -22,56 +22,64 @@ const (
 // anyUnlisted stands for the ids of all blocks that om does not list. No block has this id.
 const anyUnlisted = 0
 
-// reasonToKeepOldLog decides whether a lost block is a reason to keep the old, damaged log instead of replacing it.
-// That is the case if the old log may hold bytes of the block that the repair could not get at.
+// reasonToKeepOldLog is called for a block of which the repair has found no complete copy. A repair normally discards
+// the old log file at its end. The result says why that file may hold more of the block than we could get out of it.
 //
-// The caller has tried to salvage the block's intact parts from the old log. salvaged says whether that has worked, and
-// salvageErr is the read error, if there was one.
+// salvaged reports that the block was found in the old log, and its intact parts were copied. salvageErr is the error
+// of that attempt, if any.
 func (r *reconcile) reasonToKeepOldLog(salvaged bool, salvageErr error) keepReason {
-	if r.indexFailed || errors.Is(salvageErr, ozerr.DiskFailed) {
-		return unreadableNow // the disk may deliver the bytes later
-	}
-
-	hasOldLog := !r.repair.Missing()
-	if salvaged || !hasOldLog {
-		return noReasonToKeep
-	}
-
-	// We could not locate the block, but it may lie behind a damaged record. That chance is worth preserving if no
-	// other datanode has the container.
 	otherDatanodeHasCopy := slices.ContainsFunc(r.order.GetSources(), isDatanode)
-	if !otherDatanodeHasCopy {
+	switch {
+	case r.indexFailed, errors.Is(salvageErr, ozerr.DiskFailed):
+		// The disk has failed to read the log's index or the block itself. It may succeed later.
+		return unreadableNow
+	case salvaged, r.repair.HasNoOldLog():
+		// There is nothing more to get.
+		return noReasonToKeep
+	case otherDatanodeHasCopy:
+		// The old log shows no trace of the block, and it is not the container's last copy.
+		return noReasonToKeep
+	default:
+		// A damaged record may be hiding the block, and this file is the last chance to find it.
 		return behindDamage
 	}
-	return noReasonToKeep
 }
 
-// keepOldLogForUnlisted records that a read of the old log has failed, and that the sources could not make up for the
-// unlisted blocks of the current page. Only the fence of that page counts, because a writer may commit before a later
-// fence.
-func (r *reconcile) keepOldLogForUnlisted() {
+// keepOldLogForUncommitted keeps the repair from discarding the old log file. It is called when that file may hold
+// blocks that we could not copy, and that their writers have yet to commit at om.
+func (r *reconcile) keepOldLogForUncommitted() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.fenced && !r.repair.LeavesFailedDisk() {
-		r.keepReasons[anyUnlisted] = unreadableNow
+	// om accepts no commits for a fenced container. This has to be tested now and not at the end of the repair, because
+	// a writer may commit just before a later fence.
+	if r.fenced {
+		return
 	}
+	if r.repair.LeavesFailedDisk() { // the old log's disk has been given up, and the new log is on another one
+		return
+	}
+	r.keepReasons[anyUnlisted] = unreadableNow
 }
 
 // checkOldLogReplaceable returns an error if replacing the old, damaged log could destroy data that the repair was
 // unable to copy.
 func (r *reconcile) checkOldLogReplaceable() error {
-	reason := r.strongestKeepReason()
-	if reason == noReasonToKeep {
+	switch r.strongestKeepReason() {
+	case unreadableNow:
+		// The disk has failed to read the blocks. A retry may succeed, so they are not reported as lost yet.
+		return r.uncopiedBlocksError()
+	case behindDamage:
+		// The records that locate the blocks are damaged. A retry will not help, so tell om which blocks are lost.
+		return &lostError{r.lost, r.uncopiedBlocksError()}
+	default:
 		return nil
 	}
+}
 
-	err := ozerr.New(ozerr.DiskFailed, "container %d has blocks that no source has, and that are unreadable now",
+// uncopiedBlocksError says that the repair could get some blocks neither from the old log nor from other datanodes.
+func (r *reconcile) uncopiedBlocksError() error {
+	return ozerr.New(ozerr.DiskFailed, "container %d has blocks that no source has, and that are unreadable now",
 		r.order.GetContainer())
-	if reason == unreadableNow {
-		return err // a later read may succeed, so the blocks are not reported as lost yet
-	}
-	// The records that locate the blocks are damaged. A retry will not help, so tell om which blocks are lost.
-	return &lostError{r.lost, err}
 }
 
 // strongestKeepReason returns the strongest reason that any block gives for keeping the old log instead of replacing

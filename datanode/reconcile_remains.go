@@ -23,20 +23,15 @@ func (r *reconcile) storeRemains(ctx context.Context, src blockSource, block *st
 		return err
 	}
 
-	remains := remainsReader{src: src}
-	readRemains := func(dst []byte, off uint64) error { return remains.readAt(ctx, dst, off) }
-	length, nextChunk := r.bytesToStore(ctx, block.Length, originalSums, readRemains)
-
+	remains := r.newRemainsReader(ctx, src, block.Length, originalSums)
 	nextChunkWithSums := func(off uint64, n int) ([]byte, []uint32, error) {
-		// nextChunk reads through remains, which sets the flag again if this chunk has a lost part.
-		remains.filledWithZeros = false
-		chunk, err := nextChunk(n)
+		chunk, hasLostParts, err := remains.next(n)
 		if err != nil {
 			return nil, nil, err
 		}
-		return chunk, r.sumsForRemains(chunk, off, originalSums, remains.filledWithZeros), nil
+		return chunk, r.sumsForRemains(chunk, off, originalSums, hasLostParts), nil
 	}
-	return r.repair.PutRemains(ctx, block.Local, length, nextChunkWithSums)
+	return r.repair.PutRemains(ctx, block.Local, r.storedLength(block.Length), nextChunkWithSums)
 }
 
 // sumsForRemains returns the checksums to store with the chunk at offset off of a partly lost block, one for each
@@ -69,11 +64,29 @@ func readEitherEnd(ctx context.Context, src blockSource, length uint64) error {
 
 // remainsReader reads a block with zeros in place of lost units.
 type remainsReader struct {
-	src             blockSource
-	filledWithZeros bool // it has met a lost unit
+	src       blockSource
+	nextChunk chunkReader // gets the block's bytes through readAt
+	lostUnits int         // how often readAt has had to substitute zeros
 }
 
-// readAt fills dst with the block's bytes from off on. For a lost unit it gives zeros, and sets r.filledWithZeros.
+// newRemainsReader returns a reader of the bytes that the repair must store for a partly lost block.
+func (r *reconcile) newRemainsReader(ctx context.Context, src blockSource, blockLength uint64,
+	sums []uint32) *remainsReader {
+	remains := &remainsReader{src: src}
+	readWithZeros := func(dst []byte, off uint64) error { return remains.readAt(ctx, dst, off) }
+	remains.nextChunk = r.newChunkReader(ctx, blockLength, sums, readWithZeros)
+	return remains
+}
+
+// next returns the next n bytes to store, and reports whether reading them has run into lost parts of the block.
+func (r *remainsReader) next(n int) (chunk []byte, hasLostParts bool, err error) {
+	lostBefore := r.lostUnits
+	chunk, err = r.nextChunk(n)
+	return chunk, r.lostUnits > lostBefore, err
+}
+
+// readAt fills dst with the block's bytes from off on. A unit (the bytes that one checksum covers) that is lost reads
+// as zeros, and is counted in r.lostUnits.
 func (r *remainsReader) readAt(ctx context.Context, dst []byte, off uint64) error {
 	if err := r.src.ReadAt(ctx, dst, off); !isLost(err) {
 		return err
@@ -82,7 +95,7 @@ func (r *remainsReader) readAt(ctx context.Context, dst []byte, off uint64) erro
 	for unit := range slices.Chunk(dst, format.Unit) {
 		if err := r.src.ReadAt(ctx, unit, off); isLost(err) {
 			clear(unit)
-			r.filledWithZeros = true
+			r.lostUnits++
 		} else if err != nil {
 			return err
 		}

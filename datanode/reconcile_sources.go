@@ -120,15 +120,18 @@ func (a *replicasReader) readFrom(ctx context.Context, replica *sourceReader, ds
 	return replica.ReadAt(ctx, dst, off)
 }
 
-// noteFailure records what a failed read from a replica means for later reads.
+// noteFailure records what a failed read from a replica means for later reads. A datanode that is marked as slow will
+// be asked last. a.sawDamage makes ReadAt try again in smaller ranges, some of which may be intact.
 func (a *replicasReader) noteFailure(replica *sourceReader, err error) {
-	// A corrupt or missing block says nothing about the datanode's other blocks. After any other error, the datanode is
-	// marked as slow, so that it is asked last.
-	affectsOnlyThisBlock := isLost(err)
-	a.reconcile.setSlow(replica.node.GetId(), !affectsOnlyThisBlock)
-
-	// Bad bytes or a disk error may affect only a part of the range, so ReadAt will try again in smaller pieces.
-	if isUnreadable(err) {
+	node := replica.node.GetId()
+	switch {
+	case isLost(err): // this block is corrupt or missing, but the datanode itself works
+		a.reconcile.setSlow(node, false)
 		a.sawDamage = true
+	case errors.Is(err, ozerr.DiskFailed): // the disk is in trouble, but may still deliver parts of the block
+		a.reconcile.setSlow(node, true)
+		a.sawDamage = true
+	default: // for example a timeout, which says nothing about the block
+		a.reconcile.setSlow(node, true)
 	}
 }

@@ -50,7 +50,8 @@ func (o *orders) endRemoval(removalOrderID uint64, replica store.LogID, removalE
 	defer o.mu.Unlock()
 	delete(o.removing, replica)
 
-	// Once the replica is gone, its earlier repairs can be forgotten. A repair that was ordered meanwhile still counts.
+	// lastRepairOrder protects a repaired replica from outdated orders to remove it. Once the replica is gone, there is
+	// nothing to protect, unless om has meanwhile ordered a new repair. Later orders have higher ids.
 	repairWasEarlier := o.lastRepairOrder[replica] < removalOrderID
 	if removalErr == nil && repairWasEarlier {
 		delete(o.lastRepairOrder, replica)

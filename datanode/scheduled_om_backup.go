@@ -112,21 +112,22 @@ func (s *Server) keepBases(ctx context.Context, backupInterval time.Duration, re
 	copied chan<- struct{}) {
 	// The first verification comes early. Otherwise a datanode that restarts often would never get to it.
 	verifyAfter := backupInterval
-	var rest time.Duration // keeps one copy from following right after another
-	for ticks.Sleep(ctx, rest) {
+	for ctx.Err() == nil {
+		var needsBase bool
 		select {
 		case <-ctx.Done():
 			return
 		case <-requests:
-			rest = s.renewBase(ctx, backupInterval, copied)
+			needsBase = true
 		case <-time.After(verifyAfter):
-			if err := s.verifyBackup(); err != nil {
-				rest = s.renewBase(ctx, backupInterval, copied)
-			} else {
-				rest = 0
-			}
+			needsBase = s.verifyBackup() != nil
 		}
 		verifyAfter = backupVerifyInterval
+
+		if needsBase {
+			pause := s.renewBase(ctx, backupInterval, copied)
+			ticks.Sleep(ctx, pause) // exports are expensive, so they must not run back to back
+		}
 	}
 }
 
@@ -185,25 +186,39 @@ func (s *Server) verifyBackup() error {
 		return nil
 	}
 
-	lastSeen := s.lastBackup.Load()
-	newest, err := ombackup.Newest(dir)
-	if err == nil {
-		err = newest.Verify()
-	}
-	// If someone has deleted the latest files, the rest still looks like a valid backup. So check for that separately.
-	err = cmp.Or(checkBackupStillExists(lastSeen, dir), err)
-	if err == nil {
-		s.lastBackup.CompareAndSwap(lastSeen, &newest)
-		return nil
-	}
+	remembered := s.lastBackup.Load()
+	onDisk, verifyErr := verifyNewestBackup(dir)
+	// A backup whose last files were deleted still looks valid. Only our memory of those files reveals the loss.
+	missingErr := checkBackupStillExists(remembered, dir)
 
-	// Newest returns ErrNeedsBase both for an empty folder and for a damaged backup. Only the latter adds ErrDamaged.
-	isFolderEmpty := errors.Is(err, ombackup.ErrNeedsBase) && !errors.Is(err, ombackup.ErrDamaged)
-	if isFolderEmpty {
+	err := cmp.Or(missingErr, verifyErr)
+	switch {
+	case err == nil:
+		// Remember what we have found, unless another goroutine has recorded a newer backup in the meantime.
+		s.lastBackup.CompareAndSwap(remembered, &onDisk)
+		return nil
+	case isEmptyBackupDir(err):
 		return errNoBackup
+	default:
+		s.log.Error().Err(err).Msg("this datanode's backup of the metadata is damaged, so it copies a new one")
+		return err
 	}
-	s.log.Error().Err(err).Msg("this datanode's backup of the metadata is damaged, so it copies a new one")
-	return err
+}
+
+// verifyNewestBackup finds the newest backup in dir, and checks all its files.
+func verifyNewestBackup(dir string) (ombackup.Chain, error) {
+	chain, err := ombackup.Newest(dir)
+	if err != nil {
+		return chain, err
+	}
+	err = chain.Verify()
+	return chain, err
+}
+
+// isEmptyBackupDir reports whether an error of ombackup.Newest means that there is no backup at all. Newest returns
+// ErrNeedsBase for a damaged backup too, but then adds ErrDamaged.
+func isEmptyBackupDir(err error) bool {
+	return errors.Is(err, ombackup.ErrNeedsBase) && !errors.Is(err, ombackup.ErrDamaged)
 }
 
 // checkBackupStillExists returns an error if the first or the last file of a backup has disappeared from dir. It

@@ -71,52 +71,81 @@ func (s *Server) secretKeys() (keys [][]byte, err error) {
 	return keys, err
 }
 
-// readKeyFile returns the content of path, or of fallback in the metadata directory. If the file does not
-// exist, readKeyFile generates a key and returns the file's path in createdFile.
-func readKeyFile[Key any](s *Server, path, fallback string,
-	loadOrCreate func(string) (Key, bool, error)) (key Key, createdFile string, err error) {
-	path = cmp.Or(path, filepath.Join(s.cfg.Dir, fallback))
-	key, created, err := loadOrCreate(path)
-	if err == nil {
-		err = s.rememberKeyFile(path)
+// readKeyFile loads a key from configuredPath, or, if that is "", from defaultName in the metadata directory.
+//
+// If the file is missing, loadOrCreate generates a key, and generatedFile is the path of the new file. The caller needs
+// that path to remove the file again if the cluster turns out to have a different key.
+func readKeyFile[Key any](s *Server, configuredPath, defaultName string,
+	loadOrCreate func(string) (Key, bool, error)) (key Key, generatedFile string, err error) {
+	path := cmp.Or(configuredPath, filepath.Join(s.cfg.Dir, defaultName))
+	key, wasGenerated, err := loadOrCreate(path)
+	if wasGenerated {
+		generatedFile = path
+		s.log.Info().Str("file", path).Msg("created a new key file; keep a copy in a safe place, and keep it secret")
 	}
-	if !created {
-		return key, "", err
+	if err != nil {
+		return key, generatedFile, err
 	}
-	s.log.Info().Str("file", path).Msg("created a new key file; keep a copy in a safe place, and keep it secret")
-	return key, path, err
+
+	// Keep the file's content in memory, so that later checks of the store can detect damage to the file.
+	err = s.rememberKeyFile(path)
+	return key, generatedFile, err
 }
 
-// checkKeyFiles returns an error if the cluster has used another admin key or secret key before. It then removes the
-// files that this process has created, so that the old ones can be put back. The state must be up to date.
+// checkKeyFiles returns an error if this om's admin key or secret key is not the key that the cluster has used so far.
+// The tables must be up to date.
 func (s *Server) checkKeyFiles() error {
 	if !s.cfg.Secure {
 		return nil
 	}
 	return s.node.View(func(tx *table.Txn) error {
-		// Token keys show that the cluster has run in secure mode, and so has had an admin key before this new one.
-		if file := s.newKeyFiles.admin; file != "" && len(state.TokenKeys(tx)) > 0 {
-			dropErr := s.dropNewKeyFiles()
-			return errors.Join(fmt.Errorf(
-				"the admin key %s is missing: put a copy there, every other server has one; if there is none, "+
-					"put a new admin key on all servers (openssl rand -hex 32)", file), dropErr)
+		// om generates a key whenever a key file is missing at its start. After a failed check, the generated files are
+		// removed, so that the operator can put the real ones back.
+		if err := s.checkAdminKeyNotLost(tx); err != nil {
+			return errors.Join(err, s.dropNewKeyFiles())
 		}
-		missing := s.secrets.Sealer.MissingSecretKey(tx, s.cfg.LostSecretKeys)
-		if missing == "" {
-			s.newKeyFiles = newKeyFiles{} // the keys are right, so their files must never be removed
-			return tx.Err()
+		if err := s.checkSecretKeyMatches(tx); err != nil {
+			return errors.Join(err, s.dropNewKeyFiles())
 		}
-		file := cmp.Or(s.cfg.SecretKeyFile, filepath.Join(s.cfg.Dir, secretKeyName))
-		if s.cfg.SecretKey != "" {
-			file = "ozone.om.s3.secret.key"
-		}
-		dropErr := s.dropNewKeyFiles()
-		return errors.Join(fmt.Errorf("the S3 secrets of all users are encrypted with another secret key than the "+
-			"one in %s: put the old %s there; if it is lost for good, set ozone.om.s3.secret.key.lost=%s and give "+
-			"all users new secrets (docs/reference/security.md)", file, secretKeyName, missing), dropErr)
+
+		s.newKeyFiles = newKeyFiles{} // the keys are right, so their files must never be removed
+		return tx.Err()
 	})
 }
 
+// checkAdminKeyNotLost returns an error if this process has generated an admin key for a cluster that already had one.
+func (s *Server) checkAdminKeyNotLost(tx *table.Txn) error {
+	generatedFile := s.newKeyFiles.admin
+	if generatedFile == "" {
+		return nil
+	}
+	// Keys for block tokens exist only once the cluster has run in secure mode, which requires an admin key.
+	hadAdminKey := len(state.TokenKeys(tx)) > 0
+	if !hadAdminKey {
+		return nil
+	}
+	return fmt.Errorf("the admin key %s is missing: put a copy there, every other server has one; if there is none, "+
+		"put a new admin key on all servers (openssl rand -hex 32)", generatedFile)
+}
+
+// checkSecretKeyMatches returns an error if the stored S3 secrets are encrypted with a key that this om lacks, unless
+// the operator has declared that key lost.
+func (s *Server) checkSecretKeyMatches(tx *table.Txn) error {
+	missingKeyID := s.secrets.Sealer.MissingSecretKey(tx, s.cfg.LostSecretKeys)
+	if missingKeyID == "" {
+		return nil
+	}
+
+	keySource := cmp.Or(s.cfg.SecretKeyFile, filepath.Join(s.cfg.Dir, secretKeyName))
+	if s.cfg.SecretKey != "" { // the key comes from this setting instead of a file
+		keySource = "ozone.om.s3.secret.key"
+	}
+	return fmt.Errorf("the S3 secrets of all users are encrypted with another secret key than the "+
+		"one in %s: put the old %s there; if it is lost for good, set ozone.om.s3.secret.key.lost=%s and give "+
+		"all users new secrets (docs/reference/security.md)", keySource, secretKeyName, missingKeyID)
+}
+
+// dropNewKeyFiles removes the key files that this process has generated, after they have turned out to be wrong.
 func (s *Server) dropNewKeyFiles() (err error) {
 	for _, file := range []string{s.newKeyFiles.admin, s.newKeyFiles.secret} {
 		if file != "" {

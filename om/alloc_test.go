@@ -148,7 +148,7 @@ func TestClosingWaitsForEveryReplica(t *testing.T) {
 		n.report(id, dnpb.ContainerState_CLOSING, 0)
 		for range 3 { // rounds of the closer
 			n.heartbeat()
-			if err := s.currentTerm().blocks.CloseContainers(testContext(t)); err != nil {
+			if err := s.currentTerm().blocks.CloseDueContainers(testContext(t)); err != nil {
 				t.Fatal(err)
 			}
 			if st := containerInfo(t, s, id).State; st != dnpb.ContainerState_CLOSING {

@@ -60,7 +60,7 @@ func (s *Server) backgroundTasks() []*tasks.Task {
 // lane, which means that they take turns. All but the repair run at every tick.
 func (s *Server) datanodeTasks() []*tasks.Task {
 	closeContainers := func(ctx context.Context, leader *leaderState) error {
-		return leader.blocks.CloseContainers(ctx)
+		return leader.blocks.CloseDueContainers(ctx)
 	}
 	renewTokenKeys := func(ctx context.Context, leader *leaderState) error { return leader.tokens.Renew(ctx) }
 

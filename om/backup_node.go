@@ -48,23 +48,23 @@ type backupNode struct {
 
 	lastRetryAt  time.Time // when all missing blocks were last looked for
 	retryDelay   time.Duration
-	alreadyTried repair.Sought // since then
+	alreadyTried repair.TriedBlocks // since then
 }
 
 // answerBackupState returns the state of the backup, with the optional parts that the request asks for.
-func (s *Server) answerBackupState(ctx context.Context, t *leaderState,
+func (s *Server) answerBackupState(ctx context.Context, leader *leaderState,
 	req *ompb.GetBackupState) (*ompb.BackupState, error) {
-	state, err := s.pollBackupState(ctx, t, req)
+	state, err := s.pollBackupState(ctx, leader, req)
 	if err != nil {
 		return nil, err
 	}
 	if req.WantGateways {
-		state.Gateways = t.gateways.Running(ctx, t.since)
+		state.Gateways = leader.gateways.Running(ctx, leader.since)
 	}
-	if req.KeyTrial != nil {
-		state.KeyTrial = t.keyTrials.Poll(req.KeyTrial, t.gateways.Running(ctx, t.since))
+	if req.KeyTrial != nil { // a test of whether every running gateway can use the encryption keys
+		state.KeyTrial = leader.keyTrials.Poll(req.KeyTrial, leader.gateways.Running(ctx, leader.since))
 	}
-	if req.DataKeysFrom != nil {
+	if req.DataKeysFrom != nil { // the next page of the list of wrapped data keys
 		state.DataKeys, err = raftnode.Read(s.node, func(tx *table.Txn) *ompb.DataKeyPage {
 			return datakeys.Page(tx, req.DataKeysFrom)
 		})
@@ -72,39 +72,25 @@ func (s *Server) answerBackupState(ctx context.Context, t *leaderState,
 	return state, err
 }
 
-// pollBackupState handles a poll for the state of the store's backup, and returns that state.
+// pollBackupState returns the state of the store's backup, and advances the work that reads from the backup.
 //
 // om cannot read the backup itself. It relies on a gateway, which polls every second and offers to serve the backup's
-// blocks at req.Address. So these polls also drive the work that needs the backup: a restore of the whole store, or
-// else the search for blocks that the datanodes have lost.
+// blocks at req.Address. So each poll drives a running restore, or else the recovery of blocks that were lost.
 func (s *Server) pollBackupState(ctx context.Context, leader *leaderState,
 	req *ompb.GetBackupState) (*ompb.BackupState, error) {
-	backup := &leader.backup
-	if err := backup.mu.LockContext(ctx); err != nil {
+	if err := leader.backup.mu.LockContext(ctx); err != nil {
 		return nil, ozerr.Ended(ctx, "waiting for the state of the restore")
 	}
-	defer backup.mu.Unlock()
+	defer leader.backup.mu.Unlock()
 
-	// During a restore, the backup is registered as a pseudo datanode, whose containers are copied to the real ones.
-	pseudoNode := leader.nodes.Get(ompb.BackupNode)
-	out := &ompb.BackupState{
-		Cluster:   leader.identity.Cluster,
-		Recovery:  leader.identity.Recovery,
-		Restoring: pseudoNode != nil,
-		Trial:     pseudoNode.State() == ompb.InMaintenance, // a trial restore reads the backup, but copies nothing
-		KeptNs:    int64(s.cfg.Blocks.DeleteGrace),
-	}
-	// om only passes on the question whether the original store still writes to the backup, and a gateway's answer.
-	out.Inquiry = backup.noteInquiry(req.Inquiry)
-	if req.WantSecretKey {
-		out.SecretKey = s.rawSecretKeys
-	}
-	if err := s.readBackupTables(backup, out); err != nil {
+	out := s.newBackupState(leader, req)
+	containersToRestore, err := s.readBackupTables(&leader.backup, out)
+	if err != nil {
 		return out, err
 	}
 
 	if out.Restoring {
-		if len(backup.onlyInBackup) > 0 { // some containers have yet to be copied
+		if containersToRestore > 0 {
 			return out, s.continueRestore(ctx, leader, req, out)
 		}
 		if err := s.endRestore(ctx, leader); err != nil {
@@ -115,11 +101,33 @@ func (s *Server) pollBackupState(ctx context.Context, leader *leaderState,
 	return out, leader.recoverMissingBlocks(out, req.Address)
 }
 
-// readBackupTables fills in the fields of out that are stored in the tables. During a restore, it also refreshes the
-// cached list of the containers that exist only in the backup. The caller holds backup.mu.
-func (s *Server) readBackupTables(backup *backupNode, out *ompb.BackupState) error {
+// newBackupState starts the response to req with what the leader has in memory. The caller holds leader.backup.mu.
+func (s *Server) newBackupState(leader *leaderState, req *ompb.GetBackupState) *ompb.BackupState {
+	// During a restore, the backup is registered as a pseudo datanode, whose containers are copied to the real ones.
+	pseudoNode := leader.nodes.Get(ompb.BackupNode)
+	out := &ompb.BackupState{
+		Cluster:   leader.identity.Cluster,
+		Recovery:  leader.identity.Recovery,
+		Restoring: pseudoNode != nil,
+		Trial:     pseudoNode.State() == ompb.InMaintenance, // a trial restore reads the backup, but copies nothing
+		KeptNs:    int64(s.cfg.Blocks.DeleteGrace),          // how long the blocks of deleted objects stay readable
+	}
+
+	// These polls also carry a question to the gateways, and their answer back. om is only the mailbox.
+	out.Inquiry = leader.backup.noteInquiry(req.Inquiry)
+
+	if req.WantSecretKey { // a restored store needs this key to decrypt the S3 secrets of its users
+		out.SecretKey = s.rawSecretKeys
+	}
+	return out
+}
+
+// readBackupTables fills in the fields of out that are stored in the tables. During a restore, it also returns how many
+// containers still exist only in the backup. The caller holds backup.mu.
+func (s *Server) readBackupTables(backup *backupNode, out *ompb.BackupState) (containersToRestore int, err error) {
+	// Listing those containers takes a scan of all containers, so the list is cached for a few seconds.
 	needsRefresh := out.Restoring && time.Since(backup.listedAt) > backupListMaxAge
-	return s.node.View(func(tx *table.Txn) error {
+	err = s.node.View(func(tx *table.Txn) error {
 		out.PurgedNs = table.Backup.Get(tx, nil).GetPurgedNs()
 		out.Restore = table.Restore.Get(tx, nil)
 		if needsRefresh {
@@ -128,6 +136,7 @@ func (s *Server) readBackupTables(backup *backupNode, out *ompb.BackupState) err
 		}
 		return tx.Err()
 	})
+	return len(backup.onlyInBackup), err
 }
 
 // continueRestore handles a poll during a restore, and adds the progress of the restore to out.
@@ -216,49 +225,48 @@ func (b *backupNode) noteInquiry(q *ompb.OriginalInquiry) *ompb.OriginalInquiry 
 	return b.inquiry
 }
 
-// recoverMissingBlocks uses a gateway's poll to get blocks that the datanodes have lost back from the backup.
+// recoverMissingBlocks fetches lost blocks from the backup, with the help of the gateway whose poll out answers.
 //
-// This takes two steps. First, om sets out.Lacking, which asks the gateway to make the backup's blocks available. The
-// gateway's later polls then carry the gatewayAddress from which the blocks can be fetched.
+// A gateway serves the backup only on demand, which om signals by setting out.Lacking. The gateway's later polls then
+// carry the gatewayAddress from which the blocks can be fetched.
 func (t *leaderState) recoverMissingBlocks(out *ompb.BackupState, gatewayAddress string) error {
-	mayFindLosses, repairReadsBackup, err := t.repair.Checking()
-	wasRestored := out.Restore != nil
-	out.Checking = wasRestored && mayFindLosses // it is too early to say that the restore has brought back every block
-	out.Lacking = repairReadsBackup             // the backup has to stay available until that repair ends
+	mayFindMoreLosses, repairReadsBackup, err := t.repair.Checking()
 	if err != nil {
 		return err
 	}
-	if !t.repair.LacksBlocks() {
-		return nil
-	}
+	// After a restore, tell the caller if it is too early to say that every block has come back.
+	wasRestored := out.Restore != nil
+	out.Checking = wasRestored && mayFindMoreLosses
 
-	out.Lacking = true
-	if gatewayAddress == "" {
+	hasMissingBlocks := t.repair.LacksBlocks()
+	out.Lacking = hasMissingBlocks || repairReadsBackup // the gateway must keep serving until such a repair ends
+	if !hasMissingBlocks || gatewayAddress == "" {
 		return nil
 	}
 	return t.fetchMissingFromBackup(gatewayAddress)
 }
 
-// fetchMissingFromBackup schedules repairs that fetch the missing blocks from the backup, through the gateway at
-// gatewayAddress. It is called for each poll of that gateway, about once a second.
+// fetchMissingFromBackup schedules repairs that fetch the missing blocks from the backup. It is called whenever a
+// gateway offers to serve the backup at gatewayAddress, which is about once a second.
 //
 // A newly lost block is tried at once. Blocks that were tried before are retried with exponential backoff, because
 // somebody may have replaced a damaged file of the backup with a good copy.
 func (t *leaderState) fetchMissingFromBackup(gatewayAddress string) error {
 	backup := &t.backup
-	if !backup.hasGateway() { // this is the first poll after a pause, so start the backoff over
-		backup.retryDelay = 0
+	if time.Since(backup.lastOfferAt) > backupSilence {
+		backup.retryDelay = 0 // the backup has only just become available again, so start the backoff over
 	}
 	backup.lastOfferAt = time.Now()
 
-	// FetchMissing skips the blocks in backup.alreadyTried, so emptying that set retries them all.
-	if time.Since(backup.lastRetryAt) >= backup.retryDelay {
+	if isRetryDue := time.Since(backup.lastRetryAt) >= backup.retryDelay; isRetryDue {
 		backup.lastRetryAt = time.Now()
 		backup.retryDelay = min(2*backup.retryDelay+15*time.Second, time.Hour) // 15 s, 45 s, 105 s and so on
-		backup.alreadyTried = repair.Sought{}
+		// FetchMissing skips the blocks in this set, so emptying the set retries them all.
+		backup.alreadyTried = repair.TriedBlocks{}
 	}
-	source := &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: gatewayAddress}
-	return t.repair.FetchMissing(source, &backup.alreadyTried)
+
+	backupAsDatanode := &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: gatewayAddress}
+	return t.repair.FetchMissing(backupAsDatanode, &backup.alreadyTried)
 }
 
 // containersInBackup lists the containers that a running restore has yet to copy from the backup. om treats the backup
@@ -275,20 +283,27 @@ func containersInBackup(tx *table.Txn) (reports []*dnpb.ContainerReport) {
 	return reports
 }
 
-// simulateBackupHeartbeat simulates a heartbeat from the backup's datanode. It reports orders to delete blocks as
-// done, and all other orders as failed, because a backup is read-only.
-func (s *Server) simulateBackupHeartbeat(ctx context.Context, t *leaderState) error {
+// simulateBackupHeartbeat processes a heartbeat on behalf of the backup, which om treats as a datanode during a
+// restore.
+func (s *Server) simulateBackupHeartbeat(ctx context.Context, leader *leaderState) error {
 	hb := &dnpb.Heartbeat{
-		Node:      &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: t.backup.address},
-		ClusterId: t.identity.Cluster, Recovery: t.identity.Recovery, FullReport: true,
-		Containers: t.backup.onlyInBackup, ReportedTerm: t.term,
+		Node:         &commonpb.Node{Id: ompb.BackupNode, Host: ompb.BackupNode, Address: leader.backup.address},
+		ClusterId:    leader.identity.Cluster,
+		Recovery:     leader.identity.Recovery,
+		FullReport:   true,
+		Containers:   leader.backup.onlyInBackup,
+		ReportedTerm: leader.term,
 	}
-	for _, o := range t.orders.Pending(ompb.BackupNode, time.Now(), 1000) {
-		if o.GetDeleteBlocks() != nil {
-			hb.DoneOrders = append(hb.DoneOrders, o.Id)
+
+	// The backup is read-only, so it cannot carry out orders. Deletions are confirmed anyway, because om keeps track of
+	// a freed block until every replica has confirmed its deletion.
+	const ordersPerHeartbeat = 1000
+	for _, order := range leader.orders.Pending(ompb.BackupNode, time.Now(), ordersPerHeartbeat) {
+		if order.GetDeleteBlocks() != nil {
+			hb.DoneOrders = append(hb.DoneOrders, order.Id)
 		} else {
 			hb.FailedOrders = append(hb.FailedOrders,
-				&dnpb.OrderFailure{Id: o.Id, Code: string(ozerr.NotSupported), Reason: "a backup is only read"})
+				&dnpb.OrderFailure{Id: order.Id, Code: string(ozerr.NotSupported), Reason: "a backup is only read"})
 		}
 	}
 	_, err := s.leaderHeartbeat(ctx, hb)

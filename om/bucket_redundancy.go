@@ -49,14 +49,15 @@ func (s *Server) completeReplication(ctx context.Context, replication, scheme *s
 	return nil
 }
 
-// catchUpWithGrowth raises a bucket that has just been undeleted from a single copy to the store's default redundancy.
+// makeUndeletedBucketRedundant gives an undeleted bucket the store's default redundancy, if it has only one copy.
 //
 // When a store grows from one disk to several, its buckets are made redundant. A bucket that was deleted at that time
 // has missed the change.
-func (s *Server) catchUpWithGrowth(ctx context.Context, bucket *ompb.BucketInfo) error {
+func (s *Server) makeUndeletedBucketRedundant(ctx context.Context, bucket *ompb.BucketInfo) error {
 	// SchemeNone means that somebody has chosen the single copy on purpose.
 	hasOneCopyByDefault := bucket.Replication == ompb.ReplicationOne && bucket.Scheme != ompb.SchemeNone
-	if !hasOneCopyByDefault || s.cfg.Blocks.Replication == 1 {
+	storeIsRedundant := s.cfg.Blocks.Replication != 1
+	if !hasOneCopyByDefault || !storeIsRedundant {
 		return nil
 	}
 
@@ -69,7 +70,7 @@ func (s *Server) catchUpWithGrowth(ctx context.Context, bucket *ompb.BucketInfo)
 	req.User = ompb.StoreActor
 	resp, err := s.write(ctx, req)
 	if err = cmp.Or(err, ozerr.FromProto(resp.GetError())); err != nil {
-		// A bucket is undeleted without its objects. Bringing those back is a later step, which this error prevents.
+		// The client stops at this error, before it has restored the bucket's objects. Say how to finish by hand.
 		return ozerr.Wrap(ozerr.CodeOf(err), err, `bucket %s is back, but is empty and has only one copy: `+
 			`run "ozone sh bucket set-replication-config /%s/%[1]s -t EC -r auto" and "ozone undo"`,
 			bucket.Name, bucket.Volume)

@@ -41,26 +41,38 @@ func (a answers) silentServers() (ids []string) {
 	return ids
 }
 
-// faultTolerance returns how many disks, machines and racks may fail now, and what the servers have answered.
-func (s *Server) faultTolerance(ctx context.Context, t *leaderState) (*ompb.Safety, answers, error) {
+// faultTolerance probes all servers, and returns how many disks, machines and racks may fail now without a loss of
+// data. It also returns the answers to the probes.
+func (s *Server) faultTolerance(ctx context.Context, leader *leaderState) (*ompb.Safety, answers, error) {
 	began := time.Now()
-	for attempt := 1; ; attempt++ {
-		census, oms, err := s.takeCensus(ctx, t, withoutTestWrites)
-		if err != nil {
-			return nil, answers{}, err
-		}
-		// A container that received its first block during the census is unconfirmed, so a second census may be needed.
-		result := census.MayFail()
-		mayRepeat := attempt == 1 && time.Since(began) <= probeTimeout/3 // a slow census is not taken twice
-		if mayRepeat && result.UnconfirmedContainers > 0 {
-			continue
-		}
-		silent := map[string]bool{}
-		for _, server := range census.Servers {
-			silent[server.ID] = server.Condition == safety.Unconfirmed
-		}
-		return result, answers{oms, silent}, nil
+	tolerance, probed, err := s.measureFaultTolerance(ctx, leader)
+	if err != nil {
+		return nil, answers{}, err
 	}
+
+	// If a container receives its first block during the probes, no datanode has confirmed its copies yet. A second
+	// measurement clears up that false alarm, but is worth the wait only if the first one was quick.
+	wasQuick := time.Since(began) <= probeTimeout/3
+	if tolerance.UnconfirmedContainers > 0 && wasQuick {
+		return s.measureFaultTolerance(ctx, leader)
+	}
+	return tolerance, probed, nil
+}
+
+// measureFaultTolerance takes one census, which is a survey of the working servers and the copies that they hold. It
+// returns how many failures the store would survive, and which servers have answered.
+func (s *Server) measureFaultTolerance(ctx context.Context, leader *leaderState) (*ompb.Safety, answers, error) {
+	census, oms, err := s.takeCensus(ctx, leader, withoutTestWrites)
+	if err != nil {
+		return nil, answers{}, err
+	}
+	tolerance := census.MayFail()
+
+	silent := map[string]bool{}
+	for _, server := range census.Servers {
+		silent[server.ID] = server.Condition == safety.Unconfirmed
+	}
+	return tolerance, answers{oms: oms, silent: silent}, nil
 }
 
 // faultToleranceForMetrics returns how many disks, machines and racks may fail now, or nil if this om does not lead.
@@ -172,7 +184,8 @@ func (s *Server) findContainerCopies(leader *leaderState, datanodes []safety.Ser
 	for _, datanode := range datanodes {
 		hasFreshReport[datanode.ID] = datanode.Condition == safety.Good
 	}
-	// A write succeeds once a quorum of the replicas has it, so the remaining replicas may lack blocks.
+	// A write succeeds once a quorum of the replicas has it, so the remaining replicas may lack blocks. Only the quorum
+	// for three replicas is configurable. That of an erasure-coded container follows from its scheme.
 	const replicationFactor = 3
 	writeQuorum := s.cfg.Blocks.LeastReplicas(replicationFactor)
 	return leader.repair.Copies(hasFreshReport, writeQuorum)
@@ -268,31 +281,37 @@ func knownRack(n *commonpb.Node) string {
 
 // leastReplicas returns how many datanodes a write with the default replication needs.
 func (s *Server) leastReplicas() int {
-	if factor := s.cfg.Blocks.Replication; s.view.Copies(factor) == factor {
-		return s.cfg.Blocks.LeastReplicas(factor)
+	factor := s.cfg.Blocks.Replication
+	if s.view.Copies(factor) != factor {
+		// Only a mirror of two disks keeps fewer copies than configured. It accepts writes as long as one disk works.
+		return 1
 	}
-	return 1 // a mirror
+	return s.cfg.Blocks.LeastReplicas(factor)
 }
 
-// uploadService describes which datanodes must keep running for uploads to work.
-//
-// Package safety models a service like replicated data: each server that can provide the service is one of its Copies,
-// and the service survives as long as Need of them do.
+// uploadService describes which datanodes can take uploads, and how many of them an upload needs. From this, package
+// safety works out whether uploads would go on if some servers were stopped.
 func (s *Server) uploadService(leader *leaderState, datanodes []safety.Server) safety.Service {
-	uploads := safety.Service{
-		Group:          safety.Group{Need: s.leastReplicas(), Wanted: leader.blocks.NodesPerWrite()},
-		Outage:         "Too few disks could take new objects, so uploads would fail.",
-		AcrossMachines: s.cfg.Blocks.AcrossMachines && s.cfg.Blocks.Replication > 1,
-	}
+	minNodesAfterFailures := s.leastReplicas()
+	nodesPerNormalUpload := leader.blocks.NodesPerWrite()
+
+	// Full datanodes are listed apart, because only failures allow an upload to make do with the minimum.
+	var writable, full []safety.Copy // a Copy merely names a server here
 	for _, datanode := range datanodes {
 		thisNode := []string{datanode.ID}
 		if s.view.AllUsable(thisNode, s.cfg.Blocks.MinFree) {
-			uploads.Copies = append(uploads.Copies, safety.Copy{Server: datanode.ID, Condition: safety.Good})
+			writable = append(writable, safety.Copy{Server: datanode.ID, Condition: safety.Good})
 		} else if s.view.AllUsable(thisNode, fleet.EvenIfFull) {
-			uploads.Full = append(uploads.Full, safety.Copy{Server: datanode.ID})
+			full = append(full, safety.Copy{Server: datanode.ID})
 		}
 	}
-	return uploads
+
+	return safety.Service{
+		Group:          safety.Group{Copies: writable, Need: minNodesAfterFailures, Wanted: nodesPerNormalUpload},
+		Full:           full,
+		Outage:         "Too few disks could take new objects, so uploads would fail.",
+		AcrossMachines: s.cfg.Blocks.AcrossMachines && s.cfg.Blocks.Replication > 1, // one copy cannot span machines
+	}
 }
 
 // leadershipService describes the requirement that at least one voting om with free disk space keeps running. An om

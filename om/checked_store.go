@@ -26,8 +26,8 @@ const (
 
 // checkedStore implements check.Store for one check.
 type checkedStore struct {
-	s         *Server
-	t         *leaderState
+	server    *Server
+	leader    *leaderState
 	datanodes map[string]*rpc.Client // by address
 }
 
@@ -41,19 +41,20 @@ func (c *checkedStore) close() {
 	}
 }
 
+// View calls read with tables that contain every change acknowledged so far.
 func (c *checkedStore) View(ctx context.Context, read func(check.Rows) error) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := c.s.node.ReadIndex(ctx); err != nil {
+	if err := c.server.node.ReadIndex(ctx); err != nil {
 		return err
 	}
-	return c.s.node.View(func(tx *table.Txn) error { return read(tx) })
+	return c.server.node.View(func(tx *table.Txn) error { return read(tx) })
 }
 
 // OMs asks the oms of the raft group for their state, and returns for each whether its metadata agrees with this om's.
 // It leaves out oms that have not joined the group yet, or are not in the configuration.
 func (c *checkedStore) OMs(ctx context.Context) (all []check.OM) {
-	for _, om := range c.s.member.Standings(ctx) {
+	for _, om := range c.server.member.Standings(ctx) {
 		if !om.Joined || !om.Configured {
 			continue
 		}
@@ -66,34 +67,41 @@ func (c *checkedStore) OMs(ctx context.Context) (all []check.OM) {
 
 func (c *checkedStore) TryKeys(ctx context.Context, samples ompb.KeySamples) ([]*ompb.KeyFailure, error) {
 	return keytrial.Try(ctx, samples, func(question *ompb.KeyTrial) (*ompb.KeyTrialResult, error) {
-		return c.t.keyTrials.Poll(question, c.t.gateways.Running(ctx, c.t.since)), nil
+		return c.leader.keyTrials.Poll(question, c.leader.gateways.Running(ctx, c.leader.since)), nil
 	})
 }
 
+// ScrubOM has an om, which may be this one, verify its files. It returns the damage found.
 func (c *checkedStore) ScrubOM(ctx context.Context, id string) ([]*ompb.Finding, error) {
-	if id == c.s.cfg.ID {
-		return c.s.scrubFiles()
+	if id == c.server.cfg.ID {
+		return c.server.scrubFiles()
 	}
 	ctx, cancel := context.WithTimeout(ctx, scrubTimeout)
 	defer cancel()
-	return c.s.member.Scrub(ctx, id)
+	return c.server.member.Scrub(ctx, id)
 }
 
-func (c *checkedStore) BackupKeepers() (keepers []*commonpb.Node, err error) {
-	ids, err := raftnode.Read(c.s.node, c.s.backupKeepers)
-	for _, n := range c.t.nodes.All() {
-		if slices.Contains(ids, n.Node.Id) {
-			keepers = append(keepers, n.Node)
+// BackupKeepers returns the datanodes that om has chosen to keep backups of its metadata.
+func (c *checkedStore) BackupKeepers() ([]*commonpb.Node, error) {
+	ids, err := raftnode.Read(c.server.node, c.server.backupKeepers)
+	return c.registeredNodes(ids), err
+}
+
+// registeredNodes returns the registered datanodes that have the given ids.
+func (c *checkedStore) registeredNodes(ids []string) (nodes []*commonpb.Node) {
+	for _, info := range c.leader.nodes.All() {
+		if slices.Contains(ids, info.Node.Id) {
+			nodes = append(nodes, info.Node)
 		}
 	}
-	return keepers, err
+	return nodes
 }
 
 // ScrubBackup makes a datanode verify its backup of the metadata.
 func (c *checkedStore) ScrubBackup(ctx context.Context, node *commonpb.Node) (*dnpb.ScrubBackupResponse, error) {
 	timeout := requestTimeout
 	resp := &dnpb.ScrubBackupResponse{}
-	if c.s.view.Health(node.Id) == fleet.Healthy {
+	if c.server.view.Health(node.Id) == fleet.Healthy {
 		timeout = scrubTimeout // only a datanode that sends heartbeats is worth so long a wait
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -102,17 +110,17 @@ func (c *checkedStore) ScrubBackup(ctx context.Context, node *commonpb.Node) (*d
 	return resp, c.client(node).Call(ctx, "dn.ScrubBackup", req, resp)
 }
 
-func (c *checkedStore) Reported() []uint64 { return c.s.view.Held() }
+func (c *checkedStore) Reported() []uint64 { return c.server.view.Held() }
 
 // AllHaveReported reports whether every datanode that may hold data is alive and has reported all its containers.
 func (c *checkedStore) AllHaveReported() bool {
-	for _, n := range c.t.nodes.All() {
+	for _, n := range c.leader.nodes.All() {
 		id := n.Node.Id
-		if id == ompb.BackupNode || c.t.nodes.State(id) == ompb.Decommissioned {
+		if id == ompb.BackupNode || c.leader.nodes.State(id) == ompb.Decommissioned {
 			continue
 		}
-		_, hasSentFullReport := c.s.view.Replica(id, 0) // this result is about the node, so any container id will do
-		if !hasSentFullReport || c.s.view.Health(id) == fleet.Dead {
+		_, hasSentFullReport := c.server.view.Replica(id, 0) // about the node, so any container id will do
+		if !hasSentFullReport || c.server.view.Health(id) == fleet.Dead {
 			return false
 		}
 	}
@@ -120,12 +128,13 @@ func (c *checkedStore) AllHaveReported() bool {
 }
 
 func (c *checkedStore) Replicas(info *ompb.ContainerInfo) int {
-	factor, _ := fleet.ReplicationFactor(info.Replication, c.s.cfg.Blocks.Replication) // the log has valid names only
-	return c.s.view.Copies(factor)
+	defaultFactor := c.server.cfg.Blocks.Replication
+	factor, _ := fleet.ReplicationFactor(info.Replication, defaultFactor) // the log has valid names only
+	return c.server.view.Copies(factor)
 }
 
 func (c *checkedStore) IsCompleting(container uint64) bool {
-	return c.t.repair.IsCompleting(container) || c.getsReplicasOnceClosed(container)
+	return c.leader.repair.IsCompleting(container) || c.getsReplicasOnceClosed(container)
 }
 
 // getsReplicasOnceClosed reports whether a container has too few replicas, but will get the rest as soon as it is
@@ -134,7 +143,9 @@ func (c *checkedStore) IsCompleting(container uint64) bool {
 // A container that is opened while datanodes are down may get fewer replicas than wanted. Once enough datanodes are
 // healthy again, om closes the container, waits for the writers to finish their blocks, and then copies it.
 func (c *checkedStore) getsReplicasOnceClosed(id uint64) bool {
-	info, err := raftnode.Read(c.s.node, func(tx *table.Txn) *ompb.ContainerInfo { return state.Container(tx, id) })
+	info, err := raftnode.Read(c.server.node, func(tx *table.Txn) *ompb.ContainerInfo {
+		return state.Container(tx, id)
+	})
 	if err != nil || info == nil {
 		return false
 	}
@@ -144,7 +155,7 @@ func (c *checkedStore) getsReplicasOnceClosed(id uint64) bool {
 	}
 
 	healthyNodes := 0
-	for _, node := range c.s.view.Nodes() {
+	for _, node := range c.server.view.Nodes() {
 		if node.Health == fleet.Healthy {
 			healthyNodes++
 		}
@@ -153,11 +164,13 @@ func (c *checkedStore) getsReplicasOnceClosed(id uint64) bool {
 	return len(info.Nodes) < wantedReplicas && healthyNodes >= wantedReplicas
 }
 
+// ListBlocks asks a datanode for the blocks of a container. If the request has the datanode inspect every record on its
+// disk, the answer can take minutes.
 func (c *checkedStore) ListBlocks(ctx context.Context, node *commonpb.Node,
 	req *dnpb.ListBlocksRequest) (*dnpb.ListBlocksResponse, error) {
 	timeout := requestTimeout
 	resp := &dnpb.ListBlocksResponse{}
-	if req.Inspect == dnpb.ListBlocksRequest_RECORDS && c.s.view.Health(node.Id) == fleet.Healthy {
+	if req.Inspect == dnpb.ListBlocksRequest_RECORDS && c.server.view.Health(node.Id) == fleet.Healthy {
 		timeout = inspectionTimeout // only a datanode that sends heartbeats is worth so long a wait
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -180,15 +193,16 @@ func (c *checkedStore) Read(ctx context.Context, node *commonpb.Node, req *dnpb.
 	if err == nil && resp.DiskHasClients {
 		// The check yields to clients, whose activity it sees in om's request counter. But a client in a long transfer
 		// talks only to datanodes. So when a datanode says that clients use its disk, count that as a request too.
-		c.s.clientRequests.Add(1)
+		c.server.clientRequests.Add(1)
 	}
 	return resp, payload, err
 }
 
+// client returns the RPC client for a datanode. Clients are created on first use, and kept until the check ends.
 func (c *checkedStore) client(node *commonpb.Node) *rpc.Client {
-	node = c.s.view.Dialable(node)
+	node = c.server.view.Dialable(node)
 	if c.datanodes[node.Address] == nil {
-		options := rpc.ClientOptions{Dial: c.s.cfg.Raft.Network.Dial, Key: c.s.adminKey, Conns: 1}
+		options := rpc.ClientOptions{Dial: c.server.cfg.Raft.Network.Dial, Key: c.server.adminKey, Conns: 1}
 		c.datanodes[node.Address] = rpc.NewClient(node.Address, options)
 	}
 	return c.datanodes[node.Address]
@@ -197,19 +211,19 @@ func (c *checkedStore) client(node *commonpb.Node) *rpc.Client {
 // token returns the permission to read a container, nil in open mode.
 func (c *checkedStore) token(container uint64) []byte {
 	whole := &commonpb.Block{Id: &commonpb.BlockID{Container: container}}
-	c.t.tokens.SignBlocks([]*commonpb.Block{whole}, "om")
+	c.leader.tokens.SignBlocks([]*commonpb.Block{whole}, "om")
 	return whole.Token
 }
 
 func (c *checkedStore) Mend(ctx context.Context, mend *ompb.Mend) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_, err := c.s.node.Change(ctx, ompb.New(mend))
+	_, err := c.server.node.Change(ctx, ompb.New(mend))
 	return err
 }
 
-func (c *checkedStore) RepairContainer(id uint64) { c.t.repair.ReportIncomplete(id) }
+func (c *checkedStore) RepairContainer(id uint64) { c.leader.repair.ReportIncomplete(id) }
 
 func (c *checkedStore) RepairBlock(node string, id *commonpb.BlockID) {
-	c.t.repair.ReportBadBlock(node, id)
+	c.leader.repair.ReportBadBlock(node, id)
 }

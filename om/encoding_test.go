@@ -279,7 +279,7 @@ func TestContainersCloseWhenMoreParityIsWanted(t *testing.T) {
 	all := startNodes(t, s, 9)
 	after := containers()
 	until(t, all, "the old containers close", func() bool { return !slices.ContainsFunc(before, isOpen) })
-	if err := s.currentTerm().blocks.CloseContainers(testContext(t)); err != nil {
+	if err := s.currentTerm().blocks.CloseDueContainers(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	if !isOpen(after[0]) || !isOpen(after[1]) {

@@ -26,35 +26,49 @@ type following struct {
 // decide determines whether an om may serve clients. refusal is "" if it may, and otherwise tells the operator why
 // not. row names the case, so that the operator can look it up in docs/reference/identity.md.
 //
-// After a recovery or a restore, several versions of a cluster's metadata can exist. Each datanode follows (obeys)
-// exactly one version. An om must not serve a version that the datanodes may have abandoned, or never accepted.
+// After a disaster recovery, several versions of a cluster's metadata can exist. Each datanode follows (obeys) exactly
+// one version. An om must not serve a version that the datanodes may have abandoned, or never accepted.
 func (f following) decide() (row, refusal string) {
-	// This store was restored from a backup, but the original store seems to be alive. The original wins, unless an
-	// operator has resumed the restored store and that store has a datanode of its own.
-	isEstablished := !f.isPausedAfterRestore && f.isFollowed
-	if f.conflictWithOriginal != "" && !isEstablished {
+	if f.mustYieldToOriginal() {
 		return "original-alive", f.conflictWithOriginal
 	}
 	if f.isFollowed { // the normal case
 		return "followed", ""
 	}
+	return f.decideWithoutOwnDatanodes()
+}
 
-	// A store that was restored as a whole starts without datanodes, and may serve like that. But first it gives the
-	// datanodes of the original store the time to show up.
-	if f.isRestoredWithoutNodes && f.foreignDatanode == "" {
-		if !f.adoptsAutomatically && !f.hasWaitedForDatanodes {
+// mustYieldToOriginal reports whether this store is a copy, restored from a backup, that must not serve because the
+// original store seems to be alive.
+func (f following) mustYieldToOriginal() bool {
+	originalSeemsAlive := f.conflictWithOriginal != ""
+	// The copy takes over once an operator has resumed it, and a datanode of its own follows it.
+	hasTakenOver := !f.isPausedAfterRestore && f.isFollowed
+	return originalSeemsAlive && !hasTakenOver
+}
+
+// decideWithoutOwnDatanodes determines whether an om may serve clients although no datanode follows (obeys) its
+// metadata yet. refusal is "" if it may. row names the case in docs/reference/identity.md.
+func (f following) decideWithoutOwnDatanodes() (row, refusal string) {
+	isDisputed := f.foreignDatanode != ""   // that datanode follows another version of this cluster's metadata
+	needsOperator := !f.adoptsAutomatically // this om takes over datanodes only on command
+
+	// A store whose data and metadata both come from a backup starts without datanodes, and may serve like that. But
+	// the original store may still be alive, so its datanodes first get the time to show up.
+	if f.isRestoredWithoutNodes && !isDisputed {
+		if needsOperator && !f.hasWaitedForDatanodes {
 			return "listening", f.om + " has just started, and listens for the original store"
 		}
 		return "restored", ""
 	}
 
-	// Recovered metadata may be a mere test copy, so it waits until an operator tells it to adopt the datanodes.
-	if f.isRecovered && !f.adoptsAutomatically {
+	// Any other metadata from a disaster recovery may be a mere test copy, so it waits for the operator's command.
+	if f.isRecovered && needsOperator {
 		return "not-adopted", "the metadata of " + f.om + " was recovered or restored, and no datanode follows it: " +
 			"start the datanodes; if they are running, and this metadata is to replace any other, run: " +
 			ompb.AdoptCommand
 	}
-	if f.foreignDatanode != "" {
+	if isDisputed {
 		return "other-metadata", "datanode " + f.foreignDatanode + " follows other metadata than that of " +
 			f.om + ", and no datanode follows this: see docs/guides/metadata-recovery.md"
 	}
@@ -62,19 +76,30 @@ func (f following) decide() (row, refusal string) {
 }
 
 // checkDatanodesFollow returns an error if this om must not serve clients, because its metadata may not be the version
-// that the datanodes follow (obey). Several versions can exist after a recovery or a restore. This function only
-// gathers the facts; the rules are in following.decide.
+// that the datanodes follow (obey). Several versions can exist after a disaster recovery.
 func (s *Server) checkDatanodesFollow() error {
 	if exitReason := s.superseded.Load(); exitReason != nil { // a later recovery has replaced this om's metadata
 		return *exitReason
 	}
 
-	// Fast path, taken by nearly every request: no datanode is foreign, that is, follows other metadata.
+	// Normally a datanode vouches for the metadata. If all datanodes are lost, an operator can do so instead.
 	isFollowed := s.hasOwnDatanode.Load() || s.servesWithoutDatanodes.Load()
 	if isFollowed && !s.foreign.isNotEmpty.Load() {
-		return nil
+		return nil // the usual case: no datanode follows any other metadata
 	}
 
+	docsRow, refusal := s.gatherFollowing(isFollowed).decide()
+	if refusal == "" {
+		return nil
+	}
+	// NotLeader makes clients try the other oms.
+	return ozerr.New(ozerr.NotLeader, "%s (docs/reference/identity.md, row %s)", refusal, docsRow)
+}
+
+// gatherFollowing collects the facts from which following.decide determines whether this om may serve clients. The type
+// following explains each fact.
+func (s *Server) gatherFollowing(isFollowed bool) following {
+	// These datanodes belong to this cluster, but follow another version of its metadata.
 	foreign := s.foreign.ofCluster(s.node.Identity().Cluster)
 	restored := s.lookUpRestore()
 	facts := following{
@@ -88,11 +113,7 @@ func (s *Server) checkDatanodesFollow() error {
 		hasWaitedForDatanodes:  time.Since(s.opened) >= s.cfg.DatanodeWait,
 	}
 	if len(foreign) > 0 {
-		facts.foreignDatanode = describeNode(foreign[0].Node)
+		facts.foreignDatanode = describeNode(foreign[0].Node) // one example is enough for the error message
 	}
-	if row, refusal := facts.decide(); refusal != "" {
-		// NotLeader makes clients try the other oms.
-		return ozerr.New(ozerr.NotLeader, "%s (docs/reference/identity.md, row %s)", refusal, row)
-	}
-	return nil
+	return facts
 }

@@ -35,23 +35,30 @@ func identityOf(hb *dnpb.Heartbeat) raftnode.Identity {
 	return raftnode.Identity{Cluster: hb.ClusterId, Recovery: hb.Recovery}
 }
 
-// add records a heartbeat. It reports whether the datanode is a new one, and whether it is being adopted.
-func (f *foreignNodes) add(hb *dnpb.Heartbeat) (isNew, invited bool) {
+// add records the heartbeat of a datanode that follows other metadata. isNew says that the datanode has just been added
+// to the list. isInvited says that an operator has invited the datanode to switch to this om.
+func (f *foreignNodes) add(hb *dnpb.Heartbeat) (isNew, isInvited bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	_, known := f.byID[hb.Node.Id]
-	if !known && len(f.byID) >= maxForeign {
-		return false, false
+
+	id := hb.Node.Id
+	_, isKnown := f.byID[id]
+	if !isKnown && len(f.byID) >= maxForeign {
+		return false, false // the list is full
 	}
 	if f.byID == nil {
 		f.byID = map[string]foreignNode{}
 	}
-	kept := &dnpb.Heartbeat{Node: hb.Node, ClusterId: hb.ClusterId, Recovery: hb.Recovery, LedNs: hb.LedNs,
-		Backup: hb.Backup}
-	f.byID[hb.Node.Id] = foreignNode{Heartbeat: kept, at: time.Now()}
+
+	// The reports of containers can be large, and are of no use here. Keep only what describes the sender.
+	withoutReports := &dnpb.Heartbeat{
+		Node: hb.Node, ClusterId: hb.ClusterId, Recovery: hb.Recovery, LedNs: hb.LedNs, Backup: hb.Backup,
+	}
+	f.byID[id] = foreignNode{Heartbeat: withoutReports, at: time.Now()}
 	f.isNotEmpty.Store(true)
-	invited = slices.ContainsFunc(f.invited, func(i *dnpb.Heartbeat) bool { return i.Node.Id == hb.Node.Id })
-	return !known, invited
+
+	isInvited = slices.ContainsFunc(f.invited, func(invited *dnpb.Heartbeat) bool { return invited.Node.Id == id })
+	return !isKnown, isInvited
 }
 
 // remove forgets a datanode that follows this om now.
@@ -114,27 +121,28 @@ func (s *Server) answerForeign(hb *dnpb.Heartbeat, own raftnode.Identity) (*dnpb
 		return nil, s.exitAsSuperseded(hb)
 	}
 
-	adoptedByOperator := s.recordForeign(hb, sameCluster)
-	adopt := adoptedByOperator || s.mayAdoptAutomatically(hb)
+	if sameCluster {
+		// An operator may have declared all datanodes of the cluster lost. This heartbeat proves otherwise.
+		s.servesWithoutDatanodes.Store(false)
+	}
+	isNew, isInvitedByOperator := s.foreign.add(hb)
+	if isNew {
+		s.warnOfForeignDatanode(hb, sameCluster)
+	}
+	s.hasHeardDatanode.Store(true) // a starting om waits for the first heartbeat, and this one counts too
+
+	adopt := isInvitedByOperator || s.mayAdoptAutomatically(hb)
 	return &dnpb.HeartbeatResponse{ClusterId: own.Cluster, Recovery: own.Recovery, Adopt: adopt}, nil
 }
 
-// recordForeign remembers the heartbeat of a datanode that obeys an om with other metadata. It reports whether an
-// operator is adopting that datanode right now, in order to switch it to this om.
-func (s *Server) recordForeign(hb *dnpb.Heartbeat, sameCluster bool) (isBeingAdopted bool) {
-	if sameCluster {
-		// An operator may have allowed this om to serve without datanodes. That ends, because there are some after all.
-		s.servesWithoutDatanodes.Store(false)
+// warnOfForeignDatanode logs that a datanode follows other metadata than this om's. sameCluster says that the other
+// metadata is merely another version of this cluster's, left by a disaster recovery. Both cases get the same message.
+func (s *Server) warnOfForeignDatanode(hb *dnpb.Heartbeat, sameCluster bool) {
+	if sameCluster && s.cfg.AdoptAutomatically {
+		return // this om takes such datanodes over by itself, so the operator has nothing to do
 	}
-
-	isNew, isBeingAdopted := s.foreign.add(hb)
-	resolvesItself := sameCluster && s.cfg.AdoptAutomatically
-	if isNew && !resolvesItself {
-		s.log.Warn().Str("node", hb.Node.Id).Str("address", hb.Node.Address).Stringer("cluster", identityOf(hb)).
-			Msg("a datanode of another cluster")
-	}
-	s.hasHeardDatanode.Store(true) // a starting om waits for the first heartbeat, and this one counts too
-	return isBeingAdopted
+	s.log.Warn().Str("node", hb.Node.Id).Str("address", hb.Node.Address).Stringer("cluster", identityOf(hb)).
+		Msg("a datanode of another cluster")
 }
 
 // mayAdoptAutomatically reports whether this om may take over the sender of hb without an operator's command. The

@@ -46,37 +46,46 @@ func (s *Server) sampleUseByOtherPrograms() {
 	}
 }
 
-// sampleDatanodeDisks records the current state of the nodes' disks, and works out how much of them other programs
-// use.
+// sampleDatanodeDisks samples the disks of the nodes, and works out how much of them other programs use.
 //
 // Another program may fill a disk only briefly. om must not react by evicting past versions, which cannot be undone. So
 // in adjusted, a copy of nodes, the space that other programs have taken recently still counts as free. lastingShare
 // is the fraction of the total capacity that other programs have held for longer.
 func (s *Server) sampleDatanodeDisks(nodes []fleet.Status) (adjusted []fleet.Status, lastingShare float64) {
-	allNodes := s.view.Nodes()
+	allNodes := s.view.Nodes() // any of these may share a disk with one of the nodes
 	adjusted = slices.Clone(nodes)
 	var capacity, availableToStore uint64
 	for i, node := range nodes {
-		if node.Capacity == 0 {
+		if node.Capacity == 0 { // no disk has been reported
 			continue
 		}
-		sample := diskUseOf(node, allNodes)
-		// om's files may be on the same disk, and their growth must not be blamed on another program.
-		sample.Metadata = s.foreignUse.metadataSample().Own
-		takenRecently := s.foreignUse.Note(time.Now(), node.ID, sample)
+		adjustedFree, usedByStore := s.sampleDatanodeDisk(node, allNodes)
+		adjusted[i].Remaining = max(node.Remaining, adjustedFree) // the adjustment may only add space
 
-		free := sample.Free + takenRecently
-		adjusted[i].Remaining = max(node.Remaining, free)
 		capacity += node.Capacity
-		availableToStore += free + sample.Own + reserveOf(node)
+		// A datanode keeps a reserve, which it reports as neither free nor used.
+		availableToStore += adjustedFree + usedByStore + reserveOf(node)
 	}
+
 	heldByOthers := capacity - min(capacity, availableToStore)
 	return adjusted, float64(heldByOthers) / float64(max(capacity, 1))
 }
 
-// sampleDiskIfEmpty records the state of a datanode's disk if the datanode has no blocks yet. Without this early
+// sampleDatanodeDisk records the current state of one datanode's disk. adjustedFree is the space that would be free if
+// other programs gave back what they have taken recently.
+func (s *Server) sampleDatanodeDisk(node fleet.Status, allNodes []fleet.Status) (adjustedFree, usedByStore uint64) {
+	sample := diskUseOf(node, allNodes)
+	sample.Presumed = presumedEarlierSpace(node)
+	// om's files may be on the same disk, and their growth must not be blamed on another program.
+	sample.Metadata = s.foreignUse.metadataSample().Own
+
+	takenRecently := s.foreignUse.Note(time.Now(), node.ID, sample)
+	return sample.Free + takenRecently, sample.Own
+}
+
+// takeDiskBaseline records the state of a datanode's disk if the datanode has no blocks yet. Without this early
 // sample, the files that other programs have had on the disk all along would later count as new.
-func (s *Server) sampleDiskIfEmpty(id string) {
+func (s *Server) takeDiskBaseline(id string) {
 	if n := s.view.Status(id); usedBy(n) == 0 {
 		s.sampleDatanodeDisks([]fleet.Status{n})
 	}
@@ -95,14 +104,18 @@ func diskUseOf(node fleet.Status, allNodes []fleet.Status) history.DiskUse {
 			use.Free = min(use.Free, neighbour.Remaining)
 		}
 	}
-
-	// The very first sample of a disk has no predecessor, and is compared with Presumed instead. Presume that the store
-	// had the whole disk. All files of other programs then look new, and om waits for them to go away before it evicts
-	// past versions to gain space. An empty datanode has no past versions to protect.
-	if usedBy(node) > 0 {
-		use.Presumed = node.Capacity - reserveOf(node)
-	}
 	return use
+}
+
+// presumedEarlierSpace guesses how much of a datanode's disk was available to the store before om first looked at it.
+//
+// If the store has less space than before, om waits a while for the space to come back before it evicts past versions.
+// An eviction cannot be undone, so the cautious guess is the highest: the whole disk.
+func presumedEarlierSpace(node fleet.Status) uint64 {
+	if usedBy(node) == 0 {
+		return 0 // an empty datanode has no past versions to protect
+	}
+	return node.Capacity - reserveOf(node)
 }
 
 // reserveOf returns the reserve of a datanode with default settings. om does not know the real ones.
@@ -121,7 +134,7 @@ func usedBy(n fleet.Status) (bytes uint64) {
 // sampleMetadataDisk records the current state of om's disk. By comparison with the samples of the last minutes, it
 // returns how many bytes other programs have recently taken there.
 func (s *Server) sampleMetadataDisk() (takenRecently uint64) {
-	_, free, _ := s.space.figures()
+	_, free, _ := s.space.lastMeasurement()
 
 	// Measuring om's files may wake a sleeping disk, so reuse the last sample unless the free space has really changed.
 	sample := s.foreignUse.metadataSample()

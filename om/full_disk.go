@@ -111,7 +111,15 @@ func (d *space) errorIfFull(hasSuccessor bool) error {
 	return full
 }
 
-func (d *space) figures() (capacity, free uint64, low bool) {
+// isLow reports whether the disk was down to its reserve at the last measurement.
+func (d *space) isLow() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.low
+}
+
+// lastMeasurement returns the disk's size and free space in bytes, and whether the disk is down to its reserve.
+func (d *space) lastMeasurement() (capacity, free uint64, low bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.capacity, d.free, d.low
@@ -147,7 +155,7 @@ func (s *Server) diskSpace() (capacity, free uint64, err error) {
 
 // diskTrouble says in words what is wrong with the disk, "" if it has space.
 func (s *Server) diskTrouble() string {
-	_, free, low := s.space.figures()
+	_, free, low := s.space.lastMeasurement()
 	switch {
 	case !low:
 		return ""
@@ -192,13 +200,15 @@ func (s *Server) measureSpace() {
 // one.
 func (s *Server) handOverIfDiskFull() {
 	s.measureSpace()
-	_, _, low := s.space.figures()
+	low := s.space.isLow()
 	_, leads := s.node.Leading()
 	leadsWithFullDisk := low && leads
 	if !leadsWithFullDisk || s.member.Voters() < 2 {
-		s.space.noSuccessor.Store(false)
+		s.space.noSuccessor.Store(false) // no successor is being sought
 		return
 	}
+
+	// Look for a successor. The outcome also decides whether refused clients are told to retry.
 	ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
 	defer cancel()
 	oms := s.member.Standings(ctx)
@@ -210,7 +220,7 @@ func (s *Server) handOverIfDiskFull() {
 		return canLead && hasSpace
 	})
 	s.space.noSuccessor.Store(successor < 0)
-	if successor < 0 || !s.space.claimHandOverAttempt(time.Now()) {
+	if successor < 0 || !s.space.claimHandOverAttempt(time.Now()) { // attempts hold up requests, so they are rationed
 		return
 	}
 	if err := s.node.Transfer(ctx, oms[successor].ID); err != nil {
@@ -218,29 +228,26 @@ func (s *Server) handOverIfDiskFull() {
 	}
 }
 
-// checkSpace returns an error if om's disk is too full for a request.
-//
-// om keeps a reserve of free space. Once the disk is down to that reserve, om refuses requests that make the metadata
-// grow. An attacker may be the one who has filled the disk, so requests that fight an attack are exempt.
+// checkSpace returns an error if om's disk is too full for a request. om keeps a reserve of free space. Once the disk
+// is down to that reserve, om refuses requests that make the metadata grow.
 func (s *Server) checkSpace(req *ompb.Request) error {
 	if rewritesVersions(req) {
 		s.measureSpace() // such requests can use up a small reserve between two periodic measurements
 	}
-	if _, _, low := s.space.figures(); !low {
+	if !s.space.isLow() {
 		// Only the fork of a bucket, which copies all its keys, can still be too large.
 		return s.checkSpaceForFork(req.GetForkBucket())
-	}
-
-	// The disk is critically full when so little of the reserve is left that even deletions have to stop.
-	isCritical := !s.space.allows(diskspace.Deletion)
-	if s.mayUseReserveAfterAttack(req, isCritical) {
-		return nil
 	}
 	if _, leads := s.node.Leading(); !leads {
 		return nil // let the request fail later with NotLeader, which tells the client the leader's address
 	}
-	if s.takesRightsAway(req) {
-		return nil // it must always be possible to lock an attacker out
+
+	// The disk is critically full when so little of the reserve is left that even deletions have to stop.
+	isCritical := !s.space.allows(diskspace.Deletion)
+
+	// An attacker may have filled the disk. It must remain possible to repair the damage, and to lock the attacker out.
+	if s.mayUseReserveAfterAttack(req, isCritical) || s.takesRightsAway(req) {
+		return nil
 	}
 	return s.refuseGrowth(req, isCritical)
 }
@@ -255,12 +262,13 @@ func (s *Server) mayUseReserveAfterAttack(req *ompb.Request, isCritical bool) bo
 }
 
 // refuseGrowth returns the error for a full disk if a request would make the metadata grow. The caller has found that
-// the disk is down to its reserve. isCritical says that the reserve is nearly used up too.
+// the disk is down to its reserve. isCritical says that the reserve is nearly used up too. Almost every change then
+// counts as growth, because it adds an entry to the raft log.
 func (s *Server) refuseGrowth(req *ompb.Request, isCritical bool) error {
 	grows := false
 	err := s.node.View(func(tx *table.Txn) error {
-		// In a bucket with an undo window, even a deletion adds rows. Deleting without keeping the past versions would
-		// let anyone who can fill the disk destroy objects permanently.
+		// In a bucket with an undo window, even a deletion adds rows, because the deleted version is kept. That
+		// protection is never waived, or an attacker could turn it off by filling the disk.
 		grows = countsAsGrowth(tx, req, isCritical) || state.AddsToUndoWindow(tx, req)
 		return tx.Err()
 	})
@@ -277,14 +285,15 @@ func (s *Server) refuseGrowth(req *ompb.Request, isCritical bool) error {
 // only of requests that make the tables grow. isCritical says that the disk is so full that even the request's entry in
 // the raft log is too much.
 func countsAsGrowth(tx *table.Txn, req *ompb.Request, isCritical bool) bool {
-	if state.ChangesOnlyRights(tx, req) {
-		return isCritical // access rights can be changed for as long as possible, even if that adds rows
-	}
-	if rewritesVersions(req) || addsMetadata(req) {
-		return true
-	}
+	changesOnlyRights := state.ChangesOnlyRights(tx, req)
+	growsTables := rewritesVersions(req) || addsMetadata(req)
 	if !isCritical {
-		return false
+		// Changes of access rights are important enough to be let through, even if they add rows.
+		return growsTables && !changesOnlyRights
+	}
+
+	if growsTables || changesOnlyRights { // on a critically full disk, access rights are no longer exempt
+		return true
 	}
 	// Dropping past versions stays allowed, because that is how an administrator frees space.
 	writesToLog := req.Operation().GetKind() == ompb.Operation_CHANGE
@@ -306,7 +315,7 @@ func addsMetadata(req *ompb.Request) bool {
 	return len(document.GetContent()) > 0 && document.GetKind() != "lifecycle" // expiry rules free space
 }
 
-// takesRightsAway reports whether a request is exempt from the limits. If the tables cannot be read, it is not.
+// takesRightsAway reports whether a request revokes access rights. It returns false if the tables cannot be read.
 func (s *Server) takesRightsAway(req *ompb.Request) bool {
 	takes, err := raftnode.Read(s.node, func(tx *table.Txn) bool { return state.TakesRightsAway(tx, req) })
 	return err == nil && takes

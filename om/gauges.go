@@ -75,7 +75,7 @@ func (g gauges) raft() {
 
 func (g gauges) machine() {
 	g.add("disk_free_bytes", "Free space of the disk with the metadata.", nil, func() float64 {
-		_, free, _ := g.space.figures()
+		_, free, _ := g.space.lastMeasurement()
 		return float64(free)
 	})
 	g.add("clock_offset_seconds",

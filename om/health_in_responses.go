@@ -9,36 +9,38 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// addReported adds to a response what is not in the tables but known from heartbeats, such as health and
-// used space.
-func (s *Server) addReported(tx *table.Txn, resp *ompb.Response) {
-	switch r := resp.Result.(type) {
+// addInMemoryFacts completes a response that was read from the tables with what om keeps only in memory. Most of that
+// comes from the heartbeats of the datanodes, such as their health and their used space.
+func (s *Server) addInMemoryFacts(tx *table.Txn, resp *ompb.Response) {
+	switch result := resp.Result.(type) {
 	case *ompb.Response_Key:
-		r.Key.KeptNs = int64(s.cfg.Blocks.DeleteGrace)
-		s.orderReplicas(r.Key.Locations)
+		// Tell the reader for how long the blocks stay readable if the object is deleted meanwhile.
+		result.Key.KeptNs = int64(s.cfg.Blocks.DeleteGrace)
+		s.orderReplicas(result.Key.Locations)
 	case *ompb.Response_BlockPage:
-		s.orderReplicas(r.BlockPage.Locations)
+		s.orderReplicas(result.BlockPage.Locations)
 	case *ompb.Response_ContainerBlocks:
-		s.dropOldAddresses(r.ContainerBlocks.Nodes)
+		s.dropOldAddresses(result.ContainerBlocks.Nodes)
 	case *ompb.Response_Nodes:
-		for _, n := range r.Nodes.Nodes {
-			s.addHeartbeatFacts(n)
+		for _, node := range result.Nodes.Nodes {
+			s.addHeartbeatFacts(node)
 		}
 	case *ompb.Response_Containers:
 		const withReplicas = false
-		s.fillUsageAndHealth(tx, r.Containers.Containers, withReplicas)
+		s.fillUsageAndHealth(tx, result.Containers.Containers, withReplicas)
 	case *ompb.Response_Container:
 		const withReplicas = true
-		s.fillUsageAndHealth(tx, []*ompb.ContainerInfo{r.Container}, withReplicas)
+		s.fillUsageAndHealth(tx, []*ompb.ContainerInfo{result.Container}, withReplicas)
 	case *ompb.Response_Bucket:
-		s.subtractSharedHistory(r.Bucket)
+		s.correctHistorySizes(result.Bucket)
 	case *ompb.Response_Buckets:
-		s.subtractSharedHistory(r.Buckets.Buckets...)
+		s.correctHistorySizes(result.Buckets.Buckets...)
 	}
 }
 
-// subtractSharedHistory corrects the sizes of the histories, of which the state machine knows only the sum.
-func (s *Server) subtractSharedHistory(buckets ...*ompb.BucketInfo) {
+// correctHistorySizes corrects the size of each bucket's past versions. The tables have only the sum of the versions'
+// sizes, which is too high if versions share their blocks.
+func (s *Server) correctHistorySizes(buckets ...*ompb.BucketInfo) {
 	for _, b := range buckets {
 		if h := b.GetHistory(); h != nil {
 			h.Bytes = s.history.OwnBytes(b.Id, h.Bytes)
@@ -79,6 +81,7 @@ func (s *Server) addHeartbeatFacts(n *ompb.NodeInfo) {
 	}
 }
 
+// orderReplicas prepares the datanodes of each container for a reader, which tries them in order.
 func (s *Server) orderReplicas(locations map[uint64]*ompb.Replicas) {
 	for _, replicas := range locations {
 		s.dropOldAddresses(replicas.Nodes)

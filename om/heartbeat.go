@@ -61,24 +61,30 @@ func (s *Server) dispatchHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dn
 		}
 	}
 
-	// Deferred, because the sample uses the disk figures that the calls below take from the heartbeat.
-	defer s.sampleDiskIfEmpty(hb.Node.Id)
+	// om tracks how much of each disk other programs use, and takes its baseline while a datanode has no blocks yet.
+	// The disk's figures are known only once the heartbeat has been processed below.
+	defer s.takeDiskBaseline(hb.Node.Id)
 	if _, leads := s.node.Leading(); !leads {
 		return s.followerHeartbeat(hb, own)
 	}
 	return s.leaderHeartbeat(ctx, hb)
 }
 
-// checkMayJoin returns an error if a datanode that has no cluster id yet must not join this om. A new datanode binds
-// itself to the first om that answers, so an om must not answer while the other datanodes may use different metadata.
+// checkMayJoin returns an error if a datanode that has no cluster id yet must not join this om.
+//
+// A new datanode binds itself to the first om that answers. So after a disaster recovery, an om accepts new datanodes
+// only once an existing datanode has confirmed that this om has the right metadata.
 func (s *Server) checkMayJoin(nodeID string) error {
-	err := s.checkDatanodesFollow()
-	if err != nil && s.hasJoinedRestoredStore(nodeID) {
-		// The datanode has joined before, but stopped before it could save the cluster id. It may be the only datanode
-		// of this restored store, so it must be let back in.
+	unconfirmedErr := s.checkDatanodesFollow()
+	if unconfirmedErr == nil {
 		return nil
 	}
-	return err
+	if s.hasJoinedRestoredStore(nodeID) {
+		// The datanode only looks new: it has joined before, but stopped before it could save the cluster id. If it is
+		// the only datanode, refusing it would leave this om waiting for a confirmation forever.
+		return nil
+	}
+	return unconfirmedErr
 }
 
 // leaderHeartbeat handles a heartbeat on the leader. It registers the datanode if necessary, processes the datanode's
@@ -166,28 +172,34 @@ func (s *Server) markAsOwnDatanode(hb *dnpb.Heartbeat) {
 // when om's machine is rolled back to a snapshot, or the cluster is cloned. The evidence is hb.Acknowledged, the
 // highest raft index that any leader has told the datanode. Each datanode has to pass the check once per term.
 func (s *Server) checkMetadataNotOutdated(ctx context.Context, leader *leaderState, hb *dnpb.Heartbeat) error {
-	// Only registered datanodes are trusted to prove this om outdated. If there are none, any datanode is.
+	// An outdated om exits, and a stray datanode must not be able to cause that. So only registered datanodes are
+	// trusted, unless there are none.
 	isTrusted := leader.nodes.Has(hb.Node.Id) || leader.nodes.Empty()
-	if leader.hasAccepted(hb.Node.Id) {
-		return nil // checked earlier in this term
-	}
 
-	if isTrusted {
-		// This leader has told the datanode nothing yet, so the index must be from before the start of its term.
-		if hb.Acknowledged > leader.startIndex {
-			return s.exitAsOutdated(ctx, leader, hb)
+	switch {
+	case leader.hasAccepted(hb.Node.Id):
+		return nil // checked earlier in this term
+	case !isTrusted:
+		if err := s.refuseDatanodeOfClone(hb); err != nil {
+			return err
 		}
-	} else {
-		// An unknown datanode may have talked to this leader under another id, so any index up to the current one is
-		// plausible. A higher index must come from a clone of the cluster.
-		if hb.Acknowledged > s.node.Applied() {
-			s.foreign.add(hb)
-			return ozerr.New(ozerr.Unavailable, "this datanode has worked for a copy of this cluster, with newer "+
-				"metadata: correct the addresses of the metadata servers, or empty its directories to use it here")
-		}
+	case hb.Acknowledged > leader.startIndex:
+		// This leader has told the datanode nothing yet. So the index is from an earlier leader with a longer log.
+		return s.exitAsOutdated(ctx, leader, hb)
 	}
 	leader.acceptedNodes.Store(hb.Node.Id, nil)
 	return nil
+}
+
+// refuseDatanodeOfClone returns an error if an unregistered datanode has been told a raft index that this cluster has
+// not reached. Such an index must come from a clone of the cluster.
+func (s *Server) refuseDatanodeOfClone(hb *dnpb.Heartbeat) error {
+	if hb.Acknowledged <= s.node.Applied() {
+		return nil // the index may come from this very leader, if the datanode has changed its id since
+	}
+	s.foreign.add(hb) // so that the status lists the datanode
+	return ozerr.New(ozerr.Unavailable, "this datanode has worked for a copy of this cluster, with newer "+
+		"metadata: correct the addresses of the metadata servers, or empty its directories to use it here")
 }
 
 // exitAsOutdated makes this om exit, because the sender of hb knows of log entries that this om lacks. It always

@@ -12,7 +12,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// newJobBoard returns the job leases of a term that begins now.
+// newJobBoard returns the job leases of a term that begins now. An om without peers notes in a file whether gateways in
+// other processes hold leases. If none do, it need not wait for old leases to expire after a restart.
 func (s *Server) newJobBoard() *leases.Board {
 	if len(s.cfg.Peers) > 1 {
 		return leases.New(time.Now(), "")
@@ -20,26 +21,38 @@ func (s *Server) newJobBoard() *leases.Board {
 	return leases.New(time.Now(), filepath.Join(s.cfg.Dir, "job-guests"))
 }
 
-// leaseJob answers LeaseJob. An om that has been deposed without noticing it must not give out leases.
-func (s *Server) leaseJob(ctx context.Context, t *leaderState, req *ompb.LeaseJob) (*ompb.Response, error) {
-	if err := s.confirmLeadership(ctx, t); err != nil {
+// leaseJob grants, renews or releases a lease, which is a gateway's exclusive right to run a job such as the backup. A
+// response without a lease period tells the gateway that it must not run the job.
+func (s *Server) leaseJob(ctx context.Context, leader *leaderState, req *ompb.LeaseJob) (*ompb.Response, error) {
+	// A leader that has been deposed without noticing could give the job to a second gateway.
+	if err := s.confirmLeadership(ctx, leader); err != nil {
 		return nil, err
 	}
-	if paused, err := raftnode.Read(s.node, state.Paused); paused || err != nil { // paused after a restore
+	// A store that was restored from a backup runs no jobs until an operator resumes it.
+	if paused, err := raftnode.Read(s.node, state.Paused); paused || err != nil {
 		return &ompb.Response{}, err
 	}
-	lease, err := t.jobs.Lease(time.Now(), req)
+
+	lease, err := leader.jobs.Lease(time.Now(), req)
 	resp := &ompb.Response{Result: &ompb.Response_JobLease{JobLease: lease}}
 	if err != nil {
 		return resp, err
 	}
-	runsBackup := req.Job == ompb.BackupJob && lease.GetPeriodNs() > 0 // the lease was granted
-	if runsBackup && !s.backupNeeds().GetContinuous() {
-		// Record that a backup is expected, so that the status reports its absence even after a restart.
-		// If this fails, the next renewal tries again.
-		_, _ = s.node.Change(ctx, ompb.New(&ompb.ExpectBackup{Continuous: true}))
+	isGranted := lease.GetPeriodNs() > 0
+	if isGranted && req.Job == ompb.BackupJob {
+		s.expectContinuousBackup(ctx)
 	}
 	return resp, nil
+}
+
+// expectContinuousBackup records in the tables that the store has a continuous backup. The status can then warn if that
+// backup stops, even after a restart of om.
+func (s *Server) expectContinuousBackup(ctx context.Context) {
+	if isRecorded := s.backupNeeds().GetContinuous(); isRecorded {
+		return
+	}
+	// If this fails, the next renewal of the backup job's lease tries again.
+	_, _ = s.node.Change(ctx, ompb.New(&ompb.ExpectBackup{Continuous: true}))
 }
 
 // backupNeeds returns what the store expects of its backup, for example that a continuous backup is running. It returns

@@ -30,13 +30,11 @@ func (s *Server) pollKeyUses(leader *leaderState, req *ompb.CountKeyUses) *ompb.
 }
 
 // keyNotes returns a note for the status about each encryption key, which says what still needs that key.
-func (s *Server) keyNotes(t *leaderState) (notes []*ompb.Note) {
-	count, _ := raftnode.Read(s.node, func(tx *table.Txn) datakeys.Count { // fails only during shutdown
-		return t.keyUses.Last(tx, t.gateways.Heard())
-	})
-	lines := s.describeKeys(t, count)
-	if more := len(lines) - shownKeys; more > 1 { // a single further key takes no more lines than the hint
-		lines = append(lines[:shownKeys], fmt.Sprintf(`"ozone admin rewrap --dry-run" lists %d more keys.`, more))
+func (s *Server) keyNotes(leader *leaderState) (notes []*ompb.Note) {
+	lines := s.describeKeys(leader, s.lastKnownKeyUsage(leader))
+	if omitted := len(lines) - shownKeys; omitted > 1 { // replacing a single line with the hint would save nothing
+		hint := fmt.Sprintf(`"ozone admin rewrap --dry-run" lists %d more keys.`, omitted)
+		lines = append(lines[:shownKeys], hint)
 	}
 	for _, line := range lines {
 		notes = append(notes, &ompb.Note{Kind: "encryption-key", Text: line})
@@ -44,10 +42,21 @@ func (s *Server) keyNotes(t *leaderState) (notes []*ompb.Note) {
 	return notes
 }
 
-func (s *Server) describeKeys(t *leaderState, count datakeys.Count) []string {
-	var keep time.Duration
+// lastKnownKeyUsage returns what is known about the objects that need each encryption key, without counting them again.
+func (s *Server) lastKnownKeyUsage(leader *leaderState) datakeys.Count {
+	usage, _ := raftnode.Read(s.node, func(tx *table.Txn) datakeys.Count { // fails only during shutdown
+		runningGateways := leader.gateways.Heard() // they announce which keys encrypt new objects
+		return leader.keyUses.Last(tx, runningGateways)
+	})
+	return usage
+}
+
+// describeKeys returns a line of text for each encryption key, which says what still needs that key.
+func (s *Server) describeKeys(leader *leaderState, usage datakeys.Count) []string {
+	// Even if no object needs a key any more, the backup does until its older restore points have expired.
+	var backupRetention time.Duration
 	for _, job := range s.reportedJobs() {
-		keep = max(keep, time.Duration(job.Report.GetKeepNs()))
+		backupRetention = max(backupRetention, time.Duration(job.Report.GetKeepNs()))
 	}
-	return count.Describe(t.gateways.Heard(), keep)
+	return usage.Describe(leader.gateways.Heard(), backupRetention)
 }

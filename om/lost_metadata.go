@@ -63,18 +63,20 @@ func (s *Server) checkMetadataNotLost() error {
 		s.node.Identity())
 }
 
-// looksUnused reports whether the cluster shows no sign of real use. nodesOfOtherClusters is the number of datanodes
-// that send heartbeats here with another cluster id.
+// looksUnused reports whether this cluster looks like an empty one that om has created after losing its metadata.
+//
+// nodesOfOtherClusters datanodes send heartbeats here with another cluster id. Either they are the real cluster, or
+// they are merely misconfigured. Misconfigured datanodes must not stop a cluster that is in use.
 func looksUnused(tx *table.Txn, nodesOfOtherClusters int) bool {
 	ownNodes := 0
 	for range table.Nodes.Scan(tx, nil, nil) {
 		ownNodes++
 		if ownNodes >= nodesOfOtherClusters {
-			return false // at least half of all datanodes belong to this cluster
-		}
-		if state.HasBuckets(tx) {
-			return false // buckets are a sign of use, but only in a cluster with at least one datanode
+			return false // had the metadata been lost, most datanodes would have the other cluster id
 		}
 	}
-	return true
+	if ownNodes == 0 {
+		return true // the cluster cannot have stored any blocks, even if a client has created buckets
+	}
+	return !state.HasBuckets(tx)
 }

@@ -133,9 +133,10 @@ func (s *Server) newLeaderState(ctx context.Context) (*leaderState, error) {
 	}
 	leader.identity = s.node.Identity()
 	// After an upgrade, an om without peers enables the new features without waiting for an operator.
-	if err := s.member.RaiseAlone(ctx); err != nil {
+	if err := s.member.RaiseFeatureLevelIfAlone(ctx); err != nil {
 		return nil, err
 	}
+	// If the metadata has been rolled back, its counters would hand out ids of blocks and containers a second time.
 	if err := s.skipPossiblyUsedIDs(ctx, term); err != nil {
 		return nil, err
 	}
@@ -144,10 +145,11 @@ func (s *Server) newLeaderState(ctx context.Context) (*leaderState, error) {
 		return nil, err
 	}
 
-	if err := s.loadTerm(leader); err != nil {
+	s.createManagers(leader)
+	if err := s.loadManagers(leader); err != nil {
 		return nil, fmt.Errorf("load the metadata database: %w", err)
 	}
-	if err := leader.tokens.Renew(ctx); err != nil {
+	if err := leader.tokens.Renew(ctx); err != nil { // secure mode needs a valid key to sign block tokens
 		return nil, err
 	}
 	s.log.Info().Uint64("term", term).Stringer("cluster", leader.identity).Int("nodes", len(leader.nodes.All())).
@@ -155,33 +157,50 @@ func (s *Server) newLeaderState(ctx context.Context) (*leaderState, error) {
 	return leader, nil
 }
 
-// loadTerm creates the managers of a leaderState, with the datanodes and containers in the tables.
-func (s *Server) loadTerm(t *leaderState) error {
-	t.nodes = fleet.NewRegistry(s.view)
-	// The ids of orders are reserved in the metadata, 10,000 at a time.
-	t.orders = fleet.NewOrders(ids.New("order", 10_000, s.node.Change))
-	t.watch = fleet.NewWatch(s.log, func(event string) { s.metrics.nodeEvents.WithLabelValues(event).Inc() })
+// createManagers gives a new leader its managers of datanodes, blocks and repairs. They start out empty.
+func (s *Server) createManagers(leader *leaderState) {
+	leader.nodes = fleet.NewRegistry(s.view)
+
+	// Orders are the leader's commands to datanodes. Their ids are reserved in the raft log, so that no two leaders use
+	// the same id.
+	const idsPerReservation = 10_000
+	leader.orders = fleet.NewOrders(ids.New("order", idsPerReservation, s.node.Change))
+
+	countNodeEvent := func(event string) { s.metrics.nodeEvents.WithLabelValues(event).Inc() }
+	leader.watch = fleet.NewWatch(s.log, countNodeEvent)
+
 	blocksConfig := s.cfg.Blocks
-	blocksConfig.Scheme = s.cfg.Repair.Scheme
-	t.blocks = blocks.New(blocksConfig, s.node, s.view, t.nodes, t.orders, s.ctx.Done())
-	t.tokens = s.tokenKeys.Tokens()
-	repairConfig := s.cfg.Repair
-	repairConfig.Replication = s.cfg.Blocks.Replication
-	repairConfig.MinFree = s.cfg.Blocks.MinFree
-	repairConfig.DeleteGrace = s.cfg.Blocks.DeleteGrace
-	repairConfig.StaleAfter = s.cfg.Placement.StaleAfter
-	repairConfig.AcrossMachines = s.cfg.Blocks.AcrossMachines
-	t.repair = repair.New(repairConfig, s.log, s.node, s.view, t.nodes, t.orders, t.blocks.CloseContainer,
-		t.blocks.ReplicasChanged)
+	blocksConfig.Scheme = s.cfg.Repair.Scheme // both managers use the same default for erasure coding
+	leader.blocks = blocks.New(blocksConfig, s.node, s.view, leader.nodes, leader.orders, s.ctx.Done())
+	leader.tokens = s.tokenKeys.Tokens()
+
+	leader.repair = repair.New(s.repairConfig(), s.log, s.node, s.view, leader.nodes, leader.orders,
+		leader.blocks.CloseContainer, leader.blocks.ReplicasChanged)
+}
+
+// repairConfig returns the settings of the repair manager, including those that it shares with other parts of om.
+func (s *Server) repairConfig() repair.Config {
+	config := s.cfg.Repair
+	config.Replication = s.cfg.Blocks.Replication
+	config.MinFree = s.cfg.Blocks.MinFree
+	config.DeleteGrace = s.cfg.Blocks.DeleteGrace
+	config.StaleAfter = s.cfg.Placement.StaleAfter
+	config.AcrossMachines = s.cfg.Blocks.AcrossMachines
+	return config
+}
+
+// loadManagers fills a new leader's managers from the tables: with the known damage, the datanodes and the containers.
+func (s *Server) loadManagers(leader *leaderState) error {
 	return s.node.View(func(tx *table.Txn) error {
-		t.lastCheck.Store(table.Check.Get(tx, nil).GetLast())
-		t.repair.LoadMissing(tx)
-		t.repair.LoadBadBlocks(tx)
-		for _, n := range table.Nodes.Scan(tx, nil, nil) {
-			t.nodes.Put(n)
+		leader.lastCheck.Store(table.Check.Get(tx, nil).GetLast())
+		leader.repair.LoadMissing(tx)
+		leader.repair.LoadBadBlocks(tx)
+
+		for _, node := range table.Nodes.Scan(tx, nil, nil) {
+			leader.nodes.Put(node)
 		}
-		for _, c := range table.Containers.Scan(tx, nil, nil) {
-			t.blocks.Load(c)
+		for _, container := range table.Containers.Scan(tx, nil, nil) {
+			leader.blocks.Load(container)
 		}
 		return nil
 	})
@@ -189,18 +208,20 @@ func (s *Server) loadTerm(t *leaderState) error {
 
 // skipPossiblyUsedIDs advances the id counters past all ids that this cluster may ever have given out.
 //
-// If the metadata has been rolled back, so have its counters, and the later ids may still be in use on servers that are
-// down or have diverged. The raft term offers a safe new starting point: a restarted group derives its term from the
-// clock, which makes the term larger than every earlier id.
+// While all oms are stopped, their disks may be rolled back, and the counters with them. The forgotten ids may still be
+// in use on datanodes. A safe value to continue from is the time in microseconds, which grows faster than any counter.
+// The raft term supplies that value, because the oms set their term to the time whenever they have all been stopped.
 func (s *Server) skipPossiblyUsedIDs(ctx context.Context, term uint64) error {
-	// SkipIDs raises all counters together, so one counter shows whether that has been done.
+	// SkipIDs raises all counters together, so it is enough to look at one of them.
 	nextID, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.NextID(tx, "container") })
 	if err != nil {
 		return err
 	}
-	isTermFromClock := term >= raftnode.FirstTimedTerm
-	if nextID >= term || !isTermFromClock {
-		return nil
+	if isTermFromClock := term >= raftnode.FirstTimedTerm; !isTermFromClock {
+		return nil // the oms have never all been stopped, so nothing can have been rolled back
+	}
+	if nextID >= term {
+		return nil // the counters have been advanced already
 	}
 	_, err = s.node.Change(ctx, ompb.New(&ompb.SkipIDs{To: term}))
 	return err

@@ -16,7 +16,7 @@ import (
 
 // lacks reports whether the om knows of acknowledged changes that it does not have.
 func (s *Server) lacks() bool {
-	err := s.member.Incomplete()
+	err := s.member.CheckUpToDate()
 	return err != nil && strings.Contains(err.Error(), "the log of this metadata server ends at")
 }
 
@@ -64,7 +64,7 @@ func TestOMFromAnOlderCopy(t *testing.T) {
 			g.wantVolume(fmt.Sprint("late-", i))
 		}
 		// Once om1 has caught up, it votes again.
-		g.until("om1 has caught up", func() bool { return g.servers["om1"].isOpen() && g.servers["om1"].member.Incomplete() == nil })
+		g.until("om1 has caught up", func() bool { return g.servers["om1"].isOpen() && g.servers["om1"].member.CheckUpToDate() == nil })
 		g.stop("om3")
 		g.createVolume("without-om3")
 		g.wantVolume("late-19")

@@ -11,16 +11,19 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// pruneResults removes a batch of the responses that om stores to answer retried requests. A response is removed when
-// its client has been idle, or its upload has been complete, for Config.ResultsKept.
+// pruneResults removes a batch of expired results. om stores the result of a request so that a retry gets the same
+// answer. A result expires when its client has been idle, or its upload has been complete, for Config.ResultsKept.
+// more says that the caller should call again.
 func (s *Server) pruneResults(ctx context.Context, node *raftnode.Node) (more bool, err error) {
-	// The cutoff is measured from the start of the leader's term, so that a jump of the clock removes nothing early.
 	termStart := node.TermStart()
 	if termStart.At.IsZero() { // this om does not lead
 		return false, tasks.ErrNotYet
 	}
-	cutoffNs := idleCutoff(termStart, s.member.Clocks.Now().Earliest, s.cfg.ResultsKept).UnixNano()
+	// The cutoff is about ResultsKept ago. idleCutoff uses termStart to guard against jumps of the clock.
+	earliestNow := s.member.Clocks.Now().Earliest
+	cutoffNs := idleCutoff(termStart, earliestNow, s.cfg.ResultsKept).UnixNano()
 
+	// Look first, so that an idle store writes nothing to the raft log.
 	hasExpired, err := raftnode.Read(node, func(tx *table.Txn) bool { return state.HasResultsBefore(tx, cutoffNs) })
 	if err != nil || !hasExpired {
 		return hasExpired, err
@@ -31,22 +34,27 @@ func (s *Server) pruneResults(ctx context.Context, node *raftnode.Node) (more bo
 
 // idleCutoff returns a time such that any request with an earlier time stamp is certainly older than retention.
 //
-// Normally that is now minus retention. But if this leader's clock has jumped forward, or is ahead of the previous
-// leader's, recent requests would look old. So now is capped by a second estimate of the present: the time at which
-// the leader's term began, plus the time that has really passed since.
+// Normally that is now minus retention. But if the clock has jumped forward, recent requests would look old. So the
+// present is also estimated in a way that ignores jumps, and the earlier of the two times counts.
 func idleCutoff(termStart raftnode.TermStart, now time.Time, retention time.Duration) time.Time {
-	elapsed := time.Since(termStart.At) // by the monotonic clock, which does not jump
-
-	var estimate time.Time
-	if elapsed < retention {
-		// Only requests to earlier leaders can be old enough, so count from the last time stamp of those leaders.
-		estimate = termStart.Stamped.Add(elapsed)
-	} else {
-		// All requests to earlier leaders are old enough. The others were stamped by this leader, so use its own clock.
-		estimate = termStart.At.Add(elapsed)
-	}
-	if estimate.Before(now) {
+	if estimate := nowIgnoringJumps(termStart, retention); estimate.Before(now) {
 		return estimate.Add(-retention)
 	}
 	return now.Add(-retention)
+}
+
+// nowIgnoringJumps estimates the present as the start of this leader's term, plus the time that has really passed
+// since.
+//
+// The result is for comparison with time stamps of the given age. The clocks of two leaders may disagree, so the
+// estimate uses the clock of the leader that made those stamps.
+func nowIgnoringJumps(termStart raftnode.TermStart, stampAge time.Duration) time.Time {
+	startByOwnClock := termStart.At
+	startByPreviousLeader := termStart.Stamped // the last time stamp that the previous leader has logged
+	termAge := time.Since(startByOwnClock)     // by the monotonic clock, which does not jump
+
+	if stampedByPreviousLeader := stampAge > termAge; stampedByPreviousLeader {
+		return startByPreviousLeader.Add(termAge)
+	}
+	return startByOwnClock.Add(termAge)
 }

@@ -42,24 +42,30 @@ func (s *Server) closeNow(ctx context.Context, t *leaderState, id uint64) error 
 	return t.blocks.CloseContainer(ctx, id)
 }
 
-// reportBadReplica handles a client's report of a failed replica. After a failed write, the
-// container is closed, and then the replica is repaired. When reportBadReplica returns, the closing
-// is in the log, and the container gets no new blocks.
-func (s *Server) reportBadReplica(ctx context.Context, t *leaderState, req *ompb.ReportBadReplica) error {
-	s.log.Warn().Uint64("container", req.GetBlock().GetContainer()).Uint64("local", req.GetBlock().GetLocal()).
+// reportBadReplica handles a client's report that a read from a replica, or a write to it, has failed. It schedules a
+// repair. After a failed write, it first makes sure that the container gets no new blocks.
+func (s *Server) reportBadReplica(ctx context.Context, leader *leaderState, req *ompb.ReportBadReplica) error {
+	container := req.GetBlock().GetContainer()
+	s.log.Warn().Uint64("container", container).Uint64("local", req.GetBlock().GetLocal()).
 		EmbedObject(s.view.Status(req.NodeId)).Bool("close", req.CloseContainer).
 		Str("reason", req.Reason).Msg("client reported a bad replica")
 	s.metrics.badReplicas.Inc()
-	if !req.CloseContainer { // a read has failed, not a write
-		t.repair.ReportBadBlock(req.NodeId, req.Block)
+
+	if isFailedWrite := req.CloseContainer; !isFailedWrite {
+		leader.repair.ReportBadBlock(req.NodeId, req.Block)
 		return nil
 	}
-	id := req.GetBlock().GetContainer()
-	defer t.repair.ReportFailedWrite(id)
-	if err := t.blocks.CloseContainer(ctx, id); err != nil {
+	// The repair comes after the closing. But the replica lacks a block either way, so report it even if closing fails.
+	defer leader.repair.ReportFailedWrite(container)
+	return s.ensureNotOpen(ctx, leader, container)
+}
+
+// ensureNotOpen begins to close a container. It returns nil only if the tables show that the container is not open.
+func (s *Server) ensureNotOpen(ctx context.Context, leader *leaderState, id uint64) error {
+	if err := leader.blocks.CloseContainer(ctx, id); err != nil {
 		return err
 	}
-	// CloseContainer returns at once if another request has begun the closing, so only the table shows the outcome.
+	// That call returns at once if another request has begun the closing, so only the table shows the outcome.
 	info, err := raftnode.Read(s.node, func(tx *table.Txn) *ompb.ContainerInfo { return state.Container(tx, id) })
 	if err != nil {
 		return err

@@ -94,20 +94,21 @@ func (s *Server) withReplications(reports []*ompb.JobStatus) (all []*ompb.JobSta
 	}
 	for _, t := range resp.GetTargets().GetTargets() {
 		if t.Enabled() {
-			all = append(all, replicationStatus(t, reports))
+			job := jobOf(t, reports)
+			completeReplicationJob(job, t)
+			all = append(all, job)
 		}
 	}
 	return all
 }
 
-// replicationStatus describes how far the replication to a target lags behind, and why. It finds the target's job in
-// reports, and returns that job with a fuller report in place of the one that the sending gateway has made.
-func replicationStatus(target *ompb.ReplicationTarget, reports []*ompb.JobStatus) *ompb.JobStatus {
-	job := jobOf(target, reports)
+// completeReplicationJob updates the status of the job that replicates a bucket to target. It replaces the gateway's
+// own report with a fuller one, which says how far the target lags behind, and why.
+func completeReplicationJob(job *ompb.JobStatus, target *ompb.ReplicationTarget) {
 	lag := replicationLag(target, job)
 	isBehind := lag > replicationLate || outageOf(job) > outageTolerated
-	// After a recovery or an undo, the target may lack versions that count as sent.
-	isUnchecked := target.Unchecked != 0
+	// A recovery or an undo marks the target as unchecked: versions that count as sent may not have arrived.
+	mayLackSentVersions := target.Unchecked != 0
 
 	report := &ompb.JobReport{
 		Title:       "Replication",
@@ -118,13 +119,13 @@ func replicationStatus(target *ompb.ReplicationTarget, reports []*ompb.JobStatus
 		Failed:      target.Failed,
 	}
 	// Operators take AgeNs to mean that everything older has reached the target. So set it only if that is certain.
-	if !sendsExisting(target) && !isUnchecked {
+	mayLackOldVersions := isSendingExistingObjects(target) || mayLackSentVersions
+	if !mayLackOldVersions {
 		report.AgeNs = proto.Int64(int64(lag))
 	}
 
-	job.Late = isBehind || isUnchecked
+	job.Late = isBehind || mayLackSentVersions
 	job.Report = report
-	return job
 }
 
 // outageOf returns for how long the gateway that runs a replication job has been unable to use the target, or 0.
@@ -165,7 +166,7 @@ func replicationError(target *ompb.ReplicationTarget, job *ompb.JobStatus) strin
 // describeReplication names a target for the status, and says how it may differ from the bucket.
 func describeReplication(t *ompb.ReplicationTarget) string {
 	text := describeTarget(t)
-	if sendsExisting(t) {
+	if isSendingExistingObjects(t) {
 		text += ", with existing objects"
 	}
 	if t.LeftOut > 0 {
@@ -181,11 +182,15 @@ func describeTarget(t *ompb.ReplicationTarget) string {
 	return fmt.Sprintf("%s to %s/%s", t.SourceBucket, t.Address.Url, t.Address.Bucket)
 }
 
-// sendsExisting reports whether a scan of the existing versions is running, or some of what it has marked still waits.
-func sendsExisting(t *ompb.ReplicationTarget) bool {
-	isOldestFromScan := t.OldestNs != 0 && t.OldestNs <= t.ScanEndedNs
-	hasRest := isOldestFromScan && t.Waiting > t.Failed
-	return t.Scan != nil || hasRest
+// isSendingExistingObjects reports whether a target is being sent the objects that the bucket already had, and not only
+// new changes. A scan queues these objects, and the queue may take longer to drain than the scan takes.
+func isSendingExistingObjects(target *ompb.ReplicationTarget) bool {
+	if isScanning := target.Scan != nil; isScanning {
+		return true
+	}
+	isOldestQueuedByScan := target.OldestNs != 0 && target.OldestNs <= target.ScanEndedNs
+	hasVersionsToSend := target.Waiting > target.Failed // Waiting includes the failed versions
+	return isOldestQueuedByScan && hasVersionsToSend
 }
 
 // resyncs returns the progress of each running resync. Replication normally sends only new changes. In a resync, which
@@ -193,7 +198,7 @@ func sendsExisting(t *ompb.ReplicationTarget) bool {
 func resyncs(tx *table.Txn, reports []*ompb.JobStatus) (all []*ompb.Work) {
 	targets := state.Read(tx, ompb.New(&ompb.ListTargets{})).GetTargets().GetTargets()
 	for _, target := range targets {
-		if !target.Enabled() || !sendsExisting(target) {
+		if !target.Enabled() || !isSendingExistingObjects(target) {
 			continue
 		}
 

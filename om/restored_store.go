@@ -46,35 +46,38 @@ func hasRealDatanode(tx *table.Txn) bool {
 	return false
 }
 
-// hasJoinedRestoredStore reports whether this store was restored from a backup, and the datanode is known to have
-// registered with the current metadata since then.
+// hasJoinedRestoredStore reports whether this om's metadata comes directly from the restore of a whole store, and the
+// datanode has joined since. A restore drops all datanodes, so any registered datanode must have joined afterwards.
 func (s *Server) hasJoinedRestoredStore(nodeID string) bool {
 	restored := s.lookUpRestore()
 	registered, err := s.isRegistered(nodeID)
 	if err != nil || !registered {
 		return false
 	}
-	if restored.RestoreInfo == nil { // never restored
-		return false
-	}
-
-	// A restored store starts without datanodes, so the datanode has registered after the restore. But if the metadata
-	// was recovered once more since then, the registration may be inherited from the previous version of the metadata.
-	wasRecoveredAgain := restored.currentRecovery != restored.Recovery
-	return !wasRecoveredAgain
+	return restored.isLatestRecovery()
 }
 
-// belongsToOriginal reports whether a datanode of this cluster follows the original of the restored store.
+// isLatestRecovery reports whether the store was restored from a backup, and has had no other disaster recovery since.
+// A later recovery makes a new version of the metadata, which inherits datanodes that have never joined that version.
+func (r restoredStore) isLatestRecovery() bool {
+	wasRestored := r.RestoreInfo != nil
+	return wasRestored && r.Recovery == r.currentRecovery // each recovery, including a restore, has its own id
+}
+
+// belongsToOriginal reports whether a datanode of this cluster belongs to the original store, from whose backup this
+// store was restored.
 func (r restoredStore) belongsToOriginal(hb *dnpb.Heartbeat) bool {
-	if r.RestoreInfo == nil {
+	if r.RestoreInfo == nil { // never restored
 		return false
 	}
-	// The recoveries from the restore up to the latest one are this store's own.
+	// Each disaster recovery gives the metadata a higher recovery id. This store has had the ids from that of its
+	// restore up to the current one, so a datanode with any other id has got it from the original.
 	return hb.Recovery < r.Recovery || hb.Recovery > r.currentRecovery
 }
 
-// conflictWithOriginal returns what an operator has to do if one of the datanodes follows the original, and otherwise
-// "".
+// conflictWithOriginal checks whether the original store, from whose backup this store was restored, may still be
+// alive. The sign is that one of the datanodes belongs to the original. It returns advice for the operator if so, and
+// else "".
 func (r restoredStore) conflictWithOriginal(datanodes []*dnpb.Heartbeat) string {
 	i := slices.IndexFunc(datanodes, r.belongsToOriginal)
 	if i < 0 {

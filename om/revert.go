@@ -44,7 +44,7 @@ func (s *Server) chargeSettings(req *ompb.Request) error {
 	if _, leads := s.node.Leading(); !leads {
 		return nil // the proposal will fail with NotLeader and the leader's address
 	}
-	_, _, isDiskFull := s.space.figures()
+	isDiskFull := s.space.isLow()
 	err := s.settings.Charge(req, time.Now(), isDiskFull)
 	if err != nil && s.takesRightsAway(req) {
 		return nil

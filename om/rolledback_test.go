@@ -117,7 +117,7 @@ func TestAllOMsGoBack(t *testing.T) {
 		g.start("om1", "om2", "om3")
 		g.until("an om would lead", func() bool {
 			return slices.ContainsFunc(slices.Collect(maps.Values(g.servers)),
-				func(s *Server) bool { return s.isOpen() && s.member.Incomplete() == nil })
+				func(s *Server) bool { return s.isOpen() && s.member.CheckUpToDate() == nil })
 		})
 		g.beat = newer
 		for id, s := range g.servers {

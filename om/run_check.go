@@ -34,16 +34,20 @@ func (s *Server) checkIsRequested(time.Time) bool {
 	return t != nil && t.checks.Next() != nil
 }
 
-// checkStore runs a check that an operator has requested, or else the scheduled one if it is due.
-func (s *Server) checkStore(ctx context.Context, t *leaderState) error {
+// checkStore runs a check of the store if an operator has requested one, if the last check has failed and is worth
+// repeating, or if the schedule calls for one.
+func (s *Server) checkStore(ctx context.Context, leader *leaderState) error {
 	began := time.Now()
-	if r := t.checks.Next(); r != nil {
-		return s.runRequestedCheck(ctx, t, r, began)
+	if request := leader.checks.Next(); request != nil {
+		return s.runRequestedCheck(ctx, leader, request, began)
 	}
-	if due, err := s.checkIsDue(ctx, t); err != nil || !due {
+	if s.claimEarlyRetry(ctx, leader) {
+		return s.runScheduledCheck(ctx, leader)
+	}
+	if isDue, err := s.isScheduledCheckDue(leader); err != nil || !isDue {
 		return err
 	}
-	return s.runScheduledCheck(ctx, t)
+	return s.runScheduledCheck(ctx, leader)
 }
 
 // runRequestedCheck runs a check of the store for an operator, who gets the progress and the result through request.
@@ -73,15 +77,17 @@ func (s *Server) runRequestedCheck(ctx context.Context, leader *leaderState, req
 // runScheduledCheck runs the periodic check of the store. If the check finds om's own tables corrupt, om then exits so
 // that they are rebuilt.
 func (s *Server) runScheduledCheck(ctx context.Context, leader *leaderState) error {
-	// Nobody waits for this check. The zero Throttle makes it pause between its steps even while no client is active.
-	throttle := &check.Throttle{}
-	report, err := s.runCheck(ctx, leader, &ompb.CheckStore{}, func(float64) error {
+	// Nobody waits for this check, so it rests after every step, and does not report its progress.
+	var throttle check.Throttle
+	afterEachStep := func(progress float64) error {
 		throttle.Rest(ctx)
 		if leader.checks.Next() != nil {
 			return tasks.ErrNotYet // give way to a check that an operator has requested
 		}
 		return nil
-	})
+	}
+
+	report, err := s.runCheck(ctx, leader, &ompb.CheckStore{}, afterEachStep)
 	if err != nil {
 		return err
 	}
@@ -101,27 +107,47 @@ func (s *Server) isSettled(ctx context.Context, t *leaderState) bool {
 	return !slices.ContainsFunc(s.newCheckedStore(t).OMs(ctx), func(om check.OM) bool { return om.Silent })
 }
 
-// checkIsDue reports whether the scheduled check is due, or a failed check should be repeated early.
-func (s *Server) checkIsDue(ctx context.Context, t *leaderState) (bool, error) {
-	settled := func() bool { return s.isSettled(ctx, t) }
-	if s.cfg.CheckInterval > 0 && t.retry.TryBegin(t.lastCheck.Load(), time.Now(), settled) {
-		return true, nil
+// claimEarlyRetry decides whether to repeat a failed check ahead of the schedule. If it returns true, it has recorded
+// the retry, and the caller must run the check.
+func (s *Server) claimEarlyRetry(ctx context.Context, leader *leaderState) bool {
+	if s.cfg.CheckInterval <= 0 { // automatic checks are turned off
+		return false
 	}
-	if s.cfg.CheckInterval == 0 || time.Since(t.since) < min(checkAfterStart, s.cfg.CheckInterval) {
+	// A check often fails only because a server is down or a repair is under way. The retry waits until that is over.
+	isSettled := func() bool { return s.isSettled(ctx, leader) }
+	return leader.retry.TryBegin(leader.lastCheck.Load(), time.Now(), isSettled)
+}
+
+// isScheduledCheckDue reports whether it is time for the periodic check of the store.
+func (s *Server) isScheduledCheckDue(leader *leaderState) (bool, error) {
+	interval := s.cfg.CheckInterval
+	if interval == 0 { // automatic checks are turned off
 		return false, nil
 	}
-	// The first check is due one interval after the store began, which is when its oldest datanode registered.
-	born := t.since
-	for _, n := range t.nodes.All() {
-		if registered := time.Unix(0, n.RegisteredNs); registered.Before(born) {
-			born = registered
-		}
+	// A new leader gives the datanodes time to start, but does not delay the check by more than one interval.
+	timeAsLeader := time.Since(leader.since)
+	if timeAsLeader < min(checkAfterStart, interval) {
+		return false, nil
 	}
-	record, err := s.checkRecord()
+
+	storeCreated := leader.estimateStoreCreation() // the very first check is due one interval after this time
+	pastChecks, err := s.checkRecord()
 	if err != nil {
 		return false, err
 	}
-	return check.Due(record, born, time.Now(), s.cfg.CheckInterval), nil
+	return check.Due(pastChecks, storeCreated, time.Now(), interval), nil
+}
+
+// estimateStoreCreation returns the earliest time at which the store is known to have existed: when its oldest datanode
+// registered, or else when this leader's term began.
+func (t *leaderState) estimateStoreCreation() time.Time {
+	earliest := t.since
+	for _, node := range t.nodes.All() {
+		if registered := time.Unix(0, node.RegisteredNs); registered.Before(earliest) {
+			earliest = registered
+		}
+	}
+	return earliest
 }
 
 func (s *Server) checkRecord() (*ompb.CheckRecord, error) {
@@ -154,7 +180,8 @@ func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckSt
 	report.StartedNs = began.UnixNano()
 	report.FinishedNs = time.Now().UnixNano()
 	report.Progress = 1
-	// Errors do not stop the deletions if an operator accepts them now, or has accepted the same ones before.
+	// Errors in the metadata stop the deletion of blocks, which could otherwise destroy needed data. An operator can
+	// overrule that, either in this request or by having accepted the same errors before.
 	if req.ResumeDeletions || isAccepted(before.GetLast(), report, req) {
 		report.DeletionsStopped = false
 	}
@@ -190,8 +217,8 @@ func metadataErrors(report *ompb.CheckReport) (texts []string) {
 	return texts
 }
 
-// recordCheck logs the result of a check, and stores the result and the bad blocks found in the metadata. A failure to
-// store them is not an error, so that a read-only store can still be checked.
+// recordCheck logs the result of a check, and saves it in om's tables along with the list of bad blocks. A failure to
+// save is not an error, so that a read-only store can still be checked.
 func (s *Server) recordCheck(ctx context.Context, report *ompb.CheckReport) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -239,7 +266,7 @@ func (s *Server) exitIfTablesCorrupt(ctx context.Context, report *ompb.CheckRepo
 	if !slices.ContainsFunc(report.GetFindings(), func(f *ompb.Finding) bool { return f.Kind == check.KindRowSum }) {
 		return nil
 	}
-	ticks.Sleep(ctx, reportWait)
+	ticks.Sleep(ctx, reportWait) // lets the operator fetch the report first
 	return s.node.View(func(tx *table.Txn) error { return tx.Export(io.Discard) })
 }
 

@@ -144,48 +144,56 @@ func (s *Server) backupKeepers(tx *table.Txn) (ids []string) {
 	return append(ids, neighbours[:min(len(neighbours), backupHolders-len(ids))]...)
 }
 
-// makeBackup writes a backup of the current state, without blocking new changes. It passes the backup's header, and a
+// makeBackup takes a backup of the current state, without blocking new changes. It passes the backup's header, and a
 // function that writes the body, to save.
-func (s *Server) makeBackup(req *ompb.GetBackup, save func(ombackup.Header, func(io.Writer) error) error) error {
+func (s *Server) makeBackup(req *ompb.GetBackup, save saveBackupFunc) error {
 	return s.node.View(func(tx *table.Txn) error {
 		header := s.backupHeader(tx)
 		if header.Cluster == "" {
 			return ozerr.New(ozerr.Unavailable, "%s has no metadata yet", s.cfg.ID)
 		}
-		if !req.WithBlocks { // a backup of the metadata alone
-			return save(header, tx.Export)
+		if req.WithBlocks {
+			return s.makeWholeStoreBackup(tx, req, header, save)
 		}
-
-		// This is a backup of the whole store. If possible, it has only what is new since the caller's previous one.
-		isIncremental := s.logContinuesBackup(req, header)
-		if isIncremental {
-			header.After = req.Have
-		}
-		s.retainLogAfter(header) // so that the next backup can be incremental
-
-		excluded := state.ExcludedBuckets(tx, req.ExcludedBuckets)
-		header.WithBlocks = true
-		header.Excluded = excluded.Hash()
-		header.Churn = largestChurn(tx, excluded) // names the bucket whose past versions take the most space
-
-		// The body lists the blocks that the caller has to copy, and then has the metadata.
-		return save(header, func(w io.Writer) error {
-			newBlocks := excluded.OtherBlocksSince(tx, header.After)
-			if err := cmp.Or(ombackup.WriteBlocks(w, newBlocks), tx.Err()); err != nil {
-				return err
-			}
-			if isIncremental {
-				return s.writeChanges(w, req, header)
-			}
-			return tx.Export(w)
-		})
+		return save(header, tx.Export) // the metadata alone
 	})
+}
+
+// saveBackupFunc stores a backup with the given header. It calls writeBody to get the content.
+type saveBackupFunc = func(header ombackup.Header, writeBody func(io.Writer) error) error
+
+// makeWholeStoreBackup saves om's part of a backup of the whole store: the list of the blocks that the client has to
+// copy, followed by the metadata. If possible, both cover only what is new since the client's previous backup.
+func (s *Server) makeWholeStoreBackup(tx *table.Txn, req *ompb.GetBackup, header ombackup.Header,
+	save saveBackupFunc) error {
+	isIncremental := s.logContinuesBackup(req, header)
+	if isIncremental {
+		header.After = req.Have // the raft index at which the previous backup ends
+	}
+	s.retainLogAfter(header) // so that the next backup can be incremental
+
+	excluded := state.ExcludedBuckets(tx, req.ExcludedBuckets)
+	header.WithBlocks = true
+	header.Excluded = excluded.Hash()
+	header.Churn = largestChurn(tx, excluded) // names the bucket whose past versions take the most space
+
+	writeBody := func(w io.Writer) error {
+		blocksToCopy := excluded.OtherBlocksSince(tx, header.After) // the new blocks of all buckets but the excluded
+		if err := cmp.Or(ombackup.WriteBlocks(w, blocksToCopy), tx.Err()); err != nil {
+			return err
+		}
+		if isIncremental {
+			return s.writeChanges(w, req, header)
+		}
+		return tx.Export(w)
+	}
+	return save(header, writeBody)
 }
 
 // logContinuesBackup reports whether the raft log still has the entries between the caller's previous backup, which req
 // describes, and the new backup with the given header. It finds out by trying to read the first of these entries.
 func (s *Server) logContinuesBackup(req *ompb.GetBackup, header ombackup.Header) bool {
-	_, _, _, err := s.node.ChangesUpTo(storeBackup, req.Have, req.Term, header.Index, header.Term)
+	_, _, _, err := s.node.ChangesUpTo(backupLogReader, req.Have, req.Term, header.Index, header.Term)
 	return err == nil
 }
 
@@ -194,44 +202,52 @@ func (s *Server) logContinuesBackup(req *ompb.GetBackup, header ombackup.Header)
 // The log is retained from the position at which each named reader has last read. So it is enough to read an empty
 // range at that position, which cannot fail.
 func (s *Server) retainLogAfter(header ombackup.Header) {
-	const reader = storeBackup + " next" // a second reader, because the current backup may still need older entries
+	const reader = backupLogReader + " next" // a second reader, because the current backup may still need older entries
 	_, _, _, _ = s.node.ChangesUpTo(reader, header.Index, header.Term, header.Index, header.Term)
 }
 
-// largestChurn finds the bucket with the most bytes of past versions, among those that the backup includes. LiveBytes
-// is the size of all included buckets together.
+// largestChurn finds the bucket with the most churn, that is, the most bytes of recently deleted and overwritten
+// objects. If a backup is much larger than the live data, its status names this bucket as the cause. Buckets that are
+// excluded from the backup do not count.
 func largestChurn(tx *table.Txn, excluded state.Excluded) (churn ombackup.Churn) {
-	for _, b := range table.Buckets.Scan(tx, nil, nil) {
-		if excluded[b.Id] != nil {
+	for _, bucket := range table.Buckets.Scan(tx, nil, nil) {
+		if excluded[bucket.Id] != nil {
 			continue
 		}
-		churn.LiveBytes += state.BucketUsage(tx, b).Bytes
-		if h := table.Histories.Get(tx, table.U64(b.Id)); h.GetBytes() > churn.Bytes {
-			churn.Bucket = state.NameInBackup(b)
-			churn.Bytes = h.Bytes
-			churn.Window = state.Window(table.ClusterHistory.Get(tx, nil), h)
+		churn.LiveBytes += state.BucketUsage(tx, bucket).Bytes // of all buckets together, for comparison
+
+		// A bucket's history has the objects that were deleted or overwritten within its undo window, such as a day.
+		history := table.Histories.Get(tx, table.U64(bucket.Id))
+		if history.GetBytes() > churn.Bytes {
+			clusterDefaults := table.ClusterHistory.Get(tx, nil)
+			churn.Bucket = state.NameInBackup(bucket)
+			churn.Bytes = history.Bytes
+			churn.Window = state.Window(clusterDefaults, history)
 		}
 	}
 	return churn
 }
 
-// storeBackup names the backup of the whole store as a reader of the log.
-const storeBackup = "the store"
+// backupLogReader names the backup of the whole store as a reader of the log.
+const backupLogReader = "the store"
 
-// writeChanges writes the entries of the raft log from the backup that the caller has (req.Have) up to the new backup
-// with the header h, batch by batch.
-func (s *Server) writeChanges(w io.Writer, req *ompb.GetBackup, h ombackup.Header) (err error) {
-	var changes []byte
+// writeChanges writes the metadata of an incremental backup: the entries of the raft log since the previous backup.
+func (s *Server) writeChanges(w io.Writer, req *ompb.GetBackup, newBackup ombackup.Header) error {
+	// Start at the log position at which the previous backup ends.
 	index := req.Have
 	term := req.Term
-	for index < h.Index {
-		changes, index, term, err = s.node.ChangesUpTo(storeBackup, index, term, h.Index, h.Term)
+	for index < newBackup.Index {
+		// Each reader of the log gives its name, so that the log retains the entries that the reader still needs.
+		batch, endIndex, endTerm, err := s.node.ChangesUpTo(backupLogReader, index, term,
+			newBackup.Index, newBackup.Term)
 		if err != nil {
 			return err
 		}
-		if _, err := w.Write(changes); err != nil {
+		if _, err := w.Write(batch); err != nil {
 			return err
 		}
+		index = endIndex
+		term = endTerm
 	}
 	return nil
 }

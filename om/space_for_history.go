@@ -3,6 +3,7 @@ package om
 import (
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/history"
+	"github.com/mini-ozone/mini-ozone/om/status"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -24,9 +25,9 @@ func (s *Server) freeSpace() (result history.Space) {
 		return result
 	}
 
-	// Count the freed bytes that the datanodes have yet to delete before reading their free space. In the other order,
-	// a block that is deleted in between would be in neither figure.
-	result.Coming = leader.blocks.BytesAwaitingDeletion()
+	// When a datanode deletes a block, the bytes move from AwaitingDeletion to Free. Read the two figures in that
+	// order, or a block that is deleted in between would be in neither.
+	result.AwaitingDeletion = leader.blocks.BytesAwaitingDeletion()
 	nodes, allHaveReported := s.datanodesInService(leader)
 	if !allHaveReported {
 		return result // partial figures would mislead, because the datanodes that have reported may be the full ones
@@ -54,48 +55,69 @@ func (s *Server) datanodesInService(leader *leaderState) (nodes []fleet.Status, 
 // addDatanodeSpace fills in how much space the nodes have, and who is using it up. All figures are bytes of objects,
 // without replicas and parity.
 func (s *Server) addDatanodeSpace(result *history.Space, leader *leaderState, nodes []fleet.Status) {
-	estimate := leader.blocks.Usable(nodes, nil /* default redundancy */)
-	result.Capacity = estimate.Capacity
-	result.Free = estimate.Free
-	result.Margin = estimate.Margin // what full disks must get back before they accept uploads again
+	current := leader.blocks.Usable(nodes, nil /* default redundancy */)
+	result.Capacity = current.Capacity
+	result.Free = current.Free
+	result.Margin = current.Margin // what full disks must get back before they accept uploads again
 
-	// Other programs may use the same disks. Foreign is the space that they have held for long.
-	nodesWithoutRecentUse, lastingFraction := s.sampleDatanodeDisks(nodes)
-	result.Foreign = uint64(lastingFraction * float64(estimate.Capacity))
+	heldByOthers, recentlyTakenByOthers := s.spaceOfOtherPrograms(leader, nodes, current)
+	result.Foreign = heldByOthers
+	result.Taken = recentlyTakenByOthers
 
-	// Taken is the space that other programs have taken recently, and may soon give back.
-	freeWithoutRecentUse := leader.blocks.Usable(nodesWithoutRecentUse, nil /* default redundancy */).Free
-	if freeWithoutRecentUse > result.Free {
-		result.Taken = freeWithoutRecentUse - result.Free
-	}
-
-	// Written is what the store itself has written in the last seconds. The disks show only the sum of all writers.
-	writtenByAll := leader.blocks.RecentlyWritten(estimate.Usable)
-	if writtenByAll > result.Taken {
-		result.Written = writtenByAll - result.Taken
+	// Recent writes are inferred from how the free space has fallen since earlier measurements. That includes the
+	// writes of other programs, so subtract those to get the store's own.
+	writtenByAll := leader.blocks.RecentlyWritten(current.Usable)
+	if writtenByAll > recentlyTakenByOthers {
+		result.Written = writtenByAll - recentlyTakenByOthers
 	}
 }
 
-// expectedSpace returns an upper bound on the bytes that may become free soon. A writer that finds the disks full uses
-// it to decide whether to wait or to fail. arrivalIndex is the raft index at which the writer began to wait. If it is
-// 0, only the blocks that are already freed count.
+// spaceOfOtherPrograms returns how much space for objects the store loses to other programs on the disks of the nodes.
+// It tells apart what these programs have held for long, and what they have taken recently and may soon give back.
+// current is the space that the nodes have now.
+func (s *Server) spaceOfOtherPrograms(leader *leaderState, nodes []fleet.Status,
+	current fleet.Usable) (heldForLong, takenRecently uint64) {
+	// nodesIfGivenBack are the same nodes, with the recently taken space counted as free.
+	nodesIfGivenBack, fractionHeldForLong := s.sampleDatanodeDisks(nodes)
+	heldForLong = uint64(fractionHeldForLong * float64(current.Capacity))
+
+	freeIfGivenBack := leader.blocks.Usable(nodesIfGivenBack, nil /* default redundancy */).Free
+	if freeIfGivenBack > current.Free {
+		takenRecently = freeIfGivenBack - current.Free
+	}
+	return heldForLong, takenRecently
+}
+
+// expectedSpace returns an upper bound on the bytes that may become free soon. A writer that cannot get blocks uses it
+// to decide whether to wait or to fail. arrivalIndex is the raft index at which the writer began to wait.
+//
+// Space becomes free in two background steps: om evicts past versions, and the datanodes then delete their blocks.
 func (s *Server) expectedSpace(leader *leaderState, arrivalIndex uint64) uint64 {
 	if leader.lastCheck.Load().GetDeletionsStopped() {
-		return 0
+		return 0 // a check has found errors in the metadata, so no blocks are being deleted
 	}
 
-	// When space is short, om evicts past versions in the background. Ask whether the eviction has caught up with the
-	// writer's arrival before measuring, so that the measurement includes all that was evicted.
+	// Has the eviction dealt with all past versions from before the writer's arrival? Ask before measuring, so that the
+	// measurement includes all that was evicted.
 	isEvictionDone := s.history.HasExamined(arrivalIndex)
 	measured := s.freeSpace()
 
 	if !measured.IsShort() {
-		return 0 // without a shortage, freed blocks stay on the disks for minutes, which is too long to wait
+		// Deletions are hurried only if the store as a whole is short of space. Otherwise they take minutes, which is
+		// too long to wait.
+		return 0
 	}
 	if measured.Free == 0 && !isEvictionDone {
-		return measured.Capacity // nobody knows yet how much the eviction will free, so the only bound is everything
+		// With no space left at all, the eviction will free what it can. Nobody knows yet how much that is.
+		return measured.Capacity
 	}
-	return measured.Coming // freed, but not yet deleted by the datanodes
+	return measured.AwaitingDeletion
+}
+
+// isFreeingSpace reports whether the store is short of space, and blocks that await their deletion will soon free some.
+func (s *Server) isFreeingSpace(leader *leaderState) bool {
+	const ignoreFutureEvictions = 0 // no past version is older than this raft index, so none is waited for
+	return leader.blocks.IsFreeing(s.expectedSpace(leader, ignoreFutureEvictions))
 }
 
 // withReclaimable raises the free space of each of the nodes by what the store could reclaim there on demand, and
@@ -107,24 +129,33 @@ func (s *Server) withReclaimable(leader *leaderState, nodes []fleet.Status) []fl
 	awaitingDeletion := leader.blocks.BytesAwaitingDeletion()
 	reclaimableBytes := awaitingDeletion + s.history.Evictable()
 	if reclaimableBytes == 0 || leader.lastCheck.Load().GetDeletionsStopped() {
-		return nodes
+		return nodes // there is nothing to delete, or a failed check of the metadata forbids deletions
 	}
 	use, err := s.measureUse(leader)
 	if err != nil {
 		return nodes // without an estimate, count only the space that is really free
 	}
 
-	storedBytes := use.Datanodes.Blocks // without replicas and parity, like reclaimableBytes
-	// The used space of a node has live bytes, and dead bytes that deleted blocks have left behind.
-	liveBytes := use.Datanodes.Live
-	deadBytes := use.Datanodes.Dead
-	if storedBytes == 0 || liveBytes == 0 {
-		return nodes
-	}
-	reclaimableShare := min(float64(reclaimableBytes)/float64(storedBytes), 1)
-	liveShare := float64(liveBytes) / float64(liveBytes+deadBytes)
+	share := shareOfUsedSpace(reclaimableBytes, use)
 	for i, node := range nodes {
-		nodes[i].Remaining += uint64(reclaimableShare * liveShare * float64(node.Used))
+		nodes[i].Remaining += uint64(share * float64(node.Used))
 	}
 	return nodes
+}
+
+// shareOfUsedSpace estimates which fraction of the datanodes' used disk space is taken by blocks with a total size of
+// blockBytes.
+//
+// Only part of the used space holds live blocks. The rest is dead space, which deleted blocks have left behind. So if
+// the given blocks are 10% of all blocks, and 80% of the used space is live, the result is 8%.
+func shareOfUsedSpace(blockBytes uint64, use status.Space) float64 {
+	allBlockBytes := use.Datanodes.BlockBytes // without replicas and parity, like blockBytes
+	liveSpace := use.Datanodes.LiveBytes
+	usedSpace := liveSpace + use.Datanodes.DeadBytes
+	if allBlockBytes == 0 || liveSpace == 0 {
+		return 0
+	}
+	shareOfBlocks := min(float64(blockBytes)/float64(allBlockBytes), 1)
+	liveShare := float64(liveSpace) / float64(usedSpace)
+	return shareOfBlocks * liveShare
 }

@@ -78,7 +78,7 @@ func (s *Server) gatherFacts(ctx context.Context,
 	s.describeUploads(leader, probed.silentServers(), facts)
 	s.describeSetup(facts)
 	s.describeActivity(leader, facts)
-	_, _, facts.LeaderDiskFull = s.space.figures()
+	facts.LeaderDiskFull = s.space.isLow()
 	if facts.Backup, err = s.pollBackupState(ctx, leader, &ompb.GetBackupState{}); err != nil {
 		return nil, 0, err
 	}
@@ -109,14 +109,13 @@ func (s *Server) describeUploads(leader *leaderState, silentServers []string, fa
 // describeSetup adds to facts how this om is installed, and what is wrong with its clock, its security or its build.
 func (s *Server) describeSetup(facts *status.Facts) {
 	facts.Clock = s.member.Clocks.Trouble()
-	// Late means that om has started long after the last change, and no other clock confirms the date.
-	facts.DateUnconfirmed = s.member.Clocks.Status().Late()
+	facts.DateUnconfirmed = s.member.Clocks.Status().HasLongUnconfirmedDowntime()
 	facts.UnprotectedAddress = s.unprotectedAddress()
 	facts.Unpatched = !table.Patched() // built without our patch of badger
 
 	// The advice for a problem depends on the kind of installation.
 	facts.IsComposeService = s.cfg.IsComposeService
-	facts.IsServerCluster = s.cfg.Blocks.AcrossMachines
+	facts.IsServerCluster = s.cfg.Blocks.AcrossMachines // only a cluster of "ozone server" turns this option on
 	facts.IsMultiDiskServer = s.cfg.isInMultiDiskServer()
 }
 
@@ -124,26 +123,31 @@ func (s *Server) describeSetup(facts *status.Facts) {
 // already name the servers that do not answer.
 func (s *Server) describeActivity(leader *leaderState, facts *status.Facts) {
 	facts.Gateways = leader.gateways.Heard()
-	facts.Growth = s.growth.Rate()
+	facts.Growth = s.growth.Rate()                 // how fast the disks are filling up
 	facts.Reported = s.reports.Current(time.Now()) // problems that other servers have reported
 	facts.Jobs = s.refreshJobStatus()
+
+	// For each silent datanode, the time left until om gives up on it and rebuilds its data elsewhere.
 	facts.UntilRebuild = leader.repair.UntilRebuild(facts.Silent)
 
-	// Past versions are kept for undo, and evicted when space is short.
-	facts.UndoShortage = s.history.Shortage()
-	facts.UndoHeld = s.history.Held()
-	facts.SpaceTaken = s.freeSpace().WaitsForOthers() // eviction waits, because another program has taken the space
-	facts.MassChanges = s.history.MassChanges()
-	const noWaitingWriter = 0 // so only blocks that are already freed count, and no future evictions
-	facts.Freeing = leader.blocks.IsFreeing(s.expectedSpace(leader, noWaitingWriter))
-
+	s.describeHistory(leader, facts)
 	facts.LateTasks = s.tasks.Late()
 	facts.Backlogs = leader.repair.Backlogs(facts.UntilRebuild)
+}
+
+// describeHistory adds the facts about past versions, which om keeps for undo and evicts when space is short.
+func (s *Server) describeHistory(leader *leaderState, facts *status.Facts) {
+	facts.UndoShortage = s.history.Shortage()                    // where past versions are being evicted
+	facts.UndoHeld = s.history.Held()                            // buckets that are spared from eviction
+	facts.OtherProgramTookSpace = s.freeSpace().WaitsForOthers() // eviction waits for that space to come back
+	facts.MassChanges = s.history.MassChanges()                  // much of a bucket was deleted or overwritten
+	facts.Freeing = s.isFreeingSpace(leader)
 }
 
 // describeTables adds the facts that are read from the tables, all in one transaction. facts.Gateways must be set.
 func (s *Server) describeTables(leader *leaderState, facts *status.Facts) error {
 	return s.node.View(func(tx *table.Txn) error {
+		s.describeDatanodes(tx, facts)
 		s.describeStore(tx, facts)
 		facts.Resyncs = resyncs(tx, leader.jobs.Status(facts.Now))
 		facts.Check = table.Check.Get(tx, nil)
@@ -220,37 +224,43 @@ func (s *Server) usableSpace(t *leaderState, redundancy *ompb.ReplicationConfig,
 	return t.blocks.Usable(s.withReclaimable(t, working), redundancy)
 }
 
-// describeStore adds the facts that come from the tables: the registered datanodes, the last recovery, the secrets that
-// cannot be decrypted, and the size of all buckets.
-func (s *Server) describeStore(tx *table.Txn, f *status.Facts) {
-	f.OutOfService = map[string]bool{}
-	f.Leaving = map[string]bool{}
-	f.Left = map[string]bool{}
-	f.Offsets = map[string]time.Duration{}
-	for _, n := range table.Nodes.Scan(tx, nil, nil) {
-		id := n.GetNode().GetId()
-		if id == ompb.BackupNode {
+// describeDatanodes adds the registered datanodes to facts, and how many of them should keep backups of the metadata.
+func (s *Server) describeDatanodes(tx *table.Txn, facts *status.Facts) {
+	facts.OutOfService = map[string]bool{}
+	facts.Leaving = map[string]bool{}
+	facts.Left = map[string]bool{}
+	facts.ClockOffsets = map[string]time.Duration{}
+	for _, registered := range table.Nodes.Scan(tx, nil, nil) {
+		id := registered.GetNode().GetId()
+		if id == ompb.BackupNode { // not a real datanode: it stands for the backup during a restore
 			continue
 		}
-		st := s.view.Status(id)
-		if st.Node == nil { // it has sent no heartbeat to this om
-			st.Node = n.Node
+		reported := s.view.Status(id)
+		if reported.Node == nil { // the datanode has sent no heartbeat to this om
+			reported.Node = registered.Node
 		}
-		f.Datanodes = append(f.Datanodes, st)
-		f.OutOfService[id] = n.State() != ompb.InService
-		f.Leaving[id] = n.State() == ompb.Decommissioning || n.State() == ompb.Decommissioned
-		f.Left[id] = n.State() == ompb.Decommissioned
-		f.Offsets[id] = s.member.DatanodeOffset(id)
+		facts.Datanodes = append(facts.Datanodes, reported)
+
+		adminState := registered.State()
+		facts.OutOfService[id] = adminState != ompb.InService
+		facts.Leaving[id] = adminState == ompb.Decommissioning || adminState == ompb.Decommissioned
+		facts.Left[id] = adminState == ompb.Decommissioned
+		facts.ClockOffsets[id] = s.member.DatanodeOffset(id)
 	}
-	f.Backups = backupHolders
+	facts.WantedBackups = backupHolders
+}
+
+// describeStore adds to facts the time of the last disaster recovery, the secrets that cannot be decrypted, and the
+// size of all objects and past versions.
+func (s *Server) describeStore(tx *table.Txn, facts *status.Facts) {
 	if id := state.Recovery(tx); id > 0 {
-		f.Recovered = time.UnixMicro(int64(id)) // the id of a recovery is its time
+		facts.Recovered = time.UnixMicro(int64(id)) // the id of a recovery is its time
 	}
 	if s.cfg.Secure {
-		f.Unreadable = s.secrets.Sealer.Unreadable(tx)
+		facts.Unreadable = s.secrets.Sealer.Unreadable(tx)
 	}
-	f.Stored, f.Objects = state.TotalUsage(tx)
-	f.Past = s.history.PastBytes(tx)
+	facts.Stored, facts.Objects = state.TotalUsage(tx)
+	facts.HistoryBytes = s.history.PastBytes(tx)
 }
 
 // describeForeignNodes adds to facts the datanodes that send heartbeats to this om, but do not obey it.
@@ -275,16 +285,24 @@ func (s *Server) describeForeignNodes(leader *leaderState, facts *status.Facts) 
 	facts.NotServingErr = s.checkDatanodesFollow() // such datanodes may keep this om from serving clients
 }
 
-func (s *Server) describeOMs(oms []membership.Standing, f *status.Facts) {
-	for _, m := range oms {
-		om := status.OM{ID: m.ID, Member: m.Joined, Configured: m.Configured, Reachable: m.Answers,
-			DiskShortage: m.DiskTrouble, Replaced: m.Quarantined, Differs: m.Differs}
-		om.Host, _, _ = net.SplitHostPort(m.RaftAddress) // "" if the om has not joined
-		om.Foreign = s.member.ForeignCluster(m.ID)
-		if m.Answers { // otherwise the last report of its clock is old
-			om.Clock = s.member.ClockTrouble(m.ID)
+// describeOMs adds to facts the state of each om, as a probe has just found it.
+func (s *Server) describeOMs(oms []membership.Standing, facts *status.Facts) {
+	for _, probed := range oms {
+		om := status.OM{
+			ID:          probed.ID,
+			Joined:      probed.Joined,
+			Configured:  probed.Configured,
+			Reachable:   probed.Answers,
+			DiskTrouble: probed.DiskTrouble,
+			Quarantined: probed.Quarantined, // directories with damaged metadata that the om has set aside
+			Differs:     probed.Differs,     // how its metadata differs from the leader's
 		}
-		f.OMs = append(f.OMs, om)
+		om.Host, _, _ = net.SplitHostPort(probed.RaftAddress) // "" if the om has not joined
+		om.Foreign = s.member.ForeignCluster(probed.ID)       // set if the om belongs to another cluster
+		if probed.Answers {                                   // otherwise the last report of its clock is old
+			om.Clock = s.member.ClockTrouble(probed.ID)
+		}
+		facts.OMs = append(facts.OMs, om)
 	}
 }
 

@@ -72,9 +72,9 @@ func (s *Server) SubmitToLeader(ctx context.Context, req *ompb.Request) (*ompb.R
 // All other requests go to answerClient, unless this om's metadata may be outdated, as it can be after a recovery.
 func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	if !s.isOpen() {
-		return s.member.EarlyResponse(req)
+		return s.member.AnswerWhileStarting(req)
 	}
-	if req.HasRetiredField() {
+	if req.HasRetiredField() { // an old client relies on a field that has since been removed from the protocol
 		return nil, ozerr.New(ozerr.NotSupported, "this command is of an earlier version: use that of the server")
 	}
 	switch op := req.Op.(type) {
@@ -86,8 +86,7 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	case *ompb.Request_GetGroup:
 		return s.answerGetGroup(op.GetGroup)
 	case *ompb.Request_GetBackup:
-		// After a recovery, several versions of the metadata can exist, and the datanodes obey (follow) only one.
-		// A backup of any other version would wrongly count as the newest backup.
+		// Do not back up metadata that the datanodes may have abandoned. The result would pass for the newest backup.
 		if err := s.checkDatanodesFollow(); err != nil {
 			return nil, err
 		}
@@ -229,8 +228,8 @@ func (s *Server) answerAsLeader(ctx context.Context, req *ompb.Request) (*ompb.R
 // answerAllocateBlocks leases new blocks to a writer, with the tokens that allow the user to write them.
 func (s *Server) answerAllocateBlocks(ctx context.Context, leader *leaderState, req *ompb.AllocateBlocks,
 	user string) (*ompb.Response, error) {
-	// If the disks are full, the writer waits for as long as space is about to be freed. The estimate of that space
-	// depends on whether the eviction of past versions has caught up with the raft index at which the writer arrived.
+	// If the disks are full, om evicts past versions in the background. The writer must not be refused before the
+	// eviction has considered every version that exists now. The current raft index marks that point.
 	arrivalIndex := s.node.Applied()
 	bytesAboutToBeFreed := func() uint64 { return s.expectedSpace(leader, arrivalIndex) }
 	leases, err := leader.blocks.AllocateOrWait(ctx, req, bytesAboutToBeFreed)
@@ -304,7 +303,7 @@ func (s *Server) afterCommit(ctx context.Context, req *ompb.Request, resp *ompb.
 
 	if req.GetUndeleteBucket() != nil {
 		// If the store has grown from one disk to several while the bucket was deleted, the bucket lacks redundancy.
-		return s.catchUpWithGrowth(ctx, resp.GetBucket())
+		return s.makeUndeletedBucketRedundant(ctx, resp.GetBucket())
 	}
 	return nil
 }
@@ -320,7 +319,7 @@ func (s *Server) read(ctx context.Context, req *ompb.Request) (resp *ompb.Respon
 
 		// Add what the tables cannot supply: first what heartbeats have reported, such as the health of datanodes,
 		// then the recent errors or the decrypted secret of any replication target in the response.
-		s.addReported(tx, resp)
+		s.addInMemoryFacts(tx, resp)
 		return s.completeTargets(resp)
 	})
 	if err != nil {

@@ -80,52 +80,86 @@ type pageHealth struct {
 	Count       uint64
 }
 
-// page collects the data of om's web page. Of the containers, it has the newest shownContainers, the newest first.
+// page collects the data for om's web page. After an error, the page is incomplete.
 func (s *Server) page(ctx context.Context) (*page, error) {
 	if !s.isOpen() {
 		return nil, errors.New(s.member.Status())
 	}
+	result := s.newPage()
+	err := s.addStorageToPage(result)
+	result.setStatus(s.statusOrOutage(ctx))
+	return result, err
+}
+
+// newPage returns a web page that describes this om and its raft group. On the leader, the page also counts the
+// containers by health.
+func (s *Server) newPage() *page {
 	_, leading := s.node.Leading()
-	p := &page{ID: s.cfg.ID, Leading: leading, Stats: s.node.Stats(), Secure: s.cfg.Secure,
-		Version: version.Get().Version, At: time.Now().UTC().Format(time.RFC3339)}
-	for _, r := range s.node.Roles() {
-		p.Roles = append(p.Roles, membership.RoleOf(s.withAddress(r)))
+	result := &page{
+		ID:      s.cfg.ID,
+		Leading: leading,
+		Stats:   s.node.Stats(),
+		Secure:  s.cfg.Secure,
+		Version: version.Get().Version,
+		At:      time.Now().UTC().Format(time.RFC3339),
 	}
-	if t := s.currentTerm(); t != nil {
-		p.Health = pageHealths(t.repair.Status().ByHealth)
+	for _, role := range s.node.Roles() {
+		result.Roles = append(result.Roles, membership.RoleOf(s.withAddress(role)))
 	}
-	err := s.node.View(func(tx *table.Txn) error {
-		p.ClusterID = state.ClusterID(tx)
-		for _, n := range table.Nodes.Scan(tx, nil, nil) {
-			s.addHeartbeatFacts(n)
-			p.add(n)
+	if leader := s.currentTerm(); leader != nil {
+		result.Health = pageHealths(leader.repair.Status().ByHealth)
+	}
+	return result
+}
+
+// addStorageToPage adds the cluster's id, its datanodes, their free space and the newest containers to a web page.
+func (s *Server) addStorageToPage(result *page) error {
+	_, result.Free = fleet.Space(s.view.Nodes())
+	return s.node.View(func(tx *table.Txn) error {
+		result.ClusterID = state.ClusterID(tx)
+		for _, node := range table.Nodes.Scan(tx, nil, nil) {
+			s.addHeartbeatFacts(node)
+			result.addDatanode(node)
 		}
-		for _, c := range table.Containers.Scan(tx, nil, nil) {
-			p.Containers = append(p.Containers, c)
-			if len(p.Containers) > shownContainers {
-				p.Containers = p.Containers[1:]
-				p.MoreContainers = true
-			}
+		result.Containers, result.MoreContainers = newestContainers(tx)
+		for _, container := range result.Containers {
+			s.prepareForDisplay(container)
 		}
 		return nil
 	})
-	_, p.Free = fleet.Space(s.view.Nodes())
-	slices.Reverse(p.Containers)
-	for _, c := range p.Containers {
-		c.UsedBytes, c.Blocks = s.view.Usage(c.Id, c.Nodes)
-		for i, id := range c.Nodes {
-			c.Nodes[i] = cmp.Or(s.view.Status(id).Node.GetAddress(), id)
+}
+
+// newestContainers returns up to shownContainers containers, the newest first. hasMore says that there are older ones.
+func newestContainers(tx *table.Txn) (newest []*ompb.ContainerInfo, hasMore bool) {
+	for _, container := range table.Containers.Scan(tx, nil, nil) { // oldest first
+		newest = append(newest, container)
+		if len(newest) > shownContainers {
+			newest = newest[1:]
+			hasMore = true
 		}
 	}
-	status := s.statusOrOutage(ctx)
+	slices.Reverse(newest)
+	return newest, hasMore
+}
+
+// prepareForDisplay fills in a container's size. It also replaces the ids of the container's datanodes with their
+// addresses, where known, because an address means more to a person.
+func (s *Server) prepareForDisplay(container *ompb.ContainerInfo) {
+	container.UsedBytes, container.Blocks = s.view.Usage(container.Id, container.Nodes)
+	for i, id := range container.Nodes {
+		container.Nodes[i] = cmp.Or(s.view.Status(id).Node.GetAddress(), id)
+	}
+}
+
+// setStatus copies the parts of the cluster's status that the page shows.
+func (p *page) setStatus(status *ompb.ClusterStatus) {
 	p.Problems = status.Problems
 	p.FreeForObjects = status.RoomBytes
 	p.MayFail = status.Safety.GetSummary()
-	return p, err
 }
 
-// add adds a datanode to the table and the totals.
-func (p *page) add(n *ompb.NodeInfo) {
+// addDatanode adds a datanode to the table and the totals.
+func (p *page) addDatanode(n *ompb.NodeInfo) {
 	p.Nodes = append(p.Nodes, n)
 	p.Used += n.Used
 	if fleet.Health(n.Health) == fleet.Healthy {

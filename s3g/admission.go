@@ -18,11 +18,8 @@ import (
 // A short document can ask for a response that is many times as long, but not for more than a listing.
 func documentMemory(n int64) int64 { return min(100*n, 16*n+frontend.ListingMemory) }
 
-// reserveMemory waits until the memory for the response to r is available, and reserves it.
-//
-// If r has a body, reserveMemory also arranges for the reservation to change while the body is read. A client that
-// never sends its body must not tie up memory. So the reservation is released before the gateway waits for the body.
-// Once the first bytes have arrived, the request gets a new reservation that covers both body and response.
+// reserveMemory waits until the memory for the response to r is available, and reserves it. The memory for a request
+// body is reserved later, if and when the handler reads that body.
 func (g *gateway) reserveMemory(r *request.Request) error {
 	// MinIO's admin API makes S3 requests of its own, and has reserved their memory already. If they waited for memory
 	// too, they could deadlock with the admin request that waits for them.
@@ -30,23 +27,34 @@ func (g *gateway) reserveMemory(r *request.Request) error {
 		return nil
 	}
 
+	responseDemand := g.responseDemand(r)
+	if hasBody := r.Incoming != nil; hasBody {
+		g.reserveWhenBodyArrives(r, responseDemand)
+	}
+	return g.admission.Admit(r.Context(), r.Writer, responseDemand)
+}
+
+// reserveWhenBodyArrives installs two hooks that adjust the memory reservation of r when its body is read.
+//
+// A client that never sends its body must not tie up memory. So the first hook releases the reservation before the
+// gateway waits for the client. Once the first bytes have arrived, the second reserves memory for body and response.
+func (g *gateway) reserveWhenBodyArrives(r *request.Request, responseDemand frontend.Demand) {
 	ctx := r.Context()
 	w := r.Writer
-	responseDemand := g.responseDemand(r)
-	if body := r.Incoming; body != nil {
-		bodyBytes := bodyMemory(r)
-		reserveWithBody := func(stillReceiving bool) error {
-			if bodyBytes == reservedByStore {
-				return nil // a large upload, whose short response needs no reservation either
-			}
-			demand := responseDemand
-			demand.Bytes += bodyBytes
-			demand.Receiving = stillReceiving
-			return g.admission.Admit(ctx, w, demand)
+	bodyBytes := bodyMemory(r)
+
+	reserve := func(stillReceiving bool) error {
+		// A large upload is streamed to the store, whose client library reserves its own buffers. The response to an
+		// upload is tiny, so nothing is left for the gateway to reserve.
+		if bodyBytes == reservedByStore {
+			return nil
 		}
-		body.SetMemory(w.ReleaseMemory, reserveWithBody)
+		demand := responseDemand
+		demand.Bytes += bodyBytes
+		demand.Receiving = stillReceiving
+		return g.admission.Admit(ctx, w, demand)
 	}
-	return g.admission.Admit(ctx, w, responseDemand)
+	r.Incoming.SetMemory(w.ReleaseMemory, reserve)
 }
 
 // reservedByStore is the bodyMemory of a large upload. The gateway reserves nothing for such a body, because the
@@ -74,7 +82,7 @@ func bodyMemory(r *request.Request) int64 {
 
 // isShortIAMRequest reports whether r is a request to IAM or STS whose body can be read without a charge.
 func isShortIAMRequest(r *request.Request) bool {
-	short := r.ContentLength >= 0 && r.ContentLength <= frontend.FreeBytes
+	short := r.ContentLength >= 0 && r.ContentLength <= frontend.UnreservedBytes
 	return short && r.Op == "IAM"
 }
 
@@ -106,10 +114,14 @@ func (g *gateway) readIAMBody(w http.ResponseWriter, r *request.Request) ([]byte
 	return io.ReadAll(http.MaxBytesReader(w, r.Body, maxQuery))
 }
 
-// reserveIAMResponseMemory waits for the memory of a response of IAM, whose operation and caller are known only after
-// the body. A long body keeps its charge, which covers a listing, because it must not wait uncharged.
+// reserveIAMResponseMemory reserves the memory for the response to an IAM action, and waits until it is available.
 func (g *gateway) reserveIAMResponseMemory(r *request.Request, action string) error {
-	if !iam.Lists(action) || bodyMemory(r) >= frontend.ListingMemory {
+	if !iam.Lists(action) { // only listings have large responses
+		return nil
+	}
+	// The reservation for a long body is enough for a listing. Keep that reservation: Admit would release it first, and
+	// the body would stay in memory unaccounted for during the wait.
+	if bodyMemory(r) >= frontend.ListingMemory {
 		return nil
 	}
 	return g.admission.Admit(r.Context(), r.Writer, frontend.Demand{Bytes: g.admission.ReportMemory()})

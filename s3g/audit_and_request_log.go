@@ -101,24 +101,33 @@ func (a *auditRecord) write(event *zerolog.Event) {
 		Str("remote", r.Remote()).Str("request_id", r.ID).Msg("audit")
 }
 
-// auditsAtAnyLevel reports whether a record must be written even if the log level hides the audit log. That is the case
-// for administrative operations, and for a limited rate of denials. A call for a denial counts towards that rate.
-//
-// Refused requests without valid credentials never qualify, because internet scanners would fill the log with them.
+// auditsAtAnyLevel reports whether a record is important enough to be written even if the log level hides the audit
+// log. That is the case for administrative operations and, up to a rate limit, for the denied requests of users.
 func (g *gateway) auditsAtAnyLevel(record *auditRecord) bool {
-	r := record.outcome.Request
-	isRefusedStranger := record.caller == nil && !record.verdict.Allowed
-	if !isRefusedStranger && g.routeOf[r.Op].administrative(r, record.verdict) {
-		return true
-	}
-
-	isDenialOfUser := record.decision == "denied" && record.user != identity.Anonymous
-	if !isDenialOfUser {
+	if record.isRefusedWithoutCredentials() { // internet scanners would fill the log with these
 		return false
 	}
-	// A denial that is logged anyway must not use up the rate limit.
+	r := record.outcome.Request
+	if g.routeOf[r.Op].administrative(r, record.verdict) {
+		return true
+	}
+	if !record.isDenialOfUser() {
+		return false
+	}
+
+	// Allow uses up a part of the rate limit, so do not call it for a record that is logged anyway.
 	hiddenByLevel := g.auditLog.GetLevel() > zerolog.InfoLevel
 	return hiddenByLevel && g.denialLogLimit.Allow(time.Now(), g.log)
+}
+
+// isRefusedWithoutCredentials reports whether the request was neither authenticated nor allowed.
+func (a *auditRecord) isRefusedWithoutCredentials() bool {
+	return a.caller == nil && !a.verdict.Allowed
+}
+
+// isDenialOfUser reports whether an authenticated user was denied access.
+func (a *auditRecord) isDenialOfUser() bool {
+	return a.decision == "denied" && a.user != identity.Anonymous
 }
 
 // completeVerdict returns the verdict on a request, or a substitute if the request failed before the decision. A
@@ -219,14 +228,18 @@ func (g *gateway) logRequest(o *request.Outcome) {
 	e.Msg("request")
 }
 
-// storeFailed reports whether a request has failed without a fault of the client. A download that the store cannot
-// complete has the status 200.
-func storeFailed(o *request.Outcome) bool {
-	w := o.Response
+// storeFailed reports whether a request has failed through the fault of the store, rather than of the client.
+func storeFailed(outcome *request.Outcome) bool {
+	w := outcome.Response
+
+	// The status of an aborted response says nothing: a download that breaks off midway has already sent 200. The store
+	// is to blame unless the client went away.
 	if w.Abort {
-		clientHasGone := w.Undelivered || o.Request.Context().Err() != nil
+		clientHasGone := w.Undelivered || outcome.Request.Context().Err() != nil
 		return !clientHasGone
 	}
+
+	// 501 only means that the client has asked for an unsupported feature.
 	return w.Status >= http.StatusInternalServerError && w.Status != http.StatusNotImplemented
 }
 

@@ -68,9 +68,9 @@ type Config struct {
 	// WithoutReplication keeps this gateway from sending anything to the targets of replication.
 	WithoutReplication bool
 
-	Conf   func(io.Writer) error // writes the effective configuration, for /conf; may be nil
-	Pprof  bool                  `conf:"hdds.profiler.endpoint.enabled"`
-	Traces trace.TracerProvider  // nil: requests are not traced
+	WriteSettingsXML func(io.Writer) error // writes the effective configuration, for /conf; may be nil
+	Pprof            bool                  `conf:"hdds.profiler.endpoint.enabled"`
+	Traces           trace.TracerProvider  // nil: requests are not traced
 	// Metrics are those of the other servers in this process, which the S3 port shows too.
 	Metrics prometheus.Gatherers
 	// Process is the memory of a process that the gateway shares with all datanodes; nil in a cluster.
@@ -126,40 +126,51 @@ func isOrigin(address string) bool {
 	return isHTTP && strings.TrimSuffix(address, "/") == u.Scheme+"://"+u.Host
 }
 
-// FromConf reads the settings of the gateway from c.
-func FromConf(c *conf.Config) (cfg Config, err error) {
+// FromConf builds the gateway's configuration from the settings, loads the keys and certificates that they refer to,
+// and validates the result.
+func FromConf(settings *conf.Config) (cfg Config, err error) {
 	cfg = DefaultConfig()
-	c.Fill(&cfg)
-	cfg.Memory = memory.FromConf(c)
-	cfg.ChosenMode = c.AcceptsOpenMode()
+	settings.Fill(&cfg) // sets the fields that have a conf tag
+	cfg.Memory = memory.FromConf(settings)
+	cfg.WriteSettingsXML = settings.WriteXML // for the admin page /conf
+
+	// The status warns about running without authentication (open mode), unless the operator has accepted that.
+	cfg.OpenModeAccepted = settings.AcceptsOpenMode()
 	// In open mode or with the default password, any web page could use the store. The default CORS rules then apply
 	// only to local pages.
-	cfg.LocalPagesOnly = cfg.admitsAnybody() && !c.IsSet("mini.s3g.cors.origins")
-	for i, d := range cfg.Domains {
-		cfg.Domains[i] = strings.ToLower(strings.Trim(d, "."))
+	cfg.LocalPagesOnly = cfg.admitsAnybody() && !settings.IsSet("mini.s3g.cors.origins")
+
+	for i, domain := range cfg.Domains {
+		cfg.Domains[i] = strings.ToLower(strings.Trim(domain, "."))
 	}
-	if cfg.Proxies, err = forwarded.Parse(c.Strings("mini.s3g.proxies.trusted"),
-		c.String("mini.s3g.proxies.headers")); err != nil {
+	if cfg.Proxies, err = forwarded.Parse(settings.Strings("mini.s3g.proxies.trusted"),
+		settings.String("mini.s3g.proxies.headers")); err != nil {
 		return cfg, fmt.Errorf("s3g: mini.s3g.proxies.trusted and mini.s3g.proxies.headers: %w", err)
 	}
-	if cfg.Classes, err = objects.ParseClasses(c.Strings("mini.s3g.storage.classes")); err != nil {
+	if cfg.Classes, err = objects.ParseClasses(settings.Strings("mini.s3g.storage.classes")); err != nil {
 		return cfg, fmt.Errorf("s3g: mini.s3g.storage.classes: %w", err)
 	}
-	if !cfg.Console {
+	if !cfg.Console { // a disabled console gets no listener
 		cfg.ConsoleAddress = ""
 	}
-	cfg.Conf = c.WriteXML
-	if cfg.AdminKey, err = adminkey.Load(c); err != nil {
-		return cfg, err
-	}
-	if cfg.Authorities, err = authorities.FromConf(c); err != nil {
-		return cfg, fmt.Errorf("s3g: %w", err)
-	}
-	cfg.Audit.Authorities = cfg.Authorities
-	if err := cfg.readEncryption(c); err != nil {
+
+	if err := cfg.loadKeysAndAuthorities(settings); err != nil {
 		return cfg, err
 	}
 	return cfg, cfg.Validate()
+}
+
+// loadKeysAndAuthorities loads the admin key, the certificate authorities that outgoing connections trust, and the keys
+// of server-side encryption.
+func (cfg *Config) loadKeysAndAuthorities(settings *conf.Config) (err error) {
+	if cfg.AdminKey, err = adminkey.Load(settings); err != nil {
+		return err
+	}
+	if cfg.Authorities, err = authorities.FromConf(settings); err != nil {
+		return fmt.Errorf("s3g: %w", err)
+	}
+	cfg.Audit.Authorities = cfg.Authorities
+	return cfg.readEncryption(settings)
 }
 
 // ClusterKeysFromConf returns the configured master keys of server-side encryption, or nil if there are none.

@@ -49,11 +49,11 @@ type gateway struct {
 	log        zerolog.Logger
 	auditLog   zerolog.Logger // log, unless the audit log has a destination of its own
 	metrics    *metrics
-	optional
+	optionalServices
 
 	routes               []route
 	routeOf              map[string]*route // by operation
-	selectors            map[string]bool
+	subresources         map[string]bool
 	auditedOnlyIfDecided map[string]bool // operations that the audit log records only if there was a decision
 	router               *router
 	endpoints            []request.Endpoint
@@ -90,50 +90,60 @@ func newGateway(cfg Config, base storage.Store, metrics *metrics, log zerolog.Lo
 	g.objects = &objects.Service{Store: store, Access: control, Encryption: g.encryption, Buckets: g.buckets,
 		Aborted: objects.NewAbortedUploads(), Classes: cfg.Classes}
 	g.consoleAPI = &api.Service{Store: store, Access: control, Encryption: g.encryption}
+	// Snapshots and undo work on what is really stored, so they use the store without virtual keys.
 	g.history = &history.Service{Store: base, Access: control, DefaultOwnership: cfg.ObjectOwnership}
-	optional := newOptional(g)
-	g.optional = optional
+	g.optionalServices = newOptionalServices(g) // sets g.minIO, g.websites, g.accessLogs and g.replication
 
 	// The routes and hooks refer to the services above, so they come last.
 	g.buildRouteTable()
 	g.endpoints = []request.Endpoint{
-		optional.websites.Endpoint(),
+		g.websites.Endpoint(),
 		g.s3ControlAPI(),
-		optional.minIO.Endpoint(),
-		optional.minIO.MetricsEndpoint(),
+		g.minIO.Endpoint(),
+		g.minIO.MetricsEndpoint(),
 		g.iamAPI(),
 	}
 	g.afterResponse = []func(*request.Outcome){
-		g.count, endSpan, g.logRequest, optional.accessLogs.AddRequest, g.audit, g.noteUse, optional.minIO.AddRequest,
+		g.count, endSpan, g.logRequest, g.accessLogs.AddRequest, g.audit, g.noteUse, g.minIO.AddRequest,
 	}
 	return g, nil
 }
 
-// buildRouteTable creates the routes, their metrics and the router. It also settles how each operation identifies its
-// caller.
+// buildRouteTable creates the routes, their metrics, and the indexes with which a request finds its route.
 func (g *gateway) buildRouteTable() {
 	g.routes = g.allRoutes()
 	g.routeOf = map[string]*route{}
-	g.auditedOnlyIfDecided = map[string]bool{}
+	g.auditedOnlyIfDecided = map[string]bool{} // filled by setUpAuthentication
 	for i := range g.routes {
 		route := &g.routes[i]
 		g.metrics.add(route.op)
 		g.routeOf[route.op] = route
-		if route.level == request.Scrape && g.cfg.PublicMetrics {
-			route.public = true
-		}
-		bySignature := !route.public && route.identify == nil
-		// The audit log records all requests that are identified by their signature. It records the others only if they
-		// get as far as a decision about permissions.
-		g.auditedOnlyIfDecided[route.op] = !bySignature
-		if bySignature {
-			route.identify = g.access.Authenticate
-		} else if route.public {
-			route.identify = skipIdentify
-		}
+		g.setUpAuthentication(route)
 	}
-	g.selectors = selectors(g.routes)
+
+	g.subresources = subresourcesOf(g.routes) // the query parameters that select an operation, such as ?acl
 	g.router = newRouter(g.routes)
+}
+
+// setUpAuthentication settles how a route identifies its callers, and which of its requests the audit log records.
+func (g *gateway) setUpAuthentication(route *route) {
+	servesPrometheus := route.level == request.Scrape
+	if servesPrometheus && g.cfg.PublicMetrics {
+		route.public = true
+	}
+	if route.public {
+		route.identify = skipIdentify
+	}
+
+	if route.identify == nil {
+		// An ordinary route verifies the S3 signature, and all its requests are audited.
+		route.identify = g.access.Authenticate
+		g.auditedOnlyIfDecided[route.op] = false
+	} else {
+		// The route is public, or identifies callers in its own way. A request is audited only if it gets as far as a
+		// decision about permissions.
+		g.auditedOnlyIfDecided[route.op] = true
+	}
 }
 
 // ServeHTTP responds to an S3 request, or to a request for the web console.
@@ -147,34 +157,57 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.Finish()
 }
 
-// serveRequest does what all requests have in common: route, respond, log. b is nil for
-// a request without a body.
-func (g *gateway) serveRequest(hw http.ResponseWriter, hr *http.Request, b *frontend.Body) {
-	id := frontend.NewRequestID()
-	w := g.admission.NewWriter(hw, hr, id)
-	outcome := &request.Outcome{Response: w}
-	r := &request.Request{
-		Request: hr, Received: hr, ID: id, Start: time.Now(), Incoming: b, Writer: w, Record: outcome,
-		Client: g.cfg.Proxies.Client(hr), Region: g.cfg.Region, Budget: new(authz.Budget),
-	}
-	outcome.Request = r
-	// At the address of the console, a stored HTML page could act with the console's credentials. So browsers must open
-	// responses from there in a sandbox.
-	w.Isolate = g.cfg.Secure && g.hasConsole(hr.Context(), r.Client.Host)
-	defer g.finish(outcome)
+// serveRequest serves one API request, and surrounds it with what all requests need: an id, a trace, an error response,
+// metrics and logs. body is nil if the request has none.
+func (g *gateway) serveRequest(httpWriter http.ResponseWriter, httpRequest *http.Request, body *frontend.Body) {
+	outcome := g.beginRequest(httpWriter, httpRequest, body)
+	defer g.finish(outcome) // recovers from a panic, and writes the metrics and logs
+	r := outcome.Request
+	w := outcome.Response
+
 	g.metrics.inFlight.Inc()
 	defer g.metrics.inFlight.Dec()
-	defer w.ReleaseMemory()
-	ctx, span := tracing.Begin(rpc.WithRequestID(hr.Context(), r.ID), g.cfg.Traces, hr.Header)
-	outcome.Span = span
-	r.Request = hr.WithContext(ctx)
+	defer w.ReleaseMemory() // serve reserves memory for the request
+
+	ctx := rpc.WithRequestID(httpRequest.Context(), r.ID)
+	ctx, outcome.Span = tracing.Begin(ctx, g.cfg.Traces, httpRequest.Header)
+
+	// Handlers see an adjusted copy of the HTTP request.
+	r.Request = httpRequest.WithContext(ctx)
 	r.Host = r.Client.Host // behind a proxy, the host that the client has addressed
-	if b != nil {
-		r.Body = b
+	if body != nil {
+		r.Body = body
 	}
+
 	if err := g.serve(w, r, new(request.Resource)); err != nil {
 		g.sendError(w, r, err)
 	}
+}
+
+// beginRequest wraps an HTTP request and its writer in the gateway's own types. It returns both in a new Outcome, the
+// record from which the metrics and logs are written when the request ends.
+func (g *gateway) beginRequest(httpWriter http.ResponseWriter, httpRequest *http.Request,
+	body *frontend.Body) *request.Outcome {
+	id := frontend.NewRequestID()
+	w := g.admission.NewWriter(httpWriter, httpRequest, id)
+	outcome := &request.Outcome{Response: w}
+	outcome.Request = &request.Request{
+		Request:  httpRequest,
+		Received: httpRequest, // stays as it arrived, whereas Request is adjusted later
+		ID:       id,
+		Start:    time.Now(),
+		Incoming: body,
+		Writer:   w,
+		Record:   outcome, // where handlers note their decisions and errors
+		Client:   g.cfg.Proxies.Client(httpRequest),
+		Region:   g.cfg.Region,
+		Budget:   new(authz.Budget),
+	}
+
+	// At the address of the console, a stored HTML page could act with the console's credentials. So browsers must open
+	// responses from there in a sandbox.
+	w.Isolate = g.cfg.Secure && g.hasConsole(httpRequest.Context(), outcome.Request.Client.Host)
+	return outcome
 }
 
 // serve parses the URL of a request, finds its route, and performs the operation. The steps share resource, which
@@ -246,6 +279,8 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, route *rout
 // parameters and headers that r has.
 func (g *gateway) checkImplemented(r *request.Request, route *route) error {
 	if route.handle == nil {
+		// In secure mode, anonymous callers are denied whatever has not been made public. This request never reaches
+		// the authorization step, so it gets that answer here.
 		if g.cfg.Secure && r.Auth.Kind == sigv4.Anonymous {
 			return s3err.AccessDenied
 		}
@@ -255,21 +290,24 @@ func (g *gateway) checkImplemented(r *request.Request, route *route) error {
 }
 
 // authorizeWithRechecks authorizes r, and installs two hooks that check the caller's rights again if the body is slow.
-// r.Revoked is polled while the body arrives, and r.Confirm runs at its end. Without them, a client could hold a
-// request open until long after its rights were revoked.
+// Without them, a client could hold a request open until long after its rights were revoked.
 func (g *gateway) authorizeWithRechecks(r *request.Request, route *route, resource *request.Resource) error {
-	// The hooks are installed first, because authorize itself reads some bodies. The operation has not been allowed
-	// yet at that point, so the hooks leave it out of their check until operationAllowed is set below.
+	// The hooks repeat only the checks that the request has passed so far, and this shared variable tells them how far
+	// it has got. They can already run during authorize, which reads some bodies before it decides.
 	operationAllowed := false
 	if g.cfg.Secure {
-		r.Confirm = func(r *request.Request) error { return g.access.Confirm(r, resource, operationAllowed) }
+		// Revoked is polled while the body arrives. It works on copies, so as not to disturb the running handler.
 		r.Revoked = func(r *request.Request) error { return g.access.Revoked(*r, *resource, operationAllowed) }
+		// Confirm runs at the end of the body, and brings r and resource up to date.
+		r.Confirm = func(r *request.Request) error { return g.access.Confirm(r, resource, operationAllowed) }
 	}
 
 	if err := g.authorize(r, route, resource); err != nil {
 		return err
 	}
-	operationAllowed = route.authorizedByGateway() // authorize checks nothing for the other routes
+	if route.authorizedByGateway() { // for other routes, authorize has checked nothing that could be repeated
+		operationAllowed = true
+	}
 	return nil
 }
 

@@ -64,14 +64,14 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, _ *request
 	if err != nil {
 		return err
 	}
-	r.Writer.KeepMemory(2 * int64(len(body))) // the parsed form stays in memory until the response ends
+	r.Writer.KeepMemory(2 * int64(len(body))) // the body and its parsed form stay in memory until the response ends
 
-	// authErr is reported only after the form has been parsed, because the form's Version selects the error format.
+	// If authentication fails, the request goes on as anonymous until respondToIAM reports the error.
 	bodyHash := sha256.Sum256(body)
 	authErr := g.access.AuthenticateQuery(r, hex.EncodeToString(bodyHash[:]))
 
-	// A request with a short body has been exempt from the per-user limits on connections and memory, so that it does
-	// not queue behind anonymous requests. Apply the limits now that the user is known.
+	// Connections and memory are limited per user. For a request with a short body, both limits were postponed until
+	// after authentication, so that a real user does not queue behind anonymous callers.
 	if isShortIAMRequest(r) {
 		release, err := g.takeConnectionShare(r)
 		if err != nil {
@@ -82,7 +82,13 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, _ *request
 			return err
 		}
 	}
+	return g.respondToIAM(w, r, body, authErr)
+}
 
+// respondToIAM parses a request to IAM or STS and performs its action, or reports authErr if the authentication has
+// failed. It returns an error only if no response has been sent.
+func (g *gateway) respondToIAM(w http.ResponseWriter, r *request.Request, body []byte, authErr error) error {
+	// Even an unauthenticated request is parsed, because its Version selects the format of the error.
 	form, err := iamParameters(body, r.Query)
 	if err != nil {
 		return err

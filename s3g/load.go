@@ -22,43 +22,59 @@ const (
 // saturation finds out for what the requests of a gateway have been waiting lately. The zero value is ready.
 type saturation struct {
 	mu       sync.Mutex
-	at       time.Time // of requests and queues
-	requests fairqueue.Stats
-	queues   client.Load
-	runnable time.Duration // see timeRunnable
-	waits    client.Waits
+	previous waitSample   // taken at the end of the last complete period
+	waits    client.Waits // the bottlenecks of that period
 }
 
-// update returns the bottlenecks of the last complete period: memory, datanodes or processors. The arguments are
-// waiting times since the start of the process. Once a period is over, update compares them with their previous values
-// in s, and stores them. runnable is the time that goroutines have waited for a processor.
+// waitSample holds the waiting times that have added up between the start of the process and the time at.
+type waitSample struct {
+	at       time.Time
+	requests fairqueue.Stats // the queue in which requests wait for memory
+	queues   client.Load     // the queues of the store's client library
+	runnable time.Duration   // see timeRunnable
+}
+
+// update returns the gateway's bottlenecks in the last complete measuring period, and begins a new period if one is
+// due. The arguments after now are the cumulative waiting times of requests, of transfers, and of runnable goroutines.
 func (s *saturation) update(now time.Time, requests fairqueue.Stats, queues client.Load,
 	runnable time.Duration) client.Waits {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	period := now.Sub(s.at)
-	if period < saturationPeriod {
-		return s.waits
+
+	if now.Sub(s.previous.at) >= saturationPeriod {
+		current := waitSample{at: now, requests: requests, queues: queues, runnable: runnable}
+		s.waits = bottlenecksBetween(s.previous, current)
+		s.previous = current
 	}
-	// Stats.Saturated is the total time in which requests have waited. Half of the period counts as saturation.
-	saturated := func(before, after fairqueue.Stats) bool { return after.Saturated-before.Saturated >= period/2 }
-	transfersWaited := saturated(s.queues.Uploads, queues.Uploads) || saturated(s.queues.InTransit, queues.InTransit)
-	s.waits = client.Waits{Memory: saturated(s.requests, requests) || transfersWaited}
+	return s.waits
+}
+
+// bottlenecksBetween compares two samples of cumulative waiting times, and returns what the gateway was short of in the
+// period between them: memory, certain datanodes, or processors.
+func bottlenecksBetween(start, end waitSample) (waits client.Waits) {
+	// A queue is a bottleneck if something was waiting in it for at least half of the period.
+	period := end.at.Sub(start.at)
+	isBottleneck := func(before, after fairqueue.Stats) bool { return after.Saturated-before.Saturated >= period/2 }
+
+	// Three queues hand out memory: for requests, for the buffers of uploads, and for data in transit.
+	waits.Memory = isBottleneck(start.requests, end.requests) ||
+		isBottleneck(start.queues.Uploads, end.queues.Uploads) ||
+		isBottleneck(start.queues.InTransit, end.queues.InTransit)
+
+	// Each datanode has one queue for reads and one for writes.
 	addDatanodes := func(before, after map[string]fairqueue.Stats) {
 		for id := range after {
-			if saturated(before[id], after[id]) && !slices.Contains(s.waits.Datanodes, id) {
-				s.waits.Datanodes = append(s.waits.Datanodes, id)
+			if isBottleneck(before[id], after[id]) && !slices.Contains(waits.Datanodes, id) {
+				waits.Datanodes = append(waits.Datanodes, id)
 			}
 		}
 	}
-	addDatanodes(s.queues.Reads, queues.Reads)
-	addDatanodes(s.queues.Writes, queues.Writes)
-	s.waits.Processors = runnable-s.runnable >= period // on average, a goroutine was waiting
-	s.at = now
-	s.requests = requests
-	s.queues = queues
-	s.runnable = runnable
-	return s.waits
+	addDatanodes(start.queues.Reads, end.queues.Reads)
+	addDatanodes(start.queues.Writes, end.queues.Writes)
+
+	// Processors are a bottleneck if, on average, at least one goroutine was waiting to run.
+	waits.Processors = end.runnable-start.runnable >= period
+	return waits
 }
 
 // timeRunnable estimates how long all goroutines together have waited for a processor since the process started.

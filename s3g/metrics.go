@@ -89,6 +89,12 @@ func (m *metrics) countShed(refused bool) {
 	}
 }
 
+// countRefusedForOverload counts a request that was answered with SlowDown.
+func (m *metrics) countRefusedForOverload() {
+	const refused = true
+	m.countShed(refused)
+}
+
 // add creates the metrics of an operation.
 func (m *metrics) add(op string) {
 	o := &opMetrics{seconds: m.seconds.WithLabelValues(op)}
@@ -104,23 +110,26 @@ func (m *metrics) add(op string) {
 }
 
 // count adds a finished request to the metrics.
-func (g *gateway) count(o *request.Outcome) {
-	r := o.Request
-	w := o.Response
-	m := g.metrics.operations[r.Operation()]
-	class := min(w.Status/100, 5)
+func (g *gateway) count(outcome *request.Outcome) {
+	r := outcome.Request
+	w := outcome.Response
+
+	const serverErrorClass = 5 // 5xx, the highest class
+	statusClass := min(w.Status/100, serverErrorClass)
 	if w.Abort {
-		class = brokenConnection
+		statusClass = brokenConnection
 	}
-	m.byStatus[class].Inc()
-	isServerError := class == 5 && o.Err != nil
-	if isServerError && errors.Is(request.Translate(r, o.Err), s3err.SlowDown) {
-		const refused = true // as opposed to an idle connection that was closed
-		g.metrics.countShed(refused)
+	operation := g.metrics.operations[r.Operation()]
+	operation.byStatus[statusClass].Inc()
+
+	isServerError := statusClass == serverErrorClass && outcome.Err != nil
+	if isServerError && errors.Is(request.Translate(r, outcome.Err), s3err.SlowDown) {
+		g.metrics.countRefusedForOverload()
 	}
-	m.seconds.Observe(o.Took.Seconds())
+
+	operation.seconds.Observe(outcome.Took.Seconds())
 	g.metrics.sent.Add(float64(w.Bytes))
-	if r.ContentLength > 0 {
+	if r.ContentLength > 0 { // -1 if unknown
 		g.metrics.received.Add(float64(r.ContentLength))
 	}
 	g.metrics.uncharted.Store(true) // the console's load chart has something new to show

@@ -17,9 +17,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/website"
 )
 
-// optional are the parts of the gateway that the operations of S3 do not know. This file joins them to the gateway,
-// and routes.go contains their routes.
-type optional struct {
+// optionalServices are the parts of the gateway that the operations of S3 do not know. This file joins them to
+// the gateway, and routes.go contains their routes.
+type optionalServices struct {
 	minIO      *admin.Service
 	websites   *website.Service
 	accessLogs *accesslog.Service
@@ -37,9 +37,9 @@ func withOptionalObjects(store storage.Store) storage.Store {
 // maxScrapes is how many requests for metrics are answered at the same time. Others get 503.
 const maxScrapes = 4
 
-// newOptional returns the parts of a gateway that plain S3 does not need: MinIO's admin API, websites, access logs and
-// replication. They build on the other services of g, which must exist already.
-func newOptional(g *gateway) optional {
+// newOptionalServices returns the parts of a gateway that plain S3 does not need: MinIO's admin API, websites, access
+// logs and replication. They build on the other services of g, which must exist already.
+func newOptionalServices(g *gateway) optionalServices {
 	metrics := promhttp.HandlerFor(append(prometheus.Gatherers{g.metrics.registry}, g.cfg.Metrics...),
 		promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes})
 	replicator := &replication.Service{
@@ -47,10 +47,10 @@ func newOptional(g *gateway) optional {
 		Store: g.history.Store, Encryption: g.encryption, Memory: g.cfg.Memory, Log: g.log,
 		Authorities: g.cfg.Authorities, Transport: g.cfg.Transport,
 	}
-	return optional{
+	return optionalServices{
 		minIO: admin.New(admin.Options{
 			Store: g.store, Access: g.access, S3: g, Metrics: metrics, Region: g.cfg.Region, Domains: g.cfg.Domains,
-			Replication: replicator, Memory: g.cfg.Memory, ReportMemory: g.admission.ReportMemory(),
+			Replication: replicator, Memory: g.cfg.Memory, LargeResponseMemory: g.admission.ReportMemory(),
 		}),
 		websites:   website.New(g.objects),
 		accessLogs: accesslog.NewService(g.store, g.access, g.encryption),

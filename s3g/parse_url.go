@@ -109,7 +109,7 @@ func decodablePath(target *url.URL) string {
 func (g *gateway) selector(q url.Values) (string, error) {
 	var found []string
 	for name := range q {
-		if g.selectors[name] {
+		if g.subresources[name] {
 			found = append(found, name)
 		}
 	}

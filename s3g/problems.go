@@ -89,7 +89,7 @@ func (s *Server) problems(now time.Time) (all []problems.Found) {
 // openModeProblems reports the addresses at which other machines can use S3 without authentication, unless the operator
 // has chosen that.
 func (s *Server) openModeProblems() (all []problems.Found) {
-	if s.cfg.Secure || s.cfg.ChosenMode {
+	if s.cfg.Secure || s.cfg.OpenModeAccepted {
 		return nil
 	}
 	for _, address := range [...]string{s.HTTPAddr(), s.HTTPSAddr()} {
@@ -107,7 +107,7 @@ func (s *Server) encryptionProblems() (all []problems.Found) {
 	if missing := s.gateway.encryption.MissingKeys(); len(missing) > 0 {
 		p := problems.Found{Kind: problems.EncryptionKeysMissing}
 		if s.cfg.KMS != nil {
-			p.First = "Check that Vault is unsealed, has these keys, and accepts the gateway's token. " +
+			p.AdviceBefore = "Check that Vault is unsealed, has these keys, and accepts the gateway's token. " +
 				"For keys that are not kept in Vault, do the following."
 		}
 		for _, id := range missing {

@@ -63,7 +63,7 @@ func TestGatewayProblems(t *testing.T) {
 		writeCertificate(t, cfg, 365*24*time.Hour)
 	})
 	statusOf(t, cluster).Follow(t, advice.Quotes{"open-mode": "set it to false"}, func() {
-		cfg.ChosenMode = true
+		cfg.OpenModeAccepted = true
 		s = restartGateway(t, cluster, s, cfg)
 	})
 }

@@ -79,8 +79,8 @@ func (t *router) implementsForBuckets(sub string) bool {
 	return false
 }
 
-// selectors returns the query parameters that select an operation, at any level.
-func selectors(routes []route) map[string]bool {
+// subresourcesOf returns the query parameters that select an operation, at any level.
+func subresourcesOf(routes []route) map[string]bool {
 	set := map[string]bool{}
 	for _, r := range routes {
 		if r.subresource != "" {

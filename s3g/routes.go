@@ -98,7 +98,7 @@ func (route *route) defaultAction() string {
 // allRoutes returns the route table: every operation of AWS S3.
 func (g *gateway) allRoutes() []route {
 	return slices.Concat(
-		g.objectRoutes(), g.objectPropertyRoutes(),
+		g.objectRoutes(), g.objectPropertyRoutes(), g.otherObjectRoutes(),
 		g.bucketRoutes(), g.bucketAccessRoutes(), g.bucketSettingRoutes(), g.bucketExtensionRoutes(),
 		g.unsupportedSettingRoutes(), g.replicationRoutes(), g.serviceRoutes(), g.endpointRoutes(),
 	)
@@ -140,46 +140,61 @@ func (g *gateway) objectRoutes() []route {
 	})
 }
 
-// objectPropertyRoutes returns the routes for the tags, ACLs, locks and other properties of objects. A route has
-// readProperties if policies can have conditions on the values in its body, which is then read before authorization.
+// objectPropertyRoutes returns the routes for the tags, ACLs, attributes and locks of objects. All of them are routine
+// for the audit log, which means that the log level may hide them.
+//
+// Policies can have conditions on new tags and locks. The routes that set them therefore have readProperties, which
+// parses the body before the request is authorized.
 func (g *gateway) objectPropertyRoutes() []route {
-	a := g.access
 	o := g.objects
-	b := g.buckets
-	// WithImport adds support for changes that are replicated from another store. Those need a further permission,
-	// s3:ReplicateTags, which covers locks as well as tags.
-	imports := imported.Handlers{Service: g.objects}
+	// withObject adapts the handlers that take the object as an argument, instead of looking it up themselves.
+	withObject := g.access.WithObject
+	// importable lets a PUT also come from another store's replication. One permission covers both tags and locks.
+	importable := func(handler request.Handler) request.Handler {
+		return imported.Handlers{Service: g.objects}.WithImport("s3:ReplicateTags", handler)
+	}
+
 	return routesAt(request.Object, []route{
+		// Tags.
 		{method: "GET", subresource: "tagging", op: "GetObjectTagging", params: versionParam, auditAsRoutine: always,
-			handle: a.WithObject(o.GetObjectTagging)},
+			handle: withObject(o.GetObjectTagging)},
 		{method: "PUT", subresource: "tagging", op: "PutObjectTagging", params: versionParam, auditAsRoutine: always,
-			readProperties: objects.ReadObjectTags, handle: imports.WithImport("s3:ReplicateTags", o.PutObjectTagging)},
+			readProperties: objects.ReadObjectTags, handle: importable(o.PutObjectTagging)},
 		{method: "DELETE", subresource: "tagging", op: "DeleteObjectTagging", params: versionParam,
 			auditAsRoutine: always, handle: o.DeleteObjectTagging},
+
+		// ACLs.
 		{method: "GET", subresource: "acl", op: "GetObjectAcl", params: versionParam, auditAsRoutine: always,
-			handle: a.WithObject(o.GetObjectACL)},
+			handle: withObject(o.GetObjectACL)},
 		{method: "PUT", subresource: "acl", op: "PutObjectAcl", params: versionParam, auditAsRoutine: always,
 			handle: o.PutObjectACL},
+
+		// Read-only properties.
 		{method: "GET", subresource: "attributes", op: "GetObjectAttributes", params: versionParam,
 			auditAsRoutine: always, handle: o.GetObjectAttributes},
 		{method: "GET", subresource: "annotation", op: "ListObjectAnnotations", auditAsRoutine: always,
 			params: []string{"versionId", "annotation-prefix", "max-annotation-results", "continuation-token"},
 			handle: o.ListObjectAnnotations},
+
+		// Locks.
 		{method: "GET", subresource: "retention", op: "GetObjectRetention", params: versionParam,
 			auditAsRoutine: always, handle: o.GetObjectRetention},
 		{method: "PUT", subresource: "retention", op: "PutObjectRetention", params: versionParam,
-			auditAsRoutine: always, readProperties: objects.ReadRetention,
-			handle: imports.WithImport("s3:ReplicateTags", o.PutObjectRetention)},
+			auditAsRoutine: always, readProperties: objects.ReadRetention, handle: importable(o.PutObjectRetention)},
 		{method: "GET", subresource: "legal-hold", op: "GetObjectLegalHold", params: versionParam,
 			auditAsRoutine: always, handle: o.GetObjectLegalHold},
 		{method: "PUT", subresource: "legal-hold", op: "PutObjectLegalHold", params: versionParam,
-			auditAsRoutine: always, readProperties: objects.ReadLegalHold,
-			handle: imports.WithImport("s3:ReplicateTags", o.SetLock)},
+			auditAsRoutine: always, readProperties: objects.ReadLegalHold, handle: importable(o.SetLock)},
+	})
+}
 
-		// Preflight requests of browsers.
-		{method: "OPTIONS", op: "CORSPreflight", public: true, auditAsRoutine: always, handle: b.Preflight},
+// otherObjectRoutes returns the route for browsers' preflight requests to objects, and the routes of the operations on
+// objects that are not implemented.
+func (g *gateway) otherObjectRoutes() []route {
+	return routesAt(request.Object, []route{
+		{method: "OPTIONS", op: "CORSPreflight", public: true, auditAsRoutine: always, handle: g.buckets.Preflight},
 
-		// Operations that are not implemented.
+		// A route without a handler responds with 501, so that its requests are not mistaken for another operation.
 		{method: "PUT", subresource: "encryption", op: "UpdateObjectEncryption", params: versionParam},
 		{method: "GET", subresource: "annotation", with: "annotationName", op: "GetObjectAnnotation"},
 		{method: "PUT", subresource: "annotation", op: "PutObjectAnnotation"},

@@ -143,7 +143,7 @@ func TestBucketNamedMinIO(t *testing.T) {
 func TestRoutesDoNotFallThrough(t *testing.T) {
 	g := stub(t, down{})
 	var subs []string
-	for s := range g.selectors {
+	for s := range g.subresources {
 		subs = append(subs, s)
 	}
 	plain := map[string]bool{}

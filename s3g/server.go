@@ -153,8 +153,9 @@ func (s *Server) AdminAddr() string { return s.admin.Addr() }
 
 // adminMux returns the handler of the admin port: a start page, health checks, metrics and the configuration.
 func (s *Server) adminMux(reg *prometheus.Registry) http.Handler {
-	mux := daemon.DebugMux(daemon.DebugOptions{Ready: s.ready, Registry: reg, Conf: s.cfg.Conf, Pprof: s.cfg.Pprof,
-		Secure: s.cfg.Secure})
+	mux := daemon.DebugMux(daemon.DebugOptions{
+		Ready: s.ready, Registry: reg, Conf: s.cfg.WriteSettingsXML, Pprof: s.cfg.Pprof, Secure: s.cfg.Secure,
+	})
 	page := webui.NewPage(adminHTML)
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
 		notReady := ""
@@ -214,15 +215,18 @@ func (s *Server) watch(ctx context.Context) {
 	s.gateway.health.awaitStart(ctx, s.store)
 	s.reportProblems(ctx)
 	for {
+		// This warns only once about each expiring certificate, so it needs no ticker of its own.
 		s.front.CheckCertificates()
 		select {
 		case <-ctx.Done():
 			return
 		case now := <-probeTick:
 			s.runFrequentChecks(ctx, now)
-		case <-reportTick: // the full search for problems, every few minutes
+		case <-reportTick:
 			s.reportProblems(ctx)
-		case <-resendTick: // known problems are sent more often, because a new leader of om has no earlier reports
+		case <-resendTick:
+			// While there are problems, make the same report every few seconds instead of every few minutes. om forgets
+			// all reports when its leader changes.
 			if s.hasProblemsToResend() {
 				s.reportProblems(ctx)
 			}
@@ -278,17 +282,21 @@ func (s *Server) Close() error {
 	return errors.Join(err, s.flush())
 }
 
-// flush waits for the background work, which has been cancelled, and stores what it has collected.
+// flush is the last step of a shutdown. It waits for the background tasks, which must have been cancelled, and saves
+// what is still only in memory: access logs, the last uses of access keys, and audit records.
 func (s *Server) flush() error {
 	s.watcher.Wait()
+
 	ctx, cancel := context.WithTimeout(context.Background(), lastLogTimeout)
 	defer cancel()
 	s.gateway.accessLogs.Flush(ctx)
 	s.saveAccessKeyUses(ctx)
-	// Problems such as "HTTPS no longer works" are reported to om under this gateway's address. They are withdrawn
-	// now, because the next start may have another port, and could then not withdraw them.
+
+	// om files problems such as "HTTPS no longer works" under the gateway's address. The gateway may come back on
+	// another port, so this is its last chance to remove them from the cluster's status.
 	s.withdrawRegressions(ctx)
-	if s.audit == nil {
+
+	if s.audit == nil { // audit records go to the ordinary log
 		return nil
 	}
 	return s.audit.Close(ctx)

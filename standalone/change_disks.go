@@ -94,7 +94,7 @@ func (s *diskStore) checkRemovable(ctx context.Context, old disks.Info, newPath 
 	}
 
 	// Collect the paths of the disks that the store would have after the command.
-	var remaining []string
+	var otherDisks []string
 	for _, disk := range s.memberDisks() {
 		switch {
 		case disk.Path == newPath && disk.Trouble == nil:
@@ -103,9 +103,10 @@ func (s *diskStore) checkRemovable(ctx context.Context, old disks.Info, newPath 
 		case disk.Path == newPath: // a lost disk, whose mount point the new disk takes over
 		case disk.ID == old.ID || isLeaving(disk, nodes): // removed by this command, or by an earlier one
 		default:
-			remaining = append(remaining, disk.Path)
+			otherDisks = append(otherDisks, disk.Path)
 		}
 	}
+	remaining := slices.Clone(otherDisks)
 	if newPath != "" {
 		remaining = append(remaining, newPath)
 	}
@@ -117,7 +118,7 @@ func (s *diskStore) checkRemovable(ctx context.Context, old disks.Info, newPath 
 	// later. So at least one disk from the command line must remain.
 	isOnCommandLine := func(path string) bool { return slices.Contains(s.folders(), path) }
 	if !slices.ContainsFunc(remaining, isOnCommandLine) {
-		return errLastDiskOnCommandLine(old.Path, remaining, newPath)
+		return errLastDiskOnCommandLine(old.Path, otherDisks, newPath)
 	}
 	return nil
 }
@@ -125,19 +126,18 @@ func (s *diskStore) checkRemovable(ctx context.Context, old disks.Info, newPath 
 // errLastDiskOnCommandLine refuses to remove the disk at oldPath, because the server's command line names no other
 // disk. It advises a restart with more folders on the command line.
 //
-// remaining has the disks that would be left. That includes newPath, if the refused command was to add a disk.
-func errLastDiskOnCommandLine(oldPath string, remaining []string, newPath string) error {
-	foldersToName := slices.DeleteFunc(remaining, func(path string) bool { return path == newPath })
-	nextStep := "repeat the command"
-	if len(foldersToName) == 0 {
-		// There is only the new disk to name. The restart will add it to the store, which leaves just the removal.
-		foldersToName = []string{newPath}
-		nextStep = "run: ozone admin disk remove " + oldPath
+// otherDisks has the paths of the store's other disks. newPath is the disk that was to replace oldPath, if any.
+func errLastDiskOnCommandLine(oldPath string, otherDisks []string, newPath string) error {
+	const format = "%s stays, because the command line of the server names no other disk. " +
+		"Nothing was changed. Restart the server with the folders %s, then %s"
+	if len(otherDisks) > 0 {
+		folders := oldPath + " " + strings.Join(otherDisks, " ")
+		return ozerr.New(ozerr.InvalidRequest, format, oldPath, folders, "repeat the command")
 	}
 
-	commandLine := oldPath + " " + strings.Join(foldersToName, " ")
-	return ozerr.New(ozerr.InvalidRequest, "%s stays, because the command line of the server names no other disk. "+
-		"Nothing was changed. Restart the server with the folders %s, then %s", oldPath, commandLine, nextStep)
+	// There is only the new disk to name. The restart will add it to the store, which leaves just the removal.
+	folders := oldPath + " " + newPath
+	return ozerr.New(ozerr.InvalidRequest, format, oldPath, folders, "run: ozone admin disk remove "+oldPath)
 }
 
 // memberDisks returns the disks of the store, including lost ones, but no unused folders.
@@ -172,9 +172,9 @@ func (s *diskStore) recommissionReturned(ctx context.Context) error {
 	return nil
 }
 
-// addDisk adds a disk. If the disk was removed earlier or is being drained, its datanode is put back into service.
+// addDisk adds the disk at path to the store, and starts its datanode. With force, the folder need not be empty.
 func (s *diskStore) addDisk(ctx context.Context, path string, force bool) error {
-	nodes, err := s.c.client.ListNodes(ctx)
+	knownNodes, err := s.c.client.ListNodes(ctx)
 	if err != nil {
 		return err
 	}
@@ -182,15 +182,18 @@ func (s *diskStore) addDisk(ctx context.Context, path string, force bool) error 
 		return err
 	}
 	s.reconcileDatanodes()
-	for _, d := range s.memberDisks() {
-		if d.Path != path {
+
+	// If the disk was removed earlier or is being drained, om still has its datanode marked as out of service.
+	for _, disk := range s.memberDisks() {
+		if disk.Path != path {
 			continue
 		}
-		for _, n := range nodesOf(d, nodes) {
-			if n.OpState != string(ompb.InService) {
-				if err := s.c.client.SetNodeState(ctx, n.ID, string(ompb.InService), time.Time{}); err != nil {
-					return err
-				}
+		for _, node := range nodesOf(disk, knownNodes) {
+			if node.OpState == string(ompb.InService) {
+				continue
+			}
+			if err := s.c.client.SetNodeState(ctx, node.ID, string(ompb.InService), time.Time{}); err != nil {
+				return err
 			}
 		}
 	}

@@ -70,8 +70,8 @@ type Cluster struct {
 
 	copyMarkerFiles sync.Map // has the paths of the files which say that this store is a copy
 
-	parts daemon.Closers // the servers and their connections, in the order of their start
-	locks daemon.Closers // of the folders, which are released after all parts have stopped
+	parts          daemon.Closers // the servers and their connections, in the order of their start
+	folderCleanups daemon.Closers // unlock or delete the folders, after all parts have stopped
 
 	closing sync.Once
 	closed  error
@@ -192,7 +192,7 @@ func (c *Cluster) Client() *client.Client { return c.client }
 // Close stops the gateway, then the datanodes, which call om, then om, and waits for all their
 // goroutines. Further calls return the same error.
 func (c *Cluster) Close() error {
-	c.closing.Do(func() { c.closed = errors.Join(c.stopServers(), c.locks.Close()) })
+	c.closing.Do(func() { c.closed = errors.Join(c.stopServers(), c.folderCleanups.Close()) })
 	return c.closed
 }
 

@@ -71,7 +71,7 @@ func TestFolderWithoutItsMetadataGetsAdvice(t *testing.T) {
 
 func TestFailedGrowthHasAWayBack(t *testing.T) {
 	folder, _ := copiedStore(t)
-	list := filepath.Join(folder, disks.ListFile)
+	list := filepath.Join(folder, disks.MultiDiskMarker)
 	if err := os.WriteFile(list, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -18,11 +18,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// datanodeConfig returns the configuration of datanode number i of a folder, counted from 1.
-func (c *Cluster) datanodeConfig(dir string, i int, own map[string]string) (datanode.Config, error) {
-	own["hdds.datanode.dir"] = filepath.Join(dir, datanodeName(i))
-	own["hdds.datanode.http-address"] = "" // the gateway shows the datanode's metrics
-	settings, err := c.settings(dir, own)
+// datanodeConfig returns the configuration of the datanode with the given number, counted from 1, in folder. It
+// combines the user's settings with extraSettings, to which it adds entries of its own.
+func (c *Cluster) datanodeConfig(folder string, number int, extraSettings map[string]string) (datanode.Config, error) {
+	dir := filepath.Join(folder, datanodeName(number))
+	extraSettings["hdds.datanode.dir"] = dir
+	extraSettings["hdds.datanode.http-address"] = "" // no web server: the gateway shows the datanode's metrics
+	settings, err := c.settings(folder, extraSettings)
 	if err != nil {
 		return datanode.Config{}, err
 	}
@@ -30,15 +32,19 @@ func (c *Cluster) datanodeConfig(dir string, i int, own map[string]string) (data
 	if err != nil {
 		return datanode.Config{}, err
 	}
-	cfg.Dirs = []string{own["hdds.datanode.dir"]} // the setting is a list, but a folder's name may have commas
+	cfg.Dirs = []string{dir} // FromConf splits the setting at commas, which would break a path that contains one
+
 	cfg.Network = c.opts.Host.Network
 	cfg.Files = c.opts.Host.Files
 	cfg.BootID = c.opts.Host.BootID
 	cfg.Address = c.anyPortAddress()
 	cfg.Leader = c.om
 	cfg.Nodes = c.nodes
-	// The datanodes share the memory. There is one for each disk, or Options.Datanodes in a single folder.
-	cfg.Memory = c.memory.Budget.Datanode(max(len(c.Folders()), c.opts.Datanodes))
+
+	// The datanodes of this process share one memory budget. A store has either several folders with a datanode each,
+	// or a single folder with opts.Datanodes of them.
+	datanodeCount := max(len(c.Folders()), c.opts.Datanodes)
+	cfg.Memory = c.memory.Budget.Datanode(datanodeCount)
 	return cfg, nil
 }
 

@@ -34,8 +34,8 @@ type diskStore struct {
 	set     *disks.Set
 	leader  *omclient.Client
 	reserve int64 // bytes that datanodes leave free
-	// adapt makes the last changes to the configuration of a datanode.
-	adapt func(*datanode.Config)
+	// adaptToCluster gives a datanode the settings that it needs in a cluster. It does nothing on a single server.
+	adaptToCluster func(*datanode.Config)
 
 	disksMu       ticks.Mutex             // held while datanodes or disks change; guards the rest
 	running       map[string]*diskServers // by path
@@ -69,7 +69,7 @@ func (s *diskStore) openSet(ctx context.Context, opts disks.Options) (err error)
 	if s.set, err = disks.Open(ctx, opts); err != nil {
 		return err
 	}
-	s.c.locks = append(s.c.locks, s.set.Close)
+	s.c.folderCleanups = append(s.c.folderCleanups, s.set.Close)
 
 	// The servers read the key files from DataDir. disks.Open has put them on every disk, so any working disk will do.
 	const avoidNoDisk = ""
@@ -268,18 +268,25 @@ func (s *diskStore) superviseDatanode(untilStopped, untilDiskFails context.Conte
 	}
 }
 
-// openDatanode starts datanode number i of a disk, counted from 1.
-func (s *diskStore) openDatanode(r *diskServers, i int, name string) (*datanode.Server, error) {
-	own := map[string]string{"hdds.datanode.volume.min.free.space": strconv.FormatInt(s.reserve, 10)}
-	cfg, err := s.c.datanodeConfig(r.disk.Path, i, own)
+// openDatanode starts the datanode with the given number, counted from 1, on the disk of servers.
+func (s *diskStore) openDatanode(servers *diskServers, number int, logName string) (*datanode.Server, error) {
+	disk := servers.disk
+	extraSettings := map[string]string{"hdds.datanode.volume.min.free.space": strconv.FormatInt(s.reserve, 10)}
+	cfg, err := s.c.datanodeConfig(disk.Path, number, extraSettings)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Files = r.disk.Files()
-	cfg.ReadOnly = r.readOnly
-	cfg.Watches = map[string]*diskprogress.Watch{cfg.Dirs[0]: &r.disk.Watch}
-	s.adapt(&cfg)
-	return s.c.openDatanode(cfg, name+strings.Repeat("+", i-1)) // the second datanode of disk 3 is "datanode-3+"
+	cfg.Files = disk.Files() // a file system that fails if another disk appears at the same path
+	cfg.ReadOnly = servers.readOnly
+
+	// All users of a disk record their progress in the same watch, which tells a busy disk from a hanging one.
+	datanodeDir := cfg.Dirs[0]
+	cfg.Watches = map[string]*diskprogress.Watch{datanodeDir: &disk.Watch}
+
+	s.adaptToCluster(&cfg) // does nothing on a single server
+
+	suffix := strings.Repeat("+", number-1) // the second datanode of disk 3 is "datanode-3+"
+	return s.c.openDatanode(cfg, logName+suffix)
 }
 
 // stopDatanodes stops all datanodes, and waits for those whose disks answer.

@@ -24,7 +24,7 @@ func (s *severalDisks) status(ctx context.Context, req *ompb.Request) (*ompb.Res
 	// The watch tracks which problems begin and end. om looks for no problems when it is asked about free space or for
 	// a test of the disks, so the watch must not see those answers.
 	if op := req.GetGetStatus(); op.RoomFor == nil && !op.TestDisks {
-		s.watch.Observe(st)
+		s.problemWatch.Observe(st)
 	}
 	return &ompb.Response{Result: &ompb.Response_Status{Status: st}}, nil
 }
@@ -72,7 +72,7 @@ func (s *severalDisks) withDisks(status *ompb.ClusterStatus, nodes []client.Node
 	}
 
 	rebuilding := rebuildingPaths(diskStatus, nodes)
-	om := omCondition{down: whyOMDown, outsideTablesDir: s.om.displaced()}
+	om := omCondition{down: whyOMDown, outsideTablesDir: s.om.isOutsideTablesDir()}
 	for _, finding := range s.problems(diskStatus, status.Disks, rebuilding, om) {
 		status.Problems = append(status.Problems, finding.Problem())
 	}
@@ -86,30 +86,33 @@ func (s *severalDisks) withDisks(status *ompb.ClusterStatus, nodes []client.Node
 	return status
 }
 
-// nameDisks makes a report of om's background work show the path of each datanode's disk. om itself knows no path of a
-// disk that has been missing since its start.
-func nameDisks(w *ompb.Work, now disks.Status) {
-	showAs := func(nodes []string, path string) {
-		for _, id := range nodes {
-			if w.Subjects[id] != "" {
-				w.Subjects[id] = path
+// nameDisks edits a report of om's background work, so that each datanode in it is shown as the path of its disk. om
+// cannot always do that itself: it has no path for a disk that was already missing when om started.
+func nameDisks(work *ompb.Work, status disks.Status) {
+	displayNames := work.Subjects // of the datanodes that the work concerns, by id
+	showAs := func(nodeIDs []string, path string) {
+		for _, id := range nodeIDs {
+			if isInReport := displayNames[id] != ""; isInReport {
+				displayNames[id] = path
 			}
 		}
 	}
-	for _, f := range now.Former {
-		showAs(f.Nodes, f.Path)
+	for _, removed := range status.Former {
+		showAs(removed.Nodes, removed.Path)
 	}
-	for _, d := range now.Disks {
-		showAs(d.Nodes, d.Path)
+	for _, disk := range status.Disks {
+		showAs(disk.Nodes, disk.Path)
 	}
 }
 
-// reason returns why a disk cannot be used, in a few words. If a system call has failed, its error is the reason, and
-// the chain of operations that led to the call is left to the log.
+// reason returns a few words for the operator on why a disk cannot be used.
 func reason(trouble error) string {
-	if errors.Is(trouble, dirlock.ErrInUse) { // a disk that hangs cannot release the lock of this server
+	// ErrInUse blames another process for holding the folder's lock. But the holder may be this very server, which
+	// cannot release its earlier lock while the disk hangs.
+	if errors.Is(trouble, dirlock.ErrInUse) {
 		return "it hangs, or " + trouble.Error()
 	}
+	// For a failed system call, a text like "input/output error" is enough. The log has the details.
 	if errno, ok := errors.AsType[syscall.Errno](trouble); ok {
 		return errno.Error()
 	}
@@ -140,24 +143,27 @@ func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
 	return disk
 }
 
-// rebuildingPaths returns the paths of the replaced or removed disks whose data om has not rebuilt yet. A path is
-// listed even before om notices that the old datanode is dead.
-func rebuildingPaths(now disks.Status, nodes []client.NodeInfo) (paths []string) {
-	// If A was replaced by B, and B by C, the data of A are reported under the path of C. Former has A before B.
-	awaitsData := map[string]bool{} // the ids of the disks whose predecessor is not rebuilt yet
-	for _, former := range now.Former {
-		if !awaitsData[former.ID] && !isNeeded(former, nodes) {
+// rebuildingPaths returns the paths to report as "rebuilding", because om has yet to recreate the data of a disk that
+// has left the store. A removed disk is reported under its own path, and a replaced disk under that of its successor.
+func rebuildingPaths(status disks.Status, nodes []client.NodeInfo) (paths []string) {
+	// A successor may have been replaced in turn, so an unfinished rebuild is handed down the chain: from A to B to C.
+	// One pass is enough, because status.Former lists the disks in the order in which they left.
+	inheritsRebuild := map[string]bool{} // by disk id
+	for _, former := range status.Former {
+		isRebuilding := inheritsRebuild[former.ID] || hasDataToRebuild(former, nodes)
+		if !isRebuilding {
 			continue
 		}
-		if former.Successor != "" {
-			awaitsData[former.Successor] = true
+		if wasReplaced := former.Successor != ""; wasReplaced {
+			inheritsRebuild[former.Successor] = true
 		} else {
 			paths = append(paths, former.Path)
 		}
 	}
-	for _, d := range now.Disks {
-		if awaitsData[d.ID] {
-			paths = append(paths, d.Path)
+
+	for _, disk := range status.Disks {
+		if inheritsRebuild[disk.ID] {
+			paths = append(paths, disk.Path)
 		}
 	}
 	return paths
@@ -200,48 +206,62 @@ func diskLinesByState(status disks.Status, descriptions []*ompb.StoreDisk) map[s
 // descriptions[i] must describe status.Disks[i]. rebuilding has the paths of the disks whose data om is rebuilding.
 func (s *diskStore) problems(status disks.Status, descriptions []*ompb.StoreDisk, rebuilding []string,
 	om omCondition) []problems.Found {
-	lines := diskLinesByState(status, descriptions)
-	candidates := []problems.Found{
-		lostDisksProblem(status, descriptions, lines[client.DiskLost]),
-		{Kind: problems.DisksRebuilding, Items: rebuilding, Hosts: rebuilding}, // within one server, Hosts are disks
-		{Kind: problems.FoldersUnused, Items: lines[client.DiskUnused]},
-		{Kind: problems.DisksLeaving, Items: lines[client.DiskLeaving]},
-		{Kind: problems.DisksNotNamed, Items: status.HardToFind},
-	}
-	affectsNoDisk := func(candidate problems.Found) bool { return len(candidate.Items) == 0 }
-	findings := slices.DeleteFunc(candidates, affectsNoDisk)
+	findings := diskProblems(status, descriptions, rebuilding)
 
 	if om.down != nil {
 		findings = append(findings, problems.Found{
-			Kind:   problems.MetadataUnavailable,
-			Detail: fmt.Sprintf("The reason: %v.", om.down),
-			First:  s.adviceForFullDisks(status), // shown before the standard advice
+			Kind:         problems.MetadataUnavailable,
+			Detail:       fmt.Sprintf("The reason: %v.", om.down),
+			AdviceBefore: s.adviceForFullDisks(status), // shown before the standard advice
 		})
 	}
 	if om.outsideTablesDir { // om's database is not in the folder that the user has chosen for it
 		findings = append(findings, problems.Found{Kind: problems.TablesDisplaced, Items: []string{s.c.opts.TablesDir}})
 	}
 
-	workingPaths := slices.Concat(lines[client.DiskOK], lines[client.DiskLeaving])
-	return append(findings, status.JournalProblems(workingPaths)...)
+	// The advice for a blocked journal lists the disks that still work, which includes those that are being drained.
+	working := slices.Concat(pathsInState(descriptions, client.DiskOK), pathsInState(descriptions, client.DiskLeaving))
+	return append(findings, status.JournalProblems(working)...)
+}
+
+// diskProblems returns one finding for each kind of problem that affects at least one disk.
+//
+// descriptions[i] must describe status.Disks[i]. rebuilding has the paths of the disks whose data om is rebuilding.
+func diskProblems(status disks.Status, descriptions []*ompb.StoreDisk, rebuilding []string) []problems.Found {
+	reportLines := diskLinesByState(status, descriptions)
+	candidates := []problems.Found{
+		lostDisksProblem(status, descriptions, reportLines[client.DiskLost]),
+		{Kind: problems.DisksRebuilding, Items: rebuilding, Hosts: rebuilding}, // within one server, Hosts are disks
+		{Kind: problems.FoldersUnused, Items: reportLines[client.DiskUnused]},
+		{Kind: problems.DisksLeaving, Items: reportLines[client.DiskLeaving]},
+		// These disks are not named on the server's command line, so a restart might not find them.
+		{Kind: problems.DisksNotNamed, Items: status.HardToFind},
+	}
+	affectsNoDisk := func(candidate problems.Found) bool { return len(candidate.Items) == 0 }
+	return slices.DeleteFunc(candidates, affectsNoDisk)
+}
+
+// pathsInState returns the paths of the disks that are in the given state, such as client.DiskLost.
+func pathsInState(allDisks []*ompb.StoreDisk, state string) (paths []string) {
+	for _, disk := range allDisks {
+		if disk.State == state {
+			paths = append(paths, disk.Path)
+		}
+	}
+	return paths
 }
 
 // lostDisksProblem builds the report about lost disks, from a line of text for each. Its kind depends on whether the
 // store can survive that many losses.
 func lostDisksProblem(status disks.Status, allDisks []*ompb.StoreDisk, lostLines []string) problems.Found {
-	var lostPaths []string
-	for _, disk := range allDisks {
-		if disk.State == client.DiskLost {
-			lostPaths = append(lostPaths, disk.Path)
-		}
-	}
+	lostPaths := pathsInState(allDisks, client.DiskLost)
 
 	// Hosts says which parts of the store are affected. Within one server, those are disks rather than machines.
 	if len(lostLines) > status.ToleratedLosses {
 		return problems.Found{Kind: problems.TooManyDisksLost, Items: lostLines, Hosts: lostPaths}
 	}
 	extraAdvice := adviceForReadOnlyMirror(status) // "" unless one of only two disks has turned read-only
-	return problems.Found{Kind: problems.DisksLost, Items: lostLines, Hosts: lostPaths, Then: extraAdvice}
+	return problems.Found{Kind: problems.DisksLost, Items: lostLines, Hosts: lostPaths, AdviceAfter: extraAdvice}
 }
 
 // adviceForReadOnlyMirror tells the operator how to swap the bad disk when a store has two mirrored disks and one has
@@ -265,13 +285,16 @@ func adviceForReadOnlyMirror(status disks.Status) string {
 		`start the server. Keep the old disk until "ozone admin status --check" succeeds.`
 }
 
-// adviceForFullDisks returns "" unless all disks are full. An om that does not answer cannot report that itself.
-func (s *diskStore) adviceForFullDisks(now disks.Status) string {
-	working := slices.DeleteFunc(slices.Clone(now.Disks), func(d disks.Info) bool { return d.Trouble != nil })
-	hasSpace := func(d disks.Info) bool { return d.Free >= s.c.omReserve(d.Capacity) }
-	if len(working) > 0 && !slices.ContainsFunc(working, hasSpace) {
-		return "Free space on the disks, which are all full, but delete no files of the store. " +
-			"The metadata server then starts by itself."
+// adviceForFullDisks tells the operator how to get om running again if all working disks are too full for it.
+// Otherwise it returns "".
+func (s *diskStore) adviceForFullDisks(status disks.Status) string {
+	isUnusable := func(disk disks.Info) bool { return disk.Trouble != nil }
+	working := slices.DeleteFunc(slices.Clone(status.Disks), isUnusable)
+
+	hasSpaceForOM := func(disk disks.Info) bool { return disk.Free >= s.c.omReserve(disk.Capacity) }
+	if len(working) == 0 || slices.ContainsFunc(working, hasSpaceForOM) {
+		return "" // lack of space is not the problem
 	}
-	return ""
+	return "Free space on the disks, which are all full, but delete no files of the store. " +
+		"The metadata server then starts by itself."
 }

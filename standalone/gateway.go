@@ -43,7 +43,7 @@ func (c *Cluster) gatewayConfig(keyFolders ...string) (gateway.Config, error) {
 func (c *Cluster) localPeers() gateway.Peers {
 	return gateway.Peers{
 		Client: c.client, OMs: []ombackup.Source{c.om}, OMAddresses: []string{c.OMAddress()},
-		UseBackup: func(blocks client.Blocks) { c.nodes.backup.Store(&blocks) },
+		ConnectBackupInProcess: func(blocks client.Blocks) { c.nodes.backup.Store(&blocks) },
 	}
 }
 

@@ -40,10 +40,10 @@ type journalOM struct {
 	began    time.Time
 	restarts omRestarts
 
-	mu             sync.Mutex
-	address, pages string // "" while no om is ready
-	conns          map[net.Conn]bool
-	tables         tablesLocation
+	mu                     sync.Mutex
+	rpcAddress, webAddress string // "" while no om is ready
+	conns                  map[net.Conn]bool
+	tables                 tablesLocation
 }
 
 // startJournalOM starts om as a child process that is restarted whenever it exits, and waits until om is ready for the
@@ -87,10 +87,10 @@ const (
 	maxStartupFailures   = failuresUntilRebuild + 1 // rebuilt tables have not helped either
 )
 
-// keepRunning runs om, and restarts it whenever it exits, until ctx is done. If om keeps failing, chooseLocation has
-// its tables (its database) rebuilt from the journal, on another disk if possible.
+// keepRunning runs om, and restarts it whenever it exits, until ctx is done or restarting proves futile.
 //
-// started receives nil when om is ready for the first time, or an error if keepRunning gives up before that.
+// started receives the outcome of the startup: nil when om is ready for the first time, or the error with which
+// keepRunning gives up before that. It receives nothing if ctx ends first.
 func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
 	var hasBeenReady atomic.Bool
 	onReady := sync.OnceFunc(func() {
@@ -98,39 +98,47 @@ func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
 		started <- nil
 	})
 
-	var tables tablesLocation
+	err := p.runWithRestarts(ctx, onReady, hasBeenReady.Load)
+	if errors.Is(err, ErrMetadataRefused) { // this can also happen after the startup, so stop the whole server
+		err = errMetadataTooOld(err)
+		p.c.fail(err)
+		if ctx.Err() != nil {
+			return
+		}
+	}
+	if err != nil && !hasBeenReady.Load() {
+		started <- err
+	}
+}
+
+// runWithRestarts runs one om process after another, and calls onReady whenever one becomes ready. It returns nil when
+// ctx is done. It gives up with om's error if om refuses its metadata, or keeps failing without ever having been ready.
+func (p *journalOM) runWithRestarts(ctx context.Context, onReady func(), hasBeenReady func() bool) error {
+	var tables tablesLocation // of om's database, which chooseLocation moves after repeated failures
 	var failuresInARow int
-	var pause time.Duration
-	for ticks.Sleep(ctx, pause) {
+	for ctx.Err() == nil {
 		began := time.Now()
 		var err error
 		if tables, err = p.chooseLocation(ctx, tables, failuresInARow); err == nil {
 			err = p.run(ctx, tables, onReady) // returns when om has exited
 		}
-		isStartingUp := !hasBeenReady.Load()
-
-		if errors.Is(err, ErrMetadataRefused) { // no restart can help, so the whole server fails
-			fatal := errMetadataTooOld(err)
-			p.c.fail(fatal)
-			if ctx.Err() == nil && isStartingUp {
-				started <- fatal
-			}
-			return
+		if errors.Is(err, ErrMetadataRefused) {
+			return err
 		}
 		if ctx.Err() != nil {
-			return
+			break
 		}
 
-		if !isStartingUp && time.Since(began) > longestPause {
-			failuresInARow = 0 // om has run for a good while, so earlier failures no longer count
+		if hasBeenReady() && time.Since(began) > longestPause {
+			failuresInARow = 0 // om has worked for a good while, so earlier failures no longer count
 		}
 		failuresInARow = countOMFailure(failuresInARow, err)
-		if isStartingUp && failuresInARow >= maxStartupFailures {
-			started <- err
-			return
+		if !hasBeenReady() && failuresInARow >= maxStartupFailures {
+			return err
 		}
-		pause = p.reportExit(err, tables, failuresInARow)
+		p.logExitAndBackOff(ctx, err, tables, failuresInARow)
 	}
+	return nil
 }
 
 // countOMFailure returns the new number of consecutive failures after om has exited with exitErr.
@@ -145,14 +153,15 @@ func countOMFailure(earlierFailures int, exitErr error) int {
 	return failures
 }
 
-// reportExit logs why om has exited, and returns how long to wait before the restart.
-func (p *journalOM) reportExit(exitErr error, tables tablesLocation, failuresInARow int) (pause time.Duration) {
-	if errors.Is(exitErr, errDiskLeaves) { // not a fault: the operator is removing om's disk
+// logExitAndBackOff logs why om has exited. After a failure, it then sleeps until om may be restarted or ctx ends.
+func (p *journalOM) logExitAndBackOff(ctx context.Context, exitErr error, tables tablesLocation, failuresInARow int) {
+	if errors.Is(exitErr, errDiskLeaves) { // not a failure: the operator is removing om's disk
 		p.log.Info().Str("folder", tables.dir).Msg(exitErr.Error())
-		return 0
+		return
 	}
-	p.restarts.add(exitErr) // for "ozone admin status"
-	return pauseAfterFailure(p.log, exitErr, tables.dir, failuresInARow)
+	p.restarts.add(exitErr)                                                // for "ozone admin status"
+	pause := pauseAfterFailure(p.log, exitErr, tables.dir, failuresInARow) // also logs the failure
+	ticks.Sleep(ctx, pause)
 }
 
 // errMetadataTooOld adds advice for the operator to om's refusal to run with outdated metadata.
@@ -235,20 +244,25 @@ func (p *journalOM) connect(links []net.Conn, tables tablesLocation, onReady fun
 	}
 }
 
-// switchTo sends all further requests to the om at an address. It closes the connections to the previous
-// om, which may hang without closing them itself.
-func (p *journalOM) switchTo(address, pages string, tables tablesLocation) {
+// switchTo directs all further requests to the om process with the given addresses, whose database is at tables. Empty
+// addresses mean that no om is ready.
+func (p *journalOM) switchTo(rpcAddress, webAddress string, tables tablesLocation) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.address = address
-	p.pages = pages
+	p.rpcAddress = rpcAddress
+	p.webAddress = webAddress
 	p.tables = tables
-	p.answered.Store(int64(time.Since(p.began))) // the silence of the previous om does not count against this one
+	p.resetSilenceTimer() // the new om must not count as unresponsive because its predecessor was
+
+	// The previous om may hang without closing its connections, and the requests on them would go on waiting.
 	for conn := range p.conns {
 		_ = conn.Close()
 	}
 	clear(p.conns)
 }
+
+// resetSilenceTimer makes sinceLastAnswer count from now.
+func (p *journalOM) resetSilenceTimer() { p.answered.Store(int64(time.Since(p.began))) }
 
 var errStarting = errors.New(
 	"the metadata server is starting, and may have to build its database from the journal first")
@@ -256,7 +270,7 @@ var errStarting = errors.New(
 // dial connects to whichever om runs now, and remembers the connection so that switchTo can close it.
 func (p *journalOM) dial(ctx context.Context, _ string) (net.Conn, error) {
 	p.mu.Lock()
-	address := p.address
+	address := p.rpcAddress
 	p.mu.Unlock()
 	if address == "" {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errStarting}
@@ -281,7 +295,7 @@ func (p *journalOM) Submit(ctx context.Context, req *ompb.Request) (*ompb.Respon
 	switch req.Operation().GetKind() {
 	case ompb.Operation_READ:
 		// The server sends a read every few seconds, so the answers serve as om's heartbeat.
-		p.answered.Store(int64(time.Since(p.began)))
+		p.resetSilenceTimer()
 	case ompb.Operation_CHANGE:
 		// om has written to its disk, which tells watchDisk that the disk has not spun down.
 		p.changed.Store(true)
@@ -299,7 +313,7 @@ func (p *journalOM) whyDown() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch quiet := p.sinceLastAnswer(); {
-	case p.address == "":
+	case p.rpcAddress == "":
 		return errStarting
 	case quiet > silence:
 		return fmt.Errorf("the metadata server, whose database is in %s, "+
@@ -311,5 +325,5 @@ func (p *journalOM) whyDown() error {
 func (p *journalOM) pagesAddress() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.pages
+	return p.webAddress
 }

@@ -55,16 +55,15 @@ func (f *oneFolder) updateKeyCopies(inUse *sse.Keyring) {
 	}
 }
 
-// updateKeyCopy brings the spare copy of a key file up to date. If the operator has moved the key file out of the
-// folder, the copy is deleted too.
+// updateKeyCopy updates the spare copy of one of the store's three key files: the master keys, the secret key or the
+// admin key. If the operator has moved the file out of the folder, the copy is deleted too. om must be running already.
 func (f *oneFolder) updateKeyCopy(keyPath, sparePath string, masterKeysInUse *sse.Keyring) error {
 	// Losing a master key makes encrypted objects unreadable, so that copy is never blindly overwritten or deleted.
 	if filepath.Base(keyPath) == disks.SSEKey {
 		return f.updateMasterKeyCopy(keyPath, masterKeysInUse)
 	}
 
-	// The copies of the other two keys can simply follow the original: om would have refused a wrong secret key, and no
-	// data depends on the admin key.
+	// Here the old copy is expendable. No data depends on the admin key, and om has verified the secret key at startup.
 	if isMovedAway(keyPath) {
 		return os.RemoveAll(sparePath)
 	}
@@ -79,8 +78,8 @@ func (f *oneFolder) updateKeyCopy(keyPath, sparePath string, masterKeysInUse *ss
 	return atomicfile.ReplaceFile(sparePath, key, atomicfile.Sync)
 }
 
-// updateMasterKeyCopy updates the spare copy of the master keys from the file at path. If the operator has moved the
-// keys out of the folder, the copy is deleted instead, provided that all its keys are in use.
+// updateMasterKeyCopy updates the spare copy of the master key file at path. inUse has the keys that the gateway has
+// loaded.
 func (f *oneFolder) updateMasterKeyCopy(path string, inUse *sse.Keyring) error {
 	folder, err := os.OpenRoot(f.c.DataDir())
 	if err != nil {
@@ -88,6 +87,8 @@ func (f *oneFolder) updateMasterKeyCopy(path string, inUse *sse.Keyring) error {
 	}
 	defer folder.Close()
 	if isMovedAway(path) {
+		// The operator wants no keys beside the data, so the copy should go too. DropMasterKeyCopy keeps it if it has a
+		// key that inUse lacks, because it may then be the only way to decrypt some objects.
 		return disks.DropMasterKeyCopy(folder, inUse, f.c.opts.Log)
 	}
 	content, err := keyfile.Read(path)

@@ -8,8 +8,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/disks"
 )
 
-// isNeeded reports whether a former disk has data that om has not rebuilt yet.
-func isNeeded(f disks.Former, nodes []client.NodeInfo) bool {
+// hasDataToRebuild reports whether a former disk has data that om has not rebuilt yet.
+func hasDataToRebuild(f disks.Former, nodes []client.NodeInfo) bool {
 	return slices.ContainsFunc(nodes, func(n client.NodeInfo) bool {
 		isRebuilt := n.OpState == string(ompb.Decommissioned) || n.Replaced
 		return slices.Contains(f.Nodes, n.ID) && !isRebuilt
@@ -25,7 +25,7 @@ func showFormerDisksAsLeaving(rows []*ompb.StoreDisk, status disks.Status, nodes
 	const notRebuilt = "its data are not rebuilt yet; keep the disk"
 	var stillNeeded []disks.Former
 	for _, former := range status.Former {
-		if isNeeded(former, nodes) {
+		if hasDataToRebuild(former, nodes) {
 			stillNeeded = append(stillNeeded, former)
 		}
 	}

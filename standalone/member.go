@@ -49,17 +49,17 @@ type clusterMember struct {
 	dirsByPort []string // the directories of datanodes, in the order of their ports
 }
 
-// newClusterMember returns the layout for one machine of a cluster. It also completes c.opts with the data folders and
-// the default addresses that the cluster's topology gives this machine. It starts nothing.
+// newClusterMember prepares c to run as one machine of a cluster, but starts nothing. It completes c.opts with the data
+// folders and the default addresses that the cluster's topology gives this machine.
 func newClusterMember(c *Cluster) (_ *clusterMember, err error) {
+	machine := *c.opts.Machine
 	m := &clusterMember{
-		Machine:      *c.opts.Machine,
-		diskStore:    diskStore{c: c},
+		Machine:      machine,
 		userSettings: c.opts.Conf.Clone(), // a snapshot from before setDefaults adds to the settings
 	}
-	m.adapt = m.adaptDatanode // the hook through which diskStore configures each datanode for use in a cluster
+	m.diskStore = diskStore{c: c, adaptToCluster: m.adaptDatanode}
 
-	c.opts.DataDirs = m.Self.Folders
+	c.opts.DataDirs = machine.Self.Folders
 	const minFolders = 1
 	if c.opts, err = c.opts.completeForDisks(minFolders); err != nil {
 		return nil, err
@@ -70,46 +70,53 @@ func newClusterMember(c *Cluster) (_ *clusterMember, err error) {
 // startStore joins the cluster, or creates it if there is none yet. It starts this machine's om and datanodes, and
 // waits until the cluster works, however long that takes.
 func (m *clusterMember) startStore(ctx context.Context) error {
-	m.c.divideMemory(memory.Budget.OM)
+	m.c.divideMemory(memory.Budget.OM) // om is a child process, and gets its own share of the memory
 
 	// Compare what is on our disks with what the other machines have, to learn our role in the cluster.
 	onDisks, err := disks.Survey(ctx, m.diskOptions())
 	if err != nil {
 		return err
 	}
-	decision, err := m.meet(ctx, onDisks)
+	decision, err := m.exchangeGreetings(ctx, onDisks)
 	if err != nil {
 		return err
 	}
-	clusterExists := decision.Role != nil
-	if clusterExists && onDisks.RunsAlone != "" {
-		// One of our folders is a complete single-server store. Creating the cluster would have converted the folder,
-		// so the cluster must stem from a copy. Both may have changed since, and they cannot be merged.
-		return disks.ErrGrownApart(onDisks.RunsAlone, "the other machines")
-	}
-	m.role = decision.Role
-	if !clusterExists { // meet lets only one machine get here
-		if m.role, err = m.bootstrapCluster(ctx, onDisks); err != nil {
-			return err
-		}
+	if m.role, err = m.obtainRole(ctx, decision, onDisks); err != nil {
+		return err
 	}
 
 	if err := m.openDisks(ctx, onDisks, decision.Keys); err != nil {
 		return err
 	}
-	if err := m.connect(); err != nil {
+	if err := m.createClients(); err != nil {
 		return err
 	}
 	m.startServers()
 
-	// join may wait for a long time. Let local commands find the server meanwhile, so that an operator can run a
+	// The wait for the cluster may be long. Let local commands find the server meanwhile, so that an operator can run a
 	// recovery.
 	const noS3Endpoint = ""
 	withdrawAnnouncement := m.c.announce(m.AdminKey, noS3Endpoint)
 	isFirstJoin := onDisks.Role == nil
 	peersConfirmedHostName := decision.NameChecked
-	err = m.join(ctx, isFirstJoin, peersConfirmedHostName)
+	err = m.awaitCluster(ctx, isFirstJoin, peersConfirmedHostName)
 	return errors.Join(err, withdrawAnnouncement())
+}
+
+// obtainRole returns this machine's role in the cluster. If the machines have found that there is no cluster yet,
+// obtainRole creates it.
+func (m *clusterMember) obtainRole(ctx context.Context, decision machines.Decision,
+	onDisks disks.Findings) (*machines.Role, error) {
+	if mustCreateCluster := decision.Role == nil; mustCreateCluster { // only one machine gets this decision
+		return m.bootstrapCluster(ctx, onDisks)
+	}
+
+	// A folder that is still a complete single-server store cannot join an existing cluster. This happens if the
+	// cluster was created from a copy of that folder. Both may have taken writes since, which cannot be merged.
+	if singleServerFolder := onDisks.RunsAlone; singleServerFolder != "" {
+		return nil, disks.ErrGrownApart(singleServerFolder, "the other machines")
+	}
+	return decision.Role, nil
 }
 
 // startServers starts the om and the datanodes. None of them waits for the other machines.
@@ -187,8 +194,8 @@ func (m *clusterMember) openDisks(ctx context.Context, beforeOpen disks.Findings
 	return nil
 }
 
-// connect creates the clients through which this machine uses the cluster. They dial only when they are first needed.
-func (m *clusterMember) connect() (err error) {
+// createClients creates the clients through which this machine uses the cluster. They dial on first use.
+func (m *clusterMember) createClients() (err error) {
 	c := m.c
 	rpcOpts := rpc.ClientOptions{Key: m.AdminKey, Dial: c.opts.Host.Network.Dial}
 
@@ -206,7 +213,7 @@ func (m *clusterMember) connect() (err error) {
 	c.nodes.elsewhere = remoteDatanodes
 
 	// m.om supervises this machine's own om process, if it has one. c.om stands for all oms of the cluster together.
-	m.om = &memberOM{m: m, id: m.role.OMOn(m.Self.Host), log: c.log("om")}
+	m.om = &memberOM{machine: m, id: m.role.OMOn(m.Self.Host), log: c.log("om")}
 	c.om = m.metadataService()
 
 	// The client of the whole store, which builds on c.om and c.nodes.

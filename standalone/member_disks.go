@@ -77,21 +77,29 @@ func (m *clusterMember) reportDisks(ctx context.Context, nodes []client.NodeInfo
 			report.Problems = append(report.Problems, problems.MachineDecommissioned.Of(m.Self.Host))
 		}
 	} else {
-		localOM := omCondition{outsideTablesDir: m.om.displaced()}
-		descriptions := m.describeDisks(diskStatus, nodes)
-		rebuilding := rebuildingPaths(diskStatus, nodes)
-		for _, finding := range m.problems(diskStatus, descriptions, rebuilding, localOM) {
-			withHostName := m.onThisMachine(finding)
-			report.Problems = append(report.Problems, withHostName.Problem())
-		}
+		report.Problems = append(report.Problems, m.localDiskProblems(diskStatus, nodes)...)
 	}
 
 	_, _ = m.leader.Submit(ctx, ompb.New(report)) // after an error, the next call reports again
 }
 
-// onThisMachine adds the name of this machine to a problem of its disks.
-func (m *clusterMember) onThisMachine(found problems.Found) problems.Found {
-	found.First = "On the machine with the folder: " + found.First
+// localDiskProblems looks for the same disk problems as a single server does, and adds this machine's host name to
+// each, so that the problem makes sense in the status of the whole cluster.
+func (m *clusterMember) localDiskProblems(status disks.Status, nodes []client.NodeInfo) (list []*ompb.Problem) {
+	// It is also a disk problem if the local om cannot use the folder that the user has chosen for its database.
+	localOM := omCondition{outsideTablesDir: m.om.isOutsideTablesDir()}
+	descriptions := m.describeDisks(status, nodes)
+	rebuilding := rebuildingPaths(status, nodes)
+
+	for _, found := range m.problems(status, descriptions, rebuilding, localOM) {
+		list = append(list, m.withHostName(found).Problem())
+	}
+	return list
+}
+
+// withHostName adds the name of this machine to a problem of its disks.
+func (m *clusterMember) withHostName(found problems.Found) problems.Found {
+	found.AdviceBefore = "On the machine with the folder: " + found.AdviceBefore
 	found.Hosts = []string{m.Self.Host}
 	found.Items = slices.Clone(found.Items)
 	for i, item := range found.Items {
@@ -107,8 +115,9 @@ func (m *clusterMember) mayRetire(n client.NodeInfo) bool {
 	return m.wasRemoved(n) || isOfPredecessor
 }
 
-// isOfNamesake reports whether a datanode is in service under the name of this machine, but was never on its disks.
-func (m *clusterMember) isOfNamesake(n client.NodeInfo) bool {
+// isForeignWithOurHostName reports whether a datanode is in service under the host name of this machine, but was never
+// on its disks.
+func (m *clusterMember) isForeignWithOurHostName(n client.NodeInfo) bool {
 	_, runs := m.c.nodes.byID.Load(n.ID)
 	servesUnderOwnName := n.Host == m.Self.Host && n.OpState == string(ompb.InService)
 	if runs || !servesUnderOwnName {
@@ -125,7 +134,7 @@ func (m *clusterMember) owns(n client.NodeInfo) bool {
 // while it was cut off or suspended notices that here, and stops.
 func (m *clusterMember) keepsName(ctx context.Context, nodes []client.NodeInfo) bool {
 	// Ask the other machines only if there is a sign of a replacement: a foreign datanode with this host name.
-	if !slices.ContainsFunc(nodes, m.isOfNamesake) {
+	if !slices.ContainsFunc(nodes, m.isForeignWithOurHostName) {
 		return true
 	}
 	err := m.greeter.CheckName(ctx)
@@ -135,22 +144,25 @@ func (m *clusterMember) keepsName(ctx context.Context, nodes []client.NodeInfo) 
 	return err == nil
 }
 
-// reclaimDatanodes puts the datanodes of this machine back into service if a replacement has retired them. That happens
-// if the machine has run with other disks in the meantime, for example because its own were not mounted.
+// reclaimDatanodes puts this machine's datanodes back into service if they were decommissioned by mistake.
+//
+// Suppose that the machine once started without its disks mounted. It then created new datanodes under the same host
+// name, and decommissioned the original ones as dead. Now the disks are back, and their datanodes are needed again.
 func (m *clusterMember) reclaimDatanodes(ctx context.Context) error {
 	nodes, err := m.c.client.ListNodes(ctx)
 	if err != nil {
 		return err
 	}
-	// Only another datanode in service under this machine's name shows a replacement. Without one, an operator may have
-	// decommissioned the datanodes on purpose.
-	if !slices.ContainsFunc(nodes, m.isOfNamesake) {
+	// Such a start leaves its new datanodes behind in om's list. If there are none, change nothing: an operator may
+	// have decommissioned our datanodes on purpose.
+	if !slices.ContainsFunc(nodes, m.isForeignWithOurHostName) {
 		return nil
 	}
-	for _, n := range nodes {
-		isRetired := n.OpState == string(ompb.Decommissioning) || n.OpState == string(ompb.Decommissioned)
-		if m.owns(n) && isRetired {
-			err = errors.Join(err, m.c.client.SetNodeState(ctx, n.ID, string(ompb.InService), time.Time{}))
+
+	for _, node := range nodes {
+		isOutOfService := node.OpState == string(ompb.Decommissioning) || node.OpState == string(ompb.Decommissioned)
+		if m.owns(node) && isOutOfService {
+			err = errors.Join(err, m.c.client.SetNodeState(ctx, node.ID, string(ompb.InService), time.Time{}))
 		}
 	}
 	return err

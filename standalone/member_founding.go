@@ -93,10 +93,10 @@ func (m *clusterMember) bootstrapFromDisks(ctx context.Context, seed *Cluster,
 	return role, store.set.JoinCluster(ctx, role)
 }
 
-// configureSeedOnDisks sets up seed, a server that has not started yet, to run the existing store whose disks are at
-// allFolders. It returns the layout that it has given seed.
+// configureSeedOnDisks sets up seed to run the existing store whose disks are at allFolders, and returns that store,
+// not yet started. seed is the temporary single server from which a new cluster is created.
 func (m *clusterMember) configureSeedOnDisks(seed *Cluster, allFolders []string) (*severalDisks, error) {
-	// newSeveralDisks insists on a minimum number of folders, so it has to see all of them.
+	// DataDirs is read twice. First newSeveralDisks checks that there are enough disks, so it must see all folders.
 	seed.opts.DataDirs = allFolders
 	seed.opts.TablesDir = m.c.opts.TablesDir
 	store, err := newSeveralDisks(seed)
@@ -105,11 +105,10 @@ func (m *clusterMember) configureSeedOnDisks(seed *Cluster, allFolders []string)
 	}
 	seed.layout = store
 
-	// The start itself must get only the folders on the command line. The others came from "ozone admin disk add", and
-	// the store finds them because it has them marked as added. Passing them would clear that mark, and later starts
-	// would no longer look for them.
+	// Later, when the store starts, it takes DataDirs for the command line. So leave out the disks that came from
+	// "ozone admin disk add". The store finds those by itself, but stops doing so once a command line has named them.
 	isAddedDisk := func(dir string) bool { return !slices.Contains(m.folders(), dir) }
-	seed.opts.DataDirs = slices.DeleteFunc(seed.opts.DataDirs, isAddedDisk)
+	seed.opts.DataDirs = slices.DeleteFunc(slices.Clone(seed.opts.DataDirs), isAddedDisk)
 	return store, nil
 }
 

@@ -14,11 +14,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/standalone/machines"
 )
 
-// meet finds out whether this machine joins an existing cluster or creates a new one.
+// exchangeGreetings finds out whether this machine joins an existing cluster or creates a new one.
 //
 // The machines exchange greetings, in which each describes its settings and what is on its disks. Every machine decides
-// for itself from the greetings that it receives. meet blocks until enough machines have answered.
-func (m *clusterMember) meet(ctx context.Context, onDisks disks.Findings) (machines.Decision, error) {
+// for itself from the greetings that it receives. The call blocks until enough machines have answered.
+func (m *clusterMember) exchangeGreetings(ctx context.Context, onDisks disks.Findings) (machines.Decision, error) {
 	listener, err := m.c.opts.Host.Network.Listen(m.Self.Listener(machines.GreetingPort))
 	if err != nil {
 		return machines.Decision{}, err
@@ -54,7 +54,7 @@ func (m *clusterMember) publishGreeting(onDisks disks.Findings, keyFiles map[str
 
 		HTTPS:       m.userSettings.String("mini.s3g.tls.cert.file") != "",
 		Credentials: m.hashRootCredentials(),
-		MasterKeys:  m.masterKeys(onDisks.SSEKey),
+		MasterKeys:  m.masterKeyFingerprints(onDisks.SSEKey),
 	}
 	if len(onDisks.WithData) > 0 {
 		greeting.Data = onDisks.WithData[0] // one used folder is enough to show that the machine is not empty
@@ -75,14 +75,16 @@ func (m *clusterMember) hashRootCredentials() string {
 	return hex.EncodeToString(hash.Sum(nil))
 }
 
-// masterKeys returns the fingerprints of the configured keys, or else of those in the text of the store's key file. It
-// returns nil for unusable keys, with which the gateway does not start.
-func (m *clusterMember) masterKeys(text []byte) []string {
+// masterKeyFingerprints identifies the master keys that this machine's gateway will use. Keys in the settings take
+// precedence over keyFileContent, which comes from the disks.
+//
+// Invalid keys give nil rather than an error, because the gateway reports them when it starts.
+func (m *clusterMember) masterKeyFingerprints(keyFileContent []byte) []string {
 	if m.c.sseKeyConfigured() {
 		keys, _ := s3g.ClusterKeysFromConf(m.userSettings)
 		return keys.Fingerprints()
 	}
-	keys, _ := sse.ParseKeyring(text)
+	keys, _ := sse.ParseKeyring(keyFileContent)
 	return keys.Fingerprints()
 }
 

@@ -31,9 +31,9 @@ func InCluster(cfg om.Config) om.Config {
 // memberOM keeps the om of a machine in a cluster running, in a process of its own. Its metadata is
 // never copied between disks: on another disk, the om begins with an empty directory and rejoins its group.
 type memberOM struct {
-	m   *clusterMember
-	id  string // "" if this machine has no om
-	log zerolog.Logger
+	machine *clusterMember
+	id      string // "" if this machine has no om
+	log     zerolog.Logger
 
 	userFolder *metadataFolder
 	disk       atomic.Pointer[disks.Disk] // with the om's directory
@@ -50,29 +50,27 @@ func omDir(d *disks.Disk) string { return filepath.Join(d.Path, "om") }
 // order to move to another disk restarts at once. After a failure, the restart is delayed.
 func (p *memberOM) keepRunning(ctx context.Context) {
 	// The user may have chosen a folder for the metadata, which chooseDisk considers. Its disk may be mounted late.
-	p.userFolder = p.m.c.metadataFolder(p.m.set)
-	p.m.c.awaitMetadataFolder(ctx)
+	p.userFolder = p.machine.c.metadataFolder(p.machine.set)
+	p.machine.c.awaitMetadataFolder(ctx)
 
-	var moveTo *disks.Disk // set if the last om was stopped in order to move to this disk
-	var pause time.Duration
-	consecutiveFailures := 0
-	for ticks.Sleep(ctx, pause) {
+	var moveTo *disks.Disk // set if the last om was stopped in order to move; chooseDisk then returns this disk
+	failuresInARow := 0
+	for ctx.Err() == nil {
 		began := time.Now()
 		err := errNoDisk
 		if disk := p.chooseDisk(ctx, moveTo); disk != nil {
 			moveTo, err = p.run(ctx, disk)
 		}
+		if wasStoppedOnPurpose := moveTo != nil || ctx.Err() != nil; wasStoppedOnPurpose {
+			failuresInARow = 0
+			continue
+		}
 
-		isMoving := moveTo != nil
-		hasRunLong := time.Since(began) > longestPause
-		if isMoving || hasRunLong {
-			consecutiveFailures = 0
-			pause = 0
+		if time.Since(began) > longestPause {
+			failuresInARow = 0 // the om has run for a good while, so earlier failures no longer count
 		}
-		if !isMoving && ctx.Err() == nil {
-			consecutiveFailures++
-			pause = pauseAfterFailure(p.log, err, p.folder(), consecutiveFailures)
-		}
+		failuresInARow++
+		ticks.Sleep(ctx, pauseAfterFailure(p.log, err, p.folder(), failuresInARow))
 	}
 }
 
@@ -96,7 +94,7 @@ func (p *memberOM) run(ctx context.Context, disk *disks.Disk) (moveTo *disks.Dis
 	// On a single machine, om sends its log entries to this process over sockets. An om in a cluster writes its raft
 	// log itself, and needs no such sockets.
 	const socketCount = 0
-	process, err := p.m.c.launchOM(ctx, settings, socketCount)
+	process, err := p.machine.c.launchOM(ctx, settings, socketCount)
 	if err != nil {
 		return nil, err
 	}
@@ -107,96 +105,115 @@ func (p *memberOM) run(ctx context.Context, disk *disks.Disk) (moveTo *disks.Dis
 
 	// The om may have exited because of its disk. A failed check takes the disk out of use, so the restart avoids it.
 	if ctx.Err() == nil {
-		_ = checkDisk(ctx, p.m.set, disk)
+		_ = checkDisk(ctx, p.machine.set, disk)
 	}
 	return moveTo, err
 }
 
 // settings returns the settings of this machine's om, with its directory on the given disk.
 func (p *memberOM) settings(disk *disks.Disk) (*conf.Config, error) {
-	// Every data disk has the key files, but a separate folder that the user has chosen for the metadata does not.
-	keyDisk := disk
-	if p.isUserChosenFolder(disk) {
-		if keyDisk = p.m.set.MostFreeSpace(""); keyDisk == nil {
-			return nil, errNoDisk
-		}
+	keyDisk := p.diskWithKeyFiles(disk)
+	if keyDisk == nil {
+		return nil, errNoDisk
 	}
 
-	c := p.m.c
-	defaults := p.m.role.Settings(p.m.Topology)
+	cluster := p.machine.c
+	defaults := p.machine.role.Settings(p.machine.Topology) // the ids and addresses of all oms
 	defaults["ozone.om.db.dirs"] = omDir(disk)
 	defaults["ozone.om.s3.secret.key.file"] = filepath.Join(keyDisk.Path, disks.SecretKey)
-	defaults["mini.om.encoding.default"] = c.scheme()
+	defaults["mini.om.encoding.default"] = cluster.scheme()
 	defaults["mini.log.level"] = "error" // om need not repeat this server's warnings about the settings
-	settings, err := c.settings(keyDisk.Path, defaults)
+	settings, err := cluster.settings(keyDisk.Path, defaults)
 	if err != nil {
 		return nil, err
 	}
 
 	// The id is not among the defaults, because a setting of the user would then override it.
-	err = settings.Set("ozone.om.node.id", p.id, "local")
+	const source = "local" // where messages say that the value has come from
+	err = settings.Set("ozone.om.node.id", p.id, source)
 	return settings, err
+}
+
+// diskWithKeyFiles returns the disk from which an om that runs on omDisk should read the key files, or nil if no disk
+// works. Every data disk has these files, but a separate folder that the user has chosen for the metadata does not.
+func (p *memberOM) diskWithKeyFiles(omDisk *disks.Disk) *disks.Disk {
+	if !p.isUserChosenFolder(omDisk) {
+		return omDisk
+	}
+	const avoidNoDisk = ""
+	return p.machine.set.MostFreeSpace(avoidNoDisk) // any working data disk will do
 }
 
 // isUserChosenFolder reports whether disk stands for the folder that the user has chosen for the metadata
 // (Options.TablesDir), rather than for a data disk.
 func (p *memberOM) isUserChosenFolder(disk *disks.Disk) bool { return disk == p.userFolder.disk }
 
-// watch runs beside the om, and returns when the om must leave its current disk: with an error if that disk has failed,
-// or with the disk on which to restart the om. When ctx ends, both results are nil. Meanwhile, watch deletes outdated
-// metadata from the other disks.
-//
-// A move copies nothing: the om restarts in an empty directory, and fetches the metadata from the other oms. So a move
-// begins, and metadata is deleted, only while all three oms are up to date. Only one om moves at a time.
+// watch runs beside a newly started om, and returns when the om must leave its current disk: with an error if that disk
+// has failed, or with the disk on which to restart the om. When ctx ends, both results are nil. Meanwhile, watch
+// deletes outdated metadata from the other disks.
 func (p *memberOM) watch(ctx context.Context, current *disks.Disk) (restartOn *disks.Disk, _ error) {
-	var usableAtLastCleanup []*disks.Disk
-	startedAt := time.Now()
+	run := &omRun{disk: current, startedAt: time.Now()}
 	for range ticks.Every(ctx, watchInterval) {
 		if err := current.Ended(); err != nil {
 			return nil, fmt.Errorf("the disk of the metadata is lost: %w", err)
 		}
-
-		target := p.desiredDisk(ctx, current)
-		usable := p.usable(ctx)
-		needsMove := target != current
-		needsCleanup := !slices.Equal(usableAtLastCleanup, usable) // a disk that appears may have old metadata
-		if !needsMove && !needsCleanup {
-			continue
-		}
-
-		if !p.m.allOMsKeepUp(ctx) {
-			// Moves and deletions must wait. But the om that lags may be this one, and a return to newer metadata on
-			// another disk loses nothing.
-			if fallback := p.fallbackDisk(ctx, current, startedAt); fallback != nil {
-				return fallback, nil
-			}
-			continue
-		}
-
-		if err := p.deleteOutdatedMetadata(ctx, current, usable); err != nil && ctx.Err() == nil {
-			p.log.Warn().Err(err).Msg("could not delete outdated metadata")
-		}
-		usableAtLastCleanup = usable
-
-		if needsMove && p.mayMoveNow(ctx, target) {
-			return target, nil
+		if moveTo := p.cleanUpAndPlanMove(ctx, run); moveTo != nil {
+			return moveTo, nil
 		}
 	}
 	return nil, nil
 }
 
-// fallbackDisk returns a disk with newer metadata than the om's current disk, once the om has had joinWait to catch up
-// with the other oms. Otherwise it returns nil.
+// omRun is what memberOM.watch remembers about one om process.
+type omRun struct {
+	disk         *disks.Disk
+	startedAt    time.Time
+	cleanedDisks []*disks.Disk // the disks that were usable when outdated metadata was last deleted
+}
+
+// cleanUpAndPlanMove deletes outdated metadata from this machine's disks, and returns the disk to which the om should
+// move now, or nil if it should stay.
 //
-// Such a disk exists in two cases: it was mounted only after the om had started elsewhere, or the om has moved from it
-// to an empty directory, and has found no raft leader from which to fetch the metadata.
-func (p *memberOM) fallbackDisk(ctx context.Context, current *disks.Disk, omStartedAt time.Time) *disks.Disk {
-	newest := p.diskWithNewestMetadata(ctx)
-	isNewestElsewhere := newest != nil && newest != current
-	if isNewestElsewhere && time.Since(omStartedAt) > joinWait {
-		return newest
+// A move copies nothing: the om restarts in an empty directory, and fetches the metadata from the other oms. So moves
+// and deletions both give up a copy of the metadata, and must wait until all three oms are up to date.
+func (p *memberOM) cleanUpAndPlanMove(ctx context.Context, run *omRun) (moveTo *disks.Disk) {
+	desired := p.desiredDisk(ctx, run.disk)
+	usable := p.usable(ctx)
+	needsMove := desired != run.disk
+	needsCleanup := !slices.Equal(run.cleanedDisks, usable) // a disk that appears may have old metadata
+	if !needsMove && !needsCleanup {
+		return nil
+	}
+
+	if !p.machine.allOMsKeepUp(ctx) {
+		// Our own om may be the one that lags, stuck in an empty directory. If so, send it back to its previous disk.
+		return p.fallbackDisk(ctx, run.disk, run.startedAt)
+	}
+
+	if err := p.deleteOutdatedMetadata(ctx, run.disk, usable); err != nil && ctx.Err() == nil {
+		p.log.Warn().Err(err).Msg("could not delete outdated metadata")
+	}
+	run.cleanedDisks = usable
+
+	if needsMove && p.mayMoveNow(ctx, desired) {
+		return desired
 	}
 	return nil
+}
+
+// fallbackDisk returns the disk to which a lagging om should go back, or nil if it should stay on currentDisk.
+//
+// An om may start without its newest metadata, after a move or because a disk was mounted late. It normally catches up
+// from the raft leader. But if there is no leader, its only way forward is the metadata on its previous disk.
+func (p *memberOM) fallbackDisk(ctx context.Context, currentDisk *disks.Disk, omStartedAt time.Time) *disks.Disk {
+	newest := p.diskWithNewestMetadata(ctx)
+	if newest == nil || newest == currentDisk {
+		return nil
+	}
+	if mayStillCatchUp := time.Since(omStartedAt) <= joinWait; mayStillCatchUp {
+		return nil
+	}
+	return newest
 }
 
 // mayMoveNow reports whether the om may begin its move to the target disk. The target must be free of metadata, and it
@@ -211,14 +228,14 @@ func (p *memberOM) mayMoveNow(ctx context.Context, target *disks.Disk) bool {
 func (p *memberOM) hasTurn(now time.Time) bool {
 	const turn = 3 * watchInterval
 	elapsed := time.Duration(now.UnixNano())
-	whoseTurn := p.m.role.OMs[int(elapsed/turn)%machines.OMs]
+	whoseTurn := p.machine.role.OMs[int(elapsed/turn)%machines.OMs]
 	isFirstHalf := elapsed%turn < turn/2
 	return whoseTurn.ID == p.id && isFirstHalf
 }
 
 // usable returns the disks on which the om can have its directory.
 func (p *memberOM) usable(ctx context.Context) []*disks.Disk {
-	list := p.m.set.InUse()
+	list := p.machine.set.InUse()
 	if preferred := p.userFolder.usable(ctx); preferred != nil {
 		list = append(list, preferred)
 	}
@@ -227,7 +244,7 @@ func (p *memberOM) usable(ctx context.Context) []*disks.Disk {
 
 // diskForNewDirectory returns the best disk for an empty directory, if possible not the one at the path avoid, or nil.
 func (p *memberOM) diskForNewDirectory(ctx context.Context, avoid string) *disks.Disk {
-	return cmp.Or(p.userFolder.usable(ctx), p.m.set.MostFreeSpace(avoid))
+	return cmp.Or(p.userFolder.usable(ctx), p.machine.set.MostFreeSpace(avoid))
 }
 
 // desiredDisk returns the disk on which the om should run. That is its current disk, unless there is a reason to move:
@@ -261,7 +278,7 @@ func (p *memberOM) diskWithNewestMetadata(ctx context.Context) (last *disks.Disk
 // does not answer.
 func (p *memberOM) joinedAt(ctx context.Context, d *disks.Disk) time.Time {
 	var at time.Time
-	err := p.m.set.Do(ctx, d, func() error {
+	err := p.machine.set.Do(ctx, d, func() error {
 		at = raftnode.JoinedAt(omDir(d))
 		return nil
 	})
@@ -271,13 +288,15 @@ func (p *memberOM) joinedAt(ctx context.Context, d *disks.Disk) time.Time {
 	return at
 }
 
-// deleteOutdatedMetadata deletes from all given disks the metadata that this machine no longer needs: the journal from
-// its time as a single server, and the directories that its om used before it moved to the current disk.
-func (p *memberOM) deleteOutdatedMetadata(ctx context.Context, current *disks.Disk, all []*disks.Disk) error {
-	set := p.m.set
-	var identity raftnode.Identity // tells this om's earlier directories from foreign ones
-	err := set.Do(ctx, current, func() error {
-		identity = raftnode.NotedIdentity(omDir(current))
+// deleteOutdatedMetadata deletes from allDisks the metadata that this machine no longer needs: the journal from its
+// time as a single server, and the directories that its om used before it moved to activeDisk.
+func (p *memberOM) deleteOutdatedMetadata(ctx context.Context, activeDisk *disks.Disk, allDisks []*disks.Disk) error {
+	diskSet := p.machine.set
+
+	// Each om directory records the cluster to which it belongs. Read ours, so that foreign directories can be spared.
+	var ourIdentity raftnode.Identity
+	err := diskSet.Do(ctx, activeDisk, func() error { // Do gives up on a disk that hangs
+		ourIdentity = raftnode.ReadIdentity(omDir(activeDisk))
 		return nil
 	})
 	if err != nil {
@@ -285,28 +304,31 @@ func (p *memberOM) deleteOutdatedMetadata(ctx context.Context, current *disks.Di
 	}
 
 	var errs []error
-	for _, disk := range all {
-		if !p.isUserChosenFolder(disk) { // only data disks had a journal
-			errs = append(errs, set.EraseJournal(ctx, disk))
+	for _, disk := range allDisks {
+		// allDisks may include a separate folder that the user has chosen for om's database. It never had a journal.
+		if !p.isUserChosenFolder(disk) {
+			errs = append(errs, diskSet.EraseJournal(ctx, disk))
 		}
-		discard := func() error { return discardEarlierOMDir(disk, current, identity) }
-		errs = append(errs, set.Do(ctx, disk, discard))
+		discard := func() error { return discardEarlierOMDir(disk, activeDisk, ourIdentity) }
+		errs = append(errs, diskSet.Do(ctx, disk, discard))
 	}
 	return errors.Join(errs...)
 }
 
-// discardEarlierOMDir deletes the metadata on disk if it was left behind by the om that now runs on the disk current,
-// with the given identity. Metadata of another cluster, or from before a disaster recovery, has a different identity
-// and is kept.
-func discardEarlierOMDir(disk, current *disks.Disk, identity raftnode.Identity) error {
-	if disk.Path == current.Path {
+// discardEarlierOMDir deletes the metadata that our om has left behind on diskToClean. The om now runs on activeDisk,
+// which is never touched.
+func discardEarlierOMDir(diskToClean, activeDisk *disks.Disk, ourIdentity raftnode.Identity) error {
+	if diskToClean.Path == activeDisk.Path {
 		return nil
 	}
-	hasSameIdentity := identity.Cluster != "" && raftnode.NotedIdentity(omDir(disk)) == identity
-	if !hasSameIdentity {
-		return nil
+	if ourIdentity.Cluster == "" {
+		return nil // our identity is unknown, so nothing can be shown to be ours
 	}
-	return raftnode.DiscardState(omDir(disk))
+	dir := omDir(diskToClean)
+	if raftnode.ReadIdentity(dir) != ourIdentity {
+		return nil // keep metadata of another cluster, or from before a disaster recovery
+	}
+	return raftnode.DiscardState(dir)
 }
 
 // vacate asks the om to leave the disk at a path, and reports whether the om is elsewhere.
@@ -327,9 +349,9 @@ func (p *memberOM) folder() string {
 	return ""
 }
 
-// displaced reports whether the om works outside the folder that the user has chosen with Options.TablesDir.
-func (p *memberOM) displaced() bool {
-	wanted := p.m.c.opts.TablesDir
+// isOutsideTablesDir reports whether the om works outside the folder that the user has chosen with Options.TablesDir.
+func (p *memberOM) isOutsideTablesDir() bool {
+	wanted := p.machine.c.opts.TablesDir
 	isElsewhere := p.folder() != "" && p.folder() != wanted
 	return wanted != "" && isElsewhere
 }
@@ -338,5 +360,5 @@ func (p *memberOM) pagesAddress() string {
 	if p.id == "" {
 		return ""
 	}
-	return p.m.c.opts.Conf.Dial("ozone.om.http-address")
+	return p.machine.c.opts.Conf.Dial("ozone.om.http-address")
 }

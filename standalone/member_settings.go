@@ -12,17 +12,16 @@ import (
 // setDefaults derives the default addresses and host names of this machine's servers from the command line.
 func (m *clusterMember) setDefaults() error {
 	c := m.c
-	// Other machines connect only to fixed ports. So the listeners on arbitrary ports, whose address anyPortAddress
-	// builds from c.ip, stay on the loopback interface.
-	c.ip = "127.0.0.1"
+	c.ip = "127.0.0.1" // for anyPortAddress: other machines never connect to a randomly chosen port
 	if err := m.checkAddressSettings(); err != nil {
 		return err
 	}
 
-	const s3Port = 0 // like the port constants of package machines, an offset from the port on the command line
+	// The command line gives the port of S3. Listener takes an offset from that port, such as machines.BackupPort.
+	const s3PortOffset = 0
 	return c.opts.Conf.SetDefaults(map[string]string{
 		"ozone.om.http-address":           m.Self.Listener(machines.OMPagesPort),
-		"ozone.s3g.http-address":          m.Self.Listener(s3Port),
+		"ozone.s3g.http-address":          m.Self.Listener(s3PortOffset),
 		"ozone.s3g.webadmin.http-address": c.anyPortAddress(),
 		"mini.backup.address":             m.Self.Listener(machines.BackupPort),
 		"hdds.datanode.hostname":          m.Self.Host,

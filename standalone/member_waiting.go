@@ -23,12 +23,12 @@ const (
 	completeWait = 20 * time.Second
 )
 
-// join runs the steps of the startup that depend on the other machines, and retries each until it succeeds. It returns
-// when this machine may start its gateway. The machine's om and datanodes are already running.
+// awaitCluster runs the steps of the startup that depend on the other machines, and retries each until it succeeds. It
+// returns when this machine may start its gateway. The machine's om and datanodes are already running.
 //
 // isNew says that the machine joins the cluster for the first time. nameChecked says that other machines have already
 // confirmed that they reach this one under its host name.
-func (m *clusterMember) join(ctx context.Context, isNew, nameChecked bool) error {
+func (m *clusterMember) awaitCluster(ctx context.Context, isNew, nameChecked bool) error {
 	if err := m.startManagingDisks(ctx, nameChecked); err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (m *clusterMember) join(ctx context.Context, isNew, nameChecked bool) error
 	}
 	// The gateway must agree with the other machines on the root password, the master keys and HTTPS. This wait holds
 	// up only the gateway: om and the datanodes go on working for the cluster.
-	if err := m.await(ctx, m.checkMayServe); err != nil {
+	if err := m.retryUntilOK(ctx, m.checkMayServe); err != nil {
 		return err
 	}
 
@@ -46,40 +46,40 @@ func (m *clusterMember) join(ctx context.Context, isNew, nameChecked bool) error
 	}
 	// If the cluster has grown out of a store on one disk, the buckets of that store have a single replica. Every start
 	// looks for such buckets, because the machine that created the cluster may have been killed before this step.
-	return m.await(ctx, m.c.replicateOldBuckets)
+	return m.retryUntilOK(ctx, m.c.replicateOldBuckets)
 }
 
 // startManagingDisks takes charge of the datanodes that om lists under this machine's host name, and begins to watch
 // the disks. Unless nameChecked is set, it first makes sure that no other machine has taken over that name.
 func (m *clusterMember) startManagingDisks(ctx context.Context, nameChecked bool) error {
 	if !nameChecked {
-		if err := m.await(ctx, m.checkNameInCluster); err != nil {
+		if err := m.retryUntilOK(ctx, m.checkNameInCluster); err != nil {
 			return err
 		}
 	}
-	// A temporary replacement of this machine may have taken its datanodes out of service.
-	if err := m.await(ctx, m.reclaimDatanodes); err != nil {
+	// If this host has run with other disks in the meantime, our datanodes were decommissioned as dead. Undo that.
+	if err := m.retryUntilOK(ctx, m.reclaimDatanodes); err != nil {
 		return err
 	}
 
 	// In each round of the watch, every machine lists all datanodes of the cluster. So larger clusters look less often.
 	interval := watchInterval * time.Duration(1+len(m.Topology)/5)
-	m.watchDisks(m, interval)
-	m.started.Store(true) // "ozone admin disk" is answered from now on
+	m.diskStore.watchDisks(m, interval) // m supplies the callbacks that are specific to a cluster
+	m.started.Store(true)               // "ozone admin disk" is answered from now on
 	return nil
 }
 
 // awaitRedundancy waits until a second om has the metadata. A machine that is new to the cluster then gives the
 // remaining oms and machines a limited time to come up.
 func (m *clusterMember) awaitRedundancy(ctx context.Context, isNew bool) error {
-	if err := m.await(ctx, m.checkMetadataCopied); err != nil {
+	if err := m.retryUntilOK(ctx, m.checkMetadataCopied); err != nil {
 		return err
 	}
 	if isNew {
 		limited, cancel := context.WithTimeout(ctx, completeWait)
 		defer cancel()
 		// A timeout is no error: the cluster can work without some machines, and its status names them.
-		_ = m.await(limited, m.checkAllMachinesUp)
+		_ = m.retryUntilOK(limited, m.checkAllMachinesUp)
 	}
 	return nil
 }
@@ -119,8 +119,9 @@ func (m *clusterMember) checkNameInCluster(ctx context.Context) error {
 	return m.greeter.CheckName(ctx)
 }
 
-// await repeats a step until it succeeds, the machine must stop or ctx ends, and logs its error from time to time.
-func (m *clusterMember) await(ctx context.Context, step func(context.Context) error) error {
+// retryUntilOK repeats a step until it succeeds, and logs its error from time to time. It gives up only if ctx ends, or
+// if another machine has taken over this machine's host name.
+func (m *clusterMember) retryUntilOK(ctx context.Context, step func(context.Context) error) error {
 	began := time.Now()
 	nextNotice := began.Add(askTimeout)
 	for {
@@ -140,16 +141,26 @@ func (m *clusterMember) await(ctx context.Context, step func(context.Context) er
 	}
 }
 
-// checkMetadataCopied returns an error while the founder is the only voter, because changes would be on one disk. After
-// a recovery, the operator has chosen to go on with one om.
+// checkMetadataCopied returns an error until the raft leader confirms that a second om has the metadata.
+//
+// A new cluster begins with a single om, and the other two become raft voters only when they have caught up. Until
+// then, an acknowledged write would be on just one disk.
 func (m *clusterMember) checkMetadataCopied(ctx context.Context) error {
 	for _, om := range m.askOMs(ctx) {
-		hasEnoughVoters := voters(om) > 1 || om.Recovery != 0
-		if om.Leader == om.Id && hasEnoughVoters {
+		if isLeader := om.Leader == om.Id; !isLeader {
+			continue
+		}
+		if voters(om) > 1 {
+			return nil
+		}
+		// As an exception, one om is enough after a disaster recovery: the operator has chosen to go on with it.
+		if wasRecovered := om.Recovery != 0; wasRecovered {
 			return nil
 		}
 	}
-	return fmt.Errorf("the metadata is not yet copied to %s or %s", m.role.OMs[1].Host, m.role.OMs[2].Host)
+
+	laterOMs := m.role.OMs[1:] // the first om is the one with which the cluster began
+	return fmt.Errorf("the metadata is not yet copied to %s or %s", laterOMs[0].Host, laterOMs[1].Host)
 }
 
 // checkAllMachinesUp returns an error unless all oms keep up, and the disks of all machines have reported.

@@ -20,7 +20,8 @@ func (c *Cluster) metadataFolder(set *disks.Set) *metadataFolder {
 	return &metadataFolder{set: set, fstab: c.opts.Host.Fstab, disk: disks.Folder(c.opts.TablesDir)}
 }
 
-// usable returns the folder's disk, or nil if there is none or it cannot be used now.
+// usable returns the folder as a disk for om, or nil if the user has chosen no folder or it cannot be used now. Before
+// the first use, it creates the folder and tests that it is writable.
 func (f *metadataFolder) usable(ctx context.Context) *disks.Disk {
 	if f.disk.Path == "" || f.disk.Trouble() != nil {
 		return nil
@@ -28,11 +29,16 @@ func (f *metadataFolder) usable(ctx context.Context) *disks.Disk {
 	if f.isReady {
 		return f.disk
 	}
-	if !f.isMounted(ctx) { // the folder must not be created below the mount point
+
+	// If we created the folder before its disk is mounted, it would land on the file system underneath.
+	if !f.isMounted(ctx) {
 		return nil
 	}
 	create := func() error { return atomicfile.MkdirAll(f.disk.Path, 0o750) }
-	if f.set.Do(ctx, f.disk, create) != nil || checkDisk(ctx, f.set, f.disk) != nil {
+	if err := f.set.Do(ctx, f.disk, create); err != nil { // Do gives up on a disk that hangs
+		return nil
+	}
+	if err := checkDisk(ctx, f.set, f.disk); err != nil {
 		return nil
 	}
 	f.isReady = true

@@ -52,7 +52,7 @@ func (c *Cluster) metricsOfOM(address string, adminKey []byte) ([]*dto.MetricFam
 func (p *journalOM) metrics(adminKey []byte) prometheus.GathererFunc {
 	return func() ([]*dto.MetricFamily, error) {
 		p.mu.Lock()
-		address := p.address
+		address := p.rpcAddress
 		p.mu.Unlock()
 		return p.c.metricsOfOM(address, adminKey)
 	}

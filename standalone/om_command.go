@@ -111,55 +111,72 @@ func connOf(fd int) (net.Conn, error) {
 	return net.FileConn(f)
 }
 
-// RunOM is the main function of the process that OMCommand starts, and returns its exit code. The process exits when
-// its standard input is closed, not on a signal, because the server needs om until the last request is answered.
+// RunOM is the main function of om's child process, which OMCommand starts. It returns the exit code.
 func RunOM(environ []string, out, errout io.Writer) int {
+	// The parent process needs om until it has answered its last request. So om stops when the parent closes our
+	// standard input, and not on a signal.
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	go func() { // ends with this process
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		stop()
 	}()
+
+	var opener childOMOpener
 	program := om.Program()
-	dir := ""
-	var openErr error
 	program.MemoryShare = memory.Budget.OM
-	program.Open = func(_ context.Context, c *conf.Config, traces trace.TracerProvider,
-		log zerolog.Logger) (daemon.Service, error) {
-		cfg, err := Host{}.OMConfig(c)
-		if err != nil {
-			return nil, err
-		}
-		cfg.Traces = traces
-		dir = cfg.Dir
-		// The process starts at the level "error", so that it does not repeat the server's warnings about settings.
-		// From here on, warnings such as those about damaged replicas must reach the server's log.
-		log = log.Level(min(log.GetLevel(), zerolog.WarnLevel))
-		links, err := inheritedLinks(cfg)
-		if err != nil {
-			return nil, err
-		}
-		server, err := OpenOM(cfg, links, log)
-		openErr = err
-		return server, err
-	}
-	code := program.Run(ctx, nil, environ, out, errout)
-	// A special exit code tells the server that om refuses its metadata, so that a restart would not help.
-	if ctx.Err() == nil && raftnode.Refused(dir, openErr) {
+	program.Open = opener.open
+	code := program.Run(ctx, nil /* args */, environ, out, errout)
+
+	// If om refuses to use its metadata, a special exit code tells the parent that a restart would not help.
+	hasExitedByItself := ctx.Err() == nil
+	if hasExitedByItself && raftnode.Refused(opener.metadataDir, opener.openErr) {
 		return exitRefused
 	}
 	return code
 }
 
-// inheritedLinks returns the sockets to the journal. An om with peers inherits none, and must not touch those file
-// descriptors, which may be in use for something else.
+// childOMOpener opens om in the child process, and remembers what RunOM needs in order to choose the exit code.
+type childOMOpener struct {
+	metadataDir string
+	openErr     error
+}
+
+// open starts om in the child process. It records om's directory and the outcome in o, for the choice of the exit code.
+func (o *childOMOpener) open(_ context.Context, settings *conf.Config, traces trace.TracerProvider,
+	log zerolog.Logger) (daemon.Service, error) {
+	cfg, err := Host{}.OMConfig(settings)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Traces = traces
+	o.metadataDir = cfg.Dir
+
+	// So far this process has logged only errors, so as not to repeat the parent's warnings about the settings. From
+	// here on, warnings such as those about damaged replicas must get through.
+	log = log.Level(min(log.GetLevel(), zerolog.WarnLevel))
+
+	socketsToParent, err := inheritedLinks(cfg)
+	if err != nil {
+		return nil, err
+	}
+	server, err := OpenOM(cfg, socketsToParent, log)
+	o.openErr = err
+	return server, err
+}
+
+// inheritedLinks returns the links of this om process: the sockets that it has inherited from its parent. In a store on
+// several disks, om sends its log entries over them, and the parent writes the entries to the disks.
 func inheritedLinks(cfg om.Config) (links []net.Conn, _ error) {
-	if len(cfg.Peers) > 1 {
+	// An om in a cluster writes its own log, and inherits no sockets. The descriptors may be in use for something else.
+	if isInCluster := len(cfg.Peers) > 1; isInCluster {
 		return nil, nil
 	}
+
 	for i := range journalLinks {
-		conn, err := connOf(firstLink + i)
-		if err != nil {
+		fd := firstLink + i
+		conn, err := connOf(fd)
+		if err != nil { // fd is not a socket, so somebody has probably run this internal command by hand
 			return nil, fmt.Errorf("only a store on several disks starts this command: %w", err)
 		}
 		links = append(links, conn)

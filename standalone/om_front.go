@@ -26,26 +26,38 @@ func (c *Cluster) serve(listener net.Listener, key []byte, register func(*rpc.Se
 	c.onClose(server.Close)
 }
 
-// Submit answers the requests about disks, refuses changes that would not be safe, and passes the rest on to om.
+// Submit is the entry point for requests to om, which runs in a child process. It handles the requests that concern
+// the disks, which only this process knows, and forwards the rest.
 func (s *severalDisks) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	switch op := req.Op.(type) {
 	case *ompb.Request_GetStatus:
 		return s.status(ctx, req)
 	case *ompb.Request_ChangeDisks:
 		return &ompb.Response{}, s.changeDisks(ctx, op.ChangeDisks)
-	case *ompb.Request_GetBackup: // bypass the client's retries, because an export can outlast their timeout
+	case *ompb.Request_GetBackup:
+		// An export can outlast the timeout of the retrying client, so use the plain connection to the only om.
 		return s.om.client.OMs()[0].Submit(ctx, req)
-	case *ompb.Request_GetGroup: // clients ask this first, and must reach the status even while om is down
-		if s.om.whyDown() != nil {
-			return &ompb.Response{Result: &ompb.Response_Group{Group: &ompb.GroupInfo{ClusterId: s.set.Cluster()}}}, nil
+	case *ompb.Request_GetGroup:
+		if isOMUp := s.om.whyDown() == nil; isOMUp {
+			return s.forwardIfSafe(ctx, req)
 		}
+		// Every client begins with this request. Answer for om, so that "ozone admin status" works while om is down.
+		group := &ompb.GroupInfo{ClusterId: s.set.Cluster()}
+		return &ompb.Response{Result: &ompb.Response_Group{Group: group}}, nil
+	default:
+		return s.forwardIfSafe(ctx, req)
 	}
+}
+
+// forwardIfSafe passes a request on to om, unless the disks could not protect the resulting metadata.
+func (s *severalDisks) forwardIfSafe(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
 	// Refuse an erasure coding scheme with which the objects would survive more disk losses than their metadata.
 	if scheme, ok := ompb.ParseScheme(chosenScheme(req)); ok {
 		if err := s.set.CheckScheme(scheme); err != nil {
 			return nil, err
 		}
 	}
+	// Refuse writes while too many disks are lost or full to keep enough copies of om's log, the journal.
 	if err := s.checkJournalAccepts(req.Operation()); err != nil {
 		return nil, err
 	}

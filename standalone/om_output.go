@@ -62,12 +62,16 @@ func (o *omOutput) forwardText(text string, level zerolog.Level) {
 	o.log.WithLevel(level).Msg(text)
 }
 
-// forwardEntry logs an entry that was parsed from jsonLine, and remembers it as the possible reason for an exit of om.
+// forwardEntry copies an entry of om's log, parsed from jsonLine, to the server's log. It also updates o.last, the text
+// that the server will quote if om exits.
 func (o *omOutput) forwardEntry(entry omLogEntry, jsonLine string) {
-	if entry.Message != "ended" { // om's final message is redundant, because the server logs the exit itself
+	// om logs "ended" along with its fatal error. The server will quote that error, so do not log it twice.
+	if entry.Message != "ended" {
 		withFieldsOf(jsonLine, o.log.WithLevel(entry.forwardedLevel())).Msg(entry.Message)
 	}
-	if entry.Level != zerolog.LevelWarnValue { // a warning does not explain an exit
+
+	// om normally logs only errors and warnings. A warning must not displace the error that explains an exit.
+	if entry.Level != zerolog.LevelWarnValue {
 		o.last = cmp.Or(entry.Error, entry.Message)
 	}
 }

@@ -41,27 +41,36 @@ var (
 // previous is the location of the last attempt, or zero at the server's startup. failures counts the attempts that have
 // failed in a row. If no disk works, the result is previous, with errNoDisk.
 func (p *journalOM) chooseLocation(ctx context.Context, previous tablesLocation, failures int) (tablesLocation, error) {
-	isRestart := previous.disk != nil
-	if isRestart {
-		if failures == 1 && p.diskWorks(ctx, previous.disk) { // a single failure does not justify a rebuild
-			return previous, nil
-		}
-		p.dropOldTables(previous) // a failed rebuild may have left a folder behind
+	if previous.disk == nil {
+		return p.chooseLocationAtStartup(ctx, failures)
+	}
+	if failures == 1 && p.diskWorks(ctx, previous.disk) { // a single failure does not justify a rebuild
+		return previous, nil
 	}
 
-	dataDisks := p.set.InUse()
-	userFolder := p.userChosenFolder(ctx, failures) // if not nil, it is used instead of the data disks
-	if !isRestart {
-		candidates := dataDisks
-		if userFolder != nil {
-			candidates = []*disks.Disk{userFolder}
-		}
-		if tables, found := p.findTablesOfLastRun(ctx, candidates); found {
-			return tables, nil
-		}
+	p.dropOldTables(previous) // a failed rebuild may have left a folder behind
+	return p.chooseLocationForRebuild(p.userChosenFolder(ctx, failures), previous)
+}
+
+// chooseLocationAtStartup returns the location of om's tables from the server's last run, or else a location in which
+// to rebuild them. failures counts the failed attempts to start om.
+func (p *journalOM) chooseLocationAtStartup(ctx context.Context, failures int) (tablesLocation, error) {
+	candidates := p.set.InUse()
+	userFolder := p.userChosenFolder(ctx, failures)
+	if userFolder != nil { // the user wants the tables there, even if that takes a rebuild
+		candidates = []*disks.Disk{userFolder}
+	}
+	if tables, found := p.findTablesOfLastRun(ctx, candidates); found {
+		return tables, nil
 	}
 
-	// The tables have to be rebuilt.
+	var noPrevious tablesLocation
+	return p.chooseLocationForRebuild(userFolder, noPrevious)
+}
+
+// chooseLocationForRebuild returns a new, empty location for om's tables: in userFolder unless that is nil, and else on
+// the emptiest data disk. If no disk works, it returns the previous location with errNoDisk.
+func (p *journalOM) chooseLocationForRebuild(userFolder *disks.Disk, previous tablesLocation) (tablesLocation, error) {
 	if userFolder != nil {
 		return newTablesLocation(userFolder), nil
 	}
@@ -151,6 +160,9 @@ func (p *journalOM) watchDisk(ctx context.Context, tables tablesLocation) error 
 			p.dropOldTables(tables)
 		}
 
+		if p.takeVacateRequest(tables.disk) { // the operator is removing the disk
+			return errDiskLeaves
+		}
 		if err := p.checkTablesMayStay(ctx, tables); err != nil {
 			return err
 		}
@@ -158,24 +170,27 @@ func (p *journalOM) watchDisk(ctx context.Context, tables tablesLocation) error 
 	return nil
 }
 
-// checkTablesMayStay returns an error if om's tables must leave their disk, because the disk is being removed, has
-// failed, hangs or is full.
+// checkTablesMayStay returns an error if om's tables must leave their disk, because the disk has failed, hangs or is
+// full. It is called every few seconds, and accesses the disk for at most one purpose in each call.
 func (p *journalOM) checkTablesMayStay(ctx context.Context, tables tablesLocation) error {
-	if diskToVacate := p.leaving.Swap(nil); diskToVacate == tables.disk {
-		return errDiskLeaves
-	}
-
-	knownFailure := tables.disk.Ended()
+	whyOutOfUse := tables.disk.Ended() // nil unless the store has already given up on the disk
 	needsTestWrite := p.needsTestWrite(tables.disk)
 	switch {
-	case knownFailure != nil:
-		return wrapTablesDiskError(ctx, knownFailure)
-	case needsTestWrite: // the free space is left to a later call
-		return wrapTablesDiskError(ctx, checkDisk(ctx, p.set, tables.disk))
+	case whyOutOfUse != nil:
+		return wrapTablesDiskError(ctx, whyOutOfUse)
+	case needsTestWrite:
+		testErr := checkDisk(ctx, p.set, tables.disk)
+		return wrapTablesDiskError(ctx, testErr) // nil if the test has passed
 	case p.shouldMoveForSpace(ctx, tables):
 		return errTablesFull
 	}
 	return nil
+}
+
+// takeVacateRequest reports whether vacate has asked om to leave currentDisk. It clears the request, so that the
+// request causes only one restart. A request for another disk is cleared too, because om has left that disk already.
+func (p *journalOM) takeVacateRequest(currentDisk *disks.Disk) bool {
+	return p.leaving.Swap(nil) == currentDisk
 }
 
 // needsTestWrite reports whether there is a reason to test the disk with om's tables. The disk is not tested all the
@@ -211,7 +226,7 @@ func (p *journalOM) vacate(path string) bool {
 		p.leaving.Store(p.tables.disk) // watchDisk sees the request, and has om restarted elsewhere
 		return false
 	}
-	isReady := p.address != "" // om has an address only while it accepts requests
+	isReady := p.rpcAddress != "" // om has an address only while it accepts requests
 	return isReady
 }
 
@@ -320,11 +335,11 @@ func deleteTablesIfUnused(dir string) {
 	_ = errors.Join(os.RemoveAll(dir), lock.Release()) // the deletion is retried when om next starts
 }
 
-// displaced reports whether the tables are outside the folder that the user chose with Options.TablesDir.
-func (p *journalOM) displaced() bool {
+// isOutsideTablesDir reports whether the tables are outside the folder that the user chose with Options.TablesDir.
+func (p *journalOM) isOutsideTablesDir() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	wanted := p.c.opts.TablesDir
-	runsElsewhere := p.address != "" && p.tables.disk.Path != wanted
+	runsElsewhere := p.rpcAddress != "" && p.tables.disk.Path != wanted
 	return wanted != "" && runsElsewhere
 }

@@ -55,7 +55,9 @@ func (c *Cluster) replicateVolume(ctx context.Context, volume string) error {
 // single replica. A bucket has two settings for redundancy: Replication is the number of replicas of new data, and
 // Scheme is the erasure coding to which om converts the data later.
 func (c *Cluster) replicateBucket(ctx context.Context, bucket client.Bucket) error {
-	isUsersChoice := bucket.Scheme == client.SchemeNone // without a choice, the scheme would be ""
+	// When a user asks for a number of replicas, the command also sets the scheme to "none". A bucket that got its
+	// single replica by default does not have that value.
+	isUsersChoice := bucket.Scheme == client.SchemeNone
 	if bucket.Replication != client.One || isUsersChoice {
 		return nil
 	}

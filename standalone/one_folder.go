@@ -31,7 +31,7 @@ type oneFolder struct {
 	ending  chan struct{}  // closed before om closes
 	watches sync.WaitGroup // goroutines that wait for the failure of a server
 
-	files map[string]bool // see lookForFiles
+	files map[string]bool // see refreshFileList
 }
 
 // newOneFolder checks the options of a store in one folder, and sets its defaults.
@@ -47,26 +47,26 @@ func newOneFolder(c *Cluster) (_ *oneFolder, err error) {
 	return &oneFolder{c: c, ending: make(chan struct{})}, c.setLocalDefaults(mostCopies)
 }
 
+// startStore locks and checks the store's folder, and starts om and the datanodes in this process. It returns when
+// objects can be written.
 func (f *oneFolder) startStore(ctx context.Context) error {
 	c := f.c
 	c.divideMemory(omInProcess)
+
 	if err := f.lockFolder(ctx); err != nil {
 		return err
 	}
-	if err := f.lookForFiles(); err != nil { // lockFolder has looked too, but before it had the lock
+	if err := f.checkSafeToStart(); err != nil {
 		return err
 	}
-	err := cmp.Or(disks.CheckNotInCluster(c.DataDir()), f.checkAlone(), f.checkHasMetadata(),
-		f.checkRestoredMetadata(), c.checkSSEKey(f.has))
-	if err != nil {
-		return err
-	}
+	// If the folder was copied from another store, mark it, so that it leaves the original's backup and replicas alone.
 	if err := disks.IdentifyFolder(ctx, c.DataDir()); err != nil {
 		return err
 	}
 	if err := f.recoverKeyFiles(); err != nil {
 		return err
 	}
+
 	if err := f.startOM(); err != nil {
 		return err
 	}
@@ -75,6 +75,22 @@ func (f *oneFolder) startStore(ctx context.Context) error {
 	}
 	f.openClient()
 	return c.awaitDatanodeHeartbeats(ctx)
+}
+
+// checkSafeToStart returns an error if the folder is only a part of a larger store, or lacks metadata or keys that its
+// objects need. The caller has just locked the folder.
+func (f *oneFolder) checkSafeToStart() error {
+	// The checks rely on a cached list of the folder's files, which may have changed before we got the lock.
+	if err := f.refreshFileList(); err != nil {
+		return err
+	}
+	return cmp.Or(
+		disks.CheckNotInCluster(f.c.DataDir()),
+		f.checkNotOneOfSeveralDisks(),
+		f.checkHasMetadata(),
+		f.checkRestoredMetadata(),
+		f.c.checkSSEKey(f.hasFile),
+	)
 }
 
 // startGateway starts the S3 gateway, and takes precautions against the loss of the store's key files.
@@ -113,28 +129,30 @@ func (f *oneFolder) watchSecretKey() {
 func (f *oneFolder) folders() []string        { return []string{f.c.DataDir()} }
 func (f *oneFolder) drainTime() time.Duration { return 0 }
 
-// lockFolder creates the folder if necessary, and locks it.
+// lockFolder creates the store's folder if necessary, and locks it until the store is closed. An ephemeral store gets a
+// temporary folder, which is deleted at the close.
 func (f *oneFolder) lockFolder(ctx context.Context) error {
 	var err error
 	if f.c.opts.Ephemeral {
 		err = f.makeTemporary()
 	} else {
-		err = f.checkRightFolder(ctx)
+		err = f.checkNotEmptyByMistake(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	if err := dataformat.CheckDir(f.c.DataDir()); err != nil {
+	if err := dataformat.CheckDir(f.c.DataDir()); err != nil { // refuses data in a format that this build cannot read
 		return err
 	}
-	lock, err := dirlock.Acquire(f.c.DataDir())
+
+	lock, err := dirlock.Acquire(f.c.DataDir()) // creates a missing folder
 	if err != nil {
 		return err
 	}
 	lock.Watch(dirlock.End) // ends the process if the lock file is replaced
-	f.c.locks = append(f.c.locks, lock.Release)
+	f.c.folderCleanups = append(f.c.folderCleanups, lock.Release)
 	if f.c.opts.Ephemeral {
-		f.c.locks = append(f.c.locks, func() error { return os.RemoveAll(f.c.opts.DataDir) })
+		f.c.folderCleanups = append(f.c.folderCleanups, func() error { return os.RemoveAll(f.c.opts.DataDir) })
 	}
 	return nil
 }
@@ -151,30 +169,35 @@ func (f *oneFolder) makeTemporary() error {
 	return err
 }
 
-// checkRightFolder returns an error if the folder has no trace of a store, and either its file system is configured but
-// not mounted, or a store is nearby.
-func (f *oneFolder) checkRightFolder(ctx context.Context) error {
-	if err := f.lookForFiles(); err != nil {
+// checkNotEmptyByMistake guards against creating a new, empty store when the operator meant to start an
+// existing one.
+func (f *oneFolder) checkNotEmptyByMistake(ctx context.Context) error {
+	if err := f.refreshFileList(); err != nil {
 		return err
 	}
-	if slices.ContainsFunc([]string{disks.NewFile, disks.ListFile, "om", datanodeName(1)}, f.has) {
+	signsOfStore := []string{disks.MultiDiskMarker, "om", datanodeName(1)}
+	wantsNewStore := f.hasFile(disks.NewFile)
+	if wantsNewStore || slices.ContainsFunc(signsOfStore, f.hasFile) {
 		return nil
 	}
+
+	// The folder may look empty only because its disk is not mounted.
 	if err := disks.CheckMounted(f.c.DataDir(), f.c.opts.Host.Fstab); err != nil {
 		return ozerr.New(ozerr.Unavailable, "%s has no data, and %v. Mount it, then start again. "+
 			"To use the folder as it is, create an empty file %q in it", f.c.DataDir(), err, disks.NewFile)
 	}
+	// The path is probably wrong if a parent or a subfolder has a store, or if the last start used other folders.
 	return disks.CheckNoneNearby(ctx, f.c.DataDir(), f.c.opts.FormerFolders)
 }
 
-// checkAlone returns an error if the folder belongs to a store on several disks.
-func (f *oneFolder) checkAlone() error {
-	if !f.has(disks.ListFile) {
+// checkNotOneOfSeveralDisks returns an error if the folder belongs to a store on several disks.
+func (f *oneFolder) checkNotOneOfSeveralDisks() error {
+	if !f.hasFile(disks.MultiDiskMarker) {
 		return nil
 	}
 	if disks.HasOnlyBegunToGrow(f.c.DataDir()) {
 		return ozerr.New(ozerr.InvalidRequest, "a start of %s with further disks has not finished. Repeat that start, "+
-			"or delete the file %[1]s/%s to go on with this folder alone", f.c.DataDir(), disks.ListFile)
+			"or delete the file %[1]s/%s to go on with this folder alone", f.c.DataDir(), disks.MultiDiskMarker)
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s belongs to a store on several disks; "+
 		"name the folders of all of them, also of those that are lost", f.c.DataDir())
@@ -187,7 +210,7 @@ func (f *oneFolder) checkHasMetadata() error {
 	// The error is ignored here, because the datanode reports an unreadable id when it starts.
 	clusterID, _ := datanode.ClusterOf(filepath.Join(dir, datanodeName(1)))
 	hasData := clusterID != "" // the datanode has been part of a store
-	if !hasData || f.has("om") {
+	if !hasData || f.hasFile("om") {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s has objects, but their metadata in %[1]s/om is missing. Nothing was "+
@@ -197,38 +220,33 @@ func (f *oneFolder) checkHasMetadata() error {
 
 // checkRestoredMetadata returns an error if the operator has just restored om's metadata from an old backup, although
 // the datanode keeps a newer backup. If the store started, the datanode would overwrite that newer backup.
-//
-// Only the first start after a restore is checked. Each restore gives the metadata a higher recovery id, and the
-// datanode records that id once it has run with the metadata.
 func (f *oneFolder) checkRestoredMetadata() error {
 	metadataDir := filepath.Join(f.c.DataDir(), "om")
 	datanodeDir := filepath.Join(f.c.DataDir(), datanodeName(1))
-	recoveryID := lastRecoveryID(metadataDir)
-	if recoveryID <= datanode.RecoveryOf(datanodeDir) {
-		return nil // nothing was restored since the datanode last ran
-	}
-
-	// The datanode may have lost its record. A backup with the same id also proves that it has run since the restore.
-	_, newestBackup, _, err := ombackup.Find(filepath.Join(datanodeDir, "om-backup"))
-	if err == nil && newestBackup.Recovery == recoveryID {
+	if !isFirstStartAfterRestore(metadataDir, datanodeDir) {
 		return nil
 	}
 	return disks.CheckNoNewerBackup(f.folders(), metadataDir)
 }
 
-// lastRecoveryID returns the id of the last recovery or restore of the metadata in dir, or 0 if there was none.
-func lastRecoveryID(dir string) uint64 {
-	// OriginLacks reads the id, and also compares the metadata with a given state. The comparison is not needed here.
-	const anyRecovery = 0
-	const anyIndex = 0
-	id, _ := raftnode.OriginLacks(dir, anyRecovery, anyIndex)
-	return id
+// isFirstStartAfterRestore reports whether om's metadata was restored from a backup since the datanode last ran. Each
+// restore gives the metadata a higher recovery id, and a running datanode records the id that it sees.
+func isFirstStartAfterRestore(metadataDir, datanodeDir string) bool {
+	currentID := raftnode.LastRecoveryID(metadataDir)
+	if seenID := datanode.RecoveryOf(datanodeDir); seenID >= currentID {
+		return false
+	}
+
+	// The datanode's record may have been lost. But a running datanode also takes backups, which carry the id too.
+	_, newestBackup, _, err := ombackup.Find(filepath.Join(datanodeDir, "om-backup"))
+	hasBackedUpSinceRestore := err == nil && newestBackup.Recovery == currentID
+	return !hasBackedUpSinceRestore
 }
 
-// lookForFiles records which of the files that decide about the start are in the folder.
-func (f *oneFolder) lookForFiles() (err error) {
+// refreshFileList records which of the files that decide about the start are in the folder.
+func (f *oneFolder) refreshFileList() (err error) {
 	f.files = map[string]bool{}
-	names := []string{disks.NewFile, disks.ListFile, disks.SSEKey, disks.SSEKeyNeeded, "om", datanodeName(1)}
+	names := []string{disks.NewFile, disks.MultiDiskMarker, disks.SSEKey, disks.SSEKeyNeeded, "om", datanodeName(1)}
 	for _, name := range names {
 		if f.files[name], err = presence.Exists(filepath.Join(f.c.DataDir(), name)); err != nil {
 			return err
@@ -237,12 +255,12 @@ func (f *oneFolder) lookForFiles() (err error) {
 	return nil
 }
 
-// has reports whether lookForFiles has found a file.
-func (f *oneFolder) has(name string) bool { return f.files[name] }
+// hasFile reports whether refreshFileList has found a file.
+func (f *oneFolder) hasFile(name string) bool { return f.files[name] }
 
 // markSSEKeyNeeded records that a store with one folder has cluster keys for SSE-S3.
 func (f *oneFolder) markSSEKeyNeeded() {
-	if !f.has(disks.SSEKeyNeeded) { // if the disk is full, the next start tries again
+	if !f.hasFile(disks.SSEKeyNeeded) { // if the disk is full, the next start tries again
 		_, _ = atomicfile.CreateFile(filepath.Join(f.c.DataDir(), disks.SSEKeyNeeded), nil)
 	}
 }

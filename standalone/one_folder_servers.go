@@ -94,11 +94,16 @@ func (f *oneFolder) startDatanodes() error {
 	return nil
 }
 
+// openClient creates the client through which the gateway uses om and the datanodes, which all run in this process.
 func (f *oneFolder) openClient() {
 	cfg := client.DefaultConfig()
+	// Requests to om are function calls, and need no protection against being delivered twice.
 	cfg.LocalOM = true
+	// om and the gateway stop together, so a restarted om need not wait for the old gateway's leases to expire.
 	cfg.OwnsOM = true
+	// Requests do not time out while om's disk is slow but making progress.
 	cfg.OMProgress = f.om.SlowProgress
+
 	f.c.openClient(cfg)
 	f.c.onClose(f.c.client.Close)
 }

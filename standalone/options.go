@@ -91,10 +91,7 @@ func (o Options) completeForOneFolder() (Options, error) {
 // minFolders is 1 for a machine of a cluster, and disks.MinDisks for a store on several disks.
 func (o Options) completeForDisks(minFolders int) (_ Options, err error) {
 	if count := len(o.DataDirs); count < minFolders || count > disks.MaxDisks {
-		// The message lists all that the command line accepts. That includes a store in one folder, which uses DataDir
-		// and does not get here.
-		return o, ozerr.New(ozerr.InvalidArgument, "%d folders: name one, or %d to %d on different disks",
-			count, disks.MinDisks, disks.MaxDisks)
+		return o, errFolderCount(count)
 	}
 
 	o.DataDirs = slices.Clone(o.DataDirs)
@@ -107,4 +104,10 @@ func (o Options) completeForDisks(minFolders int) (_ Options, err error) {
 		o.TablesDir, err = filepath.Abs(o.TablesDir)
 	}
 	return o, err
+}
+
+// errFolderCount rejects a command line with count folders, and tells the user which numbers of folders are valid.
+func errFolderCount(count int) error {
+	return ozerr.New(ozerr.InvalidArgument, "%d folders: name one, or %d to %d on different disks",
+		count, disks.MinDisks, disks.MaxDisks)
 }

@@ -20,15 +20,13 @@ import (
 func (s *diskStore) serveReads(ctx context.Context, disk *disks.Disk, d *datanode.Server) {
 	// The first probe is brief, so that the datanode of a hanging disk stops soon. Later probes wait longer, so that
 	// one slow answer does not end the reads.
-	const brief = false
-	const patient = true
-	if ctx.Err() != nil || !s.set.ReadOnly(ctx, disk, brief) {
+	if ctx.Err() != nil || !s.set.IsReadOnly(ctx, disk) {
 		return
 	}
 	d.StopWriting(disk.Ended())
 	s.c.opts.Log.Warn().Str("folder", disk.Path).Msg("the disk is read-only; its data are still read")
 	for ticks.Sleep(ctx, watchInterval) {
-		if !s.set.ReadOnly(ctx, disk, patient) {
+		if !s.set.IsStillReadOnly(ctx, disk) {
 			return
 		}
 	}

@@ -53,10 +53,9 @@ func (m *clusterMember) checkPasswordNotReplaced(ctx context.Context) error {
 		return nil
 	}
 
-	// An old password is accepted unless the other machines outvote this one. They do not if most running machines have
-	// the old password too, or if any still serves S3 with it. The change is then unfinished or a typing error, which
-	// "ozone admin status" reports.
-	if !m.greeter.HasOutvotedCredentials(ctx) {
+	// The change may still be under way, or be a typing error on one machine; "ozone admin status" reports both. It is
+	// final once at least half of the running machines have another password, and none serves S3 with ours.
+	if isChangeFinal := m.greeter.HasOutvotedCredentials(ctx); !isChangeFinal {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidRequest, "the other machines have replaced the root password of %s: set the same "+

@@ -22,8 +22,8 @@ import (
 // severalDisks is the layout of a store on 2 to 60 disks of one machine.
 type severalDisks struct {
 	diskStore
-	om    *journalOM
-	watch *problems.Watch
+	om           *journalOM
+	problemWatch *problems.Watch
 }
 
 // newSeveralDisks returns the layout of a store on several disks of one machine. It validates c.opts, and completes
@@ -36,8 +36,8 @@ func newSeveralDisks(c *Cluster) (_ *severalDisks, err error) {
 
 	keepConfig := func(*datanode.Config) {} // only a cluster has to adapt the configuration of its datanodes
 	s := &severalDisks{
-		diskStore: diskStore{c: c, adapt: keepConfig},
-		watch:     problems.NewWatch(c.opts.Log),
+		diskStore:    diskStore{c: c, adaptToCluster: keepConfig},
+		problemWatch: problems.NewWatch(c.opts.Log),
 	}
 	const maxReplication = 3 // the factor is either 1 or 3; on only two disks, om treats 3 as a mirror
 	return s, c.setLocalDefaults(maxReplication)
@@ -59,15 +59,21 @@ func (s *severalDisks) startStore(ctx context.Context) error {
 	if err := s.startFirstDatanodes(ctx); err != nil {
 		return err
 	}
+	// If the store had only one folder until this start, its buckets still have to be made redundant.
 	if err := s.finishGrowthFromOneFolder(ctx); err != nil {
 		return err
 	}
 
-	var owner diskOwner = s // the disk watch calls back for the decisions that differ in a cluster
-	s.watchDisks(owner, watchInterval)
-	c.background(s.renewDamagedJournal)
-	c.background(func(ctx context.Context) { s.watch.Run(ctx, s.statusOrOutage) })
+	s.startBackgroundTasks()
 	return nil
+}
+
+// startBackgroundTasks starts the tasks that look after the store until it closes.
+func (s *severalDisks) startBackgroundTasks() {
+	s.diskStore.watchDisks(s, watchInterval) // starts and stops datanodes as disks come and go
+	s.c.background(s.renewDamagedJournal)
+	logProblems := func(ctx context.Context) { s.problemWatch.Run(ctx, s.statusOrOutage) }
+	s.c.background(logProblems)
 }
 
 // finishGrowthFromOneFolder completes the conversion of a store that had a single folder before this start. The old
@@ -96,7 +102,7 @@ func (s *severalDisks) startGateway() error {
 
 	// This process counts om's restarts and tracks the store's problems. The gateway exports both as metrics of om.
 	problemMetrics := prometheus.NewRegistry()
-	problemMetrics.MustRegister(s.watch)
+	problemMetrics.MustRegister(s.problemWatch)
 	cfg.Metrics = append(cfg.Metrics,
 		withServerLabel("om", s.om.restarts.metrics()), withServerLabel("om", problemMetrics))
 
@@ -110,26 +116,32 @@ func (s *severalDisks) drainTime() time.Duration { return 0 }
 // openDisks opens the disks with om's journal on them, starts their background maintenance, and sets space aside for
 // the metadata.
 func (s *severalDisks) openDisks(ctx context.Context) error {
-	c := s.c
 	opts := s.diskOptions()
-	// The journal must survive as many disk losses as the objects. The schemes "auto" and "none" do not parse, which
-	// leaves the parity at 0, for the default.
-	scheme, _ := client.ParseScheme(c.scheme())
+	// The journal must survive as many disk losses as the erasure-coded objects. The schemes "auto" and "none" do not
+	// parse, which leaves the parity at 0, for the default.
+	scheme, _ := client.ParseScheme(s.c.scheme())
 	opts.Parity = scheme.Parity
-	opts.Keys = c.completeKeys
-	if err := s.openSet(ctx, opts); err != nil {
+	opts.Keys = s.c.completeKeys // a callback that generates the key files which the disks do not have yet
+
+	if err := s.openSet(ctx, opts); err != nil { // stores the opened disks in s.set
 		return err
 	}
-	c.background(s.set.Run)
+	s.c.background(s.set.Run)
+	return s.reserveSpaceForMetadata(ctx)
+}
 
+// reserveSpaceForMetadata raises the number of bytes that the datanodes leave free on each disk. om may need that space
+// to rebuild its database from the journal, and to add a new snapshot of the database to the journal.
+func (s *severalDisks) reserveSpaceForMetadata(ctx context.Context) error {
 	journalBytes, err := s.set.JournalBytes(ctx)
 	if err != nil {
 		return err
 	}
-	// The datanodes must leave enough space to rebuild om's tables, and to add a new snapshot of them to the journal.
-	tablesBytes := 3 * journalBytes
-	snapshotBytes := journalBytes
-	s.reserve += tablesBytes + snapshotBytes
+
+	// Neither size is known in advance. These are rough allowances, in proportion to the journal.
+	databaseAllowance := 3 * journalBytes
+	snapshotAllowance := journalBytes
+	s.reserve += databaseAllowance + snapshotAllowance
 	return nil
 }
 
@@ -149,20 +161,28 @@ func (s *severalDisks) startOM(ctx context.Context) error {
 		return errors.Join(err, listener.Close())
 	}
 
-	// The gateway and the datanodes use om through c.om. Their requests pass through s.Submit, like those of commands.
-	// Only heartbeats go directly to the child process.
-	c.om = metadata{
-		Submitter:  s,
-		heartbeats: datanode.OMsOf(s.om.client),
-		address:    listener.Addr().String(),
-		pages:      s.om.pagesAddress,
-		metrics:    withServerLabel("om", s.om.metrics(adminKey)),
-	}
-	s.leader = s.om.client // for the disk management, which is shared with clusters
-
-	s.openClient() // s.Submit needs the store's client to answer commands
+	s.connectToOM(listener.Addr().String(), adminKey) // comes first, because s.Submit uses these connections
 	c.serve(listener, adminKey, func(server *rpc.Server) { rpc.Unary(server, "om.Submit", s.Submit) })
 	return nil
+}
+
+// connectToOM gives the other parts of this process access to om's child process. commandAddress is where this process
+// takes the requests of "ozone" commands.
+func (s *severalDisks) connectToOM(commandAddress string, adminKey []byte) {
+	child := s.om
+
+	// The gateway and the datanodes go through s.Submit, which refuses unsafe writes. Only heartbeats bypass it.
+	s.c.om = metadata{
+		Submitter:  s,
+		heartbeats: datanode.OMsOf(child.client),
+		address:    commandAddress,
+		pages:      child.pagesAddress,
+		metrics:    withServerLabel("om", child.metrics(adminKey)),
+	}
+	// The code that manages the disks talks to the leading om. Here there is only one om.
+	s.leader = child.client
+
+	s.openClient() // the client for buckets and objects, which builds on s.c.om
 }
 
 // readAdminKey returns the admin key from the first disk on which it is readable, or nil if security is off.
@@ -175,12 +195,18 @@ func (s *severalDisks) readAdminKey() ([]byte, error) {
 	})
 }
 
+// openClient creates the client through which the gateway uses om and the datanodes.
 func (s *severalDisks) openClient() {
 	cfg := client.DefaultConfig()
+	// om is our child process, so after a restart it need not wait for the leases of an earlier gateway to expire.
 	cfg.OwnsOM = true
+	// Requests to om do not time out while a disk is slow but making progress.
 	cfg.OMProgress = s.set.SlowProgress
-	cfg.SpinUp = 20 * time.Second // disks that share a power supply start one after the other
+	// Idle disks get this long to wake up. Those that share a power supply start one after the other.
+	cfg.SpinUp = 20 * time.Second
 	s.c.openClient(cfg)
+
+	// The client detects disks that are far slower than the others. Let om's journal avoid those disks too.
 	s.set.ShareOutlierWatch(s.c.client.Outliers())
 }
 

@@ -3,7 +3,6 @@
 package backend
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -115,28 +114,42 @@ func IsFolder(address string) bool {
 }
 
 // Open opens a backup. With create, it begins a new one if the repository is empty.
-func Open(ctx context.Context, o Options, create bool) (*Backend, error) {
-	if o.Password == "" {
+func Open(ctx context.Context, opts Options, create bool) (*Backend, error) {
+	if opts.Password == "" {
 		return nil, errors.New("a backup needs a password: set OZONE_BACKUP_PASSWORD")
 	}
-	files, err := openStorage(o)
+	files, err := openStorage(opts)
 	if err != nil {
 		return nil, err
 	}
+
 	be := &Backend{files: files}
-	if err = be.unlockKeys(ctx, o.Password, likelyKeyVersions); errors.Is(err, fs.ErrNotExist) {
-		// At MinIO, the key files may only be hidden. No new backup must begin then.
-		err = cmp.Or(be.checkPrefix(ctx), err)
-	}
-	if create && errors.Is(err, fs.ErrNotExist) {
-		err = be.createKey(ctx, o.Password)
-	}
-	if errors.Is(err, fs.ErrNotExist) {
+	err = be.loadOrCreateKey(ctx, opts.Password, create)
+	if errors.Is(err, fs.ErrNotExist) { // without a key file, there is no backup
 		return nil, be.notThere()
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, fmt.Errorf("open the backup in %s: %w", be, err)
 	}
 	return be, nil
+}
+
+// loadOrCreateKey loads the backup's encryption key from its key files. If there are none, it generates a key if create
+// is set, and otherwise returns fs.ErrNotExist.
+func (be *Backend) loadOrCreateKey(ctx context.Context, password string, create bool) error {
+	if err := be.unlockKeys(ctx, password); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+
+	// On a MinIO server, an attacker can make the backup's whole folder look empty. Rule that out, so that we do not
+	// begin a new backup on top of an existing one.
+	if err := be.checkRootNotHidden(ctx); err != nil {
+		return err
+	}
+	if !create {
+		return fs.ErrNotExist
+	}
+	return be.createKey(ctx, password)
 }
 
 func openStorage(o Options) (storage, error) {
@@ -165,13 +178,14 @@ func (be *Backend) OnDisk() bool {
 // zero, nobody can delete the file before then.
 func (be *Backend) Write(ctx context.Context, name string, data []byte, lockUntil time.Time) error {
 	if be.OnDisk() { // the disk may have been unmounted or swapped since the last write
-		if err := be.checkThere(ctx); err != nil {
+		if err := be.checkSameRepository(ctx); err != nil {
 			return err
 		}
 	}
 	id, err := be.files.put(ctx, name, seal(fileCipher(be.keys[0], name), data), lockUntil)
 	if err == nil && !strings.HasPrefix(name, Temporary) {
-		// CheckSame will look for this file.
+		// Remember the file. If CheckEarlierWrites misses it later, the repository has been swapped or rolled back.
+		// Temporary files would prove nothing, because another writer may delete them.
 		be.written.mu.Lock()
 		defer be.written.mu.Unlock()
 		be.written.sinceCheck = append(be.written.sinceCheck, version{name: name, id: id})
@@ -240,7 +254,7 @@ func (be *Backend) whyUnreadable(ctx context.Context, name string, requestErrs [
 		refusal = err
 	}
 	// The file is to blame only if the repository itself is still there.
-	if err := be.checkThere(ctx); err != nil {
+	if err := be.checkSameRepository(ctx); err != nil {
 		return err
 	}
 
@@ -250,22 +264,27 @@ func (be *Backend) whyUnreadable(ctx context.Context, name string, requestErrs [
 	return fmt.Errorf("%s/%s is %w", be, name, ErrDamaged)
 }
 
-// readSegments returns the decrypted segments [first, end) of a version, or ErrDamaged if no key decrypts them.
-func (be *Backend) readSegments(ctx context.Context, name, id string, size, first, end int64) ([]byte, error) {
-	off := first * sealedSegment
-	n := min(end*sealedSegment, sealedSize(size)) - off
-	if n <= 0 { // the version ends before the first segment
+// readSegments downloads and decrypts the segments [first, end) of one version of a file. plainFileSize is the size of
+// the whole file before encryption. The result is ErrDamaged if the segments are missing, or if no key decrypts them.
+func (be *Backend) readSegments(ctx context.Context, name, versionID string,
+	plainFileSize, first, end int64) ([]byte, error) {
+	// Locate the segments in the encrypted (sealed) file, whose last segment may be short.
+	offset := first * sealedSegment
+	length := min(end*sealedSegment, sealedSize(plainFileSize)) - offset
+	if length <= 0 { // the file ends before the first segment
 		return nil, ErrDamaged
 	}
-	for _, key := range be.keys {
+
+	for _, key := range be.keys { // usually just one
 		// The bytes are fetched again for each key, because unseal overwrites them.
-		sealed, err := be.files.get(ctx, name, id, off, n)
+		sealed, err := be.files.get(ctx, name, versionID, offset, length)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		isComplete := int64(len(sealed)) == n // a missing or truncated version counts as damaged
-		data, ok := unseal(fileCipher(key, name), sealed, first, size)
-		if ok && isComplete {
+		if int64(len(sealed)) != length { // missing or truncated
+			continue
+		}
+		if data, ok := unseal(fileCipher(key, name), sealed, first, plainFileSize); ok {
 			return data, nil
 		}
 	}

@@ -103,7 +103,7 @@ func TestKeyFiles(t *testing.T) {
 	p, err := Open(t.Context(), o, true)
 	must(t, err)
 	must(t, p.Write(t.Context(), "a/file", []byte("x"), time.Time{}))
-	must(t, p.CheckSame(t.Context()))
+	must(t, p.CheckEarlierWrites(t.Context()))
 	for _, damaged := range [][]string{nil, {"key"}, {"key.copy"}, {"key", "key.copy"}} {
 		for _, name := range damaged {
 			must(t, os.WriteFile(dir+"/usb/"+name, []byte("rot"), 0o600))
@@ -111,18 +111,18 @@ func TestKeyFiles(t *testing.T) {
 		if _, err := Open(t.Context(), o, true); (err == nil) != (len(damaged) < 2) {
 			t.Errorf("without %v: %v", damaged, err)
 		}
-		if mended, err := p.MendKey(t.Context(), "a/file"); err != nil || !slices.Equal(mended, damaged) {
+		if mended, err := p.CheckIdentityAndMendKey(t.Context(), "a/file"); err != nil || !slices.Equal(mended, damaged) {
 			t.Errorf("without %v: mended %v, %v", damaged, mended, err)
 		}
 	}
 	must(t, os.Rename(dir+"/usb/a", dir+"/a")) // as on an older copy of the disk
-	if _, err := p.MendKey(t.Context(), "a/file"); !errors.Is(err, ErrSwapped) {
+	if _, err := p.CheckIdentityAndMendKey(t.Context(), "a/file"); !errors.Is(err, ErrSwapped) {
 		t.Errorf("on a copy of the disk: %v", err)
 	}
 	must(t, os.Rename(dir+"/usb", dir+"/first"))
 	_, err = Open(t.Context(), o, true) // another disk takes its place
 	must(t, err)
-	_, mend := p.MendKey(t.Context(), "a/file")
+	_, mend := p.CheckIdentityAndMendKey(t.Context(), "a/file")
 	_, list := p.List(t.Context(), "a/")
 	for _, err := range []error{mend, list, p.Write(t.Context(), "a/new", []byte("x"), time.Time{})} {
 		if !errors.Is(err, ErrSwapped) {

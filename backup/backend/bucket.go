@@ -141,29 +141,33 @@ func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil 
 	return stored.VersionID, err
 }
 
-// get returns up to n bytes of a version, from offset off on. The versionID "" stands for the current version.
-func (b *s3Bucket) get(ctx context.Context, name, versionID string, off, n int64) (data []byte, err error) {
-	if versionID == "" && !b.attackTime.IsZero() {
-		// The current version may be the attacker's. After this error, the caller tries those from before the attack.
+// get downloads up to length bytes of one S3 version of a file, beginning at offset. It returns fs.ErrNotExist if there
+// are no such bytes, because the file is missing or ends before offset.
+func (b *s3Bucket) get(ctx context.Context, name, versionID string, offset, length int64) ([]byte, error) {
+	// If the bucket was broken into, the operator sets attackTime, and only versions from before then are trusted. The
+	// current version may be newer. Reporting it as missing makes the caller ask for the trusted versions by their ids.
+	if versionID == currentVersion && !b.attackTime.IsZero() {
 		return nil, fs.ErrNotExist
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	o := minio.GetObjectOptions{VersionID: versionID}
-	if err := o.SetRange(off, off+n-1); err != nil {
+	opts := minio.GetObjectOptions{VersionID: versionID}
+	if err := opts.SetRange(offset, offset+length-1); err != nil {
 		return nil, err
 	}
-	body, info, _, err := minio.Core{Client: b.s3}.GetObject(ctx, b.bucket, b.prefix+name, o)
+	body, info, _, err := minio.Core{Client: b.s3}.GetObject(ctx, b.bucket, b.prefix+name, opts)
 	if code := minio.ToErrorResponse(err).Code; code == minio.NoSuchKey || code == "InvalidRange" {
 		return nil, fs.ErrNotExist
 	} else if err != nil {
 		return nil, err
 	}
 	defer body.Close()
-	if info.Size >= 0 {
-		n = min(n, info.Size)
+
+	if info.Size >= 0 { // the size of the response, or -1 if the server has not stated it
+		length = min(length, info.Size)
 	}
-	data = make([]byte, n)
+	data := make([]byte, length)
 	_, err = io.ReadFull(body, data)
 	return data, err
 }
@@ -173,6 +177,7 @@ func (b *s3Bucket) get(ctx context.Context, name, versionID string, off, n int64
 func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name string, v minio.ObjectInfo)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	// A large listing may take any time, so the timeout applies only to the wait for the next entry.
 	stalled := time.AfterFunc(pageTimeout, func() { cancel(errors.New("the bucket does not answer")) })
 	defer stalled.Stop()
 	list := func(withVersions bool) error {
@@ -186,9 +191,10 @@ func (b *s3Bucket) versions(ctx context.Context, prefix string, visit func(name 
 		}
 		return context.Cause(ctx)
 	}
-	err := list(true)
+	const withVersions, withoutVersions = true, false
+	err := list(withVersions)
 	if minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented {
-		return list(false)
+		return list(withoutVersions)
 	}
 	return err
 }
@@ -240,6 +246,7 @@ func (b *s3Bucket) hasKey(ctx context.Context, key string) (bool, error) {
 	return false, ctx.Err() // the listing was empty, or was canceled
 }
 
+// remove deletes all S3 versions of a file, one by one, because a plain delete would only add a delete marker.
 func (b *s3Bucket) remove(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -276,18 +283,12 @@ func (b *s3Bucket) removeVersion(ctx context.Context, v version) error {
 	return err
 }
 
-// lock extends the S3 object lock of a version. It prefers COMPLIANCE mode, which nobody can lift. It settles for an
-// existing GOVERNANCE lock only if our access key, which might get stolen, is unable to bypass that lock.
+// lock protects a version against deletion until at least the given time. It asks for an S3 object lock in COMPLIANCE
+// mode, which nobody can lift.
 func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	const withBypass, withoutBypass = true, false
-	setLock := func(mode minio.RetentionMode, bypass bool) error {
-		return b.s3.PutObjectRetention(ctx, b.bucket, b.prefix+v.name, minio.PutObjectRetentionOptions{
-			Mode: &mode, RetainUntilDate: &until, VersionID: v.id, GovernanceBypass: bypass})
-	}
-
-	refusal := setLock(minio.Compliance, withoutBypass)
+	refusal := b.putRetention(ctx, v, minio.Compliance, until, withoutBypass)
 	if refusal == nil {
 		return nil
 	}
@@ -295,21 +296,41 @@ func (b *s3Bucket) lock(ctx context.Context, v version, until time.Time) error {
 	// An existing lock may be in the way. If it cannot be read, both values are nil, and we return the refusal.
 	mode, lockedUntil, _ := b.s3.GetObjectRetention(ctx, b.bucket, b.prefix+v.name, v.id)
 	lastsLongEnough := lockedUntil != nil && lockedUntil.After(until)
-	if mode != nil && *mode == minio.Governance {
-		// Changing the mode takes a bypass. Try that however long the lock lasts.
-		if setLock(minio.Compliance, withBypass) == nil {
-			return nil
-		}
-		// We cannot bypass the lock, so GOVERNANCE mode is protection enough.
-		if lastsLongEnough {
-			return nil
-		}
-		return setLock(minio.Governance, withoutBypass)
+	switch {
+	case mode != nil && *mode == minio.Governance: // the bucket has refused to change the mode
+		return b.strengthenGovernanceLock(ctx, v, until, lastsLongEnough)
+	case lastsLongEnough: // the bucket has only refused to shorten the lock
+		return nil
+	default:
+		return refusal
 	}
-	if lastsLongEnough { // the bucket has only refused to shorten the lock
+}
+
+// strengthenGovernanceLock makes sure that not even somebody who steals our access key can delete a version before
+// until. The version has an S3 object lock in GOVERNANCE mode, which privileged keys can bypass. lastsLongEnough says
+// whether that lock reaches beyond until.
+func (b *s3Bucket) strengthenGovernanceLock(ctx context.Context, v version, until time.Time,
+	lastsLongEnough bool) error {
+	// If our key has the privilege, the lock is worthless. Use the privilege to switch to COMPLIANCE mode.
+	if err := b.putRetention(ctx, v, minio.Compliance, until, withBypass); err == nil {
 		return nil
 	}
-	return refusal
+
+	// Our key cannot bypass the lock, so GOVERNANCE mode is protection enough.
+	if lastsLongEnough {
+		return nil
+	}
+	return b.putRetention(ctx, v, minio.Governance, until, withoutBypass)
+}
+
+// Values for the last parameter of putRetention.
+const withBypass, withoutBypass = true, false
+
+// putRetention sets the S3 object lock of a version.
+func (b *s3Bucket) putRetention(ctx context.Context, v version, mode minio.RetentionMode, until time.Time,
+	bypassGovernance bool) error {
+	return b.s3.PutObjectRetention(ctx, b.bucket, b.prefix+v.name, minio.PutObjectRetentionOptions{
+		Mode: &mode, RetainUntilDate: &until, VersionID: v.id, GovernanceBypass: bypassGovernance})
 }
 
 // isLockedAt reports whether a version is known to have a lock at that time which nobody can lift.
@@ -339,6 +360,8 @@ func isRefusal(err error) bool {
 	return e.StatusCode == http.StatusBadRequest || e.StatusCode == http.StatusForbidden
 }
 
+// hasLocks reports whether S3 object lock is enabled for the bucket. It is not if the bucket has no such configuration,
+// or if the server lacks the feature.
 func (b *s3Bucket) hasLocks(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

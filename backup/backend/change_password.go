@@ -16,18 +16,19 @@ import (
 // maxKeyHistory is how many earlier key files a key file names, and how many versions are searched for them.
 const maxKeyHistory = 64
 
-// ChangePassword encrypts the key of the backup with another password, and locks it until a time if the repository has
-// locks. It reports whether locked versions of the key files remain that the old password opens. If it is interrupted,
-// at least one of the two passwords works. No other method may run meanwhile.
+// ChangePassword rewrites the key files, which hold the backup's key, with a new password. If it is interrupted, at
+// least one of the two passwords works. No other method may run meanwhile.
+//
+// In a bucket with S3 object lock, the new files are locked until lockUntil. The old files may still be locked too, and
+// cannot be deleted then. In that case, oldPasswordWorks is true.
 func (be *Backend) ChangePassword(ctx context.Context, password string,
-	lockUntil time.Time) (oldRemains bool, _ error) {
+	lockUntil time.Time) (oldPasswordWorks bool, _ error) {
+	// The new files hold only one key, so any other key would be lost.
 	if slices.ContainsFunc(be.keys, func(key []byte) bool { return !bytes.Equal(key, be.keys[0]) }) {
 		return false, fmt.Errorf("%s has the key files of several backups, so its password cannot be changed", be)
 	}
-	// The new key file names its predecessors by their salts, so that they can be found without their passwords.
-	old := parseKey(be.ownKeyContent)
-	earlier := append([][]byte{old.Salt}, old.Replaces...)
-	content, err := newKeyFile(be.keys[0], password, earlier[:min(len(earlier), maxKeyHistory)])
+
+	content, err := be.nextKeyFile(password)
 	if err != nil {
 		return false, err
 	}
@@ -35,17 +36,29 @@ func (be *Backend) ChangePassword(ctx context.Context, password string,
 	if err := be.writeKeyFiles(ctx, keyFile, keyCopy); err != nil {
 		return false, err
 	}
-	locks, err := be.HasLocks(ctx)
+
+	hasLocks, err := be.HasLocks(ctx)
 	if err != nil {
 		return false, err
 	}
-	if locks {
+	if hasLocks {
 		if err := be.LockKey(ctx, lockUntil); err != nil {
 			return false, err
 		}
 	}
-	locked, err := be.removeReplacedKeys(ctx)
-	return len(locked) > 0, err
+
+	undeletable, err := be.removeReplacedKeys(ctx)
+	return len(undeletable) > 0, err
+}
+
+// nextKeyFile returns the content of a key file with the current key and a new password.
+//
+// The file lists the key files that it replaces, newest first, so that they can be deleted later without knowing their
+// passwords. A file's salt serves as its id, because the salt is random and is stored unencrypted.
+func (be *Backend) nextKeyFile(password string) ([]byte, error) {
+	current := parseKey(be.ownKeyContent)
+	replacedSalts := append([][]byte{current.Salt}, current.Replaces...)
+	return newKeyFile(be.keys[0], password, replacedSalts[:min(len(replacedSalts), maxKeyHistory)])
 }
 
 // parseKey returns nil if the content is not that of a key file.
@@ -57,14 +70,17 @@ func parseKey(content []byte) *backuppb.Key {
 	return k
 }
 
-// replaces reports whether one key file names another as its predecessor. Anybody can add names, so none replaces
-// itself.
+// replaces reports whether the key file newer lists older among its predecessors. A key file is identified by its
+// random salt. Either argument is nil for a file that could not be parsed.
 func replaces(newer, older *backuppb.Key) bool {
-	isOlder := func(salt []byte) bool { return bytes.Equal(salt, older.GetSalt()) }
-	if older.GetSalt() == nil || isOlder(newer.GetSalt()) {
+	if older.GetSalt() == nil {
 		return false
 	}
-	return slices.ContainsFunc(newer.GetReplaces(), isOlder)
+	identifiesOlder := func(salt []byte) bool { return bytes.Equal(salt, older.GetSalt()) }
+	if identifiesOlder(newer.GetSalt()) {
+		return false // anybody can tamper with the list, and must not be able to make a file replace itself
+	}
+	return slices.ContainsFunc(newer.GetReplaces(), identifiesOlder)
 }
 
 // removeReplacedKeys deletes the old S3 versions of the key files that earlier passwords would still open. It returns

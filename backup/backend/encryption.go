@@ -53,29 +53,44 @@ func nonce(segment, size int64) []byte {
 	return n
 }
 
-// seal encrypts a file in place. It begins at the end, because the segments move there to leave gaps for their tags.
-func seal(c cipher.AEAD, data []byte) []byte {
+// seal encrypts a file segment by segment, reusing the memory of data. Each segment grows by an authentication tag, so
+// the segments must shift to the right:
+//
+//	before: [ 0 ][ 1 ][ 2 ]
+//	after:  [ 0 ]tag[ 1 ]tag[ 2 ]tag
+//
+// seal begins with the last segment, so that it never overwrites a segment that has yet to be shifted.
+func seal(aead cipher.AEAD, data []byte) []byte {
 	size := int64(len(data))
-	out := slices.Grow(data, int(sealedSize(size)-size))[:sealedSize(size)]
+	tagBytes := sealedSize(size) - size
+	buffer := slices.Grow(data, int(tagBytes))[:size+tagBytes]
+
 	for i := segments(size) - 1; i >= 0; i-- {
-		to := out[i*sealedSegment:]
-		n := copy(to, out[i*Segment:min((i+1)*Segment, size)])
-		c.Seal(to[:0], nonce(i, size), to[:n], nil)
+		plain := buffer[i*Segment : min((i+1)*Segment, size)]
+		shifted := buffer[i*sealedSegment:][:len(plain)]
+		copy(shifted, plain)
+		aead.Seal(shifted[:0], nonce(i, size), shifted, nil) // encrypts in place, and appends the tag
 	}
-	return out
+	return buffer
 }
 
-// unseal decrypts consecutive segments of a file in place. segment is the number of the first one, and size is the
-// plain size of the whole file.
-func unseal(c cipher.AEAD, sealed []byte, segment, size int64) (data []byte, ok bool) {
+// unseal decrypts consecutive segments of a file, beginning with the given segment number. The result reuses the memory
+// of sealed. ok is false if the key is wrong or the data are damaged.
+func unseal(aead cipher.AEAD, sealed []byte, segment, plainFileSize int64) (data []byte, ok bool) {
+	if len(sealed) == 0 { // even an empty file has one segment, which consists of its authentication tag
+		return nil, false
+	}
+
 	data = sealed[:0]
-	for part := range slices.Chunk(sealed, sealedSegment) {
-		plain, err := c.Open(part[:0], nonce(segment, size), part, nil)
+	for encrypted := range slices.Chunk(sealed, sealedSegment) {
+		// Decrypt the segment where it is, which strips its tag.
+		plain, err := aead.Open(encrypted[:0], nonce(segment, plainFileSize), encrypted, nil)
 		if err != nil {
 			return nil, false
 		}
+		// Shift it to the left, to close the gap that the earlier tags have left. Later segments are not touched.
 		data = append(data, plain...)
 		segment++
 	}
-	return data, len(sealed) > 0
+	return data, true
 }

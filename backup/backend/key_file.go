@@ -33,6 +33,8 @@ const (
 	// likelyKeyVersions is how many versions of a key file are tried before all others. Anyone with the key of the
 	// bucket can add versions, and each costs a request and a tenth of a second to try.
 	likelyKeyVersions = 8
+	// keySearchGrowth is the factor by which that number grows after each search in vain.
+	keySearchGrowth = 8
 )
 
 func (v version) isKeyFile() bool { return v.name == keyFile || v.name == keyCopy }
@@ -65,51 +67,65 @@ func (be *Backend) readKeyFiles(ctx context.Context, maxVersions int) (contents 
 	return contents, lastErr
 }
 
-// unlockKeys decrypts the repository's key files with the password, and stores the keys in be.keys. It tries up to
-// maxVersions S3 versions of each file, and further versions only if the password opens none of those.
-func (be *Backend) unlockKeys(ctx context.Context, password string, maxVersions int) error {
-	contents, readErr := be.readKeyFiles(ctx, maxVersions) // readErr matters only if no file yields a key
-	if len(contents) == 0 {
-		return cmp.Or(readErr, fs.ErrNotExist)
-	}
+// unlockKeys decrypts the repository's key files with the password, and stores the keys in be.keys. It returns
+// fs.ErrNotExist if there are no key files.
+//
+// Anybody with access to the bucket can bury a key file under bogus S3 versions, and each version is slow to try. So
+// unlockKeys begins with a few versions, and widens the search only if the password opens none of them.
+func (be *Backend) unlockKeys(ctx context.Context, password string) error {
+	for maxVersions := likelyKeyVersions; ; maxVersions *= keySearchGrowth {
+		contents, readErr := be.readKeyFiles(ctx, maxVersions) // readErr matters only if no file yields a key
+		if len(contents) == 0 {
+			return cmp.Or(readErr, fs.ErrNotExist)
+		}
 
-	// Trying a password is slow, so equal files are tried only once.
-	sorted := slices.SortedFunc(maps.Values(contents), bytes.Compare)
-	distinct := slices.CompactFunc(sorted, bytes.Equal)
-	for _, content := range distinct {
-		be.tryKeyFile(content, password)
+		sorted := slices.SortedFunc(maps.Values(contents), bytes.Compare)
+		distinct := slices.CompactFunc(sorted, bytes.Equal)
+		for _, content := range distinct {
+			be.tryKeyFile(content, password)
+		}
+		if be.keys != nil {
+			return nil
+		}
+		if hasAllVersions(contents, maxVersions) {
+			return cmp.Or(readErr, whyNoKeyOpens(distinct))
+		}
 	}
+}
 
-	switch {
-	case be.keys != nil:
-		return nil
-	case len(contents) >= maxVersions: // there may be further versions, so widen the search
-		return be.unlockKeys(ctx, password, 8*maxVersions)
-	case readErr != nil:
-		return readErr
-	case anyHasFormat(distinct, dataformat.Older) && !anyHasFormat(distinct, dataformat.Version):
+// hasAllVersions reports whether readKeyFiles has certainly returned every version. Its limit applies to each file
+// separately, so if even the total is below the limit, no file has reached it.
+func hasAllVersions(contents map[version][]byte, maxVersions int) bool {
+	return len(contents) < maxVersions
+}
+
+// whyNoKeyOpens returns the error for key files of which the password has opened none.
+func whyNoKeyOpens(keyFiles [][]byte) error {
+	if anyHasFormat(keyFiles, dataformat.Older) && !anyHasFormat(keyFiles, dataformat.Version) {
 		return dataformat.ErrOlder
 	}
 	return fmt.Errorf("the password is wrong, or %s and %s are both damaged", keyFile, keyCopy)
 }
 
-// tryKeyFile adds the key in a key file to be.keys, if the file is valid and the password opens it.
+// tryKeyFile decrypts a key file with the password. If that works, it adds the key to be.keys, and makes it the key for
+// writing.
 //
 // A repository can have several keys: two writers may have begun the backup at the same time, or somebody may have
-// added the key file of another backup with the same password. All keys are tried for reading.
+// added the key file of another backup with the same password. Readers try all keys, so any of them will do for
+// writing, and the last one simply wins.
 func (be *Backend) tryKeyFile(content []byte, password string) {
 	file := parseKey(content)
 	if file == nil || file.Format != dataformat.Version {
 		return
 	}
-	const firstSegment = 0
-	key, ok := unseal(passwordCipher(password, file.Salt), file.Sealed, firstSegment, keySize)
+	const segmentNumber = 0 // files are encrypted in segments, and the key is treated as a file with just one
+	key, ok := unseal(passwordCipher(password, file.Salt), file.Sealed, segmentNumber, keySize)
 	if !ok {
 		return
 	}
-	// be.keys[0] is the key for writing, and be.ownKeyContent must always be the file with that key.
-	be.keys = append([][]byte{key}, be.keys...)
-	be.ownKeyContent = content
+
+	be.keys = append([][]byte{key}, be.keys...) // be.keys[0] is the key for writing
+	be.ownKeyContent = content                  // must always be the file with that key
 }
 
 // anyHasFormat reports whether one of the key files is in the given version of the data format.
@@ -189,7 +205,7 @@ func (be *Backend) initialKeyLock(ctx context.Context) (time.Time, error) {
 func (be *Backend) badKeyFiles(ctx context.Context) (bad []string, bothMissing bool, err error) {
 	bad = []string{keyFile, keyCopy}
 	// Read a few versions first, and widen the search only if necessary.
-	for maxVersions := likelyKeyVersions; ; maxVersions *= 8 {
+	for maxVersions := likelyKeyVersions; ; maxVersions *= keySearchGrowth {
 		contents, readErr := be.readKeyFiles(ctx, maxVersions)
 		for v, content := range contents {
 			if bytes.Equal(content, be.ownKeyContent) {
@@ -200,7 +216,7 @@ func (be *Backend) badKeyFiles(ctx context.Context) (bad []string, bothMissing b
 		if len(bad) == 0 { // it does not matter whether other versions were unreadable
 			return nil, false, nil
 		}
-		if sawAllVersions := len(contents) < maxVersions; sawAllVersions {
+		if hasAllVersions(contents, maxVersions) {
 			return bad, len(contents) == 0, be.explain("read", keyFile, readErr)
 		}
 	}
@@ -217,10 +233,10 @@ func (be *Backend) VerifyKeyFiles(ctx context.Context) error {
 		be, bad[0], ErrDamaged, keyFile, keyCopy)
 }
 
-// checkThere returns nil if the repository is still the one that was opened. Callers use it to tell a missing file from
-// a disk that is not mounted (ErrNotThere) or has been swapped (ErrSwapped). The repository is recognized by its two
-// identical key files.
-func (be *Backend) checkThere(ctx context.Context) error {
+// checkSameRepository returns nil if the repository is still the one that was opened. Callers use it to tell a missing
+// file from a disk that is not mounted (ErrNotThere) or has been swapped (ErrSwapped). The repository is recognized by
+// its two identical key files.
+func (be *Backend) checkSameRepository(ctx context.Context) error {
 	bad, bothMissing, err := be.badKeyFiles(ctx)
 	if err != nil {
 		return err
@@ -241,11 +257,11 @@ func (be *Backend) checkThere(ctx context.Context) error {
 	return be.Probe(ctx)
 }
 
-// MendKey repairs the repository's two identical key files. It rewrites those that are missing or damaged, and returns
-// their names. It fails if the repository is no longer the one that was opened.
+// CheckIdentityAndMendKey fails if the repository is no longer the one that was opened. Otherwise it repairs the
+// repository's two identical key files: it rewrites those that are missing or damaged, and returns their names.
 //
 // knownFile is the name of any encrypted file that the backup should have.
-func (be *Backend) MendKey(ctx context.Context, knownFile string) (mended []string, err error) {
+func (be *Backend) CheckIdentityAndMendKey(ctx context.Context, knownFile string) (mended []string, err error) {
 	bad, _, err := be.badKeyFiles(ctx)
 	if err != nil {
 		return nil, err
@@ -296,23 +312,27 @@ func (be *Backend) LockKey(ctx context.Context, until time.Time) error {
 	return be.explain("lock", keyFile, cmp.Or(listErr, firstLockErr))
 }
 
-// EnsureKeyVersions makes sure that the key files have at least one S3 version id, and returns all their ids, oldest
-// first. The repository must be a bucket with object lock.
+// EnsureKeyVersions returns the S3 version ids of the repository's key files, oldest first, and makes sure that there
+// is at least one. The repository must be a bucket with object lock.
 //
 // Copied files get new version ids, so the caller can tell from the result whether the backup has moved to another
 // bucket.
 func (be *Backend) EnsureKeyVersions(ctx context.Context) ([]string, error) {
+	ids, err := be.listOrCreateKeyVersionIDs(ctx)
+	return ids, be.explain("list", keyFile, err)
+}
+
+// listOrCreateKeyVersionIDs returns the S3 version ids of the key file and of its spare copy. Files from before the
+// bucket had versioning have no ids. In that case, it uploads the spare copy again, which gives the copy an id.
+func (be *Backend) listOrCreateKeyVersionIDs(ctx context.Context) ([]string, error) {
 	ids, err := be.keyVersionIDs(ctx)
 	if err != nil || len(ids) > 0 {
-		return ids, be.explain("list", keyFile, err) // explain passes nil through
+		return ids, err
 	}
-
-	// The files were written before versioning was turned on. Write one of them again to give it an id.
 	if err := be.writeKeyFiles(ctx, keyCopy); err != nil {
-		return nil, be.explain("list", keyFile, err)
+		return nil, err
 	}
-	ids, err = be.keyVersionIDs(ctx)
-	return ids, be.explain("list", keyFile, err)
+	return be.keyVersionIDs(ctx)
 }
 
 // keyVersionIDs returns the S3 version ids of the key files, oldest first.

@@ -17,8 +17,8 @@ func hiddenBy(address string) error {
 		`one name (see "MinIO as a backup repository" in docs/limits.md)`, address, ErrHidden)
 }
 
-// UnlessHidden returns err, unless that is ErrHidden. It is for callers that can do with the files that are listed.
-func UnlessHidden(err error) error {
+// IgnoreErrHidden returns err, unless that is ErrHidden. It is for callers that can do with the files that are listed.
+func IgnoreErrHidden(err error) error {
 	if errors.Is(err, ErrHidden) {
 		return nil
 	}
@@ -31,41 +31,56 @@ type Files map[string][]int64
 // Has reports whether a file exists with this size.
 func (f Files) Has(name string, size uint64) bool { return slices.Contains(f[name], int64(size)) }
 
-// List returns the files below a folder, such as "packs/".
-//
-// MinIO omits the content of a folder from listings if an object or a delete marker has the same name as the folder. An
-// attacker can hide files that way. If List finds such an object, it returns the visible files together with ErrHidden.
+// List returns the files below a folder, such as "packs/". If an attacker may have kept files out of the listing, it
+// returns the visible files together with ErrHidden.
 func (be *Backend) List(ctx context.Context, folder string) (Files, error) {
-	// Without the slash, the listing also shows an object that is named like the folder. A separate request for that
-	// object could be fooled, because the attacker can add and remove a delete marker at any time.
-	versions, err := be.files.list(ctx, strings.TrimSuffix(folder, "/"))
+	// Leave out the slash, because checkNothingHidden needs to see any object that is named like the folder itself.
+	entries, err := be.files.list(ctx, strings.TrimSuffix(folder, "/"))
 	if err != nil {
 		return nil, be.explain("list", folder, err)
 	}
+	files := filesBelow(folder, entries)
 
-	files := Files{}
-	var hiddenErr error
-	for _, v := range versions {
-		if isNamedLikeFolder(v.name, folder) {
-			hiddenErr = hiddenBy(be.String() + "/" + v.name)
-		} else if strings.HasPrefix(v.name, folder) && !v.void { // void: a delete marker, or an untrusted version
-			files[v.name] = append(files[v.name], plainSize(v.size))
-		}
-	}
-
-	// The repository may be gone, or its disk swapped. That must not look like a loss of files.
+	// The caller takes unlisted files for lost, so make sure that we have listed the right repository. An empty listing
+	// may mean that the repository is gone. A disk may have been swapped for one with other files.
 	if len(files) == 0 || be.OnDisk() {
-		if err := be.checkThere(ctx); err != nil {
+		if err := be.checkSameRepository(ctx); err != nil {
 			return nil, err
 		}
 	}
+	return files, be.checkNothingHidden(ctx, folder, entries)
+}
 
-	isVulnerable := be.AtMinIO() || be.OnDisk() // the files on a disk may have been copied from MinIO
-	if hiddenErr != nil && isVulnerable {
-		return files, hiddenErr
+// filesBelow picks the backup's files in a folder from a raw listing, and returns their sizes before encryption.
+func filesBelow(folder string, entries []version) Files {
+	files := Files{}
+	for _, entry := range entries {
+		isFileInFolder := strings.HasPrefix(entry.name, folder) && !isNamedLikeFolder(entry.name, folder)
+		if isFileInFolder && !entry.void { // void: a delete marker, or an untrusted version
+			files[entry.name] = append(files[entry.name], plainSize(entry.size))
+		}
 	}
-	// The same trick works on the parent folders, which our listing did not cover.
-	return files, be.checkPrefix(ctx)
+	return files
+}
+
+// checkNothingHidden returns ErrHidden if entries, the raw listing of a folder, may be incomplete.
+//
+// MinIO does not list the files below "a/" while there is an object or a delete marker named "a". An attacker can hide
+// files that way. We search the listing itself for such an object, because the attacker could remove the object before
+// a second request.
+func (be *Backend) checkNothingHidden(ctx context.Context, folder string, entries []version) error {
+	isVulnerable := be.AtMinIO() || be.OnDisk() // the files on a disk may have been copied from MinIO
+	if !isVulnerable {
+		return nil
+	}
+
+	for _, entry := range slices.Backward(entries) {
+		if isNamedLikeFolder(entry.name, folder) {
+			return hiddenBy(be.String() + "/" + entry.name)
+		}
+	}
+	// The same trick works on the parent folders, which the listing does not cover.
+	return be.checkRootNotHidden(ctx)
 }
 
 // isNamedLikeFolder reports whether an object has the name of folder, or a name that the backup could give to a direct
@@ -78,7 +93,8 @@ func isNamedLikeFolder(objectName, folder string) bool {
 	return isInside && isSubfolderName(rest)
 }
 
-// isSubfolderName reports whether a name begins with a digit and has no slash.
+// isSubfolderName reports whether the backup could have given this name to a subfolder. All such names begin with a
+// timestamp or a number.
 func isSubfolderName(name string) bool {
 	if name == "" || strings.Contains(name, "/") {
 		return false
@@ -99,21 +115,26 @@ func (be *Backend) AtMinIO() bool {
 	return ok && b.isMinIO.Load()
 }
 
-// checkPrefix returns ErrHidden if something has the name of the backup's own folder, or of one above it. That hides
-// all files, or at a MinIO with several erasure sets only some of them.
-func (be *Backend) checkPrefix(ctx context.Context) error {
+// checkRootNotHidden returns ErrHidden if a quirk of MinIO may keep the backup's files out of listings.
+//
+// While a bucket has an object or a delete marker named "a", MinIO does not list the files below "a/" (or, with several
+// erasure sets, lists only some). So for a backup in "a/b/", neither "a" nor "a/b" may exist.
+func (be *Backend) checkRootNotHidden(ctx context.Context) error {
 	if !be.AtMinIO() {
 		return nil
 	}
-	b := be.files.(*s3Bucket)
-	for i := range len(b.prefix) { // for the prefix "a/b/", look for "a" and "a/b"
-		if b.prefix[i] != '/' {
+	bucket := be.files.(*s3Bucket)
+	for i := range len(bucket.prefix) {
+		if bucket.prefix[i] != '/' {
 			continue
 		}
-		if found, err := b.hasKey(ctx, b.prefix[:i]); err != nil {
+		folderName := bucket.prefix[:i]
+		exists, err := bucket.hasKey(ctx, folderName)
+		if err != nil {
 			return be.explain("list", "", err)
-		} else if found {
-			return hiddenBy(b.address(b.prefix[:i]))
+		}
+		if exists {
+			return hiddenBy(bucket.address(folderName))
 		}
 	}
 	return nil
@@ -138,7 +159,8 @@ func (be *Backend) WithPrefix(ctx context.Context, prefixes ...string) (Files, e
 // Inventory lists the files below the given folders. The result may include other files of the repository.
 //
 // The listing also reveals whether the key file or its copy has been lost. Nothing can be restored without the key, so
-// Inventory repairs such a loss at once. knownFile names any file of the backup, by which MendKey can recognize it.
+// Inventory repairs such a loss at once. knownFile names any file of the backup, which proves that the
+// repository is still ours.
 func (be *Backend) Inventory(ctx context.Context, knownFile string, folders ...string) (Files, error) {
 	prefixes := []string{""} // in a bucket, a single listing covers everything
 	if be.OnDisk() {         // a disk may have unrelated folders that we cannot read
@@ -150,7 +172,7 @@ func (be *Backend) Inventory(ctx context.Context, knownFile string, folders ...s
 	}
 
 	if files[keyFile] == nil || files[keyCopy] == nil {
-		_, err = be.MendKey(ctx, knownFile)
+		_, err = be.CheckIdentityAndMendKey(ctx, knownFile)
 	}
 	return files, err
 }

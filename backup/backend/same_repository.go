@@ -15,20 +15,27 @@ import (
 var ErrSwapped = errors.New("does not have the same files as before: was it emptied or put back, or its disk swapped?")
 
 // witnesses are the files that tell a repository from an older state or a copy. Only their names and ids are known.
+//
+// CheckEarlierWrites looks for them in batches, and lags one batch behind the writes:
+//
+//	write A, check, write B, check (looks for A), write C, check (looks for B)
+//
+// Thanks to this lag, each file needs only one check. If the repository is rolled back to before A after A's check, it
+// also loses B, which had been written by then, and so the following check fails.
 type witnesses struct {
 	mu         sync.Mutex
-	expected   []version // written before the last CheckSame; the next one looks for them
+	expected   []version // written before the last CheckEarlierWrites; the next one looks for them
 	sinceCheck []version // written after it
 }
 
-// Expect names a file that the repository has, for CheckSame to look for.
+// Expect names a file that the repository has, for CheckEarlierWrites to look for.
 func (be *Backend) Expect(name string) {
 	be.written.mu.Lock()
 	defer be.written.mu.Unlock()
 	be.written.expected = []version{{name: name}}
 }
 
-// Forget keeps CheckSame from looking for files that are deleted on purpose.
+// Forget keeps CheckEarlierWrites from looking for files that are deleted on purpose.
 func (be *Backend) Forget(files Files) {
 	be.written.mu.Lock()
 	defer be.written.mu.Unlock()
@@ -37,12 +44,12 @@ func (be *Backend) Forget(files Files) {
 	be.written.sinceCheck = nil
 }
 
-// CheckSame fails with ErrSwapped if the repository was emptied, rolled back or replaced. It verifies that a batch of
-// files that we wrote earlier still exists, and then selects the batch for the next call.
+// CheckEarlierWrites fails with ErrSwapped if the repository was emptied, rolled back or replaced. It verifies that the
+// last batch of files from before the previous call still exists. The files written since form the next call's batch.
 //
-// If a bucket turns out to have been emptied, CheckSame also puts the key files back, so that the backup can start
-// over.
-func (be *Backend) CheckSame(ctx context.Context) error {
+// If a bucket turns out to have been emptied, CheckEarlierWrites also puts the key files back, so that the backup can
+// start over.
+func (be *Backend) CheckEarlierWrites(ctx context.Context) error {
 	err := be.Probe(ctx) // looks for the files of the current batch
 	if errors.Is(err, ErrSwapped) && !be.OnDisk() {
 		if writeErr := be.rewriteKeysIfEmptied(ctx); writeErr != nil {
@@ -68,13 +75,9 @@ func (be *Backend) rewriteKeysIfEmptied(ctx context.Context) error {
 	return nil // even after a read error, because the caller has a more telling error to report
 }
 
-// nextBatch makes the newly written files, if there are any, the ones that the next check looks for. So the checks lag
-// one batch behind the writes:
-//
-//	write A, check, write B, check (looks for A), write C, check (looks for B)
-//
-// Thanks to this lag, each file needs only one check. A rollback that removes A after its check also removes B, which
-// had been written by then, and so the following check fails.
+// nextBatch is called after a check has found all expected files in the repository. It replaces them with the files
+// that were written in the meantime. If there are none, the old files stay, so that the next check still has something
+// to look for.
 func (w *witnesses) nextBatch() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -36,9 +36,9 @@ type Peers struct {
 	OMs []ombackup.Source
 	// OMAddresses lead to oms. The backup advertises this machine's address on the route to one of them.
 	OMAddresses []string
-	// UseBackup is called with the blocks of the backup before S3 is served, if Client reads them by Go calls. If it is
-	// nil, Client reads them over the network, and S3 waits until om knows their address.
-	UseBackup func(client.Blocks)
+	// ConnectBackupInProcess is called with the blocks of the backup before S3 is served, if Client reads them by Go
+	// calls. If it is nil, Client reads them over the network, and S3 waits until om knows their address.
+	ConnectBackupInProcess func(client.Blocks)
 }
 
 // Service is a whole gateway: the S3 server and the backup.
@@ -62,18 +62,23 @@ func Start(cfg Config, peers Peers, log zerolog.Logger) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The backup must be readable before S3 is served: by direct calls in this process, or else at an address that om
-	// knows.
-	if peers.UseBackup != nil {
-		peers.UseBackup(backups)
-	} else {
-		backups.AwaitOffer()
-	}
+	peers.connectClientTo(backups)
+
 	server, err := s3g.Open(cfg.Config, peers.Client, log)
 	if err != nil {
 		return nil, errors.Join(err, backups.Shutdown())
 	}
 	return &Service{Server: server, Backup: backups}, nil
+}
+
+// connectClientTo enables p.Client to read blocks from the backup service, as it must during a restore.
+func (p Peers) connectClientTo(backups *backup.Service) {
+	if p.ConnectBackupInProcess != nil { // in a single-process store, the client calls the service directly
+		p.ConnectBackupInProcess(backups)
+		return
+	}
+	// The client will get the service's network address from om. Wait until the service has told om that address.
+	backups.AwaitStartup()
 }
 
 // Close ends the requests first, so that the final restore point has every acknowledged change. om and the datanodes

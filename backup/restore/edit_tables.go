@@ -55,7 +55,7 @@ func (e *edit) apply(tx *table.Txn) {
 	for _, id := range originalNodes {
 		table.Nodes.Delete(tx, id)
 	}
-	forgetTokenKeys(tx)
+	forgetTokenKeys(tx) // while they exist, om would not accept the new store's admin key
 	e.registerBackupAsNode(tx)
 
 	// The next two steps adapt the redundancy. They need to know whether the original could keep three copies at all.
@@ -63,12 +63,16 @@ func (e *edit) apply(tx *table.Txn) {
 	e.adaptBuckets(tx)
 	e.adaptContainers(tx)
 
-	const sinceFirstIndex = 0
+	e.summarizeObjects(tx)
+	table.Restore.Put(tx, nil, e.restoreInfo(tx))
+	forgetPassedChecks(tx) // a check that the original has passed proves nothing about the new store
+}
+
+// summarizeObjects records for the operator how many objects there are, and which of their encryption keys are missing.
+func (e *edit) summarizeObjects(tx *table.Txn) {
+	const sinceFirstIndex = 0 // of om's log, so that all objects are examined
 	_, e.Objects = state.TotalUsage(tx)
-	info := e.restoreInfo(tx)
 	e.MissingKeys = missingKeys(tx, sinceFirstIndex, e.Keyrings)
-	table.Restore.Put(tx, nil, info)
-	forgetPassedChecks(tx)
 }
 
 // forgetTokenKeys deletes the keys with which the original store signed its tokens. The restored store gets a new admin
@@ -95,8 +99,9 @@ func (e *edit) adaptBuckets(tx *table.Txn) {
 	for _, name := range keysOf(table.Buckets.Iter(tx, nil)) {
 		bucket := table.Buckets.Get(tx, name)
 		if e.fitRedundancy(&bucket.Replication, &bucket.Scheme) {
-			e.Changed = append(e.Changed, "/"+bucket.Volume+"/"+bucket.Name)
+			e.RedundancyChanged = append(e.RedundancyChanged, "/"+bucket.Volume+"/"+bucket.Name)
 		}
+		// Conversely, a bucket that had a single copy only for lack of disks gets the new store's default.
 		bucket.Replication = e.resetForcedSingleCopy(bucket.Replication)
 		table.Buckets.Put(tx, name, bucket)
 	}
@@ -106,16 +111,22 @@ func (e *edit) adaptBuckets(tx *table.Txn) {
 func (e *edit) adaptContainers(tx *table.Txn) {
 	for _, id := range keysOf(table.Containers.Iter(tx, nil)) {
 		container := table.Containers.Get(tx, id)
-		moveToBackup(container)
-		if changed := e.fitRedundancy(&container.Replication, &container.Scheme); changed {
-			container.FixedScheme = false // the erasure coding scheme that the writer had asked for is gone
-		}
-		container.Replication = e.resetForcedSingleCopy(container.Replication)
-
-		e.recountBlocks(tx, container)
+		makeBackupOnlyReplica(container) // the new disks are still empty, and om will fill them from this replica
+		e.adaptContainerRedundancy(container)
+		e.recountBlocks(tx, container) // the original's figures may include deleted blocks, which are not restored
 		e.addToResult(container)
 		table.Containers.Put(tx, id, container)
 	}
+}
+
+// adaptContainerRedundancy adapts the redundancy of a container to the number of disks in the new store.
+func (e *edit) adaptContainerRedundancy(container *ompb.ContainerInfo) {
+	// With too few disks, the container falls back on a setting that fits.
+	if changed := e.fitRedundancy(&container.Replication, &container.Scheme); changed {
+		container.FixedScheme = false // the erasure coding scheme that the writer had asked for is gone
+	}
+	// Conversely, a container that had a single copy only for lack of disks gets the new store's default.
+	container.Replication = e.resetForcedSingleCopy(container.Replication)
 }
 
 // restoreInfo returns the row that tells the new store how it was restored.
@@ -144,7 +155,8 @@ func (o *Options) diskCount() int { return len(o.Free) }
 // isCluster reports whether the new store spans several machines, whose disks are unknown during the restore.
 func (o *Options) isCluster() bool { return o.Free == nil }
 
-// forgetPassedChecks removes the results that prove nothing about the new store. A failed check still stops deletions.
+// forgetPassedChecks deletes the results of the original store's checks, because a success proves nothing about the new
+// store. But if the last check has failed, its result stays, so that om continues to hold back deletions.
 func forgetPassedChecks(tx *table.Txn) {
 	if last := table.Check.Get(tx, nil).GetLast(); last != nil && !last.Passed {
 		table.Check.Put(tx, nil, &ompb.CheckRecord{Last: last})
@@ -183,8 +195,9 @@ func (e *edit) fitRedundancy(replication, scheme *string) (changed bool) {
 	return false
 }
 
-// resetForcedSingleCopy returns the replication in the new store. A single copy that nobody has chosen becomes "",
-// which stands for the default of that store.
+// resetForcedSingleCopy returns the replication setting for the new store. If the original had too few nodes for three
+// copies, its single copy was not a choice. The setting then becomes "", which stands for the new store's default,
+// unless the new store has just one disk, and so cannot do better.
 func (e *edit) resetForcedSingleCopy(replication string) string {
 	wasForced := e.hadFewNodes && replication == ompb.ReplicationOne
 	if wasForced && e.diskCount() != 1 {
@@ -193,8 +206,8 @@ func (e *edit) resetForcedSingleCopy(replication string) string {
 	return replication
 }
 
-// moveToBackup closes a container, and makes the virtual datanode that stands for the backup its only replica.
-func moveToBackup(container *ompb.ContainerInfo) {
+// makeBackupOnlyReplica closes a container, and makes the virtual datanode that stands for the backup its only replica.
+func makeBackupOnlyReplica(container *ompb.ContainerInfo) {
 	container.State = dnpb.ContainerState_CLOSED
 	container.Nodes = []string{ompb.BackupNode}
 	container.Encoding = nil // the backup holds whole blocks, not erasure-coded shards

@@ -68,17 +68,22 @@ func TryKeys(ctx context.Context, repo *backend.Backend, last *backup.Loaded, ke
 	return nil
 }
 
-// missingKeys returns the ids of the encryption keys that no keyring has, and that versions, past versions or uploads
-// need. It may skip the rows that have not changed after an index of the log.
-func missingKeys(tx *table.Txn, after uint64, keyrings []backup.Keyring) (ids []string) {
-	for from := (&ompb.DataKeyPosition{WrittenAfter: after}); from != nil; {
-		page := datakeys.Page(tx, from)
-		for _, key := range page.Keys {
-			if !slices.Contains(ids, key.KeyId) && backup.LacksKey(key, keyrings...) {
-				ids = append(ids, key.KeyId)
+// missingKeys returns the ids of the encryption keys that objects in tx need, but that none of the keyrings has. Past
+// versions and unfinished uploads count as objects too.
+//
+// checkedUpTo is a raft index at which the caller has already found no key missing, or 0 to check everything. Objects
+// that have not changed since that index may be skipped.
+func missingKeys(tx *table.Txn, checkedUpTo uint64, keyrings []backup.Keyring) (ids []string) {
+	position := &ompb.DataKeyPosition{WrittenAfter: checkedUpTo}
+	for position != nil {
+		// Each encrypted object has its own data key, which is in turn encrypted with the key that KeyId names.
+		page := datakeys.Page(tx, position)
+		for _, dataKey := range page.Keys {
+			if !slices.Contains(ids, dataKey.KeyId) && backup.LacksKey(dataKey, keyrings...) {
+				ids = append(ids, dataKey.KeyId)
 			}
 		}
-		from = page.Next
+		position = page.Next
 	}
 	return ids
 }

@@ -24,7 +24,7 @@ import (
 
 // Options describe the new store.
 type Options struct {
-	Dir, ID string // om's directory and id
+	OMDir, OMID string // om's directory and id
 	// Free has the free bytes of each disk of a store on one machine. It is nil for a cluster.
 	Free []uint64
 	// Points are all points that the backup had when the point was chosen.
@@ -41,20 +41,22 @@ type Options struct {
 
 // Result says what was restored.
 type Result struct {
-	Objects, Bytes uint64     // versions, and bytes of all blocks
-	Lacking        uint64     // blocks that the backup does not have
-	MissingKeys    []string   // ids of encryption keys that objects need, and that no keyring has
-	Changed        []string   // buckets whose redundancy does not fit on the disks, and has become the default
-	Excluded       []string   // buckets that the backup has left out, and that are empty
-	SingleCopies   bool       // some data have one copy, and will not get more by themselves
-	Load           float64    // the share of the free space that the data will take; 0 for a cluster
-	IAM            *iam.State // without secrets
+	Objects, Bytes    uint64     // versions, and bytes of all blocks
+	Lacking           uint64     // blocks that the backup does not have
+	MissingKeys       []string   // ids of encryption keys that objects need, and that no keyring has
+	RedundancyChanged []string   // buckets whose redundancy does not fit on the disks, and has become the default
+	Excluded          []string   // buckets that the backup has left out, and that are empty
+	SingleCopies      bool       // some data have one copy, and will not get more by themselves
+	Load              float64    // the share of the free space that the data will take; 0 for a cluster
+	IAM               *iam.State // without secrets
 }
 
 // Restore creates om's directory from the metadata of a restore point, edited so that the new store reads its blocks
 // from the backup. It refuses a point that lacks blocks or keys, unless opts.Incomplete is set. After a failure, the
 // directory is empty.
 func Restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded, opts Options) (Result, error) {
+	// Packs are the backup's data files. whyLacking is only for the error message, should blocks turn out to be
+	// missing.
 	packs, whyLacking, err := availablePacks(ctx, repo, point)
 	if err != nil {
 		return Result{}, err
@@ -72,13 +74,8 @@ func Restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded, o
 
 	now := restoreTimestamp(lastPoints) // the current time, but later than every earlier restore
 	editor := &edit{Options: opts, point: point, lastPoints: lastPoints, now: now, catalog: backup.NewCatalog(packs)}
-	err = raftnode.Restore(opts.Dir, opts.ID, stream, now, func(tx *table.Txn) error {
-		if err := editor.emptyExcluded(tx); err != nil {
-			return err
-		}
-		editor.apply(tx)
-		editor.IAM = readIAM(tx)
-		if err := tx.Err(); err != nil {
+	err = raftnode.Restore(opts.OMDir, opts.OMID, stream, now, func(tx *table.Txn) error {
+		if err := editor.adaptToNewStore(tx); err != nil {
 			return err
 		}
 		if opts.Incomplete {
@@ -87,6 +84,20 @@ func Restore(ctx context.Context, repo *backend.Backend, point *backup.Loaded, o
 		return editor.checkComplete(whyLacking)
 	})
 	return editor.Result, err
+}
+
+// adaptToNewStore edits the unpacked metadata of the original store for use in the restored store, and fills in
+// e.Result. It returns raftnode.ErrEditAgain if it needs to be called again to finish.
+func (e *edit) adaptToNewStore(tx *table.Txn) error {
+	// Buckets that were excluded from the backup have metadata but no blocks, so their objects must go.
+	if err := e.emptyExcluded(tx); err != nil {
+		return err
+	}
+	e.apply(tx) // replaces the original's datanodes with the backup
+
+	// The advice on how to start the new store depends on IAM: on whether root has access keys, for example.
+	e.Result.IAM = readIAM(tx)
+	return tx.Err()
 }
 
 // availablePacks returns the data files (packs) of a restore point that the repository still has. whyLacking is the
@@ -129,6 +140,7 @@ func (r *Result) checkComplete(whyLacking string) error {
 	return nil
 }
 
+// readIAM returns the users, roles and policies in tx. It leaves out the secrets of access keys.
 func readIAM(tx *table.Txn) *iam.State {
 	var documents []client.IAMDocument
 	for name, row := range table.IAM.Scan(tx, nil, nil) {
@@ -141,15 +153,17 @@ func readIAM(tx *table.Txn) *iam.State {
 	return iam.StateOf(documents)
 }
 
-// restoreTimestamp returns the time to record for this restore, which is normally the current time.
+// restoreTimestamp returns the time to record for this restore. That is the current time, unless an earlier restore has
+// a later date because some clock was wrong.
 //
-// Restore points are ordered first by when the store that wrote them was itself restored. The points of the new store
-// must come last, so the result is later than that time for all existing points, even if a clock was wrong.
+// A restored store stamps all its restore points with this time, and points are sorted by the stamp. For the new
+// store's points to count as the newest, its stamp must exceed the stamps of all existing points.
 func restoreTimestamp(existing []backup.Point) time.Time {
+	const resolution = time.Microsecond // of a stored stamp
 	timestamp := time.Now()
 	for _, point := range existing {
-		writerRestoredAt := point.Recovery()
-		if justAfter := writerRestoredAt.Add(time.Microsecond); justAfter.After(timestamp) {
+		existingStamp := point.Recovery()
+		if justAfter := existingStamp.Add(resolution); justAfter.After(timestamp) {
 			timestamp = justAfter
 		}
 	}

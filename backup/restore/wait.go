@@ -17,32 +17,42 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// patience is how long the backup may be unreadable before "ozone backup wait" gives up.
-const patience = 30 * time.Second
+// unreadablePatience is how long the backup may be unreadable before "ozone backup wait" gives up.
+const unreadablePatience = 30 * time.Second
 
-// Wait fills the disks of a restored store, and returns nil when the store does not need the backup any more.
-// Each check that takes long is announced to notices.
+// Wait has a restored store copy all its data from the backup to its disks, and returns nil when the store does not
+// need the backup any more. If the final verification takes long, Wait writes to notices what it is waiting for.
 func Wait(ctx context.Context, c *client.Client, notices io.Writer) error {
-	if err := c.FillDisks(ctx); err != nil {
+	if err := c.FillDisks(ctx); err != nil { // only starts the copying
 		return err
 	}
+	if err := awaitDisksFilled(ctx, c); err != nil {
+		return err
+	}
+	return verifyRestored(ctx, notices, c)
+}
+
+// awaitDisksFilled polls a restored store until it has finished copying data from the backup. It gives up if the
+// copying is stuck, because the backup stays unreadable or the disks are too small.
+func awaitDisksFilled(ctx context.Context, c *client.Client) error {
+	var outage outageWatch
 	var space spaceWatch
-	var worked time.Time // when the backup was last readable, or the wait began
 	for {
 		state, err := c.BackupState(ctx, &ompb.GetBackupState{})
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case state.Restore == nil:
-			return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
-		case !state.Restoring:
-			return verifyRestored(ctx, notices, c)
-		case worked.IsZero() || state.Trouble == "":
-			worked = time.Now()
-		case time.Since(worked) > patience:
-			return ozerr.New(ozerr.Unavailable, "the restore cannot go on: %s", state.Trouble)
 		}
-		if err := space.check(ctx, c, state.BytesLeft); err != nil {
+		if state.Restore == nil {
+			return ozerr.New(ozerr.InvalidRequest, "this store was not restored from a backup")
+		}
+		if !state.Restoring {
+			return nil
+		}
+
+		if err := outage.failIfLasting(state.Trouble); err != nil {
+			return err
+		}
+		if err := space.failIfOutOfSpace(ctx, c, state.BytesLeft); err != nil {
 			return err
 		}
 		if !ticks.Sleep(ctx, time.Second/2) {
@@ -51,15 +61,32 @@ func Wait(ctx context.Context, c *client.Client, notices io.Writer) error {
 	}
 }
 
+// outageWatch notices that a restore stands still because the backup cannot be read.
+type outageWatch struct{ lastReadable time.Time }
+
+// failIfLasting is called for each poll of a restore, and fails once the backup has been unreadable for too long.
+// trouble says why the backup cannot be read right now, and is "" if it can.
+func (w *outageWatch) failIfLasting(trouble string) error {
+	isFirstPoll := w.lastReadable.IsZero() // an outage that began earlier is timed from now
+	if trouble == "" || isFirstPoll {
+		w.lastReadable = time.Now()
+		return nil
+	}
+	if time.Since(w.lastReadable) > unreadablePatience {
+		return ozerr.New(ozerr.Unavailable, "the restore cannot go on: %s", trouble)
+	}
+	return nil
+}
+
 // spaceWatch notices that a restore stands still because the disks are too small.
 type spaceWatch struct {
 	left  uint64    // bytes that are only in the backup
 	since time.Time // of the last progress, or of the last look at the status
 }
 
-// check fails if the restore has made no progress for repairPatience, and the rest does not fit on the disks.
-// left is how many bytes are still only in the backup.
-func (w *spaceWatch) check(ctx context.Context, c statusSource, left uint64) error {
+// failIfOutOfSpace fails if the restore has made no progress for repairPatience, and the rest does not fit on the
+// disks. left is how many bytes are still only in the backup.
+func (w *spaceWatch) failIfOutOfSpace(ctx context.Context, c statusSource, left uint64) error {
 	if left != w.left {
 		w.left = left
 		w.since = time.Now()
@@ -67,7 +94,7 @@ func (w *spaceWatch) check(ctx context.Context, c statusSource, left uint64) err
 	if time.Since(w.since) < repairPatience {
 		return nil
 	}
-	w.since = time.Now()
+	w.since = time.Now() // so that we ask for the status only once per repairPatience
 	status, err := c.Status(ctx)
 	if err != nil {
 		return err
@@ -159,7 +186,30 @@ func verifyRestored(ctx context.Context, notices io.Writer, c *client.Client) er
 }
 
 // checkNoObjectMissing fails if an object, or a past version of an object, lacks blocks after the restore.
+//
+// A newly elected om must first learn from the datanodes which blocks are missing, and until then it may report none.
+// So a clean report counts only if om had that knowledge both before and after we asked.
 func checkNoObjectMissing(ctx context.Context, notices io.Writer, c *client.Client) error {
+	if _, err := awaitMissingBlocksKnown(ctx, notices, c); err != nil {
+		return err
+	}
+	for {
+		if err := checkNoneReportedMissing(ctx, c); err != nil {
+			return err
+		}
+		hadToWait, err := awaitMissingBlocksKnown(ctx, notices, c)
+		if err != nil {
+			return err
+		}
+		if !hadToWait {
+			return nil
+		}
+		// A new leader took over while we were asking. Now that it has caught up, ask again.
+	}
+}
+
+// checkNoneReportedMissing fails if om lists any object or past version as lacking blocks.
+func checkNoneReportedMissing(ctx context.Context, c *client.Client) error {
 	failAtFirst := func(client.MissingObject) error {
 		return ozerr.New(ozerr.BlockNotFound, "the restore has ended, but some objects cannot be read: "+
 			`"ozone admin container report" lists them. If a disk has failed, the store fetches them again: keep `+
@@ -167,21 +217,7 @@ func checkNoObjectMissing(ctx context.Context, notices io.Writer, c *client.Clie
 			"the damaged files. Put good copies back: the store reads them within an hour, or within a minute "+
 			"of a restart")
 	}
-
-	// After a start or an election, om needs some time to learn from the datanodes which blocks are missing.
-	if _, err := awaitMissingBlocksKnown(ctx, notices, c); err != nil {
-		return err
-	}
-	for {
-		if err := cmp.Or(c.MissingObjects(ctx, failAtFirst), c.MissingPastVersions(ctx, failAtFirst)); err != nil {
-			return err
-		}
-		// If we have to wait again, a new leader has taken over. Its empty answers prove nothing, so ask once more.
-		hadToWait, err := awaitMissingBlocksKnown(ctx, notices, c)
-		if err != nil || !hadToWait {
-			return err
-		}
-	}
+	return cmp.Or(c.MissingObjects(ctx, failAtFirst), c.MissingPastVersions(ctx, failAtFirst))
 }
 
 // checkKeys fails unless every running gateway can use each encryption key that the objects need.

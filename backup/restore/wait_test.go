@@ -40,7 +40,7 @@ func TestWaitGivesUpWithoutRoom(t *testing.T) {
 		var space spaceWatch
 		store := slowCopy{began: time.Now()}
 		for minute, left := range []uint64{9, 9, 8, 8} { // at first a copy is under way, and then it has arrived
-			if err := space.check(t.Context(), store, left); (err != nil) != (minute == 3) {
+			if err := space.failIfOutOfSpace(t.Context(), store, left); (err != nil) != (minute == 3) {
 				t.Errorf("after %d minutes: %v", minute, err)
 			}
 			time.Sleep(time.Minute)

@@ -96,8 +96,12 @@ func (c *container) noteAppended(recs []record, offs []int64, end int64) {
 	c.sizeStale.Store(true) // Maintain will measure the file again
 }
 
-// writeAll writes each record at its offset in offs. To save system calls, it gathers headers and small payloads into
-// batches of about maxBatch bytes at most.
+// writeAll writes each record at its offset in offs. In the file, the records follow each other like this:
+//
+//	header | payload | padding | header | payload | ...
+//
+// To save system calls, consecutive bytes are gathered in a batch. A payload that would take the batch beyond maxBatch
+// is written directly instead, which saves copying it.
 func (c *container) writeAll(recs []record, offs []int64) error {
 	// The batch starts out in a small pooled buffer, which is enough for most calls, and grows if necessary.
 	scratch, ok := c.disk.scratch.Get().(*[scratchSize]byte)
@@ -106,33 +110,35 @@ func (c *container) writeAll(recs []record, offs []int64) error {
 	}
 	defer c.disk.scratch.Put(scratch)
 	batch := scratch[:0]
-	batchOff := offs[0] // where the batch goes in the log
+	writeOff := offs[0] // where the next write to the file begins
 
 	for i, rec := range recs {
-		padding := offs[i] - batchOff - int64(len(batch)) // records are aligned
-		batch = append(batch, make([]byte, padding)...)
-		batch = rec.Append(batch, c.salt, offs[i]) // encodes everything but the payload
+		// Records begin at aligned offsets, so fill the gap after the previous record with zeros.
+		previousEnd := writeOff + int64(len(batch))
+		batch = append(batch, make([]byte, offs[i]-previousEnd)...)
+
+		batch = rec.Append(batch, c.salt, offs[i]) // the header
 		if len(batch)+len(rec.payload) <= maxBatch {
 			batch = append(batch, rec.payload...)
 			continue
 		}
 
-		// The payload does not fit. Flush the batch, and write the payload straight from the caller's memory.
-		if _, err := c.file.WriteAt(batch, batchOff); err != nil {
+		if _, err := c.file.WriteAt(batch, writeOff); err != nil {
 			return err
 		}
-		payloadOff := batchOff + int64(len(batch))
-		if _, err := c.file.WriteAt(rec.payload, payloadOff); err != nil {
-			return err
-		}
+		writeOff += int64(len(batch))
 		batch = batch[:0]
-		batchOff = payloadOff + int64(len(rec.payload))
+
+		if _, err := c.file.WriteAt(rec.payload, writeOff); err != nil {
+			return err
+		}
+		writeOff += int64(len(rec.payload))
 	}
 
 	if len(batch) == 0 {
 		return nil
 	}
-	_, err := c.file.WriteAt(batch, batchOff)
+	_, err := c.file.WriteAt(batch, writeOff)
 	return err
 }
 

@@ -26,7 +26,7 @@ func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) e
 	rowCount := c.index.length()
 	c.mu.RUnlock()
 
-	content := make([]byte, indexHeader, indexHeader+rowSize*rowCount) // the header is filled in last
+	content := make([]byte, checkpointHeaderSize, checkpointHeaderSize+rowSize*rowCount) // the header is filled in last
 	for r, err := range c.allRows(0) {
 		if err != nil {
 			return err
@@ -34,14 +34,15 @@ func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) e
 		content = appendRows(content, r)
 	}
 
-	if previous == nil {
+	if previous == nil { // this is the first checkpoint, so no lookup can be reading the file
 		return c.writeCheckpoint(cp, content)
 	}
-	// If both the previous checkpoint and the log are damaged, rows may be missing. A new file would hide that.
+	// The loop above may have found the previous checkpoint unreadable, and rebuilt its rows from the log. If the log
+	// has turned out to be damaged too, rows may be missing, and a new checkpoint would hide that.
 	if previous.hasFailed.Load() && !c.healthy() {
 		return ozerr.New(ozerr.DiskFailed, "container %d has become unhealthy", c.id)
 	}
-	return c.replaceCheckpoint(previous, cp, content)
+	return c.replaceCheckpoint(previous, cp, content) // like writeCheckpoint, but safe for concurrent lookups
 }
 
 // replaceCheckpoint writes a new checkpoint file over the previous one.
@@ -69,14 +70,14 @@ func (c *container) writeCheckpoint(cp checkpoint, content []byte) error {
 		return ozerr.Wrap(ozerr.DiskFailed, err, "checkpoint of container %d", c.id)
 	}
 	c.useCheckpoint(cp, content)
-	c.indexHasBadSector.Store(false) // any bad sector was in the file that has just been replaced
+	c.checkpointHasBadSector.Store(false) // any bad sector was in the file that has just been replaced
 	return nil
 }
 
 // useCheckpoint switches lookups over to a checkpoint that has just been written, and drops the index rows from memory.
 // content holds the bytes of the checkpoint file.
 func (c *container) useCheckpoint(cp checkpoint, content []byte) {
-	encodedRows := content[indexHeader:]
+	encodedRows := content[checkpointHeaderSize:]
 	stored := &storedIndex{covered: cp.covered}
 	for page := range slices.Chunk(encodedRows, pageBytes) {
 		stored.add(page) // keeps only a summary, by which a lookup finds the page in the file
@@ -110,9 +111,9 @@ func (c *container) canCheckpoint() bool {
 	return hasNoWriters && c.state.isWritable()
 }
 
-// saveChangedRows writes a new checkpoint if the container needs one and now is a good time. It is a part of the
+// checkpointIfDue writes a new checkpoint if the container needs one and now is a good time. It is a part of the
 // periodic maintenance, and ctx ends with the current round. The caller holds appendLock.
-func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
+func (c *container) checkpointIfDue(ctx context.Context, now time.Time) error {
 	c.mu.RLock()
 	state := c.state
 	isDue := c.needsNewCheckpoint() && c.canCheckpoint()
@@ -128,17 +129,23 @@ func (c *container) saveChangedRows(ctx context.Context, now time.Time) error {
 	if now.Sub(c.checkpointFailed) < retryAfter {
 		return nil
 	}
-	// This checkpoint can wait, so leave most of the round for the maintenance of open containers.
-	const reservedForOpenContainers = maintainTimeout * 3 / 4
-	if roundEnd, ok := ctx.Deadline(); ok && time.Until(roundEnd) < reservedForOpenContainers {
+	// All containers of a disk share the time of one round. This checkpoint can wait for a later round, and must not
+	// crowd out the maintenance of open containers.
+	if !isEarlyInRound(ctx) {
 		return nil
 	}
 
-	err := c.checkpoint(ctx, state.reported())
+	err := c.checkpoint(ctx, state.toProto())
 	if err != nil {
 		c.checkpointFailed = now
 	}
 	return err
+}
+
+// isEarlyInRound reports whether a round of maintenance, which ends with ctx, is still in its first quarter.
+func isEarlyInRound(ctx context.Context) bool {
+	roundEnd, hasDeadline := ctx.Deadline()
+	return !hasDeadline || time.Until(roundEnd) >= maintainTimeout*3/4
 }
 
 // needsNewCheckpoint reports whether a read of the checkpoint file has failed, or a closed container holds many changed
@@ -171,7 +178,7 @@ func (c *container) noteBadSector(f vfs.File, err error) error {
 		return nil
 	}
 	if z, ok := f.(zeroingFile); ok && z.FoundBadSector() {
-		c.indexHasBadSector.Store(true)
+		c.checkpointHasBadSector.Store(true)
 		return errors.Join(err, sectors.ErrBad)
 	}
 	return err
@@ -220,7 +227,7 @@ func (c *container) repairCheckpoint(ctx context.Context) (repaired bool, err er
 		return false, nil // readable, or the disk fails, which other checks will find
 	}
 	c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("replacing a damaged checkpoint")
-	err = c.checkpoint(ctx, state.reported())
+	err = c.checkpoint(ctx, state.toProto())
 	return err == nil, err
 }
 

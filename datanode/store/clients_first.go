@@ -83,18 +83,19 @@ func (c *container) prefetchRun(ctx context.Context, req *dnpb.ReadRequest) {
 	if c.disk.yieldToClients(ctx) != nil {
 		return
 	}
-	_ = c.disk.do(ctx, func() error { return c.loadRunIntoCache(block, int64(offset)) })
+	_ = c.disk.do(ctx, func() error {
+		c.readAheadInBlock(block, int64(offset))
+		return nil
+	})
 }
 
-// loadRunIntoCache asks the kernel to load runBytes of a block, starting at offset, into the page cache.
-func (c *container) loadRunIntoCache(block row, offset int64) error {
-	// The manifest says where the block lies in the file. A prefetch is only a hint, so it does no harm if an error has
-	// left the manifest empty or wrong, or if the prefetch itself fails.
-	manifest, err := c.rememberedManifest(c.file, block)
+// readAheadInBlock asks the kernel to load the next few megabytes of a block, from offset on, into the page cache.
+// This is only a hint, so errors are ignored. The actual read will report them.
+func (c *container) readAheadInBlock(block row, offset int64) {
+	manifest, _ := c.cachedManifest(c.file, block) // says where the block's bytes lie in the file
 	for _, fileRange := range rangesToPrefetch(manifest.Pieces, offset) {
 		_ = c.file.Prefetch(fileRange.Off, int64(fileRange.Length))
 	}
-	return err
 }
 
 // importStep runs step, which copies a chunk to this disk, when there are few enough others.

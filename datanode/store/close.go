@@ -13,15 +13,15 @@ import (
 var ErrClosing = errors.New("the container waits for unfinished blocks")
 
 // CloseContainer closes all logs (the replica and any shards) that this datanode has of a container, so that they
-// accept no new blocks. It returns nil once the logs are durable and checkpointed. CloseLog removes empty logs.
+// accept no new blocks. It returns nil once the logs are durable and checkpointed.
 //
 // Writers that are in the middle of a block may still finish it. In that case CloseContainer returns ErrClosing, and
 // Maintain completes the closing later.
 func (s *Set) CloseContainer(ctx context.Context, container uint64) error {
-	// "New logs", which a repair is still building, are skipped because they are closed from the start.
+	// Ignore any log that a repair is still building. Clients can never write to such a log, so it needs no closing.
 	if len(s.logsOf(container, withoutNewLogs)) == 0 {
 		// The container does not exist here yet. Leave a tombstone, so that a late write cannot create it.
-		if err := s.forbid(ctx, LogID{Container: container}); err != nil {
+		if err := s.forbidCreation(ctx, LogID{Container: container}); err != nil {
 			return err
 		}
 	}
@@ -34,7 +34,8 @@ func (s *Set) CloseContainer(ctx context.Context, container uint64) error {
 	return errors.Join(errs...)
 }
 
-// CloseLog is CloseContainer for one log, if that exists.
+// CloseLog closes a single replica or shard, as described at CloseContainer, and removes it if it is empty. It does
+// nothing if the log does not exist.
 func (s *Set) CloseLog(ctx context.Context, id LogID) error {
 	c, err := s.findResponding(id)
 	if errors.Is(err, ozerr.ContainerNotFound) {
@@ -51,34 +52,24 @@ func (s *Set) CloseLog(ctx context.Context, id LogID) error {
 	})
 }
 
-// forbid writes a tombstone for a replica that is not here, so that no late write can create the replica or any shard
-// of its container. It does nothing if the replica or its tombstone exists.
-func (s *Set) forbid(ctx context.Context, id LogID) error {
-	release, err := s.lockID(ctx, id.Container)
+// forbidCreation writes a tombstone for a replica that is not here, so that no late write can create the replica or any
+// shard of its container. It does nothing if the replica or its tombstone exists.
+func (s *Set) forbidCreation(ctx context.Context, id LogID) error {
+	unlockID, err := s.lockID(ctx, id.Container) // keeps writers from creating the container meanwhile
 	if err != nil {
 		return err
 	}
-	s.mu.RLock()
-	exists := s.byID[id] != nil || s.building[id] != nil
-	needsNoTombstone := exists || s.gone[id]
-	closed := s.closed
-	s.mu.RUnlock()
-	if closed {
-		release()
-		return errStopping
-	}
-	if needsNoTombstone {
-		release()
-		return nil
-	}
-	d, err := s.pickDiskForTombstone()
-	if err != nil {
-		release()
+	disk, isNeeded, err := s.planTombstone(id)
+	if err != nil || !isNeeded {
+		unlockID()
 		return err
 	}
-	return d.do(ctx, func() error {
-		defer release() // here, because the write may go on after ctx has ended
-		if err := writeTombstone(d, id); err != nil {
+
+	// disk.do always runs the function, but stops waiting for it when ctx ends. The lock has to be held until the
+	// write is over, so it is the function that unlocks.
+	return disk.do(ctx, func() error {
+		defer unlockID()
+		if err := writeTombstone(disk, id); err != nil {
 			return err
 		}
 		s.mu.Lock()
@@ -86,6 +77,24 @@ func (s *Set) forbid(ctx context.Context, id LogID) error {
 		s.gone[id] = true
 		return nil
 	})
+}
+
+// planTombstone decides whether a tombstone is needed to keep a log from being created and, if so, picks a disk for it.
+func (s *Set) planTombstone(id LogID) (target *disk, isNeeded bool, err error) {
+	s.mu.RLock()
+	logExists := s.byID[id] != nil || s.building[id] != nil
+	hasTombstone := s.gone[id]
+	isStopping := s.closed
+	s.mu.RUnlock()
+
+	if isStopping {
+		return nil, false, errStopping
+	}
+	if logExists || hasTombstone {
+		return nil, false, nil
+	}
+	target, err = s.pickDiskForTombstone()
+	return target, true, err
 }
 
 // close starts to close the container. It returns ErrClosing while unfinished blocks are being
@@ -157,7 +166,7 @@ func (c *container) saveForNextStart(ctx context.Context) error {
 	if !needsCheckpoint || !mayCheckpoint {
 		return nil
 	}
-	err := c.checkpoint(ctx, state.reported())
+	err := c.checkpoint(ctx, state.toProto())
 	if isFull(err) { // the next start replays the log instead, as it would after a crash
 		return nil
 	}

@@ -121,36 +121,43 @@ func (s *Set) noteFences(ctx context.Context, dir string, rule Compaction) {
 	}
 }
 
-// isCompactionCandidate reports whether a container is due for compaction, or would be if it were allowed to drop the
-// index rows of its deleted blocks.
+// isCompactionCandidate reports whether a container is worth compacting now, or will be once om has fenced it.
+//
+// The index keeps a row for each deleted block, so that no repair brings the block back. A compaction may drop these
+// rows only after om has fenced the container, that is, stopped accepting blocks for it.
 func (c *container) isCompactionCandidate(rule Compaction) bool {
-	_, isDue := c.worthCompacting(rule.forDisk(c.disk.lastSpace()))
+	_, isWorthItNow := c.worthCompacting(rule.forDisk(c.disk.lastSpace()))
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if !c.state.isClosed() {
+	if !c.state.isClosed() { // only closed containers are compacted
 		return false
 	}
-	return isDue || c.hasManyDeletedRows(rule)
+	return isWorthItNow || c.hasManyDeletedRows(rule)
 }
 
-// liveSize estimates the size of the log without dead bytes. The estimate is not too low, so that a new log is never
-// worth another compaction. c.mu is held.
+// liveSize estimates how large the log would be after a compaction. c.mu is held.
+//
+// The estimate errs on the high side. Otherwise a freshly compacted log would still seem to have dead bytes, and could
+// be compacted over and over.
 func (c *container) liveSize() int64 {
-	bytes := int64(c.index.bytes)
-	blocks := int64(c.index.blocks) + int64(len(c.index.quarantined))
-	// The totals of the index omit blocks in quarantine and unfinished blocks, whose bytes are not dead either.
-	for local := range c.index.quarantined {
-		r, _ := c.index.get(local)
-		bytes += int64(r.length)
+	payloadBytes := int64(c.index.bytes)
+	blocks := int64(c.index.blocks)
+
+	// These totals omit quarantined and unfinished blocks, whose bytes are not dead either.
+	for blockID := range c.index.quarantined {
+		block, _ := c.index.get(blockID) // the rows of quarantined blocks are always in memory
+		payloadBytes += int64(block.length)
+		blocks++
 	}
-	for _, p := range c.pending {
-		bytes += int64(p.length)
+	for _, unfinished := range c.pending {
+		payloadBytes += int64(unfinished.length)
 	}
-	const perRecord = format.RecordHeaderSize + 16 // with a checksum and the alignment
-	deleted := int64(c.index.deleted)              // each has 8 bytes in a delete record
-	// At worst, each unit of a block has come in a record of its own, and one more record has committed the block.
-	records := blocks + bytes/format.Unit
-	return format.NewLogSize + bytes + perRecord*records + 8*deleted
+
+	// At worst, there is a record for every format.Unit bytes, and one more to commit each block.
+	records := payloadBytes/format.Unit + blocks
+	const bytesPerRecord = format.RecordHeaderSize + 16 // with a checksum and the alignment
+	const bytesPerDeletedID = 8                         // the log also lists the ids of deleted blocks
+	return format.NewLogSize + payloadBytes + bytesPerRecord*records + bytesPerDeletedID*int64(c.index.deleted)
 }
 
 // deadSize estimates how many bytes of the disk a compaction would free. c.mu is held.
@@ -211,7 +218,7 @@ func (s *Set) compactAll(ctx context.Context, containers []*container,
 	throttle func(context.Context, int) error) (freed int64, err error) {
 	var errs []error
 	for _, c := range containers {
-		if current, _ := s.findOrBuilding(c.name); current != c || c.disk.isolationErr() != nil {
+		if current, _ := s.findIncludingUnfinished(c.name); current != c || c.disk.isolationErr() != nil {
 			continue // it was removed or replaced during the compaction of the others
 		}
 		start := time.Now()
@@ -252,13 +259,10 @@ func (s *Set) compact(ctx context.Context, old *container,
 	}
 
 	sizeBefore := old.allocatedBytes()
-	creationTime := s.birthTimeAfter(old)
-	compacted, err := s.startRewrite(ctx, old.name, creationTime, old.disk)
+	compacted, err := s.newLogForCompaction(ctx, old)
 	if err != nil {
 		return 0, err
 	}
-	// The copy inherits the flag that says whether it may forget deleted blocks; see noteFences.
-	compacted.fenced.Store(old.fenced.Load())
 
 	// Each disk keeps a reserve of free space that ordinary writes cannot use. The copy may borrow from it until the
 	// compaction ends, because removing the old log gives the space back.
@@ -266,9 +270,8 @@ func (s *Set) compact(ctx context.Context, old *container,
 	defer old.disk.borrowed.Store(0)
 
 	err = s.copyAndInstall(ctx, compacted, old, throttle)
-	// The copy can have replaced the old log despite an error, and must then be kept.
-	wasInstalled := !compacted.isNewLog()
-	if !wasInstalled {
+	// An error can occur even after the copy has replaced the old log. So err does not tell whether to clean up.
+	if !compacted.wasInstalled() {
 		err = errors.Join(err, s.discardRewrite(compacted))
 	}
 	if err != nil {
@@ -276,6 +279,22 @@ func (s *Set) compact(ctx context.Context, old *container,
 	}
 	return sizeBefore - compacted.allocatedBytes(), nil
 }
+
+// newLogForCompaction creates the empty log that is going to replace old, on the same disk.
+func (s *Set) newLogForCompaction(ctx context.Context, old *container) (*container, error) {
+	creationTime := s.birthTimeAfter(old) // if a start ever finds two logs of a container, it prefers the later one
+	compacted, err := s.startRewrite(ctx, old.name, creationTime, old.disk)
+	if err != nil {
+		return nil, err
+	}
+	// If om has fenced the container (accepts no more blocks for it), deleted blocks cannot come back, and the new log
+	// need not remember their ids.
+	compacted.fenced.Store(old.fenced.Load())
+	return compacted, nil
+}
+
+// wasInstalled reports whether the log that a compaction or a repair has built has taken over from the old log.
+func (c *container) wasInstalled() bool { return !c.isNewLog() }
 
 // copyAndInstall copies the live blocks and the list of quarantined blocks from old to compacted, and then replaces old
 // with compacted.
@@ -297,18 +316,21 @@ func (c *container) allocatedBytes() int64 {
 	return c.allocated
 }
 
-// checkSpaceForRewrite returns DiskFull if a copy of the live blocks does not fit on the disk of the log. The attempt
-// would take the space of writers and of om in vain.
+// checkSpaceForRewrite returns DiskFull if the log's disk cannot hold a second copy of its live blocks. Without this
+// check, a hopeless copy would fill the disk before failing, and meanwhile starve everything else that writes there.
 func (c *container) checkSpaceForRewrite() error {
 	c.mu.RLock()
-	need := uint64(c.liveSize())
+	needed := uint64(c.liveSize())
 	c.mu.RUnlock()
-	u, _, err := c.disk.space(askDisk)
-	if err != nil && !errors.Is(err, errOldUsage) {
+
+	usage, _, err := c.disk.space(askDisk)
+	// With errStaleUsage, the disk is merely slow to answer, and we make do with its previous figures.
+	if err != nil && !errors.Is(err, errStaleUsage) {
 		return err
 	}
-	if u.Free < c.disk.reserveFor(diskspace.Compaction, u)+need {
-		return ozerr.New(ozerr.DiskFull, "no space to rewrite the %d bytes of container %d", need, c.id)
+	mustStayFree := c.disk.reserveFor(diskspace.Compaction, usage)
+	if usage.Free < mustStayFree+needed {
+		return ozerr.New(ozerr.DiskFull, "no space to rewrite the %d bytes of container %d", needed, c.id)
 	}
 	return nil
 }

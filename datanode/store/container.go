@@ -24,9 +24,9 @@ type container struct {
 	id   uint64 // name.Container
 	name LogID
 	salt uint64
-	// unreadErr is the error of all lookups in conditionUnread, and otherwise nil. Only the start sets it.
-	unreadErr error
-	born      uint64 // see format.FileHeader
+	// loadErr is the error of all lookups in conditionUnread, and otherwise nil. Only the start sets it.
+	loadErr error
+	born    uint64 // see format.FileHeader
 	// cacheKey is random, and distinguishes this file from all others in the disk's cache of manifests.
 	cacheKey [16]byte
 	disk     *disk
@@ -39,13 +39,13 @@ type container struct {
 	logPath     string        // where the next start looks for the log
 	sizeStale   atomic.Bool   // allocated may be out of date
 
-	// indexHasBadSector says that a read of the checkpoint has found one since that file was written. This is no part
-	// of the state: it can happen in any state, and a log stays healthy without its checkpoint.
-	indexHasBadSector atomic.Bool
+	// checkpointHasBadSector says that a read of the checkpoint has found one since that file was written. This is no
+	// part of the state: it can happen in any state, and a log stays healthy without its checkpoint.
+	checkpointHasBadSector atomic.Bool
 
 	borrowLimit      int64       // the size up to which a new log may lie in the reserve, in bytes
 	fenced           atomic.Bool // see Options.IsFenced
-	checkpointFailed time.Time   // see saveChangedRows; guarded by appendLock
+	checkpointFailed time.Time   // see checkpointIfDue; guarded by appendLock
 	compactionFailed atomic.Bool // a compaction of this log has failed
 	lastBadBlock     *row        // the bad block at which a compaction has ended; guarded by rebuildLock
 
@@ -97,8 +97,9 @@ type commit struct {
 	repair bool // replaces a committed block
 }
 
-// newContainer returns a container for an open log file, initialized as if the log had no blocks. It registers the
-// log's shard number with the Set, but not the container itself, so clients cannot find the container yet.
+// newContainer returns the in-memory state for an open log file, initialized as if the log had no blocks. A log holds
+// either a whole replica of a container or one of its erasure-coded shards. Clients cannot find the result until the
+// caller adds it to the Set.
 func (s *Set) newContainer(header format.FileHeader, disk *disk, file vfs.File) *container {
 	name := logOf(header)
 	c := &container{
@@ -119,8 +120,12 @@ func (s *Set) newContainer(header format.FileHeader, disk *disk, file vfs.File) 
 	c.setHeader(header)
 	c.index.isShard = header.Shard != 0
 
-	// The keys of s.shards are all shard numbers seen so far. To find the logs of a container, logsOf tries each one.
+	// Logs are keyed by container id and shard number. To find all logs of a container, the Set tries each shard number
+	// that it has ever seen, so add this one.
 	s.shards.Store(name.Shard, nil)
+
+	// The logs of a disk share a cache. A random key keeps this file's entries apart from those of any other file, even
+	// an earlier log of the same container.
 	_, _ = rand.Read(c.cacheKey[:]) // never fails
 	return c
 }

@@ -105,14 +105,14 @@ type Set struct {
 	picking   sync.Mutex    // held while a disk is picked; taken before mu
 	shards    sync.Map      // its keys are the LogID.Shard of all logs so far
 
-	mu        sync.RWMutex
-	locked    map[uint64]chan struct{} // ids that are being created or removed; closed when done
-	byID      map[LogID]*container
-	gone      map[LogID]bool       // ids that must not be created: removed, or closed before they were here
-	building  map[LogID]*container // replicas that are being created by a repair
-	spares    map[LogID][]*disk    // disks with an unused second log of a container
-	removedAt uint64               // the clock when a container was last removed
-	closed    bool
+	mu                 sync.RWMutex
+	locked             map[uint64]chan struct{} // ids that are being created or removed; closed when done
+	byID               map[LogID]*container
+	gone               map[LogID]bool       // ids that must not be created: removed, or closed before they were here
+	building           map[LogID]*container // replicas that are being created by a repair
+	spares             map[LogID][]*disk    // disks with an unused second log of a container
+	fullReportNeededAt uint64               // the clock when a container was last removed, or a disk failed
+	closed             bool
 }
 
 // Open loads the containers of all disks. A disk that fails is isolated, that is, taken out of use. Open returns an
@@ -145,11 +145,8 @@ func Open(disks []Disk, opt Options) (*Set, error) {
 	return s, nil
 }
 
-// openAllDisks loads the containers of each disk, and isolates the disks that fail. It returns how many disks it has
-// opened. If none works, or the process runs out of file descriptors, it returns 0 and the reason.
-//
-// Disks are isolated here with diskResponds, which means that they do not hang: they take no more writes, but can still
-// serve reads.
+// openAllDisks loads the containers of each disk, and returns how many disks it could load. If none works, or the
+// process runs out of file descriptors, it returns 0 and the reason.
 func (s *Set) openAllDisks() (int, error) {
 	opened := 0
 	lastErr := errors.New("none is configured") // stays only if the list of disks is empty
@@ -162,14 +159,14 @@ func (s *Set) openAllDisks() (int, error) {
 			return 0, err
 		}
 		if err != nil {
-			disk.isolate(err, diskResponds)
+			disk.refuseWrites(err)
 			lastErr = err
 			continue
 		}
 
 		opened++
-		if disk.ReadOnly {
-			disk.isolate(syscall.EROFS, diskResponds)
+		if disk.ReadOnly { // it still counts, because its containers can be read
+			disk.refuseWrites(syscall.EROFS)
 		}
 	}
 	if opened == 0 {
@@ -178,12 +175,15 @@ func (s *Set) openAllDisks() (int, error) {
 	return opened, nil
 }
 
+// refuseWrites isolates a disk that still responds. It takes no more writes until the next start, but can serve reads.
+func (d *disk) refuseWrites(cause error) { d.isolate(cause, diskResponds) }
+
 // diskFailed makes the next report a full one, in which the containers of the failed disk
 // are unhealthy.
 func (s *Set) diskFailed(dir string, err error) {
 	s.opt.Log.Error().Err(err).Str("dir", dir).Msg("disk isolated")
 	s.mu.Lock()
-	s.removedAt = s.clock.Add(1)
+	s.fullReportNeededAt = s.clock.Add(1)
 	s.mu.Unlock()
 	s.opt.OnChange()
 }
@@ -255,8 +255,8 @@ var errStopping = ozerr.New(ozerr.Unavailable, "the datanode is stopping")
 
 func (s *Set) find(id LogID) (*container, error) { return s.search(id, withoutNewLogs) }
 
-// findOrBuilding is like find, but includes replicas that are being created.
-func (s *Set) findOrBuilding(id LogID) (*container, error) { return s.search(id, withNewLogs) }
+// findIncludingUnfinished is like find, but includes replicas that are being created.
+func (s *Set) findIncludingUnfinished(id LogID) (*container, error) { return s.search(id, withNewLogs) }
 
 // search returns the container of a log. With building, it also finds a log that a repair is still creating.
 func (s *Set) search(id LogID, building bool) (*container, error) {

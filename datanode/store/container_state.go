@@ -94,8 +94,9 @@ func (s *containerState) apply(event stateEvent) (changed bool) {
 	return *s != before
 }
 
-// storedCondition returns the condition in which a log begins whose checkpoint has this state.
-func storedCondition(state dnpb.ContainerState) condition {
+// conditionFromProto converts the state that is saved in a checkpoint to a condition. UNHEALTHY and unknown states
+// count as damaged.
+func conditionFromProto(state dnpb.ContainerState) condition {
 	switch state {
 	case dnpb.ContainerState_OPEN:
 		return conditionOpen
@@ -107,8 +108,8 @@ func storedCondition(state dnpb.ContainerState) condition {
 	return conditionDamaged
 }
 
-// reported returns the state as heartbeats and checkpoints name it.
-func (s containerState) reported() dnpb.ContainerState {
+// toProto returns the state as heartbeats and checkpoints name it.
+func (s containerState) toProto() dnpb.ContainerState {
 	switch s.condition {
 	case conditionOpen:
 		return dnpb.ContainerState_OPEN
@@ -123,7 +124,7 @@ func (s containerState) reported() dnpb.ContainerState {
 func (s containerState) isOpen() bool      { return s.condition == conditionOpen }
 func (s containerState) isClosing() bool   { return s.condition == conditionClosing }
 func (s containerState) isClosed() bool    { return s.condition == conditionClosed }
-func (s containerState) isUnhealthy() bool { return s.reported() == dnpb.ContainerState_UNHEALTHY }
+func (s containerState) isUnhealthy() bool { return s.toProto() == dnpb.ContainerState_UNHEALTHY }
 func (s containerState) isStopped() bool   { return s.role == roleStopped || s.role == roleDiscarded }
 
 // isNewLog reports whether the log is that of a repair or a compaction, and has not become the replica.
@@ -164,6 +165,6 @@ func (c *container) currentState() containerState {
 	return c.state
 }
 
-func (c *container) isNewLog() bool  { return c.currentState().isNewLog() }
-func (c *container) isStopped() bool { return c.currentState().isStopped() }
-func (c *container) isUnread() bool  { return c.currentState().condition == conditionUnread }
+func (c *container) isNewLog() bool     { return c.currentState().isNewLog() }
+func (c *container) isStopped() bool    { return c.currentState().isStopped() }
+func (c *container) failedToLoad() bool { return c.currentState().condition == conditionUnread }

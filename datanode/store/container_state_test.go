@@ -61,7 +61,7 @@ func TestStateTransitions(t *testing.T) {
 
 func TestHealthyConditionsSurviveACheckpoint(t *testing.T) {
 	for _, want := range []condition{conditionOpen, conditionClosing, conditionClosed} {
-		if got := storedCondition(containerState{condition: want}.reported()); got != want {
+		if got := conditionFromProto(containerState{condition: want}.toProto()); got != want {
 			t.Errorf("got condition %d, want %d", got, want)
 		}
 	}

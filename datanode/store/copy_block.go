@@ -173,7 +173,7 @@ func (c *container) importChunk(ctx context.Context, soFar *pending,
 		return nil, false, writeErr
 	}
 
-	chunk.heals = replacesDamagedBlock(state, isIndexed) // such a write may use more of the disk's reserved space
+	chunk.replacesDamaged = replacesDamagedBlock(state, isIndexed) // such a write may use more of the disk's reserve
 	updated, _, err = c.appendBlock(ctx, soFar, chunk)
 	if err != nil {
 		return nil, false, err
@@ -266,7 +266,7 @@ func (c *container) copyBlock(ctx context.Context, from *container, indexRow row
 	throttle func(context.Context, int) error) error {
 	var manifest format.Manifest // says where the block's bytes are, and holds their checksums
 	err := from.disk.do(ctx, func() (err error) {
-		manifest, err = from.rememberedManifest(from.file, indexRow)
+		manifest, err = from.cachedManifest(from.file, indexRow)
 		return err
 	})
 	if err != nil {

@@ -155,138 +155,153 @@ func (c *container) saveReplayedRows() {
 	if !mayWrite || !c.index.hasManyChanges() {
 		return
 	}
-	if err := c.checkpoint(context.Background(), c.state.reported()); err != nil {
+	if err := c.checkpoint(context.Background(), c.state.toProto()); err != nil {
 		c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("checkpoint not written, the index stays in memory")
 	}
 }
 
-// load restores the container at startup. It takes the index from the checkpoint, if that is usable, and replays the
-// later records of the log.
-//
-// A file that cannot be read now may still be intact, so its blocks must not be reported as absent. In that case load
-// calls leaveUnread, which makes all lookups fail instead.
+// load restores the container from its files at startup. has says which files exist.
 func (c *container) load(has foundFiles) error {
-	headerWasLost, err := c.loadHeader() // reconstructs a lost header if it can
+	headerWasRebuilt, err := c.loadHeader()
 	if errors.Is(err, format.ErrHeaderLost) {
-		return err // this damage is permanent, so the blocks really are gone
+		return err // the header is beyond repair, and without it the blocks are gone for good
 	}
 	if err != nil {
+		// The file may be intact and only unreadable for now. Make lookups fail, rather than say that blocks are
+		// absent.
 		return c.leaveUnread(err)
 	}
 
-	c.checkpointed = format.FileHeaderSize // a usable checkpoint advances this offset
-	var checkpointErr error
-	if has.idx {
-		checkpointErr = c.restoreFromCheckpoint()
-		if lacksDescriptors(checkpointErr) {
-			return checkpointErr // too many open files: the container is not at fault, and the caller aborts the start
-		}
-	}
-
-	replayFrom := c.checkpointed
-	scan, err := c.replay(replayFrom)
+	scan, checkpointEnd, err := c.loadIndex(has.idx)
 	if err != nil {
-		return c.leaveUnread(err)
-	}
-
-	// An intact log makes up for an unreadable checkpoint. But if the log has lost records, the checkpoint may be the
-	// only file that still knows their blocks.
-	hasLostRecords := len(scan.Corrupt) > 0 || scan.End < scan.Size
-	if hasLostRecords && checkpointErr != nil {
-		return c.leaveUnread(checkpointErr)
-	}
-	return c.finishLoad(scan, replayFrom, headerWasLost, has)
-}
-
-// restoreFromCheckpoint loads the index and the state from the checkpoint at startup. If the checkpoint is unusable,
-// the container is left as it is, and the caller replays the whole log.
-//
-// An error means that the checkpoint cannot be read now, but may be intact.
-func (c *container) restoreFromCheckpoint() error {
-	cp, savedIndex, err := c.loadCheckpoint()
-	if lacksDescriptors(err) { // too many open files: the caller aborts the start instead of replaying the log
 		return err
 	}
-	if err != nil {
-		c.opt.Log.Warn().Err(err).Uint64("container", c.id).Msg("checkpoint is unusable, reading the whole log")
-		if isDamage(err) {
-			return nil // a damaged checkpoint is as good as none
-		}
-		// The caller replays the log in this case too. It uses the error only if the log turns out to be incomplete.
-		return err
-	}
+	scan = c.addHeaderAndTailDamage(scan, headerWasRebuilt)
 
-	c.index = savedIndex
-	c.state.condition = storedCondition(cp.state)
-	c.checkpointed = cp.covered
-	return nil
-}
-
-// finishLoad makes a log ready for use at startup. scan is the result of replaying the log from checkpointEnd, the
-// offset up to which the checkpoint covers it.
-//
-// A damaged log becomes unhealthy, and keeps all its bytes. In any other log, an interrupted last write is cut off.
-func (c *container) finishLoad(scan format.Result, checkpointEnd int64, headerLost bool, has foundFiles) error {
-	scan = c.withOtherDamage(scan, headerLost)
 	if has.quar { // there is a file that lists quarantined blocks
 		if err := c.loadQuarantine(); err != nil {
 			return c.leaveUnread(err)
 		}
 	}
+	return c.finishLoad(scan, checkpointEnd, has.bad)
+}
 
-	c.end = scan.End
-	c.writebackEnd = scan.End
-	// c.marked is the offset up to which the files themselves prove that the log was synced. The scan has found such
-	// proof up to scan.Checked.
-	c.marked = min(scan.Checked, scan.End)
+// loadIndex builds the index at startup. It begins with the checkpoint, which covers the log up to checkpointEnd, and
+// replays the records after that offset. Without a usable checkpoint, it replays the whole log.
+//
+// If a read error leaves the index incomplete, leaveUnread makes all lookups fail, so that no block is wrongly reported
+// as absent.
+func (c *container) loadIndex(hasCheckpoint bool) (scan format.Result, checkpointEnd int64, err error) {
+	c.checkpointed = format.FileHeaderSize // a usable checkpoint advances this offset
+	var checkpointErr error
+	if hasCheckpoint {
+		checkpointErr = c.restoreFromCheckpoint()
+	}
+	if lacksDescriptors(checkpointErr) { // too many open files: the container is not at fault, and the start is aborted
+		return scan, 0, checkpointErr
+	}
+	if checkpointErr != nil {
+		c.opt.Log.Warn().Err(checkpointErr).Uint64("container", c.id).
+			Msg("checkpoint is unusable, reading the whole log")
+	}
 
+	checkpointEnd = c.checkpointed
+	if scan, err = c.replay(checkpointEnd); err != nil {
+		return scan, 0, c.leaveUnread(err)
+	}
+
+	// If the log has lost records, only the checkpoint knows their blocks. So do not give those blocks up while the
+	// checkpoint may become readable again.
+	logHasLostRecords := len(scan.Corrupt) > 0 || scan.End < scan.Size
+	checkpointMayRecover := checkpointErr != nil && !isDamage(checkpointErr)
+	if logHasLostRecords && checkpointMayRecover {
+		return scan, 0, c.leaveUnread(checkpointErr)
+	}
+	return scan, checkpointEnd, nil
+}
+
+// restoreFromCheckpoint loads the index and the state from the checkpoint file. After an error, both are unchanged.
+func (c *container) restoreFromCheckpoint() error {
+	cp, savedIndex, err := c.loadCheckpoint()
+	if err != nil {
+		return err
+	}
+	c.index = savedIndex
+	c.state.condition = conditionFromProto(cp.state)
+	c.checkpointed = cp.covered
+	return nil
+}
+
+// finishLoad makes a log ready for use after the scan at startup. A damaged log becomes unhealthy, and keeps all its
+// bytes. In any other log, an interrupted last write is cut off. checkpointEnd is the length that the log had at its
+// last checkpoint.
+func (c *container) finishLoad(scan format.Result, checkpointEnd int64, hasBadFile bool) error {
+	c.restoreOffsets(scan)
 	if len(scan.Corrupt) > 0 {
 		c.keepAsDamaged(scan, checkpointEnd)
 		return nil
 	}
+
 	if err := c.truncateTail(scan); err != nil {
 		return err
 	}
-	if has.bad { // the log looks fine, but an earlier run has declared it unhealthy in a .bad file
+	if hasBadFile { // the log looks fine, but an earlier run has declared it unhealthy in a .bad file
 		c.applyBadFile()
 	}
 	return nil
 }
 
-// keepAsDamaged marks a log as unhealthy because the scan at startup has found damage. checkpointEnd is the length of
-// the log according to its checkpoint.
+// restoreOffsets sets the container's positions in the log from the result of the scan at startup.
+func (c *container) restoreOffsets(scan format.Result) {
+	// Appending, and flushing what was appended, both continue at the end of the log.
+	c.end = scan.End
+	c.writebackEnd = scan.End
+
+	// The files record how much of the log has been synced. If the log has lost its tail, that may be more than is
+	// left.
+	recordedAsSynced := scan.Checked
+	c.marked = min(recordedAsSynced, scan.End)
+}
+
+// keepAsDamaged marks a log as unhealthy because the scan at startup has found damage. checkpointEnd is the length that
+// the log had at its last checkpoint.
 func (c *container) keepAsDamaged(scan format.Result, checkpointEnd int64) {
-	c.durable = scan.End
-	// markDamaged also tries to record the damage in a .bad file, for the next start.
+	c.durable = scan.End // nothing is ever cut off a damaged log, so all of it counts as synced
 	c.markDamaged(fmt.Errorf("%w: damage at %v of %d bytes", format.ErrInvalid, scan.Corrupt, scan.Size))
 
-	wasTruncated := scan.Size < checkpointEnd
-	if wasTruncated {
-		// Appends would make the log long enough again, leaving the .bad file as the only evidence. So read that file
-		// back. If it is not there, applyBadFile forbids all appends.
-		c.applyBadFile()
+	// A damaged log still accepts deletions and repairs. If the damage is a missing tail, those appends could make the
+	// file long enough to look intact at the next start.
+	hasLostTail := scan.Size < checkpointEnd
+	if hasLostTail {
+		c.forbidAppendsUnlessDamageIsOnRecord()
 	}
 }
 
-// withOtherDamage adds to the result of a log scan the damage that the scan cannot see for itself: a lost header, and
-// an invalid tail that may have held acknowledged data.
-//
-// scan.End is where the next record will go, and normally any bytes beyond it are cut off. A damaged log must keep all
-// its bytes, so End then moves to scan.UncutEnd, which lies past them.
-func (c *container) withOtherDamage(scan format.Result, headerLost bool) format.Result {
-	if headerLost {
-		scan.Corrupt = append(scan.Corrupt, format.Gap{Off: 0, End: format.FileHeaderSize})
-		scan.End = scan.UncutEnd
+// forbidAppendsUnlessDamageIsOnRecord checks that markDamaged has managed to write the .bad file, which tells the next
+// start of the damage. It relies on applyBadFile, which forbids all appends if it cannot read that file.
+func (c *container) forbidAppendsUnlessDamageIsOnRecord() { c.applyBadFile() }
+
+// addHeaderAndTailDamage adds two kinds of damage to the result of a log scan, which the scan cannot see for itself.
+func (c *container) addHeaderAndTailDamage(scan format.Result, headerWasRebuilt bool) format.Result {
+	if headerWasRebuilt { // only in memory: the header in the file is still bad
+		return withDamage(scan, format.Gap{Off: 0, End: format.FileHeaderSize})
 	}
 
-	// An invalid tail in an otherwise intact log normally counts as an interrupted write. But if a bad sector has made
-	// the checkpoint unreadable, we may have lost the proof that the tail was synced. So assume that it was.
-	fileSize := scan.Size
-	onlyTailIsInvalid := scan.End < fileSize && len(scan.Corrupt) == 0
-	if onlyTailIsInvalid && c.indexHasBadSector.Load() {
-		scan.Corrupt = []format.Gap{{Off: scan.End, End: fileSize}}
-		scan.End = scan.UncutEnd
+	// Invalid bytes after the last record are normally an interrupted write, and are cut off. But had they been synced,
+	// they would be acknowledged data that has gone bad. The checkpoint says how much was synced. If a bad sector keeps
+	// us from reading it, assume the worst.
+	tail := format.Gap{Off: scan.End, End: scan.Size}
+	onlyTailIsInvalid := tail.Off < tail.End && len(scan.Corrupt) == 0
+	if onlyTailIsInvalid && c.checkpointHasBadSector.Load() {
+		return withDamage(scan, tail)
 	}
+	return scan
+}
+
+// withDamage adds a damaged range to the result of a log scan.
+func withDamage(scan format.Result, damaged format.Gap) format.Result {
+	scan.Corrupt = append(scan.Corrupt, damaged)
+	scan.End = scan.UncutEnd // a damaged log is never truncated, so the next record goes after all existing bytes
 	return scan
 }
 
@@ -301,9 +316,9 @@ func isDamage(err error) bool {
 func (c *container) leaveUnread(cause error) error {
 	c.index = index{isShard: c.index.isShard} // the checkpoint alone may have blocks that were deleted later
 	c.transition(eventLeaveUnread)
-	c.unreadErr = &ozerr.Error{Code: ozerr.DiskFailed, Err: cause, Message: fmt.Sprintf(
+	c.loadErr = &ozerr.Error{Code: ozerr.DiskFailed, Err: cause, Message: fmt.Sprintf(
 		"container %d could not be read at the start (%v); restart the server when its disk works", c.id, cause)}
-	return c.unreadErr
+	return c.loadErr
 }
 
 // replay scans the log from the offset from to its end, and applies the records to the index. After an error, the

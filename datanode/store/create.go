@@ -35,14 +35,20 @@ func (s *Set) create(ctx context.Context, id LogID) (*container, error) {
 	return s.find(id)
 }
 
-// diskFor returns the disk for a new container, or why it cannot be created.
+// diskFor picks the disk for a replica or shard that a client's write is about to create. It returns ContainerClosed if
+// clients may no longer create that replica or shard.
 func (s *Set) diskFor(id LogID) (*disk, error) {
+	wholeContainer := LogID{Container: id.Container} // the same id without a shard number
+
 	s.mu.RLock()
-	gone := s.gone[id] || s.gone[LogID{Container: id.Container}] // the replica's tombstone forbids shards too
-	// A log that a repair is creating takes no writes of clients, so it counts as closed.
-	isBeingCopied := s.building[id] != nil
+	// A tombstone keeps a late write from bringing back what was removed or closed. The tombstone of a whole container
+	// covers all its shards.
+	hasTombstone := s.gone[id] || s.gone[wholeContainer]
+	// A copy that a repair is building is closed to clients from the beginning.
+	isBeingBuilt := s.building[id] != nil
 	s.mu.RUnlock()
-	if gone || isBeingCopied {
+
+	if hasTombstone || isBeingBuilt {
 		return nil, ozerr.New(ozerr.ContainerClosed, "%v is closed", id)
 	}
 	return s.pickDisk()

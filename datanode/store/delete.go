@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"iter"
+	"maps"
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
@@ -12,59 +14,75 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
-// Delete deletes blocks permanently, from the replica and all shards that are here, and returns when that is durable.
-// Unknown blocks and containers are not an error. A closed container is removed with its last block. All disks work at
-// the same time.
+// Delete permanently deletes blocks from every replica and shard on this datanode, and returns once the deletions are
+// durable. Unknown blocks and containers are not an error.
 func (s *Set) Delete(ctx context.Context, blocks []*commonpb.BlockID) error {
-	byContainer := map[uint64][]uint64{}
-	for _, b := range blocks {
-		byContainer[b.GetContainer()] = append(byContainer[b.GetContainer()], b.GetLocal())
+	blocksByContainer := map[uint64][]uint64{}
+	for _, block := range blocks {
+		blocksByContainer[block.GetContainer()] = append(blocksByContainer[block.GetContainer()], block.GetLocal())
 	}
-	byDisk := map[*disk][]LogID{}
-	for container := range byContainer {
-		for _, id := range s.logsOf(container, withNewLogs) {
-			if c, err := s.findOrBuilding(id); err == nil {
-				byDisk[c.disk] = append(byDisk[c.disk], id)
-			}
-		}
-	}
+
+	// The disks work in parallel, each on its own logs.
+	logsByDisk := s.groupLogsByDisk(maps.Keys(blocksByContainer))
 	err := s.eachDisk(func(d *disk) (errs error) {
-		for _, id := range byDisk[d] {
-			if err := s.deleteIn(ctx, id, byContainer[id.Container]); !errors.Is(err, ozerr.ContainerNotFound) {
+		for _, id := range logsByDisk[d] {
+			err := s.deleteFromLog(ctx, id, blocksByContainer[id.Container])
+			if !errors.Is(err, ozerr.ContainerNotFound) {
 				errs = errors.Join(errs, err)
 			}
 		}
 		return errs
 	})
+
+	// A closed Set finds no logs. Without this check, we would report success although the blocks are still on disk.
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if s.closed { // a closed Set finds no logs, which must not pass for a deletion
+	if s.closed {
 		return errStopping
 	}
 	return err
 }
 
-// deleteIn deletes blocks of one container. It includes a replica that is being created, so
-// that the repair does not copy them from another datanode.
-func (s *Set) deleteIn(ctx context.Context, id LogID, locals []uint64) error {
+// groupLogsByDisk returns the logs (replicas and shards) of the given containers, grouped by the disk that holds them.
+// It includes new logs that a repair has not finished yet.
+func (s *Set) groupLogsByDisk(containerIDs iter.Seq[uint64]) map[*disk][]LogID {
+	byDisk := map[*disk][]LogID{}
+	for containerID := range containerIDs {
+		for _, id := range s.logsOf(containerID, withNewLogs) {
+			c, err := s.findIncludingUnfinished(id)
+			if err != nil {
+				continue // the log has just been removed, or the Set has been closed
+			}
+			byDisk[c.disk] = append(byDisk[c.disk], id)
+		}
+	}
+	return byDisk
+}
+
+// deleteFromLog deletes blocks from one replica or shard. If that leaves a closed log without blocks, it removes the
+// log.
+func (s *Set) deleteFromLog(ctx context.Context, id LogID, blockIDs []uint64) error {
 	for {
-		c, err := s.findOrBuilding(id)
+		// A log that a repair is still filling must record the deletions too. Otherwise the repair could go on to copy
+		// the deleted blocks from another datanode.
+		c, err := s.findIncludingUnfinished(id)
 		if err != nil {
 			return err
 		}
 		if err := c.disk.hangErr(); err != nil {
 			return err
 		}
+
 		err = c.disk.do(ctx, func() error {
-			if err := c.delete(ctx, locals); err != nil {
+			if err := c.delete(ctx, blockIDs); err != nil {
 				return err
 			}
 			return s.removeIfEmpty(ctx, c)
 		})
-		// If a repair or a compaction has replaced the log meanwhile, the deletion is repeated in the new log.
-		if !errors.Is(err, errReplaced) {
-			return err
+		if errors.Is(err, errReplaced) {
+			continue // a repair or a compaction has replaced the log, so repeat the deletions in the new one
 		}
+		return err
 	}
 }
 
@@ -89,23 +107,26 @@ func (s *Set) removeIfEmpty(ctx context.Context, c *container) error {
 	return s.removeLocked(c)
 }
 
-// removeLocked removes a container permanently. The caller has locked the id and holds
-// appendLock.
+// removeLocked permanently removes a container from its disk and from the Set. The caller has locked the container's
+// id, and holds appendLock.
 func (s *Set) removeLocked(c *container) error {
-	// While the log is retiring, its missing file is not taken for a deletion by another program.
-	c.transition(eventBeginRetire)
-	defer c.transition(eventAbortRetire) // has an effect only if erase fails
+	// A log file that disappears is normally reported as damage, but this time we are the cause.
+	stopExpecting := c.expectFileToDisappear()
+	defer stopExpecting()
 	if err := erase(c.disk, c.name); err != nil {
 		return ozerr.Wrap(ozerr.DiskFailed, err, "removing container %d", c.id)
 	}
+
 	s.mu.Lock()
 	delete(s.byID, c.name)
 	s.gone[c.name] = true
-	s.removedAt = s.clock.Add(1) // the next report is a full one, from which om learns of the removal
+	// om learns of a removal only from a full report, by noticing that the container is missing.
+	s.fullReportNeededAt = s.clock.Add(1)
 	s.mu.Unlock()
 	s.opt.OnChange()
+
 	s.stopAndClose(c, ozerr.New(ozerr.ContainerClosed, "container %d was removed", c.id))
-	return s.RemoveSpares(c.name)
+	return s.RemoveSpares(c.name) // unused duplicates of the log on other disks
 }
 
 // erase removes a container's files permanently. The .gone file that it leaves prevents a
@@ -117,7 +138,8 @@ func erase(d *disk, id LogID) error {
 	return removeFiles(d, id, replicaFiles...)
 }
 
-// writeTombstone creates the .gone file.
+// writeTombstone durably creates the empty .gone file, which forbids creating the log again. The file may exist
+// already.
 func writeTombstone(d *disk, id LogID) error {
 	f, err := d.FS.Create(fileName(d, id, ".gone"))
 	if err != nil && !errors.Is(err, fs.ErrExist) {

@@ -37,7 +37,18 @@ func (c *container) isFileGone() bool {
 	return !removedByUs
 }
 
-// checkFileExists returns errDeleted if a log that counts as healthy has lost its name.
+// expectFileToDisappear marks the log as retiring, which means that we are about to remove or replace its file
+// ourselves. This keeps isFileGone from raising a false alarm.
+//
+// Call stopExpecting after the attempt. If the attempt has failed, the log returns to normal service. If the log has
+// been stopped by then, the call does nothing.
+func (c *container) expectFileToDisappear() (stopExpecting func()) {
+	c.transition(eventBeginRetire)
+	return func() { c.transition(eventAbortRetire) }
+}
+
+// checkFileExists returns errDeleted if another program has deleted or replaced the log file. It skips a log that is
+// unhealthy or on a failed disk, because om no longer counts such a log as a copy anyway.
 func (c *container) checkFileExists() error {
 	countsAsCopy := c.healthy() && c.disk.isolationErr() == nil
 	if countsAsCopy && c.isFileGone() {
@@ -58,16 +69,24 @@ func (c *container) syncFile() error {
 	return nil
 }
 
-// checkLength returns an error if a healthy log has lost its end. The caller holds appendLock.
+// checkLength returns an error if the log file is shorter than what we have written to it, as happens when another
+// program truncates it. The caller holds appendLock.
 func (c *container) checkLength() error {
 	c.mu.RLock()
-	end := c.end
+	expectedSize := c.end
 	isUnhealthy := c.state.isUnhealthy()
 	c.mu.RUnlock()
+
 	size, err := c.file.Size()
-	isShort := err == nil && format.AlignUp(size) < end // the padding after the last record is not written
-	if isShort && !isUnhealthy {
-		return fmt.Errorf("%w: the file has %d of its %d bytes", format.ErrInvalid, size, end)
+	if err != nil {
+		return nil // callers take any error for damage to the log, and a failed stat is no proof of that
+	}
+	if isUnhealthy {
+		return nil // the log is already known to need a repair
+	}
+	// expectedSize includes the padding after the last record, which is not written.
+	if format.AlignUp(size) < expectedSize {
+		return fmt.Errorf("%w: the file has %d of its %d bytes", format.ErrInvalid, size, expectedSize)
 	}
 	return nil
 }
@@ -75,8 +94,10 @@ func (c *container) checkLength() error {
 // nameCheckInterval is the longest time for which a deleted log counts as a copy.
 const nameCheckInterval = 30 * time.Second
 
-// findsLostLog looks up the logs of a disk, if that is due. The kernel keeps the names of open files in memory, so a
-// sleeping disk stays asleep. Only Maintain calls this method.
+// findsLostLog reports whether another program has deleted a log file on this disk. It checks at most once in each
+// nameCheckInterval, and returns false in between. Only Maintain calls it, so it needs no lock.
+//
+// The check does not wake a sleeping disk, because the kernel keeps the names of open files in memory.
 func (d *disk) findsLostLog(all []*container, now time.Time) bool {
 	if now.Sub(d.namesSeen).Abs() < nameCheckInterval {
 		return false

@@ -38,17 +38,17 @@ type Disk struct {
 // disk is a disk of a Set. An operation on a disk may never return, so it runs in do, and only
 // callers that need this disk wait for it.
 type disk struct {
-	Disk      // its FS is monitored
-	raw       vfs.FS
-	reserves  diskspace.Settings
-	buffers   *buffers // of responses to clients
-	manifests *lru.Cache[manifestKey, format.Manifest]
-	rebuilds  rebuilds // of indexes
-	onFail    func(error)
-	checkSoon chan<- struct{} // receives when the disks should be checked
+	Disk          // its FS is monitored
+	unmonitoredFS vfs.FS
+	reserves      diskspace.Settings
+	buffers       *buffers // of responses to clients
+	manifests     *lru.Cache[manifestKey, format.Manifest]
+	rebuilds      rebuilds // of indexes
+	onFail        func(error)
+	checkSoon     chan<- struct{} // receives when the disks should be checked
 
-	reads  *fairqueue.Queue // see awaitRead
-	window atomic.Int64     // bytes, see minWindow
+	reads      *fairqueue.Queue // see awaitRead
+	syncWindow atomic.Int64     // bytes, see minWindow
 
 	runMemory    int64         // its share of Options.RunMemory
 	inRuns       atomic.Int64  // bytes of that in use
@@ -56,24 +56,24 @@ type disk struct {
 	copyTurn     ticks.Mutex   // see takeTurn
 	spareRecords sync.Pool     // for runs
 
-	hung        chan struct{} // closed when the disk is known to hang
-	lostLog     atomic.Bool   // a sync has found its log deleted, so Maintain looks up the other logs
-	namesSeen   time.Time     // when Maintain has last looked up all logs
-	maintaining atomic.Bool
-	checking    atomic.Bool
-	checkFileMu ticks.Mutex               // checks and probes use the same file
-	speedFileMu ticks.Mutex               // guards speedFile
-	lastClient  atomic.Pointer[time.Time] // see yieldToClients; nil: none yet
-	importing   chan struct{}             // semaphore, see importSteps
-	picked      time.Time                 // for a new log; guarded by Set.picking
+	hung         chan struct{} // closed when the disk is known to hang
+	lostLog      atomic.Bool   // a sync has found its log deleted, so Maintain looks up the other logs
+	namesSeen    time.Time     // when Maintain has last looked up all logs
+	maintaining  atomic.Bool
+	checking     atomic.Bool
+	checkFileMu  ticks.Mutex               // checks and probes use the same file
+	speedFileMu  ticks.Mutex               // guards speedFile
+	lastClient   atomic.Pointer[time.Time] // see yieldToClients; nil: none yet
+	importing    chan struct{}             // semaphore, see importSteps
+	lastPickedAt time.Time                 // for a new log; guarded by Set.picking
 
-	mu      sync.Mutex
-	failed  error // why the disk is isolated; nil: it is not
-	hanging bool  // isolated because it does not respond
-	usage   vfs.Usage
-	usageAt time.Time   // time of usage, from which later reservations are subtracted
-	query   *usageQuery // running; nil: none
-	checks  []bool      // results of the last ones; true: failed
+	mu          sync.Mutex
+	failed      error // why the disk is isolated; nil: it is not
+	hanging     bool  // isolated because it does not respond
+	usage       vfs.Usage
+	usageAt     time.Time   // time of usage, from which later reservations are subtracted
+	query       *usageQuery // running; nil: none
+	checkFailed []bool      // results of the last ones; true: failed
 
 	opsMu        sync.Mutex
 	ops          map[uint64]time.Time // running operations by number, with their start
@@ -86,21 +86,38 @@ type disk struct {
 	scratch sync.Pool // of *[scratchSize]byte, for encoding records; idle containers hold none
 }
 
-// newDisk returns d with all its operations monitored. The disk gets an equal share of the memory of diskCount disks.
-// It sends on checkSoon when it needs a check, and calls onFail when it is isolated.
-func newDisk(d Disk, opt Options, diskCount int, checkSoon chan<- struct{}, onFail func(error)) *disk {
-	opened := &disk{
-		Disk: d, raw: d.FS, onFail: onFail, checkSoon: checkSoon, failed: d.Failed,
+// newDisk sets up the state of one of the datanode's diskCount disks. The disk sends on checkSoon when it needs a
+// health check, and calls onFail when it is taken out of use.
+func newDisk(config Disk, opt Options, diskCount int, checkSoon chan<- struct{}, onFail func(error)) *disk {
+	d := &disk{
+		Disk:     config,
 		reserves: diskspace.Settings{DatanodeReserve: opt.MinFree, MetadataReserve: opt.MetadataReserve},
-		buffers:  newBuffers(opt.ResponseMemory / int64(diskCount)), importing: make(chan struct{}, importSteps),
-		reads: fairqueue.New(readWindow),
-		hung:  make(chan struct{}), ops: map[uint64]time.Time{}, runMemory: opt.RunMemory / int64(diskCount),
+
+		// Each disk gets an equal share of the memory.
+		buffers:   newBuffers(opt.ResponseMemory / int64(diskCount)),
+		runMemory: opt.RunMemory / int64(diskCount),
+
+		// Limits on concurrent work.
+		reads:     fairqueue.New(maxReadBytesInFlight),
+		importing: make(chan struct{}, importSteps),
+
+		// Failure detection.
+		failed:    config.Failed,
+		onFail:    onFail,
+		checkSoon: checkSoon,
+		hung:      make(chan struct{}),
+		ops:       map[uint64]time.Time{},
 	}
-	opened.manifests, _ = lru.New[manifestKey, format.Manifest](maxManifests) // fails only without a size
-	opened.Watch = cmp.Or(d.Watch, new(diskprogress.Watch))
-	opened.window.Store(firstWindow)
-	opened.FS = monitored{d.FS, opened}
-	return opened
+	d.manifests, _ = lru.New[manifestKey, format.Manifest](maxManifests) // fails only for a size below 1
+	// The limit on unsynced bytes starts small, and then adapts to the disk's speed.
+	d.syncWindow.Store(firstWindow)
+
+	// Monitor all file operations, so that we notice when the disk fails or hangs. If other components use the same
+	// disk, config supplies a shared progress tracker.
+	d.Watch = cmp.Or(config.Watch, new(diskprogress.Watch))
+	d.unmonitoredFS = config.FS
+	d.FS = monitored{config.FS, d}
+	return d
 }
 
 func (d *disk) containersDir() string { return path.Join(d.Dir, "containers") }

@@ -28,31 +28,41 @@ type Check struct {
 // checkFile is the file that a check writes in the disk's directory.
 const checkFile = "disk-check.tmp"
 
-// CheckDisks writes, syncs, reads back and removes a file on each disk in use. It returns
-// when every disk has passed or failed, or is known to hang (see IsolateHanging). again
-// reports that a disk failed, but not often enough to be isolated: check again soon.
+// CheckDisks runs a health check on all disks in parallel. It returns when every disk has passed, has failed, or is
+// known to hang. again asks for another check soon, because a disk has failed but has not been taken out of use yet.
 func (s *Set) CheckDisks(ctx context.Context) (again bool) {
-	var failing atomic.Bool
+	var anyNeedsRecheck atomic.Bool
 	_ = s.eachDisk(func(d *disk) error {
-		if d.isolationErr() != nil || !d.checking.CompareAndSwap(false, true) {
-			return nil // isolated, or its last check is still running
-		}
-		start := time.Now()
-		err := d.do(ctx, func() error {
-			defer d.checking.Store(false)
-			d.checkFileMu.Lock()
-			defer d.checkFileMu.Unlock()
-			return d.check(checkFile, s.opt.Check.Size)
-		})
-		if ctx.Err() == nil {
-			s.opt.OnCheck(d.Dir, time.Since(start), err)
-			if d.recordCheck(err, s.opt.Check) {
-				failing.Store(true)
-			}
+		if needsRecheck := s.checkDisk(ctx, d); needsRecheck {
+			anyNeedsRecheck.Store(true)
 		}
 		return nil
 	})
-	return failing.Load()
+	return anyNeedsRecheck.Load()
+}
+
+// checkDisk tests a disk by writing a file and reading it back, and records the result. needsRecheck means that the
+// disk has failed the test, but not yet often enough to be taken out of use.
+func (s *Set) checkDisk(ctx context.Context, d *disk) (needsRecheck bool) {
+	if d.isolationErr() != nil {
+		return false // already out of use
+	}
+	if !d.checking.CompareAndSwap(false, true) {
+		return false // the previous check is still running
+	}
+
+	start := time.Now()
+	err := d.do(ctx, func() error {
+		defer d.checking.Store(false)
+		d.checkFileMu.Lock()
+		defer d.checkFileMu.Unlock()
+		return d.check(checkFile, s.opt.Check.Size)
+	})
+	if ctx.Err() != nil {
+		return false // an interrupted check says nothing about the disk
+	}
+	s.opt.OnCheck(d.Dir, time.Since(start), err)
+	return d.recordCheck(err, s.opt.Check)
 }
 
 // IsolateHanging isolates disks that have been silent for too long. It does not block;
@@ -91,29 +101,39 @@ func (s *Set) FailedDisks() (failed, total int) {
 	return failed, len(s.disks)
 }
 
-// recordCheck records the result of a check. It isolates the disk after too many failures, and
-// otherwise reports whether another check should follow soon.
-func (d *disk) recordCheck(err error, c Check) (again bool) {
-	if isFull(err) {
-		err = nil // a full disk is healthy
-	}
-	d.mu.Lock()
-	// d.checks says for each of the last c.Tests checks whether it has failed.
-	d.checks = append(d.checks, err != nil)
-	d.checks = d.checks[max(0, len(d.checks)-c.Tests):]
-	recent := len(d.checks)
-	bad := 0
-	for _, failed := range d.checks {
-		if failed {
-			bad++
-		}
-	}
-	d.mu.Unlock()
-	if bad > c.Tolerated && err != nil {
-		d.isolate(fmt.Errorf("%d of its last %d checks failed: %w", bad, recent, err), diskResponds)
+// recordCheck records the result of a health check, and takes the disk out of use if too many recent checks have
+// failed. needsRecheck means that this check has failed, but the disk stays in use for now.
+func (d *disk) recordCheck(checkErr error, policy Check) (needsRecheck bool) {
+	failed := checkErr != nil && !isFull(checkErr) // a full disk is healthy
+	failures, total := d.addToCheckHistory(failed, policy.Tests)
+	if !failed {
 		return false
 	}
-	return err != nil
+	if failures <= policy.Tolerated {
+		return true
+	}
+
+	// The disk returns errors rather than hanging, so readers may still try it.
+	d.isolate(fmt.Errorf("%d of its last %d checks failed: %w", failures, total, checkErr), diskResponds)
+	return false
+}
+
+// addToCheckHistory appends the outcome of a health check to the disk's history, which keeps the latest maxLength
+// outcomes. It returns how many checks in the history have failed, and how many there are in total.
+func (d *disk) addToCheckHistory(failed bool, maxLength int) (failures, total int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.checkFailed = append(d.checkFailed, failed)
+	if excess := len(d.checkFailed) - maxLength; excess > 0 {
+		d.checkFailed = d.checkFailed[excess:]
+	}
+
+	for _, hasFailed := range d.checkFailed {
+		if hasFailed {
+			failures++
+		}
+	}
+	return failures, len(d.checkFailed)
 }
 
 // check writes, syncs, reads back and removes a file. It bypasses the monitored file system, in which a single error
@@ -126,14 +146,14 @@ func (d *disk) check(file string, size int) error {
 	name := path.Join(d.Dir, file)
 	data := make([]byte, size)
 	rand.Read(data) // never fails
-	if err := vfs.WriteFile(d.raw, name, data); err != nil {
+	if err := vfs.WriteFile(d.unmonitoredFS, name, data); err != nil {
 		return err
 	}
-	got, err := vfs.ReadFile(d.raw, name, int64(size))
+	got, err := vfs.ReadFile(d.unmonitoredFS, name, int64(size))
 	if err == nil && !bytes.Equal(got, data) {
 		err = errors.New("read other bytes than were written")
 	}
-	return errors.Join(err, d.raw.Remove(name))
+	return errors.Join(err, d.unmonitoredFS.Remove(name))
 }
 
 // checkMounted returns an error if the file Disk.Mark cannot be opened. The data directory always has that file, unless

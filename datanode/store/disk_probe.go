@@ -7,16 +7,18 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// ProbeDisks returns an error if a disk that the reports count on is no longer there, and then requests a check. With
-// write, it also writes a file to each disk, which wakes those that sleep, and looks for logs that were deleted or
-// truncated. A Set that is about to stop fails too.
+// ProbeDisks confirms that the disks which we report to om as healthy are still usable. It fails if one is not, or if
+// the datanode is about to stop.
+//
+// Without write, it only checks that each disk is mounted. With write, it also writes a test file, which wakes a
+// sleeping disk, and marks the logs that another program has deleted or truncated as damaged.
 func (s *Set) ProbeDisks(ctx context.Context, write bool) error {
 	if s.draining.Load() {
 		return errDraining
 	}
 	return s.eachDisk(func(d *disk) error {
-		if d.isolationErr() != nil { // the reports show this disk as failed already
-			return nil
+		if d.isolationErr() != nil {
+			return nil // this disk is already reported as failed
 		}
 		return d.do(ctx, func() error {
 			if err := d.probe(ctx, write, s.opt.Check.Size); err != nil {
@@ -52,7 +54,7 @@ func (d *disk) testSpeed(ctx context.Context, bytes int) error {
 	defer d.speedFileMu.Unlock()
 	err := d.check(speedFile, bytes)
 	if isFull(err) {
-		_ = d.raw.Remove(path.Join(d.Dir, speedFile)) // it may not exist
+		_ = d.unmonitoredFS.Remove(path.Join(d.Dir, speedFile)) // it may not exist
 		return nil
 	}
 	return ozerr.Wrap(ozerr.DiskFailed, err, "disk %s", d.Dir)

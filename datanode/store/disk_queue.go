@@ -9,8 +9,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// readWindow is how many bytes are requested from a disk at a time. Background work can prefetch two runs with it.
-const readWindow = 3 * runBytes
+// maxReadBytesInFlight limits the concurrent reads of a disk. It is enough for background work to prefetch two runs.
+const maxReadBytesInFlight = 3 * runBytes
 
 // awaitRead waits in the disk's read queue until req may read size bytes. The caller must release the grant after the
 // read.
@@ -32,13 +32,14 @@ func (d *disk) awaitRead(ctx context.Context, req *dnpb.ReadRequest, size int) (
 func readClass(req *dnpb.ReadRequest, size int) fairqueue.Class {
 	class := fairqueue.Class{Small: size < format.Unit}
 
-	// Prefetches, which we recognize by their size, must not hold up ordinary reads. The queue has no flag for them, so
-	// we borrow Slow to give them a class of their own.
-	isPrefetch := size == runBytes
-	class.Slow = isPrefetch
+	// Prefetches are large, and must not hold up ordinary reads. The flag Slow gives them a class of their own.
+	const prefetchSize = runBytes
+	class.Slow = size == prefetchSize
 
-	// All clients count as one user, because the gateways have already ordered their requests fairly.
-	if req.GetBackground() || req.GetThrottled() {
+	// The queue sees only two users: maintenance work, and all clients together as the default user. Fairness among
+	// clients is the job of the gateways.
+	isMaintenance := req.GetBackground() || req.GetThrottled()
+	if isMaintenance {
 		class.User = fairqueue.Background
 	}
 	return class

@@ -13,15 +13,15 @@ import (
 
 // usageAge is how long the free space of a disk is remembered. usageWait is how long callers wait
 // for a new value: statfs can hang, and heartbeats must not. They use the old value until the
-// disk has been silent for usageSilence.
+// disk has been silent for usageTimeout.
 const (
 	usageAge     = 200 * time.Millisecond
 	usageWait    = time.Second
-	usageSilence = 10 * time.Second
+	usageTimeout = 10 * time.Second
 )
 
-// errOldUsage means that the space of a disk is that of an earlier query. The disk may merely be slow.
-var errOldUsage = errors.New("the disk has not answered yet")
+// errStaleUsage means that the space of a disk is that of an earlier query. The disk may merely be slow.
+var errStaleUsage = errors.New("the disk has not answered yet")
 
 // usageQuery is a statfs call that is running.
 type usageQuery struct {
@@ -37,29 +37,29 @@ const (
 	allowCached = false
 )
 
-// space returns the space of the disk, and what is free above the reserve. With fresh set
-// it asks the disk first. If the disk does not answer soon, the last known values are
-// returned with errOldUsage.
-func (d *disk) space(fresh bool) (u vfs.Usage, free uint64, err error) {
+// space returns the usage of the disk, and how many bytes are free beyond the reserve. It queries the file system if
+// fresh is set or the cached usage has expired, unless the disk has failed. If the query is slow, space returns the
+// cached values together with errStaleUsage.
+func (d *disk) space(fresh bool) (usage vfs.Usage, free uint64, err error) {
 	d.mu.Lock()
 	isQueryDue := fresh || time.Since(d.usageAt) > usageAge
 	if isQueryDue && d.failed == nil {
 		err = d.queryUsage()
 	}
-	u = d.usage
+	usage = d.usage
 	d.mu.Unlock()
-	return u, u.Free - min(u.Free, d.reserveOf(u)), err
+	return usage, usage.Free - min(usage.Free, d.reserveOf(usage)), err
 }
 
-// reserveFor returns how many bytes of the disk some work must leave free.
+// reserveFor returns how many bytes of the disk the given kind of work must leave free.
 //
-// The new log of a running compaction lies in the reserve, as far as om can spare that. Otherwise each compaction on a
-// nearly full disk would take the space of writers.
-func (d *disk) reserveFor(work diskspace.Work, u vfs.Usage) uint64 {
-	levels := diskspace.Disk{Settings: d.reserves, Capacity: u.Capacity}
-	kept := levels.KeptFrom(work)
-	lendable := kept - levels.KeptFrom(diskspace.Compaction)
-	return kept - min(d.borrowed.Load(), lendable)
+// A running compaction temporarily needs space for a second copy of its log. On a nearly full disk, that copy would
+// crowd out other writers. So the compaction borrows its space from the reserve, which shrinks by the borrowed amount.
+func (d *disk) reserveFor(work diskspace.Work, usage vfs.Usage) uint64 {
+	levels := diskspace.Disk{Settings: d.reserves, Capacity: usage.Capacity}
+	normalReserve := levels.KeptFrom(work)
+	neededByOM := levels.KeptFrom(diskspace.Compaction) // not even a compaction may use this part
+	return normalReserve - min(d.borrowed.Load(), normalReserve-neededByOM)
 }
 
 // reserveOf returns how many bytes of the disk do not count as free.
@@ -75,52 +75,70 @@ func (d *disk) lastSpace() (capacity, free uint64) {
 // workOf classifies a write to the given block. The class decides how much of the disk's reserved space the write may
 // use when the disk is nearly full.
 func (c *container) workOf(block *pending, in *incoming) diskspace.Work {
-	// A new log that is built to replace an old one may borrow up to borrowLimit bytes from the reserve, because
-	// removing the old log will pay them back.
-	if c.isNewLog() && c.logEnd() < c.borrowLimit {
+	// A log that will replace an old one on the same disk may borrow from the reserve, because removing the old log
+	// pays the space back. The class for borrowing is called Compaction, although repairs can borrow too.
+	mayBorrow := c.isNewLog() && c.logEnd() < c.borrowLimit
+	if mayBorrow {
 		return diskspace.Compaction
 	}
 
-	// Every repair counts as urgent here. om has already weighed its urgency against the free space before ordering it.
-	isRepair := in.heals || c.isNewLog()
+	// All other repair writes count as urgent, because om has weighed urgency against free space before ordering them.
+	isRepair := in.replacesDamaged || c.isNewLog()
 	if isRepair {
 		return diskspace.UrgentRepair
 	}
 
-	// The last write to an erasure-coded block gets extra space, because other datanodes may already have committed
-	// their shards of the block.
-	isShard := c.name.Shard != 0
-	endsBegunBlock := in.commit && block.length > 0
-	if isShard && endsBegunBlock {
+	// The last of several writes to an erasure-coded block gets extra space, because other datanodes may already have
+	// committed their shards of the block.
+	isErasureCoded := c.name.Shard != 0
+	isLastOfSeveralWrites := in.commit && block.length > 0
+	if isErasureCoded && isLastOfSeveralWrites {
 		return diskspace.EndOfUpload
 	}
+
+	// Even the first write to a block counts as begun: om applies the limit for new uploads when it places the block.
 	return diskspace.BegunUpload
 }
 
-// queryUsage asks the disk for its space, and waits up to usageWait. Concurrent callers
-// share one call. d.mu is held, but released while waiting.
+// queryUsage refreshes d.usage. The query runs in the background, because statfs can hang, and concurrent callers share
+// it. The caller holds d.mu, which queryUsage releases while it waits.
 func (d *disk) queryUsage() error {
-	hasOldUsage := !d.usageAt.IsZero()
+	hasCachedUsage := !d.usageAt.IsZero()
 	query := d.query
 	if query == nil {
 		query = &usageQuery{began: time.Now(), done: make(chan struct{})}
 		d.query = query
 		d.start(func() { d.readUsage(query) })
 	}
-	d.mu.Unlock()
-	defer d.mu.Lock()
-	t := time.NewTimer(time.Until(query.began.Add(usageWait)))
-	defer t.Stop()
+
+	d.mu.Unlock() // readUsage needs the lock to store its result
+	err := d.awaitUsage(query, hasCachedUsage)
+	d.mu.Lock()
+	return err
+}
+
+// awaitUsage waits briefly for a running query of the disk's usage. If the query is merely slow, it returns
+// errStaleUsage, which tells the caller to make do with the cached usage.
+func (d *disk) awaitUsage(query *usageQuery, hasCachedUsage bool) error {
+	// Count from the start of the query, so that callers who join an overdue query do not wait at all.
+	overdue := time.NewTimer(time.Until(query.began.Add(usageWait)))
+	defer overdue.Stop()
+
 	select {
 	case <-query.done:
 		return query.err
-	case <-t.C:
-		// For a while the disk counts as merely slow, and callers go on with the last known values.
-		if hasOldUsage && time.Since(query.began) < usageSilence {
-			return errOldUsage
-		}
 	case <-d.hung:
+		return d.noAnswerError()
+	case <-overdue.C:
+		// Only after the much longer usageTimeout do we stop regarding the disk as slow, and regard it as broken.
+		if hasCachedUsage && time.Since(query.began) < usageTimeout {
+			return errStaleUsage
+		}
+		return d.noAnswerError()
 	}
+}
+
+func (d *disk) noAnswerError() error {
 	return ozerr.New(ozerr.DiskFailed, "disk %s does not answer", d.Dir)
 }
 
@@ -147,24 +165,29 @@ func (d *disk) readUsage(query *usageQuery) {
 	close(query.done)
 }
 
-// takeSpace subtracts n bytes from the known free space before they are written. It returns DiskFull if the write would
-// cut into the reserve. The size of the reserve depends on the kind of work.
-func (d *disk) takeSpace(n int64, work diskspace.Work) error {
-	if err := d.isolationErr(); err != nil {
+// takeSpace claims size bytes for a coming write, by subtracting them from the cached free space. It returns DiskFull
+// if the write would cut into the reserve that this kind of work must leave free.
+func (d *disk) takeSpace(size int64, work diskspace.Work) error {
+	if diskFailure := d.isolationErr(); diskFailure != nil {
+		return diskFailure
+	}
+	if err := d.checkSpaceFor(uint64(size), work); err != nil {
 		return err
 	}
-	if err := d.checkSpaceFor(uint64(n), work); err != nil {
-		return err
-	}
+
+	// A compaction needs its space only until it removes the old log, so we book that space as a loan from the reserve.
 	if work == diskspace.Compaction {
-		d.borrowed.Add(uint64(n)) // lowers the reserve during the compaction, so that writers lose no space
+		d.borrowed.Add(uint64(size))
 	}
+
 	d.mu.Lock()
-	d.usage.Free -= min(d.usage.Free, uint64(n))
-	if d.query != nil { // a running query of the disk will replace d.usage, and may not see these bytes
-		d.query.reserved += uint64(n)
+	defer d.mu.Unlock()
+	d.usage.Free -= min(d.usage.Free, uint64(size))
+	// A running statfs query will overwrite d.usage with a result that may predate our write. Have it subtract these
+	// bytes as well.
+	if d.query != nil {
+		d.query.reserved += uint64(size)
 	}
-	d.mu.Unlock()
 	return nil
 }
 
@@ -172,7 +195,7 @@ func (d *disk) takeSpace(n int64, work diskspace.Work) error {
 // free. It trusts the cached free space if that is ample, and otherwise asks the disk.
 func (d *disk) checkSpaceFor(size uint64, work diskspace.Work) error {
 	cached, _, err := d.space(allowCached)
-	if err != nil && err != errOldUsage { // errOldUsage means that the disk is slow; its last known values will do
+	if err != nil && err != errStaleUsage { // with errStaleUsage, the disk is only slow; its last known values will do
 		return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 	}
 	// Other datanodes on this file system may have written since the value was cached. Doubling the reserve leaves a
@@ -182,7 +205,7 @@ func (d *disk) checkSpaceFor(size uint64, work diskspace.Work) error {
 	}
 
 	current, _, err := d.space(askDisk)
-	if err != nil && err != errOldUsage {
+	if err != nil && err != errStaleUsage {
 		return ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
 	}
 	reserve := d.reserveFor(work, current)

@@ -24,8 +24,12 @@ const (
 
 var errDraining = ozerr.New(ozerr.NodeStopping, "the datanode is stopping")
 
-// Drain accepts no more bytes for unfinished or new blocks, and returns when the writers have committed their blocks
-// or are silent, or with an error when ctx ends. Reads go on.
+// Drain prepares for a planned stop, which would lose all uncommitted bytes. From now on, writers may only commit the
+// blocks that they have begun. Any other write is refused, which prompts its writer to commit what it has sent so far.
+// Reads are not affected.
+//
+// Drain returns once no write is running and every writer has either committed or gone silent. It fails if ctx ends
+// first.
 func (s *Set) Drain(ctx context.Context) error {
 	s.draining.Store(true)
 	for s.writes.Load() > 0 || slices.ContainsFunc(s.containers(), (*container).hasActiveWriter) {
@@ -50,30 +54,37 @@ func (s *Set) noteDrainProgress() {
 	}
 }
 
-// admit decides whether a write request may proceed. Before a planned stop (draining), only requests that end a begun
-// block may.
+// admit returns an error if a write request must be turned away. While the datanode is draining for a planned stop, it
+// admits only requests that finish a partly written block.
+//
+// The request may be a probe: an empty request with which an idle writer asks whether it may keep its block open. The
+// result of admit is then the answer to that question.
 func (s *Set) admit(req *dnpb.WriteRequest) error {
-	commitsBegunBlock := req.GetCommit() && req.GetOffset() > 0
-	endsBlock := commitsBegunBlock || req.GetTruncate()
-	if s.draining.Load() && !endsBlock {
+	commitsEarlierBytes := req.GetCommit() && req.GetOffset() > 0
+	finishesBlock := commitsEarlierBytes || req.GetTruncate() // a truncation implies a commit
+	if s.draining.Load() && !finishesBlock {
+		// If the writer has a block here, it will react to the error with a commit. Make Drain wait for that commit.
 		if c, err := s.find(logFor(req)); err == nil {
-			c.noteWriter(req.GetBlock().GetLocal()) // the writer is alive, so the stop waits for it to end its block
+			c.noteWriter(req.GetBlock().GetLocal())
 		}
 		return errDraining
 	}
+
 	if req.GetProbe() {
 		return s.answerWriterProbe(req)
 	}
 	return nil
 }
 
-// answerWriterProbe notes that an idle writer is alive, and tells it whether to go on. ozerr.ContainerClosed makes the
-// writer end its block, so that it does not delay the closing.
+// answerWriterProbe handles the keep-alive request of an idle writer. If the writer's container is closing, it returns
+// ContainerClosed. The writer then commits its unfinished block, which would otherwise hold up the closing.
 func (s *Set) answerWriterProbe(req *dnpb.WriteRequest) error {
-	if c, err := s.find(logFor(req)); err == nil {
-		if isOpen := c.noteWriter(req.GetBlock().GetLocal()); !isOpen {
-			return ozerr.New(ozerr.ContainerClosed, "container %d is closing", req.GetBlock().GetContainer())
-		}
+	c, err := s.find(logFor(req))
+	if err != nil {
+		return nil // without a container, there is no block to keep alive and no closing to hold up
+	}
+	if isOpen := c.noteWriter(req.GetBlock().GetLocal()); !isOpen {
+		return ozerr.New(ozerr.ContainerClosed, "container %d is closing", req.GetBlock().GetContainer())
 	}
 	return nil
 }

@@ -17,7 +17,9 @@ func FuzzParseCheckpoint(f *testing.F) {
 	good := checkpoint{
 		FileHeader: format.FileHeader{Container: 7, Salt: 9}, covered: format.FileHeaderSize, state: dnpb.ContainerState_CLOSED,
 	}
-	encode := func(c checkpoint, rows ...row) []byte { return c.seal(appendRows(make([]byte, indexHeader), rows...)) }
+	encode := func(c checkpoint, rows ...row) []byte {
+		return c.seal(appendRows(make([]byte, checkpointHeaderSize), rows...))
+	}
 	rewrite := func(b []byte) ([]byte, error) {
 		var rows []row
 		c, err := scanCheckpoint(bytes.NewReader(b), int64(len(b)), func(page []byte) { rows = parseRows(rows, page) })
@@ -26,11 +28,11 @@ func FuzzParseCheckpoint(f *testing.F) {
 	file := encode(good, newRow(1, 64, true, 10, 11), row{local: 2})
 	for _, seal := range []bool{false, true} {
 		f.Add(bytes.Clone(file), seal)
-		f.Add(bytes.Clone(file)[:indexHeader], seal)
+		f.Add(bytes.Clone(file)[:checkpointHeaderSize], seal)
 		f.Add([]byte{}, seal)
 	}
 	f.Fuzz(func(t *testing.T, b []byte, seal bool) {
-		if seal && len(b) >= indexHeader {
+		if seal && len(b) >= checkpointHeaderSize {
 			binary.LittleEndian.PutUint32(b[12:], crc32c.Sum(b[16:]))
 		}
 		once, err := rewrite(b)

@@ -13,26 +13,31 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// rowOf returns the row of a block, which may be a deleted one. It looks in memory first, which has the newer rows,
-// and then in the checkpoint. It begins again if the checkpoint is replaced meanwhile.
-func (c *container) rowOf(local uint64, from source) (r row, known bool, err error) {
+// rowOf returns the index row of a block. A deleted block has a row too, which marks it as deleted.
+//
+// Recently changed rows are in memory, and all others are in the checkpoint file. If allowed is fromMemory, rowOf uses
+// only cached pages of that file, and returns vfs.ErrNotCached rather than read the disk.
+func (c *container) rowOf(blockID uint64, allowed source) (_ row, found bool, _ error) {
 	for {
 		c.mu.RLock()
-		r, known = c.index.get(local)
-		stored := c.index.stored
+		recent, isInMemory := c.index.get(blockID)
+		checkpoint := c.index.stored
 		c.mu.RUnlock()
-		if known || stored == nil {
-			return r, known, c.unreadErr // nil, unless the start could not read the log
+		if isInMemory || checkpoint == nil {
+			// A log that failed to load has no checkpoint, so it always ends up here. loadErr, which is otherwise nil,
+			// keeps the caller from concluding that the block does not exist.
+			return recent, isInMemory, c.loadErr
 		}
-		rows, err := c.page(stored, stored.pageOf(local), from)
+
+		page, err := c.page(checkpoint, checkpoint.pageOf(blockID), allowed)
 		if err == errSuperseded {
-			continue
+			continue // a newer checkpoint has just replaced the file
 		}
 		if err != nil {
 			return row{}, false, err
 		}
-		if i, ok := slices.BinarySearchFunc(rows, local, byLocal); ok {
-			return rows[i], true, nil
+		if i, ok := slices.BinarySearchFunc(page, blockID, byLocal); ok {
+			return page[i], true, nil
 		}
 		return row{}, false, nil
 	}
@@ -56,7 +61,8 @@ func (c *container) awaitRow(ctx context.Context, local uint64) (row, bool, erro
 	return r, known, nil
 }
 
-// useIndex is disk.do for a function that reads the index. After an error, the function may still be running.
+// useIndex runs read, a function that reads the index file, without the risk of blocking on a hanging disk. If ctx ends
+// or the disk hangs, useIndex returns an error while read may still be running.
 func (c *container) useIndex(ctx context.Context, read func() error) error {
 	if err := c.disk.hangErr(); err != nil {
 		return err
@@ -64,24 +70,30 @@ func (c *container) useIndex(ctx context.Context, read func() error) error {
 	return c.disk.do(ctx, read)
 }
 
-// lookup returns the row of a live block, or BlockNotFound.
-func (c *container) lookup(local uint64, from source) (row, error) {
-	r, known, err := c.rowOf(local, from)
-	exists := known && r.exists()
-	if err == nil && !exists {
-		err = c.blockNotFound(local)
+// lookup returns the index row of a block, or BlockNotFound if the block is unknown or deleted. allowed says whether
+// the lookup may read the disk.
+func (c *container) lookup(blockID uint64, allowed source) (row, error) {
+	block, found, err := c.rowOf(blockID, allowed)
+	if err != nil {
+		return block, err
 	}
-	return r, err
+	if !found || block.deleted() {
+		return block, c.blockNotFound(blockID)
+	}
+	return block, nil
 }
 
-// awaitLookup is lookup for a caller that must not hang with the disk.
-func (c *container) awaitLookup(ctx context.Context, local uint64) (row, error) {
-	r, known, err := c.awaitRow(ctx, local)
-	exists := known && r.exists()
-	if err == nil && !exists {
-		err = c.blockNotFound(local)
+// awaitLookup returns the index row of a block, or BlockNotFound if the block is unknown or deleted. It may have to
+// wait for the disk, but returns when ctx ends, even if the disk hangs.
+func (c *container) awaitLookup(ctx context.Context, blockID uint64) (row, error) {
+	block, found, err := c.awaitRow(ctx, blockID)
+	if err != nil {
+		return block, err
 	}
-	return r, err
+	if !found || block.deleted() {
+		return block, c.blockNotFound(blockID)
+	}
+	return block, nil
 }
 
 // isGone reports whether the container is known not to have a block. It may read the disk.
@@ -127,36 +139,43 @@ func (c *container) notInMemory(locals []uint64) (rest []uint64) {
 	return slices.Compact(rest)
 }
 
-// rowsFrom returns about a page of rows: all those with ids from first up to the returned id last. It merges a page of
-// the checkpoint with the rows in memory.
-func (c *container) rowsFrom(first uint64) (rows []row, last uint64, err error) {
+// rowsFrom returns the next batch of a scan through the index: all rows with block ids from firstID through lastID. It
+// chooses lastID so that the batch is about one page long.
+//
+// The index consists of the checkpoint file and of more recent rows in memory, which take precedence.
+func (c *container) rowsFrom(firstID uint64) (rows []row, lastID uint64, err error) {
 	c.mu.RLock()
-	stored := c.index.stored
-	pageNumber := 0
-	last = math.MaxUint64
-	if stored != nil {
-		pageNumber = stored.pageOf(first)
-		last = stored.lastOf(pageNumber)
+	checkpoint := c.index.stored
+	if checkpoint == nil { // all rows are in memory
+		rows, lastID = c.index.copyBatch(firstID, math.MaxUint64)
+		c.mu.RUnlock()
+		return rows, lastID, c.loadErr // a log that failed to load must not look empty
 	}
-	changed := between(c.index.rows, first, last)
-	if len(changed) > pageRows { // the range ends earlier, so that the result stays small
-		changed = changed[:pageRows]
-		last = changed[pageRows-1].local
-	}
-	changed = slices.Clone(changed) // for use without the lock
+	pageNumber := checkpoint.pageOf(firstID)
+	inMemory, lastID := c.index.copyBatch(firstID, checkpoint.lastOf(pageNumber))
 	c.mu.RUnlock()
-	if stored == nil {
-		// Without a checkpoint, all rows are in memory. unreadErr is nil unless the start could not read the log.
-		return changed, last, c.unreadErr
-	}
-	page, err := c.page(stored, pageNumber, fromDiskOnce)
-	if err == errSuperseded { // a newer checkpoint was written meanwhile
-		return c.rowsFrom(first)
+
+	page, err := c.page(checkpoint, pageNumber, fromDiskOnce) // a scan needs each page only once, so do not cache it
+	if err == errSuperseded {
+		return c.rowsFrom(firstID) // a newer checkpoint has just replaced the file
 	}
 	if err != nil {
-		return nil, last, err
+		return nil, lastID, err
 	}
-	return merge(changed, between(page, first, last)), last, nil
+	inCheckpoint := between(page, firstID, lastID)
+	return merge(inMemory, inCheckpoint), lastID, nil
+}
+
+// copyBatch returns a copy of the in-memory rows with block ids from firstID through lastID. lastID is normally maxID,
+// but is lower if the batch would otherwise exceed pageRows rows.
+func (x *index) copyBatch(firstID, maxID uint64) (batch []row, lastID uint64) {
+	batch = between(x.rows, firstID, maxID)
+	lastID = maxID
+	if len(batch) > pageRows {
+		batch = batch[:pageRows]
+		lastID = batch[pageRows-1].local
+	}
+	return slices.Clone(batch), lastID
 }
 
 // allRows yields the rows with ids above after in order, also those of deleted blocks, and ends after an error. It may
@@ -202,6 +221,16 @@ func (c *container) selectRows(ctx context.Context, after, last uint64, limit in
 		return nil, err
 	}
 	return rows, nil
+}
+
+// selectAllRows returns all index rows for which isWanted is true, in the order of their block ids.
+func (c *container) selectAllRows(ctx context.Context, isWanted func(row) bool) ([]row, error) {
+	const (
+		afterID = 0 // block ids start at 1
+		lastID  = math.MaxUint64
+		noLimit = math.MaxInt
+	)
+	return c.selectRows(ctx, afterID, lastID, noLimit, isWanted)
 }
 
 // isLive reports whether a row is of a block that is neither deleted nor in quarantine.

@@ -161,7 +161,7 @@ func (c *container) readPage(x *storedIndex, n int) ([]row, error) {
 	}
 	defer f.Close()
 	page := make([]byte, min(pageRows, x.rows-n*pageRows)*rowSize)
-	if err := format.ReadFull(f, page, indexHeader+int64(n)*pageBytes); err != nil {
+	if err := format.ReadFull(f, page, checkpointHeaderSize+int64(n)*pageBytes); err != nil {
 		return nil, err
 	}
 	if crc32c.Sum(page) != x.pages[n].crc {

@@ -27,14 +27,16 @@ type rebuilds struct {
 	kept []*storedIndex
 }
 
-// keep gives an index its rows, and takes those of the oldest index away. r.mu is held.
-func (r *rebuilds) keep(x *storedIndex, rows []row) {
+// add caches the rows that were rebuilt for a damaged checkpoint. To bound the memory, at most keptRebuilds checkpoints
+// have their rows cached, and the oldest is evicted first. The caller holds r.mu.
+func (r *rebuilds) add(checkpoint *storedIndex, rows []row) {
 	if len(r.kept) == keptRebuilds {
-		r.kept[0].rebuilt.Store(nil)
+		oldest := r.kept[0]
+		oldest.rebuilt.Store(nil)
 		r.kept = slices.Delete(r.kept, 0, 1)
 	}
-	x.rebuilt.Store(&rows)
-	r.kept = append(r.kept, x)
+	checkpoint.rebuilt.Store(&rows)
+	r.kept = append(r.kept, checkpoint)
 }
 
 // rebuildIndex is the fallback for a lookup that could not read the checkpoint file. It reconstructs all index rows of
@@ -65,16 +67,17 @@ func (c *container) rebuildIndex(stored *storedIndex, readErr error) ([]row, err
 	defer c.disk.rebuilds.mu.Unlock()
 	rows, err := c.rebuildRows(stored)
 	if err == nil {
-		c.disk.rebuilds.keep(stored, rows)
+		c.disk.rebuilds.add(stored, rows)
 	}
 	stored.rebuildErr = err
 	stored.rebuildEnd = time.Now()
 	return rows, err
 }
 
-// rebuildRows reconstructs the index rows of a damaged checkpoint by scanning the part of the log that it covers.
-func (c *container) rebuildRows(stored *storedIndex) ([]row, error) {
-	fromLog, err := c.loggedRows(stored.covered)
+// rebuildRows reconstructs all index rows of a checkpoint file in which at least one page is unreadable. It gets them
+// by scanning the part of the log that the checkpoint covers.
+func (c *container) rebuildRows(checkpoint *storedIndex) ([]row, error) {
+	fromLog, err := c.loggedRows(checkpoint.covered)
 	if c.isStopped() { // the log may have been closed during the scan, which is no failure of the disk
 		return nil, c.closedError()
 	}
@@ -82,11 +85,12 @@ func (c *container) rebuildRows(stored *storedIndex) ([]row, error) {
 		return nil, ozerr.Wrap(ozerr.DiskFailed, err, "rebuilding the index of container %d", c.id)
 	}
 
-	// The log may be damaged too. We still know the checksum of each page of the checkpoint, so recoverPage can verify
-	// the rows from the log, and fall back on the checkpoint's own page where they are wrong.
-	all := make([]row, 0, stored.rows)
-	for n := range stored.pages {
-		rows, err := c.recoverPage(stored, n, stored.rowsOnPage(fromLog, n))
+	// The log may have damage of its own, while other pages of the checkpoint may be fine. So we go page by page, and
+	// let recoverPage choose whichever version matches the page's checksum, which is still in memory.
+	all := make([]row, 0, checkpoint.rows)
+	for pageNumber := range checkpoint.pages {
+		pageFromLog := checkpoint.rowsOnPage(fromLog, pageNumber)
+		rows, err := c.recoverPage(checkpoint, pageNumber, pageFromLog)
 		if err != nil {
 			return nil, err
 		}
@@ -95,20 +99,20 @@ func (c *container) rebuildRows(stored *storedIndex) ([]row, error) {
 	return all, nil
 }
 
-// loggedRows returns the rows that follow from the records before the offset end.
-func (c *container) loggedRows(end int64) ([]row, error) {
-	var b builder
-	reachedEnd := errors.New("the rest of the log is not needed")
-	_, err := format.Scan(c.file, c.salt, format.FileHeaderSize, func(f format.Found) error {
-		if f.Off >= end {
-			return reachedEnd
+// loggedRows scans the log from its beginning up to endOffset, and builds index rows from the records that it finds.
+func (c *container) loggedRows(endOffset int64) ([]row, error) {
+	var indexBuilder builder
+	stopScan := errors.New("the rest of the log is not needed")
+	_, err := format.Scan(c.file, c.salt, format.FileHeaderSize, func(record format.Found) error {
+		if record.Off >= endOffset {
+			return stopScan
 		}
-		return b.add(f)
+		return indexBuilder.add(record)
 	})
-	if err == reachedEnd {
+	if err == stopScan {
 		err = nil
 	}
-	return b.build().rows, err
+	return indexBuilder.build().rows, err
 }
 
 // recoverPage returns the rows of page n of the checkpoint x, from the first intact source:

@@ -15,7 +15,7 @@ func (c *container) recoverRows(ctx context.Context) error {
 	if !c.hasSeenBadSector() || c.healthy() {
 		return nil
 	}
-	if c.isUnread() {
+	if c.failedToLoad() {
 		return nil // the log could not be loaded at startup, so there is no index to add to
 	}
 	if c.disk.isolationErr() != nil {
@@ -38,27 +38,41 @@ func (c *container) hasSeenBadSector() bool {
 	if log, ok := c.file.(zeroingFile); ok && log.FoundBadSector() {
 		return true
 	}
-	return c.indexHasBadSector.Load()
+	return c.checkpointHasBadSector.Load()
 }
 
-// rereadRows reads the durable part of the log and the checkpoint again, and returns their merged rows.
+// rereadRows reads the index rows afresh from both of their sources on disk, the log and the checkpoint file, and
+// combines them. Each source may have rows that the other has lost.
 func (c *container) rereadRows() ([]row, error) {
 	c.mu.RLock()
-	durable := c.durable
+	durableEnd := c.durable
 	c.mu.RUnlock()
-	logged, err := c.loggedRows(durable)
+	fromLog, err := c.loggedRows(durableEnd)
 	if err != nil {
 		return nil, err
 	}
-	var checkpointed []row
-	cp, err := c.readCheckpoint(func(page []byte) { checkpointed = parseRows(checkpointed, page) })
-	if err != nil || cp.Salt != c.salt { // the checkpoint is unreadable, or belongs to an earlier log
-		return logged, nil
+
+	var fromCheckpoint []row
+	header, err := c.readCheckpoint(func(page []byte) { fromCheckpoint = parseRows(fromCheckpoint, page) })
+	if err != nil || header.Salt != c.salt { // the checkpoint is unreadable, or belongs to an earlier log
+		return fromLog, nil
 	}
-	// The first argument of merge wins. The log is newer, so it overrides the checkpoint. But the checkpoint's
-	// deletions override both, because the log may have lost their records.
-	deleted := slices.DeleteFunc(slices.Clone(checkpointed), row.exists)
-	return merge(deleted, merge(logged, checkpointed)), nil
+
+	// Where both have a row for a block, merge prefers its first argument. The log is the more recent source.
+	combined := merge(fromLog, fromCheckpoint)
+	// But a deleted block must stay deleted, even if the log has lost the record of the deletion.
+	deletions := onlyDeletions(fromCheckpoint)
+	return merge(deletions, combined), nil
+}
+
+// onlyDeletions returns a new slice with those rows that mark a block as deleted.
+func onlyDeletions(rows []row) (deletions []row) {
+	for _, r := range rows {
+		if r.deleted() {
+			deletions = append(deletions, r)
+		}
+	}
+	return deletions
 }
 
 // addUnknownRows adds rows to the index. It skips ids that the index knows already, so a deleted block stays deleted.

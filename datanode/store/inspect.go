@@ -13,46 +13,58 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 )
 
-// Inspect examines the files of a replica or shard, as part of a check of the whole store. With withRecords, it also
-// reads the header of every record, and the checkpoint. Damage that Inspect cannot fix makes the container unhealthy,
-// so that om has it repaired.
+// Inspect examines the files of a replica or shard. withRecords extends the inspection to every record's header and to
+// the index file.
 //
-// damage describes what was wrong with the log, and mended describes a harmless defect that Inspect has fixed. Both
-// are "" if all is well. An error means that the inspection could not be completed.
+// damage describes a defect in the log, which holds the data, even if the defect could be fixed. mended describes a
+// defect in the index file, which has been rebuilt. Both are "" if all is well. An error means that the inspection
+// could not be completed.
 func (s *Set) Inspect(ctx context.Context, id LogID, withRecords bool) (damage, mended string, err error) {
-	c, err := s.find(id)
-	if err != nil {
-		return "", "", err
-	}
-	if damage = c.knownDamage(); damage != "" {
-		return damage, "", nil
-	}
+	defect, err := s.findDefect(ctx, id, withRecords)
+	return defect.inLog, defect.inIndex, err
+}
 
-	// inspect returns every finding as an error, even a defect that it has fixed.
-	finding := c.disk.do(ctx, func() error { return c.inspect(ctx, withRecords) })
-	switch {
-	case finding == nil:
-		return "", "", nil
-	case errors.Is(finding, errCheckpointRestored): // harmless, because the checkpoint only repeats what the log has
-		mended = finding.Error()
-		return "", mended, nil
-	case errors.Is(finding, errHeaderRestored): // fixed as well, but the log itself was hit
-		damage = finding.Error()
-		return damage, "", nil
-	case ctx.Err() != nil:
-		return "", "", ozerr.Ended(ctx, "inspecting a container")
-	}
+// finding describes what an inspection has found to be wrong. The zero value means that all is well.
+type finding struct {
+	inLog   string
+	inIndex string
+}
 
-	// The finding means nothing if the log was replaced or removed while we were reading it.
-	if current, _ := s.find(id); current != c {
-		return s.Inspect(ctx, id, withRecords)
-	}
-	if c.isStopped() {
-		return "", "", ozerr.New(ozerr.Unavailable, "container %d is being replaced or removed", c.id)
-	}
+// findDefect inspects a replica or shard, and describes its first defect. A defect that could not be fixed on the spot
+// makes the container unhealthy, so that om has it repaired. An error means that the inspection was not completed.
+func (s *Set) findDefect(ctx context.Context, id LogID, withRecords bool) (finding, error) {
+	for {
+		c, err := s.find(id)
+		if err != nil {
+			return finding{}, err
+		}
+		if damage := c.knownDamage(); damage != "" {
+			return finding{inLog: damage}, nil
+		}
 
-	c.markDamaged(finding)
-	return finding.Error(), "", nil
+		defect := c.disk.do(ctx, func() error { return c.inspect(ctx, withRecords) })
+		switch {
+		case defect == nil:
+			return finding{}, nil
+		case errors.Is(defect, errCheckpointRestored): // fixed on the spot
+			return finding{inIndex: defect.Error()}, nil
+		case errors.Is(defect, errHeaderRestored): // fixed on the spot
+			return finding{inLog: defect.Error()}, nil
+		case ctx.Err() != nil:
+			return finding{}, ozerr.Ended(ctx, "inspecting a container")
+		}
+
+		// Reads also fail if the log is replaced or removed during the inspection, and that is not damage.
+		if current, _ := s.find(id); current != c {
+			continue // inspect the replacement, if there is one
+		}
+		if c.isStopped() {
+			return finding{}, ozerr.New(ozerr.Unavailable, "container %d is being replaced or removed", c.id)
+		}
+
+		c.markDamaged(defect)
+		return finding{inLog: defect.Error()}, nil
+	}
 }
 
 // knownDamage describes what is already known to be wrong with the container or its disk. It returns "" if nothing is.
@@ -66,30 +78,38 @@ func (c *container) knownDamage() string {
 	return ""
 }
 
-// inspect checks the name, the length and the header of the log; with records, also its records and its checkpoint.
-// It returns the first damage, or errHeaderRestored or errCheckpointRestored for damage that it has repaired.
-func (c *container) inspect(ctx context.Context, records bool) error {
+// inspect checks that the log file exists, has its full length, and has a valid header. With withRecords, it also
+// checks the records and the checkpoint. It returns the first defect as an error, even if it has fixed that defect.
+func (c *container) inspect(ctx context.Context, withRecords bool) error {
 	// The lock keeps appends from changing the file while its length is checked.
 	if err := c.lockAppend(ctx); err != nil {
 		return err
 	}
 	c.mu.RLock()
-	durable := c.durable
-	end := c.end
+	syncedBytes := c.durable
+	writtenBytes := c.end
 	c.mu.RUnlock()
 	err := cmp.Or(c.checkFileExists(), c.checkLength())
 	c.unlockAppend()
 	if err != nil {
 		return err
 	}
-	if records {
-		_ = c.file.DropCache(0, durable) // a hint, so that the records come from the disk
-		return c.inspectContent(ctx, end)
+
+	if !withRecords {
+		return c.inspectHeader()
 	}
-	if err := c.checkHeader(); err != nil {
+	// We want to test the disk, so try to evict the file from the page cache. Only synced bytes can be evicted.
+	_ = c.file.DropCache(0, syncedBytes)
+	return c.inspectContent(ctx, writtenBytes) // header, records and checkpoint
+}
+
+// inspectHeader checks the log's header, which is stored twice. If only one copy is damaged, it rewrites that copy and
+// returns errHeaderRestored.
+func (c *container) inspectHeader() error {
+	if err := c.checkHeader(); err != nil { // neither copy is good
 		return err
 	}
-	return c.restoreHeader() // checkHeader accepts one good copy of two, so the other may need a repair
+	return c.restoreHeader()
 }
 
 // inspectContent checks the log's header, its records up to the offset end, and the checkpoint. It returns the first

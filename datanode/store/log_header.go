@@ -69,15 +69,16 @@ func (c *container) saltOfCheckpoint() (uint64, error) {
 	var rows []row
 	saved, err := c.readCheckpoint(func(page []byte) { rows = parseRows(rows, page) })
 	if errors.Is(err, sectors.ErrBad) {
-		// This may be just an outage of the disk, which sectors.Reader cannot rule out for a small file. Use %v instead
-		// of %w, so that the caller does not see permanent damage in the error and give up on the log.
+		// A checkpoint may be just one sector long, and then a passing outage of the disk looks like a bad sector. Do
+		// not wrap err, or the caller would take it for permanent damage and give up on the log.
 		return 0, fmt.Errorf("the salt of the checkpoint cannot be read: %v", err)
 	}
 	if err != nil {
 		return 0, err
 	}
 
-	// The checkpoint may be left over from an earlier log. Trust its salt only if some record is valid with it.
+	// The checkpoint may be left over from an earlier log, so trust its salt only if some record is valid with it. The
+	// beginning of the log is known to be damaged, which makes the last blocks the best candidates.
 	live := slices.DeleteFunc(rows, row.deleted)
 	for _, block := range slices.Backward(live) {
 		_, err := format.ReadRecord(c.file, saved.Salt, block.off())

@@ -69,7 +69,7 @@ func (c *container) maintain(ctx context.Context, now time.Time) (closed bool, e
 	}
 
 	// The remaining steps are independent, and each does nothing unless it is due.
-	checkpointErr := c.saveChangedRows(ctx, now)
+	checkpointErr := c.checkpointIfDue(ctx, now)
 	markErr := c.appendMark() // records how much of the log is synced, for crash recovery
 	c.punchDead()             // frees the disk space of bytes that nobody needs
 	if c.sizeStale.Swap(false) {

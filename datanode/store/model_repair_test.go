@@ -38,7 +38,7 @@ func (m *model) repair() {
 		m.noError("repair", err)
 		return
 	}
-	missing := r.Missing()
+	missing := r.HasNoOldLog()
 	got, err := m.bring(r, c)
 	m.noError("a block of a repair", err)
 	if err != nil || rapid.IntRange(0, 3).Draw(m.t, "give up") == 0 {
@@ -93,7 +93,7 @@ func (m *model) bring(r *store.Repair, c uint64) (got map[name][]byte, err error
 		_, err := m.step(func() error { return r.Put(ctx, stored(n.local, data), source(data)) })
 		return err
 	}
-	if n, ok := m.pick(of(c, m.live)); ok && !r.Missing() {
+	if n, ok := m.pick(of(c, m.live)); ok && !r.HasNoOldLog() {
 		if rapid.Bool().Draw(m.t, "replace") {
 			err = put(n, m.live[n])
 		} else {
@@ -101,7 +101,7 @@ func (m *model) bring(r *store.Repair, c uint64) (got map[name][]byte, err error
 		}
 	}
 	for n := range m.dead {
-		if n.container == c && !r.Missing() && err == nil {
+		if n.container == c && !r.HasNoOldLog() && err == nil {
 			err = put(n, []byte("must not come back"))
 			break
 		}
@@ -171,7 +171,7 @@ func (m *model) aside() {
 		if r == nil {
 			return
 		}
-		if r.Missing() {
+		if r.HasNoOldLog() {
 			m.t.Fatalf("the container of %v is not there", n)
 		}
 		if in {

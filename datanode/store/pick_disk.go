@@ -12,34 +12,53 @@ import (
 // ampleSpace is the size of a container with default settings, in bytes.
 const ampleSpace = 5 << 30
 
-// pickDisk picks a healthy disk for a new log. It leaves out disks with much less space than others. Of the rest, it
-// takes those that write the fewest logs, so that all disks work at the same time. Among these it draws lots.
+// pickDisk picks a healthy disk with enough space for a new log. It prefers the least busy disks, so that writes are
+// spread over all disks, and breaks ties at random.
 func (s *Set) pickDisk() (*disk, error) {
-	freeOf, err := s.freeSpaces()
+	freeBytes, err := s.freeSpaces()
 	if err != nil {
 		return nil, err
 	}
+
 	s.picking.Lock()
 	defer s.picking.Unlock()
-	// A disk needs a quarter of the free space of the emptiest one, but ampleSpace (a whole container) is always
-	// enough. The minimum of one byte rules out full disks.
-	enough := max(min(slices.Max(freeOf)/4, ampleSpace), 1)
-	activeLogs := s.countActiveLogs()
-	fewestLogs := math.MaxInt
-	var leastBusy []int // indexes of the disks with fewestLogs
-	for i, d := range s.disks {
-		if freeOf[i] < enough || activeLogs[d] > fewestLogs {
-			continue
+	candidates := s.leastBusyDisks(disksWithEnoughSpace(freeBytes))
+	picked := s.disks[drawByFreeSpace(candidates, freeBytes)]
+	// Creating the log takes a while. This timestamp makes the disk count as busy in the meantime.
+	picked.lastPickedAt = s.opt.Now()
+	return picked, nil
+}
+
+// disksWithEnoughSpace returns the indexes of the disks that qualify for a new log, given the free bytes of each disk.
+// A disk qualifies if a whole container fits on it, or if it has at least a quarter as much space as the emptiest disk.
+func disksWithEnoughSpace(freeBytes []uint64) (indexes []int) {
+	mostFree := slices.Max(freeBytes)
+	for i, free := range freeBytes {
+		if free == 0 {
+			continue // a full disk never qualifies
 		}
-		if activeLogs[d] < fewestLogs {
-			fewestLogs = activeLogs[d]
-			leastBusy = nil
+		fitsContainer := free >= ampleSpace
+		if fitsContainer || free >= mostFree/4 {
+			indexes = append(indexes, i)
 		}
-		leastBusy = append(leastBusy, i)
 	}
-	d := s.disks[drawByFreeSpace(leastBusy, freeOf)]
-	d.picked = s.opt.Now() // the next call counts the new log, even if that does not exist yet
-	return d, nil
+	return indexes
+}
+
+// leastBusyDisks returns those of the candidates on which the fewest logs are being written. Disks are given as indexes
+// into s.disks. The caller holds s.picking.
+func (s *Set) leastBusyDisks(candidates []int) (leastBusy []int) {
+	activeLogs := s.countActiveLogs()
+	fewest := math.MaxInt
+	for _, i := range candidates {
+		fewest = min(fewest, activeLogs[s.disks[i]])
+	}
+	for _, i := range candidates {
+		if activeLogs[s.disks[i]] == fewest {
+			leastBusy = append(leastBusy, i)
+		}
+	}
+	return leastBusy
 }
 
 // pickDiskForTombstone is pickDisk, but falls back to a healthy disk that is too full for a new log. A tombstone is an
@@ -73,29 +92,42 @@ func drawByFreeSpace(candidates []int, freeOf []uint64) int {
 	return candidates[0]
 }
 
-// freeSpaces returns the free bytes of each disk, or why none has any.
+// freeSpaces returns how many bytes each disk offers for a new log, in the order of s.disks. A failed disk offers 0. If
+// no disk offers anything, the error says why.
 func (s *Set) freeSpaces() ([]uint64, error) {
-	freeOf := make([]uint64, len(s.disks))
+	freeBytes := make([]uint64, len(s.disks))
 	var whyNone error = ozerr.New(ozerr.DiskFull, "no disk has space for a new container")
 	for i, d := range s.disks {
-		if err := d.isolationErr(); err != nil {
+		free, err := d.spaceForNewLog()
+		if err != nil {
 			whyNone = err
 			continue
 		}
-		_, free, err := d.space(askDisk)
-		switch err {
-		case nil:
-			freeOf[i] = free
-		case errOldUsage: // the disk answers slowly; with a single free byte it is the last choice
-			freeOf[i] = min(free, 1)
-		default:
-			whyNone = ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
-		}
+		freeBytes[i] = free
 	}
-	if slices.Max(freeOf) == 0 {
+	if slices.Max(freeBytes) == 0 {
 		return nil, whyNone
 	}
-	return freeOf, nil
+	return freeBytes, nil
+}
+
+// spaceForNewLog returns how many free bytes the disk offers for a new log. The more it offers, the more likely it is
+// to be picked.
+func (d *disk) spaceForNewLog() (uint64, error) {
+	if diskFailure := d.isolationErr(); diskFailure != nil {
+		return 0, diskFailure
+	}
+
+	_, free, err := d.space(askDisk) // bypasses the cache
+	if err == errStaleUsage {
+		// The disk was too slow to answer, so it should be the last resort. An offer of 0 would rule it out altogether.
+		const smallestOffer = 1
+		return min(free, smallestOffer), nil
+	}
+	if err != nil {
+		return 0, ozerr.Wrap(ozerr.DiskFailed, err, "free space of %s", d.Dir)
+	}
+	return free, nil
 }
 
 // countActiveLogs returns how many log files are being written on each disk. There is one for every open container,
@@ -116,7 +148,7 @@ func (s *Set) countActiveLogs() map[*disk]int {
 
 	// A disk that was just picked for a new log must not look idle merely because that log does not exist yet.
 	for _, d := range s.disks {
-		if s.opt.Now().Sub(d.picked) < logCreationTime {
+		if s.opt.Now().Sub(d.lastPickedAt) < logCreationTime {
 			counts[d] = max(counts[d], 1)
 		}
 	}

@@ -155,5 +155,5 @@ func (s *Set) expireQuarantine(ctx context.Context, c *container, now time.Time)
 	s.opt.Log.Info().Uint64("container", c.id).Int("blocks", len(expired)).
 		Msg("removing blocks whose quarantine has expired")
 	// The quarantine file can stay as it is, because deleted blocks are ignored when it is loaded.
-	return s.deleteIn(ctx, c.name, expired)
+	return s.deleteFromLog(ctx, c.name, expired)
 }

@@ -52,6 +52,7 @@ const (
 // read makes one attempt at a request on behalf of Read. The first attempt has mayWait false, and fails with
 // errMustWait unless it can be served from memory. Read then makes a second attempt, with mayWait and a time limit.
 func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWait bool) (Response, error) {
+	// A background read pauses for clients only in the first attempt, where the pause does not use up the time limit.
 	isFirstAttempt := !mayWait
 	for {
 		c, err := s.findResponding(logFor(req))
@@ -71,20 +72,22 @@ func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWa
 
 // prioritizeClients is called before a read, to give clients priority over background work on the same disk. A client's
 // read marks the disk as in use. A background read of such a disk pauses until it is the turn of background work.
-func (c *container) prioritizeClients(ctx context.Context, req *dnpb.ReadRequest, isFirstAttempt bool) error {
-	if req.GetThrottled() {
-		return nil // the sender is a check of the store, which makes its own pauses
+//
+// The caller clears mayPause if the read has a time limit, under which a pause would look like a hanging disk.
+func (c *container) prioritizeClients(ctx context.Context, req *dnpb.ReadRequest, mayPause bool) error {
+	if senderThrottlesItself := req.GetThrottled(); senderThrottlesItself {
+		return nil // background work that already makes its own pauses for clients
 	}
-	if !req.GetBackground() {
+	if isFromClient := !req.GetBackground(); isFromClient {
 		c.noteClient()
 		return nil
 	}
-
-	// The second attempt at a read has a time limit, under which a pause would look like a hanging disk.
-	if !isFirstAttempt {
+	if !mayPause {
 		return nil
 	}
-	c.prefetchRun(ctx, req) // read ahead, so that the clients do not cost us a seek for every chunk
+
+	// Clients move the disk's head between our reads. Loading several chunks at once saves seeking back for each one.
+	c.prefetchRun(ctx, req)
 	return c.disk.yieldToClients(ctx)
 }
 
@@ -151,11 +154,20 @@ func (c *container) lookupForRead(ctx context.Context, req *dnpb.ReadRequest, ma
 	return c.awaitLookup(ctx, local)
 }
 
-// newResponse returns the response to req, with the bytes from..to of the block m in buf.
-func newResponse(req *dnpb.ReadRequest, m format.Manifest, from, to uint64, buf *buffer) Response {
-	resp := &dnpb.ReadResponse{PayloadOffset: from, BlockLength: m.Length, Unit: format.Unit, Checksums: m.Sums}
-	if !req.GetWantChecksums() {
-		resp.Checksums = m.Sums[from/format.Unit : (to+format.Unit-1)/format.Unit]
+// newResponse builds the response to req. buf holds the bytes of the block in the range [from, to).
+func newResponse(req *dnpb.ReadRequest, manifest format.Manifest, from, to uint64, buf *buffer) Response {
+	// A block has one checksum for each format.Unit bytes. Normally we send only those that cover the range.
+	checksums := manifest.Sums
+	if wantsAll := req.GetWantChecksums(); !wantsAll {
+		firstUnit := from / format.Unit
+		endUnit := (to + format.Unit - 1) / format.Unit
+		checksums = checksums[firstUnit:endUnit]
+	}
+	resp := &dnpb.ReadResponse{
+		PayloadOffset: from,
+		BlockLength:   manifest.Length,
+		Unit:          format.Unit,
+		Checksums:     checksums,
 	}
 	return Response{ReadResponse: resp, Payload: buf.bytes[:to-from], Release: buf.release}
 }
@@ -186,35 +198,42 @@ func (c *container) readFromDisk(ctx context.Context, req *dnpb.ReadRequest, r r
 	return buf, m, nil
 }
 
-// readBlock fills buf with the block's bytes from offset from on, and returns its manifest. If file reads only from the
-// page cache, and the bytes are not there, the error is vfs.ErrNotCached.
-func (c *container) readBlock(file io.ReaderAt, r row, from uint64, buf []byte) (m format.Manifest, err error) {
+// readBlock fills buf with the bytes of a block, starting at offset, and returns the block's manifest. A block that
+// proves unreadable is reported to om.
+//
+// file may be a view of the log that is restricted to the page cache. In that case readBlock never touches the disk,
+// not even for the index, and returns vfs.ErrNotCached if it would have to.
+func (c *container) readBlock(file io.ReaderAt, block row, offset uint64,
+	buf []byte) (manifest format.Manifest, err error) {
 	defer func() {
-		if p := recover(); p != nil { // as in an RPC handler, only the call fails
+		if p := recover(); p != nil { // fail this read, and not the whole datanode
 			c.opt.Log.Error().Interface("panic", p).Bytes("stack", debug.Stack()).Msg("read panicked")
-			err = ozerr.New(ozerr.Internal, "the read of block %d in container %d panicked", r.local, c.id)
+			err = ozerr.New(ozerr.Internal, "the read of block %d in container %d panicked", block.local, c.id)
 		}
 	}()
-	m, err = c.rememberedManifest(file, r)
-	if err == nil {
-		err = readPieces(file, m.Pieces, from, buf)
+
+	manifest, readErr := c.cachedManifest(file, block)
+	if readErr == nil {
+		readErr = readPieces(file, manifest.Pieces, offset, buf)
 	}
-	if err == vfs.ErrNotCached {
-		return m, err
+	if readErr == vfs.ErrNotCached {
+		return manifest, readErr
 	}
-	// The block may have been deleted and erased during the read, so it is looked up again before the result is judged.
-	// A deletion removes the row before the bytes, so a row that is still there rules that out.
-	if _, lookupErr := c.lookup(r.local, sourceOf(file)); lookupErr != nil {
-		return m, lookupErr
+
+	// A concurrent deletion may have erased the bytes under us, in which case neither buf nor readErr means anything. A
+	// deletion updates the index first, so we can trust both if the index still has the block.
+	if _, err := c.lookup(block.local, indexSourceFor(file)); err != nil {
+		return manifest, err
 	}
-	if err != nil {
-		return m, c.reportBad(r.local, err)
+	if readErr != nil {
+		return manifest, c.reportBad(block.local, readErr)
 	}
-	return m, nil
+	return manifest, nil
 }
 
-// sourceOf returns from where the reader of a file may take pages of the index.
-func sourceOf(file io.ReaderAt) source {
+// indexSourceFor says whether index lookups may use the disk during a read of file. A read that is restricted to the
+// page cache must not block, so its lookups are restricted to memory.
+func indexSourceFor(file io.ReaderAt) source {
 	if _, isCached := file.(pageCacheOnly); isCached {
 		return fromMemory
 	}
@@ -242,31 +261,46 @@ func (c *container) blockNotFound(local uint64) error {
 	return ozerr.New(ozerr.BlockNotFound, "block %d of container %d", local, c.id)
 }
 
-// readManifest returns where a block's bytes are, and their checksums. For a block of one
-// unit the row holds all of that, and the disk is not read.
-func (c *container) readManifest(file io.ReaderAt, r row) (format.Manifest, error) {
-	if r.whole() && r.length <= format.Unit {
-		m := format.Manifest{Length: uint64(r.length), CRC: r.crc}
-		if r.length > 0 {
-			m.Sums = []uint32{r.crc}
-			const tableSize = 4 // one checksum, between the header and the payload
-			m.Pieces = []format.Piece{{Off: r.off() + format.RecordHeaderSize + tableSize, Length: r.length}}
-		}
-		return m, nil
+// readManifest returns the manifest of a block, which lists where the block's bytes are in the log, and their
+// checksums.
+func (c *container) readManifest(file io.ReaderAt, block row) (format.Manifest, error) {
+	isSingleRecord := block.whole()
+	hasSingleChecksum := block.length <= format.Unit
+	if isSingleRecord && hasSingleChecksum {
+		return manifestOfSmallBlock(block), nil // saves a read
 	}
-	rec, err := format.ReadRecord(file, c.salt, r.off())
+
+	commitRecord, err := format.ReadRecord(file, c.salt, block.off())
 	if err != nil {
 		return format.Manifest{}, err
 	}
-	m, err := rec.Manifest(r.off())
+	manifest, err := commitRecord.Manifest(block.off())
 	if err != nil {
-		return m, err
+		return manifest, err
 	}
-	hasSameContent := m.CRC == r.crc && m.Length == uint64(r.length)
-	if !hasSameContent || rec.Local != r.local {
-		return m, fmt.Errorf("%w: the record at %d is of another block", format.ErrInvalid, r.off())
+
+	hasSameContent := manifest.CRC == block.crc && manifest.Length == uint64(block.length)
+	if !hasSameContent || commitRecord.Local != block.local {
+		return manifest, fmt.Errorf("%w: the record at %d is of another block", format.ErrInvalid, block.off())
 	}
-	return m, nil
+	return manifest, nil
+}
+
+// manifestOfSmallBlock derives a manifest from the index row alone. The block must be stored as a single record with a
+// single checksum, which has this layout:
+//
+//	header | checksum | payload
+func manifestOfSmallBlock(block row) format.Manifest {
+	manifest := format.Manifest{Length: uint64(block.length), CRC: block.crc}
+	if block.length == 0 {
+		return manifest // there is no payload to locate or verify
+	}
+
+	const checksumSize = 4
+	payloadOffset := block.off() + format.RecordHeaderSize + checksumSize
+	manifest.Sums = []uint32{block.crc}
+	manifest.Pieces = []format.Piece{{Off: payloadOffset, Length: block.length}}
+	return manifest
 }
 
 // maxManifests is how many manifests of large blocks a disk remembers. A manifest takes 7 KiB for 256 MiB.
@@ -278,8 +312,8 @@ type manifestKey struct {
 	location uint64   // that of the row
 }
 
-// rememberedManifest is like readManifest, but prefers what the disk remembers.
-func (c *container) rememberedManifest(file io.ReaderAt, r row) (format.Manifest, error) {
+// cachedManifest returns the manifest of a block from the disk's cache of manifests, or reads it from file on a miss.
+func (c *container) cachedManifest(file io.ReaderAt, r row) (format.Manifest, error) {
 	return c.disk.manifest(manifestKey{c.cacheKey, r.location}, uint64(r.length), func() (format.Manifest, error) {
 		return c.readManifest(file, r)
 	})

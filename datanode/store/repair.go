@@ -17,7 +17,7 @@ import (
 type Repair struct {
 	s        *Set
 	old      *container // the current replica; nil if there is none
-	to       *container // where blocks go: old, or the new log
+	target   *container // where blocks go: old, or the new log
 	throttle func(context.Context, int) error
 
 	mayLackRows bool // see MayLackRows
@@ -42,18 +42,18 @@ func (s *Set) Repair(ctx context.Context, id LogID, throttle func(context.Contex
 		return r, err
 	}
 	// An unhealthy log never becomes healthy again, so the blocks go to a new one.
-	if r.to, err = s.startReplacement(ctx, old); err != nil {
+	if r.target, err = s.startReplacement(ctx, old); err != nil {
 		old.unlockRebuild()
 		return nil, err
 	}
 	return r, nil
 }
 
-// RepairDamagedInPlace starts a repair that appends good copies of blocks to a damaged log, for when the log cannot be
+// BeginInPlaceRepair starts a repair that appends good copies of blocks to a damaged log, for when the log cannot be
 // replaced. The blocks become readable again, but the file keeps its damage, and so is still reported as unhealthy.
 //
 // It returns nil, nil if there is no damaged log that could be repaired in this way.
-func (s *Set) RepairDamagedInPlace(ctx context.Context, id LogID,
+func (s *Set) BeginInPlaceRepair(ctx context.Context, id LogID,
 	throttle func(context.Context, int) error) (*Repair, error) {
 	old, err := s.find(id)
 	if err != nil {
@@ -69,13 +69,13 @@ func (s *Set) RepairDamagedInPlace(ctx context.Context, id LogID,
 }
 
 // beginRepair starts the repair of an existing container, and locks out other repairs and compactions until it ends.
-// The repair writes to old itself, unless the caller then points Repair.to at a replacement.
+// The repair writes to old itself, unless the caller then points Repair.target at a replacement.
 func (s *Set) beginRepair(ctx context.Context, old *container,
 	throttle func(context.Context, int) error) (*Repair, error) {
 	if err := old.tryLockRebuild(); err != nil {
 		return nil, err
 	}
-	repair := &Repair{s: s, old: old, to: old, throttle: throttle, quarantine: old.quarantinedBlocks()}
+	repair := &Repair{s: s, old: old, target: old, throttle: throttle, quarantine: old.quarantinedBlocks()}
 
 	// The index has one row for each block, but bad sectors may have cost it some rows. Try to get them back. If that
 	// fails, the repair goes on in the knowledge that the index may be incomplete.
@@ -93,7 +93,8 @@ func (s *Set) beginRepair(ctx context.Context, old *container,
 func (s *Set) startReplacement(ctx context.Context, old *container) (*container, error) {
 	old.mu.RLock()
 	oldSize := max(old.allocated, old.liveSize())
-	oldIsWritable := old.state.isWritable()
+	// An unwritable log cannot record deletions, so its size may include many blocks that we will not copy.
+	isSizeReliable := old.state.isWritable()
 	old.mu.RUnlock()
 
 	target, err := s.pickDisk()
@@ -102,21 +103,21 @@ func (s *Set) startReplacement(ctx context.Context, old *container) (*container,
 	} else if err != nil {
 		return nil, err
 	}
-	isSameDisk := target == old.disk
+	mayBorrow := target == old.disk
 
-	// Fail early if the copy would not fit even with the reserve. We cannot tell for an unwritable log: it could not
-	// record deletions, so its copy may be smaller than its index suggests.
-	if isSameDisk && oldIsWritable {
+	// Fail early if we know that the copy will not fit, even with the borrowed space.
+	if mayBorrow && isSizeReliable {
 		if err := old.checkSpaceForRewrite(); err != nil {
 			return nil, err
 		}
 	}
 
-	replacement, err := s.startRewrite(ctx, old.name, s.birthTimeAfter(old), target)
+	createdAt := s.birthTimeAfter(old) // if a restart finds both logs, this time shows which is the newer one
+	replacement, err := s.startRewrite(ctx, old.name, createdAt, target)
 	if err != nil {
 		return nil, err
 	}
-	if isSameDisk {
+	if mayBorrow {
 		const margin = copyStep // one chunk of the copy
 		replacement.borrowLimit = oldSize + margin
 	}
@@ -130,7 +131,7 @@ func (s *Set) repairMissing(ctx context.Context, id LogID, throttle func(context
 		return nil, err
 	}
 	defer unlockID()
-	if other, _ := s.findOrBuilding(id); other != nil { // a write or another repair got here first
+	if other, _ := s.findIncludingUnfinished(id); other != nil { // a write or another repair got here first
 		return nil, errBusy(id.Container)
 	}
 
@@ -148,7 +149,7 @@ func (s *Set) repairMissing(ctx context.Context, id LogID, throttle func(context
 	s.mu.Lock()
 	s.building[id] = newLog
 	s.mu.Unlock()
-	return &Repair{s: s, to: newLog, throttle: throttle, quarantine: map[uint64]int64{}}, nil
+	return &Repair{s: s, target: newLog, throttle: throttle, quarantine: map[uint64]int64{}}, nil
 }
 
 func errBusy(id uint64) error {
@@ -169,12 +170,12 @@ func (c *container) unlockRebuild() { <-c.rebuildLock }
 
 // WritesNewLog reports whether the old log is replaced: then every block must be passed to Keep or
 // Put.
-func (r *Repair) WritesNewLog() bool { return r.old != r.to }
+func (r *Repair) WritesNewLog() bool { return r.old != r.target }
 
 // MayDoWithoutIndex reports whether a new log is built even if the index of the old log cannot be read.
 func (r *Repair) MayDoWithoutIndex() bool {
 	replacesLog := r.old != nil && r.WritesNewLog()
-	return replacesLog && r.old.isReplaceableWithoutIndex(r.to.disk)
+	return replacesLog && r.old.isReplaceableWithoutIndex(r.target.disk)
 }
 
 // MayLackRows reports whether the old log may have blocks that Blocks omits, because the log could not be read again.
@@ -182,21 +183,22 @@ func (r *Repair) MayLackRows() bool { return r.mayLackRows }
 
 // LeavesFailedDisk reports whether the new log replaces one on another disk, which is isolated.
 func (r *Repair) LeavesFailedDisk() bool {
-	return r.old != nil && r.old.leavesFailedDisk(r.to.disk)
+	return r.old != nil && r.old.leavesFailedDisk(r.target.disk)
 }
 
 func (c *container) leavesFailedDisk(target *disk) bool {
 	return c.disk != target && c.disk.isolationErr() != nil
 }
 
-// isReplaceableWithoutIndex reports whether waiting for the index is useless for a new log on the disk target: the
-// start could not read this log, or the new log leaves an isolated disk.
+// isReplaceableWithoutIndex reports whether a repair may replace this log by one on the disk target even if it cannot
+// read this log's index. That is allowed only where retrying would not help: the log failed to load at startup, or the
+// repair is moving it off a failed disk.
 func (c *container) isReplaceableWithoutIndex(target *disk) bool {
-	return c.isUnread() || c.leavesFailedDisk(target)
+	return c.failedToLoad() || c.leavesFailedDisk(target)
 }
 
-// Missing reports whether there was no replica.
-func (r *Repair) Missing() bool { return r.old == nil }
+// HasNoOldLog reports whether there was no replica.
+func (r *Repair) HasNoOldLog() bool { return r.old == nil }
 
 // Blocks returns the committed blocks of the current replica with ids in (after, last].
 func (r *Repair) Blocks(ctx context.Context, after, last uint64) (map[uint64]Block, error) {
@@ -253,7 +255,7 @@ func (r *Repair) KeepDamaged(ctx context.Context, local uint64) error {
 		return err
 	}
 	return r.old.disk.do(ctx, func() error {
-		if _, err := r.old.rememberedManifest(r.old.file, block); err != nil {
+		if _, err := r.old.cachedManifest(r.old.file, block); err != nil {
 			return r.old.readError(err)
 		}
 		return nil
@@ -268,7 +270,7 @@ func (r *Repair) copyToNewLog(ctx context.Context, local uint64, read unitReader
 	if err != nil {
 		return err
 	}
-	return r.to.disk.do(ctx, func() error { return r.to.copyBlock(ctx, r.old, block, read, r.throttle) })
+	return r.target.disk.do(ctx, func() error { return r.target.copyBlock(ctx, r.old, block, read, r.throttle) })
 }
 
 // Put stores a block from another datanode, in place of the current one. read returns n
@@ -277,14 +279,14 @@ func (r *Repair) copyToNewLog(ctx context.Context, local uint64, read unitReader
 // deleted here stays deleted, which is not an error.
 func (r *Repair) Put(ctx context.Context, b Block, read func(off uint64, n int) ([]byte, error)) error {
 	failpoint.Hit("dn/reconcile-mid")
-	return r.to.disk.do(ctx, func() error { return r.to.importBlock(ctx, b, crcKnown, summing(read)) })
+	return r.target.disk.do(ctx, func() error { return r.target.importBlock(ctx, b, crcKnown, summing(read)) })
 }
 
 // PutPiece is like Put, for a piece that read computes from verified bytes. Its checksum is not known before.
 func (r *Repair) PutPiece(ctx context.Context, local, length uint64, read func(n int) ([]byte, error)) error {
 	failpoint.Hit("dn/piece-mid")
-	return r.to.disk.do(ctx, func() error {
-		return r.to.importBlock(ctx, Block{Local: local, Length: length}, crcUnknown,
+	return r.target.disk.do(ctx, func() error {
+		return r.target.importBlock(ctx, Block{Local: local, Length: length}, crcUnknown,
 			summing(func(_ uint64, n int) ([]byte, error) { return read(n) }))
 	})
 }
@@ -303,8 +305,8 @@ func (r *Repair) PutRemains(ctx context.Context, local, length uint64,
 	r.quarantine[local] = remainsTimestamp
 	r.mu.Unlock()
 
-	return r.to.disk.do(ctx, func() error {
-		return r.to.importBlock(ctx, Block{Local: local, Length: length}, crcUnknown, read)
+	return r.target.disk.do(ctx, func() error {
+		return r.target.importBlock(ctx, Block{Local: local, Length: length}, crcUnknown, read)
 	})
 }
 
@@ -320,14 +322,18 @@ func (r *Repair) Delete(ctx context.Context, locals []uint64) error {
 	if len(locals) == 0 {
 		return nil
 	}
-	return r.to.disk.do(ctx, func() error { return r.to.delete(ctx, locals) })
+	return r.target.disk.do(ctx, func() error { return r.target.delete(ctx, locals) })
 }
 
-// Quarantine puts a block in quarantine, where it expires. A time that is already running does not change.
+// Quarantine starts the grace period after which a block that om does not know is deleted. If the period is already
+// running, it is not restarted.
 func (r *Repair) Quarantine(local uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if since, was := r.quarantine[local]; !was || since == remainsTimestamp {
+	since, isQuarantined := r.quarantine[local]
+	// The salvaged remains of a damaged block are quarantined too, but with a special timestamp that never expires.
+	isPeriodRunning := isQuarantined && since != remainsTimestamp
+	if !isPeriodRunning {
 		r.quarantine[local] = r.s.opt.Now().Unix()
 	}
 }
@@ -341,7 +347,7 @@ func (r *Repair) EndQuarantine(local uint64) {
 
 // Finish returns nil when everything is durable and visible.
 func (r *Repair) Finish(ctx context.Context) error {
-	return r.to.disk.do(ctx, func() error { return r.finish(ctx) })
+	return r.target.disk.do(ctx, func() error { return r.finish(ctx) })
 }
 
 // finish puts the repair into effect and ends it. If the changes cannot be applied, it aborts the repair.
@@ -353,50 +359,64 @@ func (r *Repair) finish(ctx context.Context) error {
 	r.release()
 
 	// The repair may have deleted the last block, and a closed container without blocks is not kept.
-	return r.s.removeIfEmpty(ctx, r.to)
+	return r.s.removeIfEmpty(ctx, r.target)
 }
 
-// applyChanges makes the work of the repair durable, and visible to clients.
+// applyChanges makes the work of the repair durable, and visible to clients. The repair has written its blocks to
+// r.target, which is either a new log or, for a repair in place, the existing log.
 func (r *Repair) applyChanges(ctx context.Context) error {
-	if err := r.to.syncTo(ctx, r.to.logEnd()); err != nil {
+	if err := r.target.syncTo(ctx, r.target.logEnd()); err != nil {
 		return err
 	}
-	// So far, the repair has changed only its own copy of the list of quarantined blocks.
-	if err := r.to.setQuarantine(ctx, r.quarantine); err != nil {
+	// Save the repair's updated list of quarantined blocks, which stay on disk but no longer count as live.
+	if err := r.target.setQuarantine(ctx, r.quarantine); err != nil {
 		return err
 	}
 
 	if r.WritesNewLog() {
-		return r.s.install(ctx, r.to, r.old)
+		return r.s.install(ctx, r.target, r.old)
 	}
-	// The good copies were appended to the old log, so the space of the bad ones can be freed.
-	return r.to.punchReplaced(ctx)
+	// A repair in place has appended good copies of the damaged blocks. Free the damaged ones by punching holes.
+	return r.target.punchReplaced(ctx)
 }
 
-// Abort ends the repair without Finish. Changes made in place remain; a new log is removed. On a disk that
-// hangs it stays until the next start, and the next repair uses another disk.
+// Abort gives up the repair. If the repair was building a new log, that log is discarded. Changes to an existing log
+// are not undone.
 func (r *Repair) Abort() {
-	hasUnfinishedLog := r.WritesNewLog() && r.to.isNewLog() // false once the new log is installed
-	if hasUnfinishedLog && r.to.disk.hangErr() == nil {
-		if err := r.to.disk.do(context.Background(), func() error { return r.s.discardRewrite(r.to) }); err != nil {
-			r.s.opt.Log.Warn().Err(err).Uint64("container", r.to.id).Msg("removing an unfinished log")
-		}
+	if r.WritesNewLog() {
+		r.discardNewLog()
 	}
+
 	r.s.mu.Lock()
-	if r.s.building[r.to.name] == r.to {
-		delete(r.s.building, r.to.name)
+	if r.s.building[r.target.name] == r.target { // the entry may belong to a later repair by now
+		delete(r.s.building, r.target.name)
 	}
 	r.s.mu.Unlock()
 	r.release()
+}
+
+// discardNewLog removes the log that an aborted repair was building. This is best effort, because the datanode also
+// removes unfinished logs when it starts.
+func (r *Repair) discardNewLog() {
+	if isInService := !r.target.isNewLog(); isInService {
+		return // the repair failed only after the switch to this log, which cannot be undone
+	}
+	if r.target.disk.hangErr() != nil {
+		return // the removal would hang too
+	}
+	err := r.target.disk.do(context.Background(), func() error { return r.s.discardRewrite(r.target) })
+	if err != nil {
+		r.s.opt.Log.Warn().Err(err).Uint64("container", r.target.id).Msg("removing an unfinished log")
+	}
 }
 
 // release gives up what the repair holds, so that the next repair or compaction can begin.
 func (r *Repair) release() {
 	// While the old and the new log shared a disk, the new log could borrow from the disk's reserved space. Only one of
 	// the two remains now, so the loan is over.
-	mayHaveBorrowed := r.WritesNewLog() && r.to.borrowLimit > 0
+	mayHaveBorrowed := r.WritesNewLog() && r.target.borrowLimit > 0
 	if mayHaveBorrowed {
-		r.to.disk.borrowed.Store(0)
+		r.target.disk.borrowed.Store(0)
 	}
 
 	if r.old != nil {

@@ -16,7 +16,7 @@ func (s *Set) Reports(since uint64) (reports []*dnpb.ContainerReport, now uint64
 
 	// The only way to report a removed container is to leave it out of a full list.
 	s.mu.RLock()
-	isFull = since == 0 || s.removedAt > since
+	isFull = since == 0 || s.fullReportNeededAt > since
 	s.mu.RUnlock()
 
 	for _, c := range s.containers() {
@@ -32,7 +32,7 @@ func (c *container) report() *dnpb.ContainerReport {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	r := &dnpb.ContainerReport{
-		Id: c.id, Shard: uint32(c.name.Shard), State: c.state.reported(),
+		Id: c.id, Shard: uint32(c.name.Shard), State: c.state.toProto(),
 		UsedBytes: c.index.bytes, FileBytes: uint64(c.end), Blocks: c.index.blocks,
 		Content: c.index.content, DiskBytes: uint64(c.allocated), Quarantined: uint64(len(c.index.quarantined)),
 		DeadBytes: uint64(c.deadSize()),
@@ -51,22 +51,22 @@ func (c *container) reportSoon() {
 	c.opt.OnChange()
 }
 
-// measureSize updates c.allocated, the space that the log takes on the disk. After an error it keeps the old value,
-// which is good enough for reports.
+// measureSize updates c.allocated, the disk space of the log that we report to om.
 //
-// Call it promptly after freeing space. If the free space of a disk changes and the sizes of the logs do not, om
-// concludes that another program uses the disk. om does not evict history for a disk that another program has filled.
+// Call it promptly after freeing space. om compares the sizes of the logs with the disk's free space, and a stale size
+// would make it believe that another program is using the disk. om would then not evict history when the disk fills up.
 func (c *container) measureSize() {
 	end := c.logEnd()
-	n, err := c.file.Allocated()
+	allocated, err := c.file.Allocated()
 	if err != nil {
-		return
+		return // the previous value will do for reports
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.measuredEnd = end // usedBytes adds what is appended behind this offset
-	if c.allocated != n {
-		c.allocated = n
+	c.measuredEnd = end // lets usedBytes add the bytes that are appended after this measurement
+	if c.allocated != allocated {
+		c.allocated = allocated
 		c.markForReport()
 	}
 }
@@ -118,7 +118,7 @@ func (d *disk) report(used uint64) *dnpb.Disk {
 		r.Remaining = 0
 		r.Reason = dnpb.NoInodes
 	}
-	if err != nil && err != errOldUsage { // with errOldUsage, the disk is only slow and the last values count
+	if err != nil && err != errStaleUsage { // with errStaleUsage, the disk is only slow and the last values count
 		r.Remaining = 0 // not isolated yet, but not usable now
 		r.Reason = err.Error()
 	}

@@ -2,8 +2,6 @@ package store
 
 import (
 	"context"
-	"math"
-	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/failpoint"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -104,10 +102,9 @@ func (s *Set) install(ctx context.Context, newLog, old *container) error {
 // locked the container's id, and holds appendLock of both logs.
 func (s *Set) swapLogs(ctx context.Context, newLog, old *container) error {
 	if old != nil {
-		// Announce that the old file is about to disappear, so that isFileGone does not raise a false alarm.
-		old.transition(eventBeginRetire)
-		// Withdraw the announcement if the rename fails. Otherwise old is stopped by then, and ignores the event.
-		defer old.transition(eventAbortRetire)
+		// A log file that disappears is normally reported as damage, but this time we are the cause.
+		stopExpecting := old.expectFileToDisappear()
+		defer stopExpecting()
 	}
 
 	failpoint.Hit("dn/before-swap")
@@ -184,56 +181,63 @@ func (s *Set) finishLog(ctx context.Context, c, old *container) error {
 	return c.syncAll(ctx)
 }
 
-// copyDeletions repeats the deletions of the log old in its replacement c, so that no late write or repair can bring
-// the deleted blocks back. The caller holds appendLock of both logs.
-//
-// Invariant: a compaction forgets a deleted block only if nothing can store the block again.
+// copyDeletions repeats the deletions of the log old in its replacement c, so that the deleted blocks do not come back.
+// The caller holds appendLock of both logs.
 func (c *container) copyDeletions(ctx context.Context, old *container) error {
 	deletions, err := old.deletedRows(ctx, c.disk)
 	if err != nil {
 		return err
 	}
-
-	// A container is fenced once om accepts no more blocks for it. Repairs then copy only blocks that om lists, and c
-	// is closed to clients, so a deleted block cannot return. We need to delete only the blocks that c really has.
-	if c.fenced.Load() {
-		isAbsentFromNewLog := func(deletion row) bool { return c.isGone(deletion.local) }
-		deletions = slices.DeleteFunc(deletions, isAbsentFromNewLog)
-	}
-	alreadyCopied, err := c.recordDeletions(localsOf(deletions))
+	removedBlocks, err := c.recordDeletions(c.deletionsToKeep(deletions))
 	if err != nil {
 		return err
 	}
 
-	// Some blocks were deleted only after they had been copied to c. Their disk space is freed later, once a checkpoint
-	// covers everything written so far.
+	// removedBlocks had already been copied to c when they were deleted from old. Queue their disk space to be freed
+	// after the next checkpoint.
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, block := range alreadyCopied {
+	for _, block := range removedBlocks {
 		c.dead = append(c.dead, deadRange{row: block, minCheckpoint: c.end})
 	}
 	return nil
 }
 
+// deletionsToKeep takes the deletions of an old log, and returns the block ids of those that its replacement c must
+// record. Normally that is all of them, because the record keeps a late write or a repair from storing the block again.
+//
+// Invariant: a compaction forgets a deleted block only if nothing can store the block again.
+func (c *container) deletionsToKeep(deletions []row) (blockIDs []uint64) {
+	if !c.fenced.Load() {
+		return localsOf(deletions)
+	}
+
+	// om has fenced the container: clients cannot add blocks, and repairs copy only the blocks that om lists. So a
+	// deletion matters only if its block has already been copied to c.
+	for _, deletion := range deletions {
+		if mayHaveBlock := !c.isGone(deletion.local); mayHaveBlock {
+			blockIDs = append(blockIDs, deletion.local)
+		}
+	}
+	return blockIDs
+}
+
 // deletedRows returns the index rows of c's deleted blocks, so that they can be carried over to a log that replaces c.
 // target is the disk of that replacement.
 func (c *container) deletedRows(ctx context.Context, target *disk) ([]row, error) {
-	const noLimit = math.MaxInt
-	rows, err := c.selectRows(ctx, 0, math.MaxUint64, noLimit, row.deleted)
+	rows, err := c.selectAllRows(ctx, row.deleted)
 	if err == nil {
 		return rows, nil
 	}
 	if ctx.Err() != nil || !c.isReplaceableWithoutIndex(target) {
-		return nil, err
+		return nil, err // a later attempt may be able to read the index
 	}
 
-	// The part of the index that is on the disk is unreadable, and retrying would not help: the log could not be loaded
-	// at startup, or we are moving it off a failed disk. Make do with the part in memory, which includes all deletions
-	// since the failure.
+	// The index file will stay unreadable, so make do with the recent deletions, which are in memory. At worst, a
+	// repair copies a block whose deletion we have lost. No object refers to that block, so it is removed again later.
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	inMemory := slices.Clone(c.index.rows)
-	return slices.DeleteFunc(inMemory, row.exists), nil
+	return onlyDeletions(c.index.rows), nil
 }
 
 // removeReplaced cleans up after c has replaced old, which may be nil. It removes the files that would mislead the next

@@ -19,11 +19,11 @@ const runBytes = 8 << 20
 // Invariant: pending.run follows pending.pieces, and is empty before a commit or a truncation is looked at. Its bytes
 // count as used space of the disk, so that they find space. Only the holder of appendLock uses it.
 
-// joinsRun reports whether the chunk of a write should be buffered in memory instead of being appended to the log now.
+// shouldBuffer reports whether a write's chunk should be buffered in memory instead of being appended to the log now.
 //
 // When several blocks are written at once, their chunks would alternate in the log, and readers would have to seek. So
 // we collect consecutive chunks of each block, called a run, and append them together.
-func (c *container) joinsRun(block *pending, in *incoming) bool {
+func (c *container) shouldBuffer(block *pending, in *incoming) bool {
 	if in.commit {
 		return false // a commit must reach the disk now
 	}
@@ -40,7 +40,7 @@ func (c *container) joinsRun(block *pending, in *incoming) bool {
 		runSize += int64(len(buffered.payload))
 	}
 	// The window is how many bytes the disk syncs in about a second. A longer run would tie up a slow disk.
-	return runSize < min(runBytes, c.disk.window.Load())
+	return runSize < min(runBytes, c.disk.syncWindow.Load())
 }
 
 // isWritingOtherBlock reports whether the container has an uncommitted block besides the given one.

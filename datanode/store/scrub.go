@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"path"
 	"slices"
 	"sync"
@@ -49,10 +48,10 @@ type Scrubber struct {
 
 	// running guards the next three fields and the file: a pass can end after its caller
 	// has stopped waiting and saves the position.
-	running ticks.Mutex
-	buf     []byte
-	unsaved uint64
-	saved   time.Time
+	running     ticks.Mutex
+	buf         []byte
+	unsaved     uint64
+	lastSavedAt time.Time
 
 	mu    sync.Mutex
 	state ScrubState
@@ -116,43 +115,51 @@ func (x *Scrubber) Bytes() (n uint64) {
 	return n
 }
 
-// Due returns when the next pass should begin if one begins in each period. An interrupted
-// pass continues at once, and a start in the future, when the clock was wrong, does not
-// count.
+// Due returns when the next pass should begin, which is normally one period after the last pass began. The zero time
+// means immediately.
 func (x *Scrubber) Due(period time.Duration) time.Time {
-	st := x.State()
-	hasValidStart := !st.Started.IsZero() && !st.Started.After(x.s.opt.Now())
-	if st.Running || !hasValidStart {
-		return time.Time{}
+	var immediately time.Time
+	last := x.State()
+	switch {
+	case last.Started.IsZero(): // there has been no pass yet
+		return immediately
+	case last.Started.After(x.s.opt.Now()): // the clock was wrong, so we cannot tell how old the last pass is
+		return immediately
+	case last.Running: // the last pass was interrupted, and has to be resumed
+		return immediately
 	}
-	return st.Started.Add(period)
+	return last.Started.Add(period)
 }
 
-// Pass continues the interrupted pass, or begins a new one. It returns at the end of the
-// pass, or when ctx ends or the disk fails. Bad blocks go to Options.OnBadBlock; a damaged
-// log or index makes its container unhealthy.
+// Pass verifies all blocks of the disk, or the remaining ones if the previous pass was interrupted. It stops early if
+// ctx ends or the disk fails. Damage is not an error: bad blocks go to Options.OnBadBlock, and a damaged log or index
+// makes its container unhealthy.
 func (x *Scrubber) Pass(ctx context.Context) error {
-	x.update(func(st *ScrubState) {
-		if !st.Running {
-			*st = ScrubState{Started: x.s.opt.Now(), Finished: st.Finished, Running: true}
+	x.update(func(state *ScrubState) {
+		if wasInterrupted := state.Running; !wasInterrupted {
+			*state = ScrubState{Started: x.s.opt.Now(), Finished: state.Finished, Running: true}
 		}
 	})
-	err := x.do(ctx, func() error { return x.pass(ctx) })
-	if err == nil {
-		x.update(func(st *ScrubState) {
-			st.Running = false
-			st.Finished = x.s.opt.Now()
+
+	passErr := x.runExclusive(ctx, func() error { return x.verifyRemaining(ctx) })
+	if passErr == nil {
+		x.update(func(state *ScrubState) {
+			state.Running = false
+			state.Finished = x.s.opt.Now()
 		})
 	}
+
+	// Save the progress even if ctx has ended, so that the pass can resume after a restart.
 	if x.disk.hangErr() != nil {
-		return err
+		return passErr // the progress file is on the same disk, so saving would hang too
 	}
-	// The position is saved even if ctx has ended, so that the pass continues after a restart.
-	return errors.Join(err, x.do(context.WithoutCancel(ctx), x.save))
+	saveErr := x.runExclusive(context.WithoutCancel(ctx), x.save)
+	return errors.Join(passErr, saveErr)
 }
 
-// do is like disk.do, but runs one task at a time.
-func (x *Scrubber) do(ctx context.Context, f func() error) error {
+// runExclusive runs f, and waits for it until ctx ends or the disk hangs. In those cases f continues in the background,
+// so a lock keeps it from overlapping with the scrubber's next task.
+func (x *Scrubber) runExclusive(ctx context.Context, f func() error) error {
 	return x.disk.do(ctx, func() error {
 		x.running.Lock()
 		defer x.running.Unlock()
@@ -160,33 +167,37 @@ func (x *Scrubber) do(ctx context.Context, f func() error) error {
 	})
 }
 
-// pass verifies the containers of the disk in the order of their ids, from the saved position on.
-func (x *Scrubber) pass(ctx context.Context) error {
-	x.saved = time.Now()
-	from := x.State()
+// verifyRemaining verifies the containers of the disk in the order of their ids. It skips what the current pass has
+// already verified before an interruption.
+func (x *Scrubber) verifyRemaining(ctx context.Context) error {
+	x.lastSavedAt = time.Now() // starts the interval until the progress is next saved
+	resumeAt := x.State()
 	for _, c := range x.s.containers() {
-		if c.disk != x.disk || c.id < from.Container {
+		if c.disk != x.disk || c.id < resumeAt.Container {
 			continue
 		}
-		if err := x.disk.isolationErr(); err != nil {
-			return err
+		if diskFailure := x.disk.isolationErr(); diskFailure != nil {
+			return diskFailure
 		}
-		// The open file would read well even if another program had deleted it.
+		// Reading would not reveal that another program has deleted the file, because we hold it open.
 		if err := x.verifyFileExists(ctx, c); err != nil {
 			return err
 		}
-		after := int64(0)
-		if c.id == from.Container && c.name.Shard == from.Shard {
-			after = from.Offset
+
+		// The saved offset applies only to the log in which the pass was interrupted. Each shard has its own log.
+		verifiedUpTo := int64(0)
+		if c.id == resumeAt.Container && c.name.Shard == resumeAt.Shard {
+			verifiedUpTo = resumeAt.Offset
 		}
-		if err := x.verifyContainer(ctx, c, after); err != nil {
+		if err := x.verifyContainer(ctx, c, verifiedUpTo); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// verifyFileExists checks that the open log, which the scrubber reads, is still the file on the disk.
+// verifyFileExists checks that no other program has deleted the log file of c. If the file is gone, others may be gone
+// too, so it checks all logs of the disk, and marks the missing ones as damaged.
 func (x *Scrubber) verifyFileExists(ctx context.Context, c *container) error {
 	if c.checkFileExists() != nil {
 		return x.s.markLostLogs(ctx, x.disk)
@@ -205,28 +216,36 @@ func (x *Scrubber) save() error {
 		return err
 	}
 	x.unsaved = 0
-	x.saved = time.Now()
+	x.lastSavedAt = time.Now()
 	return vfs.WriteFile(x.disk.FS, path.Join(x.disk.Dir, scrubFile), b)
 }
 
-// verifyContainer verifies the blocks of a container, and then its file header and checkpoint. verifiedUpTo is the log
-// offset at which an interrupted pass has stopped, or 0.
-//
-// A log that is removed or replaced in the meantime is skipped. Its replacement was verified while it was written.
+// verifyContainer verifies one container for the current pass. verifiedUpTo is the log offset at which the pass was
+// interrupted, or 0. An error ends the whole pass.
 func (x *Scrubber) verifyContainer(ctx context.Context, c *container, verifiedUpTo int64) error {
 	isUnverified := func(block row) bool { return block.off() > verifiedUpTo }
-	blocks, err := c.selectRows(ctx, 0, math.MaxUint64, math.MaxInt, isUnverified)
+	blocks, err := c.selectAllRows(ctx, isUnverified)
 	switch {
-	case isFileClosed(err): // removed or replaced
-		return nil
-	case errors.Is(err, ozerr.DiskFailed) && x.disk.hangErr() == nil:
-		c.markDamaged(err) // only this index is unreadable, so the pass goes on with the next container
+	case isFileClosed(err):
+		return nil // the log was removed, or replaced by one that was verified while it was written
+	case errors.Is(err, ozerr.DiskFailed):
+		if x.disk.hangErr() != nil {
+			return err // the whole disk hangs
+		}
+		// This container's index is unreadable, but the disk responds, so the pass can go on with the next container.
+		c.markDamaged(err)
 		return nil
 	case err != nil:
 		return err
 	}
-	// Sort the blocks into file order, so that one sequential walk through the log covers them all.
-	slices.SortFunc(blocks, func(a, b row) int { return cmp.Compare(a.location, b.location) })
+	return x.verifyLog(ctx, c, blocks, verifiedUpTo)
+}
+
+// verifyLog verifies the given blocks in one sequential walk through the log of c, and then the log's metadata. The
+// walk skips the payloads of blocks up to the offset verifiedUpTo.
+func (x *Scrubber) verifyLog(ctx context.Context, c *container, blocks []row, verifiedUpTo int64) error {
+	inFileOrder := func(a, b row) int { return cmp.Compare(a.location, b.location) }
+	slices.SortFunc(blocks, inFileOrder)
 
 	c.mu.RLock()
 	durableEnd := c.durable
@@ -244,7 +263,7 @@ func (x *Scrubber) verifyContainer(ctx context.Context, c *container, verifiedUp
 	}
 
 	_ = c.file.DropCache(0, durableEnd) // no client needs the pages that we have just read
-	return x.verifyFiles(ctx, c, logWalk.broken)
+	return x.verifyMetadata(ctx, c, logWalk.hitBadRecord)
 }
 
 // verifyBlocks verifies the given blocks, which must be in file order, while logWalk reads their log sequentially. It
@@ -286,7 +305,7 @@ func (x *Scrubber) recordProgress(c *container, block row) error {
 	})
 
 	x.unsaved += uint64(block.length)
-	if x.unsaved >= scrubSaveStep || time.Since(x.saved) > scrubSaveTime {
+	if x.unsaved >= scrubSaveStep || time.Since(x.lastSavedAt) > scrubSaveTime {
 		return x.save()
 	}
 	return nil
@@ -295,75 +314,110 @@ func (x *Scrubber) recordProgress(c *container, block row) error {
 // verifyBlock reads a block and checks its checksums. A block that fails twice in a row is reported as bad, which is
 // not an error. logIsGone means that the whole log was removed or replaced in the meantime.
 func (x *Scrubber) verifyBlock(ctx context.Context, c *container, block row) (logIsGone bool, err error) {
-	// Wait for the throttle before reading the first chunk. throttleNextChunk does so for the later chunks.
-	if err := x.throttle(ctx, int(min(copyStep, block.length))); err != nil {
+	// Wait for the throttle before reading the first chunk. readAndJudge does so for the later chunks.
+	firstChunkSize := int(min(copyStep, block.length))
+	if err := x.throttle(ctx, firstChunkSize); err != nil {
 		return false, err
 	}
+
+	verdict, cause := x.readAndJudge(ctx, c, block)
+	if verdict == verdictDamaged { // the failure may be transient
+		verdict, cause = x.readAndJudge(ctx, c, block)
+	}
+
+	switch verdict {
+	case verdictLogGone:
+		return true, nil
+	case verdictInterrupted:
+		return false, cause
+	case verdictDamaged:
+		c.opt.reportBadBlock(c.id, block.local, cause)
+		x.update(func(state *ScrubState) { state.Bad++ })
+	}
+	return false, nil
+}
+
+// scrubVerdict is the outcome of one attempt to verify a block.
+type scrubVerdict int
+
+const (
+	verdictIntact scrubVerdict = iota
+	verdictDamaged
+	verdictObsolete    // the block was deleted or repaired during the read
+	verdictLogGone     // the whole log was removed or replaced
+	verdictInterrupted // the read failed for a reason that says nothing about the block
+)
+
+// readAndJudge makes one attempt to read and verify a block. It returns the error of the read, if any, together with a
+// verdict on what that error means.
+func (x *Scrubber) readAndJudge(ctx context.Context, c *container, block row) (scrubVerdict, error) {
 	throttleNextChunk := func(_ uint64, justRead []byte) error {
 		if len(justRead) < copyStep {
 			return nil // a short chunk is the last one
 		}
 		return x.throttle(ctx, len(justRead))
 	}
+	readErr := c.verify(ctx, block, x.buf, throttleNextChunk)
+	suggestsDamage := errors.Is(readErr, ozerr.ChecksumMismatch) || errors.Is(readErr, ozerr.DiskFailed)
 
-	const attempts = 2
-	var readErr error
-	for range attempts {
-		readErr = c.verify(ctx, block, x.buf, throttleNextChunk)
-		// A failed read shows damage only if the index still points to the same bytes.
-		current, lookupErr := c.lookup(block.local, fromDisk)
-		wasDeleted := errors.Is(lookupErr, ozerr.BlockNotFound)
-		wasRepaired := lookupErr == nil && current != block
-		suggestsDamage := errors.Is(readErr, ozerr.ChecksumMismatch) || errors.Is(readErr, ozerr.DiskFailed)
-
-		switch {
-		case readErr == nil:
-			return false, nil
-		case isFileClosed(readErr) || isFileClosed(lookupErr):
-			return true, nil
-		case ctx.Err() != nil || !suggestsDamage:
-			return false, readErr
-		case wasDeleted || wasRepaired:
-			return false, nil
-		}
+	// A failed read shows damage only if the index still points to the same bytes.
+	current, lookupErr := c.lookup(block.local, fromDisk)
+	switch {
+	case readErr == nil:
+		return verdictIntact, nil
+	case isFileClosed(readErr) || isFileClosed(lookupErr):
+		return verdictLogGone, readErr
+	case ctx.Err() != nil || !suggestsDamage:
+		return verdictInterrupted, readErr
+	case errors.Is(lookupErr, ozerr.BlockNotFound): // deleted in the meantime
+		return verdictObsolete, readErr
+	case lookupErr == nil && current != block: // rewritten by a repair in the meantime
+		return verdictObsolete, readErr
 	}
-
-	// Every attempt has failed, and nothing but damage explains that.
-	c.opt.reportBadBlock(c.id, block.local, readErr)
-	x.update(func(state *ScrubState) { state.Bad++ })
-	return false, nil
+	return verdictDamaged, readErr
 }
 
-// verifyFiles checks that the next start could read a closed container. It reads the log's header, and repairs a
-// damaged checkpoint. broken says that the scrub has met an unreadable record. Then all records are checked too.
-func (x *Scrubber) verifyFiles(ctx context.Context, c *container, broken bool) error {
-	if r := c.report(); r.State != dnpb.ContainerState_CLOSED {
+// verifyMetadata checks that a closed container could be loaded after a restart. A damaged log makes the container
+// unhealthy, whereas a damaged checkpoint is simply rewritten. Containers in other states are skipped.
+//
+// hitBadRecord says that the scrubber has failed to read a record. Only then is it worth scanning the whole log again.
+func (x *Scrubber) verifyMetadata(ctx context.Context, c *container, hitBadRecord bool) error {
+	if c.report().State != dnpb.ContainerState_CLOSED {
 		return nil
 	}
-	_, err := c.readHeader()
-	if err == nil && broken {
-		err = c.checkLog(ctx)
+
+	_, logErr := c.readHeader()
+	if logErr == nil && hitBadRecord {
+		logErr = c.checkLog(ctx)
 	}
 	if ctx.Err() != nil {
 		return ozerr.Wrap(ozerr.Canceled, ctx.Err(), "verifying container %d", c.id)
 	}
-	// A log that was replaced or removed meanwhile has a closed file, which is no damage.
-	if err != nil && !isFileClosed(c.readError(err)) {
-		c.markDamaged(err)
+	if logErr != nil && !c.wasClosedDuringRead(logErr) {
+		c.markDamaged(logErr)
 		return nil
 	}
-	_, err = c.repairCheckpoint(ctx)
+
+	_, err := c.repairCheckpoint(ctx)
 	return err
 }
 
-// checkLog reads the log like a start without a checkpoint, and returns what is wrong.
+// wasClosedDuringRead reports whether a read has failed merely because we closed the log file, for example to replace
+// it. Such a failure is no sign of damage.
+func (c *container) wasClosedDuringRead(readErr error) bool {
+	classified := c.readError(readErr)
+	return isFileClosed(classified)
+}
+
+// checkLog scans all records of the log, and returns an error if any part of the log is corrupt.
 func (c *container) checkLog(ctx context.Context) error {
-	res, err := format.Scan(c.file, c.salt, format.FileHeaderSize, func(format.Found) error { return ctx.Err() })
+	stopIfCanceled := func(format.Found) error { return ctx.Err() }
+	result, err := format.Scan(c.file, c.salt, format.FileHeaderSize, stopIfCanceled)
 	if err != nil {
 		return err
 	}
-	if len(res.Corrupt) > 0 {
-		return fmt.Errorf("%w: damage at %v of %d bytes", format.ErrInvalid, res.Corrupt, res.Size)
+	if len(result.Corrupt) > 0 {
+		return fmt.Errorf("%w: damage at %v of %d bytes", format.ErrInvalid, result.Corrupt, result.Size)
 	}
 	return nil
 }

@@ -15,10 +15,10 @@ type walk struct {
 	c            *container
 	verifiedUpTo int64 // blocks that were committed up to this offset are verified already
 
-	off     int64           // of the next record
-	record  format.Record   // the one that was read last
-	suspect map[uint64]bool // blocks with a payload that is unreadable or fails its checksum
-	broken  bool            // the record at off is unreadable, so the walk has ended
+	off          int64           // of the next record
+	record       format.Record   // the one that was read last
+	suspect      map[uint64]bool // blocks with a payload that is unreadable or fails its checksum
+	hitBadRecord bool            // the record at off is unreadable, so the walk has ended
 }
 
 // newWalk returns a walk that begins at the first record of c's log. It skips the payloads of blocks that were
@@ -29,15 +29,15 @@ func (x *Scrubber) newWalk(c *container, verifiedUpTo int64) *walk {
 
 // advanceThrough reads and checks the next records of the log, up to and including the record at the offset last.
 //
-// Damage is not returned as an error. An unreadable record sets w.broken, which ends the walk for good. A block whose
-// payload cannot be verified is added to w.suspect.
+// Damage is not returned as an error. An unreadable record sets w.hitBadRecord, which ends the walk for good. A block
+// whose payload cannot be verified is added to w.suspect.
 func (w *walk) advanceThrough(ctx context.Context, last int64) (err error) {
-	for !w.broken && w.off <= last {
+	for !w.hitBadRecord && w.off <= last {
 		if err := cmp.Or(ctx.Err(), w.c.disk.yieldToClients(ctx)); err != nil {
 			return err
 		}
 		if w.record, err = format.ReadRecord(w.c.file, w.c.salt, w.off); err != nil {
-			w.broken = true
+			w.hitBadRecord = true
 			return nil
 		}
 		if err := w.checkPayloadIfNeeded(ctx); err != nil {
@@ -68,7 +68,7 @@ func (w *walk) checkPayloadIfNeeded(ctx context.Context) error {
 // foundIntact reports whether the walk has found all records of a block intact. Call it right after advancing through
 // the record that commits the block, because it also compares that record with the block's index row.
 func (w *walk) foundIntact(block row) bool {
-	if w.broken || w.suspect[block.local] {
+	if w.hitBadRecord || w.suspect[block.local] {
 		return false
 	}
 	return w.record.Local == block.local && w.record.BlockCRC == block.crc

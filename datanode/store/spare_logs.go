@@ -37,15 +37,15 @@ func (s *Set) demoteToSpare(worse, used *container) {
 }
 
 // isBetterLog chooses between two logs of the same container that were found on different disks at startup. It reports
-// whether a should be used rather than b. The other log is kept as a spare.
+// whether a should be used rather than b. The loser becomes a spare, which a later repair may delete.
 func isBetterLog(a, b *container) bool {
 	if aIsHealthy := a.healthy(); aIsHealthy != b.healthy() {
 		return aIsHealthy
 	}
 
-	// A log that merely failed to load may still be intact, so it beats a log that is known to be damaged. As a spare
-	// it could be lost, because a repair protects only the blocks of the log in use.
-	if aFailedToLoad := a.isUnread(); aFailedToLoad != b.isUnread() {
+	// A log that merely failed to load may still have all its blocks, and we must not risk losing them. So it beats a
+	// log that is known to be damaged.
+	if aFailedToLoad := a.failedToLoad(); aFailedToLoad != b.failedToLoad() {
 		return aFailedToLoad
 	}
 
@@ -58,7 +58,7 @@ func isBetterLog(a, b *container) bool {
 // moveToSpare sets aside c, the unused log of a container that was found on two disks. It renames the log to ID.aside,
 // and removes the files that accompany it.
 func (s *Set) moveToSpare(c *container) error {
-	if c.isUnread() {
+	if c.failedToLoad() {
 		// The log failed to load, but may be intact. Leave it alone: after a restart it may prove to be the better one.
 		return nil
 	}
@@ -107,8 +107,10 @@ func (s *Set) restoreSpares() {
 	}
 }
 
-// RemoveSpares removes the spare logs of a container. Call it when a repair has shown that
-// the replica holds every block that om lists.
+// RemoveSpares deletes the spare copies of a log. A spare arises when the datanode finds the same log on two disks: it
+// uses one, and sets the other aside as ID.aside in case the first lacks some blocks.
+//
+// Call RemoveSpares once a repair has shown that no block is missing, or when the container is removed.
 func (s *Set) RemoveSpares(id LogID) error {
 	s.mu.Lock()
 	disks := s.spares[id]

@@ -81,7 +81,7 @@ func TestShortLogKeepsARepair(t *testing.T) {
 	for _, by := range []string{"restart", "deletion"} {
 		t.Run(by, func(t *testing.T) {
 			d := shortLog(t)
-			r, err := d.RepairDamagedInPlace(ctx, store.LogID{Container: 1}, unbounded)
+			r, err := d.BeginInPlaceRepair(ctx, store.LogID{Container: 1}, unbounded)
 			must(t, err)
 			data := bytesFor(1, 3000)
 			must(t, errors.Join(r.Put(ctx, stored(1200, data), source(data)), r.Finish(ctx)))
@@ -203,7 +203,7 @@ func TestTornRecordOfADamagedLogHidesNoLaterRecord(t *testing.T) {
 	d.change(firstLog+".log", bytesFor(4, 5000), func(f vfs.File, at int64) error { return f.Truncate(at + 1000) })
 	d = d.killed()
 	must(t, d.drop(2))
-	r, err := d.RepairDamagedInPlace(ctx, store.LogID{Container: 1}, unbounded)
+	r, err := d.BeginInPlaceRepair(ctx, store.LogID{Container: 1}, unbounded)
 	must(t, err)
 	must(t, errors.Join(r.Put(ctx, stored(1, first), source(first)), r.Finish(ctx)))
 	d = d.killed()

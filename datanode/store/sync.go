@@ -94,7 +94,8 @@ func (c *container) syncAll(ctx context.Context) error {
 	return c.syncTo(ctx, c.logEnd())
 }
 
-// requestSync starts the sync loop if it is not running. c.mu is held.
+// requestSync asks the background sync loop to make the log durable up to the offset off. It starts the loop if
+// necessary, unless the container has been stopped. The caller holds c.mu.
 func (c *container) requestSync(off int64) {
 	c.syncTarget = max(c.syncTarget, off)
 	if !c.syncing && !c.state.isStopped() {
@@ -104,45 +105,63 @@ func (c *container) requestSync(off int64) {
 	}
 }
 
-// syncLoop syncs until no caller waits. A failed sync is not repeated: the kernel may have
-// dropped the pages, and would report success the second time.
+// syncLoop syncs the log again and again, until all requested bytes are durable or the log becomes unwritable.
 func (c *container) syncLoop() {
 	defer c.loops.Done()
 	for {
-		runtime.Gosched() // writers that are about to append share the sync
+		runtime.Gosched() // let writers that are about to append do so now, and share this sync
+
 		c.mu.Lock()
-		if !c.state.isWritable() || c.syncTarget <= c.durable {
+		allRequestsServed := c.durable >= c.syncTarget
+		if allRequestsServed || !c.state.isWritable() {
 			c.syncing = false
 			c.wakeSyncWaiters()
 			c.mu.Unlock()
 			return
 		}
-		from := c.durable
-		step := syncStep(c.disk.window.Load())
+		firstUnsynced := c.durable
+		stepSize := syncStep(c.disk.syncWindow.Load())
 		c.mu.Unlock()
 
-		start := time.Now()
-		target, err := c.sync(from, step)
-		took := time.Since(start)
-		if err != nil {
-			_ = c.fail(err)
-		}
-		failpoint.Hit("dn/after-sync")
-
-		c.mu.Lock()
-		if err == nil {
-			c.durable = target
-			// The window, which limits the unsynced bytes, shrinks after a slow sync and grows after a quick one.
-			c.disk.window.Store(nextWindow(c.disk.window.Load(), target-from, took))
-			commits := c.publish()
-			c.opt.OnSync(took, commits)
-		}
-		c.wakeSyncWaiters()
-		// Older large writes leave the page cache once they are durable, so that the next ones can reuse the memory.
-		old := c.cached.evict(c.durable)
-		c.mu.Unlock()
-		c.dropCached(old)
+		c.syncAndNotify(firstUnsynced, stepSize)
 	}
+}
+
+// syncAndNotify syncs the log once, flushing stepSize bytes at a time from the offset firstUnsynced on. It records the
+// outcome, and wakes the writers that are waiting for it.
+func (c *container) syncAndNotify(firstUnsynced, stepSize int64) {
+	start := time.Now()
+	syncedEnd, err := c.sync(firstUnsynced, stepSize)
+	took := time.Since(start)
+	if err != nil {
+		// Never retry a sync: the kernel may have dropped the dirty pages, and would report success the second time.
+		// fail makes the log unwritable, and stores the error for the writers.
+		_ = c.fail(err)
+	}
+	failpoint.Hit("dn/after-sync")
+
+	c.mu.Lock()
+	if err == nil {
+		c.recordSync(firstUnsynced, syncedEnd, took)
+	}
+	c.wakeSyncWaiters()
+	// Older large writes leave the page cache once they are durable, so that the next ones can reuse the memory.
+	evicted := c.cached.evict(c.durable)
+	c.mu.Unlock()
+	c.dropCached(evicted) // makes system calls, so it runs outside the lock
+}
+
+// recordSync notes that the range [from, to) of the log has become durable, and makes the blocks that were committed in
+// it visible to readers. The caller holds c.mu.
+func (c *container) recordSync(from, to int64, took time.Duration) {
+	c.durable = to
+
+	// The window, which limits the unsynced bytes, shrinks after a slow sync and grows after a quick one.
+	window := nextWindow(c.disk.syncWindow.Load(), to-from, took)
+	c.disk.syncWindow.Store(window)
+
+	commits := c.publish()
+	c.opt.OnSync(took, commits)
 }
 
 // wakeSyncWaiters makes the callers of syncTo look again. c.mu is held.
@@ -219,7 +238,7 @@ func (c *container) waitForWindow(ctx context.Context) error {
 	c.mu.RLock()
 	end := c.end
 	durable := c.durable
-	window := c.disk.window.Load()
+	window := c.disk.syncWindow.Load()
 	c.mu.RUnlock()
 	if end-durable < window {
 		return nil
@@ -227,24 +246,34 @@ func (c *container) waitForWindow(ctx context.Context) error {
 	return c.syncTo(ctx, end-window/2) // until half of the window is free
 }
 
-// startWriteback starts to write out new bytes, so that the final commit of a large block
-// has little left to sync.
+// startWriteback starts moving newly appended bytes to the disk in the background, so that the final commit of a large
+// block has little left to sync.
 func (c *container) startWriteback(ctx context.Context) {
 	c.mu.Lock()
-	from := c.writebackEnd
-	end := c.end
-	hasEnoughBytes := end-from >= writebackStep
-	if hasEnoughBytes {
-		c.writebackEnd = end
+	c.requestEarlySyncIfDue()
+
+	// Between syncs, have the kernel write out the dirty pages in batches of at least writebackStep bytes.
+	offset := c.writebackEnd
+	length := c.end - offset
+	if length < writebackStep {
+		c.mu.Unlock()
+		return
 	}
-	// A writeback only reaches the disk's cache. So a background sync starts too, well before the unsynced bytes reach
-	// the limit (the window) at which writers must wait.
-	if end-c.durable >= min(syncAfter, c.disk.window.Load()/2) {
-		c.requestSync(end)
-	}
+	c.writebackEnd = c.end
 	c.mu.Unlock()
-	if hasEnoughBytes {
-		// A hint, whose errors the sync reports. It can block if the disk hangs.
-		_ = c.disk.do(ctx, func() error { return c.file.Writeback(from, end-from) })
+
+	// Any error will show up again in the next sync. disk.do keeps us from blocking on a disk that hangs.
+	_ = c.disk.do(ctx, func() error { return c.file.Writeback(offset, length) })
+}
+
+// requestEarlySyncIfDue starts a background sync if many unsynced bytes have piled up. The caller holds c.mu.
+func (c *container) requestEarlySyncIfDue() {
+	unsynced := c.end - c.durable
+	// The next commit would have to wait until all these bytes are flushed.
+	wouldDelayCommit := unsynced >= syncAfter
+	// Writers block once the unsynced bytes fill the window. On a slow disk, the window can be smaller than syncAfter.
+	isWindowHalfFull := unsynced >= c.disk.syncWindow.Load()/2
+	if wouldDelayCommit || isWindowHalfFull {
+		c.requestSync(c.end)
 	}
 }

@@ -20,7 +20,7 @@ func (c *container) fail(err error) error {
 	c.state.apply(eventFail)
 	c.mu.Unlock()
 	if first {
-		c.announceUnhealthy(noteFailed, err)
+		c.announceUnhealthy(badFilePrefixFailed, err)
 	}
 	return err
 }
@@ -29,20 +29,20 @@ func (c *container) fail(err error) error {
 // read, and blocks can be deleted.
 func (c *container) markDamaged(err error) {
 	if c.transition(eventDamage) {
-		c.announceUnhealthy(noteSuspect, err)
+		c.announceUnhealthy(badFilePrefixDamaged, err)
 	}
 }
 
 // First words of a .bad file.
 const (
-	noteFailed  = "failed: "  // the container can not be written
-	noteSuspect = "suspect: " // blocks can be deleted
+	badFilePrefixFailed  = "failed: "  // the container can not be written
+	badFilePrefixDamaged = "suspect: " // blocks can be deleted
 )
 
-// announceUnhealthy makes it known that the container has become unhealthy. It writes cause to the .bad file, which
-// keeps the container unhealthy after a restart, logs an error, and has om told. prefix is the first word of the file:
-// noteFailed or noteSuspect.
-func (c *container) announceUnhealthy(prefix string, cause error) {
+// announceUnhealthy logs that the container has become unhealthy, and schedules a report to om. It also writes the
+// cause to a .bad file, which keeps the container unhealthy after a restart. That file begins with badFilePrefix, which
+// records whether the log can still be written.
+func (c *container) announceUnhealthy(badFilePrefix string, cause error) {
 	if c.isNewLog() {
 		// c is the unfinished copy of a repair or a compaction. It shares its id with the original, so any announcement
 		// would be taken to be about the original.
@@ -51,10 +51,11 @@ func (c *container) announceUnhealthy(prefix string, cause error) {
 
 	// A file that seems deleted may be moved back, and a file that failed to load may load next time. Neither gets a
 	// .bad file, so that a restart can find the container healthy.
-	mayBeIntact := errors.Is(cause, errDeleted) || c.isUnread()
+	mayBeIntact := errors.Is(cause, errDeleted) || c.failedToLoad()
 	var writeErr error // only logged, because the disk may well be broken
 	if !mayBeIntact {
-		writeErr = vfs.WriteFile(c.disk.FS, fileName(c.disk, c.name, ".bad"), []byte(prefix+cause.Error()+"\n"))
+		content := badFilePrefix + cause.Error() + "\n"
+		writeErr = vfs.WriteFile(c.disk.FS, fileName(c.disk, c.name, ".bad"), []byte(content))
 	}
 
 	c.opt.Log.Error().Err(cause).AnErr("note", writeErr).Uint64("container", c.id).Msg("container is unhealthy")
@@ -68,7 +69,7 @@ func (c *container) applyBadFile() {
 	if err != nil {
 		why = []byte(err.Error())
 	}
-	if strings.HasPrefix(string(why), noteSuspect) {
+	if strings.HasPrefix(string(why), badFilePrefixDamaged) {
 		c.transition(eventDamage) // the log has lost bytes, but still takes deletions and repairs
 	} else {
 		c.transition(eventFail) // the log takes no writes at all

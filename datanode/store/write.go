@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/datanode/store/format"
@@ -55,17 +54,17 @@ var errReplaced = ozerr.New(ozerr.Unavailable, "the container was rewritten")
 
 // incoming is a write request with a verified payload.
 type incoming struct {
-	local       uint64
-	offset      uint64
-	data        []byte
-	crc         uint32
-	sums        []uint32 // of data's units
-	commit      bool
-	truncate    bool
-	blockLength uint64 // set with commit
-	blockCRC    uint32
-	waitsInRun  bool // see joinsRun
-	heals       bool // the bytes replace damaged ones of the same log
+	local           uint64
+	offset          uint64
+	data            []byte
+	crc             uint32
+	sums            []uint32 // of data's units
+	commit          bool
+	truncate        bool
+	blockLength     uint64 // set with commit
+	blockCRC        uint32
+	isBuffered      bool // see shouldBuffer
+	replacesDamaged bool // the bytes replace damaged ones of the same log
 }
 
 // parseWrite checks everything in a request that does not depend on the container.
@@ -125,39 +124,28 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (syncEnd int6
 	}
 	defer c.unlockAppend()
 
-	c.mu.RLock()
-	indexRow, isInIndex := c.index.get(in.local)
-	block := c.pending[in.local]
-	state := c.state
-	writeErr := c.writeErr
-	hasCheckpoint := c.index.stored != nil
-	c.mu.RUnlock()
-
-	// index.get sees only the rows in memory. If there is a checkpoint file, we need the slower lookup that covers the
-	// file too. This matters when a client repeats its commit after the container has closed.
-	if hasCheckpoint {
-		if indexRow, isInIndex, err = c.awaitRow(ctx, in.local); err != nil {
-			return 0, err
-		}
+	status, err := c.statusForWrite(ctx, in.local)
+	if err != nil {
+		return 0, err
 	}
-
+	block := status.unfinished
 	hasBegun := block != nil
 	switch {
-	case isInIndex: // committed or deleted; only a repetition of the same commit succeeds
-		return 0, in.compareCommitted(indexRow)
+	case status.isInIndex: // committed or deleted; only a repetition of the same commit succeeds
+		return 0, in.compareCommitted(status.indexRow)
 	case hasBegun && block.commit != nil: // a repeated commit waits for the sync of the first one
 		return block.commit.end, in.compareCommitted(block.commit.row)
-	case !state.isWritable():
-		return 0, writeErr
-	case !state.acceptsChunk(hasBegun):
-		return 0, ozerr.New(ozerr.ContainerClosed, "container %d is %s", c.id, state.reported())
+	case !status.container.isWritable():
+		return 0, status.writeErr
+	case !status.container.acceptsChunk(hasBegun):
+		return 0, ozerr.New(ozerr.ContainerClosed, "container %d is %s", c.id, status.container.toProto())
 	}
 	if !hasBegun {
 		block = &pending{local: in.local}
 	}
 
-	// Decide whether to buffer the chunk in memory, so that it reaches the log together with the block's next chunks.
-	in.waitsInRun = c.joinsRun(block, in)
+	// The chunk may be held back in memory, so that it reaches the log together with the block's next chunks.
+	in.isBuffered = c.shouldBuffer(block, in)
 	updated, changed, err := c.appendBlock(ctx, block, in)
 	if err != nil || !changed {
 		return 0, err
@@ -168,6 +156,32 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (syncEnd int6
 		return 0, nil
 	}
 	return updated.commit.end, nil
+}
+
+// writeStatus is a snapshot of everything that decides whether a block may be written.
+type writeStatus struct {
+	isInIndex  bool     // the block is committed or deleted
+	indexRow   row      // valid if isInIndex
+	unfinished *pending // nil unless the block is being written
+	container  containerState
+	writeErr   error // why the container is not writable
+}
+
+// statusForWrite returns the current state of a block and of its container. The caller holds appendLock.
+func (c *container) statusForWrite(ctx context.Context, blockID uint64) (status writeStatus, err error) {
+	c.mu.RLock()
+	status = writeStatus{unfinished: c.pending[blockID], container: c.state, writeErr: c.writeErr}
+	status.indexRow, status.isInIndex = c.index.get(blockID)
+	isWholeIndexInMemory := c.index.stored == nil
+	c.mu.RUnlock()
+	if isWholeIndexInMemory {
+		return status, nil
+	}
+
+	// Part of the index is on disk, where index.get does not look. The block may be in that part, for example if a
+	// client repeats its commit after the container has closed.
+	status.indexRow, status.isInIndex, err = c.awaitRow(ctx, blockID)
+	return status, err
 }
 
 // compareCommitted answers a request for a block that is already committed as r: a repeated
@@ -193,21 +207,29 @@ func (c *container) appendBlock(ctx context.Context, block *pending,
 		return nil, false, err
 	}
 
-	// A commit may overwrite the end of the block. Cutting that end off first turns it into an ordinary append.
-	block, overwritten := block.rewound(in)
-	addsNoBytes, err := block.checkNext(in)
+	// A writer that has to end an erasure-coded block early replaces the last bytes that it has sent with the block's
+	// trailer. Once we have cut those bytes off, the request is an ordinary append.
+	var cutOff []format.Piece
+	if in.replacesEndOf(block) {
+		block, cutOff = block.cutAt(in.offset)
+	}
+
+	hasNewData, err := block.checkNext(in)
 	if err != nil {
 		return nil, false, err
 	}
-	updated = block.withChunk(in, addsNoBytes)
+	updated = new(*block) // work on a copy, so that block stays valid if the write fails
+	if hasNewData {
+		updated.addChunk(in)
+	}
 
 	switch {
 	case in.commit:
-		err = c.commitBlock(updated, in, addsNoBytes, overwritten)
-	case addsNoBytes:
-		return block, false, nil
-	default:
+		err = c.commitBlock(updated, in, hasNewData, cutOff)
+	case hasNewData:
 		err = c.storeChunk(updated, in)
+	default: // a repetition of the previous chunk
+		return block, false, nil
 	}
 	if err != nil {
 		return nil, false, err
@@ -225,7 +247,7 @@ func (c *container) prepareAppend(ctx context.Context, block *pending, in *incom
 
 	// Earlier chunks of the block (its run) may still be buffered in memory. Unless this chunk is buffered as well,
 	// they have to reach the log first.
-	if !in.waitsInRun {
+	if !in.isBuffered {
 		if err := c.writeRun(block); err != nil {
 			return err
 		}
@@ -241,7 +263,7 @@ func (c *container) prepareAppend(ctx context.Context, block *pending, in *incom
 // storeChunk stores the chunk of a request that does not commit its block. The caller holds appendLock.
 func (c *container) storeChunk(block *pending, in *incoming) error {
 	chunk := in.dataRecord()
-	if in.waitsInRun {
+	if in.isBuffered {
 		// Buffer the chunk in memory. writeRun will append it together with the block's next chunks.
 		block.run = append(block.run, c.disk.copyForRun(chunk))
 		return nil
@@ -252,23 +274,23 @@ func (c *container) storeChunk(block *pending, in *incoming) error {
 	return err
 }
 
-// commitBlock verifies a commit request, appends its records to the log, and sets block.commit. Unless addsNoBytes is
-// true, the request also brings the last chunk of the block. overwritten lists the log ranges of any earlier bytes that
-// this chunk replaces. The caller holds appendLock.
-func (c *container) commitBlock(block *pending, in *incoming, addsNoBytes bool, overwritten []format.Piece) error {
+// commitBlock verifies a commit request, appends its records to the log, and sets block.commit. hasNewData says that
+// the request also brings the last chunk of the block. overwritten lists the log ranges of any earlier chunks that this
+// chunk replaces. The caller holds appendLock.
+func (c *container) commitBlock(block *pending, in *incoming, hasNewData bool, overwritten []format.Piece) error {
 	manifest, err := c.checkCommit(block, in)
 	if err != nil {
 		return err
 	}
 
-	bringsFirstChunk := !addsNoBytes && in.offset == 0
+	bringsFirstChunk := hasNewData && in.offset == 0
 	bringsWholeBlock := bringsFirstChunk && in.blockLength == uint64(len(in.data))
 	var records []record
 	if bringsWholeBlock {
-		// A single record serves as both the data and the commit.
+		// There are no earlier chunks to list or to overwrite, so one record serves as both the data and the commit.
 		records = append(records, record{format.NewWhole(in.local, len(in.data), in.crc, in.sums), in.data})
 	} else {
-		if !addsNoBytes {
+		if hasNewData {
 			lastChunk := in.dataRecord()
 			records = append(records, lastChunk)
 			block.pieces = append(block.pieces, c.nextPayloadRange(lastChunk))
@@ -333,162 +355,4 @@ func (c *container) setPending(block *pending, now time.Time) {
 		c.dead = append(c.dead, deadRange{pieces: block.excess, minCheckpoint: block.commit.end})
 		block.excess = nil
 	}
-}
-
-// rewound prepares for a request that overwrites the end of the unfinished block p. It returns a copy of p that is cut
-// back to the offset of the request, and the log ranges that were cut off. For any other request it returns p and nil.
-//
-// The writer of an erasure-coded block sometimes has to end the block at an earlier stripe. The block still needs its
-// trailer, so the writer sends one request that both truncates the block and brings its new last bytes.
-func (p *pending) rewound(in *incoming) (*pending, []format.Piece) {
-	if !in.truncate || len(in.data) == 0 {
-		return p, nil
-	}
-
-	startsInsideBlock := in.offset > 0 && in.offset < p.length
-	reachesNewEnd := in.offset+uint64(len(in.data)) == in.blockLength
-	overwritesEnd := startsInsideBlock && reachesNewEnd
-	isAligned := in.offset%format.Unit == 0 // each checksum covers one unit, so we can only cut between units
-	if !overwritesEnd || !isAligned {
-		return p, nil // checkNext will accept or reject the request as an ordinary chunk
-	}
-
-	kept, cutOff := splitPieces(p.pieces, in.offset)
-	keptSums := slices.Clone(p.sums[:in.offset/format.Unit])
-	return &pending{local: p.local, length: in.offset, sums: keptSums, pieces: kept}, cutOff
-}
-
-// checkNext returns an error unless the request is a valid next step for the unfinished block p. addsNoBytes is true if
-// the request is valid, but has no new data to store.
-func (p *pending) checkNext(in *incoming) (addsNoBytes bool, err error) {
-	// A request without data commits the block, either at its current end or truncated to a shorter length.
-	hasValidEnd := in.offset == p.length || in.truncate
-	if len(in.data) == 0 && hasValidEnd {
-		if p.length == 0 && in.blockLength > 0 {
-			return false, ozerr.New(ozerr.BlockNotFound, "no bytes of block %d were written", in.local)
-		}
-		return true, nil
-	}
-
-	// A client that retries sends its last chunk again.
-	isAtLastChunk := p.length > 0 && in.offset == p.lastOff
-	equalsLastChunk := uint32(len(in.data)) == p.lastLen && in.crc == p.lastCRC
-	if isAtLastChunk && equalsLastChunk {
-		return true, nil
-	}
-
-	return false, p.checkChunkOffset(in)
-}
-
-// checkChunkOffset returns an error unless the request's chunk can be appended directly to the bytes that p has so far.
-func (p *pending) checkChunkOffset(in *incoming) error {
-	switch {
-	case in.offset < p.length:
-		return ozerr.New(ozerr.BlockConflict, "block %d has different bytes at offset %d", in.local, in.offset)
-	case in.offset > 0 && p.length == 0:
-		return ozerr.New(ozerr.BlockNotFound, "block %d: write at offset %d, but no earlier bytes are stored",
-			in.local, in.offset)
-	case in.offset > p.length:
-		return ozerr.New(ozerr.InvalidRequest, "block %d has %d bytes, got a write at offset %d",
-			in.local, p.length, in.offset)
-	case in.offset%format.Unit != 0: // each checksum covers one unit, and must not span two chunks
-		return ozerr.New(ozerr.InvalidRequest, "block %d: the length of the chunk before offset %d is not a "+
-			"multiple of %d", in.local, in.offset, format.Unit)
-	}
-	return nil
-}
-
-// withChunk returns a copy of p whose length and checksums include the request's chunk, unless that is a repeat. The
-// caller adds the chunk's location in the log. p itself must not change, because the append may fail.
-func (p *pending) withChunk(in *incoming, addsNoBytes bool) *pending {
-	next := *p
-	if !addsNoBytes {
-		// p and the copy can share memory: p never reads beyond its own length.
-		next.sums = append(next.sums, in.sums...)
-		next.length += uint64(len(in.data))
-		next.lastOff = in.offset
-		next.lastLen = uint32(len(in.data))
-		next.lastCRC = in.crc
-	}
-	return &next
-}
-
-// checkCommit checks a commit against the bytes of p and returns the block's manifest,
-// without pieces.
-func (c *container) checkCommit(p *pending, in *incoming) (format.Manifest, error) {
-	m := format.Manifest{Length: in.blockLength, CRC: in.blockCRC, Sums: p.sums}
-	if in.blockLength != p.length {
-		if !in.truncate || in.blockLength > p.length {
-			return m, ozerr.New(ozerr.BlockConflict, "block %d has %d bytes, not %d",
-				in.local, p.length, in.blockLength)
-		}
-		var err error
-		if m.Sums, err = c.truncateSums(p, in); err != nil {
-			return m, err
-		}
-	}
-	if got := crc32c.Whole(m.Sums, format.Unit, int64(m.Length)); got != in.blockCRC {
-		return m, ozerr.New(ozerr.ChecksumMismatch, "block %d sums to %08x, not %08x", in.local, got, in.blockCRC)
-	}
-	return m, nil
-}
-
-// truncateSums returns the checksums that an unfinished block has once it is truncated to in.blockLength bytes. A block
-// has one checksum for each unit of format.Unit bytes.
-func (c *container) truncateSums(block *pending, in *incoming) ([]uint32, error) {
-	wholeUnits := in.blockLength / format.Unit
-	bytesInLastUnit := in.blockLength % format.Unit
-	sums := slices.Clone(block.sums[:wholeUnits])
-	if bytesInLastUnit == 0 {
-		return sums, nil
-	}
-
-	// The cut goes through a unit, which therefore needs a new checksum. Verify the unit against its old checksum
-	// first, or the new one could make damaged bytes look valid.
-	lastUnit, err := c.readPendingUnit(block, in, wholeUnits*format.Unit)
-	if err != nil {
-		c.markDamaged(err)
-		return nil, err
-	}
-	if crc32c.Sum(lastUnit) != block.sums[wholeUnits] {
-		err := ozerr.New(ozerr.ChecksumMismatch, "container %d: uncommitted block %d is damaged", c.id, block.local)
-		c.markDamaged(err)
-		return nil, err
-	}
-	return append(sums, crc32c.Sum(lastUnit[:bytesInLastUnit])), nil
-}
-
-// readPendingUnit returns the checksum unit that begins at byte unitStart of an unfinished block.
-//
-// block already includes the chunk of the current request, although that chunk may not be in the log yet. Chunks begin
-// at unit boundaries, so the unit comes either entirely from the request or entirely from the log.
-func (c *container) readPendingUnit(block *pending, in *incoming, unitStart uint64) ([]byte, error) {
-	unit := make([]byte, min(format.Unit, block.length-unitStart))
-
-	lastChunkStart := block.lastOff
-	requestHasLastChunk := len(in.data) > 0 && lastChunkStart+uint64(len(in.data)) == block.length
-	if requestHasLastChunk && unitStart >= lastChunkStart {
-		copy(unit, in.data[unitStart-lastChunkStart:])
-		return unit, nil
-	}
-
-	if err := readPieces(c.file, block.pieces, unitStart, unit); err != nil {
-		return nil, c.readError(err)
-	}
-	return unit, nil
-}
-
-// splitPieces returns the pieces of the first length bytes, and those of the rest.
-func splitPieces(pieces []format.Piece, length uint64) (first, rest []format.Piece) {
-	for _, p := range pieces {
-		n := uint32(min(uint64(p.Length), length))
-		length -= uint64(n)
-		if n > 0 {
-			first = append(first, format.Piece{Off: p.Off, Length: n})
-		}
-		if n < p.Length {
-			rest = append(rest, format.Piece{Off: p.Off + int64(n), Length: p.Length - n})
-		}
-	}
-	return first, rest
 }

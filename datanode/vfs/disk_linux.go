@@ -8,16 +8,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// open opens a file whose access time does not change: after a write, each read of cached bytes
-// would otherwise change the inode, and could wait for the disk. O_NOATIME is set afterwards, because
-// only the owner of a file may set it. On some network file systems a new file has another owner.
-// There, O_CREAT with this flag would fail and leave the file behind.
+// open opens a file, and turns off updates of its access time if possible. Such an update writes to the inode, so it
+// could make even a read from the page cache wait for the disk.
 func open(name string, flag int) (*os.File, error) {
 	f, err := os.OpenFile(name, flag, 0o640)
 	if err != nil {
 		return nil, err
 	}
-	_ = diskFile{File: f}.control("fcntl", setNoAccessTime) // the file also works without O_NOATIME
+
+	// Only a file's owner may set O_NOATIME, and some network file systems give our new files another owner. With the
+	// flag, OpenFile would create the file there and then fail. As a separate step, the failure can be ignored.
+	_ = diskFile{File: f}.control("fcntl", setNoAccessTime)
 	return f, nil
 }
 

@@ -172,7 +172,7 @@ func TestIncompleteRestoreListsItsMissingObjects(t *testing.T) {
 		c := newSite(v.t, 1, 1<<30)
 		c.backup, c.dirs["om1"] = v.config(), c.newDir()
 		_, err = restore.Restore(v.ctx(), at, point,
-			restore.Options{Dir: c.dirs["om1"], ID: "om1", Incomplete: true, Progress: func(int) {}})
+			restore.Options{OMDir: c.dirs["om1"], OMID: "om1", Incomplete: true, Progress: func(int) {}})
 		v.must(err)
 		c.startSite()
 		c.await("only the lost object is missing", 30*time.Second, func() error {
@@ -201,7 +201,7 @@ func TestRestoreGrowsOntoACluster(t *testing.T) {
 		v.must(err)
 		c := newSite(v.t, 3, 1<<30)
 		c.backup, c.dirs["om1"] = v.config(), c.newDir()
-		_, err = restore.Restore(v.ctx(), at, point, restore.Options{Dir: c.dirs["om1"], ID: "om1", Progress: func(int) {}})
+		_, err = restore.Restore(v.ctx(), at, point, restore.Options{OMDir: c.dirs["om1"], OMID: "om1", Progress: func(int) {}})
 		v.must(err)
 		var call atomic.Pointer[func(*http.Request)]
 		call.Store(new(func(*http.Request) { time.Sleep(2 * time.Second) }))

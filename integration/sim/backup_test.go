@@ -160,18 +160,18 @@ func TestRestoreFits(t *testing.T) {
 
 		point, _, err := backup.Newest(v.ctx(), at, points)
 		v.must(err)
-		o := restore.Options{Dir: v.newDir(), ID: "om1", Free: slices.Repeat([]uint64{capacity}, 4), Progress: func(int) {}}
+		o := restore.Options{OMDir: v.newDir(), OMID: "om1", Free: slices.Repeat([]uint64{capacity}, 4), Progress: func(int) {}}
 		if r, err := restore.Restore(v.ctx(), at, point, o); err != nil || r.Load <= 1 {
 			t.Errorf("onto four of the disks: %+v, %v", r, err)
 		}
-		o.Dir, o.Free = v.newDir(), slices.Repeat([]uint64{2 * capacity}, 4)
+		o.OMDir, o.Free = v.newDir(), slices.Repeat([]uint64{2 * capacity}, 4)
 		ontoLarger, err := restore.Restore(v.ctx(), at, point, o)
 		v.must(err)
 		if ontoLarger.Load > 1 {
 			t.Errorf("the load of four larger disks is %v, want at most 1", ontoLarger.Load)
 		}
-		if want := []string{"/s3v/bucket"}; !slices.Equal(ontoLarger.Changed, want) {
-			t.Errorf("the restore has changed %v, want %v", ontoLarger.Changed, want)
+		if want := []string{"/s3v/bucket"}; !slices.Equal(ontoLarger.RedundancyChanged, want) {
+			t.Errorf("the restore has changed %v, want %v", ontoLarger.RedundancyChanged, want)
 		}
 
 		v.set(func() { v.rate = 1e6 })
@@ -583,7 +583,7 @@ func TestLostBlock(t *testing.T) {
 		at, points := v.points()
 		point, _, err := backup.Newest(v.ctx(), at, points)
 		v.must(err)
-		_, err = restore.Restore(v.ctx(), at, point, restore.Options{Dir: v.newDir(), ID: "om1", Progress: func(int) {}})
+		_, err = restore.Restore(v.ctx(), at, point, restore.Options{OMDir: v.newDir(), OMID: "om1", Progress: func(int) {}})
 		verdict, _ := backup.Verify(v.ctx(), at, points, func(int) {})
 		if want := "lacks 1 blocks"; err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the restore has the error %v, want %q", err, want)

@@ -306,7 +306,7 @@ func (c *cluster) restoreWholeStore() {
 	c.must(err)
 	c.stop("om1")
 	c.dirs["om1"] = c.newDir()
-	_, err = restore.Restore(c.ctx(), at, point, restore.Options{Dir: c.dirs["om1"], ID: "om1", Progress: func(int) {}})
+	_, err = restore.Restore(c.ctx(), at, point, restore.Options{OMDir: c.dirs["om1"], OMID: "om1", Progress: func(int) {}})
 	c.must(err)
 }
 

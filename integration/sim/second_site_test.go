@@ -222,7 +222,7 @@ func (v *vault) restoreTo(c *cluster, at *backend.Backend, points []backup.Point
 		v.t.Fatalf("%s cannot be read", points[len(points)-1].Name())
 	}
 	c.dirs["om1"] = c.newDir()
-	o := restore.Options{Dir: c.dirs["om1"], ID: "om1", Points: points, Attacked: v.attacked, Progress: func(int) {}}
+	o := restore.Options{OMDir: c.dirs["om1"], OMID: "om1", Points: points, Attacked: v.attacked, Progress: func(int) {}}
 	if keys, err := sse.ParseKeyring(point.Files[0].EncryptionKeys); err == nil {
 		o.Keyrings = append(o.Keyrings, keys)
 		c.changeGateway = func(cfg *s3g.Config) { cfg.ClusterKeys = keys }

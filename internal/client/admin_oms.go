@@ -50,18 +50,23 @@ const transferAttempts = 5
 // TransferLeadership makes the om with the given id the leader, and returns once that om has answered as the leader. If
 // id is "", the leader steps down in favour of the most up-to-date follower.
 func (c *Client) TransferLeadership(ctx context.Context, id string) error {
+	if id == "" {
+		// Ask only once, because a second request would make the new leader step down in turn.
+		return c.changeGroup(ctx, ompb.ChangeGroup_TRANSFER, "")
+	}
+
+	// Requests always go to the current leader. So we repeat the request until the chosen om is the one that answers.
 	for range transferAttempts {
 		resp, err := c.submit(ctx, ompb.New(&ompb.ChangeGroup{Action: ompb.ChangeGroup_TRANSFER, Id: id}))
-		if id == "" {
-			return err // never repeat this request, because the new leader would step down in turn
-		}
-		// Requests go to the leader, so an answer from the chosen om confirms the transfer.
-		if answeredBy := resp.GetGroup().GetId(); answeredBy == id {
+		answeredBy := resp.GetGroup().GetId()
+		switch {
+		case answeredBy == id:
 			return err
-		}
-		// An old leader with a slow disk may be replaced before it can answer. Its error then names the new leader, and
-		// the next attempt shows whether that is the chosen om. Any other error is final.
-		if err != nil && !namesNewLeader(err) {
+		case err == nil:
+			continue // the old leader has agreed, but we do not know yet who has won the election
+		case namesNewLeader(err):
+			continue // the old leader was replaced before it could answer, perhaps by the chosen om
+		default:
 			return err
 		}
 	}

@@ -203,16 +203,21 @@ func (c *Client) AnnounceGateway(ctx context.Context, gateway Announcement) (Key
 	return trial, nil
 }
 
-// GatewaysShareRootPassword reports whether every running gateway with root credentials has the password that was set
-// at the time changed. It is false if no gateway runs.
-func (c *Client) GatewaysShareRootPassword(ctx context.Context, changed time.Time) (bool, error) {
+// GatewaysShareRootPassword reports whether all running gateways use a certain root password, which is identified by
+// the time when it was set. Gateways without root credentials are ignored. The result is false if no gateway is
+// running.
+func (c *Client) GatewaysShareRootPassword(ctx context.Context, passwordSetAt time.Time) (bool, error) {
 	gateways, err := c.RunningGateways(ctx)
-	for _, g := range gateways {
-		if g.RootName != "" && g.RootPasswordNs != toNS(changed) {
+	if err != nil {
+		return false, err
+	}
+	for _, gateway := range gateways {
+		hasRootCredentials := gateway.RootName != ""
+		if hasRootCredentials && gateway.RootPasswordNs != toNS(passwordSetAt) {
 			return false, nil
 		}
 	}
-	return len(gateways) > 0, err
+	return len(gateways) > 0, nil
 }
 
 // RunningGateways returns the last announcement of each gateway that takes requests.

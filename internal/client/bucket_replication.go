@@ -49,7 +49,8 @@ func (t *Target) Selects(key string, tags map[string]string, anyTags bool) (clas
 // Covers reports whether the target is meant to have a version or a delete marker of a key. A rule may leave out the
 // versions that are older than itself.
 func (t *Target) Covers(key string, o *Object) bool {
-	rule := replicationrule.Match(t.row, key, o.Meta.Tags, o.DeleteMarker)
+	ignoreTags := o.DeleteMarker // a delete marker has no tags
+	rule := replicationrule.Match(t.row, key, o.Meta.Tags, ignoreTags)
 	if rule == nil {
 		return false
 	}
@@ -68,7 +69,8 @@ func (t *Target) Prefix() string {
 
 // SendsDeletions reports whether the rule for a key sends deletions of keys, and deletions of versions.
 func (t *Target) SendsDeletions(key string) (ofKeys, ofVersions bool) {
-	rule := replicationrule.Match(t.row, key, nil, true)
+	const ignoreTags = true
+	rule := replicationrule.Match(t.row, key, nil, ignoreTags)
 	return rule.GetDeleteMarkers(), rule.GetDeletes()
 }
 
@@ -173,15 +175,37 @@ func (c *Client) FinishUnsent(ctx context.Context, target *Target, attempted []U
 	return err
 }
 
-func targetFrom(t *ompb.ReplicationTarget) Target {
+// targetFrom converts om's record of a replication target to a Target.
+func targetFrom(row *ompb.ReplicationTarget) Target {
 	return Target{
-		TargetAddress: targetAddressFrom(t.GetAddress()),
-		ID:            t.GetId(), SourceID: t.GetBucketId(), Job: t.Job(), Enabled: t.Enabled(),
-		Source:  BucketRef{Volume: t.GetSourceVolume(), Bucket: t.GetSourceBucket()},
-		Waiting: t.GetWaiting() - t.GetFailed(), Failed: t.GetFailed(), Sent: t.GetSent(), SentBytes: t.GetSentBytes(),
-		LeftOut: t.GetLeftOut(), WhyUnverified: t.UncheckedWarning(), LostDeletions: t.GetLostDeletions(),
-		Scanning: t.GetScan() != nil, ScanBegan: fromNS(t.GetScanBeganNs()), ScanEnded: fromNS(t.GetScanEndedNs()),
-		Oldest: fromNS(t.GetOldestNs()), Failure: t.GetFailure(), Trouble: t.GetTrouble(), row: t,
+		row: row,
+
+		// What is replicated, and where to.
+		ID:            row.GetId(),
+		TargetAddress: targetAddressFrom(row.GetAddress()),
+		SourceID:      row.GetBucketId(),
+		Source:        BucketRef{Volume: row.GetSourceVolume(), Bucket: row.GetSourceBucket()},
+		Job:           row.Job(),
+		Enabled:       row.Enabled(),
+
+		// The queue of changes. om counts failed changes as waiting too, whereas Target keeps the two apart.
+		Waiting:   row.GetWaiting() - row.GetFailed(),
+		Failed:    row.GetFailed(),
+		Oldest:    fromNS(row.GetOldestNs()),
+		Sent:      row.GetSent(),
+		SentBytes: row.GetSentBytes(),
+
+		// The scan for existing objects.
+		Scanning:  row.GetScan() != nil,
+		ScanBegan: fromNS(row.GetScanBeganNs()),
+		ScanEnded: fromNS(row.GetScanEndedNs()),
+		LeftOut:   row.GetLeftOut(),
+
+		// Problems.
+		Failure:       row.GetFailure(),
+		Trouble:       row.GetTrouble(),
+		LostDeletions: row.GetLostDeletions(),
+		WhyUnverified: row.UncheckedWarning(),
 	}
 }
 

@@ -47,18 +47,21 @@ func (c *Client) newCall(n *commonpb.Node, d direction, bytes int) *call {
 	return &call{client: c, node: n, peer: c.peerOf(n, d), kind: d, bytes: bytes}
 }
 
-// ReadBlock is Blocks.Read on a datanode, however slow that is. It returns ozerr.Timeout if the datanode is silent.
-func (c *Client) ReadBlock(ctx context.Context, n *commonpb.Node, req *dnpb.ReadRequest,
+// ReadBlock sends a read request to one datanode. It waits for as long as the datanode shows progress, and returns
+// ozerr.Timeout only if the datanode stops doing so. buf is memory for the payload.
+func (c *Client) ReadBlock(ctx context.Context, node *commonpb.Node, req *dnpb.ReadRequest,
 	buf []byte) (resp *dnpb.ReadResponse, payload []byte, err error) {
+	// If the read takes longer than this, the datanode answers "still working", and run repeats the request.
 	req.ProgressMs = c.progressMs()
-	err = c.newCall(n, reading, len(buf)).run(ctx, func(ctx context.Context) (err error) {
-		resp, payload, err = c.nodes.Node(n).Read(ctx, req, buf)
+	err = c.newCall(node, reading, len(buf)).run(ctx, func(ctx context.Context) (err error) {
+		resp, payload, err = c.nodes.Node(node).Read(ctx, req, buf)
 		return err
 	})
 	return resp, payload, err
 }
 
-// progressMs returns the progress_ms of requests. It leaves time for the answer to arrive.
+// progressMs returns after how many milliseconds a datanode should answer that it is still working on a request. That
+// is 90% of the silence that we tolerate, so that the answer arrives in time. It is never 0, which would mean "never".
 func (c *Client) progressMs() uint32 { return uint32(max(c.cfg.Silence*9/10/time.Millisecond, 1)) }
 
 // start runs a call in the background, and calls done exactly once. After an error, send may still be running, because
@@ -82,7 +85,7 @@ func (k *call) run(callerCtx context.Context, send func(context.Context) error) 
 	k.startWatchdog(cancel)
 	defer func() {
 		success := err == nil
-		k.end(success, nil /* silence */)
+		k.end(success, nil /* silenceErr */)
 	}()
 
 	if err = k.sendUntilFinal(ctx, send); err == nil {
@@ -158,18 +161,20 @@ func (k *call) checkSilence(limit time.Duration, cancel context.CancelCauseFunc)
 	}
 }
 
-// end stops watching the call, and lets other calls use its share of the bytes in flight. Only the first end has an
-// effect. silence is the error if the datanode has not answered, which then also fails the calls in the queue.
-func (k *call) end(success bool, silence error) {
+// end stops the call's watchdog timer, records its outcome, and releases its share of the bytes in flight to the
+// datanode. silenceErr is nil unless the call was given up because the datanode stopped responding.
+func (k *call) end(success bool, silenceErr error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !k.ended {
-		k.ended = true
-		k.timer.Stop()
-		k.peer.end(k, silence)
-		k.measured.End(k.bytes, success)
-		k.windowShare.Release()
+	if k.ended {
+		return // both the watchdog and the returning request call end, and the first one counts
 	}
+
+	k.ended = true
+	k.timer.Stop()
+	k.peer.end(k, silenceErr) // an error also fails the calls that are queued for this datanode
+	k.measured.End(k.bytes, success)
+	k.windowShare.Release()
 }
 
 // silence returns how long the call has gone without progress, and the latency of recent calls to the same datanode.

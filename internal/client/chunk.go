@@ -39,6 +39,12 @@ func (c *chunk) unitSums() []uint32 {
 	return c.sums
 }
 
+// setData replaces the bytes of the chunk, and forgets the cached checksums of the old bytes.
+func (c *chunk) setData(data []byte) {
+	c.data = data
+	c.sums = nil
+}
+
 // narrow reduces data to n bytes from an offset.
 func (c *chunk) narrow(offset, n int) {
 	if n < len(c.data) {

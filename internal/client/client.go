@@ -43,16 +43,32 @@ type Client struct {
 
 }
 
+// slowDiskReporter is a Submitter that can tell when a slow disk, for which om is waiting, last made progress.
+type slowDiskReporter interface {
+	SlowProgress() time.Time
+}
+
 // New returns a client of one cluster. cfg must be valid.
 func New(om Submitter, nodes Nodes, cfg Config) *Client {
-	if watched, ok := om.(interface{ SlowProgress() time.Time }); ok && cfg.OMProgress == nil {
-		cfg.OMProgress = watched.SlowProgress
+	// Requests to om do not time out while om's disk is slow but making progress. By default, we learn of that progress
+	// from om itself, if it can tell us.
+	if reporter, ok := om.(slowDiskReporter); ok && cfg.OMProgress == nil {
+		cfg.OMProgress = reporter.SlowProgress
 	}
+
 	c := &Client{
-		om: om, nodes: nodes, cfg: cfg, requestIDs: newSequencer(),
-		started: time.Now(), health: &health{avoidFor: cfg.AvoidFor},
-		reports: make(chan struct{}, maxReports), calls: make(chan func()),
-		uploads: fairqueue.New(cfg.Memory.Uploads()), inTransit: fairqueue.New(cfg.Memory.InTransit()),
+		om:         om,
+		nodes:      nodes,
+		cfg:        cfg,
+		requestIDs: newSequencer(),
+		started:    time.Now(),
+		health:     &health{avoidFor: cfg.AvoidFor},
+		reports:    make(chan struct{}, maxReports),
+		calls:      make(chan func()),
+
+		// The memory budgets.
+		uploads:   fairqueue.New(cfg.Memory.Uploads()),
+		inTransit: fairqueue.New(cfg.Memory.InTransit()),
 	}
 	c.health.outliers = outlier.New(watchedNodes{c})
 	c.leases = leasePool{c: c, queues: map[blockKind]*leaseQueue{}}

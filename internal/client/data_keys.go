@@ -24,26 +24,32 @@ func (e *Encryption) DataKey() DataKey {
 	return dataKeyFrom((&ompb.KeyInfo{Encryption: encryptionTo(e)}).DataKey())
 }
 
-// EachDataKey visits the data keys that were written after an index of om's log, and maybe others too. It stops at the
-// first error. A later call with the returned index visits all that this call has not seen.
-func (c *Client) EachDataKey(ctx context.Context, after uint64,
-	visit func(*ompb.DataKey) error) (index uint64, _ error) {
-	for from := (&ompb.DataKeyPosition{WrittenAfter: after}); from != nil; {
-		state, err := c.BackupState(ctx, &ompb.GetBackupState{DataKeysFrom: from})
+// EachDataKey calls visit for every data key that was written after the index afterIndex of om's log. It may visit
+// older keys too. It stops at the first error.
+//
+// Keys that are written during the scan may be missed. To catch up on them, call EachDataKey again with resumeIndex.
+func (c *Client) EachDataKey(ctx context.Context, afterIndex uint64,
+	visit func(*ompb.DataKey) error) (resumeIndex uint64, _ error) {
+	position := &ompb.DataKeyPosition{WrittenAfter: afterIndex}
+	for position != nil {
+		state, err := c.BackupState(ctx, &ompb.GetBackupState{DataKeysFrom: position})
 		if err != nil {
 			return 0, err
 		}
-		for _, key := range state.DataKeys.GetKeys() {
+		page := state.DataKeys
+		for _, key := range page.GetKeys() {
 			if err := visit(key); err != nil {
 				return 0, err
 			}
 		}
-		if index == 0 { // the first page counts, because its rows may change while the later pages are read
-			index = state.DataKeys.GetIndex()
+
+		// Each page states the log index at which om read it. The next call must resume from where this scan began.
+		if isFirstPage := resumeIndex == 0; isFirstPage {
+			resumeIndex = page.GetIndex()
 		}
-		from = state.DataKeys.GetNext()
+		position = page.GetNext()
 	}
-	return index, nil
+	return resumeIndex, nil
 }
 
 // NeedsEncryptionKey reports whether any object, past version or upload needs the encryption key that has wrapped a

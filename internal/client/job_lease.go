@@ -160,31 +160,54 @@ func (l *jobLease) renew(ctx context.Context, step time.Duration) {
 	}
 }
 
-// ask sends a request with the current report. It returns the period of the lease, 0 without one.
+// ask sends om a request to acquire, renew or release the lease, together with the job's current progress. If om grants
+// the lease, ask moves the deadline of the work, and returns how long the lease is valid. Otherwise it returns 0.
 func (l *jobLease) ask(ctx context.Context, op *ompb.LeaseJob) (time.Duration, error) {
-	r := l.report()
-	short := func(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxReportText)], "?") }
+	op.Report = jobReportTo(l.report())
 	op.Job = l.job
 	op.Holder = l.holder
+	// A restarted om normally waits for old leases to expire. If om runs in our process, it need not wait for ours,
+	// because our predecessor ended together with the previous om.
 	op.OwnProcess = l.c.cfg.OwnsOM
-	op.Report = &ompb.JobReport{Title: r.Title, Text: short(r.Text), LateAfterNs: int64(r.LateAfter),
-		KeepNs:  int64(r.Keep),
-		Waiting: r.Waiting, Failed: r.Failed, Error: short(r.Error), Heartbeat: r.Heartbeat}
-	if !r.Complete.IsZero() {
-		op.Report.AgeNs = new(int64(time.Since(r.Complete)))
-	}
-	asked := time.Now()
+
+	sentAt := time.Now()
 	resp, err := l.c.submit(ctx, ompb.New(op))
 	if err != nil {
 		return 0, err
 	}
+
 	period := time.Duration(resp.GetJobLease().GetPeriodNs())
 	if period > 0 {
-		// The work must end before om can give the job away. So the period counts from the request, not the response,
-		// and is shortened by the time between two renewals.
-		l.until.Store(new(asked.Add(period - period/jobRenewals)))
+		// The work must end before om can give the job away. So count from the request rather than the response, and
+		// stop one renewal interval early.
+		renewalInterval := period / jobRenewals
+		deadline := sentAt.Add(period - renewalInterval)
+		l.until.Store(&deadline)
 	}
 	return period, nil
+}
+
+// jobReportTo converts a report to its protobuf form, and shortens overlong texts.
+func jobReportTo(report JobReport) *ompb.JobReport {
+	shorten := func(text string) string {
+		text = text[:min(len(text), maxReportText)]
+		return strings.ToValidUTF8(text, "?") // protobuf rejects invalid UTF-8
+	}
+	message := &ompb.JobReport{
+		Title:       report.Title,
+		Text:        shorten(report.Text),
+		LateAfterNs: int64(report.LateAfter),
+		KeepNs:      int64(report.Keep),
+		Waiting:     report.Waiting,
+		Failed:      report.Failed,
+		Error:       shorten(report.Error),
+		Heartbeat:   report.Heartbeat,
+	}
+	// Send an age instead of a date, so that our clock need not agree with om's.
+	if completeUpTo := report.Complete; !completeUpTo.IsZero() {
+		message.AgeNs = new(int64(time.Since(completeUpTo)))
+	}
+	return message
 }
 
 func jobStatusFrom(j *ompb.JobStatus) JobStatus {

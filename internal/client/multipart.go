@@ -112,7 +112,7 @@ func CombinesChecksum(algorithm string) bool {
 
 // JoinChecksums returns a CRC of the concatenated parts, or nil if a part has none of that algorithm.
 func JoinChecksums(algorithm string, parts []Part) *Checksum {
-	joined := partsums.Join([]*ompb.Checksum{{Algorithm: algorithm}}, mapSlice(parts, partTo)...)
+	joined := partsums.CombineCRCs([]*ompb.Checksum{{Algorithm: algorithm}}, mapSlice(parts, partTo)...)
 	if len(joined) == 0 {
 		return nil
 	}

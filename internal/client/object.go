@@ -183,13 +183,13 @@ type DeleteResult struct {
 // outcome is unknown for all of them. The failure of a single key is in its result.
 func (c *Client) DeleteObjects(ctx context.Context, ref BucketRef, keys []DeleteKey,
 	expectedOwner string) ([]DeleteResult, error) {
-	done, err := c.deleteObjects(ctx, ref, keys, expectedOwner)
+	done, err := c.deleteBatch(ctx, ref, keys, expectedOwner)
 	if err != nil {
 		return nil, err
 	}
 	for len(done) < len(keys) {
 		rest := keys[len(done):]
-		more, err := c.deleteObjects(ctx, ref, rest, expectedOwner)
+		more, err := c.deleteBatch(ctx, ref, rest, expectedOwner)
 		if err != nil {
 			// The earlier keys have their results, so the error belongs only to the rest.
 			for _, k := range rest {
@@ -202,19 +202,20 @@ func (c *Client) DeleteObjects(ctx context.Context, ref BucketRef, keys []Delete
 	return done, nil
 }
 
-// deleteObjects deletes at least the first of keys, and as many more as om does in one step.
-func (c *Client) deleteObjects(ctx context.Context, ref BucketRef, keys []DeleteKey,
+// deleteBatch sends om one request to delete keys. om limits the work of a request, so it may handle only the first few
+// keys. deleteBatch returns the results for those keys, at least one, and the caller must send the rest again.
+func (c *Client) deleteBatch(ctx context.Context, ref BucketRef, keys []DeleteKey,
 	expectedOwner string) ([]DeleteResult, error) {
 	op := &ompb.DeleteKeys{Ref: bucketRefTo(ref), ExpectedOwner: expectedOwner}
-	for _, k := range keys {
+	for _, key := range keys {
 		op.Keys = append(op.Keys, &ompb.KeyToDelete{
-			Key:              k.Key,
-			Condition:        conditionTo(k.Condition),
-			MustExist:        k.MustExist,
-			VersionId:        k.VersionID,
-			BypassGovernance: k.BypassGovernance,
-			ModifiedNs:       toNS(k.Modified),
-			MarkerId:         k.MarkerID,
+			Key:              key.Key,
+			Condition:        conditionTo(key.Condition),
+			MustExist:        key.MustExist,
+			VersionId:        key.VersionID,
+			BypassGovernance: key.BypassGovernance,
+			ModifiedNs:       toNS(key.Modified),
+			MarkerId:         key.MarkerID,
 		})
 	}
 	resp, err := c.submitOnce(ctx, ompb.New(op))
@@ -222,22 +223,35 @@ func (c *Client) deleteObjects(ctx context.Context, ref BucketRef, keys []Delete
 		return nil, err
 	}
 	failpoint.Hit("client/after-delete")
-	var done []DeleteResult
-	results := resp.GetDeletes().GetResults()
-	for i, r := range results[:min(len(results), len(keys))] {
-		result := DeleteResult{
-			Key: keys[i].Key, Existed: r.GetExisted(), Err: ozerr.FromProto(r.GetError()),
-			VersionID: r.GetVersionId(), DeleteMarker: r.GetDeleteMarker(), MarkerAdded: r.GetMarkerAdded(),
-		}
-		if len(done) > 0 && errors.Is(result.Err, ozerr.Unavailable) {
-			break // om's step has ended here, and the caller sends the rest again
-		}
-		done = append(done, result)
-	}
-	if len(done) == 0 && len(keys) > 0 {
+
+	handled := handledDeletes(keys, resp)
+	if len(handled) == 0 && len(keys) > 0 {
 		return nil, ozerr.New(ozerr.Internal, "the metadata server gave no result for %d keys to delete", len(keys))
 	}
-	return done, nil
+	return handled, nil
+}
+
+// handledDeletes pairs the keys of a delete request with the results in om's response. It stops at the first key that
+// om has put off, so that the caller can send the remaining keys again.
+func handledDeletes(keys []DeleteKey, resp *ompb.Response) (handled []DeleteResult) {
+	results := resp.GetDeletes().GetResults()
+	for i, result := range results[:min(len(results), len(keys))] {
+		// om answers Unavailable for the keys that it did not get to. For the very first key we accept that error as
+		// final, or the caller could repeat the same request forever.
+		err := ozerr.FromProto(result.GetError())
+		if i > 0 && errors.Is(err, ozerr.Unavailable) {
+			break
+		}
+		handled = append(handled, DeleteResult{
+			Key:          keys[i].Key,
+			Existed:      result.GetExisted(),
+			Err:          err,
+			VersionID:    result.GetVersionId(),
+			DeleteMarker: result.GetDeleteMarker(),
+			MarkerAdded:  result.GetMarkerAdded(),
+		})
+	}
+	return handled
 }
 
 // CopyOptions are the options of CopyObject.

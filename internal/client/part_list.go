@@ -55,44 +55,60 @@ func (l PartList) InRange(ctx context.Context, off, n int64) (PartRange, error) 
 	return l.find(ctx, &ompb.GetLayoutParts{From: uint64(off), To: uint64(off + n), Limit: math.MaxInt32})
 }
 
-// find returns the parts that op selects: from om if the list is long, and otherwise from memory.
-func (l PartList) find(ctx context.Context, op *ompb.GetLayoutParts) (found PartRange, err error) {
-	if l.layout.GetParts() > 0 {
-		return l.fetch(ctx, op)
+// find returns the consecutive parts that query selects, and the offset in the object at which they begin.
+func (l PartList) find(ctx context.Context, query *ompb.GetLayoutParts) (PartRange, error) {
+	// For an object with many parts, om has sent only a reference to the list (the layout) instead of the parts.
+	if isListInOM := l.layout.GetParts() > 0; isListInOM {
+		return l.fetch(ctx, query)
 	}
-	var offset int64
-	for _, p := range l.parts {
-		if len(found.Parts) < int(op.Limit) && op.Selects(uint32(p.Number), uint64(offset), uint64(p.Size)) {
-			found.Parts = append(found.Parts, p)
-		} else if len(found.Parts) == 0 { // the part is before the range
-			found.Offset += p.Size
-			found.StoredOffset += l.encryption.StoredSize(p.Size)
-		}
-		offset += p.Size
-	}
-	return found, nil
+	return l.findInMemory(query), nil
 }
 
-// fetch asks om for the parts that op selects, page by page.
-func (l PartList) fetch(ctx context.Context, op *ompb.GetLayoutParts) (found PartRange, err error) {
-	op.Layout = l.layout
-	op.Encryption = encryptionTo(l.encryption)
-	for more := true; more && op.Limit > 0; {
-		resp, err := l.c.submit(ctx, ompb.New(op))
+// findInMemory returns the consecutive parts of l.parts that query selects, and the offset at which they begin.
+func (l PartList) findInMemory(query *ompb.GetLayoutParts) (found PartRange) {
+	var partStart int64
+	for _, part := range l.parts {
+		wantsMore := len(found.Parts) < int(query.Limit)
+		if wantsMore && query.Selects(uint32(part.Number), uint64(partStart), uint64(part.Size)) {
+			found.Parts = append(found.Parts, part)
+		}
+		partStart += part.Size
+
+		// The offset of the result is the total size of the parts before it. Encryption makes parts larger, so we add
+		// up both the size that the user sees and the size as stored.
+		if precedesResult := len(found.Parts) == 0; precedesResult {
+			found.Offset += part.Size
+			found.StoredOffset += l.encryption.StoredSize(part.Size)
+		}
+	}
+	return found
+}
+
+// fetch asks om for the parts that query selects, page by page. It modifies query as it goes.
+func (l PartList) fetch(ctx context.Context, query *ompb.GetLayoutParts) (found PartRange, err error) {
+	query.Layout = l.layout
+	query.Encryption = encryptionTo(l.encryption) // om needs it for StoredOffset, the offset in the encrypted bytes
+	for query.Limit > 0 {
+		resp, err := l.c.submit(ctx, ompb.New(query))
 		if err != nil {
 			return PartRange{}, err
 		}
 		page := resp.GetPartPage()
+
+		// The result begins at the same offset in the object as its first page.
 		if len(found.Parts) == 0 {
 			found.Offset = int64(page.GetOffset())
 			found.StoredOffset = int64(page.GetStoredOffset())
 		}
-		for _, p := range page.GetParts() {
-			found.Parts = append(found.Parts, partFrom(p))
-			op.After = p.GetNumber()
-			op.Limit--
+		for _, part := range page.GetParts() {
+			found.Parts = append(found.Parts, partFrom(part))
+			// Narrow the query, so that the next request asks only for the parts that are still missing.
+			query.After = part.GetNumber()
+			query.Limit--
 		}
-		more = page.GetTruncated()
+		if isLastPage := !page.GetTruncated(); isLastPage {
+			break
+		}
 	}
 	return found, nil
 }

@@ -138,16 +138,16 @@ func (p *peer) answered(answeredCall *call) {
 	load := p.queue.Stats()
 	p.updateLatency(answeredCall, took, load)
 	if took > targetLatency {
-		// A slow call may have held up other calls, which must not time out because of it. A quick call has held up
-		// nobody, so it is no excuse for their silence.
-		p.creditCallsBehind(answeredCall, now)
+		// Other calls may have been queued behind this slow call on the datanode. They must not time out because of
+		// that wait.
+		p.extendTimeoutsBehind(answeredCall, now)
 	}
 	p.adaptWindow(answeredCall, took, load)
 }
 
-// creditCallsBehind records progress for the running calls that may be queued behind slowCall on the datanode. These
-// are the calls that began after slowCall, or so shortly before that slowCall may have overtaken them. p.mu is held.
-func (p *peer) creditCallsBehind(slowCall *call, now time.Time) {
+// extendTimeoutsBehind restarts the timeouts of the calls that may be queued behind slowCall on the datanode. These are
+// the calls that began after slowCall, or so shortly before that slowCall may have overtaken them. p.mu is held.
+func (p *peer) extendTimeoutsBehind(slowCall *call, now time.Time) {
 	shortlyBefore := slowCall.begun.Add(-targetLatency)
 	for other := range p.running {
 		if other.begun.After(shortlyBefore) {

@@ -17,7 +17,8 @@ type PointInTime struct {
 	Time     time.Time // stands for the start of its second
 	Snapshot string
 	Index    uint64 // a position in om's log, which om has returned
-	// Emptied is set in History.Full. An undo to such a PointInTime restores the last version of each missing key.
+	// Emptied is set in History.BeforeEmptying. An undo to such a PointInTime restores the last version of each missing
+	// key.
 	Emptied bool
 }
 

@@ -82,30 +82,42 @@ type objectReader struct {
 	filledAt          time.Time // when unread was last filled
 	consumed          int       // bytes since then
 	callerPaused      bool      // at some time since then
-	callerIsSlow      bool
+	readAheadOff      bool
 	lastRead          time.Time
 }
 
-// nextPiece returns the next piece to fetch, or false if there is none.
+// nextPiece returns the piece of the object to fetch next, and advances r.pos past it. It returns false at the end of
+// the requested range.
 func (r *objectReader) nextPiece() (piece, bool) {
 	if r.pos >= r.end {
 		return piece{}, false
 	}
-	b, err := r.cursor.blockAt(r.ctx, r.pos, r.end)
+	block, err := r.cursor.blockAt(r.ctx, r.pos, r.end)
 	if err != nil {
+		// Deliver the error as the last piece, so that the caller first gets all the bytes before it.
 		r.pos = r.end
 		return piece{err: err}, true
 	}
-	// r.pos and b.start are offsets in the object, whereas from and end are offsets in the block. The object uses the
-	// block from b.Offset on.
-	from := b.GetOffset() + r.pos - b.start
-	end := min(b.GetOffset()+b.GetLength(), from+r.end-r.pos)
-	p := piece{start: b.start, block: b.Block, replicas: b.replicas, from: from}
-	size := uint64(r.c.cfg.ChunkSize)
-	nextChunkStart := (from/size + 1) * size
-	p.to = min(end, nextChunkStart) // aligned, so that no unit is read twice
-	r.pos += p.to - from
-	return p, true
+
+	next := block.pieceAt(r.pos, r.end-r.pos, uint64(r.c.cfg.ChunkSize))
+	r.pos += next.to - next.from
+	return next, true
+}
+
+// pieceAt returns the range of the block to fetch in one request, beginning with the object's byte at objectOffset. The
+// range has at most maxLength bytes.
+func (b locatedBlock) pieceAt(objectOffset, maxLength, chunkSize uint64) piece {
+	// An object may use just a section of a block. b.start is where that section appears in the object. All offsets
+	// computed here are relative to the block.
+	sectionStart := b.GetOffset()
+	sectionEnd := sectionStart + b.GetLength()
+	from := sectionStart + (objectOffset - b.start)
+
+	// Datanodes round each read outwards to checksum boundaries. A chunk boundary is such a boundary, so ending there
+	// keeps neighbouring pieces from transferring the same bytes twice.
+	nextChunkStart := (from/chunkSize + 1) * chunkSize
+	to := min(from+maxLength, sectionEnd, nextChunkStart)
+	return piece{start: b.start, block: b.Block, replicas: b.replicas, from: from, to: to}
 }
 
 // advance makes sure that r.unread has bytes for the caller, by waiting for the next piece of the object if necessary.
@@ -114,7 +126,7 @@ func (r *objectReader) advance() error {
 	if len(r.unread) == 0 && r.err == nil {
 		// Reading ahead is only worth its memory for a quick caller. Judge the caller by the previous piece, if any.
 		if r.consumed > 0 {
-			r.callerIsSlow = isSlowCaller(r.consumed, time.Since(r.filledAt))
+			r.readAheadOff = isSlowCaller(r.consumed, time.Since(r.filledAt))
 		}
 
 		r.err = r.fillUnread()
@@ -159,14 +171,16 @@ func (r *objectReader) consume(n int) (finished *pendingPiece) {
 	return current
 }
 
-// Ready implements Reader.
+// Ready waits until the first bytes have arrived, without consuming them. It lets a server find out that an object is
+// unreadable before it sends the response headers.
 func (r *objectReader) Ready() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := r.advance(); err != io.EOF {
-		return err
+	err := r.advance()
+	if err == io.EOF {
+		return nil // the range is empty, which is not a failure
 	}
-	return nil
+	return err
 }
 
 // Read implements io.Reader.

@@ -59,16 +59,15 @@ func (r *objectReader) ensurePending(i int) bool {
 // ahead.
 func (r *objectReader) fetchFirst() (err error) {
 	first := r.pending[0]
-	if !r.backgroundStarted { // this is the very first piece of the read
-		isLastPiece := r.pos == r.end
-		if isLastPiece && first.payloadSize() <= SmallBody {
-			// Fast path: such a small read needs neither a memory reservation nor background work.
-			first.chunk, err = r.fetchers[0].fetchRenewing(r.ctx, first.piece)
+	if !r.backgroundStarted { // the download is just beginning
+		isOnlyPiece := !r.hasMorePieces()
+		if isOnlyPiece && first.payloadSize() <= SmallBody {
+			// Fast path: such a small download needs neither a memory reservation nor goroutines.
+			idleFetcher := &r.fetchers[0]
+			first.chunk, err = idleFetcher.fetchRenewing(r.ctx, first.piece)
 			return err
 		}
-		r.backgroundStarted = true
-		r.wg.Go(r.watchForPauses)
-		r.wg.Go(func() { r.list.keep(r.ctx) }) // has om keep the blocks even if the object is deleted
+		r.startBackgroundTasks()
 	}
 
 	if wasReadAhead := first.done != nil; !wasReadAhead {
@@ -85,6 +84,16 @@ func (r *objectReader) fetchFirst() (err error) {
 	return first.fetchErr
 }
 
+// hasMorePieces reports whether some of the requested range has yet to be added to r.pending.
+func (r *objectReader) hasMorePieces() bool { return r.pos < r.end }
+
+// startBackgroundTasks starts the goroutines that accompany a long download until the reader is closed.
+func (r *objectReader) startBackgroundTasks() {
+	r.backgroundStarted = true
+	r.wg.Go(r.watchForPauses)
+	r.wg.Go(func() { r.list.keep(r.ctx) }) // asks om to keep the blocks even if the object is deleted
+}
+
 // startFirst starts fetching the first pending piece. The caller cannot continue without this piece, so if there is no
 // memory to spare, startFirst queues for memory along with the other transfers.
 func (r *objectReader) startFirst() (err error) {
@@ -93,8 +102,9 @@ func (r *objectReader) startFirst() (err error) {
 		return nil
 	}
 
-	if r.callerIsSlow && r.callerPaused {
-		// This caller will probably pause again, and its unread bytes will then be evicted. Fetch as few as possible.
+	if r.readAheadOff && r.callerPaused {
+		// The caller is too slow for reading ahead, and has even paused. It will probably pause again, and its unread
+		// bytes will then be evicted. Fetch as few as possible.
 		r.splitFirst()
 	}
 	first.memory, err = r.c.inTransit.Acquire(r.ctx, classOf(r.ctx, r.size), r.c.memoryToFetch(first.piece))
@@ -105,9 +115,17 @@ func (r *objectReader) startFirst() (err error) {
 	return nil
 }
 
+// readAhead starts fetching up to Config.Window pieces beyond the one that the caller needs next. It stops at the first
+// piece that gets no memory.
 func (r *objectReader) readAhead() {
-	for i := 1; i <= r.c.cfg.Window && r.ensurePending(i); i++ {
-		if p := r.pending[i]; p.done == nil && !r.startInSpareMemory(p) {
+	for i := 1; i <= r.c.cfg.Window; i++ {
+		if exists := r.ensurePending(i); !exists {
+			return
+		}
+		if alreadyStarted := r.pending[i].done != nil; alreadyStarted {
+			continue
+		}
+		if started := r.startInSpareMemory(r.pending[i]); !started {
 			return
 		}
 	}
@@ -128,9 +146,10 @@ func (r *objectReader) splitFirst() {
 	r.pending = slices.Insert(r.pending, 1, second)
 }
 
-// startInSpareMemory begins to fetch a piece if the caller is quick and memory is spare. It reports whether it did.
+// startInSpareMemory starts fetching a piece into memory that no other transfer needs. It returns false if there is no
+// such memory, or if reading ahead is turned off because the caller is slow.
 func (r *objectReader) startInSpareMemory(p *pendingPiece) bool {
-	if r.callerIsSlow {
+	if r.readAheadOff {
 		return false
 	}
 	if p.memory = r.c.inTransit.Borrow(r.c.memoryToFetch(p.piece)); p.memory != nil {
@@ -197,24 +216,30 @@ func (r *objectReader) watchForPauses() {
 	}
 }
 
-// freeIfPaused evicts the buffered pieces of the object if the caller has stopped reading while other transfers are
-// waiting for memory. The pieces stay in r.pending, and are fetched again when the caller continues. r.mu is held.
+// freeIfPaused frees the download's buffers if the caller has stopped reading while other transfers are waiting for
+// memory. r.mu is held.
 func (r *objectReader) freeIfPaused() {
 	if time.Since(r.lastRead) < pauseAfter {
 		return
 	}
-	r.callerPaused = true // startFirst fetches smaller pieces for a caller that tends to pause
+	r.callerPaused = true // remembered for choosing the size of the next fetch
 
 	if r.c.inTransit.Stats().Waiting == 0 {
 		return // nobody needs the memory
 	}
-	r.callerIsSlow = true // turns off read-ahead, which would take the memory right back
-	for _, pending := range r.pending {
+	r.readAheadOff = true // reading ahead would take the memory right back
+	r.evictFetchedPieces()
+}
+
+// evictFetchedPieces frees the buffers of the pieces that have arrived, but that the caller has not consumed yet. The
+// pieces stay in the queue r.pending, and are fetched again when the caller continues. r.mu is held.
+func (r *objectReader) evictFetchedPieces() {
+	for _, queued := range r.pending {
 		select {
-		case <-pending.done:
-			pending.free()
+		case <-queued.done: // its fetch has ended
+			queued.free()
 			r.unread = nil // may point into the buffer that was just freed
-		default: // not fetched yet, so there is nothing that can be freed
+		default: // its fetch has not begun, or is still using the buffer
 		}
 	}
 }

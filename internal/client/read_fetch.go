@@ -44,39 +44,46 @@ func (f *fetcher) beginBlock(block *commonpb.Block) {
 	f.stripes = nil
 }
 
-// fetch returns the verified bytes of p in a chunk, which the caller must release. It tries
-// every replica. It tries again if a replica may become available again, or if om has moved the
-// container.
-func (f *fetcher) fetch(ctx context.Context, p piece) (*chunk, error) {
-	if f.block != p.block {
-		f.beginBlock(p.block)
+// fetch returns the verified bytes of a piece in a chunk, which the caller must release.
+func (f *fetcher) fetch(ctx context.Context, wanted piece) (*chunk, error) {
+	if f.block != wanted.block {
+		f.beginBlock(wanted.block)
 	}
-	if newReplicas := f.movedTo[p.block.GetId().GetContainer()]; newReplicas != nil {
-		p.replicas = newReplicas
+	// An earlier fetch may have found that the container has moved to other datanodes.
+	if newReplicas := f.movedTo[wanted.block.GetId().GetContainer()]; newReplicas != nil {
+		wanted.replicas = newReplicas
 	}
-	var err error
-	for round := range readRounds {
-		if round > 0 && !ticks.Sleep(ctx, f.c.cfg.RetryPause) {
-			break
-		}
-		var a response
-		if a, err = f.tryReplicas(ctx, p); err == nil {
-			f.checksums = a.checksums // the verified checksums, for the next pieces of the block
-			return a.chunk, nil
-		}
+
+	resp, err := f.readWithRetries(ctx, wanted)
+	if err != nil {
 		if ctx.Err() != nil {
+			return nil, ozerr.Ended(ctx, "reading")
+		}
+		return nil, err
+	}
+	f.checksums = resp.checksums // saves fetching them again for the next pieces of the block
+	return resp.chunk, nil
+}
+
+// readWithRetries tries the replicas of a piece up to readRounds times, and returns the result of the last attempt. It
+// retries only if the container has moved, or if a replica was unavailable and so may come back.
+func (f *fetcher) readWithRetries(ctx context.Context, wanted piece) (response, error) {
+	resp, err := f.tryReplicas(ctx, wanted)
+	if err == nil || ctx.Err() != nil {
+		return resp, err
+	}
+
+	// Our list of replicas may be out of date, so ask om for the current one before retrying.
+	hasMoved := f.followMove(ctx, &wanted)
+	worthRetrying := hasMoved || errors.Is(err, ozerr.Unavailable)
+	for attempts := 1; attempts < readRounds && worthRetrying; attempts++ {
+		if ctx.Err() != nil || !ticks.Sleep(ctx, f.c.cfg.RetryPause) {
 			break
 		}
-		moved := round == 0 && f.followMove(ctx, &p)
-		worthRetrying := moved || errors.Is(err, ozerr.Unavailable)
-		if ctx.Err() != nil || !worthRetrying {
-			break
-		}
+		resp, err = f.tryReplicas(ctx, wanted)
+		worthRetrying = errors.Is(err, ozerr.Unavailable)
 	}
-	if ctx.Err() != nil {
-		return nil, ozerr.Ended(ctx, "reading")
-	}
-	return nil, err
+	return resp, err
 }
 
 // tryReplicas makes one attempt to read a piece from the datanodes that store its block, whether as erasure-coded
@@ -103,15 +110,8 @@ func (f *fetcher) readHedged(ctx context.Context, wanted piece, replicas []*comm
 	responses := make(chan response, len(replicas))
 	newestRead := f.c.startRead(ctx, replicas[0], wanted, f.checksums, responses)
 	asked := 1
-	hedge := time.NewTimer(f.c.cfg.HedgeAfter)
-	defer hedge.Stop()
-	askNextReplica := func() {
-		if asked < len(replicas) {
-			newestRead = f.c.startRead(ctx, replicas[asked], wanted, f.checksums, responses)
-			asked++
-			hedge.Reset(f.c.cfg.HedgeAfter)
-		}
-	}
+	lateTimer := time.NewTimer(f.c.cfg.HedgeAfter)
+	defer lateTimer.Stop()
 
 	var failure *ozerr.Error
 	for failed := 0; failed < len(replicas); {
@@ -126,18 +126,23 @@ func (f *fetcher) readHedged(ctx context.Context, wanted piece, replicas []*comm
 			if failure == nil || failure.Code != ozerr.Unavailable {
 				failure = readError(resp.node, resp.err)
 			}
-			if resp.node == newestRead.node { // an older read got its successor when it became late
-				askNextReplica()
+			if resp.node != newestRead.node {
+				continue // we have already asked another replica in place of this one
 			}
-		case <-hedge.C:
-			// The timer is only a lower bound: a datanode that is busy but making progress gets more time.
+		case <-lateTimer.C:
 			if extraTime := newestRead.untilLate(); extraTime > 0 {
-				hedge.Reset(extraTime)
-			} else {
-				askNextReplica()
+				lateTimer.Reset(extraTime) // the datanode is busy but making progress, so it gets more time
+				continue
 			}
 		case <-ctx.Done():
 			return response{}, ozerr.Ended(ctx, "reading")
+		}
+
+		// The newest read has failed or is late, so ask the next replica.
+		if asked < len(replicas) {
+			newestRead = f.c.startRead(ctx, replicas[asked], wanted, f.checksums, responses)
+			asked++
+			lateTimer.Reset(f.c.cfg.HedgeAfter)
 		}
 	}
 	return response{}, failure

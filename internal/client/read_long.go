@@ -72,14 +72,16 @@ func (c *Client) locateContainer(ctx context.Context, containerID uint64) *ompb.
 		nodesByID[info.GetNode().GetId()] = info.GetNode()
 	}
 
-	// om never forgets a datanode that has a replica, so an id is unknown only if the container has moved again between
-	// the two requests. The resulting shift of the shards can fail a read but not corrupt it, because every read names
-	// the shard that it expects.
 	replicas := &ompb.Replicas{Encoding: container.Stripes().Encoding()}
 	for _, id := range container.GetNodes() {
-		if node := nodesByID[id]; node != nil {
-			replicas.Nodes = append(replicas.Nodes, node)
+		node := nodesByID[id]
+		if node == nil {
+			// Between the two requests, the container has moved again, and om has forgotten this datanode. Skipping it
+			// pairs the later datanodes with the wrong shards. That can fail a read but not corrupt it, because every
+			// read names the shard that it expects.
+			continue
 		}
+		replicas.Nodes = append(replicas.Nodes, node)
 	}
 	return replicas
 }
@@ -175,13 +177,13 @@ func (l *blockList) keep(ctx context.Context) {
 	send := func(op *ompb.KeepBlocks) {
 		timed, cancel := context.WithTimeout(ctx, pause)
 		defer cancel()
-		_, _ = l.c.submit(timed, ompb.New(op))
+		_, _ = l.c.submit(timed, ompb.New(op)) // the next round makes up for a failure
 	}
 	// The first request comes early, because om deletes freed blocks within seconds while space is short.
 	wait := min(pause, firstKeep)
 	for l.keptFor > 0 && ticks.Sleep(ctx, wait) {
 		wait = pause
-		if l.layout != nil {
+		if l.layout != nil { // a long list is stored in om, and its layout stands for all its blocks
 			send(&ompb.KeepBlocks{Layout: l.layout})
 		}
 		for page := range slices.Chunk(l.blocks, blocksPerKeep) {

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -222,24 +221,29 @@ func (s *shardRead) canDecode() bool {
 	return arrived >= s.Scheme.Data
 }
 
-// expectsEnough reports whether the range can be had without asking a further holder. It counts the shards that have
-// arrived, and those whose reads are running and not late.
+// expectsEnough reports whether the reads started so far are likely to deliver the wanted shard, either directly or
+// through enough other shards to reconstruct it. It is called only while the wanted shard itself has not arrived.
 func (s *shardRead) expectsEnough() bool {
-	have := map[int]bool{}
-	for number, ch := range s.received {
-		if ch != nil {
-			have[number] = true
+	expectedShards := map[int]bool{} // a set, because two datanodes may have the same shard
+	for shard, buffer := range s.received {
+		if buffer != nil {
+			expectedShards[shard] = true
 		}
 	}
+
 	for i, state := range s.running {
-		if state == readOnTime {
-			if s.isWanted(s.Holders[i]) { // the wanted shard needs no decoding, so it is enough alone
-				return true
-			}
-			have[s.Holders[i].Number] = true
+		if state == readLate {
+			continue // an overdue read may never finish
 		}
+		datanode := s.Holders[i]
+		if s.isWanted(datanode) {
+			return true // the wanted shard is on its way
+		}
+		expectedShards[datanode.Number] = true
 	}
-	return len(have) >= s.Scheme.Data
+
+	neededToReconstruct := s.Scheme.Data
+	return len(expectedShards) >= neededToReconstruct
 }
 
 // askNext starts a background read from the next datanode in s.Holders. The result goes to s.answers.
@@ -294,7 +298,9 @@ func (s *shardRead) take(a shardAnswer) bool {
 	if a.err == nil {
 		s.c.health.nodeWorks(h.Node.GetId())
 		s.received[h.Number] = a.chunk
-		s.usedLateAnswer = s.usedLateAnswer || a.took >= s.c.cfg.HedgeAfter
+		if a.took >= s.c.cfg.HedgeAfter {
+			s.usedLateAnswer = true // the datanodes that are still overdue will then not be singled out as slow
+		}
 		return s.isWanted(h)
 	}
 	// Keep the most hopeful error, so that the caller gives up only if every failure is final.
@@ -321,7 +327,11 @@ func retryChance(err error) int {
 // errors for which a retry has no chance.
 func isMissingOrCorrupt(err error) bool { return err != nil && retryChance(err) == 0 }
 
+// tooFew returns the error for a read that has asked all datanodes without getting enough shards.
 func (s *shardRead) tooFew() error {
-	err := cmp.Or(s.failure, error(ozerr.New(ozerr.BlockNotFound, "%d datanodes have one", len(s.Holders))))
-	return ozerr.Wrap(ozerr.CodeOf(err), err, "fewer than %d shards can be read", s.Scheme.Data)
+	cause := s.failure
+	if cause == nil { // no read has failed, so too few datanodes had a shard in the first place
+		cause = ozerr.New(ozerr.BlockNotFound, "%d datanodes have one", len(s.Holders))
+	}
+	return ozerr.Wrap(ozerr.CodeOf(cause), cause, "fewer than %d shards can be read", s.Scheme.Data)
 }

@@ -38,14 +38,22 @@ func (c *Client) ReadStripes(block *commonpb.Block, scheme Scheme, holders []Hol
 	return &StripeReader{c: c, block: block, scheme: scheme, holders: holders}
 }
 
-// stripesOf returns a reader that reports bad pieces to om.
-func (c *Client) stripesOf(block *commonpb.Block, where *ompb.Replicas) *StripeReader {
-	r := c.ReadStripes(block, ompb.SchemeOf(where.GetEncoding()), nil)
-	for i, n := range where.GetNodes()[:min(len(where.GetNodes()), r.scheme.Shards())] {
-		r.holders = append(r.holders, Holder{n, i})
+// stripesOf returns a reader for an erasure-coded block that is stored on the given datanodes. The reader reports
+// damaged shards to om.
+func (c *Client) stripesOf(block *commonpb.Block, location *ompb.Replicas) *StripeReader {
+	scheme := ompb.SchemeOf(location.GetEncoding())
+
+	var holders []Holder
+	for shard, node := range location.GetNodes() { // om lists the datanodes in the order of their shards
+		if shard >= scheme.Shards() {
+			break // the reader uses shard numbers as indexes, so they must stay within the scheme
+		}
+		holders = append(holders, Holder{Node: node, Number: shard})
 	}
-	r.failed = func(h Holder, err error) { c.blameRead(block.GetId(), h.Node, err) }
-	return r
+
+	reader := c.ReadStripes(block, scheme, holders)
+	reader.failed = func(holder Holder, err error) { c.blameRead(block.GetId(), holder.Node, err) }
+	return reader
 }
 
 // readStripes reads and verifies a range of an erasure-coded block.
@@ -65,17 +73,19 @@ func (f *fetcher) readStripes(ctx context.Context, wanted piece) (response, erro
 	return response{chunk: result}, nil
 }
 
-// ReadAt fills dst with whole units of the block from offset off on.
+// ReadAt fills dst with the verified bytes of the block that start at off. Each checksum covers stripe.Unit bytes, so
+// the range must start at a multiple of that size, and end at such a multiple or at the end of the block.
 func (r *StripeReader) ReadAt(ctx context.Context, dst []byte, off uint64) error {
-	if len(dst) == 0 { // an empty block has no cell that stripe.Locate could find
+	if len(dst) == 0 { // r.read cannot handle an empty block
 		return nil
 	}
-	ch, err := r.read(ctx, blockRange{off: off, n: len(dst), scratch: dst})
+	result, err := r.read(ctx, blockRange{off: off, n: len(dst), scratch: dst})
 	if err != nil {
 		return err
 	}
-	copy(dst, ch.data)
-	ch.release()
+	// r.read uses dst only if it has to assemble the range. Otherwise the bytes are still in a receive buffer.
+	copy(dst, result.data)
+	result.release()
 	return nil
 }
 
@@ -118,18 +128,26 @@ func (r *StripeReader) read(ctx context.Context, want blockRange) (*chunk, error
 		r.block.GetId().GetContainer(), r.block.GetId().GetLocal())
 }
 
-// verifier returns a function that reports whether a chunk has the right bytes for a range.
+// verifier returns a function that checks the bytes read for a range against the checksums of the block. The block has
+// a checksum for every stripe.Unit bytes, and the range must be aligned to these units.
 func (r *StripeReader) verifier(ctx context.Context, want blockRange) (func(*chunk) bool, error) {
-	if uint64(want.n) >= r.block.GetBlockLength() { // om's checksum is enough, which saves reading a trailer
-		return func(ch *chunk) bool {
-			return crc32c.Whole(ch.unitSums(), stripe.Unit, int64(want.n)) == r.block.GetCrc32C()
+	if isWholeBlock := uint64(want.n) >= r.block.GetBlockLength(); isWholeBlock {
+		// The overall checksum is already known, which saves fetching the checksums of the units from a datanode.
+		return func(received *chunk) bool {
+			return crc32c.Whole(received.unitSums(), stripe.Unit, int64(want.n)) == r.block.GetCrc32C()
 		}, nil
 	}
-	sums, err := r.Sums(ctx)
-	return func(ch *chunk) bool {
-		got := ch.unitSums()
-		return slices.Equal(got, sums[want.off/stripe.Unit:][:len(got)])
-	}, err
+
+	blockSums, err := r.Sums(ctx)
+	if err != nil {
+		return nil, err
+	}
+	firstUnit := int(want.off / stripe.Unit)
+	return func(received *chunk) bool {
+		actual := received.unitSums()
+		expected := blockSums[firstUnit : firstUnit+len(actual)]
+		return slices.Equal(actual, expected)
+	}, nil
 }
 
 // readCells reads a range of the block from the given datanodes. An erasure-coded block is dealt out to its shards in
@@ -232,26 +250,33 @@ func (r *StripeReader) newShardRange(holders []Holder, shard int, offset uint64,
 	}
 }
 
-// readPiece reads n bytes of a holder's piece. It fails unless the piece has the expected length and
-// the bytes match the holder's checksums.
-func (r *StripeReader) readPiece(ctx context.Context, h Holder, length, at uint64, n int, into *chunk) error {
-	resp, payload, err := r.ask(ctx, h, at, n, slices.Clip(into.mem))
+// readPiece reads length bytes at offset from a piece, which is the part of the block that one datanode stores. It
+// leaves the bytes in into.data. The error is ozerr.ChecksumMismatch if the whole piece is not pieceLength bytes long,
+// or if the response is incomplete or damaged.
+func (r *StripeReader) readPiece(ctx context.Context, holder Holder, pieceLength, offset uint64, length int,
+	into *chunk) error {
+	buffer := slices.Clip(into.mem) // otherwise the read could spill into the spare capacity beyond into.mem
+	resp, payload, err := r.sendRead(ctx, holder, offset, length, buffer)
 	if err != nil {
 		return err
 	}
-	into.data = payload
-	into.sums = nil
-	start := resp.GetPayloadOffset()
-	coversRange := start <= at && at+uint64(n) <= start+uint64(len(payload))
-	isIntact := resp.GetBlockLength() == length && slices.Equal(into.unitSums(), resp.GetChecksums())
+	into.setData(payload)
+
+	// A datanode sends whole checksum units, so the payload may extend beyond the requested range on both sides.
+	payloadStart := resp.GetPayloadOffset()
+	payloadEnd := payloadStart + uint64(len(payload))
+	coversRange := payloadStart <= offset && offset+uint64(length) <= payloadEnd
+	storedLength := resp.GetBlockLength() // to a datanode, its piece is the block
+	isIntact := storedLength == pieceLength && slices.Equal(into.unitSums(), resp.GetChecksums())
 	if !coversRange || !isIntact {
 		return ozerr.New(ozerr.ChecksumMismatch, "the piece has another length, or differs from its checksums")
 	}
-	into.narrow(int(at-start), n)
+
+	into.narrow(int(offset-payloadStart), length)
 	return nil
 }
 
-func (r *StripeReader) ask(ctx context.Context, h Holder, at uint64, n int,
+func (r *StripeReader) sendRead(ctx context.Context, h Holder, at uint64, n int,
 	buf []byte) (*dnpb.ReadResponse, []byte, error) {
 	return r.c.nodes.Node(h.Node).Read(ctx, &dnpb.ReadRequest{
 		Block: r.block.GetId(), Shard: uint32(r.scheme.Shard(h.Number)), Offset: at, Length: uint64(n),
@@ -300,36 +325,51 @@ func (r *StripeReader) readTrailer(ctx context.Context, blockLength uint64, bloc
 	return r.c.readOrDecode(ctx, request)
 }
 
-// Describe fills in the length and the checksum of r's block, for a block that om does not know. It takes them from
-// the footers of the pieces. Scheme.Data footers must agree, because one datanode may have a longer piece if the writer
-// has ended the block early.
+// Describe fills in the length and the checksum of r's block, for a block that om does not know. Each datanode stores
+// both values in a footer, at the end of its piece of the block.
+//
+// A single footer cannot be trusted: if the writer ended the block early, a datanode may have kept a longer piece.
+// Describe therefore requires as many identical footers as it takes pieces to decode the block.
 func (r *StripeReader) Describe(ctx context.Context) error {
+	votesNeeded := r.scheme.Data
 	votes := map[string]int{}
-	var failure error = ozerr.New(ozerr.BlockNotFound, "fewer than %d pieces agree", r.scheme.Data)
-	for _, h := range r.holders {
-		var footer []byte
-		err := r.c.newCall(h.Node, reading, stripe.Footer).run(ctx, func(ctx context.Context) error {
-			resp, _, err := r.ask(ctx, h, 0, 0, nil) // an empty read tells the length of the piece
-			if err != nil {
-				return err
-			}
-			pieceLength := max(resp.GetBlockLength(), stripe.Footer) // the footer's offset must not underflow
-			footer, err = r.readFooter(ctx, h, pieceLength)
-			return err
-		})
+	var failure error = ozerr.New(ozerr.BlockNotFound, "fewer than %d pieces agree", votesNeeded)
+	for _, holder := range r.holders {
+		footer, err := r.fetchFooter(ctx, holder)
 		if err != nil {
+			// Prefer an error that may be temporary, so that the caller does not give up on a block that still exists.
 			if retryChance(err) > retryChance(failure) {
 				failure = err
 			}
 			continue
 		}
+
 		votes[string(footer)]++
-		if votes[string(footer)] == r.scheme.Data {
+		if votes[string(footer)] == votesNeeded {
 			r.block.BlockLength, r.block.Crc32C = stripe.ParseFooter(footer)
 			return nil
 		}
 	}
 	return failure
+}
+
+// fetchFooter asks a datanode how long its piece of the block is, and then reads the footer at the end of that piece.
+func (r *StripeReader) fetchFooter(ctx context.Context, holder Holder) ([]byte, error) {
+	const footerSize = stripe.Footer
+	var footer []byte
+	err := r.c.newCall(holder.Node, reading, footerSize).run(ctx, func(ctx context.Context) error {
+		resp, _, err := r.sendRead(ctx, holder, 0, 0, nil) // even an empty read tells the length of the piece
+		if err != nil {
+			return err
+		}
+		pieceLength := max(resp.GetBlockLength(), footerSize) // the footer's offset must not underflow
+		footer, err = r.readFooter(ctx, holder, pieceLength)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return footer, nil
 }
 
 // readFooter returns the footer of a piece of this length. It fails if the block length in the footer

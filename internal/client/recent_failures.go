@@ -15,8 +15,8 @@ import (
 // longer than a lease can stay in the pool.
 const rememberClosedFor = 10 * time.Minute
 
-// fullFor is how long a datanode without space is avoided: a heartbeat interval.
-const fullFor = 3 * time.Second
+// heartbeatInterval is how often datanodes report to om, and thus how long om needs to learn that a disk is full.
+const heartbeatInterval = 3 * time.Second
 
 // recent remembers keys for a limited time. It is safe for concurrent use.
 type recent[K comparable] struct {
@@ -154,8 +154,8 @@ func (h *health) failedAgo(failedIDs []string) map[string]int64 {
 // nodeFull records that the node has no space. The client avoids it only until om knows this from
 // its heartbeats. om also notices when it has space again.
 func (h *health) nodeFull(id string) {
-	h.failed.add(id, min(h.avoidFor, fullFor))
-	h.full.add(id, min(h.avoidFor, fullFor))
+	h.failed.add(id, min(h.avoidFor, heartbeatInterval))
+	h.full.add(id, min(h.avoidFor, heartbeatInterval))
 }
 
 func (h *health) nodeSlow(id string) { h.slow.add(id, h.avoidFor) }

@@ -36,8 +36,10 @@ func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, opts UndoOptio
 // ChangedSettings returns the sorted names of the bucket settings that have changed since the state that opts selects.
 // An undo of objects does not restore settings, so its user may want to know about them.
 func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, opts UndoOptions) ([]string, error) {
-	if refillsUndeletedBucket := opts.At.Emptied; refillsUndeletedBucket {
-		opts.At = PointInTime{} // report the changes of the bucket's whole history
+	if opts.At.Emptied {
+		// The undo refills a bucket that was emptied and then deleted. opts.At only marks when the emptying began, and
+		// an attacker may have changed settings before that. Clear it, to get the changes of all time.
+		opts.At = PointInTime{}
 	}
 	report, err := c.UndoSettings(ctx, ref, opts, true /* dryRun */)
 	if err != nil {
@@ -96,19 +98,21 @@ func (c *Client) ReleaseLocks(ctx context.Context, ref BucketRef, o ReleaseOptio
 // releaseLocksPage reverts one page of the changes to object locks (retentions and legal holds) that were made between
 // op.SinceNs and op.UntilNs.
 func (c *Client) releaseLocksPage(ctx context.Context, op *ompb.ReleaseLocks) (*ompb.ReleasedLocks, error) {
-	// An older om ignores UntilNs, and would release too many locks. Detect such an om with a harmless dry run first.
+	// An older om ignores UntilNs, and would release too many locks. releaseLocksCheckingSupport fails for such an om,
+	// but can only tell from the response, when the harm is done. So try a dry run first.
 	if op.UntilNs != 0 && !op.DryRun {
 		dryRun := proto.CloneOf(op)
 		dryRun.DryRun = true
-		if _, err := c.submitReleaseLocks(ctx, dryRun); err != nil {
+		if _, err := c.releaseLocksCheckingSupport(ctx, dryRun); err != nil {
 			return nil, err
 		}
 	}
-	return c.submitReleaseLocks(ctx, op)
+	return c.releaseLocksCheckingSupport(ctx, op)
 }
 
-// submitReleaseLocks sends op to om. It returns ozerr.NotSupported if om is so old that it has ignored op.UntilNs.
-func (c *Client) submitReleaseLocks(ctx context.Context, op *ompb.ReleaseLocks) (*ompb.ReleasedLocks, error) {
+// releaseLocksCheckingSupport sends op to om. It returns ozerr.NotSupported if the response shows that om is too old to
+// know op.UntilNs, and has ignored it.
+func (c *Client) releaseLocksCheckingSupport(ctx context.Context, op *ompb.ReleaseLocks) (*ompb.ReleasedLocks, error) {
 	resp, err := c.submit(ctx, ompb.New(op))
 	if err != nil {
 		return nil, err

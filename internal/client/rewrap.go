@@ -3,10 +3,10 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/keytrial"
@@ -45,42 +45,54 @@ func (c *Client) CountKeyUses(ctx context.Context) (*ompb.KeyUses, error) {
 	}
 }
 
-// Rewrap has a gateway re-encrypt the data keys of all objects with the newest encryption keys. uses must be a result
-// of CountKeyUses. progress is called with the number of data keys that the current pass has seen. Rewrap returns how
-// many data keys it has changed, and the final result of CountKeyUses.
+// Rewrap completes a rotation of encryption keys. Each encrypted object has its own data key, which is stored wrapped
+// (encrypted) with an encryption key. Rewrap has a gateway wrap all data keys with the newest encryption keys.
 //
-// One pass over the objects may not be enough: a concurrent rename, undo or fork can put an object into the range that
-// the pass has already covered. So Rewrap recounts after each pass, and repeats until no old encryption key is in use.
+// uses must be a result of CountKeyUses. progress is called with the number of data keys that the running pass has
+// seen. Rewrap returns how many data keys it has changed, and the final result of CountKeyUses.
 func (c *Client) Rewrap(ctx context.Context, uses *ompb.KeyUses,
 	progress func(seen uint64)) (rewrapped uint64, finalUses *ompb.KeyUses, err error) {
-	// Only a pass reveals which keys are current. So there is always a first pass, unless no object uses any key.
-	lastPass := &ompb.RewrapProgress{}
-	for passes := 0; !allCurrent(uses, lastPass.Current); passes++ {
-		skipReason := lastPass.Skipped // set if the gateway cannot use some key, which another pass would not cure
-		if skipReason != "" || passes == maxRewrapPasses {
-			return rewrapped, uses, ozerr.New(ozerr.InvalidRequest, "some objects still need an old key: %s",
-				cmp.Or(skipReason, "clients keep moving them, so try again"))
-		}
+	isInUse := func(key *ompb.KeyUse) bool { return len(key.Objects) > 0 }
+	if !slices.ContainsFunc(uses.Keys, isInUse) {
+		return 0, uses, nil
+	}
 
-		lastPass, err = c.rewrapPass(ctx, progress)
-		rewrapped += lastPass.Rewrapped // a failed pass also reports what it has done
+	// A pass over the objects misses an object that a concurrent rename, undo or fork puts into the range that the pass
+	// has already covered. So recount after each pass, and repeat if necessary.
+	for range maxRewrapPasses {
+		pass, err := c.rewrapPass(ctx, progress)
+		rewrapped += pass.Rewrapped // a failed pass also reports what it has done
 		if err != nil {
 			return rewrapped, nil, err
 		}
+
 		if uses, err = c.CountKeyUses(ctx); err != nil {
 			return rewrapped, nil, err
 		}
+		newestKeys := pass.Current
+		if usesOnlyNewestKeys(uses, newestKeys) {
+			return rewrapped, uses, nil
+		}
+		if pass.Skipped != "" { // the gateway cannot use some encryption key, which another pass would not cure
+			return rewrapped, uses, oldKeyStillNeeded(pass.Skipped)
+		}
 	}
-	return rewrapped, uses, nil
+	return rewrapped, uses, oldKeyStillNeeded("clients keep moving them, so try again")
 }
 
-// allCurrent reports whether every encryption key that objects still use is up to date. A key is judged separately for
-// each kind of server-side encryption, such as SSE-S3 and SSE-KMS. So current is a set of pairs of a kind and a key.
-func allCurrent(uses *ompb.KeyUses, current map[string]bool) bool {
+// oldKeyStillNeeded returns the error for a rewrap that could not move all objects to the newest encryption keys.
+func oldKeyStillNeeded(reason string) error {
+	return ozerr.New(ozerr.InvalidRequest, "some objects still need an old key: %s", reason)
+}
+
+// usesOnlyNewestKeys reports whether every encryption key that objects still use is in the set newest. A key is judged
+// separately for each kind of server-side encryption, such as SSE-S3 and SSE-KMS, so the set holds pairs of a kind and
+// a key.
+func usesOnlyNewestKeys(uses *ompb.KeyUses, newest map[string]bool) bool {
 	for _, key := range uses.Keys {
 		objectCountByKind := key.Objects
 		for kind := range objectCountByKind {
-			if !current[ompb.KindAndKey(kind, key.Fingerprint())] {
+			if !newest[ompb.KindAndKey(kind, key.Fingerprint())] {
 				return false
 			}
 		}

@@ -84,10 +84,8 @@ func (c *Client) rewrapPage(ctx context.Context, progress *ompb.RewrapProgress, 
 	return nil
 }
 
-// rewrapAll calls rewrap concurrently for all dataKeys, and returns a replacement for each data key that has changed.
-//
-// rewrap always wraps with an up-to-date encryption key, so rewrapAll adds those keys to the set report.Current. A data
-// key whose encryption key is unusable is skipped, with the reason in report.Skipped.
+// rewrapAll calls rewrap concurrently for all dataKeys, and returns a replacement for each data key that has changed. A
+// data key encrypts one object, and is itself stored wrapped (encrypted) with one of the store's encryption keys.
 func rewrapAll(ctx context.Context, dataKeys []*ompb.DataKey, report *ompb.RewrapProgress,
 	rewrap Rewrapper) ([]*ompb.ReplaceDataKeys_Replacement, error) {
 	var mu sync.Mutex // guards replacements and report
@@ -99,7 +97,7 @@ func rewrapAll(ctx context.Context, dataKeys []*ompb.DataKey, report *ompb.Rewra
 			rewrapped, err := rewrap(ctx, dataKeyFrom(old))
 			mu.Lock()
 			defer mu.Unlock()
-			if errors.Is(err, ErrUnusableKey) {
+			if errors.Is(err, ErrUnusableKey) { // affects only some objects, so go on with the others
 				report.Skipped = err.Error()
 				return nil
 			}
@@ -107,8 +105,12 @@ func rewrapAll(ctx context.Context, dataKeys []*ompb.DataKey, report *ompb.Rewra
 				return err
 			}
 
-			fingerprint := rewrapped.KeyID + ":" + rewrapped.KeyChecksum
-			report.Current[ompb.KindAndKey(rewrapped.Kind, fingerprint)] = true
+			// rewrap has chosen the newest encryption key. Name that key in the report, so that the administrator's
+			// command can check afterwards that no other keys remain in use.
+			newestKey := rewrapped.KeyID + ":" + rewrapped.KeyChecksum
+			report.Current[ompb.KindAndKey(rewrapped.Kind, newestKey)] = true
+
+			// A data key that already had the newest encryption key comes back unchanged.
 			if !bytes.Equal(rewrapped.Wrapped, old.Wrapped) {
 				replacements = append(replacements, &ompb.ReplaceDataKeys_Replacement{
 					Position:    old.Position,

@@ -62,21 +62,22 @@ func (w *writer) hasQuickerLease(ctx context.Context, current *lease) bool {
 	return countAmong(next.replicas, slowNodes) < slowReplicas
 }
 
-// leaveSlowNodes ends the open block early if some of its datanodes are slow and om offers a block on quicker
-// datanodes. The bytes written so far are committed on all replicas, including the slow replicas.
+// leaveSlowNodes ends the open block early if some of its datanodes are slow, and om offers a lease (the right to write
+// a new block) on quicker datanodes. The upload then continues in a new block.
+//
+// Looking for such a lease can cost a request to om. So if there is none, the open block remembers which datanodes were
+// slow, and hasQuickerLease does not look again until that list changes.
 func (w *writer) leaveSlowNodes() error {
-	if w.cur == nil {
+	block := w.cur
+	if block == nil {
 		return nil
 	}
 
-	// Take the list before the check, so that a datanode that turns slow meanwhile is not recorded as considered.
-	slowNodes := w.c.Outliers().Slow()
-	if w.hasQuickerLease(w.ctx, &w.cur.lease) {
+	slowBeforeLooking := w.c.Outliers().Slow() // a datanode that turns slow from now on deserves another look
+	if w.hasQuickerLease(w.ctx, &block.lease) {
 		return w.endBlockEarly()
 	}
-
-	// There is nothing better. hasQuickerLease will not ask om again until the slow datanodes differ from this list.
-	w.cur.slowNodesConsidered = slowNodes
+	block.lease.slowNodesConsidered = slowBeforeLooking
 	return nil
 }
 

@@ -31,20 +31,9 @@ func (c *Client) submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 	return resp, nil
 }
 
-// submitOnce submits a request that changes om's state, and makes sure that the change is applied at most once. It also
-// tells om where the change comes from, as recorded in ctx.
+// submitOnce submits a request that changes om's state, and makes sure that the change is applied at most once.
 func (c *Client) submitOnce(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
-	origin := originOf(ctx)
-	req.ClientAddress = origin.Address
-	req.UserAgent = origin.UserAgent
-	req.Actor = origin.Actor
-	req.AccessKey = origin.AccessKey
-
-	// AsReplica marks the context of a change that is copied from another store, by bucket replication or by an import.
-	byReplication, isFromOtherStore := ctx.Value(asReplicaKey{}).(bool)
-	req.Replica = isFromOtherStore // om does not replicate such a change any further
-	req.Replicated = byReplication // false for an import
-
+	attachOrigin(ctx, req)
 	if c.cfg.LocalOM { // a call within the process is never repeated
 		return c.submit(ctx, req)
 	}
@@ -54,6 +43,21 @@ func (c *Client) submitOnce(ctx context.Context, req *ompb.Request) (*ompb.Respo
 	req.Sequence, req.AckedBelow = c.requestIDs.begin()
 	defer c.requestIDs.end(req.Sequence)
 	return c.submit(ctx, req)
+}
+
+// attachOrigin copies from ctx to req who makes a change, and where the change comes from.
+func attachOrigin(ctx context.Context, req *ompb.Request) {
+	origin := originOf(ctx)
+	req.ClientAddress = origin.Address
+	req.UserAgent = origin.UserAgent
+	req.Actor = origin.Actor
+	req.AccessKey = origin.AccessKey
+
+	// ctx has this value only if the change is copied from another store. The value says how it is copied: true for
+	// bucket replication, and false for an import.
+	byReplication, isCopied := ctx.Value(asReplicaKey{}).(bool)
+	req.Replica = isCopied // om does not replicate a copied change any further
+	req.Replicated = byReplication
 }
 
 // sequencer assigns unique ids to mutating requests: a client id and a sequence number. It also

@@ -1,10 +1,8 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
 	"time"
 
@@ -25,9 +23,9 @@ type History struct {
 	Expires        time.Time // when om deletes the fork; zero: never
 
 	// The other fields are set for deleted buckets, and by UndeleteBucket.
-	Deleted   time.Time
-	DeletedBy string
-	Full      PointInTime // before the deletions that emptied the bucket
+	Deleted        time.Time
+	DeletedBy      string
+	BeforeEmptying PointInTime // before the deletions that emptied the bucket
 }
 
 // historyFrom converts om's description of a bucket's history. It returns nil for nil.
@@ -52,7 +50,7 @@ func historyFrom(info *ompb.HistoryInfo) *History {
 	// A bucket has to be emptied before it can be deleted. om records the raft index just before the emptying began,
 	// which is the last point at which the bucket was still full.
 	if beforeEmptying := info.GetEmptiedIndex(); beforeEmptying != 0 {
-		history.Full = PointInTime{Index: beforeEmptying, Emptied: true}
+		history.BeforeEmptying = PointInTime{Index: beforeEmptying, Emptied: true}
 	}
 	return history
 }
@@ -66,28 +64,39 @@ type ChangeSet struct {
 	IsPart      bool // of a longer series, which counts these changes too
 }
 
-// ListChangeSets returns the latest and the largest change sets that can be undone, the latest first. Of the options,
-// it uses Prefix, SingleKey, By, Until, ExpectedOwner and DeletedID. Its duration grows with the bucket's history.
-func (c *Client) ListChangeSets(ctx context.Context, ref BucketRef, o UndoOptions) ([]ChangeSet, error) {
-	op := &ompb.ListChangeSets{
-		Ref: bucketRefTo(ref), ExpectedOwner: o.ExpectedOwner, DeletedId: o.DeletedID,
-		Prefix: o.Prefix, SingleKey: o.SingleKey, By: o.By, Until: pointInTimeTo(o.Until),
+// ListChangeSets returns the latest and the largest change sets that can be undone, the latest first. A change set is a
+// series of deletions and overwrites by one user. The longer the bucket's history is, the longer the call takes.
+func (c *Client) ListChangeSets(ctx context.Context, ref BucketRef, opts UndoOptions) ([]ChangeSet, error) {
+	request := &ompb.ListChangeSets{
+		Ref: bucketRefTo(ref), ExpectedOwner: opts.ExpectedOwner, DeletedId: opts.DeletedID,
+		Prefix: opts.Prefix, SingleKey: opts.SingleKey, By: opts.By, Until: pointInTimeTo(opts.Until),
 	}
-	// om reads a part of the history with each request, and continues the list that it gets back.
-	for op.SoFar == nil || op.SoFar.More {
-		resp, err := c.submit(ctx, ompb.New(op))
+	for {
+		resp, err := c.submit(ctx, ompb.New(request))
 		if err != nil {
 			return nil, err
 		}
-		op.SoFar = cmp.Or(resp.GetChangeSets(), &ompb.ChangeSetList{})
-	}
-	slices.Reverse(op.SoFar.ChangeSets)
-	return mapSlice(op.SoFar.ChangeSets, func(a *ompb.ChangeSet) ChangeSet {
-		return ChangeSet{
-			Description: a.Describe(), Began: fromNS(a.FirstNs), IsPart: a.IsPart,
-			At: PointInTime{Index: a.FirstIndex - 1}, Until: PointInTime{Index: a.LastIndex}, By: a.User,
+		list := resp.GetChangeSets()
+		if isComplete := !list.GetMore(); isComplete {
+			changeSets := mapSlice(list.GetChangeSets(), changeSetFrom)
+			slices.Reverse(changeSets) // om lists the oldest first
+			return changeSets, nil
 		}
-	}), nil
+		// om has scanned only a part of the history. Send the unfinished list back, so that om can add the next part.
+		request.SoFar = list
+	}
+}
+
+// changeSetFrom converts om's description of a change set.
+func changeSetFrom(changes *ompb.ChangeSet) ChangeSet {
+	return ChangeSet{
+		Description: changes.Describe(),
+		Began:       fromNS(changes.FirstNs),
+		At:          PointInTime{Index: changes.FirstIndex - 1}, // an undo goes back to just before the first change
+		Until:       PointInTime{Index: changes.LastIndex},
+		By:          changes.User,
+		IsPart:      changes.IsPart,
+	}
 }
 
 // UndoScope describes a folder or an object for an undo.
@@ -105,15 +114,21 @@ func (c *Client) FindUndoScope(ctx context.Context, ref BucketRef, o UndoOptions
 	return UndoScope{Exists: scope.GetExists(), BeforeLastLoss: PointInTime{Index: scope.GetBeforeLastLoss()}}, err
 }
 
-// HasChangesBy reports whether a bucket or its history has an object that a named user has written or removed.
-// deletedID is the id of the bucket if it is deleted. A negative answer reads all versions.
+// HasChangesBy reports whether user has written or removed any object in a bucket or in its history. deletedID is the
+// id of the bucket if it is deleted. The call can be slow, because om may have to search all versions, page by page.
 func (c *Client) HasChangesBy(ctx context.Context, ref BucketRef, deletedID uint64, user string) (bool, error) {
-	for from := []byte(nil); ; {
+	var cursor []byte
+	for {
 		resp, err := c.submit(ctx, ompb.New(&ompb.FindUndoScope{
-			Ref: bucketRefTo(ref), DeletedId: deletedID, By: user, FindUser: true, From: from,
+			Ref: bucketRefTo(ref), DeletedId: deletedID, By: user, FindUser: true, From: cursor,
 		}))
-		if from = resp.GetUndoScope().GetNext(); err != nil || len(from) == 0 {
-			return resp.GetUndoScope().GetExists(), err
+		if err != nil {
+			return false, err
+		}
+		result := resp.GetUndoScope()
+		cursor = result.GetNext()
+		if len(cursor) == 0 { // om has either found a change or reached the end
+			return result.GetExists(), nil
 		}
 	}
 }
@@ -222,6 +237,9 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, opts UndoOptions) 
 		plan.Next, err = json.Marshal(token)
 		return plan, err
 	}
+
+	// An undo that deletes all newer objects needs no warning. But with gaps in the history, an old object can look
+	// new, so even such an undo keeps the objects that seem newer.
 	if opts.mayLeaveNewerObjects(token.Incomplete) {
 		plan.Folders, err = c.describeFolders(ctx, request, plan.Began.Index, token.Folders)
 	}
@@ -231,7 +249,6 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, opts UndoOptions) 
 // planUndoRequest builds the request for one page of an undo plan. pageToken is om's continuation token from the
 // previous page, or empty for the first page.
 func planUndoRequest(ref BucketRef, opts UndoOptions, pageToken []byte) *ompb.PlanUndo {
-	refillsUndeletedBucket := opts.At.Emptied
 	return &ompb.PlanUndo{
 		Ref:              bucketRefTo(ref),
 		ExpectedOwner:    opts.ExpectedOwner,
@@ -247,7 +264,10 @@ func planUndoRequest(ref BucketRef, opts UndoOptions, pageToken []byte) *ompb.Pl
 		Exact:            opts.Exact,
 		DeletedId:        opts.DeletedID,
 		DeletedBy:        opts.DeletedBy,
-		LastVersions:     refillsUndeletedBucket, // each missing key gets back the last version that it had
+
+		// At.Emptied marks the point just before a bucket was emptied for its deletion. An undo to that point refills
+		// the bucket, by giving each missing key the last version that it had.
+		LastVersions: opts.At.Emptied,
 	}
 }
 
@@ -257,8 +277,8 @@ func undoStepFrom(planned *ompb.UndoStep, byAdministrator bool) UndoStep {
 	version := keyFrom(planned.GetVersion())
 	version.Key = restore.GetKey() // om names the key in the instruction, not necessarily in the version
 
-	// CopyOrder identifies a version that was copied from another store and is to be removed. UndoStep expresses the
-	// removal of a single version, as opposed to the whole key, as Deletes together with Noncurrent.
+	// A step that deletes normally removes the whole key. om can narrow it to one version, a copy from another store,
+	// by naming that version in CopyOrder. UndoStep marks such a narrowed deletion as Noncurrent.
 	removesSingleVersion := restore.GetCopyOrder() != nil
 
 	return UndoStep{
@@ -274,83 +294,6 @@ func undoStepFrom(planned *ompb.UndoStep, byAdministrator bool) UndoStep {
 		fallback:        planned.GetOtherwise(),
 		byAdministrator: byAdministrator,
 	}
-}
-
-// Restored is the result of Restore.
-type Restored struct {
-	// Errs holds the result of each step that was tried: nil, ozerr.PreconditionFailed if the key has changed since
-	// the plan, ozerr.QuotaExceeded, or ozerr.HistoryExpired.
-	Errs []error
-	// The steps were carried out between Before and After, by the user By. An exact undo with these values
-	// as At, Until and By reverses the steps.
-	Before, After PointInTime
-	By            string
-}
-
-// Restore carries out up to 1000 steps of an undo plan, in order. The result has the outcome of each step that was
-// tried, even if Restore returns an error.
-//
-// If a client has written a key since the plan was made, the client's write wins, and the step fails with
-// ozerr.PreconditionFailed. Where the plan has a fallback, the old version still comes back, as a noncurrent version.
-// The step is reported as failed nevertheless, because the key does not have the planned content.
-func (c *Client) Restore(ctx context.Context, ref BucketRef, steps []UndoStep, expectedOwner string) (Restored, error) {
-	result, err := c.submitSteps(ctx, ref, steps, expectedOwner)
-	if err != nil {
-		return result, err
-	}
-
-	var fallbacks []UndoStep
-	for i, stepErr := range result.Errs {
-		step := steps[i]
-		if errors.Is(stepErr, ozerr.PreconditionFailed) && step.fallback != nil {
-			fallbacks = append(fallbacks, UndoStep{restore: step.fallback, byAdministrator: step.byAdministrator})
-		}
-	}
-	if len(fallbacks) == 0 {
-		return result, nil
-	}
-
-	fallbackResult, err := c.submitSteps(ctx, ref, fallbacks, expectedOwner)
-	if !fallbackResult.After.IsZero() {
-		// result.After marks the end of this call's changes in the bucket's history, so it must cover the fallbacks.
-		result.After = fallbackResult.After
-	}
-	if err != nil {
-		return result, err
-	}
-	return result, cmp.Or(fallbackResult.Errs...) // the first failure, if any
-}
-
-// submitSteps sends the steps to om, in as many requests as om needs.
-func (c *Client) submitSteps(ctx context.Context, ref BucketRef, steps []UndoStep,
-	expectedOwner string) (Restored, error) {
-	var done Restored
-	for len(done.Errs) < len(steps) { // Errs has an entry for each step that was tried, nil for a success
-		op := &ompb.RestoreKeys{
-			Ref: bucketRefTo(ref), ExpectedOwner: expectedOwner, ByAdministrator: steps[0].byAdministrator,
-			Keys: mapSlice(steps[len(done.Errs):], func(s UndoStep) *ompb.KeyToRestore { return s.restore }),
-		}
-		resp, err := c.submitOnce(ctx, ompb.New(op))
-		if err != nil {
-			return done, err
-		}
-		if done.Before.IsZero() {
-			done.Before.Index = resp.GetRestores().GetBeforeIndex()
-		}
-		// The request is one entry of om's log, so the state after it has the next index.
-		done.After.Index = resp.GetRestores().GetBeforeIndex() + 1
-		done.By = ompb.UserName(resp.GetRestores().GetActor())
-		errs := mapSlice(resp.GetRestores().GetErrors(), ozerr.FromProto)
-		// om does a limited amount of work for one request. The keys that it has not reached are sent again.
-		if n := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, ozerr.Unavailable) }); n >= 0 {
-			errs = errs[:n]
-		}
-		if len(errs) == 0 {
-			return done, ozerr.New(ozerr.Unavailable, "the metadata server restored none of %d keys", len(op.Keys))
-		}
-		done.Errs = append(done.Errs, errs...)
-	}
-	return done, nil
 }
 
 // PurgeOptions select the past versions that PurgeHistory drops.
@@ -419,10 +362,10 @@ func (c *Client) ListDeletedBuckets(ctx context.Context, ref BucketRef, owner st
 }
 
 // UndeleteBucket brings back a deleted bucket with its settings and its history, and renames it unless name
-// is "". The bucket is empty; an undo to its History.Full brings the objects back.
+// is "". The bucket is empty; an undo to its History.BeforeEmptying brings the objects back.
 func (c *Client) UndeleteBucket(ctx context.Context, id uint64, name string) (Bucket, error) {
 	op := &ompb.UndeleteBucket{Id: id, Name: name}
 	resp, err := c.submitOnce(ctx, ompb.New(op))
-	c.buckets.Purge()
+	c.buckets.Purge() // the cache may hold the settings of another bucket that had the same name
 	return bucketFrom(resp.GetBucket()), err
 }

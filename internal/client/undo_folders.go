@@ -45,17 +45,22 @@ func parseUndoToken(o UndoOptions) (token undoToken, err error) {
 	return token, nil
 }
 
-// addFolder records the folder of a restored key in t.Folders. Keys must be added in sorted order, and all of them
-// start with prefix, which selects the keys of the undo.
-//
-// The list has to stay short. Related folders are merged into their common parent, and as a last resort the list
-// collapses to the prefix alone, which covers every key.
+// addFolder makes sure that t.Folders covers a restored key. t.Folders is the short list of folders for which the user
+// is told how many newer objects the undo leaves there. prefix selects the keys of the undo, which must be added in
+// sorted order.
 func (t *undoToken) addFolder(prefix, key string) {
+	if isCovered := len(t.Folders) == 1 && t.Folders[0] == prefix; isCovered {
+		return // the prefix covers every key of the undo
+	}
+	if strings.HasSuffix(prefix, "/") {
+		t.Folders = []string{prefix} // the user has asked to undo one folder, so report on that folder as a whole
+		return
+	}
+
 	folder := folderOf(key)
-	prefixIsFolder := strings.HasSuffix(prefix, "/")
-	keyIsInSubfolder := len(folder) > len(prefix)
-	if prefixIsFolder || !keyIsInSubfolder {
-		t.Folders = []string{prefix} // the undo affects the prefix as a whole
+	if len(folder) <= len(prefix) {
+		// The folder contains the whole undo, as db/ does for the prefix db/part. Do not report beyond the prefix.
+		t.Folders = []string{prefix}
 		return
 	}
 
@@ -63,7 +68,7 @@ func (t *undoToken) addFolder(prefix, key string) {
 		return
 	}
 	if len(t.Folders) == maxFolders {
-		t.Folders = []string{prefix}
+		t.Folders = []string{prefix} // too many folders to report one by one
 		return
 	}
 	t.Folders = append(t.Folders, folder)
@@ -116,7 +121,7 @@ func (o UndoOptions) mayLeaveNewerObjects(isIncomplete bool) bool {
 // planned the undo, and planIndex is the raft index at which the planning began.
 //
 // A dataset may span several folders. So the folders above the restored folders are examined too, up to the undo's
-// prefix. They are reported only if they add something to the reports of their subfolders.
+// prefix. Such an enclosing folder is reported if it has newer objects besides those in its examined subfolders.
 func (c *Client) describeFolders(ctx context.Context, planRequest *ompb.PlanUndo, planIndex uint64,
 	restored []string) ([]undowarning.Folder, error) {
 	prefix := planRequest.Prefix
@@ -130,14 +135,14 @@ func (c *Client) describeFolders(ctx context.Context, planRequest *ompb.PlanUndo
 		if err != nil {
 			return nil, err
 		}
-		folder.Enclosing = !slices.Contains(restored, name)
+		isRestored := slices.Contains(restored, name)
+		folder.Enclosing = !isRestored
 
-		switch {
-		case !folder.Enclosing, folder.Newer > newerInSubfolders[name]:
-			reported = append(reported, folder)
-		case folder.Unfinished && name == prefix:
-			// The counter has run out of pages, and may have missed newer objects. Say so only once, for the
-			// outermost folder, which contains all the others.
+		hasFurtherObjects := folder.Newer > newerInSubfolders[name]
+		// A count that has run out of pages may have missed objects. Say so only once, for the outermost folder.
+		mayHaveFurtherObjects := folder.Unfinished && name == prefix
+		deservesWarning := hasFurtherObjects || mayHaveFurtherObjects
+		if isRestored || deservesWarning {
 			reported = append(reported, folder)
 		}
 		newerInSubfolders[parentOf(name, prefix)] += folder.Newer

@@ -67,33 +67,51 @@ func (c *Client) verifyReplica(ctx context.Context, b *commonpb.Block, replicas 
 	return nil
 }
 
-// verifyPiece compares a holder's piece, cell by cell, with the piece that it computes from the verified block.
-func (r *StripeReader) verifyPiece(ctx context.Context, h Holder) error {
-	sums, err := r.Sums(ctx)
+// verifyPiece checks the piece of an erasure-coded block that one datanode stores. It recomputes the piece from the
+// verified content of the block, and compares the result with what the datanode returns.
+func (r *StripeReader) verifyPiece(ctx context.Context, datanode Holder) error {
+	sums, err := r.Sums(ctx) // every piece ends with the checksums of the block
 	if err != nil {
 		return err
 	}
-	want := stripe.Piece{Scheme: r.scheme, Number: h.Number, Length: r.block.GetBlockLength(), Sums: sums,
-		ReadAt: func(dst []byte, off uint64) error { return r.ReadAt(ctx, dst, off) }}
-	length := stripe.PieceLength(r.scheme, want.Length)
-	buf := make([]byte, stripe.Cell)
-	for at := uint64(0); at < length; at += stripe.Cell {
-		cell, err := want.Next(int(min(stripe.Cell, length-at)))
+	blockLength := r.block.GetBlockLength()
+	recomputed := stripe.Piece{
+		Scheme: r.scheme,
+		Number: datanode.Number,
+		Length: blockLength,
+		Sums:   sums,
+		ReadAt: func(dst []byte, off uint64) error { return r.ReadAt(ctx, dst, off) },
+	}
+
+	const bytesPerRead = stripe.Cell
+	pieceLength := stripe.PieceLength(r.scheme, blockLength)
+	buffer := make([]byte, bytesPerRead)
+	for offset := uint64(0); offset < pieceLength; offset += bytesPerRead {
+		expected, err := recomputed.Next(int(min(bytesPerRead, pieceLength-offset)))
 		if err != nil {
 			return err
 		}
-		err = r.c.newCall(h.Node, reading, len(cell)).run(ctx, func(ctx context.Context) error {
-			got := &chunk{mem: buf}
-			err := r.readPiece(ctx, h, length, at, len(cell), got)
-			if err == nil && !bytes.Equal(got.data, cell) {
-				err = ozerr.New(ozerr.ChecksumMismatch, "the piece is not that of the block")
-			}
-			return err
-		})
-		if err != nil {
-			r.failed(h, err)
+		if err := r.compareWithStored(ctx, datanode, offset, expected, buffer); err != nil {
+			r.failed(datanode, err) // reports a damaged piece to om
 			return err
 		}
 	}
 	return nil
+}
+
+// compareWithStored returns an error unless the datanode's piece of the block has the expected bytes at offset. The
+// stored bytes are read into buffer.
+func (r *StripeReader) compareWithStored(ctx context.Context, datanode Holder, offset uint64,
+	expected, buffer []byte) error {
+	pieceLength := stripe.PieceLength(r.scheme, r.block.GetBlockLength())
+	return r.c.newCall(datanode.Node, reading, len(expected)).run(ctx, func(ctx context.Context) error {
+		stored := &chunk{mem: buffer}
+		if err := r.readPiece(ctx, datanode, pieceLength, offset, len(expected), stored); err != nil {
+			return err
+		}
+		if !bytes.Equal(stored.data, expected) {
+			return ozerr.New(ozerr.ChecksumMismatch, "the piece is not that of the block")
+		}
+		return nil
+	})
 }

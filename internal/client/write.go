@@ -15,12 +15,18 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// kindOf returns how the blocks of an object are stored: as o says, or else as its bucket does.
-func (c *Client) kindOf(ctx context.Context, ref BucketRef, o PutOptions) (blockKind, error) {
-	kind := blockKind{ReplicationConfig: o.Storage, fixed: o.Storage.Scheme != ""}
+// kindOf returns the replication and the erasure-coding scheme for the blocks of a new object. Whatever opts leaves
+// unset is taken from the bucket.
+func (c *Client) kindOf(ctx context.Context, ref BucketRef, opts PutOptions) (blockKind, error) {
+	kind := blockKind{
+		ReplicationConfig: opts.Storage,
+		// Blocks with an explicitly chosen scheme keep it, even if the bucket's scheme changes later.
+		fixedScheme: opts.Storage.Scheme != "",
+	}
 	if kind.Replication != "" && kind.Scheme != "" {
 		return kind, nil
 	}
+
 	bucket, err := c.bucketReplication(ctx, ref)
 	kind.Replication = cmp.Or(kind.Replication, bucket.Replication)
 	kind.Scheme = cmp.Or(kind.Scheme, bucket.Scheme)
@@ -132,7 +138,7 @@ func (w *writer) streamChunk(source *bodySource, quota *reservation) error {
 		return nil // the commit follows, at which om checks the quotas itself
 	}
 
-	unchargedBytes := source.delivered - quota.total
+	unchargedBytes := source.delivered - quota.uncommitted
 	err = quota.grow(w.ctx, unchargedBytes)
 	failpoint.Hit("client/mid-body")
 	return err
@@ -140,15 +146,15 @@ func (w *writer) streamChunk(source *bodySource, quota *reservation) error {
 
 // writer writes one body into blocks, one after the other.
 type writer struct {
-	c      *Client
-	ctx    context.Context
-	kind   blockKind
-	class  fairqueue.Class
-	alive  keepAlive
-	memory uploadMemory
-	blocks []*commonpb.Block // committed
-	size   uint64            // bytes in them
-	cur    *openBlock        // nil: the next byte begins a new block
+	c         *Client
+	ctx       context.Context
+	kind      blockKind
+	class     fairqueue.Class
+	keepAlive keepAlive
+	memory    uploadMemory
+	blocks    []*commonpb.Block // committed
+	size      uint64            // bytes in them
+	cur       *openBlock        // nil: the next byte begins a new block
 
 	// discarding is true if cur is only committed so that it can be deleted. A replica that refuses is not to blame:
 	// the last write of a canceled upload may have arrived, and have committed the block with more bytes.
@@ -290,11 +296,12 @@ func (w *writer) write(block *openBlock, length int, commit bool) (failed int, e
 		return 0, err
 	}
 
-	if commit { // a datanode may carry out the commit even if the write as a whole fails
-		block.commitSent = true
-		updated.commitSent = true
+	if commit {
+		// A datanode may carry out the commit even if the write as a whole fails, so record it for both outcomes.
+		block.commitSent = true   // the state after a failure
+		updated.commitSent = true // the state after a success
 	}
-	w.alive.track(block)
+	w.keepAlive.track(block) // datanodes give up on an idle block, so have it probed until the next write
 	acked, failures, err := w.send(block, requests, length)
 	if err != nil {
 		return len(failures), err
@@ -304,6 +311,12 @@ func (w *writer) write(block *openBlock, length int, commit bool) (failed int, e
 	updated.off += uint64(length)
 	*block = updated
 	return len(failures), nil
+}
+
+// commitAcknowledged commits block with the bytes that its datanodes have acknowledged so far, and adds no others.
+func (w *writer) commitAcknowledged(block *openBlock) error {
+	_, err := w.write(block, 0 /* length */, true /* commit */)
+	return err
 }
 
 // send sends a prepared write of length bytes to the datanodes of block, and returns which of them have acknowledged it
@@ -339,8 +352,8 @@ func (w *writer) recordHealth(block *openBlock, acked []*commonpb.Node, failures
 		w.c.health.nodeWorks(node.GetId())
 	}
 	if w.discarding {
-		// This write only cleans up after an aborted upload. A healthy datanode refuses it if the upload's last write
-		// has already committed the block.
+		// The upload was aborted, and this write merely commits the block so that it can be deleted. Even a healthy
+		// datanode refuses that if it has already committed the block with more bytes. So blame nobody.
 		return
 	}
 	for _, failure := range failures {
@@ -389,32 +402,36 @@ func (w *writer) request(b *openBlock, off uint64, crc *uint32, data extent, com
 	return req
 }
 
-// discard gives back all blocks of a failed upload. It first commits the open block, in the background, because
-// datanodes free an uncommitted block only when its container closes, which any slow upload can delay.
+// discard frees the space of a failed upload: its finished blocks, and the block that is still open.
 func (w *writer) discard() {
-	c := w.c
-	b := w.cur
-	c.release(w.blocks)
-	if b == nil || b.off == 0 {
+	client := w.c
+	client.release(w.blocks)
+
+	unfinished := w.cur
+	if unfinished == nil || unfinished.off == 0 { // no bytes are stored in an open block
 		return
 	}
-	w.cur = nil
-	c.wg.Go(func() {
-		closer := &writer{c: c, ctx: c.ctx, cur: b, discarding: true}
-		const commit = true
-		_, _ = closer.write(b, 0, commit) // if the commit fails, the space is freed when the container closes
-		closer.abandon()
-	})
+	w.cur = nil // the goroutine takes the block over
+	client.wg.Go(func() { client.discardOpenBlock(unfinished) })
 }
 
-// abandon gives up the open block, if there is one. Datanodes forget a block that was never committed. A block that may
-// have been committed is released through om, so that it does not take space until its container is fenced.
+// discardOpenBlock frees the space of a partly written block, by committing the block and then having om delete it.
+// Without the commit, datanodes would keep the bytes until the container closes, which any slow upload can delay.
+func (c *Client) discardOpenBlock(block *openBlock) {
+	// The upload's own writer cannot do this, because its context may have been canceled.
+	cleaner := &writer{c: c, ctx: c.ctx, cur: block, discarding: true}
+	_ = cleaner.commitAcknowledged(block) // after a failure, the space is merely freed later
+	cleaner.abandon()                     // asks om to delete the block
+}
+
+// abandon gives up the open block, if there is one. Datanodes drop an uncommitted block by themselves. If the block may
+// have been committed, abandon asks om to delete it, because om would otherwise find it only much later.
 func (w *writer) abandon() {
 	if b := w.cur; b != nil && b.commitSent {
 		w.c.release([]*commonpb.Block{{Id: b.id, BlockLength: b.off}})
 	}
 	w.cur = nil
-	w.alive.untrack()
+	w.keepAlive.untrack()
 }
 
 // finishBlock moves the open block, which the datanodes have just committed, to the upload's list of finished blocks.
@@ -422,7 +439,7 @@ func (w *writer) abandon() {
 func (w *writer) finishBlock() error {
 	block := w.cur
 	w.cur = nil
-	w.alive.untrack() // a committed block needs no keep-alive probes
+	w.keepAlive.untrack() // a committed block needs no keep-alive probes
 
 	length := block.off
 	w.size += length

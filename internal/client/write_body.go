@@ -61,6 +61,7 @@ func (c *Client) newBodySource(body io.Reader, expected int64) *bodySource {
 // returns a nil chunk, and the caller must stream the body. No bytes are lost in that case.
 func (s *bodySource) readSmall() (*chunk, error) {
 	if s.expected > SmallBody {
+		// Streaming begins by reserving memory. Hold that off until data arrive, so that a silent sender ties up none.
 		return nil, s.awaitFirstByte()
 	}
 
@@ -70,7 +71,7 @@ func (s *bodySource) readSmall() (*chunk, error) {
 	}
 	size += sizeSlack // encryption makes a body slightly longer than announced
 	buffer := s.c.chunks.get(min(size, s.c.cfg.ChunkSize))
-	length, err := s.fill(buffer, 0)
+	length, err := s.fill(buffer, 0 /* offset */)
 	buffer.data = buffer.mem[:length]
 	buffer.last = s.ended
 	if s.ended || err != nil {
@@ -84,13 +85,12 @@ func (s *bodySource) readSmall() (*chunk, error) {
 	return nil, nil
 }
 
-// awaitFirstByte waits until the sender of a large body begins to send. It is called before the upload reserves its
-// memory, so that a silent sender ties up none.
+// awaitFirstByte waits until the sender begins to send the body, provided that the wait takes no memory. It is called
+// before the upload has reserved any.
 func (s *bodySource) awaitFirstByte() error {
-	if s.shared == nil {
-		// Waiting would defeat its purpose here. Unlike a SharedReader, a plain reader hashes and encrypts in buffers
-		// of its own, and would fill them as soon as one byte is read.
-		return nil
+	hasOwnBuffers := s.overhead() > 0 // for hashing and encryption
+	if hasOwnBuffers {
+		return nil // reading even one byte would fill those buffers
 	}
 	return s.peek()
 }
@@ -98,24 +98,31 @@ func (s *bodySource) awaitFirstByte() error {
 // sizeSlack is by how much a body of less than a chunk may exceed its expected size, because it is encrypted.
 const sizeSlack = 1 << 10
 
-// chunkSize returns the usual size of the chunks, which is a whole number of checksum units.
+// chunkSize returns the size of the chunks in which the body is read. That is the configured size, unless the whole
+// body is known to fit into a smaller chunk.
 func (s *bodySource) chunkSize() int {
-	if s.expected <= 0 {
+	if isSizeKnown := s.expected > 0; !isSizeKnown {
 		return s.c.cfg.ChunkSize
 	}
-	units := (s.expected+sizeSlack)/checksumUnit + 1
+	bodySize := s.expected + sizeSlack // encryption makes a body slightly longer than announced
+	units := bodySize/checksumUnit + 1 // round up, because a chunk consists of whole checksum units
 	return int(min(units*checksumUnit, int64(s.c.cfg.ChunkSize)))
 }
 
-// memoryFor returns the memory that collecting a stripe takes. The size of a stripe is 0 for replicas.
-func (s *bodySource) memoryFor(stripe int) int64 {
-	size := int64(s.chunkSize())
-	need := int64(max(stripe, 1)) // replicas need one chunk
-	if s.expected > 0 {
-		need = min(need, s.expected)
+// memoryFor returns how many bytes of memory the upload must reserve: enough for the chunks of one write, plus the
+// buffers of the body's own reader. With erasure coding, a write takes stripeSize bytes of the body. With replication,
+// stripeSize is 0, and a write takes a single chunk.
+func (s *bodySource) memoryFor(stripeSize int) int64 {
+	chunkSize := int64(s.chunkSize())
+	chunksPerWrite := int64(1)
+	if stripeSize > 0 {
+		writeSize := int64(stripeSize)
+		if bodySize := s.expected; bodySize > 0 { // the size is known, and may be less than a stripe
+			writeSize = min(writeSize, bodySize)
+		}
+		chunksPerWrite = (writeSize + chunkSize - 1) / chunkSize // rounded up
 	}
-	chunks := (need + size - 1) / size
-	return chunks*chunkMemory(int(size)) + s.overhead()
+	return chunksPerWrite*chunkMemory(int(chunkSize)) + s.overhead()
 }
 
 // overhead returns the memory that the body itself holds.
@@ -126,15 +133,19 @@ func (s *bodySource) overhead() int64 {
 	return 0
 }
 
-// start starts the goroutine that reads the body. stop waits until the body is no longer read.
+// start starts the goroutine that reads chunks of the body on request. stop waits for the goroutine to end, and gives
+// back the memory that was borrowed for reading ahead.
 func (s *bodySource) start(ctx context.Context) (stop func()) {
-	s.requests = make(chan chunkRequest, s.c.cfg.Window+1)
-	s.results = make(chan readResult, s.c.cfg.Window+1)
+	// Sends must never block. So the channels hold all chunks that are read ahead, plus the chunk that is needed now.
+	maxReadAhead := s.c.cfg.Window
+	s.requests = make(chan chunkRequest, maxReadAhead+1)
+	s.results = make(chan readResult, maxReadAhead+1)
+
 	stopReading := ticks.Go(ctx, s.run)
 	return func() {
 		stopReading()
-		for _, grant := range s.readAheadGrants {
-			grant.Release()
+		for _, borrowed := range s.readAheadGrants {
+			borrowed.Release()
 		}
 	}
 }
@@ -167,7 +178,8 @@ func (s *bodySource) readAhead(latest readResult) {
 		return // the sender is the bottleneck, so there is nothing to gain
 	}
 
-	// A read ahead does not wait until an earlier chunk has been hashed and freed. So its grant covers two chunks.
+	// Borrow enough for two chunks each time: the chunk to be read, and an earlier chunk that has been stored but may
+	// still be in memory, because it is being hashed in the background.
 	grantSize := 2 * chunkMemory(chunkSize)
 	for len(s.readAheadGrants) < s.c.cfg.Window {
 		grant := s.c.uploads.Borrow(grantSize)
@@ -191,8 +203,8 @@ func (s *bodySource) run(ctx context.Context) {
 		}
 
 		if !request.isReadAhead {
-			// This chunk has no extra memory, and must fit into the upload's own reservation. Earlier chunks occupy
-			// that reservation until they have been hashed in the background.
+			// Earlier chunks stay in memory until they have been hashed in the background. Wait for that, to keep the
+			// upload within its memory limit. A read-ahead need not wait, because it has borrowed additional memory.
 			s.hashing.Wait()
 		}
 
@@ -227,7 +239,7 @@ func (s *bodySource) readChunk(size int) (*chunk, error) {
 // peek reads the next byte into s.lookahead, if there is one.
 func (s *bodySource) peek() error {
 	one := &chunk{mem: make([]byte, 1)}
-	n, err := s.fill(one, 0)
+	n, err := s.fill(one, 0 /* offset */)
 	s.lookahead = one.mem[:n]
 	return err
 }
@@ -256,17 +268,22 @@ func (s *bodySource) fill(c *chunk, n int) (int, error) {
 	return n, nil
 }
 
-// read reads into p, a slice of c's memory. A SharedReader holds the chunk until it has hashed those bytes.
-func (s *bodySource) read(c *chunk, p []byte) (int, error) {
+// read reads from the body into dst, which is a slice of the pooled chunk owner.
+func (s *bodySource) read(owner *chunk, dst []byte) (int, error) {
 	if s.shared == nil {
-		return s.body.Read(p)
+		return s.body.Read(dst)
 	}
-	return s.shared.ReadShared(p, func() (release func()) {
-		c.hold()
-		s.hashing.Add(1)
-		return func() {
-			c.release()
-			s.hashing.Done()
-		}
-	})
+	// A SharedReader goes on hashing dst after it has returned. It uses the callback to keep dst intact until then.
+	return s.shared.ReadShared(dst, func() (release func()) { return s.holdForHashing(owner) })
+}
+
+// holdForHashing keeps a chunk from being reused while it is hashed in the background, and makes s.hashing wait for the
+// chunk. release must be called when the hashing is done.
+func (s *bodySource) holdForHashing(buffer *chunk) (release func()) {
+	buffer.hold()
+	s.hashing.Add(1)
+	return func() {
+		buffer.release()
+		s.hashing.Done()
+	}
 }

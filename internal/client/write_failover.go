@@ -18,8 +18,8 @@ import (
 // and all of them may close while the client has leases for them.
 const maxRedirects = 16
 
-// maxSilent is how often one chunk may wait in vain for silent datanodes.
-const maxSilent = 2
+// maxTimeouts is how often one chunk may wait in vain for silent datanodes.
+const maxTimeouts = 2
 
 // errLeaseClosed means that the container of a lease has closed before its block was begun on
 // every replica.
@@ -33,7 +33,7 @@ var errNodeStopping = errors.New("a datanode is stopping")
 type failedWrites struct {
 	attempts  int // those that count against Config.Attempts
 	redirects int // the block had to end, although no datanode failed
-	silent    int // a datanode did not answer
+	timeouts  int // a datanode did not answer
 
 	begun   time.Time // of the first attempt
 	lastErr error     // of the most recent write
@@ -41,7 +41,7 @@ type failedWrites struct {
 
 // allowAnother reports whether all counts are below their limits.
 func (f failedWrites) allowAnother(maxAttempts int) bool {
-	if f.redirects >= maxRedirects || f.silent >= maxSilent {
+	if f.redirects >= maxRedirects || f.timeouts >= maxTimeouts {
 		return false
 	}
 	return f.attempts < maxAttempts
@@ -68,24 +68,37 @@ func (w *writer) writeWithFailover() (int, error) {
 
 		length, commit := w.nextWrite(w.cur)
 		failedReplicas, writeErr := w.write(w.cur, length, commit)
-		switch {
-		case writeErr == nil && commit:
-			return length, w.finishBlock()
-		case writeErr == nil && failedReplicas == 0:
-			return length, nil
-		case w.ctx.Err() != nil:
+		if writeErr == nil {
+			return length, w.completeWrite(commit, failedReplicas)
+		}
+		if w.ctx.Err() != nil {
 			return 0, ozerr.Ended(w.ctx, "writing")
-		case writeErr == nil: // stored, but a replica was lost, so further bytes should go to a new block
-			return length, w.endBlockEarly()
 		}
 
-		canEndEarly := w.cur.canEndEarly(commit, failedReplicas)
-		if err := w.prepareRetry(&retries, writeErr, canEndEarly); err != nil {
+		// The bytes can move to a new block only if the failed write can be rolled back in the open block.
+		canRollBack := w.cur.canRollBack(commit, failedReplicas)
+		if err := w.prepareRetry(&retries, writeErr, canRollBack); err != nil {
 			return 0, err
 		}
 	}
 	return 0, ozerr.Wrap(ozerr.Unavailable, retries.lastErr, "found no datanodes to write to in %v",
 		time.Since(retries.begun).Round(time.Millisecond))
+}
+
+// completeWrite decides what becomes of the open block after a write that enough of its replicas have stored.
+// wasCommit says whether that write has committed the block.
+func (w *writer) completeWrite(wasCommit bool, failedReplicas int) error {
+	if wasCommit {
+		return w.finishBlock()
+	}
+	if failedReplicas == 0 {
+		return nil // the block stays open for the next write
+	}
+	if w.ctx.Err() != nil {
+		return ozerr.Ended(w.ctx, "writing")
+	}
+	// The block has lost a replica. Further bytes are safer in a new block that has all its replicas.
+	return w.endBlockEarly()
 }
 
 // replaceBlockIfExpiring commits the open block and opens a new block, if the token that permits writing to the open
@@ -100,82 +113,96 @@ func (w *writer) replaceBlockIfExpiring() error {
 	return w.ensureBlock()
 }
 
-// canEndEarly reports whether the block can still be ended at the length that it had before a failed write. wasCommit
-// says whether that write included the commit, and failedReplicas is the number of datanodes that did not accept it.
-func (b *openBlock) canEndEarly(wasCommit bool, failedReplicas int) bool {
+// canRollBack reports whether enough replicas can drop the bytes of a failed write, so that the block can end at its
+// previous length. wasCommit says whether that write included the commit. notAccepted is the number of replicas that
+// did not accept the write.
+func (b *openBlock) canRollBack(wasCommit bool, notAccepted int) bool {
 	if b.off == 0 {
 		return true // an empty block is simply abandoned
 	}
 	if !wasCommit {
-		return true // uncommitted bytes can be cut off
+		return true // every replica can cut off uncommitted bytes
 	}
-	// The datanodes that accepted the write have committed the longer block, which is final. Only the failed datanodes
-	// could still commit the shorter block, so they alone must reach the minimum number of replicas.
-	return failedReplicas >= b.min
+	// A commit is final, so only the replicas that did not accept it can still go back. They must form a quorum.
+	return notAccepted >= b.min
 }
 
-// prepareRetry records a failed write in retries, and gets the writer ready for the next attempt. Normally it ends the
-// open block before the failed bytes, so that they go to a new block. canEndEarly says whether the datanodes can still
-// end the block there.
-func (w *writer) prepareRetry(retries *failedWrites, writeErr error, canEndEarly bool) error {
+// prepareRetry counts a failed write in retries, and gets the writer ready for the next attempt. Normally it ends the
+// open block before the failed bytes, so that they go to a new block. canRollBack says whether enough datanodes can
+// still drop the failed bytes.
+func (w *writer) prepareRetry(retries *failedWrites, writeErr error, canRollBack bool) error {
 	retries.lastErr = writeErr
 	if errors.Is(writeErr, ozerr.Timeout) {
-		retries.silent++
+		retries.timeouts++ // each timeout means a long wait, so timeouts have a limit of their own
 	}
 
 	isDiskFull := errors.Is(writeErr, ozerr.DiskFull)
-	switch {
-	case isDiskFull && !canEndEarly:
-		// The only way to save the block is to repeat the same write until the full datanodes accept it too.
-		retries.waitForSpace(w.ctx)
+	if isDiskFull && !canRollBack {
+		// Stay in this block. The only way to save it is to repeat the write until the full datanodes accept it too.
+		retries.backOffAfterDiskFull(w.ctx)
 		return nil
-	case isDiskFull && retries.attempts > 0:
-		// Moving to another block at once has been tried already, and has not helped.
-		retries.waitForSpace(w.ctx)
+	}
+
+	hasTriedAnotherBlock := retries.attempts > 0
+	switch {
+	case isDiskFull && hasTriedAnotherBlock:
+		retries.backOffAfterDiskFull(w.ctx) // moving on at once has not helped, so let om free some space first
 	case isAnyOf(writeErr, errLeaseClosed, errNodeStopping, errNodeSlow):
 		retries.redirects++ // no datanode has failed, so this does not use up an attempt
 	default:
 		retries.attempts++
 	}
+
+	// If the write cannot be rolled back, the block is lost. endBlockEarly then returns the error that ends the upload.
 	return w.endBlockEarly()
 }
 
 // waitForSpace pauses after a write has hit a full disk. The pause gives om time to learn of the full disk from a
-// heartbeat, and then either to free space or to refuse further blocks.
-//
-// Other writers may grab the space that om frees, so many tries can be necessary. The failed write therefore uses up an
-// attempt only after a grace period, or if ctx has ended.
-func (f *failedWrites) waitForSpace(ctx context.Context) {
-	const (
-		heartbeatInterval = fullFor
-		pause             = heartbeatInterval / 3
-		gracePeriod       = 4 * heartbeatInterval
-	)
-	canceled := !ticks.Sleep(ctx, pause)
+// heartbeat, and then either to free space or to refuse further blocks. It returns false if ctx ends first.
+func waitForSpace(ctx context.Context) bool {
+	const retriesPerHeartbeat = 3
+	return ticks.Sleep(ctx, heartbeatInterval/retriesPerHeartbeat)
+}
+
+// backOffAfterDiskFull delays the retry of a write that has hit a full disk, and decides whether that write counts
+// against the limit of attempts.
+func (f *failedWrites) backOffAfterDiskFull(ctx context.Context) {
+	canceled := !waitForSpace(ctx)
+
+	// Other writers may grab the space that om frees, so many retries can be necessary. They are not counted during a
+	// grace period. A canceled upload gets no such grace, because it would retry without pausing.
+	const gracePeriod = 4 * heartbeatInterval
 	if canceled || time.Since(f.begun) >= gracePeriod {
 		f.attempts++
 	}
 }
 
-// endBlockEarly commits the block with its current length, so that the next byte goes to another block.
-// The client no longer holds the bytes of this one. So if too few replicas can commit it, the whole
-// write fails.
+// endBlockEarly commits the open block at its current length, so that the upload continues in a new block. An error is
+// fatal for the upload, because the block's bytes are no longer in memory, and so cannot be written elsewhere.
 func (w *writer) endBlockEarly() error {
-	b := w.cur
-	if b.off == 0 {
+	block := w.cur
+	if isEmpty := block.off == 0; isEmpty {
 		w.abandon()
 		return nil
 	}
-	if _, err := w.write(b, 0, true); err != nil { // a commit without further bytes
+
+	if err := w.commitAcknowledged(block); err != nil {
 		if w.ctx.Err() != nil {
 			return ozerr.Ended(w.ctx, "writing")
 		}
-		if errors.Is(err, ozerr.DiskFull) { // the other disks may have space, so the client should try again
-			err = ozerr.New(ozerr.Unavailable, "%v", err) // Wrap alone would keep the code DiskFull
-		}
-		return ozerr.Wrap(ozerr.Unavailable, err, "commit block %d/%d", b.id.GetContainer(), b.id.GetLocal())
+		cause := makeDiskFullRetryable(err)
+		return ozerr.Wrap(ozerr.Unavailable, cause, "commit block %d/%d", block.id.GetContainer(), block.id.GetLocal())
 	}
 	return w.finishBlock()
+}
+
+// makeDiskFullRetryable turns ozerr.DiskFull into ozerr.Unavailable, which invites the user to repeat the upload. The
+// disks of one block may be full while other disks still have space. Any other error is returned unchanged.
+func makeDiskFullRetryable(err error) error {
+	if errors.Is(err, ozerr.DiskFull) {
+		return ozerr.New(ozerr.Unavailable, "%v", err) // not Wrap, which would keep the code DiskFull
+	}
+	return err
 }
 
 // ensureRepair asks om to close the container of a committed block if the block lacks a replica. om repairs only closed
@@ -238,13 +265,15 @@ func checkAcks(block *openBlock, acked int, failures []replicaError) error {
 		}
 	}
 
-	if acked+full < quorum {
+	working := acked + full // the datanodes that have stored the write, or would have if they had space
+	if working < quorum {
 		return tooFewAcks(ozerr.Unavailable, block, acked, quorum, failures)
 	}
 	if full > 0 {
 		// A quorum normally suffices, because om rebuilds the missing replicas later. When disks are full, om may have
-		// no space to do so. The full datanodes must therefore acknowledge too.
-		return tooFewAcks(ozerr.DiskFull, block, acked, acked+full, failures)
+		// no space to do so. Every working datanode is therefore required to acknowledge.
+		required := working
+		return tooFewAcks(ozerr.DiskFull, block, acked, required, failures)
 	}
 	return nil
 }

@@ -26,8 +26,8 @@ type keepAlive struct {
 
 // startKeepAlive starts the goroutine that keeps the writer's block open on the datanodes while no bytes are written.
 func (w *writer) startKeepAlive() (stop func()) {
-	w.alive.mustEnd = make(chan *commonpb.BlockID)
-	return ticks.Go(w.ctx, func(ctx context.Context) { w.alive.run(ctx, w.c) })
+	w.keepAlive.mustEnd = make(chan *commonpb.BlockID)
+	return ticks.Go(w.ctx, func(ctx context.Context) { w.keepAlive.run(ctx, w.c) })
 }
 
 // track tells the keep-alive goroutine that block is being written to. The goroutine gets a copy, because the writer
@@ -121,7 +121,7 @@ func (w *writer) receiveChunk(source *bodySource, size int) (*chunk, error) {
 			}
 			overdue = w.whenSlow(size)
 
-		case blockID := <-w.alive.mustEnd:
+		case blockID := <-w.keepAlive.mustEnd:
 			// The block must be committed now: a datanode is stopping, the container is closing, or the block's token
 			// is about to expire.
 			if err := w.endBlockIfOpen(blockID); err != nil {

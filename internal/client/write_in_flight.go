@@ -40,30 +40,41 @@ func (f *inFlight) charge(scope UsageScope, n int64) int64 {
 
 // reservation is the share of one upload in Client.inFlight.
 type reservation struct {
-	c              *Client
-	bucket         BucketRef
-	total, charged int64
-	quotas         map[UsageScope]uint64 // nil until they are needed
+	c                    *Client
+	bucket               BucketRef
+	uncommitted, charged int64
+	quotas               map[UsageScope]uint64 // nil until they are needed
 }
 
-// grow adds n bytes. It returns ozerr.QuotaExceeded if too many are in flight then.
+// grow records that the upload has stored n more bytes. om checks quotas only at the commit, so uploads that never end
+// could fill the disks. grow therefore returns ozerr.QuotaExceeded if the unfinished uploads are far beyond a quota.
 func (r *reservation) grow(ctx context.Context, n int64) (err error) {
-	r.total += n
-	ofAllUploads := r.c.inFlight.total.Add(n)
-	// While all uploads together hold few uncommitted bytes, om is not asked for the quotas.
-	if ofAllUploads <= uncheckedBytes {
-		return nil
+	r.uncommitted += n
+	uncommittedOfAllUploads := r.c.inFlight.total.Add(n)
+	if uncommittedOfAllUploads <= uncheckedBytes {
+		return nil // too few bytes to be worth asking om for the quotas
 	}
+
 	if r.quotas == nil {
 		if r.quotas, err = r.c.byteQuotas(ctx, r.bucket); err != nil {
 			return err
 		}
 	}
+	return r.chargeQuotas(n)
+}
+
+// chargeQuotas counts n uncommitted bytes against the quota of each scope that the upload belongs to: its bucket, its
+// volume, and the bucket's owner. All scopes are charged even if one is over its limit, because release refunds
+// r.charged to all of them.
+func (r *reservation) chargeQuotas(n int64) (err error) {
 	r.charged += n
-	for scope, quota := range r.quotas { // no early return, because release subtracts r.charged from every scope
-		inScope := r.c.inFlight.charge(scope, n)
-		// The limit is a multiple of the quota, to allow for encryption and for a retry beside a broken upload.
-		if uint64(inScope)/inFlightPerQuota > quota {
+	for scope, quota := range r.quotas {
+		bytesInScope := r.c.inFlight.charge(scope, n) // including those of other uploads
+
+		// Only a fraction of the bytes counts, to allow for the overhead of encryption, and for a retry that runs
+		// beside a broken upload.
+		countedBytes := uint64(bytesInScope) / inFlightPerQuota
+		if countedBytes > quota {
 			err = ozerr.New(ozerr.QuotaExceeded, "the uploads in progress exceed a quota of %d bytes", quota)
 		}
 	}
@@ -71,7 +82,7 @@ func (r *reservation) grow(ctx context.Context, n int64) (err error) {
 }
 
 func (r *reservation) release() {
-	r.c.inFlight.total.Add(-r.total)
+	r.c.inFlight.total.Add(-r.uncommitted)
 	for scope := range r.quotas {
 		r.c.inFlight.charge(scope, -r.charged)
 	}

@@ -39,8 +39,8 @@ func (l *lease) tokenExpiresSoon() bool { return !l.commitBy.IsZero() && time.No
 // blockKind says how a block is to be stored. Blocks of different kinds are in different containers.
 type blockKind struct {
 	ReplicationConfig
-	fixed bool // the scheme was chosen for the object, and does not follow its bucket
-	small bool // the object has at most ompb.SmallBlock bytes, or see write_slow_sender.go
+	fixedScheme bool // the scheme was chosen for the object, and does not follow its bucket
+	small       bool // the object has at most ompb.SmallBlock bytes, or see write_slow_sender.go
 }
 
 // leasePool keeps a supply of leases for each kind of block, so that most writes need not ask om.
@@ -156,11 +156,11 @@ func (p *leasePool) forget() {
 	}
 }
 
-// avoidFailedNodes stops the pool from handing out the leases that it holds on failed datanodes. It is called whenever
+// avoidFailedNodes withdraws the permission to use failed datanodes from all leases in the pool. It is called whenever
 // a write to a datanode fails.
 //
-// The pool accepts such leases as a last resort, when om grants no others in time. But om may only have been busy with
-// an election. Once these leases are unusable, later writes fetch new leases, which may be better.
+// A lease gets that permission when om offers nothing better in time, for example during an election. om may have
+// better leases by now. Without the permission, the pool drops the leases on failed datanodes, and asks om again.
 func (p *leasePool) avoidFailedNodes() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -220,7 +220,7 @@ func (p *leasePool) newAllocateRequest(kind blockKind, count int) *ompb.Allocate
 		Count:       uint32(count),
 		Replication: kind.Replication,
 		Scheme:      kind.Scheme,
-		FixedScheme: kind.fixed,
+		FixedScheme: kind.fixedScheme,
 		Small:       kind.small,
 
 		ExcludeNodes:      failedNodes,

@@ -3,7 +3,8 @@
 // An upload reserves a whole stripe, which a slow sender takes long to fill. If others wait meanwhile, the upload gives
 // up its reservation, and continues one checksum unit at a time, in turns with the other slow uploads. A unit cannot
 // be encoded on its own, so the rest of the body is stored in copies, as small objects are. om encodes those copies
-// after their container has closed.
+// after their container has closed. A block with more than three copies still uses the striped format, with a single
+// data shard.
 
 package client
 
@@ -19,59 +20,62 @@ const slowSender = 1 << 20
 
 // uploadMemory is what an upload holds of Client.uploads.
 type uploadMemory struct {
-	reserved *fairqueue.Grant // see admitUpload
-	since    time.Time        // when the upload last got reserved
-	turn     *fairqueue.Grant // of a slow upload, for the bytes that it is collecting
-	slow     bool
+	reserved    *fairqueue.Grant // see admitUpload
+	since       time.Time        // when the upload last got reserved
+	forOneWrite *fairqueue.Grant // of a slow upload, for the bytes that it is collecting
+	slow        bool
 }
 
 func (m *uploadMemory) release() {
 	m.reserved.Release()
-	m.turn.Release()
+	m.forOneWrite.Release()
 }
 
-// nextChunkSize returns how many bytes to read from the body next: a whole chunk, or only one checksum unit to save
-// memory. For a slow upload, it first waits until there is memory for those bytes.
+// nextChunkSize returns how many bytes to read from the body next. That is normally a whole chunk. But a slow sender
+// would tie up so large a buffer for too long, so its body is read in smaller units. For such a sender, nextChunkSize
+// also waits until there is memory for the next unit.
 func (w *writer) nextChunkSize(source *bodySource) (int, error) {
-	size := source.chunkSize()
-	unit := min(size, checksumUnit)
+	chunkSize := source.chunkSize()
+	unitSize := min(chunkSize, checksumUnit)
 	if w.memory.slow {
-		if err := w.awaitMemoryForUnit(source, unit, size); err != nil {
+		if err := w.awaitMemoryForUnit(source, unitSize, chunkSize); err != nil {
 			return 0, err
 		}
-		return unit, nil
+		return unitSize, nil
 	}
+
+	// At the start of the body, the sender's speed is unknown. If memory is short, begin cautiously with one unit.
 	load := w.c.uploads.Stats()
-	// While memory is short, the first chunk is read in units, because the speed of the sender is unknown.
-	beginsInUnits := source.delivered == 0 && load.Used > load.Capacity/2
-	continuesInUnits := source.delivered%int64(size) != 0 // until the units add up to a whole chunk
-	if beginsInUnits || continuesInUnits {
-		return unit, nil
+	isMemoryShort := load.Used > load.Capacity/2
+	if source.delivered == 0 && isMemoryShort {
+		return unitSize, nil
 	}
-	return size, nil
+
+	// After such a start, go on in units up to the next chunk boundary, so that the later chunks are aligned.
+	if atChunkBoundary := source.delivered%int64(chunkSize) == 0; !atChunkBoundary {
+		return unitSize, nil
+	}
+	return chunkSize, nil
 }
 
-// awaitMemoryForUnit blocks until a slow upload has the memory to read the next unitSize bytes of its body.
-//
-// A normal upload reserves its buffer memory once, at the start. A slow upload would tie up that memory for too long.
-// Instead, it acquires just enough for one write (w.memory.turn), and queues again after each write.
+// awaitMemoryForUnit blocks until a slow upload has the memory to read the next unitSize bytes of its body. A slow
+// upload must not tie up memory for long, so it acquires just enough for one write, and queues again after each write.
 func (w *writer) awaitMemoryForUnit(source *bodySource, unitSize, chunkSize int) (err error) {
 	if w.waitingBytes != 0 { // still collecting bytes for a write, whose memory is already held
 		return nil
 	}
 
-	// Everything read so far is stored. Keep only the memory that the body's reader needs for itself.
-	w.memory.turn.Release()
+	// The previous write is done, so give its memory back.
+	w.memory.forOneWrite.Release()
+	// Of the memory that the upload reserved before it proved slow, keep only the buffers of the body's own reader.
 	w.memory.reserved.ShrinkTo(source.overhead())
 
 	writeSize := unitSize
 	if w.cur != nil && w.cur.striped() {
-		// Slow uploads are replicated, but a block with more than three copies still uses the striped format. That
-		// format can only be written a whole chunk at a time.
-		writeSize = chunkSize
+		writeSize = chunkSize // a striped block takes only whole stripes, which for a slow upload are one chunk long
 	}
 	class := fairqueue.Class{User: w.class.User, Small: true, Slow: true}
-	if w.memory.turn, err = w.c.uploads.Acquire(w.ctx, class, chunkMemory(writeSize)); err != nil {
+	if w.memory.forOneWrite, err = w.c.uploads.Acquire(w.ctx, class, chunkMemory(writeSize)); err != nil {
 		return ozerr.Ended(w.ctx, "waiting for memory")
 	}
 	return nil

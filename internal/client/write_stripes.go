@@ -7,6 +7,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/internal/client/stripe"
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
+	"github.com/mini-ozone/mini-ozone/internal/fairqueue"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
@@ -69,24 +70,27 @@ func (w *writer) appendUnitSums(sums []uint32, n int) []uint32 {
 	return sums
 }
 
-// cellRequests returns a write request for each cell of a stripe that holds n bytes of the block. Request i appends
-// cell i to piece i, which is the part of the block that one datanode stores. cellRequests also advances the running
-// checksums of the pieces, block.pieceCRCs.
-func (w *writer) cellRequests(block *openBlock, cells [][]byte, n int, commit bool) []*dnpb.WriteRequest {
-	// block is a shallow copy, and its original must keep the old checksums in case the write fails. So the shared
-	// slice is replaced rather than modified.
-	pieceCRCs := make([]uint32, len(cells))
-	copy(pieceCRCs, block.pieceCRCs)
+// cellRequests returns one request for each shard, for a write of dataLength bytes to an erasure-coded block. The bytes
+// are already encoded: cells[i] is what shard i must append. cellRequests also advances block.pieceCRCs, which has the
+// running checksum of each shard.
+func (w *writer) cellRequests(block *openBlock, cells [][]byte, dataLength int, commit bool) []*dnpb.WriteRequest {
+	// The caller still needs the old checksums if the write fails, so work on a copy.
+	shardCRCs := make([]uint32, len(cells))
+	copy(shardCRCs, block.pieceCRCs)
 
-	offsetInPiece := stripe.CellsLength(block.scheme, block.off)
+	// The only write without data is the commit that ends a block early. Some shards may then hold extra bytes from a
+	// failed write, which they must cut off.
+	endsBlockEarly := dataLength == 0
+
+	offsetInShard := stripe.CellsLength(block.scheme, block.off)
 	requests := make([]*dnpb.WriteRequest, len(cells))
 	for i, cell := range cells {
 		data := extent{length: len(cell), crc: block.cellCRC(i, cell, commit)}
-		requests[i] = w.request(block, offsetInPiece, &pieceCRCs[i], data, commit) // advances pieceCRCs[i]
+		requests[i] = w.request(block, offsetInShard, &shardCRCs[i], data, commit) // advances shardCRCs[i]
 		requests[i].Shard = uint32(block.scheme.Shard(i))
-		requests[i].Truncate = n == 0 // a commit without data drops the bytes after the acknowledged length
+		requests[i].Truncate = endsBlockEarly
 	}
-	block.pieceCRCs = pieceCRCs
+	block.pieceCRCs = shardCRCs
 	return requests
 }
 
@@ -108,37 +112,63 @@ func (b *openBlock) cellCRC(i int, cell []byte, isLastStripe bool) uint32 {
 // parity cells. trailer is appended to every cell, and is nil unless this write commits the block. out owns the memory
 // of the cells until they have been sent.
 func (w *writer) encodeStripe(scheme Scheme, n int, trailer []byte) (out outgoing, cells [][]byte, err error) {
-	// If possible, the buffers themselves serve as the data cells, which saves copying them.
-	inPlace := trailer == nil && w.buffersAreDataCells(scheme, n)
-	if inPlace {
-		cells, out.chunks = w.shareBuffers(scheme.Data)
+	if trailer == nil && w.buffersAreDataCells(scheme, n) { // the buffers can be sent as they are
+		return w.encodeInPlace(scheme)
 	}
 
-	// Allocate the cells that are still missing. A write without data only commits the block. It must not wait for
-	// memory, because a datanode that is shutting down allows only a few seconds for that commit.
-	missingCells := scheme.Shards() - len(cells)
+	// A write without data only commits the block. It must not wait for memory, because a datanode that is shutting
+	// down allows only a few seconds for that commit.
 	cellSize := int(stripe.CellsLength(scheme, uint64(n))) + len(trailer)
 	if n > 0 {
-		out.memory, err = w.c.inTransit.Acquire(w.ctx, w.class, int64(missingCells)*chunkMemory(cellSize))
-		if err != nil { // out.chunks are left to the garbage collector; releasing them would only allow their reuse
-			return outgoing{}, nil, ozerr.Ended(w.ctx, "waiting for memory")
+		if out.memory, err = w.awaitMemoryForCells(scheme.Shards(), cellSize); err != nil {
+			return outgoing{}, nil, err
 		}
 	}
-	for range missingCells {
-		fresh := w.c.chunks.get(cellSize)
-		cells = append(cells, fresh.mem)
-		out.chunks = append(out.chunks, fresh)
-	}
+	cells = w.appendNewCells(cells, &out, scheme.Shards(), cellSize)
 
-	if inPlace {
-		err = stripe.Encode(scheme, cells) // fills only the parity cells
-	} else {
-		err = stripe.Cut(scheme, w.waiting, n, trailer, cells) // fills all cells
-	}
-	if err != nil {
+	if err := stripe.Cut(scheme, w.waiting, n, trailer, cells); err != nil {
 		out.memory.Release()
+		return outgoing{}, nil, ozerr.Wrap(ozerr.Internal, err, "computing the parity of %v", scheme)
 	}
-	return out, cells, ozerr.Wrap(ozerr.Internal, err, "computing the parity of %v", scheme)
+	return out, cells, nil
+}
+
+// encodeInPlace erasure-codes a full stripe without copying it. The writer's buffers serve as the data cells, so only
+// the parity cells are allocated. out owns the memory of all cells until they have been sent.
+func (w *writer) encodeInPlace(scheme Scheme) (out outgoing, cells [][]byte, err error) {
+	cells, out.chunks = w.shareBuffers(scheme.Data)
+
+	if out.memory, err = w.awaitMemoryForCells(scheme.Parity, stripe.Cell); err != nil {
+		return outgoing{}, nil, err // the garbage collector takes care of out.chunks
+	}
+	cells = w.appendNewCells(cells, &out, scheme.Parity, stripe.Cell)
+
+	if err := stripe.Encode(scheme, cells); err != nil {
+		out.memory.Release()
+		return outgoing{}, nil, ozerr.Wrap(ozerr.Internal, err, "computing the parity of %v", scheme)
+	}
+	return out, cells, nil
+}
+
+// awaitMemoryForCells waits until the client's memory budget allows count more buffers of cellSize bytes. The caller
+// must release the grant.
+func (w *writer) awaitMemoryForCells(count, cellSize int) (*fairqueue.Grant, error) {
+	grant, err := w.c.inTransit.Acquire(w.ctx, w.class, int64(count)*chunkMemory(cellSize))
+	if err != nil { // Acquire fails only if the context ends
+		return nil, ozerr.Ended(w.ctx, "waiting for memory")
+	}
+	return grant, nil
+}
+
+// appendNewCells takes count buffers of cellSize bytes from the pool, and appends them to cells. It also records them
+// in owner, so that they return to the pool after that write has been sent.
+func (w *writer) appendNewCells(cells [][]byte, owner *outgoing, count, cellSize int) [][]byte {
+	for range count {
+		buffer := w.c.chunks.get(cellSize)
+		cells = append(cells, buffer.mem)
+		owner.chunks = append(owner.chunks, buffer)
+	}
+	return cells
 }
 
 // buffersAreDataCells reports whether the first n buffered bytes make a full stripe, and are already split into

@@ -44,7 +44,7 @@ func (w *writer) awaitNextTurn(source *bodySource) error {
 			}
 			w.memory.since = time.Now()
 			return nil
-		case blockID := <-w.alive.mustEnd:
+		case blockID := <-w.keepAlive.mustEnd:
 			// The block must be committed now: a datanode is stopping, the container is closing, or the block's token
 			// is about to expire.
 			if err := w.endBlockIfOpen(blockID); err != nil {

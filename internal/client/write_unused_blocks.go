@@ -25,7 +25,7 @@ type unused struct {
 func (u *unused) add(blocks []*commonpb.Block) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	// Blocks beyond the limit are not reported. om finds them when their container is fenced.
+	// Blocks beyond the limit are not reported. om finds them itself once their container accepts no more commits.
 	if len(blocks) == 0 || len(u.blocks)+len(blocks) > maxUnused {
 		return false
 	}
@@ -94,18 +94,25 @@ func (c *Client) commitFailed(blocks []*commonpb.Block, err error) error {
 	}
 }
 
-// release reports blocks that no object will own to om, in the background, so that their space
-// is freed. Blocks that are not reported are found when their container is fenced.
+// release tells om that no object will own these blocks, so that their space is freed. It only queues the blocks. A
+// single goroutine, which is started on demand, sends them.
 func (c *Client) release(blocks []*commonpb.Block) {
-	if mustStart := c.unused.add(blocks); !mustStart { // a running goroutine reports them, or none were queued
-		return
+	if needsSender := c.unused.add(blocks); needsSender {
+		c.wg.Go(c.sendUnusedBlocks)
 	}
-	c.wg.Go(func() {
-		for blocks := c.unused.take(); len(blocks) > 0; blocks = c.unused.take() {
-			ctx, cancel := context.WithTimeout(c.ctx, reportTimeout)
-			op := &ompb.ReleaseBlocks{Blocks: blocks}
-			_, _ = c.submit(ctx, ompb.New(op))
-			cancel()
+}
+
+// sendUnusedBlocks asks om to delete the blocks that are queued in c.unused, until the queue is empty.
+func (c *Client) sendUnusedBlocks() {
+	for {
+		blocks := c.unused.take()
+		if len(blocks) == 0 {
+			return
 		}
-	})
+		ctx, cancel := context.WithTimeout(c.ctx, reportTimeout)
+		// A failure only delays the deletion: om finds unused blocks itself once their container accepts no more
+		// commits.
+		_, _ = c.submit(ctx, ompb.New(&ompb.ReleaseBlocks{Blocks: blocks}))
+		cancel()
+	}
 }

@@ -34,7 +34,7 @@ var writingMethods = []string{"Put", "Delete", "Move", "Change", "Extend", "Deta
 var referenceFunctions = []string{"addReference", "removeReference", "moveReferences"}
 
 // entryPoints are the only methods in changeFiles that other files may call.
-var entryPoints = []string{"change", "checkEdit", "reindex", "resendRemoval"}
+var entryPoints = []string{"change", "prepareEdit", "reindex", "resendRemoval"}
 
 func TestOnlyOneFunctionChangesVersions(t *testing.T) {
 	list := exec.CommandContext(t.Context(), "git", "grep", "-lE", `^package state$|"`+module+`om/table"`,

@@ -5,16 +5,20 @@ import (
 	"strings"
 )
 
-// WithoutEffect returns a warning for each key that is set in vain: because the key depends on a feature that is off,
-// or because unused, which may be nil, returns a reason why this kind of server does not use the key.
-func (c *Config) WithoutEffect(unused func(key string) (why string)) (warnings []string) {
-	for _, k := range c.known() {
-		why := c.missingFeature(k)
-		if why == "" && unused != nil {
-			why = unused(k.Name)
+// WithoutEffect returns a warning for each key that is set but has no effect, because it depends on a feature that is
+// turned off.
+//
+// With the optional callback whyUnused, a server can name further keys that it ignores. The callback returns the
+// reason, or "" if the server uses the key.
+func (c *Config) WithoutEffect(whyUnused func(key string) string) (warnings []string) {
+	for _, key := range c.known() {
+		reason := c.missingFeature(key)
+		if reason == "" && whyUnused != nil {
+			reason = whyUnused(key.Name)
 		}
-		if why != "" && c.IsSet(k.Name) {
-			warnings = append(warnings, fmt.Sprintf("%s: %s has no effect, because %s", c.Source(k.Name), k.Name, why))
+		if reason != "" && c.IsSet(key.Name) {
+			warning := fmt.Sprintf("%s: %s has no effect, because %s", c.Source(key.Name), key.Name, reason)
+			warnings = append(warnings, warning)
 		}
 	}
 	return warnings

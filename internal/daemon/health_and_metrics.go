@@ -65,9 +65,9 @@ func ReadyHandler(ready func() error) http.HandlerFunc {
 			err = ready()
 		}
 
-		// The command "healthcheck --watch" keeps polling a ready server, but must exit at once to report that the
-		// server has just become ready. Each run is a new process, so the server has to tell it the previous result.
-		if r.URL.RawQuery == watchQuery {
+		// The command "healthcheck --watch" wants to know whether the server has only just become ready. The command
+		// remembers nothing between its runs, so tell it the result of its previous check.
+		if isFromWatchCommand := r.URL.RawQuery == watchQuery; isFromWatchCommand {
 			readyLastTime := wasReady.Swap(err == nil)
 			if readyLastTime {
 				w.Header().Set(wasReadyHeader, "true")

@@ -123,15 +123,21 @@ func mustAlwaysBeWritten(fields map[string]any) bool {
 	return false
 }
 
-// variesBetweenRepetitions reports whether a field can differ between log lines that are about the same fault. Other
-// fields, such as a folder or a host, tell one fault from another.
+// variesBetweenRepetitions reports whether a field should be ignored in deciding if two log lines are about the same
+// fault.
 func variesBetweenRepetitions(name string, value any) bool {
 	switch name {
-	case "time", "error", "reason", "code", "block", "what", "close":
+	case "time", "error", "reason", "code":
+		return true // one fault shows up at many times, and with various errors
+	case "block", "what", "close":
+		// These describe the operation that ran into the fault: its block, the kind of repair, and whether a container
+		// was to be closed.
 		return true
-	case "server", "node", "disks": // when a machine fails, the lines about all its disks should count as one fault
+	case "server", "node", "disks":
+		// A machine can run a datanode for each of its disks. If the machine fails, they all fail, which is one fault.
 		return true
 	}
+	// Numbers are details such as container ids, counts and durations. JSON decodes them all as float64.
 	_, isNumber := value.(float64)
 	return isNumber
 }

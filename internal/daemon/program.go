@@ -118,46 +118,63 @@ func (p Program) httpKey(c *conf.Config) (string, error) {
 }
 
 // serve runs the server within its memory budget, until ctx ends or the server fails.
-func (p Program) serve(ctx context.Context, c *conf.Config, log zerolog.Logger) error {
-	for _, w := range append(c.Warnings(), c.WithoutEffect(nil)...) {
-		log.Warn().Msg(w)
-	}
-	v := version.Get()
-	log.Info().Str("version", v.Version).Str("revision", v.Revision).Str("go", v.Go).
-		Int("pid", os.Getpid()).Msg("starting")
-	process := p.memory(c)
+func (p Program) serve(ctx context.Context, config *conf.Config, log zerolog.Logger) error {
+	logStartup(config, log)
+
+	process := p.memory(config)
 	logShortage := func(message string) { log.Error().Msg(message) }
 	stopLimiting := ticks.Go(ctx, func(ctx context.Context) { process.Limit(ctx, logShortage) })
 	defer stopLimiting()
 
-	// A shortage reaches the status of the store through the server, so the reports begin once that is open.
+	// A shortage of memory is also reported to om. That takes the server's connection, so open hands the server over.
 	opened := make(chan Reporter, 1)
-	stopReporting := ticks.Go(ctx, func(ctx context.Context) {
-		select {
-		case to := <-opened:
-			reportShortage(ctx, to, p.title(c), process.Shortage)
-		case <-ctx.Done():
-		}
-	})
+	stopReporting := ticks.Go(ctx, func(ctx context.Context) { p.reportShortageOnceOpen(ctx, config, process, opened) })
 	defer stopReporting()
 
-	return Serve(ctx, p.Name, c, log, func(ctx context.Context, traces trace.TracerProvider) (Service, error) {
-		service, err := p.Open(ctx, c, traces, log)
+	open := func(ctx context.Context, traces trace.TracerProvider) (Service, error) {
+		server, err := p.Open(ctx, config, traces, log)
 		if err != nil {
-			return service, err
+			return server, err
 		}
-		if to, ok := service.(Reporter); ok {
-			opened <- to
+		if reporter, canReport := server.(Reporter); canReport {
+			opened <- reporter
 		}
-		return service, nil
-	})
+		return server, nil
+	}
+	return Serve(ctx, p.Name, config, log, open)
 }
 
-// title names this server. Its HTTP address tells it from others on the same host.
-func (p Program) title(c *conf.Config) string {
-	host, _ := os.Hostname() // "" is good enough
-	if key, err := p.httpKey(c); err == nil && p.MemoryShare == nil {
-		host += " (" + c.String(key) + ")"
+// logStartup writes the first lines of a server's log: any warnings about the configuration, and the version.
+func logStartup(config *conf.Config, log zerolog.Logger) {
+	warnings := config.Warnings()
+	warnings = append(warnings, config.WithoutEffect(nil /* no server-specific rules */)...)
+	for _, warning := range warnings {
+		log.Warn().Msg(warning)
+	}
+
+	build := version.Get()
+	log.Info().Str("version", build.Version).Str("revision", build.Revision).Str("go", build.Go).
+		Int("pid", os.Getpid()).Msg("starting")
+}
+
+// reportShortageOnceOpen waits for the running server to arrive on opened. From then until ctx ends, it uses that
+// server to tell om whether the process is short of memory.
+func (p Program) reportShortageOnceOpen(ctx context.Context, config *conf.Config, process *memory.Process,
+	opened <-chan Reporter) {
+	select {
+	case server := <-opened:
+		reportShortage(ctx, server, p.title(config), process.Shortage)
+	case <-ctx.Done():
+	}
+}
+
+// title returns the name of this server for the store's status, such as "om on host1 (0.0.0.0:9874)". The HTTP address
+// tells independent servers on one host apart. It is left out for a child process of another server.
+func (p Program) title(config *conf.Config) string {
+	host, _ := os.Hostname()               // "" is good enough
+	isChildProcess := p.MemoryShare != nil // only a child shares its memory budget
+	if addressKey, err := p.httpKey(config); err == nil && !isChildProcess {
+		host += " (" + config.String(addressKey) + ")"
 	}
 	return p.Name + " on " + host
 }

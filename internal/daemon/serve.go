@@ -33,35 +33,42 @@ type Drainer interface {
 }
 
 // Serve starts a server with open, runs it until ctx is done or the server fails, and then closes it. name is the name
-// of the process in traces; open gets nil as traces if no collector is configured. Once ctx is done, Serve waits at
-// most mini.stop.timeout for open, and as long again for Close, plus the server's time to drain requests.
-func Serve(ctx context.Context, name string, c *conf.Config, log zerolog.Logger,
+// of the process in traces; open gets nil as traces if no collector is configured.
+//
+// A hanging server must not keep the process from exiting. So once ctx is done, open and Close each have a grace
+// period, after which Serve stops waiting for them.
+func Serve(ctx context.Context, name string, config *conf.Config, log zerolog.Logger,
 	open func(ctx context.Context, traces trace.TracerProvider) (Service, error)) error {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	trusted, err := authorities.FromConf(c)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	trustedCAs, err := authorities.FromConf(config)
 	if err != nil {
 		return err
 	}
-	traces := export.Open(name, trusted, log)
+	traces := export.Open(name, trustedCAs, log)
 	defer traces.Close()
-	limit := c.Duration("mini.stop.timeout")
-	var svc Service
+
+	gracePeriod := config.Duration("mini.stop.timeout")
+	var server Service
 	start := func() (err error) {
-		svc, err = open(ctx, traces.Provider())
+		server, err = open(ctx, traces.Provider())
 		return err
 	}
-	if err := runWithGracePeriod(ctx, limit, start); err != nil {
+	if err := runWithGracePeriod(ctx, gracePeriod, start); err != nil {
 		return err
 	}
 	log.Info().Msg("started")
-	failure := wait(ctx, svc, c.Bool("ozone.security.enabled"), log)
+
+	warnOfOpenMode := !config.Bool("ozone.security.enabled")
+	failure := waitForStop(ctx, server, warnOfOpenMode, log)
+
 	log.Info().Msg("stopping")
-	stop() // the grace period of Close begins when ctx is done, which a failure of the server does not cause
-	if d, ok := svc.(Drainer); ok {
-		limit += d.DrainTimeout()
+	cancel() // if the server has failed, ctx is still live, and the grace period would never begin
+	if drainer, ok := server.(Drainer); ok {
+		gracePeriod += drainer.DrainTimeout() // Close first lets running requests finish
 	}
-	return errors.Join(failure, runWithGracePeriod(ctx, limit, svc.Close))
+	return errors.Join(failure, runWithGracePeriod(ctx, gracePeriod, server.Close))
 }
 
 // runWithGracePeriod runs f, which starts or closes a server, and returns its error. Once ctx is done, f has the time
@@ -83,16 +90,16 @@ func runWithGracePeriod(ctx context.Context, limit time.Duration, f func() error
 	}
 }
 
-// wait returns nil when ctx is done, or the error if the service fails. In open mode it logs a
-// warning at the start and every hour.
-func wait(ctx context.Context, svc Service, secure bool, log zerolog.Logger) error {
+// waitForStop returns nil when ctx is done, or the error if the service fails first. With warnOfOpenMode, it logs at
+// the start and every hour that authentication is off.
+func waitForStop(ctx context.Context, svc Service, warnOfOpenMode bool, log zerolog.Logger) error {
 	var failed <-chan error // stays nil, and so blocks forever, if the service cannot fail
 	if f, ok := svc.(Failer); ok {
 		failed = f.Failed()
 	}
 	hourly := time.Tick(time.Hour)
 	for {
-		if !secure {
+		if warnOfOpenMode {
 			log.Warn().Str("mode", "open").Msg("OPEN MODE: authentication is off; " +
 				"anyone who can connect to the ports can read and delete everything (ozone.security.enabled=false)")
 		}

@@ -16,8 +16,8 @@ const (
 	Reserve
 	// UrgentFull ends the writes that cannot wait or be reverted.
 	UrgentFull
-	// CompactionFull ends all writes of a datanode. The rest of the disk is for om, which may share the disk.
-	CompactionFull
+	// DatanodeFull ends all writes of a datanode. The rest of the disk is for om, which may share the disk.
+	DatanodeFull
 	// MetadataFull is where om's reserve begins.
 	MetadataFull
 	// LockReleaseFull keeps a part of om's reserve for the undo that follows the release of an attacker's locks.
@@ -80,7 +80,7 @@ func (w Work) StopsAt() Level {
 		TightRepair:       UrgentFull,
 		UrgentRepair:      UrgentFull,
 		EndOfUpload:       UrgentFull,
-		Compaction:        CompactionFull,
+		Compaction:        DatanodeFull,
 		Metadata:          MetadataFull,
 		LockRelease:       LockReleaseFull,
 		Deletion:          Critical,
@@ -125,11 +125,8 @@ func (d Disk) Threshold(level Level) uint64 {
 		return datanodeReserve
 	case UrgentFull: // urgent repairs stop, having used a quarter of the reserve
 		return datanodeReserve - datanodeReserve/4
-	case CompactionFull: // the datanode stops writing
-		// Leave what om needs, and at least a quarter of the reserve for the datanode's own checkpoints. But never stop
-		// earlier than the previous level.
-		mustStayFree := max(d.MetadataResumesAt(), datanodeReserve/4)
-		return min(mustStayFree, d.Threshold(UrgentFull))
+	case DatanodeFull: // the datanode stops writing
+		return d.datanodeFullThreshold()
 	case MetadataFull: // om refuses ordinary changes
 		return metadataReserve
 	case LockReleaseFull: // om stops removing an attacker's object locks, to save space for restoring the objects
@@ -138,6 +135,17 @@ func (d Disk) Threshold(level Level) uint64 {
 		return metadataReserve / 2
 	}
 	return 0 // Exhausted
+}
+
+// datanodeFullThreshold returns the amount of free space, in bytes, at which a datanode stops writing data altogether.
+// The rest is kept for the datanode's own checkpoints, and for om, which may share the disk.
+func (d Disk) datanodeFullThreshold() uint64 {
+	forCheckpoints := d.Threshold(Reserve) / 4
+	forOM := d.MetadataResumesAt()
+	mustStayFree := max(forOM, forCheckpoints)
+
+	// Urgent repairs may write until only Threshold(UrgentFull) bytes are free, so no more than that can be kept.
+	return min(mustStayFree, d.Threshold(UrgentFull))
 }
 
 // backfillMargin returns how many bytes earlier than uploads the background work stops. That leaves space for new
@@ -177,10 +185,13 @@ type Datanode struct {
 // Available returns how many more bytes the work may write to the datanode. It is negative beyond the work's level.
 func (n Datanode) Available(w Work) int64 { return n.AvailableBefore(w.StopsAt()) }
 
-// AvailableBefore returns how many more bytes the datanode takes until it reaches a level.
+// AvailableBefore returns how many more bytes the datanode takes until it reaches a level of fullness.
 func (n Datanode) AvailableBefore(level Level) int64 {
-	// om does not know the datanode's setting. This guess lets urgent work use at most one margin of the reserve.
+	// om does not know how large the datanode's reserve is, and has to guess. Urgent work may use a quarter of the
+	// reserve, so this guess limits such work to UploadMargin bytes of it.
 	guess := Settings{DatanodeReserve: 4 * n.UploadMargin, UploadMargin: n.UploadMargin}
-	d := Disk{Settings: guess, Capacity: n.Capacity, Used: n.Used}
-	return int64(n.Remaining+d.Threshold(Reserve)) - int64(d.Threshold(level))
+	disk := Disk{Settings: guess, Capacity: n.Capacity, Used: n.Used}
+
+	free := n.Remaining + disk.Threshold(Reserve) // a datanode reports its free space without the reserve
+	return int64(free) - int64(disk.Threshold(level))
 }

@@ -40,12 +40,12 @@ const Background = "\x00background"
 //   - The last sixteenth of the capacity is for small requests.
 //   - Every request fits eventually, because none counts as more than a third of the capacity.
 type Queue struct {
-	mu       sync.Mutex
-	capacity int64
-	used     int64
-	kept     int64                 // the part of used that paused grants keep, see Grant.Yield
-	classes  map[Class]*classQueue // of the classes that hold something or wait
-	turns    []*classQueue         // those with waiters, in the order of their next turn
+	mu           sync.Mutex
+	capacity     int64
+	used         int64
+	keptByPaused int64                 // the part of used that paused grants keep, see Grant.Yield
+	classes      map[Class]*classQueue // of the classes that hold something or wait
+	turns        []*classQueue         // those with waiters, in the order of their next turn
 
 	waiting   int
 	refused   uint64
@@ -174,9 +174,9 @@ func (q *Queue) patienceLeft(class *classQueue) time.Duration {
 	timeout := Patience
 	hasPausedWork := slices.ContainsFunc(class.waiters, func(w *waiter) bool { return w.paused })
 	if hasPausedWork {
-		// The admitted requests are time-sharing the capacity (see Grant.Yield): each runs for one time slice, and then
-		// pauses for pausedPerRunning slices. They finish that much more slowly, so stretch the timeout to match.
-		timeout *= 1 + pausedPerRunning
+		// The requests ahead are taking turns, and so need longer to finish. Allow for that.
+		const slowdown = 1 + turnsPerPause // each turn of work is followed by a pause
+		timeout *= slowdown
 	}
 	return time.Until(class.lastAdmitted.Add(timeout))
 }

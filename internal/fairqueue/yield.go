@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// pausedPerRunning is how many waiters of its class a yielding grant lets pass, for each grant that the class holds.
-// So a pause lasts about this many turns, however long the queue is. The other waiters move up when work ends.
-const pausedPerRunning = 4
+// turnsPerPause is about how many turns a yielding request sits out, however long the queue is. The waiters that
+// get no turn in that time move up when work ends.
+const turnsPerPause = 4
 
 // Yield pauses long-running work so that waiting requests get a turn. It gives the grant's units back to the queue, and
 // blocks until it has regained them. keep is the number of units that the work needs even while it is paused. Yield
@@ -30,8 +30,8 @@ func (g *Grant) Yield(ctx context.Context, keep int64) error {
 	return nil
 }
 
-// pause frees units of a grant for other requests, and queues a waiter that will get those units back. keep is the
-// number of units that are not freed. pause returns the waiter, or nil if the grant should simply continue.
+// pause hands the capacity of a running request over to waiting requests, except for the amount keep. It queues a
+// waiter that will get the capacity back, and returns that waiter. It returns nil if the request should just continue.
 func (q *Queue) pause(grant *Grant, keep int64) *waiter {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -44,28 +44,30 @@ func (q *Queue) pause(grant *Grant, keep int64) *waiter {
 	paused := &waiter{n: freed, paused: true, granted: make(chan *Grant, 1)}
 	q.insert(class, class.positionAfterYield(grant.n), paused)
 
-	// Until resume, the grant is empty, and the kept units are charged to the queue as a whole instead of the class.
-	grant.n = 0
+	// A class that holds too much is not served. If the kept capacity counted for the class, its paused requests could
+	// block their own return. So account for that capacity separately.
 	class.held -= keep
-	q.kept += keep
+	q.keptByPaused += keep
 
+	grant.n = 0 // until resume refills the grant
 	q.release(class, freed)
 	return paused
 }
 
-// shouldPause reports whether it is useful and safe for a grant to lend its units to waiting requests. keep is the
-// number of units that the grant would hold on to. The caller holds q.mu.
+// shouldPause reports whether it is useful and safe for a running request to lend its capacity to waiting requests.
+// The request holds grant.n of the queue's capacity, and would lend all but keep. The caller holds q.mu.
 func (q *Queue) shouldPause(grant *Grant, keep int64) bool {
-	if q.waiting == 0 || keep >= grant.n { // nobody would gain anything
+	if q.waiting == 0 || keep >= grant.n { // nobody to lend to, or nothing to lend
 		return false
 	}
 	slowClientWaits := slices.ContainsFunc(q.turns, func(class *classQueue) bool { return class.Slow })
-	if slowClientWaits { // that client could hold the units for as long as it likes
+	if slowClientWaits { // that client could hold on to the capacity for as long as it likes
 		return false
 	}
-	// Together, paused grants may keep at most half of the capacity. Every request fits into the other half once the
-	// running work has ended, so paused grants cannot deadlock.
-	return q.kept+keep <= q.capacity/2
+
+	// If paused requests kept too much, none of them could ever resume. Half of the capacity is safe, because the queue
+	// never charges a request more than a third.
+	return q.keptByPaused+keep <= q.capacity/2
 }
 
 // resume refills a paused grant with the units that it kept during the pause and the units that it has just regained.
@@ -75,7 +77,7 @@ func (q *Queue) resume(grant *Grant, kept, regained int64) {
 	grant.n = kept + regained
 
 	// Charge the kept units to the class again. The regained units were charged when they were granted.
-	q.kept -= kept
+	q.keptByPaused -= kept
 	grant.class.held += kept
 }
 
@@ -83,18 +85,17 @@ func (q *Queue) resume(grant *Grant, kept, regained int64) {
 func (q *Queue) releaseKept(kept int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.kept -= kept
+	q.keptByPaused -= kept
 	q.release(nil, kept) // nil, because kept units are not charged to any class
 }
 
 // positionAfterYield returns the index in cq.waiters at which a running request rejoins the queue when it pauses for
-// others. grantSize is the number of units that the request holds.
-//
-// At the back of a long queue, the request would stall for too long. So it lets only a fixed number of waiters go first
-// for each running request, which makes the length of the pause independent of the length of the queue.
+// others. At the back of a long queue, the request would stall for too long. So the position is chosen to make it sit
+// out about turnsPerPause turns. grantSize is how much capacity the request holds.
 func (cq *classQueue) positionAfterYield(grantSize int64) int {
-	running := int(cq.held / grantSize) // an estimate, which assumes that all requests have the same size
-	waitersAhead := min(pausedPerRunning*running, len(cq.waiters))
+	// Estimate how many requests run at the same time, assuming that all have the same size.
+	requestsPerTurn := int(cq.held / grantSize)
+	waitersAhead := min(turnsPerPause*requestsPerTurn, len(cq.waiters))
 
 	// Never overtake a request that has paused earlier.
 	for i, other := range slices.Backward(cq.waiters) {

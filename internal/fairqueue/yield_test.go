@@ -69,8 +69,8 @@ func TestPausedGrantsDoNotBlockEachOther(t *testing.T) {
 		switch {
 		case q.used != 0:
 			t.Errorf("used units: got %d, want 0", q.used)
-		case q.kept != 0:
-			t.Errorf("kept units: got %d, want 0", q.kept)
+		case q.keptByPaused != 0:
+			t.Errorf("kept units: got %d, want 0", q.keptByPaused)
 		case len(q.classes) != 0:
 			t.Errorf("classes: got %d, want 0", len(q.classes))
 		}

@@ -72,8 +72,8 @@ type trial struct {
 	began    time.Time
 	answers  map[gatewayID][]string // an error message for each key of the question; "" if the key works
 
-	worker   gatewayID            // the only gateway that gets a step of a rewrap
-	progress *ompb.RewrapProgress // its answer
+	worker         gatewayID            // the only gateway that gets a step of a rewrap
+	rewrapProgress *ompb.RewrapProgress // its answer
 }
 
 type gatewayID struct{ name, bootID string }
@@ -102,14 +102,15 @@ func (all *Trials) Exchange(gateway *ompb.AnnounceGateway) *ompb.KeyTrial {
 	return nil
 }
 
-// recordAnswer stores the answer that a gateway has sent with its announcement. It ignores a malformed answer.
+// recordAnswer stores the answer that a gateway has sent with its announcement. If the gateway was asked to test keys,
+// the answer has a result for each key. If it was asked to rewrap (re-encrypt) keys, the answer says how far it got.
 func (t *trial) recordAnswer(gateway *ompb.AnnounceGateway) {
-	errorPerKey := gateway.Answer.GetErrors() // "" for a key that works
-	if len(errorPerKey) != len(t.question.Keys) {
+	errorPerKey := gateway.Answer.GetErrors()                                 // "" for a key that works
+	if isMalformed := len(errorPerKey) != len(t.question.Keys); isMalformed { // for a rewrap, both lists are empty
 		return
 	}
 	t.answers[idOf(gateway)] = errorPerKey
-	t.progress = gateway.Answer.GetRewrap()
+	t.rewrapProgress = gateway.Answer.GetRewrap() // nil for a test
 }
 
 // needsAnswerFrom reports whether the question is meant for a gateway, and the gateway has not answered yet.

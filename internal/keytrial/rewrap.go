@@ -18,15 +18,15 @@ func (t *trial) pollRewrap(running []*ompb.AnnounceGateway) *ompb.KeyTrialResult
 	if reason := whyRewrapIsUnsafe(running); reason != "" {
 		return failure(reason)
 	}
-	if t.progress != nil {
-		return &ompb.KeyTrialResult{Rewrap: t.progress}
+	if t.rewrapProgress != nil {
+		return &ompb.KeyTrialResult{Rewrap: t.rewrapProgress}
 	}
 	if time.Since(t.began) > answerTimeout {
 		return failure("no gateway has answered, and only gateways have the encryption keys")
 	}
 
 	// Choose the gateway anew at each poll, so that another takes over if it has stopped. Exchange sends it the step,
-	// and stores its report in t.progress.
+	// and stores its report in t.rewrapProgress.
 	if len(running) > 0 {
 		t.worker = idOf(running[0])
 	}

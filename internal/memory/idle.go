@@ -51,20 +51,24 @@ func releaseWhenIdle(ctx context.Context) {
 	}
 }
 
-// shouldRelease records the sample from the end of an interval. It reports whether the process was idle in that
-// interval, and holds enough unneeded memory for a release.
+// shouldRelease records a new sample of the process's usage, and reports whether to return memory to the operating
+// system now. It does so if the process has been idle since the last sample, and holds much more than it needs.
 func (w *idleWatch) shouldRelease(now usage) bool {
-	computed := now.processorTime-w.last.processorTime > idleProcessorTime
-	allocated := now.allocated-w.last.allocated > idleAllocations
+	processorTime := now.processorTime - w.last.processorTime
+	allocatedBytes := now.allocated - w.last.allocated
+	wasBusy := processorTime > idleProcessorTime || allocatedBytes > idleAllocations
+
 	w.last = now
 	// The heap also holds garbage, so its lowest occupancy since the last release is the estimate of what is needed.
 	w.needed = min(w.needed, now.occupied)
-	if computed || allocated {
+	if wasBusy {
 		return false
 	}
-	surplus := now.occupied + now.free - w.needed
-	// A release costs more with a larger heap, and so must gain more there.
-	return surplus > max(leastSurplus, w.needed/8)
+
+	heapSize := now.occupied + now.free // free is the empty pages that Go has not returned yet
+	surplus := heapSize - w.needed
+	worthwhileSurplus := max(leastSurplus, w.needed/8) // a release costs more with a larger heap, and so must gain more
+	return surplus > worthwhileSurplus
 }
 
 // release collects garbage twice, because the content of a sync.Pool survives one collection.

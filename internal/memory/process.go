@@ -37,7 +37,7 @@ type Process struct {
 }
 
 // Limit keeps Go's memory limit at p.Share until ctx ends. If the process needs more, the limit rises with the demand,
-// because Go would otherwise collect garbage without a pause. GOMEMLIMIT in the environment takes precedence.
+// because Go would otherwise collect garbage all the time. GOMEMLIMIT in the environment takes precedence.
 //
 // If the budget proves too small, Limit calls report with a warning, and again whenever the shortage grows. It also
 // returns free memory to the system when the process becomes idle.
@@ -124,7 +124,8 @@ func (p *Process) setNeededBudget(needed Budget) {
 	p.needed.Store(int64(roundedUp))
 }
 
-// currentDemand returns the lowest limit in bytes at which Go can still allocate between two collections.
+// currentDemand returns the lowest memory limit, in bytes, under which the process can work now. That is the live heap
+// and the overhead of the Go runtime, plus some headroom.
 func currentDemand() int64 {
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"},
@@ -140,8 +141,12 @@ func currentDemand() int64 {
 	for _, s := range samples {
 		used += int64(s.Value.Uint64())
 	}
-	// With a limit at exactly the used bytes, Go would collect garbage without a pause.
-	return used + max(used/6, 10<<20)
+
+	// Go collects garbage whenever the headroom is used up, so without any it would collect all the time. A larger heap
+	// takes longer to collect, and therefore gets more headroom.
+	const minHeadroom = 10 << 20
+	headroom := max(used/6, minHeadroom)
+	return used + headroom
 }
 
 // nextCollection returns a channel that is closed after the next garbage collection. Unlike a timer, it does not wake

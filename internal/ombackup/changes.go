@@ -2,7 +2,6 @@ package ombackup
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -46,28 +45,43 @@ type Chain struct {
 	Last File // the base if there are no changes
 }
 
-// Newest returns the chain of the newest base in dir. It returns ErrNeedsBase if there is none that can be continued.
-// The error also wraps ErrDamaged if damage is the reason.
-func Newest(dir string) (c Chain, err error) {
-	all, err := List(dir)
-	if err != nil || len(all) == 0 {
-		return c, cmp.Or(err, ErrNeedsBase)
+// Newest returns the newest chain of backups in dir, so that the caller can continue it. A chain consists of a full
+// backup, called its base, and the incremental backups that build on the base.
+//
+// The error is ErrNeedsBase if the caller must make a full backup instead. It also wraps ErrDamaged if damage is the
+// reason.
+func Newest(dir string) (Chain, error) {
+	bases, err := List(dir) // oldest first
+	if err != nil {
+		return Chain{}, err
 	}
-	for _, f := range all {
-		if f.Format == 0 { // without its header, it is unknown whether this base is the newest
-			return c, damaged(f.Path, fmt.Errorf("its header is unreadable, so %w", ErrNeedsBase))
+	if len(bases) == 0 {
+		return Chain{}, ErrNeedsBase
+	}
+	for _, base := range bases {
+		if base.hasDamagedHeader() { // its age is unknown, so this base might be the newest
+			return Chain{}, damaged(base.Path, fmt.Errorf("its header is unreadable, so %w", ErrNeedsBase))
 		}
 	}
-	c.Base = all[len(all)-1]
-	files, err := chainOf(c.Base.Path)
-	c.Last.Path = files[len(files)-1] // files has at least the base, even after an error
-	if err == nil {
-		c.Last.Header, err = readHeaderOf(c.Last.Path)
-	}
+
+	chain := Chain{Base: bases[len(bases)-1]}
+	chain.Last, err = lastOfChain(chain.Base.Path)
 	if errors.Is(err, ErrDamaged) {
-		return c, fmt.Errorf("%w, so %w", err, ErrNeedsBase)
+		return chain, fmt.Errorf("%w, so %w", err, ErrNeedsBase)
 	}
-	return c, err
+	return chain, err
+}
+
+// lastOfChain returns the last incremental backup that builds on the full backup at basePath, or the full backup itself
+// if there is none. After an error, only the path of the result is meaningful.
+func lastOfChain(basePath string) (File, error) {
+	paths, err := chainOf(basePath) // always includes basePath, even after an error
+	lastPath := paths[len(paths)-1]
+	if err != nil {
+		return File{Path: lastPath}, err
+	}
+	header, err := readHeaderOf(lastPath)
+	return File{Path: lastPath, Header: header}, err
 }
 
 // Dir returns the folder for the changes.
@@ -75,13 +89,16 @@ func (c Chain) Dir() string { return c.Base.Path + changesSuffix }
 
 // Verify reads all files of the chain from the disk, and returns an error if one is damaged or missing.
 func (c Chain) Verify() error {
-	files, err := chainOf(c.Base.Path)
+	files, listErr := chainOf(c.Base.Path)
+	// An intact copy in the page cache would hide damage on the disk. Evicting is harmless even if the list is partial.
 	for _, path := range files {
 		uncached.Evict(path)
 	}
-	if err == nil {
-		_, _, err = verifyChain(files)
+	if listErr != nil {
+		return listErr
 	}
+
+	_, _, err := verifyChain(files)
 	return err
 }
 

@@ -32,7 +32,7 @@ type Spool struct {
 	dir         string
 	exporter    Exporter
 	usableSpace func() (uint64, error)
-	making      chan struct{} // capacity 1; held while a backup is created, or old ones are removed
+	exportLock  chan struct{} // capacity 1; held while a backup is created, or old ones are removed
 	writes      atomic.Uint64 // of all exports, also empty ones
 
 	mu    sync.Mutex
@@ -47,7 +47,7 @@ type Exporter func(req *ompb.GetBackup, write func(Header, func(io.Writer) error
 func NewSpool(dir string, export Exporter, usableSpace func() (uint64, error)) *Spool {
 	return &Spool{
 		dir: dir, exporter: export, usableSpace: usableSpace,
-		making: make(chan struct{}, 1), files: map[string]*spooled{},
+		exportLock: make(chan struct{}, 1), files: map[string]*spooled{},
 	}
 }
 
@@ -150,8 +150,8 @@ func (s *Spool) beginUnlessStalled(ctx context.Context, req *ompb.GetBackup) (st
 // recent backup if possible, and otherwise creates a new backup.
 func (s *Spool) begin(ctx context.Context, req *ompb.GetBackup) (string, error) {
 	select {
-	case s.making <- struct{}{}: // only one backup is created at a time
-		defer func() { <-s.making }()
+	case s.exportLock <- struct{}{}: // only one backup is created at a time
+		defer func() { <-s.exportLock }()
 	case <-ctx.Done():
 		return "", ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting for another backup to be made")
 	}
@@ -249,8 +249,7 @@ func (s *Spool) removeWhere(needless func(*spooled) bool) error {
 	return nil
 }
 
-// Tidy frees the space of backups that have not been read for a while. Until then other callers
-// may use them.
+// Tidy deletes the backup files that nobody has read for a while.
 func (s *Spool) Tidy() error {
 	s.mu.Lock()
 	isEmpty := len(s.files) == 0
@@ -258,12 +257,14 @@ func (s *Spool) Tidy() error {
 	if isEmpty {
 		return nil
 	}
+
+	// Lock out exports, because removeWhere would take the unfinished file of an export for a leftover, and delete it.
 	select {
-	case s.making <- struct{}{}: // a lock: removeWhere would delete the unfinished file of a running export
-		defer func() { <-s.making }()
+	case s.exportLock <- struct{}{}:
+		defer func() { <-s.exportLock }()
 		return s.removeWhere(isIdle)
 	default:
-		return nil // each new backup removes old ones first
+		return nil // an export is running, and every export begins by deleting idle backups itself
 	}
 }
 

@@ -32,37 +32,46 @@ type Source interface {
 	Submit(context.Context, *ompb.Request) (*ompb.Response, error)
 }
 
-// Sources returns the oms that can serve a backup. Followers come first, to reduce the load of the leader.
-// atLeast is the leader's raft index: a backup must reach it to have all that was acknowledged before the call.
-// If no leader answers, led is false, and that index is unknown.
+// Sources asks all oms for their roles, and returns the oms to request a backup from. Followers come first, to reduce
+// the load of the leader.
 //
-// An unadopted leader is a recovered one that no datanode follows yet. It refuses backups. It is returned only if no
-// other om leads, because then its refusal tells the operator what to do.
-func Sources[S Source](ctx context.Context, oms []S) (sources []S, atLeast uint64, led bool) {
-	var leaders, unadopted, followers []S
+// hasLeader reports whether any om claims to lead. If so, leaderIndex is its raft index, which a backup must reach to
+// include everything that was acknowledged before this call.
+func Sources[S Source](ctx context.Context, oms []S) (sources []S, leaderIndex uint64, hasLeader bool) {
+	var leaders, unadoptedLeaders, followers []S
 	var unadoptedIndex uint64
 	for _, om := range oms {
-		ctx, cancel := context.WithTimeout(ctx, askTimeout)
-		resp, err := om.Submit(ctx, ompb.New(&ompb.GetGroup{}))
-		cancel()
-		switch g := resp.GetGroup(); {
-		case err != nil || g.GetClusterId() == "":
+		info, err := askRole(ctx, om)
+		if err != nil || info.GetClusterId() == "" {
 			continue // this om is down, or has no metadata yet
-		case g.GetLeader() == g.GetId() && g.GetUnadopted():
-			unadopted = append(unadopted, om)
-			unadoptedIndex = max(unadoptedIndex, g.GetApplied())
-		case g.GetLeader() == g.GetId():
-			leaders = append(leaders, om)
-			atLeast = max(atLeast, g.GetApplied())
-		default:
+		}
+		switch {
+		case info.GetLeader() != info.GetId():
 			followers = append(followers, om)
+		case info.GetUnadopted(): // leads after a disaster recovery, but no datanode follows it yet
+			unadoptedLeaders = append(unadoptedLeaders, om)
+			unadoptedIndex = max(unadoptedIndex, info.GetApplied())
+		default:
+			leaders = append(leaders, om)
+			leaderIndex = max(leaderIndex, info.GetApplied())
 		}
 	}
+
 	if len(leaders) == 0 {
-		leaders = unadopted
-		atLeast = unadoptedIndex
+		// An unadopted leader refuses backups. It is still worth asking, because its refusal tells the operator what to
+		// do.
+		leaders = unadoptedLeaders
+		leaderIndex = unadoptedIndex
 	}
-	return append(followers, leaders...), atLeast, len(leaders) > 0
+	return append(followers, leaders...), leaderIndex, len(leaders) > 0
+}
+
+// askRole asks an om for its view of the raft group, which includes who leads.
+func askRole(ctx context.Context, om Source) (*ompb.GroupInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	resp, err := om.Submit(ctx, ompb.New(&ompb.GetGroup{}))
+	return resp.GetGroup(), err
 }
 
 // Fetch downloads a backup from om into dir, and returns its path once the file is verified and durable. The path is ""

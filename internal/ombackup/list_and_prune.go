@@ -18,6 +18,9 @@ type File struct {
 	Header
 }
 
+// hasDamagedHeader reports whether List could not read the file's header. Every valid header has a format number.
+func (f File) hasDamagedHeader() bool { return f.Format == 0 }
+
 // List returns the full backups in dir, oldest first. It reads only their headers. A file with a damaged header is
 // listed too, with a zero Header, so that callers can report or remove it. A missing dir counts as empty.
 func List(dir string) (files []File, err error) {
@@ -93,10 +96,9 @@ func expendableBackups(backups []File, keep int) (paths []string) {
 
 	keptByRecovery := map[uint64]int{}
 	for _, backup := range slices.Backward(backups) {
-		hasBadHeader := backup.Format == 0
 		hasEnoughNewer := keptByRecovery[backup.Recovery] == keep
 		switch {
-		case hasBadHeader, hasEnoughNewer:
+		case backup.hasDamagedHeader(), hasEnoughNewer:
 			paths = append(paths, backup.Path)
 		case mustVerify && isCorrupt(backup.Path):
 			paths = append(paths, backup.Path)
@@ -121,7 +123,8 @@ func isCorrupt(path string) bool {
 // Find selects and verifies the backup to restore. If path is a file, that file is selected. If path is a directory,
 // the newest intact backup in it is selected, whether full or incremental.
 //
-// skipped has warnings for the operator, about possibly newer backups that the restore will not include.
+// skipped describes possibly newer backups that the restore will not include. The operator sees each entry after the
+// words "Warning: skipped".
 func Find(path string) (found string, header Header, skipped []error, err error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -131,7 +134,11 @@ func Find(path string) (found string, header Header, skipped []error, err error)
 		return findInFolder(path)
 	}
 	header, err = verifyRestorable(path)
-	return path, header, warnOfLaterChanges(path), err
+	if hasIncrementalBackups(path) { // restoring only path leaves them out
+		skipped = append(skipped, fmt.Errorf("the later changes in %s: name the folder %s to restore them too",
+			path+changesSuffix, filepath.Dir(path)))
+	}
+	return path, header, skipped, err
 }
 
 // verifyRestorable verifies the backup at path and all earlier backups that it builds on, and returns its header.
@@ -144,15 +151,11 @@ func verifyRestorable(path string) (Header, error) {
 	return header, err
 }
 
-// warnOfLaterChanges returns a warning if path is a full backup that incremental backups continue, because restoring
-// only path would leave them out.
-func warnOfLaterChanges(path string) []error {
-	chain, _ := chainOf(path) // a failed listing is no reason to stop the restore
-	if len(chain) == 1 {      // only path itself
-		return nil
-	}
-	return []error{fmt.Errorf("the later changes in %s: name the folder %s to restore them too",
-		path+changesSuffix, filepath.Dir(path))}
+// hasIncrementalBackups reports whether any incremental backups are known to build on the backup at path.
+func hasIncrementalBackups(path string) bool {
+	chain, _ := chainOf(path) // the answer only serves a warning, so a failed listing must not stop a restore
+	incrementals := chain[1:] // the chain always starts with path itself
+	return len(incrementals) > 0
 }
 
 // findInFolder returns the backup in dir that restores the newest metadata. Each full backup (a base) starts a chain of

@@ -118,10 +118,10 @@ func (m *meter) hasHigherLatencyThan(other *meter) bool {
 	return inFlight < TestBytes && m.latencySum*other.calls > slowFactor*other.latencySum*m.calls
 }
 
-// typical returns the meter with which to compare m, or nil if there is none. The candidates are the other nodes that
+// medianPeer returns the meter to compare m with, or nil if there is none. The candidates are the other nodes that
 // have recently answered the same kind of calls. The one with the median time per call is chosen. A remote node is not
 // compared with local ones, because the caller's own network link may be what slows it down.
-func (m *meter) typical(all map[Source]*meter) *meter {
+func (m *meter) medianPeer(all map[Source]*meter) *meter {
 	var others []*meter
 	for _, o := range all {
 		if o.Kind != m.Kind || o.Node == m.Node {

@@ -178,7 +178,7 @@ func (w *Watch) lagsBehindPeer(stats *meter) (peer *meter, lags bool) {
 	if !stats.delaysCallers() {
 		return nil, false
 	}
-	peer = stats.typical(w.meters)
+	peer = stats.medianPeer(w.meters)
 	if peer == nil {
 		return nil, false
 	}

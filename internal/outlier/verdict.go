@@ -26,44 +26,45 @@ const (
 // verdict is the state of a node that is slow, or has recently been.
 type verdict struct {
 	evidence             *meter
-	typical              string        // the node that gets the same tests
+	referenceNode        string        // the node that gets the same tests
 	baseline             time.Duration // of the recent tests of typical nodes, which have other work too
 	passed, passesNeeded int
-	tested               time.Time // when the last test began, or calls last showed the node to be slow
+	lastTested           time.Time // when the last test began, or calls last showed the node to be slow
 }
 
 func (v *verdict) isSlow() bool { return v.passed < v.passesNeeded }
 
-// declareSlow marks the node that evidence has measured as slow. The node stays marked until it has passed several
-// speed tests, which compare it with typicalNode. w.mu is held.
-func (w *Watch) declareSlow(evidence *meter, typicalNode string) {
-	state := w.verdicts[evidence.Node]
+// declareSlow marks a node as slow. stats names the node, and has the measurements that show it to be slow. The mark
+// stays until the node has passed several speed tests, which compare it with referenceNode. w.mu is held.
+func (w *Watch) declareSlow(stats *meter, referenceNode string) {
+	// w.verdicts has an entry for each node that is slow, or has recovered only recently.
+	state := w.verdicts[stats.Node]
 	if state == nil {
-		// The baseline is how long the test takes on a typical node. It starts at the maximum, and the first
+		// The baseline is how long a test takes on the reference node. It starts at the maximum, and the first
 		// measurement lowers it.
 		state = &verdict{passesNeeded: fewestPasses, baseline: testTimeout}
-		w.verdicts[evidence.Node] = state
-	} else if !state.isSlow() {
-		// The node has passed its tests recently, yet is slow again. Some faults show only under load, so demand more.
+		w.verdicts[stats.Node] = state
+	} else if hadRecovered := !state.isSlow(); hadRecovered {
+		// The tests have missed a fault, perhaps one that shows only under load. Demand more of them this time.
 		state.passesNeeded = min(relapseFactor*state.passesNeeded, mostPasses)
 	}
 
-	state.evidence = evidence
-	state.typical = typicalNode
-	state.passed = 0
-	state.tested = time.Now() // postpones the next test, which would only add to the node's backlog
+	state.evidence = stats
+	state.referenceNode = referenceNode
+	state.passed = 0              // the node counts as slow until this reaches passesNeeded
+	state.lastTested = time.Now() // postpones the next test, which would only add to the node's backlog
 }
 
 // confirmByTest settles whether a node with suspicious statistics is really slow. It times the same test request on a
 // typical node and on the suspect, and declares the suspect slow if it takes much longer.
 func (w *Watch) confirmByTest(suspect *meter, typicalNode string) {
-	typicalTime := w.test(typicalNode)
+	typicalTime := w.timeTestRequest(typicalNode)
 	limit := max(goodLatency, slowFactor*typicalTime)
 	if limit >= testTimeout {
 		return // the typical node is slow too: the suspect's test would time out before it could exceed the limit
 	}
 
-	suspectTime := w.test(suspect.Node)
+	suspectTime := w.timeTestRequest(suspect.Node)
 	if suspectTime > limit {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -78,7 +79,7 @@ func (w *Watch) publishAndRetest() {
 		if v.isSlow() {
 			slow = append(slow, id)
 			w.testIfDue(id, v)
-		} else if time.Since(v.tested) > relapseIn { // a recovered node is remembered this long, to notice a relapse
+		} else if time.Since(v.lastTested) > relapseIn { // remembered until now, to notice a relapse
 			delete(w.verdicts, id)
 		}
 	}
@@ -86,57 +87,63 @@ func (w *Watch) publishAndRetest() {
 	w.slow.Store(&slow)
 }
 
-// disksAreInUse reports whether the store has had recent traffic, so that a speed test of a slow node will not keep
-// idle disks from sleeping. slowKind is the kind of calls at which that node was slow. w.mu is held.
-//
-// Writes always count as traffic. Other calls count only if they are of slowKind, because reads, for example, may be
-// served from a cache while the disks sleep.
+// disksAreInUse reports whether the store has had recent traffic that justifies testing a slow node. Without such
+// traffic, the disks should be left to spin down. slowKind is the kind of calls at which the node was slow. w.mu is
+// held.
 func (w *Watch) disksAreInUse(slowKind Kind) bool {
-	// Entries of w.meters are dropped after idleAfter without calls, so each entry stands for recent traffic.
-	for source := range w.meters {
-		if source.Kind == Writes || source.Kind == slowKind {
-			return true
+	for recentCalls := range w.meters { // has entries only for recent traffic
+		if recentCalls.Kind == Writes {
+			return true // writes always reach the disks, whereas reads may be served from a cache
+		}
+		if recentCalls.Kind == slowKind {
+			return true // these are the calls that would gain from knowing that the node has recovered
 		}
 	}
 	return false
 }
 
-// testIfDue starts the next test of a slow node in the background. w.mu is held.
-func (w *Watch) testIfDue(id string, v *verdict) {
-	// While the store is idle there are no tests, so that its disks can sleep.
-	if time.Since(v.tested) < testEvery || !w.disksAreInUse(v.evidence.Kind) {
+// testIfDue starts the next speed test of a slow node in the background, if it is time for one. w.mu is held.
+func (w *Watch) testIfDue(slowNode string, state *verdict) {
+	if time.Since(state.lastTested) < testEvery {
 		return
 	}
-	// The test compares with the node that is typical now, or else with the last one.
-	if m := v.evidence.typical(w.meters); m != nil {
-		v.typical = m.Node
+	if !w.disksAreInUse(state.evidence.Kind) {
+		return // a test would keep the disks of an idle store from spinning down
 	}
-	v.tested = time.Now()
-	typical := v.typical
-	w.tests.Go(func() { w.retest(id, typical, v) })
+
+	// The test compares the slow node with a reference node of median speed. If no other node has recent measurements,
+	// the previous reference node serves again.
+	if peer := state.evidence.medianPeer(w.meters); peer != nil {
+		state.referenceNode = peer.Node
+	}
+	state.lastTested = time.Now()
+	referenceNode := state.referenceNode // read it while w.mu is still held
+	w.tests.Go(func() { w.retest(slowNode, referenceNode, state) })
 }
 
 // retest times a test request on a slow node to see whether the node has recovered, and updates its count of passed
-// tests. The node passes if it is quick in absolute terms, or not much slower than typicalNode.
-func (w *Watch) retest(slowNode, typicalNode string, state *verdict) {
-	took := w.test(slowNode)
+// tests. The node passes if it is quick in absolute terms, or not much slower than referenceNode.
+func (w *Watch) retest(slowNode, referenceNode string, state *verdict) {
+	// A node that is down yields 0, and so passes. That is intended: this package judges speed, not availability.
+	took := w.timeTestRequest(slowNode)
 	isQuick := took < goodTestTime
 	timedOut := took >= testTimeout
 
 	// Only a result between these extremes needs a comparison.
-	var typicalTime time.Duration // 0 if typicalNode is not tested, or is down
+	var referenceTime time.Duration // 0 if referenceNode is not tested, or is down
 	if !isQuick && !timedOut {
-		typicalTime = w.test(typicalNode)
+		referenceTime = w.timeTestRequest(referenceNode)
 	}
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	isNearTypical := false
-	if typicalTime > 0 {
-		state.updateBaseline(typicalTime)
-		isNearTypical = took < toleratedSlowdown*state.baseline
+	isNearReference := false
+	if referenceTime > 0 {
+		// The reference node may just have been busy. So compare with the baseline, which smooths its recent times.
+		state.updateBaseline(referenceTime)
+		isNearReference = took < toleratedSlowdown*state.baseline
 	}
-	if isQuick || isNearTypical {
+	if isQuick || isNearReference {
 		state.passed++
 	} else {
 		state.passed /= 2 // frequent failures keep the node marked as slow, but one failure does not undo all passes
@@ -150,14 +157,18 @@ func (v *verdict) updateBaseline(measured time.Duration) {
 	v.baseline = min(measured, ceiling)
 }
 
-// test returns how long a node needs for a test, or 0 if the test fails before its timeout. Such a node is down or
-// has another address, which is no matter of speed.
-func (w *Watch) test(id string) time.Duration {
+// timeTestRequest sends a test request to a node, and returns how long the request took to succeed or to time out. It
+// returns 0 if the request fails in any other way.
+func (w *Watch) timeTestRequest(nodeID string) time.Duration {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(w.ctx, testTimeout)
 	defer cancel()
-	if w.nodes.Test(ctx, id) != nil && time.Since(began) < testTimeout {
-		return 0
+	err := w.nodes.Test(ctx, nodeID)
+	took := time.Since(began)
+
+	timedOut := took >= testTimeout
+	if err != nil && !timedOut {
+		return 0 // the node is down or has changed its address, which does not make it slow
 	}
-	return time.Since(began)
+	return took
 }

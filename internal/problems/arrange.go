@@ -68,30 +68,36 @@ func consequences(cause *ompb.Problem, all []*ompb.Problem) []*ompb.Problem {
 	})
 }
 
-// directCause returns the most likely problem that explains p, or nil. A problem of certain machines is explained only
-// if each of them has a cause: a lost disk in one machine must not hide a datanode that is down in another.
-func directCause(p *ompb.Problem, all []*ompb.Problem) (likeliest *ompb.Problem) {
-	entry, _ := Kind(p.Kind).lookUp()
-	unexplained := slices.Clone(p.Hosts)
-	for _, kind := range entry.Causes {
+// directCause returns the problem among all that best explains effect, or nil if there is none.
+//
+// If effect is about certain hosts, it counts as explained only if there is a cause for every one of them. A lost disk
+// in one machine must not hide a datanode that is down in another.
+func directCause(effect *ompb.Problem, all []*ompb.Problem) *ompb.Problem {
+	entry, _ := Kind(effect.Kind).lookUp()
+	unexplainedHosts := slices.Clone(effect.Hosts)
+	var firstOnSameHost *ompb.Problem
+	for _, kind := range entry.Causes { // the catalogue lists the possible causes, the most likely first
 		cause := find(all, kind)
 		if cause == nil {
 			continue
 		}
-		isOfWholeStore := len(p.Hosts) == 0 || len(cause.Hosts) == 0
-		if isOfWholeStore {
+		if len(effect.Hosts) == 0 || len(cause.Hosts) == 0 {
+			// One of the two is about the whole store, so there are no hosts to match. This cause explains the entire
+			// effect, and is preferred to any cause on single hosts.
 			return cause
 		}
-		isExplained := func(host string) bool { return slices.Contains(cause.Hosts, host) }
-		if slices.ContainsFunc(unexplained, isExplained) {
-			likeliest = cmp.Or(likeliest, cause)
-			unexplained = slices.DeleteFunc(unexplained, isExplained)
+
+		hasThisCause := func(host string) bool { return slices.Contains(cause.Hosts, host) }
+		if slices.ContainsFunc(unexplainedHosts, hasThisCause) {
+			firstOnSameHost = cmp.Or(firstOnSameHost, cause)
+			unexplainedHosts = slices.DeleteFunc(unexplainedHosts, hasThisCause)
 		}
 	}
-	if len(unexplained) > 0 {
+
+	if len(unexplainedHosts) > 0 {
 		return nil
 	}
-	return likeliest
+	return firstOnSameHost
 }
 
 // merge returns copies of the problems, and combines those of one kind that several servers have reported.

@@ -25,9 +25,9 @@ type Found struct {
 	OneServer bool // the store is one server with several disks
 
 	// These sentences add the figures, names and commands of this store to the words of the catalogue.
-	Detail string // follows the meaning
-	First  string // precedes the advice
-	Then   string // follows the advice
+	Detail       string // follows the meaning
+	AdviceBefore string // precedes the advice
+	AdviceAfter  string // follows the advice
 }
 
 // Add records an affected thing, and its machine.
@@ -38,16 +38,17 @@ func (f *Found) Add(host, item string) {
 	}
 }
 
-// Problem puts the facts into the words of the catalogue.
+// Problem builds the description of a problem that the operator sees. It takes the standard texts for this kind of
+// problem from the catalogue, and adds the details in f.
 func (f Found) Problem() *ompb.Problem {
 	entry, _ := f.Kind.lookUp()
 	if f.OneServer {
-		entry.Advice = cmp.Or(entry.AdviceForOneServer, entry.Advice)
-		entry.Counts = cmp.Or(entry.CountsOnOneServer, entry.Counts)
+		entry = entry.wordedForOneServer()
 	}
+
 	count := cmp.Or(f.Count, uint64(len(f.Items)))
 	title := entry.title(count)
-	if f.More {
+	if f.More { // the count, with which the title begins, is only a lower bound
 		title = "More than " + title
 	}
 	return &ompb.Problem{
@@ -55,11 +56,19 @@ func (f Found) Problem() *ompb.Problem {
 		Severity: entry.Severity,
 		Title:    title,
 		Meaning:  sentences(entry.Meaning, f.Detail),
-		Action:   sentences(f.First, entry.Advice, f.Then),
+		Action:   sentences(f.AdviceBefore, entry.Advice, f.AdviceAfter),
 		Items:    abridged(f.Items),
 		Count:    count,
 		Hosts:    f.Hosts,
 	}
+}
+
+// wordedForOneServer returns the entry with its alternative texts for a store that is a single server, where it has
+// such texts.
+func (e Entry) wordedForOneServer() Entry {
+	e.Advice = cmp.Or(e.AdviceForOneServer, e.Advice)
+	e.Counts = cmp.Or(e.CountsOnOneServer, e.Counts) // the noun in the title, such as "disk" instead of "datanode"
+	return e
 }
 
 // IfAny is Problem, but returns nil if nothing is affected.

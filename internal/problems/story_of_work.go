@@ -37,11 +37,14 @@ func (s *statusLog) logWork(now time.Time, present []*ompb.Work, safety string) 
 }
 
 // logEndedWork logs the end of background work that has disappeared from the status, and stops tracking that work.
-// present is the work that the status still lists. safety is passed on to the log line.
+// safety is passed on to the log line.
+//
+// present is the work that the status still lists. The caller must have passed each element to noteWorkPresent, which
+// stores that very pointer in the field latest, and clears absentSince.
 func (s *statusLog) logEndedWork(now time.Time, present []*ompb.Work, safety string) {
 	var ongoing []*workEpisode
 	for _, tracked := range s.work {
-		if slices.Contains(present, tracked.latest) {
+		if isStillListed := slices.Contains(present, tracked.latest); isStillListed {
 			ongoing = append(ongoing, tracked)
 			continue
 		}

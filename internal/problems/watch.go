@@ -64,7 +64,7 @@ func (w *Watch) Observe(status *ompb.ClusterStatus) (hasUnlogged bool) {
 	// During some outages, such as when om has no leader, the status shows little but the outage itself. Problems and
 	// work that are missing from such a partial status must not be logged as ended.
 	current := slices.Clone(status.Problems)
-	isPartial := slices.ContainsFunc(current, makesStatusPartial)
+	isPartial := slices.ContainsFunc(current, hidesOtherProblems)
 	if isPartial {
 		current = carryOver(current, w.present)
 	}
@@ -79,12 +79,14 @@ func (w *Watch) Observe(status *ompb.ClusterStatus) (hasUnlogged bool) {
 	return hasUnloggedProblem || hasUnloggedWork
 }
 
-// carryOver completes the problems of a status that is partial because of an outage. It appends the previous problems
-// that the status is unable to show, on the assumption that they persist.
+// carryOver returns the current problems, plus the previous problems that may have gone unseen.
+//
+// During an outage, such as the loss of om's leader, the status shows little but the outage itself. A disk that had
+// failed before is then missing from current, although nobody has repaired it.
 func carryOver(current, previous []*ompb.Problem) []*ompb.Problem {
 	for _, problem := range previous {
-		if makesStatusPartial(problem) { // even a partial status shows outages, so they need no carrying over
-			continue
+		if isOutage := hidesOtherProblems(problem); isOutage {
+			continue // outages are always visible, so an outage that is missing from current has really ended
 		}
 		if find(current, Kind(problem.Kind)) == nil {
 			current = append(current, problem)
@@ -93,8 +95,8 @@ func carryOver(current, previous []*ompb.Problem) []*ompb.Problem {
 	return current
 }
 
-// makesStatusPartial reports whether a status with this problem lacks the others, which therefore have not ended.
-func makesStatusPartial(p *ompb.Problem) bool {
+// hidesOtherProblems reports whether p is an outage during which the status cannot show the cluster's other problems.
+func hidesOtherProblems(p *ompb.Problem) bool {
 	return slices.Contains([]Kind{StatusUnknown, MetadataUnavailable, MetadataNotFollowed}, Kind(p.Kind))
 }
 

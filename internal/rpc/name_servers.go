@@ -30,72 +30,82 @@ var (
 // resolvers returns a resolver that leaves out so many name servers.
 type resolvers func(skip int) *net.Resolver
 
-// lateAnswers waits for slow name servers on behalf of callers that cannot. Callers give a peer only seconds, so that
+// cachingDialer dials host names, and keeps the last IP address of each host in case DNS is slow or fails.
+//
+// It waits for slow name servers on behalf of callers that cannot. Callers give a peer only seconds, so that
 // a dead one holds nobody up, and then try again. The look-up outlasts them, and a later try uses its answer.
 // While no name server answers at all, the last answer stays in use.
-type lateAnswers struct {
-	running sync.Map // the addresses that are being looked up
-	reached sync.Map // from a host to the IP address that its last look-up has led to
+type cachingDialer struct {
+	running  sync.Map // the addresses that are being looked up
+	ipByHost sync.Map // from a host to the IP address that its last look-up has led to
 }
 
-// dial connects to addr. It falls back on the last known IP address of the host in two cases: if DNS is slow, and if
-// DNS fails.
-func (l *lateAnswers) dial(ctx context.Context, network, addr string, resolver resolvers) (net.Conn, error) {
-	// If no name server answers in time, dialByName calls onSlowDNS, and dials the address that it returns.
-	dnsWasSlow := false
-	onSlowDNS := func() (string, bool) {
-		dnsWasSlow = true
-		l.startLookUp(network, addr, resolver) // gets a fresh answer for later dials
-		return l.lastAnswer(addr)
-	}
-	conn, err := dialByName(ctx, network, addr, resolver, onSlowDNS)
-	if !dnsWasSlow { // only then is the result sure to come from a fresh answer
-		l.remember(addr, conn, err)
-	}
+// dial connects to addr. If DNS is slow or fails, dial uses the last known IP address of the host.
+func (d *cachingDialer) dial(ctx context.Context, network, addr string, resolver resolvers) (net.Conn, error) {
+	conn, err := d.dialDespiteSlowDNS(ctx, network, addr, resolver)
 
-	// DNS can also fail so quickly that onSlowDNS is never called.
 	_, dnsFailed := errors.AsType[*net.DNSError](err)
 	if dnsFailed && ctx.Err() == nil {
-		if knownAddr, ok := l.lastAnswer(addr); ok {
+		if knownAddr, ok := d.cachedAddr(addr); ok {
 			return new(net.Dialer).DialContext(ctx, network, knownAddr)
 		}
 	}
 	return conn, err
 }
 
+// dialDespiteSlowDNS looks up addr and connects to it. If no name server answers in time, it connects to the cached IP
+// address of the host instead, and refreshes the cache in the background.
+func (d *cachingDialer) dialDespiteSlowDNS(ctx context.Context, network, addr string,
+	resolver resolvers) (net.Conn, error) {
+	dnsWasSlow := false
+	addrIfDNSIsSlow := func() (cachedAddr string, ok bool) {
+		dnsWasSlow = true
+		d.startLookUp(network, addr, resolver)
+		return d.cachedAddr(addr)
+	}
+	conn, err := dialByName(ctx, network, addr, resolver, addrIfDNSIsSlow)
+	if dnsWasSlow {
+		return conn, err // conn may lead to the old address, which must not be cached as if it were a fresh answer
+	}
+
+	d.updateCache(addr, conn, err) // err may say that the name no longer exists
+	return conn, err
+}
+
 // startLookUp resolves addr in the background, unless such a look-up is already running.
-func (l *lateAnswers) startLookUp(network, addr string, resolver resolvers) {
-	if _, isRunning := l.running.LoadOrStore(addr, true); !isRunning {
-		go l.lookUp(network, addr, resolver) // nobody waits for this goroutine, which has its own timeout
+func (d *cachingDialer) startLookUp(network, addr string, resolver resolvers) {
+	if _, isRunning := d.running.LoadOrStore(addr, true); !isRunning {
+		go d.lookUp(network, addr, resolver) // nobody waits for this goroutine, which has its own timeout
 	}
 }
 
 // lookUp resolves the host of addr with a long timeout, and remembers its IP address for later dials, or forgets it if
 // the name no longer exists. It connects, because only that tells which of several IP addresses works.
-func (l *lateAnswers) lookUp(network, addr string, resolver resolvers) {
-	defer l.running.Delete(addr)
+func (d *cachingDialer) lookUp(network, addr string, resolver resolvers) {
+	defer d.running.Delete(addr)
 	ctx, cancel := context.WithTimeout(context.Background(), longestLookUp)
 	defer cancel()
-	c, err := dialByName(ctx, network, addr, resolver, nil)
-	l.remember(addr, c, err)
+	conn, err := dialByName(ctx, network, addr, resolver, nil /* no fallback */)
+	d.updateCache(addr, conn, err)
 	if err == nil {
-		_ = c.Close() // nothing was sent
+		_ = conn.Close() // nothing was sent
 	}
 }
 
-// remember records the result of a dial whose name was looked up.
-func (l *lateAnswers) remember(addr string, c net.Conn, err error) {
-	if err == nil {
-		l.reached.Store(HostOf(addr), HostOf(c.RemoteAddr().String()))
-	} else if e, ok := errors.AsType[*net.DNSError](err); ok && e.IsNotFound {
-		l.reached.Delete(HostOf(addr))
+// updateCache learns from a dial that has looked up addr. After a success, it caches the IP address of conn.
+// If DNS says that the name does not exist, it forgets the cached address. Other errors leave the cache as it is.
+func (d *cachingDialer) updateCache(addr string, conn net.Conn, dialErr error) {
+	if dialErr == nil {
+		d.ipByHost.Store(HostOf(addr), HostOf(conn.RemoteAddr().String()))
+	} else if dnsErr, ok := errors.AsType[*net.DNSError](dialErr); ok && dnsErr.IsNotFound {
+		d.ipByHost.Delete(HostOf(addr))
 	}
 }
 
-// lastAnswer returns addr with the last known IP address in place of the host.
-func (l *lateAnswers) lastAnswer(addr string) (_ string, ok bool) {
+// cachedAddr returns addr with the last known IP address in place of the host.
+func (d *cachingDialer) cachedAddr(addr string) (_ string, ok bool) {
 	host, port, _ := net.SplitHostPort(addr)
-	known, _ := l.reached.Load(host)
+	known, _ := d.ipByHost.Load(host)
 	ip, ok := known.(string)
 	return net.JoinHostPort(ip, port), ok
 }

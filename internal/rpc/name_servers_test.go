@@ -39,7 +39,7 @@ func TestSilentNameServersDoNotPreventAConnection(t *testing.T) {
 	defer l.Close()
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	for silent := range maxNameServers {
-		c, err := new(lateAnswers).dial(t.Context(), "tcp4", "node.test.:"+port, func(skip int) *net.Resolver {
+		c, err := new(cachingDialer).dial(t.Context(), "tcp4", "node.test.:"+port, func(skip int) *net.Resolver {
 			return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 				if skip < silent {
 					<-ctx.Done()
@@ -73,7 +73,7 @@ func TestNameServersMayBeSlowerThanEveryCaller(t *testing.T) {
 	}
 	defer l.Close()
 	_, port, _ := net.SplitHostPort(l.Addr().String())
-	var late lateAnswers
+	var late cachingDialer
 	dial := func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -87,7 +87,7 @@ func TestNameServersMayBeSlowerThanEveryCaller(t *testing.T) {
 }
 
 func TestLastAnswerOutlastsTheNameServers(t *testing.T) {
-	var late lateAnswers
+	var late cachingDialer
 	dialNewPort := func(nameServer func(net.Conn)) error {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {

@@ -15,14 +15,14 @@ type Network interface {
 
 // TCP is the network of the operating system. The zero value is ready. The clients of a server should share one,
 // because it remembers the late answers of name servers.
-type TCP struct{ late lateAnswers }
+type TCP struct{ dialer cachingDialer }
 
 // Listen implements Network.
 func (*TCP) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
 
 // Dial implements Network. Go sets TCP_NODELAY on the connection.
 func (t *TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	return t.late.dial(ctx, "tcp", addr, systemResolver)
+	return t.dialer.dial(ctx, "tcp", addr, systemResolver)
 }
 
 // IsUnreachable reports whether err means that a whole machine does not answer. The kernel of a running machine accepts

@@ -20,15 +20,22 @@ type serverConn struct {
 	cancels map[uint64]context.CancelFunc // of the running calls; nil after the link is lost
 }
 
-// run exchanges the prefaces and serves the connection until it ends.
+// run performs the handshake, and then serves the connection until it ends.
 func (sc *serverConn) run() error {
-	s := sc.server
 	if err := sc.greet(); err != nil {
 		return err
 	}
-	s.wg.Go(sc.writeLoop)
-	s.wg.Go(func() { sc.watch(s.Idle/2, s.Idle/2, withoutPings) }) // closes it after a silence of s.Idle
+	sc.server.wg.Go(sc.writeLoop)
+	sc.server.wg.Go(sc.closeWhenIdle)
 	return sc.readLoop()
+}
+
+// closeWhenIdle closes the connection once the client has been silent for Server.Idle.
+func (sc *serverConn) closeWhenIdle() {
+	// watch tolerates a silence of pingAfter + timeout. A server sends no pings, so it simply splits its limit in two.
+	pingAfter := sc.server.Idle / 2
+	timeout := sc.server.Idle / 2
+	sc.watch(pingAfter, timeout, withoutPings)
 }
 
 // greet runs the handshake. If the server has a key, the client must prove the same key, and sc.conn becomes a TLS
@@ -104,34 +111,51 @@ func (sc *serverConn) receive(f frame) error {
 	return nil
 }
 
-// refuse answers a call with the error why, and skips its payload so that the next frame can be read.
-func (sc *serverConn) refuse(f frame, why error) error {
-	f.body.free()
-	h := header{kind: kindResponse, flags: flagError, call: f.call}
-	if head, err := sc.encode(h, "", "", ozerr.ToProto(why), 0); err == nil {
-		_ = sc.send(outgoing{call: f.call, head: head}) // the next read notices a closed link
+// refuse answers a call with the error reason, instead of running the call. It fails only if the connection is lost.
+func (sc *serverConn) refuse(request frame, reason error) error {
+	request.body.free()
+
+	// An error that is too large to encode cannot be sent, and the call then stays unanswered.
+	responseHeader := header{kind: kindResponse, flags: flagError, call: request.call}
+	if response, err := sc.encodeResponse(responseHeader, ozerr.ToProto(reason), noPayload); err == nil {
+		_ = sc.send(outgoing{call: request.call, head: response}) // the next read notices a closed link
 	}
-	_, err := io.CopyN(io.Discard, sc.requestPayload(f.call), int64(f.header.payloadLen))
+
+	// The bulk data of the request (its payload) is still unread. Skip it to get to the next frame.
+	_, err := io.CopyN(io.Discard, sc.requestPayload(request.call), int64(request.header.payloadLen))
 	return err
 }
 
-// start runs the call f on its own goroutine, frees the memory of the request, and responds. in is the payload, or nil.
-func (sc *serverConn) start(f frame, in *buffer) {
-	ctx, cancel := sc.context(&f)
-	go func() { // Server.Close waits for it through the count of running calls, which respond lowers
+// noPayload is the payload length of a response that consists only of a message.
+const noPayload = 0
+
+// encodeResponse encodes the part of a response that precedes its payload.
+func (sc *serverConn) encodeResponse(responseHeader header, message proto.Message, payloadLen int) (*buffer, error) {
+	const method, requestID = "", "" // only requests have these
+	return sc.encode(responseHeader, method, requestID, message, payloadLen)
+}
+
+// start runs a call on a new goroutine, which sends the response too. That goroutine takes over the memory of the
+// request and of its payload. payloadBuffer is nil if the request has no payload.
+func (sc *serverConn) start(request frame, payloadBuffer *buffer) {
+	ctx, cancel := sc.context(&request)
+	go func() { // needs no WaitGroup, because Server.Close waits for all running calls
 		var payload []byte
-		if in != nil {
-			payload = in.b
+		if payloadBuffer != nil {
+			payload = payloadBuffer.b
 		}
-		m, p, err := sc.server.run(ctx, &f, payload)
-		if in != nil {
-			in.free()
+		response, responsePayload, err := sc.server.run(ctx, &request, payload)
+
+		// The handler has returned, so release what the request has held.
+		if payloadBuffer != nil {
+			payloadBuffer.free()
 			sc.server.payloadMemory.Release(int64(len(payload)))
 		}
-		f.body.free()
-		sc.forget(f.call)
+		request.body.free()
+		sc.forget(request.call)
 		cancel()
-		sc.respond(f.call, m, p, err)
+
+		sc.respond(request.call, response, responsePayload, err)
 	}()
 }
 
@@ -178,26 +202,29 @@ func (sc *serverConn) cancelAll() {
 	sc.cancels = nil
 }
 
-// respond queues the response to a call: the message m with the payload p, or err. A failure to encode m is sent as an
-// error too. The call counts as running until the response is written or dropped.
-func (sc *serverConn) respond(call uint64, m proto.Message, p Payload, err error) {
-	h := header{kind: kindResponse, call: call}
-	var head *buffer
+// respond queues the response to a call: either the message with its payload, or err. A failure to encode the message
+// is sent as an error too. The call counts as running until the response is written or dropped.
+func (sc *serverConn) respond(call uint64, message proto.Message, payload Payload, err error) {
+	responseHeader := header{kind: kindResponse, call: call}
+	var encoded *buffer
 	if err == nil {
-		head, err = sc.encode(h, "", "", m, len(p.Bytes))
+		encoded, err = sc.encodeResponse(responseHeader, message, len(payload.Bytes))
 	}
-	if err != nil {
-		p.release()
-		p = Payload{}
-		h.flags = flagError
-		if head, err = sc.encode(h, "", "", ozerr.ToProto(err), 0); err != nil {
+	if err != nil { // from the handler, or from the encoding above
+		payload.release()
+		payload = Payload{}
+		responseHeader.flags = flagError
+		if encoded, err = sc.encodeResponse(responseHeader, ozerr.ToProto(err), noPayload); err != nil {
 			sc.server.endCall()
 			sc.fail(err) // the error message itself is too large
 			return
 		}
 	}
-	_ = sc.send(outgoing{call: call, head: head, payload: p.Bytes, sent: func() { // a closed link calls sent too
-		p.release()
+
+	finishCall := func() {
+		payload.release()
 		sc.server.endCall()
-	}})
+	}
+	// If the link is closed, send fails, but still calls finishCall.
+	_ = sc.send(outgoing{call: call, head: encoded, payload: payload.Bytes, sent: finishCall})
 }

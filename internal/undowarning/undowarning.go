@@ -8,27 +8,27 @@ type Kind string
 
 // The kinds of warnings. Text explains them. The last four concern the whole bucket, and name no key.
 const (
-	LockFile       Kind = "lock-file"
-	JobFile        Kind = "job-file"
-	Newer          Kind = "newer"
-	ShortLived     Kind = "short-lived"
-	Filled         Kind = "filled"
-	Shared         Kind = "shared"
-	OfOthers       Kind = "of-others"
-	ChangedSince   Kind = "changed-since"
-	KeepsLater     Kind = "keeps-later"
-	Uncovered      Kind = "uncovered"
-	Superseded     Kind = "superseded"
-	Expired        Kind = "expired"
-	Published      Kind = "published"
-	Relabelled     Kind = "relabelled"
-	Taken          Kind = "taken"
-	DeletedByOther Kind = "deleted-by-other"
-	Uploads        Kind = "uploads"
-	Incomplete     Kind = "incomplete"
-	LostNewObjects Kind = "lost-new-objects"
-	LostVersions   Kind = "lost-versions"
-	LostDeletions  Kind = "lost-deletions"
+	LockFile               Kind = "lock-file"
+	JobFile                Kind = "job-file"
+	CreatedInPeriod        Kind = "newer"
+	ShortLived             Kind = "short-lived"
+	NotEmptied             Kind = "filled"
+	ChangedBySeveralUsers  Kind = "shared"
+	ChangedUnderOtherNames Kind = "of-others"
+	ChangedSinceByOthers   Kind = "changed-since"
+	ChangedAfterPeriod     Kind = "keeps-later"
+	DeleteMarkerErased     Kind = "uncovered"
+	BlockedByLaterDeletion Kind = "superseded"
+	Expired                Kind = "expired"
+	RestoredWithPublicACL  Kind = "published"
+	Relabelled             Kind = "relabelled"
+	KeyOccupied            Kind = "taken"
+	DeletedByOther         Kind = "deleted-by-other"
+	Uploads                Kind = "uploads"
+	Incomplete             Kind = "incomplete"
+	LostNewObjects         Kind = "lost-new-objects"
+	LostVersions           Kind = "lost-versions"
+	LostDeletions          Kind = "lost-deletions"
 )
 
 // Text returns a sentence without its full stop, which the keys can follow. by is the user whose changes are undone.
@@ -38,33 +38,33 @@ func (k Kind) Text(by string) string {
 		return "Left out as lock files"
 	case JobFile:
 		return "Left out as temporary files of Hadoop or Spark, which the next job would add to its table"
-	case Newer:
+	case CreatedInPeriod:
 		return "Left as they are, because they were both created and overwritten in the period"
 	case ShortLived:
 		return "Included although they were created only after the period began, so they may be temporary files"
-	case Filled:
+	case NotEmptied:
 		return "Not emptied, because these files had just been created at that point in time"
-	case Shared:
+	case ChangedBySeveralUsers:
 		return "Changed by " + by + " and by another user, so only an undo for all users goes back " +
 			"to that point in time"
-	case OfOthers:
+	case ChangedUnderOtherNames:
 		return "Left alone, because they were changed under other names than " + by
-	case ChangedSince:
+	case ChangedSinceByOthers:
 		return "Not restored, because users other than " + by + " have changed these keys since"
-	case KeepsLater:
+	case ChangedAfterPeriod:
 		return "Left as they are, because they were changed again after the period"
-	case Uncovered:
+	case DeleteMarkerErased:
 		return "Visible although they had been deleted, because their delete markers were erased"
-	case Superseded:
+	case BlockedByLaterDeletion:
 		return "Old versions stay away until the later deletion of their successors is undone, " +
 			"because they would become current"
 	case Expired:
 		return "Not restored, because lifecycle rules deleted them, which " + by + " may have caused"
-	case Published:
+	case RestoredWithPublicACL:
 		return "These objects come back with a public ACL, which they may not have had at that point in time"
 	case Relabelled:
 		return "Check the tags and ACLs of these keys, which have changed since that point in time and are not undone"
-	case Taken:
+	case KeyOccupied:
 		return "Left out, because the new bucket has another object there"
 	case DeletedByOther:
 		return "Check that these keys should be back, because they and the bucket were deleted by different users"

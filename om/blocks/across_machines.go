@@ -21,6 +21,15 @@ func (a *allocator) acksToSurviveMachineLoss(r allocRequest, nodes []*commonpb.N
 	return a.policy(r).LeastAcks(r.layout, domainsOf(nodes))
 }
 
+// spansEnoughMachines reports whether a block on the nodes can survive the loss of a machine, if the request needs
+// that.
+//
+// The more of the nodes share a machine, the more acknowledgements a write needs. Three replicas on a single machine
+// would need four, which no write can get.
+func (a *allocator) spansEnoughMachines(req allocRequest, nodes []*commonpb.Node) bool {
+	return a.acksToSurviveMachineLoss(req, nodes) <= len(nodes)
+}
+
 // excludeUnreachableHosts adds to the excluded datanodes all those that share a host with a datanode that the client
 // could not reach, because the whole host may be down. It returns the extended list.
 func (a *allocator) excludeUnreachableHosts(excluded, unreachable []string) []string {
@@ -51,28 +60,38 @@ func (a *allocator) explainOneMachine(req allocRequest) error {
 }
 
 // isOnTooFewMachines reports whether a new container on the candidate datanodes would survive the loss of more machines
-// than the given container does. maxLosableMachines is the best that replicas on the candidates can achieve.
+// than the given container does. bestTolerance is the most lost machines that replicas on the candidates could survive.
 func (a *allocator) isOnTooFewMachines(container *ompb.ContainerInfo, candidates []fleet.Candidate,
-	maxLosableMachines int) bool {
+	bestTolerance int) bool {
 	nodesNeededToRead := max(container.Stripes().Data, 1) // the data shards, or one replica
-	losableNodes := len(container.Nodes) - nodesNeededToRead
-	losableMachines := fleet.ToleranceOf(domainsOf(a.nodes.Find(container.Nodes)), losableNodes).Machines
-	if losableMachines >= min(maxLosableMachines, losableNodes) {
-		return false // no placement could do better
+	spareNodes := len(container.Nodes) - nodesNeededToRead
+	locations := domainsOf(a.nodes.Find(container.Nodes))
+	currentTolerance := fleet.ToleranceOf(locations, spareNodes).Machines
+
+	if currentTolerance >= bestTolerance {
+		return false
 	}
-	return losableMachines < a.requestForReplacement(container).toleranceOn(candidates).Machines
+	if currentTolerance >= spareNodes {
+		return false // each lost machine costs at least one datanode, so no placement could do better
+	}
+
+	replacement := a.requestForReplacement(container)
+	replacementTolerance := replacement.toleranceOn(candidates).Machines
+	return replacementTolerance > currentTolerance
 }
 
 // requestForReplacement returns a request for a new container of the same kind as the given one.
 func (a *allocator) requestForReplacement(container *ompb.ContainerInfo) allocRequest {
-	req := allocRequest{replication: container.Replication, scheme: container.Scheme}
+	req := allocRequest{
+		replication: container.Replication,
+		scheme:      container.Scheme,
+		wholeCopies: container.Stripes().Data <= 1, // its blocks are not split into several data shards
+	}
 
-	// Small blocks are never split into data shards. So to get whole copies again, ask for small blocks.
-	holdsWholeCopies := container.Stripes().Data <= 1
-	req.small = holdsWholeCopies
-
+	// Resolve the name of the erasure coding scheme, such as "auto", and narrow the result to what fits on the
+	// datanodes now. If they are too full for any scheme, the error comes with plain replication, which will do here.
 	req.wanted = a.wantedScheme(req)
-	req.layout, _ = a.feasibleScheme(req) // fails only if the datanodes are full, and then returns plain replication
+	req.layout, _ = a.feasibleScheme(req)
 	return req
 }
 

@@ -97,9 +97,9 @@ type allocRequest struct {
 	restartedNodes      []string // not excluded, because they have started again since they failed
 	slowNodes           []string // see avoidSlow
 
-	small  bool        // the blocks are small ones
-	wanted ompb.Scheme // what the scheme stands for; zero: replicas
-	layout ompb.Scheme // what is possible now
+	wholeCopies bool        // the blocks must not be split into data shards, for example because they are small
+	wanted      ompb.Scheme // what the scheme stands for; zero: replicas
+	layout      ompb.Scheme // what is possible now
 }
 
 // parse validates a request, and works out which datanodes to avoid and how many replicas the blocks need.
@@ -110,6 +110,7 @@ func (a *allocator) parse(msg *ompb.AllocateBlocks) (allocRequest, error) {
 		excludesFull:       msg.ExcludesFullNodes,
 		excludedContainers: msg.ExcludeContainers,
 	}
+	// The client names the datanodes on which it has failed. Those that have restarted since get another chance.
 	req.excludedNodes, req.restartedNodes = a.nodesToExclude(msg)
 	if msg.Count > maxLeases {
 		return req, ozerr.New(ozerr.InvalidArgument, "%d blocks requested, at most %d are allowed at once", msg.Count,
@@ -120,22 +121,31 @@ func (a *allocator) parse(msg *ompb.AllocateBlocks) (allocRequest, error) {
 	if err != nil {
 		return req, err
 	}
-	req.factor = factor
-	req.minReplicas = a.cfg.LeastReplicas(factor)
 	req.replication = fleet.ReplicationName(factor)
-	if mirrorCopies := a.view.Copies(factor); mirrorCopies < factor {
-		// The store is a mirror of two disks, so it keeps two copies instead of three. A write must reach every disk
-		// that works: normally both, and one if the other has failed.
-		req.factor = mirrorCopies
-		workingDisks := min(mirrorCopies, a.countWorkingNodes(req))
-		req.minReplicas = max(1, workingDisks)
-	}
+	req.factor, req.minReplicas = a.replicaCounts(req, factor)
 
+	// The request may name an erasure coding scheme. If so, it may also fix that scheme, so that the blocks keep it
+	// whatever their bucket is set to.
 	if req.scheme, err = ompb.SchemeName(msg.Scheme); err != nil {
 		return req, ozerr.New(ozerr.InvalidArgument, "%v", err)
 	}
 	req.fixedScheme = msg.FixedScheme && req.scheme != ""
 	return req, nil
+}
+
+// replicaCounts returns how many replicas a block should get, and how many a write must reach to succeed.
+//
+// Normally a block gets as many replicas as the replication factor says. The exception is a mirror: a store with only
+// two disks, which keeps two copies where the factor says three.
+func (a *allocator) replicaCounts(req allocRequest, factor int) (wanted, required int) {
+	wanted = a.view.Copies(factor)
+	if isMirror := wanted < factor; !isMirror {
+		return factor, a.cfg.LeastReplicas(factor)
+	}
+
+	// A write to a mirror must reach every disk that works: normally both, and one if the other has failed.
+	workingDisks := min(wanted, a.countWorkingNodes(req))
+	return wanted, max(1, workingDisks)
 }
 
 // nodesToExclude returns the datanodes to avoid, based on the failures that the client has seen. A datanode that has
@@ -195,15 +205,13 @@ func (a *allocator) lease(ctx context.Context, req allocRequest) (*ompb.BlockLea
 }
 
 // tryLease makes one attempt to lease blocks. It creates containers if too few suitable ones are open.
-func (a *allocator) tryLease(ctx context.Context, req allocRequest) (_ *ompb.BlockLeases, err error) {
-	if req.layout, err = a.feasibleScheme(req); err != nil {
+func (a *allocator) tryLease(ctx context.Context, original allocRequest) (_ *ompb.BlockLeases, err error) {
+	if original.layout, err = a.feasibleScheme(original); err != nil {
 		return nil, err
 	}
-
-	// The order matters. avoidSlow excludes datanodes, and wantedOpenCount would mistake these exclusions for a
-	// client's retry after a failure, which gets only one container.
-	wantedContainers := a.wantedOpenCount(req)
-	req = a.avoidSlow(req)
+	// Slow datanodes affect only where the blocks go, and not how many containers should be open.
+	wantedContainers := a.wantedOpenCount(original)
+	req := a.avoidSlow(original)
 
 	if isErasureCoded := req.layout.Shards() > 0; isErasureCoded {
 		// Require one shard more than a read needs, so that an acknowledged block survives the loss of a shard.
@@ -255,27 +263,36 @@ func (a *allocator) spreadLeases(req allocRequest, containers []*openContainer, 
 // The aim is that each disk takes part in about one open container. More would slow the disk down, because only writers
 // in the same container can share an fdatasync. For example, six disks with three replicas get two containers.
 func (a *allocator) wantedOpenCount(req allocRequest) int {
-	isRetryAfterFailure := len(req.excludedNodes) > 0 || a.hasOpen(req.excludedContainers)
-	if isRetryAfterFailure {
+	if a.isRetryAfterFailure(req) {
 		return 1 // the client only needs some container that works
 	}
-
 	disks := a.view.UsableDisks(a.cfg.MinFree)
-	if isReplicated := req.layout.Shards() <= 0; isReplicated {
-		return max(1, disks/req.factor)
+	if isErasureCoded := req.layout.Shards() > 0; isErasureCoded {
+		return encodedContainersToCover(disks, req)
 	}
+	return max(1, disks/req.factor)
+}
 
+// isRetryAfterFailure reports whether a write of the client has just failed. A client shows that by excluding the
+// datanodes or the container of that write. So req must have only the client's exclusions, and none from avoidSlow.
+func (a *allocator) isRetryAfterFailure(req allocRequest) bool {
+	// Clients go on excluding a container long after it has been closed, so only an open one means a recent failure.
+	return len(req.excludedNodes) > 0 || a.hasOpen(req.excludedContainers)
+}
+
+// encodedContainersToCover returns how many erasure-coded containers it takes to put a shard on each of the disks.
+func encodedContainersToCover(disks int, req allocRequest) int {
 	disksPerContainer := req.layout.Shards()
-	if req.layout.Data > 1 && req.count >= busyWriter {
-		// Reads use only data shards. For a writer of many blocks, open enough containers to give every disk one.
+	splitsBlocks := req.layout.Data > 1 // otherwise every shard is a whole copy
+	if splitsBlocks && req.count >= busyWriter {
+		// A large upload should later be read from all disks. Reads use only data shards, so count only those.
 		disksPerContainer = req.layout.Data
 	}
 	// Round up, or a wide stripe would leave many disks idle: one container of 6 shards covers only 6 of 11 disks.
 	return max(1, (disks+disksPerContainer-1)/disksPerContainer)
 }
 
-// hasOpen reports whether one of the containers is open. Clients continue to exclude containers long
-// after they are closed.
+// hasOpen reports whether one of the containers is open.
 func (a *allocator) hasOpen(ids []uint64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -304,9 +321,7 @@ func (a *allocator) usable(req allocRequest) []*openContainer {
 		if !req.matches(container.info) {
 			continue
 		}
-		hasEnoughNodes := len(container.nodes) >= minNodes
-		spansEnoughMachines := len(container.nodes) >= a.acksToSurviveMachineLoss(req, container.nodes)
-		if !hasEnoughNodes || !spansEnoughMachines {
+		if len(container.nodes) < minNodes || !a.spansEnoughMachines(req, container.nodes) {
 			continue
 		}
 		if !req.excludes(container) && a.isWritable(container) {
@@ -370,7 +385,7 @@ func (a *allocator) pick(r allocRequest) ([]*commonpb.Node, error) {
 // pickSafe is like pick, but fails if blocks on these datanodes would depend on one machine although they must not.
 func (a *allocator) pickSafe(r allocRequest) ([]*commonpb.Node, error) {
 	nodes, err := a.pick(r)
-	if err == nil && a.acksToSurviveMachineLoss(r, nodes) > len(nodes) {
+	if err == nil && !a.spansEnoughMachines(r, nodes) {
 		return nil, a.explainOneMachine(r)
 	}
 	return nodes, err
@@ -416,7 +431,7 @@ func (m *Manager) parse(msg *ompb.AllocateBlocks) (allocRequest, error) {
 	if err != nil {
 		return req, err
 	}
-	req.small = msg.Small
+	req.wholeCopies = msg.Small // small blocks are never split into data shards
 	req.wanted = m.alloc.wantedScheme(req)
 
 	// Even with erasure coding, a block may end up as plain replicas: if it is small, or if too few datanodes work.
@@ -428,84 +443,4 @@ func (m *Manager) parse(msg *ompb.AllocateBlocks) (allocRequest, error) {
 		req.minReplicas = m.cfg.LeastReplicas(req.factor)
 	}
 	return req, nil
-}
-
-// fullStripeWait is how long after the beginning of a term allocations wait for the datanodes of a full stripe, if
-// there are enough for a narrow one.
-const fullStripeWait = time.Second
-
-// awaitNodes waits, for at most Config.AllocateWait, until enough datanodes for a request have sent heartbeats.
-//
-// It fails with TooFewDatanodes if the cluster is too small for the request. Otherwise, running out of time is not an
-// error: the caller goes on, and tries to allocate on the datanodes that are there.
-func (m *Manager) awaitNodes(ctx context.Context, req allocRequest) error {
-	neededNodes := req.minReplicas
-	isNewLeader := time.Since(m.since) < m.cfg.AllocateWait
-	if isNewLeader {
-		// Missing datanodes may simply not have reported yet. So do not settle for the minimum, but wait for enough
-		// datanodes to hold all replicas, or all shards of a stripe.
-		stripeWidth := min(req.wanted.Shards(), len(m.alloc.cluster()))
-		neededNodes = max(req.factor, stripeWidth)
-	}
-
-	var timeout *time.Timer // created on demand, because most calls never wait
-	for {
-		changed := m.view.Changed() // subscribe before counting, so that no heartbeat is missed
-		if m.haveEnoughNodesReported(req, neededNodes) {
-			return nil
-		}
-		if !isNewLeader { // the datanodes have had time to register, so a cluster that is too small can fail at once
-			if err := m.checkClusterSize(req); err != nil {
-				return err
-			}
-		}
-
-		if timeout == nil {
-			timeout = time.NewTimer(m.maxWaitForNodes(req, neededNodes))
-			defer timeout.Stop()
-		}
-		select {
-		case <-changed:
-		case <-timeout.C:
-			return m.checkClusterSize(req)
-		case <-ctx.Done():
-			return ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting for datanodes")
-		case <-m.ending:
-			return ozerr.New(ozerr.Unavailable, "the metadata server is shutting down")
-		}
-	}
-}
-
-// haveEnoughNodesReported reports whether a request that needs neededNodes datanodes can stop waiting for heartbeats.
-func (m *Manager) haveEnoughNodesReported(req allocRequest, neededNodes int) bool {
-	if writable := m.view.Usable(req.excludedNodes, m.cfg.MinFree); writable >= neededNodes {
-		return true
-	}
-	// If enough datanodes are healthy, but some of them are full or excluded, further heartbeats will not help.
-	healthy := m.view.Usable(nil, fleet.EvenIfFull)
-	return healthy >= neededNodes
-}
-
-// maxWaitForNodes returns how long a request may wait for neededNodes datanodes to report.
-func (m *Manager) maxWaitForNodes(req allocRequest, neededNodes int) time.Duration {
-	waitsForFullStripe := neededNodes > req.factor // more datanodes than plain replicas would need
-	if waitsForFullStripe && m.view.Usable(nil, fleet.EvenIfFull) >= req.factor {
-		// The blocks could already be written with fewer data shards. So wait only until this om has been the leader
-		// for fullStripeWait.
-		return min(m.cfg.AllocateWait, fullStripeWait-time.Since(m.since))
-	}
-	return m.cfg.AllocateWait
-}
-
-// checkClusterSize returns TooFewDatanodes if the registered datanodes cannot hold even the minimum number of replicas
-// with which a write succeeds.
-func (m *Manager) checkClusterSize(req allocRequest) error {
-	registered := len(m.nodes.All())
-	isStillStarting := registered == 0
-	if isStillStarting || registered >= req.minReplicas {
-		return nil
-	}
-	// The message asks for the full replication factor: with only the minimum, all blocks would stay under-replicated.
-	return ozerr.New(ozerr.TooFewDatanodes, "replication %s needs %d datanodes, and the cluster has %d: "+
-		"add datanodes, or use replication ONE", req.replication, req.factor, registered)
 }

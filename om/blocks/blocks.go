@@ -72,25 +72,28 @@ func committedBlocks(req *ompb.Request) []*commonpb.Block {
 	return nil
 }
 
-// CloseContainer moves an open container to CLOSING in the metadata; CloseContainers does the rest.
-// When it returns, the container gets no new blocks. Other containers are left as they are.
+// CloseContainer stops leasing blocks in a container, and marks the container as CLOSING in the metadata. The datanodes
+// close their replicas later, in the background.
 func (m *Manager) CloseContainer(ctx context.Context, id uint64) error {
-	c := m.alloc.remove(id)
-	if c == nil {
-		return nil
+	container := m.alloc.remove(id)
+	if container == nil {
+		return nil // the container is not open, or another call is closing it
 	}
+
 	_, err := m.node.Change(ctx, setContainerState(id, dnpb.ContainerState_CLOSING))
-	if err != nil && !errors.Is(err, ozerr.InvalidRequest) { // InvalidRequest: it is closing already
-		m.alloc.add(c, m.nodes.Find(c.Nodes)) // it counts as open again, so that a later call closes it
+	isAlreadyClosing := errors.Is(err, ozerr.InvalidRequest)
+	if err != nil && !isAlreadyClosing {
+		// Put the container back among the open ones, so that a later call can try again.
+		m.alloc.add(container, m.nodes.Find(container.Nodes))
 		return err
 	}
-	m.closer.add(c)
+	m.closer.add(container)
 	return nil
 }
 
-// CloseContainers closes containers that are full, old or short of replicas, and continues
+// CloseDueContainers closes containers that are full, old or short of replicas, and continues
 // with those that are closing.
-func (m *Manager) CloseContainers(ctx context.Context) error {
+func (m *Manager) CloseDueContainers(ctx context.Context) error {
 	if err := m.closeAll(ctx, m.alloc.containersToClose(time.Now())); err != nil {
 		return err
 	}
@@ -118,7 +121,7 @@ func (m *Manager) DeleteFreed(ctx context.Context, now time.Time, lag time.Durat
 	if err := m.node.ReadIndex(ctx); err != nil { // readers may talk to a newer leader
 		return err
 	}
-	m.gc.lag = lag
+	m.gc.maxClockError = lag
 	return m.gc.step(ctx, now, m.node.View)
 }
 

@@ -82,45 +82,56 @@ func (c *closer) list() []*closingContainer {
 
 // stillOpen returns the datanodes that must still close their replicas before a container counts as CLOSED.
 //
-// Dead datanodes are normally not waited for; they are told to close their replicas when they return. But a container
-// that no living datanode holds has to wait for the dead ones.
+// Dead datanodes are normally not waited for; they are told to close their replicas when they return. The exception is
+// a container whose datanodes have all died with their replicas open.
 func (c *closer) stillOpen(container *closingContainer) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	var open, dead []string
+	var openOnLiving, openOnDead []string
 	for _, node := range container.info.Nodes {
-		switch {
-		case container.closed[node], !c.registry.Has(node), c.reportedClosed(node, container.info.Id):
-			// Nothing to wait for: the replica is closed, or its datanode has been removed from the cluster.
-		case c.cannotClose(node):
-			dead = append(dead, node)
-		default:
-			open = append(open, node)
+		if !c.hasReplicaToClose(node, container) {
+			continue
+		}
+		if c.countsAsDead(node) {
+			openOnDead = append(openOnDead, node)
+		} else {
+			openOnLiving = append(openOnLiving, node)
 		}
 	}
-	if len(dead) < len(container.info.Nodes) {
-		return open
+	if allDiedWhileOpen := len(openOnDead) == len(container.info.Nodes); !allDiedWhileOpen {
+		return openOnLiving
 	}
 
-	// All datanodes of the container are dead.
-	if c.anyHolder(container.info.Id) {
-		return nil // yet a living datanode holds a replica, perhaps one of them that has returned under a new id
+	// A datanode can come back under a new id. Its replica is then available, and waiting for the old id is pointless.
+	if c.hasLivingHolder(container.info.Id) {
+		return nil
 	}
-	return dead
+	return openOnDead
 }
 
-// cannotClose reports whether a node is dead, or counts as dead here because all its disks have failed. Such a node
+// hasReplicaToClose reports whether a datanode has yet to close its replica of a container. The caller holds c.mu.
+func (c *closer) hasReplicaToClose(node string, container *closingContainer) bool {
+	if container.closed[node] { // the datanode has confirmed the order to close
+		return false
+	}
+	if !c.registry.Has(node) { // the datanode has been removed from the cluster
+		return false
+	}
+	return !c.reportedClosed(node, container.info.Id)
+}
+
+// countsAsDead reports whether a node is dead, or counts as dead here because all its disks have failed. Such a node
 // takes no blocks, and cannot record the closing of a container that it has never written.
-func (c *closer) cannotClose(id string) bool {
+func (c *closer) countsAsDead(id string) bool {
 	node := c.view.Status(id)
 	works := func(d *dnpb.Disk) bool { return !d.Failed }
 	allDisksFailed := len(node.Disks) > 0 && !slices.ContainsFunc(node.Disks, works)
 	return node.Health == fleet.Dead || allDisksFailed
 }
 
-// anyHolder reports whether a node that is not dead holds the container.
-func (c *closer) anyHolder(container uint64) bool {
+// hasLivingHolder reports whether a node that is not dead holds the container.
+func (c *closer) hasLivingHolder(container uint64) bool {
 	return slices.ContainsFunc(c.view.Holders(container), func(id string) bool {
 		return c.view.Health(id) != fleet.Dead
 	})
@@ -156,7 +167,7 @@ func (c *closer) sendCloseOrders(ctx context.Context, cc *closingContainer, node
 		}
 		if err := c.orders.Give(ctx, id, msg, onDone); err != nil {
 			c.mu.Lock()
-			delete(cc.ordered, id)
+			delete(cc.ordered, id) // so that the next call tries again
 			c.mu.Unlock()
 			return err
 		}

@@ -13,15 +13,21 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// keepLayout adds or renews a layout for the grace period.
-func (r *readers) keepLayout(l *ompb.Layout, now time.Time) error {
+// keepLayout records that a client is reading a large object, so that the object's blocks stay on the disks even if the
+// object is deleted meanwhile. layout identifies the object's stored list of blocks.
+//
+// The record expires after the grace period unless the client renews it, so a dead client cannot keep blocks forever.
+func (r *readers) keepLayout(layout *ompb.Layout, now time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	name := string(table.LayoutKey(l))
-	if _, known := r.layouts[name]; !known && len(r.layouts) >= maxRead {
+
+	key := string(table.LayoutKey(layout))
+	_, isRenewal := r.layouts[key]
+	if !isRenewal && len(r.layouts) >= maxRead {
 		return ozerr.New(ozerr.Unavailable, "%d objects are being read: too many to keep more", maxRead)
 	}
-	r.layouts[name] = now.Add(r.grace)
+	expiry := now.Add(r.grace)
+	r.layouts[key] = expiry
 	return nil
 }
 
@@ -50,7 +56,10 @@ func (r *readers) blocksOfFreedLayouts(tx *table.Txn) map[blockID]bool {
 	return blocks
 }
 
-// forgetLayouts deletes the freed layouts whose time is over.
+// forgetLayouts deletes, batch by batch, the layouts that no reader needs any more.
+//
+// A layout is the stored list of a large object's blocks. When the object is deleted, om keeps its layout for a grace
+// period, in case a client is still reading the object. After that, the layout is due for deletion.
 func (g *collector) forgetLayouts(ctx context.Context, now time.Time, view func(func(*table.Txn) error) error) error {
 	var from []byte
 	for {
@@ -74,7 +83,7 @@ func (g *collector) forgetLayouts(ctx context.Context, now time.Time, view func(
 // is the block list of a removed object, which om keeps for a while in case a client is still reading the object.
 func (g *collector) dueLayouts(tx *table.Txn, now time.Time, from []byte) (due []*ompb.Layout) {
 	beingRead := g.readers.layoutsBeingRead()
-	earliestNow := now.Add(-g.lag) // the clock may be ahead by up to g.lag
+	earliestNow := now.Add(-g.maxClockError) // the clock may be fast
 
 	var rowsToDelete uint64
 	for key, freed := range table.FreedLayouts.Scan(tx, nil, from) {

@@ -37,14 +37,14 @@ type collector struct {
 	contradictions contradictions
 
 	// Only step and replicasChanged use these fields. They do not run at the same time.
-	lag          time.Duration // grace periods are judged at the time lag before now
-	isSpaceShort bool          // see SetShort
-	behind       bool          // the last step has left blocks whose grace period is over
-	firstSeen    sighting
-	index        uint64 // position of the next row
-	ordinal      uint32
-	postponed    []*ompb.DeletedBlock        // rows before that position whose blocks are being read or in use
-	unsent       map[string][]*pendingDelete // by node
+	maxClockError time.Duration // how far the clock may be ahead of the true time
+	isSpaceShort  bool          // see SetShort
+	behind        bool          // the last step has left blocks whose grace period is over
+	misdatedRows  sighting
+	index         uint64 // position of the next row
+	ordinal       uint32
+	postponed     []*ompb.DeletedBlock        // rows before that position whose blocks are being read or in use
+	unsent        map[string][]*pendingDelete // by node
 
 	flow flow
 
@@ -74,33 +74,44 @@ func newCollector(cfg *Config, v *fleet.View, nodes *fleet.Registry, o *fleet.Or
 	}
 }
 
-// step runs one round of garbage collection. It first removes the metadata that is no longer needed: the rows of blocks
-// that all datanodes have deleted, and the expired block lists (layouts) of removed objects. Then it tells the
-// datanodes to delete the next freed blocks.
+// step runs one round of garbage collection. It removes the metadata that is no longer needed, and tells the datanodes
+// to delete the next freed blocks.
 //
-// Clients announce to the leader which blocks they are still reading. So the caller must confirm, after taking the time
-// now, that this om still leads. Otherwise step could delete blocks that were announced to a newer leader.
+// Clients tell the leader which blocks they are still reading, and a deposed leader would miss these reports. So the
+// caller must have confirmed that this om was still the leader at the given time.
 func (g *collector) step(ctx context.Context, now time.Time, view func(func(*table.Txn) error) error) error {
+	// Remove the records of the deletions that all datanodes have confirmed.
 	if err := g.forgetConfirmed(ctx); err != nil {
 		return err
 	}
-	freeSlots := g.freeBacklogSlots()
+
 	if !g.hasWaitedForReaders(now) {
-		return nil
+		return nil // this leader is too new to know what is being read
 	}
+	// Remove the expired block lists (layouts) that were kept for the readers of deleted objects.
 	if err := g.forgetLayouts(ctx, now, view); err != nil {
 		return err
 	}
+	if err := g.queueNextDeletions(now, view); err != nil {
+		return err
+	}
+	return g.sendOrders(ctx)
+}
 
-	g.behind = freeSlots <= 0
-	if g.behind {
-		// The backlog is full. Give up on the deletions that may never be confirmed, or they would block all others.
+// queueNextDeletions finds the freed blocks that are due for deletion, and queues them for their datanodes. It takes
+// only as many blocks as fit into the backlog of unconfirmed deletions.
+func (g *collector) queueNextDeletions(now time.Time, view func(func(*table.Txn) error) error) error {
+	freeSlots := g.backlogSlotsLeft()
+	isBacklogFull := freeSlots <= 0
+	g.behind = isBacklogFull // a collector that is behind starts its next round early
+	if isBacklogFull {
+		// Give up on the deletions that may never be confirmed, or they would block all others.
 		g.skipDeadNodes()
 		g.skipUnhealthyLogs()
-		return g.sendOrders(ctx)
+		return nil
 	}
 
-	err := view(func(tx *table.Txn) error {
+	return view(func(tx *table.Txn) error {
 		due := g.collect(tx, now, min(freeSlots, g.cfg.DeleteLimit))
 		if err := tx.Err(); err != nil {
 			return err // delete nothing: after a read error, a block in use could look unused
@@ -108,14 +119,10 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 		g.beginDeletions(due)
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return g.sendOrders(ctx)
 }
 
-// freeBacklogSlots returns how many more deletions may begin before the limit on unfinished deletions is reached.
-func (g *collector) freeBacklogSlots() int {
+// backlogSlotsLeft returns how many more deletions may begin before the limit on unfinished deletions is reached.
+func (g *collector) backlogSlotsLeft() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.cfg.DeleteBacklog - g.backlog
@@ -152,7 +159,7 @@ func (g *collector) collect(tx *table.Txn, now time.Time, limit int) []*pendingD
 	var scannedBytes uint64
 	for _, row := range table.Deleted.Scan(tx, nil, g.cursor()) {
 		g.behind = len(batch.blocks) >= limit // if rows are left over, the next round starts early
-		if g.behind || !g.expired(row, tx.Index(), now) {
+		if g.behind || !g.hasGraceEnded(row, tx.Index(), now) {
 			break
 		}
 		g.moveCursorPast(row)
@@ -184,7 +191,7 @@ type deletionBatch struct {
 // addOrPostpone adds a freed block to the batch, together with the datanodes that must delete it. If the block is still
 // needed, it goes to g.postponed instead.
 func (g *collector) addOrPostpone(tx *table.Txn, batch *deletionBatch, row *ompb.DeletedBlock, now time.Time) {
-	isBeingRead := batch.ofObjectsBeingRead[idOf(row.Id)] || g.readers.has(row, now, g.lag)
+	isBeingRead := batch.ofObjectsBeingRead[idOf(row.Id)] || g.readers.has(row, now, g.maxClockError)
 	// noteIfInUse is a safety net: after a bug or damage, an object may still reference a freed block.
 	if isBeingRead || g.contradictions.noteIfInUse(tx, row) {
 		g.postponed = append(g.postponed, row)
@@ -206,24 +213,34 @@ func (g *collector) addOrPostpone(tx *table.Txn, batch *deletionBatch, row *ompb
 
 // sighting records the time at which rows up to an index of the log existed.
 type sighting struct {
-	index uint64
-	at    time.Time
+	upToIndex uint64
+	seenAt    time.Time
 }
 
-// expired reports whether the grace period of a freed block is over. appliedIndex is the current raft index.
-func (g *collector) expired(row *ompb.DeletedBlock, appliedIndex uint64, now time.Time) bool {
-	earliestNowNs := now.Add(-g.lag).UnixNano() // the clock may be ahead by up to g.lag
-	if row.DeletedNs <= earliestNowNs {
-		return row.DeletedNs <= earliestNowNs-int64(g.grace())
-	}
+// hasGraceEnded reports whether the grace period of a freed block is over. appliedIndex is the current raft index.
+func (g *collector) hasGraceEnded(row *ompb.DeletedBlock, appliedIndex uint64, now time.Time) bool {
+	// The clock may be fast. Go by the earliest that the true time can be, so that no block is deleted too soon.
+	earliestNowNs := now.Add(-g.maxClockError).UnixNano()
 
-	// The row is dated in the future, so its date cannot be trusted. Count the grace period from the time at which this
-	// leader first saw the row instead.
-	if isNew := row.Index > g.firstSeen.index; isNew {
-		// Start the period for all rows that exist now. Otherwise each misdated row would wait a full period in turn.
-		g.firstSeen = sighting{index: appliedIndex, at: now}
+	if isDatedInFuture := row.DeletedNs > earliestNowNs; isDatedInFuture {
+		// The date cannot be trusted, so count from when this leader first saw the row.
+		firstSeen := g.noteMisdatedRow(row, appliedIndex, now)
+		return now.Sub(firstSeen) >= g.grace()
 	}
-	return now.Sub(g.firstSeen.at) >= g.grace()
+	cutoffNs := earliestNowNs - int64(g.grace())
+	return row.DeletedNs <= cutoffNs
+}
+
+// noteMisdatedRow returns the time from which to count the grace period of a freed block whose own date is unusable.
+// The first call for a block starts the period, and repeated calls return the same time.
+//
+// The collector handles freed blocks one by one, so with a timer for each, ten misdated blocks would take ten periods.
+// Instead, one timer covers all blocks that were freed up to the current raft index, appliedIndex.
+func (g *collector) noteMisdatedRow(row *ompb.DeletedBlock, appliedIndex uint64, now time.Time) time.Time {
+	if isCovered := row.Index <= g.misdatedRows.upToIndex; !isCovered {
+		g.misdatedRows = sighting{upToIndex: appliedIndex, seenAt: now}
+	}
+	return g.misdatedRows.seenAt
 }
 
 // beginDeletions queues the deletion of each block for the datanodes that hold it, and starts to track their
@@ -339,17 +356,16 @@ func (g *collector) skipDeadNodes() {
 // sendOrders sends the deletions in g.unsent to their datanodes, as commands (orders) of up to maxBatch blocks. After
 // an error, the rest stays in g.unsent for the next call.
 func (g *collector) sendOrders(ctx context.Context) error {
-	for node := range g.unsent {
-		// An order fails as a whole, so blocks in unhealthy replicas get separate orders. The node's list is rearranged
-		// to match the loop below, so that each chunk that was sent can be cut off its front.
-		healthy, unhealthy := g.splitByHealth(node, g.unsent[node])
-		g.unsent[node] = slices.Concat(healthy, unhealthy)
-		for _, group := range [][]*pendingDelete{healthy, unhealthy} {
-			for blocks := range slices.Chunk(group, maxBatch) {
-				if err := g.orderNode(ctx, node, blocks); err != nil {
-					return err
-				}
-				g.unsent[node] = g.unsent[node][len(blocks):]
+	for node, blocks := range g.unsent {
+		// An unhealthy replica may refuse a deletion, which fails the whole order. So keep its blocks apart.
+		healthy, unhealthy := g.splitByHealth(node, blocks)
+		batches := slices.Collect(slices.Chunk(healthy, maxBatch))
+		batches = slices.AppendSeq(batches, slices.Chunk(unhealthy, maxBatch))
+
+		for i, batch := range batches {
+			if err := g.orderNode(ctx, node, batch); err != nil {
+				g.unsent[node] = slices.Concat(batches[i:]...)
+				return err
 			}
 		}
 		delete(g.unsent, node)
@@ -385,6 +401,7 @@ func (g *collector) forgetConfirmed(ctx context.Context) error {
 			return nil
 		}
 		failpoint.Hit("om/gc-after-ack")
+		// Index and Ordinal make up the row key, so the request needs no other fields.
 		positions := make([]*ompb.DeletedBlock, n)
 		for i, row := range batch {
 			positions[i] = &ompb.DeletedBlock{Index: row.Index, Ordinal: row.Ordinal}

@@ -169,8 +169,8 @@ func TestMisdatedDeletions(t *testing.T) {
 		{"the next one, which was there then", row(9, -farAhead), time.Minute, 0, true},
 		{"one that came later", row(11, -farAhead), time.Minute, 0, false},
 	} {
-		g.lag = c.lag
-		if got := g.expired(c.row, 10, now.Add(c.after)); got != c.want {
+		g.maxClockError = c.lag
+		if got := g.hasGraceEnded(c.row, 10, now.Add(c.after)); got != c.want {
 			t.Errorf("%s: expired is %v", c.what, got)
 		}
 	}

@@ -34,9 +34,9 @@ type deletion struct {
 }
 
 type sample struct {
-	at       time.Time
-	capacity uint64
-	consumed int64 // grows by each byte that is written
+	at         time.Time
+	capacity   uint64
+	writeMeter int64 // grows by each byte that is written
 }
 
 // count adds the sizes of newly freed blocks to f.queued. It reads at most limit rows, and continues where the last
@@ -62,11 +62,15 @@ func (f *flow) noteCollected(cursor []byte, scannedBytes uint64, deleting []*pen
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
+	// The size of the queue is added up lazily, so f.queued covers only its middle part:
+	//
+	//	already collected | counted in f.queued | not counted yet
+	//	                  ^ cursor              ^ f.firstUncounted
 	if string(cursor) < f.firstUncounted {
 		f.queued -= min(f.queued, scannedBytes)
 	} else {
-		// The collector has passed every row that was counted into f.queued. Subtracting might not reach zero, because
-		// a consistency check can remove rows from the queue after they were counted.
+		// The collector has caught up, so the middle part is empty. Subtracting could leave a remainder, because a
+		// consistency check may have removed rows that were counted.
 		f.queued = 0
 		f.firstUncounted = string(cursor)
 	}
@@ -128,7 +132,8 @@ func (m *Manager) BytesAwaitingDeletion() uint64 {
 	return flow.queued + unconfirmed
 }
 
-// justDeleted returns the bytes of the deletions within reclaimTime. Small blocks still need a compaction then.
+// justDeleted returns the total size of the blocks whose deletion began recently. Confirmed deletions count too,
+// because the space of small blocks returns only after the datanode has compacted their container.
 func (f *flow) justDeleted() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -145,18 +150,28 @@ func (m *Manager) RecentlyWritten(space diskspace.Usable) uint64 {
 	flow.mu.Lock()
 	defer flow.mu.Unlock()
 
-	// The drop in free space alone would miss writes that deletions have made up for. If 3 GB were deleted and the free
-	// space still fell by 2 GB, then 5 GB were written. So the bytes written are the growth of (deleted - free).
-	_, stillDeleting := flow.recentDeletions()
-	deleted := flow.totalBegun - stillDeleting
-	consumed := int64(deleted) - int64(space.Free)
-	flow.addSample(sample{at: time.Now(), capacity: space.Capacity, consumed: consumed})
+	// The write meter rises by one for each byte written. addSample keeps its readings for reclaimTime.
+	current := flow.readWriteMeter(space.Free)
+	flow.addSample(sample{at: time.Now(), capacity: space.Capacity, writeMeter: current})
 
-	lowest := consumed
+	// The meter can also fall, for example when another program frees disk space. So measure the rise from its lowest
+	// reading, not from its oldest.
+	lowest := current
 	for _, earlier := range flow.samples {
-		lowest = min(lowest, earlier.consumed)
+		lowest = min(lowest, earlier.writeMeter)
 	}
-	return uint64(consumed - lowest)
+	return uint64(current - lowest)
+}
+
+// readWriteMeter returns a number that rises by one for each byte written to the store. Only differences between
+// readings have a meaning; a single reading may well be negative. The caller holds mu.
+//
+// The drop in free space alone would miss writes that deletions have made up for. If 3 GB were deleted and the free
+// space still fell by 2 GB, then 5 GB were written.
+func (f *flow) readWriteMeter(freeBytes uint64) int64 {
+	_, stillDeleting := f.recentDeletions()
+	deletedBytes := f.totalBegun - stillDeleting
+	return int64(deletedBytes) - int64(freeBytes)
 }
 
 // addSample records a measurement of the store's space, and drops the samples that are too old. It also drops those

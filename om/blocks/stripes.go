@@ -31,7 +31,9 @@ func (a *allocator) wantedScheme(r allocRequest) ompb.Scheme {
 // NodesPerWrite returns how many datanodes must have space for a write with the default redundancy, if that many work.
 func (m *Manager) NodesPerWrite() int {
 	scheme := m.alloc.wantedScheme(allocRequest{replication: fleet.ReplicationName(m.cfg.Replication)})
-	return max(m.alloc.view.Copies(m.cfg.Replication), scheme.Parity+1)
+	replicas := m.alloc.view.Copies(m.cfg.Replication)
+	narrowestStripe := scheme.Parity + 1 // erasure coding can make do with one data shard
+	return max(replicas, narrowestStripe)
 }
 
 // policy returns how the blocks of a request are to be stored.
@@ -42,7 +44,8 @@ func (a *allocator) policy(r allocRequest) fleet.Policy {
 		MinReplicas:    r.minReplicas,
 		AcrossMachines: a.cfg.AcrossMachines,
 	}
-	if r.small {
+	if r.wholeCopies {
+		// Small blocks are not split into shards. They get enough whole copies to survive as many losses.
 		p.Scheme = r.wanted.Copies()
 	}
 	return p
@@ -51,17 +54,17 @@ func (a *allocator) policy(r allocRequest) fleet.Policy {
 // feasibleScheme returns the erasure coding scheme that the blocks of a request can get right now. If datanodes are
 // down or full, it may have fewer data shards than the request wants. The zero Scheme stands for plain replication.
 func (a *allocator) feasibleScheme(req allocRequest) (ompb.Scheme, error) {
+	// policy.Scheme equals req.wanted, except that small blocks are stored as whole copies.
 	policy := a.policy(req)
-	wanted := policy.Scheme
-	if wanted.Shards() == 0 {
-		return wanted, nil // plain replication, as is usual for small blocks: there is nothing to adapt
+	if isReplicated := policy.Scheme.Shards() == 0; isReplicated {
+		return policy.Scheme, nil // there are no shards to give up
 	}
 
 	writable := a.view.Candidates(req.excludedNodes, a.cfg.MinFree)
 	nodes := fleet.Datanodes{Cluster: a.cluster(), Working: a.countWorkingNodes(req), Writable: writable}
 	feasible, ok := policy.Layout(nodes)
 	if !ok {
-		minNodes := wanted.Parity + 1 // the narrowest stripe has all parity shards and one data shard
+		minNodes := policy.Scheme.Parity + 1 // the narrowest stripe has all parity shards and one data shard
 		return feasible, ozerr.New(ozerr.DiskFull, "%v needs %d datanodes with free space, and there are %d",
 			req.wanted, minNodes, len(writable))
 	}
@@ -99,7 +102,7 @@ func (a *allocator) subtractExpectedWrites(candidates []fleet.Candidate) {
 		if container.info.Encoding == nil {
 			continue
 		}
-		capacity := a.size(container)
+		capacity := a.capacityOf(container)
 		unwritten := capacity - min(capacity, a.used(container))
 		perShard := unwritten / uint64(container.info.Encoding.Data)
 		for i, candidate := range candidates {

@@ -36,8 +36,8 @@ func (m *Manager) policyOf(redundancy *ompb.ReplicationConfig) fleet.Policy {
 	}
 	return fleet.Policy{
 		Scheme:         scheme,
-		Replicas:       m.view.Copies(factor),
-		MinReplicas:    m.cfg.LeastReplicas(factor),
+		Replicas:       m.view.Copies(factor),       // the factor, but at most two in a store that mirrors two disks
+		MinReplicas:    m.cfg.LeastReplicas(factor), // enough while datanodes are down; by default a majority
 		AcrossMachines: m.cfg.AcrossMachines,
 	}
 }

@@ -90,24 +90,29 @@ const maxBlocks = 1 << 17
 
 func (a *allocator) isFull(c *openContainer) bool {
 	_, blocks := a.view.Usage(c.info.Id, c.info.Nodes)
-	return blocks >= maxBlocks || float64(a.used(c)) >= a.cfg.CloseThreshold*float64(a.size(c))
+	return blocks >= maxBlocks || float64(a.used(c)) >= a.cfg.CloseThreshold*float64(a.capacityOf(c))
 }
 
-// size returns how many bytes of blocks a container is to hold.
-func (a *allocator) size(c *openContainer) uint64 {
-	size := a.cfg.ContainerSize
-	for _, id := range c.info.Nodes {
-		if st := a.view.Status(id); st.Capacity > 0 {
-			// A small disk limits its replica or shard, and the container holds that much for each data shard.
-			dataShards := uint64(max(c.info.Encoding.GetData(), 1))
-			size = min(size, largestLog(st)*dataShards)
+// capacityOf returns how many bytes of blocks a container may hold. That is the configured container size, or less if
+// one of the container's datanodes has small disks.
+func (a *allocator) capacityOf(container *openContainer) uint64 {
+	// With four data shards, each datanode stores only a quarter of the container. Replication counts as one shard.
+	dataShards := uint64(max(container.info.Encoding.GetData(), 1))
+
+	capacity := a.cfg.ContainerSize
+	for _, id := range container.info.Nodes {
+		node := a.view.Status(id)
+		if isDiskSizeKnown := node.Capacity > 0; isDiskSizeKnown {
+			capacity = min(capacity, maxReplicaSize(node)*dataShards)
 		}
 	}
-	return size
+	return capacity
 }
 
-func largestLog(n fleet.Status) uint64 {
-	return diskspace.LargestLog(n.Capacity / uint64(max(len(n.Disks), 1)))
+// maxReplicaSize returns how large the log file of one replica or shard may grow on a datanode.
+func maxReplicaSize(node fleet.Status) uint64 {
+	averageDiskSize := node.Capacity / uint64(max(len(node.Disks), 1))
+	return diskspace.LargestLog(averageDiskSize)
 }
 
 // Sizes of one replica or shard, in bytes.
@@ -166,10 +171,12 @@ func (a *allocator) isWorthCompacting(replica *dnpb.ContainerReport, node fleet.
 
 	// There is plenty of space. A closed container never grows again, so closing too readily would litter the disk with
 	// small files. Require a gain of an eighth of a full replica, and of a third of this replica.
-	fullReplicaSize := min(largestLog(node), a.cfg.ContainerSize)
+	fullReplicaSize := min(maxReplicaSize(node), a.cfg.ContainerSize)
 	return dead >= fullReplicaSize/8 && dead >= replica.DiskBytes/3
 }
 
+// used returns how many bytes a container holds. There are two figures, and either may be behind: what the datanodes
+// have reported, and what clients have committed to this leader (c.used).
 func (a *allocator) used(c *openContainer) uint64 {
 	reported, _ := a.view.Usage(c.info.Id, c.info.Nodes)
 	return max(reported, c.used)
@@ -180,8 +187,9 @@ func (a *allocator) used(c *openContainer) uint64 {
 // after the container has closed.
 func (a *allocator) isOld(c *openContainer, now time.Time) bool {
 	bytes, blocks := a.view.Usage(c.info.Id, c.info.Nodes)
-	empty := emptyLog * uint64(max(c.info.Encoding.GetData(), 1))
-	hasData := blocks > 0 || bytes > empty
+	dataShards := uint64(max(c.info.Encoding.GetData(), 1))
+	sizeIfEmpty := emptyLog * dataShards // even without data, the log file of each shard has a header
+	hasData := blocks > 0 || bytes > sizeIfEmpty
 	return hasData && now.Sub(time.Unix(0, c.info.CreatedNs)) >= a.cfg.OpenMax
 }
 

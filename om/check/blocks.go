@@ -35,16 +35,22 @@ func (p *pass) checkBlock(row, value []byte) error {
 		p.expectQueuedForDeletion(row)
 		return nil
 	}
+	p.countBlockInUse(block)
 
-	// The later comparison with the datanodes stops at these ids, so that new writes cannot keep it running forever.
-	p.highestIDs.container = max(p.highestIDs.container, block.container)
-	p.highestIDs.local = max(p.highestIDs.local, block.local)
+	// If three objects use the block, they enter this row as expected three times. Entering it as found once per
+	// reference therefore balances the ledger only if the reference count is right.
+	timesFound := int64(block.references)
+	p.ledger.addFound(blockTable, row, block.content(), timesFound)
+	return nil
+}
+
+// countBlockInUse adds a block to the totals of the pass, and keeps track of the highest ids. The later comparison with
+// the datanodes stops at these ids, so that new writes cannot keep it running forever.
+func (p *pass) countBlockInUse(block block) {
 	p.blocks++
 	p.bytes += block.length
-
-	// Each object that uses the block expects this row once, with the same length and checksum.
-	p.ledger.addFound(blockTable, row, block.content(), int64(block.references))
-	return nil
+	p.highestIDs.container = max(p.highestIDs.container, block.container)
+	p.highestIDs.local = max(p.highestIDs.local, block.local)
 }
 
 // expectQueuedForDeletion records that the deletion queue must have an entry for the block with the given encoded id.
@@ -53,11 +59,15 @@ func (p *pass) expectQueuedForDeletion(id []byte) {
 	p.ledger.addExpected(deletedTable, id, nil /* value */, noObject, nil /* sourceRow */)
 }
 
+// checkReference records a reference row, which points from a block back to an object. After the scan, the row is
+// reported unless that object really uses the block.
 func (p *pass) checkReference(row []byte) error {
 	if len(row) <= blockIDSize {
 		return errMalformed
 	}
-	p.ledger.addFoundOnce(referenceTable, row[:blockIDSize], row[blockIDSize:])
+	encodedBlockID := row[:blockIDSize]
+	backReference := row[blockIDSize:]
+	p.ledger.addFoundOnce(referenceTable, encodedBlockID, backReference)
 	return nil
 }
 
@@ -68,13 +78,8 @@ func (p *pass) checkDeletedBlock(row, value []byte) error {
 	if err := proto.Unmarshal(value, &queued); err != nil {
 		return err
 	}
-	id := blockID{queued.Id.GetContainer(), queued.Id.GetLocal()}
-
-	suspect := p.ledger.addFoundOnce(deletedTable, id.bytes(), nil /* value */)
-	if suspect != nil {
-		// The tables may disagree about this block. If it turns out to be in use, the correction must remove this row.
-		suspect.sourceRows = append(suspect.sourceRows, slices.Clone(row))
-	}
+	id := blockID{container: queued.Id.GetContainer(), local: queued.Id.GetLocal()}
+	p.ledger.addFoundDeletion(id, row)
 	return nil
 }
 
@@ -85,7 +90,7 @@ func (p *pass) checkContainerRow(row, value []byte) error {
 		return cmp.Or(err, errMalformed)
 	}
 	id := number(row)
-	p.highestIDs.container = max(p.highestIDs.container, id)
+	p.highestIDs.container = max(p.highestIDs.container, id) // where the later comparison with the datanodes stops
 	if c.Id != id || id >= nextID(p.rows, "container") {
 		p.invalid("", "container %d has an id that the metadata server has not given to it", id)
 	}
@@ -129,54 +134,70 @@ type blockSummary struct {
 	correction         *ompb.BlockMend
 }
 
-// summarizeBlock gathers what the tables say about one block, and prepares a correction. rows has an element for each
-// row about the block, with how often the objects expect that row and how often it was found.
-func summarizeBlock(id blockID, rows []*account) blockSummary {
+// summarizeBlock gathers what the tables say about one block. Each tally describes one row about the block: how often
+// other rows call for it, and how often it was found.
+//
+// The summary includes a draft of the request that would correct the rows. The caller sends that request only if
+// objects still use the block.
+func summarizeBlock(id blockID, tallies []*rowTally) blockSummary {
 	summary := blockSummary{correction: &ompb.BlockMend{Id: id.message()}}
-	for _, row := range rows {
-		switch row.table {
+	for _, tally := range tallies {
+		switch tally.table {
 		case referenceTable:
-			summary.addReference(row)
+			summary.addReference(tally)
 		case blockTable:
-			summary.addBlockRow(row)
+			summary.addLengthAndChecksum(tally)
 		case deletedTable:
-			summary.correction.Queued = row.sourceRows // the correction removes these entries of the deletion queue
+			// A block in use must not be deleted, so the correction takes it out of the deletion queue.
+			queueEntries := tally.sourceRows
+			summary.correction.Queued = queueEntries
 		}
 	}
 	slices.Sort(summary.objectNames)
 	return summary
 }
 
-// addReference adds a reference row to the summary. Such a row points from the block back to an object that uses it.
-// The row may be missing (expected, but not found) or dangling (found, but not expected).
-func (s *blockSummary) addReference(row *account) {
-	reference := []byte(row.value)
-	s.usingObjects += row.expected
-	s.referenceRows += row.found
-	if row.expected == 0 {
+// addReference adds a reference row to the summary. Such a row points from the block back to an object. The tally says
+// whether that object uses the block (expected), and whether the row exists (found).
+func (s *blockSummary) addReference(tally *rowTally) {
+	s.usingObjects += tally.expected
+	s.referenceRows += tally.found
+
+	reference := []byte(tally.value)
+	if isDangling := tally.expected == 0; isDangling {
 		s.danglingReferences = append(s.danglingReferences, reference)
 		return
 	}
-	s.objectNames = append(s.objectNames, row.objectName)
+	s.objectNames = append(s.objectNames, tally.objectName)
+	isMissing := tally.found == 0
+	s.planRewrite(reference, isMissing)
+}
 
-	// The correction lists the references to restore. om recomputes the block's reference count only when it restores
-	// a reference, so the list needs one entry even if no reference is missing.
-	isMissing := row.found == 0
-	if isMissing || len(s.correction.References) == 0 {
+// planRewrite adds a reference row to the request that corrects the block's metadata, if om needs to write the row.
+//
+// Missing rows must be written, of course. But om also recomputes the block's reference count only when it writes a
+// reference. So the first reference is always included, in case only the count is wrong.
+func (s *blockSummary) planRewrite(reference []byte, isMissing bool) {
+	isFirst := len(s.correction.References) == 0
+	if isMissing || isFirst {
 		s.correction.References = append(s.correction.References, reference)
 	}
 }
 
-// addBlockRow adds one variant of the block's length and checksum to the summary. variant.expected is the number of
-// objects that record this variant. variant.found is the block's reference count if the block's own row has this
-// variant, and zero otherwise.
-func (s *blockSummary) addBlockRow(variant *account) {
-	s.storedRefCount += variant.found
-	if variant.expected == 0 {
-		s.rowMatchesNoObject = true
-	} else {
+// addLengthAndChecksum adds one claim about the block's length and checksum to the summary.
+//
+// The block's own row stores these two values, and so does every object that uses the block. In damaged metadata they
+// may disagree, and then there is a tally for each variant.
+func (s *blockSummary) addLengthAndChecksum(variant *rowTally) {
+	objectsWithVariant := variant.expected
+	if objectsWithVariant > 0 {
 		s.contentVariants++
+	} else {
+		s.rowMatchesNoObject = true // the variant can only come from the block's own row
 	}
+
+	// The scan has entered the block's own row as found once for each reference that it counts. Other variants add 0.
+	s.storedRefCount += variant.found
 }
 
 // isContentDisputed reports whether the objects disagree about the block's length or checksum, either with each other
@@ -190,7 +211,7 @@ func (s *blockSummary) isContentDisputed() bool {
 
 // explainBlock adds a finding for a block about which the tables disagree. Where it is safe, it also plans a
 // correction, which rebuilds the block's rows from the objects that use the block.
-func (p *pass) explainBlock(id blockID, rows []*account) {
+func (p *pass) explainBlock(id blockID, rows []*rowTally) {
 	summary := summarizeBlock(id, rows)
 	hasDanglingReferences := len(summary.danglingReferences) > 0
 
@@ -204,7 +225,7 @@ func (p *pass) explainBlock(id blockID, rows []*account) {
 	}
 	finding := p.add(ompb.Finding_ERROR, KindReferences, "%s", text)
 	for _, reference := range summary.danglingReferences {
-		p.addObject(finding, p.names.referrer(p.rows, reference))
+		p.addObject(finding, p.names.nameOfReference(p.rows, reference))
 	}
 	for _, name := range summary.objectNames {
 		p.addObject(finding, name)

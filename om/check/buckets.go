@@ -58,20 +58,22 @@ func (p *pass) loadBuckets() {
 	}
 }
 
-// addUsage adds a version or an upload to the usage of its bucket.
-func (p *pass) addUsage(id uint64, a amount, metadata uint64, name func() string) {
-	if b := p.buckets[id]; b != nil && !b.deleted {
-		b.used = b.used.plus(a)
-		b.metadata += int64(metadata)
+// addUsage adds a version or an upload to the usage of its bucket. If the bucket does not exist, it reports the object.
+func (p *pass) addUsage(bucketID uint64, used amount, metadataBytes uint64, objectName func() string) {
+	bucket := p.buckets[bucketID]
+	if bucket == nil || bucket.deleted {
+		p.reportMissingRow(objectName(), "the bucket of an object does not exist")
 		return
 	}
-	p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of an object does not exist"), name())
+	bucket.used = bucket.used.plus(used)
+	bucket.metadata += int64(metadataBytes)
 }
 
-// metadataCounter names the second counter in a row of usageTable, as ompb.CounterMend does.
+// metadataCounter returns the key under which the check tracks the size of the metadata in a row of usageTable. The row
+// holds two counters, and its own key stands for the counter of objects. ompb.CounterMend uses the same prefix "m".
 func metadataCounter(row []byte) []byte { return rowKey(usageTable, []byte{'m'}, row) }
 
-func (p *pass) tally(counter []byte, a amount) {
+func (p *pass) addToCounter(counter []byte, a amount) {
 	p.counted[string(counter)] = p.counted[string(counter)].plus(a)
 }
 
@@ -83,7 +85,7 @@ func (p *pass) checkBucket(row, value []byte) error {
 		return err
 	}
 	name := func() string { return p.names.bucket(info.Id) }
-	if string(row) != info.Volume+"\x00"+info.Name {
+	if wantRow := info.Volume + "\x00" + info.Name; string(row) != wantRow {
 		p.invalid(name(), "a bucket is in the row %q", row)
 	}
 
@@ -94,25 +96,27 @@ func (p *pass) checkBucket(row, value []byte) error {
 	}
 
 	volumeKey := rowKey(volumeTable, []byte(info.Volume))
-	p.tally(volumeKey, amount{objects: 1}) // the "objects" of a volume are its buckets
+	p.addToCounter(volumeKey, amount{objects: 1}) // the "objects" of a volume are its buckets
 	if p.rows.StoredRow(volumeKey) == nil {
-		p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow, "the volume of a bucket does not exist"), name())
+		p.reportMissingRow(name(), "the volume of a bucket does not exist")
 	}
 
-	p.expectPinIfFork(&info, name)
-	p.expectDocuments(&info) // such as the bucket's policy
+	p.expectSourcePin(&info, name) // if the bucket is a fork, its source must still keep (pin) the forked versions
+	p.expectDocuments(&info)       // such as the bucket's policy
 	return nil
 }
 
-// expectPinIfFork records that the bucket from which a fork was made must still keep (pin) its versions from the time
-// of the fork. name names the fork in a finding.
-func (p *pass) expectPinIfFork(bucket *ompb.BucketInfo, name func() string) {
-	sourceID := bucket.Fork.GetSourceId() // 0 if the bucket is not a fork; no bucket has that id
-	sourceHistory := p.rows.StoredRow(rowKey(historyTable, numberBytes(sourceID)))
-	if sourceHistory == nil {
-		return // not a fork, or the source was empty and has been removed together with its history
+// expectSourcePin has the scan verify that the source of a fork still keeps the forked versions. A fork is a copy of
+// another bucket as of some raft index. The source's history must have a pin at that index, which stops the versions
+// from expiring. forkName supplies the name for a finding.
+func (p *pass) expectSourcePin(bucket *ompb.BucketInfo, forkName func() string) {
+	sourceID := bucket.Fork.GetSourceId()
+	hasSource := p.rows.StoredRow(rowKey(historyTable, numberBytes(sourceID))) != nil
+	if !hasSource {
+		// An ordinary bucket never had a source. A fork loses its source if that was empty and has been deleted.
+		return
 	}
-	p.expectPin(sourceID, bucket.Fork.GetSourceIndex(), name)
+	p.expectPin(sourceID, bucket.Fork.GetSourceIndex(), forkName)
 }
 
 // expectPin records that the history of a bucket must have a pin at a raft index. The pin keeps the versions that
@@ -122,10 +126,11 @@ func (p *pass) expectPin(bucketID, raftIndex uint64, neededBy func() string) {
 	p.ledger.addExpected(historyTable, historyKey, numberBytes(raftIndex), neededBy, nil /* sourceRow */)
 }
 
-func (p *pass) expectDocuments(b *ompb.BucketInfo) {
-	for kind := range b.Documents {
-		p.expectRow(rowKey(documentTable, numberBytes(b.Id), []byte(kind)), nil,
-			func() string { return p.names.bucket(b.Id) }, nil)
+// expectDocuments records that each document that a bucket lists, such as its policy, must have a row.
+func (p *pass) expectDocuments(bucket *ompb.BucketInfo) {
+	bucketName := func() string { return p.names.bucket(bucket.Id) }
+	for kind := range bucket.Documents {
+		p.expectRowExists(rowKey(documentTable, numberBytes(bucket.Id), []byte(kind)), bucketName)
 	}
 }
 
@@ -144,15 +149,12 @@ func (p *pass) checkHistory(row, value []byte) error {
 	if bucket := p.buckets[bucketID]; bucket != nil {
 		bucket.recordedSnapshots += history.Snapshots
 	} else {
-		p.addObject(p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a history does not exist"), bucketName)
+		p.reportMissingRow(bucketName, "the bucket of a history does not exist")
 	}
 
 	// A pin is a raft index whose versions must be kept. Each pin must belong to a snapshot or a fork.
 	for _, pin := range history.Pins {
-		suspect := p.ledger.addFoundOnce(historyTable, historyKey, numberBytes(pin))
-		if suspect != nil { // the pin may be reported, and the finding should name the bucket
-			suspect.objectName = bucketName
-		}
+		p.ledger.addFoundWithName(historyTable, historyKey, numberBytes(pin), func() string { return bucketName })
 	}
 
 	if history.Deleted != nil { // a deleted bucket is kept in this row, and still owns documents such as its policy
@@ -212,20 +214,25 @@ func lacksEarlierValue(change *ompb.SettingChange, bucketID uint64, setting stri
 	return change.Before.GetValue() == nil
 }
 
-// noteRecordedCounter notes the totals that a row of volumeTable or usageTable records. They are compared later with
-// what the pass has counted. For a volume, the "objects" are its buckets. A malformed row is noted too, as far as it
-// was decoded.
-func (p *pass) noteRecordedCounter(key, value []byte) (err error) {
-	if key[0] == volumeTable {
-		var v ompb.VolumeInfo
-		err = proto.Unmarshal(value, &v)
-		p.recorded[string(key)] = amount{objects: int64(v.Buckets)}
-		return err
-	}
-	var u ompb.Usage
-	err = proto.Unmarshal(value, &u)
-	p.recorded[string(key)] = amount{objects: int64(u.Objects), bytes: int64(u.Bytes)}
-	p.recorded[string(metadataCounter(key[1:]))] = amount{bytes: int64(u.MetadataBytes)}
+// noteVolumeCounter notes how many buckets a volume has according to its row. After the scan, that number is compared
+// with the buckets that were found. If the row is damaged, the comparison uses whatever could be decoded.
+func (p *pass) noteVolumeCounter(key, value []byte) error {
+	var volume ompb.VolumeInfo
+	err := proto.Unmarshal(value, &volume)
+	p.recorded[string(key)] = amount{objects: int64(volume.Buckets)}
+	return err
+}
+
+// noteUsageCounters notes the stored usage of a bucket, a volume or a user. After the scan, the usage is compared with
+// the objects that were found. If the row is damaged, the comparison uses whatever could be decoded.
+func (p *pass) noteUsageCounters(key, value []byte) error {
+	var usage ompb.Usage
+	err := proto.Unmarshal(value, &usage)
+	p.recorded[string(key)] = amount{objects: int64(usage.Objects), bytes: int64(usage.Bytes)}
+
+	// The size of the metadata is compared and corrected separately, so it gets an entry of its own.
+	keyInTable := key[1:]
+	p.recorded[string(metadataCounter(keyInTable))] = amount{bytes: int64(usage.MetadataBytes)}
 	return err
 }
 
@@ -245,8 +252,8 @@ func (p *pass) tallyUsage() {
 		volumeRow := "v" + b.volume
 		ownerRow := "u" + b.owner
 		for _, row := range []string{bucketRow, volumeRow, ownerRow} {
-			p.tally(rowKey(usageTable, []byte(row)), b.used)
-			p.tally(metadataCounter([]byte(row)), amount{bytes: b.metadata})
+			p.addToCounter(rowKey(usageTable, []byte(row)), b.used)
+			p.addToCounter(metadataCounter([]byte(row)), amount{bytes: b.metadata})
 		}
 	}
 }

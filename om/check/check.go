@@ -61,41 +61,54 @@ type Options struct {
 // Run checks a store: first its metadata, which it corrects where possible, and then the data on the datanodes.
 // Problems of the store are findings in the report. An error only means that the check could not be completed.
 func Run(ctx context.Context, store Store, opts Options) (*ompb.CheckReport, error) {
-	// For reporting progress, estimate the share of the time that the metadata takes.
-	metadataShare := 0.7
-	if opts.ReadData {
-		metadataShare = 0.05
-	}
-	metadataProgress := func(done float64) error { return opts.Step(done * metadataShare) }
-	dataProgress := func(done float64) error { return opts.Step(metadataShare + done*(1-metadataShare)) }
+	metadataProgress, dataProgress := opts.progressByPhase()
 
-	// All later steps add their findings to this result too.
-	result, mended, err := checkAndMend(ctx, store, metadataProgress)
+	// check collects the open findings of all steps. They are copied into the report at the end.
+	check, correctedFindings, err := checkAndMend(ctx, store, metadataProgress)
 	if err != nil {
 		return nil, err
 	}
-	result.checkOMs(ctx, store, opts)
-	result.checkEncryptionKeys(ctx, store)
-
-	report := &ompb.CheckReport{
-		ReadData: opts.ReadData,
-		Rows:     result.sum.rows,
-		Versions: result.versions,
-		Blocks:   result.blocks,
+	check.checkOMs(ctx, store, opts)
+	check.checkEncryptionKeys(ctx, store)
+	report, err := check.checkDatanodes(ctx, store, opts, dataProgress)
+	if err != nil {
+		return nil, err
 	}
-	dataCheck := &data{metadata: result, store: store, options: opts, report: report, unresponsive: map[string]error{}}
-	dataCheck.options.Step = dataProgress
+
+	// Once a check has found the metadata suspect, om stops deleting blocks until a later check clears it. A check that
+	// had to skip something, such as an unreachable datanode, must not give that all-clear.
+	if opts.Last.GetDeletionsStopped() {
+		check.keepSuspectIfIncomplete()
+	}
+	check.completeReport(report, correctedFindings)
+	return report, nil
+}
+
+// progressByPhase returns a progress callback for each of the two phases of a check. Each callback takes the completed
+// fraction of its phase, and passes the completed fraction of the whole check to o.Step.
+func (o Options) progressByPhase() (metadataProgress, dataProgress func(done float64) error) {
+	metadataShare := 0.7 // a rough estimate of its part of the total time
+	if o.ReadData {
+		metadataShare = 0.05
+	}
+	metadataProgress = func(done float64) error { return o.Step(done * metadataShare) }
+	dataProgress = func(done float64) error { return o.Step(metadataShare + done*(1-metadataShare)) }
+	return metadataProgress, dataProgress
+}
+
+// checkDatanodes checks the containers and the metadata backups on the datanodes, and adds the findings to m. It
+// returns a report with the statistics of the check, to which the caller must still add the findings.
+func (m *metadata) checkDatanodes(ctx context.Context, store Store, opts Options,
+	progress func(done float64) error) (*ompb.CheckReport, error) {
+	opts.Step = progress
+	report := &ompb.CheckReport{ReadData: opts.ReadData, Rows: m.sum.rows, Versions: m.versions, Blocks: m.blocks}
+	dataCheck := &data{metadata: m, store: store, options: opts, report: report, unresponsive: map[string]error{}}
 	if err := dataCheck.checkContainers(ctx); err != nil {
 		return nil, err
 	}
 	if err := dataCheck.checkBackups(ctx); err != nil {
 		return nil, err
 	}
-
-	if opts.Last.GetDeletionsStopped() { // the previous check has found the metadata suspect
-		result.keepSuspectIfIncomplete()
-	}
-	result.completeReport(report, mended)
 	return report, nil
 }
 

@@ -49,16 +49,14 @@ func (m *replicaListing) flaw(kind, what string) flaw {
 // compare compares a page of a container's blocks, as the metadata has them, with what the datanodes store. It returns
 // the blocks with flaws, and how many blocks each datanode has that the metadata does not know.
 func (d *data) compare(ctx context.Context, page *page) (*comparison, error) {
+	// If the previous check found the container damaged, only reading it can show whether the damage is gone.
 	readData := d.options.ReadData || d.wasDamaged(page.id)
-	replicas := replicasOf(page)
-	for _, replica := range replicas {
-		d.listBlocks(ctx, page, replica, readData) // if this fails, compareBlock reports the failure as a flaw
-	}
+	listings := d.listReplicas(ctx, page, readData)
 
 	result := &comparison{page: page}
 	for _, block := range page.blocks {
 		if isInUse := block.references > 0; isInUse {
-			flaws, err := d.compareBlock(ctx, page, replicas, block, readData)
+			flaws, err := d.compareBlock(ctx, page, listings, block, readData)
 			if err != nil {
 				return nil, err
 			}
@@ -67,17 +65,27 @@ func (d *data) compare(ctx context.Context, page *page) (*comparison, error) {
 			}
 		}
 		// Cross the block off, so that only the unknown blocks remain in the end.
-		for _, replica := range replicas {
-			delete(replica.stored, block.local)
+		for _, listing := range listings {
+			delete(listing.stored, block.local)
 		}
 	}
-	for _, replica := range replicas {
-		result.unknown = append(result.unknown, len(replica.stored))
+	for _, listing := range listings {
+		result.unknown = append(result.unknown, len(listing.stored))
 	}
 
 	ctxErr := ctx.Err()
 	progressErr := d.reportProgress()
 	return result, errors.Join(ctxErr, progressErr)
+}
+
+// listReplicas asks each datanode of a container which blocks it stores in the page's range of ids. A datanode that
+// fails does not end the check: its listing stays incomplete, which the comparison later reports.
+func (d *data) listReplicas(ctx context.Context, page *page, readData bool) []*replicaListing {
+	replicas := replicasOf(page)
+	for _, replica := range replicas {
+		d.listBlocks(ctx, page, replica, readData)
+	}
+	return replicas
 }
 
 // replicasOf returns the replicas or shards of a page's container, each with an empty list of stored blocks.
@@ -168,12 +176,13 @@ func (d *data) judgeRedundancy(container *ompb.ContainerInfo, usableCopies int) 
 	return nil
 }
 
-// matches reports whether a datanode lists a block, or its piece, as om describes the block.
-func matches(stored *dnpb.StoredBlock, b block, e *commonpb.Encoding) bool {
-	if e == nil {
-		return stored.Length == b.length && stored.Crc32C == b.crc
+// matches reports whether a datanode's entry for a block agrees with the metadata. encoding is nil for a replica.
+func matches(stored *dnpb.StoredBlock, block block, encoding *commonpb.Encoding) bool {
+	if encoding == nil {
+		return stored.Length == block.length && stored.Crc32C == block.crc
 	}
-	return stored.Length == cellsLength(b, e)+trailerLength(b)
+	// A shard holds only a piece of the block, followed by a trailer. The metadata has no checksum for that piece.
+	return stored.Length == trailerOffset(block, encoding)+trailerLength(block)
 }
 
 // listBlocks asks a datanode which blocks it stores in the page's range of ids, and fills in replica.stored. It also
@@ -251,7 +260,7 @@ func isAboutStoredBytes(err error) bool {
 // ask calls a datanode. After two errors that say nothing about the stored bytes, such as timeouts, the datanode counts
 // as unresponsive, and this check does not call it again.
 func (d *data) ask(ctx context.Context, node *commonpb.Node, call func() error) error {
-	if node.Id == ompb.BackupNode {
+	if node.Id == ompb.BackupNode { // a placeholder, not a datanode that could be called
 		d.unresponsive[node.Id] = errors.New("the restore has not copied the container from the backup yet")
 	}
 	for attempt := 1; d.unresponsive[node.Id] == nil; attempt++ {

@@ -27,10 +27,10 @@ type data struct {
 	options Options
 	report  *ompb.CheckReport
 
-	unresponsive map[string]error // the datanodes that have not answered, and are not asked again
-	done         float64          // in blocks; see bytesPerBlock
-	openFindings map[flaw]*tally  // of the present container
-	buffers      [][]byte         // one for each datanode
+	unresponsive map[string]error        // the datanodes that have not answered, and are not asked again
+	done         float64                 // in blocks; see bytesPerBlock
+	openFindings map[flaw]*sharedFinding // of the present container
+	buffers      [][]byte                // one for each datanode
 
 	isBeingRepaired bool // om was making the missing copies of the present container before the check asked for that
 }
@@ -136,7 +136,7 @@ func loadNode(rows Rows, id string) *commonpb.Node {
 // checkContainer compares the blocks of a container with what its datanodes store, one page of blocks at a time.
 func (d *data) checkContainer(ctx context.Context, id uint64) error {
 	// Reset the state that the pages of one container share.
-	d.openFindings = map[flaw]*tally{}
+	d.openFindings = map[flaw]*sharedFinding{}
 	d.isBeingRepaired = false
 
 	// Blocks beyond highestIDs were written after the check began. Following them could keep the check from ending.

@@ -6,39 +6,46 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// explain adds the findings for one mismatch between tables. All elements of rows have the same row key or block id.
-// Each says how often other rows expect a certain value under that key, and how often the value was found.
-func (p *pass) explain(rows []*account) {
-	switch rows[0].table {
+// explain adds the findings for one mismatch between tables, such as a version whose index entry is missing. All
+// tallies are about the same row key or block id.
+func (p *pass) explain(tallies []*rowTally) {
+	first := tallies[0]
+	switch first.table {
 	case blockTable, referenceTable, deletedTable:
 		// These three tables together say whether a block is in use, so they share one finding for the block.
-		p.explainBlock(blockIDAt([]byte(rows[0].key)), rows)
-		return
+		p.explainBlock(blockIDAt([]byte(first.key)), tallies)
+	default:
+		p.explainRow(tallies)
 	}
+}
 
-	// A row with a wrong value shows up twice: the right value is missing, and the wrong value is unexpected. Only the
-	// first of the two is reported.
-	isMissing := func(row *account) bool { return row.found < row.expected }
-	isAnyMissing := slices.ContainsFunc(rows, isMissing)
-	for _, row := range rows {
+// explainRow reports a row that is missing, has the wrong value, or should not exist.
+//
+// There is a tally for each value that was expected or found under the row's key. If the row should say A but says B,
+// then A is missing and B is unexpected. That is a single problem, so only A is reported.
+func (p *pass) explainRow(tallies []*rowTally) {
+	isMissing := func(tally *rowTally) bool { return tally.found < tally.expected }
+	isAnyMissing := slices.ContainsFunc(tallies, isMissing)
+	for _, tally := range tallies {
 		switch {
-		case isMissing(row):
+		case isMissing(tally):
 			finding := p.add(ompb.Finding_ERROR, KindMissingRow, "%s is missing or wrong (row %q)",
-				describeRowOf(row.table), row.key)
-			p.addObject(finding, row.objectName)
-			p.mendable[finding] = p.addCorrection(row)
-		case row.found > row.expected && !isAnyMissing:
+				describeRowOf(tally.table), tally.key)
+			p.addObject(finding, tally.objectName)
+			canRebuild := p.planRebuild(tally)
+			p.mendable[finding] = canRebuild
+		case tally.found > tally.expected && !isAnyMissing:
 			// An unexpected row is not removed, because it may be the last trace of a row that was lost.
 			finding := p.add(ompb.Finding_ERROR, KindStrayRow, "%s belongs to nothing (row %q)",
-				describeRowOf(row.table), row.key)
-			p.addObject(finding, row.objectName)
+				describeRowOf(tally.table), tally.key)
+			p.addObject(finding, tally.objectName)
 		}
 	}
 }
 
-// addCorrection plans to rebuild a missing row, and reports whether that is possible. Only index entries can be
+// planRebuild plans to rebuild a missing row, and reports whether that is possible. Only index entries can be
 // rebuilt, because they follow entirely from their source row: the version or the bucket that they point to.
-func (p *pass) addCorrection(missing *account) bool {
+func (p *pass) planRebuild(missing *rowTally) bool {
 	switch missing.table {
 	case markerTable, versionIDTable:
 		versionRow := missing.sourceRows[0]

@@ -21,7 +21,7 @@ func errorFlaw(kind, text string) flaw {
 	return flaw{severity: ompb.Finding_ERROR, kind: kind, text: text}
 }
 
-type tally struct {
+type sharedFinding struct {
 	finding *ompb.Finding
 	blocks  int
 }
@@ -29,8 +29,10 @@ type tally struct {
 // fileIsDamaged introduces a datanode's description of damage to the file of a replica or shard.
 const fileIsDamaged = "is damaged: "
 
-// needsContainerRepair reports whether the repair of single blocks does not end the flaw. om rewrites damaged files by
-// itself, but pauses for an hour after several failures, and their cause may be gone by now.
+// needsContainerRepair reports whether a flaw calls for a repair of the whole container, rather than of single blocks.
+//
+// That includes damaged files, although om rewrites them on its own. After several failed attempts om pauses for an
+// hour, and the cause of the failures may be gone by now.
 func (f flaw) needsContainerRepair() bool {
 	copyLacksBlocks := f.kind == KindRedundancy && f.node != ""
 	isDamagedFile := f.kind == KindDamagedCopy && strings.Contains(f.text, fileIsDamaged)
@@ -94,7 +96,7 @@ func (d *data) reportFlaw(container uint64, flaw flaw, blockCount int) *ompb.Fin
 	// All blocks with the same flaw share one finding. openFindings starts out empty for each container.
 	shared := d.openFindings[flaw]
 	if shared == nil {
-		shared = &tally{finding: d.add(flaw.severity, flaw.kind, "container %d: %s", container, flaw.text)}
+		shared = &sharedFinding{finding: d.add(flaw.severity, flaw.kind, "container %d: %s", container, flaw.text)}
 		d.openFindings[flaw] = shared
 		if flaw.needsContainerRepair() {
 			d.store.RepairContainer(container)
@@ -125,14 +127,19 @@ func (d *data) rememberIfDamaged(container uint64, flaw flaw) {
 	}
 }
 
-// addObjectsOfBlock adds the objects that use a block to a finding, as far as the limit on names allows.
+// addObjectsOfBlock lists the objects that use a block in a finding, so that the operator can see what is affected. A
+// report has limited space for object names, so the list may be cut short.
 func (d *data) addObjectsOfBlock(rows Rows, finding *ompb.Finding, id blockID) {
 	if finding.MoreObjects {
-		return
+		return // the list has been cut short already
 	}
+
+	// Each user of the block has a row whose key is the block's id, followed by a reference to the object.
 	prefix := rowKey(referenceTable, id.bytes())
-	for key := range rows.StoredRows(prefix, prefix) {
-		if !d.addObject(finding, d.names.referrer(rows, key[len(prefix):])) {
+	for key := range rows.StoredRows(prefix, prefix /* startKey */) {
+		reference := key[len(prefix):]
+		objectName := d.names.nameOfReference(rows, reference)
+		if fits := d.addObject(finding, objectName); !fits {
 			return
 		}
 	}

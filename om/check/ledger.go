@@ -27,8 +27,8 @@ type rowContent struct {
 	value string // empty if only the existence of the row matters
 }
 
-// account counts how often a row is expected by other rows, and how often it was found. The two must be equal.
-type account struct {
+// rowTally counts how often a row is expected by other rows, and how often it was found. The two must be equal.
+type rowTally struct {
 	rowContent
 	expected, found int64
 	objectName      string   // the affected object or bucket, for the report
@@ -42,15 +42,15 @@ type bin struct {
 }
 
 type ledger struct {
-	hash     maphash.Hash
-	bins     []bin
-	accounts map[rowContent]*account // nil in the first pass
+	hash    maphash.Hash
+	bins    []bin
+	tallies map[rowContent]*rowTally // nil in the first pass
 }
 
 func newLedger() *ledger { return &ledger{bins: make([]bin, bins)} }
 
 // isFirstPass reports whether the ledger only adds up hashes, rather than counting individual rows.
-func (l *ledger) isFirstPass() bool { return l.accounts == nil }
+func (l *ledger) isFirstPass() bool { return l.tallies == nil }
 
 // binOf returns the hash bin of a key. It leaves the key in l.hash, so that the caller can extend the hash.
 func (l *ledger) binOf(key []byte) *bin {
@@ -69,17 +69,19 @@ func (l *ledger) addHash(table byte, key, value []byte, weight int64) {
 	bin.entries++
 }
 
-// countsOf returns the counters of how often a row was expected and found, and creates them on first use. To save
-// memory, only the rows in hash bins that endFirstPass has selected get counters. For other rows, it returns nil.
-func (l *ledger) countsOf(table byte, key, value []byte) *account {
+// tallyOf returns the tally of how often a row was expected and found, and creates it on first use.
+//
+// A tally for every row would not fit into memory. So keys are hashed into bins, and a first pass over the metadata has
+// marked the bins that contain a mismatch. For a row in an unmarked bin, tallyOf returns nil.
+func (l *ledger) tallyOf(table byte, key, value []byte) *rowTally {
 	if !l.binOf(key).needsDetails {
 		return nil
 	}
 	row := rowContent{table, string(key), string(value)}
-	if l.accounts[row] == nil {
-		l.accounts[row] = &account{rowContent: row}
+	if l.tallies[row] == nil {
+		l.tallies[row] = &rowTally{rowContent: row}
 	}
-	return l.accounts[row]
+	return l.tallies[row]
 }
 
 // addExpected records that a table must contain a row with this key and value. A matching call of addFound cancels it.
@@ -92,7 +94,7 @@ func (l *ledger) addExpected(table byte, key, value []byte, objectName func() st
 		return
 	}
 
-	counts := l.countsOf(table, key, value)
+	counts := l.tallyOf(table, key, value)
 	if counts == nil {
 		return // the first pass has not singled out this row
 	}
@@ -103,27 +105,49 @@ func (l *ledger) addExpected(table byte, key, value []byte, objectName func() st
 	}
 }
 
-// addFound records that a table contains a row with this key and value. times says how many calls of addExpected the
-// row satisfies.
-//
-// If the row is suspected of a mismatch, addFound returns its counters, to which the caller can add details for the
-// report. Otherwise it returns nil.
-func (l *ledger) addFound(table byte, key, value []byte, times int64) *account {
-	if l.isFirstPass() { // which only detects mismatches; the second pass identifies the rows
+// addFound records that the scan has found a row. In consistent metadata, other rows call for this row through
+// addExpected, exactly as many times as given here.
+func (l *ledger) addFound(table byte, key, value []byte, times int64) {
+	if l.isFirstPass() {
+		// The first pass only detects mismatches. addExpected adds the row's hash to a sum, and this call subtracts it,
+		// so the sum returns to zero if the two agree.
 		l.addHash(table, key, value, -times)
-		return nil
+		return
 	}
 
-	counts := l.countsOf(table, key, value)
-	if counts != nil {
-		counts.found += times
+	// The second pass identifies the rows at fault. It keeps tallies only for rows whose sum did not return to zero.
+	if tally := l.tallyOf(table, key, value); tally != nil {
+		tally.found += times
 	}
-	return counts
 }
 
 // addFoundOnce is addFound for a row that exactly one other row must expect.
-func (l *ledger) addFoundOnce(table byte, key, value []byte) *account {
-	return l.addFound(table, key, value, 1)
+func (l *ledger) addFoundOnce(table byte, key, value []byte) {
+	l.addFound(table, key, value, 1)
+}
+
+// addFoundWithName is like addFoundOnce, but also supplies the name of the object or bucket to which the row belongs.
+// The report shows that name if no other row expects this one.
+func (l *ledger) addFoundWithName(table byte, key, value []byte, objectName func() string) {
+	l.addFoundOnce(table, key, value)
+	if l.isFirstPass() {
+		return // details are collected in a second pass, and only for the rows that may be at fault
+	}
+	if tally := l.tallyOf(table, key, value); tally != nil {
+		tally.objectName = objectName()
+	}
+}
+
+// addFoundDeletion records that the scan has found a block in the deletion queue. queueRow is the key of the queue
+// entry, which a correction must remove if the block turns out to be in use.
+func (l *ledger) addFoundDeletion(id blockID, queueRow []byte) {
+	l.addFoundOnce(deletedTable, id.bytes(), nil /* value */)
+	if l.isFirstPass() {
+		return // details are collected in a second pass, and only for the rows that may be at fault
+	}
+	if tally := l.tallyOf(deletedTable, id.bytes(), nil /* value */); tally != nil {
+		tally.sourceRows = append(tally.sourceRows, slices.Clone(queueRow))
+	}
 }
 
 // endFirstPass selects the hash bins whose rows the second pass will count one by one.
@@ -132,7 +156,7 @@ func (l *ledger) addFoundOnce(table byte, key, value []byte) *account {
 // So a bin whose sum is not zero contains a mismatch. endFirstPass returns how many such bins it has selected, and how
 // many there are. To bound the memory, it stops selecting once the bins have maxCollected entries in total.
 func (l *ledger) endFirstPass() (selectedBins, mismatchedBins int) {
-	l.accounts = map[rowContent]*account{} // switches to the second pass
+	l.tallies = map[rowContent]*rowTally{} // switches to the second pass
 
 	selectedEntries := 0
 	for i := range l.bins {
@@ -152,13 +176,13 @@ func (l *ledger) endFirstPass() (selectedBins, mismatchedBins int) {
 
 // mismatches returns the rows that were found more or less often than expected, grouped and sorted by their key (a row
 // key or a block id). Each group also includes the correct rows with the same key, which help to explain the mismatch.
-func (l *ledger) mismatches() (groups [][]*account) {
-	byKey := map[string][]*account{}
-	for _, row := range l.accounts {
+func (l *ledger) mismatches() (groups [][]*rowTally) {
+	byKey := map[string][]*rowTally{}
+	for _, row := range l.tallies {
 		byKey[row.key] = append(byKey[row.key], row)
 	}
 
-	isMismatch := func(row *account) bool { return row.expected != row.found }
+	isMismatch := func(row *rowTally) bool { return row.expected != row.found }
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
 		if slices.ContainsFunc(byKey[key], isMismatch) {
 			groups = append(groups, byKey[key])

@@ -38,10 +38,11 @@ func (s *rowSum) add(key, value []byte) {
 	s.hash += xxh3.Hash(hashes[:])
 }
 
-// recordedSum returns what the applied row says about the other rows.
+// recordedSum returns the number and the checksum of all rows, as om has recorded them with its last write. They are
+// the last two of the four 8-byte numbers in the only row of appliedTable. Without a valid row, the result is zero.
 func recordedSum(rows Rows) rowSum {
 	if value := storedValue(rows, []byte{appliedTable}); len(value) == 32 {
-		return rowSum{number(value[16:]), number(value[24:])}
+		return rowSum{rows: number(value[16:]), hash: number(value[24:])}
 	}
 	return rowSum{}
 }
@@ -52,11 +53,11 @@ type pass struct {
 	rows   Rows
 	ledger *ledger
 
-	buckets     map[uint64]*bucket
-	counted     map[string]amount // by the row key of the counter
-	recorded    map[string]amount
-	nextVersion uint64
-	lastKey     []byte // bucket and escaped name of the last row of versionTable
+	buckets        map[uint64]*bucket
+	counted        map[string]amount // by the row key of the counter
+	recorded       map[string]amount
+	nextVersion    uint64
+	previousObject []byte // bucket and escaped name of the last row of versionTable
 }
 
 // rowsPerStep is the number of rows after which a pass reports its progress, and may rest.
@@ -117,8 +118,10 @@ func (p *pass) checkRowSum() {
 		return
 	}
 	p.sumDiffers = true
-	p.mend = &ompb.Mend{}           // drop the planned corrections, since they were derived from damaged rows
-	p.count[ompb.Finding_ERROR] = 0 // so that the limit on the number of findings cannot suppress the next one
+	p.mend = &ompb.Mend{} // drop the planned corrections, since they were derived from damaged rows
+	// A report takes only a limited number of errors, and a damaged database may have used them up. The root cause must
+	// not be left out, so restart the count towards that limit. The errors found so far stay in the report.
+	p.count[ompb.Finding_ERROR] = 0
 	p.add(ompb.Finding_ERROR, KindRowSum,
 		"the metadata server has %d rows with the sum %016x, but has written %d with the sum %016x",
 		p.sum.rows, p.sum.hash, written.rows, written.hash)
@@ -219,8 +222,10 @@ func (p *pass) checkRow(key, value []byte) error {
 		return p.checkSnapshot(name, value)
 	case settingTable:
 		return p.checkSettingChange(name, value)
-	case volumeTable, usageTable:
-		return p.noteRecordedCounter(key, value)
+	case volumeTable:
+		return p.noteVolumeCounter(key, value)
+	case usageTable:
+		return p.noteUsageCounters(key, value)
 	case markerTable, versionIDTable, s3NameTable:
 		// An index entry is only recorded here. After the scan, it must match an entry that another row expects.
 		p.ledger.addFoundOnce(table, key, value)
@@ -231,12 +236,23 @@ func (p *pass) checkRow(key, value []byte) error {
 	return nil
 }
 
-// expectRow notes that a row must exist. value is nil if it does not follow from other rows.
-func (p *pass) expectRow(key, value []byte, holder func() string, source []byte) {
-	p.ledger.addExpected(key[0], key, value, holder, source)
+// expectRow records that a row with this key and value must exist. value is nil in tables where only the key matters.
+//
+// If the scan does not find the row, it reports the object that objectName returns. sourceRow, if not nil, is the key
+// of the row from which the missing row can be rebuilt.
+func (p *pass) expectRow(key, value []byte, objectName func() string, sourceRow []byte) {
+	table := key[0]
+	p.ledger.addExpected(table, key, value, objectName, sourceRow)
 }
 
-// invalid reports a row that breaks a rule by itself.
-func (p *pass) invalid(holder, format string, args ...any) {
-	p.addObject(p.add(ompb.Finding_ERROR, KindInvalidRow, format, args...), holder)
+// invalid reports a row whose content breaks a rule. objectName is the affected object or bucket, if there is one.
+func (p *pass) invalid(objectName, format string, args ...any) {
+	finding := p.add(ompb.Finding_ERROR, KindInvalidRow, format, args...)
+	p.addObject(finding, objectName)
+}
+
+// reportMissingRow reports that the named object or bucket depends on a row that does not exist.
+func (p *pass) reportMissingRow(objectName, text string) {
+	finding := p.add(ompb.Finding_ERROR, KindMissingRow, "%s", text)
+	p.addObject(finding, objectName)
 }

@@ -32,9 +32,9 @@ func (n bucketNames) part(bucket uint64, key []byte) string {
 	return n.object(bucket, key, "") + " (unfinished upload)"
 }
 
-// referrer returns a readable name for the user of a block: an object version, a soft-deleted version, or a part of an
-// upload. reference is the encoded form in which the reference table identifies that user.
-func (n bucketNames) referrer(rows Rows, reference []byte) string {
+// nameOfReference returns a readable name for the user of a block: an object version, a soft-deleted version, or a part
+// of an upload. reference is the encoded form in which the reference table identifies that user.
+func (n bucketNames) nameOfReference(rows Rows, reference []byte) string {
 	if len(reference) == 0 {
 		return invalidReferenceName(reference)
 	}

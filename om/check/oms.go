@@ -16,35 +16,43 @@ type OM struct {
 	Differs string // how its rows differ from those of the leader
 }
 
-// checkOMs compares the oms with each other. Each om also verifies its files if the check reads data, or if the last
-// check has found a damaged file.
-func (f *findings) checkOMs(ctx context.Context, store Store, o Options) {
-	wasDamaged := o.fileWasDamaged()
-	// After earlier damage, files that cannot be verified count as damaged, so that the next check tries again.
-	unverified := o.kindOfUnverified()
-	all := store.OMs(ctx)
-	// Like a datanode, a silent om gets a second chance.
-	if slices.ContainsFunc(all, func(om OM) bool { return om.Silent }) && ticks.Sleep(ctx, retryAfter) {
-		all = store.OMs(ctx)
-	}
-	for _, om := range all {
+// checkOMs reports the oms that do not respond, or whose metadata differs from the leader's. The other oms verify their
+// files, if the check reads data or if the last check has found a damaged file.
+func (f *findings) checkOMs(ctx context.Context, store Store, opts Options) {
+	wasDamaged := opts.fileWasDamaged()
+	for _, om := range pollOMs(ctx, store) {
 		switch {
 		case om.Silent:
 			f.add(ompb.Finding_WARNING, KindUnchecked, "%s does not answer, or has no metadata yet", om.ID)
-			if wasDamaged {
-				f.add(ompb.Finding_WARNING, unverified, "the files of %s could not be verified again", om.ID)
+			if wasDamaged { // keep the damage on record, so that the next check tries again
+				f.add(ompb.Finding_WARNING, KindDamagedFile, "the files of %s could not be verified again", om.ID)
 			}
 		case om.Differs != "":
 			f.add(ompb.Finding_ERROR, KindOMs, "the rows of %s differ from those of the leader: %s", om.ID, om.Differs)
-		case o.ReadData || wasDamaged:
-			damage, err := store.ScrubOM(ctx, om.ID)
-			if err != nil {
-				f.add(ompb.Finding_WARNING, unverified, "the files of %s could not be verified: %v", om.ID, err)
-			}
-			for _, d := range damage {
-				f.add(d.Severity, KindDamagedFile, "%s: %s", om.ID, d.Text)
-			}
+		case opts.ReadData || wasDamaged:
+			f.checkFilesOfOM(ctx, store, opts, om.ID)
 		}
+	}
+}
+
+// pollOMs returns the state of each om. If an om does not respond, pollOMs tries once more after a pause.
+func pollOMs(ctx context.Context, store Store) []OM {
+	oms := store.OMs(ctx)
+	isAnySilent := slices.ContainsFunc(oms, func(om OM) bool { return om.Silent })
+	if isAnySilent && ticks.Sleep(ctx, retryAfter) {
+		return store.OMs(ctx)
+	}
+	return oms
+}
+
+// checkFilesOfOM has an om verify its files, and adds a finding for each damage that the om reports.
+func (f *findings) checkFilesOfOM(ctx context.Context, store Store, opts Options, omID string) {
+	damages, err := store.ScrubOM(ctx, omID)
+	if err != nil {
+		f.add(ompb.Finding_WARNING, opts.kindOfUnverified(), "the files of %s could not be verified: %v", omID, err)
+	}
+	for _, damage := range damages {
+		f.add(damage.Severity, KindDamagedFile, "%s: %s", omID, damage.Text)
 	}
 }
 
@@ -84,9 +92,10 @@ func (o Options) fileWasDamaged() bool {
 	})
 }
 
-// kindOfUnverified returns the kind of the finding for files that could not be verified.
+// kindOfUnverified returns the kind of the finding for files that could not be verified. If the last check has found a
+// damaged file, such files still count as damaged, which makes the next check try to verify them again.
 func (o Options) kindOfUnverified() string {
-	if o.fileWasDamaged() { // the next check must read the files too
+	if o.fileWasDamaged() {
 		return KindDamagedFile
 	}
 	return KindUnchecked

@@ -24,11 +24,18 @@ const (
 	footerSize = 12
 )
 
-func cellsLength(b block, e *commonpb.Encoding) uint64 {
+// trailerOffset returns how many bytes of data or parity each shard stores for a block: the block's length divided by
+// the number of data shards, rounded up. A trailer with checksums follows these bytes.
+func trailerOffset(b block, e *commonpb.Encoding) uint64 {
 	return (b.length + uint64(e.Data) - 1) / uint64(max(e.Data, 1))
 }
 
-func trailerLength(b block) uint64 { return (b.length+unitSize-1)/unitSize*4 + footerSize }
+// trailerLength returns the size of the trailer that each shard stores for a block: a checksum for every unitSize bytes
+// of the block, and a footer.
+func trailerLength(b block) uint64 {
+	checksums := (b.length + unitSize - 1) / unitSize
+	return checksums*crc32.Size + footerSize
+}
 
 func updateCRC(crc uint32, p []byte) uint32 {
 	return crc32.Update(crc, crc32.MakeTable(crc32.Castagnoli), p)
@@ -52,15 +59,15 @@ func (r *reading) fail(f flaw) {
 // readBlock reads a block from each of the given replicas or shards, verifies the bytes, and returns the flaws.
 // encoding is nil unless the block is erasure-coded.
 //
-// unusable is the number of copies that are lost where the block is damaged worst. Two replicas that are damaged in
-// different ranges count as one, because each range can still be read from the other replica.
+// unusable says how many copies' worth of redundancy the damage costs. Two replicas that are damaged at the same offset
+// cost two. At different offsets they cost only one, because together they still make up a whole copy.
 func (d *data) readBlock(ctx context.Context, block block, encoding *commonpb.Encoding,
 	replicas []*replicaListing) (flaws []flaw, unusable int, err error) {
 	readings := make([]*reading, len(replicas))
 	for i, replica := range replicas {
 		readings[i] = &reading{replicaListing: replica}
 	}
-	shardCheck := newStripes(block, encoding, readings) // does nothing for a replicated block
+	shardCheck := newStripeVerifier(block, encoding, readings) // does nothing for a replicated block
 	if err := d.readInLockstep(ctx, block, encoding, readings, shardCheck); err != nil {
 		return nil, 0, err
 	}
@@ -78,21 +85,21 @@ func (d *data) readBlock(ctx context.Context, block block, encoding *commonpb.En
 			flaws = append(flaws, *reading.problem)
 		}
 	}
-	return flaws, damagedTogether(block, encoding, readings), nil
+	return flaws, maxOverlappingDamage(block, encoding, readings), nil
 }
 
 // readInLockstep reads all replicas or shards of a block side by side, one chunk at a time. That lets shardCheck verify
 // the parity without holding the whole block in memory. Failed reads are recorded in readings; an error means that the
 // check was told to stop.
 func (d *data) readInLockstep(ctx context.Context, block block, encoding *commonpb.Encoding, readings []*reading,
-	shardCheck *stripes) error {
+	shardCheck *stripeVerifier) error {
 	const chunkSize = cellSize           // so that the chunks at one offset form one stripe
 	for len(d.buffers) < len(readings) { // later blocks reuse the buffers
 		d.buffers = append(d.buffers, make([]byte, chunkSize))
 	}
 	bytesPerNode := block.length
 	if encoding != nil {
-		bytesPerNode = cellsLength(block, encoding) + trailerLength(block)
+		bytesPerNode = trailerOffset(block, encoding) + trailerLength(block)
 	}
 	dataShards := uint64(max(encoding.GetData(), 1))
 
@@ -114,30 +121,41 @@ func (d *data) readInLockstep(ctx context.Context, block block, encoding *common
 	return nil
 }
 
-// damagedTogether returns the largest number of copies or pieces that are damaged in the same unit. A unit is the range
-// that one checksum covers. Damage in different units does not add up, because each unit can be read from other
-// datanodes.
-func damagedTogether(b block, e *commonpb.Encoding, readings []*reading) int {
-	everywhere := 0
-	worst := 0
-	byUnit := map[uint64]int{}
-	for _, r := range readings {
-		isDamaged := r.problem != nil && r.problem.kind == KindDamagedCopy
-		if isDamaged && len(r.badUnits) == 0 {
-			everywhere++ // the damage cannot be located, so it counts for every unit
+// maxOverlappingDamage returns the largest number of replicas or shards of a block that are damaged at the same offset.
+// Damage at different offsets does not add up, because each range can be recovered separately. readings has the result
+// of reading each replica or shard. encoding is nil for replicas.
+func maxOverlappingDamage(block block, encoding *commonpb.Encoding, readings []*reading) int {
+	damagedAt, damagedThroughout := countDamageByOffset(readings)
+
+	worst := damagedThroughout
+	for offset, count := range damagedAt {
+		damaged := count + damagedThroughout
+
+		// All shards end with the same trailer of checksums, so a single intact trailer is enough.
+		isInTrailer := encoding != nil && offset >= trailerOffset(block, encoding)
+		isAnyIntact := damaged != len(readings)
+		if isInTrailer && isAnyIntact {
+			continue
 		}
-		for _, offset := range r.badUnits {
-			byUnit[offset]++
+		worst = max(worst, damaged)
+	}
+	return worst
+}
+
+// countDamageByOffset counts how many replicas or shards of a block are damaged at each offset. Those whose damage
+// could not be located are counted separately, as damaged throughout.
+func countDamageByOffset(readings []*reading) (damagedAt map[uint64]int, damagedThroughout int) {
+	damagedAt = map[uint64]int{}
+	for _, reading := range readings {
+		isDamaged := reading.problem != nil && reading.problem.kind == KindDamagedCopy
+		if isDamaged && len(reading.badUnits) == 0 {
+			damagedThroughout++
+		}
+		for _, offset := range reading.badUnits {
+			damagedAt[offset]++
 		}
 	}
-	for offset, n := range byUnit {
-		// Every piece has the same trailer, so damage there matters only if all pieces have it.
-		inTrailer := e != nil && offset >= cellsLength(b, e)
-		if !inTrailer || everywhere+n == len(readings) {
-			worst = max(worst, n)
-		}
-	}
-	return everywhere + worst
+	return damagedAt, damagedThroughout
 }
 
 // readChunk reads the next chunk of a block from one datanode into reading.chunk, and verifies it. Checksums cover
@@ -176,9 +194,9 @@ func (r *reading) findBadUnits(offset uint64, sums []uint32) {
 	}
 }
 
-// stripes checks that the pieces of a block fit together. That needs all of them: without one, each of the others is
-// only compared with its own checksum.
-type stripes struct {
+// stripeVerifier checks that the pieces of a block fit together. That needs all of them: without one, each of the
+// others is only compared with its own checksum.
+type stripeVerifier struct {
 	block
 	encoding *commonpb.Encoding // nil: there is nothing to check
 	shards   []*reading         // the block's piece in each shard
@@ -191,11 +209,11 @@ type stripes struct {
 	wrongParity    map[int]bool
 }
 
-func newStripes(block block, encoding *commonpb.Encoding, shards []*reading) *stripes {
+func newStripeVerifier(block block, encoding *commonpb.Encoding, shards []*reading) *stripeVerifier {
 	if encoding == nil || len(shards) != int(encoding.Data+encoding.Parity) {
-		return &stripes{} // verifies nothing: the block is replicated, or a shard is missing
+		return &stripeVerifier{} // verifies nothing: the block is replicated, or a shard is missing
 	}
-	return &stripes{
+	return &stripeVerifier{
 		block:          block,
 		encoding:       encoding,
 		shards:         shards,
@@ -206,7 +224,7 @@ func newStripes(block block, encoding *commonpb.Encoding, shards []*reading) *st
 }
 
 // canVerify reports whether the block is encoded, and all its shards have been read without a problem so far.
-func (s *stripes) canVerify() bool {
+func (s *stripeVerifier) canVerify() bool {
 	for _, r := range s.shards {
 		if r.problem != nil {
 			return false
@@ -215,72 +233,87 @@ func (s *stripes) canVerify() bool {
 	return s.encoding != nil
 }
 
-// addStripe verifies the parity of the chunks that were just read from all shards of a block, at the given offset. It
-// also adds their data to the block's checksums.
-//
-// Each shard stores its data or parity in cells, followed by a trailer with checksums:
-//
-//	cell 0 | cell 1 | ... | last cell (may be short) | trailer
-//
-// A chunk is as long as a full cell. So near the end of the shard, some or all of a chunk belongs to the trailer.
-func (s *stripes) addStripe(offset uint64) {
+// addStripe processes one stripe of a block: the cells that were just read from all its shards at the given offset. It
+// adds the data cells to the block's checksums, and verifies the parity cells.
+func (s *stripeVerifier) addStripe(offset uint64) {
 	if !s.canVerify() {
 		return // the block is not erasure-coded, or a shard is missing or could not be read
 	}
 
-	var cellLength uint64
-	if trailerOffset := cellsLength(s.block, s.encoding); offset < trailerOffset {
-		cellLength = min(cellSize, trailerOffset-offset)
-	}
-
-	cells := make([][]byte, len(s.shards))
-	for i, shard := range s.shards {
-		cells[i] = shard.chunk[:cellLength]
-		s.storedTrailers[i] = append(s.storedTrailers[i], shard.chunk[cellLength:]...) // verified later, by finish
-
-		if isDataShard := i < int(s.encoding.Data); isDataShard {
-			lengthWithoutPadding := min(cellLength, s.bytesLeft) // cells are padded beyond the end of the block
-			s.addData(cells[i][:lengthWithoutPadding])
+	cells, length := s.splitChunks(offset)
+	for i, cell := range cells {
+		if isDataCell := i < int(s.encoding.Data); isDataCell {
+			s.addData(cell)
 		}
 	}
-	s.checkParity(cells, cellLength)
+	s.checkParity(cells, length)
 }
 
-// checkParity notes in s.wrongParity which parity cells of a stripe do not fit its data cells. Each cell has size
-// bytes. The parity entries of cells may be replaced.
-func (s *stripes) checkParity(cells [][]byte, size uint64) {
-	dataShards := int(s.encoding.Data)
-	code, err := reedsolomon.New(dataShards, len(cells)-dataShards, reedsolomon.WithMaxGoroutines(1))
-	if size == 0 || err != nil {
+// splitChunks returns the cell in the chunk that was just read from each shard at the given offset, and the common
+// length of these cells. A shard stores its data or parity like this:
+//
+//	cell 0 | cell 1 | ... | last cell (may be short) | trailer with checksums
+//
+// A chunk is as long as a full cell, so near the end, some or all of it belongs to the trailer. Those bytes are
+// collected in s.storedTrailers, to be verified later.
+func (s *stripeVerifier) splitChunks(offset uint64) (cells [][]byte, length uint64) {
+	if endOfCells := trailerOffset(s.block, s.encoding); offset < endOfCells {
+		length = min(cellSize, endOfCells-offset)
+	}
+
+	cells = make([][]byte, len(s.shards))
+	for i, shard := range s.shards {
+		cells[i] = shard.chunk[:length]
+		s.storedTrailers[i] = append(s.storedTrailers[i], shard.chunk[length:]...)
+	}
+	return cells, length
+}
+
+// checkParity notes in s.wrongParity which parity cells of a stripe do not fit its data cells. stored has one cell of
+// size bytes from each shard, the data cells first.
+func (s *stripeVerifier) checkParity(stored [][]byte, size uint64) {
+	if size == 0 {
 		return
+	}
+	dataShards := int(s.encoding.Data)
+	code, err := reedsolomon.New(dataShards, len(stored)-dataShards, reedsolomon.WithMaxGoroutines(1))
+	if err != nil {
+		return // the numbers of shards are impossible, which is a fault of the metadata and not of any shard
 	}
 	// Verify returns an error only for cells of different sizes.
-	if fits, _ := code.Verify(cells); fits {
+	if fits, _ := code.Verify(stored); fits {
 		return
 	}
+
 	// Compute the parity from the data, to find out which parity shards differ.
-	for i := dataShards; i < len(cells); i++ {
-		cells[i] = make([]byte, size)
+	computed := slices.Clone(stored)
+	for i := dataShards; i < len(computed); i++ {
+		computed[i] = make([]byte, size)
 	}
-	err = code.Encode(cells)
-	for i := dataShards; i < len(cells); i++ {
-		if err != nil || !bytes.Equal(cells[i], s.shards[i].chunk[:size]) {
+	err = code.Encode(computed)
+	for i := dataShards; i < len(computed); i++ {
+		if err != nil || !bytes.Equal(computed[i], stored[i]) {
 			s.wrongParity[i] = true
 		}
 	}
 }
 
-// addData takes the next bytes of the block, and appends the checksum of each finished unit to the expected trailer.
-func (s *stripes) addData(p []byte) {
-	s.crcSoFar = updateCRC(s.crcSoFar, p)
-	for len(p) > 0 {
+// addData adds the next data cell of a block to two kinds of checksums: one for the whole block, and one for each unit
+// of unitSize bytes.
+func (s *stripeVerifier) addData(cell []byte) {
+	data := cell[:min(uint64(len(cell)), s.bytesLeft)] // without the padding beyond the end of the block
+	s.crcSoFar = updateCRC(s.crcSoFar, data)
+
+	for len(data) > 0 {
 		offsetInBlock := s.length - s.bytesLeft
 		leftInUnit := unitSize - offsetInBlock%unitSize
-		n := min(uint64(len(p)), leftInUnit)
-		s.unitCRC = updateCRC(s.unitCRC, p[:n]) // the checksum of the unfinished unit
+		n := min(uint64(len(data)), leftInUnit)
+		s.unitCRC = updateCRC(s.unitCRC, data[:n])
 		s.bytesLeft -= n
-		p = p[n:]
-		if s.bytesLeft == 0 || n == leftInUnit {
+		data = data[n:]
+
+		isUnitComplete := s.bytesLeft == 0 || n == leftInUnit // the last unit may be short
+		if isUnitComplete {
 			s.unitChecksums = binary.LittleEndian.AppendUint32(s.unitChecksums, s.unitCRC)
 			s.unitCRC = 0
 		}
@@ -291,7 +324,7 @@ func (s *stripes) addData(p []byte) {
 //
 // If the reassembled data does not match the checksum in the metadata, no single shard can be blamed, and finish
 // returns a flaw of the whole block. Otherwise it marks each shard that disagrees with the data as damaged.
-func (s *stripes) finish() []flaw {
+func (s *stripeVerifier) finish() []flaw {
 	if !s.canVerify() {
 		return nil // the block is not erasure-coded, or a shard is missing or already known to be bad
 	}

@@ -19,7 +19,7 @@ func (r *repairer) RepairContainer(uint64)   { r.completing = true }
 func TestOnlyCopiesThatOMHasMissedFailACheck(t *testing.T) {
 	for known, warnings := range map[bool]int{true: 0, false: 2} {
 		d := &data{metadata: &metadata{}, store: &repairer{completing: known}, report: &ompb.CheckReport{},
-			openFindings: map[flaw]*tally{}}
+			openFindings: map[flaw]*sharedFinding{}}
 		for _, node := range []string{"a", "b"} {
 			d.noteOngoingRepair(1)
 			d.reportFlaw(1, flaw{ompb.Finding_WARNING, KindRedundancy, node, "lacks blocks"}, 1)
@@ -53,7 +53,7 @@ func TestAFailedCheckIsRepeatedOnceWhenTheStoreHasSettled(t *testing.T) {
 func TestACheckAsksForTheRewriteOfADamagedFile(t *testing.T) {
 	for text, whole := range map[string]bool{fileIsDamaged + "a bad record": true, "has bad bytes": false} {
 		store := &repairer{}
-		d := &data{metadata: &metadata{}, store: store, report: &ompb.CheckReport{}, openFindings: map[flaw]*tally{}}
+		d := &data{metadata: &metadata{}, store: store, report: &ompb.CheckReport{}, openFindings: map[flaw]*sharedFinding{}}
 		d.reportFlaw(1, flaw{ompb.Finding_WARNING, KindDamagedCopy, "a", "the replica " + text}, 1)
 		if store.completing != whole {
 			t.Errorf("the replica %s; the check asks for a rewrite: %v", text, store.completing)

@@ -75,7 +75,12 @@ func (r *Retry) TryBegin(last *ompb.CheckReport, now time.Time, isSettled func()
 		*r = Retry{} // forget any earlier retry, so that a new one is allowed once the store has settled
 		return false
 	}
-	if r.recognizeOwnReport(last) {
+	// The first report after a retry is the result of that retry. Remember its finishing time, to tell it from the
+	// reports of later scheduled or requested checks.
+	if r.hasRetried && r.retryFinishedNs == 0 {
+		r.retryFinishedNs = last.FinishedNs
+	}
+	if last.FinishedNs == r.retryFinishedNs {
 		// The retry has failed too, and the store has been settled ever since. Another retry would find the same.
 		return false
 	}
@@ -85,16 +90,6 @@ func (r *Retry) TryBegin(last *ompb.CheckReport, now time.Time, isSettled func()
 
 	*r = Retry{hasRetried: true}
 	return true
-}
-
-// recognizeOwnReport reports whether a report comes from the last retry, rather than from a scheduled or requested
-// check. The first report that it sees after a retry is the retry's own, so it remembers that report's finishing time.
-func (r *Retry) recognizeOwnReport(report *ompb.CheckReport) bool {
-	isFirstSinceRetry := r.hasRetried && r.retryFinishedNs == 0
-	if isFirstSinceRetry {
-		r.retryFinishedNs = report.FinishedNs
-	}
-	return report.FinishedNs == r.retryFinishedNs
 }
 
 // Queue holds the checks that operators have requested in one term of the leader. The zero value is ready for use. All

@@ -42,42 +42,25 @@ func (p *pass) checkCurrentVersion(row, value []byte) error {
 	return nil
 }
 
-// checkNoncurrentVersion checks a noncurrent version or a delete marker, and adds it to the usage of its bucket.
-//
-// row is the row key: the id of the bucket, the object's key, and the version's order. The order ranks the versions of
-// an object by age. Its bits are inverted in the row key, so that the newest version sorts first.
+// checkNoncurrentVersion checks a noncurrent version or a delete marker, and adds it to the usage of its bucket. row is
+// the row key. An error means that the row cannot be decoded; all other problems become findings.
 func (p *pass) checkNoncurrentVersion(row, value []byte) error {
-	bucketID, objectKey, invertedOrder, err := splitName(row, orderSize)
+	bucketID, objectKey, _, err := splitName(row, orderSize)
 	if err != nil {
 		return err
 	}
-	version, bodyRows, err := decodeVersion(value)
+	version, overflowRows, err := decodeVersion(value) // a large version continues in further rows
 	if err != nil {
 		return err
 	}
 	objectName := func() string { return p.names.object(bucketID, objectKey, cmp.Or(version.VersionId, "null")) }
 
-	order := orderOf(version)
-	if !bytes.Equal(inverted(invertedOrder), order) {
-		p.invalid(objectName(), "a version is in the row of another one")
-	}
-
-	bucketAndKey := row[:len(row)-orderSize]
-	isFirstRowOfObject := !bytes.Equal(bucketAndKey, p.lastKey)
-	if isFirstRowOfObject {
-		p.lastKey = append(p.lastKey[:0], bucketAndKey...)
-		p.checkNewestNoncurrent(row, objectKey, version, objectName)
-	}
-
-	// Most version ids spell out the order. To find any other version, om needs an index row from the id to the order.
-	if !containsOrder(version.VersionId) {
-		indexRow := rowKey(versionIDTable, bucketAndKey, []byte(cmp.Or(version.VersionId, "null")))
-		p.expectRow(indexRow, order, objectName, row /* from which a missing index row can be rebuilt */)
-	}
+	p.checkVersionOrder(row, objectKey, version, objectName)
+	p.expectVersionIDIndexed(row, version, objectName)
 
 	// Each block of the version must point back to the version with this reference.
-	backReference := rowKey(versionReference, row[:idSize], objectKey, order)
-	p.checkVersionContent(version, bodyRows, backReference, objectName)
+	backReference := rowKey(versionReference, row[:idSize], objectKey, orderOf(version))
+	p.checkVersionContent(version, overflowRows, backReference, objectName)
 
 	var used amount
 	if !version.DeleteMarker {
@@ -87,27 +70,69 @@ func (p *pass) checkNoncurrentVersion(row, value []byte) error {
 	return nil
 }
 
-// containsOrder reports whether a version id is the order of its version, in lower-case hex digits.
-func containsOrder(versionID string) bool {
+// checkVersionOrder checks that a noncurrent version is sorted correctly among the versions of its object. The scan
+// must call it for the rows in key order.
+//
+// The row key, row, ends with the version's order: a number that ranks the versions of an object by age. Its bits are
+// inverted there, so that the newest version comes first.
+func (p *pass) checkVersionOrder(row, objectKey []byte, version *ompb.KeyInfo, objectName func() string) {
+	bucketAndKey := row[:len(row)-orderSize]
+	orderInRowKey := inverted(row[len(row)-orderSize:])
+	if !bytes.Equal(orderInRowKey, orderOf(version)) {
+		p.invalid(objectName(), "a version is in the row of another one")
+	}
+
+	isFirstRowOfObject := !bytes.Equal(bucketAndKey, p.previousObject)
+	if isFirstRowOfObject {
+		p.previousObject = append(p.previousObject[:0], bucketAndKey...)
+		p.checkNewestNoncurrent(row, objectKey, version, objectName)
+	}
+}
+
+// expectVersionIDIndexed records which index entry must exist so that om can find a noncurrent version by its id.
+//
+// The version's row key, row, does not contain the id. It ends with the version's order, a number that ranks versions
+// by age. Most ids are just that number in hex. Other ids, such as "null", need an entry that maps them to the order.
+func (p *pass) expectVersionIDIndexed(row []byte, version *ompb.KeyInfo, objectName func() string) {
+	if encodesOrder(version.VersionId) {
+		return
+	}
+	bucketAndKey := row[:len(row)-orderSize]
+	indexKey := rowKey(versionIDTable, bucketAndKey, []byte(cmp.Or(version.VersionId, "null")))
+	p.expectRow(indexKey, orderOf(version), objectName, row /* from which a missing entry can be rebuilt */)
+}
+
+// encodesOrder reports whether a version id is the order of its version, in lower-case hex digits.
+func encodesOrder(versionID string) bool {
 	order, err := hex.DecodeString(versionID)
 	isOrder := err == nil && len(order) == orderSize
 	return isOrder && hex.EncodeToString(order) == versionID
 }
 
-// checkNewestNoncurrent checks v, the newest noncurrent version of a key. If the key has a current version, v must be
-// older. If it has none, v must be a delete marker, which also needs a row in markerTable.
-func (p *pass) checkNewestNoncurrent(row, key []byte, v *ompb.KeyInfo, name func() string) {
-	currentRow := storedValue(p.rows, rowKey(currentTable, row[:idSize], key))
-	current, _, err := decodeVersion(currentRow) // the check of that row reports an error
-	switch {
-	case currentRow == nil && v.DeleteMarker:
-		p.expectRow(rowKey(markerTable, row[:idSize], key), orderOf(v), name, row)
-	case currentRow == nil:
-		finding := p.add(ompb.Finding_ERROR, KindMissingRow,
-			"a key has noncurrent versions, but neither a current one nor a delete marker")
-		p.addObject(finding, name())
-	case err == nil && bytes.Compare(orderOf(v), orderOf(current)) >= 0:
-		p.invalid(name(), "a noncurrent version is not older than the current one")
+// checkNewestNoncurrent checks the newest noncurrent version of an object, which is stored under the row key row. If
+// the object has a current version, that one must be newer still. Otherwise the object was deleted, and newest must be
+// its delete marker.
+func (p *pass) checkNewestNoncurrent(row, objectKey []byte, newest *ompb.KeyInfo, objectName func() string) {
+	bucketPrefix := row[:idSize]
+	encodedCurrent := storedValue(p.rows, rowKey(currentTable, bucketPrefix, objectKey))
+	if encodedCurrent == nil {
+		if !newest.DeleteMarker {
+			p.reportMissingRow(objectName(),
+				"a key has noncurrent versions, but neither a current one nor a delete marker")
+			return
+		}
+		// The index of delete markers must point to this marker.
+		indexKey := rowKey(markerTable, bucketPrefix, objectKey)
+		p.expectRow(indexKey, orderOf(newest), objectName, row /* from which a missing entry can be rebuilt */)
+		return
+	}
+
+	current, _, err := decodeVersion(encodedCurrent)
+	if err != nil {
+		return // the scan of the current versions reports this error
+	}
+	if isOlder := bytes.Compare(orderOf(newest), orderOf(current)) < 0; !isOlder {
+		p.invalid(objectName(), "a noncurrent version is not older than the current one")
 	}
 }
 
@@ -127,8 +152,7 @@ func (p *pass) checkPastVersion(row, value []byte) error {
 	objectName := func() string { return p.names.pastVersion(bucketID, objectKey) }
 
 	if p.buckets[bucketID] == nil {
-		finding := p.add(ompb.Finding_ERROR, KindMissingRow, "the bucket of a soft-deleted object does not exist")
-		p.addObject(finding, objectName())
+		p.reportMissingRow(objectName(), "the bucket of a soft-deleted object does not exist")
 	}
 
 	// The removal must be on record, and the record must name the same object.
@@ -139,7 +163,7 @@ func (p *pass) checkPastVersion(row, value []byte) error {
 	backReference := rowKey(pastReference, bucketPrefix, removedAt)
 	p.checkVersionContent(version, bodyRows, backReference, objectName)
 
-	p.tally(rowKey(historyTable, bucketPrefix), amount{objects: 1, bytes: int64(version.Size)})
+	p.addToCounter(rowKey(historyTable, bucketPrefix), amount{objects: 1, bytes: int64(version.Size)})
 	return nil
 }
 
@@ -158,11 +182,8 @@ func (p *pass) checkRemoval(row, value []byte) error {
 	bucketID := binary.BigEndian.Uint64(row)
 	objectKey := []byte(removal.Key)
 
-	suspect := p.ledger.addFound(removalTable, rowKey(removalTable, row), objectKey, 1 /* occurrence */)
-	if suspect != nil {
-		// The ledger is tracking down a mismatch that may involve this row. Its report should name the object.
-		suspect.objectName = p.names.pastVersion(bucketID, objectKey)
-	}
+	objectName := func() string { return p.names.pastVersion(bucketID, objectKey) }
+	p.ledger.addFoundWithName(removalTable, rowKey(removalTable, row), objectKey, objectName)
 	return nil
 }
 
@@ -188,7 +209,7 @@ func (p *pass) checkVersionContent(version *ompb.KeyInfo, bodyRows [][]byte, bac
 	p.noteEncryptionKey(version.DataKey(), objectName)
 
 	if len(version.Parts) == 0 {
-		p.expectBlocks(version.Blocks, storedSize(version.Encryption, version.Size), backReference, objectName)
+		p.checkBlockList(version.Blocks, storedSize(version.Encryption, version.Size), backReference, objectName)
 		return
 	}
 	var plainBytes, storedBytes uint64
@@ -199,7 +220,7 @@ func (p *pass) checkVersionContent(version *ompb.KeyInfo, bodyRows [][]byte, bac
 	if plainBytes != version.Size {
 		p.invalid(objectName(), "a version has %d bytes, but its parts have %d", version.Size, plainBytes)
 	}
-	p.expectBlocks(version.Blocks, storedBytes, backReference, objectName)
+	p.checkBlockList(version.Blocks, storedBytes, backReference, objectName)
 }
 
 // expectRowExists notes that a row with this key must exist, with any value. If the scan does not come across the row,
@@ -208,50 +229,72 @@ func (p *pass) expectRowExists(key []byte, objectName func() string) {
 	p.expectRow(key, nil /* any value */, objectName, nil /* cannot be rebuilt */)
 }
 
-// checkFreedLayout checks the row of a freed layout, which is the list of blocks that om keeps for the readers of a
-// removed version. That list is stored in numbered rows of bodyTable, and each of them must exist.
-func (p *pass) checkFreedLayout(row, value []byte) error {
+// checkFreedLayout checks that the block list (layout) of a removed version is still complete.
+//
+// A large version stores its block list in numbered rows of bodyTable. When the version is removed, clients may still
+// be reading it. So om keeps these rows for a while, and notes their number in a FreedLayout, which value encodes.
+func (p *pass) checkFreedLayout(layoutKey, value []byte) error {
 	var freed ompb.FreedLayout
-	if err := proto.Unmarshal(value, &freed); err != nil || freed.Layout.GetRows() > maxBodyRows {
-		return cmp.Or(err, errMalformed)
+	if err := proto.Unmarshal(value, &freed); err != nil {
+		return err
 	}
+	rowCount := freed.Layout.GetRows()
+	if rowCount > maxBodyRows {
+		return errMalformed
+	}
+
 	noObjectName := func() string { return "" } // the version is gone, so a finding cannot name it
-	for i := range uint32(freed.Layout.GetRows()) {
-		p.expectRowExists(binary.BigEndian.AppendUint32(rowKey(bodyTable, row), i), noObjectName)
+	for i := range uint32(rowCount) {
+		rowNumber := binary.BigEndian.AppendUint32(nil, i)
+		p.expectRowExists(rowKey(bodyTable, layoutKey, rowNumber), noObjectName)
 	}
 	return nil
 }
 
-// storedSize returns how many bytes of blocks an object without parts, or a part, takes.
-func storedSize(e *ompb.Encryption, size uint64) uint64 {
-	if chunk := uint64(e.GetChunk()); chunk > 0 {
-		return size + (size+chunk-1)/chunk*uint64(e.Overhead)
+// storedSize returns how many bytes of blocks it takes to store size bytes of an object or a part. Encrypted data is
+// split into chunks, each of which adds a fixed overhead.
+func storedSize(encryption *ompb.Encryption, size uint64) uint64 {
+	chunkSize := uint64(encryption.GetChunk())
+	if chunkSize == 0 {
+		return size
 	}
-	return size
+	chunks := (size + chunkSize - 1) / chunkSize
+	return size + chunks*uint64(encryption.Overhead)
 }
 
-// expectBlocks checks that pieces of blocks add up to a size, and expects a reference to each of the blocks.
-func (p *pass) expectBlocks(pieces []*commonpb.Block, size uint64, reference []byte, name func() string) {
-	var sum uint64
-	blocks := make([]block, len(pieces))
-	for i, piece := range pieces {
+// checkBlockList checks the ranges of blocks that make up a version or a part. Each range must lie within its block,
+// and the ranges must add up to wantSize. Each block must also have rows that point back to the object with
+// backReference, which is verified after the scan.
+func (p *pass) checkBlockList(ranges []*commonpb.Block, wantSize uint64, backReference []byte,
+	objectName func() string) {
+	var size uint64
+	blocks := make([]block, len(ranges))
+	for i, piece := range ranges {
 		id := blockID{piece.Id.GetContainer(), piece.Id.GetLocal()}
 		if piece.Offset > piece.BlockLength || piece.Length > piece.BlockLength-piece.Offset {
-			p.invalid(name(), "a range lies outside of block %v", id)
+			p.invalid(objectName(), "a range lies outside of block %v", id)
 		}
-		sum += piece.Length
+		size += piece.Length
 		blocks[i] = block{blockID: id, length: piece.BlockLength, crc: piece.Crc32C}
 	}
-	if sum != size {
-		p.invalid(name(), "the blocks of an object have %d bytes, but should have %d", sum, size)
+	if size != wantSize {
+		p.invalid(objectName(), "the blocks of an object have %d bytes, but should have %d", size, wantSize)
 	}
-	// An object has one reference to a block, however many ranges of the block it uses.
+	p.expectBlockRows(blocks, backReference, objectName)
+}
+
+// expectBlockRows records that two rows must exist for each block of an object: a reference row that points back to the
+// object, and the block's own row with the same length and checksum. Missing rows are reported after the scan.
+func (p *pass) expectBlockRows(blocks []block, backReference []byte, objectName func() string) {
+	// Drop duplicates: an object has one reference to a block, however many ranges of the block it uses.
 	slices.SortFunc(blocks, func(a, b block) int {
 		return cmp.Or(cmp.Compare(a.container, b.container), cmp.Compare(a.local, b.local))
 	})
-	for _, b := range slices.Compact(blocks) {
-		p.ledger.addExpected(referenceTable, b.bytes(), reference, name, nil)
-		p.ledger.addExpected(blockTable, b.bytes(), b.content(), name, nil)
+	for _, block := range slices.Compact(blocks) {
+		id := block.blockID.bytes()
+		lengthAndChecksum := block.content()
+		p.ledger.addExpected(referenceTable, id, backReference, objectName, nil /* sourceRow */)
+		p.ledger.addExpected(blockTable, id, lengthAndChecksum, objectName, nil /* sourceRow */)
 	}
 }
 
@@ -266,30 +309,37 @@ func (p *pass) checkUpload(row, value []byte) error {
 		return err
 	}
 	objectName := func() string { return p.names.part(bucketID, objectKey) }
-	p.noteEncryptionKey(upload.DataKey(), objectName)
+	p.noteEncryptionKey(upload.DataKey(), objectName) // to verify later that the gateways have the key
 
 	var used amount
 	metadataBytes := upload.MetadataBytes
 	for partRow, partValue := range p.rows.StoredRows(rowKey(partTable, uploadID), nil) {
-		p.versions++ // the report counts a part as a version
-		// The row obviously exists, but it would be reported as stray if no upload expected it.
-		p.expectRowExists(partRow, objectName)
-
-		var part ompb.PartInfo
-		if err := proto.Unmarshal(withoutFormatByte(partValue), &part); err != nil {
-			p.invalid(objectName(), "row %q cannot be read: %v", partRow, err)
-		}
-
-		// Each block of the part must point back to the part with this reference.
-		partID := partRow[1:] // without the byte that names the table
-		backReference := rowKey(partReference, partID)
-		p.expectBlocks(part.Blocks, storedSize(upload.Encryption, part.Size), backReference, objectName)
-
+		part := p.checkPart(partRow, partValue, upload.Encryption, objectName)
 		used.bytes += int64(part.Size)
 		metadataBytes += part.MetadataBytes
 	}
 	p.addUsage(bucketID, used, metadataBytes, objectName)
 	return nil
+}
+
+// checkPart checks one part of an unfinished upload, and returns as much of the part as could be decoded.
+func (p *pass) checkPart(key, value []byte, encryption *ompb.Encryption, objectName func() string) *ompb.PartInfo {
+	p.versions++ // the report counts a part as a version
+
+	// Claim the part for its upload. After the scan, all parts that no upload has claimed are reported as stray.
+	p.expectRowExists(key, objectName)
+
+	part := &ompb.PartInfo{}
+	if err := proto.Unmarshal(withoutFormatByte(value), part); err != nil {
+		p.invalid(objectName(), "row %q cannot be read: %v", key, err)
+		// Carry on: any blocks that were decoded before the damage can still be checked.
+	}
+
+	// Each block of the part must point back to the part with this reference.
+	partID := key[1:] // without the byte that names the table
+	backReference := rowKey(partReference, partID)
+	p.checkBlockList(part.Blocks, storedSize(encryption, part.Size), backReference, objectName)
+	return part
 }
 
 // checkCompletedUpload checks the record of a completed multipart upload, which om keeps in case the client repeats its

@@ -20,23 +20,40 @@ import (
 func countKeyUses(ctx context.Context, tx *table.Txn, gateways []*ompb.AnnounceGateway,
 	now time.Time) ([]*ompb.KeyUse, error) {
 	uses := knownKeys(tx, gateways, now)
-	for from := new(ompb.DataKeyPosition); from != nil && ctx.Err() == nil; {
-		page := Page(tx, from)
-		for _, key := range page.Keys {
-			if uses[key.WrappedBy()].GetObjects() == nil { // the first object replaces the entry of an unused key
-				uses[key.WrappedBy()] = &ompb.KeyUse{KeyId: key.KeyId, KeyChecksum: key.KeyChecksum,
-					VaultVersion: key.VaultVersion(), Objects: map[string]uint64{}}
-			}
-			uses[key.WrappedBy()].Objects[key.Kind]++
-		}
-		from = page.Next
-	}
+	maps.Copy(uses, countObjectsByKey(ctx, tx)) // replaces the entries of the keys that objects need
+
 	// A key that is in use has no UnusedSinceNs, and sorts first.
 	lastUse := func(use *ompb.KeyUse) int64 { return cmp.Or(use.UnusedSinceNs, math.MaxInt64) }
 	sorted := slices.SortedFunc(maps.Values(uses), func(a, b *ompb.KeyUse) int {
 		return cmp.Or(cmp.Compare(lastUse(b), lastUse(a)), cmp.Compare(a.Fingerprint(), b.Fingerprint()))
 	})
 	return sorted, cmp.Or(ctx.Err(), tx.Err())
+}
+
+// countObjectsByKey counts the objects that need each encryption key, and returns the counts by the key's fingerprint.
+// The result is incomplete if ctx is canceled.
+//
+// Each encrypted object has a data key of its own, which is stored encrypted (wrapped) by one of the operator's few
+// encryption keys. So the function pages through the data keys of all objects.
+func countObjectsByKey(ctx context.Context, tx *table.Txn) map[string]*ompb.KeyUse {
+	uses := map[string]*ompb.KeyUse{}
+	for cursor := new(ompb.DataKeyPosition); cursor != nil && ctx.Err() == nil; {
+		page := Page(tx, cursor)
+		for _, dataKey := range page.Keys {
+			fingerprint := dataKey.WrappedBy()
+			if uses[fingerprint] == nil {
+				uses[fingerprint] = &ompb.KeyUse{
+					KeyId:        dataKey.KeyId,
+					KeyChecksum:  dataKey.KeyChecksum,
+					VaultVersion: dataKey.VaultVersion(),
+					Objects:      map[string]uint64{},
+				}
+			}
+			uses[fingerprint].Objects[dataKey.Kind]++
+		}
+		cursor = page.Next
+	}
+	return uses
 }
 
 // knownKeys returns the keys that a gateway has or that were recorded earlier, by fingerprint. All are marked as
@@ -62,7 +79,8 @@ func knownKeys(tx *table.Txn, gateways []*ompb.AnnounceGateway, now time.Time) m
 	return uses
 }
 
-// encryptsNewObjects reports whether a key is the first one of some gateway.
+// encryptsNewObjects reports whether some gateway encrypts new objects with a key by default. A gateway uses the first
+// key of its list for that.
 func encryptsNewObjects(gateways []*ompb.AnnounceGateway, key *ompb.KeyUse) bool {
 	return slices.ContainsFunc(gateways, func(gateway *ompb.AnnounceGateway) bool {
 		return slices.Index(gateway.EncryptionKeys, key.Fingerprint()) == 0

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// countRest is the pause after a count, as a multiple of its duration, in addition to shortestRest.
-	countRest    = 200
-	shortestRest = 2 * time.Second
+	// pauseFactor is the pause after a count, as a multiple of its duration, in addition to minPause.
+	pauseFactor = 200
+	minPause    = 2 * time.Second
 	// requestTimeout is how long the request of a caller that no longer polls is remembered.
 	requestTimeout = time.Minute
 )
@@ -124,7 +124,10 @@ func (c *Counter) Lacking(tx *table.Txn, gateways []*ompb.AnnounceGateway) (line
 func mayBeRotating(tx *table.Txn, gateways []*ompb.AnnounceGateway) bool {
 	recorded := recordedKeys(tx)
 	for _, gateway := range gateways {
-		if gateway.HasVault || len(gateway.EncryptionKeys) > 1 {
+		if gateway.HasVault {
+			return true // gateways do not announce the keys that are in Vault, so a rotation can never be ruled out
+		}
+		if len(gateway.EncryptionKeys) > 1 {
 			return true
 		}
 		for _, fingerprint := range gateway.EncryptionKeys {
@@ -167,13 +170,15 @@ func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways 
 	}
 
 	previous := c.lastCount // needs no lock, because only this goroutine writes it
-	result, record, err := recount(ctx, node, gateways, previous)
+	count, saveRequest, err := recount(ctx, node, gateways, previous)
+	startedAt := count.At // a count that has failed midway has it too
 	// Counting reads all objects. To limit the load, the pause before the next count grows with the time it took.
-	pause := shortestRest + countRest*time.Since(result.At)
-	if err == nil && record != nil {
-		_, err = node.Change(ctx, ompb.New(record))
+	pause := minPause + pauseFactor*time.Since(startedAt)
+
+	if err == nil && saveRequest != nil { // nil if there is nothing new to store
+		_, err = node.Change(ctx, ompb.New(saveRequest))
 	}
-	c.finishRun(result, pause, err)
+	c.finishRun(count, pause, err) // schedules the next count, even after an error
 	return err
 }
 

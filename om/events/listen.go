@@ -31,7 +31,7 @@ type recentEvent struct {
 // applies every change. So clients that listen miss nothing when another om becomes the leader.
 type Recent struct {
 	mu        sync.Mutex
-	slab      []byte        // the unused rest of the latest buffer
+	slabRest  []byte        // the unused rest of the latest buffer
 	events    []recentEvent // a ring of maxRecent, once it is full
 	oldest    int           // its first event
 	lastIndex uint64        // index of the latest event
@@ -58,15 +58,17 @@ func (r *Recent) Add(events []*ompb.EventInfo) {
 	}
 }
 
-// encode marshals an event into the current slab, or into a new one if it does not fit. The caller holds mu.
-func (r *Recent) encode(e *ompb.EventInfo) recentEvent {
-	if size := proto.Size(e); size > cap(r.slab) {
-		r.slab = make([]byte, 0, max(size, slabSize))
+// encode marshals an event. To avoid many small allocations, events are packed one after another into large buffers
+// (slabs). The caller holds mu.
+func (r *Recent) encode(event *ompb.EventInfo) recentEvent {
+	size := proto.Size(event)
+	if size > len(r.slabRest) {
+		r.slabRest = make([]byte, max(size, slabSize))
 	}
 	// Only invalid UTF-8 could fail, and the strings are from decoded messages.
-	encoded, _ := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(r.slab, e)
-	r.slab = encoded[len(encoded):]
-	return recentEvent{Index: e.Index, BucketID: e.BucketId, encoded: encoded}
+	encoded, _ := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(r.slabRest[:0], event)
+	r.slabRest = r.slabRest[len(encoded):]
+	return recentEvent{Index: event.Index, BucketID: event.BucketId, encoded: encoded}
 }
 
 // since returns the events after an index, the index of the latest event, and a channel that is

@@ -4,9 +4,9 @@ import "github.com/mini-ozone/mini-ozone/proto/dnpb"
 
 // Contents is what the living datanodes report to have on their disks, in bytes.
 type Contents struct {
-	Live, Dead uint64 // of the logs of containers
-	Metadata   uint64
-	Blocks     uint64 // the length of the stored blocks, without replicas and parity
+	LiveBytes, DeadBytes uint64 // of the logs of containers
+	MetadataBytes        uint64
+	BlockBytes           uint64 // the length of the stored blocks, without replicas and parity
 }
 
 // Contents adds up the reports of the living datanodes.
@@ -16,14 +16,14 @@ func (v *View) Contents() (sum Contents) {
 	blocks := map[uint64]uint64{} // bytes by container, counted once however many copies there are
 	living := map[string]bool{}
 	add := func(r *dnpb.ContainerReport, dataShards uint32) {
-		sum.Live += spaceOf(r) - r.DeadBytes
-		sum.Dead += r.DeadBytes
+		sum.LiveBytes += spaceOf(r) - r.DeadBytes
+		sum.DeadBytes += r.DeadBytes
 		blocks[r.Id] = max(blocks[r.Id], r.UsedBytes*uint64(dataShards))
 	}
 	for id, n := range v.nodes {
 		if v.healthOf(id) != Dead {
 			living[id] = true
-			sum.Metadata += n.heartbeat.MetadataBytes
+			sum.MetadataBytes += n.heartbeat.MetadataBytes
 			for _, r := range n.containers {
 				add(r, 1)
 			}
@@ -37,7 +37,7 @@ func (v *View) Contents() (sum Contents) {
 		}
 	}
 	for _, bytes := range blocks {
-		sum.Blocks += bytes
+		sum.BlockBytes += bytes
 	}
 	return sum
 }

@@ -110,27 +110,30 @@ type Tolerance struct{ Machines, Racks int }
 // Covers reports whether t is at least as high as u.
 func (t Tolerance) Covers(u Tolerance) bool { return t.Machines >= u.Machines && t.Racks >= u.Racks }
 
-// ToleranceOf returns the tolerance of shards in these failure domains, of which `parity` may be lost.
+// ToleranceOf returns how many machines, and how many racks, may fail without losing more than parity of the shards at
+// these locations. The result is capped at what three replicas achieve: two machines and one rack.
 func ToleranceOf(shards []FailureDomain, parity int) Tolerance {
-	machines, racks := countPerDomain(shards)
-	return Tolerance{min(losable(machines, parity), 2), min(losable(racks, parity), 1)}
+	perMachine, perRack := countByMachineAndRack(shards)
+	return Tolerance{Machines: min(losable(perMachine, parity), 2), Racks: min(losable(perRack, parity), 1)}
 }
 
-// ReplicaTolerance returns the tolerance of three replicas in a cluster with datanodes in these failure domains.
+// ReplicaTolerance returns how many lost machines and racks three replicas survive, given the locations of a cluster's
+// datanodes. Replicas are spread over up to three machines and two racks, and one of each must remain.
 func ReplicaTolerance(cluster []FailureDomain) Tolerance {
-	machines, racks := countPerDomain(cluster)
-	return Tolerance{min(len(machines), 3) - 1, min(len(racks), 2) - 1}
+	machines, racks := countByMachineAndRack(cluster)
+	return Tolerance{Machines: min(len(machines), 3) - 1, Racks: min(len(racks), 2) - 1}
 }
 
-// countPerDomain returns how many of the failure domains are on each machine and in each rack.
-func countPerDomain(domains []FailureDomain) (machines, racks map[FailureDomain]int) {
-	machines = map[FailureDomain]int{}
-	racks = map[FailureDomain]int{}
-	for _, p := range domains {
-		machines[p]++
-		racks[FailureDomain{Rack: p.Rack}]++
+// countByMachineAndRack takes the location (rack and machine) of each of some shards or datanodes, and counts how many
+// are on each machine and in each rack. The keys of perRack have no machine.
+func countByMachineAndRack(locations []FailureDomain) (perMachine, perRack map[FailureDomain]int) {
+	perMachine = map[FailureDomain]int{}
+	perRack = map[FailureDomain]int{}
+	for _, location := range locations {
+		perMachine[location]++
+		perRack[FailureDomain{Rack: location.Rack}]++
 	}
-	return machines, racks
+	return perMachine, perRack
 }
 
 // losable returns how many failure domains may be lost in the worst case, in which those with the most shards fail

@@ -5,6 +5,7 @@ package fleet
 
 import (
 	"cmp"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -53,16 +54,16 @@ func (v *View) Pick(r Request) ([]*commonpb.Node, error) {
 	}
 	if len(candidates) < r.Min {
 		code := ozerr.Unavailable
-		if healthy >= r.Min && healthy-full < r.Min { // a retry soon does not help
+		if healthy >= r.Min && healthy-full < r.Min { // only space is lacking, so an early retry would not help
 			code = ozerr.DiskFull
 		}
 		return nil, ozerr.New(code,
 			"%d datanodes needed, %d usable (%d known, %d healthy, %d of them full, %d excluded by the client)",
 			r.Min, len(candidates), len(v.nodes), healthy, full, len(r.Exclude))
 	}
-	// The order of a map is not uniformly random, so choose from a sorted list.
+	// Sort, so that the choice depends only on the random numbers, and not on the iteration order of the map.
 	slices.SortFunc(candidates, func(a, b Candidate) int { return cmp.Compare(a.ID, b.ID) })
-	chosen := Choose(candidates, r.Want, nil, rand.IntN)
+	chosen := Choose(candidates, r.Want, nil /* no existing replicas */, rand.IntN)
 	nodes := make([]*commonpb.Node, len(chosen))
 	for i, c := range chosen {
 		nodes[i] = v.nodes[c.ID].heartbeat.Node
@@ -79,22 +80,30 @@ func Choose(candidates []Candidate, n int, existing []FailureDomain, intn func(i
 	})
 }
 
-// choose picks up to n distinct candidates, one after the other. Of those with the lowest exposure, it draws two with
-// intn, and takes the emptier one. exposure rates the risk of the replicas so far together with one further failure
-// domain.
-func choose(candidates []Candidate, n int, existing []FailureDomain, intn func(int) int,
-	exposure func([]FailureDomain, FailureDomain) int) []Candidate {
-	left := slices.Clone(candidates)
-	// The slices get their full capacity at once, because the estimate of the usable space calls this hundreds of
-	// times. replicas has one more slot, for the domain that exposure appends. pool is a buffer for safest.
-	replicas := append(make([]FailureDomain, 0, len(existing)+max(n, 0)+1), existing...)
+// riskFunc rates the risk of adding a replica or shard at a location, given the locations of the others. The more of
+// them a single machine or rack would take with it, the higher the result.
+type riskFunc func(existing []FailureDomain, added FailureDomain) int
+
+// choose picks up to n distinct datanodes for further replicas or shards of a container. existing has the locations of
+// the present ones. intn(k) returns a random number in [0, k).
+//
+// It picks one datanode at a time. Safety comes first: only the candidates with the lowest risk of failing together
+// with the other replicas qualify. Of these it draws two at random, and takes the emptier one.
+func choose(candidates []Candidate, n int, existing []FailureDomain, intn func(int) int, riskOf riskFunc) []Candidate {
+	// Allocate everything up front, because an estimate of the usable space calls this function hundreds of times.
+	remaining := slices.Clone(candidates)
 	chosen := make([]Candidate, 0, max(n, 0))
-	pool := make([]Candidate, 0, len(left))
-	for len(chosen) < n && len(left) > 0 {
-		c := betterOfTwo(safest(pool, left, replicas, exposure), intn)
-		chosen = append(chosen, c)
-		replicas = append(replicas, c.Domain)
-		left = slices.DeleteFunc(left, func(l Candidate) bool { return l.ID == c.ID })
+	scratch := make([]Candidate, 0, len(candidates))
+	occupied := make([]FailureDomain, 0, len(existing)+cap(chosen)+1) // riskOf may append one more
+
+	occupied = append(occupied, existing...)
+	for len(chosen) < n && len(remaining) > 0 {
+		qualified := safest(remaining, occupied, riskOf, scratch)
+		next := betterOfTwo(qualified, intn)
+
+		chosen = append(chosen, next)
+		occupied = append(occupied, next.Domain)
+		remaining = slices.DeleteFunc(remaining, func(other Candidate) bool { return other.ID == next.ID })
 	}
 	return chosen
 }
@@ -115,19 +124,19 @@ func betterOfTwo(pool []Candidate, intn func(int) int) Candidate {
 	return pool[i]
 }
 
-// safest returns the candidates that add the least exposure to existing replicas. best is only a buffer for the result:
-// its content is overwritten.
-func safest(best, candidates []Candidate, replicas []FailureDomain,
-	exposure func([]FailureDomain, FailureDomain) int) []Candidate {
-	least := 0
-	for i, c := range candidates {
-		e := exposure(replicas, c.Domain)
-		if i == 0 || e < least {
-			best = best[:0]
-			least = e
-		}
-		if e == least {
-			best = append(best, c)
+// safest returns all candidates that tie for the lowest risk of failing together with the existing replicas. To save an
+// allocation, it builds the result in scratch.
+func safest(candidates []Candidate, existing []FailureDomain, riskOf riskFunc, scratch []Candidate) []Candidate {
+	best := scratch[:0]
+	lowestRisk := math.MaxInt
+	for _, candidate := range candidates {
+		risk := riskOf(existing, candidate.Domain)
+		switch {
+		case risk < lowestRisk: // safer than all so far, so start the list afresh
+			lowestRisk = risk
+			best = append(best[:0], candidate)
+		case risk == lowestRisk:
+			best = append(best, candidate)
 		}
 	}
 	return best

@@ -28,19 +28,28 @@ func SpreadOverEmptiest(candidates []Candidate, s ompb.Scheme) []Candidate {
 	sorted := slices.SortedStableFunc(slices.Values(candidates), func(a, b Candidate) int {
 		return cmp.Compare(b.Remaining, a.Remaining)
 	})
-	return Spread(sorted, s.Shards(), nil, s.Parity, func(int) int { return 0 })
+	alwaysFirst := func(int) int { return 0 } // replaces the random draw, so that the emptiest candidate wins
+	return Spread(sorted, s.Shards(), nil /* no existing shards */, s.Parity, alwaysFirst)
 }
 
-// Widest returns the scheme with the parity of wanted, and as many of its data shards as the candidates can take with
-// this tolerance. It is zero if they cannot even take one.
-func Widest(candidates []Candidate, wanted ompb.Scheme, least Tolerance) ompb.Scheme {
-	s := ompb.Scheme{Data: min(wanted.Data, len(candidates)-wanted.Parity), Parity: wanted.Parity}
-	for ; s.Data > 0; s.Data-- {
-		if ToleranceOf(BestDomains(candidates, s), s.Parity).Covers(least) {
-			return s
+// Widest narrows the wanted erasure coding scheme until it fits on the candidates and survives the required number of
+// lost machines and racks. It gives up only data shards: 6+3 becomes 5+3, then 4+3, and so on. If even one data shard
+// is too many, it returns the zero Scheme.
+func Widest(candidates []Candidate, wanted ompb.Scheme, required Tolerance) ompb.Scheme {
+	maxDataShards := min(wanted.Data, len(candidates)-wanted.Parity) // each shard needs a datanode of its own
+	for dataShards := maxDataShards; dataShards > 0; dataShards-- {
+		scheme := ompb.Scheme{Data: dataShards, Parity: wanted.Parity}
+		if bestTolerance(candidates, scheme).Covers(required) {
+			return scheme
 		}
 	}
 	return ompb.Scheme{}
+}
+
+// bestTolerance returns how many lost machines and racks a scheme survives, if its shards are spread over the
+// candidates as well as possible.
+func bestTolerance(candidates []Candidate, scheme ompb.Scheme) Tolerance {
+	return ToleranceOf(BestDomains(candidates, scheme), scheme.Parity)
 }
 
 // Candidates returns the nodes that are healthy, in service and not excluded, and have space for uploads, ordered by
@@ -66,15 +75,15 @@ func Domains(candidates []Candidate) []FailureDomain {
 	return domains
 }
 
-// AutoScheme returns the scheme that "auto" stands for on these datanodes: the widest of 6+3, 4+2, 3+2 and 2+2
-// that survives the loss of as many datanodes, machines and racks as three replicas, or else replicas.
+// AutoScheme returns the erasure coding scheme that the setting "auto" selects for a cluster. It takes the widest
+// scheme that is at least as safe there as three replicas. If there is none, it returns the zero Scheme, which stands
+// for plain replication.
 func AutoScheme(cluster []Candidate) ompb.Scheme {
-	replicas := ReplicaTolerance(Domains(cluster))
-	for _, s := range []ompb.Scheme{
-		{Data: 6, Parity: 3}, {Data: 4, Parity: 2}, {Data: 3, Parity: 2}, {Data: 2, Parity: 2},
-	} {
-		if len(cluster) >= s.Shards() && ToleranceOf(BestDomains(cluster, s), s.Parity).Covers(replicas) {
-			return s
+	required := ReplicaTolerance(Domains(cluster)) // how many lost machines and racks three replicas would survive
+	widestFirst := []ompb.Scheme{{Data: 6, Parity: 3}, {Data: 4, Parity: 2}, {Data: 3, Parity: 2}, {Data: 2, Parity: 2}}
+	for _, scheme := range widestFirst {
+		if len(cluster) >= scheme.Shards() && bestTolerance(cluster, scheme).Covers(required) {
+			return scheme
 		}
 	}
 	return ompb.Scheme{}

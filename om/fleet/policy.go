@@ -37,7 +37,7 @@ func (p Policy) Layout(nodes Datanodes) (_ ompb.Scheme, ok bool) {
 	}
 
 	// New blocks must survive as many lost machines and racks as the wanted scheme would in the whole cluster.
-	tolerance := ToleranceOf(BestDomains(nodes.Cluster, p.Scheme), p.Scheme.Parity)
+	tolerance := bestTolerance(nodes.Cluster, p.Scheme)
 	if p.AcrossMachines {
 		tolerance.Machines = max(tolerance.Machines, 1)
 	}
@@ -78,20 +78,24 @@ func (p Policy) LeastNodes(layout ompb.Scheme, working int) int {
 	return cmp.Or(layout.Shards(), max(p.MinReplicas, min(p.Replicas, working)))
 }
 
-// LeastAcks returns how many datanodes in these failure domains must acknowledge a block, so that the block survives
-// the loss of any machine. The result is 0 if that is not required, and exceeds their number if it is impossible.
-func (p Policy) LeastAcks(layout ompb.Scheme, domains []FailureDomain) int {
+// LeastAcks returns how many datanodes must acknowledge a block, so that the block survives the loss of any machine.
+// machines has the location of each datanode of the container.
+//
+// For example, replicas on the machines A, A and B need three acknowledgements, since two could both come from A.
+// Replicas on A, A and A need four, which tells the caller that no write can succeed.
+func (p Policy) LeastAcks(layout ompb.Scheme, machines []FailureDomain) int {
 	if !p.AcrossMachines || p.Replicas == 1 {
-		return 0
+		return 0 // the policy does not require blocks to survive the loss of a machine
 	}
-	most := 0
+
+	mostOnOneMachine := 0
 	copies := map[FailureDomain]int{}
-	for _, machine := range domains {
+	for _, machine := range machines {
 		copies[machine]++
-		most = max(most, copies[machine])
+		mostOnOneMachine = max(mostOnOneMachine, copies[machine])
 	}
-	// Without the machine that has the most copies, one replica or a full set of data shards must be left.
-	return most + max(layout.Data, 1)
+	neededToRead := max(layout.Data, 1) // as many as there are data shards, or one replica
+	return mostOnOneMachine + neededToRead
 }
 
 // Place chooses the datanodes for a new container. layout is its erasure coding scheme, or zero for replication. The

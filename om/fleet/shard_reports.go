@@ -30,14 +30,22 @@ type heldShard struct {
 	id        dnpb.Shard
 }
 
-// shardsOf returns the shards in a heartbeat.
-func shardsOf(hb *dnpb.Heartbeat) (list []Shard) {
-	for _, r := range hb.Shards {
-		if shard := dnpb.Shard(r.Shard); shard != 0 && shard.Valid() {
-			list = append(list, Shard{hb.Node.GetId(), ompb.SchemeOfShard(shard).Encoding(), shard.Number(), r})
+// shardsOf returns the shards that a datanode reports in a heartbeat. It skips reports without a valid shard id.
+func shardsOf(heartbeat *dnpb.Heartbeat) (shards []Shard) {
+	for _, report := range heartbeat.Shards {
+		// The id packs the erasure coding scheme and the shard's number. 0 stands for a whole replica, not a shard.
+		id := dnpb.Shard(report.Shard)
+		if id == 0 || !id.Valid() {
+			continue
 		}
+		shards = append(shards, Shard{
+			Node:     heartbeat.Node.GetId(),
+			Encoding: ompb.SchemeOfShard(id).Encoding(),
+			Number:   id.Number(),
+			Report:   report,
+		})
 	}
-	return list
+	return shards
 }
 
 // Shards returns all reported shards of a container, ordered by node. The caller must not change the list.

@@ -41,7 +41,7 @@ func (p Policy) Fill(cluster, working []Candidate) Filling {
 		free += datanode.Remaining
 		capacity += datanode.Capacity
 	}
-	// If the disks are 60% free and are to be filled in 30 steps, each step writes 2% of a disk's capacity.
+	// A step writes this fraction of a disk's capacity, so that all steps together fill the free space.
 	freeFraction := float64(free) / float64(max(capacity, 1))
 	stepFraction := freeFraction / float64(stepsPerDisk(len(working)))
 
@@ -149,14 +149,30 @@ type estimate struct {
 // estimatesKept is enough for the three figures of Usable, for each of the status, the history and two other callers.
 const estimatesKept = 12
 
-// Usable estimates how many bytes of objects fit on the nodes, by simulating uploads under the policy. margin is the
-// space that uploads must leave free on each disk.
+// Usable estimates how many bytes of objects fit on the disks of nodes, by simulating uploads under the policy. margin
+// is the space that uploads must leave free on each disk.
 //
-// cluster contributes no space. It lists the datanodes that are expected to take blocks, even if they are briefly down,
-// and determines how many failures new blocks must survive.
-func (e *Estimator) Usable(policy Policy, cluster []Candidate, nodes []Status, margin uint64) Usable {
-	// Each of the three figures needs its own simulation, in which the datanodes offer a different amount of space.
-	var wholeDisks, freeSpace, marginSpace []Candidate
+// topology lists the datanodes that are expected to take blocks, even if they are briefly down. Like real uploads, the
+// simulation derives from it how many lost machines and racks a block must survive.
+func (e *Estimator) Usable(policy Policy, topology []Candidate, nodes []Status, margin uint64) Usable {
+	wholeDisks, freeSpace, marginSpace := spaceToSimulate(nodes, margin)
+	fitsNow := e.cachedFill(policy, topology, freeSpace)
+	fitsIfEmpty := e.cachedFill(policy, topology, wholeDisks)
+	fitsInMargins := e.cachedFill(policy, topology, marginSpace)
+
+	var result Usable
+	result.Capacity = fitsIfEmpty.ObjectBytes
+	result.Free = fitsNow.ObjectBytes
+	result.OnDisks = fitsNow.OnDisks
+	result.Stranded = fitsNow.Left
+	result.Margin = fitsInMargins.ObjectBytes
+	return result
+}
+
+// spaceToSimulate returns the input for three simulations of uploads. Each list has all datanodes with a working disk.
+// The lists differ in the space that a datanode offers: its whole capacity, the free space that uploads may use, or the
+// margin that uploads must leave free.
+func spaceToSimulate(nodes []Status, margin uint64) (wholeDisks, freeSpace, marginSpace []Candidate) {
 	for _, datanode := range nodes {
 		if datanode.Capacity == 0 || AllFailed(datanode.Disks) {
 			continue
@@ -170,22 +186,13 @@ func (e *Estimator) Usable(policy Policy, cluster []Candidate, nodes []Status, m
 				Capacity:  datanode.Capacity / sharers,
 			}
 		}
-		openToUploads := datanode.Space(margin).Available(diskspace.Upload)
+		openToUploads := datanode.Space(margin).Available(diskspace.Upload) // negative if part of the margin is used
 		keptFree := int64(datanode.Remaining) - openToUploads
 		wholeDisks = append(wholeDisks, offering(int64(datanode.Capacity)))
 		freeSpace = append(freeSpace, offering(openToUploads))
 		marginSpace = append(marginSpace, offering(keptFree))
 	}
-
-	fitsNow := e.cachedFill(policy, cluster, freeSpace)
-	fitsIfEmpty := e.cachedFill(policy, cluster, wholeDisks)
-	fitsInMargins := e.cachedFill(policy, cluster, marginSpace)
-	return Usable{
-		Usable:   diskspace.Usable{Capacity: fitsIfEmpty.ObjectBytes, Free: fitsNow.ObjectBytes},
-		OnDisks:  fitsNow.OnDisks,
-		Stranded: fitsNow.Left,
-		Margin:   fitsInMargins.ObjectBytes,
-	}
+	return wholeDisks, freeSpace, marginSpace
 }
 
 // cachedFill returns how much data fits on the working datanodes of a cluster. It is an LRU cache in front of

@@ -68,17 +68,21 @@ func (n *node) isOutdated(incoming *dnpb.Heartbeat, isSilent bool) bool {
 	if n == nil || n.heartbeat == nil {
 		return false // this is the first heartbeat
 	}
-	if incoming.Process == 0 {
-		return false // the sender gives no process id, so its heartbeats cannot be ordered
-	}
 
-	// A heartbeat from before the datanode's last restart is outdated. But process ids are random, so om may have
-	// mistaken the new process for the former one. The datanode then seems to fall silent. In that case accept the
-	// heartbeat, or a running datanode would count as dead until its next restart.
-	if incoming.Process == n.formerProcess && !isSilent {
-		return true
+	// A datanode draws a random process id at each start, and numbers the heartbeats of that process.
+	switch incoming.Process {
+	case 0:
+		return false // the sender gives no process id, so its heartbeats cannot be ordered
+	case n.heartbeat.Process:
+		return incoming.Sequence < n.heartbeat.Sequence
+	case n.formerProcess:
+		// Normally this is a straggler from before a restart. But om knows the order of two processes only from the
+		// arrival of their heartbeats, and may have it backwards. If the supposedly newer process has fallen silent,
+		// believe the one that is still sending.
+		return !isSilent
+	default:
+		return false // the datanode has restarted
 	}
-	return incoming.Process == n.heartbeat.Process && incoming.Sequence < n.heartbeat.Sequence
 }
 
 // Late reports whether a newer heartbeat of the datanode has already arrived.
@@ -122,39 +126,55 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 	defer v.mu.Unlock()
 	id := hb.GetNode().GetId()
 	now := v.now()
-	n := v.nodes[id]
-	if n == nil {
-		n = &node{containers: map[uint64]*dnpb.ContainerReport{}, shards: map[heldShard]struct{}{}}
-		v.nodes[id] = n
+	datanode := v.nodes[id]
+	if datanode == nil {
+		datanode = &node{containers: map[uint64]*dnpb.ContainerReport{}, shards: map[heldShard]struct{}{}}
+		v.nodes[id] = datanode
 	}
-	wasSilent := n.heartbeat == nil || v.healthOf(id) != Healthy
-	if n.isOutdated(hb, wasSilent) {
-		return !n.hasFullReport
+
+	// A silent datanode is judged more leniently, so that om cannot ignore a running datanode forever.
+	wasSilent := datanode.heartbeat == nil || v.healthOf(id) != Healthy
+	if datanode.isOutdated(hb, wasSilent) {
+		return !datanode.hasFullReport
 	}
-	if n.heartbeat != nil && n.heartbeat.Process != hb.Process {
-		n.formerProcess = n.heartbeat.Process // so that late heartbeats of the old process are recognized
-		n.hasFullReport = false               // changes from one process do not apply to another's report
-		n.restarted = now
-	}
-	n.heartbeat = hb
-	n.seen = now
-	n.uptimeAtHeartbeat = v.runningTime() // unlike seen, this clock stands still while om is paused
-	shards := shardsOf(hb)
-	if hb.FullReport {
-		n.hasFullReport = true
-		v.keepOnly(id, hb.Containers, shards)
-	}
-	for _, sh := range shards {
-		v.setShard(id, heldShard{sh.Report.Id, sh.ID()}, &sh)
-	}
-	for _, c := range hb.Containers {
-		v.setReplica(id, c.Id, c)
-	}
+
+	v.storeHeartbeat(datanode, hb, now)
+	v.applyContainerReports(id, hb)
 	if wasSilent { // wake the allocations that wait for datanodes
 		close(v.changed)
 		v.changed = make(chan struct{})
 	}
-	return !n.hasFullReport
+	return !datanode.hasFullReport
+}
+
+// storeHeartbeat makes hb the latest heartbeat of a datanode, and notes if the datanode has restarted. The caller holds
+// mu.
+func (v *View) storeHeartbeat(datanode *node, hb *dnpb.Heartbeat, now time.Time) {
+	hasRestarted := datanode.heartbeat != nil && datanode.heartbeat.Process != hb.Process
+	if hasRestarted {
+		datanode.formerProcess = datanode.heartbeat.Process // so that late heartbeats of the old process are recognized
+		datanode.hasFullReport = false                      // the new process must list all its containers again
+		datanode.restarted = now
+	}
+	datanode.heartbeat = hb
+	datanode.seen = now
+	datanode.uptimeAtHeartbeat = v.runningTime() // unlike seen, this clock stands still while om is paused
+}
+
+// applyContainerReports records the replicas and shards that a datanode lists in a heartbeat. Most heartbeats list only
+// what has changed. A full report lists everything, so whatever it omits is gone. The caller holds mu.
+func (v *View) applyContainerReports(nodeID string, hb *dnpb.Heartbeat) {
+	shards := shardsOf(hb)
+	if hb.FullReport {
+		v.nodes[nodeID].hasFullReport = true
+		v.keepOnly(nodeID, hb.Containers, shards)
+	}
+	for _, shard := range shards {
+		v.setShard(nodeID, heldShard{container: shard.Report.Id, id: shard.ID()}, &shard)
+	}
+	for _, replica := range hb.Containers {
+		v.setReplica(nodeID, replica.Id, replica)
+	}
 }
 
 // keepOnly forgets all replicas and shards of a node except the given ones. The caller holds mu.
@@ -278,7 +298,7 @@ func (v *View) setOutOfService(id string, barred bool) {
 	v.barred[id] = barred
 }
 
-// AnyBarred reports whether one of the nodes is barred.
+// AnyBarred reports whether one of the nodes gets no new blocks because an administrator is taking it out of service.
 func (v *View) AnyBarred(nodeIDs []string) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -410,79 +430,4 @@ func (v *View) Usage(container uint64, nodeIDs []string) (bytes, blocks uint64) 
 		}
 	}
 	return bytes, blocks
-}
-
-// EvenIfFull is the margin with which Usable, AllUsable and Candidates accept every working node, with or without free
-// space. Any other margin is diskspace.Settings.UploadMargin.
-const EvenIfFull = 0
-
-// AllUsable reports whether all nodes are healthy and not barred, and have space for uploads.
-func (v *View) AllUsable(nodeIDs []string, margin uint64) bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return !slices.ContainsFunc(nodeIDs, func(id string) bool { return !v.usable(id, margin) })
-}
-
-// Usable returns how many nodes are healthy, in service and not excluded, and have space for uploads. margin is the
-// space that uploads must leave free.
-func (v *View) Usable(exclude []string, margin uint64) int {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	n := 0
-	for id := range v.nodes {
-		if v.usable(id, margin) && !slices.Contains(exclude, id) {
-			n++
-		}
-	}
-	return n
-}
-
-func (v *View) usable(id string, margin uint64) bool {
-	return v.works(id) && v.nodes[id].takesUploads(margin)
-}
-
-// works reports whether a node would take blocks if it had space.
-func (v *View) works(id string) bool {
-	isAvailable := v.healthOf(id) == Healthy && !v.barred[id]
-	return isAvailable && !AllFailed(v.nodes[id].heartbeat.Disks)
-}
-
-// AllFailed reports whether all disks of a datanode have failed or do not respond. Such a datanode still sends
-// heartbeats, without free space, but must not pass for full.
-func AllFailed(disks []*dnpb.Disk) bool {
-	return len(disks) > 0 && !slices.ContainsFunc(disks, func(d *dnpb.Disk) bool {
-		responds := d.Reason == "" || d.Reason == dnpb.NoInodes // a disk without inodes is only full
-		return !d.Failed && responds
-	})
-}
-
-// takesUploads reports whether the node has not reached the level Full. margin is diskspace.Settings.UploadMargin.
-func (n *node) takesUploads(margin uint64) bool {
-	return isBeforeFull(n.heartbeat.Capacity, n.heartbeat.Remaining, margin)
-}
-
-func isBeforeFull(capacity, remaining, margin uint64) bool {
-	space := diskspace.Datanode{Capacity: capacity, Remaining: remaining, UploadMargin: margin}
-	return space.Available(diskspace.Upload) >= 0
-}
-
-// UsableDisks returns how many disks in the cluster can take new blocks. margin is the number of bytes that uploads
-// must leave free on each disk.
-func (v *View) UsableDisks(margin uint64) (disks int) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	for id, datanode := range v.nodes {
-		if !v.usable(id, margin) {
-			continue
-		}
-		devices := map[uint64]bool{} // directories on one file system count as one disk
-		for _, disk := range datanode.heartbeat.Disks {
-			if !disk.Failed && isBeforeFull(disk.Capacity, disk.Remaining, margin) {
-				devices[disk.Device] = true
-			}
-		}
-		// The datanode as a whole is usable, so count one disk even if its heartbeat lists none that qualifies.
-		disks += max(len(devices), 1)
-	}
-	return disks
 }

@@ -17,53 +17,68 @@ import (
 
 // survey caches how much of a bucket's history is protected, because computing that reads the whole history.
 type survey struct {
-	inputs    [3]uint64 // the bucket's Objects, Bytes and firstRecentRemoval when it was surveyed
+	inputs    [3]uint64 // the bucket's Objects, Bytes and firstRecentRemovalIndex when it was surveyed
 	protected uint64    // bytes
 	notBefore time.Time // the earliest time of the next survey, so that surveys take little of the time
 }
 
-// enforceBudgets evicts a page of past versions if a bucket's history exceeds the bucket's quota, or if all histories
+// enforceBudgets evicts a page of past versions if a bucket's history exceeds the bucket's budget, or if all histories
 // together exceed the store's budget. historyBytes is the size of all histories. more asks for another round at once.
 //
 // Some past versions are protected from this eviction, for example because a snapshot shows them. Only the others, the
-// unprotected ones, count towards the limits.
+// unprotected ones, count towards the budgets.
 func (s *Service) enforceBudgets(ctx context.Context, round roundState, historyBytes uint64) (more bool, err error) {
-	if round.space.Capacity == 0 { // unknown
-		return false, nil
+	if round.space.Capacity == 0 {
+		return false, nil // budgets depend on the store's capacity, which is not known yet
 	}
-	storeBudget := round.space.Budget()
-	// However small its quota, a bucket may keep an amount that is negligible for the store.
-	bucketBudget := func(bkt bucket) uint64 { return max(bkt.quota, diskspace.Negligible(round.space.Capacity)) }
-
-	// Finding the unprotected bytes reads a whole history, so leave out the buckets that cannot exceed a limit.
-	var candidates []bucket
-	for _, bkt := range round.buckets {
-		mayExceed := historyBytes > storeBudget || bkt.Bytes > bucketBudget(bkt)
-		if bkt.Bytes > 0 && mayExceed {
-			candidates = append(candidates, bkt)
-		}
-	}
-	largestFirst, err := s.sortByUnprotectedBytes(candidates)
+	largestFirst, err := s.sortByUnprotectedBytes(possiblyOverBudget(round, historyBytes))
 	if err != nil {
 		return false, err
 	}
-
 	var totalUnprotected uint64
 	for _, bkt := range largestFirst {
 		totalUnprotected += bkt.unprotectedBytes
 	}
+
 	for _, bkt := range largestFirst {
-		excess := max(subOrZero(bkt.unprotectedBytes, bucketBudget(bkt)), subOrZero(totalUnprotected, storeBudget))
+		overBucketBudget := subOrZero(bkt.unprotectedBytes, bkt.budget(round.space))
+		overStoreBudget := subOrZero(totalUnprotected, round.space.Budget())
+		excess := max(overBucketBudget, overStoreBudget)
 		if excess == 0 {
 			continue
 		}
-		mayHaveMore, err := s.evictUnprotected(ctx, round, bkt, &evictionGoal{left: excess})
-		if mayHaveMore || err != nil {
-			return mayHaveMore, err
+		stop, err := s.evictUnprotected(ctx, round, bkt, &evictionGoal{left: excess})
+		if stop || err != nil {
+			return stop, err // the goal is met or the page is full; the next round measures again
 		}
-		totalUnprotected -= bkt.unprotectedBytes // the bucket has given up all that it can
+		// The bucket ran out of evictable versions before the goal was met, so it no longer counts towards the total.
+		totalUnprotected -= bkt.unprotectedBytes
 	}
 	return false, nil
+}
+
+// budget returns how many bytes of evictable history a bucket may keep. That is its quota, but at least an amount that
+// is negligible for the store.
+func (b bucket) budget(space Space) uint64 {
+	return max(b.quota, diskspace.Negligible(space.Capacity))
+}
+
+// possiblyOverBudget returns the buckets that may have to give up history to meet their own budget or the store's.
+// historyBytes is the size of all histories.
+//
+// Only evictable versions count towards a budget, but adding them up means reading the whole history. This cheap filter
+// goes by the total sizes instead, which are upper bounds.
+func possiblyOverBudget(round roundState, historyBytes uint64) (candidates []bucket) {
+	storeMayExceed := historyBytes > round.space.Budget()
+	for _, bkt := range round.buckets {
+		if bkt.Bytes == 0 {
+			continue
+		}
+		if storeMayExceed || bkt.Bytes > bkt.budget(round.space) {
+			candidates = append(candidates, bkt)
+		}
+	}
+	return candidates
 }
 
 // subOrZero returns a - b, or 0 if b is larger.
@@ -87,7 +102,7 @@ func (s *Service) sortByUnprotectedBytes(buckets []bucket) ([]bucket, error) {
 // that reads the whole history, so the result is cached. For a large history it may be somewhat out of date.
 func (s *Service) protectedBytes(tx *table.Txn, bkt bucket) uint64 {
 	cached := &s.evictionProgressOf(bkt).survey
-	inputs := [3]uint64{bkt.Objects, bkt.Bytes, bkt.firstRecentRemoval}
+	inputs := [3]uint64{bkt.Objects, bkt.Bytes, bkt.firstRecentRemovalIndex}
 	if inputs == cached.inputs {
 		return cached.protected
 	}
@@ -96,7 +111,7 @@ func (s *Service) protectedBytes(tx *table.Txn, bkt bucket) uint64 {
 		return cached.protected
 	}
 
-	protected := state.ProtectedBytes(tx, bkt.id, bkt.BucketHistory, bkt.firstRecentRemoval)
+	protected := state.ProtectedBytes(tx, bkt.id, bkt.BucketHistory, bkt.firstRecentRemovalIndex)
 	pause := 100 * time.Since(start) // spend only about 1% of the time on reading this history
 	*cached = survey{inputs: inputs, protected: protected, notBefore: time.Now().Add(pause)}
 	return protected

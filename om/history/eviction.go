@@ -50,7 +50,7 @@ func (g *evictionGoal) credit(dropped *ompb.Dropped) {
 // evictionFilter selects the past versions that one scan of a bucket's removals evicts.
 type evictionFilter struct {
 	maxLife            time.Duration // only versions with a shorter lifetime; 0 means no limit
-	alsoUndone         bool          // also what an administrator's undo has replaced
+	alsoReplacedByUndo bool          // also what an administrator's undo has replaced
 	alsoYoungOriginals bool          // also originals, if they are younger than a day
 }
 
@@ -77,33 +77,34 @@ func (s *Service) evictionProgressOf(b bucket) *evictionProgress {
 }
 
 // evictUnprotected works towards the goal by evicting those past versions of a bucket that an undo is least likely to
-// need. It spares what is needed to return the bucket to its state of a day ago, or to reverse an administrator's undo;
-// evictRecent leaves both alone unless its filter asks for them.
+// need, in three steps. None of them touches what is needed to return the bucket to its state of a day ago.
 //
-// mayHaveMore is true if eviction has stopped early, because the goal is met or a page is full. It is false if the
-// bucket has nothing more to give.
+// stop tells the caller to evict no more in this round, because the goal is met or a whole page of work is done. If it
+// is false, the bucket has nothing more to give.
 func (s *Service) evictUnprotected(ctx context.Context, round roundState, bkt bucket,
-	goal *evictionGoal) (mayHaveMore bool, err error) {
+	goal *evictionGoal) (stop bool, err error) {
 	// First, the versions that were deleted or overwritten soon after they were written.
 	for _, maxLife := range []time.Duration{time.Minute, time.Hour} {
-		mayHaveMore, err = s.evictRecent(ctx, round, bkt, evictionFilter{maxLife: maxLife}, goal)
-		if mayHaveMore || err != nil {
-			return mayHaveMore, err
+		stop, err = s.evictRecent(ctx, round, bkt, evictionFilter{maxLife: maxLife}, goal)
+		if stop || err != nil {
+			return stop, err
 		}
 	}
 
-	// Second, the versions that were removed more than a day ago, or are due to expire anyway.
-	cutoffIndex := max(round.dayAgo, bkt.expiredUpTo)
+	// Second, the versions that were removed more than a day ago, or have left the undo window anyway.
+	cutoffIndex := max(round.dayAgoIndex, bkt.windowStartIndex)
 	if bkt.hasRemovalUpTo(cutoffIndex) {
-		_, mayHaveMore, err = s.evictPage(ctx, bkt, &ompb.ExpireHistory{ToIndex: cutoffIndex}, goal)
-		if mayHaveMore || err != nil {
-			return mayHaveMore, err
+		_, stop, err = s.evictPage(ctx, bkt, &ompb.ExpireHistory{ToIndex: cutoffIndex}, goal)
+		if stop || err != nil {
+			return stop, err
 		}
 	}
 
 	// Third, the versions that were written and removed within the last day, however long they lived.
 	if !s.clock.Good() {
-		return false, nil // there is no telling where the last day begins
+		// There is no telling where the last day begins. The steps above were safe: the first takes only short-lived
+		// versions, and the cutoff of the second already allows for a bad clock.
+		return false, nil
 	}
 	return s.evictRecent(ctx, round, bkt, evictionFilter{maxLife: anyLifetime}, goal)
 }
@@ -114,38 +115,26 @@ const anyLifetime time.Duration = 0
 // evictRecent works towards the goal by evicting one page of the versions that were deleted or overwritten in the last
 // day, and that match the filter. The next call with the same filter continues where this one has stopped.
 //
-// mayHaveMore is true if eviction has stopped early, because the goal is met or the page is full. It is false if no
+// stop tells the caller to evict no more in this round, because the goal is met or the page is full. If it is false, no
 // matching version is left.
 func (s *Service) evictRecent(ctx context.Context, round roundState, bkt bucket, filter evictionFilter,
-	goal *evictionGoal) (mayHaveMore bool, err error) {
-	if bkt.firstRecentRemoval == 0 { // nothing was removed in the last day
+	goal *evictionGoal) (stop bool, err error) {
+	if bkt.firstRecentRemovalIndex == 0 { // nothing was removed in the last day
 		return false, nil
 	}
+
+	// The bucket's removals are stored in rows that are sorted by raft index. Skip those that are too old, and those
+	// that earlier calls have examined.
 	cursors := s.evictionProgressOf(bkt).resume
-	startOfDay := table.RemovalKey(bkt.id, bkt.firstRecentRemoval, 0)
-	startKey := []byte(max(string(cursors[filter]), string(startOfDay)))
+	firstRecentKey := table.RemovalKey(bkt.id, bkt.firstRecentRemovalIndex, 0)
+	startKey := []byte(max(string(cursors[filter]), string(firstRecentKey)))
 
 	// An eviction costs a raft entry, so first see whether there is anything to examine.
-	var nextRemoval uint64
-	err = s.node.View(func(tx *table.Txn) error {
-		nextRemoval = state.NextRemoval(tx, bkt.id, startKey)
-		return tx.Err()
-	})
-	if err != nil {
+	hasWork, err := s.hasRemovalInRange(bkt.id, startKey, round.appliedIndex)
+	if err != nil || !hasWork {
 		return false, err
 	}
-	if nextRemoval == 0 || nextRemoval > round.applied {
-		return false, nil
-	}
-
-	request := &ompb.ExpireHistory{
-		From:        startKey,
-		ToIndex:     round.applied,
-		WrittenFrom: firstEvictableWrite(round, bkt, filter),
-		MaxLifeNs:   int64(filter.maxLife),
-		KeepUndone:  !filter.alsoUndone,
-	}
-	dropped, mayHaveMore, err := s.evictPage(ctx, bkt, request, goal)
+	dropped, stop, err := s.evictPage(ctx, bkt, filter.request(round, bkt, startKey), goal)
 	if err != nil {
 		return false, err
 	}
@@ -153,16 +142,40 @@ func (s *Service) evictRecent(ctx context.Context, round roundState, bkt bucket,
 	if len(dropped.Next) > 0 {
 		cursors[filter] = dropped.Next
 	} else { // all removals so far are examined, so continue with future ones
-		cursors[filter] = table.RemovalKey(bkt.id, round.applied+1, 0)
+		cursors[filter] = table.RemovalKey(bkt.id, round.appliedIndex+1, 0)
 	}
-	return mayHaveMore, nil
+	return stop, nil
+}
+
+// hasRemovalInRange reports whether a bucket's history has a deletion or overwrite at or after the row key startKey,
+// and no later than the raft index lastIndex.
+func (s *Service) hasRemovalInRange(bucketID uint64, startKey []byte, lastIndex uint64) (found bool, err error) {
+	err = s.node.View(func(tx *table.Txn) error {
+		index := state.NextRemoval(tx, bucketID, startKey) // 0 if there is none
+		found = index != 0 && index <= lastIndex
+		return tx.Err()
+	})
+	return found, err
+}
+
+// request returns the request that evicts the past versions of a bucket that match the filter.
+func (f evictionFilter) request(round roundState, bkt bucket, startKey []byte) *ompb.ExpireHistory {
+	return &ompb.ExpireHistory{
+		// The range of removals to examine.
+		From:    startKey,
+		ToIndex: round.appliedIndex,
+
+		WrittenFrom: firstEvictableWrite(round, bkt, f), // spares versions that were written before this raft index
+		MaxLifeNs:   int64(f.maxLife),                   // spares versions that lived at least this long
+		KeepUndone:  !f.alsoReplacedByUndo,              // spares what is needed to reverse an administrator's undo
+	}
 }
 
 // firstEvictableWrite returns the raft index that limits the eviction of recently removed versions: only versions that
 // were written at or after this index may go.
 //
-// The older versions are the valuable ones. If ransomware has overwritten a bucket several times today, an undo needs
-// the "originals", which the bucket had before the first overwrite, and not the versions in between.
+// Suppose that ransomware has been overwriting a bucket again and again since noon. An undo needs the "originals", the
+// versions written before noon. Those written since are expendable.
 func firstEvictableWrite(round roundState, bkt bucket, filter evictionFilter) uint64 {
 	if bkt.isYoungExpiringFork {
 		// The bucket is a temporary copy, made within the last day. Its versions look old only because they have the
@@ -170,17 +183,20 @@ func firstEvictableWrite(round roundState, bkt bucket, filter evictionFilter) ui
 		return 1
 	}
 
-	firstWriteOfLastDay := round.oldUpTo + 1
-	if filter.alsoYoungOriginals { // the last resort: spare only what may be older than a day
-		return firstWriteOfLastDay
+	// Versions that were written more than a day ago are always spared.
+	firstWriteOfLastDay := round.lastOldWriteIndex + 1
+	if filter.alsoYoungOriginals {
+		return firstWriteOfLastDay // as a last resort, even this morning's originals may go
 	}
-	return max(firstWriteOfLastDay, bkt.firstRecentRemoval)
+
+	// Normally all originals are spared: whatever was written before the day's first removal (noon, in the example).
+	return max(firstWriteOfLastDay, bkt.firstRecentRemovalIndex)
 }
 
 // evictPage evicts one page of the past versions that the request selects in a bucket, and credits them to the goal.
-// mayHaveMore is true if eviction has stopped early, because the goal is met or the page is full.
+// stop tells the caller to evict no more in this round, because the goal is met or the page is full.
 func (s *Service) evictPage(ctx context.Context, bkt bucket, request *ompb.ExpireHistory,
-	goal *evictionGoal) (dropped *ompb.Dropped, mayHaveMore bool, err error) {
+	goal *evictionGoal) (dropped *ompb.Dropped, stop bool, err error) {
 	request.BucketId = bkt.id
 	if goal.countsVersions {
 		request.MaxObjects = goal.left
@@ -198,11 +214,11 @@ func (s *Service) evictPage(ctx context.Context, bkt bucket, request *ompb.Expir
 	s.evictionProgressOf(bkt).freedBytes += dropped.GetFreedBytes()
 
 	// Warn the operator if a lack of space has cost versions that were not due to expire yet.
-	evictedEarly := dropped.GetObjects() > 0 && request.ToIndex > bkt.expiredUpTo
+	evictedEarly := dropped.GetObjects() > 0 && request.ToIndex > bkt.windowStartIndex
 	if goal.isForLackOfSpace() && evictedEarly {
 		s.noteShortage(goal.shortageOn)
 	}
 
-	mayHaveMore = goal.left == 0 || len(dropped.GetNext()) > 0
-	return dropped, mayHaveMore, err
+	isPageFull := len(dropped.GetNext()) > 0
+	return dropped, goal.left == 0 || isPageFull, err
 }

@@ -27,31 +27,32 @@ type DiskUse struct {
 	Own  uint64 // the files of the store
 	// Metadata is the size of om's files if they are not in Own; 0: unknown. They may be on this disk.
 	Metadata uint64
-	// Presumed is how much the store may have had before, if nothing is known about the disk. See share.
+	// Presumed is how much the store may have had before, if nothing is known about the disk.
 	Presumed uint64
 }
 
-// share returns how much of the disk the store can have. Its own writes and deletions do not change that figure.
-func (u DiskUse) share() uint64 { return u.Free + u.Own }
+// availableToStore returns how much of the disk other programs leave to the store. The store's own writes and deletions
+// do not change that figure.
+func (u DiskUse) availableToStore() uint64 { return u.Free + u.Own }
 
 // ForeignUse finds out how much of each disk other programs have taken lately. The zero value is ready, and all methods
 // are safe for concurrent use, except that Save must not run concurrently with itself.
 type ForeignUse struct {
 	mu    sync.Mutex
 	disks map[string]*watchedDisk
-	saved map[string]uint64 // as in the file: the share of each disk, with what was taken lately
+	saved map[string]uint64 // as in the file: the baseline of each disk, see updateBaselines
 }
 
-// watchedDisk follows the share of one disk.
+// watchedDisk follows how much of one disk is available to the store.
 type watchedDisk struct {
 	last DiskUse
-	// overheadAllowance is how much the store has grown in all. Each written byte excuses the loss of another byte,
+	// totalOverhead is how much the store has grown in all. Each written byte excuses the loss of another byte,
 	// because indexes and the file system's own records grow with the data, and would look like another program.
-	overheadAllowance uint64
-	peaks             []peak // within foreignUseWindow, the highest first
+	totalOverhead uint64
+	peaks         []peak // within foreignUseWindow, the highest first
 }
 
-// peak is a value of share + overheadAllowance that no later one has reached.
+// peak is a value of availableToStore + totalOverhead that no later one has reached.
 type peak struct {
 	bytes uint64
 	at    time.Time
@@ -80,33 +81,40 @@ func (f *ForeignUse) Note(now time.Time, disk string, use DiskUse) (recentlyTake
 	return f.disks[disk].recentlyTaken()
 }
 
-// note records a new sample of the disk, and updates the recent peak of the space that is available to the store. A
-// fall below that peak means that other programs have taken space.
+// note records a new sample of the disk, and updates the recent peak of the space that is available to the store (the
+// store's files plus the free space). A fall below that peak means that other programs have taken space.
 func (d *watchedDisk) note(now time.Time, use DiskUse) {
-	// The store's own overhead also takes space. Add it back, so that other programs are not blamed for it.
-	d.overheadAllowance += maxOverheadBetween(d.last, use)
+	// The store also takes space that it does not report, for indexes and the like. Add that overhead back, so that
+	// other programs are not blamed for it. The total may grow forever, since only differences between samples matter.
+	d.totalOverhead += maxOverheadBetween(d.last, use)
 	d.last = use
-	current := peak{bytes: use.share() + d.overheadAllowance, at: now}
+	d.updatePeaks(peak{bytes: use.availableToStore() + d.totalOverhead, at: now})
+}
 
-	// d.peaks holds the candidates for the maximum of a sliding window, oldest and highest first. A peak that the
-	// current value reaches can never be the maximum again.
+// updatePeaks adds a value to a sliding-window maximum. d.peaks holds the values that are the maximum of the window, or
+// may become it when older values expire. The oldest and highest comes first.
+func (d *watchedDisk) updatePeaks(current peak) {
 	d.peaks = slices.DeleteFunc(d.peaks, func(old peak) bool {
-		return old.bytes <= current.bytes || now.Sub(old.at) > foreignUseWindow
+		isSuperseded := old.bytes <= current.bytes
+		return isSuperseded || current.at.Sub(old.at) > foreignUseWindow
 	})
 	// Keep at most one peak per minute, to save memory.
-	if len(d.peaks) == 0 || now.Sub(d.peaks[len(d.peaks)-1].at) >= time.Minute {
+	if len(d.peaks) == 0 || current.at.Sub(d.peaks[len(d.peaks)-1].at) >= time.Minute {
 		d.peaks = append(d.peaks, current)
 	}
 }
 
 // maxOverheadBetween returns a generous estimate of the disk space that the store has used up between two samples
-// without reporting it in DiskUse.Own.
+// without reporting it in DiskUse.Own, the size of its files.
 func maxOverheadBetween(before, after DiskUse) uint64 {
-	// Indexes and the file system's records grow with the data. Their size is unknown, so allow one byte for each byte
-	// written. Growth counts as written only as far as the free space has fallen: a datanode may report old files late.
+	// A real write both increases Own and reduces the free space. If only Own has grown, then a datanode has merely
+	// reported existing files late.
 	growth := subOrZero(after.Own, before.Own)
 	lostFreeSpace := subOrZero(before.Free, after.Free)
-	overhead := min(growth, lostFreeSpace)
+	written := min(growth, lostFreeSpace)
+
+	// Indexes and the file system's records grow with the data. Their size is unknown, so allow as much again.
+	overhead := written
 
 	// om's metadata may be on the same disk. A size of 0 means unknown.
 	if before.Metadata > 0 {
@@ -118,7 +126,7 @@ func maxOverheadBetween(before, after DiskUse) uint64 {
 // recentlyTaken returns how many bytes other programs have recently taken. That is how far the space available to the
 // store has fallen from its peak, apart from what the store's own overhead explains.
 func (d *watchedDisk) recentlyTaken() uint64 {
-	return d.peaks[0].bytes - d.last.share() - d.overheadAllowance
+	return d.peaks[0].bytes - d.last.availableToStore() - d.totalOverhead
 }
 
 // Load reads the file that Save has written, if it exists.
@@ -138,38 +146,40 @@ func (f *ForeignUse) Load(path string) error {
 // restart, om uses these figures as the baseline for noticing new files of other programs.
 func (f *ForeignUse) Save(path string) error {
 	// This call already marks the figures as saved, so a failed write is not repeated until they change again.
-	shares := f.changedShares()
-	if shares == nil {
+	baselines := f.updateBaselines()
+	if baselines == nil {
 		return nil
 	}
-	text, err := json.Marshal(shares)
+	text, err := json.Marshal(baselines)
 	if err != nil {
 		return err
 	}
 	return atomicfile.ReplaceFile(path, text, atomicfile.Sync)
 }
 
-// changedShares returns the store's share of each disk, which is its own files plus the free space, and remembers the
-// result as saved. It returns nil if no share differs considerably from the saved one.
-func (f *ForeignUse) changedShares() map[string]uint64 {
+// updateBaselines brings f.saved up to date and returns it, or returns nil if nothing has changed considerably.
+//
+// A disk's baseline is the space that is normally available to the store. If a restarted om finds less than that, it
+// concludes that another program has just taken the rest, and waits for a while instead of evicting history.
+func (f *ForeignUse) updateBaselines() map[string]uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	shares := map[string]uint64{}
-	maps.Copy(shares, f.saved) // some disks may not have reported yet
+	baselines := map[string]uint64{}
+	maps.Copy(baselines, f.saved) // some disks may not have reported yet
 
 	for name, disk := range f.disks {
-		// What another program has taken only recently may be a temporary file. Count that space as the store's, so
-		// that a restarted om does not regard it as lost for good.
-		share := disk.last.share() + disk.recentlyTaken()
-		difference := max(share, shares[name]) - min(share, shares[name])
-		if difference > diskspace.Negligible(share) {
-			shares[name] = share
+		// What another program has taken only recently may be a temporary file, so it does not lower the baseline yet.
+		baseline := disk.last.availableToStore() + disk.recentlyTaken()
+		difference := max(baseline, baselines[name]) - min(baseline, baselines[name])
+		toleratedBytes := diskspace.Negligible(baseline)
+		if difference > toleratedBytes {
+			baselines[name] = baseline
 		}
 	}
 
-	if maps.Equal(shares, f.saved) {
+	if maps.Equal(baselines, f.saved) {
 		return nil
 	}
-	f.saved = shares
-	return shares
+	f.saved = baselines
+	return baselines
 }

@@ -83,7 +83,7 @@ func TestSpaceThatOthersHaveTakenCountsAsFree(t *testing.T) {
 	r.wantPast("while another program has half of the disk", 8, 0)
 	r.space.Taken = 10
 	r.work()
-	if r.freeSpace().Coming == 0 {
+	if r.freeSpace().AwaitingDeletion == 0 {
 		t.Error("a tiny file of another program keeps a full store from evicting")
 	}
 }

@@ -21,8 +21,8 @@ func (s *Service) copyFork(ctx context.Context, b bucket) (bool, error) {
 	return resp.GetBucket().GetFork() != nil, err
 }
 
-// hasExpired reports whether a bucket is a fork whose lifetime is over. A fork with snapshots does not expire.
-func (s *Service) hasExpired(b bucket) bool {
+// isExpiredFork reports whether a bucket is a fork whose lifetime is over. A fork with snapshots does not expire.
+func (s *Service) isExpiredFork(b bucket) bool {
 	isDue := b.ExpiresNs != 0 && b.ExpiresNs < s.clock.Now().Earliest.UnixNano()
 	if !isDue || !s.clock.Good() {
 		return false

@@ -66,13 +66,13 @@ type Service struct {
 	freeSpace func() Space
 	metrics   *metrics
 
-	slowdown        int                          // of the last round, see bucketsPerStep
-	intervalsToSkip int                          // intervals until the next round
-	evictions       map[uint64]*evictionProgress // by bucket
-	shortage        atomic.Pointer[shortage]
-	held            atomic.Pointer[[]string] // see Held
-	cachedPastBytes atomic.Pointer[uint64]   // see PastBytes
-	examinedUpTo    atomic.Uint64            // see HasExamined
+	skipsPerRound    int                          // of the last round, see bucketsPerStep
+	intervalsToSkip  int                          // intervals until the next round
+	evictions        map[uint64]*evictionProgress // by bucket
+	shortage         atomic.Pointer[shortage]
+	purgeSuggestions atomic.Pointer[[]string] // see Held
+	cachedPastBytes  atomic.Pointer[uint64]   // see PastBytes
+	examinedUpTo     atomic.Uint64            // see HasExamined
 
 	measuring       measurement
 	lastMeasurement atomic.Pointer[map[uint64]measured] // the result of the last complete measurement, see OwnBytes
@@ -105,7 +105,7 @@ func (s *Service) Batch(ctx context.Context) (more bool, err error) {
 
 	more, err = s.Round(ctx)
 	if !more {
-		s.intervalsToSkip = s.slowdown // 0 unless there are many buckets
+		s.intervalsToSkip = s.skipsPerRound // 0 unless there are many buckets
 	}
 	return more, err
 }
@@ -135,16 +135,16 @@ func (s *Service) Configure(ctx context.Context) error {
 // bucket is the history of a bucket at the beginning of a round.
 type bucket struct {
 	*ompb.BucketHistory
-	id          uint64
-	nextRemoval uint64 // raft index of the oldest removal that may expire; 0: there is none
-	expiredUpTo uint64 // removals up to this raft index have left the window
+	id                 uint64
+	oldestRemovalIndex uint64 // raft index of the oldest removal that may expire; 0: there is none
+	windowStartIndex   uint64 // removals up to this raft index have left the window
 
 	// These fields are set only if the bucket has past versions.
-	firstRecentRemoval  uint64 // raft index of the first removal of the last day within the window; 0: there is none
-	path                string // such as /s3v/photos
-	quota               uint64 // in bytes, see state.SpaceQuota
-	unprotectedBytes    uint64 // see sortByUnprotectedBytes
-	isYoungExpiringFork bool   // it is a fork with an expiry, and younger than a day
+	firstRecentRemovalIndex uint64 // the first removal of the last day within the window; 0: there is none
+	path                    string // such as /s3v/photos
+	quota                   uint64 // in bytes, see state.SpaceQuota
+	unprotectedBytes        uint64 // see sortByUnprotectedBytes
+	isYoungExpiringFork     bool   // it is a fork with an expiry, and younger than a day
 }
 
 func (b bucket) ref() *ompb.BucketRef { return &ompb.BucketRef{Volume: b.Volume, Bucket: b.Bucket} }
@@ -152,7 +152,7 @@ func (b bucket) ref() *ompb.BucketRef { return &ompb.BucketRef{Volume: b.Volume,
 // hasRemovalUpTo reports whether the bucket has a past version that may expire, and that was deleted or overwritten at
 // or before a raft index.
 func (b bucket) hasRemovalUpTo(index uint64) bool {
-	return b.nextRemoval != 0 && b.nextRemoval <= index
+	return b.oldestRemovalIndex != 0 && b.oldestRemovalIndex <= index
 }
 
 // hasTimedSnapshots reports whether snapshots of the bucket have to be taken or deleted as time passes.
@@ -163,45 +163,32 @@ func (b bucket) hasTimedSnapshots() bool {
 	return b.Schedule != nil || b.ExpiringSnapshots > 0
 }
 
-func (s *Service) maySchedule(a roundState) bool { return !a.forksAndSnapshotsPaused && s.clock.Good() }
-
 // roundState is the state of the store at the beginning of a round.
 type roundState struct {
-	space                   Space
-	buckets                 []bucket
-	applied                 uint64
-	dayAgo                  uint64 // raft index a day ago; 0: unknown
-	oldUpTo                 uint64 // versions written up to this raft index may be older than a day; 0: unknown
-	forksAndSnapshotsPaused bool   // om's disk has no space for forks and scheduled snapshots
-	pausedAfterRestore      bool   // the store is paused after a restore, so nothing expires by its age
-	pointsInTimeBefore      int64  // the points in time before this time expire; 0: none do
+	space                Space
+	buckets              []bucket
+	appliedIndex         uint64
+	dayAgoIndex          uint64 // raft index a day ago; 0: unknown
+	lastOldWriteIndex    uint64 // versions written up to this raft index may be older than a day; 0: unknown
+	pausedAfterRestore   bool   // the store is paused after a restore, so nothing expires by its age
+	pointsInTimeCutoffNs int64  // the points in time before this time expire; 0: none do
 }
 
 // Round does a few pages of each kind of background work for each bucket, so that no bucket waits for another. It
 // reports whether there is more to do at once. If one piece of work fails, the others are still done.
 func (s *Service) Round(ctx context.Context) (more bool, err error) {
-	if err := s.Configure(ctx); err != nil {
-		return false, err
-	}
-	var round roundState
-	err = s.node.View(func(tx *table.Txn) error {
-		round = s.readRoundState(tx)
-		return tx.Err()
-	})
+	round, err := s.beginRound(ctx)
 	if err != nil {
 		return false, err
 	}
-	round.space = s.freeSpace()
-	round.forksAndSnapshotsPaused = round.space.MetadataFull || round.pausedAfterRestore
-	s.noteBuckets(round.buckets)
 
 	var outcome roundOutcome
-	moreToEvict, err := s.shrink(ctx, round)
+	moreToEvict, err := s.evictIfNeeded(ctx, round)
 	outcome.add(moreToEvict, err)
 	if err == nil && !moreToEvict {
 		// Writers that find the disks full wait for eviction to free space. Eviction has now finished, so those that
 		// arrived up to this raft index can stop waiting for it.
-		s.examinedUpTo.Store(round.applied)
+		s.examinedUpTo.Store(round.appliedIndex)
 	}
 
 	outcome.add(s.detectMassChanges(ctx, round))
@@ -209,12 +196,32 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 		s.maintainBucket(ctx, round, bkt, &outcome)
 	}
 
-	// Nothing expires by age while the store is paused after a restore from a backup.
-	if round.pointsInTimeBefore != 0 && !round.pausedAfterRestore {
+	// Drop the points in time (rows that map times to raft indexes) that are too old for any undo. Like all expiry,
+	// this waits while the store is paused after a restore from a backup.
+	areAnyTooOld := round.pointsInTimeCutoffNs != 0
+	if areAnyTooOld && !round.pausedAfterRestore {
 		const mayHaveMore = true // only the next round can tell
-		outcome.add(mayHaveMore, s.expirePointsInTime(ctx, round.pointsInTimeBefore))
+		outcome.add(mayHaveMore, s.expirePointsInTime(ctx, round.pointsInTimeCutoffNs))
 	}
 	return outcome.more, errors.Join(outcome.errs...)
+}
+
+// beginRound gathers the state of the store on which a round of background work bases its decisions.
+func (s *Service) beginRound(ctx context.Context) (round roundState, err error) {
+	// The round goes by the undo window that is stored in the metadata, so first update that from om's settings.
+	if err := s.Configure(ctx); err != nil {
+		return roundState{}, err
+	}
+	err = s.node.View(func(tx *table.Txn) error {
+		round = s.readRoundState(tx)
+		return tx.Err()
+	})
+	if err != nil {
+		return roundState{}, err
+	}
+	round.space = s.freeSpace()
+	s.updateBucketStatistics(round.buckets)
+	return round, nil
 }
 
 // roundOutcome collects the results of all pieces of work in a round.
@@ -236,25 +243,31 @@ func (o *roundOutcome) add(more bool, err error) {
 // maintainBucket does one round's work for a bucket, and adds the results to outcome. It drops the past versions that
 // have left the undo window, fills a new fork or deletes an expired one, and takes and deletes scheduled snapshots.
 func (s *Service) maintainBucket(ctx context.Context, round roundState, bkt bucket, outcome *roundOutcome) {
-	// Nothing expires by age while the store is paused after a restore from a backup.
-	if bkt.hasRemovalUpTo(bkt.expiredUpTo) && !round.pausedAfterRestore {
+	// While the store is paused after a restore from a backup, nothing may happen just because time has passed.
+	isPaused := round.pausedAfterRestore
+
+	if bkt.hasRemovalUpTo(bkt.windowStartIndex) && !isPaused {
 		outcome.add(s.runPages(ctx, bkt, s.expireDue))
 	}
 	if bkt.Copying {
 		outcome.add(s.runPages(ctx, bkt, s.copyFork))
 	}
-	// Deleting a fork turns its objects into past versions, so this also pauses while om's disk is full.
-	if s.hasExpired(bkt) && !round.forksAndSnapshotsPaused {
+
+	// The remaining work also needs space on om's disk. Even deleting a fork does: its objects become past versions.
+	if isPaused || round.space.MetadataFull {
+		return
+	}
+	if s.isExpiredFork(bkt) {
 		outcome.add(s.runPages(ctx, bkt, s.deleteFork))
 	}
-	if bkt.hasTimedSnapshots() && s.maySchedule(round) {
+	if bkt.hasTimedSnapshots() && s.clock.Good() {
 		outcome.add(false /* more */, s.schedule(ctx, bkt))
 	}
 }
 
-// noteBuckets updates the metrics and the in-memory state that depend on the list of buckets with a history. buckets
-// must be sorted by id.
-func (s *Service) noteBuckets(buckets []bucket) {
+// updateBucketStatistics updates the metrics and the in-memory state that depend on the list of buckets with a history.
+// buckets must be sorted by id.
+func (s *Service) updateBucketStatistics(buckets []bucket) {
 	totalBytes := s.metrics.setTotals(buckets, s.OwnBytes)
 	if len(buckets) >= minBucketsToCacheTotal { // too many for PastBytes to add up at each call
 		s.cachedPastBytes.Store(new(uint64(totalBytes)))
@@ -271,7 +284,7 @@ func (s *Service) noteBuckets(buckets []bucket) {
 
 	// Each round of background work reads all buckets. The more there are, the less often rounds run, and the more
 	// work each round does to make up for it.
-	s.slowdown = min(len(buckets)/bucketsPerStep, maxSteps)
+	s.skipsPerRound = min(len(buckets)/bucketsPerStep, maxSteps)
 }
 
 // PastBytes returns how much space the past versions of all buckets take. Bytes that they share with other objects, for
@@ -292,15 +305,15 @@ func (s *Service) PastBytes(tx *table.Txn) (sum uint64) {
 // ordered by raft index, so it also translates two times into indexes: a day ago, and the start of each undo window.
 func (s *Service) readRoundState(tx *table.Txn) roundState {
 	defaults := table.ClusterHistory.Get(tx, nil)
-	cutoffs := s.windowEnds(tx)
-	round := roundState{applied: tx.Index()}
+	cutoffs := s.expiryCutoffs(tx)
+	round := roundState{appliedIndex: tx.Index()}
 
 	// The clock is uncertain, so "a day ago" is translated twice, each time erring on the side of keeping data.
-	// Versions removed up to dayAgo may be dropped if space is short, so dayAgo uses the earliest possible time.
-	round.dayAgo = cutoffs.index(oneDay)
-	// Versions written up to oldUpTo get extra protection, so oldUpTo uses the latest possible time.
+	// Eviction may drop what was removed more than a day ago, so that index uses the earliest possible time.
+	round.dayAgoIndex = cutoffs.indexAtAge(oneDay)
+	// Of the rest, eviction must spare what was written more than a day ago, so that index uses the latest.
 	latestDayAgoNs := s.clock.Now().Latest.Add(-oneDay).UnixNano()
-	round.oldUpTo = state.IndexAt(tx, latestDayAgoNs)
+	round.lastOldWriteIndex = state.IndexAt(tx, latestDayAgoNs)
 
 	round.pausedAfterRestore = state.Paused(tx)
 
@@ -309,30 +322,32 @@ func (s *Service) readRoundState(tx *table.Txn) roundState {
 		window := state.Window(defaults, history)
 		longestWindow = max(longestWindow, window)
 
-		bkt := bucket{BucketHistory: history, id: binary.BigEndian.Uint64(row), expiredUpTo: cutoffs.index(window)}
-		if history.Objects > 0 {
-			bkt.findRemovals(tx, round.dayAgo)
+		bkt := bucket{BucketHistory: history, id: binary.BigEndian.Uint64(row)}
+		bkt.windowStartIndex = cutoffs.indexAtAge(window)
+		if hasPastVersions := history.Objects > 0; hasPastVersions {
+			bkt.findRemovals(tx, round.dayAgoIndex)
 			s.readBucketSettings(tx, &bkt, latestDayAgoNs)
 		}
 		round.buckets = append(round.buckets, bkt)
 	}
 
-	// The rows that map times to raft indexes expire too, but must outlive the longest window.
-	round.pointsInTimeBefore = cutoffs.pointsInTime(longestWindow)
+	// The rows that map times to raft indexes (points in time) expire too, but must outlive the longest window.
+	round.pointsInTimeCutoffNs = cutoffs.forPointsInTime(longestWindow)
 	return round
 }
 
-// findRemovals looks up the raft indexes of two deletions or overwrites in the bucket's history. b.nextRemoval is the
-// oldest that expiry has not dealt with yet. b.firstRecentRemoval is the oldest that is both younger than a day and
-// inside the undo window. Either is 0 if there is none.
+// findRemovals looks up the raft indexes of two deletions or overwrites in the bucket's history: the oldest that has
+// yet to expire, and the first recent one. Either index is set to 0 if there is no such removal.
 func (b *bucket) findRemovals(tx *table.Txn, dayAgoIndex uint64) {
-	b.nextRemoval = state.NextRemoval(tx, b.id, b.SweptTo)
+	expiryCursor := b.SweptTo // the row key up to which earlier rounds have expired the history
+	b.oldestRemovalIndex = state.NextRemoval(tx, b.id, expiryCursor)
 
-	cutoffIndex := max(dayAgoIndex, b.expiredUpTo)
+	// A removal is recent if it is both younger than a day and inside the bucket's undo window.
+	cutoffIndex := max(dayAgoIndex, b.windowStartIndex)
 	if b.hasRemovalUpTo(cutoffIndex) {
-		b.firstRecentRemoval = state.NextRemoval(tx, b.id, table.RemovalKey(b.id, cutoffIndex+1, 0))
+		b.firstRecentRemovalIndex = state.NextRemoval(tx, b.id, table.RemovalKey(b.id, cutoffIndex+1, 0))
 	} else {
-		b.firstRecentRemoval = b.nextRemoval // all removals are recent, which saves the second lookup
+		b.firstRecentRemovalIndex = b.oldestRemovalIndex // all removals are recent, which saves the second lookup
 	}
 }
 
@@ -342,18 +357,20 @@ func (s *Service) readBucketSettings(tx *table.Txn, bkt *bucket, dayAgoNs int64)
 	bkt.path = state.BucketPath(info)
 	bkt.quota = state.SpaceQuota(tx, info)
 
-	// Test runs create and discard forks with an expiry all the time, so the history of such a fork is not protected
-	// from eviction during its first day. Only a reliable clock may take that protection away.
-	if bkt.ExpiresNs != 0 && info.CreatedNs > dayAgoNs {
-		bkt.isYoungExpiringFork = s.clock.Good()
+	// Test runs create and discard expiring forks all the time. During the first day of such a fork, all its history
+	// may be evicted. That cannot be reversed, so the fork's age must come from a reliable clock.
+	if isExpiringFork := bkt.ExpiresNs != 0; isExpiringFork {
+		bkt.isYoungExpiringFork = info.CreatedNs > dayAgoNs && s.clock.Good()
 	}
 }
 
-// runPages calls page as often as one round allows for a bucket, and reports whether more work remains.
-func (s *Service) runPages(ctx context.Context, b bucket,
-	page func(context.Context, bucket) (bool, error)) (more bool, err error) {
-	for range 1 + s.slowdown {
-		if more, err = page(ctx, b); !more || err != nil {
+// runPages calls doPage as often as one round allows for a bucket, and reports whether more work remains.
+func (s *Service) runPages(ctx context.Context, bkt bucket,
+	doPage func(context.Context, bucket) (more bool, err error)) (more bool, err error) {
+	// Normally a round runs at every interval and does one page. A store with thousands of buckets skips intervals
+	// between its rounds, and makes up for each with an extra page.
+	for range 1 + s.skipsPerRound {
+		if more, err = doPage(ctx, bkt); !more || err != nil {
 			break
 		}
 	}

@@ -64,7 +64,7 @@ func (r *rig) freeSpace() Space {
 	space := r.space
 	err := r.node.View(func(tx *table.Txn) error {
 		for _, block := range table.Deleted.Scan(tx, nil, nil) {
-			space.Coming += block.Length
+			space.AwaitingDeletion += block.Length
 		}
 		return tx.Err()
 	})

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mini-ozone/mini-ozone/om/state"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -20,23 +22,23 @@ const (
 // detector accumulates the change sets of a bucket, so that the leader reads each removal only once.
 type detector struct {
 	ompb.ChangeSetList
-	objects, bytes     uint64 // of the history when the list was last complete
-	verdicts           map[changeSetID]*verdict
-	series             seriesTracker
-	slow               slowChanges
-	renames            renames
-	freshRenames       freshRenames
-	mayHaveNewRoutines bool // the list has changed since its routines were stored
+	objects, bytes uint64 // of the history when the list was last complete
+	verdicts       map[changeSetID]*verdict
+	series         seriesTracker
+	slow           slowChanges
+	renames        renames
+	watchedRenames freshRenames
+	needsSave      bool // the list has changed since its routines were stored
 }
 
 func newDetector() *detector {
 	return &detector{series: seriesTracker{latest: map[string]*ompb.ChangeSet{}}, slow: slowChanges{},
-		freshRenames: freshRenames{}}
+		watchedRenames: freshRenames{}}
 }
 
 type changeSetID struct {
 	user     string
-	index    uint64
+	index    uint64 // ChangeSet.FirstIndex; 0 for a daily total, whose id must not change as the day moves on
 	isSeries bool
 }
 
@@ -71,12 +73,15 @@ func (s *Service) detectMassChanges(ctx context.Context, round roundState) (more
 			}
 			detector := cmp.Or(s.detectors[bkt.id], newDetector())
 			detectors[bkt.id] = detector
-			detector.readRemovals(tx, bkt, round.oldUpTo, now)
-			more = more || detector.More
+			detector.readRemovals(tx, bkt, round.lastOldWriteIndex, now)
+			more = more || detector.hasUnreadPages()
 
 			bucketWarnings, newRoutines := detector.massChanges(tx, bkt, now)
 			warnings = append(warnings, bucketWarnings...)
-			routinesToSave = append(routinesToSave, detector.requestsToSave(tx, bkt.id, newRoutines)...)
+			if detector.needsSave && canStoreRoutines(tx) { // save at most once for each page of removals
+				routinesToSave = append(routinesToSave, newRoutines.saveRequests(bkt.id)...)
+				detector.needsSave = false
+			}
 		}
 		return tx.Err()
 	})
@@ -85,28 +90,15 @@ func (s *Service) detectMassChanges(ctx context.Context, round roundState) (more
 
 	for _, request := range routinesToSave {
 		if _, saveErr := s.node.Change(ctx, ompb.New(request)); saveErr != nil {
-			detectors[request.BucketId].mayHaveNewRoutines = true // makes the next round try again
+			detectors[request.BucketId].needsSave = true // makes the next round try again
 			err = saveErr
 		}
 	}
 	return more, err
 }
 
-// requestsToSave returns the requests that store a bucket's new routines, the records of which large changes are normal
-// there. Further calls return nothing until readRemovals has seen new removals, and sets mayHaveNewRoutines again.
-func (d *detector) requestsToSave(tx *table.Txn, bucketID uint64, newRoutines routines) (requests []*ompb.NoteRoutine) {
-	if !d.mayHaveNewRoutines {
-		return nil
-	}
-	if state.FeatureLevel(tx) < state.RoutineLevel {
-		return nil // oms of an older release would not understand the request
-	}
-	for _, routine := range newRoutines {
-		requests = append(requests, &ompb.NoteRoutine{BucketId: bucketID, Routine: routine})
-	}
-	d.mayHaveNewRoutines = false
-	return requests
-}
+// canStoreRoutines reports whether all oms run a release that understands the request NoteRoutine.
+func canStoreRoutines(tx *table.Txn) bool { return state.FeatureLevel(tx) >= state.RoutineLevel }
 
 // shouldWatch reports whether a bucket is to be examined for mass deletions and overwrites.
 func (s *Service) shouldWatch(bkt bucket) bool {
@@ -130,54 +122,71 @@ func (s *Service) shouldWatch(bkt bucket) bool {
 	return pastVersions >= leastNotableChange
 }
 
-// readRemovals reads the next page of a bucket's deletions and overwrites, and adds those that have lost data to the
-// detector's counts. Afterwards, d.More says whether there are further pages.
+// readRemovals brings the detector's counts of lost objects up to date, by reading the next page of a bucket's
+// deletions and overwrites. The counts treat objects older than a day separately, and dayAgoIndex is the raft index of
+// that time.
 func (d *detector) readRemovals(tx *table.Txn, bkt bucket, dayAgoIndex uint64, now time.Time) {
-	losesData := func(removal *ompb.Removal, index uint64, pastRow []byte) bool {
-		return removal.Overwritten || !d.recognizeRename(tx, bkt.id, removal, index, pastRow, now)
-	}
-	onLoss := func(removal *ompb.Removal, index uint64, pastRow []byte) {
-		// countLoss ignores new objects. A rename makes an old object look new, so go by the version before the rename.
-		original := state.BeforeRenames(tx, bkt.id, table.Past.Get(tx, pastRow))
-		d.countLoss(removal, index, original, dayAgoIndex)
-	}
-
 	historyHasChanged := d.objects != bkt.Objects || d.bytes != bkt.Bytes
-	if historyHasChanged || d.More {
-		state.FindChangeSets(tx, bkt.id, &d.ChangeSetList, losesData, onLoss)
+	if historyHasChanged || d.hasUnreadPages() {
+		d.readPage(tx, bkt.id, dayAgoIndex, now)
 		d.objects = bkt.Objects
 		d.bytes = bkt.Bytes
-		d.mayHaveNewRoutines = true
+		d.needsSave = true // the page may reveal large changes, which are to be recorded in the metadata
 	}
-	if d.More {
+	if d.hasUnreadPages() {
 		return
 	}
 
-	// All removals are read. If an object that was just renamed has vanished without one, its data is lost after all.
-	for _, lost := range d.freshRenames.sweep(tx, bkt.id, now) {
-		d.countLoss(lost.removal, lost.index, lost.deleted, dayAgoIndex)
+	// An object that is overwritten right after being renamed leaves no record in the history. Now that all records are
+	// read, a renamed object that is unaccounted for must have been lost in that way.
+	for _, lost := range d.watchedRenames.sweep(tx, bkt.id, now) {
+		d.countLoss(lost.removal, lost.index, lost.original, dayAgoIndex)
 	}
 }
 
-// recognizeRename reports whether the deletion at a raft index was only the second half of a rename, which S3 clients
-// do by copying an object and deleting the original. pastRow is the row key of the deleted version.
-func (d *detector) recognizeRename(tx *table.Txn, bucketID uint64, deletion *ompb.Removal, index uint64,
-	pastRow []byte, now time.Time) bool {
-	deleted := table.Past.Get(tx, pastRow)
-	if !d.renames.recognize(tx, bucketID, deleted) {
+// hasUnreadPages reports whether the last call of readPage has stopped before the end of the bucket's history.
+func (d *detector) hasUnreadPages() bool { return d.More }
+
+// readPage reads the next page of a bucket's deletions and overwrites. It skips those that only complete a rename,
+// groups the others into d.ChangeSetList, and passes each lost object to countLoss.
+func (d *detector) readPage(tx *table.Txn, bucketID, dayAgoIndex uint64, now time.Time) {
+	// Both callbacks get a removal, its raft index, and the row key of the removed version.
+	losesData := func(removal *ompb.Removal, index uint64, pastRow []byte) bool {
+		if removal.Overwritten {
+			return true
+		}
+		isRename := d.watchIfRename(tx, bucketID, removal, index, pastRow, now)
+		return !isRename
+	}
+	onLoss := func(removal *ompb.Removal, index uint64, pastRow []byte) {
+		// countLoss ignores new objects. A rename makes an old object look new, so go by the version before the rename.
+		original := state.BeforeRenames(tx, bucketID, table.Past.Get(tx, pastRow))
+		d.countLoss(removal, index, original, dayAgoIndex)
+	}
+	state.FindChangeSets(tx, bucketID, &d.ChangeSetList, losesData, onLoss)
+}
+
+// watchIfRename reports whether the deletion at a raft index was part of a rename, and if so puts the object on a watch
+// list. S3 clients rename an object by copying it and deleting the original. pastRow is the row key of the original.
+//
+// A rename loses no data, but could hide an attack: if the copy is overwritten within a second, the history keeps no
+// record of that. So for a short time, the detector checks that each original on the list still has a copy.
+func (d *detector) watchIfRename(tx *table.Txn, bucketID uint64, deletion *ompb.Removal, index uint64,
+	pastRow []byte, now time.Time) (isRename bool) {
+	original := table.Past.Get(tx, pastRow)
+	if !d.renames.recognize(tx, bucketID, original) {
 		return false
 	}
-	// The history keeps no record of a version that is overwritten within a second of being written. The new copy could
-	// be destroyed unnoticed in this way, so keep an eye on it for a short time.
-	d.freshRenames.add(rename{removal: deletion, index: index, deleted: deleted}, now)
+	d.watchedRenames.add(rename{removal: deletion, index: index, original: original}, now)
 	return true
 }
 
 // countLoss attributes a deleted or overwritten version to the user who removed it. It updates two counts: that of the
 // user's current series of removals, and the hourly counts that reveal a slow wipe of old objects.
 func (d *detector) countLoss(removal *ompb.Removal, removedIndex uint64, lost *ompb.KeyInfo, dayAgoIndex uint64) {
-	// If the object was just renamed, stop watching it. Otherwise its disappearance would be counted a second time.
-	delete(d.freshRenames, lost.GetSerial())
+	// Recently renamed objects are on a watch list, and are counted as lost if they vanish. Take this object off the
+	// list, or it would be counted twice.
+	delete(d.watchedRenames, lost.GetSerial())
 
 	addedIndex := lost.GetAddedIndex()
 	d.series.add(removal, addedIndex, removedIndex)
@@ -192,34 +201,48 @@ func (d *detector) countLoss(removal *ompb.Removal, removedIndex uint64, lost *o
 // It also returns new routines for the caller to store. A routine is the record of a large change, and prevents
 // warnings when the same user does something similar again, as a cache or a monthly cleanup does.
 func (d *detector) massChanges(tx *table.Txn, bkt bucket, now time.Time) (warnings []string, newRoutines routines) {
+	// The review collects the results: each change that it assesses may append a warning and a routine.
 	review := changeReview{
 		bucketPath:   bkt.path,
-		isMassChange: d.newJudge(tx, bkt),
+		isMassChange: d.cachedMassChangeTest(tx, bkt),
 		warnSinceNs:  now.Add(-massChangeShown).UnixNano(),
 		routines:     slices.Clone(bkt.Routines),
 		warnedUsers:  map[string]bool{},
 	}
 
-	// Bursts: many removals per second. The other entries of this list are of no use, since they also count temporary
-	// objects.
-	for _, change := range state.ChangeSets(&d.ChangeSetList) {
-		if change.IsBurst {
-			review.assess(change, "" /* no advice */)
-		}
+	// Bursts: many removals per second.
+	for _, burst := range d.bursts() {
+		review.assess(burst, "" /* no advice */)
 	}
+	reportedBursts := review.unusualChanges
 
-	// Series: removals at any rate, until the user pauses. Skip those that would only repeat the alarm about a burst.
-	for _, series := range d.series.notDominatedBy(review.alarming) {
+	// Series: removals at any rate, until the user pauses. A series that is little more than a reported burst needs no
+	// second warning.
+	for _, series := range d.series.largeSeriesExcept(reportedBursts) {
 		review.assess(series, " in several steps (undo that with --at and --by)")
 	}
-	d.series.forget(review.warnSinceNs)
+	d.series.forget(review.warnSinceNs) // those that are too old for a warning
 
 	// Each user's total over the last day.
-	for _, total := range d.slow.sums(now.Add(-oneDay).UnixNano()) {
+	d.slow.forgetBefore(now.Add(-oneDay).UnixNano())
+	for _, total := range d.slow.totalsByUser() {
 		review.assessDailyTotal(tx, total)
 	}
 
-	return review.warnings, review.routines[len(bkt.Routines):] // the review has appended to the stored routines
+	return review.warnings, review.routines[len(bkt.Routines):]
+}
+
+// bursts returns the change sets in which a user has removed many objects per second.
+//
+// d.ChangeSetList also has slower change sets, but over a long time a program's temporary files would add up to a false
+// alarm. Slow changes are therefore tracked by d.series, which ignores such files.
+func (d *detector) bursts() (bursts []*ompb.ChangeSet) {
+	for _, change := range state.ChangeSets(&d.ChangeSetList) {
+		if change.IsBurst {
+			bursts = append(bursts, change)
+		}
+	}
+	return bursts
 }
 
 // changeReview decides which change sets of one bucket deserve a warning.
@@ -228,53 +251,70 @@ type changeReview struct {
 	isMassChange func(*ompb.ChangeSet) bool
 	warnSinceNs  int64 // changes that ended earlier are no longer shown
 
-	routines    routines          // the stored ones, followed by those that this review has added
-	alarming    []*ompb.ChangeSet // the mass changes that no routine excuses, even if they are no longer shown
-	warnings    []string
-	warnedUsers map[string]bool
+	routines       routines          // the stored ones, followed by those that this review has added
+	unusualChanges []*ompb.ChangeSet // the mass changes that no routine excuses, even if they are no longer shown
+	warnings       []string
+	warnedUsers    map[string]bool
 }
 
-// assess adds a warning, with advice at its end, if a recent change has removed much of the bucket and is unusual for
-// its user. In any case the change may become a routine: a precedent that excuses similar changes in the future.
+// assess reports a change if it has removed much of the bucket, and its user has done nothing like it before. advice is
+// appended to the warning. The change is also remembered as a precedent, so that a regular job is reported only once.
 func (r *changeReview) assess(change *ompb.ChangeSet, advice string) {
 	if !r.isMassChange(change) {
 		// Nobody is told about this change, so it becomes a precedent only after a delay. Otherwise an attacker could
-		// work up to deleting everything within minutes, with each step excusing a larger one.
-		r.routines = r.routines.with(change, routineDelay)
+		// work up to deleting everything within minutes, with each step as the precedent for a larger one.
+		r.routines = r.routines.withPrecedent(change, routineDelay)
 		return
 	}
 
-	if !r.routines.excuse(change) {
-		r.alarming = append(r.alarming, change)
-		if change.LastNs >= r.warnSinceNs {
-			r.warnings = append(r.warnings, r.bucketPath+": "+change.Describe()+advice)
-			r.warnedUsers[change.User] = true
-		}
+	if !r.routines.hasPrecedentFor(change) {
+		r.reportUnusual(change, advice)
 	}
-	// The change has either raised the alarm or was normal already, so a repetition needs no further warning.
-	r.routines = r.routines.with(change, 0 /* delay */)
+	r.routines = r.routines.withPrecedent(change, 0 /* delay */)
 }
 
-// assessDailyTotal adds a warning if a user's removals of the last day add up to much of the bucket, and are unusual
-// for that user. In any case the total may become a routine: a precedent that excuses similar changes in the future.
+// reportUnusual records an unusual mass change. If the change is recent enough to be shown in the status, it also adds
+// a warning that ends with advice.
+func (r *changeReview) reportUnusual(change *ompb.ChangeSet, advice string) {
+	r.unusualChanges = append(r.unusualChanges, change)
+	if r.isRecent(change) {
+		r.warnings = append(r.warnings, r.bucketPath+": "+change.Describe()+advice)
+		r.warnedUsers[change.User] = true
+	}
+}
+
+// isRecent reports whether a change has ended so recently that the status should still warn about it.
+func (r *changeReview) isRecent(change *ompb.ChangeSet) bool { return change.LastNs >= r.warnSinceNs }
+
+// assessDailyTotal adds a warning if a user's removals of the last day add up to much of the bucket, and the user has
+// done nothing like it before. The total is also remembered as a precedent for future days.
 func (r *changeReview) assessDailyTotal(tx *table.Txn, total *ompb.ChangeSet) {
-	isAlarming := r.isMassChange(total) && !r.routines.excuse(total)
-	isNews := total.LastNs >= r.warnSinceNs && !r.warnedUsers[total.User]
-	if isAlarming && isNews {
+	isUnusual := r.isMassChange(total) && !r.routines.hasPrecedentFor(total)
+	shouldWarn := isUnusual && r.isRecent(total)
+	if shouldWarn && !r.warnedUsers[total.User] { // the total would only repeat a warning about a part of it
 		const advice = " within a day (undo that with --at and --by)"
 		r.warnings = append(r.warnings, r.bucketPath+": "+total.Describe()+advice)
 	}
-
-	// A routine needs a range of raft indexes, so that an undo within that range can retract it. Set the range only
-	// now: isMassChange caches its verdicts by FirstIndex, which would move along with the day.
-	total.FirstIndex = state.IndexAt(tx, total.FirstNs)
-	total.LastIndex = tx.Index()
-	r.routines = r.routines.with(total, routineDelay)
+	r.rememberDailyTotal(tx, total)
 }
 
-// newJudge returns a caching version of isMassChange, for use during one round of background work. The function takes
-// over the previous round's verdicts as they are asked for, so those of vanished change sets drop out of the cache.
-func (d *detector) newJudge(tx *table.Txn, bkt bucket) func(*ompb.ChangeSet) bool {
+// rememberDailyTotal records a user's removals of the last day as a precedent, so that similar days cause no warning.
+func (r *changeReview) rememberDailyTotal(tx *table.Txn, total *ompb.ChangeSet) {
+	// If the removals are undone later, they must stop counting as normal. The undo finds the precedent by its range of
+	// raft indexes, which a daily total does not have yet.
+	precedent := proto.CloneOf(total)
+	precedent.FirstIndex = state.IndexAt(tx, total.FirstNs)
+	precedent.LastIndex = tx.Index()
+
+	// The delay keeps an attack that is still going on from serving as its own precedent.
+	r.routines = r.routines.withPrecedent(precedent, routineDelay)
+}
+
+// cachedMassChangeTest returns a function that reports whether a change set has removed much of the bucket. The
+// function is valid for one round of background work. Finding the answer can be expensive, so verdicts are cached
+// across rounds.
+func (d *detector) cachedMassChangeTest(tx *table.Txn, bkt bucket) func(*ompb.ChangeSet) bool {
+	// Each round starts a new cache and copies only the entries that it uses, so obsolete entries do not pile up.
 	previousVerdicts := d.verdicts
 	d.verdicts = map[changeSetID]*verdict{}
 
@@ -283,9 +323,10 @@ func (d *detector) newJudge(tx *table.Txn, bkt bucket) func(*ompb.ChangeSet) boo
 			return false
 		}
 		id := d.idOf(change)
-		cached := cmp.Or(previousVerdicts[id], &verdict{})
-		d.verdicts[id] = cached.updated(tx, bkt, change)
-		return d.verdicts[id].mass
+		previous := cmp.Or(previousVerdicts[id], &verdict{})
+		current := previous.updated(tx, bkt, change) // judges again if the size of the change set calls for it
+		d.verdicts[id] = current
+		return current.mass
 	}
 }
 
@@ -313,20 +354,13 @@ func (v *verdict) updated(tx *table.Txn, bkt bucket, change *ompb.ChangeSet) *ve
 	return v
 }
 
-// isMassChange reports whether a change set has deleted or overwritten at least a third of the keys of a bucket. For
-// deletions by lifecycle rules, the threshold is nine tenths.
+// isMassChange reports whether a change set has deleted or overwritten much of a bucket. The bucket's earlier size is
+// unknown, so the test is whether the bucket now has few keys compared to the size of the change.
 func isMassChange(tx *table.Txn, bkt bucket, change *ompb.ChangeSet) bool {
-	// Only the bucket's present size is known, so express the threshold in the keys that are left. For example,
-	// deleting 100 keys is a mass change if the bucket had at most 300 before, and so has at most 200 now.
-	changedKeys := change.Objects()
-	maxKeysBefore := 3 * changedKeys
-	maxKeysNow := maxKeysBefore - change.Deleted
-	if change.User == ompb.LifecycleActor {
-		maxKeysNow = changedKeys / 9 // one key is left for every nine deleted ones
-	}
+	maxKeys := maxKeysAfterMassChange(change)
 
 	info := state.BucketOf(tx, bkt.BucketHistory)
-	if state.BucketUsage(tx, info).Objects <= maxKeysNow {
+	if state.BucketUsage(tx, info).Objects <= maxKeys {
 		return true
 	}
 	if info.Versioning == "" {
@@ -334,9 +368,23 @@ func isMassChange(tx *table.Txn, bkt bucket, change *ompb.ChangeSet) bool {
 	}
 
 	// With versioning, the usage includes noncurrent versions, so the keys have to be counted.
-	if maxKeysNow > maxCounted {
+	if maxKeys > maxCounted {
 		return true // counting would take too long, and a change of this size is massive in any bucket
 	}
-	countLimit := int(maxKeysNow) + 1
-	return table.Keys.Iter(tx, table.U64(bkt.id)).Count(countLimit) < countLimit
+	stopCountingAt := int(maxKeys) + 1
+	keys := table.Keys.Iter(tx, table.U64(bkt.id)).Count(stopCountingAt)
+	return keys <= int(maxKeys)
+}
+
+// maxKeysAfterMassChange returns the most keys that a bucket may have left for a change set to count as a mass change.
+func maxKeysAfterMassChange(change *ompb.ChangeSet) uint64 {
+	if change.User == ompb.LifecycleActor {
+		// Lifecycle rules must have deleted nine tenths of the bucket: for 900 deleted keys, at most 100 are left.
+		return change.Objects() / 9
+	}
+
+	// A user must have changed a third of the bucket: for 100 changed keys, it had at most 300 before. Overwritten keys
+	// are still there, but deleted keys are not.
+	maxKeysBefore := 3 * change.Objects()
+	return maxKeysBefore - change.Deleted
 }

@@ -109,7 +109,7 @@ func TestSlowChangeAfterHarmlessOnes(t *testing.T) {
 	r.work()
 	var counted uint64
 	for _, w := range r.detectors {
-		for _, a := range w.slow.sums(0) {
+		for _, a := range w.slow.totalsByUser() {
 			counted += a.Objects()
 		}
 	}

@@ -69,29 +69,32 @@ const freshFor = 2 * time.Second
 type freshRenames map[uint64]rename
 
 type rename struct {
-	removal *ompb.Removal
-	index   uint64 // of the removal
-	deleted *ompb.KeyInfo
+	removal  *ompb.Removal
+	index    uint64 // of the removal
+	original *ompb.KeyInfo
 }
 
 func (r rename) isFresh(now time.Time) bool { return now.UnixNano()-r.removal.TimeNs < int64(freshFor) }
 
+// add starts to watch that a renamed object does not vanish, if the rename has only just happened. An empty object
+// cannot be watched, because the copy is found through the blocks that it shares with the original.
 func (f freshRenames) add(r rename, now time.Time) {
-	if r.deleted.Size > 0 && r.isFresh(now) {
-		f[r.deleted.Serial] = r
+	if r.original.Size > 0 && r.isFresh(now) {
+		f[r.original.Serial] = r
 	}
 }
 
-// sweep checks on the recently renamed objects, and stops watching those whose rename is no longer recent. It returns
-// the renames whose object has vanished in the meantime, the oldest first.
+// sweep checks that the recently renamed objects in f still exist, and forgets the renames that are no longer recent.
+// It returns the renames whose object has vanished, the oldest first. The caller must remove those from f when it
+// counts them, or the next sweep may return them again.
 func (f freshRenames) sweep(tx *table.Txn, bucketID uint64, now time.Time) (lost []rename) {
-	for serial, renamed := range f {
-		// A rename copies an object and deletes the original. Look for the key that has the original's data now.
-		newKey := state.CurrentCopy(tx, bucketID, renamed.deleted)
-		if newKey == "" {
-			lost = append(lost, renamed)
+	for serial, watched := range f {
+		// A rename copies an object and deletes the original, so the data survives only as long as a copy does.
+		hasCopy := state.CurrentCopy(tx, bucketID, watched.original) != ""
+		if !hasCopy {
+			lost = append(lost, watched)
 		}
-		if !renamed.isFresh(now) {
+		if !watched.isFresh(now) {
 			delete(f, serial)
 		}
 	}

@@ -21,38 +21,42 @@ const (
 // routines are the large changes that the users of a bucket have made before.
 type routines []*ompb.Routine
 
-// excuse reports whether a mass deletion or overwrite is normal for its user, and so needs no warning. Each routine
-// records an earlier large change. It excuses changes by the same user of less than twice its size, for
-// routineLifetime after it takes effect.
-func (rs routines) excuse(change *ompb.ChangeSet) bool {
-	for _, routine := range rs {
-		if routine.User != change.User {
+// hasPrecedentFor reports whether a mass deletion or overwrite is normal for its user, and so needs no warning. rs
+// holds the records of earlier large changes. A precedent is a change by the same user, of more than half the size,
+// whose record was in effect when the new change began.
+func (rs routines) hasPrecedentFor(change *ompb.ChangeSet) bool {
+	for _, earlier := range rs {
+		if earlier.User != change.User {
 			continue
 		}
-		if routine.UndoneNs != 0 {
+		if earlier.UndoneNs != 0 {
 			continue // a change that had to be undone was not normal
 		}
-
-		// A mass deletion must not excuse itself. If it began in the middle of the activity that the routine records,
-		// its own first deletions may have been counted into the routine.
-		beganDuringRoutine := routine.FirstIndex < change.FirstIndex && change.FirstIndex <= routine.LastIndex
-		isMassDeletion := change.Overwritten == 0
-		if isMassDeletion && beganDuringRoutine {
-			continue
+		if isDeletionWithin(change, earlier) {
+			continue // the record may count these very deletions, and a change must not be its own precedent
 		}
 
-		age := time.Duration(change.FirstNs - routine.FromNs)
+		age := time.Duration(change.FirstNs - earlier.FromNs)
 		isInEffect := age > 0 && age < routineLifetime
-		if isInEffect && routine.Objects > change.Objects()/2 {
+		if isInEffect && earlier.Objects > change.Objects()/2 {
 			return true
 		}
 	}
 	return false
 }
 
-// with returns rs with a new routine for the change, or rs itself if the change is not worth remembering. A routine is
-// a precedent: once the delay has passed, similar changes by the same user cause no warning.
-func (rs routines) with(change *ompb.ChangeSet, delay time.Duration) routines {
+// isDeletionWithin reports whether a change consists only of deletions, and began within the range of raft indexes that
+// the record of an earlier change covers.
+func isDeletionWithin(change *ompb.ChangeSet, earlier *ompb.Routine) bool {
+	beganWithin := earlier.FirstIndex < change.FirstIndex && change.FirstIndex <= earlier.LastIndex
+	return change.Overwritten == 0 && beganWithin
+}
+
+// withPrecedent returns rs with a record of the change appended, or rs itself if the change should not be remembered.
+//
+// The record marks changes of this size as routine for the user, so that a monthly cleanup, say, does not cause a
+// warning every month. It takes effect once delay has passed since the change began.
+func (rs routines) withPrecedent(change *ompb.ChangeSet, delay time.Duration) routines {
 	if change.Objects() < leastNotableChange {
 		return rs
 	}
@@ -70,13 +74,23 @@ func (rs routines) with(change *ompb.ChangeSet, delay time.Duration) routines {
 		}
 		wasUndone := existing.UndoneNs != 0
 		if wasUndone && change.FirstNs <= existing.UndoneNs {
-			return rs // this user's work had to be undone, so nothing from before the undo may become a precedent
+			// Someone had to undo this user's work. The change began before that undo, so it may be part of the same
+			// mistake or attack, and must not come to count as normal.
+			return rs
 		}
 		if !wasUndone && isNearDuplicate(added, existing) {
-			return rs
+			return rs // a valid record already says about the same
 		}
 	}
 	return append(rs, added)
+}
+
+// saveRequests returns one request for each element of rs, which stores it with the history of a bucket.
+func (rs routines) saveRequests(bucketID uint64) (requests []*ompb.NoteRoutine) {
+	for _, routine := range rs {
+		requests = append(requests, &ompb.NoteRoutine{BucketId: bucketID, Routine: routine})
+	}
+	return requests
 }
 
 // isNearDuplicate reports whether a new routine adds too little to an existing one to be worth storing: it begins soon

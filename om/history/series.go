@@ -46,9 +46,11 @@ func (s *seriesTracker) forget(before int64) {
 	})
 }
 
-// notDominatedBy returns the large series of removals, except for those that consist mostly of one of the given bursts.
-// A warning about such a series would only repeat the warning about the burst.
-func (s *seriesTracker) notDominatedBy(bursts []*ompb.ChangeSet) (others []*ompb.ChangeSet) {
+// largeSeriesExcept returns the large series, except for those that consist mostly of one of the given bursts.
+//
+// A series is a run of one user's removals without a long pause. A burst is a very rapid stretch within a series. If
+// the caller has warned about a burst of 900 deletions, a warning about its series of 1000 would add nothing.
+func (s *seriesTracker) largeSeriesExcept(bursts []*ompb.ChangeSet) (others []*ompb.ChangeSet) {
 	for _, series := range s.large {
 		dominatesSeries := func(burst *ompb.ChangeSet) bool {
 			overlaps := burst.FirstIndex <= series.LastIndex && series.FirstIndex <= burst.LastIndex

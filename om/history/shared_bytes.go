@@ -22,13 +22,13 @@ type measured struct{ total, shared, evictable uint64 }
 
 // measurement is the progress of one scan of all histories for their shared and evictable bytes.
 type measurement struct {
-	index     uint64              // the raft index at which it began
-	oldUpTo   uint64              // versions written up to this raft index may be older than a day; 0: unknown
-	pending   []uint64            // the buckets that are left; empty: the measurement has ended
-	pageToken []byte              // where the first of them continues
-	byBucket  map[uint64]measured // by bucket
-	rowsRead  int                 // rows
-	notBefore time.Time           // the earliest beginning of the next measurement
+	index       uint64              // the raft index at which it began
+	dayAgoIndex uint64              // versions written up to this raft index may be older than a day; 0: unknown
+	bucketsLeft []uint64            // the buckets that are left; empty: the measurement has ended
+	pageToken   []byte              // where the first of them continues
+	byBucket    map[uint64]measured // by bucket
+	rowsRead    int                 // rows
+	notBefore   time.Time           // the earliest beginning of the next measurement
 }
 
 // MeasureSharing measures how many bytes the past versions of each bucket share with other objects, and how many bytes
@@ -37,27 +37,28 @@ type measurement struct {
 func (s *Service) MeasureSharing(context.Context) (more bool, err error) {
 	current := &s.measuring
 	err = s.node.View(func(tx *table.Txn) error {
+		// Eviction spares what a bucket contained a day ago, so the measurement needs the raft index of that time.
 		dayAgoIndex := state.IndexAt(tx, s.clock.Now().Latest.Add(-oneDay).UnixNano())
 		if !current.isRunning() && current.isDue(tx.Index(), dayAgoIndex) {
-			current.begin(tx, dayAgoIndex)
+			current.begin(tx, dayAgoIndex) // lists the buckets to measure in bucketsLeft
 		}
-		if len(current.pending) > 0 {
+		if len(current.bucketsLeft) > 0 {
 			current.addPage(tx)
 		}
 		return tx.Err()
 	})
-	if err != nil {
+
+	switch {
+	case err != nil:
 		*current = measurement{} // the next call starts over
 		return false, err
-	}
-	if len(current.pending) > 0 {
+	case !current.isRunning(): // no measurement was due
+		return false, nil
+	case len(current.bucketsLeft) > 0:
 		return true, nil
 	}
-
-	if current.isRunning() { // no bucket is pending, so the measurement is complete
-		result := current.finish()
-		s.lastMeasurement.Store(&result)
-	}
+	result := current.finish()
+	s.lastMeasurement.Store(&result)
 	return false, nil
 }
 
@@ -68,7 +69,7 @@ func (m *measurement) isRunning() bool { return m.byBucket != nil }
 // is over. The arguments are the raft indexes of now and of a day ago.
 func (m *measurement) isDue(appliedIndex, dayAgoIndex uint64) bool {
 	// The result can change even without writes, because eviction spares whatever a bucket contained a day ago.
-	mayBeOutdated := appliedIndex != m.index || dayAgoIndex != m.oldUpTo
+	mayBeOutdated := appliedIndex != m.index || dayAgoIndex != m.dayAgoIndex
 	return mayBeOutdated && !time.Now().Before(m.notBefore)
 }
 
@@ -77,7 +78,7 @@ func (m *measurement) isDue(appliedIndex, dayAgoIndex uint64) bool {
 func (m *measurement) finish() map[uint64]measured {
 	result := m.byBucket
 	pause := time.Duration(m.rowsRead) * restPerRow
-	*m = measurement{index: m.index, oldUpTo: m.oldUpTo, notBefore: time.Now().Add(pause)}
+	*m = measurement{index: m.index, dayAgoIndex: m.dayAgoIndex, notBefore: time.Now().Add(pause)}
 	return result
 }
 
@@ -85,12 +86,12 @@ func (m *measurement) finish() map[uint64]measured {
 // evicted. It only queues the buckets; addPage does the work. What a bucket contained at the raft index dayAgoIndex is
 // kept for undo, and will not count as evictable.
 func (m *measurement) begin(tx *table.Txn, dayAgoIndex uint64) {
-	*m = measurement{index: tx.Index(), oldUpTo: dayAgoIndex, byBucket: map[uint64]measured{}}
+	*m = measurement{index: tx.Index(), dayAgoIndex: dayAgoIndex, byBucket: map[uint64]measured{}}
 	for row, history := range table.Histories.Scan(tx, nil, nil) {
 		m.rowsRead++ // determines the pause before the next measurement
 		if history.Bytes > 0 {
 			bucketID := binary.BigEndian.Uint64(row)
-			m.pending = append(m.pending, bucketID)
+			m.bucketsLeft = append(m.bucketsLeft, bucketID)
 			m.byBucket[bucketID] = measured{total: history.Bytes}
 		}
 	}
@@ -99,8 +100,8 @@ func (m *measurement) begin(tx *table.Txn, dayAgoIndex uint64) {
 // addPage reads the next page of past versions of the first pending bucket. It adds up the bytes that these versions
 // share with other objects, and the bytes that could be freed by evicting them.
 func (m *measurement) addPage(tx *table.Txn) {
-	bucketID := m.pending[0]
-	dayAgoIndex := m.oldUpTo // what the bucket contained a day ago may not be evicted
+	bucketID := m.bucketsLeft[0]
+	dayAgoIndex := m.dayAgoIndex // what the bucket contained a day ago may not be evicted
 	page := state.MeasureSharing(tx, bucketID, dayAgoIndex, m.pageToken)
 	m.rowsRead += page.Examined
 
@@ -111,7 +112,7 @@ func (m *measurement) addPage(tx *table.Txn) {
 
 	m.pageToken = page.Next
 	if page.Next == nil { // the bucket is done
-		m.pending = m.pending[1:]
+		m.bucketsLeft = m.bucketsLeft[1:]
 	}
 }
 

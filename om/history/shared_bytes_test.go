@@ -129,7 +129,7 @@ func TestDeletionsAreExaminedOnlyOnceTheyAreEvicted(t *testing.T) {
 	if !r.HasExamined(arrival) {
 		t.Error("a writer would wait for ever")
 	}
-	if r.freeSpace().Coming == 0 {
+	if r.freeSpace().AwaitingDeletion == 0 {
 		t.Error("nothing was evicted without a measurement")
 	}
 }
@@ -140,7 +140,7 @@ func TestSmallStoreOnALargeSharedDiskEvicts(t *testing.T) {
 	r.space.Foreign = 999_000
 	r.churn("one", 4)
 	r.work()
-	if r.freeSpace().Coming == 0 {
+	if r.freeSpace().AwaitingDeletion == 0 {
 		t.Error("the full store has spared two fifths of its space as negligible")
 	}
 }

@@ -20,9 +20,9 @@ const (
 type Space struct {
 	// The space for objects on the datanodes, excluding replicas and parity. A Capacity of 0 means unknown.
 	diskspace.History
-	Free   uint64
-	Coming uint64 // has been freed, and is not in Free yet
-	Taken  uint64 // would be free if other programs had not taken it lately, see ForeignUse
+	Free             uint64
+	AwaitingDeletion uint64 // has been freed, and is not in Free yet
+	Taken            uint64 // would be free if other programs had not taken it lately, see ForeignUse
 
 	Metadata     uint64 // on om's disk, beyond its reserve, with what other programs have taken lately
 	MetadataFull bool   // om refuses requests that make its state grow
@@ -31,8 +31,9 @@ type Space struct {
 // IsShort reports whether space is so low that freed blocks should be deleted promptly.
 func (r Space) IsShort() bool { return r.Free < r.Short() }
 
-// expectedFree returns the space that eviction counts as free.
-func (r Space) expectedFree() uint64 { return r.Free + r.Coming + r.Taken }
+// expectedFree returns the space that should soon be free without any eviction: once the datanodes have deleted the
+// freed blocks, and other programs have given back what they have just taken.
+func (r Space) expectedFree() uint64 { return r.Free + r.AwaitingDeletion + r.Taken }
 
 // WaitsForOthers reports whether other programs have taken so much that eviction may not keep uploads going.
 func (r Space) WaitsForOthers() bool { return r.Taken > 0 && r.Taken >= r.KeptFreeOfOriginals() }
@@ -40,36 +41,45 @@ func (r Space) WaitsForOthers() bool { return r.Taken > 0 && r.Taken >= r.KeptFr
 // isAboutToRunOut reports whether the free space lasts only for seconds.
 func (r Space) isAboutToRunOut() bool { return r.Capacity > 0 && r.Free <= r.Written }
 
-// shrink evicts past versions before their time, for the first of three reasons that applies: the datanodes are short
-// of space, om's own disk is short of space, or a budget is exceeded. It reports whether more work may remain.
-func (s *Service) shrink(ctx context.Context, round roundState) (more bool, err error) {
+// evictIfNeeded evicts past versions before their time, for the first of three reasons that applies: the datanodes are
+// short of space, om's own disk is short of space, or a budget is exceeded. It reports whether more work may remain.
+func (s *Service) evictIfNeeded(ctx context.Context, round roundState) (more bool, err error) {
+	// The usable space that om reports includes what eviction could free, so keep that estimate up to date.
+	s.evictable.Store(s.estimateEvictable(round))
+
 	var pastVersions, historyBytes uint64
 	for _, bkt := range round.buckets {
 		pastVersions += bkt.Objects
 		historyBytes += bkt.Bytes
 	}
-	s.evictable.Store(s.estimateEvictable(round))
 
-	space := round.space
-	isSpaceKnown := space.Capacity > 0
-	excessBytes := space.Excess(historyBytes, space.expectedFree())
-	if isSpaceKnown && excessBytes > 0 {
+	if excessBytes := round.space.excessOnDatanodes(historyBytes); excessBytes > 0 {
 		goal := &evictionGoal{shortageOn: "the datanodes", left: excessBytes}
-		capacityInBytes := space.Own() // without what other programs use of the disks
+		capacityInBytes := round.space.Own() // the size of the disks, less the files of other programs
 		return s.evictForSpace(ctx, round, goal, worthEvicting(round.buckets, sizeInBytes, capacityInBytes))
 	}
 
-	// On om's disk, each past version takes one row, whatever the size of the object.
-	capacityInVersions := space.Metadata / rowBytes
-	if pastVersions > capacityInVersions {
+	if capacityInVersions := round.space.maxVersionsOnMetadataDisk(); pastVersions > capacityInVersions {
 		excessVersions := pastVersions - capacityInVersions
 		goal := &evictionGoal{shortageOn: "the metadata disk", countsVersions: true, left: excessVersions}
 		return s.evictForSpace(ctx, round, goal, worthEvicting(round.buckets, sizeInVersions, capacityInVersions))
 	}
 
-	s.held.Store(nil) // there is enough space, so the status need not suggest histories to purge
+	s.clearPurgeSuggestions() // there is enough space, so the status need not ask anyone to purge histories
 	return s.enforceBudgets(ctx, round, historyBytes)
 }
+
+// excessOnDatanodes returns how much of a history of the given size must be evicted to leave enough space for uploads.
+func (r Space) excessOnDatanodes(historyBytes uint64) uint64 {
+	if r.Capacity == 0 { // not known yet
+		return 0
+	}
+	return r.Excess(historyBytes, r.expectedFree())
+}
+
+// maxVersionsOnMetadataDisk returns how many past versions the free space on om's disk allows for. Each takes one row
+// there, whatever the size of the object.
+func (r Space) maxVersionsOnMetadataDisk() uint64 { return r.Metadata / rowBytes }
 
 // HasExamined reports whether a round has seen the history up to a raft index, and had nothing more to evict. Until
 // then, a full store must not refuse a writer.
@@ -102,9 +112,12 @@ func sizeInVersions(bkt bucket) uint64 { return bkt.Objects }
 
 // evictForSpace evicts past versions of the given buckets because disks are running full. It works in three stages,
 // from the least valuable versions to the most valuable, and enters a stage only when the previous one has nothing
-// left. It returns true as soon as the goal is met or a page is full, so that the next round can look again.
+// left.
+//
+// It stops as soon as the goal is met or a page of work is done. In both cases it returns true, so that another round
+// follows at once and measures the space again. false means that nothing more may be evicted.
 func (s *Service) evictForSpace(ctx context.Context, round roundState, goal *evictionGoal,
-	largestFirst []bucket) (more bool, err error) {
+	largestFirst []bucket) (runAgain bool, err error) {
 	// If the goal is in bytes, the largest history need not have the most to give: snapshots may protect much of it.
 	mostEvictableFirst := largestFirst
 	if !goal.countsVersions {
@@ -115,28 +128,40 @@ func (s *Service) evictForSpace(ctx context.Context, round roundState, goal *evi
 
 	// Stage 1: versions that are not needed to undo the changes of the last day.
 	for _, bkt := range mostEvictableFirst {
-		if more, err = s.evictUnprotected(ctx, round, bkt, goal); more || err != nil {
-			return more, err
+		if stop, err := s.evictUnprotected(ctx, round, bkt, goal); stop || err != nil {
+			return stop, err
 		}
 	}
 
-	// Stage 2: versions that an undo has replaced. After an attack is undone, these are what fills the disks.
-	for _, bkt := range mostEvictableFirst {
-		if !s.clock.Good() {
-			break // with a wrong idea of "the last day", this stage could evict the data from before the attack
-		}
-		if more, err = s.evictRecent(ctx, round, bkt, evictionFilter{alsoUndone: true}, goal); more || err != nil {
-			return more, err
-		}
+	// Stage 2: versions that are needed only to reverse an undo.
+	if stop, err := s.evictReplacedByUndo(ctx, round, mostEvictableFirst, goal); stop || err != nil {
+		return stop, err
 	}
 
-	// Stage 3: versions that an undo would need, if they are younger than a day. The sorting above did not count them,
-	// so go by the size of the whole history.
-	if more, err = s.evictYoungOriginals(ctx, round, largestFirst, goal); more || err != nil {
-		return more, err
+	// Stage 3: versions that an undo would restore (originals), if they were uploaded within the last day. The sorting
+	// above did not count them, so go by the size of the whole history.
+	if stop, err := s.evictYoungOriginals(ctx, round, largestFirst, goal); stop || err != nil {
+		return stop, err
 	}
 
 	s.noteUnmetGoal(round.space, goal, largestFirst)
+	return false, nil
+}
+
+// evictReplacedByUndo evicts the versions that an undo has replaced in the last day. After a ransomware attack is
+// undone, these are the encrypted objects, which may fill the disks. stop is true once the goal is met or a page of
+// work is done.
+func (s *Service) evictReplacedByUndo(ctx context.Context, round roundState, buckets []bucket,
+	goal *evictionGoal) (stop bool, err error) {
+	for _, bkt := range buckets {
+		if !s.clock.Good() {
+			break // with a wrong idea of "the last day", the data from before the attack could be evicted
+		}
+		stop, err = s.evictRecent(ctx, round, bkt, evictionFilter{alsoReplacedByUndo: true}, goal)
+		if stop || err != nil {
+			return stop, err
+		}
+	}
 	return false, nil
 }
 
@@ -150,65 +175,71 @@ func (s *Service) noteUnmetGoal(space Space, goal *evictionGoal, buckets []bucke
 	}
 
 	// If the datanodes stay completely full, withdraw any earlier estimate that eviction could free some space.
-	awaitingDeletion := space.Coming + goal.freed
-	if space.Free+awaitingDeletion == 0 {
+	aboutToBeFreed := space.AwaitingDeletion + goal.freed
+	if space.Free+aboutToBeFreed == 0 {
 		s.evictable.Store(0)
 	}
 
 	// While clients are writing, the goal includes extra headroom on top of the space that is normally kept free.
 	// Missing only that headroom is no reason to purge anything.
-	if space.expectedFree() >= space.KeptFree() {
-		s.suggestPurging(nil)
+	soonFree := space.expectedFree() // includes pending deletions, and the temporary files of other programs
+	if soonFree >= space.KeptFree() {
+		s.clearPurgeSuggestions()
 	} else {
 		s.suggestPurging(buckets)
 	}
 }
 
-// evictYoungOriginals is the last resort when disks are running full. A bucket's originals are the versions that it had
-// before the deletions and overwrites of the last day began, and so are what an undo would restore. This function
-// evicts those that were written less than a day ago, the short-lived ones first.
+// clearPurgeSuggestions withdraws the status's suggestion to purge the history of some buckets.
+func (s *Service) clearPurgeSuggestions() { s.purgeSuggestions.Store(nil) }
+
+// evictYoungOriginals is the last resort when disks are running full. It evicts even the versions that an undo would
+// restore (originals), provided that they are less than a day old. For example, if a bucket was wiped at noon, it gives
+// up the objects that were uploaded this morning, but never those from last week.
 //
-// mayHaveMore is true if eviction has stopped early, because the goal is met or a page is full.
+// stop tells the caller to evict no more in this round, because the goal is met or a whole page of work is done.
 func (s *Service) evictYoungOriginals(ctx context.Context, round roundState, buckets []bucket,
-	goal *evictionGoal) (mayHaveMore bool, err error) {
+	goal *evictionGoal) (stop bool, err error) {
 	areDatanodesShort := !goal.countsVersions // a goal in versions is for om's own disk
 	if areDatanodesShort {
-		buckets = s.limitLastResort(round.space, buckets, goal)
+		// These versions are valuable, so settle for less free space than the goal has asked for.
+		buckets, goal.left = s.planLastResort(round.space, buckets, *goal)
 	}
 	if goal.left == 0 {
 		return false, nil
 	}
-	canTellAges := round.oldUpTo != 0 && s.clock.Good() // oldUpTo is the raft index of a day ago, if known
+	canTellAges := round.lastOldWriteIndex != 0 && s.clock.Good() // 0: the raft index of a day ago is unknown
 	if !canTellAges {
 		return false, nil
 	}
 
 	for _, bkt := range buckets {
+		// Lift both optional protections, and take the most short-lived versions first.
 		for _, maxLife := range []time.Duration{time.Minute, time.Hour, anyLifetime} {
-			filter := evictionFilter{maxLife: maxLife, alsoUndone: true, alsoYoungOriginals: true}
-			if mayHaveMore, err = s.evictRecent(ctx, round, bkt, filter, goal); mayHaveMore || err != nil {
-				return mayHaveMore, err
+			filter := evictionFilter{maxLife: maxLife, alsoReplacedByUndo: true, alsoYoungOriginals: true}
+			if stop, err = s.evictRecent(ctx, round, bkt, filter, goal); stop || err != nil {
+				return stop, err
 			}
 		}
 	}
 	return false, nil
 }
 
-// limitLastResort limits the last stage of eviction, which could destroy the only good copy of newly imported data that
-// ransomware is overwriting. It either lowers the goal to the bare minimum, or narrows down the buckets. It returns the
-// buckets to evict from.
-func (s *Service) limitLastResort(space Space, buckets []bucket, goal *evictionGoal) []bucket {
-	neededForUploads := space.KeptFreeOfOriginals()
+// planLastResort decides from which buckets the last stage of eviction may take past versions, and how many bytes. That
+// stage destroys data that an undo would need. So it normally takes only what uploads need in order to continue, even
+// if the goal asks for more.
+func (s *Service) planLastResort(space Space, buckets []bucket, goal evictionGoal) (evictFrom []bucket, bytes uint64) {
+	minFreeForUploads := space.KeptFreeOfOriginals()
 	soonFree := space.expectedFree() + goal.freed
-	shortfall := subOrZero(neededForUploads, soonFree)
+	shortfall := subOrZero(minFreeForUploads, soonFree)
 
-	if shortfall == 0 && space.Free == 0 {
-		// Enough has been evicted, but writers are stalled until the datanodes have deleted it. Evicting more shortens
-		// such stalls, which is worth the loss only for buckets that are used as caches.
-		return s.likelyCaches(space, buckets)
+	// Evicted bytes take seconds to become free. If only the minimum is evicted each time, a fast writer uses it up and
+	// has to wait again and again. The full goal avoids that, but is worth the loss only in buckets that are caches.
+	areWritersAwaitingDeletions := shortfall == 0 && space.Free == 0
+	if areWritersAwaitingDeletions {
+		return s.likelyCaches(space, buckets), goal.left
 	}
-	goal.left = min(goal.left, shortfall)
-	return buckets
+	return buckets, min(goal.left, shortfall)
 }
 
 // likelyCaches returns the buckets that appear to be used as caches, because eviction has already taken a whole store's
@@ -227,7 +258,7 @@ func (s *Service) likelyCaches(space Space, buckets []bucket) (caches []bucket) 
 func (s *Service) suggestPurging(buckets []bucket) {
 	var held, forks []string // forks come last: their histories are mostly bytes that their sources still need
 	for _, b := range buckets {
-		if b.nextRemoval == 0 { // the bucket has no past version that could expire
+		if b.oldestRemovalIndex == 0 { // the bucket has no past version that could expire
 			continue
 		}
 		if b.Deleted != nil {
@@ -240,13 +271,13 @@ func (s *Service) suggestPurging(buckets []bucket) {
 		}
 	}
 	held = append(held, forks...)
-	s.held.Store(&held)
+	s.purgeSuggestions.Store(&held)
 }
 
 // Held returns the buckets whose history is kept although space is short, the largest first. Each is written as the
 // arguments of "ozone sh bucket purge-history".
 func (s *Service) Held() []string {
-	if held := s.held.Load(); held != nil {
+	if held := s.purgeSuggestions.Load(); held != nil {
 		return *held
 	}
 	return nil

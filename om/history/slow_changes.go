@@ -48,21 +48,27 @@ func countRemoval(a *ompb.ChangeSet, r *ompb.Removal) {
 	}
 }
 
-// sums forgets the hours that ended before a time, and adds up the others for each user.
-func (s slowChanges) sums(since int64) []*ompb.ChangeSet {
-	maps.DeleteFunc(s, func(_ userHour, a *ompb.ChangeSet) bool { return a.LastNs < since })
-	users := map[string]*ompb.ChangeSet{}
-	for id, a := range s {
-		sum := users[id.user]
-		if sum == nil {
-			sum = &ompb.ChangeSet{User: id.user, FirstNs: a.FirstNs}
-			users[id.user] = sum
+// forgetBefore drops each hourly count whose last removal happened before cutoffNs.
+func (s slowChanges) forgetBefore(cutoffNs int64) {
+	maps.DeleteFunc(s, func(_ userHour, hourly *ompb.ChangeSet) bool { return hourly.LastNs < cutoffNs })
+}
+
+// totalsByUser adds up the hourly counts of deleted and overwritten objects. It returns one total for each user, sorted
+// by name.
+func (s slowChanges) totalsByUser() []*ompb.ChangeSet {
+	totals := map[string]*ompb.ChangeSet{}
+	for key, hourly := range s {
+		total := totals[key.user]
+		if total == nil {
+			total = &ompb.ChangeSet{User: key.user, FirstNs: hourly.FirstNs}
+			totals[key.user] = total
 		}
-		sum.FirstNs = min(sum.FirstNs, a.FirstNs)
-		sum.LastNs = max(sum.LastNs, a.LastNs)
-		sum.Deleted += a.Deleted
-		sum.Overwritten += a.Overwritten
-		sum.Bytes += a.Bytes
+		total.FirstNs = min(total.FirstNs, hourly.FirstNs)
+		total.LastNs = max(total.LastNs, hourly.LastNs)
+		total.Deleted += hourly.Deleted
+		total.Overwritten += hourly.Overwritten
+		total.Bytes += hourly.Bytes
 	}
-	return slices.SortedFunc(maps.Values(users), func(a, b *ompb.ChangeSet) int { return cmp.Compare(a.User, b.User) })
+	byUser := func(a, b *ompb.ChangeSet) int { return cmp.Compare(a.User, b.User) }
+	return slices.SortedFunc(maps.Values(totals), byUser)
 }

@@ -14,39 +14,57 @@ import (
 // longest undo window. They expire in steps of half this duration.
 const pointsInTimeKept = time.Hour
 
-// windowEnds determines which past versions have left the undo window. It uses the earliest possible
+// expiryCutoffs determines which past versions have left the undo window. It uses the earliest possible
 // current time, and lets nothing expire by age while the clock is unreliable.
-type windowEnds struct {
-	tx    *table.Txn
-	now   time.Time
-	good  bool
-	known map[time.Duration]uint64 // results of index
+type expiryCutoffs struct {
+	tx          *table.Txn
+	now         time.Time
+	isClockGood bool
+	known       map[time.Duration]uint64 // results of indexAtAge
 }
 
-func (s *Service) windowEnds(tx *table.Txn) windowEnds {
-	known := map[time.Duration]uint64{0: tx.Index()} // without a window, the clock does not matter
-	return windowEnds{tx, s.clock.Now().Earliest, s.clock.Good(), known}
-}
-
-// index returns the raft index up to which removals have left a window of this length.
-func (e windowEnds) index(window time.Duration) uint64 {
-	if _, ok := e.known[window]; !ok && e.good {
-		e.known[window] = state.IndexAt(e.tx, e.now.Add(-window).UnixNano())
+// expiryCutoffs returns a calculator for what has left the undo windows by now.
+func (s *Service) expiryCutoffs(tx *table.Txn) expiryCutoffs {
+	return expiryCutoffs{
+		tx: tx,
+		// A window of length 0 keeps nothing. So everything up to the current index has left it, whatever the clock
+		// says.
+		known:       map[time.Duration]uint64{0: tx.Index()},
+		now:         s.clock.Now().Earliest, // if the time is uncertain, expire late rather than early
+		isClockGood: s.clock.Good(),
 	}
-	return e.known[window]
 }
 
-// pointsInTime returns the time before which the rows of table.PointsInTime can be dropped, or 0 if none are due yet.
-func (e windowEnds) pointsInTime(longest time.Duration) int64 {
-	if before := e.now.Add(-longest - pointsInTimeKept); e.good && state.HasPointInTimeBefore(e.tx, before.UnixNano()) {
-		return before.Add(pointsInTimeKept / 2).UnixNano()
+// indexAtAge returns the raft index up to which removals have left an undo window of this length.
+func (e expiryCutoffs) indexAtAge(window time.Duration) uint64 {
+	if index, isKnown := e.known[window]; isKnown {
+		return index
 	}
-	return 0
+	if !e.isClockGood {
+		return 0 // a wrong clock must not make anything expire
+	}
+	index := state.IndexAt(e.tx, e.now.Add(-window).UnixNano())
+	e.known[window] = index
+	return index
+}
+
+// forPointsInTime returns the time before which the rows of table.PointsInTime can be dropped, or 0 if none are due.
+// A row is due when it has outlived the longest undo window by a margin of pointsInTimeKept.
+func (e expiryCutoffs) forPointsInTime(longestWindow time.Duration) int64 {
+	if !e.isClockGood {
+		return 0 // a wrong clock must not make anything expire
+	}
+	dueBefore := e.now.Add(-longestWindow - pointsInTimeKept)
+	if !state.HasPointInTimeBefore(e.tx, dueBefore.UnixNano()) {
+		return 0
+	}
+	// Drop half of the margin too, so that rows expire in batches rather than one at a time.
+	return dueBefore.Add(pointsInTimeKept / 2).UnixNano()
 }
 
 // expireDue drops a page of the past versions that have left the window, and reports whether there are more.
 func (s *Service) expireDue(ctx context.Context, b bucket) (bool, error) {
-	dropped, err := s.expire(ctx, "age", &ompb.ExpireHistory{BucketId: b.id, ToIndex: b.expiredUpTo})
+	dropped, err := s.expire(ctx, "age", &ompb.ExpireHistory{BucketId: b.id, ToIndex: b.windowStartIndex})
 	return len(dropped.GetNext()) > 0, err
 }
 
@@ -61,9 +79,9 @@ func (s *Service) expire(ctx context.Context, reason string, r *ompb.ExpireHisto
 // settingsPage is the number of changes of settings that one request drops.
 const settingsPage = 10_000
 
-// expirePointsInTime drops a page of the records that only an undo to a time before beforeNs would need. There are two
-// kinds: the points in time, which map times to raft indexes, and the changes of settings. One ExpireMoments request
-// drops both.
+// expirePointsInTime drops the records that only an undo to a time before beforeNs would need. First come the past
+// changes of settings, one page per call. The last call also drops the points in time, which map times to raft indexes.
+// The protocol calls those points "moments".
 func (s *Service) expirePointsInTime(ctx context.Context, beforeNs int64) error {
 	var settingRows [][]byte
 	var moreSettings bool
@@ -76,8 +94,8 @@ func (s *Service) expirePointsInTime(ctx context.Context, beforeNs int64) error 
 	}
 
 	request := &ompb.ExpireMoments{SettingChanges: settingRows}
-	// This function is called only while old points in time exist. So they must go last, with the final page of
-	// settings.
+	// Setting BeforeNs drops the old points in time. Their presence is what triggers the next call, so they must stay
+	// for as long as more pages of settings remain.
 	if !moreSettings {
 		request.BeforeNs = beforeNs
 	}

@@ -33,15 +33,15 @@ const (
 
 // Board holds the leases and reports of one term. It is safe for concurrent use.
 type Board struct {
-	began time.Time
+	termStart time.Time
 	// An om without peers has this file while another process than its own may hold a lease. Without the file, its
 	// own process need not wait after a start. It is "" for an om with peers.
 	guestFile string
 
-	mu           sync.Mutex
-	hasGuestFile bool
-	guestUntil   time.Time // when the last lease of another process ends
-	jobs         map[string]*job
+	mu             sync.Mutex
+	hasGuestFile   bool
+	guestLeasesEnd time.Time // when the last lease of another process ends
+	jobs           map[string]*job
 }
 
 type job struct {
@@ -58,14 +58,14 @@ type job struct {
 // leader does not know. An om without peers can rule that out, because it keeps a marker file at the path guestFile
 // while guests hold leases. An om with peers passes "".
 func New(now time.Time, guestFile string) *Board {
-	board := &Board{began: now, guestFile: guestFile, jobs: map[string]*job{}}
+	board := &Board{termStart: now, guestFile: guestFile, jobs: map[string]*job{}}
 	if guestFile != "" {
 		if _, err := os.Stat(guestFile); errors.Is(err, fs.ErrNotExist) {
 			return board // no guest has a lease
 		}
 		board.hasGuestFile = true // also the safe assumption if Stat has failed for another reason
 	}
-	board.guestUntil = now.Add(Period) // by then, any unknown lease has expired
+	board.guestLeasesEnd = now.Add(Period) // by then, any unknown lease has expired
 	return board
 }
 
@@ -114,24 +114,25 @@ func (b *Board) Lease(now time.Time, req *ompb.LeaseJob) (*ompb.JobLease, error)
 // mayHaveOtherHolder reports whether somebody other than the sender of req may have the lease on a job. The caller has
 // checked that the sender is not the holder on record.
 func (b *Board) mayHaveOtherHolder(now time.Time, entry *job, req *ompb.LeaseJob) bool {
-	if now.Before(entry.leaseEnd) {
-		return true
-	}
+	hasKnownHolder := now.Before(entry.leaseEnd)
+	return hasKnownHolder || b.mayHaveUnknownHolder(now, req)
+}
 
-	// There may also be a lease from before this leader's term, of which it has no record.
-	oldLeasesEnd := b.began.Add(Period)
-	switch {
-	case !now.Before(oldLeasesEnd):
-		return false
-	case req.Held:
-		return false // the sender itself has that lease, and is renewing it
-	case req.OwnProcess:
-		// The sender runs in the same process as om, so its predecessor ended when om restarted. That leaves holders in
-		// other processes, whose leases are over by guestUntil.
-		return now.Before(b.guestUntil)
-	default:
-		return true
+// mayHaveUnknownHolder reports whether somebody other than the sender of req may still have a lease from before this
+// leader's term. Leases are kept only in memory, so a new or restarted leader has no record of them.
+func (b *Board) mayHaveUnknownHolder(now time.Time, req *ompb.LeaseJob) bool {
+	if !now.Before(b.termStart.Add(Period)) {
+		return false // all such leases have expired
 	}
+	if req.Held {
+		return false // the sender itself has the old lease, and is renewing it
+	}
+	if req.OwnProcess {
+		// The sender is the gateway inside om's own process. Any lease that this gateway had died with the previous
+		// process. So only a gateway in another process (a "guest") can be a rival.
+		return now.Before(b.guestLeasesEnd)
+	}
+	return true
 }
 
 // updateGuestFile creates or removes the guest file before r is granted. A guest is any process other than om's own.
@@ -148,8 +149,8 @@ func (b *Board) updateGuestFile(now time.Time, r *ompb.LeaseJob) error {
 			}
 		}
 		b.hasGuestFile = true
-		b.guestUntil = now.Add(Period)
-	case b.hasGuestFile && now.After(b.guestUntil):
+		b.guestLeasesEnd = now.Add(Period)
+	case b.hasGuestFile && now.After(b.guestLeasesEnd):
 		b.hasGuestFile = false
 		_ = os.Remove(b.guestFile) // if it stays, the next start waits for one period
 	}
@@ -172,11 +173,12 @@ func (j *job) recordReport(now time.Time, report *ompb.JobReport) {
 	}
 }
 
-// Expect gives a job a report, unless a holder has sent one in this term.
+// Expect makes a job appear in Status even if no gateway works on it. r stands in for the job's report until a holder
+// sends a real one. Until then, the job's lag is measured from the start of this leader's term.
 func (b *Board) Expect(name string, r *ompb.JobReport) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	j := cmp.Or(b.jobs[name], &job{doneUpTo: b.began})
+	j := cmp.Or(b.jobs[name], &job{doneUpTo: b.termStart})
 	b.jobs[name] = j
 	j.report = cmp.Or(j.report, r)
 }
@@ -190,25 +192,28 @@ func (b *Board) Forget(now time.Time, name string) {
 	}
 }
 
-// Status returns the jobs that have been reported, by name.
+// Status returns the status of each job that has a report, sorted by name.
 func (b *Board) Status(now time.Time) (all []*ompb.JobStatus) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(b.jobs)) {
-		j := b.jobs[name]
-		if j.report == nil {
-			continue
+		if entry := b.jobs[name]; entry.report != nil {
+			all = append(all, entry.status(name, now))
 		}
-		// The job has done everything before j.doneUpTo. If it has never been complete, j.doneUpTo is when it was first
-		// seen: that can make the job late, but is not reported as its age.
-		age := int64(now.Sub(j.doneUpTo))
-		r := proto.CloneOf(j.report)
-		if j.isLagKnown {
-			r.AgeNs = &age
-		}
-		running := now.Before(j.leaseEnd)
-		late := age > r.LateAfterNs
-		all = append(all, &ompb.JobStatus{Job: name, Report: r, Running: running, Late: late})
 	}
 	return all
+}
+
+// status returns the job's last report with an up-to-date age, and whether the job is running or late. The age says how
+// far the job is behind: five minutes mean that all work older than five minutes is done.
+func (j *job) status(name string, now time.Time) *ompb.JobStatus {
+	report := proto.CloneOf(j.report)
+	ageNs := int64(now.Sub(j.doneUpTo))
+
+	// If the job has never said how far it is behind, ageNs is merely the time since the job was first seen. That is
+	// enough to detect a late job, but would be misleading in the report.
+	if j.isLagKnown {
+		report.AgeNs = &ageNs
+	}
+	return &ompb.JobStatus{Job: name, Report: report, Running: now.Before(j.leaseEnd), Late: ageNs > report.LateAfterNs}
 }

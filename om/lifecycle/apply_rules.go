@@ -25,10 +25,10 @@ type expirer struct {
 	id   uint64
 	ref  *ompb.BucketRef
 
-	bucket *ompb.BucketInfo // as read with the last page
-	index  uint64           // log index of the rules
-	config *expiration.Config
-	walk   versionRun
+	bucket    *ompb.BucketInfo // as read with the last page
+	index     uint64           // log index of the rules
+	config    *expiration.Config
+	lookahead versionRun
 
 	deletions []*ompb.KeyToDelete
 	removed   int
@@ -110,7 +110,8 @@ func (x *expirer) expireVersions(ctx context.Context) error {
 	return x.forEachPage(ctx, find, x.deleteCollected)
 }
 
-// findVersions evaluates a page of versions, and changes list to the request for the next one.
+// findVersions reads one page of versions, and collects those that are due for deletion. It advances list to the next
+// page, and reports whether there is one.
 func (x *expirer) findVersions(tx *table.Txn, list *ompb.ListVersions, now time.Time) (more bool) {
 	prefix, affectsVersions := expiration.VersionPrefix(x.config)
 	if !affectsVersions {
@@ -118,24 +119,53 @@ func (x *expirer) findVersions(tx *table.Txn, list *ompb.ListVersions, now time.
 	}
 	list.Prefix = prefix
 	page := state.Read(tx, ompb.New(list)).GetVersions()
-	versions := page.GetVersions()
-	if !page.GetTruncated() {
-		versions = append(versions, nil) // x.walk holds back one version, and nil makes it return the last one
-	}
-	for _, v := range versions {
-		if ready := x.walk.next(v); ready != nil {
-			x.collectIfDue(tx, ready, now)
+
+	// Some rules depend on whether a version is the only one of its key, which only the next entry of the listing
+	// reveals. So each version waits in x.lookahead until the next entry arrives, or the listing ends.
+	for _, version := range page.GetVersions() {
+		if previous := x.lookahead.next(version); previous != nil {
+			x.collectIfDue(tx, previous, now)
 		}
 	}
+	if !page.GetTruncated() {
+		if last := x.lookahead.next(nil /* end of the listing */); last != nil {
+			x.collectIfDue(tx, last, now)
+		}
+	}
+
 	list.AfterKey = page.GetNextKey()
 	list.AfterVersion = page.GetNextVersion()
 	return page.GetTruncated()
 }
 
-// collectIfDue adds a version to the due deletions if a rule applies to it. Listings do not contain tags, so
-// collectIfDue reads them, but only if a rule with tags would apply now.
-func (x *expirer) collectIfDue(tx *table.Txn, f *found, now time.Time) {
-	v := expiration.Version{
+// collectIfDue adds a listed version to x.deletions if a lifecycle rule has expired it by now.
+func (x *expirer) collectIfDue(tx *table.Txn, listed *found, now time.Time) {
+	isDue := func(verdict expiration.Verdict) bool {
+		return verdict.Action != expiration.Keep && !verdict.Due.After(now)
+	}
+
+	// Listings lack tags, and fetching them costs another read. So first assume that every tag filter matches. If the
+	// version is not due even then, its tags do not matter.
+	version := listed.withUnknownTags()
+	verdict := expiration.Judge(x.config, &version, x.days)
+	if !isDue(verdict) {
+		return
+	}
+
+	if expiration.AsksTags(x.config, &version) {
+		version.Tags = x.readTags(tx, listed.info)
+		version.TagsUnknown = false
+		verdict = expiration.Judge(x.config, &version, x.days)
+		if !isDue(verdict) {
+			return
+		}
+	}
+	x.deletions = append(x.deletions, conditionalDeletion(listed.info, verdict))
+}
+
+// withUnknownTags returns the properties of a listed version on which lifecycle rules depend, except for its tags.
+func (f *found) withUnknownTags() expiration.Version {
+	return expiration.Version{
 		Key:             f.info.Key,
 		Size:            f.info.Size,
 		TagsUnknown:     true,
@@ -146,69 +176,87 @@ func (x *expirer) collectIfDue(tx *table.Txn, f *found, now time.Time) {
 		NoncurrentSince: f.noncurrentSince,
 		Newer:           f.newer,
 	}
-	verdict := expiration.Judge(x.config, &v, x.days)
-	if verdict.Action == expiration.Keep || verdict.Due.After(now) {
-		return
+}
+
+// readTags returns the tags of a version. If the table cannot be read, the result is nil and the error is left in
+// tx.Err, which is checked before anything is deleted.
+func (x *expirer) readTags(tx *table.Txn, version *ompb.KeyInfo) map[string]string {
+	request := &ompb.GetKey{
+		Ref:       x.ref,
+		Key:       version.Key,
+		VersionId: versionName(version),
+		Paged:     true, // leaves out the long list of blocks of a large object
 	}
-	if expiration.AsksTags(x.config, &v) {
-		get := &ompb.GetKey{Ref: x.ref, Key: v.Key, VersionId: versionName(f.info), Paged: true}
-		resp := state.Read(tx, ompb.New(get))
-		v.Tags = resp.GetKey().GetKey().GetMeta().GetTags()
-		v.TagsUnknown = false
-		verdict = expiration.Judge(x.config, &v, x.days)
-		if verdict.Action == expiration.Keep || verdict.Due.After(now) {
-			return
-		}
-	}
-	// The conditions make the deletion fail if a client changes the key before it is applied.
-	d := &ompb.KeyToDelete{
-		Key: v.Key, IfSerial: f.info.Serial,
-		Condition: &ompb.Condition{IfGeneration: f.info.Generation},
+	return state.Read(tx, ompb.New(request)).GetKey().GetKey().GetMeta().GetTags()
+}
+
+// conditionalDeletion returns the deletion that carries out a lifecycle rule's verdict on a version. A client may
+// change the key before the deletion is applied. The conditions then make the deletion fail.
+func conditionalDeletion(version *ompb.KeyInfo, verdict expiration.Verdict) *ompb.KeyToDelete {
+	// Without a version id, this is an ordinary DELETE of the key, which is how a current version expires.
+	deletion := &ompb.KeyToDelete{
+		Key:       version.Key,
+		IfSerial:  version.Serial,
+		Condition: &ompb.Condition{IfGeneration: version.Generation},
 	}
 	switch verdict.Action {
 	case expiration.Remove:
-		d.VersionId = versionName(f.info)
-		d.OnlyNoncurrent = true
+		deletion.VersionId = versionName(version)
+		deletion.OnlyNoncurrent = true
 	case expiration.RemoveMarker:
-		d.VersionId = versionName(f.info)
-		d.OnlyLoneMarker = true
+		deletion.VersionId = versionName(version)
+		deletion.OnlyLoneMarker = true
 	}
-	x.deletions = append(x.deletions, d)
+	return deletion
 }
 
 func versionName(v *ompb.KeyInfo) string { return cmp.Or(v.VersionId, "null") }
 
-// deleteCollected deletes what is due, except for versions that have changed.
+// deleteCollected carries out x.deletions in batches, and empties that list.
 func (x *expirer) deleteCollected(ctx context.Context) error {
 	for len(x.deletions) > 0 {
-		n := min(len(x.deletions), pageSize)
-		req := &ompb.Request{User: x.bucket.Owner, Actor: ompb.LifecycleActor, Op: &ompb.Request_DeleteKeys{
-			DeleteKeys: &ompb.DeleteKeys{Ref: x.ref, Keys: x.deletions[:n], Lifecycle: true}}}
-		if err := x.checkSpace(req); err != nil {
-			return err
-		}
-		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-		resp, err := x.node.Change(ctx, req)
-		cancel()
+		batch := x.deletions[:min(len(x.deletions), pageSize)]
+		handled, err := x.deleteBatch(ctx, batch)
 		if err != nil {
 			return err
 		}
-		for i, r := range resp.GetDeletes().GetResults() {
-			code := ozerr.CodeOf(ozerr.FromProto(r.Error))
-			if code == ozerr.Unavailable { // the log entry is full, so the next request begins with this key
-				n = i
-				break
-			}
-			x.outcomes.WithLabelValues(outcome(r, code)).Inc()
-			hadEffect := r.Existed || r.MarkerAdded
-			if r.Error == nil && hadEffect {
-				x.removed++
-			}
-		}
-		x.deletions = x.deletions[n:]
+		x.deletions = x.deletions[handled:]
 	}
 	x.deletions = nil
 	return nil
+}
+
+// deleteBatch proposes a batch of deletions in one request, and counts their outcomes. It returns how many deletions
+// were handled, that is, either carried out or refused. The caller must submit the rest again.
+func (x *expirer) deleteBatch(ctx context.Context, batch []*ompb.KeyToDelete) (handled int, err error) {
+	req := &ompb.Request{
+		User:  x.bucket.Owner,
+		Actor: ompb.LifecycleActor,
+		Op:    &ompb.Request_DeleteKeys{DeleteKeys: &ompb.DeleteKeys{Ref: x.ref, Keys: batch, Lifecycle: true}},
+	}
+	if err := x.checkSpace(req); err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	resp, err := x.node.Change(ctx, req)
+	cancel()
+	if err != nil {
+		return 0, err
+	}
+
+	for i, result := range resp.GetDeletes().GetResults() {
+		code := ozerr.CodeOf(ozerr.FromProto(result.Error))
+		if code == ozerr.Unavailable {
+			// The state machine limits the work for one log entry, and gives this code to the keys beyond the limit.
+			return i, nil
+		}
+		x.outcomes.WithLabelValues(outcome(result, code)).Inc()
+		hadEffect := result.Existed || result.MarkerAdded
+		if result.Error == nil && hadEffect {
+			x.removed++
+		}
+	}
+	return len(batch), nil
 }
 
 // outcome returns the label of a deletion's result in the metric.
@@ -234,7 +282,8 @@ func (x *expirer) abortUploads(ctx context.Context) error {
 		due = nil
 		for _, u := range page.GetUploads() {
 			when, _ := expiration.AbortDue(x.config, u.Key, time.Unix(0, u.InitiatedNs), x.days)
-			if !when.IsZero() && !when.After(now) {
+			hasRule := !when.IsZero()
+			if hasRule && !when.After(now) {
 				due = append(due, &ompb.AbortUpload{Ref: x.ref, Key: u.Key, UploadId: u.UploadId})
 			}
 		}
@@ -246,7 +295,7 @@ func (x *expirer) abortUploads(ctx context.Context) error {
 		for _, u := range due {
 			_, err := x.node.Change(ctx,
 				&ompb.Request{User: x.bucket.Owner, Op: &ompb.Request_AbortUpload{AbortUpload: u}})
-			if err != nil && !errors.Is(err, ozerr.NoSuchUpload) {
+			if err != nil && !errors.Is(err, ozerr.NoSuchUpload) { // a client may have ended the upload meanwhile
 				return err
 			}
 			x.aborted++

@@ -24,36 +24,40 @@ const (
 	waitNotice  = 10 * time.Second       // between two log lines about waiting
 )
 
-// decideBootstrap decides how an om with an empty directory becomes a raft member. It can belong to a new
-// group, or to a running group in which it lost its state or replaces another om. Only the peers know
-// which. A wrong guess loses data: an om that lost its state and starts a new group votes against
-// entries that it once acknowledged. So it waits until the peers' responses are conclusive. DESIGN.md
-// describes the races.
+// decideBootstrap decides how an om with an empty directory becomes a raft member. It returns true if the om is to
+// start a new group, and false once the leader of an existing group has added it.
 //
-// It returns true to start a new group, false after the leader has added this om to its group.
+// The om may be part of a new cluster, or it may have lost its state. Only its peers can tell, and starting a new group
+// by mistake could lose acknowledged changes. So the om keeps asking until their responses are conclusive. DESIGN.md
+// describes the races.
 func (m *Member) decideBootstrap() (bootstrap bool, err error) {
+	// The peers may be making the same decision. While this flag is set, they are told that this om is empty.
 	m.isEmptyAndAsking.Store(true)
-	defer m.isEmptyAndAsking.Store(false) // the node answers once it is open
-	defer m.setStatus("starting")
+	defer m.isEmptyAndAsking.Store(false)
+	defer m.setStatus("starting") // replaces the last reason for waiting
+
 	var lastWarning time.Time
 	for m.ctx.Err() == nil {
 		responses := m.askPeers(m.ctx)
 		leader, whyWait := m.chooseGroup(responses)
+		hasFoundLeader := leader != ""
+		mustWait := whyWait != ""
 		switch {
-		case whyWait == "" && leader == "":
-			m.log.Info().Msg("all peers are empty too: starting a new group")
-			return true, nil
-		case whyWait == "":
+		case hasFoundLeader:
 			err := m.askToJoin(leader)
 			if err == nil {
 				return false, nil
 			}
 			whyWait = fmt.Sprintf("the leader %s did not add this metadata server to the group: %v", leader, err)
-		case isSeenAsLeader(responses, m.cfg.ID): // an empty om cannot lead, so another process may have its id
-			if err := m.checkUnique(); err != nil {
+		case mustWait:
+			if err := m.checkNoDuplicateLeads(responses); err != nil {
 				return false, err
 			}
+		default:
+			m.log.Info().Msg("all peers are empty too: starting a new group")
+			return true, nil
 		}
+
 		m.setStatus(whyWait)
 		if time.Since(lastWarning) >= waitNotice {
 			lastWarning = time.Now()
@@ -63,6 +67,15 @@ func (m *Member) decideBootstrap() (bootstrap bool, err error) {
 		ticks.Sleep(m.ctx, askPause)
 	}
 	return false, context.Cause(m.ctx)
+}
+
+// checkNoDuplicateLeads returns an error if the peers of this empty om follow another process that has the same id.
+func (m *Member) checkNoDuplicateLeads(responses map[string]peerResponse) error {
+	if !isSeenAsLeader(responses, m.cfg.ID) {
+		return nil
+	}
+	// An empty om cannot lead. Either it led just before it lost its state, or a second process is using its id.
+	return m.checkUnique()
 }
 
 // chooseGroup decides from the peers' responses what an om with an empty directory does. There are three outcomes:
@@ -200,7 +213,7 @@ func (m *Member) askToJoin(leader string) error {
 	if err != nil {
 		return err
 	}
-	if err := raftnode.NoteIdentity(m.cfg.Dir, identityOf(resp.GetGroup())); err != nil {
+	if err := raftnode.WriteIdentity(m.cfg.Dir, identityOf(resp.GetGroup())); err != nil {
 		return err
 	}
 	m.log.Warn().Str("leader", leader).
@@ -247,10 +260,10 @@ func (m *Member) askPeers(ctx context.Context) map[string]peerResponse {
 	return responses
 }
 
-// EarlyResponse answers a request that arrives before this om has opened its state. The answer is Unavailable, with one
-// exception. The oms of a new cluster start a raft group only after each has heard that all others are empty too. So an
-// empty om that is asking its peers also answers their GetGroup requests.
-func (m *Member) EarlyResponse(req *ompb.Request) (*ompb.Response, error) {
+// AnswerWhileStarting answers a request that arrives before this om has opened its state. The answer is Unavailable,
+// with one exception. The oms of a new cluster start a raft group only after each has heard that all others are empty
+// too. So an empty om that is asking its peers also answers their GetGroup requests.
+func (m *Member) AnswerWhileStarting(req *ompb.Request) (*ompb.Response, error) {
 	if req.GetGetGroup() == nil || !m.isEmptyAndAsking.Load() {
 		return nil, ozerr.New(ozerr.Unavailable, "%s is not ready: %s", m.cfg.ID, m.Status())
 	}

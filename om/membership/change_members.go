@@ -61,16 +61,18 @@ func (m *Member) Info() (*ompb.Response, error) {
 	}
 
 	info := m.describeIdentity(clusterID)
-	if err := m.addHealth(info); err != nil {
+	if err := m.addCrossChecks(info); err != nil {
 		return nil, err
 	}
+	m.addHealth(info)
+	info.Joined = m.knownDirectories() // lets a peer notice that it has started from an old metadata directory
 
 	info.Fresh = group.Fresh && clusterID == "" // this om has no state yet
 	info.Leader = group.Leader
 	info.Term = group.Term
 	info.Applied = group.Applied
 	if m.peers != nil && group.Leader != "" { // otherwise there is nobody to catch up with
-		info.CaughtUp = m.node.CaughtUp() == nil && m.Incomplete() == nil
+		info.CaughtUp = m.node.CheckCaughtUp() == nil && m.CheckUpToDate() == nil
 	}
 	for _, role := range group.Members {
 		info.Members = append(info.Members, RoleOf(role))
@@ -95,26 +97,21 @@ func (m *Member) describeIdentity(clusterID string) *ompb.GroupInfo {
 	}
 }
 
-// addHealth fills in the part of a GetGroup response from which others can tell whether something is wrong with this
-// om, or with their own state.
-func (m *Member) addHealth(info *ompb.GroupInfo) (err error) {
+// addHealth adds this om's own problems to a GetGroup response: those of its clock, its disk and its metadata.
+func (m *Member) addHealth(info *ompb.GroupInfo) {
+	m.Clocks.report(info)
+	info.Disk = m.diskTrouble()
+	info.Replaced = raftnode.DescribeDamaged(m.cfg.Dir) // damaged metadata that was replaced with the leader's copy
+}
+
+// addCrossChecks adds the values to a GetGroup response against which the other oms check their own metadata.
+func (m *Member) addCrossChecks(info *ompb.GroupInfo) (err error) {
 	// Datanodes remember the highest raft index that a leader has acknowledged. An om with a shorter log lacks changes.
 	info.Acknowledged = m.progress.fromDatanodes()
 
-	// The oms compare checksums of their tables to find out whether they have diverged.
-	if info.Sums, err = m.node.RowSums(); err != nil {
-		return err
-	}
-	m.Clocks.report(info)
-	info.Disk = m.diskTrouble()
-
-	// An om sets a damaged state aside, and replaces it with a copy from the leader. List the states so replaced.
-	info.Replaced = raftnode.DescribeDamaged(m.cfg.Dir)
-
-	// Each om's metadata directory is identified by the time at which it joined the group. From these times, an om can
-	// tell that it has started from a directory that it had given up.
-	info.Joined = m.knownDirectories()
-	return nil
+	// An om whose table has another checksum at the same raft index has diverged.
+	info.Sums, err = m.node.RowSums()
+	return err
 }
 
 // RoleOf returns a raft member as the responses of om describe it.
@@ -132,6 +129,8 @@ func (m *Member) Join(ctx context.Context, op *ompb.JoinGroup) (*ompb.Response, 
 	if err := m.checkSender(op.Id, op.ClusterId); err != nil {
 		return nil, err
 	}
+	// The sender is empty. If an om with state answers under the sender's id, it must be a second process. Only the
+	// leader needs to check this, because Admit fails on all other oms.
 	if m.Leads() && m.hasState(ctx, op.Id) {
 		return nil, ozerr.New(ozerr.InvalidArgument,
 			"the metadata server at the address of %s is not empty: "+
@@ -149,86 +148,109 @@ func (m *Member) Join(ctx context.Context, op *ompb.JoinGroup) (*ompb.Response, 
 	return m.Info()
 }
 
-// Change carries out an administrator's change of the group, and promotes learners.
+// Change answers a ChangeGroup request, and returns the state of the group afterwards. Learners request their own
+// promotion. The other changes come from an administrator.
 func (m *Member) Change(ctx context.Context, op *ompb.ChangeGroup) (*ompb.Response, error) {
-	var err error
-	switch op.Action {
-	case ompb.ChangeGroup_TRANSFER:
-		mayChooseSuccessor := op.Id == "" && m.peers != nil
-		if mayChooseSuccessor && m.Leads() {
-			err = m.transfer(ctx, anyClock)
-		} else {
-			err = m.node.Transfer(ctx, op.Id)
-		}
-	case ompb.ChangeGroup_REMOVE:
-		if err = m.checkRemovable(ctx, op.Id); err == nil {
-			err = m.node.Remove(ctx, op.Id)
-		}
-	case ompb.ChangeGroup_FINALIZE:
-		err = m.finalize(ctx)
-	case ompb.ChangeGroup_PROMOTE:
-		if err = m.checkSender(op.Id, op.ClusterId); err == nil {
-			err = m.node.Promote(ctx, op.Id, op.Applied)
-		}
-	default:
-		err = ozerr.New(ozerr.InvalidRequest, "unknown change of the group: %d", op.Action)
-	}
-	if err != nil {
+	if err := m.changeGroup(ctx, op); err != nil {
 		return nil, err
 	}
 	m.log.Warn().Stringer("change", op.Action).Str("om", op.Id).Msg("changed the group of metadata servers")
 	return m.Info()
 }
 
+// changeGroup checks and carries out the action of a ChangeGroup request.
+func (m *Member) changeGroup(ctx context.Context, op *ompb.ChangeGroup) error {
+	switch op.Action {
+	case ompb.ChangeGroup_TRANSFER:
+		return m.transferLeadership(ctx, op.Id)
+	case ompb.ChangeGroup_REMOVE:
+		if err := m.checkRemovable(ctx, op.Id); err != nil {
+			return err
+		}
+		return m.node.Remove(ctx, op.Id)
+	case ompb.ChangeGroup_FINALIZE: // completes an upgrade
+		return m.finalize(ctx)
+	case ompb.ChangeGroup_PROMOTE:
+		if err := m.checkSender(op.Id, op.ClusterId); err != nil {
+			return err
+		}
+		return m.node.Promote(ctx, op.Id, op.Applied)
+	}
+	return ozerr.New(ozerr.InvalidRequest, "unknown change of the group: %d", op.Action)
+}
+
+// transferLeadership hands leadership to the om successorID, or to the most suitable voter if successorID is "".
+func (m *Member) transferLeadership(ctx context.Context, successorID string) error {
+	if successorID != "" {
+		return m.node.Transfer(ctx, successorID)
+	}
+	if m.peers == nil || !m.Leads() {
+		// This om has no followers to choose from. Leave it to the raft node to return the fitting error.
+		return m.node.Transfer(ctx, "")
+	}
+	return m.transferToBestVoter(ctx, anyVoter)
+}
+
 // handOverLimit bounds the time in which a stopping leader looks for a successor.
 const handOverLimit = 4 * time.Second
 
-// HandOver gives leadership to the follower that is most up to date, before this om stops. Without a
-// successor the others have to wait for an election.
+// HandOver tries to pass leadership to another voter before this om stops. A failure is only attached to the log
+// message: the om stops anyway, and the others then elect a leader after the usual timeout.
 func (m *Member) HandOver() {
 	if m.peers == nil || !m.Leads() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(m.ctx, handOverLimit)
 	defer cancel()
-	err := m.transfer(ctx, anyClock)
+	err := m.transferToBestVoter(ctx, anyVoter)
 	m.log.Info().Err(err).Msg("handed leadership over before stopping")
 }
 
-// transfer gives leadership to a voter that answers and is fit. It tries those with a good clock
-// first, and of these the most up to date.
-func (m *Member) transfer(ctx context.Context, isFit func(*ompb.GroupInfo) bool) error {
+// transferToBestVoter offers leadership to the eligible voters, best first, until a transfer succeeds. If none does, it
+// returns the last error.
+func (m *Member) transferToBestVoter(ctx context.Context, isEligible func(*ompb.GroupInfo) bool) error {
 	responses := m.askPeers(ctx)
-	var fit []string
-	for _, r := range m.node.Roles() {
-		response, asked := responses[r.ID]
-		if !asked || response.err != nil {
+	var successors []string
+	for _, peer := range m.node.Roles() {
+		response, wasAsked := responses[peer.ID]
+		hasAnswered := wasAsked && response.err == nil
+		if !hasAnswered || !peer.Voter {
 			continue
 		}
-		isOwnFollower := r.Voter && response.info.Leader == m.cfg.ID
-		if isOwnFollower && isFit(response.info) {
-			fit = append(fit, r.ID)
+		followsThisOM := response.info.Leader == m.cfg.ID
+		if followsThisOM && isEligible(response.info) {
+			successors = append(successors, peer.ID)
 		}
 	}
-	slices.SortStableFunc(fit, func(a, b string) int {
-		x := responses[a].info
-		y := responses[b].info
-		switch {
-		case y.ClockWrong && !x.ClockWrong:
-			return -1
-		case x.ClockWrong && !y.ClockWrong:
-			return 1
-		}
-		return cmp.Compare(y.Applied, x.Applied)
+	if len(successors) == 0 {
+		return ozerr.New(ozerr.Unavailable, "no other voter answers")
+	}
+	slices.SortStableFunc(successors, func(a, b string) int {
+		return compareSuccessors(responses[a].info, responses[b].info)
 	})
-	err := error(ozerr.New(ozerr.Unavailable, "no other voter answers"))
-	for _, id := range fit {
+
+	var err error
+	for _, id := range successors {
 		if err = m.node.Transfer(ctx, id); err == nil {
 			return nil
 		}
 	}
 	return err
 }
+
+// compareSuccessors orders possible leaders: those with a good clock come first, and among equals the most up to date.
+func compareSuccessors(a, b *ompb.GroupInfo) int {
+	if a.ClockWrong == b.ClockWrong {
+		return cmp.Compare(b.Applied, a.Applied)
+	}
+	if a.ClockWrong {
+		return 1
+	}
+	return -1
+}
+
+// anyVoter is a filter for transferToBestVoter that rules nobody out.
+func anyVoter(*ompb.GroupInfo) bool { return true }
 
 const (
 	memberTick     = 500 * time.Millisecond
@@ -268,7 +290,7 @@ func (m *Member) watchMembership() {
 	for range ticks.Every(m.ctx, memberTick) {
 		if !isKeyChecked {
 			var err error
-			if isKeyChecked, err = m.compareKeys(); err != nil {
+			if isKeyChecked, err = m.compareKeyWithLeader(); err != nil {
 				m.Fail(err)
 				return
 			}
@@ -291,17 +313,15 @@ func (m *Member) advanceLearnerPromotion() {
 		return
 	}
 
-	// In some clusters, an om whose disk is missing switches to a new metadata directory by itself. The voters record
-	// which directory each om uses, so that a return to the outdated one is noticed. A learner waits for these records
-	// before it asks to be promoted, so make them promptly.
-	if !m.cfg.maySwitchDirectories() {
-		return
-	}
-	groupHasLearner := m.Voters() < len(m.node.Roles())
-	if groupHasLearner {
+	// Where oms can switch between metadata directories, a learner is not promoted until every voter has recorded which
+	// directory the learner uses (see checkRecorded). Make this voter's record now, so that the learner can go ahead.
+	if m.cfg.maySwitchDirectories() && m.groupHasLearner() {
 		m.noteDirectories(m.askPeers(m.ctx))
 	}
 }
+
+// groupHasLearner reports whether any raft member has no vote yet.
+func (m *Member) groupHasLearner() bool { return m.Voters() < len(m.node.Roles()) }
 
 // recordAddresses keeps the addresses of the raft members in the log up to date.
 func (m *Member) recordAddresses() {

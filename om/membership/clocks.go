@@ -91,7 +91,8 @@ func (c *Clocks) Trouble() string {
 	return ""
 }
 
-// ClockTrouble is Clocks.Trouble for any om, as far as it is known.
+// ClockTrouble describes, for the operator, what is wrong with the clock of the om with this id. For a peer, that is
+// what the peer has last reported. The result is "" if no problem is known.
 func (m *Member) ClockTrouble(id string) string {
 	if id == m.cfg.ID {
 		return m.Clocks.Trouble()
@@ -114,28 +115,21 @@ func (m *Member) watchClocks() {
 	for round := 0; ; round++ {
 		nextRound := time.After(ticks.AlignedInterval(m.cfg.ClockInterval))
 
-		// The only raft member, for example after a recovery, must not wait for the clocks of configured peers.
+		// A starting om distrusts its clock until a peer has reported the time. If the raft group has shrunk to this
+		// om, as after a recovery, no such report will come.
 		if len(m.node.Roles()) == 1 {
 			m.Clocks.StopWaitingForPeers()
 		}
 
-		// Most rounds are purely local. Asking the peers and handing over leadership both take network calls, and
-		// happen only every few rounds, except while a starting om still waits for the first answer.
-		awaitsFirstAnswer := m.Clocks.Status().Blind
-		isContactDue := round%clockRounds == 0 || awaitsFirstAnswer
-		mayContactPeers := m.peers != nil && isContactDue
-		if mayContactPeers {
+		// Most rounds are purely local. Only some may make network calls, to ask the peers or to hand over leadership.
+		mayCallPeers := m.mayCallPeersIn(round)
+		if mayCallPeers {
 			m.compareWithPeers()
 		}
-
-		// The true time cannot be earlier than that of the last applied request.
-		m.Clocks.RecordPastTime(m.node.Earliest())
-		status, previousStatus := m.Clocks.check()
-		m.logClock(status, previousStatus)
-
+		status := m.updateClockStatus()
 		leadsWithWrongClock := status.Offset != 0 && m.Leads()
-		if leadsWithWrongClock && mayContactPeers {
-			m.leaveLead()
+		if leadsWithWrongClock && mayCallPeers {
+			m.handOverToGoodClock()
 		}
 
 		select {
@@ -144,6 +138,24 @@ func (m *Member) watchClocks() {
 			return
 		}
 	}
+}
+
+// mayCallPeersIn reports whether a round of watchClocks may contact the other oms. Normally only one round in
+// clockRounds does. But a starting om cannot trust its clock until a peer has answered, so it asks in every round.
+func (m *Member) mayCallPeersIn(round int) bool {
+	if m.peers == nil {
+		return false
+	}
+	awaitsFirstAnswer := m.Clocks.Status().AwaitsPeer
+	return round%clockRounds == 0 || awaitsFirstAnswer
+}
+
+// updateClockStatus judges this om's clock by all that is known about the time, and logs any change of its status.
+func (m *Member) updateClockStatus() truetime.Status {
+	m.Clocks.RecordPastTime(m.node.LastChangeTime()) // the true time cannot be earlier than that
+	current, previous := m.Clocks.check()
+	m.logClock(current, previous)
+	return current
 }
 
 // compareWithPeers asks the other oms about themselves, and uses the responses for all regular comparisons: of their
@@ -157,24 +169,30 @@ func (m *Member) compareWithPeers() {
 
 // logClock logs how the health of this om's clock has changed between the previous check and the current one.
 func (m *Member) logClock(current, previous truetime.Status) {
-	if current.Late() && !previous.Late() {
-		// om has started with a date that is days later than its last change. In case that date is wrong, the time by
-		// which objects expire catches up only gradually: after an hour's wait, it gains one day per hour.
-		m.log.Warn().Stringer("clock", current).
-			Msg("the machine was off for long, or its clock is wrong: check the date; without another machine that " +
-				"confirms it, nothing more expires for an hour, and then each hour confirms a day")
+	if current.HasLongUnconfirmedDowntime() && !previous.HasLongUnconfirmedDowntime() {
+		m.warnOfGapSinceLastChange(current)
 	}
 
-	// A starting om is Blind, and so not Good, until a peer has told it the time. That phase is normal, so neither its
+	// A starting om is not Good until a peer has told it the time. That phase is normal, so neither its
 	// beginning nor its end is logged.
 	becameGood := current.Good() && !previous.Good()
 	becameBad := !current.Good() && previous.Good()
 	switch {
-	case becameGood && !previous.Blind:
+	case becameGood && !previous.AwaitsPeer:
 		m.log.Info().Msg("the clock of this metadata server is good")
-	case becameBad && !current.Blind:
+	case becameBad && !current.AwaitsPeer:
 		m.logBadClock(current)
 	}
+}
+
+// warnOfGapSinceLastChange tells the operator that om has started with a date that is days after its last change.
+//
+// If that date is wrong, objects would expire too early. So om waits for an hour, in which the clock can be corrected,
+// and then accepts one more day of the gap per hour. After a gap of 40 days, expiry is back on schedule in 41 hours.
+func (m *Member) warnOfGapSinceLastChange(status truetime.Status) {
+	m.log.Warn().Stringer("clock", status).
+		Msg("the machine was off for long, or its clock is wrong: check the date; without another machine that " +
+			"confirms it, nothing more expires for an hour, and then each hour confirms a day")
 }
 
 // logBadClock tells the operator why this om no longer trusts its clock, and what to do about it.
@@ -195,16 +213,13 @@ func (m *Member) logBadClock(status truetime.Status) {
 			"if the new time is right, restart the metadata server, which then confirms it sooner")
 }
 
-// leaveLead gives leadership to an om with a good clock. If there is none, this one continues.
-func (m *Member) leaveLead() {
+// handOverToGoodClock gives leadership to an om with a good clock. If there is none, this one continues.
+func (m *Member) handOverToGoodClock() {
 	ctx, cancel := context.WithTimeout(m.ctx, handOverLimit)
 	defer cancel()
-	if err := m.transfer(ctx, func(info *ompb.GroupInfo) bool { return !info.ClockWrong }); err != nil {
+	if err := m.transferToBestVoter(ctx, func(info *ompb.GroupInfo) bool { return !info.ClockWrong }); err != nil {
 		m.log.Debug().Err(err).Msg("no metadata server with a good clock can lead")
 		return
 	}
 	m.log.Warn().Msg("gave leadership to a metadata server with a good clock")
 }
-
-// anyClock accepts every om as the leader.
-func anyClock(*ompb.GroupInfo) bool { return true }

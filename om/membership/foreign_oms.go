@@ -35,7 +35,7 @@ func (m *Member) identity() raftnode.Identity {
 	if m.node != nil {
 		return m.node.Identity()
 	}
-	return raftnode.NotedIdentity(m.cfg.Dir)
+	return raftnode.ReadIdentity(m.cfg.Dir)
 }
 
 // dismissForeign replaces the response of each foreign om with an error, so that callers neither follow nor count that
@@ -45,11 +45,14 @@ func (m *Member) dismissForeign(responses map[string]peerResponse) {
 	own := m.identity()
 	if own.Cluster == "" {
 		// This om is empty and has no identity yet, so it uses the identity of the oms that it is going to join.
+		// It must not join a restored om that no datanode has adopted yet, because that may be a mere test copy.
 		dismissUnadopted(responses)
 		own = identityToJoin(responses)
 	}
 	for id, response := range responses {
-		if theirs := identityOf(response.info); theirs.Cluster != "" && theirs != own {
+		theirs := identityOf(response.info)
+		hasIdentity := theirs.Cluster != "" // an empty or silent peer has none
+		if hasIdentity && theirs != own {
 			responses[id] = peerResponse{err: &foreignError{id, theirs}}
 		}
 	}
@@ -119,14 +122,16 @@ func (m *Member) checkSender(id, theirs string) error {
 	return nil
 }
 
-// meetPeers compares this om's state with the peers' before they can reach it. The error says why this om is not one
-// of them.
-func (m *Member) meetPeers() (led bool, err error) {
+// meetPeers asks the other oms about themselves while this om restarts, and reports whether any of them knows a leader.
+// It returns an error if the responses show that this om's metadata belongs to another cluster than theirs.
+func (m *Member) meetPeers() (groupHasLeader bool, err error) {
 	responses := m.askPeers(m.ctx)
-	for _, a := range responses {
-		led = led || a.info.GetLeader() != ""
+	for _, response := range responses {
+		if response.info.GetLeader() != "" {
+			groupHasLeader = true
+		}
 	}
-	return led, m.checkNotOutnumbered(responses)
+	return groupHasLeader, m.checkNotOutnumbered(responses)
 }
 
 // checkNotOutnumbered returns an error if, among the oms that have answered, some other cluster has more oms than this

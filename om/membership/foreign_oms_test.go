@@ -84,7 +84,7 @@ func TestOutnumbered(t *testing.T) {
 		"two from before a recovery": {[]*ompb.GroupInfo{ours, ours}, 1, ""},
 		"foreign, of two clusters":   {[]*ompb.GroupInfo{theirs, {ClusterId: "CID-third"}}, 0, ""},
 	} {
-		if err := raftnode.NoteIdentity(dir, raftnode.Identity{Cluster: "CID-own", Recovery: c.recovery}); err != nil {
+		if err := raftnode.WriteIdentity(dir, raftnode.Identity{Cluster: "CID-own", Recovery: c.recovery}); err != nil {
 			t.Fatal(err)
 		}
 		answers := map[string]peerResponse{}

@@ -33,7 +33,7 @@ func TestBootstrapDecision(t *testing.T) {
 	fresh := said(&ompb.GroupInfo{Fresh: true, Members: alike})
 	silent := peerResponse{err: errors.New("connection refused")}
 	dir := t.TempDir()
-	if err := raftnode.NoteIdentity(dir, raftnode.Identity{Cluster: "CID-1"}); err != nil {
+	if err := raftnode.WriteIdentity(dir, raftnode.Identity{Cluster: "CID-1"}); err != nil {
 		t.Fatal(err)
 	}
 	led := func(leader string) peerResponse {

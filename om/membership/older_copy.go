@@ -32,15 +32,25 @@ type progress struct {
 	datanodes map[string]heard  // by id: the latest index that the leader sent to the datanode
 	oms       map[string]uint64 // by id: the same of a peer and its datanodes
 
-	hasEnoughReports   atomic.Bool // enough oms or datanodes have reported
-	directoryReplaced  atomic.Bool // this om must not vote, because it has used a newer directory
-	directoryUnchecked atomic.Bool // likewise, because no other om has said yet whether it has
-	caughtUp           atomic.Bool // this om's log contains everything
+	hasEnoughReports     atomic.Bool // enough oms or datanodes have reported
+	directoryReplaced    atomic.Bool // this om must not vote, because it has used a newer directory
+	awaitsDirectoryCheck atomic.Bool // likewise, because no other om has said yet whether it has
+	caughtUp             atomic.Bool // this om's log contains everything
 }
 
 type heard struct {
 	index uint64 // of the raft log
 	at    time.Time
+}
+
+// init sets the conditions that a starting om must meet before it may vote.
+func (p *progress) init(cfg *Config) {
+	// In some clusters, an om whose disk is missing carries on with a new metadata directory on another disk. If the
+	// first disk returns, the om may start from its outdated directory. The peers must rule that out first.
+	p.awaitsDirectoryCheck.Store(cfg.maySwitchDirectories())
+
+	isOnlyOM := len(cfg.Peers) <= 1
+	p.caughtUp.Store(isOnlyOM) // it has nobody to catch up with
 }
 
 // noteHeartbeat records up to which raft log index the cluster has acknowledged changes to clients, according to a
@@ -78,7 +88,8 @@ func (p *progress) notePeer(info *ompb.GroupInfo) {
 	if p.oms == nil {
 		p.oms = map[string]uint64{}
 	}
-	fromDatanodes := info.Acknowledged // the last leader's index, as datanodes have repeated it to the peer
+	// The peer has two sources: its own state, and the datanodes, which hear the index directly from the leader.
+	fromDatanodes := info.Acknowledged
 	p.oms[info.Id] = max(info.Applied, fromDatanodes)
 
 	// An index from a datanode makes further reports unnecessary. The peer's own index does not, because the peer may
@@ -107,7 +118,7 @@ func (p *progress) acknowledged() (index uint64, mayVote bool) {
 	if !p.hasEnoughReports.Load() {
 		return index, false // the true index may be higher
 	}
-	if p.directoryUnchecked.Load() || p.directoryReplaced.Load() {
+	if p.awaitsDirectoryCheck.Load() || p.directoryReplaced.Load() {
 		return index, false // this om may be running on an old disk, which lacks entries that it has acknowledged
 	}
 	return index, true
@@ -115,61 +126,76 @@ func (p *progress) acknowledged() (index uint64, mayVote bool) {
 
 // learnProgress polls the peers after a start, until this om has all acknowledged changes and knows a leader.
 //
-// The om may have been started with outdated metadata, and could then help to elect a leader that lacks changes. So
-// m.progress restricts its votes in the meantime, based on the reports that are collected here.
+// The om may have been started with outdated metadata, and could then help to elect a leader that lacks changes. So it
+// begins without a vote, and gets the vote back in two stages.
 func (m *Member) learnProgress() {
 	began := time.Now()
 	lastWarning := time.Now()
-	witnesses := map[string]*ompb.GroupInfo{} // the peers that remember which metadata directory this om used last
+	witnesses := map[string]*ompb.GroupInfo{} // filled by collectReports
 	for m.ctx.Err() == nil {
-		answered := 1 // this om
-		for id, response := range m.askPeers(m.ctx) {
-			if response.err != nil {
-				continue
-			}
-			m.progress.notePeer(response.info)
-			answered++
-			if recordedDirectory := response.info.Joined[m.cfg.ID]; recordedDirectory != 0 {
-				witnesses[id] = response.info
-			}
-		}
-		m.checkOwnDirectory(witnesses)
+		haveAllAnswered := m.collectReports(witnesses)
+		m.checkOwnDirectory(witnesses) // blocks both stages if the peers know that this om has started from an old disk
 
-		// A peer that is down must not keep this om from voting forever.
-		if answered == len(m.cfg.Peers) || time.Since(began) > progressWait {
+		// Stage 1: vote, but only for candidates that have all the reported changes. A peer that is down must not delay
+		// this forever.
+		if haveAllAnswered || time.Since(began) > progressWait {
 			m.progress.hasEnoughReports.Store(true)
 		}
 
-		// The restriction stays until there is a leader, because a later report may still reveal missing changes.
-		whyIncomplete := m.Incomplete()
-		if whyIncomplete == nil && hasLeader(m.node) {
+		// Stage 2: vote by raft's normal rules. This waits for a leader, because until then a late report may still
+		// reveal missing changes.
+		err := m.CheckUpToDate()
+		if err == nil && hasLeader(m.node) {
 			m.progress.caughtUp.Store(true)
 			return
 		}
-		if whyIncomplete != nil && time.Since(lastWarning) >= waitNotice {
+
+		if err != nil && time.Since(lastWarning) >= waitNotice {
 			lastWarning = time.Now()
-			m.log.Warn().Err(whyIncomplete).Msg("this metadata server does not vote yet")
+			m.log.Warn().Err(err).Msg("this metadata server does not vote yet")
 		}
 		ticks.Sleep(m.ctx, askPause)
 	}
+}
+
+// collectReports asks all peers how far the cluster's log has got, and records the answers in m.progress. A peer that
+// also remembers which metadata directory this om used last is added to witnesses.
+func (m *Member) collectReports(witnesses map[string]*ompb.GroupInfo) (haveAllAnswered bool) {
+	answered := 1 // this om
+	for id, response := range m.askPeers(m.ctx) {
+		if response.err != nil {
+			continue
+		}
+		answered++
+		m.progress.notePeer(response.info)
+		if recordsKeptBy(response.info)[m.cfg.ID] != 0 {
+			witnesses[id] = response.info
+		}
+	}
+	return answered == len(m.cfg.Peers)
 }
 
 // checkOwnDirectory finds out whether this om is running on an old metadata directory that it had replaced, and stores
 // the result in m.progress, which then withholds the om's vote. witnesses holds the responses of the peers that
 // remember which directory this om used last.
 func (m *Member) checkOwnDirectory(witnesses map[string]*ompb.GroupInfo) {
-	// An old directory is fit for use again once it has caught up with the leader.
-	isOldAndBehind := wasReplaced(m.cfg.ID, m.knownDirectories(), witnesses) && m.node.CaughtUp() != nil
-	m.progress.directoryReplaced.Store(isOldAndBehind)
+	isOutdated := false
+	if wasReplaced(m.cfg.ID, m.knownDirectories(), witnesses) {
+		// An old directory is fit for use again once it has caught up with the leader.
+		hasCaughtUp := m.node.CheckCaughtUp() == nil
+		isOutdated = !hasCaughtUp
+	}
+	m.progress.directoryReplaced.Store(isOutdated)
 
-	// The check counts only if there was a witness, or if no other voter exists that could be one.
+	// The check is complete once a witness has answered, or if no other voter exists that could be a witness.
 	if len(witnesses) > 0 || m.Voters() == 1 {
-		m.progress.directoryUnchecked.Store(false)
+		m.progress.awaitsDirectoryCheck.Store(false)
 	}
 }
 
-// Incomplete returns why this om cannot be elected yet, nil if it can.
-func (m *Member) Incomplete() error {
+// CheckUpToDate returns an error if this om may lack changes that the cluster has acknowledged. Such an om cannot be
+// elected. The error tells the operator what to do.
+func (m *Member) CheckUpToDate() error {
 	acknowledged, known := m.progress.acknowledged()
 	last := m.node.LastIndex()
 	switch {

@@ -26,8 +26,7 @@ func (m *Member) Open() (*raftnode.Node, error) {
 
 	// The machine's clock may be wrong after a start. Until it is confirmed, the om relies on a time that has certainly
 	// passed: that of the last applied change.
-	lastChangeTime := node.Earliest()
-	m.Clocks.RecordPastTime(lastChangeTime)
+	m.Clocks.RecordPastTime(node.LastChangeTime())
 	return node, nil
 }
 

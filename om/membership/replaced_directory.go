@@ -29,6 +29,13 @@ const joinedFile = raftnode.PeersJoinedFile
 // clock may have been wrong.
 type directoryID = int64
 
+// recordsKeptBy returns a peer's records of which metadata directory each om used last. The keys are the ids of the
+// oms.
+func recordsKeptBy(peer *ompb.GroupInfo) map[string]directoryID { return peer.GetJoined() }
+
+// currentDirectoryID returns the id of the metadata directory on which a peer says that it is running.
+func currentDirectoryID(peer *ompb.GroupInfo) directoryID { return recordsKeptBy(peer)[peer.GetId()] }
+
 // recordedDirectories reads from disk which metadata directory each peer used last. The keys are the ids of the peers.
 // The map is empty if the file is missing or damaged.
 func (m *Member) recordedDirectories() map[string]directoryID {
@@ -80,8 +87,9 @@ func (m *Member) noteDirectories(responses map[string]peerResponse) {
 	}
 }
 
-// directoriesToRecord returns the current metadata directory of each peer that is joining the group or is up to date.
-// A voter that lags behind is left out. It may be running on an old directory, which must not replace the recorded one.
+// directoriesToRecord returns the id of the current metadata directory of each peer that is joining the group or is up
+// to date. A voter that lags behind is left out. It may be running on an old directory, whose id must not replace the
+// recorded one.
 func (m *Member) directoriesToRecord(responses map[string]peerResponse,
 	recorded map[string]directoryID) map[string]directoryID {
 	isLearner := map[string]bool{}
@@ -92,14 +100,14 @@ func (m *Member) directoriesToRecord(responses map[string]peerResponse,
 
 	directories := map[string]directoryID{}
 	for id, response := range responses {
-		directory := response.info.GetJoined()[id]
-		if response.err != nil || directory <= 0 { // the peer has not named its directory
+		dirID := currentDirectoryID(response.info)
+		if response.err != nil || dirID <= 0 { // the peer is silent, or its directory has no id yet
 			continue
 		}
 		isJoining := recorded[id] == 0 || isLearner[id]
 		isUpToDate := response.info.CaughtUp || response.info.Leader == id
 		if isJoining || isUpToDate {
-			directories[id] = directory
+			directories[id] = dirID
 		}
 	}
 	return directories
@@ -108,45 +116,60 @@ func (m *Member) directoriesToRecord(responses map[string]peerResponse,
 // wasReplaced reports whether this om is running on a metadata directory that it had replaced with another one. This
 // happens if a disk goes missing, the om rejoins on a second disk, and the first disk comes back.
 //
-// Every om records which directory each om used last. ownRecords are the records of this om. witnesses are the
-// responses of the peers that have a record of this om, in their field Joined.
-func wasReplaced(ownID string, ownRecords map[string]directoryID, witnesses map[string]*ompb.GroupInfo) bool {
-	current := ownRecords[ownID]
-	if current <= 0 { // the directory is new, and has never been part of the group
+// Every om keeps records of which directory each om used last. localRecords are the ones kept here. witnesses are the
+// peers whose records mention this om.
+func wasReplaced(ownID string, localRecords map[string]directoryID, witnesses map[string]*ompb.GroupInfo) bool {
+	ownDirectoryID := localRecords[ownID]
+	if ownDirectoryID <= 0 { // the directory is new, and has never been part of the group
 		return false
 	}
+
+	var agreeing, objecting []*ompb.GroupInfo
 	for _, witness := range witnesses {
-		if witness.Joined[ownID] == current {
-			continue
+		if recordsKeptBy(witness)[ownID] == ownDirectoryID {
+			agreeing = append(agreeing, witness)
+		} else {
+			objecting = append(objecting, witness)
 		}
-		// The witness remembers another directory. Believe it, unless its own records turn out to be outdated.
-		if !isOverruled(witness, ownID, ownRecords, witnesses) {
+	}
+
+	// One objection is enough, unless it comes from a peer whose own records may be outdated.
+	for _, objector := range objecting {
+		if isCredible(objector, agreeing, localRecords) {
 			return true
 		}
 	}
 	return false
 }
 
-// isOverruled reports whether to ignore the objector, a peer which claims that this om is running on an old metadata
-// directory. The claim is ignored if another witness confirms this om's directory, and the objector may be outdated
-// itself: it is no voter, or it is running on an old directory.
-//
-// ownRecords and the Joined field of each peer say which directory each om used last, as far as their owner knows.
-func isOverruled(objector *ompb.GroupInfo, ownID string, ownRecords map[string]directoryID,
-	witnesses map[string]*ompb.GroupInfo) bool {
-	objectorIsVoter := slices.ContainsFunc(objector.Members, func(role *ompb.Role) bool {
-		return role.Id == objector.Id && role.Role != "LEARNER"
-	})
-	ownDirectory := ownRecords[ownID]
-	objectorDirectory := objector.Joined[objector.Id]
+// isCredible reports whether to believe the objector, a peer which claims that this om runs on an old metadata
+// directory. supporters are the peers which claim the opposite.
+func isCredible(objector *ompb.GroupInfo, supporters []*ompb.GroupInfo, localRecords map[string]directoryID) bool {
+	if len(supporters) == 0 {
+		return true // nobody contradicts the objector
+	}
+	// The peers disagree, so one side has outdated records. That may well be the objector if it is still a learner, or
+	// if it runs on an old directory itself.
+	return isVoter(objector) && !runsOnOldDirectory(objector, supporters, localRecords)
+}
 
-	for _, witness := range witnesses {
-		if witness.Joined[ownID] != ownDirectory {
-			continue // this is the objector, or another peer that does not confirm this om's directory
-		}
-		// The objector's directory is old if neither this om nor the witness has it on record.
-		isOnRecord := ownRecords[objector.Id] == objectorDirectory || witness.Joined[objector.Id] == objectorDirectory
-		if !objectorIsVoter || !isOnRecord {
+// isVoter reports whether a peer has a vote, according to its own list of the raft members.
+func isVoter(peer *ompb.GroupInfo) bool {
+	return slices.ContainsFunc(peer.Members, func(role *ompb.Role) bool {
+		return role.Id == peer.Id && role.Role != "LEARNER"
+	})
+}
+
+// runsOnOldDirectory reports whether the suspect runs on another metadata directory than the one that it used last. A
+// single record of that last directory may be outdated. So both this om's record and that of one of the other peers
+// must speak against the suspect.
+func runsOnOldDirectory(suspect *ompb.GroupInfo, others []*ompb.GroupInfo, localRecords map[string]directoryID) bool {
+	inUse := currentDirectoryID(suspect)
+	if localRecords[suspect.Id] == inUse {
+		return false
+	}
+	for _, peer := range others {
+		if recordsKeptBy(peer)[suspect.Id] != inUse {
 			return true
 		}
 	}
@@ -169,7 +192,7 @@ func (m *Member) checkRecorded(ctx context.Context) error {
 		if !peer.Voter || peer.ID == m.cfg.ID {
 			continue
 		}
-		peerRecords := responses[peer.ID].info.GetJoined()
+		peerRecords := recordsKeptBy(responses[peer.ID].info)
 		peerHasRecord := peerRecords[m.cfg.ID] == ownDirectory // a record of this om's previous directory will not do
 		hasRecordOfPeer := ownRecords[peer.ID] != 0            // noteDirectories has just updated this record
 		if !peerHasRecord || !hasRecordOfPeer {

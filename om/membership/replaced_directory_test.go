@@ -44,7 +44,7 @@ func TestWhichRecordsTakeTheVote(t *testing.T) {
 
 func TestNewFileTimesMakeNoOtherDirectory(t *testing.T) {
 	m := &Member{cfg: Config{ID: "om1", Dir: t.TempDir(), JoinOnly: true}}
-	if err := raftnode.NoteIdentity(m.cfg.Dir, raftnode.Identity{Cluster: "CID-1"}); err != nil {
+	if err := raftnode.WriteIdentity(m.cfg.Dir, raftnode.Identity{Cluster: "CID-1"}); err != nil {
 		t.Fatal(err)
 	}
 	before, later := m.knownDirectories()["om1"], time.Now().Add(time.Hour)

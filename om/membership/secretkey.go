@@ -37,7 +37,8 @@ func keyMismatch(id string) string {
 		": all metadata servers need the same file ozone.om.s3.secret.key.file (secret.key in the metadata directory)"
 }
 
-// checkKeys compares keys with the running peers before the state is opened.
+// checkKeys returns ErrOtherSecretKey if a peer that already belongs to the group encrypts S3 secrets with another key
+// than this om. There is nothing to check without peers, or without authentication, which needs no key.
 func (m *Member) checkKeys() error {
 	if m.cfg.SecretKey == nil || m.peers == nil {
 		return nil
@@ -50,23 +51,30 @@ func (m *Member) checkKeys() error {
 	return nil
 }
 
-// compareKeys returns an error if the leader has another key of S3 secrets. If no other om leads or the leader does not
-// answer, done is false without an error, and the caller tries again later.
-func (m *Member) compareKeys() (done bool, err error) {
-	g, err := m.node.Group()
-	anotherLeads := g.Leader != "" && g.Leader != m.cfg.ID
-	if err != nil || !anotherLeads {
+// compareKeyWithLeader checks that this om and the leader encrypt S3 secrets with the same key. A mismatch is the only
+// error. If the leader cannot be asked right now, the result is (false, nil), and the caller tries again later.
+func (m *Member) compareKeyWithLeader() (isConfirmed bool, err error) {
+	group, err := m.node.Group()
+	if err != nil {
 		return false, nil
 	}
-	info, err := m.askGroup(m.ctx, g.Leader)
-	if err == nil && m.hasOtherSecretKey(info) {
-		return false, errors.New(keyMismatch(g.Leader))
+	if group.Leader == "" || group.Leader == m.cfg.ID {
+		return false, nil // there is nobody to compare with
 	}
-	return err == nil, nil
+	leaderInfo, err := m.askGroup(m.ctx, group.Leader)
+	if err != nil {
+		return false, nil
+	}
+
+	if m.hasOtherSecretKey(leaderInfo) {
+		return false, errors.New(keyMismatch(group.Leader))
+	}
+	return true, nil
 }
 
-// CheckSameFirstKey returns an error unless every raft member answers, and encrypts with the same key as this om. Only
-// then may the operator remove the other keys after a reseal.
+// CheckSameFirstKey returns an error unless every raft member answers, and has the same first key in secret.key as this
+// om. The first key encrypts, and the others only decrypt. So during a key rotation, the operator may remove the old
+// keys only after this check has passed.
 func (m *Member) CheckSameFirstKey(ctx context.Context) error {
 	if m.cfg.SecretKey == nil {
 		return nil

@@ -31,9 +31,9 @@ func (m *Member) finalize(ctx context.Context) error {
 	return m.raiseFeatureLevel(ctx)
 }
 
-// RaiseAlone raises the feature level if this om is the only one, because there is no other
+// RaiseFeatureLevelIfAlone raises the feature level if this om is the only one, because there is no other
 // version to wait for.
-func (m *Member) RaiseAlone(ctx context.Context) error {
+func (m *Member) RaiseFeatureLevelIfAlone(ctx context.Context) error {
 	if m.peers != nil || m.node.FeatureLevel() >= m.supportedLevel() {
 		return nil
 	}

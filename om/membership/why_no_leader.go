@@ -56,19 +56,26 @@ func (m *Member) Outage() error {
 // explainOutage returns the most likely reason why there is no leader, with the remedy. The text continues the sentence
 // "the metadata servers have no leader: ".
 func (m *Member) explainOutage() string {
-	// An om that lacks acknowledged changes, and does not even have a cluster id, has lost its metadata. This matters
-	// more than which peers are running.
-	if err := m.Incomplete(); err != nil && m.identity().Cluster == "" {
+	// The possible reasons are tried in order of importance.
+	if err := m.checkMetadataNotLost(); err != nil {
 		return err.Error()
 	}
 	if reason := explainMissingMajority(m.Standings(m.ctx)); reason != "" {
 		return reason
 	}
-	// Enough voters are running, but this om's metadata may be too old for it to be elected.
-	if err := m.Incomplete(); err != nil {
+	if err := m.CheckUpToDate(); err != nil { // an outdated om cannot be elected
 		return err.Error()
 	}
 	return "enough of them run, but they have not elected one; /readyz of each metadata server says why"
+}
+
+// checkMetadataNotLost returns an error if this om is not merely behind the cluster, but has no metadata at all, not
+// even the cluster's id.
+func (m *Member) checkMetadataNotLost() error {
+	if err := m.CheckUpToDate(); err != nil && m.identity().Cluster == "" {
+		return err
+	}
+	return nil
 }
 
 // explainMissingMajority returns why too few voters can take part in an election, or "" if there are enough. The text

@@ -30,22 +30,15 @@ func (c *leaderCommits) note(rpc raft.RPC) {
 	c.highest.Store(max(c.highest.Load(), index))
 }
 
-// CaughtUp returns nil if this follower has a vote, has every entry that was committed when it started, and is at most
-// promoteLag entries behind now. Then the group can do without another raft member.
-//
-// The log is checked before the vote, because a node that has lost its disk replays old memberships in
-// which it was a voter.
-func (n *Node) CaughtUp() error {
-	commitAtStart := n.trans.commits.first.Load()
-	leaderCommit := n.trans.commits.highest.Load()
-	switch {
-	case commitAtStart == 0:
-		return errors.New("this metadata server is waiting for the metadata of the leader")
-	// The exact comparison needs raft's index, because the table's index omits the entries that are internal to raft.
-	case n.raft.AppliedIndex() < commitAtStart || n.Applied()+promoteLag < leaderCommit:
-		return fmt.Errorf("this metadata server is catching up: it is at entry %d, and the leader at %d",
-			n.Applied(), leaderCommit)
-	case !slices.ContainsFunc(n.Roles(), func(r Role) bool { return r.ID == n.cfg.ID && r.Voter }):
+// CheckCaughtUp returns nil if this follower is fully functional: it has caught up with the leader, has a vote, and can
+// read its disk. The group can then afford to lose another om. Otherwise the error tells the operator what is missing.
+func (n *Node) CheckCaughtUp() error {
+	if err := n.checkCloseToLeader(); err != nil {
+		return err
+	}
+	// Only now can the roles be trusted. A node that is still replaying the log sees the roles of the past.
+	isVoter := slices.ContainsFunc(n.Roles(), func(role Role) bool { return role.ID == n.cfg.ID && role.Voter })
+	if !isVoter {
 		return errors.New("this metadata server has no vote yet")
 	}
 	// Read a small file as a probe, because an idle om would not notice that its disk is gone.
@@ -53,4 +46,23 @@ func (n *Node) CaughtUp() error {
 		return fmt.Errorf("this metadata server has lost its folder or its disk: %w", err)
 	}
 	return nil
+}
+
+// checkCloseToLeader returns nil if this follower has every entry that was committed when it started, and is at most
+// promoteLag entries behind the leader now.
+func (n *Node) checkCloseToLeader() error {
+	commitAtStart := n.trans.commits.first.Load()
+	leaderCommit := n.trans.commits.highest.Load()
+	if commitAtStart == 0 { // no leader has sent its commit index yet
+		return errors.New("this metadata server is waiting for the metadata of the leader")
+	}
+
+	// n.Applied skips raft's internal entries, so in an idle group it might never reach commitAtStart. Ask raft
+	// instead.
+	hasEarlierEntries := n.raft.AppliedIndex() >= commitAtStart
+	if hasEarlierEntries && n.Applied()+promoteLag >= leaderCommit {
+		return nil
+	}
+	return fmt.Errorf("this metadata server is catching up: it is at entry %d, and the leader at %d",
+		n.Applied(), leaderCommit)
 }

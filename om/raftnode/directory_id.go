@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -30,20 +29,42 @@ func writeID(dir, id string) error {
 	return atomicfile.ReplaceFile(filepath.Join(dir, idFile), []byte(text+checksumLine(text)), atomicfile.Sync)
 }
 
-// readID returns the id of the node to which a directory belongs.
+// readID returns the id of the node to which a directory belongs. The error is errDamagedID if the file with the id has
+// a bad sector or a wrong checksum.
 func readID(dir string) (string, error) {
-	stored, err := uncached.ReadFile(filepath.Join(dir, idFile))
-	if err != nil && sectors.FindBad(filepath.Join(dir, idFile)) != nil {
-		return "", errDamagedID
-	} else if err != nil {
+	path := filepath.Join(dir, idFile)
+	content, err := uncached.ReadFile(path)
+	if err != nil {
+		if hasBadSector := sectors.FindBad(path) != nil; hasBadSector {
+			return "", errDamagedID
+		}
 		return "", err
 	}
-	checksumBytes := len(checksumLine(""))
-	text := string(stored[:max(len(stored)-checksumBytes, 0)])
-	if string(stored) != text+checksumLine(text) { // either an older format, or damage
-		return "", cmp.Or(dataformat.CheckDir(dir), errDamagedID)
+
+	id, isValid := parseIDFile(string(content))
+	if !isValid {
+		// A file in an older format does not parse either, but must not be mistaken for a damaged one.
+		if err := dataformat.CheckDir(dir); err != nil {
+			return "", err
+		}
+		return "", errDamagedID
 	}
-	return strings.TrimSpace(strings.TrimPrefix(text, formatLine())), nil
+	return id, nil
+}
+
+// parseIDFile extracts the node's id from the content of an idFile. The file has three lines: the format version, the
+// id, and a checksum of the first two lines.
+func parseIDFile(content string) (id string, isValid bool) {
+	checksumLength := len(checksumLine("")) // the same for any text
+	if len(content) < checksumLength {
+		return "", false
+	}
+	text := content[:len(content)-checksumLength]
+	if content != text+checksumLine(text) {
+		return "", false
+	}
+	idLine := strings.TrimPrefix(text, formatLine())
+	return strings.TrimSpace(idLine), true
 }
 
 // lockDir locks a node's directory, unless an older build has written it.
@@ -57,18 +78,21 @@ func lockDir(dir string) (*dirlock.Lock, error) {
 	return dirlock.Acquire(dir)
 }
 
-// claim records that dir belongs to the node id. It fails if dir belongs to another node, because a node must
-// not vote or acknowledge entries with another node's state.
+// claim records that dir belongs to the node id. It fails if dir is known to belong to another node. This catches an
+// operator who mixes up directories, which would let a node vote with another node's state.
 func claim(dir, id string) error {
-	stored, err := readID(dir)
+	owner, err := readID(dir)
 	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, errDamagedID):
+	case errors.Is(err, fs.ErrNotExist):
+		return writeID(dir, id)
+	case errors.Is(err, errDamagedID):
+		// The owner can no longer be checked. But damage is no sign of a mix-up, so it does not prevent the start.
 		return writeID(dir, id)
 	case err != nil:
 		return err
-	case stored != id:
+	case owner != id:
 		return fmt.Errorf("%s belongs to metadata server %q, but this is %q: check that directories "+
-			"were not swapped and ozone.om.node.id did not change", dir, stored, id)
+			"were not swapped and ozone.om.node.id did not change", dir, owner, id)
 	}
 	return nil
 }

@@ -21,12 +21,13 @@ import (
 // with an empty directory.
 var ErrDiverged = errors.New("the metadata of this metadata server differs from that of the others")
 
-// wentBack is the reason for ErrDiverged if this node has applied changes that the other nodes do not have.
+// reasonOthersRolledBack is the reason for ErrDiverged if this node has applied changes that the other nodes do not
+// have.
 //
 // Raft rules this out as long as every node keeps what it has acknowledged. But a majority can be rolled back to
 // older copies of its disks while another node is off. Both histories then have entries with the same indexes.
 // Their terms differ, because a group that starts again begins with a term of its own (newTerm).
-const wentBack = "they went back to older metadata and have gone on from it, " +
+const reasonOthersRolledBack = "they went back to older metadata and have gone on from it, " +
 	"so changes that only this metadata server has are lost"
 
 // These files contain the reason why the state beside them must not be used until it is recovered.
@@ -44,9 +45,9 @@ const FirstTimedTerm = 1 << 48
 // newTerm returns a term that no other history of the group has: the time in microseconds. old is the current term.
 func newTerm(old uint64, now time.Time) uint64 { return max(old+1, uint64(now.UnixMicro())) }
 
-// raiseTerm raises the term of a node that starts while its group has no leader.
+// raiseTerm stores a new current term that is derived from the time, so that no copy of this group has used it before.
 func (n *Node) raiseTerm(m storedState) error {
-	return n.logs.votes.SetUint64([]byte(currentTermKey), newTerm(m.voteTerm, time.Now()))
+	return n.logs.votes.SetUint64([]byte(currentTermKey), newTerm(m.currentTerm, time.Now()))
 }
 
 // Refuse makes Open fail with this reason until the state is recovered.
@@ -54,15 +55,16 @@ func (n *Node) Refuse(why error) error {
 	return atomicfile.ReplaceFile(filepath.Join(n.cfg.Dir, refusedFile), []byte(why.Error()), atomicfile.Sync)
 }
 
-// Supersede is like Refuse, for a state that a later recovery has replaced. If this state is recovered, it gets a still
-// later id, even if the clock of that other recovery was ahead.
+// Supersede marks this node's state as replaced by a later recovery of the metadata, so that Open fails with the reason
+// why. It also saves that recovery's id, later. Should the operator recover this state after all, its new id must be
+// higher still, and the clock alone does not guarantee that.
 func (n *Node) Supersede(later uint64, why error) error {
 	line := crc32c.FormatLine(strconv.FormatUint(later, 10))
 	err := atomicfile.ReplaceFile(filepath.Join(n.cfg.Dir, supersededFile), []byte(line), atomicfile.Sync)
 	return errors.Join(err, n.Refuse(why))
 }
 
-// supersededBy returns the id that Supersede has written, 0 if there is none.
+// supersededBy returns the recovery id that Supersede has saved. A missing or damaged file fails to parse, and gives 0.
 func (n *Node) supersededBy() uint64 {
 	note, _ := os.ReadFile(filepath.Join(n.cfg.Dir, supersededFile))
 	line, _ := crc32c.ParseLine(string(note))
@@ -77,48 +79,61 @@ func Refused(dir string, failure error) bool {
 	return err == nil || errors.Is(failure, errAheadOfJournal)
 }
 
-// checkNotMarkedUnusable returns the reason why an earlier process has found that this state must not be used.
+// checkNotMarkedUnusable returns an error if an earlier run has left a marker file that forbids the use of this node's
+// state. The content of the file is the reason. A marker that cannot be read still counts, and the read error is added.
 func (n *Node) checkNotMarkedUnusable() error {
-	why, err := os.ReadFile(filepath.Join(n.cfg.Dir, refusedFile))
-	if !errors.Is(err, fs.ErrNotExist) {
-		return errors.Join(err, errors.New(string(why)))
+	// A refused state is outdated, and stays blocked until an operator recovers it.
+	reason, readErr := os.ReadFile(filepath.Join(n.cfg.Dir, refusedFile))
+	if isRefused := !errors.Is(readErr, fs.ErrNotExist); isRefused {
+		return errors.Join(readErr, errors.New(string(reason)))
 	}
-	why, err = os.ReadFile(filepath.Join(n.cfg.Dir, divergedFile))
-	if !errors.Is(err, fs.ErrNotExist) {
-		return errors.Join(err, fmt.Errorf("%w (%s)", ErrDiverged, why))
+
+	// A diverged state contradicts the rest of the group. ErrDiverged makes the om rejoin with an empty state.
+	reason, readErr = os.ReadFile(filepath.Join(n.cfg.Dir, divergedFile))
+	if hasDiverged := !errors.Is(readErr, fs.ErrNotExist); hasDiverged {
+		return errors.Join(readErr, fmt.Errorf("%w (%s)", ErrDiverged, reason))
 	}
 	return nil
 }
 
 // rejectOtherHistory answers a leader's request with an error if the leader's log contradicts the entries that this
-// node has applied, or if its snapshot cannot be verified. It reports whether it has answered.
-//
-// Logs can contradict each other after some oms were started from copies of their disks. One side must then give up its
-// state. This node does so only if a majority has accepted the leader's log.
+// node has applied. That can happen after some oms were started from copies of their disks. It reports whether it has
+// answered.
 func (t *peerTransport) rejectOtherHistory(rpc raft.RPC) bool {
 	difference := t.node.compareLogs(rpc.Command)
 	if difference == "" {
+		// This is not yet proof of a common history, because a snapshot may offer nothing to compare.
 		return t.rejectUnverifiedSnapshot(rpc)
 	}
+	rejectRequest(rpc, fmt.Errorf("%w (%s)", ErrDiverged, difference))
+	t.node.handleContradiction(sendingLeader(rpc.Command), difference)
+	return true
+}
+
+// handleContradiction decides who gives way when a leader's log contradicts the entries that this node has applied.
+func (n *Node) handleContradiction(leader remoteLeader, difference string) {
+	if leader.hasCommitted {
+		// A commit proves that a majority has accepted the leader's log. Stop this process, which will then rejoin with
+		// an empty state.
+		n.Diverge(reasonOthersRolledBack + ": " + difference)
+		return
+	}
+
+	// The leader may be a stray clone from a test, which can win an election because voters see only its last entry.
+	// Keep the state, and let the operator decide.
+	n.log.Error().Str("difference", difference).Msgf(
+		"%s and %s are from different times or copies of the store. Nothing was changed. Stop the one that is "+
+			"from a snapshot or a test, and restart the other metadata servers", leader.id, n.cfg.ID)
+}
+
+// rejectRequest answers a peer's request with an error.
+func rejectRequest(rpc raft.RPC, err error) {
 	if rpc.Reader != nil {
-		// Skip the snapshot's content, which precedes the next request. A read error ends the connection anyway.
+		// The request is a snapshot. Drain its content, so that the next request on the connection can be read. A read
+		// error ends the connection anyway.
 		_, _ = io.Copy(io.Discard, rpc.Reader)
 	}
-	rpc.Respond(nil, fmt.Errorf("%w (%s)", ErrDiverged, difference))
-
-	leader, hasCommittedNothing := leaderOf(rpc.Command)
-	if hasCommittedNothing {
-		// Only a commit proves that a majority has accepted the leader's log. An election does not, because voters see
-		// only a candidate's last entry. The leader may be a single stray clone from a test, so keep the state.
-		t.node.log.Error().Str("difference", difference).Msgf(
-			"%s and %s are from different times or copies of the store. Nothing was changed. Stop the one that is "+
-				"from a snapshot or a test, and restart the other metadata servers", leader, t.node.cfg.ID)
-		return true
-	}
-
-	// The majority has gone on without this node. Stop the process, which will rejoin with an empty state.
-	t.node.Diverge(wentBack + ": " + difference)
-	return true
+	rpc.Respond(nil, err)
 }
 
 // rejectUnverifiedSnapshot keeps a snapshot from overwriting this node's state if the sender might belong to another
@@ -133,37 +148,54 @@ func (t *peerTransport) rejectUnverifiedSnapshot(rpc raft.RPC) bool {
 		return false // raft itself rejects requests of earlier terms
 	}
 	applied := t.node.fsm.applied.get()
-	if applied == 0 || applied >= req.LastLogIndex {
-		return false // the snapshot would overwrite nothing
+	wouldOverwriteState := 0 < applied && applied < req.LastLogIndex
+	if !wouldOverwriteState || isVerifiable(req, applied) {
+		return false
 	}
 
-	origin := originOf(req)
-	if !origin.Unconfirmed {
-		return false // the leader has committed an entry, so a majority has accepted its log
-	}
-	leaderTerms := origin.Trimmed // the terms of the leader's past entries, as far as it remembers them
-	if leaderTerms.termAt(applied) != 0 {
-		return false // the caller was able to compare this node's last entry with the leader's
-	}
-
-	// Skip the snapshot's content, which precedes the next request. A read error ends the connection anyway.
-	_, _ = io.Copy(io.Discard, rpc.Reader)
-	rpc.Respond(nil, errors.New("the snapshot may be from another copy of the store"))
+	rejectRequest(rpc, errors.New("the snapshot may be from another copy of the store"))
 	t.node.log.Error().Msgf("%s is far ahead of %s, and may be from another copy of the store. Nothing was changed. "+
 		"If %[1]s is from a test, stop it. Otherwise start the other metadata servers, or if they are lost, "+
 		"recover the metadata from %[1]s", req.ID, t.node.cfg.ID)
 	return true
 }
 
-// leaderOf returns the id of the leader that has sent a request, and whether that leader has committed nothing yet.
-func leaderOf(request any) (id []byte, unconfirmed bool) {
-	switch r := request.(type) {
-	case *raft.AppendEntriesRequest:
-		return r.ID, r.LeaderCommitIndex == 0
-	case *raft.InstallSnapshotRequest:
-		return r.ID, originOf(r).Unconfirmed
+// isVerifiable reports whether the receiver of a snapshot can tell a rightful leader from the leader of another copy of
+// the store. lastApplied is the index of the receiver's last entry.
+func isVerifiable(req *raft.InstallSnapshotRequest, lastApplied uint64) bool {
+	if sendingLeader(req).hasCommitted {
+		return true // a majority has accepted the leader's log
 	}
-	return nil, false
+	// Otherwise the two histories must be compared, which takes the leader's term for the receiver's last entry.
+	const unknownTerm = 0
+	return leaderTermAt(req, lastApplied) != unknownTerm
+}
+
+// leaderTermAt returns the term that the entry at index has in the log of a snapshot's sender, or 0 if it is unknown.
+// The snapshot itself contains no entries, so the sender attaches their terms, even for entries that it has trimmed.
+func leaderTermAt(req *raft.InstallSnapshotRequest, index uint64) uint64 {
+	attachedTerms := originOf(req).Trimmed
+	return attachedTerms.termAt(index)
+}
+
+// remoteLeader describes the leader that has sent a request.
+type remoteLeader struct {
+	id           []byte
+	hasCommitted bool // it has committed an entry since it started
+}
+
+// sendingLeader describes the leader that has sent entries or a snapshot. For other requests, it returns the zero
+// value.
+func sendingLeader(request any) remoteLeader {
+	switch req := request.(type) {
+	case *raft.AppendEntriesRequest:
+		return remoteLeader{id: req.ID, hasCommitted: req.LeaderCommitIndex > 0}
+	case *raft.InstallSnapshotRequest:
+		// This request has no commit index. Instead, the leader attaches the flag Unconfirmed until its first commit.
+		attachment := originOf(req)
+		return remoteLeader{id: req.ID, hasCommitted: !attachment.Unconfirmed}
+	}
+	return remoteLeader{}
 }
 
 // Diverge terminates the process with ErrDiverged and this reason. Open then fails in the same way.
@@ -193,10 +225,7 @@ func (n *Node) compareLogs(request any) (difference string) {
 func (n *Node) compareSnapshot(req *raft.InstallSnapshotRequest) (difference string) {
 	applied := n.fsm.applied.get()
 	atSnapshotEnd := n.compareEntry(req.LastLogIndex, req.LastLogTerm)
-
-	// A snapshot contains no log entries, so the leader attaches a list of their terms to the request.
-	leaderTerms := originOf(req).Trimmed
-	atOwnEnd := n.compareEntry(applied, leaderTerms.termAt(applied))
+	atOwnEnd := n.compareEntry(applied, leaderTermAt(req, applied))
 	return cmp.Or(atSnapshotEnd, atOwnEnd)
 }
 
@@ -217,8 +246,9 @@ func (n *Node) compareAppendedEntries(req *raft.AppendEntriesRequest) string {
 	return ""
 }
 
-// compareEntry compares the term of the leader's entry at index with that of the entry that was applied here, if any.
-// The term 0 is unknown.
+// compareEntry checks that this node has applied the entry at index with the same term as the leader, and describes the
+// difference if not. It also returns "" if there is nothing to compare: the leader's index or term is 0 (unknown), or
+// this node has not applied the entry, or no longer has it.
 func (n *Node) compareEntry(index, term uint64) (difference string) {
 	applied, ownTerm := n.fsm.position()
 	isUnknown := index == 0 || term == 0

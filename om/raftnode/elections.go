@@ -90,7 +90,7 @@ func (n *Node) electionTimerLoop() {
 	began := time.Now()
 	var handledContact time.Time // keeps the loop from reacting to the same loss twice
 	for ticks.Sleep(n.ctx, ticks.UntilNext(n.leaderCheckInterval())) {
-		n.watchCampaign() // suspends the election timeout while votes are written to slow disks
+		n.updateTimeoutSuspension() // suspends the election timeout while votes are written to slow disks
 
 		lastContact := n.raft.LastContact()
 		if lastContact.Before(began) { // no leader has been heard yet
@@ -125,20 +125,25 @@ func (n *Node) promptElection() {
 	n.resetTimers() // raft then checks when it last heard from the leader
 }
 
-// leaderCheckInterval returns how long to sleep before the next check for a lost leader. The checks are frequent if the
-// heartbeat timeout may expire soon, or if disks are slow, so that an election may need more time.
+// leaderCheckInterval returns how long to sleep before the next check for a lost leader. The checks are rare while all
+// is well. They are frequent if an election may be near, or may need its timeout extended because of slow disks.
 func (n *Node) leaderCheckInterval() time.Duration {
-	timeout := n.cfg.HeartbeatTimeout
-	state := n.raft.State()
-	heardLeaderRecently := state == raft.Follower && time.Since(n.raft.LastContact()) < timeout/2
-	hasLeader := state == raft.Leader || heardLeaderRecently
-	if !hasLeader || n.hasSlowDisks() {
-		return timeout / 16 // by default, a lost leader is noticed at most 50 ms late
+	if !n.hasLiveLeader() || n.hasSlowDisks() {
+		const checksPerTimeout = 16 // every 50 ms by default
+		return n.cfg.HeartbeatTimeout / checksPerTimeout
 	}
 
-	// At most half of the timeout has passed, so it is safe to sleep for another third. stallTick is the period of the
-	// disk watchdog. Sharing it lets an idle process wake up once for both checks.
-	return min(stallTick, timeout/3)
+	// Use the period of the disk watchdog, so that an idle process wakes up once for both. But never oversleep the
+	// heartbeat timeout.
+	wellWithinTimeout := n.cfg.HeartbeatTimeout / 3
+	return min(stallTick, wellWithinTimeout)
+}
+
+// hasLiveLeader reports whether this node leads, or has heard from its leader within half of the heartbeat timeout.
+func (n *Node) hasLiveLeader() bool {
+	state := n.raft.State()
+	heardLeaderRecently := state == raft.Follower && time.Since(n.raft.LastContact()) < n.cfg.HeartbeatTimeout/2
+	return state == raft.Leader || heardLeaderRecently
 }
 
 // maxAbstain is how long a group may be without a leader before a node that abstains becomes a

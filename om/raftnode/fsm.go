@@ -69,10 +69,12 @@ func openFSM(dir string, opts table.Options, release ompb.Release) (*fsm, error)
 		return nil, fmt.Errorf("open table %s: %w", dir, err)
 	}
 
-	// The fsm keeps the options, to open the tables that it receives as snapshots. Those must be verified at once,
-	// whatever their size: the background scrub makes up for a postponed verification only at startup.
+	// For a fast start, opts may leave the verification of a large table to a scrub that follows the start. The fsm
+	// also opens tables later, when it receives snapshots. No such scrub follows then, so those must be verified at
+	// once.
+	const neverPostpone = 0
 	snapshotOpts := opts
-	snapshotOpts.VerifyLaterAbove = 0
+	snapshotOpts.VerifyLaterAbove = neverPostpone
 
 	f := &fsm{dir: dir, opts: snapshotOpts, release: release, db: db, saveIdentity: func() {}}
 	return f, f.loadFromTable()
@@ -92,8 +94,8 @@ func (f *fsm) loadFromTable() error {
 	return checkLevel(f.release, f.level.Load())
 }
 
-// saveLastRequestTime writes the time stamp of the last applied request to the table. If the clocks of the cluster
-// disagreed, the request also has an earlier time, a lower bound of the true time. That bound follows the time stamp.
+// saveLastRequestTime writes the time stamp of the last applied request to the table. If the leader was unsure of its
+// clock, the request also carries a lower bound of the true time, which is stored as a second field of the row.
 func (f *fsm) saveLastRequestTime(tx *table.Txn) {
 	timestamp := f.lastTime.Load()
 	lowerBound := f.earliest.Load()
@@ -156,14 +158,20 @@ func (f *fsm) view(read func(*table.Txn) error) error {
 	tx := f.db.View()
 	defer tx.Discard()
 	err := read(tx)
-	if tx.Err() == nil {
-		return err
+	if storageErr := tx.Err(); storageErr != nil {
+		// An unreadable row looks like a missing one, so whatever read has concluded may be wrong.
+		return f.wrapStorageError(storageErr)
 	}
-	// The error of read may only be a result of this one, such as "not found".
-	if f.db.Err() != nil { // this om is exiting, and the next one can answer
-		return ozerr.Wrap(ozerr.Unavailable, tx.Err(), "read the table")
+	return err
+}
+
+// wrapStorageError turns a failure to read the table into an error for the client. The caller holds f.mu.
+func (f *fsm) wrapStorageError(err error) error {
+	if hasTableFailed := f.db.Err() != nil; hasTableFailed {
+		// This om is about to exit. Unavailable makes the client retry, with another om or after the restart.
+		return ozerr.Wrap(ozerr.Unavailable, err, "read the table")
 	}
-	return ozerr.Wrap(ozerr.Internal, tx.Err(), "read the table")
+	return ozerr.Wrap(ozerr.Internal, err, "read the table")
 }
 
 // Apply is ApplyBatch of one entry.
@@ -311,11 +319,13 @@ func (f *fsm) commit(tx *table.Txn, lastEntry *raft.Log) error {
 	return nil
 }
 
-// configuration returns the raft membership that the table has applied, and its log index.
+// configuration returns the raft membership that the table has applied, and its log index. Both are zero if there is
+// none yet.
 func configuration(tx *table.Txn) (raft.Configuration, uint64) {
+	const indexBytes = 8 // the row holds the index, followed by the membership
 	row := tx.Meta(metaConfiguration)
-	if len(row) < 8 {
+	if len(row) < indexBytes {
 		return raft.Configuration{}, 0
 	}
-	return raft.DecodeConfiguration(row[8:]), binary.BigEndian.Uint64(row)
+	return raft.DecodeConfiguration(row[indexBytes:]), binary.BigEndian.Uint64(row)
 }

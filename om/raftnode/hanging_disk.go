@@ -46,26 +46,35 @@ func (n *Node) stallLoop() {
 
 // measureStall returns how long the current log write has waited without any progress of the disk, or 0 if nothing is
 // being written.
-//
-// A disk that still makes progress is slow, not stalled. Each sign of this is passed to noteSlowProgress, so that
-// clients and elections wait longer for the node.
 func (n *Node) measureStall(watch *stallWatch, lastDiskProgress func() time.Time) time.Duration {
-	wasSlowWrite := watch.elapsed >= n.cfg.StallSilence // as of the previous check
-	writingFor := watch.check(n.logs.age(), n.logs.writing.Load())
-	if wasSlowWrite && writingFor == 0 { // the slow write has completed
-		n.noteSlowProgress(time.Now())
-	}
-	if completedAt := n.logs.votes.slowProgress.Load(); completedAt != nil { // a slow write of a vote has completed
-		n.noteSlowProgress(*completedAt)
-	}
+	writingFor := n.timeCurrentWrite(watch)
 	if writingFor == 0 {
 		return 0
 	}
 
-	// The write is still waiting, but the disk may be busy with a backlog. Count only from its last progress.
+	// A disk that is working through a backlog is slow, not stalled. Note its progress, so that clients and elections
+	// wait longer for this node, and count only the part of the wait that came after that progress.
 	progressAt := lastDiskProgress()
 	n.noteSlowProgress(progressAt)
 	return diskprogress.Silence(writingFor, time.Since(progressAt))
+}
+
+// timeCurrentWrite advances the stopwatch for log writes, and returns how long the current write has taken so far, or 0
+// if there is none. It also notes any slow write that has completed, as a sign that the disk is slow but alive.
+func (n *Node) timeCurrentWrite(watch *stallWatch) time.Duration {
+	wasSlowAtLastCheck := watch.elapsed >= n.cfg.StallSilence
+	monotonicNow := n.logs.age()
+	writeID := n.logs.writing.Load()
+	writingFor := watch.advance(monotonicNow, writeID)
+
+	if wasSlowAtLastCheck && writingFor == 0 {
+		n.noteSlowProgress(time.Now())
+	}
+	// Votes go to a separate file, which times its own writes.
+	if slowVoteEnd := n.logs.votes.slowProgress.Load(); slowVoteEnd != nil {
+		n.noteSlowProgress(*slowVoteEnd)
+	}
+	return writingFor
 }
 
 // watchDisk returns a function that tells when the disk of the log last made progress.
@@ -103,9 +112,9 @@ type stallWatch struct {
 	elapsed time.Duration
 }
 
-// check returns how long the current write has been in progress. write identifies it, 0 if
+// advance returns how long the current write has been in progress. write identifies it, 0 if
 // there is none; now is monotonic.
-func (w *stallWatch) check(now time.Duration, write int64) time.Duration {
+func (w *stallWatch) advance(now time.Duration, write int64) time.Duration {
 	if write == 0 || write != w.write {
 		w.elapsed = 0
 	} else {

@@ -34,8 +34,8 @@ func (i Identity) String() string {
 // damaged, or still catching up with the recovery. Even then the node must not join another history.
 const identityFile = "cluster"
 
-// NoteIdentity writes the identity of the directory, and the present time for JoinedAt.
-func NoteIdentity(dir string, i Identity) error {
+// WriteIdentity writes the identity of the directory, and the present time for JoinedAt.
+func WriteIdentity(dir string, i Identity) error {
 	line := crc32c.FormatLine(fmt.Sprintf("%s %d %d", i.Cluster, i.Recovery, time.Now().UnixNano()))
 	return atomicfile.ReplaceFile(filepath.Join(dir, identityFile), []byte(line), atomicfile.Sync)
 }
@@ -49,9 +49,9 @@ func readIdentityFile(dir string) (i Identity, joinedNanos int64) {
 	return i, joinedNanos
 }
 
-// NotedIdentity returns what NoteIdentity has written. It returns the zero value if the file is missing or damaged: a
+// ReadIdentity returns what WriteIdentity has written. It returns the zero value if the file is missing or damaged: a
 // damaged file must not keep a node with damaged state from its own cluster.
-func NotedIdentity(dir string) Identity {
+func ReadIdentity(dir string) Identity {
 	identity, _ := readIdentityFile(dir)
 	return identity
 }
@@ -82,11 +82,12 @@ func (n *Node) Identity() Identity {
 	return Identity{Cluster: cluster, Recovery: n.fsm.recovery.Load()}
 }
 
-// loadIdentity completes the node's identity from the identityFile. The identity consists of the cluster's id and the
-// id of the metadata's last recovery or restore. The table may lack either, for example while a node that has just
-// joined is still catching up.
+// loadIdentity completes the node's identity, which consists of the cluster's id and the id of the last recovery.
+//
+// The identity is stored twice: in the replicated metadata table, from which the fsm has loaded it already, and in a
+// local file. The file fills the gaps while the table is behind, for example on a node that has just joined.
 func (n *Node) loadIdentity() {
-	inFile := NotedIdentity(n.cfg.Dir)
+	inFile := ReadIdentity(n.cfg.Dir)
 	if inFile.Cluster != "" {
 		n.fsm.cluster.CompareAndSwap(nil, inFile.Cluster) // an id from the table takes precedence
 	}
@@ -106,7 +107,7 @@ func (n *Node) saveIdentity() error {
 	if inFile == identity && joinedNanos != 0 {
 		return nil
 	}
-	return NoteIdentity(n.cfg.Dir, identity)
+	return WriteIdentity(n.cfg.Dir, identity)
 }
 
 // identitySaver returns a function that writes the node's identity to its file if it has changed. The fsm calls the
@@ -130,14 +131,16 @@ func (n *Node) identitySaver() func() {
 // PeersJoinedFile is the note that om/membership keeps in the directory of a node.
 const PeersJoinedFile = "peers-joined"
 
-// checkIdentityFilesReadable checks that the small files which record the node's cluster and history can be read, if
-// they exist. Most of their readers treat an unreadable file like a missing one. Without this check, a wrong permission
-// could therefore let the node join the wrong group.
+// checkIdentityFilesReadable returns an error if a fixable problem, such as a wrong permission, hides one of the small
+// files that record the node's cluster and history. Most code treats such a file as missing, so the node would forget
+// which group it belongs to.
 func checkIdentityFilesReadable(dir string) error {
 	for _, name := range []string{identityFile, supersededFile, originFile, refusedFile, PeersJoinedFile} {
 		_, err := presence.ReadFile(filepath.Join(dir, name)) // a missing file is no error
 		if errors.Is(err, syscall.EIO) {
-			continue // a bad sector is tolerated: the content is lost, and the readers cope as with a wrong checksum
+			// A bad sector is not fixable. Refusing to start would not bring the content back, and would keep the node
+			// out of its own cluster for good.
+			continue
 		}
 		if err != nil {
 			return err

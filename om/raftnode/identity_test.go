@@ -89,7 +89,7 @@ func sendAll(from, to *Node) map[string]error {
 // empty directory starts a new cluster.
 func TestClusterFile(t *testing.T) {
 	cfg := oneConfig(t, t.TempDir())
-	if err := NoteIdentity(cfg.Dir, Identity{Cluster: "CID-old"}); err != nil {
+	if err := WriteIdentity(cfg.Dir, Identity{Cluster: "CID-old"}); err != nil {
 		t.Fatal(err)
 	}
 	n := openOne(t, cfg)
@@ -100,7 +100,7 @@ func TestClusterFile(t *testing.T) {
 	if id := n.Identity().Cluster; id != "CID-A" {
 		t.Errorf("it has the id %q", id)
 	}
-	if id := NotedIdentity(cfg.Dir).Cluster; id != "CID-A" {
+	if id := ReadIdentity(cfg.Dir).Cluster; id != "CID-A" {
 		t.Errorf("the file has %q when the request is answered", id)
 	}
 	closeNode(t, n)
@@ -108,7 +108,7 @@ func TestClusterFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	closeNode(t, openOne(t, cfg))
-	if id := NotedIdentity(cfg.Dir).Cluster; id != "CID-A" {
+	if id := ReadIdentity(cfg.Dir).Cluster; id != "CID-A" {
 		t.Errorf("the file has %q after a start", id)
 	}
 }
@@ -121,7 +121,7 @@ func TestDamagedClusterFile(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, identityFile), b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		return NotedIdentity(dir).Cluster
+		return ReadIdentity(dir).Cluster
 	}
 	for at := range note {
 		flipped := bytes.Clone(note)

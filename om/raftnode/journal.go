@@ -36,13 +36,14 @@ type Journal interface {
 // journalLog is raft's log in memory. Raft needs it only for entries since Open, because there is no follower.
 type journalLog struct {
 	*raft.InmemStore
-	journal Journal
-	baseDue chan struct{}
-	bytes   *atomic.Int64 // see Node.logBytes
+	journal       Journal
+	compactionDue chan struct{}
+	bytes         *atomic.Int64 // see Node.logBytes
 }
 
-// StoreLogs writes the entries to the journal as one record, and then to the log in memory. It wakes baseLoop if the
-// journal asks for a new base.
+// StoreLogs writes the entries to the journal as one record, and then to the log in memory. A journal that has grown
+// long asks for a new base, an export of the table that replaces its old entries. StoreLogs then wakes the goroutine
+// that writes the base.
 func (j journalLog) StoreLogs(logs []*raft.Log) error {
 	record := encodeRecord(logs)
 	j.bytes.Add(int64(len(record)))
@@ -52,7 +53,7 @@ func (j journalLog) StoreLogs(logs []*raft.Log) error {
 	}
 	if needsNewBase {
 		select {
-		case j.baseDue <- struct{}{}:
+		case j.compactionDue <- struct{}{}:
 		default:
 		}
 	}
@@ -98,8 +99,9 @@ func (noFile) Close() error                           { return nil }
 // errAheadOfJournal leaves no note in the directory, because the right disks may be mounted at the next start.
 var errAheadOfJournal = errors.New("the metadata database is ahead of the journal")
 
-// openJournal opens the state of a node that keeps its log in a Journal. It opens the table (the metadata database),
-// applies the entries of the journal that the table lacks, and sets up a raft log that continues from there.
+// openJournal opens the state of a node that keeps its log in a Journal. A journal consists of a base, which is a full
+// export of the metadata table, and the log entries after that base. openJournal opens the table, applies the entries
+// that the table lacks, and sets up a raft log that continues from there.
 func (n *Node) openJournal() (stored storedState, err error) {
 	baseIndex, lastIndex, err := n.cfg.Journal.Bounds()
 	if err != nil {
@@ -124,23 +126,18 @@ func (n *Node) openJournal() (stored storedState, err error) {
 		return stored, err
 	}
 
-	// After an upgrade, check the older entries for requests that only the earlier version can apply, and drop them.
-	// They matter only if the table has to be rebuilt one day, so a failure does not prevent the start.
-	if err := n.dropRetiredRequests(baseIndex, appliedBeforeReplay); err != nil {
+	// After an upgrade, make sure that this version could rebuild the table from the journal. The table works now, so a
+	// failure does not prevent the start.
+	if err := n.keepJournalReplayable(baseIndex, appliedBeforeReplay); err != nil {
 		n.log.Error().Err(err).Msg("could not check the journal of an earlier version, will retry at the next start")
 	}
 	return n.beginMemoryLog(lastIndex, term)
 }
 
-// beginMemoryLog sets up raft's stores for a node with a Journal, whose entries up to lastIndex are applied already.
-// raft gets a new log in memory, which also writes each further entry to the journal.
+// beginMemoryLog prepares a new raft log for a node with a Journal, whose entries up to lastIndex are applied already.
+// Such a node keeps raft's own state only in memory, so it must bootstrap raft at every start.
 func (n *Node) beginMemoryLog(lastIndex, term uint64) (storedState, error) {
-	n.baseDue = make(chan struct{}, 1) // signals that the journal is due to be compacted
-	log := journalLog{InmemStore: raft.NewInmemStore(), journal: n.cfg.Journal, baseDue: n.baseDue, bytes: &n.logBytes}
-	n.logs = newLogStore(log, &votes{file: noFile{}}, n.cfg.Fatal) // a node without peers need not remember its votes
-	n.snaps = &snapshots{dir: n.cfg.Dir, fsm: n.fsm, logs: n.logs}
-	n.fsm.snaps = n.snaps
-	n.fsm.changed = n.cfg.Changed
+	n.createMemoryStores()
 
 	onlyThisNode := n.cfg.configuration() // a node with a Journal has no peers
 	if lastIndex > 0 {
@@ -161,32 +158,65 @@ func (n *Node) beginMemoryLog(lastIndex, term uint64) (storedState, error) {
 	return n.readState()
 }
 
-// openOrRebuildTable opens the table. If the table is older than the journal's base, it is rebuilt from that base
-// or, if that fails, from the previous base.
-func (n *Node) openOrRebuildTable(base uint64) (err error) {
+// createMemoryStores creates empty stores for raft's log, votes and snapshots, and connects them with the fsm. The log
+// is kept in memory, and makes each new entry durable by also writing it to the journal.
+func (n *Node) createMemoryStores() {
+	n.compactionDue = make(chan struct{}, 1)
+	log := journalLog{
+		InmemStore:    raft.NewInmemStore(),
+		journal:       n.cfg.Journal,
+		compactionDue: n.compactionDue,
+		bytes:         &n.logBytes,
+	}
+	votesInMemory := &votes{file: noFile{}} // a node without peers only ever votes for itself
+	n.logs = newLogStore(log, votesInMemory, n.cfg.Fatal)
+
+	n.snaps = &snapshots{dir: n.cfg.Dir, fsm: n.fsm, logs: n.logs}
+	n.fsm.snaps = n.snaps
+	n.fsm.changed = n.cfg.Changed
+}
+
+// openOrRebuildTable opens the metadata table of a node with a Journal.
+//
+// The journal holds a full export of the table at baseIndex, and the entries after it. A table that is older than the
+// export cannot catch up from those entries, so it is replaced with the export.
+func (n *Node) openOrRebuildTable(baseIndex uint64) (err error) {
 	dir := filepath.Join(n.cfg.Dir, "table")
 	opts := n.cfg.tableOptions()
 	if n.fsm, err = openFSM(dir, opts, n.cfg.Release); err != nil {
 		return err
 	}
-	if n.fsm.applied.get() >= base {
+	if n.fsm.applied.get() >= baseIndex {
 		return nil
 	}
-	err = n.fsm.close()
-	n.fsm = nil
-	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
+
+	closeErr := n.fsm.close()
+	n.fsm = nil // so that it is not closed again after an error
+	if err := errors.Join(closeErr, os.RemoveAll(dir)); err != nil {
 		return err
 	}
-	if _, _, err := table.Import(dir, &baseReader{journal: n.cfg.Journal}, opts); err != nil {
-		previous := &baseReader{journal: n.cfg.Journal, usePreviousBase: true}
-		if _, _, previousErr := table.Import(dir, previous, opts); previousErr != nil {
-			return err
-		}
-		n.log.Error().Err(err).
-			Msg("the newest base of the journal cannot be used, so the metadata database is built from the one before")
+	if err := n.importBase(dir, opts); err != nil {
+		return err
 	}
 	n.fsm, err = openFSM(dir, opts, n.cfg.Release)
 	return err
+}
+
+// importBase creates a table in dir from the journal's newest base, which is a full export of the table. If that fails,
+// it falls back on the previous base, which the journal may still have.
+func (n *Node) importBase(dir string, opts table.Options) error {
+	_, _, newestErr := table.Import(dir, &baseReader{journal: n.cfg.Journal}, opts)
+	if newestErr == nil {
+		return nil
+	}
+
+	_, _, previousErr := table.Import(dir, &baseReader{journal: n.cfg.Journal, usePreviousBase: true}, opts)
+	if previousErr != nil {
+		return newestErr // the original problem
+	}
+	n.log.Error().Err(newestErr).
+		Msg("the newest base of the journal cannot be used, so the metadata database is built from the one before")
+	return nil
 }
 
 // replayJournal applies entries from the journal until the table has reached lastIndex, and makes the table durable. It

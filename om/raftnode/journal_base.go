@@ -12,13 +12,14 @@ import (
 // basePartBytes is the size of the parts of a base. Appends to the journal may have to wait for one part.
 const basePartBytes = 2 << 20
 
-// baseLoop writes a new base whenever the journal asks for one.
-func (n *Node) baseLoop() {
+// compactJournalLoop shortens the journal whenever that is due, until the node stops. It does so by writing a new base:
+// a full export of the table, which replaces the older entries.
+func (n *Node) compactJournalLoop() {
 	for {
 		select {
 		case <-n.stop:
 			return
-		case <-n.baseDue:
+		case <-n.compactionDue:
 		}
 		if err := n.fsm.writeBase(n.ctx, n.cfg.Journal); err != nil && n.ctx.Err() == nil {
 			n.log.Error().Err(err).Msg("could not shorten the journal, will retry")
@@ -44,32 +45,36 @@ func (f *fsm) writeBase(ctx context.Context, journal Journal) error {
 	})
 }
 
-// baseWriter cuts an export into parts. The last part stays in rest until writeLastPart is called.
+// baseWriter cuts an export into parts. The last part stays buffered until writeLastPart is called.
 type baseWriter struct {
-	ctx     context.Context
-	journal Journal
-	index   uint64
-	parts   int
-	rest    []byte
+	ctx      context.Context
+	journal  Journal
+	index    uint64
+	parts    int
+	buffered []byte
 }
 
+// Write takes the next bytes of a table export (a "base"), and passes them to the journal in parts of basePartBytes.
+//
+// The final part must be marked as such, which is the job of writeLastPart. So even a full part stays in the buffer
+// until more bytes follow it.
 func (w *baseWriter) Write(p []byte) (int, error) {
-	const isLast = false
-	w.rest = append(w.rest, p...)
-	for len(w.rest) > basePartBytes {
-		if err := w.journal.AddBasePart(w.index, w.parts, w.rest[:basePartBytes], isLast); err != nil {
+	w.buffered = append(w.buffered, p...)
+	for len(w.buffered) > basePartBytes {
+		part := w.buffered[:basePartBytes]
+		if err := w.journal.AddBasePart(w.index, w.parts, part, false /* last */); err != nil {
 			return 0, err
 		}
-		w.rest = w.rest[basePartBytes:]
+		w.buffered = w.buffered[basePartBytes:]
 		w.parts++
 	}
-	return len(p), w.ctx.Err()
+	return len(p), w.ctx.Err() // a canceled context aborts the export
 }
 
 // writeLastPart passes the bytes that Write has held back to the journal, and tells it that the export is complete.
 func (w *baseWriter) writeLastPart() error {
 	const isLast = true
-	return w.journal.AddBasePart(w.index, w.parts, w.rest, isLast)
+	return w.journal.AddBasePart(w.index, w.parts, w.buffered, isLast)
 }
 
 // baseReader joins the parts of a base.

@@ -34,20 +34,20 @@ func MoveToRaftLog(journal Journal, oldDir, newDir string, budget memory.Budget)
 	if err := n.closeStores(); err != nil {
 		return err
 	}
-	if found := NotedIdentity(newDir); found.Cluster != "" && found != identity {
+	if found := ReadIdentity(newDir); found.Cluster != "" && found != identity {
 		return fmt.Errorf("%s has the metadata of cluster %v: move that folder away", newDir, found)
 	}
 	if err := DiscardState(newDir); err != nil {
 		return err
 	}
-	if err := createRaftFiles(newDir, id, stored.applied, stored.checkpoint, stored.voteTerm); err != nil {
+	if err := createRaftFiles(newDir, id, stored.applied, stored.checkpoint, stored.currentTerm); err != nil {
 		return err
 	}
 	if err := os.Rename(filepath.Join(oldDir, "table"), filepath.Join(newDir, "table")); err != nil {
 		return err
 	}
 	syncErr := atomicfile.Sync(oldDir)
-	noteErr := NoteIdentity(newDir, identity)
+	noteErr := WriteIdentity(newDir, identity)
 	return cmp.Or(syncErr, noteErr)
 }
 

@@ -88,11 +88,13 @@ func (n *Node) beginTerm() {
 	}
 }
 
-// awaitUnlessClosed waits for an entry that may be queued behind the replay of the whole log. raft never answers such
-// an entry if it stops meanwhile, and a future cannot be canceled, so Close must not wait for the goroutine.
-func (n *Node) awaitUnlessClosed(entry raft.Future) error {
+// awaitUnlessClosed waits for the result of a raft operation, or until the node is closed.
+func (n *Node) awaitUnlessClosed(future raft.Future) error {
+	// future.Error cannot be canceled, and blocks forever if raft stops while the operation is still queued. So it runs
+	// in a goroutine that can be abandoned, and that Close does not wait for.
 	result := make(chan error, 1)
-	go func() { result <- entry.Error() }()
+	go func() { result <- future.Error() }()
+
 	select {
 	case err := <-result:
 		return err
@@ -219,14 +221,15 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 		return ozerr.New(ozerr.InvalidArgument, "%s is the only voter: no other metadata server can lead", n.cfg.ID)
 	}
 
-	// raft gives up a transfer after one election timeout. That timeout is suspended during an election on slow disks,
-	// so bring it back to normal in case this node has only just won.
-	n.watchCampaign()
+	// raft relies on the election timeout to abort a transfer that fails. If this node has only just been elected, that
+	// timeout may still be suspended, so end the suspension now.
+	n.updateTimeoutSuspension()
 
 	began := time.Now()
 	limit := transferLimit
 	hasSlowFollower := isRecent(n.campaign.lateWrite.Load())
 	if n.hasSlowDisks() || hasSlowFollower {
+		// The successor must write to its disk before it can take over. Allow a longer, but still bounded, time.
 		limit = slowTransferLimit
 		restore := n.prolongTransfer()
 		defer restore()

@@ -21,32 +21,32 @@ import (
 const (
 	// maxChanges limits a record, so that it fits into one message.
 	maxChanges = 3 << 20
-	// readerValid is how long the log is kept for a reader of changes after its last call.
-	readerValid = 10 * time.Minute
+	// keepLogForBackup is how long the log is kept for a reader of changes after its last call.
+	keepLogForBackup = 10 * time.Minute
 )
 
 // ErrCannotContinueBackup means that a node does not have the entries after a backup. A new export is needed.
 var ErrCannotContinueBackup = errors.New("the log does not continue this backup")
 
-// Changes returns the next applied entries after the one with this index and term, and index and term of the last of
-// them. It returns nothing if there are none. The log is then kept for the reader as for a raft member that catches up.
-//
-// Two logs that have the same term at an index are equal up to there. So the changes fit the reader's backup, whichever
-// member it came from.
+// Changes returns the next log entries for an incremental backup that ends at index and term, and the position at which
+// the backup then ends. It is ChangesUpTo with the last applied entry as the limit.
 func (n *Node) Changes(reader string, index, term uint64) (changes []byte, last, lastTerm uint64, err error) {
 	applied, appliedTerm := n.fsm.position()
 	return n.ChangesUpTo(reader, index, term, applied, appliedTerm)
 }
 
-// ChangesUpTo returns the next log entries for an incremental backup, encoded as one record, and the position at which
-// the backup then ends. So far, the backup ends at backupIndex. The entries go no further than limitIndex, which must
-// have been applied.
+// ChangesUpTo returns the next log entries for an incremental backup, encoded as one record. reader names the client
+// that keeps the backup.
+//
+// Three log positions are involved, each an index and a term: where the backup ends so far (backup), the last entry
+// that it may get, which must have been applied (limit), and where it ends with the returned changes (end).
 //
 // changes is empty if the backup has reached the limit. The error is ErrCannotContinueBackup if a new full backup is
 // needed.
 func (n *Node) ChangesUpTo(reader string, backupIndex, backupTerm, limitIndex, limitTerm uint64) (
 	changes []byte, endIndex, endTerm uint64, err error) {
 	var entries []*raft.Log
+	// The terms must match too. A backup with another term at the same index belongs to a different history.
 	isUpToDate := backupIndex == limitIndex && backupTerm == limitTerm
 	if !isUpToDate {
 		if entries, err = n.entriesAfterBackup(backupIndex, backupTerm, limitIndex); err != nil {
@@ -55,7 +55,7 @@ func (n *Node) ChangesUpTo(reader string, backupIndex, backupTerm, limitIndex, l
 	}
 
 	// Keep the log for the reader's next call, as for a follower that catches up.
-	n.trans.followers.keep(raft.ServerID("backup of "+reader), backupIndex, readerValid)
+	n.trans.followers.keep(raft.ServerID("backup of "+reader), backupIndex, keepLogForBackup)
 	if len(entries) == 0 {
 		return nil, backupIndex, backupTerm, nil
 	}
@@ -188,7 +188,9 @@ func (f *fsm) replayChanges(in *bufio.Reader, index uint64) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	record := make([]byte, min(size, maxChanges)) // a damaged size must not exhaust the memory
+	// No record is written with more than maxChanges bytes, so a larger size is damaged. The cap only keeps it from
+	// exhausting the memory. The damage itself is reported below, when the bytes run out or fail to decode.
+	record := make([]byte, min(size, maxChanges))
 	if _, err := io.ReadFull(in, record); err != nil {
 		return 0, fmt.Errorf("the changes after entry %d are incomplete: %w", index, err)
 	}

@@ -26,6 +26,8 @@ const (
 	// frameHeader is the size of the header of raft-wal's frames, and their alignment. The header has a type in its
 	// first byte, and the length of an entry or the checksum of a write in its last four bytes.
 	frameHeader = 8
+	// frameValueOffset is where the length or the checksum begins in a frame's header.
+	frameValueOffset = 4
 	// searchedBytes is how far checkNoLaterWrite looks beyond the end of the log. It is enough for several writes.
 	searchedBytes = 4 << 20
 )
@@ -129,7 +131,8 @@ func readBeyondEnd(path string, tail *segment.Writer) ([]byte, error) {
 	var lastEntryOffset uint32
 	if last := tail.LastIndex(); last > 0 {
 		if lastEntryOffset, err = tail.OffsetForFrame(last); err != nil {
-			// This fails only for an entry that was trimmed from the front of the log. All that were kept are lost.
+			// OffsetForFrame fails only for an old entry that was trimmed from the log. If the last readable entry is
+			// that old, then every entry that the log should still hold is unreadable.
 			return nil, fmt.Errorf("%w: %s ends at the deleted entry %d", ErrCorruptLog, path, last)
 		}
 	}
@@ -145,18 +148,28 @@ func readBeyondEnd(path string, tail *segment.Writer) ([]byte, error) {
 	return buf[endOfLastEntry:n], nil
 }
 
-// isCompleteWrite reports whether b begins with frames that end in a commit frame with their checksum.
-func isCompleteWrite(b []byte) bool {
-	for at := 0; at+frameHeader <= len(b) && b[at] != segment.FrameInvalid; at += frameSize(b[at:]) {
-		if b[at] == segment.FrameCommit {
-			return crc32c.Sum(b[:at]) == binary.LittleEndian.Uint32(b[at+4:])
+// isCompleteWrite reports whether data begins with one intact write of raft-wal: a series of frames, followed by a
+// commit frame that holds their checksum.
+func isCompleteWrite(data []byte) bool {
+	offset := 0
+	for offset+frameHeader <= len(data) {
+		frame := data[offset:]
+		switch frameType := frame[0]; frameType {
+		case segment.FrameInvalid: // the unused space begins here
+			return false
+		case segment.FrameCommit:
+			checksum := binary.LittleEndian.Uint32(frame[frameValueOffset:])
+			return crc32c.Sum(data[:offset]) == checksum
 		}
+		offset += frameSize(frame)
 	}
 	return false
 }
 
-// frameSize returns the size of the entry frame or index frame at the start of b, with its header and padding.
-func frameSize(b []byte) int {
-	length := int(binary.LittleEndian.Uint32(b[4:]))
-	return frameHeader + (length+frameHeader-1)/frameHeader*frameHeader
+// frameSize returns the total size of an entry frame or index frame: its header, its payload, and the padding that
+// rounds the payload up to a multiple of the header's size.
+func frameSize(frame []byte) int {
+	payload := int(binary.LittleEndian.Uint32(frame[frameValueOffset:]))
+	padded := (payload + frameHeader - 1) / frameHeader * frameHeader
+	return frameHeader + padded
 }

@@ -21,8 +21,8 @@ const (
 	// Every node keeps a log of 1/tableSizeDivisor of its table's size. A member that is too far behind for the log,
 	// and needs the whole table, therefore receives at most tableSizeDivisor times as many bytes as it has missed.
 	tableSizeDivisor = 4
-	// For a member that answers, the log may grow to the size of the table, or to catchUpBytes if that is more.
-	catchUpBytes = 1 << 30
+	// For a member that answers, the log may grow to the size of the table, or to minCatchUpBudget if that is more.
+	minCatchUpBudget = 1 << 30
 	// The log never takes more than a quarter of the space that would be free without it.
 	freeSpaceDivisor = 4
 	// answerValid is how long a member counts as answering after its last response.
@@ -39,7 +39,9 @@ type answer struct {
 	until time.Time
 }
 
-// note records the outcome of a message. A raft member answers heartbeats also while it installs a snapshot.
+// note records where a follower's log ends, according to its response to entries or a heartbeat, so that the entries
+// after that point are kept for it. If the call has failed, the follower is forgotten. A follower that is installing a
+// snapshot still answers heartbeats, so it is not forgotten.
 func (f *followers) note(id raft.ServerID, resp *raft.AppendEntriesResponse, err error) {
 	if err != nil {
 		f.answers.Delete(id)
@@ -116,27 +118,34 @@ func (n *Node) firstIndexToKeep() (uint64, error) {
 	if err := errors.Join(listErr, spaceErr, tableErr); err != nil {
 		return 0, err
 	}
+	normalBytes, catchUpBytes := logBudgets(files, tableBytes, free)
 
-	// In any case, the log may take only a fraction of the available space.
-	freeWithoutLog := free
-	for _, file := range files {
-		freeWithoutLog += file.bytes
-	}
-	maxLogBytes := freeWithoutLog / freeSpaceDivisor
+	// Some log is always kept, for followers that are down now.
+	keepFrom := oldestEntryWithin(files, normalBytes)
 
-	// For followers that are down, always keep a log of a fraction of the table's size.
-	alwaysKeptBytes := min(tableBytes/tableSizeDivisor, maxLogBytes)
-	keepFrom := oldestWithin(files, alwaysKeptBytes)
-
-	// For a follower that answers, keep all that it lacks, within a larger budget. Its own last entry stays too,
-	// because raft needs the term of that entry.
-	budgetBytes := max(tableBytes, catchUpBytes)
-	oldestAllowed := oldestWithin(files, min(budgetBytes, maxLogBytes))
+	// For a follower that answers, go further back to where its log ends, as far as the larger budget allows. Its last
+	// entry stays too, because raft needs the term of that entry.
+	oldestAllowed := oldestEntryWithin(files, catchUpBytes)
 	for _, followerLastIndex := range n.trans.followers.answering() {
 		neededFrom := max(followerLastIndex, oldestAllowed)
 		keepFrom = min(keepFrom, neededFrom)
 	}
 	return keepFrom, nil
+}
+
+// logBudgets returns how many bytes of log to keep normally, and how many at most while a follower is catching up. Both
+// grow with the table, because a follower that the log cannot serve has to fetch the whole table.
+func logBudgets(files []logFile, tableBytes, freeDiskBytes uint64) (normal, catchUp uint64) {
+	normal = tableBytes / tableSizeDivisor
+	catchUp = max(tableBytes, minCatchUpBudget)
+
+	// In either case, the log may take only a fraction of the space that would be free without it.
+	freeWithoutLog := freeDiskBytes
+	for _, file := range files {
+		freeWithoutLog += file.bytes
+	}
+	diskLimit := freeWithoutLog / freeSpaceDivisor
+	return min(normal, diskLimit), min(catchUp, diskLimit)
 }
 
 // logFile is a segment of raft-wal.
@@ -166,15 +175,17 @@ func logFiles(dir string) (files []logFile, err error) {
 	return files, nil
 }
 
-// oldestWithin returns the first index of the newest files that have at most this many bytes together.
-func oldestWithin(files []logFile, bytes uint64) uint64 {
-	oldest := uint64(math.MaxUint64) // if not even the newest file fits
-	for _, f := range slices.Backward(files) {
-		if f.bytes > bytes {
+// oldestEntryWithin returns the raft index at which the log would begin if it kept only as many of its newest files as
+// fit into budgetBytes. If no file fits, the result is math.MaxUint64. files must be sorted oldest first.
+func oldestEntryWithin(files []logFile, budgetBytes uint64) uint64 {
+	oldestEntry := uint64(math.MaxUint64)
+	var totalBytes uint64
+	for _, file := range slices.Backward(files) {
+		totalBytes += file.bytes
+		if totalBytes > budgetBytes {
 			break
 		}
-		oldest = f.first
-		bytes -= f.bytes
+		oldestEntry = file.first
 	}
-	return oldest
+	return oldestEntry
 }

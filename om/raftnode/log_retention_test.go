@@ -110,7 +110,7 @@ func TestLogGrowsWithTheTable(t *testing.T) {
 func TestOldestWithin(t *testing.T) {
 	files := []logFile{{1, 10}, {50, 10}, {90, 10}}
 	for bytes, want := range map[uint64]uint64{9: ^uint64(0), 10: 90, 29: 50, 1000: 1} {
-		if got := oldestWithin(files, bytes); got != want {
+		if got := oldestEntryWithin(files, bytes); got != want {
 			t.Errorf("%d bytes reach back to %d, want %d", bytes, got, want)
 		}
 	}

@@ -75,26 +75,32 @@ func completeRotation(meta types.MetaStore, state types.PersistentState, sealed 
 	return meta.CommitState(state)
 }
 
-// checkNoLaterSegment returns ErrDamaged if a segment is newer than the list of segments. raft-wal would delete it.
+// checkNoLaterSegment returns ErrDamaged if dir has a segment file that is newer than raft-wal's metadata.
 //
-// Invariant: a segment is listed before its file is created, and the last listed segment has the highest id.
+// raft-wal adds each segment to its metadata, with a rising id, before it creates the file. So such a file proves that
+// the metadata is outdated. raft-wal would delete the file, and lose its entries.
 func checkNoLaterSegment(dir string, meta types.MetaStore) error {
 	state, err := meta.Load(dir)
 	if err != nil {
 		return err
 	}
-	var tail types.SegmentInfo
+	var lastKnown types.SegmentInfo
 	if len(state.Segments) > 0 {
-		tail = state.Segments[len(state.Segments)-1]
+		lastKnown = state.Segments[len(state.Segments)-1]
 	}
-	baseIndexes, listErr := segment.NewFiler(dir, fs.New()).List() // damage takes precedence over this error
-	for id, base := range baseIndexes {
-		isOtherTail := id == tail.ID && base != tail.BaseIndex
-		if id > tail.ID || isOtherTail {
-			return fmt.Errorf("%w: %s does not list the segment with entry %d", ErrDamaged, metadb.FileName, base)
+
+	filesOnDisk, err := segment.NewFiler(dir, fs.New()).List()
+	if err != nil {
+		return err
+	}
+	for id, firstIndex := range filesOnDisk {
+		// A file that has the last known id, but begins at another entry, is not the segment that the metadata means.
+		reusesLastID := id == lastKnown.ID && firstIndex != lastKnown.BaseIndex
+		if id > lastKnown.ID || reusesLastID {
+			return fmt.Errorf("%w: %s does not list the segment with entry %d", ErrDamaged, metadb.FileName, firstIndex)
 		}
 	}
-	return listErr
+	return nil
 }
 
 // readSeal checks whether a segment's file ends with an intact seal, the index of entries that raft-wal appends to a

@@ -39,12 +39,12 @@ type logStore struct {
 	files  []io.Closer
 	purged uint64 // if the log was empty when it was opened: the last index that it had, 0 if none
 
-	log     zerolog.Logger
-	covered atomic.Uint64 // index of the checkpoint; the durable table holds everything before it
-	dropped atomic.Uint64 // how often GetLog has deleted a bad record
-	fatal   func(error)
-	opened  time.Time
-	writing atomic.Int64 // start of the current write in ns since opened, which identifies it; 0: none
+	log             zerolog.Logger
+	checkpointIndex atomic.Uint64 // index of the checkpoint; the durable table holds everything before it
+	dropped         atomic.Uint64 // how often GetLog has deleted a bad record
+	fatal           func(error)
+	opened          time.Time
+	writing         atomic.Int64 // start of the current write in ns since opened, which identifies it; 0: none
 }
 
 // recordWriter is the part of the log that can fail or hang.
@@ -206,27 +206,30 @@ func (s *logStore) verify(goOn func() bool) error {
 	return nil
 }
 
-// GetLog reads and verifies a record. It hides deleted records, which raft-wal still finds in
-// its last segment. A bad record before the checkpoint is deleted, with all records before it:
-// raft then sends a snapshot to a follower that needs it, instead of trying to read it
-// forever.
-func (s *logStore) GetLog(index uint64, l *raft.Log) error {
+// GetLog reads and verifies the entry at index. It implements raft.LogStore.
+//
+// raft would retry an unreadable entry forever, whereas for a missing entry it sends the follower a snapshot. So if an
+// unreadable entry is no longer needed here, GetLog trims the log past it, and reports it as missing.
+func (s *logStore) GetLog(index uint64, entry *raft.Log) error {
 	first, err := s.wal.FirstIndex()
 	if err != nil {
 		return err
 	}
-	if index < first {
+	if index < first { // raft-wal would still return a deleted entry from its last segment
 		return raft.ErrLogNotFound
 	}
-	err = s.read(index, l)
+
+	err = s.read(index, entry)
 	if err == nil {
 		return nil
 	}
-	isStillNeeded := index >= s.covered.Load()
-	isGone := errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, wal.ErrClosed)
-	if isStillNeeded || isGone {
-		return err
+	if errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, wal.ErrClosed) {
+		return err // nothing is damaged
 	}
+	if index >= s.checkpointIndex.Load() {
+		return err // the entry is still needed, because a restart replays the log from the checkpoint
+	}
+
 	s.log.Warn().Err(err).Msg("deleting log records up to a bad one; the table already has their changes")
 	s.dropped.Add(1)
 	if err := s.DeleteRange(first, index); err != nil {

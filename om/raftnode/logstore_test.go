@@ -47,7 +47,7 @@ func TestGarbageBeforeTheCheckpointIsCutOff(t *testing.T) {
 			store(6, []byte("before"))
 			store(1, []byte(needle))
 			store(10, []byte("behind"))
-			s.covered.Store(15)
+			s.checkpointIndex.Store(15)
 			const head = 5 // of the record: index, term, type, length
 			spoil(t, dir, needle, head, func(b []byte) { copy(b, bytes.Repeat([]byte{garbage}, len(b))) })
 			var l raft.Log

@@ -26,15 +26,10 @@
 package raftnode
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -66,13 +61,13 @@ type Node struct {
 	contacts contacts
 	campaign campaign
 
-	changing   ticks.Mutex // held during a change of the membership
-	notify     chan bool
-	baseDue    chan struct{} // nil without a Journal
-	logBytes   atomic.Int64  // with a Journal: of all entries since Open; each stays in memory until a checkpoint
-	leadership leadership
-	gate       readGate
-	proposer   *proposer
+	changing      ticks.Mutex // held during a change of the membership
+	notify        chan bool
+	compactionDue chan struct{} // nil without a Journal
+	logBytes      atomic.Int64  // with a Journal: of all entries since Open; each stays in memory until a checkpoint
+	leadership    leadership
+	gate          readGate
+	proposer      *proposer
 
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
@@ -144,209 +139,14 @@ func (n *Node) startBackgroundLoops() {
 	n.wg.Go(n.trans.receiveLoop)
 	n.wg.Go(n.stallLoop)
 
-	// The settings and raft's membership can differ, for example while configured peers have yet to join.
-	hasConfiguredPeers := len(n.cfg.Peers) > 1
-	if hasConfiguredPeers || !n.alone() {
+	// The timing of elections matters only if there are other voters, now or once the configured peers have joined.
+	expectsPeers := len(n.cfg.Peers) > 1
+	if expectsPeers || !n.alone() {
 		n.wg.Go(n.electionTimerLoop)
 	}
 
-	n.wg.Go(n.baseLoop) // compacts the journal, if there is one
+	n.wg.Go(n.compactJournalLoop) // stays idle without a journal
 	n.wg.Go(n.scrubLoop)
-}
-
-func (n *Node) open() error {
-	stored, err := n.openStores()
-	if err != nil {
-		return err
-	}
-	if stored.empty() {
-		err = n.begin()
-	} else {
-		err = n.meetPeers(stored)
-	}
-	if err != nil {
-		return err
-	}
-	// Only now can peers reach the node: it must not vote before it is part of the group.
-	t, err := openTransport(&n.cfg)
-	if err != nil {
-		return err
-	}
-	n.trans = &peerTransport{Transport: t, toRaft: make(chan raft.RPC), node: n, confirmations: newConfirmations()}
-	return n.startRaft()
-}
-
-// begin decides whether a node with an empty directory starts a new group or has joined one.
-func (n *Node) begin() (err error) {
-	if n.cfg.Begin != nil {
-		if n.cfg.Bootstrap, err = n.cfg.Begin(); err != nil {
-			return err
-		}
-	}
-	if n.cfg.Bootstrap {
-		return ForgetIdentity(n.cfg.Dir) // a new group gets a new cluster id
-	}
-	n.loadIdentity() // joining has written the group's identity to the directory
-	return nil
-}
-
-// meetPeers checks that a stored state may be used and belongs to the cluster of the peers. It runs before the peers
-// can reach the node.
-func (n *Node) meetPeers(stored storedState) error {
-	// Either the table or the identity file may lack the identity, so each is completed from the other.
-	n.loadIdentity()
-	saveErr := n.saveIdentity()
-	if err := errors.Join(saveErr, n.checkNotMarkedUnusable()); err != nil {
-		return err
-	}
-	if n.cfg.MeetPeers == nil {
-		return nil
-	}
-	hasLeader, err := n.cfg.MeetPeers()
-	if err != nil {
-		return err
-	}
-	if hasLeader || stored.fresh() {
-		return nil
-	}
-
-	// The whole group is restarting, perhaps from older copies of its disks. It would then reuse indexes and terms for
-	// different entries, and a node with the original entries could not see the difference. So jump to a term that has
-	// never been used.
-	return n.raiseTerm(stored)
-}
-
-// openStores locks the directory, opens log, checkpoint and table, and checks that they are
-// consistent. The caller closes them, also after an error.
-func (n *Node) openStores() (storedState, error) {
-	m, err := n.tryOpenStores()
-	if err == nil {
-		return m, nil
-	}
-	// A full disk causes the same faults as damage, but must not make the node give up its state.
-	if errors.Is(err, ErrDamaged) || strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
-		err = cmp.Or(checkFreeSpace(n.cfg.Dir), err)
-	}
-	return m, err
-}
-
-// tryOpenStores takes over the node's directory, opens log, checkpoint and table, and checks that they fit together. It
-// cannot tell a full disk from damage, and may return ErrDamaged for both.
-func (n *Node) tryOpenStores() (stored storedState, err error) {
-	if err := n.acquireDirectory(); err != nil {
-		return stored, err
-	}
-	if n.cfg.Journal != nil {
-		return n.openJournal()
-	}
-	if err := n.openLogAndTable(); err != nil {
-		return stored, markAsDamage(err)
-	}
-
-	if err := n.snaps.recoverAtStart(n.fsm.applied.get(), n.fsm.db.Newest()); err != nil {
-		return stored, markAsDamage(err)
-	}
-	err = recoverFaults(func() (err error) { // reading a damaged log can panic
-		stored, err = n.readStateWithLastTerm()
-		return err
-	})
-	if err != nil {
-		return stored, markAsDamage(err)
-	}
-	return stored, stored.checkComplete()
-}
-
-// acquireDirectory locks the node's directory against other processes, and checks that this node may use it.
-func (n *Node) acquireDirectory() (err error) {
-	if n.lock, err = lockDir(n.cfg.Dir); err != nil {
-		return err
-	}
-	n.lock.Watch(dirlock.End) // ends the process if the lock file is replaced
-	if err := CheckNotRestoring(n.cfg.Dir); err != nil {
-		return err
-	}
-	if err := checkIdentityFilesReadable(n.cfg.Dir); err != nil {
-		return err
-	}
-	// Write this node's id into the directory, or fail if another node's id is there.
-	return claim(n.cfg.Dir, n.cfg.ID)
-}
-
-// openLogAndTable opens the raft log, the store of snapshots and the table, and connects them with each other. The
-// caller closes them, also after an error.
-func (n *Node) openLogAndTable() (err error) {
-	segmentBytes := min(n.cfg.SegmentBytes, int(n.cfg.largestFile())) // a small disk needs small files
-	if n.logs, err = openLogStore(filepath.Join(n.cfg.Dir, "log"), segmentBytes, n.cfg.Fatal); err != nil {
-		return err
-	}
-	n.logs.log = n.log
-	if n.cfg.wrapLog != nil { // tests simulate a faulty disk
-		n.logs.writer = n.cfg.wrapLog(n.logs.writer)
-	}
-
-	if n.snaps, err = openSnapshots(filepath.Join(n.cfg.Dir, "snapshot"), n.logs); err != nil {
-		return err
-	}
-
-	err = recoverFaults(func() (err error) { // opening a damaged table can panic
-		n.fsm, err = openFSM(filepath.Join(n.cfg.Dir, "table"), n.cfg.tableOptions(), n.cfg.Release)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	n.fsm.snaps = n.snaps
-	n.snaps.fsm = n.fsm
-	n.fsm.changed = n.cfg.Changed
-	return nil
-}
-
-// startRaft starts raft. raft panics on a log record that it cannot read, which becomes an
-// error.
-func (n *Node) startRaft() (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			if e, ok := p.(error); ok {
-				err = markAsDamage(fmt.Errorf("raft cannot read its log: %w", e))
-				return
-			}
-			panic(p)
-		}
-	}()
-	const cachedEntries = 128 // 64 MiB, if each has maxEntryBytes
-	if n.cache, err = raft.NewLogCache(cachedEntries, n.logs); err != nil {
-		return err
-	}
-	n.fsm.saveIdentity = n.identitySaver()
-	n.fsm.failed = n.cfg.TableFailed
-	rc := n.cfg.raftConfig(n.notify)
-	if n.cfg.Bootstrap {
-		err := raft.BootstrapCluster(rc, n.cache, n.logs.votes, n.snaps, n.trans, n.cfg.configuration())
-		if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
-			return fmt.Errorf("bootstrap: %w", err)
-		}
-	}
-	if n.raft, err = raft.NewRaft(rc, n.fsm, n.cache, &termStore{votes: n.logs.votes}, n.snaps, n.trans); err != nil {
-		return markAsDamage(fmt.Errorf("start raft: %w", err))
-	}
-	return n.electAlone()
-}
-
-// electAlone makes the only voter of a group elect itself right after its start, instead of waiting for the heartbeat
-// timeout.
-//
-// raft has no call for this. But whenever the heartbeat timeout is lowered, raft checks at once when it last heard from
-// a leader. A node that has just started has never heard from one, and so begins an election.
-func (n *Node) electAlone() error {
-	if !n.alone() {
-		return nil
-	}
-	lowered := n.raft.ReloadableConfig()
-	lowered.HeartbeatTimeout -= lowered.HeartbeatTimeout / 10 // any reduction will do
-	if lowered.HeartbeatTimeout < n.cfg.LeaseTimeout {
-		return nil // raft would refuse this value, so the node has to wait for the timeout
-	}
-	return n.raft.ReloadConfig(lowered)
 }
 
 // Close stops the node and makes the table durable, so the next Open replays nothing. Pending proposals get
@@ -376,7 +176,7 @@ func (n *Node) Close() error {
 	raftErr := shutdown.Error()     // waits until raft has stopped
 
 	// Wait for everything that may still use the stores, including the proposer if it has timed out above.
-	n.trans.heartbeats.close()
+	n.trans.heartbeatGate.close()
 	<-proposerClosed
 	n.wg.Wait()
 	storesErr := n.closeStores()
@@ -469,8 +269,9 @@ func (n *Node) Roles() []Role {
 // Applied returns the index of the newest entry whose changes are visible here.
 func (n *Node) Applied() uint64 { return n.fsm.applied.get() }
 
-// Earliest returns the earliest possible time of the last applied request, 0 if there was none.
-func (n *Node) Earliest() int64 { return n.fsm.earliest.Load() }
+// LastChangeTime returns the time of the last applied request in Unix nanoseconds, or 0 if there was none. If the
+// leader was unsure of its clock, this is the earliest time that it considered possible.
+func (n *Node) LastChangeTime() int64 { return n.fsm.earliest.Load() }
 
 // FeatureLevel returns the feature level of the group, see ompb.FeatureLevel.
 func (n *Node) FeatureLevel() uint32 { return n.fsm.level.Load() }

@@ -57,23 +57,33 @@ func eachRequest(tx *table.Txn, release ompb.Release, entry []byte, apply func(*
 // decoding returns some consecutive requests of an entry.
 type decoding func() ([]*ompb.Request, error)
 
-// readAhead starts a goroutine that decodes requests and reads their rows. The returned function waits for that
-// goroutine, and returns the requests. badger panics at a damaged file. Such a panic becomes an error, so that a replay
-// at the start can report it.
+// readAhead starts a goroutine that decodes requests and loads their rows into the cache of tx, so that applying them
+// will not have to wait for the disk. The returned function waits for that goroutine, and returns the requests. It may
+// be called more than once.
 func readAhead(tx *table.Txn, release ompb.Release, level uint32, bodies [][]byte) decoding {
-	var reqs []*ompb.Request
+	var requests []*ompb.Request
 	var err error
 	wait := tx.ReadAhead(func(view *table.Txn) {
-		err = recoverFaults(func() (err error) {
-			reqs, err = decodeRequests(release, level, bodies)
-			for _, req := range reqs {
-				state.ReadAhead(view, req)
-			}
-			return err
-		})
+		requests, err = decodeAndPrefetch(view, release, level, bodies)
 	})
 	return sync.OnceValues(func() ([]*ompb.Request, error) {
 		wait()
-		return reqs, err
+		return requests, err
 	})
+}
+
+// decodeAndPrefetch decodes requests, and warms the cache of view with the rows that they will need.
+func decodeAndPrefetch(view *table.Txn, release ompb.Release, level uint32, bodies [][]byte) ([]*ompb.Request, error) {
+	var requests []*ompb.Request
+	// badger panics on a damaged file. Turn that into an error, so that a starting om can report the damage.
+	err := recoverFaults(func() (decodeErr error) {
+		if requests, decodeErr = decodeRequests(release, level, bodies); decodeErr != nil {
+			return decodeErr
+		}
+		for _, req := range requests {
+			state.ReadAhead(view, req)
+		}
+		return nil
+	})
+	return requests, err
 }

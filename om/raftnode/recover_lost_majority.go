@@ -166,7 +166,7 @@ func (n *Node) appendRecoveryEntries(stored storedState, now time.Time) error {
 	}
 
 	// With a higher term than the old group can have reached, no old log counts as newer than this one.
-	term := newTerm(stored.voteTerm, now)
+	term := newTerm(stored.currentTerm, now)
 	if err := n.logs.votes.SetUint64([]byte(currentTermKey), term); err != nil {
 		return err
 	}

@@ -68,7 +68,7 @@ func TestRecoverFromTheSurvivor(t *testing.T) {
 		for _, p := range c.peers[1:] {
 			c.change = func(cfg *Config) {
 				cfg.Begin = func() (bool, error) {
-					return false, errors.Join(leader.Admit(testContext(t), p), NoteIdentity(cfg.Dir, leader.Identity()))
+					return false, errors.Join(leader.Admit(testContext(t), p), WriteIdentity(cfg.Dir, leader.Identity()))
 				}
 			}
 			c.start(p.ID, false)

@@ -14,32 +14,63 @@ const (
 	originFormat = "recovery %d continues recovery %d after entry %d\n"
 )
 
-func (n *Node) noteOrigin(recovery, index uint64) error {
-	text := fmt.Appendf(nil, originFormat, n.Identity().Recovery, recovery, index)
+// noteOrigin records on disk from which copy of the metadata this node has just been recovered. The copy is identified
+// by the id of its own last recovery and by its log index.
+func (n *Node) noteOrigin(sourceRecovery, sourceIndex uint64) error {
+	text := fmt.Appendf(nil, originFormat, n.Identity().Recovery, sourceRecovery, sourceIndex)
 	return atomicfile.ReplaceFile(filepath.Join(n.cfg.Dir, originFile), text, atomicfile.Sync)
 }
 
-// RecoveryLacks reports whether this node was recovered from an older state than the given one, and so lacks some of
-// its changes. A state is named by the id of its last recovery and by a log index. The result is false if the recovery
-// was made in another directory.
+// RecoveryLacks reports whether this node was recovered from an older copy of the metadata than the given one, and so
+// lacks some of its changes. A copy is identified by the id of its last recovery and by its log index.
 func (n *Node) RecoveryLacks(recovery, index uint64) bool {
-	own, lacks := OriginLacks(n.cfg.Dir, recovery, index)
-	return lacks && own == n.Identity().Recovery
+	last, found := readLastRecovery(n.cfg.Dir)
+	if !found || last.id != n.Identity().Recovery {
+		return false // the current recovery, if any, was made on another node, so its source is unknown here
+	}
+	return last.source.isOlderThan(metadataVersion{recovery: recovery, index: index})
 }
 
-// OriginLacks reports whether the last recovery in dir has missed changes that another copy of the metadata has. That
-// is the case if the other copy is newer than the origin, the copy from which the recovery started. Copies are ordered
-// by their recovery id, and then by their log index.
-//
-// It also returns the id that the recovery in dir was given, or 0 if there was no recovery.
-func OriginLacks(dir string, otherRecovery, otherIndex uint64) (recoveryInDir uint64, lacks bool) {
-	var originRecovery, originIndex uint64
-	text, _ := os.ReadFile(filepath.Join(dir, originFile)) // a missing file does not parse
-	if _, err := fmt.Sscanf(string(text), originFormat, &recoveryInDir, &originRecovery, &originIndex); err != nil {
-		return 0, false
+// OriginLacks reports whether the metadata in dir was recovered or restored from an older copy than the given one, and
+// so lacks some of its changes. A copy is identified by the id of its last recovery and by its log index.
+func OriginLacks(dir string, recovery, index uint64) bool {
+	last, found := readLastRecovery(dir)
+	return found && last.source.isOlderThan(metadataVersion{recovery: recovery, index: index})
+}
+
+// LastRecoveryID returns the id of the last recovery or restore of the metadata in dir, or 0 if there was none.
+func LastRecoveryID(dir string) uint64 {
+	last, _ := readLastRecovery(dir)
+	return last.id
+}
+
+// recoveryRecord is the content of the originFile.
+type recoveryRecord struct {
+	id     uint64
+	source metadataVersion // of the copy from which the recovery started
+}
+
+// readLastRecovery returns the record that the last recovery or restore has left in dir, if there is a readable one.
+func readLastRecovery(dir string) (record recoveryRecord, found bool) {
+	text, _ := os.ReadFile(filepath.Join(dir, originFile)) // a missing file fails to parse below
+	_, err := fmt.Sscanf(string(text), originFormat, &record.id, &record.source.recovery, &record.source.index)
+	if err != nil {
+		return recoveryRecord{}, false
 	}
-	if otherRecovery != originRecovery {
-		return recoveryInDir, otherRecovery > originRecovery
+	return record, true
+}
+
+// metadataVersion says how recent a copy of the metadata is.
+type metadataVersion struct {
+	recovery uint64 // id of its last recovery, 0 if there was none
+	index    uint64 // of its last log entry
+}
+
+// isOlderThan orders two copies of the metadata. A recovery, such as a restore from a backup, can set the log index
+// back. So the recovery ids, which only grow, are compared first.
+func (v metadataVersion) isOlderThan(other metadataVersion) bool {
+	if v.recovery != other.recovery {
+		return v.recovery < other.recovery
 	}
-	return recoveryInDir, otherIndex > originIndex
+	return v.index < other.index
 }

@@ -18,16 +18,26 @@ import (
 // BuildingDir is the subdirectory in which Restore works.
 const BuildingDir = "restoring"
 
-// CheckNotRestoring returns an error if a restore into dir has not finished. An om would mistake the
-// directory for that of a new, empty store.
+// CheckNotRestoring returns an error if a restore into dir has not finished. An om would mistake the directory for that
+// of a new, empty store.
 func CheckNotRestoring(dir string) error {
-	if begun, err := presence.Exists(filepath.Join(dir, BuildingDir)); !begun {
+	hasBegun, err := presence.Exists(filepath.Join(dir, BuildingDir))
+	if err != nil {
 		return err
 	}
-	if ended, err := presence.Exists(filepath.Join(dir, "table")); ended || err != nil {
+	if !hasBegun {
+		return nil
+	}
+
+	// Restore builds all parts of the state in BuildingDir, and then moves them into dir, the table last.
+	hasFinished, err := presence.Exists(filepath.Join(dir, "table"))
+	if err != nil {
 		return err
 	}
-	return fmt.Errorf("a restore into %s has not finished: repeat it", dir)
+	if !hasFinished {
+		return fmt.Errorf("a restore into %s has not finished: repeat it", dir)
+	}
+	return nil
 }
 
 // ErrEditAgain is returned by an edit that is too large for one transaction. Restore commits, and calls the edit again.

@@ -15,23 +15,25 @@ var errRetired = errors.New(`the log has a step of "ozone admin revoke" that onl
 // journalCheckedFile in the directory says that the table can be built again from the journal by this version.
 const journalCheckedFile = "journal-checked"
 
-// dropRetiredRequests keeps the journal replayable after an upgrade. The journal may have a retired request, which only
-// an earlier version can apply. A lost table could then not be rebuilt. So a new base is written, which replaces those
-// entries. A marker file limits the check to one start. base and applied are the indexes of the journal's base and of
-// the table.
-func (n *Node) dropRetiredRequests(base, applied uint64) error {
+// keepJournalReplayable makes sure that, after an upgrade, a lost metadata table could still be rebuilt from the
+// journal. A rebuild imports the journal's base, which is an export of the table at baseIndex, and replays the log
+// entries after it.
+func (n *Node) keepJournalReplayable(baseIndex, appliedIndex uint64) error {
 	marker := filepath.Join(n.cfg.Dir, journalCheckedFile)
 	if _, err := os.Stat(marker); err == nil {
-		return nil
+		return nil // an earlier start has done this already
 	}
-	err := n.checkJournalDecodes(base, applied)
+
+	err := n.checkJournalDecodes(baseIndex, appliedIndex)
 	if errors.Is(err, errRetired) {
+		// The earlier version has applied a kind of request that this version no longer supports. A new base includes
+		// the effect of that request, so it never has to be replayed.
 		err = n.fsm.writeBase(n.ctx, n.cfg.Journal)
 	}
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(marker, nil, 0o600) // if the file is lost, the next start only checks again
+	return os.WriteFile(marker, nil, 0o600) // not synced: if the marker is lost, the next start just checks again
 }
 
 // checkJournalDecodes checks that this version can decode the journal's entries from after+1 to last. It reads whole

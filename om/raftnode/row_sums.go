@@ -26,7 +26,7 @@ func rowSum(tx *table.Txn) *ompb.RowSum {
 	return &ompb.RowSum{Index: tx.Index(), Term: tx.Term(), Rows: sum.Rows, Hash: sum.Hash}
 }
 
-// note adds the current sum of a table.
+// note saves the table's current checksum, unless it cannot be read. Only the newest keptSums checksums are kept.
 func (r *recentSums) note(db *table.DB) {
 	tx := db.View()
 	defer tx.Discard()
@@ -38,7 +38,9 @@ func (r *recentSums) note(db *table.DB) {
 	}
 }
 
-// RowSums returns the sums of this node's rows at some recent entries, the last of them the applied one.
+// RowSums returns checksums of this node's whole table, which the oms compare to detect that they have diverged. Only
+// checksums at the same log index are comparable. So the result has those that were saved at a few recent indexes,
+// followed by the current one.
 func (n *Node) RowSums() ([]*ompb.RowSum, error) {
 	n.fsm.sums.mu.Lock()
 	sums := slices.Clone(n.fsm.sums.list)

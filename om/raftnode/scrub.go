@@ -20,32 +20,35 @@ const (
 	shortRestFactor = 1
 )
 
-// scrubLoop verifies the table and the log every ScrubPeriod. If Open has skipped the verification of a large table,
-// the first pass runs at once, with shorter pauses. Damage terminates the process, so that the state is replaced while
-// the journal or the other oms still have a good copy. The next Open says what to do.
+// scrubLoop verifies the table and the log every ScrubPeriod, so that damage is found while a good copy still exists
+// elsewhere. n.scrub reports errors itself, and shuts the process down after fatal damage. The loop then just ends.
 func (n *Node) scrubLoop() {
 	if n.cfg.ScrubPeriod <= 0 {
 		return
 	}
-	var unverified bool
+
+	// For a fast start, Open does not verify a large table. Make up for that at once, and with shorter pauses.
+	var isUnverified bool
 	_ = n.fsm.use(func(db *table.DB) error { // fails only after Close
-		unverified = db.Unverified()
+		isUnverified = db.Unverified()
 		return nil
 	})
-	if unverified {
-		if err := n.scrub(shortRestFactor); n.isFatal(err) {
+	if isUnverified {
+		if err := n.scrub(shortRestFactor); n.isFatalDamage(err) {
 			return
 		}
 	}
+
 	for ticks.Sleep(n.ctx, n.cfg.ScrubPeriod) {
-		if err := n.scrub(longRestFactor); n.isFatal(err) {
+		if err := n.scrub(longRestFactor); n.isFatalDamage(err) {
 			return
 		}
 	}
 }
 
-// isFatal reports whether an error of scrub terminates the process.
-func (n *Node) isFatal(err error) bool {
+// isFatalDamage reports whether the process must exit after this error of a scrub. A corrupt table is always fatal. A
+// corrupt log is fatal only if there is another copy of the state, with which the next start can replace it.
+func (n *Node) isFatalDamage(err error) bool {
 	needsNewLog := errors.Is(err, ErrCorruptLog) && !n.hasOnlyCopy()
 	return errors.Is(err, table.ErrCorrupt) || needsNewLog
 }
@@ -108,53 +111,58 @@ func newWarning(text string) *ompb.Finding {
 }
 
 // scrubTableAndLog verifies the content of the table and the log, and then checks that a restart could open their
-// files. It returns findings for the damage that the node survives. Other damage terminates the process.
-func (n *Node) scrubTableAndLog() (findings []*ompb.Finding, err error) {
-	// Reading repairs some damage without an error, which only these two counters show.
-	droppedBefore := n.logs.dropped.Load()
-	rewrittenBefore := n.rewrittenTables()
+// files. It returns findings for the damage that the node survives, and an error for any other failure.
+func (n *Node) scrubTableAndLog() ([]*ompb.Finding, error) {
+	repairsSoFar := n.trackRepairs()
 
 	failure := n.scrub(shortRestFactor) // uses at most half of the disk's time
-	if n.isFatal(failure) {
-		return nil, failure // the process is terminating already
-	}
-	if failure == nil {
+	switch {
+	case n.isFatalDamage(failure):
+		return nil, failure // the process is exiting already
+	case failure == nil:
 		failure = n.verifyStart()
 	}
 
-	if n.rewrittenTables() > rewrittenBefore {
-		findings = append(findings, newNote("a table was damaged on the disk, and is written again"))
+	findings := repairsSoFar()
+	if failure != nil {
+		warning, err := n.handleScrubFailure(failure)
+		if err != nil {
+			return nil, err
+		}
+		findings = append(findings, warning)
 	}
-	if n.logs.dropped.Load() != droppedBefore {
-		findings = append(findings, newNote("the log had a damaged entry, which the metadata database no longer needs"))
+	return findings, nil
+}
+
+// trackRepairs returns a function that lists the repairs made since this call. The table and the log repair some damage
+// silently when they read it, and only their counters show that.
+func (n *Node) trackRepairs() func() []*ompb.Finding {
+	droppedBefore := n.logs.dropped.Load()
+	rewrittenBefore := n.rewrittenTables()
+	return func() (notes []*ompb.Finding) {
+		if n.rewrittenTables() > rewrittenBefore {
+			notes = append(notes, newNote("a table was damaged on the disk, and is written again"))
+		}
+		if n.logs.dropped.Load() != droppedBefore {
+			notes = append(notes, newNote("the log had a damaged entry, which the metadata database no longer needs"))
+		}
+		return notes
 	}
-	if failure == nil {
-		return findings, nil
-	}
-	warning, err := n.handleScrubFailure(failure)
-	if err != nil {
-		return nil, err
-	}
-	return append(findings, warning), nil
 }
 
 // handleScrubFailure decides what follows from a failed verification of the node's files. It returns a warning if the
 // node has to keep running with damage, and an error in all other cases.
 func (n *Node) handleScrubFailure(failure error) (warning *ompb.Finding, err error) {
 	failure = n.blameBadSector(failure) // an I/O error becomes ErrDamaged if a bad sector has caused it
-	hasDamagedFile := errors.Is(failure, ErrDamaged)
-	hasCorruptEntry := errors.Is(failure, ErrCorruptLog)
-	if !hasDamagedFile && !hasCorruptEntry {
-		return nil, failure
-	}
 
-	if n.hasOnlyCopy() {
-		// Nothing could replace the state, and a backup is possible only while the process runs.
+	isDamage := errors.Is(failure, ErrDamaged) || errors.Is(failure, ErrCorruptLog)
+	switch {
+	case isDamage && n.hasOnlyCopy():
+		// Keep running: nothing could replace the state, and a backup is possible only while the process runs.
 		return newWarning("the next start may fail: " + failure.Error()), nil
-	}
-	// Terminate the process, so that the next start replaces the state with a good copy. For a corrupt entry, n.scrub
-	// does this itself.
-	if hasDamagedFile {
+	case errors.Is(failure, ErrDamaged):
+		// Exit, so that the next start replaces the state with a good copy. ErrCorruptLog needs no such case, because
+		// the scrub exits as soon as it finds that error.
 		n.cfg.Fatal(failure)
 	}
 	return nil, failure
@@ -226,7 +234,7 @@ func (n *Node) verifyTableFiles(throttle func() (goOn bool)) error {
 func (n *Node) reportScrubError(err error) {
 	switch {
 	case errors.Is(err, table.ErrCorrupt): // the table reports its own failure
-	case n.isFatal(err):
+	case n.isFatalDamage(err):
 		n.cfg.Fatal(err)
 	case errors.Is(err, ErrCorruptLog):
 		n.log.Error().Err(err).Msg("the next start may fail: make a backup of this metadata server now")

@@ -45,7 +45,9 @@ func (n *Node) hasSlowDisks() bool {
 
 func isRecent(slow *time.Time) bool { return slow != nil && time.Since(*slow) <= slowDiskFor }
 
-// noteFollowerWrite notes a follower that could not store its last entries and a new term within an election timeout.
+// noteFollowerWrite is called when a follower has stored the entries that were sent at began. If that took a good part
+// of an election timeout, the follower could not take over as leader in the usual time, which needs several such
+// writes. This is recorded, so that a transfer of leadership waits longer.
 func (n *Node) noteFollowerWrite(began time.Time) {
 	if time.Since(began) > n.cfg.ElectionTimeout/4 {
 		now := time.Now()
@@ -53,25 +55,34 @@ func (n *Node) noteFollowerWrite(began time.Time) {
 	}
 }
 
-// admitPreVote reports whether raft may answer another node's request for a pre-vote. It keeps two nodes with slow
-// disks from standing for election at once, and spoiling each other's elections. If this node already stands, the rival
-// is refused. Otherwise the rival is admitted, and this node notes whether it has to give way.
+// admitPreVote reports whether raft may answer a rival's request for a pre-vote. It keeps two nodes with slow disks
+// from standing for election at once, and spoiling each other's elections.
 func (n *Node) admitPreVote(req *raft.RequestPreVoteRequest) bool {
 	n.campaign.mu.Lock()
 	defer n.campaign.mu.Unlock()
-	// The election timeout is suspended while this node is a candidate and waits for votes to be written to slow disks.
-	// A new election would make those votes void.
-	if n.campaign.timeoutSuspended.Load() {
-		return false
+	if n.isInSlowElection() {
+		return false // a new election would void the votes that are being written for this node
 	}
 
-	// This node may be collecting pre-votes too. Between nodes with equally long logs, the lower id wins the tie.
-	rivalHasLowerID := string(req.ID) < n.cfg.ID
-	isTie := req.Term > n.raft.CurrentTerm() && req.LastLogIndex == n.raft.LastIndex()
-	if isTie && rivalHasLowerID {
-		n.campaign.rivalAskedAt = time.Now() // makes decideToStand give way
+	// This node may be collecting pre-votes too. If so, decideToStand will make it give way to this rival.
+	if n.losesTieAgainst(req) {
+		n.campaign.rivalAskedAt = time.Now()
 	}
 	return true
+}
+
+// isInSlowElection reports whether this node is standing for election, and has suspended its election timeout to wait
+// for votes from slow disks.
+func (n *Node) isInSlowElection() bool { return n.campaign.timeoutSuspended.Load() }
+
+// losesTieAgainst reports whether a rival that asks for a pre-vote is as good a candidate as this node, and has the
+// lower id, which breaks the tie.
+func (n *Node) losesTieAgainst(rival *raft.RequestPreVoteRequest) bool {
+	if rival.Term <= n.raft.CurrentTerm() {
+		return false // the rival is behind: it proposes an election for a term that has already begun
+	}
+	hasEqualLog := rival.LastLogIndex == n.raft.LastIndex()
+	return hasEqualLog && string(rival.ID) < n.cfg.ID
 }
 
 // suspendElectionTimeout notes that an election is about to begin or under way. It does nothing with fast disks.
@@ -82,8 +93,8 @@ func (n *Node) suspendElectionTimeout() {
 }
 
 // suspendElectionTimeoutLocked suspends the election timeout if disks are slow, so that the election does not start
-// over while votes are being written. watchCampaign ends the suspension when campaignGrace has passed since the last
-// call. The caller holds campaign.mu.
+// over while votes are being written. updateTimeoutSuspension ends the suspension when campaignGrace has passed since
+// the last call. The caller holds campaign.mu.
 func (n *Node) suspendElectionTimeoutLocked() {
 	if !n.canResetTimers() || !n.hasSlowDisks() {
 		return
@@ -101,8 +112,8 @@ func (n *Node) suspendElectionTimeoutLocked() {
 // heartbeat timeout a little, and raft allows that only down to the lease timeout.
 func (n *Node) canResetTimers() bool { return n.cfg.HeartbeatTimeout > n.cfg.LeaseTimeout }
 
-// decideToStand decides whether this node goes on from a granted pre-vote to a real election. It runs before raft sees
-// the grant. askedAt is when this node requested the pre-vote.
+// decideToStand decides whether this node goes on from a granted pre-vote to a real election. askedAt is when this node
+// requested the pre-vote.
 //
 // With fast disks, the node always stands. With slow disks, a split vote is expensive, so the node gives way to a rival
 // that is starting an election at the same time.
@@ -110,17 +121,24 @@ func (n *Node) decideToStand(askedAt time.Time) (stands bool) {
 	n.campaign.mu.Lock()
 	givesWay := n.hasSlowDisks() && n.hasConcurrentRivalLocked(askedAt)
 	if !givesWay {
-		// raft is about to start its election timer, which must not expire while votes are written to slow disks.
-		n.suspendElectionTimeoutLocked()
+		n.suspendElectionTimeoutLocked() // gives slow disks, if any, time to store the votes
 	}
 	n.campaign.mu.Unlock()
 
-	if n.campaign.timeoutSuspended.Load() {
-		// raft must learn of the suspension before it sees the grant, but it handles pending events in random order.
-		// So hold the grant back briefly.
-		ticks.Sleep(n.ctx, campaignGrace/10)
-	}
+	n.letRaftNoticeSuspension()
 	return !givesWay
+}
+
+// letRaftNoticeSuspension pauses briefly if the election timeout is suspended. It is called just before raft is handed
+// a granted pre-vote.
+//
+// raft handles pending events in random order. Without the pause, it might see the pre-vote before the changed timeout,
+// and start the election with the old, short timeout.
+func (n *Node) letRaftNoticeSuspension() {
+	const pause = campaignGrace / 10 // well below the time after which an unused suspension ends
+	if n.campaign.timeoutSuspended.Load() {
+		ticks.Sleep(n.ctx, pause)
+	}
 }
 
 // hasConcurrentRivalLocked reports whether a rival has asked for a pre-vote at about the same time as this node, which
@@ -133,10 +151,10 @@ func (n *Node) hasConcurrentRivalLocked(askedAt time.Time) bool {
 	return !n.campaign.rivalAskedAt.Before(cutoff)
 }
 
-// watchCampaign keeps the election timeout suspended while this node is a candidate and waits for votes, and restores
-// the timeout afterwards. It is called periodically. On slow disks, storing the votes can take longer than the timeout,
-// and raft would discard them and start over.
-func (n *Node) watchCampaign() {
+// updateTimeoutSuspension keeps the election timeout suspended while this node is a candidate and waits for votes, and
+// restores the timeout afterwards. It is called periodically. On slow disks, storing the votes can take longer than the
+// timeout, and raft would discard them and start over.
+func (n *Node) updateTimeoutSuspension() {
 	isCandidate := n.raft.State() == raft.Candidate
 	isStoringOwnVote := n.logs.votes.writing.Load()
 	waitsForVote := isStoringOwnVote || n.campaign.pendingVoteRequests.Load() > 0
@@ -186,37 +204,42 @@ func (n *Node) prolongTransfer() (restore func()) {
 	return func() { count(-1) }
 }
 
-// awaitVote calls ask, which requests the vote of a raft member, and keeps the election open until the answer arrives.
-// The voter must sync its vote before it answers, which takes long on a slow disk.
-func (n *Node) awaitVote(id raft.ServerID, ask func() error) error {
+// keepElectionOpenDuring calls ask, which requests the vote of a raft member, and keeps the election open until the
+// answer arrives. The voter must sync its vote before it answers, which takes long on a slow disk.
+func (n *Node) keepElectionOpenDuring(id raft.ServerID, ask func() error) error {
 	if _, missedPreVote := n.campaign.silent.Load(id); missedPreVote {
 		return ask() // the voter is probably down, and must not prolong the election
 	}
 
-	// On slow disks, watchCampaign suspends the election timeout for as long as any request is pending.
+	// On slow disks, updateTimeoutSuspension suspends the election timeout for as long as any request is pending.
 	n.campaign.pendingVoteRequests.Add(1)
 	defer n.campaign.pendingVoteRequests.Add(-1)
 	return n.askForVoteWithRetries(ask)
 }
 
-// askForVoteWithRetries calls ask, which requests a vote, and calls it again if the transport stops waiting for a slow
-// voter. A retry is cheap, because a voter repeats its vote without another write.
+// askForVoteWithRetries calls ask, which requests a peer's vote. A peer with a slow disk may still be storing its vote
+// when the request times out. So the request is repeated: once the vote is stored, the peer answers at once.
 func (n *Node) askForVoteWithRetries(ask func() error) error {
 	for attempt := 1; ; attempt++ {
 		began := time.Now()
 		err := ask()
-		if now := time.Now(); now.Sub(began) > n.cfg.ElectionTimeout {
-			// Too slow for a normal election. Remember that, so that the next elections allow for slow disks.
-			n.campaign.lastLateVoteAt.Store(&now)
-		}
+		n.noteVoteDuration(began)
 
-		transportTimedOut := err != nil && time.Since(began) >= responseTimeout
-		if !transportTimedOut {
+		hasTimedOut := err != nil && time.Since(began) >= responseTimeout
+		if !hasTimedOut {
 			return err
 		}
-		electionStillWaits := n.campaign.timeoutSuspended.Load()
-		if !electionStillWaits || attempt >= voteAttempts {
+		isVoteStillWanted := n.isInSlowElection() // a normal election is over by now
+		if !isVoteStillWanted || attempt >= voteAttempts {
 			return err
 		}
+	}
+}
+
+// noteVoteDuration is called when a request for a vote has ended. If the request took longer than a normal election
+// lasts, that is recorded, so that the next elections allow for slow disks.
+func (n *Node) noteVoteDuration(began time.Time) {
+	if now := time.Now(); now.Sub(began) > n.cfg.ElectionTimeout {
+		n.campaign.lastLateVoteAt.Store(&now)
 	}
 }

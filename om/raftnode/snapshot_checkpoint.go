@@ -109,7 +109,7 @@ func (n *Node) isCheckpointDue(last, now activity) bool {
 	return now.at.Sub(last.at) >= n.cfg.CheckpointPeriod && !n.isDiskAlmostFull()
 }
 
-// isDiskAlmostFull reports whether the disk is so full that the files of a checkpoint may need ballast.
+// isDiskAlmostFull reports whether the disk is known to have less than 1 MiB free, which a checkpoint might use up.
 func (n *Node) isDiskAlmostFull() bool {
 	free, err := freeBytes(n.cfg.Dir)
 	return err == nil && free < 1<<20
@@ -124,7 +124,7 @@ func (n *Node) Checkpoint() error {
 }
 
 // index returns the index of the checkpoint, 0 if there is none.
-func (s *snapshots) index() uint64 { return s.logs.covered.Load() }
+func (s *snapshots) index() uint64 { return s.logs.checkpointIndex.Load() }
 
 // Snapshot returns a snapshot that makes everything applied so far durable.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
@@ -142,6 +142,8 @@ type pendingCheckpoint struct {
 // writes no content to the sink, because the table on disk serves as the snapshot. Entries continue to be applied
 // meanwhile.
 func (c *pendingCheckpoint) Persist(target raft.SnapshotSink) error {
+	// Flush the table to disk, which the table calls a barrier. The flush must cover all entries of the snapshot,
+	// because the checkpoint allows them to be deleted from the log.
 	durableIndex, err := c.fsm.makeDurable()
 	if err != nil {
 		return fmt.Errorf("barrier: %w", err)
@@ -205,7 +207,7 @@ type checkedCheckpoint struct {
 // use makes m the current checkpoint. It must be on disk already.
 func (s *snapshots) use(m *checkpoint) {
 	s.checkpoint = m
-	s.logs.covered.Store(m.Meta.Index)
+	s.logs.checkpointIndex.Store(m.Meta.Index)
 }
 
 // setCheckpoint makes m durable, unless there is a newer checkpoint: this node may finish one while a

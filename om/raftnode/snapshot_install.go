@@ -24,24 +24,33 @@ type sink struct {
 // ID returns the id of the snapshot.
 func (k *sink) ID() string { return k.meta.ID }
 
-// Write receives the next bytes from the leader.
+// Write appends the next bytes of the leader's snapshot to a file, which the first call creates.
 func (k *sink) Write(b []byte) (int, error) {
 	if k.file == nil {
-		// skipRedundantSnapshot drops needless snapshots, but the node may have caught up since. raft would then delete
-		// the acknowledged entries after the snapshot.
-		if !k.store.needed(k.meta.Index, k.meta.Term) {
-			return 0, fmt.Errorf("raftnode: this node already has entry %d of the received snapshot", k.meta.Index)
-		}
-		f, err := os.Create(filepath.Join(k.store.dir, incomingFile))
-		if err != nil {
+		if err := k.beginReceiving(); err != nil {
 			return 0, err
 		}
-		k.file = f
 	}
 	n, err := k.file.Write(b)
 	failpoint.Hit("om/snapshot-mid-receive")
 	k.meta.Size += int64(n)
 	return n, err
+}
+
+// beginReceiving creates the file for a snapshot from the leader, unless this node has all of its entries already.
+//
+// When raft installs a snapshot, it deletes the whole log. A node that is ahead of the snapshot would thereby lose
+// entries that it has acknowledged. The transport filters out such snapshots, but the node may have caught up since.
+func (k *sink) beginReceiving() error {
+	if !k.store.needed(k.meta.Index, k.meta.Term) {
+		return fmt.Errorf("raftnode: this node already has entry %d of the received snapshot", k.meta.Index)
+	}
+	file, err := os.Create(filepath.Join(k.store.dir, incomingFile))
+	if err != nil {
+		return err
+	}
+	k.file = file
+	return nil
 }
 
 // Close completes a received snapshot, from which raft then restores the FSM. The file is not
@@ -93,13 +102,13 @@ func (f *fsm) Restore(snapshot io.ReadCloser) error {
 	}
 	failpoint.Hit("om/restore-after-checkpoint")
 
-	// This node will never have the entries that the snapshot covers, so keep the leader's list of their terms.
+	// The leader's request came with the terms of its past entries, which serve to detect diverged histories. Keep that
+	// list, provided that it matches this snapshot's index and term.
 	f.snaps.adoptTerms(index, term)
 
-	// Only now does the applied index advance. loadFromTable fails if the table needs another release, but even then it
-	// has loaded the cluster's identity.
+	// Finally, refresh the values that the fsm keeps in memory, such as the applied index.
 	err = f.loadFromTable()
-	f.saveIdentity()
+	f.saveIdentity() // loadFromTable loads the cluster's identity even if it fails
 	return err
 }
 

@@ -15,7 +15,7 @@ func TestAPauseIsNoStall(t *testing.T) {
 	looks := func(n int, write int64) (elapsed time.Duration) {
 		for range n {
 			now += tick
-			elapsed = w.check(now, write)
+			elapsed = w.advance(now, write)
 		}
 		return elapsed
 	}

@@ -8,7 +8,7 @@ import (
 
 // storedState describes the parts of a node's stored state. 0 means that a part is empty.
 type storedState struct {
-	voteTerm    uint64 // current term; a bootstrapped log has 1
+	currentTerm uint64 // current term; a bootstrapped log has 1
 	first, last uint64 // indexes of the log
 	lastLogTerm uint64 // of the last log entry; set only by readStateWithLastTerm
 	checkpoint  uint64 // index of the checkpoint
@@ -22,7 +22,7 @@ func (m storedState) empty() bool { return m == storedState{} }
 // fresh reports whether the state contains at most the first log entry and there never was an
 // election.
 func (m storedState) fresh() bool {
-	isOnlyBootstrapped := m.voteTerm <= 1 && m.last <= 1
+	isOnlyBootstrapped := m.currentTerm <= 1 && m.last <= 1
 	return isOnlyBootstrapped && !m.hasApplied()
 }
 
@@ -33,14 +33,14 @@ func (m storedState) checkComplete() error {
 	// raft writes each new term to the vote file before it stores any entry of that term. So a node with entries must
 	// have a term in that file, and the term cannot be older than the last entry.
 	hasEntries := m.last > 0 || m.hasApplied()
-	if hasEntries && m.voteTerm == 0 {
+	if hasEntries && m.currentTerm == 0 {
 		return fmt.Errorf(
 			"%w: the votes are missing, but the log ends at entry %d, the checkpoint is at %d and the table at %d",
 			ErrDamaged, m.last, m.checkpoint, m.applied)
 	}
-	if m.voteTerm < m.lastLogTerm {
+	if m.currentTerm < m.lastLogTerm {
 		return fmt.Errorf("%w: the log is of term %d, but the last vote of term %d",
-			ErrDamaged, m.lastLogTerm, m.voteTerm)
+			ErrDamaged, m.lastLogTerm, m.currentTerm)
 	}
 
 	// The first entries of the log are deleted only after a checkpoint covers them.
@@ -58,7 +58,7 @@ func (n *Node) readState() (stored storedState, err error) {
 	if stored.last, err = n.logs.LastIndex(); err != nil {
 		return stored, err
 	}
-	if stored.voteTerm, err = n.logs.term(); err != nil {
+	if stored.currentTerm, err = n.logs.term(); err != nil {
 		return stored, err
 	}
 	stored.checkpoint = n.snaps.index()
@@ -113,23 +113,42 @@ func (s *snapshots) recoverAtStart(tableIndex, newestRowIndex uint64) error {
 // checkLogEndNotLost returns ErrCorruptLog if there is evidence that the log once went on beyond logEnd. The lost
 // entries may have been acknowledged, so such a node must not vote.
 func (s *snapshots) checkLogEndNotLost(logEnd, newestRowIndex uint64, saved checkpoint) error {
-	// Two things show how far entries were applied: the table's newest row, and an index that is recorded every second.
-	recordedIndex, err := s.logs.reached()
+	applied, err := s.highestEverApplied(newestRowIndex)
 	if err != nil {
 		return err
 	}
-	applied := max(recordedIndex, newestRowIndex)
-
-	// An entry is durable in the log before it is applied, unless it came in a snapshot, which the checkpoint covers.
-	checkpointIndex := saved.Meta.Index
-	lacksAppliedEntry := applied > logEnd && applied > checkpointIndex
-	// LogReaches means that the log had the entry at checkpointIndex when the checkpoint was written.
-	lacksCheckpointEntry := saved.LogReaches && logEnd < checkpointIndex
-	if lacksAppliedEntry || lacksCheckpointEntry {
+	if logEnd < minLogEnd(applied, saved) {
 		return fmt.Errorf("%w: the end of the log was lost: the log ends at entry %d, but entry %d was already applied",
-			ErrCorruptLog, logEnd, max(applied, checkpointIndex))
+			ErrCorruptLog, logEnd, max(applied, saved.Meta.Index))
 	}
 	return nil
+}
+
+// highestEverApplied returns the highest log index that this node is known to have applied before it stopped. One
+// source is the table's newest row. But a power failure can take the newest rows, so the node also records its applied
+// index in a separate file every second.
+func (s *snapshots) highestEverApplied(newestRowIndex uint64) (uint64, error) {
+	recordedIndex, err := s.logs.reached()
+	if err != nil {
+		return 0, err
+	}
+	return max(recordedIndex, newestRowIndex), nil
+}
+
+// minLogEnd returns the index that an intact log must reach, given the last applied entry and the saved checkpoint.
+func minLogEnd(applied uint64, saved checkpoint) uint64 {
+	checkpointIndex := saved.Meta.Index
+	switch {
+	case applied > checkpointIndex:
+		// Entries after the checkpoint can only have come from the log, where they were durable before being applied.
+		return applied
+	case saved.LogReaches:
+		// The checkpoint says that the log reached its index when it was written.
+		return checkpointIndex
+	default:
+		// The entries may all have arrived in a snapshot, without ever being in the log.
+		return 0
+	}
 }
 
 // dropReplacedLog deletes a log that ends before the checkpoint, or has another entry at its index. Such a log remains

@@ -21,30 +21,41 @@ const (
 //     So a crash cannot leave the new term beside the previous candidate either.
 type termStore struct {
 	*votes
-	storing     ticks.Mutex
-	durableTerm uint64 // the current term; 0 if unknown
-	voteTerm    uint64 // waits for its candidate
+	storing         ticks.Mutex
+	durableTerm     uint64 // the current term; 0 if unknown
+	pendingVoteTerm uint64 // waits for its candidate
 }
 
-// SetUint64 returns when the value is durable, except for the term of a vote.
+// SetUint64 stores one of raft's numbers. It implements raft.StableStore, but saves disk writes for two of the keys.
 func (s *termStore) SetUint64(key []byte, value uint64) error {
 	s.storing.Lock()
 	defer s.storing.Unlock()
-	switch {
-	case string(key) == voteTermKey:
-		s.voteTerm = value // Set writes it together with the candidate
+	switch string(key) {
+	case voteTermKey:
+		// raft stores a vote in two calls: first the term of the election, and then, through Set, the candidate. Hold
+		// the term back, so that Set can write both at once.
+		s.pendingVoteTerm = value
 		return nil
-	case string(key) != currentTermKey:
+	case currentTermKey:
+		return s.storeTermIfChanged(value)
+	default:
 		return s.votes.SetUint64(key, value)
-	case value != 0 && value == s.durableTerm: // the file has this current term already
+	}
+}
+
+// storeTermIfChanged makes raft's current term durable, unless the file is known to hold that term already. The caller
+// holds s.storing.
+func (s *termStore) storeTermIfChanged(term uint64) error {
+	const unknown = 0
+	if s.durableTerm != unknown && s.durableTerm == term {
 		return nil
 	}
-	s.durableTerm = 0 // after a failed write, the file may have either term
-	err := s.votes.SetUint64(key, value)
-	if err == nil {
-		s.durableTerm = value
+	s.durableTerm = unknown // if the write fails, the file may have either term
+	if err := s.votes.SetUint64([]byte(currentTermKey), term); err != nil {
+		return err
 	}
-	return err
+	s.durableTerm = term
+	return nil
 }
 
 // Set returns when the value is durable.
@@ -57,7 +68,7 @@ func (s *termStore) Set(key, value []byte) error {
 	s.storing.Lock()
 	defer s.storing.Unlock()
 	return s.setAll(map[string][]byte{
-		voteTermKey:      binary.LittleEndian.AppendUint64(nil, s.voteTerm),
+		voteTermKey:      binary.LittleEndian.AppendUint64(nil, s.pendingVoteTerm),
 		voteCandidateKey: value,
 	})
 }

@@ -43,7 +43,8 @@ func (spans termSpans) termAt(index uint64) uint64 {
 	return 0
 }
 
-// trimmedTerms returns what writeTerms has written.
+// trimmedTerms reads the recorded terms of the entries that are no longer in the log. The record is allowed to have
+// gaps, so a missing or damaged file simply yields nil.
 func (s *snapshots) trimmedTerms() (spans termSpans) {
 	stored, _ := os.ReadFile(filepath.Join(s.dir, trimmedTermsFile))
 	if text, ok := crc32c.ParseLine(string(stored)); !ok || json.Unmarshal([]byte(text), &spans) != nil {
@@ -157,18 +158,32 @@ type snapshotOrigin struct {
 
 const originMark = " origin="
 
-// addOrigin adds the terms of this node's past entries to a snapshot that it sends, and whether it has committed
-// anything since its start. The receiver needs both to recognise a snapshot from another history.
+// addOrigin attaches a description of this leader's history to a snapshot that it is about to send.
+//
+// Raft installs a snapshot unchecked, even if it contradicts entries that the receiver has already applied. So that the
+// receiver can detect this, the attachment gives the terms of the entries that the snapshot covers, and says whether
+// this leader has committed anything since it started.
 func (n *Node) addOrigin(req *raft.InstallSnapshotRequest) error {
-	first, _ := n.logs.FirstIndex()
-	spans, _ := n.termsUpTo(first, req.LastLogIndex)
-	if spans == nil { // the log is empty, or has just been trimmed
-		spans = n.snaps.trimmedTerms()
+	origin := snapshotOrigin{
+		Trimmed:     n.knownTerms(req.LastLogIndex), // despite its name, also for entries that are still in the log
+		Unconfirmed: n.raft.CommitIndex() == 0,
 	}
-	text, err := json.Marshal(snapshotOrigin{Trimmed: spans, Unconfirmed: n.raft.CommitIndex() == 0})
-	// raft's request has no field for this, so the text follows the address of the sender.
+	text, err := json.Marshal(origin)
+
+	// The request has no field for an attachment, so the text is appended to the sender's address.
 	req.Addr = bytes.Join([][]byte{req.Addr, text}, []byte(originMark))
 	return err
+}
+
+// knownTerms returns the terms of this node's committed entries up to lastIndex, as far as it can determine them.
+func (n *Node) knownTerms(lastIndex uint64) termSpans {
+	// Reading the log fails if the log is empty or has just been trimmed. The result may have gaps, so such an error
+	// only means falling back on the terms that were recorded for the trimmed entries.
+	firstInLog, _ := n.logs.FirstIndex()
+	if spans, _ := n.termsUpTo(firstInLog, lastIndex); spans != nil {
+		return spans
+	}
+	return n.snaps.trimmedTerms()
 }
 
 // originOf returns what addOrigin has added, or the zero value.

@@ -50,13 +50,16 @@ func (n *Node) verifyFilesOnce() error {
 
 // verifyCheckpoint returns an error unless the file has the checkpoint that is in memory, or a newer one.
 func (s *snapshots) verifyCheckpoint() error {
-	want := s.index()
+	indexInMemory := s.index()
 	path := filepath.Join(s.dir, checkpointFile)
 	stored, err := readCheckpoint(path)
-	if err != nil || want == 0 {
+	if err != nil {
 		return err
 	}
-	if stored == nil || stored.Meta.Index < want {
+	if indexInMemory == 0 {
+		return nil // there is no checkpoint yet, so the file need not exist
+	}
+	if stored == nil || stored.Meta.Index < indexInMemory {
 		return fmt.Errorf("%s is missing or outdated", path)
 	}
 	return nil
@@ -119,24 +122,28 @@ func storedSegments(dir string) ([]types.SegmentInfo, error) {
 	return state.Segments, errors.Join(err, meta.Close())
 }
 
-// endOfSegment verifies that raft-wal can open a segment, and returns the index of its last entry. It writes nothing.
+// endOfSegment verifies that raft-wal can open a segment of the log, and returns the index of the segment's last entry.
 func endOfSegment(dir string, info types.SegmentInfo) (uint64, error) {
-	files := segment.NewFiler(dir, fs.New())
-	if isSealed := !info.SealTime.IsZero(); isSealed {
-		sealed, err := files.Open(info)
-		if err != nil {
-			return 0, err
-		}
-		return info.MaxIndex, sealed.Close()
+	if isStillWritten := info.SealTime.IsZero(); isStillWritten {
+		return endOfTailSegment(dir, info)
 	}
+	sealed, err := segment.NewFiler(dir, fs.New()).Open(info)
+	if err != nil {
+		return 0, err
+	}
+	return info.MaxIndex, sealed.Close()
+}
 
-	// This segment is still being written, and raft-wal would mistake a truncated file for a torn write. The ignored
-	// result says whether the file is too short, which is harmless as long as only unused space is missing.
+// endOfTailSegment scans the segment to which the log is appending, and returns the index of its last entry.
+func endOfTailSegment(dir string, info types.SegmentInfo) (uint64, error) {
+	// raft-wal would mistake a truncated file for a torn write and report no error, so test for truncation first.
 	path := filepath.Join(dir, segment.FileName(info))
 	if _, err := checkNoEntriesCutOff(path, info.SizeLimit); err != nil {
 		return 0, err
 	}
-	tail, err := files.RecoverTail(info)
+
+	// RecoverTail only reads the file, so it is safe to call while the log is in use.
+	tail, err := segment.NewFiler(dir, fs.New()).RecoverTail(info)
 	if err != nil {
 		return 0, err
 	}

@@ -176,9 +176,9 @@ func TestFollowerWithoutItsFolderIsNotReady(t *testing.T) {
 	n, cfg := checkpointedNode(t)
 	defer closeNode(t, n)
 	n.trans.commits.first.Store(1) // as a leader's request does
-	before := n.CaughtUp()
+	before := n.CheckCaughtUp()
 	harm(t, filepath.Join(cfg.Dir, idFile), "remove")
-	if after := n.CaughtUp(); before != nil || after == nil {
+	if after := n.CheckCaughtUp(); before != nil || after == nil {
 		t.Errorf("before: %v; after: %v", before, after)
 	}
 }

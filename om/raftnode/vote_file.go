@@ -32,7 +32,7 @@ type votes struct {
 
 	mu      ticks.Mutex // held while the file is written
 	reading sync.Mutex  // never held while the disk is used
-	now     ballot      // durable; a change needs both locks
+	current ballot      // durable; a change needs both locks
 
 	writing      atomic.Bool
 	slowProgress atomic.Pointer[time.Time] // the end of the last slow sync
@@ -52,8 +52,8 @@ type ballot struct {
 }
 
 const (
-	votesFile = "votes"
-	voteCopy  = 4096 // bytes of a copy, padded with zeros
+	votesFile  = "votes"
+	ballotSize = 4096 // bytes of a copy, padded with zeros
 
 	// A copy begins with the checksum of all that follows. These are the offsets of the other fields.
 	voteLengthOffset = 4
@@ -83,7 +83,7 @@ func openVotes(dir string) (*votes, error) {
 	if err := file.Sync(); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
-	return &votes{file: file, path: path, now: stored}, nil
+	return &votes{file: file, path: path, current: stored}, nil
 }
 
 // replaceVotes writes both copies to a new file, and so to other sectors. The old file stays
@@ -110,10 +110,10 @@ func readVotes(path string) (_ ballot, err error) {
 //
 // One intact copy is enough. A vote is sent only after both copies are synced, so each has every vote that was sent.
 func recoverVotes(path string, file io.ReaderAt) (ballot, error) {
-	firstBytes := make([]byte, voteCopy)
-	secondBytes := make([]byte, voteCopy)
+	firstBytes := make([]byte, ballotSize)
+	secondBytes := make([]byte, ballotSize)
 	first, firstErr := readBallot(file, 0, firstBytes)
-	second, secondErr := readBallot(file, voteCopy, secondBytes)
+	second, secondErr := readBallot(file, ballotSize, secondBytes)
 
 	newest := first
 	switch {
@@ -135,7 +135,7 @@ func recoverVotes(path string, file io.ReaderAt) (ballot, error) {
 // noVote returns the error about two bad copies. It is ErrDamaged only if both could be read: an
 // unreadable copy may be good and readable again later.
 func noVote(path string, first, second error) error {
-	if errors.Is(first, errBallot) && errors.Is(second, errBallot) {
+	if errors.Is(first, errDamagedBallot) && errors.Is(second, errDamagedBallot) {
 		return fmt.Errorf("%w: both copies of the vote in %s: %w", ErrDamaged, path, first)
 	}
 	return fmt.Errorf("no good copy of the vote in %s (%w; %w): the disk fails. Start this metadata server on "+
@@ -150,33 +150,41 @@ func (b ballot) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(body) > voteCopy-voteBodyOffset {
+	if len(body) > ballotSize-voteBodyOffset {
 		return nil, fmt.Errorf("raftnode: vote of %d bytes is too large", len(body))
 	}
-	out := make([]byte, voteCopy)
+	out := make([]byte, ballotSize)
 	binary.LittleEndian.PutUint32(out[voteLengthOffset:], uint32(len(body)))
 	copy(out[voteBodyOffset:], body)
 	binary.LittleEndian.PutUint32(out, crc32c.Sum(out[voteLengthOffset:]))
 	return out, nil
 }
 
-// errBallot means that a copy was read, but is damaged.
-var errBallot = errors.New("checksum mismatch")
+// errDamagedBallot means that a copy was read, but is damaged.
+var errDamagedBallot = errors.New("checksum mismatch")
 
-// readBallot reads and verifies the copy at an offset. Its bytes go to encoded.
-func readBallot(file io.ReaderAt, at int64, encoded []byte) (b ballot, err error) {
-	if _, err := file.ReadAt(encoded, at); err != nil && !errors.Is(err, io.EOF) {
-		return b, err
+// readBallot reads, verifies and decodes the ballot at an offset of the vote file. It leaves the raw bytes in buf,
+// which must be ballotSize zeros to begin with. A ballot is stored as:
+//
+//	checksum of the rest (4 bytes) | length of the body (4 bytes) | JSON body | zeros as padding
+func readBallot(file io.ReaderAt, offset int64, buf []byte) (decoded ballot, err error) {
+	// A file that ends early is no read error. The checksum decides whether anything but padding is missing.
+	if _, err := file.ReadAt(buf, offset); err != nil && !errors.Is(err, io.EOF) {
+		return ballot{}, err
 	}
-	length := binary.LittleEndian.Uint32(encoded[voteLengthOffset:])
-	storedSum := binary.LittleEndian.Uint32(encoded)
-	if crc32c.Sum(encoded[voteLengthOffset:]) != storedSum || length > voteCopy-voteBodyOffset {
-		return b, errBallot
+
+	storedSum := binary.LittleEndian.Uint32(buf)
+	bodyLength := binary.LittleEndian.Uint32(buf[voteLengthOffset:])
+	const maxBodyLength = ballotSize - voteBodyOffset
+	if crc32c.Sum(buf[voteLengthOffset:]) != storedSum || bodyLength > maxBodyLength {
+		return ballot{}, errDamagedBallot
 	}
-	if err := json.Unmarshal(encoded[voteBodyOffset:][:length], &b); err != nil {
-		return b, fmt.Errorf("%w: %w", errBallot, err)
+
+	body := buf[voteBodyOffset : voteBodyOffset+bodyLength]
+	if err := json.Unmarshal(body, &decoded); err != nil {
+		return decoded, fmt.Errorf("%w: %w", errDamagedBallot, err)
 	}
-	return b, nil
+	return decoded, nil
 }
 
 // write makes b durable in the first copy, then in the second.
@@ -187,7 +195,7 @@ func (v *votes) write(b ballot) error {
 	}
 	v.writing.Store(true)
 	defer v.writing.Store(false)
-	for _, at := range []int64{0, voteCopy} {
+	for _, at := range []int64{0, ballotSize} {
 		began := time.Now()
 		if _, err := v.file.WriteAt(encoded, at); err != nil {
 			return err
@@ -202,27 +210,36 @@ func (v *votes) write(b ballot) error {
 	return nil
 }
 
-// scrub compares the file with the present vote, and writes the file again if it differs.
+// scrub compares the vote file with the ballot in memory, and rewrites the file if they differ.
 func (v *votes) scrub() (repaired bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	want, err := v.now.encode()
-	stored, _ := uncached.ReadFile(v.path) // a missing or unreadable file differs too
+	encoded, err := v.current.encode()
 	if err != nil {
 		return false, err
 	}
-	if bytes.HasPrefix(stored, append(want, want...)) { // the file holds the vote twice
+	want := append(encoded, encoded...) // the file holds the ballot twice
+
+	stored, _ := uncached.ReadFile(v.path) // a missing or unreadable file fails the comparison, and is rewritten too
+	if bytes.HasPrefix(stored, want) {
 		return false, nil
 	}
-	// The open file may have been deleted or replaced, so write a new file and open that. If opening
-	// fails, no further vote is stored or sent.
-	err = replaceVotes(v.path, v.now)
-	_ = v.file.Close() // every write was synced
+	return true, v.rewriteFile()
+}
+
+// rewriteFile stores the current ballot in a new vote file, and reopens v.file. Writing through the old handle would
+// not do, because its file may have been deleted or replaced. The caller holds mu.
+func (v *votes) rewriteFile() error {
+	// Even a replacement that fails may have got as far as renaming the new file, so reopen in any case.
+	replaceErr := replaceVotes(v.path, v.current)
+	_ = v.file.Close() // nothing can be lost: every write was synced
+
+	// If the file cannot be opened, v.file stays closed, so that no further vote is stored or sent.
 	file, openErr := os.OpenFile(v.path, os.O_RDWR, 0)
 	if openErr == nil {
 		v.file = file
 	}
-	return true, errors.Join(err, openErr)
+	return errors.Join(replaceErr, openErr)
 }
 
 // Set returns when the value is durable.
@@ -234,7 +251,7 @@ func (v *votes) Set(key, value []byte) error {
 func (v *votes) setAll(values map[string][]byte) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	next := ballot{Writes: v.now.Writes + 1, Values: maps.Clone(v.now.Values)}
+	next := ballot{Writes: v.current.Writes + 1, Values: maps.Clone(v.current.Values)}
 	if next.Values == nil {
 		next.Values = map[string][]byte{}
 	}
@@ -247,7 +264,7 @@ func (v *votes) setAll(values map[string][]byte) error {
 	// Readers take only this second lock, so that they never wait for the disk.
 	v.reading.Lock()
 	defer v.reading.Unlock()
-	v.now = next
+	v.current = next
 	return nil
 }
 
@@ -255,7 +272,7 @@ func (v *votes) setAll(values map[string][]byte) error {
 func (v *votes) Get(key []byte) ([]byte, error) {
 	v.reading.Lock()
 	defer v.reading.Unlock()
-	return bytes.Clone(v.now.Values[string(key)]), nil
+	return bytes.Clone(v.current.Values[string(key)]), nil
 }
 
 // SetUint64 sets a number, see Set.

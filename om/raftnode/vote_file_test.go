@@ -97,7 +97,7 @@ func TestVotesHaveTwoCopies(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, at := range []int64{0, voteCopy, 0} {
+	for _, at := range []int64{0, ballotSize, 0} {
 		spoil(at)
 		term, who, err := vote(t, dir)
 		if err != nil {
@@ -110,7 +110,7 @@ func TestVotesHaveTwoCopies(t *testing.T) {
 			t.Errorf("the copy at %d is damaged: the candidate is %q, want one", at, who)
 		}
 	}
-	spoil(0, voteCopy)
+	spoil(0, ballotSize)
 	if _, _, err := vote(t, dir); !errors.Is(err, ErrDamaged) {
 		t.Errorf("both copies are damaged: %v", err)
 	}
@@ -134,7 +134,7 @@ type badSectors struct {
 
 func (f badSectors) fault(op string, off int64, length int) error {
 	for _, bad := range f.at {
-		if off < bad+voteCopy && bad < off+int64(length) {
+		if off < bad+ballotSize && bad < off+int64(length) {
 			return &fs.PathError{Op: op, Path: f.Name(), Err: syscall.EIO}
 		}
 	}
@@ -179,9 +179,9 @@ func TestUnreadableVoteIsWrittenAnew(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, bad := range []int64{0, voteCopy} {
+	for _, bad := range []int64{0, ballotSize} {
 		spoilt := bytes.Clone(whole)
-		clear(spoilt[bad : bad+voteCopy])
+		clear(spoilt[bad : bad+ballotSize])
 		if err := os.WriteFile(path, spoilt, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -231,12 +231,12 @@ func TestNoVoteWithoutAGoodCopy(t *testing.T) {
 			t.Errorf("refused, and changed all the same (%v)", err)
 		}
 	}
-	refused(0, voteCopy)
+	refused(0, ballotSize)
 	spoilt, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	spoilt[voteCopy+20] ^= 1
+	spoilt[ballotSize+20] ^= 1
 	if err := os.WriteFile(path, spoilt, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -246,7 +246,7 @@ func TestNoVoteWithoutAGoodCopy(t *testing.T) {
 // An unreadable copy may be the newer one. Its vote was never sent, because Set succeeds only
 // when both copies are written. So either copy has every vote that counts.
 func TestVoteNeedsBothCopies(t *testing.T) {
-	for _, bad := range []int64{0, voteCopy} {
+	for _, bad := range []int64{0, ballotSize} {
 		dir := voted(t)
 		disk := onBadSectors(t, dir)
 		now, err := recoverVotes(filepath.Join(dir, votesFile), disk)
@@ -254,7 +254,7 @@ func TestVoteNeedsBothCopies(t *testing.T) {
 			t.Fatal(err)
 		}
 		disk.at = []int64{bad}
-		v := &votes{file: disk, now: now}
+		v := &votes{file: disk, current: now}
 		if err := v.Set([]byte("LastVoteCand"), []byte("two")); err == nil {
 			t.Errorf("a vote counts without its copy at %d", bad)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
+	"github.com/mini-ozone/mini-ozone/om/repair/planner"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -86,24 +87,31 @@ func (a *assessment) noteBacklog(survey *survey, container *evaluation.Container
 	}
 
 	lostNodes, leavingNodes := lostAndLeaving(container)
-	if len(leavingNodes) > 0 {
+	hasLostCopies := len(lostNodes) > 0 || isUnreadable(verdict)
+	needsRemoval := len(leavingNodes) > 0
+	if needsRemoval {
 		add(ompb.WorkRemoval, container.RebuildBytes()*uint64(len(leavingNodes)), leavingNodes)
-		if len(lostNodes) == 0 && !isUnreadable(verdict) {
-			return // a leaving datanode makes the container under-replicated, but the removal already covers that
-		}
 	}
 
 	switch {
+	case needsRemoval && !hasLostCopies:
+		// The container is short only of the copies on the leaving datanodes. Do not count those again as a rebuild.
 	case hasTooFewCopies(verdict):
-		copiesToWrite := max(len(lostNodes), 1)
+		copiesToWrite := max(len(lostNodes), 1) // the replica set can be too small without having lost a node
 		add(ompb.WorkRebuild, container.RebuildBytes()*uint64(copiesToWrite), lostNodes)
 	case isConversionDue(container, verdict):
 		bytes, _ := container.Size()
 		add(ompb.WorkConversion, bytes, nil)
-		conversions := a.backlogOf(ompb.WorkConversion)
-		if !survey.isRoutineConversion(container.Info, len(conversions.containers)) {
-			conversions.isShown = true
-		}
+		a.showConversionsUnlessRoutine(survey, container.Info)
+	}
+}
+
+// showConversionsUnlessRoutine makes the backlog of conversions visible in the status if the container that was just
+// added to it is out of the ordinary. This backlog starts out hidden, because containers are converted all the time.
+func (a *assessment) showConversionsUnlessRoutine(survey *survey, added *ompb.ContainerInfo) {
+	conversions := a.backlogOf(ompb.WorkConversion)
+	if !survey.isRoutineConversion(added, len(conversions.containers)) {
+		conversions.isShown = true
 	}
 }
 
@@ -175,17 +183,19 @@ func isConversionDue(c *evaluation.Container, v evaluation.Verdict) bool {
 	return isWanted && !isEarly
 }
 
-// lostAndLeaving returns the members of the replica set whose replica or shard is gone, and the others that are being
-// decommissioned.
-func lostAndLeaving(c *evaluation.Container) (lost, leaving []string) {
-	for _, r := range c.Members() {
-		isDead := r.Node.Health == fleet.Dead && r.Node.State != ompb.InMaintenance
-		isLacking := r.Node.HasReported && r.Report == nil
+// lostAndLeaving returns the datanodes in a container's replica set that have to be replaced. Those in lost have no
+// usable copy any more. Those in leaving still have their copy, but are being decommissioned.
+func lostAndLeaving(container *evaluation.Container) (lost, leaving []string) {
+	for _, replica := range container.Members() {
+		node := replica.Node
+		isDead := node.Health == fleet.Dead && node.State != ompb.InMaintenance // maintenance is a planned outage
+		hasNoCopy := node.HasReported && replica.Report == nil
+		isDamaged := replica.Report.GetState() == dnpb.ContainerState_UNHEALTHY
 		switch {
-		case isDead, isLacking, r.Report.GetState() == dnpb.ContainerState_UNHEALTHY:
-			lost = append(lost, r.Node.ID)
-		case r.Node.State == ompb.Decommissioning:
-			leaving = append(leaving, r.Node.ID)
+		case isDead, hasNoCopy, isDamaged:
+			lost = append(lost, node.ID)
+		case node.State == ompb.Decommissioning:
+			leaving = append(leaving, node.ID)
 		}
 	}
 	return lost, leaving
@@ -193,31 +203,34 @@ func lostAndLeaving(c *evaluation.Container) (lost, leaving []string) {
 
 // obstacleOf returns what holds up a kind of work for one container, as far as the container's own state shows it.
 func (s *survey) obstacleOf(kind string, container *evaluation.Container, verdict evaluation.Verdict) Obstacle {
-	if isUnreadable(verdict) {
+	isConversion := kind == ompb.WorkConversion
+	conversionWaits := verdict.Waits
+	switch {
+	case isUnreadable(verdict):
 		return NoSource
-	}
-	if container.Info.State < dnpb.ContainerState_CLOSED {
+	case container.Info.State < dnpb.ContainerState_CLOSED:
 		return StillOpen
-	}
-
-	// verdict.Waits says what the container's conversion to another redundancy scheme is waiting for.
-	if kind == ompb.WorkConversion {
-		switch verdict.Waits {
-		case evaluation.ForRepair:
-			return NeedsRepair
-		case evaluation.ForDatanodes: // too few datanodes have space for the new scheme
-			return NoSpace
-		}
-	}
-
-	// If no spare datanode can take a new copy, the only way forward is a scheme that fits the remaining datanodes. But
-	// a container is not converted until some time after it was closed.
-	conversionOnlyNeedsTime := verdict.Waits == evaluation.ForTurn
-	isTooEarlyToConvert := conversionOnlyNeedsTime && container.Goal.RecentlyClosed
-	if isTooEarlyToConvert && s.cluster.LacksSpare(container, verdict) {
+	case isConversion && conversionWaits == evaluation.ForRepair:
+		return NeedsRepair
+	case isConversion && conversionWaits == evaluation.ForDatanodes: // too few have space for the new scheme
+		return NoSpace
+	case s.isTooRecentlyClosedToRebuild(container, verdict):
 		return JustClosed
+	default:
+		return NoObstacle
 	}
-	return NoObstacle
+}
+
+// isTooRecentlyClosedToRebuild reports whether a container's lost or leaving shards cannot be replaced until the
+// container has been closed for longer.
+//
+// Such a shard normally goes to a spare datanode at once. If there is no spare, the container must instead be converted
+// to a scheme for fewer datanodes, and a conversion does not begin until some time after the container was closed.
+func (s *survey) isTooRecentlyClosedToRebuild(container *evaluation.Container, verdict evaluation.Verdict) bool {
+	isConversionQueued := verdict.Waits == evaluation.ForTurn
+	return isConversionQueued &&
+		container.Goal.RecentlyClosed &&
+		s.cluster.LacksSpare(container, verdict)
 }
 
 // countDone works out how many bytes of each backlog are done. It takes the total of the previous assessment, and adds
@@ -238,73 +251,106 @@ func (a *assessment) countDone(previous *assessment) {
 	}
 }
 
-// Backlogs returns the unfinished work by the kinds of ompb.Work, as of the last round. It leaves out routine work. The
-// keys of silent are the datanodes that do not answer, but do not count as dead yet.
+// Backlogs returns the unfinished work that the status should show, as of the last round. The result is keyed by the
+// kinds of ompb.Work. The keys of silent are the datanodes that do not answer, but do not count as dead yet.
 func (m *Manager) Backlogs(silent map[string]time.Duration) map[string]Backlog {
-	last := m.lastAssessment.Load()
+	lastRound := m.lastAssessment.Load()
 	isSilent := func(node string) bool {
 		_, found := silent[node]
 		return found
 	}
-	copying, failures := m.running.byContainer(isSilent)
-
-	all := map[string]Backlog{}
-	for kind, backlog := range last.backlogs {
-		if !backlog.isShown {
-			continue
-		}
-		sum := Backlog{Done: backlog.done, Nodes: backlog.nodes, Obstacle: worstObstacle}
-		for id, work := range backlog.containers {
-			sum.Done += work.written
-			sum.Left += work.bytes - work.written
-
-			obstacle := work.obstacle // from the container's own state; the cases below take precedence
-			switch {
-			case copying[id]:
-				obstacle = NoObstacle
-			case m.stopped.Load():
-				obstacle = Stopped
-			case slices.ContainsFunc(work.nodes, isSilent):
-				obstacle = NotDeadYet
-			case last.forecast.Waiting[id]:
-				obstacle = NoSpace
-			case failures[id] != "":
-				obstacle = FailedOrder
-				// Of several reasons, max picks the same one each time, whatever the order of the map.
-				sum.Failure = max(sum.Failure, failures[id])
-			case last.forecast.AwaitsMachine[id]:
-				obstacle = AbsentMachine
-			case last.forecast.WithoutTarget[id]:
-				obstacle = NoSpare
-			}
-			// The work as a whole is held up only if every container is.
-			sum.Obstacle = milderObstacle(sum.Obstacle, obstacle)
-		}
-		all[kind] = sum
+	copying, failureReasons := m.running.copyingAndFailedContainers(isSilent)
+	conditions := workConditions{
+		copying:        copying,
+		failureReasons: failureReasons,
+		isStopped:      m.stopped.Load,
+		isSilent:       isSilent,
+		forecast:       lastRound.forecast,
 	}
-	return all
+
+	summaries := map[string]Backlog{}
+	for kind, backlog := range lastRound.backlogs {
+		if backlog.isShown {
+			summaries[kind] = backlog.summarize(conditions)
+		}
+	}
+	return summaries
 }
 
-// byContainer returns the containers that are being copied, and why others have to wait after a failed order. An order
-// does not count as copying if isSilent is true for its datanode.
-func (r *running) byContainer(isSilent func(string) bool) (copying map[uint64]bool, failures map[uint64]string) {
+// workConditions are the circumstances in the cluster that decide whether the work on a container advances.
+type workConditions struct {
+	copying        map[uint64]bool        // the containers whose data are being copied right now
+	failureReasons map[uint64]string      // for the containers that wait for the retry of a failed order
+	isStopped      func() bool            // an administrator has stopped the repairs
+	isSilent       func(node string) bool // the datanode does not answer, but does not count as dead yet
+	forecast       planner.Forecast
+}
+
+// summarize adds up the progress of a backlog's containers, and determines what holds up the backlog as a whole.
+func (b *backlog) summarize(conditions workConditions) Backlog {
+	// The backlog advances as long as any container does, so its obstacle is the mildest among its containers.
+	// The search for that minimum starts from the worst value.
+	sum := Backlog{Done: b.done, Nodes: b.nodes, Obstacle: worstObstacle}
+	for id, work := range b.containers {
+		sum.Done += work.written
+		sum.Left += work.bytes - work.written
+
+		obstacle := conditions.obstacleOf(id, work)
+		sum.Obstacle = milderObstacle(sum.Obstacle, obstacle)
+		if obstacle == FailedOrder {
+			// Only one reason is shown. max picks the same one each time, whatever the order of the map.
+			sum.Failure = max(sum.Failure, conditions.failureReasons[id])
+		}
+	}
+	return sum
+}
+
+// obstacleOf returns what holds up the pending work on a container. If several obstacles apply, the first case wins.
+func (c workConditions) obstacleOf(container uint64, work pending) Obstacle {
+	switch {
+	case c.copying[container]: // the work is evidently advancing
+		return NoObstacle
+	case c.isStopped():
+		return Stopped
+	case slices.ContainsFunc(work.nodes, c.isSilent): // om has yet to give up on a datanode that is to be replaced
+		return NotDeadYet
+	case c.forecast.Waiting[container]: // the planner expects that the new copy will not fit
+		return NoSpace
+	case c.failureReasons[container] != "":
+		return FailedOrder
+	case c.forecast.AwaitsMachine[container]: // a special case of the next one
+		return AbsentMachine
+	case c.forecast.WithoutTarget[container]:
+		return NoSpare
+	default: // nothing in the cluster is in the way, but the container's own state may be
+		return work.obstacle
+	}
+}
+
+// copyingAndFailedContainers summarizes the tasks by container. copying is the set of containers whose data are being
+// copied. failureReasons has an error message for each container that is waiting for the retry of a failed task.
+func (r *running) copyingAndFailedContainers(isSilent func(node string) bool) (copying map[uint64]bool,
+	failureReasons map[uint64]string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	copying = map[uint64]bool{}
-	failures = map[uint64]string{}
-	for at, t := range r.tasks {
-		if t.CopiesData() && !isSilent(at.node) {
-			copying[at.container] = true
+	for replica, task := range r.tasks {
+		if task.CopiesData() && !isSilent(replica.node) { // a datanode that does not answer is presumably not copying
+			copying[replica.container] = true
 		}
 	}
-	for at, f := range r.failures {
-		// The delay ends at f.until, but the order is repeated only in the next round, up to an Interval later.
-		if r.now().Before(f.until.Add(r.cfg.Interval)) {
+
+	failureReasons = map[uint64]string{}
+	for replica, failure := range r.failures {
+		// The retry comes in the first round after the backoff has ended, which can take another Interval.
+		latestRetry := failure.until.Add(r.cfg.Interval)
+		if r.now().Before(latestRetry) {
 			// Of several reasons, max picks the same one each time, whatever the order of the map.
-			failures[at.container] = max(failures[at.container], f.reason)
+			failureReasons[replica.container] = max(failureReasons[replica.container], failure.reason)
 		}
 	}
-	return copying, failures
+	return copying, failureReasons
 }
 
 // UntilRebuild returns the datanodes that have stopped answering, each with the time left until om declares it dead and
@@ -312,7 +358,7 @@ func (r *running) byContainer(isSilent func(string) bool) (copying map[uint64]bo
 func (m *Manager) UntilRebuild(failedProbe map[string]bool) map[string]time.Duration {
 	last := m.lastAssessment.Load()
 	timeLeft := map[string]time.Duration{}
-	for id, containerCount := range last.needed {
+	for id, containerCount := range last.neededByNode {
 		if containerCount == 0 || last.dead[id] {
 			continue // there is nothing to rebuild, or the rebuild has begun
 		}

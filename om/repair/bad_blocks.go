@@ -55,16 +55,18 @@ func (d *damage) failedWrites() map[uint64]bool {
 	return setOf(slices.Collect(maps.Keys(d.failed)))
 }
 
-// keepFailedWrites keeps the failed writes that are newer than the assessment or whose containers are still
-// unconfirmed, and forgets the rest.
-func (d *damage) keepFailedWrites(a *assessment) {
+// forgetResolvedFailedWrites forgets the failed writes whose containers an assessment has since found complete.
+func (d *damage) forgetResolvedFailedWrites(assessed *assessment) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	maps.DeleteFunc(d.failed, func(id uint64, at time.Time) bool { return at.Before(a.made) && !a.unconfirmed[id] })
+	maps.DeleteFunc(d.failed, func(container uint64, failedAt time.Time) bool {
+		wasAssessedSince := failedAt.Before(assessed.assessedAt)
+		return wasAssessedSince && !assessed.unconfirmed[container]
+	})
 }
 
-// containers returns the containers that have a pending check.
-func (d *damage) containers() map[uint64]bool {
+// containersToCheck returns the containers that have a pending check.
+func (d *damage) containersToCheck() map[uint64]bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return setOf(slices.Collect(maps.Keys(d.checks)))
@@ -86,15 +88,15 @@ func (d *damage) awaitingRepair() map[uint64]bool {
 	return containers
 }
 
-// pending returns the checks by container.
-func (d *damage) pending() map[uint64]*planner.Check {
+// pendingChecks returns the checks by container.
+func (d *damage) pendingChecks() map[uint64]*planner.Check {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return maps.Clone(d.checks)
 }
 
-// note records damaged blocks of a replica, up to the limits.
-func (d *damage) note(key replicaKey, locals []uint64) {
+// queueBadBlocks records damaged blocks of a replica, up to the limits.
+func (d *damage) queueBadBlocks(key replicaKey, locals []uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	tooManyReplicas := d.blocks[key] == nil && len(d.blocks) >= maxBadReplicas
@@ -115,8 +117,8 @@ func (d *damage) note(key replicaKey, locals []uint64) {
 	}
 }
 
-// noted returns the damaged blocks of each replica, in order.
-func (d *damage) noted() map[replicaKey][]uint64 {
+// queuedBadBlocks returns the damaged blocks of each replica, in order.
+func (d *damage) queuedBadBlocks() map[replicaKey][]uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	out := make(map[replicaKey][]uint64, len(d.blocks))
@@ -126,8 +128,9 @@ func (d *damage) noted() map[replicaKey][]uint64 {
 	return out
 }
 
-// take removes the given blocks from a replica's damaged blocks. Blocks that were reported in the meantime remain.
-func (d *damage) take(key replicaKey, locals []uint64) {
+// dequeueBadBlocks removes the given blocks from a replica's damaged blocks. Blocks that were reported in the meantime
+// remain.
+func (d *damage) dequeueBadBlocks(key replicaKey, locals []uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, local := range locals {
@@ -149,15 +152,20 @@ func (d *damage) forget(key replicaKey) {
 	delete(d.blocks, key)
 }
 
-// The values for the parameter urgent of begin.
+// scheduleRoutineChecks schedules a comparison with om's list of blocks for containers that show no sign of damage.
+func (d *damage) scheduleRoutineChecks(containers ...uint64) {
+	d.scheduleChecks(containers, routineCheck, nil)
+}
+
+// The values for the parameter urgent of scheduleChecks.
 const (
 	routineCheck = false
 	urgentCheck  = true
 )
 
-// begin schedules a check of each container, which compares its replicas or shards with om's list of blocks. urgent
-// means that a replica is known to be incomplete. backup is a further source of blocks, or nil.
-func (d *damage) begin(containers []uint64, urgent bool, backup *commonpb.Node) {
+// scheduleChecks schedules a check of each container, which compares its replicas or shards with om's list of blocks.
+// urgent means that a replica is known to be incomplete. backup is a further source of blocks, or nil.
+func (d *damage) scheduleChecks(containers []uint64, urgent bool, backup *commonpb.Node) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, id := range containers {

@@ -13,7 +13,7 @@ import (
 )
 
 // balancer is the progress of the container balancer, whose moves package planner chooses.
-// An administrator or balanceIfDue starts it. It stops when all nodes are within
+// An administrator or startBalancerIfDue starts it. It stops when all nodes are within
 // the threshold of the mean, when nothing more can be moved, or when the term ends. Each start creates a
 // new balancer.
 type balancer struct {

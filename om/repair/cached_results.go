@@ -1,18 +1,19 @@
 // A round skips clean containers and uses their cached results. A container is clean if it was healthy and needed no
 // work at its last assessment, and nothing that affects it has changed since.
 //
-// Invariant: assessing a clean container again would yield its cached share of the counts and no work. Every input of
-// describe must therefore be covered in one of four ways. sameConditions compares the inputs that all containers have
-// in common. survey.outdatedResults lists the containers whose own inputs have changed. expiry accounts for the passing
-// of time. Any other input sets survey.uncacheable, which keeps the container dirty. No order or deletion is ever based
-// on a cached result.
+// Invariant: assessing a clean container again would yield its cached contribution to the counts and no work. Every
+// input of describe must therefore be covered in one of four ways:
+//   - isClusterUnchanged compares the inputs that all containers have in common.
+//   - outdatedResults lists the containers whose own inputs have changed.
+//   - expiry accounts for the passing of time.
+//   - Code that reads any other input calls preventCaching.
+//
+// No order or deletion is ever based on a cached result.
 
 package repair
 
 import (
-	"cmp"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
@@ -26,16 +27,16 @@ const maxCacheAge = 2 * time.Hour
 type resultCache struct {
 	lastSurvey *survey
 	raftIndex  uint64 // the log index up to which changes of containers have been seen
-	clean      map[uint64]cachedResult
+	results    map[uint64]cachedResult
 	sum        *tally          // of the clean containers
-	dirty      map[uint64]bool // the containers that the next round must assess
+	uncached   map[uint64]bool // the containers that the next round must assess
 	// leastExposures holds evaluation.Container.LeastExposure for the schemes of the clean containers.
 	leastExposures map[ompb.Scheme]int
 }
 
 type cachedResult struct {
 	until int64 // in nanoseconds since 1970
-	*share
+	*contribution
 
 	// These are cached for Manager.Copies.
 	allCopiesComplete bool // every replica or shard is known to have all blocks
@@ -43,18 +44,18 @@ type cachedResult struct {
 	copiesWanted      int  // how many the container should have
 }
 
-// assessChanged works out what each container needs. Where possible, it assesses only the containers that have changed
-// or needed work in the previous round, and takes the rest from the result cache. collectMovable also collects the
-// containers that the balancer may move. Only a round may call assessChanged, because it updates the cache.
+// assessChanged works out what each container needs, and updates the Manager's cache of these results. Where possible,
+// it assesses only the containers whose cached results are outdated. collectMovable also collects the containers that
+// the balancer may move. Only the repair loop may call assessChanged.
 func (s *survey) assessChanged(collectMovable bool) (*assessment, error) {
 	s.assessing.Lock()
 	defer s.assessing.Unlock()
-	// The cache is put back only on success, so that the round after an error assesses everything.
-	cache := s.resultCache
-	s.resultCache = nil
+	// An error would leave the cache half updated. So take it from the Manager, and put it back only on success.
+	cache := s.Manager.resultCache
+	s.Manager.resultCache = nil
 
-	newlyReported := s.view.TakeTouched()
-	outdated, raftIndex, err := s.outdatedResults(cache, newlyReported)
+	changedReports := s.view.TakeTouched()
+	outdated, raftIndex, err := s.outdatedResults(cache, changedReports)
 	if err != nil {
 		return nil, err
 	}
@@ -69,116 +70,140 @@ func (s *survey) assessChanged(collectMovable bool) (*assessment, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.addForecast(result)
+	s.addForecast(result) // predicts whether the necessary repairs will fit on the disks
 
-	// The next round looks for changes since this survey and this raft index.
+	// Note which state of the cluster and of the metadata the cache reflects. The next call looks for changes since.
 	cache.lastSurvey = s
 	cache.raftIndex = raftIndex
-	s.resultCache = cache
+	s.Manager.resultCache = cache
 	return result, nil
 }
+
+// preventCaching keeps the result for the container that is being assessed out of the cache. It must be called whenever
+// that result depends on something that can change without the cache noticing.
+func (s *survey) preventCaching() { s.uncacheable = true }
 
 // newResultCache returns an empty cache.
 func newResultCache(survey *survey) *resultCache {
 	return &resultCache{
-		clean:          map[uint64]cachedResult{},
+		results:        map[uint64]cachedResult{},
 		sum:            newTally(survey),
-		dirty:          map[uint64]bool{},
+		uncached:       map[uint64]bool{},
 		leastExposures: map[ompb.Scheme]int{},
 	}
 }
 
-// assessAllInto assesses every container, and records the outcomes in both result and cache. collectMovable also
-// collects the containers that the balancer may move.
+// assessAllInto assesses every container in the metadata, and records the outcomes in both result and cache. It also
+// notes the containers that exist only on datanodes. collectMovable collects those that the balancer may move.
 func (s *survey) assessAllInto(result *assessment, cache *resultCache, collectMovable bool) error {
+	// List the datanodes' containers first. Otherwise one that is created during the scan would seem to have no row.
 	onDatanodes := setOf(s.view.Held())
-	if err := s.loadContainers(s.assessor(result, cache, collectMovable)); err != nil {
+
+	assess := s.assessor(result, cache, collectMovable)
+	if err := s.loadContainers(assess); err != nil {
 		return err
 	}
 	s.noteContainersWithoutRow(result, cache, onDatanodes)
 	return nil
 }
 
-// assessOutdatedInto assesses the containers in outdated and those whose cached results have expired, and records the
-// outcomes in both result and cache. For all other containers, result gets the counts from the cache.
+// assessOutdatedInto assesses only the containers that have no valid result in the cache, and records the outcomes in
+// both result and cache. outdated is the set of those containers. It is extended by those whose results are too old.
 func (s *survey) assessOutdatedInto(result *assessment, cache *resultCache, outdated map[uint64]bool) error {
-	cache.addExpired(outdated, s.at)
+	cache.addExpiredTo(outdated, s.at)
 	cache.invalidate(outdated)
+	s.takeCachedResults(result, cache)
 
-	// What is left in the cache is still valid.
-	result.needBucketLookup = s.dueBucketLookups(cache)
-	result.merge(cache.sum)
-
-	// The dirty containers, whose results could not be cached, are all in outdated. Assessing them refills the set.
-	cache.dirty = map[uint64]bool{}
+	cache.uncached = map[uint64]bool{} // these containers are all in outdated, so assessing them rebuilds the set
 	const collectMovable = false
 	assess := s.assessor(result, cache, collectMovable)
-	var firstErr error
-	for _, id := range slices.Sorted(maps.Keys(outdated)) {
-		err := s.loadContainer(id, assess)
-		firstErr = cmp.Or(firstErr, err)
-	}
-	if firstErr != nil {
-		return firstErr
+	if err := s.loadEachContainer(outdated, assess); err != nil {
+		return err
 	}
 
+	// Some of the ids come from the reports of datanodes, and may have no row in the metadata.
 	s.noteContainersWithoutRow(result, cache, outdated)
 	return nil
 }
 
+// takeCachedResults starts a new assessment off with what the cached containers contribute to it: their counts, and
+// their periodic lookups of which buckets use them.
+func (s *survey) takeCachedResults(result *assessment, cache *resultCache) {
+	result.needBucketLookup = s.dueBucketLookups(cache)
+	result.merge(cache.sum)
+}
+
 // noteContainersWithoutRow records in result those candidates that a datanode holds, but that have no row in the
-// metadata. It must run after the assessment, which enters every container with a row in the cache, as clean or dirty.
+// metadata. All candidates that do have a row must have been assessed before.
 func (s *survey) noteContainersWithoutRow(result *assessment, cache *resultCache, candidates map[uint64]bool) {
 	for id := range candidates {
-		_, isClean := cache.clean[id]
-		hasRow := isClean || cache.dirty[id]
+		hasRow := cache.hasSeen(id) // the assessment has shown the cache every row that it found
 		if !hasRow && s.view.IsHeld(id) {
-			cache.dirty[id] = true // so that the next round looks at the container again
+			cache.reassessNextRound(id) // this finding is not cached, so each round has to make it anew
 			result.noteWithoutRow(s, id)
 		}
 	}
 }
 
+// hasSeen reports whether the cache knows of a container, whether or not it has a result for it.
+func (cache *resultCache) hasSeen(container uint64) bool {
+	_, hasResult := cache.results[container]
+	return hasResult || cache.uncached[container]
+}
+
+// reassessNextRound makes the next round assess a container even if the container does not change.
+func (cache *resultCache) reassessNextRound(container uint64) { cache.uncached[container] = true }
+
 // canReuse reports whether it is correct and worthwhile to assess only the outdated containers, and to take the rest
 // from the cache. outdated is nil if it is unknown which containers have changed.
 func (s *survey) canReuse(cache *resultCache, outdated map[uint64]bool) bool {
-	if outdated == nil || !s.sameConditions(cache) {
+	if outdated == nil || !s.isClusterUnchanged(cache) {
 		return false
 	}
 	// Outdated containers are looked up one by one. If they outnumber the cached ones, a scan of all containers is
 	// faster. A small number of lookups is cheap in any case.
 	const cheapLookups = 1000
-	cachedCount := len(cache.clean)
+	cachedCount := len(cache.results)
 	return len(outdated) <= cachedCount+cheapLookups
 }
 
 // outdatedResults returns the containers for which the cache has no valid result, and the raft index up to which it has
-// looked for changes. The set is nil if there is no way to tell, and the caller must then assess all containers.
+// looked for changes. changedReports is the set of containers that datanodes now report differently, and is
+// overwritten.
 //
-// newlyReported is the set of containers whose reports from datanodes have changed. The result reuses that map.
+// In this function, a nil set always means "unknown": any container may have changed.
 func (s *survey) outdatedResults(cache *resultCache,
-	newlyReported map[uint64]bool) (outdated map[uint64]bool, raftIndex uint64, err error) {
+	changedReports map[uint64]bool) (outdated map[uint64]bool, raftIndex uint64, err error) {
 	if cache == nil {
-		// There is nothing to compare with, but the caller needs the current index to start a cache.
-		_, raftIndex, err = s.catalog.changedContainers(0)
+		raftIndex, err = s.currentRaftIndex() // from which the caller can start a new cache
 		return nil, raftIndex, err
 	}
 	changedRows, raftIndex, err := s.catalog.changedContainers(cache.raftIndex)
 	if err != nil {
 		return nil, raftIndex, err
 	}
-	if newlyReported == nil || changedRows == nil { // nil means that the source has lost track of the changes
+	if changedReports == nil || changedRows == nil {
 		return nil, raftIndex, nil
 	}
 
-	outdated = newlyReported
+	outdated = changedReports
 	maps.Copy(outdated, changedRows)
-	maps.Copy(outdated, cache.dirty)                // their last results could not be cached
-	maps.Copy(outdated, cache.lastSurvey.load.Busy) // they had an order at the end of the previous round
-	maps.Copy(outdated, s.load.Busy)                // they have an order now
-	maps.Copy(outdated, s.damage.containers())      // they wait for a comparison with om's list of blocks
+	maps.Copy(outdated, cache.uncached)
+
+	// A cached result says that a container needs no work. Any recent, running or upcoming repair calls that into
+	// question.
+	maps.Copy(outdated, cache.lastSurvey.load.Busy)
+	maps.Copy(outdated, s.load.Busy)
+	maps.Copy(outdated, s.damage.containersToCheck())
 	maps.Copy(outdated, s.damage.failedWrites())
 	return outdated, raftIndex, nil
+}
+
+// currentRaftIndex returns the raft index that the metadata has reached. The catalog reveals that index only along with
+// a list of changes, which is discarded here.
+func (m *Manager) currentRaftIndex() (uint64, error) {
+	_, raftIndex, err := m.catalog.changedContainers(0)
+	return raftIndex, err
 }
 
 func setOf(ids []uint64) map[uint64]bool {
@@ -189,21 +214,19 @@ func setOf(ids []uint64) map[uint64]bool {
 	return set
 }
 
-// sameConditions reports whether the cluster as a whole is as it was when the cache was last updated. If it is not, any
-// cached result may be wrong.
-func (s *survey) sameConditions(cache *resultCache) bool {
-	// Exposure measures how much a container's shards are crowded into the same machines and racks. The cached results
-	// were judged against the least exposure that was possible at the time.
-	for scheme, leastExposure := range cache.leastExposures {
-		if s.cluster.LeastExposure(scheme) != leastExposure {
-			return false
-		}
-	}
-
+// isClusterUnchanged reports whether the cluster as a whole is as it was when the cache was last updated. If it is not,
+// any cached result may be wrong.
+func (s *survey) isClusterUnchanged(cache *resultCache) bool {
 	last := cache.lastSurvey
-	clockWentBack := s.at.UnixNano() < last.at.UnixNano()
-	if clockWentBack || s.allReported != last.allReported {
-		return false
+	switch {
+	case s.hasBestSpreadChanged(cache):
+		return false // shards that were spread over machines as well as possible may now have to move
+	case s.at.UnixNano() < last.at.UnixNano():
+		return false // the clock was set back, so the expiry times of the results are off
+	case s.allReported != last.allReported:
+		return false // some work is held back until all datanodes have reported their containers
+	case !s.sameGoals(last):
+		return false // containers may need another redundancy scheme
 	}
 
 	// Free space matters only to containers that need work, and their results are never cached.
@@ -211,7 +234,18 @@ func (s *survey) sameConditions(cache *resultCache) bool {
 		a.Free = b.Free
 		return a == b
 	}
-	return s.sameGoals(last) && maps.EqualFunc(s.datanodes, last.datanodes, sameButForSpace)
+	return maps.EqualFunc(s.datanodes, last.datanodes, sameButForSpace)
+}
+
+// hasBestSpreadChanged reports whether the cluster can now spread shards over machines and racks better or worse than
+// the cached results have assumed. LeastExposure is the score of the best possible spread for a scheme.
+func (s *survey) hasBestSpreadChanged(cache *resultCache) bool {
+	for scheme, assumed := range cache.leastExposures {
+		if s.cluster.LeastExposure(scheme) != assumed {
+			return true
+		}
+	}
+	return false
 }
 
 // sameGoals reports whether two surveys want the same redundancy on the same datanodes.
@@ -239,10 +273,10 @@ func (s *survey) sameWantedSchemes(other *survey) bool {
 	return hasBuckets == otherHasBuckets && s.commonScheme.hasSameEffect(other.commonScheme)
 }
 
-// addExpired adds the containers whose cached results have expired to the set outdated.
-func (cache *resultCache) addExpired(outdated map[uint64]bool, now time.Time) {
+// addExpiredTo adds the containers whose cached results have expired to the set outdated.
+func (cache *resultCache) addExpiredTo(outdated map[uint64]bool, now time.Time) {
 	nowNanos := now.UnixNano()
-	for id, cached := range cache.clean {
+	for id, cached := range cache.results {
 		if cached.until <= nowNanos {
 			outdated[id] = true
 		}
@@ -252,9 +286,9 @@ func (cache *resultCache) addExpired(outdated map[uint64]bool, now time.Time) {
 // invalidate drops the cached results of the given containers, and subtracts them from the cached totals.
 func (cache *resultCache) invalidate(containers map[uint64]bool) {
 	for id := range containers {
-		if cached, ok := cache.clean[id]; ok {
-			cache.sum.count(cached.share, -1)
-			delete(cache.clean, id)
+		if cached, ok := cache.results[id]; ok {
+			cache.sum.count(cached.contribution, -1)
+			delete(cache.results, id)
 		}
 	}
 }
@@ -265,7 +299,7 @@ func (s *survey) dueBucketLookups(cache *resultCache) (containers []uint64) {
 	if !s.schemesDiffer { // all buckets want the same scheme, so a lookup could change nothing
 		return nil
 	}
-	for id, cached := range cache.clean {
+	for id, cached := range cache.results {
 		if cached.followsBuckets && s.bucketCache.expired(id, s.at) {
 			containers = append(containers, id)
 		}
@@ -274,25 +308,25 @@ func (s *survey) dueBucketLookups(cache *resultCache) (containers []uint64) {
 }
 
 // note records a container that was just assessed. If the container needs no work, its result is cached, so that later
-// rounds can skip it. Otherwise it is marked dirty, and the next round assesses it again. share is what the container
-// adds to the totals of the replication report.
+// rounds can skip it. counts is what the container adds to the totals of the replication report.
 func (cache *resultCache) note(survey *survey, container *evaluation.Container, verdict evaluation.Verdict,
-	share *share) {
+	counts *contribution) {
 	id := container.Info.Id
+	// The assessment has set uncacheable if it relied on something that the cache does not watch, such as free space.
 	if survey.uncacheable || !needsNothing(container, verdict) {
-		cache.dirty[id] = true
+		cache.reassessNextRound(id)
 		return
 	}
 
 	copiesToRead, copiesWanted := neededAndWanted(container)
-	cache.clean[id] = cachedResult{
+	cache.results[id] = cachedResult{
 		until:             survey.expiry(container.Info),
-		share:             share,
+		contribution:      counts,
 		allCopiesComplete: membersAreComplete(container),
 		copiesToRead:      copiesToRead,
 		copiesWanted:      copiesWanted,
 	}
-	cache.sum.count(share, +1)
+	cache.sum.count(counts, +1)
 
 	if container.Info.Encoding != nil {
 		// LeastExposure rates the best spread of shards over machines and racks that the cluster allows. The verdict
@@ -316,7 +350,7 @@ func needsNothing(c *evaluation.Container, v evaluation.Verdict) bool {
 // maxCacheAge, whichever comes first.
 func (s *survey) expiry(info *ompb.ContainerInfo) int64 {
 	until := min(nextInterval(info.Id, s.at, s.cfg.CheckInterval), nextInterval(info.Id, s.at, maxCacheAge))
-	if !info.Fenced && !info.Preserved {
+	if !info.Fenced && !info.Preserved { // a preserved container is never fenced
 		until = min(until, info.ModifiedNs+int64(s.cfg.FenceAfter))
 	}
 	return until

@@ -84,8 +84,8 @@ func (a *assessment) summary() string {
 		maps.DeleteFunc(m, func(_ string, n int) bool { return n == 0 })
 		return m
 	}
-	return fmt.Sprintln(positive(a.members), positive(a.needed), a.unhealthy, a.unknown, a.suspect, a.surplusSince, a.waiting,
-		a.unconfirmed, a.late, a.due, a.toFence, a.toForget, slices.Sorted(slices.Values(a.needBucketLookup)), work)
+	return fmt.Sprintln(positive(a.containersByNode), positive(a.neededByNode), a.damagedCopies, a.unknown, a.suspectSince, a.surplusSince, a.waiting,
+		a.unconfirmed, a.postponedChecks, a.dueChecks, a.toFence, a.toForget, slices.Sorted(slices.Values(a.needBucketLookup)), work)
 }
 
 // TestRoundsAgreeWithFullAssessments leaves time between random changes, so that they meet clean containers.
@@ -102,7 +102,7 @@ func TestRoundsAgreeWithFullAssessments(t *testing.T) {
 		for range 25 {
 			c.changeSomething()
 			c.pass(time.Duration(1+c.rand.IntN(60)) * simTick)
-			cached += len(cmp.Or(c.repl.resultCache, &resultCache{}).clean)
+			cached += len(cmp.Or(c.repl.resultCache, &resultCache{}).results)
 		}
 		if cached == 0 {
 			t.Errorf("seed %d: no container has ever been clean", seed)

@@ -132,17 +132,17 @@ func (m *Manager) orderDeletion(ctx context.Context, now time.Time, s *planner.S
 // reconcile orders a node to compare its replica or shard with om's list of blocks, and to fetch missing
 // blocks from the sources. The same order creates a replica or shard that the node does not have yet.
 func (m *Manager) reconcile(ctx context.Context, now time.Time, step *planner.Step) error {
-	// A datanode stores each replica or shard as a log of blocks, hence the key "log".
-	shard := targetOf(step).shard
+	shard := targetOf(step).shard // the shard to write, or 0 for a whole replica
 	m.log.Info().Uint64("container", step.Container).Str("node", step.Node).Stringer("what", step.Kind).
-		Stringer("log", shard).Str("source", step.FirstSource()).Int("blocks", len(step.Locals)).
+		Stringer("log", shard). // datanodes call the file of a replica or shard a log
+		Str("source", step.FirstSource()).Int("blocks", len(step.Locals)).
 		Str("replaces", step.Replaces).Msg("ordered a replica")
 
 	request := &dnpb.ReconcileContainer{
 		Container: step.Container,
 		Shard:     uint32(shard),
-		Locals:    step.Locals, // if set, restricts the order to the blocks with these ids
-		Verify:    verifies(step),
+		Locals:    step.Locals,         // if set, restricts the order to the blocks with these ids
+		Verify:    rereadsBlocks(step), // if set, the node also tests the blocks that it has for damage
 	}
 	for _, source := range step.Sources {
 		request.Sources = append(request.Sources, source.Node)
@@ -152,11 +152,12 @@ func (m *Manager) reconcile(ctx context.Context, now time.Time, step *planner.St
 	return m.running.order(ctx, now, step, order)
 }
 
-// verifies reports whether the datanode is to read the blocks that it has. A fetch from the backup does, because lost
-// blocks may be present but damaged.
-func verifies(s *planner.Step) bool {
-	fetchesFromBackup := s.Check != nil && s.Check.Backup != nil
-	return s.Locals != nil || fetchesFromBackup
+// rereadsBlocks reports whether a step makes the datanode read the blocks that it already has, to find damage in them.
+func rereadsBlocks(step *planner.Step) bool {
+	repairsBadBlocks := step.Locals != nil
+	// A block that is sought in the backup may be present on the datanode, but damaged.
+	fetchesFromBackup := step.Check != nil && step.Check.Backup != nil
+	return repairsBadBlocks || fetchesFromBackup
 }
 
 // admitFinishedCopies goes through the copies and rebuilds that datanodes have finished, and adds the new replicas and
@@ -200,16 +201,17 @@ func (m *Manager) admitCopy(ctx context.Context, key replicaKey, task *task, rep
 	return nil
 }
 
-// finishEmptyCopy ends a copy or rebuild that has found no block to write.
+// finishEmptyCopy ends a copy or rebuild that has found no block to write. The task's datanode has received nothing, so
+// it normally does not join the replica set.
 func (m *Manager) finishEmptyCopy(ctx context.Context, key replicaKey, task *task) error {
-	// During a restore, a replica set names the backup as if it were a datanode, and the restore ends only when no
-	// replica set does so any more. So the task's datanode replaces the backup even though it has received nothing.
+	// A restore is the exception. A container counts as restored only once a real datanode has replaced the placeholder
+	// BackupNode in its replica set. Without the join, the restore would never finish.
 	if task.Replaces == ompb.BackupNode {
 		if err := m.join(ctx, task); err != nil {
 			return err
 		}
 	}
-	m.running.cameToNothing(key, task)
+	m.running.endWithoutBlocks(key, task)
 	return nil
 }
 
@@ -257,41 +259,54 @@ func (m *Manager) joinShard(ctx context.Context, task *task) error {
 	return err
 }
 
-// switchOver replaces the members of a container with the shards or replicas that the step names.
-func (m *Manager) switchOver(ctx context.Context, s *planner.Step) error {
+// switchOver replaces the whole replica set of a container with the shards or replicas that the step names.
+func (m *Manager) switchOver(ctx context.Context, step *planner.Step) error {
 	failpoint.Hit("om/before-switch")
-	if done, err := m.setShards(ctx, s.Container, s.Encoding, s.Nodes, s.Before); !done {
-		return err // nil if the state machine has refused the change, so that the next round plans anew
+	switched, err := m.setShards(ctx, step.Container, step.Encoding, step.Nodes, step.Before)
+	if err != nil {
+		return err
+	}
+	if !switched {
+		return nil // the state machine has refused the change, so the next round plans anew
 	}
 	failpoint.Hit("om/after-switch")
-	m.missing.forget(s.Container) // these blocks were missing from the old members
-	// Blocks may have been deleted since the new replicas or shards were written, so a check compares them with om's
-	// list of blocks.
-	m.damage.begin([]uint64{s.Container}, routineCheck, nil)
+
+	// Any record of missing blocks describes the old replica set, and no longer applies.
+	m.missing.forget(step.Container)
+
+	// Blocks may have been deleted since the new copies were written. A check against om's list brings them up to date.
+	m.damage.scheduleRoutineChecks(step.Container)
 	m.RunSoon()
 	return nil
 }
 
-// setShards records a container's new encoding and members in the metadata, and calls replicasChanged. before is the
-// replica set that is to be replaced. If the state machine refuses the change, done is false without an error.
-func (m *Manager) setShards(ctx context.Context, container uint64, e *commonpb.Encoding,
-	nodes, before []string) (done bool, err error) {
-	set := &ompb.SetContainerShards{Container: container, Encoding: e, Nodes: nodes, Replaces: before}
-	_, err = m.propose(ctx, ompb.New(set))
+// setShards gives a container a new encoding and replica set in the metadata. If the state machine refuses the change,
+// done is false without an error.
+//
+// It also tells the rest of om, through replicasChanged, which nodes were added and removed. om uses that to track
+// where freed blocks have yet to be deleted.
+func (m *Manager) setShards(ctx context.Context, container uint64, encoding *commonpb.Encoding,
+	newNodes, oldNodes []string) (done bool, err error) {
+	change := &ompb.SetContainerShards{Container: container, Encoding: encoding, Nodes: newNodes, Replaces: oldNodes}
+	_, err = m.propose(ctx, ompb.New(change))
 	if errors.Is(err, ozerr.InvalidRequest) {
 		m.log.Warn().Err(err).Uint64("container", container).Msg("could not change the shards of a container")
 		return false, nil
 	}
+
+	// Even a node that stays counts as added. It may hold a new copy now, which earlier deletions have not reached.
+	added := newNodes
 	if err != nil {
-		m.replicasChanged(container, nodes, nil) // the metadata may contain the change anyway
+		// The change may or may not have been committed. To cover both cases, add the new nodes but remove none.
+		m.replicasChanged(container, added, nil)
 		return false, err
 	}
-	m.log.Info().Uint64("container", container).Stringer("scheme", ompb.SchemeOf(e)).Strs("nodes", nodes).
+
+	m.log.Info().Uint64("container", container).Stringer("scheme", ompb.SchemeOf(encoding)).Strs("nodes", newNodes).
 		Msg("container switched")
-	// All nodes are passed as added, even those that were members before. Each must delete the freed blocks from its
-	// new replica or shard, although it may have deleted them from its previous one.
-	left := slices.DeleteFunc(slices.Clone(before), func(id string) bool { return slices.Contains(nodes, id) })
-	m.replicasChanged(container, nodes, left)
+	stays := func(node string) bool { return slices.Contains(newNodes, node) }
+	removed := slices.DeleteFunc(slices.Clone(oldNodes), stays)
+	m.replicasChanged(container, added, removed)
 	return true, nil
 }
 

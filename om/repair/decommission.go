@@ -55,7 +55,7 @@ func (m *Manager) advanceNodeStates(ctx context.Context, s *survey, a *assessmen
 		}
 		switch n.State() {
 		case ompb.Decommissioning:
-			if a.members[id] == 0 { // no container is left on the node
+			if a.containersByNode[id] == 0 { // no container is left on the node
 				next = ompb.Decommissioned
 			}
 		case ompb.EnteringMaintenance:
@@ -100,7 +100,7 @@ func (m *Manager) AdvanceNode(ctx context.Context, n *ompb.NodeInfo, next ompb.N
 func (m *Manager) forgettable(n *ompb.NodeInfo, s *survey, a *assessment) bool {
 	id := n.Node.Id
 	isLost := s.datanodes[id].Health == fleet.Dead && s.datanodes[id].State != ompb.InMaintenance
-	if !isLost || a.members[id] > 0 {
+	if !isLost || a.containersByNode[id] > 0 {
 		return false
 	}
 	return s.silence(id) >= m.cfg.ForgetAfter
@@ -133,6 +133,6 @@ func (m *Manager) forget(ctx context.Context, id string) error {
 func (m *Manager) NodeForgotten(id string) {
 	m.nodes.Remove(id)
 	m.view.Forget(id)
-	m.running.forget(func(p heldKey) bool { return p.node == id })
+	m.running.forgetNode(id)
 	m.forgotten(id)
 }

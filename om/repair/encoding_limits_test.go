@@ -77,7 +77,7 @@ func TestRestoredObjectsThatShardsLack(t *testing.T) {
 
 func TestAContainerWithALostBlockIsNotEncoded(t *testing.T) {
 	c := newCluster(t, "abcd", 1)
-	c.repl.missing.note(c.write("THREE"), nil, []uint64{5})
+	c.repl.missing.recordRepair(c.write("THREE"), nil, []uint64{5})
 	for i := range 3 {
 		c.member(1, i).replicas[1].blocks &^= 1 << 5
 	}

@@ -258,7 +258,7 @@ func TestALostShardWaitsForANewDisk(t *testing.T) {
 	}
 	c.addDisk("a")
 	c.settle(rs22)
-	if n := c.repl.lastAssessment.Load().members["dn00"]; n > 0 {
+	if n := c.repl.lastAssessment.Load().containersByNode["dn00"]; n > 0 {
 		t.Errorf("the old datanode cannot be forgotten: it has %d containers", n)
 	}
 }
@@ -309,8 +309,8 @@ func TestTooManyShardsAreLost(t *testing.T) {
 			locals = append(locals, local)
 		}
 	}
-	if len(locals) != 12 || len(missing[1].nodes) != 3 {
-		t.Errorf("blocks %v are missing, and may be on %v", locals, missing[1].nodes)
+	if len(locals) != 12 || len(missing[1].possibleHolders) != 3 {
+		t.Errorf("blocks %v are missing, and may be on %v", locals, missing[1].possibleHolders)
 	}
 	c.member(1, 5).power(true)
 	c.settle(rs22)

@@ -28,7 +28,7 @@ type schemes struct {
 // fit these datanodes. The list includes those that are merely down, so that an outage does not change any scheme.
 func (s *survey) permanentDatanodes() (permanent []fleet.Candidate) {
 	lastRound := s.lastAssessment.Load()
-	hasLastRound := !lastRound.made.IsZero()
+	hasLastRound := !lastRound.assessedAt.IsZero()
 	machinesDown := s.machinesDown()
 	for _, registered := range s.nodes.All() {
 		node := s.datanode(registered.Node.Id)
@@ -39,7 +39,7 @@ func (s *survey) permanentDatanodes() (permanent []fleet.Candidate) {
 		// Give up on a dead datanode once all its data have been rebuilt elsewhere. The outage of a whole machine is an
 		// exception: it is no reason to convert the entire store to a scheme for fewer machines.
 		hasDiedAlone := node.Health == fleet.Dead && !machinesDown[node.Domain]
-		holdsNoNeededData := hasLastRound && lastRound.needed[node.ID] == 0
+		holdsNoNeededData := hasLastRound && lastRound.neededByNode[node.ID] == 0
 		if hasDiedAlone && holdsNoNeededData {
 			continue
 		}
@@ -72,16 +72,19 @@ func (s *survey) surveySchemes(permanent []fleet.Candidate) {
 	s.resolveBucketSettings() // needs the default and the automatic scheme from above
 }
 
-// resolveBucketSettings turns the setting of each bucket, such as "auto", into a concrete redundancy scheme, and notes
-// whether the schemes differ. If they do not, nobody has to look up which buckets have blocks in a container.
+// resolveBucketSettings turns the setting of each bucket, such as "auto", into a concrete redundancy scheme. If all
+// buckets want the same, that scheme becomes s.commonScheme. Otherwise s.schemesDiffer is set.
 func (s *survey) resolveBucketSettings() {
 	s.bucketSettings = s.bucketCache.settings()
 	s.resolved = map[schemeSetting]wantedScheme{} // s.resolve caches its results here
+
+	isFirst := true
 	for _, setting := range s.bucketSettings {
-		s.commonScheme = s.resolve(setting) // any bucket's scheme will do as the one to compare with
-	}
-	for _, wanted := range s.resolved {
-		if !wanted.hasSameEffect(s.commonScheme) {
+		wanted := s.resolve(setting)
+		if isFirst {
+			s.commonScheme = wanted
+			isFirst = false
+		} else if !wanted.hasSameEffect(s.commonScheme) {
 			s.schemesDiffer = true
 		}
 	}
@@ -108,13 +111,13 @@ func (s *survey) machinesDown() map[fleet.FailureDomain]bool {
 }
 
 // resolve returns the concrete scheme for the settings of a bucket, and caches the result in s.resolved.
-func (s *survey) resolve(c schemeSetting) wantedScheme {
-	w, known := s.resolved[c]
-	if !known {
-		w = c.resolve(s.defaultScheme, s.autoScheme)
-		s.resolved[c] = w
+func (s *survey) resolve(setting schemeSetting) wantedScheme {
+	wanted, isCached := s.resolved[setting]
+	if !isCached {
+		wanted = setting.resolve(s.defaultScheme, s.autoScheme)
+		s.resolved[setting] = wanted
 	}
-	return w
+	return wanted
 }
 
 // goal returns the redundancy scheme that a container should have, along with the facts that decide whether the
@@ -134,15 +137,17 @@ func (s *survey) goal(container *evaluation.Container) evaluation.Goal {
 
 	// A container can hold blocks of several buckets, and none of them may get less protection than it wants.
 	safest := slices.MaxFunc(wanted, compareWantedSchemes)
-	if container.Factor <= 1 && !safest.overridesSingleReplica() {
-		// The writer may have asked for a single replica. Only a bucket's explicit choice of a scheme overrides that.
+	// A writer may have asked for a single replica on purpose. Such a container stays as it is, unless a bucket has
+	// explicitly chosen a scheme with redundancy.
+	goal.WantsRedundancy = safest.overridesSingleReplica()
+	if container.Factor <= 1 && !goal.WantsRedundancy {
 		return goal
 	}
-	goal.WantsRedundancy = safest.overridesSingleReplica()
 
+	// The wanted scheme may not pay off for this container, for example because its blocks are small.
 	scheme, dependsOnSpace := s.cluster.ChooseScheme(container, safest.scheme, s.cfg.EncodeMinSize)
 	if dependsOnSpace {
-		s.uncacheable = true // free space changes without any change to the container
+		s.preventCaching() // the next round must decide again, because the free space may have changed by then
 	}
 	if scheme != container.Scheme() {
 		goal.Scheme = scheme
@@ -156,9 +161,10 @@ func (s *survey) isTooYoungToConvert(info *ompb.ContainerInfo) bool {
 	if info.InBackup() { // a restore can write the container in its final scheme right away
 		return false
 	}
-	// Trust the clock here. s.unchangedFor allows for a clock that is ahead, and so lags for an hour after the machine
-	// was off. Converting early loses nothing, while a repair or the removal of a disk may be waiting for it.
-	age := s.at.Sub(time.Unix(0, info.ModifiedNs))
+	// The age deliberately has no safety margin for a wrong clock. Converting too early loses nothing, whereas
+	// converting late can hold up a repair or the removal of a disk.
+	closedAt := time.Unix(0, info.ModifiedNs)
+	age := s.at.Sub(closedAt)
 	return age < s.cfg.EncodeAfter
 }
 

@@ -17,24 +17,26 @@ type schemeSetting struct{ replication, scheme string }
 
 // wantedScheme is a schemeSetting resolved to a concrete scheme for this cluster.
 type wantedScheme struct {
-	scheme    ompb.Scheme // zero: replicas
-	tolerance int         // datanodes that can be lost
-	chosen    bool        // the scheme was set explicitly and is not the default
+	scheme     ompb.Scheme // zero: replicas
+	tolerance  int         // datanodes that can be lost
+	isExplicit bool        // the scheme was set explicitly and is not the default
 }
 
-// resolve turns the settings of a bucket into a concrete scheme, with the number of losses that it survives. fallback
-// is the default scheme of the cluster, which does not apply to single replicas. auto is what the scheme "auto" means
-// now.
-func (c schemeSetting) resolve(fallback string, auto ompb.Scheme) wantedScheme {
-	w := wantedScheme{tolerance: 2, chosen: c.scheme != ""} // three replicas survive two losses
-	if c.replication == ompb.ReplicationOne {
-		w.tolerance = 0
+// resolve turns the settings of a bucket into a concrete scheme, and works out how many lost datanodes that scheme
+// tolerates. clusterDefault is for buckets that name no scheme, and autoScheme for those that are set to "auto".
+func (c schemeSetting) resolve(clusterDefault string, autoScheme ompb.Scheme) wantedScheme {
+	scheme := ompb.ResolveScheme(c.replication, c.scheme, clusterDefault, func() ompb.Scheme { return autoScheme })
+
+	var tolerance int
+	switch {
+	case scheme.Shards() > 0: // erasure coding
+		tolerance = scheme.Parity
+	case c.replication == ompb.ReplicationOne:
+		tolerance = 0
+	default: // three replicas
+		tolerance = 2
 	}
-	w.scheme = ompb.ResolveScheme(c.replication, c.scheme, fallback, func() ompb.Scheme { return auto })
-	if w.scheme.Shards() > 0 {
-		w.tolerance = w.scheme.Parity
-	}
-	return w
+	return wantedScheme{scheme: scheme, tolerance: tolerance, isExplicit: c.scheme != ""}
 }
 
 // compareWantedSchemes orders schemes by priority; the greatest wins. The safer scheme always wins, so that no bucket
@@ -42,7 +44,7 @@ func (c schemeSetting) resolve(fallback string, auto ompb.Scheme) wantedScheme {
 // the scheme with replicas or with fewer data shards wins.
 func compareWantedSchemes(a, b wantedScheme) int {
 	rank := func(w wantedScheme) int {
-		if w.chosen {
+		if w.isExplicit {
 			return 1
 		}
 		return 0
@@ -52,7 +54,7 @@ func compareWantedSchemes(a, b wantedScheme) int {
 
 // overridesSingleReplica reports whether the scheme also applies to containers with one replica. That takes an explicit
 // choice, because their writer may have asked for one replica in a bucket with three.
-func (w wantedScheme) overridesSingleReplica() bool { return w.chosen && w.tolerance > 0 }
+func (w wantedScheme) overridesSingleReplica() bool { return w.isExplicit && w.tolerance > 0 }
 
 // hasSameEffect reports whether two wanted schemes give every container the same goal.
 func (w wantedScheme) hasSameEffect(other wantedScheme) bool {
@@ -82,6 +84,7 @@ type containerBuckets struct {
 // wereLookedUp tells the result of a lookup, which always has an expiry time, from the zero value.
 func (b containerBuckets) wereLookedUp() bool { return !b.expires.IsZero() }
 
+// readBuckets reloads the settings of all buckets from the metadata. After an error, the old settings stay.
 func (w *bucketCache) readBuckets(from catalog) error {
 	w.mu.Lock() // so that an older list does not replace a newer one
 	defer w.mu.Unlock()

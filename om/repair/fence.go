@@ -23,7 +23,9 @@ func (s *survey) fenceDue(info *ompb.ContainerInfo) bool {
 	return info.State >= dnpb.ContainerState_CLOSED && s.unchangedFor(info) >= s.cfg.FenceAfter
 }
 
-// unchangedFor returns the time that has certainly passed since a container was last modified, as by its closing.
+// unchangedFor returns the time that has certainly passed since a container was last modified, as by its closing. It
+// leaves a margin for a clock that has jumped ahead. Downtime looks like such a jump, so the result is too low for an
+// hour after the machine was off.
 func (s *survey) unchangedFor(info *ompb.ContainerInfo) time.Duration {
 	return s.earliest.Sub(time.Unix(0, info.ModifiedNs))
 }
@@ -32,33 +34,43 @@ func (s *survey) unchangedFor(info *ompb.ContainerInfo) time.Duration {
 // A dead datanode that is being decommissioned is not expected to return.
 const rebootGrace = 15 * time.Minute
 
-// deadMemberAwaitsFence reports whether an empty container should be fenced ahead of time, so that a dead datanode can
-// leave its replica set.
+// deadMemberAwaitsFence reports whether an empty container should be fenced now, without the usual wait, so that a dead
+// datanode can be dropped from its replica set.
 //
-// Until a container is fenced, a slow writer may still commit a block in it. The dead datanode might hold that block,
-// and so has to stay in the replica set. Fencing early costs little here: the living datanodes have no blocks, so
-// nobody could read such a block anyway.
+// Fencing makes om refuse further commits in the container. Until then the dead datanode has to stay, because it might
+// hold a block that a slow writer is about to commit.
 func (s *survey) deadMemberAwaitsFence(info *ompb.ContainerInfo, verdict evaluation.Verdict) bool {
 	if info.Fenced || info.Preserved { // a preserved container is never fenced
 		return false
 	}
+	// If no living datanode has a block, the early fence costs little: nobody could read what a writer commits.
 	isKnownEmpty := verdict.Health == evaluation.Empty && s.allReported
 	if !isKnownEmpty {
 		return false
 	}
 
 	dead := s.deadAmong(info.Nodes)
-	hasToLeave := func(node evaluation.Node) bool { return node.State != ompb.InMaintenance }
-	if !slices.ContainsFunc(dead, hasToLeave) {
+	switch {
+	case len(dead) == 0:
 		return false
+	case areAllInState(dead, ompb.InMaintenance):
+		return false // they are off on purpose, and stay in the replica set
+	case areAllInState(dead, ompb.Decommissioning):
+		// They are not expected back. Wait only the few seconds by which the report of a living datanode may be late.
+		return s.unchangedFor(info) >= s.cfg.Settle
+	default:
+		return s.unchangedFor(info) >= rebootGrace // a dead datanode may only be rebooting
 	}
+}
 
-	mayBeRebooting := func(node evaluation.Node) bool { return node.State != ompb.Decommissioning }
-	if slices.ContainsFunc(dead, mayBeRebooting) {
-		return s.unchangedFor(info) >= rebootGrace
+// areAllInState reports whether each of the datanodes is in the given operational state.
+func areAllInState(nodes []evaluation.Node, state ompb.NodeState) bool {
+	for _, node := range nodes {
+		if node.State != state {
+			return false
+		}
 	}
-	// No dead datanode is expected back. Wait only the few seconds by which the report of a living one may be late.
-	return s.unchangedFor(info) >= s.cfg.Settle
+	return true
 }
 
 // deadAmong returns those of the given datanodes that are dead.
@@ -71,21 +83,23 @@ func (s *survey) deadAmong(ids []string) (dead []evaluation.Node) {
 	return dead
 }
 
-// conversionNeedsFence reports whether a container should be fenced ahead of time, so that it can be converted to
-// another redundancy scheme. Fencing makes om refuse any further commit in the container.
+// conversionNeedsFence reports whether a container that has lost shards should be fenced now, instead of a day or so
+// after it was closed. Fencing makes om refuse further commits in the container.
 //
-// When a container has lost shards and no spare datanode can take them, only a conversion restores its redundancy. That
-// conversion may have to wait for the fence. An early fence can fail a running upload, but the safety of the stored
-// objects matters more.
+// With several shards lost, a conversion to another scheme could overlook a block that a slow writer has yet to commit.
+// So the conversion waits for the fence. An early fence can fail that writer's upload, and is therefore a last resort.
 func (s *survey) conversionNeedsFence(container *evaluation.Container, verdict evaluation.Verdict) bool {
-	if !verdict.NeedsFence || !s.cluster.LacksSpare(container, verdict) {
-		return false
+	if !verdict.NeedsFence {
+		return false // no conversion is waiting for the fence
+	}
+	if !s.cluster.LacksSpare(container, verdict) {
+		return false // spare datanodes can take the lost shards, so the conversion is not urgent
 	}
 	for _, shard := range container.Shards {
 		node := shard.Node
-		mayBeRebooting := node.Health != fleet.Healthy && node.State != ompb.Decommissioning
-		if mayBeRebooting && s.silence(node.ID) < rebootGrace {
-			return false // the shard may still come back
+		isExpectedBack := node.Health != fleet.Healthy && node.State != ompb.Decommissioning
+		if isExpectedBack && s.silence(node.ID) < rebootGrace {
+			return false // the datanode may only be rebooting
 		}
 	}
 	// Just after the container has changed, a shard may only seem lost because its report is late.
@@ -99,12 +113,11 @@ func (m *Manager) closeAndFence(ctx context.Context, container uint64) error {
 	if _, err := m.propose(ctx, ompb.New(closed)); err != nil {
 		return err
 	}
-	return m.fenceOld(ctx, []uint64{container})
+	return m.fenceContainers(ctx, []uint64{container})
 }
 
-// fenceOld fences containers, so that no further block in them can be committed. Then each replica is compared with
-// om's list, and blocks that were never committed are removed from it.
-func (m *Manager) fenceOld(ctx context.Context, containers []uint64) error {
+// fenceContainers makes om refuse any further commit of a block in the containers, and schedules their cleanup.
+func (m *Manager) fenceContainers(ctx context.Context, containers []uint64) error {
 	if len(containers) == 0 {
 		return nil
 	}
@@ -113,7 +126,9 @@ func (m *Manager) fenceOld(ctx context.Context, containers []uint64) error {
 		return err
 	}
 	m.log.Info().Uints64("containers", containers).Msg("fenced containers")
-	m.damage.begin(containers, routineCheck, nil)
+	// om's lists of blocks cannot grow any more. So when the datanodes check their copies against those lists, they can
+	// remove the blocks that were never committed.
+	m.damage.scheduleRoutineChecks(containers...)
 	m.RunSoon()
 	return nil
 }
@@ -152,8 +167,7 @@ func (m *Manager) forgetContainers(ctx context.Context, containers []uint64) err
 		m.missing.forget(id)
 		m.bucketCache.forget(id)
 	}
-	isForgotten := setOf(containers)
-	m.running.forget(func(key heldKey) bool { return isForgotten[key.container] })
+	m.running.forgetContainers(setOf(containers))
 
 	for batch := range slices.Chunk(containers, maxForgotten) {
 		if _, err := m.propose(ctx, ompb.New(&ompb.ForgetContainers{Containers: batch})); err != nil {

@@ -42,7 +42,7 @@ func TestAnEmptyContainerIsForgotten(t *testing.T) {
 	if got := c.repl.damage.pendingCheck(id); got != nil {
 		t.Errorf("the forgotten container has the check %+v, want none", got)
 	}
-	if c.repl.resultCache.dirty[id] {
+	if c.repl.resultCache.uncached[id] {
 		t.Errorf("the forgotten container %d is dirty, want it out of the cache", id)
 	}
 }

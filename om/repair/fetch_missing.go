@@ -8,8 +8,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
-// Sought remembers the missing blocks that were looked for in the backup. The zero value has none.
-type Sought struct {
+// TriedBlocks remembers the missing blocks that were looked for in the backup. The zero value has none.
+type TriedBlocks struct {
 	blocks     map[uint64]*missingBlocks // by container
 	version    uint64                    // of the missingIndex
 	containers uint64                    // without any replica, or with too few shards
@@ -17,7 +17,7 @@ type Sought struct {
 }
 
 // add adds the missing blocks of a container, and reports whether any is new.
-func (s *Sought) add(container uint64, missing *missingBlocks) bool {
+func (s *TriedBlocks) add(container uint64, missing *missingBlocks) bool {
 	old := cmp.Or(s.blocks[container], &missingBlocks{})
 	locals := slices.Concat(old.locals, missing.locals)
 	slices.Sort(locals)
@@ -31,7 +31,7 @@ func (s *Sought) add(container uint64, missing *missingBlocks) bool {
 //
 // history remembers from call to call which blocks have been looked for, so that each is tried only once. To try again,
 // the caller resets history. A search that fails is repeated by the next call.
-func (m *Manager) FetchMissing(backup *commonpb.Node, history *Sought) error {
+func (m *Manager) FetchMissing(backup *commonpb.Node, history *TriedBlocks) error {
 	// Two figures show a new loss: the version of the index of missing blocks, and the number of lost containers.
 	version := m.missing.version()
 	lostContainers := m.Status().ByHealth[string(evaluation.Missing)]
@@ -47,7 +47,7 @@ func (m *Manager) FetchMissing(backup *commonpb.Node, history *Sought) error {
 	for id, blocks := range missing {
 		hasNewBlocks := history.add(id, blocks)
 		if hasNewBlocks {
-			m.damage.begin([]uint64{id}, urgentCheck, backup)
+			m.damage.scheduleChecks([]uint64{id}, urgentCheck, backup)
 		}
 	}
 	history.version = version

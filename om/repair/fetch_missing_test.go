@@ -19,7 +19,7 @@ func TestFailedSearchForMissingBlocksIsRepeated(t *testing.T) {
 		}
 		return nil
 	}
-	var sought Sought
+	var sought TriedBlocks
 	if err := c.repl.FetchMissing(backup, &sought); err == nil {
 		t.Fatal("got no error, want that of the scan")
 	}

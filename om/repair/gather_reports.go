@@ -20,7 +20,7 @@ type survey struct {
 	datanodes   map[string]evaluation.Node
 	statuses    map[string]fleet.Status
 	allReported bool // each node has reported, or is dead
-	uncacheable bool // the container being assessed stays dirty: it is unconfirmed, or depends on om's list or on space
+	uncacheable bool // the result for the container being assessed must not be cached; see preventCaching
 
 	unrepaired map[uint64]bool // containers whose reported damage is yet to be repaired
 
@@ -62,8 +62,11 @@ func (m *Manager) survey(now time.Time, stateOverrides map[string]ompb.NodeState
 	return s
 }
 
-// surveyNow takes a snapshot of the cluster as it is now, without overriding the state of any node.
-func (m *Manager) surveyNow() *survey { return m.survey(m.now(), nil) }
+// surveyAt takes a snapshot of the cluster as it is, without overriding the state of any node.
+func (m *Manager) surveyAt(now time.Time) *survey { return m.survey(now, nil) }
+
+// surveyNow is surveyAt with the time of the Manager's clock.
+func (m *Manager) surveyNow() *survey { return m.surveyAt(m.now()) }
 
 // surveyDatanodes records the state of each registered datanode in the survey, and whether all living ones have
 // reported their containers. It returns the same datanodes with the further details that the planner needs.
@@ -101,78 +104,103 @@ func (s *survey) surveyDatanodes(stateOverrides map[string]ompb.NodeState) map[s
 }
 
 // describe collects everything that is known about a container, as the input for its evaluation. hasBlocksInMetadata
-// looks up whether om lists any block in the container, and is called only if the answer matters.
+// looks up whether any block of the container is in use, and is called only if the answer matters.
 func (s *survey) describe(info *ompb.ContainerInfo, hasBlocksInMetadata func() bool) evaluation.Container {
 	factor, err := fleet.ReplicationFactor(info.Replication, s.cfg.Replication)
 	if err != nil {
-		factor = s.cfg.Replication // cannot happen: the metadata checks names
+		factor = s.cfg.Replication // cannot happen: the metadata accepts only valid names
 	}
-	suspectSince, isSuspect := s.lastAssessment.Load().suspect[info.Id]
-	// A check compares the replicas with om's list of blocks. It is urgent if a replica is known to be incomplete.
-	check := s.damage.pendingCheck(info.Id)
 	container := evaluation.Container{
 		Info:               info,
 		Factor:             s.view.Copies(factor),
 		Domains:            s.domains,
 		MaintenanceMinimum: s.cfg.MaintenanceMinimum,
-		Checking:           check != nil,
-		Incomplete:         check != nil && check.Urgent,
-		SuspicionHasLasted: isSuspect && s.at.Sub(suspectSince) >= s.cfg.Settle,
-		Arriving:           s.load.Arriving(info.Id),
-		Unrepaired:         s.unrepaired[info.Id],
-		HasLostBlocks:      s.missing.has(info.Id),
-		Fruitless:          s.running.isFruitless(info.Id), // an earlier order found no readable block
 	}
+	s.addRepairState(&container)
 
-	s.addShards(&container) // a replicated container has shards too while it is being erasure-coded
+	// Add the copies that the datanodes hold. A replicated container has shards too while it is being erasure-coded.
+	s.addShards(&container)
 	if info.Encoding != nil {
 		s.describeEncoded(&container, hasBlocksInMetadata)
 	} else {
 		s.describeReplicated(&container, hasBlocksInMetadata)
 	}
 
+	// Decide which redundancy scheme the container should have. The choice depends on the size of those copies.
 	container.Goal = s.goal(&container)
 	cancelEmptyConversion(&container, hasBlocksInMetadata)
 	return container
 }
 
-// cancelEmptyConversion lets a container keep its redundancy scheme if a conversion to the wanted scheme would have no
-// block to copy. Such a conversion would produce nothing, and would hold up the cleanup of the container's leftover
-// blocks.
+// addRepairState fills in what the Manager remembers about a container's problems and about the work on them.
+func (s *survey) addRepairState(container *evaluation.Container) {
+	id := container.Info.Id
+
+	// A container can look wrong merely because a report is late. So a suspicion counts only once it has lasted a
+	// while.
+	suspectSince, isSuspect := s.lastAssessment.Load().suspectSince[id]
+	container.SuspicionHasLasted = isSuspect && s.at.Sub(suspectSince) >= s.cfg.Settle
+
+	// A check compares the replicas with om's list of blocks. It is urgent if a replica is known to be incomplete.
+	check := s.damage.pendingCheck(id)
+	container.Checking = check != nil
+	container.Incomplete = check != nil && check.Urgent
+
+	container.Arriving = s.load.Arriving(id)        // how many new replicas are being written
+	container.Unrepaired = s.unrepaired[id]         // reported damage has yet to be repaired
+	container.HasLostBlocks = s.missing.has(id)     // no datanode could supply some of the blocks
+	container.Fruitless = s.running.isFruitless(id) // an earlier attempt to copy it found no readable block
+}
+
+// cancelEmptyConversion lets a container keep its redundancy scheme if a conversion would have no block to copy. Such a
+// conversion would produce nothing, and would only hold up the cleanup of the container.
 func cancelEmptyConversion(container *evaluation.Container, hasBlocksInMetadata func() bool) {
 	if container.Goal.Scheme == container.Scheme() {
+		return // no conversion is wanted
+	}
+	// Datanodes may hold blocks that are not in the metadata yet, because a slow writer has still to commit them.
+	mustCopyUncommittedBlocks := !container.IgnoresUnlistedBlocks()
+	if mustCopyUncommittedBlocks || hasBlocksInMetadata() {
 		return
 	}
-	// Blocks that the metadata does not list are copied too, for as long as a slow writer might still commit them.
-	if container.IgnoresUnlistedBlocks() && !hasBlocksInMetadata() {
-		container.Goal.Scheme = container.Scheme()
-	}
+	container.Goal.Scheme = container.Scheme()
 }
 
 // describeReplicated completes the description of a container that is not erasure-coded. It adds the replicas, those of
-// the replica set first, and notes whether om lists any block in the container.
+// the replica set first. It also sets HasListedBlocks, which says that the metadata has blocks of the container in use.
 func (s *survey) describeReplicated(container *evaluation.Container, hasBlocksInMetadata func() bool) {
 	info := container.Info
-	hasAllReplicas := len(info.Nodes) >= container.Factor
-	for _, id := range info.Nodes {
-		replica := s.replica(info.Id, id, asMember)
-		container.Replicas = append(container.Replicas, replica)
-		isAway := replica.Node.Health == fleet.Dead || replica.Node.State != ompb.InService
-		if isAway || replica.Report.GetState() != dnpb.ContainerState_CLOSED {
-			hasAllReplicas = false
-		}
+	for _, node := range info.Nodes {
+		container.Replicas = append(container.Replicas, s.replica(info.Id, node, inReplicaSet))
 	}
-	for _, id := range s.view.Holders(info.Id) {
-		if _, registered := s.datanodes[id]; registered && !slices.Contains(info.Nodes, id) {
-			container.Replicas = append(container.Replicas, s.replica(info.Id, id, asOtherHolder))
+	for _, node := range s.view.Holders(info.Id) {
+		if _, registered := s.datanodes[node]; registered && !slices.Contains(info.Nodes, node) {
+			container.Replicas = append(container.Replicas, s.replica(info.Id, node, outsideReplicaSet))
 		}
 	}
 
-	// Whether om lists blocks decides if a container is worth repairing. A container that looks fine needs no repair
-	// either way, so save the lookup and assume that om does.
-	hasBlocks := func(r evaluation.Replica) bool { return r.Node.Health != fleet.Dead && r.Report.GetBlocks() > 0 }
-	looksFine := hasAllReplicas && slices.ContainsFunc(container.Replicas, hasBlocks)
-	container.HasListedBlocks = looksFine || hasBlocksInMetadata()
+	// The flag only serves to avoid repairing empty containers. If there is nothing to repair, save the lookup.
+	container.HasListedBlocks = replicasLookFine(container) || hasBlocksInMetadata()
+}
+
+// replicasLookFine reports whether a replicated container evidently needs neither a new replica nor a cleanup: it has a
+// full set of closed replicas on datanodes in service, and it is not empty.
+func replicasLookFine(container *evaluation.Container) bool {
+	if len(container.Info.Nodes) < container.Factor {
+		return false
+	}
+	for _, replica := range container.Replicas {
+		if !replica.Member {
+			continue // the state of a surplus replica does not matter
+		}
+		isAway := replica.Node.Health == fleet.Dead || replica.Node.State != ompb.InService
+		if isAway || replica.Report.GetState() != dnpb.ContainerState_CLOSED {
+			return false
+		}
+	}
+	return slices.ContainsFunc(container.Replicas, func(replica evaluation.Replica) bool {
+		return replica.Node.Health != fleet.Dead && replica.Report.GetBlocks() > 0
+	})
 }
 
 // describeEncoded completes the description of an erasure-coded container, whose shards addShards has filled in.
@@ -181,19 +209,30 @@ func (s *survey) describeEncoded(container *evaluation.Container, hasBlocksInMet
 	// Datanodes may also hold whole replicas, from a conversion to or from erasure coding.
 	for _, node := range s.view.Holders(id) {
 		if _, registered := s.datanodes[node]; registered {
-			container.Replicas = append(container.Replicas, s.replica(id, node, asOtherHolder))
+			container.Replicas = append(container.Replicas, s.replica(id, node, outsideReplicaSet))
 		}
 	}
 	container.Rebuilding = s.load.Rebuilding(id)
-	// The evaluation compares the spread of the shards over machines and racks with the best that is possible.
+
+	// Exposure scores how much shards are crowded into the same machines and racks. The evaluation moves a shard if the
+	// container scores worse than the cluster would allow.
 	container.LeastExposure = s.cluster.LeastExposure(container.Scheme())
 
-	// Whether om lists blocks decides if a container is worth repairing. A container that looks fine needs no repair
-	// either way, so save the lookup and assume that om does.
+	// HasListedBlocks says that the metadata has blocks of the container in use. The flag only serves to avoid
+	// repairing empty containers. If there is nothing to repair, save the lookup.
+	container.HasListedBlocks = shardsLookFine(container) || hasBlocksInMetadata()
+}
+
+// shardsLookFine reports whether an encoded container evidently needs neither a rebuild nor a cleanup: all its shards
+// are intact on datanodes in service, and it is not empty.
+func shardsLookFine(container *evaluation.Container) bool {
+	for _, shard := range container.Shards {
+		if !shard.Sound() || shard.Node.State != ompb.InService {
+			return false
+		}
+	}
 	_, reportedBlocks := container.Size()
-	mayNeedRebuild := func(shard evaluation.Shard) bool { return !shard.Sound() || shard.Node.State != ompb.InService }
-	looksFine := reportedBlocks > 0 && !slices.ContainsFunc(container.Shards, mayNeedRebuild)
-	container.HasListedBlocks = looksFine || hasBlocksInMetadata()
+	return reportedBlocks > 0
 }
 
 // addShards fills in container.Shards, the shards that the metadata names for an erasure-coded container, and
@@ -205,7 +244,7 @@ func (s *survey) addShards(container *evaluation.Container) {
 	if info.Encoding != nil {
 		for number, node := range info.Nodes {
 			expected := fleet.Shard{Node: node, Encoding: info.Encoding, Number: number}
-			container.Shards = append(container.Shards, s.describeShard(info.Id, expected, asMember))
+			container.Shards = append(container.Shards, s.describeShard(info.Id, expected, inReplicaSet))
 		}
 	}
 
@@ -214,9 +253,9 @@ func (s *survey) addShards(container *evaluation.Container) {
 		isOnExpectedNode := i < len(container.Shards) && info.Nodes[i] == reported.Node
 		if isOnExpectedNode && container.Shards[i].ID() == reported.ID() { // the ID includes the encoding
 			// Number and encoding are set already. The embedded Replica has the part that depends on the report.
-			container.Shards[i].Replica = s.describeShard(info.Id, reported, asMember).Replica
+			container.Shards[i].Replica = s.describeShard(info.Id, reported, inReplicaSet).Replica
 		} else if _, registered := s.datanodes[reported.Node]; registered {
-			container.Strays = append(container.Strays, s.describeShard(info.Id, reported, asOtherHolder))
+			container.Strays = append(container.Strays, s.describeShard(info.Id, reported, outsideReplicaSet))
 		}
 	}
 }
@@ -249,8 +288,8 @@ func (s *survey) datanode(id string) evaluation.Node {
 
 // The values for the last parameter of replica, describeShard and describeCopy.
 const (
-	asMember      = true
-	asOtherHolder = false
+	inReplicaSet      = true
+	outsideReplicaSet = false
 )
 
 func (s *survey) replica(container uint64, node string, member bool) evaluation.Replica {
@@ -279,11 +318,11 @@ func (s *survey) describeCopy(key heldKey, report *dnpb.ContainerReport, isInRep
 	}
 }
 
-// find describes one container. known is false if the metadata does not contain it.
-func (s *survey) find(id uint64) (c evaluation.Container, known bool, err error) {
-	err = s.loadContainer(id, func(info *ompb.ContainerInfo, listed func() bool) {
-		c = s.describe(info, listed)
-		known = true
+// find reads one container from the metadata and describes it. exists is false if there is no such container.
+func (s *survey) find(id uint64) (container evaluation.Container, exists bool, err error) {
+	err = s.loadContainer(id, func(info *ompb.ContainerInfo, hasBlocksInMetadata func() bool) {
+		container = s.describe(info, hasBlocksInMetadata)
+		exists = true
 	})
-	return c, known, err
+	return container, exists, err
 }

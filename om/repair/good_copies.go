@@ -9,7 +9,6 @@
 package repair
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -36,106 +35,135 @@ type copyCounter struct {
 // includes those on datanodes that are down. fresh is the set of datanodes that have just sent an up-to-date report.
 // leastAcks is how many of three replicas must acknowledge a write.
 func (m *Manager) Copies(fresh map[string]bool, leastAcks int) ([]safety.Group, error) {
-	counter := m.newCopyCounter(m.surveyNow(), fresh, leastAcks)
+	counter := m.surveyNow().newCopyCounter(fresh, leastAcks)
+	var groups []safety.Group
+	addFromMetadata := func(info *ompb.ContainerInfo, hasBlocksInUse func() bool) {
+		if hasBlocksInUse() {
+			groups = append(groups, counter.copiesOfUsedContainer(info))
+		}
+	}
 
-	// Most containers are healthy and unchanged, and are answered from the cache of the repair rounds.
+	// Most containers are healthy and unchanged, so try the results that the repair loop has cached.
 	cached, err := counter.cachedCopies()
 	if err != nil {
 		return nil, err
 	}
-	groups := cached.groups
+	if cached.isUsable {
+		groups = cached.groups
+		err = m.loadEachContainer(cached.misses, addFromMetadata)
+	} else {
+		err = m.loadContainers(addFromMetadata)
+	}
+	return groups, err
+}
 
-	// The others have to be read from the metadata.
-	add := func(info *ompb.ContainerInfo, hasBlocksInUse func() bool) {
-		if !hasBlocksInUse() {
-			return
-		}
-		knownToHaveBlocks := func() bool { return true } // saves describe from repeating the lookup
-		container := counter.describe(info, knownToHaveBlocks)
-		groups = append(groups, counter.copiesOf(&container))
-	}
-	if !cached.isUsable {
-		err := m.loadContainers(add)
-		return groups, err
-	}
-	var firstErr error
-	for _, id := range slices.Sorted(maps.Keys(cached.remaining)) {
-		err := m.loadContainer(id, add)
-		firstErr = cmp.Or(firstErr, err)
-	}
-	return groups, firstErr
+// copiesOfUsedContainer lists and rates the replicas and shards of a container that is known to have blocks in use.
+func (n *copyCounter) copiesOfUsedContainer(info *ompb.ContainerInfo) safety.Group {
+	hasBlocksInUse := func() bool { return true }
+	container := n.describe(info, hasBlocksInUse)
+	return n.copiesOf(&container)
 }
 
 // newCopyCounter prepares for judging which replicas and shards are good, by taking a snapshot of all known damage.
 // fresh is the set of datanodes whose reports are up to date. leastAcks is how many replicas must acknowledge a write.
-func (m *Manager) newCopyCounter(survey *survey, fresh map[string]bool, leastAcks int) *copyCounter {
-	counter := &copyCounter{survey: survey, fresh: fresh, leastAcks: leastAcks, compared: map[string]bool{}}
+//
+// No lock covers the whole snapshot, so the sequence of the reads matters.
+func (s *survey) newCopyCounter(fresh map[string]bool, leastAcks int) *copyCounter {
+	counter := &copyCounter{survey: s, fresh: fresh, leastAcks: leastAcks}
 
-	// The news of an incomplete replica passes through three stages. Read them in the same sequence, so that news that
-	// moves on meanwhile is not missed. First, a datanode compares its containers with om's lists of blocks.
-	for id := range m.compared.Range {
-		counter.compared[id.(string)] = true // this datanode is done, and has reported what it found
-	}
-	// Second, a check of the container is pending. Third, the orders for the check are running.
-	checks := m.damage.pending()
-	m.running.addChecks(checks)
-	// Only an urgent check means that a replica is known to be incomplete. The others are routine.
-	maps.DeleteFunc(checks, func(_ uint64, check *planner.Check) bool { return !check.Urgent })
-	counter.incomplete = checks
+	// After a start, a datanode compares its containers with the metadata, reports the incomplete ones, and then says
+	// that it is done. Reading who is done first ensures that all their reports are included.
+	counter.compared = s.datanodesDoneComparing()
+	counter.incomplete = s.incompleteContainers()
 
-	counter.badBlocks = m.running.badBlocks()
+	counter.badBlocks = s.running.badBlocks()
 
-	// In the same way, a failed write is noted first, and passes into the assessment of a round later.
-	counter.failedWrites = m.damage.failedWrites()
-	counter.lastRound = m.lastAssessment.Load()
+	// A failed write is forgotten only after an assessment has taken it into account. Reading the assessment second
+	// ensures that none slips through between the two reads.
+	counter.failedWrites = s.damage.failedWrites()
+	counter.lastRound = s.lastAssessment.Load()
 	return counter
+}
+
+// datanodesDoneComparing returns the datanodes that have compared their containers with om's lists of blocks, and have
+// reported what they found.
+func (m *Manager) datanodesDoneComparing() map[string]bool {
+	done := map[string]bool{}
+	for id := range m.comparisonEndTimes.Range {
+		done[id.(string)] = true
+	}
+	return done
+}
+
+// incompleteContainers returns the containers in which a replica is known to lack blocks. Such a container can be
+// recognized by its urgent check, which is the value in the map.
+func (m *Manager) incompleteContainers() map[uint64]*planner.Check {
+	checks := m.outstandingChecks()
+	maps.DeleteFunc(checks, func(_ uint64, check *planner.Check) bool { return !check.Urgent })
+	return checks
+}
+
+// outstandingChecks returns, by container, all checks that are pending and the urgent checks that are running.
+func (m *Manager) outstandingChecks() map[uint64]*planner.Check {
+	// Read the pending checks first, so that a check that starts to run between the two reads is not missed.
+	checks := m.damage.pendingChecks()
+	m.running.addUrgentChecksTo(checks)
+	return checks
 }
 
 // cachedGroups is the part of the result of Copies that the cache can supply.
 type cachedGroups struct {
-	isUsable  bool // if false, all containers have to be read from the metadata
-	groups    []safety.Group
-	remaining map[uint64]bool // the containers that groups does not cover
+	isUsable bool // if false, all containers have to be read from the metadata
+	groups   []safety.Group
+	misses   map[uint64]bool // the containers that groups does not cover
 }
 
-// cachedCopies lists the copies of those containers for which the cache of the repair rounds is enough: all their
-// replicas or shards were complete, and nothing has changed since. The caller must read the remaining containers from
-// the metadata.
+// cachedCopies lists the copies of the containers that the repair loop has found complete, and that have not changed
+// since. All other containers are returned as cache misses, which the caller must look up in the metadata.
 func (n *copyCounter) cachedCopies() (cachedGroups, error) {
 	n.assessing.Lock()
 	defer n.assessing.Unlock()
-	cache := n.resultCache
-	remaining, _, err := n.outdatedResults(cache, n.view.Touched())
-	if err != nil {
-		return cachedGroups{}, err
-	}
-	if remaining == nil { // it is unknown which containers have changed
-		return cachedGroups{isUsable: false}, nil
-	}
-	for replica := range n.badBlocks {
-		remaining[replica.container] = true
-	}
-	for id := range n.incomplete {
-		remaining[id] = true
+	misses, isKnown, err := n.changedOrDamagedContainers()
+	if err != nil || !isKnown {
+		return cachedGroups{isUsable: false}, err
 	}
 
 	var groups []safety.Group
 	isSilent := func(node string) bool { return !n.fresh[node] }
-	for id, cached := range cache.clean {
-		switch {
-		case remaining[id] || !cached.allCopiesComplete:
-			remaining[id] = true
-		case slices.ContainsFunc(cached.nodes, isSilent) && len(remaining) < maxLookups:
-			// With a silent datanode, the container would count as short of copies. The metadata may show that this is
-			// a false alarm, because none of its blocks is in use any more.
-			remaining[id] = true
-		default:
-			groups = append(groups, safety.Group{
-				Copies: safety.GoodCopies(cached.nodes), Need: cached.copiesToRead, Wanted: cached.copiesWanted,
-			})
+	for id, cached := range n.resultCache.results {
+		if misses[id] || !cached.allCopiesComplete {
+			misses[id] = true
+			continue
 		}
+		// A container on a silent datanode will be reported as short of copies. That is a false alarm if none of its
+		// blocks is in use any more, which only a lookup can tell. To bound the time that the lookups take, containers
+		// beyond maxLookups are assumed to be in use. That errs on the safe side.
+		if slices.ContainsFunc(cached.nodes, isSilent) && len(misses) < maxLookups {
+			misses[id] = true
+			continue
+		}
+		groups = append(groups, safety.Group{
+			Copies: safety.GoodCopies(cached.nodes), Need: cached.copiesToRead, Wanted: cached.copiesWanted,
+		})
 	}
-	return cachedGroups{isUsable: true, groups: groups, remaining: remaining}, nil
+	return cachedGroups{isUsable: true, groups: groups, misses: misses}, nil
+}
+
+// changedOrDamagedContainers returns the containers whose cached results cannot be trusted. isKnown is false if there
+// is no cache, or no way to tell what has changed. The caller holds the lock assessing.
+func (n *copyCounter) changedOrDamagedContainers() (containers map[uint64]bool, isKnown bool, err error) {
+	changedReports := n.view.Touched()
+	containers, _, err = n.outdatedResults(n.resultCache, changedReports)
+	if err != nil || containers == nil {
+		return nil, false, err
+	}
+	for replica := range n.badBlocks {
+		containers[replica.container] = true
+	}
+	for id := range n.incomplete {
+		containers[id] = true
+	}
+	return containers, true, nil
 }
 
 // maxLookups limits how many clean containers Copies looks up in the metadata. The rest are assumed to be in use.
@@ -146,7 +174,7 @@ func neededAndWanted(c *evaluation.Container) (need, wanted int) {
 	switch {
 	case c.Info.Encoding != nil:
 		return c.Scheme().Data, c.Scheme().Shards()
-	case c.Info.InBackup():
+	case c.Info.InBackup(): // until the container is restored, the backup is its only copy
 		return 1, 1
 	}
 	return 1, c.Factor
@@ -177,15 +205,9 @@ func (n *copyCounter) copiesOf(c *evaluation.Container) (g safety.Group) {
 // copy, and complete lists the fingerprints that are known to cover every acknowledged block.
 func (n *copyCounter) condition(container *evaluation.Container, replica evaluation.Replica,
 	complete []contentID) safety.Condition {
-	if container.HasLostBlocks {
-		// Every copy lacks the lost blocks, which matters if objects need them. Missing objects are counted only for
-		// the store as a whole, so assume that any of them may belong to this container.
-		if n.MissingObjectCount() > 0 {
-			return safety.Gone
-		}
-		return safety.Unconfirmed // the objects have not been counted yet, or have just been purged
+	if container.HasLostBlocks { // all copies lack those blocks, so all get the same rating
+		return n.conditionWithLostBlocks()
 	}
-
 	if replica.Report == nil {
 		shouldBeReported := replica.Node.HasReported && container.Info.State == dnpb.ContainerState_CLOSED
 		if shouldBeReported {
@@ -194,14 +216,26 @@ func (n *copyCounter) condition(container *evaluation.Container, replica evaluat
 		return safety.Unconfirmed // the first block may have been written after the datanode's last report
 	}
 
-	if replica.Report.State == dnpb.ContainerState_UNHEALTHY {
+	switch {
+	case replica.Report.State == dnpb.ContainerState_UNHEALTHY:
 		return safety.Damaged
-	}
-	hasBadBlocks := n.badBlocks[replicaKey{container.Info.Id, replica.Node.ID}] != nil
-	if hasBadBlocks || !slices.Contains(complete, contentOf(replica.Report)) {
+	case n.badBlocks[replicaKey{container.Info.Id, replica.Node.ID}] != nil:
+		return safety.Unconfirmed // a complaint about a block may be mistaken; the datanode has yet to verify it
+	case slices.Contains(complete, contentOf(replica.Report)):
+		return safety.Good
+	default:
 		return safety.Unconfirmed
 	}
-	return safety.Good
+}
+
+// conditionWithLostBlocks rates the copies of a container of which some blocks are lost on all datanodes. They count as
+// Gone if an object needs those blocks.
+func (n *copyCounter) conditionWithLostBlocks() safety.Condition {
+	// om counts the unreadable objects of the whole store, not of each container. If there are any, assume the worst.
+	if n.MissingObjectCount() > 0 {
+		return safety.Gone
+	}
+	return safety.Unconfirmed // the affected objects were deleted, or have merely not been counted yet
 }
 
 // completeContents returns the contents that are known to include every acknowledged block of a container. A contentID
@@ -219,12 +253,34 @@ func (n *copyCounter) completeContents(container *evaluation.Container,
 	return append(complete, n.contentsProvenByAgreement(container, replicaSet)...)
 }
 
-// contentsProvenByAgreement returns the contents (fingerprints of sets of blocks) that so many of a container's
-// replicas or shards report that they must include every acknowledged block.
+// contentsProvenByAgreement finds complete copies of a container by comparing the copies with each other. Each copy
+// reports its content as a fingerprint of its blocks. If enough copies agree on a content, that content must include
+// every acknowledged block, and is returned.
 func (n *copyCounter) contentsProvenByAgreement(container *evaluation.Container,
 	replicaSet []evaluation.Replica) (proven []contentID) {
-	reporters := map[contentID]int{}       // how many replicas report each content
-	intactReporters := map[contentID]int{} // how many of those still have every block that they ever received
+	copiesWith, intactCopiesWith := n.countCopiesByContent(container, replicaSet)
+	for content, copies := range copiesWith {
+		isUnanimous := copies == len(replicaSet)
+		switch {
+		case isUnanimous && !container.AllMayLackBlocks():
+			// Each block was written to at least one copy, so copies that are all equal have every block. The second
+			// condition excludes the case that they have all lost the same block since.
+			proven = append(proven, content)
+		case intactCopiesWith[content] > n.maxCopiesMissedByWrite(container):
+			// No write can have missed all these copies. For example, if a write misses at most one copy, then one of
+			// any two copies has the block. If the two are equal, both have it.
+			proven = append(proven, content)
+		}
+	}
+	return proven
+}
+
+// countCopiesByContent counts how many of a container's replicas or shards report each fingerprint of their blocks.
+// intact counts only the copies that still have every block that they ever received.
+func (n *copyCounter) countCopiesByContent(container *evaluation.Container,
+	replicaSet []evaluation.Replica) (all, intact map[contentID]int) {
+	all = map[contentID]int{}
+	intact = map[contentID]int{}
 	for _, replica := range replicaSet {
 		// A report counts if its datanode has just answered, or if the replica is closed and gets no more blocks.
 		isUpToDate := n.fresh[replica.Node.ID] || replica.Report.GetState() == dnpb.ContainerState_CLOSED
@@ -232,72 +288,68 @@ func (n *copyCounter) contentsProvenByAgreement(container *evaluation.Container,
 			continue
 		}
 		content := contentOf(replica.Report)
-		reporters[content]++
+		all[content]++
 		if n.hasLostNothing(container, replica) {
-			intactReporters[content]++
+			intact[content]++
 		}
 	}
-
-	for content, count := range reporters {
-		switch {
-		case count == len(replicaSet) && !container.AllMayLackBlocks():
-			// Each block was written to at least one replica, and all replicas have the same blocks.
-			proven = append(proven, content)
-		case intactReporters[content] > n.mayHaveMissed(container):
-			// More replicas agree than a write can have missed. For example, if a write misses at most one replica,
-			// then one of any two replicas has the block. If the two are equal, both have it.
-			proven = append(proven, content)
-		}
-	}
-	return proven
+	return all, intact
 }
 
-// hasLostNothing reports whether a replica or shard still has every block that it has acknowledged.
-func (n *copyCounter) hasLostNothing(c *evaluation.Container, r evaluation.Replica) bool {
-	if !n.compared[r.Node.ID] || r.Partial {
+// hasLostNothing reports whether a replica or shard is known to still have every block that it has acknowledged.
+func (n *copyCounter) hasLostNothing(container *evaluation.Container, replica evaluation.Replica) bool {
+	if !n.compared[replica.Node.ID] {
+		return false // the datanode has yet to find out whether it lost blocks while it was down
+	}
+	if replica.Partial || replica.Report.State == dnpb.ContainerState_UNHEALTHY {
 		return false
 	}
-	return r.Report.State != dnpb.ContainerState_UNHEALTHY && n.badBlocks[replicaKey{c.Info.Id, r.Node.ID}] == nil
+	return n.badBlocks[replicaKey{container.Info.Id, replica.Node.ID}] == nil
 }
 
-// mayHaveMissed returns how many of a container's replicas or shards an acknowledged write may have failed to reach.
-func (n *copyCounter) mayHaveMissed(container *evaluation.Container) int {
-	// A write reaches all replicas unless something goes wrong. There are two signs of that: a failed write, and a
-	// container that keeps looking suspect. A brief difference between replicas is normal while they write or delete.
+// maxCopiesMissedByWrite returns how many of a container's replicas or shards an acknowledged write may have failed to
+// reach.
+func (n *copyCounter) maxCopiesMissedByWrite(container *evaluation.Container) int {
+	// A write reaches all copies unless something goes wrong. There are two signs of trouble: a failed write, and a
+	// container that keeps looking suspect. A brief difference between copies is normal while they write or delete.
 	writeMayHaveFailed := n.lastRound.isUnconfirmed(container.Info) || n.failedWrites[container.Info.Id]
 	if !writeMayHaveFailed && !container.SuspicionHasLasted {
 		return 0
 	}
 
-	const replicas = 3
-	notRequired := replicas - n.leastAcks // a write is acknowledged without these copies
+	const fullReplication = 3 // leastAcks is defined as a number out of three replicas
+	optionalCopies := fullReplication - n.leastAcks
 	if container.Info.Encoding != nil {
-		notRequired = container.Scheme().Parity - 1 // a write requires Data+1 of the Data+Parity shards
+		optionalCopies = container.Scheme().Parity - 1 // a write requires Data+1 of the Data+Parity shards
 	}
-	// Zero would let a single copy vouch for itself, despite the signs that something has gone wrong.
-	return max(notRequired, 1)
+	// Given the signs of trouble, assume that one copy is affected even if writes are supposed to reach them all.
+	return max(optionalCopies, 1)
 }
 
-// isUnconfirmed reports whether a container was unconfirmed in a round. Before the first round, every container that
-// is not open is unconfirmed.
+// isUnconfirmed reports whether, as of this assessment, a failed write may have left some of a container's copies
+// incomplete. A failed write closes its container. So before its first assessment, a new leader has to suspect every
+// container that is no longer open.
 func (a *assessment) isUnconfirmed(info *ompb.ContainerInfo) bool {
-	isFromEarlierTerm := a.made.IsZero() && info.State != dnpb.ContainerState_OPEN
+	isFromEarlierTerm := a.assessedAt.IsZero() && info.State != dnpb.ContainerState_OPEN
 	return a.unconfirmed[info.Id] || isFromEarlierTerm
 }
 
-// membersAreComplete reports whether all replicas or shards of a container are closed and known to be complete.
-// There are two proofs: all have the same content, or each was verified against om's list of blocks.
-func membersAreComplete(c *evaluation.Container) bool {
-	members := c.Members()
-	same := !c.AllMayLackBlocks()
-	verified := true
-	for _, r := range members {
-		if r.Report.GetState() != dnpb.ContainerState_CLOSED {
+// membersAreComplete reports whether a container and all copies in its replica set are closed and known to be complete.
+// There are two proofs: all copies have the same content, or each was verified against om's list of blocks.
+func membersAreComplete(container *evaluation.Container) bool {
+	if container.Info.State != dnpb.ContainerState_CLOSED {
+		return false
+	}
+	replicaSet := container.Members()
+	allEqual := true
+	allVerified := true
+	for _, replica := range replicaSet {
+		if replica.Report.GetState() != dnpb.ContainerState_CLOSED {
 			return false
 		}
-		same = same && contentOf(r.Report) == contentOf(members[0].Report)
-		verified = verified && r.Verified
+		allEqual = allEqual && contentOf(replica.Report) == contentOf(replicaSet[0].Report)
+		allVerified = allVerified && replica.Verified
 	}
-	isComplete := same || verified
-	return isComplete && c.Info.State == dnpb.ContainerState_CLOSED
+	isProvenByEquality := allEqual && !container.AllMayLackBlocks() // equal copies can be equally incomplete
+	return isProvenByEquality || allVerified
 }

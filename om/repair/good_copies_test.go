@@ -77,7 +77,7 @@ func TestCopiesOfAnIncompleteReplicaDoNotCount(t *testing.T) {
 	c.repl.ReportIncomplete(1)
 	c.pass(time.Minute)
 	first.replicas[1].blocks = twelveBlocks
-	c.repl.missing.note(1, nil, nil) // as after a repair from the backup
+	c.repl.missing.recordRepair(1, nil, nil) // as after a repair from the backup
 	if c.goodCopies() > 1 {
 		t.Errorf("a block has one copy, but the count is %v", c.copies())
 	}

@@ -15,37 +15,43 @@ type plan struct {
 	obsoleteReports []replicaKey // reports of bad blocks on datanodes that are no members of the replica set
 }
 
-// plan asks the planner what to do about the findings of an assessment and about the reported bad blocks. It changes
+// makePlan decides which steps to take for the containers that need work, and for the reported bad blocks. It changes
 // nothing. balancer is nil if none is running.
 //
-// A plan normally respects the limits on how many orders datanodes may work on at once. With ignoreLimits, it has all
-// the work that is necessary now.
-func (s *survey) plan(assessed *assessment, balancer *balancer, ignoreLimits bool) (*plan, error) {
-	movableContainers := assessed.offers
-	request := planner.Request{
-		Forecast:             assessed.forecast,
-		Balance:              balancer.request(s.at, movableContainers),
+// The result normally respects the limits on how many orders datanodes may work on at once. With ignoreLimits, it has
+// all the work that is necessary now.
+func (s *survey) makePlan(assessed *assessment, balancer *balancer, ignoreLimits bool) (*plan, error) {
+	balancing := balancer.request(s.at, assessed.movable) // accepts a nil balancer
+	findings := s.findingsWithDueWork(assessed)
+	badBlocks, obsoleteReports, err := s.findDamage()
+	if err != nil {
+		return nil, err
+	}
+
+	result := s.cluster.Plan(planner.Request{
+		Findings:             findings,
+		Damage:               badBlocks,
+		Balance:              balancing,
+		Forecast:             assessed.forecast, // whether all repairs together will fit on the disks
 		OrdersPerNode:        s.cfg.Limit,
 		ClusterLimitFraction: s.cfg.InflightFactor,
 		Unlimited:            ignoreLimits,
-	}
+	})
+	return &plan{Result: result, obsoleteReports: obsoleteReports}, nil
+}
 
-	// The planner has no clock and no memory, so tell it which deletions and checks are due.
+// findingsWithDueWork returns the containers that need work, each with the deletions and the check that are due now.
+// The planner cannot work those out for itself, because it has no clock and no memory.
+func (s *survey) findingsWithDueWork(assessed *assessment) (findings []planner.Finding) {
 	for _, finding := range assessed.work {
 		id := finding.Container.Info.Id
 		finding.Deletions = s.dueDeletions(assessed, finding)
 		if assessed.toCheck[id] {
 			finding.Check = s.damage.pendingCheck(id)
 		}
-		request.Findings = append(request.Findings, finding)
+		findings = append(findings, finding)
 	}
-
-	badBlocks, obsoleteReports, err := s.findDamage()
-	if err != nil {
-		return nil, err
-	}
-	request.Damage = badBlocks
-	return &plan{Result: s.cluster.Plan(request), obsoleteReports: obsoleteReports}, nil
+	return findings
 }
 
 // dueDeletions returns the deletions of a container's surplus replicas and shards that have waited long enough.
@@ -72,7 +78,7 @@ func (s *survey) dueDeletions(assessed *assessment, finding planner.Finding) (du
 // findDamage describes the replicas and shards with reported bad blocks, so that the planner can repair them. obsolete
 // lists those whose reports no longer matter, because the container is gone or the node has left its replica set.
 func (s *survey) findDamage() (damage []planner.Damage, obsolete []replicaKey, _ error) {
-	badBlocks := s.damage.noted()
+	badBlocks := s.damage.queuedBadBlocks()
 	for _, replica := range sortedReplicas(badBlocks) {
 		if s.load.IsTaken(replica.container, replica.node) {
 			continue // the replica is busy with other work, so its bad blocks wait for a later round

@@ -1,7 +1,10 @@
 package repair
 
 import (
+	"cmp"
 	"encoding/binary"
+	"maps"
+	"slices"
 
 	"github.com/mini-ozone/mini-ozone/om/raftnode"
 	"github.com/mini-ozone/mini-ozone/om/state"
@@ -75,13 +78,27 @@ func (m *Manager) loadAll(visit func(info *ompb.ContainerInfo, hasBlocksInMetada
 	})
 }
 
-func (m *Manager) loadOne(id uint64, f func(*ompb.ContainerInfo, func() bool)) error {
+// loadOne calls visit for one container in this om's local tables, or does nothing if there is no such container. visit
+// can call hasBlocksInMetadata, at the cost of a further lookup, to find out whether any of its blocks is in use.
+func (m *Manager) loadOne(id uint64, visit func(info *ompb.ContainerInfo, hasBlocksInMetadata func() bool)) error {
 	return m.node.View(func(tx *table.Txn) error {
 		if info := state.Container(tx, id); info != nil {
-			f(info, func() bool { return hasBlocks(tx, id) })
+			visit(info, func() bool { return hasBlocks(tx, id) })
 		}
 		return tx.Err()
 	})
+}
+
+// loadEachContainer calls visit for each of the given containers that exists in the metadata, in the order of their
+// ids. It tries all of them, and returns the first error.
+func (m *Manager) loadEachContainer(ids map[uint64]bool,
+	visit func(info *ompb.ContainerInfo, hasBlocksInMetadata func() bool)) error {
+	var firstErr error
+	for _, id := range slices.Sorted(maps.Keys(ids)) {
+		err := m.loadContainer(id, visit)
+		firstErr = cmp.Or(firstErr, err)
+	}
+	return firstErr
 }
 
 // hasBlocks reports whether the metadata contains blocks of a container that are not freed. Freed blocks need

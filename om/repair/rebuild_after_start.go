@@ -19,34 +19,50 @@ import (
 // RebuildWaitsFor explains why the cluster may still lack replicas or shards after the start of a datanode.
 // It returns "" if everything that can be rebuilt is complete.
 func (m *Manager) RebuildWaitsFor(node string) string {
-	value, hasCompared := m.compared.Load(node)
+	// om learns what the datanode has lost only from the comparison that the datanode makes after its start.
+	comparedAt, hasCompared := m.comparisonEndTimes.Load(node)
 	if !hasCompared {
 		return "this datanode is comparing its containers with the metadata"
 	}
-	// Only since the end of that comparison does om know what the datanode has lost. Older information does not count.
-	comparedAt := value.(time.Time)
 	lastRound := m.lastAssessment.Load()
-
-	// The datanode may be the empty replacement of another, which om still takes for healthy. So every datanode whose
-	// copies om counts on has to show that it is alive.
-	if silent := m.findSilentHolder(lastRound, comparedAt); silent != nil {
-		return fmt.Sprintf("datanode %s (%s) has to report, or its data have to be rebuilt", silent.Host, silent.Id)
-	}
-	if !lastRound.LeaderReady || !lastRound.made.After(comparedAt) {
-		return "the metadata server has not assessed the containers since this datanode started"
+	if reason := m.whyAssessmentIsOutdated(lastRound, comparedAt.(time.Time)); reason != "" {
+		return reason
 	}
 
 	if lastRound.rebuildable > 0 {
 		return english.Plural(lastRound.rebuildable, "container has", "containers have") +
 			" to be rebuilt; \"ozone admin status\" has the details"
 	}
-	for _, replica := range sortedReplicas(m.running.badBlocks()) {
-		if m.missing.has(replica.container) || lastRound.dead[replica.node] {
-			continue // no repair is coming: the blocks are lost everywhere, or the replica's datanode is dead
-		}
-		return fmt.Sprintf("damaged blocks of container %d have to be repaired", replica.container)
+	if container, found := m.findRepairableBadBlocks(lastRound); found {
+		return fmt.Sprintf("damaged blocks of container %d have to be repaired", container)
 	}
 	return ""
+}
+
+// whyAssessmentIsOutdated explains why an assessment of the containers may not yet show what a restarted datanode has
+// lost, or returns "" if it does. comparedAt is when that datanode finished reporting its losses.
+func (m *Manager) whyAssessmentIsOutdated(assessed *assessment, comparedAt time.Time) string {
+	// A datanode that starts with empty disks gets a new id, while om goes on counting the copies under its old id for
+	// a while. om cannot know which id that was, so every datanode with copies has to show that it is still alive.
+	if silent := m.findSilentHolder(assessed, comparedAt); silent != nil {
+		return fmt.Sprintf("datanode %s (%s) has to report, or its data have to be rebuilt", silent.Host, silent.Id)
+	}
+	hadAllReports := assessed.LeaderReady
+	if !hadAllReports || !assessed.assessedAt.After(comparedAt) {
+		return "the metadata server has not assessed the containers since this datanode started"
+	}
+	return ""
+}
+
+// findRepairableBadBlocks returns the first container that has damaged blocks whose repair can be expected to succeed.
+func (m *Manager) findRepairableBadBlocks(lastRound *assessment) (container uint64, found bool) {
+	for _, replica := range sortedReplicas(m.running.badBlocks()) {
+		isLostEverywhere := m.missing.has(replica.container)
+		if !isLostEverywhere && !lastRound.dead[replica.node] {
+			return replica.container, true
+		}
+	}
+	return 0, false
 }
 
 // findSilentHolder returns a datanode on whose replicas or shards an assessment has counted, but which has sent no
@@ -57,7 +73,7 @@ func (m *Manager) findSilentHolder(assessed *assessment, since time.Time) *commo
 		if id == ompb.BackupNode { // stands for the backup, and is not a real datanode
 			continue
 		}
-		isInReplicaSets := assessed.members[id] > 0
+		isInReplicaSets := assessed.containersByNode[id] > 0
 		isCountedOn := isInReplicaSets && !assessed.dead[id]
 		if isCountedOn && m.view.Status(id).Seen.Before(since) {
 			return registered.Node
@@ -82,44 +98,46 @@ func (a *assessment) noteRebuildable(counter *copyCounter, container *evaluation
 	}
 }
 
-// hasAllCopies reports whether a container has its full redundancy, so that nobody has to wait for a rebuild. A copy
-// counts if its content is good enough and its datanode is alive.
+// hasAllCopies reports whether a container has its full number of complete copies on living datanodes, so that nobody
+// has to wait for a rebuild.
 func (a *assessment) hasAllCopies(counter *copyCounter, container *evaluation.Container,
 	verdict evaluation.Verdict) bool {
-	survey := counter.survey
-	// A copy on a datanode in maintenance is not replaced while enough others exist, so waiting would not help. Such a
-	// copy is excused from both requirements.
+	// A copy on a datanode in maintenance is not rebuilt while enough others exist. Waiting for it would be pointless,
+	// so it counts as good, whatever its content and even if the datanode is off.
 	isExcused := func(node string) bool {
-		return survey.datanode(node).State == ompb.InMaintenance && verdict.Health != evaluation.UnderReplicated
+		return counter.datanode(node).State == ompb.InMaintenance && verdict.Health != evaluation.UnderReplicated
 	}
-
-	group := counter.copiesOf(container) // rates the content of each copy
+	group := counter.copiesOf(container)
 	for i, held := range group.Copies {
 		if isExcused(held.Server) {
 			group.Copies[i].Condition = safety.Good
 		}
 	}
-	rateDatanode := func(node string) safety.Condition {
-		if survey.datanode(node).Health == fleet.Dead && !isExcused(node) {
+
+	// copiesOf has judged only the contents. Complete asks separately whether each copy's datanode is still there.
+	conditionOfDatanode := func(node string) safety.Condition {
+		if counter.datanode(node).Health == fleet.Dead && !isExcused(node) {
 			return safety.Gone
 		}
 		return safety.Good
 	}
-	return group.Complete(a.requiredCondition(container, verdict), rateDatanode)
+	worstAccepted := safety.Good
+	if a.acceptsUnconfirmedCopies(container, verdict) {
+		worstAccepted = safety.Unconfirmed
+	}
+	return group.Complete(worstAccepted, conditionOfDatanode)
 }
 
-// requiredCondition returns the worst condition in which a copy still counts toward a container's redundancy.
+// acceptsUnconfirmedCopies reports whether a container's copies count toward its redundancy without proof that they are
+// complete.
 //
-// A copy must normally be Good, that is, proven complete. But the reports of a container that is still being written
-// always lag behind. Its copies need no proof, unless there is a sign that one of them lacks blocks.
-func (a *assessment) requiredCondition(container *evaluation.Container, verdict evaluation.Verdict) safety.Condition {
+// While a container is being written, the reports of its copies always lag behind, so there can be no such proof. The
+// copies are then trusted unless there is a sign of trouble.
+func (a *assessment) acceptsUnconfirmedCopies(container *evaluation.Container, verdict evaluation.Verdict) bool {
 	if container.Info.State == dnpb.ContainerState_CLOSED {
-		return safety.Good
+		return false
 	}
 	isKnownToLackBlocks := verdict.LostWhileOpen || container.Incomplete
 	writeMayHaveFailed := a.unconfirmed[container.Info.Id]
-	if isKnownToLackBlocks || writeMayHaveFailed {
-		return safety.Good
-	}
-	return safety.Unconfirmed
+	return !isKnownToLackBlocks && !writeMayHaveFailed
 }

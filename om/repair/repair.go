@@ -56,13 +56,13 @@ type Manager struct {
 
 	storedBad storedBadBlocks
 
-	compared sync.Map // by node, the time when it finished comparing its containers; see ReportCompared
+	comparisonEndTimes sync.Map // by node, the time when it finished comparing its containers; see ReportCompared
 
 	lag       atomic.Int64 // how far the clock may be ahead, in nanoseconds; see survey.earliest
 	requested atomic.Bool  // the next round is due
 	stopped   atomic.Bool  // by an administrator
 
-	balancerHeld atomic.Bool // an administrator has stopped the balancer; see balanceIfDue
+	balancerHeld atomic.Bool // an administrator has stopped the balancer; see startBalancerIfDue
 
 	mu  sync.Mutex
 	bal *balancer // the last one that was started, or nil
@@ -138,33 +138,41 @@ func (m *Manager) Run(ctx context.Context, now time.Time, lag time.Duration) err
 	return m.round(ctx, now)
 }
 
-// round records the results of finished orders, assesses the containers, makes a plan, and carries it out. Only a
-// failure to assess or to plan ends the round early. All errors are returned together.
+// round runs the repair loop once. It records what has happened since the last round, and then starts the work that is
+// needed now. An error in the first part does not hold up the repairs. All errors are returned together.
 func (m *Manager) round(ctx context.Context, now time.Time) error {
-	m.requested.Store(false)
+	m.requested.Store(false) // this round serves all calls of RunSoon so far
 
-	// Record what has happened since the last round.
 	m.running.expire(now)
 	m.running.withdrawUnsafeDeletions()
-	var errs []error
-	errs = append(errs, m.saveMissing(ctx))
-	errs = append(errs, m.SaveBadBlocks(ctx))
-	errs = append(errs, m.admitFinishedCopies(ctx))
-
-	// Find out which redundancy the buckets want, how the datanodes are doing, and what each container needs.
-	if err := m.bucketCache.readBuckets(m.catalog); err != nil {
-		return errors.Join(append(errs, err)...)
+	errs := []error{
+		m.saveMissing(ctx),
+		m.SaveBadBlocks(ctx),
+		m.admitFinishedCopies(ctx),
 	}
-	survey := m.survey(now, nil)
-	survey.balanceIfDue()
+
+	errs = append(errs, m.assessAndRepair(ctx, now)...)
+	return errors.Join(errs...)
+}
+
+// assessAndRepair finds out what each container needs, makes a plan, and carries it out. It returns the errors of its
+// steps, some of which may be nil.
+func (m *Manager) assessAndRepair(ctx context.Context, now time.Time) []error {
+	// Take a snapshot of the buckets' settings, the datanodes and the administrator's switches for the whole round.
+	if err := m.bucketCache.readBuckets(m.catalog); err != nil {
+		return []error{err}
+	}
+	survey := m.surveyAt(now)
+	survey.startBalancerIfDue()
 	isStopped := m.stopped.Load()
-	balancer := m.balancing()
+	balancer := m.balancing() // nil if none is running
+
 	collectMovable := balancer != nil // only the balancer needs to know which containers can move
 	assessed, err := survey.assessChanged(collectMovable)
 	if err != nil {
-		return errors.Join(append(errs, err)...)
+		return []error{err}
 	}
-	m.remember(assessed)
+	m.publishAssessment(assessed)
 
 	// While an administrator has stopped the repairs, only checks and the repair of bad blocks continue.
 	if isStopped {
@@ -173,16 +181,15 @@ func (m *Manager) round(ctx context.Context, now time.Time) error {
 			assessed.work[i].Verdict.Actions = nil
 		}
 	}
-	plan, err := survey.plan(assessed, balancer, obeyOrderLimits)
+	plan, err := survey.makePlan(assessed, balancer, obeyOrderLimits)
 	if err != nil {
-		return errors.Join(append(errs, err)...)
+		return []error{err}
 	}
-	errs = append(errs, survey.carryOut(ctx, plan, balancer))
-	errs = append(errs, m.doHousekeeping(ctx, survey, assessed)...)
-	return errors.Join(errs...)
+	errs := []error{survey.carryOut(ctx, plan, balancer)}
+	return append(errs, m.doHousekeeping(ctx, survey, assessed)...)
 }
 
-// The values for the last parameter of survey.plan.
+// The values for the last parameter of survey.makePlan.
 const (
 	obeyOrderLimits   = false
 	ignoreOrderLimits = true
@@ -192,7 +199,7 @@ const (
 // returns each step's error or nil.
 func (m *Manager) doHousekeeping(ctx context.Context, survey *survey, assessed *assessment) []error {
 	return []error{
-		m.fenceOld(ctx, assessed.toFence),          // refuse further commits in containers closed long ago
+		m.fenceContainers(ctx, assessed.toFence),   // refuse further commits in containers closed long ago
 		m.forgetContainers(ctx, assessed.toForget), // remove empty containers from the metadata
 		survey.eraseRetired(ctx, assessed.retired), // erase removed containers that a datanode has brought back
 		m.advanceNodeStates(ctx, survey, assessed), // finish decommissionings and entries into maintenance
@@ -209,19 +216,23 @@ func (m *Manager) refreshContainerBuckets(containers []uint64, now time.Time) er
 	m.assessing.Lock()
 	defer m.assessing.Unlock()
 	for _, id := range changed {
-		m.resultCache.dirty[id] = true
+		m.resultCache.reassessNextRound(id)
 		m.RunSoon()
 	}
 	return err
 }
 
-// remember stores the assessment of a round.
-func (m *Manager) remember(a *assessment) {
-	a.warn(m.log, m.lastAssessment.Load())
-	a.countDone(m.lastAssessment.Load())
-	m.lastAssessment.Store(a)
-	m.damage.begin(a.due, routineCheck, nil)
-	m.damage.keepFailedWrites(a)
+// publishAssessment makes a round's assessment the one that the status and the next round see. It also schedules the
+// checks that the assessment has found due, and forgets the failed writes that it has found resolved.
+func (m *Manager) publishAssessment(assessed *assessment) {
+	// New losses and the progress of the work both show in the difference from the previous round.
+	previous := m.lastAssessment.Load()
+	assessed.warn(m.log, previous)
+	assessed.countDone(previous)
+	m.lastAssessment.Store(assessed)
+
+	m.damage.scheduleRoutineChecks(assessed.dueChecks...)
+	m.damage.forgetResolvedFailedWrites(assessed)
 }
 
 // ReportBadBlock handles a report that a node's copy of a block is damaged. The node gets an order to
@@ -231,7 +242,7 @@ func (m *Manager) ReportBadBlock(node string, id *commonpb.BlockID) {
 	if !namesBlock || !m.nodes.Has(node) {
 		return
 	}
-	m.damage.note(replicaKey{id.GetContainer(), node}, []uint64{id.GetLocal()})
+	m.damage.queueBadBlocks(replicaKey{id.GetContainer(), node}, []uint64{id.GetLocal()})
 	m.running.retryForNewDamage(replicaKey{id.GetContainer(), node}, id.GetLocal())
 	m.RunSoon()
 }
@@ -254,7 +265,7 @@ func (m *Manager) ReportIncompleteReplica(node string, container uint64) {
 // container is open, it is closed first. Then each replica is compared with om's list, and gets missing
 // blocks from the others.
 func (m *Manager) ReportIncomplete(container uint64) {
-	m.damage.begin([]uint64{container}, urgentCheck, nil)
+	m.damage.scheduleChecks([]uint64{container}, urgentCheck, nil)
 	m.damage.noteFailedWrite(container, m.now()) // the container stays unconfirmed even if the check fails
 	m.RunSoon()
 }
@@ -263,9 +274,9 @@ func (m *Manager) ReportIncomplete(container uint64) {
 // incomplete ones in this term.
 func (m *Manager) ReportCompared(node string, done bool) {
 	if done {
-		m.compared.LoadOrStore(node, m.now())
+		m.comparisonEndTimes.LoadOrStore(node, m.now())
 	} else {
-		m.compared.Delete(node)
+		m.comparisonEndTimes.Delete(node)
 	}
 }
 

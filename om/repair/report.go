@@ -22,106 +22,126 @@ const maxSamples = 100
 // tally holds the counts of one round.
 type tally struct {
 	*ompb.ReplicationReport
-	members   map[string]int  // containers on each node
-	needed    map[string]int  // containers on each node that objects may need
-	unhealthy int             // damaged replicas and shards on living datanodes
-	dead      map[string]bool // by datanode
+	containersByNode map[string]int  // containers on each node
+	neededByNode     map[string]int  // containers on each node that objects may need
+	damagedCopies    int             // damaged replicas and shards on living datanodes
+	dead             map[string]bool // by datanode
 }
 
-func newTally(s *survey) *tally {
-	t := &tally{members: map[string]int{}, needed: map[string]int{}, ReplicationReport: &ompb.ReplicationReport{
-		LeaderReady: s.allReported, ReportedNs: s.at.UnixNano(),
-		ByState: map[string]uint64{}, ByHealth: map[string]uint64{}, Samples: map[string]*ompb.SampleIDs{},
-		Encoding: newEncodingReport(s),
-	}}
-	for _, h := range evaluation.Healths() {
-		t.ByHealth[string(h)] = 0
+// newTally returns a tally for a snapshot of the cluster, in which no container has been counted yet.
+func newTally(survey *survey) *tally {
+	report := &ompb.ReplicationReport{
+		LeaderReady: survey.allReported, // a leader can judge containers only once all living datanodes have reported
+		ReportedNs:  survey.at.UnixNano(),
+		ByState:     map[string]uint64{},
+		ByHealth:    map[string]uint64{},
+		Samples:     map[string]*ompb.SampleIDs{},
+		Encoding:    newEncodingReport(survey),
 	}
-	t.dead = map[string]bool{}
-	for id, n := range s.datanodes {
-		t.dead[id] = n.Health == fleet.Dead
+	for _, health := range evaluation.Healths() {
+		report.ByHealth[string(health)] = 0 // the report lists every health, even if no container has it
 	}
-	return t
+
+	dead := map[string]bool{}
+	for id, node := range survey.datanodes {
+		dead[id] = node.Health == fleet.Dead
+	}
+	return &tally{
+		ReplicationReport: report,
+		containersByNode:  map[string]int{},
+		neededByNode:      map[string]int{},
+		dead:              dead,
+	}
 }
 
-// share is one container's contribution to a tally. It covers the counts to which a healthy container can contribute.
-type share struct {
-	state          dnpb.ContainerState
-	health         evaluation.Health
-	nodes          []string
-	unhealthy      int
-	needed         bool // objects may need the container
-	followsBuckets bool // the container's scheme follows the settings of its buckets
+// contribution is one container's contribution to a tally. It covers the counts to which a healthy container can
+// contribute.
+type contribution struct {
+	state             dnpb.ContainerState
+	health            evaluation.Health
+	nodes             []string
+	damagedCopies     int
+	isNeededByObjects bool // objects may need the container
+	followsBuckets    bool // the container's scheme follows the settings of its buckets
 	stored
 }
 
-// count adds one container's contribution to the tally if n is 1, and subtracts it if n is -1.
-func (t *tally) count(sh *share, n int) {
-	state := sh.state.String()
-	t.ByState[state] += uint64(n) // for -1, the sum wraps around to one less
+// count adds one container's contribution to the tally if sign is +1, and subtracts it if sign is -1.
+func (t *tally) count(container *contribution, sign int) {
+	delta := uint64(sign) // unsigned arithmetic wraps around, so -1 still subtracts
+
+	// The report lists only the states that occur, whereas it always lists every health.
+	state := container.state.String()
+	t.ByState[state] += delta
 	if t.ByState[state] == 0 {
 		delete(t.ByState, state)
 	}
-	if sh.health != "" {
-		t.ByHealth[string(sh.health)] += uint64(n)
+	if container.health != "" { // an open container normally has none
+		t.ByHealth[string(container.health)] += delta
 	}
-	for _, id := range sh.nodes {
-		t.members[id] += n
-		if sh.needed {
-			t.needed[id] += n
+
+	for _, node := range container.nodes {
+		t.containersByNode[node] += sign
+		if container.isNeededByObjects {
+			t.neededByNode[node] += sign
 		}
 	}
-	t.unhealthy += n * sh.unhealthy
-	t.countStored(&sh.stored, n)
+	t.damagedCopies += sign * container.damagedCopies
+	t.countStored(&container.stored, sign)
 }
 
 // merge copies the counts of an earlier tally to a new one.
 func (t *tally) merge(from *tally) {
 	from.ReportedNs = t.ReportedNs // so that the merge keeps the new time
 	proto.Merge(t.ReplicationReport, from.ReplicationReport)
-	t.members = maps.Clone(from.members)
-	t.needed = maps.Clone(from.needed)
-	t.unhealthy = from.unhealthy
+	t.containersByNode = maps.Clone(from.containersByNode)
+	t.neededByNode = maps.Clone(from.neededByNode)
+	t.damagedCopies = from.damagedCopies
 }
 
-// add counts a container in the tally. It returns the container's contribution, which a later round subtracts again if
-// the container has changed.
-func (t *tally) add(survey *survey, container *evaluation.Container, verdict evaluation.Verdict) *share {
-	t.addEncodingWork(survey, container, verdict)
-	contribution := &share{
-		state:          container.Info.State,
-		health:         verdict.Health,
-		followsBuckets: !container.Info.FixedScheme,
-		stored:         survey.describeStorage(container, verdict),
-		needed:         isNeededByObjects(container, verdict),
-		unhealthy:      countUnhealthy(container),
-		nodes:          survey.nodesOccupiedBy(container, verdict),
+// add counts a container in the tally. It returns the container's contribution, which the caller may cache for later
+// rounds if the container is healthy and needs no work.
+func (t *tally) add(survey *survey, container *evaluation.Container, verdict evaluation.Verdict) *contribution {
+	counts := &contribution{
+		state:             container.Info.State,
+		health:            verdict.Health,
+		followsBuckets:    !container.Info.FixedScheme,
+		stored:            survey.describeStorage(container, verdict),
+		isNeededByObjects: isNeededByObjects(container, verdict),
+		damagedCopies:     countDamagedCopies(container),
+		nodes:             survey.nodesOccupiedBy(container, verdict),
 	}
-	t.count(contribution, 1)
+	const sign = +1
+	t.count(counts, sign)
 
+	// The remaining figures are zero for any container that can be cached, so the contribution leaves them out.
+	t.addEncodingWork(survey, container, verdict)
 	hasHealth := verdict.Health != "" // an open container normally has none
 	if hasHealth && verdict.Health != evaluation.Healthy {
 		t.addUnhealthy(container, verdict, survey.view)
 	}
-	return contribution
+	return counts
 }
 
-// nodesOccupiedBy returns the nodes that count as holding a container, and so cannot finish a decommissioning. These
-// are the nodes of the replica set, except for leaving nodes that have only an empty shard of an empty container.
+// nodesOccupiedBy returns the datanodes that count as holding a container. A datanode cannot finish its decommissioning
+// while any container occupies it.
 func (s *survey) nodesOccupiedBy(container *evaluation.Container, verdict evaluation.Verdict) []string {
+	isEmptyAndEncoded := verdict.Health == evaluation.Empty && container.Info.Encoding != nil
 	nodes := make([]string, 0, len(container.Info.Nodes))
 	for i, id := range container.Info.Nodes {
-		// Node i of an encoded container holds shard i. A replicated container has no shards.
-		holdsShardOfEmptyContainer := verdict.Health == evaluation.Empty && i < len(container.Shards)
-		if holdsShardOfEmptyContainer && container.Shards[i].MayLeave() {
+		// An encoded container can keep its full replica set long after it has become empty. A datanode that is being
+		// decommissioned need not wait for that, provided that its own shard has no block.
+		if isEmptyAndEncoded && container.Shards[i].MayLeave() {
 			continue
 		}
-		// The result is cached for every container. To save memory, all results share the survey's copy of each id.
-		sharedID := s.datanode(id).ID
-		nodes = append(nodes, sharedID)
+		nodes = append(nodes, s.internNodeID(id))
 	}
 	return nodes
 }
+
+// internNodeID returns the survey's own copy of a datanode's id. Ids are cached for every container, so sharing one
+// string among them saves memory.
+func (s *survey) internNodeID(id string) string { return s.datanode(id).ID }
 
 // isNeededByObjects reports whether a container may have blocks that objects use. It returns false for an empty
 // container, and for two kinds of container that are as good as empty.
@@ -142,12 +162,12 @@ func isNeededByObjects(container *evaluation.Container, verdict evaluation.Verdi
 	}
 }
 
-// countUnhealthy counts a container's damaged replicas or shards on living datanodes.
-func countUnhealthy(container *evaluation.Container) (count int) {
+// countDamagedCopies counts a container's damaged replicas or shards on living datanodes.
+func countDamagedCopies(container *evaluation.Container) (count int) {
 	copies := container.Replicas
 	if container.Info.Encoding != nil {
-		// An encoded container consists of shards, which Members returns. Any whole replica belongs to a conversion.
-		copies = container.Members()
+		// Clients read an erasure-coded container only from its shards, so damage to a leftover replica does not count.
+		copies = container.Members() // the shards
 	}
 	for _, held := range copies {
 		if held.Report.GetState() == dnpb.ContainerState_UNHEALTHY && held.Node.Health != fleet.Dead {
@@ -165,21 +185,23 @@ func isAbandoned(c *evaluation.Container) bool {
 }
 
 // addUnhealthy counts the bytes to copy for a container that is not healthy, and keeps its id as a sample.
-func (t *tally) addUnhealthy(c *evaluation.Container, v evaluation.Verdict, view *fleet.View) {
-	if v.Health == evaluation.UnderReplicated {
-		used, _ := view.Usage(c.Info.Id, c.Info.Nodes)
-		if c.Info.Encoding != nil {
-			used = c.RebuildBytes()
+func (t *tally) addUnhealthy(container *evaluation.Container, verdict evaluation.Verdict, view *fleet.View) {
+	info := container.Info
+	if verdict.Health == evaluation.UnderReplicated { // the estimate assumes one new replica or shard
+		bytesPerCopy, _ := view.Usage(info.Id, info.Nodes)
+		if info.Encoding != nil {
+			bytesPerCopy = container.RebuildBytes()
 		}
-		t.BytesToCopy += used
+		t.BytesToCopy += bytesPerCopy
 	}
-	s := t.Samples[string(v.Health)]
-	if s == nil {
-		s = &ompb.SampleIDs{}
-		t.Samples[string(v.Health)] = s
+
+	samples := t.Samples[string(verdict.Health)]
+	if samples == nil {
+		samples = &ompb.SampleIDs{}
+		t.Samples[string(verdict.Health)] = samples
 	}
-	if len(s.Ids) < maxSamples {
-		s.Ids = append(s.Ids, c.Info.Id)
+	if len(samples.Ids) < maxSamples {
+		samples.Ids = append(samples.Ids, info.Id)
 	}
 }
 
@@ -205,7 +227,7 @@ func (m *Manager) Status() *ompb.ReplicationReport {
 // seen by this leader. It returns 0 if the last round found no such container.
 func (m *Manager) LongestShortage() (longest time.Duration) {
 	now := m.now()
-	for _, since := range m.lastAssessment.Load().short {
+	for _, since := range m.lastAssessment.Load().shortSince {
 		longest = max(longest, now.Sub(since))
 	}
 	return longest
@@ -215,7 +237,7 @@ func (m *Manager) LongestShortage() (longest time.Duration) {
 // the replica set.
 func (m *Manager) Replaced(node string) bool {
 	last := m.lastAssessment.Load()
-	isDeadAndUnneeded := last.dead[node] && last.needed[node] == 0
+	isDeadAndUnneeded := last.dead[node] && last.neededByNode[node] == 0
 	return last.GetLeaderReady() && isDeadAndUnneeded
 }
 
@@ -229,7 +251,7 @@ func (m *Manager) CompleteStatus() (*ompb.ReplicationReport, error) {
 	}
 	lastRound := m.lastAssessment.Load()
 	clusterThen := lastRound.basis
-	clusterNow := m.survey(m.now(), nil)
+	clusterNow := m.surveyNow()
 
 	hadAllReports := lastRound.LeaderReady
 	if hadAllReports && clusterNow.sameGoals(clusterThen) {
@@ -253,38 +275,31 @@ func (m *Manager) withCurrentActivity(report *ompb.ReplicationReport) *ompb.Repl
 	return report
 }
 
-// Report assesses all containers now, without changing anything.
+// Report returns an up-to-date report on the health of all containers. It changes nothing.
 //
-// If the request asks for a plan, Report also makes a dry run, and lists all necessary steps, even those that would
-// have to wait for others. The dry run can assume that some datanodes are in another state, or that the balancer runs.
+// The request can also ask for a dry run. The report then lists all the steps that the repair loop would take, even
+// those that would have to wait for others.
 func (m *Manager) Report(op *ompb.GetReplication) (*ompb.ReplicationReport, error) {
-	dryRun := op.GetPlan()
-	assumedStates := map[string]ompb.NodeState{}
-	for id, state := range dryRun.GetNodeStates() {
-		assumedStates[id] = ompb.NodeState(state)
-	}
-	var assumedBalancer *balancer
-	if options := dryRun.GetBalancer(); options != nil {
-		var err error
-		if assumedBalancer, err = newBalancer(m.cfg, options); err != nil {
-			return nil, err
-		}
+	assumedStates, assumedBalancer, err := m.dryRunAssumptions(op)
+	if err != nil {
+		return nil, err
 	}
 
-	// The assessment needs the current redundancy settings of the buckets.
+	// Judge each container against the current settings of the buckets and a snapshot of the datanodes.
 	if err := m.bucketCache.readBuckets(m.catalog); err != nil {
 		return nil, err
 	}
 	survey := m.survey(m.now(), assumedStates)
 	collectMovable := assumedBalancer != nil // only the balancer needs to know which containers can move
 	assessed, err := survey.assess(collectMovable)
-	report := assessed.ReplicationReport
 	if err != nil {
-		return m.withCurrentActivity(report), err // covers the containers that were assessed before the error
+		// assess still returns the counts of the containers that it has seen, so pass on that partial report.
+		return m.withCurrentActivity(assessed.ReplicationReport), err
 	}
+	report := assessed.ReplicationReport
 
-	if dryRun != nil {
-		plan, err := survey.plan(assessed, assumedBalancer, ignoreOrderLimits)
+	if wantsDryRun := op.GetPlan() != nil; wantsDryRun {
+		plan, err := survey.makePlan(assessed, assumedBalancer, ignoreOrderLimits)
 		if err != nil {
 			return nil, err
 		}
@@ -295,6 +310,24 @@ func (m *Manager) Report(op *ompb.GetReplication) (*ompb.ReplicationReport, erro
 	return m.withCurrentActivity(report), nil
 }
 
+// dryRunAssumptions returns what a request wants its dry run to pretend: that some datanodes are in other states, and
+// that a balancer is running. The balancer is nil if the request asks for none.
+func (m *Manager) dryRunAssumptions(op *ompb.GetReplication) (map[string]ompb.NodeState, *balancer, error) {
+	nodeStates := map[string]ompb.NodeState{}
+	for id, state := range op.GetPlan().GetNodeStates() {
+		nodeStates[id] = ompb.NodeState(state)
+	}
+
+	balancerOptions := op.GetPlan().GetBalancer()
+	if balancerOptions == nil {
+		return nodeStates, nil, nil
+	}
+	balancer, err := newBalancer(m.cfg, balancerOptions)
+	return nodeStates, balancer, err
+}
+
+// describeStep converts a step to the form in which a dry run shows it. Only the kinds of step that concern a scheme or
+// a single shard show those.
 func describeStep(s *planner.Step) *ompb.PlannedStep {
 	out := &ompb.PlannedStep{
 		What:      s.Kind.String(),
@@ -319,7 +352,7 @@ func describeStep(s *planner.Step) *ompb.PlannedStep {
 func (m *Manager) Running() (tasks int, bytes uint64) { return m.running.size() }
 
 // UnhealthyReplicas returns the number of damaged replicas on living datanodes.
-func (m *Manager) UnhealthyReplicas() int { return m.lastAssessment.Load().unhealthy }
+func (m *Manager) UnhealthyReplicas() int { return m.lastAssessment.Load().damagedCopies }
 
 // UnknownContainers returns the number of reported containers that the metadata does not have.
 func (m *Manager) UnknownContainers() int { return m.lastAssessment.Load().unknown }
@@ -327,7 +360,7 @@ func (m *Manager) UnknownContainers() int { return m.lastAssessment.Load().unkno
 // AddHealth evaluates the containers of a response, and fills in their health and the state of their conversion to
 // another redundancy scheme. If withReplicas is set, it also lists their replicas and shards.
 func (m *Manager) AddHealth(tx *table.Txn, list []*ompb.ContainerInfo, withReplicas bool) {
-	survey := m.survey(m.now(), nil)
+	survey := m.surveyNow()
 	for _, info := range list {
 		container := survey.describe(info, func() bool { return hasBlocks(tx, info.Id) })
 		verdict := evaluation.Evaluate(container)

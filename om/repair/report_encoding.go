@@ -16,7 +16,7 @@ func newEncodingReport(s *survey) *ompb.EncodingReport {
 	}
 }
 
-// stored is the part of a share that says how a container is stored. It is zero for an empty container.
+// stored is the part of a contribution that says how a container is stored. It is zero for an empty container.
 type stored struct {
 	bytes, disk, saved         uint64
 	scheme                     ompb.Scheme
@@ -34,8 +34,9 @@ func (t *tally) addEncodingWork(survey *survey, container *evaluation.Container,
 	if holdsNoData(container, verdict) {
 		return
 	}
-	// WaitingFor breaks down the report's category Waiting. A degraded container is in the category Degraded instead.
-	if verdict.Waits != "" && !verdict.Degraded {
+	// The report shows a container that has lost a shard only as degraded, even if its conversion is waiting too.
+	isConversionWaiting := verdict.Waits != ""
+	if isConversionWaiting && !verdict.Degraded {
 		report.WaitingFor[string(verdict.Waits)]++
 	}
 	if survey.cluster.LacksSpare(container, verdict) {
@@ -67,7 +68,7 @@ func (s *survey) describeStorage(container *evaluation.Container, verdict evalua
 		disk:     diskBytes(container),
 		degraded: verdict.Degraded,
 		waiting:  verdict.Waits != "",
-		exposed:  s.exposed(container),
+		exposed:  s.isExposed(container),
 	}
 	if container.Info.Encoding != nil {
 		storage.scheme = container.Scheme()
@@ -142,26 +143,32 @@ func diskBytes(container *evaluation.Container) (sum uint64) {
 	return sum
 }
 
-// exposed reports whether the loss of one machine would destroy a container, although the cluster is large enough to
+// isExposed reports whether the loss of one machine would destroy a container, although the cluster is large enough to
 // avoid that. For an encoded container, the same goes for the loss of one rack.
-func (s *survey) exposed(container *evaluation.Container) bool {
+func (s *survey) isExposed(container *evaluation.Container) bool {
 	var domains []fleet.FailureDomain
-	for _, member := range container.Members() {
-		domains = append(domains, member.Node.Domain)
+	for _, held := range container.Members() {
+		domains = append(domains, held.Node.Domain)
 	}
 
-	// s.replicaTolerance is what three well-spread replicas could lose here: up to two machines and up to one
-	// rack. Only the first machine matters here. In a cluster of one machine, nothing is required.
-	required := fleet.Tolerance{Machines: min(s.replicaTolerance.Machines, 1), Racks: s.replicaTolerance.Racks}
-	if container.Info.Encoding != nil {
-		return !fleet.ToleranceOf(domains, container.Scheme().Parity).Covers(required)
-	}
-
-	if container.Factor <= 1 && !container.Goal.WantsRedundancy {
+	shouldSurvive := s.lossesToSurvive()
+	switch {
+	case container.Info.Encoding != nil:
+		survives := fleet.ToleranceOf(domains, container.Scheme().Parity)
+		return survives.Machines < shouldSurvive.Machines || survives.Racks < shouldSurvive.Racks
+	case container.Factor <= 1 && !container.Goal.WantsRedundancy:
 		return false // the container has a single replica on purpose, and no bucket asks for more
-	}
-	if container.Info.InBackup() {
+	case container.Info.InBackup():
 		return false // the container has yet to be restored, and is on no machine of the cluster
+	default:
+		survives := fleet.ReplicaTolerance(domains)
+		return survives.Machines < shouldSurvive.Machines
 	}
-	return fleet.ReplicaTolerance(domains).Machines < required.Machines
+}
+
+// lossesToSurvive returns how many machines and racks a container should be able to lose: one machine if the cluster
+// has several, and likewise one rack.
+func (s *survey) lossesToSurvive() fleet.Tolerance {
+	achievable := s.replicaTolerance // by three well-spread replicas: up to two machines, and up to one rack
+	return fleet.Tolerance{Machines: min(achievable.Machines, 1), Racks: achievable.Racks}
 }

@@ -36,7 +36,7 @@ func TestBadBlockReportedDuringARound(t *testing.T) {
 	if err := c.repl.do(t.Context(), c.now, planned); err != nil {
 		t.Fatal(err)
 	}
-	if left := c.repl.damage.noted()[replicaOf(planned)]; !slices.Equal(left, []uint64{2}) {
+	if left := c.repl.damage.queuedBadBlocks()[replicaOf(planned)]; !slices.Equal(left, []uint64{2}) {
 		t.Errorf("blocks %v are still to be repaired, want 2", left)
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/om/repair/planner"
@@ -52,15 +51,23 @@ func contentOf(r *dnpb.ContainerReport) contentID { return contentID{r.GetConten
 // task is a running order.
 type task struct {
 	planner.Step
-	progress    time.Time // time of the order, or of the last progress of its datanode
-	withdraw    func()
-	reason      string   // why the order has failed, if its datanode has said so
-	lost        []uint64 // the blocks that the failure of the order has named
-	done        bool     // the order is reported done; a copy still waits for the report of the new replica
-	lacksBlocks bool     // Copy, Rebuild: the result lacks blocks that no source has
+	lastProgress time.Time // time of the order, or of the last progress of its datanode
+	withdraw     func()
+	reason       string   // why the order has failed, if its datanode has said so
+	lost         []uint64 // the blocks that the failure of the order has named
+	done         bool     // the order is reported done; a copy still waits for the report of the new replica
+	lacksBlocks  bool     // Copy, Rebuild: the result lacks blocks that no source has
 }
 
+// isUrgentCheck reports whether the task checks a container in which a replica is known to lack blocks.
 func (t *task) isUrgentCheck() bool { return t.Check != nil && t.Check.Urgent }
+
+// badBlocks returns the damaged blocks that the task is to repair, or nil if the task concerns a whole replica or
+// shard.
+func (t *task) badBlocks() []uint64 { return t.Locals }
+
+// coversAllBlocks reports whether the task concerns a whole replica or shard, and not just some damaged blocks.
+func (t *task) coversAllBlocks() bool { return t.Locals == nil }
 
 // target returns the replica or shard on which the task works.
 func (t *task) target() heldKey { return targetOf(&t.Step) }
@@ -79,7 +86,8 @@ const (
 	failuresKept  = time.Hour
 )
 
-// load returns the running orders, for the limits of a plan.
+// load tells the planner what the datanodes are busy with: the running orders, which count against its limits, and the
+// recent failures, after which a replica may have to wait before it gets another order.
 func (r *running) load() *planner.Load {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -126,11 +134,11 @@ func (r *running) has(key replicaKey) bool {
 	return r.tasks[key] != nil
 }
 
-// addChecks adds to byContainer the urgent checks whose orders are running.
+// addUrgentChecksTo adds to byContainer the urgent checks whose orders are running.
 //
 // The map holds one check per container. If a container has several, a check that reads from the backup wins, because
 // Manager.Checking must be able to tell that the backup is still needed.
-func (r *running) addChecks(byContainer map[uint64]*planner.Check) {
+func (r *running) addUrgentChecksTo(byContainer map[uint64]*planner.Check) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for key, task := range r.tasks {
@@ -143,15 +151,14 @@ func (r *running) addChecks(byContainer map[uint64]*planner.Check) {
 	}
 }
 
-// badBlocks returns each replica's damaged blocks whose repair is waiting or running, in order. Blocks move between
-// these two states only under mu.
+// badBlocks returns the sorted ids of each replica's damaged blocks, whether their repair is queued or running.
 func (r *running) badBlocks() map[replicaKey][]uint64 {
-	r.mu.Lock()
+	r.mu.Lock() // also keeps blocks from moving between the queue and the tasks, so that none is missed
 	defer r.mu.Unlock()
-	bad := r.damage.noted()
-	for key, t := range r.tasks {
-		if len(t.Locals) > 0 {
-			bad[key] = append(bad[key], t.Locals...)
+	bad := r.damage.queuedBadBlocks()
+	for key, task := range r.tasks {
+		if beingRepaired := task.badBlocks(); len(beingRepaired) > 0 {
+			bad[key] = append(bad[key], beingRepaired...)
 			slices.Sort(bad[key])
 		}
 	}
@@ -173,7 +180,7 @@ func (r *running) size() (tasks int, bytes uint64) {
 func (r *running) order(ctx context.Context, now time.Time, step *planner.Step, msg *dnpb.Order) error {
 	// The task is registered first, because the datanode's answer can arrive as soon as the order is queued.
 	key := replicaOf(step)
-	task := &task{Step: *step, progress: now, withdraw: func() {}}
+	task := &task{Step: *step, lastProgress: now, withdraw: func() {}}
 	if !r.registerTask(key, task) {
 		return nil
 	}
@@ -187,7 +194,7 @@ func (r *running) order(ctx context.Context, now time.Time, step *planner.Step, 
 	if err != nil {
 		// Undo the registration. Any bad blocks that the step was to repair wait for another order.
 		delete(r.tasks, key)
-		r.damage.note(key, step.Locals)
+		r.damage.queueBadBlocks(key, task.badBlocks())
 		return err
 	}
 	task.withdraw = withdraw
@@ -199,8 +206,8 @@ func (r *running) registerTask(key replicaKey, task *task) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	// A copy stops counting as verified as soon as om decides to delete it, whatever becomes of the order. Even an
-	// order that fails may have deleted the copy.
+	// om stops relying on a copy as soon as it wants the copy deleted, because even a deletion that fails may have
+	// removed data. If the task is refused below, this caution costs no more than verifying the copy again.
 	if task.Kind == evaluation.Delete || task.Kind == evaluation.Discard {
 		delete(r.verified, task.target())
 	}
@@ -209,321 +216,31 @@ func (r *running) registerTask(key replicaKey, task *task) bool {
 		return false
 	}
 	r.tasks[key] = task
-	badBlocks := task.Locals      // set only for a repair of single blocks
-	r.damage.take(key, badBlocks) // they no longer wait for an order
+	r.damage.dequeueBadBlocks(key, task.badBlocks()) // their repair is now running, and must not be planned again
 	return true
 }
 
-// succeeded handles a datanode's report that it has carried out the order of a task.
-func (r *running) succeeded(key replicaKey, task *task) {
-	report, hasReportedAll := r.view.Report(key.node, key.container, task.target().shard)
-	switch task.Kind { // a deleted replica or shard leaves om's view of the datanode at once
-	case evaluation.Delete:
-		r.view.Gone(key.node, key.container)
-	case evaluation.Discard:
-		r.view.ShardGone(key.node, key.container, task.target().shard)
-	}
+// forgetNode discards what earlier tasks have found out about the replicas and shards on a datanode.
+func (r *running) forgetNode(id string) {
+	r.forget(func(_ uint64, node string) bool { return node == id })
+}
 
-	defer r.requestRound()
+// forgetContainers discards what earlier tasks have found out about a set of containers.
+func (r *running) forgetContainers(ids map[uint64]bool) {
+	r.forget(func(container uint64, _ string) bool { return ids[container] })
+}
+
+// forget discards what earlier tasks have found out about the containers or datanodes that isGone selects.
+func (r *running) forget(isGone func(container uint64, node string) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.tasks[key] != task {
-		return // the task was given up meanwhile
-	}
+	// These record which copies are complete, and which have gaps.
+	maps.DeleteFunc(r.verified, func(key heldKey, _ contentID) bool { return isGone(key.container, key.node) })
+	maps.DeleteFunc(r.partial, func(key heldKey, _ bool) bool { return isGone(key.container, key.node) })
 
-	isFullRepair := task.Kind == evaluation.Repair && task.Locals == nil // not restricted to certain blocks
-	nodeHasNothing := report == nil && hasReportedAll
-	switch {
-	case isFullRepair && nodeHasNothing:
-		// No source had any block. Treat that as a failure, because an immediate retry would find the same.
-		r.giveUp(key, task, r.now())
-	case isFullRepair:
-		r.finishFullRepair(key, task, report)
-	case task.Kind == evaluation.Copy, task.Kind == evaluation.Rebuild:
-		r.clearMissingAndFailures(key, task)
-		delete(r.partial, task.target()) // the new replica or shard is complete
-		task.done = true                 // the task stays until a round has added the new copy to the replica set
-	default:
-		r.clearMissingAndFailures(key, task)
-		delete(r.tasks, key)
-	}
-}
-
-// finishFullRepair ends a successful repair of a whole replica or shard. report is the datanode's latest report of that
-// copy, or nil. The caller holds mu.
-func (r *running) finishFullRepair(key replicaKey, task *task, report *dnpb.ContainerReport) {
-	// The repair shows that the blocks that were missing are present now. But unless the datanode has read them, they
-	// may still be damaged. Queue them as bad blocks, so that another order reads them.
-	if hasReadBlocks := verifies(&task.Step); !hasReadBlocks {
-		r.damage.note(key, r.missing.of(key.container))
-	}
-	r.clearMissingAndFailures(key, task)
-	delete(r.tasks, key)
-
-	// The copy now has every block that om lists. That is all that "verified" claims, and it holds for as long as the
-	// datanode reports the same content.
-	delete(r.partial, task.target())
-	if report != nil {
-		r.verified[task.target()] = contentOf(report)
-	}
-}
-
-// clearMissingAndFailures forgets the problems that the success of a task has disproved: the missing blocks that the
-// task has found, and the earlier failures of its replica. The caller holds mu.
-func (r *running) clearMissingAndFailures(key replicaKey, task *task) {
-	if task.CopiesData() {
-		// Replace what the index of missing blocks says about the task's blocks. Normally none of them stays missing.
-		r.missing.note(key.container, task.Locals, r.stillMissing(key, task))
-	}
-	delete(r.failures, key) // last, because stillMissing looks at the failures
-}
-
-// stillMissing returns the blocks of a container that remain missing although a task has succeeded. The caller holds
-// mu.
-//
-// A success normally proves that all blocks can be read. The exception is the repair of a shard that had all its pieces
-// anyway. Such a repair reads no other shard, so it succeeds even if too few pieces of a block are left elsewhere.
-func (r *running) stillMissing(key replicaKey, task *task) (lost []uint64) {
-	missing := r.missing.of(key.container)
-	isShardRepair := task.Kind == evaluation.Repair && task.Encoding != nil
-	if len(missing) == 0 || !isShardRepair {
-		return nil
-	}
-	shardWasIncomplete := r.failures[key].count > 0 || r.partial[task.target()]
-	if shardWasIncomplete {
-		return nil // the repair has computed the absent pieces, so it could read their blocks
-	}
-
-	// Go by the other shards instead: a block stays missing if the last repair of one of them could not get it. Only
-	// healthy nodes count, because a node that is down cannot retry and so bring its result up to date.
-	for other, failure := range r.failures {
-		if other.container != key.container || r.view.Health(other.node) != fleet.Healthy {
-			continue
-		}
-		for _, block := range failure.lost {
-			if _, isMissing := slices.BinarySearch(missing, block); isMissing {
-				lost = append(lost, block)
-			}
-		}
-	}
-	return lost
-}
-
-// failed handles a datanode's report that the order of a task has failed. The task is normally given up, and a later
-// round tries again. But a replacement copy is accepted if it lacks only blocks that no other datanode has either.
-func (r *running) failed(key replicaKey, task *task, failure *dnpb.OrderFailure) {
-	// The datanode has already logged a warning, so the level Info is enough here.
-	r.log.Info().Uint64("container", key.container).EmbedObject(r.view.Status(task.Node)).
-		Stringer("what", task.Kind).Str("code", failure.GetCode()).Str("reason", failure.GetReason()).
-		Msg("order failed")
-	foundNoSource := failure.GetCode() == string(ozerr.BlockNotFound) // for at least one block
-	r.updateMissingAfterFailure(key.container, task, failure)
-
-	defer r.requestRound()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.distrustTarget(task, foundNoSource)
-	if r.tasks[key] != task {
-		return // the task was given up meanwhile
-	}
-
-	isOptional := task.Balances || task.Converts
-	isReplacement := task.Adds() && !isOptional
-	if foundNoSource && isReplacement {
-		// The new copy holds every block that living nodes have, so it is no worse than the copy that it replaces.
-		r.log.Error().Uint64("container", key.container).EmbedObject(r.view.Status(key.node)).
-			Str("reason", failure.GetReason()).
-			Msg("could not copy all blocks: no living datanode has the missing ones")
-		task.done = true
-		task.lacksBlocks = true // so the copy does not count as verified, and no other is removed because of it
-		return
-	}
-
-	task.lost = failure.GetLost()
-	task.reason = failure.GetReason()
-	r.giveUp(key, task, r.now())
-	if !foundNoSource {
-		r.checkAgain(key, task) // any other failure leaves open whether blocks are missing
-	}
-}
-
-// updateMissingAfterFailure records what a failed order has found out about the container's missing blocks, which are
-// those that no datanode can supply.
-func (r *running) updateMissingAfterFailure(container uint64, task *task, failure *dnpb.OrderFailure) {
-	if len(failure.GetLost()) > 0 {
-		r.missing.note(container, task.Locals, failure.Lost)
-		return
-	}
-	// Readable means that the datanode could not replace its damaged file, but can read every block in it. For a whole
-	// replica, that proves that no block is missing. A shard proves nothing, as it has only a piece of each block.
-	isWholeReplica := task.Encoding == nil
-	if failure.GetReadable() && isWholeReplica {
-		r.missing.forget(container)
-	}
-}
-
-// distrustTarget records that the replica or shard of a failed task may be incomplete. foundNoSource says that the
-// task has failed because no source had a block that it needed. The caller holds mu.
-func (r *running) distrustTarget(task *task, foundNoSource bool) {
-	coversAllBlocks := task.Locals == nil
-	if task.CopiesData() && coversAllBlocks {
-		r.partial[task.target()] = true // the order may have stopped halfway
-	}
-	isShard := task.Encoding != nil
-	if foundNoSource && isShard {
-		delete(r.verified, task.target()) // the shard lacks pieces, whatever an earlier comparison has found
-	}
-}
-
-// checkAgain repeats the urgent check of a task that was given up, because it is still unknown whether blocks are
-// missing. The caller holds mu.
-func (r *running) checkAgain(key replicaKey, t *task) {
-	isUnanswered := t.isUrgentCheck() && !r.missing.has(key.container)
-	if isUnanswered && r.failures[key].count < hopelessAfter {
-		r.damage.begin([]uint64{key.container}, urgentCheck, t.Check.Backup)
-	}
-}
-
-// giveUp ends a failed task. The delay before the next order doubles. The caller holds mu.
-func (r *running) giveUp(key replicaKey, t *task, now time.Time) {
-	delete(r.tasks, key)
-	f := r.failures[key]
-	f.count++
-	f.lost = t.lost
-	f.reason = cmp.Or(t.reason, "a copy was not completed")
-	doublings := min(f.count-1, 10) // bounded, so that the shift cannot overflow
-	longestDelay := max(maxRetryDelay, r.cfg.Interval)
-	f.until = now.Add(min(r.cfg.Interval<<doublings, longestDelay))
-	r.failures[key] = f
-	r.damage.note(key, t.Locals) // the bad blocks wait for another order
-}
-
-// retryForNewDamage brings the next repair of a replica forward when one of its blocks is newly reported as damaged.
-//
-// If some blocks of a container are lost on all datanodes, its repairs keep failing, and the delay between them grows.
-// A newly damaged block may well be repairable, and should not have to sit out that delay.
-func (r *running) retryForNewDamage(key replicaKey, block uint64) {
-	lost := r.missing.of(key.container)
-	if slices.Contains(lost, block) {
-		return // the damage is not new
-	}
-	if len(lost) >= maxBlocksPerRepair {
-		// One order tries at most this many blocks. More may be lost than om knows, and this block may be among them.
-		return
-	}
-
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	lastRepairHitLostBlocks := len(r.failures[key].lost) > 0
-	if lastRepairHitLostBlocks {
-		r.retrySoon(key)
-	}
-}
-
-// retryAfterGivingUp shortens the delay of all replicas whose repairs have failed because of lost blocks, now that
-// objects with such blocks are gone.
-func (r *running) retryAfterGivingUp() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for key, f := range r.failures {
-		if len(f.lost) > 0 {
-			r.retrySoon(key)
-		}
-	}
-}
-
-// retrySoon treats the last failure of a replica as its first. The caller holds mu.
-func (r *running) retrySoon(key replicaKey) {
-	if f := r.failures[key]; f.count > 1 {
-		f.count = 1
-		f.until = r.now().Add(r.cfg.Interval)
-		r.failures[key] = f
-	}
-}
-
-// progress handles a datanode's report that it is copying data. It restarts the timeouts of the datanode's unfinished
-// copies, rebuilds and repairs.
-func (r *running) progress(node string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, task := range r.tasks {
-		isCopying := task.CopiesData() && !task.done
-		if task.Node == node && isCopying {
-			task.progress = r.now()
-		}
-	}
-}
-
-// expire ends tasks of dead nodes and tasks without progress, and removes old failures.
-func (r *running) expire(now time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for key, t := range r.tasks {
-		died := r.view.Health(t.Node) == fleet.Dead || !r.nodes.Has(t.Node)
-		if !died && now.Sub(t.progress) < r.cfg.Timeout {
-			continue
-		}
-		t.withdraw()
-		r.log.Warn().Uint64("container", key.container).EmbedObject(r.view.Status(t.Node)).
-			Stringer("what", t.Kind).
-			Bool("died", died).Msg("gave up an order")
-		r.giveUp(key, t, now)
-		r.checkAgain(key, t)
-		defer r.requestRound() // in which another node can take the order
-	}
-	maps.DeleteFunc(r.failures, func(_ replicaKey, f failure) bool { return now.Sub(f.until) > failuresKept })
-}
-
-// forget discards the remembered results of earlier orders for the replicas, shards and containers that match gone.
-func (r *running) forget(gone func(heldKey) bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	maps.DeleteFunc(r.verified, func(key heldKey, _ contentID) bool { return gone(key) })
-	maps.DeleteFunc(r.partial, func(key heldKey, _ bool) bool { return gone(key) })
-	maps.DeleteFunc(r.fruitless, func(id uint64, _ bool) bool {
-		return gone(heldKey{replicaKey: replicaKey{container: id}})
-	})
-}
-
-// copied returns the finished copies and rebuilds.
-func (r *running) copied() map[replicaKey]*task {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	done := map[replicaKey]*task{}
-	for key, t := range r.tasks {
-		if t.done {
-			done[key] = t
-		}
-	}
-	return done
-}
-
-// arrived ends a copy or a rebuild once the datanode has reported the new replica or shard.
-//
-// The datanode wrote the copy from om's list of blocks, so the reported content is recorded as verified against that
-// list. The exception is a copy that was accepted with gaps, because no source had some of the blocks.
-func (r *running) arrived(key replicaKey, task *task, report *dnpb.ContainerReport) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.tasks, key)
-	if !task.lacksBlocks {
-		r.verified[task.target()] = contentOf(report)
-	}
-}
-
-// cameToNothing ends a task that finished without writing a replica or shard, so that its node can take other orders.
-func (r *running) cameToNothing(key replicaKey, t *task) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.giveUp(key, t, r.now())
-	r.fruitless[key.container] = true
-}
-
-// isFruitless reports whether a task for the container has finished without a result; see cameToNothing.
-func (r *running) isFruitless(container uint64) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.fruitless[container]
+	// fruitless records the containers in which a task has found no block to copy. That fact belongs to no datanode.
+	const noNode = ""
+	maps.DeleteFunc(r.fruitless, func(container uint64, _ bool) bool { return isGone(container, noNode) })
 }
 
 // sortedReplicas returns the sorted keys of a map, so that the order of steps is reproducible.

@@ -28,7 +28,7 @@ func TestCopiesWithProgressAreNotLate(t *testing.T) {
 	reg.Put(&ompb.NodeInfo{Node: node})
 	r := newManager(&cfg, zerolog.Nop(), view, reg, fleet.NewOrders(nil), nil, nil)
 	r.now = clock
-	r.running.tasks[replicaKey{1, "dn1"}] = &task{Step: planner.Step{Action: evaluation.Action{Kind: evaluation.Copy, Node: "dn1"}}, progress: now, withdraw: func() {}}
+	r.running.tasks[replicaKey{1, "dn1"}] = &task{Step: planner.Step{Action: evaluation.Action{Kind: evaluation.Copy, Node: "dn1"}}, lastProgress: now, withdraw: func() {}}
 	wait := func() {
 		now = now.Add(cfg.Timeout/2 + time.Second)
 		view.Heartbeat(&dnpb.Heartbeat{Node: node})
@@ -67,7 +67,7 @@ func TestAComparisonDoesNotAcquitLostBlocks(t *testing.T) {
 	cfg := DefaultConfig()
 	view := fleet.NewView(fleet.DefaultConfig(), time.Now)
 	m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
-	m.missing.note(1, nil, []uint64{7})
+	m.missing.recordRepair(1, nil, []uint64{7})
 	at := replicaKey{1, "dn1"}
 	m.running.tasks[at] = &task{Step: planner.Step{Action: evaluation.Action{Kind: evaluation.Repair, Node: "dn1"}}}
 	m.running.succeeded(at, m.running.tasks[at])
@@ -108,13 +108,13 @@ func TestOnlyNewsShortenTheDelayAfterALoss(t *testing.T) {
 	}{
 		"the same block": {func(r *running) { r.retryForNewDamage(at, 7) }, false},
 		"another block":  {func(r *running) { r.retryForNewDamage(at, 8) }, true},
-		"a purge":        {(*running).retryAfterGivingUp, true},
+		"a purge":        {(*running).retryRepairsOfLostBlocks, true},
 	} {
 		view := fleet.NewView(fleet.DefaultConfig(), time.Now)
 		m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
-		m.missing.note(1, nil, []uint64{7})
+		m.missing.recordRepair(1, nil, []uint64{7})
 		for range 10 {
-			m.running.giveUp(at, &task{lost: []uint64{7}}, time.Now())
+			m.running.endAsFailed(at, &task{lost: []uint64{7}}, time.Now())
 		}
 		test.event(m.running)
 		if f := m.running.failures[at]; (f.count < hopelessAfter && time.Until(f.until) < time.Minute) != test.retries {
@@ -128,7 +128,7 @@ func TestHealedBlocksAreNotMissingWhileTheirLogAwaitsRoom(t *testing.T) {
 	for _, readable := range []bool{false, true} {
 		view := fleet.NewView(fleet.DefaultConfig(), time.Now)
 		m := newManager(&cfg, zerolog.Nop(), view, fleet.NewRegistry(view), fleet.NewOrders(nil), nil, nil)
-		m.missing.note(1, nil, []uint64{7})
+		m.missing.recordRepair(1, nil, []uint64{7})
 		failure := &dnpb.OrderFailure{Code: string(ozerr.DiskFull), Readable: readable}
 		m.running.failed(replicaKey{1, "dn1"}, &task{}, failure)
 		if m.missing.has(1) == readable {

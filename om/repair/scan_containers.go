@@ -16,14 +16,14 @@ import (
 type assessment struct {
 	*tally
 	basis            *survey
-	made             time.Time
-	suspect          map[uint64]time.Time  // time since which a container looks wrong
-	short            map[uint64]time.Time  // time since which a container has too few replicas or shards
+	assessedAt       time.Time
+	suspectSince     map[uint64]time.Time  // time since which a container looks wrong
+	shortSince       map[uint64]time.Time  // time since which a container has too few replicas or shards
 	surplusSince     map[heldKey]time.Time // time since which a replica or shard can be deleted
 	waiting          map[string]int        // containers that keep a node from going into maintenance
 	unconfirmed      map[uint64]bool       // replicas may lack acknowledged blocks, see good_copies.go
-	late             map[uint64]bool       // the regular check was due while something else was wrong
-	due              []uint64              // containers whose regular check begins now
+	postponedChecks  map[uint64]bool       // the regular check was due while something else was wrong
+	dueChecks        []uint64              // containers whose regular check begins now
 	toFence          []uint64              // containers to fence
 	toForget         []uint64              // containers to forget
 	retired          []uint64              // forgotten containers that a datanode has brought back
@@ -31,7 +31,7 @@ type assessment struct {
 	work             []planner.Finding
 	toCheck          map[uint64]bool // containers of work whose replicas or shards are to be compared with om's list
 	forecast         planner.Forecast
-	offers           *planner.Offers // for the balancer
+	movable          *planner.Offers // for the balancer
 	unknown          int             // reported containers that the metadata does not have
 
 	rebuildable int                 // see noteRebuildable
@@ -49,51 +49,56 @@ func subjectOf(container uint64, a evaluation.Action) heldKey {
 	return heldKey{replicaKey{container, a.Node}, fleet.IDOf(a.Encoding, a.Shard)}
 }
 
-// assess looks at all containers, and changes nothing. Only a balancer needs the offers.
-func (s *survey) assess(withOffers bool) (*assessment, error) {
-	a := s.newAssessment()
-	err := s.loadContainers(s.assessor(a, nil, withOffers))
-	s.addForecast(a)
-	return a, err
+// assess works out what each container needs, without using the cache or changing anything. collectMovable also
+// collects the containers that the balancer may move. After an error, the result covers the containers that were read
+// until then.
+func (s *survey) assess(collectMovable bool) (*assessment, error) {
+	result := s.newAssessment()
+	var noCache *resultCache
+	err := s.loadContainers(s.assessor(result, noCache, collectMovable))
+	s.addForecast(result)
+	return result, err
 }
 
-// addForecast simulates all repairs of an assessment to see whether they fit on the disks. It adds to the report how
-// many containers will have to wait for space, and how many bytes each datanode lacks.
+// addForecast simulates all repairs of an assessment together, to see whether they fit on the disks. The outcome goes
+// into the report's section on encoding: how many containers will find no datanode with space for their new copy
+// (WithoutSpare), and how many bytes each datanode lacks (Shortfalls).
 func (s *survey) addForecast(assessed *assessment) {
 	assessed.forecast = s.cluster.TryRepairs(assessed.work)
-	report := assessed.Encoding
+	section := assessed.ReplicationReport.Encoding
 
-	// WithoutSpare counts the containers for whose new copy no datanode is available. So far it includes those that
-	// find none even by themselves. Add those that find no space once all repairs compete for it.
 	for _, finding := range assessed.work {
-		if !assessed.forecast.Waiting[finding.Container.Info.Id] {
+		willWaitForSpace := assessed.forecast.Waiting[finding.Container.Info.Id]
+		if !willWaitForSpace {
 			continue
 		}
+		// A container that lacks a spare datanode even before other repairs use up space was counted when it was
+		// assessed.
 		isAlreadyCounted := s.cluster.LacksSpare(&finding.Container, finding.Verdict)
 		if !isAlreadyCounted {
-			report.WithoutSpare++
+			section.WithoutSpare++
 		}
 	}
 
 	for _, shortfall := range assessed.forecast.Shortfalls {
-		report.Shortfalls = append(report.Shortfalls, &ompb.Shortfall{Node: shortfall.Node, Bytes: shortfall.Bytes})
+		section.Shortfalls = append(section.Shortfalls, &ompb.Shortfall{Node: shortfall.Node, Bytes: shortfall.Bytes})
 	}
 }
 
 func (s *survey) newAssessment() *assessment {
 	return &assessment{
-		tally:        newTally(s),
-		basis:        s,
-		made:         s.at,
-		suspect:      map[uint64]time.Time{},
-		short:        map[uint64]time.Time{},
-		surplusSince: map[heldKey]time.Time{},
-		waiting:      map[string]int{},
-		late:         map[uint64]bool{},
-		unconfirmed:  map[uint64]bool{},
-		toCheck:      map[uint64]bool{},
-		offers:       planner.NewOffers(),
-		backlogs:     map[string]*backlog{},
+		tally:           newTally(s),
+		basis:           s,
+		assessedAt:      s.at,
+		suspectSince:    map[uint64]time.Time{},
+		shortSince:      map[uint64]time.Time{},
+		surplusSince:    map[heldKey]time.Time{},
+		waiting:         map[string]int{},
+		postponedChecks: map[uint64]bool{},
+		unconfirmed:     map[uint64]bool{},
+		toCheck:         map[uint64]bool{},
+		movable:         planner.NewOffers(),
+		backlogs:        map[string]*backlog{},
 	}
 }
 
@@ -102,55 +107,66 @@ func (s *survey) newAssessment() *assessment {
 // that the balancer may move.
 func (s *survey) assessor(result *assessment, cache *resultCache,
 	collectMovable bool) func(info *ompb.ContainerInfo, hasBlocksInMetadata func() bool) {
-	last := s.lastAssessment.Load()
-
-	// Good copies are counted on the most cautious assumptions: no datanode's report is known to be up to date, and a
-	// block may have reached only one replica.
-	var noFreshReports map[string]bool
-	const leastAcks = 1
-	goodCopies := s.newCopyCounter(s, noFreshReports, leastAcks)
+	lastRound := s.lastAssessment.Load()
+	copyCounter := s.newCautiousCopyCounter()
 
 	return func(info *ompb.ContainerInfo, hasBlocksInMetadata func() bool) {
-		container, verdict := s.evaluateAndCount(result, last, cache, info, hasBlocksInMetadata)
+		container, verdict := s.evaluateAndCount(result, lastRound, cache, info, hasBlocksInMetadata)
 
-		// Note what has to be done for the container.
-		result.noteSince(last, info.Id, verdict, s.at)
+		// Some actions have to wait: a repair until its problem has lasted a while, and the maintenance of a datanode
+		// until the container can do without that datanode.
+		result.noteProblemStartTimes(lastRound, info.Id, verdict, s.at)
 		result.noteMaintenanceDelays(s, container, verdict)
-		if result.scheduleCheck(s, *container, verdict, last) {
-			result.toCheck[info.Id] = true
-		}
-		if result.toCheck[info.Id] || concernsPlanner(container, verdict) {
-			result.work = append(result.work, planner.Finding{Container: *container, Verdict: verdict})
-		}
+
+		// Queue the work for this round.
+		result.queueForPlanner(s, container, verdict, lastRound)
 		if collectMovable {
-			result.offers.Add(container, verdict)
+			result.movable.Add(container, verdict)
 		}
 		result.noteHousekeeping(s, container, verdict)
 
-		// Update the figures that show how much work is left.
-		result.noteRebuildable(goodCopies, container, verdict)
+		// Update the figures that tell operators how much work is left.
+		result.noteRebuildable(copyCounter, container, verdict)
 		result.noteBacklog(s, container, verdict)
 	}
 }
 
-// evaluateAndCount evaluates one container and adds it to the counts of result. It also offers the outcome to cache,
-// unless that is nil. last is the assessment of the previous round.
-func (s *survey) evaluateAndCount(result, last *assessment, cache *resultCache, info *ompb.ContainerInfo,
+// newCautiousCopyCounter returns a counter of good copies that assumes the worst: no datanode's report is known to be
+// up to date, and a block may have reached only one replica.
+func (s *survey) newCautiousCopyCounter() *copyCounter {
+	var noFreshReports map[string]bool
+	const leastAcks = 1
+	return s.newCopyCounter(noFreshReports, leastAcks)
+}
+
+// queueForPlanner adds a container to the planner's input if it is to be checked against om's list of blocks in this
+// round, or if it concerns the planner for another reason.
+func (a *assessment) queueForPlanner(survey *survey, container *evaluation.Container, verdict evaluation.Verdict,
+	lastRound *assessment) {
+	a.scheduleCheck(survey, container, verdict, lastRound) // may add the container to a.toCheck
+	if a.toCheck[container.Info.Id] || concernsPlanner(container, verdict) {
+		a.work = append(a.work, planner.Finding{Container: *container, Verdict: verdict})
+	}
+}
+
+// evaluateAndCount evaluates one container and adds it to the counts of result. Unless cache is nil, it also offers the
+// outcome to the cache, which declines if any step of the evaluation has called preventCaching.
+func (s *survey) evaluateAndCount(result, lastRound *assessment, cache *resultCache, info *ompb.ContainerInfo,
 	hasBlocksInMetadata func() bool) (*evaluation.Container, evaluation.Verdict) {
-	// Any step below sets s.uncacheable if it relies on something that can change without the cache noticing. The cache
-	// reads the flag at the end, and then has the container evaluated again in the next round.
-	s.uncacheable = false
-	container := s.describe(info, func() bool {
-		s.uncacheable = true // the cache does not watch om's list of blocks
+	s.uncacheable = false // undoes the previous container's preventCaching
+	lookUpBlocks := func() bool {
+		s.preventCaching() // the cache would not notice if the answer changed
 		return hasBlocksInMetadata()
-	})
+	}
+	container := s.describe(info, lookUpBlocks)
 	verdict := evaluation.Evaluate(container)
 
-	// After a failed write, some replicas may lack blocks. That suspicion lasts until all are closed and agree.
-	writeMayHaveFailed := last.isUnconfirmed(info) || s.damage.hasFailedWrite(info.Id)
-	if writeMayHaveFailed && !membersAreComplete(&container) {
+	// A failed write may leave some replicas without a block. The container is then marked as unconfirmed, and each
+	// round takes the mark over from the last, until all replicas are proven complete.
+	needsProof := lastRound.isUnconfirmed(info) || s.damage.hasFailedWrite(info.Id)
+	if needsProof && !membersAreComplete(&container) {
 		result.unconfirmed[info.Id] = true
-		s.uncacheable = true
+		s.preventCaching() // a round that skipped the container would lose the mark
 	}
 
 	counts := result.add(s, &container, verdict)
@@ -173,23 +189,31 @@ func (a *assessment) noteMaintenanceDelays(survey *survey, container *evaluation
 }
 
 // concernsPlanner reports whether the planner has to see a container, either to plan its actions or to forecast the
-// space that it will take.
+// space that its new copies will take.
 func concernsPlanner(container *evaluation.Container, verdict evaluation.Verdict) bool {
-	if len(verdict.Actions) > 0 {
+	switch {
+	case len(verdict.Actions) > 0:
 		return true
+	case container.Goal.Converting, // copies in another redundancy scheme are being written
+		container.Arriving > 0,        // new replicas are being written
+		len(container.Rebuilding) > 0: // new shards are being written
+		return true
+	case verdict.Suspect: // something looks wrong, and will be repaired unless a late report clears it up
+		return true
+	default:
+		conversionWaitsForSpace := verdict.Waits == evaluation.ForDatanodes
+		return conversionWaitsForSpace
 	}
-	isBeingWritten := container.Goal.Converting || container.Arriving+len(container.Rebuilding) > 0
-	mayBeWrittenLater := verdict.Suspect || verdict.Waits == evaluation.ForDatanodes
-	return isBeingWritten || mayBeWrittenLater
 }
 
-// noteSince records since when a container has been suspect, has had too few copies, or has had a surplus copy.
-func (a *assessment) noteSince(last *assessment, container uint64, v evaluation.Verdict, now time.Time) {
+// noteProblemStartTimes records since when a container has been suspect, has had too few copies, or has had a surplus
+// copy.
+func (a *assessment) noteProblemStartTimes(last *assessment, container uint64, v evaluation.Verdict, now time.Time) {
 	if v.Suspect {
-		a.suspect[container] = since(last.suspect, container, now)
+		a.suspectSince[container] = since(last.suspectSince, container, now)
 	}
 	if v.Health == evaluation.UnderReplicated {
-		a.short[container] = since(last.short, container, now)
+		a.shortSince[container] = since(last.shortSince, container, now)
 	}
 	for _, action := range v.Actions {
 		if action.Kind == evaluation.Delete || action.Kind == evaluation.Discard {
@@ -235,57 +259,57 @@ func since[K comparable](last map[K]time.Time, key K, now time.Time) time.Time {
 	return now
 }
 
-// scheduleCheck reports whether a container is checked in this round. A check compares its replicas with om's list of
-// blocks, and fetches the blocks that they lack.
-func (a *assessment) scheduleCheck(survey *survey, container evaluation.Container, verdict evaluation.Verdict,
-	last *assessment) bool {
-	pending := survey.damage.pendingCheck(container.Info.Id)
-	readsBackup := pending != nil && pending.Backup != nil
-	isOpenOrClosing := container.Info.State < dnpb.ContainerState_CLOSED
-
-	// A container that is known to lack blocks is checked as soon as possible, if there is a source for those blocks.
-	if container.Incomplete {
-		canReadFromDatanodes := verdict.Health != evaluation.Missing
-		if canReadFromDatanodes {
-			return !isOpenOrClosing
-		}
-		if readsBackup {
-			// Do not wait for the state CLOSED: a container stays CLOSING while all its datanodes are dead.
-			return container.Info.State != dnpb.ContainerState_OPEN
-		}
+// scheduleCheck adds a container to a.toCheck if it is to be checked in this round. In a check, the datanodes compare
+// their copies with om's list of blocks, and fetch the blocks that they lack.
+func (a *assessment) scheduleCheck(survey *survey, container *evaluation.Container, verdict evaluation.Verdict,
+	lastRound *assessment) {
+	isClosed := container.Info.State >= dnpb.ContainerState_CLOSED
+	switch {
+	case container.Incomplete && survey.canFetchBlocksNow(container, verdict):
+		a.toCheck[container.Info.Id] = true // a copy is known to lack blocks, so do not wait for the routine check
+	case isClosed: // the copies of an open container are still changing
+		a.scheduleRoutineCheck(survey, container, verdict, lastRound)
 	}
-
-	if isOpenOrClosing {
-		return false
-	}
-	return a.scheduleRoutineCheck(survey, container, verdict, last)
 }
 
-// scheduleRoutineCheck reports whether a closed container gets a routine check against om's list of blocks in this
-// round. If a new check begins, it adds the container to a.due. last is the assessment of the previous round.
-func (a *assessment) scheduleRoutineCheck(survey *survey, container evaluation.Container, verdict evaluation.Verdict,
-	last *assessment) bool {
+// canFetchBlocksNow reports whether the blocks that a container's copies lack can be fetched now. That takes a source
+// for the blocks, and a container that is no longer being written.
+func (s *survey) canFetchBlocksNow(container *evaluation.Container, verdict evaluation.Verdict) bool {
+	canReadFromDatanodes := verdict.Health != evaluation.Missing
+	if canReadFromDatanodes {
+		return container.Info.State >= dnpb.ContainerState_CLOSED
+	}
+
+	// The only other source is the backup. If there is one to try, the container's pending check names it.
+	check := s.damage.pendingCheck(container.Info.Id)
+	canReadFromBackup := check != nil && check.Backup != nil
+	// Do not wait for the state CLOSED here: a container stays CLOSING while all its datanodes are dead.
+	return canReadFromBackup && container.Info.State != dnpb.ContainerState_OPEN
+}
+
+// scheduleRoutineCheck begins, continues or postpones the periodic check of a closed container, in which the datanodes
+// compare their copies with om's list of blocks. If the check runs in this round, the container is added to a.toCheck.
+func (a *assessment) scheduleRoutineCheck(survey *survey, container *evaluation.Container, verdict evaluation.Verdict,
+	lastRound *assessment) {
 	id := container.Info.Id
-	wasPostponed := last.late[id]
-	isDue := wasPostponed || survey.checkFallsDue(&container, last.made, a.made)
+	isDue := lastRound.postponedChecks[id] || survey.isPeriodicCheckDue(container, lastRound.assessedAt, a.assessedAt)
 
-	if survey.checkWaitsForRepair(&container, verdict) {
+	switch {
+	case survey.mustPostponeCheck(container, verdict):
 		if isDue {
-			a.late[id] = true // postpone the check to the next round
+			a.postponedChecks[id] = true // keeps the check due in the next round
 		}
-		return false
+	case isDue:
+		a.dueChecks = append(a.dueChecks, id) // these become pending checks at the end of the assessment
+		a.toCheck[id] = true
+	case survey.damage.pendingCheck(id) != nil:
+		a.toCheck[id] = true // an earlier check continues; it can take several rounds to reach all datanodes
 	}
-	if isDue {
-		a.due = append(a.due, id)
-		return true
-	}
-	// A check that began earlier stays pending, and continues, until every replica has got its order.
-	return survey.damage.pendingCheck(id) != nil
 }
 
-// checkFallsDue reports whether the time for a container's periodic check lies between the previous round and this one.
-// The times follow from the container's id, which spreads the work and lets a new leader keep the schedule.
-func (s *survey) checkFallsDue(container *evaluation.Container, previousRound, thisRound time.Time) bool {
+// isPeriodicCheckDue reports whether the time for a container's periodic check lies between the previous round and this
+// one. The times follow from the container's id, which spreads the work and lets a new leader keep the schedule.
+func (s *survey) isPeriodicCheckDue(container *evaluation.Container, previousRound, thisRound time.Time) bool {
 	if previousRound.IsZero() {
 		return false // this is the leader's first round
 	}
@@ -297,15 +321,25 @@ func (s *survey) checkFallsDue(container *evaluation.Container, previousRound, t
 	return container.HasLostBlocks && intervalBegins(id, previousRound, thisRound, s.lostBlocksInterval())
 }
 
-// checkWaitsForRepair reports whether a container's routine check has to wait until the container has been repaired.
-func (s *survey) checkWaitsForRepair(container *evaluation.Container, verdict evaluation.Verdict) bool {
-	lostBlocksPreventConversion := container.HasLostBlocks && verdict.Waits == evaluation.ForRepair
-	if lostBlocksPreventConversion && s.cluster.LacksSpare(container, verdict) {
-		// Waiting would be a deadlock. Without a spare datanode, the conversion to another scheme is the only possible
-		// repair. And the conversion cannot begin until a check finds that no object needs the lost blocks any more.
+// mustPostponeCheck reports whether a container's routine check has to wait. Repairs go first, unless the repair is
+// itself waiting for the check.
+func (s *survey) mustPostponeCheck(container *evaluation.Container, verdict evaluation.Verdict) bool {
+	if s.repairDependsOnCheck(container, verdict) {
 		return false
 	}
-	return verdict.Health != evaluation.Healthy || len(verdict.Actions) > 0
+	needsRepair := verdict.Health != evaluation.Healthy || len(verdict.Actions) > 0
+	return needsRepair
+}
+
+// repairDependsOnCheck reports whether a container cannot regain its redundancy until it has been checked against om's
+// list of blocks.
+func (s *survey) repairDependsOnCheck(container *evaluation.Container, verdict evaluation.Verdict) bool {
+	// A container with lost blocks cannot be converted to another scheme. Only a check lifts that ban, by finding that
+	// no object needs those blocks any more.
+	conversionDependsOnCheck := container.HasLostBlocks && verdict.Waits == evaluation.ForRepair
+
+	// If no spare datanode can take a lost shard, that conversion is the only possible repair.
+	return conversionDependsOnCheck && s.cluster.LacksSpare(container, verdict)
 }
 
 // intervalBegins reports whether a new interval of a container begins between two times.

@@ -594,7 +594,7 @@ func TestUselessRepairIsNotRepeated(t *testing.T) {
 		for range 50 * time.Minute / simTick {
 			s.tick()
 			for _, task := range s.repl.running.tasks {
-				if task.progress.Equal(s.now) {
+				if task.lastProgress.Equal(s.now) {
 					orders++
 				}
 			}

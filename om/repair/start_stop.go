@@ -62,9 +62,10 @@ func (m *Manager) balancing() *balancer {
 // closed or repaired, which may be all of them just after a disk or a machine was added.
 const balanceAgain = 5 * time.Minute
 
-// balanceIfDue starts the balancer automatically if some datanodes are much fuller than others. That matters most after
-// a disk was added to a full store: one empty disk does not help by itself, because a write needs space on several.
-func (s *survey) balanceIfDue() {
+// startBalancerIfDue starts the balancer automatically if some datanodes are much fuller than others. That matters most
+// after a disk was added to a full store: one empty disk does not help by itself, because a write needs space on
+// several.
+func (s *survey) startBalancerIfDue() {
 	capacity := s.cluster.Capacity()
 	anyNearlyFull := s.cluster.AnyBackfillFull()
 	if !anyNearlyFull && !s.balancesRoutinely(capacity) {

@@ -25,7 +25,7 @@ func (m *Manager) LoadBadBlocks(tx *table.Txn) {
 	for _, row := range table.BadBlocks.Scan(tx, nil, nil) {
 		at := replicaKey{row.Container, row.Node}
 		m.storedBad.rows[at] = row.Locals
-		m.damage.note(at, row.Locals)
+		m.damage.queueBadBlocks(at, row.Locals)
 	}
 }
 

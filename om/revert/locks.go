@@ -23,8 +23,8 @@ const (
 	maxBytes    = 1 << 20 // of ReplaceLocks
 )
 
-// release plans a page of ReleaseLocks.
-type release struct {
+// releasePlanner plans a page of ReleaseLocks.
+type releasePlanner struct {
 	request  *ompb.ReleaseLocks
 	now      time.Time // the latest possible time
 	defaults []defaultChange
@@ -37,9 +37,9 @@ type release struct {
 type defaultChange struct {
 	by         *ompb.Author
 	hadDefault bool // before the change
-	// revertTo is nil unless the release reverts this change. Then it is the earliest of the consecutive changes that
-	// are reverted together, and revertTo.Before is the default that applies instead.
-	revertTo *ompb.SettingChange
+	// attackStart is nil unless the attacker has made this change. Then it is the earliest of the attacker's
+	// consecutive changes, and attackStart.Before is the default that should have applied.
+	attackStart *ompb.SettingChange
 }
 
 func (s *Service) checkMayRelease() error {
@@ -59,7 +59,7 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 	result := &ompb.ReleasedLocks{UntilNs: op.UntilNs}
 	replacements := &ompb.ReplaceLocks{}
 	now := s.Now().Latest // the upper bound of the uncertain clock, so that an older lock never passes as recent
-	planner := &release{request: op, now: now, result: result, replace: replacements}
+	planner := &releasePlanner{request: op, now: now, result: result, replace: replacements}
 
 	// A store may forbid releases. Counting is allowed even then.
 	if err := s.checkMayRelease(); err != nil && !planner.onlyCounts() {
@@ -83,7 +83,7 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 
 	// Write the audit record first, so that a crash cannot leave a release unrecorded.
 	s.auditRelease(req, "allowed", replacements.Versions)
-	return result, s.change(ctx, req, replacements)
+	return result, s.proposeFor(ctx, req, replacements)
 }
 
 // auditRelease writes the audit record for a ReleaseLocks request, with the names of the affected versions.
@@ -98,20 +98,30 @@ func (s *Service) auditRelease(req *ompb.Request, decision string, versions []*o
 		Strs("names", names).Str("decision", decision).Msg("audit")
 }
 
-// isRecent reports whether a change is in the period of the request. A date in the future is from a wrong clock, so the
-// age of that change is unknown.
-func (r *release) isRecent(by *ompb.Author) bool {
-	ofTheLastDay := r.now.Add(-state.Guarded).UnixNano() <= by.TimeNs && by.TimeNs <= r.now.UnixNano()
-	beforeEnd := r.request.UntilNs == 0 || by.DateNs < r.request.UntilNs
-	inPeriod := by.DateNs >= r.request.SinceNs && beforeEnd
-	return ofTheLastDay && inPeriod
+// isRecent reports whether a change was made at a time that the release covers: within the last day, and within the
+// period that the request names.
+func (r *releasePlanner) isRecent(by *ompb.Author) bool {
+	// The clock is uncertain, so a change records both bounds of its time.
+	earliestNs := by.TimeNs
+	latestNs := by.DateNs
+
+	if earliestNs > r.now.UnixNano() {
+		return false // a time in the future comes from a wrong clock, so the age of the change is unknown
+	}
+	if oneDayAgo := r.now.Add(-state.Guarded); earliestNs < oneDayAgo.UnixNano() {
+		return false
+	}
+	isBeforeEnd := r.request.UntilNs == 0 || latestNs < r.request.UntilNs // 0: the period has no end
+	return latestNs >= r.request.SinceNs && isBeforeEnd
 }
 
-func (r *release) onlyCounts() bool { return r.request.AccessKey == "" && r.request.User == "" }
+func (r *releasePlanner) onlyCounts() bool { return r.request.AccessKey == "" && r.request.User == "" }
 
-// selects reports whether a change is released. Users choose the names of their access keys, so such a name is never
-// compared with that of a user.
-func (r *release) selects(by *ompb.Author) bool {
+// selects reports whether the request asks to revert a change: the change is recent, and was made with the access key
+// that the request names, or else by the user that it names.
+//
+// The two kinds of name are kept apart, because a user can give an access key the name of another user.
+func (r *releasePlanner) selects(by *ompb.Author) bool {
 	if r.request.AccessKey != "" {
 		return r.isRecent(by) && by.AccessKey == r.request.AccessKey
 	}
@@ -120,7 +130,7 @@ func (r *release) selects(by *ompb.Author) bool {
 
 // planPage searches one page of a bucket's versions for the object locks that the request wants reverted. It collects
 // the necessary changes in r.replace, and the counts for the response in r.result.
-func (r *release) planPage(tx *table.Txn, bucket *ompb.BucketInfo) error {
+func (r *releasePlanner) planPage(tx *table.Txn, bucket *ompb.BucketInfo) error {
 	if bucket.ObjectLock != nil {
 		// A version may have got its lock from the bucket's default retention, so find out who has changed the default.
 		r.readDefaults(tx, bucket)
@@ -148,7 +158,7 @@ func (r *release) planPage(tx *table.Txn, bucket *ompb.BucketInfo) error {
 //
 // For example, the owner sets 1 day, and then the attacker sets 10 years and later 100 years. Both changes of the
 // attacker revert to the value from before the first of them, which is 1 day.
-func (r *release) readDefaults(tx *table.Txn, bucket *ompb.BucketInfo) {
+func (r *releasePlanner) readDefaults(tx *table.Txn, bucket *ompb.BucketInfo) {
 	var firstOfRun *ompb.SettingChange // of consecutive changes by the attacker; nil outside such a run
 	for _, change := range changesOf(tx, bucket.Id, bucketsetting.ObjectLock, 0) {
 		isByAttacker := !change.ByUndo && r.selects(change.By)
@@ -158,7 +168,7 @@ func (r *release) readDefaults(tx *table.Txn, bucket *ompb.BucketInfo) {
 			firstOfRun = change
 		}
 		hadDefault := change.Before.GetProperty().GetObjectLock().GetMode() != ""
-		r.defaults = append(r.defaults, defaultChange{by: change.By, hadDefault: hadDefault, revertTo: firstOfRun})
+		r.defaults = append(r.defaults, defaultChange{by: change.By, hadDefault: hadDefault, attackStart: firstOfRun})
 	}
 
 	// Only the locks of versions get reverted, so tell the client if the bucket still has the attacker's default.
@@ -168,42 +178,69 @@ func (r *release) readDefaults(tx *table.Txn, bucket *ompb.BucketInfo) {
 	}
 }
 
-// addVersion plans to revert those lock changes of a version that the request selects, if there are any. It adds the
-// version to r.replace, and counts it for the response. pastRow is the version's row in the bucket's history, or nil
-// for a live version.
-func (r *release) addVersion(version *ompb.KeyInfo, pastRow []byte) {
+// addVersion plans to revert the attacker's changes to the locks of a version, if there are any. pastRow is the
+// version's row in the bucket's history, or nil for a live version.
+func (r *releasePlanner) addVersion(version *ompb.KeyInfo, pastRow []byte) {
+	current := version.LockChanges
 	remaining := r.remainingChanges(version)
-	if slices.EqualFunc(remaining, version.LockChanges, (*ompb.LockChange).Equal) {
+	if sameLockChanges(current, remaining) {
 		return
 	}
+	r.addReplacement(version, pastRow, remaining)
 
-	// A live version is addressed through its bucket, and a past version by its row. A request never has both kinds.
-	if pastRow == nil {
-		r.replace.Ref = r.request.Ref
-	}
-	replacement := &ompb.ReplaceLocks_Version{
-		Key: version.Key, VersionId: cmp.Or(version.VersionId, "null"), PastRow: pastRow,
-		Found: version.LockChanges, Left: remaining,
-	}
-	r.replace.Versions = append(r.replace.Versions, replacement)
-	r.bytes += proto.Size(replacement)
-
-	// Some entries lock nothing, and merely record that the bucket had no default retention. Count the version only if
-	// the lists differ in more than such entries.
-	if !slices.EqualFunc(r.effective(remaining), r.effective(version.LockChanges), (*ompb.LockChange).Equal) {
+	// Report the version to the user only if the release affects a real lock, and not just bookkeeping entries.
+	if !sameLockChanges(r.withoutNoOps(current), r.withoutNoOps(remaining)) {
 		r.result.Add(countOf(version, pastRow))
 	}
 }
 
-// effective leaves out the changes which only record that a new version got no default retention, unless somebody had
-// removed the default. So a release counts every version for which authorsOf names the key.
-func (r *release) effective(changes []*ompb.LockChange) []*ompb.LockChange {
-	return slices.DeleteFunc(slices.Clone(changes), func(change *ompb.LockChange) bool {
-		gotNoDefault := appliesBucketDefault(change) && change.Retention == nil
-		return gotNoDefault && !r.defaultChangeBehind(change).hadDefault
-	})
+func sameLockChanges(a, b []*ompb.LockChange) bool {
+	return slices.EqualFunc(a, b, (*ompb.LockChange).Equal)
 }
 
+// addReplacement adds a version to the ReplaceLocks request that is being built, with its new list of lock changes.
+// pastRow is the version's row in the bucket's history, or nil for a live version.
+func (r *releasePlanner) addReplacement(version *ompb.KeyInfo, pastRow []byte, newChanges []*ompb.LockChange) {
+	// A request that names a bucket is about live versions, and any other is about past ones. visitPage never mixes the
+	// two kinds in one page.
+	if isLive := pastRow == nil; isLive {
+		r.replace.Ref = r.request.Ref
+	}
+
+	replacement := &ompb.ReplaceLocks_Version{
+		Key:       version.Key,
+		VersionId: cmp.Or(version.VersionId, "null"), // S3's name for a version without an id
+		PastRow:   pastRow,
+		Found:     version.LockChanges, // the request fails if the version no longer has this list
+		Left:      newChanges,          // the list that the version is left with
+	}
+	r.replace.Versions = append(r.replace.Versions, replacement)
+	r.bytes += proto.Size(replacement)
+}
+
+// withoutNoOps returns a copy of a list of lock changes, without those that have made no difference.
+func (r *releasePlanner) withoutNoOps(changes []*ompb.LockChange) []*ompb.LockChange {
+	return slices.DeleteFunc(slices.Clone(changes), r.isNoOp)
+}
+
+// isNoOp reports whether a lock change has made no difference to its version. It then only records that the bucket had
+// no default retention when the version was written.
+func (r *releasePlanner) isNoOp(change *ompb.LockChange) bool {
+	if !foundNoDefault(change) {
+		return false
+	}
+	// If somebody had removed the default, the version has missed a protection, and that is a difference.
+	wasDefaultRemoved := r.defaultChangeBehind(change).hadDefault
+	return !wasDefaultRemoved
+}
+
+// foundNoDefault reports whether a lock change records that a new version got no retention, because its bucket had no
+// default retention.
+func foundNoDefault(change *ompb.LockChange) bool {
+	return appliesBucketDefault(change) && change.Retention == nil
+}
+
+// countOf returns what one version adds to the counts in the response. pastRow is nil for a live version.
 func countOf(v *ompb.KeyInfo, pastRow []byte) *ompb.ReleasedLocks_Count {
 	if pastRow != nil {
 		return &ompb.ReleasedLocks_Count{PastVersions: 1}
@@ -220,49 +257,60 @@ func locksAfter(changes []*ompb.LockChange) *ompb.KeyInfo {
 
 // remainingChanges returns a version's list of lock changes as it would be without the attacker, who is the access key
 // or user that the request selects.
-func (r *release) remainingChanges(version *ompb.KeyInfo) (remaining []*ompb.LockChange) {
-	hasDroppedChange := false
+func (r *releasePlanner) remainingChanges(version *ompb.KeyInfo) (remaining []*ompb.LockChange) {
+	isAfterAttack := false
 	for _, change := range version.LockChanges {
 		if r.selects(change.By) {
-			hasDroppedChange = true
+			isAfterAttack = true
 			continue
 		}
-		// Suppose that the attacker lifted the retention and deleted the version. The undo that restored the version
-		// found no retention, and so applied the bucket's default. If the original retention is back now, the default
-		// must not override it.
-		if hasDroppedChange && appliesBucketDefault(change) {
-			isAlreadyRetained := locksAfter(remaining).Retention.GetUntilNs() > r.now.UnixNano()
-			if isAlreadyRetained {
-				continue
-			}
+		if isAfterAttack && r.isRedundantDefault(change, remaining) {
+			continue // the bucket's default was applied only because the attacker had lifted the version's retention
 		}
-		remaining = append(remaining, r.withRevertedDefault(change, version))
+		// Even an honest user's upload may have got its lock from a default retention that the attacker has set.
+		remaining = append(remaining, r.withLegitimateDefault(change, version))
 	}
 	return remaining
+}
+
+// isRedundantDefault reports whether a lock change applies the bucket's default retention to a version that the earlier
+// changes still keep under retention.
+//
+// An undo applies the default when it restores a version that has no retention. If a release then brings the version's
+// original retention back, the default must not override it.
+func (r *releasePlanner) isRedundantDefault(change *ompb.LockChange, earlier []*ompb.LockChange) bool {
+	if !appliesBucketDefault(change) {
+		return false
+	}
+	retainedUntilNs := locksAfter(earlier).Retention.GetUntilNs()
+	return retainedUntilNs > r.now.UnixNano()
 }
 
 // appliesBucketDefault reports whether a lock change comes from the bucket's default retention, and not from a client's
 // explicit request. Such a change is recorded even if the bucket has no default; its Retention is then nil.
 func appliesBucketDefault(change *ompb.LockChange) bool { return len(change.DefaultAt) > 0 }
 
-// withRevertedDefault corrects a lock that a version got from a default retention which an attacker had given the
-// bucket. The result has the default from before the attack instead. Any other lock change is returned as it is.
-func (r *release) withRevertedDefault(change *ompb.LockChange, version *ompb.KeyInfo) *ompb.LockChange {
-	attack := r.defaultChangeBehind(change).revertTo // the attacker's first change of the default
-	if attack == nil {
-		return change
+// withLegitimateDefault returns a version's lock as it would be if the attacker had left the bucket's default retention
+// alone. For example, if the attacker has raised the default from 1 day to 100 years, a version that was uploaded
+// afterwards gets a lock of 1 day.
+func (r *releasePlanner) withLegitimateDefault(lock *ompb.LockChange, version *ompb.KeyInfo) *ompb.LockChange {
+	attackStart := r.defaultChangeBehind(lock).attackStart
+	if attackStart == nil {
+		return lock // the lock does not come from a default of the attacker
 	}
-	earlierDefault := attack.Before.GetProperty().GetObjectLock()
+
+	legitimateDefault := attackStart.Before.GetProperty().GetObjectLock()
 	return &ompb.LockChange{
-		By:        change.By,
-		Retention: earlierDefault.RetentionFrom(version.ModifiedNs),
-		DefaultAt: attack.By.Position, // refers to the default that was in force just before this position in the log
+		By:        lock.By,
+		Retention: legitimateDefault.RetentionFrom(version.ModifiedNs),
+		// DefaultAt says when the default was read. Backdate it, so that the lock is no longer traced to the attacker.
+		DefaultAt: attackStart.By.Position,
 	}
 }
 
 // defaultChangeBehind finds the change of the bucket's settings that chose the default retention from which a version's
 // lock comes. It returns the zero value if the lock was set explicitly, or if the history has no such change.
-func (r *release) defaultChangeBehind(lock *ompb.LockChange) defaultChange {
+func (r *releasePlanner) defaultChangeBehind(lock *ompb.LockChange) defaultChange {
 	// DefaultAt is the position in the raft log at which the default was read, or empty for an explicit lock.
 	// r.defaults is in log order, so look for its last entry before that position.
 	comparePosition := func(entry defaultChange, position []byte) int {
@@ -276,50 +324,48 @@ func (r *release) defaultChangeBehind(lock *ompb.LockChange) defaultChange {
 }
 
 // authorsOf returns who is responsible for the locks of a version. An author may appear more than once.
-//
-// An attacker who changes the bucket's default retention decides the locks of honest users' uploads too. So if the
-// request says when an attack began, the result includes whoever chose the default.
-func (r *release) authorsOf(version *ompb.KeyInfo) (authors []*ompb.Author) {
-	investigatesAttack := r.request.SinceNs != 0
+func (r *releasePlanner) authorsOf(version *ompb.KeyInfo) (authors []*ompb.Author) {
+	investigatesAttack := r.request.SinceNs != 0 // the request says when the attack began
 	for _, change := range version.LockChanges {
-		if !appliesBucketDefault(change) { // a client has asked for this change explicitly
-			authors = append(authors, change.By)
-			continue
-		}
-
-		// The change records which default the version got when it was written, possibly none.
-		gotRetention := change.Retention != nil
-		if gotRetention {
+		// An upload to a bucket without a default retention leaves an entry too, but its author has locked nothing.
+		if !foundNoDefault(change) {
 			authors = append(authors, change.By)
 		}
 
-		settingChange := r.defaultChangeBehind(change)
-		if !investigatesAttack || settingChange.by == nil {
-			continue
-		}
-		// Removing the default counts like setting one, because it has left the version unprotected.
-		defaultWasRemoved := !gotRetention && settingChange.hadDefault
-		if gotRetention || defaultWasRemoved {
-			authors = append(authors, settingChange.by)
+		// An attacker who changes the bucket's default retention decides the locks of honest users' uploads too.
+		if investigatesAttack {
+			if author := r.authorOfDefault(change); author != nil {
+				authors = append(authors, author)
+			}
 		}
 	}
 	return authors
 }
 
-// countByAuthor counts a version in the response, once for each access key that has changed its locks recently enough
-// for the request to revert that. pastRow is nil for a live version; versions in the bucket's history are counted
-// separately.
-func (r *release) countByAuthor(version *ompb.KeyInfo, pastRow []byte) {
+// authorOfDefault returns who has caused a lock change by setting or removing the bucket's default retention. It
+// returns nil if the default has played no part, or if the history does not say who chose it.
+func (r *releasePlanner) authorOfDefault(change *ompb.LockChange) *ompb.Author {
+	if !appliesBucketDefault(change) || r.isNoOp(change) {
+		return nil
+	}
+	return r.defaultChangeBehind(change).by
+}
+
+// countByAuthor adds a version to the response's tally of each access key that has recently changed its locks.
+func (r *releasePlanner) countByAuthor(version *ompb.KeyInfo, pastRow []byte) {
 	type identity struct{ user, accessKey string }
 	counted := map[identity]bool{}
 	for _, author := range r.authorsOf(version) {
+		if !r.isRecent(author) {
+			continue // a release would not revert this change
+		}
 		who := identity{userOf(author), author.AccessKey}
-		if !r.isRecent(author) || counted[who] {
+		if counted[who] {
 			continue
 		}
 		counted[who] = true
 
-		count := countOf(version, pastRow)
+		count := countOf(version, pastRow) // one live version, or one past version if it has a row in the history
 		count.User = who.user
 		count.AccessKey = who.accessKey
 		r.result.Add(count)
@@ -378,85 +424,4 @@ func tokenAfterRow(tableNumber byte, row []byte) []byte {
 	const bucketIDSize = 8
 	// Appending a zero byte yields the smallest key that sorts after the row.
 	return slices.Concat([]byte{tableNumber}, row[bucketIDSize:], []byte{0})
-}
-
-// searchTime is how long an undo searches a bucket for locked versions. It must end before its request does.
-const searchTime = 10 * time.Second
-
-// mayBeLocked reports whether a version is locked now, or could get an earlier lock back. A lock can come back because
-// an administrator may revert the lock changes of the last day with ReleaseLocks.
-func mayBeLocked(version *ompb.KeyInfo, nowNs int64) bool {
-	isLocked := func(v *ompb.KeyInfo) bool { return v.LegalHold || v.Retention.GetUntilNs() > nowNs }
-	oneDayAgoNs := nowNs - state.Guarded.Nanoseconds()
-
-	for i, change := range version.LockChanges {
-		isRevertible := change.By.TimeNs >= oneDayAgoNs
-		earlierChanges := version.LockChanges[:i]
-		if isRevertible && isLocked(locksAfter(earlierChanges)) {
-			return true
-		}
-	}
-	return isLocked(version)
-}
-
-// checkNothingLocked searches a bucket for locks, to decide whether object lock may be turned off. It returns an error
-// if a version or an unfinished upload still needs object lock, or if the search takes too long.
-//
-// Each page is read in its own transaction. It does no harm to miss a lock that is added meanwhile, because that lock
-// is enforced even with object lock off.
-func (s *Service) checkNothingLocked(ref *ompb.BucketRef) error {
-	began := time.Now()
-	nowNs := s.Now().Earliest.UnixNano() // the lower bound of the uncertain clock, so that no retention ends early
-
-	var token []byte
-	for time.Since(began) < searchTime {
-		err := s.inBucket(ref, func(tx *table.Txn, bucket *ompb.BucketInfo) (err error) {
-			token, err = checkPageUnlocked(tx, bucket.Id, token, nowNs)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		if token == nil { // that was the last page
-			return nil
-		}
-	}
-	return ozerr.New(ozerr.InvalidBucketState, objectLockStaysOn+"because the bucket is too large to search")
-}
-
-// objectLockStaysOn begins the messages that explain why an undo has removed a bucket's default retention, but has not
-// turned object lock off. The user sees them next to the name of the setting.
-const objectLockStaysOn = "it stays on without a default, "
-
-// checkPageUnlocked returns an error if a version in one page of a bucket is locked, or may become locked again. After
-// the last page it also checks the unfinished uploads. next is the token of the next page, or nil after the last one.
-func checkPageUnlocked(tx *table.Txn, bucket uint64, token []byte, nowNs int64) (next []byte, err error) {
-	// Deleted versions in the bucket's history count too, because an undo restores them with their locks.
-	var locked *ompb.KeyInfo
-	next = visitPage(tx, bucket, token, func(version *ompb.KeyInfo, _ []byte) bool {
-		if mayBeLocked(version, nowNs) {
-			locked = version
-			return false
-		}
-		return true
-	})
-	if locked != nil {
-		return next, ozerr.New(ozerr.KeyLocked,
-			objectLockStaysOn+"because %q is locked, or was locked recently", locked.Key)
-	}
-	if next == nil {
-		return nil, checkUploadsUnlocked(tx, bucket)
-	}
-	return next, nil
-}
-
-// checkUploadsUnlocked returns an error if an unfinished multipart upload will produce a locked object. The bucket's
-// object lock must not be turned off in that case.
-func checkUploadsUnlocked(tx *table.Txn, bucket uint64) error {
-	for _, upload := range table.Uploads.Scan(tx, table.U64(bucket), nil) {
-		if upload.LegalHold || upload.Retention.GetMode() != "" {
-			return ozerr.New(ozerr.KeyLocked, objectLockStaysOn+"because an unfinished upload has a lock")
-		}
-	}
-	return nil
 }

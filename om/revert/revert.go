@@ -59,12 +59,16 @@ func deletedBucket(tx *table.Txn, id uint64) (*ompb.BucketInfo, error) {
 	return nil, ozerr.New(ozerr.BucketNotFound, "there is no deleted bucket with the id %d", id)
 }
 
-// change makes a change for the sender of a request.
-func (s *Service) change(ctx context.Context, of *ompb.Request, op proto.Message) error {
+// proposeFor sends op through the raft log as one step of an administrator's request, and returns the step's error.
+// The step is attributed to the same user and request id.
+func (s *Service) proposeFor(ctx context.Context, adminReq *ompb.Request, op proto.Message) error {
 	req := ompb.New(op)
-	req.User = of.User
-	req.RequestId = of.RequestId
-	req.UndoesSetting = of.GetUndoSettings() != nil
+	req.User = adminReq.User
+	req.RequestId = adminReq.RequestId
+	// Mark the steps of an undo of settings. The history must be able to tell them from a user's own changes, and the
+	// limits on changing settings must not stop them.
+	req.UndoesSetting = adminReq.GetUndoSettings() != nil
+
 	resp, err := s.Write(ctx, req)
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ func TestOnlyTheLastDayIsReleased(t *testing.T) {
 		retention := &ompb.Retention{Mode: "COMPLIANCE", UntilNs: int64(i)}
 		v.AddLockChange(&ompb.LockChange{By: by, Retention: retention}, now.Add(-state.Guarded).UnixNano())
 	}
-	r := &release{request: &ompb.ReleaseLocks{User: "app"}, now: now.Add(-30 * time.Hour)}
+	r := &releasePlanner{request: &ompb.ReleaseLocks{User: "app"}, now: now.Add(-30 * time.Hour)}
 	if left := r.remainingChanges(v); len(left) != 26 {
 		t.Errorf("%d changes from the future are left", len(left))
 	}

@@ -4,11 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -36,29 +33,33 @@ type settingsPlan struct {
 // step gives one setting an earlier value.
 type step struct {
 	*ompb.SettingsUndo_Step
-	from, to *ompb.Setting
+	current, earlier *ompb.Setting
 }
+
+// isSkipped reports whether the step is not carried out, and only tells the user why the setting stays as it is.
+func (s step) isSkipped() bool { return s.Stays != "" }
 
 func (s step) suspendsVersioning() bool {
-	return s.Setting == bucketsetting.Versioning && s.to.GetProperty().GetVersioning() != "Enabled"
+	return s.Setting == bucketsetting.Versioning && s.earlier.GetProperty().GetVersioning() != "Enabled"
 }
 
-// returnsToDefaultOfOneCopy reports whether the step would revert the redundancy that a bucket got when its store
-// grew. A single copy that somebody has chosen has the scheme "none".
+// returnsToDefaultOfOneCopy reports whether the step would take a bucket back to a single copy that nobody had chosen.
+// Such a bucket was created while one copy was the default, and got its redundancy when the store grew.
 func (s step) returnsToDefaultOfOneCopy() bool {
-	from := s.from.GetProperty().GetReplicationConfig()
-	to := s.to.GetProperty().GetReplicationConfig()
-	toDefaultOfOne := to.GetReplication() == ompb.ReplicationOne && to.GetScheme() != ompb.SchemeNone
-	return toDefaultOfOne && from.GetReplication() != ompb.ReplicationOne
+	current := s.current.GetProperty().GetReplicationConfig()
+	earlier := s.earlier.GetProperty().GetReplicationConfig()
+	wasChosen := earlier.GetScheme() == ompb.SchemeNone // how an explicit choice of one copy is stored
+	hadOneCopyByDefault := earlier.GetReplication() == ompb.ReplicationOne && !wasChosen
+	return hadOneCopyByDefault && current.GetReplication() != ompb.ReplicationOne
 }
 
-// withoutUnblocking restricts the undo of a bucket's public access block, so that it turns none of the block's switches
-// off. A switch that is on now may be all that keeps the objects private.
+// stepsThatKeepAccessBlocked restricts the undo of a bucket's public access block, so that it turns none of the block's
+// switches off. A switch that is on now may be all that keeps the objects private.
 //
 // It returns the steps that replace s in the plan.
-func (s step) withoutUnblocking() []step {
-	present := s.from.GetProperty().GetPublicAccessBlock()
-	earlier := cmp.Or(s.to.GetProperty().GetPublicAccessBlock(), &ompb.PublicAccessBlock{})
+func (s step) stepsThatKeepAccessBlocked() []step {
+	present := s.current.GetProperty().GetPublicAccessBlock()
+	earlier := cmp.Or(s.earlier.GetProperty().GetPublicAccessBlock(), &ompb.PublicAccessBlock{})
 	union := unionOfBlocks(present, earlier)
 	if turnsNothingOff := proto.Equal(union, earlier); turnsNothingOff {
 		return []step{s}
@@ -72,7 +73,7 @@ func (s step) withoutUnblocking() []step {
 	}
 
 	property := &ompb.SetBucket{Change: &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: union}}
-	s.to = &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
+	s.earlier = &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
 	return []step{s, notice}
 }
 
@@ -97,13 +98,13 @@ func (s *Service) UndoSettings(ctx context.Context, req *ompb.Request) (*ompb.Se
 		return response, s.inBucket(op.Ref, plan.addDifferences)
 
 	case op.Setting != "": // revert one setting
-		if err := s.inBucket(op.Ref, plan.addNamedStep); err != nil {
+		if err := s.inBucket(op.Ref, plan.planOneSetting); err != nil {
 			return nil, err
 		}
 		return response, s.carryOutPlan(ctx, req, plan)
 
 	case op.At != nil: // revert all settings to a point in time
-		if err := s.inBucket(op.Ref, plan.addSteps); err != nil {
+		if err := s.inBucket(op.Ref, plan.planAllSettings); err != nil {
 			return nil, err
 		}
 		return response, s.carryOutPlan(ctx, req, plan)
@@ -120,12 +121,12 @@ func (s *Service) carryOutPlan(ctx context.Context, req *ompb.Request, plan *set
 	for _, step := range plan.planned {
 		report := step.SettingsUndo_Step
 		response.Steps = append(response.Steps, report)
-		if report.Stays != "" { // the plan has a reason to leave this setting alone
+		if step.isSkipped() { // the plan has a reason to leave this setting alone
 			continue
 		}
 
 		// An old policy may refer to a former name of the bucket, and would then protect nothing.
-		err := checkPolicyName(plan.bucket, step.to)
+		err := checkPolicyName(plan.bucket, step.earlier)
 		if err == nil && !plan.request.DryRun {
 			err = s.carryOut(ctx, req, step)
 			auditRecord(s.Log, req, "UndoSettings", plan.request.Ref).Str("setting", step.Setting).Err(err).Msg("audit")
@@ -140,15 +141,21 @@ func (s *Service) carryOutPlan(ctx context.Context, req *ompb.Request, plan *set
 	})
 }
 
-// addNamedStep plans to give one setting exactly the value that it had before a change.
-func (p *settingsPlan) addNamedStep(tx *table.Txn, b *ompb.BucketInfo) error {
+// planOneSetting makes a plan with a single step, which gives the setting that the request names exactly the value that
+// it had before a certain change.
+func (p *settingsPlan) planOneSetting(tx *table.Txn, bucket *ompb.BucketInfo) error {
 	name := p.request.Setting
-	to := state.SettingBefore(tx, b, name, p.request.ChangeIndex)
-	if to == nil || !slices.Contains(bucketsetting.Names(), name) {
+	earlier := state.SettingBefore(tx, bucket, name, p.request.ChangeIndex)
+	if earlier == nil || !slices.Contains(bucketsetting.Names(), name) {
 		return ozerr.New(ozerr.InvalidArgument, "the history has no such change of the setting %.40q", name)
 	}
-	p.bucket = b
-	p.planned = []step{{&ompb.SettingsUndo_Step{Setting: name}, state.Setting(tx, b, name), to}}
+
+	p.bucket = bucket
+	p.planned = []step{{
+		SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name},
+		current:           state.Setting(tx, bucket, name),
+		earlier:           earlier,
+	}}
 	return nil
 }
 
@@ -200,28 +207,28 @@ func (p *settingsPlan) addUsers(tx *table.Txn, b *ompb.BucketInfo) error {
 	return nil
 }
 
-// addSteps plans a step for each setting of a bucket that has changed since the requested point in time.
-func (p *settingsPlan) addSteps(tx *table.Txn, bucket *ompb.BucketInfo) error {
+// planAllSettings plans the undo of each setting of a bucket that has changed since the requested point in time.
+func (p *settingsPlan) planAllSettings(tx *table.Txn, bucket *ompb.BucketInfo) error {
 	if err := p.resolvePeriod(tx, bucket); err != nil {
 		return err
 	}
 	p.bucket = bucket
-	p.BeforeIndex = tx.Index()
+	p.BeforeIndex = tx.Index() // tells the client to which point to return if the undo was a mistake
 
 	var last []step
 	for _, name := range bucketsetting.Names() {
 		undo := p.stepFor(tx, name)
-		if undo.to == nil || proto.Equal(undo.from, undo.to) {
-			continue // nothing to revert
+		if undo.earlier == nil || proto.Equal(undo.current, undo.earlier) {
+			continue // the setting has not changed, or has changed back
 		}
-		willRun := undo.Stays == "" // otherwise the step only tells the user why the setting stays as it is
 		switch {
 		case undo.suspendsVersioning():
 			// Versioning cannot be suspended until object lock and the rules of replication have been reverted.
 			last = append(last, undo)
-		case name == bucketsetting.PublicAccessBlock && willRun:
-			// Lifting any part of the block could make private objects public.
-			p.planned = append(p.planned, undo.withoutUnblocking()...)
+		case name == bucketsetting.PublicAccessBlock && !undo.isSkipped():
+			// Lifting any part of the block could make private objects public. So split the step into the part that is
+			// safe, and a notice about the rest.
+			p.planned = append(p.planned, undo.stepsThatKeepAccessBlocked()...)
 		default:
 			p.planned = append(p.planned, undo)
 		}
@@ -230,10 +237,10 @@ func (p *settingsPlan) addSteps(tx *table.Txn, bucket *ompb.BucketInfo) error {
 	return nil
 }
 
-// resolvePeriod translates the period of the request to the raft indexes p.at and p.until. If the history of settings
-// does not reach back that far, it tells the user where the history begins.
+// resolvePeriod translates the period of the request to the raft indexes p.at and p.until.
 func (p *settingsPlan) resolvePeriod(tx *table.Txn, bucket *ompb.BucketInfo) error {
-	// Ask for a minimal plan of the undo of the objects, so that both undos accept the same points in time.
+	// A point in time must mean the same for settings as for objects. So borrow the translation from PlanUndo, which
+	// plans the undo of objects. Its list of objects is ignored, and may be short and incomplete.
 	op := p.request
 	resp := state.Read(tx, ompb.New(&ompb.PlanUndo{
 		Ref: op.Ref, At: op.At, Until: op.Until, Exact: op.Exact, AcceptIncomplete: true, Limit: 1,
@@ -244,12 +251,18 @@ func (p *settingsPlan) resolvePeriod(tx *table.Txn, bucket *ompb.BucketInfo) err
 	p.at = resp.GetUndoPlan().AtIndex
 	p.until = resp.GetUndoPlan().UntilIndex
 
+	p.noteIfHistoryIsTooShort(tx, bucket)
+	return nil
+}
+
+// noteIfHistoryIsTooShort checks whether the undo may miss changes of settings that are older than the history. If so,
+// it puts the start of the history into the response, so that the client can warn the user.
+func (p *settingsPlan) noteIfHistoryIsTooShort(tx *table.Txn, bucket *ompb.BucketInfo) {
 	historyStartNs := table.ClusterHistory.Get(tx, nil).GetOldestNs()
 	bucketPredatesHistory := bucket.CreatedNs < historyStartNs
 	if bucketPredatesHistory && p.beginsBefore(tx, historyStartNs) {
 		p.KnownFromNs = historyStartNs
 	}
-	return nil
 }
 
 // beginsBefore reports whether the undo goes back to before the time ns.
@@ -261,35 +274,71 @@ func (p *settingsPlan) beginsBefore(tx *table.Txn, ns int64) bool {
 	return requested != 0 && requested < ns
 }
 
-// stepFor plans the undo of one setting. The flags --by and --until select the changes to revert, and the setting
-// returns to its value from before the first selected change. If the setting has not changed at all, the step has no
-// target value.
+// stepFor plans the undo of one setting. If the setting has not changed, the step has no earlier value. If the setting
+// must be left alone, the step's field Stays tells the user why.
 func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
-	undo := step{SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name}, from: state.Setting(tx, p.bucket, name)}
-	beginAt := func(change *ompb.SettingChange) {
-		undo.to = change.Before
-		undo.ChangedNs = change.By.DateNs
-		undo.Users = nil
+	undo := step{SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name}, current: state.Setting(tx, p.bucket, name)}
+	changes := p.changesToUndo(tx, name)
+	if changes.first == nil {
+		return undo
 	}
+	undo.earlier = changes.first.Before
+	undo.ChangedNs = changes.first.By.DateNs
+	undo.Users = changes.users
 
-	hasSelected := false
-	changedAgain := false
+	if reason := p.reasonNotToRevert(undo, changes); reason != "" {
+		undo.Stays = reason
+		return undo
+	}
+	if !p.request.Exact { // only the flag --exact may turn off these protections
+		return p.keepLockAndVersioningOn(undo)
+	}
+	return undo
+}
+
+// changeSeries summarizes the changes of one setting, from a certain change up to the present.
+type changeSeries struct {
+	first               *ompb.SettingChange // nil if the series is empty
+	users               []string            // the first few authors
+	hasUnselectedChange bool                // a user has made a change that the flags --by and --until do not select
+}
+
+// add extends the series with the next change. isSelected says whether the request asks to revert that change.
+func (s *changeSeries) add(change *ompb.SettingChange, isSelected bool) {
+	if s.first == nil {
+		s.first = change
+	}
+	s.users = addName(s.users, userOf(change.By), usersOfAStep)
+
+	// An unselected change is somebody's decision, which must not be wiped out. That does not apply to the work of an
+	// earlier undo, which has only brought back an old value.
+	if !isSelected && !change.ByUndo {
+		s.hasUnselectedChange = true
+	}
+}
+
+// changesToUndo returns the changes that reverting a setting would wipe out: the first change that the flags --by and
+// --until select, and all later ones.
+//
+// If the flags select none, it returns all changes since the requested point in time, so that the user at least learns
+// of them.
+func (p *settingsPlan) changesToUndo(tx *table.Txn, name string) changeSeries {
+	var all, fromFirstSelected changeSeries
+	anySelected := false
 	for _, change := range changesOf(tx, p.bucket.Id, name, p.at) {
 		isSelected := p.selects(change)
-		switch {
-		case isSelected && !hasSelected:
-			beginAt(change)
-			hasSelected = true
-		case undo.to == nil:
-			// Until a selected change turns up, describe the other changes, so that the user at least learns of them.
-			beginAt(change)
-		case hasSelected && !isSelected:
-			// Reverting the setting would wipe out this later change too. That is acceptable only if an undo made it.
-			changedAgain = changedAgain || !change.ByUndo
+		anySelected = anySelected || isSelected
+
+		all.add(change, isSelected)
+		if anySelected {
+			fromFirstSelected.add(change, isSelected)
 		}
-		undo.Users = addName(undo.Users, userOf(change.By), usersOfAStep)
 	}
-	return p.restrictStep(undo, hasSelected, changedAgain)
+
+	if !anySelected {
+		return all
+	}
+	return fromFirstSelected
 }
 
 // selects reports whether a change of a setting matches the undo's flags --by and --until.
@@ -298,37 +347,26 @@ func (p *settingsPlan) selects(change *ompb.SettingChange) bool {
 	return matchesUser && change.By.Index() <= p.until
 }
 
-// restrictStep limits the undo of a setting to what the request may do. If the setting must stay as it is, the returned
-// step has the reason in Stays. The two flags are those of reasonNotToRevert.
-func (p *settingsPlan) restrictStep(undo step, hasSelected, changedAgain bool) step {
-	if reason := p.reasonNotToRevert(undo, hasSelected, changedAgain); reason != "" {
-		undo.Stays = reason
-		return undo
-	}
-	if p.request.Exact {
-		return undo
-	}
-
-	// Without --exact, an undo turns off neither object lock nor versioning.
-	turnsOffLock := undo.to.GetProperty().GetNoObjectLock()
+// keepLockAndVersioningOn restricts the undo of a setting, so that it turns off neither object lock nor versioning.
+func (p *settingsPlan) keepLockAndVersioningOn(undo step) step {
+	turnsOffLock := undo.earlier.GetProperty().GetNoObjectLock()
 	hasDefaultRetention := p.bucket.ObjectLock.GetMode() != ""
-	if turnsOffLock && hasDefaultRetention {
-		// Remove only the default retention.
-		property := lockWithoutDefaultRetention(nil) // carryOut fills in the bucket
-		undo.to = &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
-	} else if turnsOffLock || undo.suspendsVersioning() {
-		undo.Stays = "only --exact turns it off"
+
+	switch {
+	case turnsOffLock && hasDefaultRetention:
+		// Come as close as possible: object lock stays on, but new objects are no longer locked by default.
+		undo.earlier = &ompb.Setting{Value: &ompb.Setting_Property{Property: lockWithoutDefaultRetention()}}
+	case turnsOffLock || undo.suspendsVersioning():
+		undo.Stays = "only --exact turns it off" // the step is skipped, and the user sees this reason
 	}
 	return undo
 }
 
-// reasonNotToRevert returns why an undo must leave a setting alone, or "" if it may revert the setting. The user sees
-// the text next to the setting's name.
-//
-// hasSelected says that a change of the setting matches the flags --by and --until. changedAgain says that a later
-// change does not.
-func (p *settingsPlan) reasonNotToRevert(undo step, hasSelected, changedAgain bool) string {
+// reasonNotToRevert returns why an undo must leave a setting alone, or "" if it may wipe out the given changes. The
+// user sees the text next to the setting's name.
+func (p *settingsPlan) reasonNotToRevert(undo step, changes changeSeries) string {
 	atNs := p.request.At.GetTimeNs() // 0 if the request names a snapshot or a raft index
+	areACLsOff := undo.current.GetProperty().GetObjectOwnership() == "BucketOwnerEnforced"
 	switch {
 	case atNs != 0 && atNs < p.bucket.CreatedNs:
 		return "the bucket did not exist at that point in time"
@@ -336,105 +374,18 @@ func (p *settingsPlan) reasonNotToRevert(undo step, hasSelected, changedAgain bo
 		return "it is suspended, and cannot be turned off entirely"
 	case undo.returnsToDefaultOfOneCopy():
 		return `the earlier default was one copy, which only "ozone sh bucket set-replication-config" brings back`
-	case !hasSelected:
+	case !p.selects(changes.first): // it was made by another user than --by, or after --until
 		return "only an undo without --by and --until reverts it"
-	case changedAgain:
+	case changes.hasUnselectedChange: // the first change is to be reverted, but a later one is to be kept
 		return "it was changed again, so only an undo without --by and --until reverts it"
-	case undo.from.GetProperty().GetObjectOwnership() == "BucketOwnerEnforced":
+	case areACLsOff: // old ACLs could make objects public
 		return `an undo does not turn ACLs on again; "aws s3api put-bucket-ownership-controls" does that`
 	}
 	return ""
 }
 
-func lockWithoutDefaultRetention(ref *ompb.BucketRef) *ompb.SetBucket {
-	return &ompb.SetBucket{Ref: ref, Change: &ompb.SetBucket_ObjectLock{ObjectLock: &ompb.ObjectLock{}}}
-}
-
-// carryOut gives one setting of a bucket its earlier value, step.to. The history stores such a value as the request
-// that sets it, so in most cases only the bucket has to be filled in.
-func (s *Service) carryOut(ctx context.Context, req *ompb.Request, step step) error {
-	ref := req.GetUndoSettings().Ref
-	switch to := step.to.Value.(type) {
-	case *ompb.Setting_Quota:
-		to.Quota.Of = &ompb.UsageScope{Scope: &ompb.UsageScope_Bucket{Bucket: ref}}
-		return s.change(ctx, req, to.Quota)
-	case *ompb.Setting_Rules:
-		return s.restoreRules(ctx, req, to.Rules)
-	case *ompb.Setting_Targets:
-		return s.restoreTargets(ctx, req, step.from.GetTargets().Targets, to.Targets.Targets)
-	}
-
-	setBucket := step.to.GetProperty()
-	setBucket.Ref = ref
-	if step.suspendsVersioning() { // versioning cannot return to "never enabled"
-		setBucket.Change = &ompb.SetBucket_Versioning{Versioning: "Suspended"}
-	}
-	if setBucket.GetNoObjectLock() {
-		return s.turnOffObjectLock(ctx, req, setBucket)
-	}
-	return s.change(ctx, req, setBucket)
-}
-
-// turnOffObjectLock proposes turnOff, the change that disables object lock in a bucket, provided that nothing in the
-// bucket is locked.
-func (s *Service) turnOffObjectLock(ctx context.Context, req *ompb.Request, turnOff *ompb.SetBucket) error {
-	// Remove the default retention before the checks. Even if object lock has to stay on, new objects are then no
-	// longer locked by default.
-	if err := s.change(ctx, req, lockWithoutDefaultRetention(turnOff.Ref)); err != nil {
-		return err
-	}
-	// A store that is configured to treat locks as final never turns object lock off.
-	if err := s.checkMayRelease(); err != nil {
-		return err
-	}
-	if err := s.checkNothingLocked(turnOff.Ref); err != nil {
-		return err
-	}
-	return s.change(ctx, req, turnOff)
-}
-
-// restoreRules sets the earlier rules of replication. If they are refused, as when one of their targets is gone, it
-// still removes the present rules, and returns an error that says so.
-func (s *Service) restoreRules(ctx context.Context, req *ompb.Request, rules *ompb.ChangeTargets_Rules) error {
-	set := func(rules *ompb.ChangeTargets_Rules) error {
-		change := &ompb.ChangeTargets_Rules_{Rules: rules}
-		return s.change(ctx, req, &ompb.ChangeTargets{Ref: req.GetUndoSettings().Ref, Change: change})
-	}
-	err := set(rules)
-	if errors.Is(err, ozerr.InvalidArgument) && set(&ompb.ChangeTargets_Rules{}) == nil {
-		return ozerr.Wrap(ozerr.InvalidArgument, err, "the bucket has no rules now")
-	}
-	return err
-}
-
-// restoreTargets moves from the present targets of replication (from) towards the earlier ones (to). It removes the
-// added targets. A removed target cannot come back, because the history has no secrets, so the error asks the user to
-// add it.
-func (s *Service) restoreTargets(ctx context.Context, req *ompb.Request, from, to []*ompb.ReplicationTarget) error {
-	contains := func(all []*ompb.ReplicationTarget, t *ompb.ReplicationTarget) bool {
-		return slices.ContainsFunc(all, func(other *ompb.ReplicationTarget) bool {
-			return proto.Equal(other.Address, t.Address)
-		})
-	}
-	var problems []string
-	for _, t := range from {
-		if contains(to, t) {
-			continue
-		}
-		remove := &ompb.ChangeTargets{
-			Ref: req.GetUndoSettings().Ref, Target: t.Id, Change: &ompb.ChangeTargets_Remove{Remove: true},
-		}
-		if err := s.change(ctx, req, remove); err != nil {
-			problems = append(problems, fmt.Sprintf("%s/%s remains: %v", t.Address.Url, t.Address.Bucket, err))
-		}
-	}
-	for _, t := range to {
-		if !contains(from, t) {
-			problems = append(problems, fmt.Sprintf("add %s/%s again with its secret", t.Address.Url, t.Address.Bucket))
-		}
-	}
-	if len(problems) > 0 {
-		return ozerr.New(ozerr.InvalidBucketState, "%s", strings.Join(problems, "; "))
-	}
-	return nil
+// lockWithoutDefaultRetention returns the change that leaves object lock on, but removes the default retention. It does
+// not name a bucket yet.
+func lockWithoutDefaultRetention() *ompb.SetBucket {
+	return &ompb.SetBucket{Change: &ompb.SetBucket_ObjectLock{ObjectLock: &ompb.ObjectLock{}}}
 }

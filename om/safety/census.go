@@ -75,11 +75,17 @@ type Group struct {
 	Wanted int // how many copies it should have
 }
 
-// Complete reports whether the group has all the copies that it should have, in the condition least or better. It
-// counts as MayFail does, but takes the condition of each server from the caller instead of a census.
-func (g Group) Complete(least Condition, conditionOf func(server string) Condition) bool {
-	find := func(id string) (string, Condition, bool) { return id, conditionOf(id), true }
-	return len(holdersOf(g, least, find)) >= g.Wanted
+// Complete reports whether the group has all the copies that it should have. A copy counts only if both the copy and
+// its server are in minCondition or better. conditionOf returns the condition of a server.
+func (g Group) Complete(minCondition Condition, conditionOf func(server string) Condition) bool {
+	holders := make([]string, 0, len(g.Copies))
+	for _, held := range g.Copies {
+		isGoodEnough := held.conditionOn(conditionOf(held.Server)) >= minCondition
+		if isGoodEnough && !slices.Contains(holders, held.Server) { // several copies on one server count as one
+			holders = append(holders, held.Server)
+		}
+	}
+	return len(holders) >= g.Wanted
 }
 
 // Service is a group of servers without which requests fail, although nothing is lost.
@@ -105,43 +111,53 @@ func GoodCopies(servers []string) []Copy {
 // index is a census in which servers can be looked up. A server is represented by its position in Servers.
 type index struct {
 	*Census
-	positions              map[string]int
-	disks, machines, racks domains
+	positions                 map[string]int
+	diskOf, machineOf, rackOf domains
 }
 
+// newIndex prepares a census for two kinds of lookup: finding a server by its id, and finding the disk, machine and
+// rack with which a server would fail. As a side effect, it fills in missing machine names in c.Servers.
 func newIndex(c *Census) *index {
 	inferMachines(c.Servers)
-	x := &index{Census: c, positions: map[string]int{}, disks: newDomains(c.Servers, allFileSystemKeys),
-		machines: newDomains(c.Servers, machineKeys), racks: newRacks(c.Servers)}
-	for i, s := range c.Servers {
-		x.positions[s.ID] = i
+
+	positions := map[string]int{}
+	for i, server := range c.Servers {
+		positions[server.ID] = i
 	}
-	return x
+	return &index{
+		Census:    c,
+		positions: positions,
+		diskOf:    newDomains(c.Servers, allFileSystemKeys), // groups the servers that share a file system
+		machineOf: newDomains(c.Servers, machineKeys),       // groups those that share a kernel or a machine name
+		rackOf:    newRacks(c.Servers),
+	}
 }
 
-// holdersAtLeast returns the servers that hold one of a group's copies, as indexes into x.Servers. A copy counts only
-// if both the copy and its server are in minCondition or better.
+// holdersAtLeast returns the servers that hold one of a group's copies, each once, as indexes into x.Servers. A copy
+// counts only if both the copy and its server are in minCondition or better.
 func (x *index) holdersAtLeast(group Group, minCondition Condition) []int {
-	findServer := func(id string) (server int, condition Condition, known bool) {
-		server, known = x.positions[id]
-		if !known {
-			return 0, Gone, false
+	holders := make([]int, 0, len(group.Copies))
+	for _, held := range group.Copies {
+		server, isKnown := x.positions[held.Server]
+		if !isKnown {
+			continue
 		}
-		return server, x.Servers[server].Condition, true
+		isGoodEnough := held.conditionOn(x.Servers[server].Condition) >= minCondition
+		if isGoodEnough && !slices.Contains(holders, server) {
+			holders = append(holders, server)
+		}
 	}
-	return holdersOf(group, minCondition, findServer)
+	return holders
 }
 
-// holdersOf returns the known servers whose copies are in the condition least or better, each once. A copy's condition
-// is capped by that of its server.
-func holdersOf[S comparable](g Group, least Condition, find func(id string) (_ S, _ Condition, known bool)) []S {
-	servers := make([]S, 0, len(g.Copies))
-	for _, c := range g.Copies {
-		server, condition, known := find(c.Server)
-		isGoodEnough := known && min(c.Condition, condition) >= least
-		if isGoodEnough && !slices.Contains(servers, server) {
-			servers = append(servers, server)
-		}
-	}
-	return servers
+// serversOf returns the servers that the copies are on, whatever their condition, as indexes into x.Servers.
+func (x *index) serversOf(copies []Copy) []int {
+	const worstCondition = Gone
+	return x.holdersAtLeast(Group{Copies: copies}, worstCondition)
 }
+
+// goodCopyCount returns how many of a group's copies are known to be good.
+func (x *index) goodCopyCount(group Group) int { return len(x.holdersAtLeast(group, Good)) }
+
+// conditionOn returns how far the copy can be relied on, given the condition of its server: the worse of the two.
+func (c Copy) conditionOn(server Condition) Condition { return min(c.Condition, server) }

@@ -11,23 +11,28 @@ type domains []int
 // anywhere marks a server whose failure domain is unknown, and which may therefore be in any domain.
 const anywhere = -1
 
-// newDomains puts servers into one domain if they have a key in common, directly or through other servers.
-func newDomains(servers []Server, keys func(Server) []string) domains {
-	d := make(domains, len(servers))
-	first := map[string]int{} // the first server with each key
-	for i, s := range servers {
-		d[i] = i
-		for _, key := range keys(s) {
-			if other, seen := first[key]; seen {
-				d[:i+1].merge(d[i], d[other]) // the later servers have no domain yet
+// newDomains groups servers that can fail together. keysOf names the things that a server depends on, such as its file
+// systems. Servers are in one failure domain if they have a key in common, directly or through other servers.
+//
+// Element i of the result is the number of the domain of servers[i]. For example, three servers with the keys {a}, {b}
+// and {a} yield [0, 1, 0].
+func newDomains(servers []Server, keysOf func(Server) []string) domains {
+	domainOf := make(domains, 0, len(servers))
+	firstWithKey := map[string]int{}
+	for i, server := range servers {
+		domainOf = append(domainOf, i) // each server starts in a domain of its own
+		for _, key := range keysOf(server) {
+			if other, isShared := firstWithKey[key]; isShared {
+				domainOf.merge(domainOf[i], domainOf[other])
 			} else {
-				first[key] = i
+				firstWithKey[key] = i
 			}
 		}
 	}
-	return d
+	return domainOf
 }
 
+// merge moves all servers of the domain from into the domain to.
 func (d domains) merge(from, to int) {
 	for i := range d {
 		if d[i] == from {
@@ -46,7 +51,7 @@ func allFileSystemKeys(s Server) (keys []string) {
 }
 
 // fileSystemKeys returns a name for the file system of a disk, or none if it is unknown. A device number is unique only
-// on one machine.
+// on one machine, so the name includes the boot id of the machine's kernel, or failing that, the machine's name.
 func fileSystemKeys(s Server, d Disk) []string {
 	if d.Device == 0 {
 		return nil
@@ -81,6 +86,10 @@ func inferMachines(servers []Server) {
 	}
 }
 
+// machineKeys returns the strings that identify a server's machine. Two servers are on the same machine if they have
+// one of these strings in common.
+//
+// All processes on one kernel see the same boot id, so it reveals a shared machine even if no name is configured.
 func machineKeys(s Server) (keys []string) {
 	if s.BootID != "" {
 		keys = append(keys, "kernel "+s.BootID)

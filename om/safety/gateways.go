@@ -42,6 +42,7 @@ func (g *Gateways) Announce(a *ompb.AnnounceGateway) {
 	}
 	id := "gateway " + a.Title() + " " + a.BootId
 	if _, known := g.byID[id]; !known {
+		// The map is about to grow. To bound its size, forget long-silent gateways, and ignore this one if it is full.
 		maps.DeleteFunc(g.byID, func(_ string, old announcement) bool { return time.Since(old.at) > gatewaysKept })
 		if len(g.byID) >= maxGateways {
 			return
@@ -144,7 +145,8 @@ func (c *Census) AddGateways(gateways []Server) {
 	}
 
 	c.Servers = append(c.Servers, gateways...)
-	c.Services = append(c.Services, newService(gateways, 1, "No other gateway is running, so S3 requests would fail."))
+	s3 := serviceNeedingOneOf(gateways, "No other gateway is running, so S3 requests would fail.")
+	c.Services = append(c.Services, s3)
 
 	// Encrypted objects must stay readable. That takes a gateway that has their key, can use it, and will not lose it.
 	c.Services = append(c.Services, decryptionServices(gateways)...)
@@ -165,6 +167,11 @@ func newService(servers []Server, minimum int, outage string) Service {
 		service.Copies = append(service.Copies, Copy{server.ID, Good})
 	}
 	return service
+}
+
+// serviceNeedingOneOf returns a service that works as long as any one of the servers keeps running.
+func serviceNeedingOneOf(servers []Server, outage string) Service {
+	return newService(servers, 1, outage)
 }
 
 // runningGateways returns the gateways that are not known to have stopped.
@@ -199,23 +206,16 @@ func (c *Census) requireUnaffectedGateway(gateways []Server, hasProblem func(*om
 	if len(unaffected) == 0 {
 		return // all have it, and the operator must be able to restart them with the right keys
 	}
-	c.Services = append(c.Services, newService(unaffected, 1, "The other gateways "+problem+"."))
+	c.Services = append(c.Services, serviceNeedingOneOf(unaffected, "The other gateways "+problem+"."))
 }
 
-// decryptionServices returns the rules that keep an operator from stopping the last gateway that has an active
-// encryption key. A key is active if some gateway encrypts new objects with it.
+// decryptionServices keeps an operator from stopping the last gateway that has an encryption key in active use. For
+// such a key it returns a Service: the set of gateways with the key, of which one must keep running.
 //
-// Older keys get no rule, because only a search of the objects shows whether they are still needed. See gatewaysToTry.
+// Older keys are left to gatewaysToTry, because only a search of the objects shows whether they are still needed.
 func decryptionServices(gateways []Server) (services []Service) {
 	running := runningGateways(gateways)
-	activeKeys := map[string]bool{}
-	for _, gateway := range running {
-		if keys := gateway.Announced.GetEncryptionKeys(); len(keys) > 0 {
-			activeKeys[keys[0]] = true // the first key encrypts new objects
-		}
-	}
-
-	for _, key := range slices.Sorted(maps.Keys(activeKeys)) {
+	for _, key := range activeKeys(running) {
 		var holders []Server
 		for _, gateway := range running {
 			if slices.Contains(gateway.Announced.GetEncryptionKeys(), key) {
@@ -223,13 +223,24 @@ func decryptionServices(gateways []Server) (services []Service) {
 			}
 		}
 		if len(holders) == len(running) {
-			continue // the general rule that one gateway must keep running already protects this key
+			continue // every gateway has the key, and the last gateway may not be stopped anyway
 		}
 		id, _, _ := strings.Cut(key, ":") // the rest is the key's checksum
 		outage := "No other gateway has the encryption key " + id + ", so its objects could not be read."
-		services = append(services, newService(holders, 1, outage))
+		services = append(services, serviceNeedingOneOf(holders, outage))
 	}
 	return services
+}
+
+// activeKeys returns the keys with which the gateways encrypt new objects, sorted and each once.
+func activeKeys(gateways []Server) []string {
+	isActive := map[string]bool{}
+	for _, gateway := range gateways {
+		if keys := gateway.Announced.GetEncryptionKeys(); len(keys) > 0 {
+			isActive[keys[0]] = true // the gateway's other keys only decrypt
+		}
+	}
+	return slices.Sorted(maps.Keys(isActive))
 }
 
 // gatewaysToTry checks whether stopping some servers might leave objects that no gateway can decrypt. If so, it returns

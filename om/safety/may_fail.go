@@ -24,7 +24,7 @@ func (c *Census) MayFail() *ompb.Safety {
 	result.Unknown = !proto.Equal(result.Data, indexed.tolerance(c.Data, Unconfirmed)) ||
 		!proto.Equal(result.Metadata, indexed.tolerance(metadata, Unconfirmed))
 
-	lacksMetadataCopies := len(indexed.holdersAtLeast(c.Metadata, Good)) < c.Metadata.Wanted
+	lacksMetadataCopies := indexed.goodCopyCount(c.Metadata) < c.Metadata.Wanted
 	result.ShortMetadata = lacksMetadataCopies
 	indexed.countIncompleteContainers(result)
 	result.Silent = indexed.silent()
@@ -59,9 +59,9 @@ func (x *index) tolerance(groups []Group, minCondition Condition) *ompb.Toleranc
 	for _, group := range groups {
 		holders := x.holdersAtLeast(group, minCondition)
 		ofGroup := &ompb.Tolerance{
-			Disks:    x.disks.mayFail(holders, group.Need),
-			Machines: x.machines.mayFail(holders, group.Need),
-			Racks:    x.racks.mayFail(holders, group.Need),
+			Disks:    x.diskOf.mayFail(holders, group.Need),
+			Machines: x.machineOf.mayFail(holders, group.Need),
+			Racks:    x.rackOf.mayFail(holders, group.Need),
 		}
 		lowest = lower(ofGroup, lowest)
 	}
@@ -121,9 +121,9 @@ func (x *index) summary(result *ompb.Safety) string {
 
 	// A failure that destroys nothing may still leave too few servers for new writes.
 	switch {
-	case storeTolerance.Disks > 0 && x.hasSinglePointOfOutage(x.disks):
+	case storeTolerance.Disks > 0 && x.hasSinglePointOfOutage(x.diskOf):
 		summary += " The loss of 1 disk can stop uploads."
-	case storeTolerance.Machines > 0 && x.hasSinglePointOfOutage(x.machines):
+	case storeTolerance.Machines > 0 && x.hasSinglePointOfOutage(x.machineOf):
 		summary += " The loss of 1 machine can stop uploads."
 	}
 	return summary
@@ -146,19 +146,25 @@ func (x *index) hasSinglePointOfOutage(domainOf domains) bool {
 	return false
 }
 
-// weakness says why the failure of one disk can destroy one of the groups. subject is the start of the sentence,
-// including its verb.
+// weakness explains why the failure of a single disk can destroy data, given that it can. Each group lists the copies
+// of one container, or of the metadata. The result continues the words in subject, as in "the metadata has" + " only
+// one copy".
 func (x *index) weakness(subject string, groups []Group) string {
-	withoutSpare := func(g Group) bool { return len(x.holdersAtLeast(g, Good)) <= g.Need }
-	switch i := slices.IndexFunc(groups, withoutSpare); {
-	case i < 0: // every group has a spare copy, so the copies must share a disk
-		return subject + " several copies on one disk"
-	case len(x.holdersAtLeast(groups[i], Good)) < groups[i].Need:
-		return subject + " too few copies that are known to be good"
-	case groups[i].Need == 1:
-		return subject + " only one copy"
+	for _, group := range groups {
+		spareCopies := x.goodCopyCount(group) - group.Need
+		switch {
+		case spareCopies > 0:
+			continue
+		case spareCopies < 0:
+			return subject + " too few copies that are known to be good"
+		case group.Need == 1:
+			return subject + " only one copy"
+		default:
+			return subject + " no redundancy left"
+		}
 	}
-	return subject + " no redundancy left"
+	// Every group can spare a copy, so the only explanation is that one disk takes several with it.
+	return subject + " several copies on one disk"
 }
 
 // describe returns a text such as "2 disks or 1 machine".

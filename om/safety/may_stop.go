@@ -37,7 +37,7 @@ func (c *Census) MayStop(names []string) (*ompb.StopAnswer, error) {
 // servers on the same machines, because the answer assumes that those keep running. stopped has indexes into x.Servers.
 func (x *index) addServerTitles(answer *ompb.StopAnswer, stopped []int) {
 	for i, server := range x.Servers {
-		onSameMachine := func(other int) bool { return x.machines[other] == x.machines[i] }
+		onSameMachine := func(other int) bool { return x.machineOf[other] == x.machineOf[i] }
 		if slices.Contains(stopped, i) {
 			answer.Servers = append(answer.Servers, server.Title)
 		} else if server.Condition == Good && slices.ContainsFunc(stopped, onSameMachine) {
@@ -65,45 +65,55 @@ func (x *index) addUsableSpace(answer *ompb.StopAnswer, stopped []int) {
 	}
 }
 
-// objections returns what would be lost or would fail without some servers.
+// objections returns the reasons against stopping some servers, as sentences for the operator: objects that could not
+// be read, metadata with too few copies, and requests that would fail. stopped has indexes into x.Servers.
 func (x *index) objections(stopped []int) (reasons []string) {
-	// om cannot know what an unresponsive datanode holds. It may hold the last copy of data that the others lack.
-	stopsSilentNode := slices.ContainsFunc(stopped, func(i int) bool {
-		return x.Servers[i].Kind == Datanode && x.Servers[i].Condition != Good
-	})
-	containers := 0
-	for _, g := range x.Data {
-		mayLoseLastCopy := stopsSilentNode && len(x.holdersAtLeast(g, Good)) < g.Need
-		if x.dependsOn(g, stopped) || mayLoseLastCopy {
-			containers++
-		}
-	}
-	if containers > 0 {
+	if containers := x.countEndangeredContainers(stopped); containers > 0 {
 		reasons = append(reasons, fmt.Sprintf("Objects in %s would have too few confirmed copies or shards to be read.",
 			english.Plural(containers, "container", "")))
 	}
-	if x.dependsOn(x.Metadata, stopped) {
-		reasons = append(reasons, fmt.Sprintf("The metadata needs %s, and would have %d.",
-			english.Plural(x.Metadata.Need, "current copy", "current copies"), x.remaining(x.Metadata, stopped)))
+	if x.fallsShortWithout(x.Metadata, stopped) {
+		needed := english.Plural(x.Metadata.Need, "current copy", "current copies")
+		left := x.goodCopiesWithout(x.Metadata, stopped)
+		reasons = append(reasons, fmt.Sprintf("The metadata needs %s, and would have %d.", needed, left))
 	}
 	return append(reasons, x.outages(stopped)...)
+}
+
+// countEndangeredContainers returns how many containers may need one of the stopped servers in order to be read.
+// stopped has indexes into x.Servers.
+func (x *index) countEndangeredContainers(stopped []int) (endangered int) {
+	stopsUnresponsiveNode := slices.ContainsFunc(stopped, func(i int) bool {
+		return x.Servers[i].Kind == Datanode && x.Servers[i].Condition != Good
+	})
+	for _, container := range x.Data {
+		// om cannot know what an unresponsive datanode holds. If a container has too few good copies already, that
+		// datanode may have the missing one.
+		mayLoseUnknownCopy := stopsUnresponsiveNode && x.goodCopyCount(container) < container.Need
+		if mayLoseUnknownCopy || x.fallsShortWithout(container, stopped) {
+			endangered++
+		}
+	}
+	return endangered
 }
 
 // outages returns a sentence for each service, such as uploads, that would fail if some servers stopped. stopped has
 // indexes into x.Servers.
 func (x *index) outages(stopped []int) (reasons []string) {
 	for _, service := range x.Services {
-		// Uploads adapt to a smaller cluster, so the number of servers that are needed depends on which ones stop.
-		providers := service.Group
-		providers.Need = x.needWithout(service, stopped)
-
-		lacksServers := x.dependsOn(providers, stopped)
+		lacksServers := x.leavesTooFewServers(service, stopped)
 		lacksMachines := service.AcrossMachines && x.leavesOneMachine(service, stopped)
 		if lacksServers || lacksMachines {
 			reasons = append(reasons, service.Outage)
 		}
 	}
 	return reasons
+}
+
+// leavesTooFewServers reports whether a stop takes servers away from a service, and leaves fewer than it needs.
+func (x *index) leavesTooFewServers(service Service, stopped []int) bool {
+	left := x.goodCopiesWithout(service.Group, stopped) // each server counts as one copy of the service
+	return x.hasCopyOnAny(service.Group, stopped) && left < x.needWithout(service, stopped)
 }
 
 // leavesOneMachine reports whether a service loses some of its servers, and the rest are on at most one machine. Like
@@ -128,11 +138,10 @@ func (x *index) leavesOneMachine(s Service, stopped []int) bool {
 // space is no excuse: with three replicas wanted and three datanodes running, it requires all three, even if one is
 // full.
 func (x *index) needWithout(service Service, stopped []int) int {
-	runningWithSpace := x.remaining(service.Group, stopped)
+	runningWithSpace := x.goodCopiesWithout(service.Group, stopped)
 
-	const anyCondition = Gone // the worst one
 	runningButFull := 0
-	for _, server := range x.holdersAtLeast(Group{Copies: service.Full}, anyCondition) {
+	for _, server := range x.serversOf(service.Full) { // Full lists only servers that are running
 		if !slices.Contains(stopped, server) {
 			runningButFull++
 		}
@@ -142,13 +151,18 @@ func (x *index) needWithout(service Service, stopped []int) int {
 	return max(service.Need, min(service.Wanted, running))
 }
 
-// dependsOn reports whether one of the servers has a copy, however bad, and the others have too few good ones.
-func (x *index) dependsOn(g Group, servers []int) bool {
-	return x.remaining(g, servers) < g.Need &&
-		slices.ContainsFunc(x.holdersAtLeast(g, Gone), func(i int) bool { return slices.Contains(servers, i) })
+// fallsShortWithout reports whether stopping some servers takes a copy away from a group, and leaves it fewer good
+// copies than it needs. A shortage in which the servers play no part is no reason to keep them.
+func (x *index) fallsShortWithout(group Group, stopped []int) bool {
+	return x.goodCopiesWithout(group, stopped) < group.Need && x.hasCopyOnAny(group, stopped)
 }
 
-// remaining returns the number of good copies that are not on these servers.
-func (x *index) remaining(g Group, stopped []int) int {
+// hasCopyOnAny reports whether one of the servers has a copy of the group, however bad its condition.
+func (x *index) hasCopyOnAny(group Group, servers []int) bool {
+	return slices.ContainsFunc(x.serversOf(group.Copies), func(i int) bool { return slices.Contains(servers, i) })
+}
+
+// goodCopiesWithout returns the number of good copies that are not on these servers.
+func (x *index) goodCopiesWithout(g Group, stopped []int) int {
 	return len(slices.DeleteFunc(x.holdersAtLeast(g, Good), func(i int) bool { return slices.Contains(stopped, i) }))
 }

@@ -33,13 +33,13 @@ func (x *index) resolve(names []string) (servers []int, err error) {
 // the backup is listed among the servers, because it holds data. The argument and the result are indexes into
 // x.Servers.
 func (x *index) backupLostWith(stopped []int) (lost []int) {
-	var stoppedDisks []int
+	isDiskStopped := map[int]bool{}
 	for _, i := range stopped {
 		if x.Servers[i].Kind == Datanode {
-			stoppedDisks = append(stoppedDisks, x.disks[i])
+			isDiskStopped[x.diskOf[i]] = true
 		}
 	}
-	if len(stoppedDisks) == 0 {
+	if len(isDiskStopped) == 0 {
 		return nil
 	}
 
@@ -47,13 +47,22 @@ func (x *index) backupLostWith(stopped []int) (lost []int) {
 		if server.Kind != Backup {
 			continue
 		}
-		// om learns where the backup is from the gateway that serves it, which also makes the backup Good.
-		mayBeOnAnyDisk := server.Condition != Good && server.Disks == nil
-		if mayBeOnAnyDisk || slices.Contains(stoppedDisks, x.disks[i]) {
+		if isDiskStopped[x.diskOf[i]] || mayBeOnAnyDisk(server) {
 			lost = append(lost, i)
 		}
 	}
 	return lost
+}
+
+// mayBeOnAnyDisk reports whether om does not know where a backup is stored. om learns that only from the gateway that
+// serves the backup.
+func mayBeOnAnyDisk(backup Server) bool {
+	if hasKnownFolder := backup.Disks != nil; hasKnownFolder {
+		return false
+	}
+	// If a gateway serves the backup and names no folder, the backup is in a bucket.
+	isServed := backup.Condition == Good
+	return !isServed
 }
 
 func (x *index) where(matches func(Server) bool) (servers []int) {
@@ -104,18 +113,18 @@ func (x *index) bootIDsOfMachine(matches func(machine string) bool) map[string]b
 func (x *index) onDisk(name string) []int {
 	if path.IsAbs(name) {
 		allServers := x.where(func(Server) bool { return true })
-		return x.usersOfFolder(allServers, name)
+		return x.serversLostWithFolder(allServers, name)
 	}
 	if host, folder, ok := strings.Cut(name, ":/"); ok {
-		return x.usersOfFolder(x.named(host), "/"+folder)
+		return x.serversLostWithFolder(x.named(host), "/"+folder)
 	}
 	return nil
 }
 
-// usersOfFolder returns the candidates that have a directory in or below a folder, followed by all servers that share a
-// file system with such a directory. Servers are indexes into x.Servers. The result is used as a set, so duplicates do
-// no harm.
-func (x *index) usersOfFolder(candidates []int, folder string) (servers []int) {
+// serversLostWithFolder returns the servers that are affected if an operator removes the disk that holds a folder. It
+// looks for the folder only on the candidates. Servers are indexes into x.Servers, and the result may have duplicates.
+func (x *index) serversLostWithFolder(candidates []int, folder string) (servers []int) {
+	// Find the servers that keep data in or below the folder, and note the file systems of that data.
 	prefix := strings.TrimSuffix(path.Clean(folder), "/") + "/"
 	var fileSystems []string
 	for _, i := range candidates {
@@ -127,7 +136,19 @@ func (x *index) usersOfFolder(candidates []int, folder string) (servers []int) {
 		}
 	}
 
-	isAffected := func(fileSystem string) bool { return slices.Contains(fileSystems, fileSystem) }
-	sharesFileSystem := func(server Server) bool { return slices.ContainsFunc(allFileSystemKeys(server), isAffected) }
-	return append(servers, x.where(sharesFileSystem)...)
+	// Other servers may use the same disk under another path.
+	return append(servers, x.serversOnFileSystems(fileSystems)...)
+}
+
+// serversOnFileSystems returns the servers that keep data on any of the file systems, as indexes into x.Servers.
+func (x *index) serversOnFileSystems(fileSystems []string) (servers []int) {
+	for i, server := range x.Servers {
+		for _, fileSystem := range allFileSystemKeys(server) {
+			if slices.Contains(fileSystems, fileSystem) {
+				servers = append(servers, i)
+				break
+			}
+		}
+	}
+	return servers
 }

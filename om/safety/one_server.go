@@ -20,66 +20,103 @@ type MemberDisk struct {
 // UseDisks adapts the census, the list of servers and of what they hold, to a store that runs on one machine with
 // several disks. Such a store has a single om, and protects its metadata by writing a journal to some of the disks.
 func (c *Census) UseDisks(set DiskSet) {
-	// So far, om was listed as the holder of the metadata. Here its loss is only an outage, because its tables can be
-	// rebuilt from the journal. For the same reason, it does not depend on any disk.
-	onlyOM := Service{Group: c.Metadata, Outage: "This store has only one server."}
-	for i, server := range c.Servers {
-		if server.Kind == OM {
-			c.Servers[i].Disks = nil
-		}
-	}
+	c.treatOMAsStateless()
 
-	journals := Group{Need: 1, Wanted: set.JournalCopies}
-	voters := Service{Outage: "Fewer than half of the disks would work, so the store would be read-only."}
+	// A census knows only servers, so each disk is represented by the datanode that runs on it.
+	var disks []representedDisk
 	for _, disk := range set.Members {
-		// A disk is represented by its datanode, which has just checked it. A copy that is listed as Good counts only
-		// while that datanode is good too.
-		datanode := c.addDisk(disk)
-		if disk.Votes {
-			voters.Copies = append(voters.Copies, Copy{datanode, Good})
-		}
-		if disk.Journal {
-			journals.Copies = append(journals.Copies, Copy{datanode, Good})
-		} else {
-			// If no complete journal is left, any disk may be needed to recover the metadata. Listing the disk with a
-			// lost copy makes MayStop object to its removal in that case.
-			journals.Copies = append(journals.Copies, Copy{datanode, Gone})
-		}
+		disks = append(disks, representedDisk{MemberDisk: disk, serverID: c.addDisk(disk)})
 	}
-	voters.Need = (len(voters.Copies) + 1) / 2 // half of them, rounded up
 
-	c.Metadata = journals
-	c.Services = append(c.Services, onlyOM, voters)
+	c.Metadata = journalCopies(disks, set.JournalCopies)
+	c.Services = append(c.Services, diskQuorum(disks))
 }
 
-// addDisk makes the datanodes on a disk stand for that disk, and returns the id of one of them. The operator of a
-// single-machine store deals with disks and never sees datanodes. So the datanodes get the disk's id and path as their
-// names, and count as failed if the disk does not work.
-func (c *Census) addDisk(disk MemberDisk) (datanodeID string) {
-	isOnDisk := func(server Server) bool { return server.ID == disk.ID || slices.Contains(disk.Datanodes, server.ID) }
+// representedDisk is a disk together with the server that stands for it in the census. That is the disk's datanode,
+// which has just checked the disk. A copy that is listed as Good counts only while that server is good too.
+type representedDisk struct {
+	MemberDisk
+	serverID string
+}
+
+// treatOMAsStateless records that the loss of the store's only om causes an outage, but destroys nothing, because om's
+// tables can be rebuilt from the journal. It must be called while c.Metadata still lists om as the holder.
+func (c *Census) treatOMAsStateless() {
+	onlyOM := c.Metadata
+	c.Services = append(c.Services, Service{Group: onlyOM, Outage: "This store has only one server."})
+
+	for i, server := range c.Servers {
+		if server.Kind == OM {
+			c.Servers[i].Disks = nil // om survives the loss of the disk with its tables
+		}
+	}
+}
+
+// journalCopies describes which disks protect the metadata. One complete copy of the journal is enough to recover it.
+func journalCopies(disks []representedDisk, wanted int) Group {
+	journals := Group{Need: 1, Wanted: wanted}
+	for _, disk := range disks {
+		// A disk without the complete journal adds no safety. It is listed all the same, because once no complete
+		// journal is left, a recovery may need any disk, and MayStop protects only the listed ones.
+		condition := Gone
+		if disk.Journal {
+			condition = Good
+		}
+		journals.Copies = append(journals.Copies, Copy{disk.serverID, condition})
+	}
+	return journals
+}
+
+// diskQuorum returns the requirement that half of the store's disks keep working. The disks vote on which of them
+// belong to the store, and without enough votes the store accepts no writes.
+func diskQuorum(disks []representedDisk) Service {
+	var voters []Copy
+	for _, disk := range disks {
+		if disk.Votes {
+			voters = append(voters, Copy{disk.serverID, Good})
+		}
+	}
+	half := (len(voters) + 1) / 2 // rounded up
+	return Service{
+		Group:  Group{Copies: voters, Need: half},
+		Outage: "Fewer than half of the disks would work, so the store would be read-only.",
+	}
+}
+
+// addDisk enters a disk into the census, which lists only servers. It relabels the disk's datanodes as that disk, and
+// returns the id of the server by which to refer to the disk.
+func (c *Census) addDisk(disk MemberDisk) (serverID string) {
+	// The disk's datanode may not have started yet, or om may have forgotten it. A placeholder then takes its role.
+	placeholder := Server{ID: disk.ID, Kind: Datanode, Condition: Unconfirmed}
+	isOnDisk := func(server Server) bool {
+		return slices.Contains(disk.Datanodes, server.ID) || server.ID == placeholder.ID
+	}
 	if !slices.ContainsFunc(c.Servers, isOnDisk) {
-		// The disk's datanode has not started yet, or om has forgotten it. Add a placeholder.
-		c.Servers = append(c.Servers, Server{ID: disk.ID, Kind: Datanode, Condition: Unconfirmed})
+		c.Servers = append(c.Servers, placeholder)
 	}
 
-	for i := range c.Servers {
-		if !isOnDisk(c.Servers[i]) {
-			continue
-		}
-		datanode := &c.Servers[i]
-		datanodeID = datanode.ID
-		datanode.Title = "disk " + disk.Path
-		datanode.Names = append(datanode.Names, disk.ID)
-		datanode.Disks = append(datanode.Disks, Disk{Path: disk.Path})
-
-		if disk.Works {
-			continue
-		}
-		if datanode.Condition == Good {
-			datanode.Condition = Damaged // the datanode still answers, so the disk is only read-only or slow
-		} else {
-			datanode.Condition = Gone
+	for i, server := range c.Servers {
+		if isOnDisk(server) {
+			c.Servers[i].relabelAsDisk(disk)
+			serverID = server.ID // if there are several, any will do, because they all stop with the disk
 		}
 	}
-	return datanodeID
+	return serverID
+}
+
+// relabelAsDisk gives a datanode the names of its disk, and marks it as failed if the disk does not work. The operator
+// of a single-machine store deals with disks, and never sees datanodes.
+func (s *Server) relabelAsDisk(disk MemberDisk) {
+	s.Title = "disk " + disk.Path
+	s.Names = append(s.Names, disk.ID)
+	s.Disks = append(s.Disks, Disk{Path: disk.Path})
+
+	if disk.Works {
+		return
+	}
+	if s.Condition == Good {
+		s.Condition = Damaged // the datanode still answers, so the disk is only read-only or slow
+	} else {
+		s.Condition = Gone
+	}
 }

@@ -38,20 +38,41 @@ type Service struct {
 	Node   *raftnode.Node
 }
 
-// Answer handles GetSecret, which returns, creates, sets or revokes a user's secret. The response contains the secret
-// in plain text. Logs, rows and errors never do.
+// Answer handles GetSecret, which reads, creates, sets or revokes a user's secret. The response contains the secret in
+// plain text. Logs, rows and errors never do.
 func (s *Service) Answer(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
-	op := req.GetGetSecret()
 	if s.Sealer.aead == nil {
 		return nil, ozerr.New(ozerr.NotSupported,
 			"there are S3 secrets only in secure mode (ozone.security.enabled=true)")
 	}
+	op := req.GetGetSecret()
+	if op.Action == ompb.GetSecret_VERIFY {
+		// A gateway needs the secret to verify a client's signature. All other actions change the secret.
+		return s.plainSecret(ctx, op.Name, op.AlsoInactive)
+	}
+
+	change, err := s.changeOfSecret(op)
+	if err != nil {
+		return nil, err
+	}
+	// om recognizes a retry by the client's id and sequence number, so pass them on. A retry then gets the secret that
+	// the first attempt has stored, instead of making the change again.
+	resp, err := s.Node.Change(ctx, &ompb.Request{
+		ClientId: req.ClientId, Sequence: req.Sequence, AckedBelow: req.AckedBelow, RequestId: req.RequestId,
+		User: req.User, Actor: req.Actor, AccessKey: req.AccessKey, Op: &ompb.Request_SetUser{SetUser: change},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.responseWithPlainSecret(resp.GetUser(), resp.GetUser().GetSealedSecret())
+}
+
+// changeOfSecret returns the change that creates, sets or revokes a user's secret. The change goes into the raft log,
+// so the secret in it is sealed (encrypted).
+func (s *Service) changeOfSecret(op *ompb.GetSecret) (*ompb.SetUser, error) {
 	change := &ompb.SetUser{Name: op.Name}
 	switch op.Action {
-	case ompb.GetSecret_VERIFY:
-		return s.plainSecret(ctx, op.Name, op.AlsoInactive)
-	case ompb.GetSecret_GET:
-		// Despite its name, GET creates a secret, and fails if the user has one.
+	case ompb.GetSecret_GET: // the user asks to be issued a secret, which fails if there is one already
 		change.IfNoSecret = true
 		change.SealedSecret = s.Sealer.Seal(op.Name, newSecret())
 	case ompb.GetSecret_SET:
@@ -67,15 +88,7 @@ func (s *Service) Answer(ctx context.Context, req *ompb.Request) (*ompb.Response
 	default:
 		return nil, ozerr.New(ozerr.InvalidRequest, "no such action on secrets: %d", op.Action)
 	}
-	// The change carries the caller's own sequence, so a retry gets the first response with its secret.
-	resp, err := s.Node.Change(ctx, &ompb.Request{
-		ClientId: req.ClientId, Sequence: req.Sequence, AckedBelow: req.AckedBelow, RequestId: req.RequestId,
-		User: req.User, Actor: req.Actor, AccessKey: req.AccessKey, Op: &ompb.Request_SetUser{SetUser: change},
-	})
-	if err != nil {
-		return nil, err
-	}
-	return s.opened(resp.GetUser(), resp.GetUser().GetSealedSecret())
+	return change, nil
 }
 
 func checkSecret(secret string) error {
@@ -138,8 +151,8 @@ func (s *Service) SealAccessKeys(req *ompb.Request) (*ompb.Request, error) {
 	return req, nil
 }
 
-// opened returns a response with the user, and with the decrypted secret if there is one.
-func (s *Service) opened(u *ompb.UserInfo, sealed []byte) (*ompb.Response, error) {
+// responseWithPlainSecret returns a response with the user, and with the decrypted secret if there is one.
+func (s *Service) responseWithPlainSecret(u *ompb.UserInfo, sealed []byte) (*ompb.Response, error) {
 	response := &ompb.UserInfo{
 		Name: u.GetName(), CanonicalId: u.GetCanonicalId(), DisplayName: u.GetDisplayName(), Email: u.GetEmail(),
 		CreatedNs: u.GetCreatedNs(), ModifiedNs: u.GetModifiedNs(), HasSecret: len(sealed) > 0,

@@ -12,8 +12,8 @@ import (
 // recoveryRow is the row of table.IDs with the id of the last recovery.
 const recoveryRow = "recovery"
 
-// unknownIDs is an upper bound on the number of ids that may have been used since the state was copied.
-const unknownIDs = 1 << 40
+// maxIDsUsedSinceCopy is an upper bound on the number of ids that may have been used since the state was copied.
+const maxIDsUsedSinceCopy = 1 << 40
 
 // Recovery returns the id of the last ResumeFromCopy, 0 if there was none.
 func Recovery(tx *table.Txn) uint64 {
@@ -34,16 +34,24 @@ func (c *call) resumeFromCopy(r *ompb.ResumeFromCopy) (*ompb.Response, error) {
 	}
 	table.IDs.Put(c.tx, []byte(recoveryRow), table.U64(recoveryMicros))
 
-	// The lost changes have used ids of blocks and containers, which must never be handed out again. So the counters
-	// jump to the timestamp, which is normally far above them. A wrong clock in an earlier recovery may have put them
-	// beyond it, so they also advance by at least unknownIDs.
-	c.raiseIDs(unknownIDs, recoveryMicros)
+	// The lost changes have used ids of blocks and containers, which must never be handed out again.
+	c.skipPossiblyUsedIDs(recoveryMicros)
 
 	// The targets of replication may have received the lost changes, and can no longer be assumed to match this store.
 	c.markTargetsUnchecked()
 
+	// Containers that still accepted commits may hold the blocks of lost objects, which must not be deleted as garbage.
 	c.preserveUnfencedContainers()
 	return nil, nil
+}
+
+// skipPossiblyUsedIDs advances the id counters of recovered metadata beyond any id that the lost changes can have used.
+func (c *call) skipPossiblyUsedIDs(recoveryMicros uint64) {
+	// The time in microseconds is normally far above all ids, so the counters jump to it.
+	minNextID := recoveryMicros
+	// If an earlier recovery had a wrong clock, the counters may be past that value already. They must still advance.
+	const minAdvance = maxIDsUsedSinceCopy
+	c.raiseIDs(minAdvance, minNextID)
 }
 
 // preserveUnfencedContainers protects the blocks that were committed after the recovered copy of the metadata was made.

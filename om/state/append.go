@@ -17,7 +17,7 @@ import (
 //
 // It returns nil, nil if the object does not exist and the caller should create it instead.
 func (c *call) appendKey(bucket *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response, error) {
-	old := c.briefCurrent(bucket, r.Key) // skips long lists of blocks and parts, which most appends do not need
+	old := c.briefCurrent(bucket, r.Key) // skips long lists of blocks and parts, which the checks do not need
 	if err := precondition.Check(r.Condition, old); err != nil {
 		return nil, err
 	}
@@ -27,33 +27,44 @@ func (c *call) appendKey(bucket *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Resp
 	if old == nil {
 		return nil, nil
 	}
+
 	if err := errors.Join(checkDigests(r.Etag, r.Checksums), checkEncryption(bucket, r.Encryption)); err != nil {
 		return nil, err
 	}
-	const mayShareBlocks = false
+	const mayShareBlocks = false // the blocks must be newly written, and not belong to any object yet
 	if err := c.checkBlocks(r.Blocks, storedSize(r.Encryption, r.Size), mayShareBlocks); err != nil {
 		return nil, err
 	}
+	return c.commitAppend(bucket, old, r)
+}
 
-	var extended *ompb.KeyInfo
-	if isFirstAppend := old.Appends == nil; isFirstAppend {
-		extended = c.current(bucket, r.Key) // with all parts, to start the running hash for the ETag
-	} else {
-		extended = proto.CloneOf(old)
-	}
-	part := c.newAppendedPart(extended, r)
+// commitAppend stores an append that has passed its checks. old is the object before the append.
+func (c *call) commitAppend(bucket *ompb.BucketInfo, old *ompb.KeyInfo, r *ompb.CommitKey) (*ompb.Response, error) {
+	updated := c.copyForAppend(bucket, r.Key, old)
+	part := c.newAppendedPart(updated, r)
 	if proto.Size(part) > maxPart {
 		return nil, ozerr.New(ozerr.InvalidArgument, "the checksums and the user name of an append are too long")
 	}
-	newParts, err := addPart(extended, part)
+	partsToStore, err := addPart(updated, part) // a first append may also turn the existing content into a part
 	if err != nil {
 		return nil, err
 	}
-	extended.ModifiedNs = c.now()
-	extended.Imported = false // the content and the date are no longer those of an original in another store
+	updated.ModifiedNs = c.now()
+	updated.Imported = false // the content and the date are no longer those of an original in another store
 
-	appended := &ompb.KeyInfo{Blocks: r.Blocks, Parts: newParts}
-	return c.changeKey(bucket, byClient, edit{old: old, new: extended, appended: appended, event: createdEvent(r)})
+	// The object's lists of blocks and parts can be long, so the edit carries only their new entries.
+	newEntries := &ompb.KeyInfo{Blocks: r.Blocks, Parts: partsToStore}
+	return c.changeKey(bucket, byClient, edit{old: old, new: updated, appended: newEntries, event: createdEvent(r)})
+}
+
+// copyForAppend returns a copy of an object that an append may modify. brief is the object as read without its long
+// lists of blocks and parts.
+func (c *call) copyForAppend(bucket *ompb.BucketInfo, key string, brief *ompb.KeyInfo) *ompb.KeyInfo {
+	if isFirstAppend := brief.Appends == nil; isFirstAppend {
+		// The new ETag is a hash over all parts, so read them. Later appends resume that hash from the field Appends.
+		return c.current(bucket, key)
+	}
+	return proto.CloneOf(brief)
 }
 
 // newAppendedPart returns the part that a request appends to an object. An append leaves no earlier version in the
@@ -106,14 +117,13 @@ func addPart(object *ompb.KeyInfo, part *ompb.Part) (newParts []*ompb.Part, err 
 		}
 	}
 	if object.Appends.Last >= MaxPartNumber {
+		// The message hints at the way out: copying the object merges its parts into one.
 		return nil, ozerr.New(ozerr.TooManyParts, "the key has %d parts; a copy of it has one", object.Appends.Parts)
 	}
 	part.Number = object.Appends.Last + 1
 
-	// Combine the CRCs of the existing content with those of the new part.
-	algorithms := object.Checksums // Join ignores the values in this list
 	existingContent := &ompb.Part{Size: object.Size, Checksums: object.Checksums}
-	object.Checksums = partsums.Join(algorithms, existingContent, part)
+	object.Checksums = checksumsOfConcatenation(existingContent, part)
 	object.Size += part.Size
 
 	// ExtendETag also records the part in object.Appends, which advances Last.
@@ -121,23 +131,36 @@ func addPart(object *ompb.KeyInfo, part *ompb.Part) (newParts []*ompb.Part, err 
 	return append(newParts, part), err
 }
 
-// prepareFirstAppend computes k.Appends from the existing content: the number of parts, and the state of the ETag's
-// hash. Later appends only continue them. An object from a single PUT has no parts, so its content is added as part 1.
-func prepareFirstAppend(k *ompb.KeyInfo) (added []*ompb.Part, err error) {
-	if len(k.Parts) == 0 && k.Size > 0 {
-		added = []*ompb.Part{{
-			Number: 1, Size: k.Size, Etag: k.Etag, Checksums: k.Checksums, Salt: k.Encryption.GetSalt(),
-			ForeignEtag: k.ForeignEtag,
+// checksumsOfConcatenation returns the checksums of the content that one or more parts form together. Only CRCs can be
+// computed without the data, so the result has just those CRCs that all parts have.
+func checksumsOfConcatenation(parts ...*ompb.Part) []*ompb.Checksum {
+	// The first argument only says which algorithms to try.
+	return partsums.CombineCRCs(parts[0].Checksums, parts...)
+}
+
+// prepareFirstAppend brings an object into a form that appends can extend without reading its earlier parts. It returns
+// the part that it has created for the existing content, if any.
+func prepareFirstAppend(object *ompb.KeyInfo) (created []*ompb.Part, err error) {
+	// An object from a single PUT has no parts, so its content becomes part 1.
+	if len(object.Parts) == 0 && object.Size > 0 {
+		created = []*ompb.Part{{
+			Number: 1, Size: object.Size, Etag: object.Etag, Checksums: object.Checksums,
+			Salt: object.Encryption.GetSalt(), ForeignEtag: object.ForeignEtag,
 		}}
 	}
-	// A checksum of checksums cannot be continued, so it is replaced by the CRC of the whole content, if any.
-	isComposite := func(s *ompb.Checksum) bool { return s.Type == partsums.Composite }
-	if slices.ContainsFunc(k.Checksums, isComposite) {
-		k.Checksums = partsums.Join(k.Checksums, k.Parts...)
+
+	// A composite checksum is a hash of the parts' checksums, and cannot be extended. Replace it with a CRC of the
+	// whole content, which can. If the parts have no CRCs, the object loses its checksum.
+	isComposite := func(sum *ompb.Checksum) bool { return sum.Type == partsums.Composite }
+	if slices.ContainsFunc(object.Checksums, isComposite) {
+		object.Checksums = partsums.CombineCRCs(object.Checksums, object.Parts...)
 	}
-	k.Appends = &ompb.Appends{}
-	_, err = partsums.ExtendETag(k.Appends, slices.Concat(k.Parts, added)...)
-	return added, err
+
+	// Feed the existing parts into the ETag's running hash, which is kept in Appends. The ETag itself is not needed
+	// until the new part has been added.
+	object.Appends = &ompb.Appends{}
+	_, err = partsums.ExtendETag(object.Appends, slices.Concat(object.Parts, created)...)
+	return created, err
 }
 
 // withoutAppends cuts off everything that was appended to an object after the raft index asOf. It modifies and returns
@@ -153,29 +176,35 @@ func withoutAppends(object *ompb.KeyInfo, asOf uint64) *ompb.KeyInfo {
 	oldPartCount := len(object.Parts)
 
 	truncateToParts(object, keptParts)
-	object.ModifiedNs = before.ModifiedNs
-	object.Etag = before.Etag
-	object.Origin = before.Origin
-	// A version's generation starts at its AddedIndex. The recorded one is lower if the object was renamed or restored
-	// after the append.
-	object.Generation = max(before.Generation, object.AddedIndex)
-	// Appends caches a running hash that includes the removed parts. The next append computes it anew.
-	object.Appends = nil
-
+	restoreAttributesBeforeAppend(object, before)
 	switch {
 	case keptParts == 0: // the object was empty
 		object.Checksums = nil
 	case before.Single: // the object came from a single PUT, which the first append has turned into part 1
 		object.Checksums = object.Parts[0].Checksums
 		object.Parts = nil
-	default: // only CRCs can be computed from those of the parts, so other checksums are lost
-		algorithms := object.Parts[0].Checksums
-		object.Checksums = partsums.Join(algorithms, object.Parts...)
+	default:
+		object.Checksums = checksumsOfConcatenation(object.Parts...)
 	}
 
+	// The shorter lists of blocks and parts take less space in om.
 	removedMetadata := listBytes(object.Key, oldBlockCount-len(object.Blocks), oldPartCount-len(object.Parts))
 	object.MetadataBytes -= min(object.MetadataBytes, uint64(removedMetadata))
 	return object
+}
+
+// restoreAttributesBeforeAppend gives an object back the attributes that an append has overwritten.
+func restoreAttributesBeforeAppend(object *ompb.KeyInfo, before *ompb.BeforeAppend) {
+	object.ModifiedNs = before.ModifiedNs
+	object.Etag = before.Etag
+	object.Origin = before.Origin
+
+	// Generation is the raft index of the object's last write. If the object was renamed or restored after the append,
+	// that step remains its last write. AddedIndex is the raft index of that step.
+	object.Generation = max(before.Generation, object.AddedIndex)
+
+	// Appends caches a running hash that includes the appended parts. The next append computes it anew.
+	object.Appends = nil
 }
 
 // truncateToParts shortens an object's size, parts and blocks to its first keptParts parts. All later parts must come

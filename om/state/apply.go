@@ -17,7 +17,7 @@ type call struct {
 	req   *ompb.Request
 
 	notifications *notification.Config // of the bucket that the request changes; nil until emit needs it
-	moved         int                  // blocks charged to this request or its current item; see MaxMoved
+	blockUpdates  int                  // blocks charged to this request or its current item; see MaxBlockUpdates
 	freed         uint64               // bytes of the blocks that this request has freed
 }
 

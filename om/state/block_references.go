@@ -85,17 +85,21 @@ func uniqueBlocks(bs []*commonpb.Block) []*commonpb.Block {
 	return out
 }
 
-// addReference adds ref to each of the blocks.
-func (c *call) addReference(ref reference, bs []*commonpb.Block) {
-	for _, b := range uniqueBlocks(bs) {
-		id := idOf(b)
-		row := append(id.row(), ref...)
-		r, known := c.blockRow(id)
-		if known && table.References.Has(c.tx, row) {
+// addReference records that a version or part refers to each of the blocks. That takes two writes per block: a row for
+// the reference, and a higher reference count in the block's own row.
+func (c *call) addReference(ref reference, blocks []*commonpb.Block) {
+	for _, block := range uniqueBlocks(blocks) {
+		id := idOf(block)
+		referenceKey := append(id.row(), ref...)
+		stored, hasCount := c.blockRow(id)
+
+		// A reference must not be counted twice. A new block has no count yet, so the lookup is skipped for it.
+		isCounted := hasCount && table.References.Has(c.tx, referenceKey)
+		if isCounted {
 			continue
 		}
-		table.References.Put(c.tx, row, nil)
-		c.putBlockRow(id, blockRow{r.refs + 1, b.BlockLength, b.Crc32C})
+		table.References.Put(c.tx, referenceKey, nil)
+		c.putBlockRow(id, blockRow{refs: stored.refs + 1, length: block.BlockLength, crc: block.Crc32C})
 	}
 }
 

@@ -45,36 +45,45 @@ func (u *BlockUse) readRow(tx *table.Txn) {
 }
 
 // joinUses merges sorted block rows and sorted reference rows. It yields each block that occurs in either, in order.
+// A block with references but no row indicates damaged metadata, and is included so that it still counts as in use.
 func joinUses(tx *table.Txn, rows, references iter.Seq2[[]byte, []byte]) iter.Seq[BlockUse] {
 	return func(yield func(BlockUse) bool) {
-		next, stop := iter.Pull(countReferences(references))
+		nextReferenced, stop := iter.Pull(countReferences(references))
 		defer stop()
-		referenced, more := next()
+		referenced, more := nextReferenced()
+
 		for key, value := range rows {
-			u := blockOfRowKey(key)
-			u.row, u.hasRow = decodeBlockRow(tx, value)
-			if !u.hasRow { // the row is damaged, and tx has failed
+			block := blockOfRowKey(key)
+			block.row, block.hasRow = decodeBlockRow(tx, value)
+			if !block.hasRow { // the row is damaged, and tx has failed
 				return
 			}
-			// referenced is the next block that has references. Consume all such blocks up to and including u.
-			for more && !u.before(referenced) {
-				isSameBlock := !referenced.before(u)
-				if isSameBlock {
-					u.References = referenced.References
-				} else if !yield(referenced) { // an earlier block, which has references but no row
+
+			// Referenced blocks that sort before this row have no row of their own.
+			for more && referenced.before(block) {
+				if !yield(referenced) {
 					return
 				}
-				referenced, more = next()
+				referenced, more = nextReferenced()
 			}
-			if !yield(u) {
+
+			if more && referenced.id() == block.id() {
+				block.References = referenced.References
+				referenced, more = nextReferenced()
+			}
+			if !yield(block) {
 				return
 			}
 		}
-		for more && yield(referenced) { // the blocks after the last row
-			referenced, more = next()
+
+		// The referenced blocks after the last row.
+		for more && yield(referenced) {
+			referenced, more = nextReferenced()
 		}
 	}
 }
+
+func (u BlockUse) id() blockID { return blockID{u.Container, u.Local} }
 
 // countReferences groups sorted reference rows by block, and yields each block with its number of references.
 func countReferences(references iter.Seq2[[]byte, []byte]) iter.Seq[BlockUse] {
@@ -135,19 +144,22 @@ func (u BlockUse) asContainerBlock(tx *table.Txn) *ompb.ContainerBlock {
 	return b
 }
 
-// isUsedOnlyBy reports whether owns accepts all reference rows of a block, and the count in the block's row confirms
-// that there are no others.
-func isUsedOnlyBy(tx *table.Txn, references *table.Iter, id blockID, owns func(reference) bool) bool {
-	u := BlockUse{Container: id.container, Local: id.local}
-	prefix := id.row()
+// isUsedOnlyBy reports whether every reference to a block satisfies the predicate isOwn. references is an iterator over
+// the table of references, which the call repositions.
+func isUsedOnlyBy(tx *table.Txn, references *table.Iter, id blockID, isOwn func(reference) bool) bool {
+	var ownReferences uint32
+	prefix := id.row() // the key of a reference row consists of the block's id and the reference
 	for ok := references.Seek(prefix); ok && bytes.HasPrefix(references.Key(), prefix); ok = references.Next() {
-		if !owns(references.Key()[len(prefix):]) {
+		if !isOwn(references.Key()[len(prefix):]) {
 			return false
 		}
-		u.References++
+		ownReferences++
 	}
-	u.readRow(tx)
-	return u.Count() == u.References
+
+	// The block's own row counts the references independently. If it disagrees, a reference row may have been lost, and
+	// somebody else may still use the block.
+	row, _ := (&call{tx: tx}).blockRow(id) // a missing row counts as no references
+	return row.refs == ownReferences
 }
 
 // hasBlockRows reports whether a container has a block row or a reference row.

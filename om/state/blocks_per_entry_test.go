@@ -35,7 +35,7 @@ func TestRoom(t *testing.T) {
 	defer tx.Discard()
 	alone := &call{tx: tx, index: m.index + 1}
 	for range 3 {
-		if err := alone.reserveBlockUpdates(MaxMoved + 1); err != nil {
+		if err := alone.reserveBlockUpdates(MaxBlockUpdates + 1); err != nil {
 			t.Errorf("alone: %v", err)
 		}
 	}
@@ -67,7 +67,7 @@ func TestEventsInOneEntryAreBounded(t *testing.T) {
 			m.must(commit("bkt", keys[i], nil))
 		}
 		m.must(notify(t, "bkt", rules...))
-		most := MaxMoved / eventCost / maxNotifications
+		most := MaxBlockUpdates / eventCost / maxNotifications
 		if n := len(keys) - refused(t, m.must(remove("bkt", keys...))); n < most || n > most+1 {
 			t.Errorf("versioning %q: %d keys were deleted in one entry", versioning, n)
 		}

@@ -27,25 +27,28 @@ func (c *call) bucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.BucketIn
 	return proto.CloneOf(b), err
 }
 
-// sharedBucket is like bucket, but does not copy the result. The caller must not modify it.
+// sharedBucket looks up the bucket that ref names. If expectedOwner is set, the bucket must belong to that user. The
+// result is shared with other readers, so the caller must not modify it.
 func (c *call) sharedBucket(ref *ompb.BucketRef, expectedOwner string) (*ompb.BucketInfo, error) {
 	volume := ref.GetVolume()
 	name := ref.GetBucket()
-	if volume == "" { // the name is one of S3
-		v, ok := table.S3Names.Get(c.tx, []byte(name))
-		if !ok {
+	if volume == "" {
+		// S3 clients know no volumes. A table maps the name that they use to the bucket's volume and its name there.
+		location, exists := table.S3Names.Get(c.tx, []byte(name))
+		if !exists {
 			return nil, ozerr.New(ozerr.BucketNotFound, "bucket %s does not exist", name)
 		}
-		volume, name = ompb.ParseS3Target(name, v)
+		volume, name = ompb.ParseS3Target(name, location)
 	}
-	b := c.sharedBucketRow(volume, name)
-	if b == nil {
+
+	bucket := c.sharedBucketRow(volume, name)
+	if bucket == nil {
 		if _, err := c.volume(volume); err != nil {
-			return nil, err
+			return nil, err // the whole volume is missing, which is the more helpful error
 		}
 		return nil, ozerr.New(ozerr.BucketNotFound, "bucket %s does not exist in volume %s", name, volume)
 	}
-	return ownedBy(b, expectedOwner)
+	return ownedBy(bucket, expectedOwner)
 }
 
 // ownedBy returns b, or WrongBucketOwner if it does not have the expected owner.
@@ -182,27 +185,43 @@ func (c *call) s3NameAvailable(name string) bool {
 }
 
 // setS3Name sets or replaces the name under which S3 clients see a bucket.
-func (c *call) setS3Name(b *ompb.BucketInfo, name string) error {
-	switch {
-	case b.S3 && b.S3Name() == name:
+func (c *call) setS3Name(bucket *ompb.BucketInfo, name string) error {
+	hasS3Name := bucket.S3
+	if hasS3Name && bucket.S3Name() == name {
 		return nil
-	case !bucketname.ValidS3(name):
+	}
+	if err := c.checkNewS3Name(bucket, name); err != nil {
+		return err
+	}
+
+	if hasS3Name {
+		table.S3Names.Delete(c.tx, []byte(bucket.S3Name()))
+	}
+	// S3 clients see a bucket under its own name, unless Link gives it an alias.
+	bucket.S3 = true
+	if name == bucket.Name {
+		bucket.Link = ""
+	} else {
+		bucket.Link = name
+	}
+	table.S3Names.Put(c.tx, []byte(name), bucket.S3Target())
+	return nil
+}
+
+// checkNewS3Name returns an error unless a bucket may be given this name in S3.
+func (c *call) checkNewS3Name(bucket *ompb.BucketInfo, name string) error {
+	if !bucketname.ValidS3(name) {
 		return ozerr.New(ozerr.InvalidBucketName, "%.80q is not a valid name for an S3 bucket", name)
-	case !c.s3NameAvailable(name):
+	}
+	if !c.s3NameAvailable(name) {
 		return ozerr.New(ozerr.BucketAlreadyExists, "another bucket has the name %s in S3", name)
-	case b.Documents["policy"] != 0: // what the policy denies would no longer be denied
+	}
+
+	// A bucket policy refers to the bucket by name. Under a new name, its Deny statements would silently stop matching.
+	if hasPolicy := bucket.Documents["policy"] != 0; hasPolicy {
 		return ozerr.New(ozerr.InvalidBucketState,
-			"the policy of the bucket refers to the name %s: delete the policy first", b.S3Name())
+			"the policy of the bucket refers to the name %s: delete the policy first", bucket.S3Name())
 	}
-	if b.S3 {
-		table.S3Names.Delete(c.tx, []byte(b.S3Name()))
-	}
-	b.S3 = true
-	b.Link = name // the name in S3, which is stored only if it differs from the bucket's own
-	if name == b.Name {
-		b.Link = ""
-	}
-	table.S3Names.Put(c.tx, []byte(name), b.S3Target())
 	return nil
 }
 

@@ -88,28 +88,41 @@ func (c *call) timeOf(bucket *ompb.BucketInfo, at *ompb.At) int64 {
 	}
 }
 
-// deleteSnapshot deletes a snapshot. With r.ProtectHistory, the snapshot only gets an expiry after the undo window, or
-// after a day if that is later, so that a stolen key cannot destroy it at once.
-func (c *call) deleteSnapshot(b *ompb.BucketInfo, r *ompb.DeleteSnapshot) (*ompb.Response, error) {
-	s, err := c.unlockedSnapshot(b, r.Name)
+// deleteSnapshot deletes a snapshot, unless it is locked. With r.ProtectHistory, the deletion is only scheduled, so
+// that an attacker with a stolen access key cannot destroy the snapshot at once.
+func (c *call) deleteSnapshot(bucket *ompb.BucketInfo, r *ompb.DeleteSnapshot) (*ompb.Response, error) {
+	snapshot, err := c.unlockedSnapshot(bucket, r.Name)
 	if err != nil {
 		return nil, err
 	}
 	if r.ProtectHistory {
-		if s.ExpiresNs == 0 && c.recordsAuthors() {
-			s.DeletedBy = c.newAuthor()
-		}
-		gracePeriod := max(Window(c.clusterHistory(), c.history(b)), Guarded)
-		expiresNs := cmp.Or(s.ExpiresNs, c.latestNow()+int64(gracePeriod)) // a repeated deletion keeps the expiry
-		return c.putSnapshot(b, s, expiresNs)
+		return c.scheduleSnapshotDeletion(bucket, snapshot)
 	}
-	c.setExpiry(b, s, 0) // corrects the count of expiring snapshots
-	h := c.history(b)
-	h.Snapshots--
-	unpin(b.Id, h, s.Index)
-	c.putHistory(b.Id, h)
-	table.Snapshots.Delete(c.tx, table.ObjectKey(b.Id, s.Name))
-	return snapshotResponse(s), nil
+
+	// The bucket counts its snapshots that have an expiry. Clearing the expiry takes this one out of the count.
+	const noExpiry = 0
+	c.setExpiry(bucket, snapshot, noExpiry)
+
+	history := c.history(bucket)
+	history.Snapshots--
+	unpin(bucket.Id, history, snapshot.Index) // the old versions that were kept for this snapshot may now expire
+	c.putHistory(bucket.Id, history)
+	table.Snapshots.Delete(c.tx, table.ObjectKey(bucket.Id, snapshot.Name))
+	return snapshotResponse(snapshot), nil
+}
+
+// scheduleSnapshotDeletion gives a snapshot an expiry, at which the leader deletes it. The grace period is the bucket's
+// undo window, but at least a day (Guarded). Deleting the snapshot again does not postpone the expiry.
+func (c *call) scheduleSnapshotDeletion(bucket *ompb.BucketInfo, snapshot *ompb.SnapshotInfo) (*ompb.Response, error) {
+	isFirstDeletion := snapshot.ExpiresNs == 0
+	if isFirstDeletion && c.recordsAuthors() { // a cluster records authors only once all its servers are upgraded
+		snapshot.DeletedBy = c.newAuthor()
+	}
+
+	undoWindow := Window(c.clusterHistory(), c.history(bucket))
+	gracePeriod := max(undoWindow, Guarded)
+	expiresNs := cmp.Or(snapshot.ExpiresNs, c.latestNow()+int64(gracePeriod))
+	return c.putSnapshot(bucket, snapshot, expiresNs)
 }
 
 // renameSnapshot gives a snapshot a new name. A renamed snapshot is kept until somebody deletes it: its schedule no

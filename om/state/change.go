@@ -15,7 +15,7 @@ type edit struct {
 	old *ompb.KeyInfo // as find returned it
 	new *ompb.KeyInfo // without a serial, it is a new version, and change sets the fields that belong to om
 
-	getsID        bool          // the new version gets an id from om
+	needsNewID    bool          // the new version gets an id from om
 	byDate        bool          // the new version goes where its date belongs; otherwise it becomes the newest
 	afterNs       int64         // unless byDate is set, the new version is ordered after this time
 	appended      *ompb.KeyInfo // blocks and parts that a change in place adds
@@ -39,7 +39,7 @@ func (c *call) change(bucket *ompb.BucketInfo, why cause, edits ...edit) error {
 	var quotaNeeded amount
 	for i := range edits {
 		edit := &edits[i]
-		if err := c.checkEdit(bucket, why, edit); err != nil {
+		if err := c.prepareEdit(bucket, why, edit); err != nil {
 			return err
 		}
 		// Record who has set the ACL and the tags. This adds to the version's metadata, so it precedes the estimate.
@@ -64,16 +64,14 @@ func (c *call) change(bucket *ompb.BucketInfo, why cause, edits ...edit) error {
 	return nil
 }
 
-// checkEdit prepares an edit so that committing it cannot fail. It returns an error if a lock, a conflict or a limit
-// forbids the edit. Nothing that it writes is visible to clients.
-//
-// Forks need special care. A fork is a clone of a bucket whose keys are copied in the background. Until a key is
-// copied, reads of it go to the source bucket.
-func (c *call) checkEdit(bucket *ompb.BucketInfo, why cause, edit *edit) error {
+// prepareEdit does every part of an edit that can fail, so that commitEdit cannot. It checks locks and conflicts, and
+// reserves the edit's share of the block updates that one raft entry may make. Clients see no change yet.
+func (c *call) prepareEdit(bucket *ompb.BucketInfo, why cause, edit *edit) error {
 	key := edit.key()
+	// A fork is a clone of a bucket whose objects are copied lazily. Clients of the fork already see the object that is
+	// being copied, so there is nothing to check.
 	if why.copiesToFork {
-		// The edit is such a copy. It changes nothing for clients, so it only has to fit into the raft entry.
-		return c.reserveBlocksOfKey(key, len(edit.new.Blocks))
+		return c.reserveBlockUpdatesForKey(key, len(edit.new.Blocks))
 	}
 
 	if err := cmp.Or(checkKey(key), c.checkLocks(why, edit)); err != nil {
@@ -84,8 +82,9 @@ func (c *call) checkEdit(bucket *ompb.BucketInfo, why cause, edit *edit) error {
 		return err
 	}
 	if addsVersion := edit.new != nil && !edit.inPlace(); addsVersion {
-		// The new version must neither overwrite another version, nor hide the virtual folder of a snapshot.
-		if err := cmp.Or(c.checkNoCollision(bucket, edit), c.checkOutsideSnapshots(bucket, why, key)); err != nil {
+		collisionErr := c.checkNoCollision(bucket, edit)
+		reservedKeyErr := c.checkOutsideSnapshots(bucket, why, key) // clients browse snapshots under ".snapshot/"
+		if err := cmp.Or(collisionErr, reservedKeyErr); err != nil {
 			return err
 		}
 	}
@@ -95,12 +94,12 @@ func (c *call) checkEdit(bucket *ompb.BucketInfo, why cause, edit *edit) error {
 			return err
 		}
 	}
-	return c.reserveBlocksOfKey(key, c.countBlockUpdates(bucket, edit))
+	return c.reserveBlockUpdatesForKey(key, c.countBlockUpdates(bucket, edit))
 }
 
-// reserveBlocksOfKey charges some blocks of an object to the raft entry's budget for block updates, and fails if they
-// do not fit. Each reference to a block contains the object's key, so the blocks of a long key cost more.
-func (c *call) reserveBlocksOfKey(key string, blocks int) error {
+// reserveBlockUpdatesForKey charges some blocks of an object to the raft entry's budget for block updates, and fails if
+// they do not fit. Each reference to a block contains the object's key, so the blocks of a long key cost more.
+func (c *call) reserveBlockUpdatesForKey(key string, blocks int) error {
 	return c.reserveBlockUpdates(blocks * c.referenceCost(key))
 }
 
@@ -143,7 +142,7 @@ func (c *call) checkNoCollision(bucket *ompb.BucketInfo, edit *edit) error {
 		}
 	}
 
-	if edit.getsID {
+	if edit.needsNewID {
 		return nil // om will choose an unused id
 	}
 	if edit.old != nil && edit.old.VersionId == edit.new.VersionId {
@@ -167,27 +166,27 @@ func (c *call) countBlockUpdates(bucket *ompb.BucketInfo, edit *edit) int {
 	}
 
 	blocks := len(edit.old.GetBlocks()) + len(edit.new.GetBlocks())
-	if isCurrent(edit.old) {
-		return blocks
-	}
-	// The current version is not counted yet. With versioning, a new version may make it noncurrent, and the bucket's
-	// history then gets a copy of it.
-	mayBecomeNoncurrent := bucket.Versioning != "" && edit.new != nil
-	if mayBecomeNoncurrent && c.keepsHistory(bucket) {
+	// The edit can affect a third version: the one that it makes noncurrent. The bucket's history gets a copy of that
+	// version, with references of its own.
+	if edit.mayDemoteCurrent(bucket) && c.keepsHistory(bucket) {
 		blocks += len(c.current(bucket, edit.key()).GetBlocks())
 	}
 	return blocks
 }
 
-// commitEdit carries out an edit that has passed checkEdit. It writes the rows, updates the bucket's usage, and queues
-// the edit for replication and for event notifications. It cannot fail.
-func (c *call) commitEdit(bucket *ompb.BucketInfo, why cause, edit *edit) {
-	// The old version is usually the newest of its key, which saves the lookup.
-	newest := edit.old
-	if !newest.GetLatest() {
-		newest = c.newest(bucket, edit.key())
+// mayDemoteCurrent reports whether the edit may turn the current version of its key into a noncurrent one. That happens
+// in a versioned bucket when a new version is added on top.
+func (e *edit) mayDemoteCurrent(bucket *ompb.BucketInfo) bool {
+	if removesCurrent := isCurrent(e.old); removesCurrent {
+		return false
 	}
+	return bucket.Versioning != "" && e.new != nil
+}
 
+// commitEdit carries out an edit that has passed prepareEdit. It writes the rows, updates the bucket's usage, and
+// queues the edit for replication and for event notifications. It cannot fail.
+func (c *call) commitEdit(bucket *ompb.BucketInfo, why cause, edit *edit) {
+	newest := c.newestBeforeEdit(bucket, edit)
 	if edit.inPlace() {
 		c.writeInPlace(bucket, edit)
 	} else {
@@ -196,14 +195,24 @@ func (c *call) commitEdit(bucket *ompb.BucketInfo, why cause, edit *edit) {
 	}
 	c.countUsage(bucket, edit.growth())
 
-	// A change that came from another store is never replicated further. queueEdit still has to see it, to count the
-	// changes that the targets of replication do not get.
-	isFromOtherStore := why == byCopy
-	if why.replicates || isFromOtherStore {
+	// A change from another store is not replicated further, but queueEdit keeps a count of such skipped changes.
+	if why.replicates || why.isFromOtherStore() {
 		wasNewest := edit.old.SameVersion(newest)
 		c.queueEdit(bucket, why, edit, wasNewest)
 	}
+	c.emitEventOfEdit(bucket, edit)
+}
 
+// newestBeforeEdit returns the newest version of the key that an edit is about to change, or nil if the key has none.
+func (c *call) newestBeforeEdit(bucket *ompb.BucketInfo, edit *edit) *ompb.KeyInfo {
+	if edit.old != nil && edit.old.Latest { // saves the lookup
+		return edit.old
+	}
+	return c.newest(bucket, edit.key())
+}
+
+// emitEventOfEdit queues the event notification for an edit, if the edit has one.
+func (c *call) emitEventOfEdit(bucket *ompb.BucketInfo, edit *edit) {
 	if edit.event == "" {
 		return
 	}
@@ -226,23 +235,25 @@ func (c *call) assignServerFields(bucket *ompb.BucketInfo, why cause, edit *edit
 	}
 	version.AddedIndex = c.index
 
-	// Only a version that an undo brings back has a serial number already. It keeps its identity and its author.
-	if version.Serial != 0 {
+	// A version that an undo restores has been through this function before. Only record who has restored it and when.
+	if isRestored := version.Serial != 0; isRestored {
 		c.markCurrentAgain(why, version)
 		return
 	}
 
+	// Record who has written the version and who has locked it, so that this user's changes can be undone.
 	c.markCurrent(why, version)
-	version.AddedBy = "" // empty means that the author is the user who made the version current
-	c.noteFirstLocks(bucket, version, edit.uploadCreator)
-	c.assignIdentityAndAge(version)
+	version.AddedBy = "" // defaults to the user that markCurrent has just recorded
+	c.recordInitialLocks(bucket, version, edit.uploadCreator)
 
+	// Give the version a serial number, a position among the versions of its key, and an id that is made of both.
+	c.assignIdentityAndAge(version)
 	version.OrderNs = c.orderNsOfNew(edit, newest)
 	if why.replicates && c.replicatesVersions(bucket) {
 		// The targets of replication sort versions by date, and must arrive at the same order.
 		version.ModifiedNs = version.OrderNs
 	}
-	if edit.getsID {
+	if edit.needsNewID {
 		version.VersionId = c.unusedVersionID(bucket, version)
 	}
 }
@@ -280,12 +291,11 @@ func (c *call) orderNsOfNew(edit *edit, newest *ompb.KeyInfo) int64 {
 	if edit.new.Imported { // a copy from another store has the date of its original
 		date = edit.new.ModifiedNs
 	}
-	if edit.byDate {
-		// Such copies can arrive out of order, so this one may belong between existing versions.
+	if edit.byDate { // the caller wants the version sorted in by its date, even if that puts it below existing versions
 		return date
 	}
 
-	// Any other version must become the newest, even if a clock was wrong.
+	// Otherwise the version must become the newest, even if a clock was wrong.
 	return max(
 		date,
 		newest.GetOrderNs()+1,

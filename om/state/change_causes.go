@@ -6,7 +6,7 @@ import "github.com/mini-ozone/mini-ozone/internal/s3rules/notification"
 type cause struct {
 	obeysQuota    bool // the change must fit into the quotas
 	replicates    bool // the change is sent to the replication targets
-	listed        bool // its removals appear in the list of change sets
+	inChangeSets  bool // its removals appear in the list of change sets
 	expires       bool // its deletions are reported as expirations
 	undo          bool // the change restores earlier data, and must not lose any current data
 	copiesToFork  bool // the change only stores a version that clients of a fork already see
@@ -18,10 +18,10 @@ type cause struct {
 // are the deletions of lifecycle rules. An administrator's undo ignores quotas, because an attacker may have filled
 // them.
 var (
-	byClient    = cause{obeysQuota: true, replicates: true, listed: true}
-	byLifecycle = cause{listed: true, expires: true}
-	byCopy      = cause{obeysQuota: true, listed: true} // an import, or the replication of another store
-	byUndo      = cause{obeysQuota: true, replicates: true, listed: true, undo: true}
+	byClient    = cause{obeysQuota: true, replicates: true, inChangeSets: true}
+	byLifecycle = cause{inChangeSets: true, expires: true}
+	byCopy      = cause{obeysQuota: true, inChangeSets: true} // an import, or the replication of another store
+	byUndo      = cause{obeysQuota: true, replicates: true, inChangeSets: true, undo: true}
 	byAdminUndo = cause{replicates: true, undo: true}
 	byFork      = cause{copiesToFork: true}
 	byExclusion = cause{dataIsGone: true}
@@ -43,14 +43,20 @@ func (c *call) cause() cause {
 	return byClient
 }
 
-// deletionEvent returns the notification about a deletion that adds a delete marker, or that removes a version.
-func (why cause) deletionEvent(addsMarker bool) string {
-	switch {
-	case addsMarker && why.expires:
+// isFromOtherStore reports whether the change has arrived by an import, or by the replication of another store.
+func (why cause) isFromOtherStore() bool { return why == byCopy }
+
+// markerAddedEvent returns the name of the notification about a deletion that adds a delete marker.
+func (why cause) markerAddedEvent() string {
+	if why.expires { // a lifecycle rule is deleting
 		return notification.ExpiredMarker
-	case addsMarker:
-		return notification.RemovedMarker
-	case why.expires:
+	}
+	return notification.RemovedMarker
+}
+
+// versionRemovedEvent returns the name of the notification about a deletion that removes a version.
+func (why cause) versionRemovedEvent() string {
+	if why.expires { // a lifecycle rule is deleting
 		return notification.ExpiredDelete
 	}
 	return notification.RemovedDelete

@@ -25,25 +25,40 @@ func (c *call) writeVersions(bucket *ompb.BucketInfo, why cause, edit *edit, new
 		c.removeVersion(bucket, why, edit.old, edit.new)
 	}
 
-	// The newest version of a key is stored differently from the others, so a version that loses this role needs an
-	// update.
-	removesNewest := edit.old.SameVersion(newest)          // false if either is nil
-	addsNewest := orderOf(newest).older(orderOf(edit.new)) // nil counts as older than any version
-	if removesNewest || addsNewest {
-		if newest.GetDeleteMarker() {
-			table.Markers.Delete(c.tx, table.ObjectKey(bucket.Id, newest.Key))
-		} else if newest != nil && !removesNewest {
-			c.demote(bucket, why, newest, edit.new) // the object stays as a noncurrent version
+	// The newest version of a key is stored differently from the others, so the rest depends on which is now on top.
+	newestWasRemoved := edit.old.SameVersion(newest)
+	switch {
+	case edit.addsVersionAbove(newest): // as in an ordinary PUT
+		c.unindexNewestMarker(bucket, newest)
+		if isCurrent(newest) && !newestWasRemoved {
+			c.demote(bucket, why, newest, edit.new) // the previous object stays, as a noncurrent version
 		}
-	}
+		c.storeVersion(bucket, edit.new, true /* isNewest */)
 
-	// The role passes to the new version, or else to the next older one.
-	if edit.new != nil {
-		c.storeVersion(bucket, edit.new, addsNewest)
+	case newestWasRemoved: // the next older version moves up
+		c.unindexNewestMarker(bucket, newest)
+		if edit.new != nil { // a replacement with an earlier date joins the older versions first
+			c.storeVersion(bucket, edit.new, false /* isNewest */)
+		}
+		if mayHaveOlderVersions := bucket.Versioning != ""; mayHaveOlderVersions {
+			c.promote(bucket, why, c.nextOlder(bucket, newest))
+		}
+
+	case edit.new != nil: // the newest version stays on top
+		c.storeVersion(bucket, edit.new, false /* isNewest */)
 	}
-	uncoversOlder := removesNewest && !addsNewest
-	if uncoversOlder && bucket.Versioning != "" {
-		c.promote(bucket, why, c.nextOlder(bucket, newest))
+}
+
+// addsVersionAbove reports whether the edit adds a version that is newer than other. Any version is newer than nil.
+func (e *edit) addsVersionAbove(other *ompb.KeyInfo) bool {
+	return orderOf(other).older(orderOf(e.new))
+}
+
+// unindexNewestMarker updates table.Markers, the index of the keys whose newest version is a delete marker, when a
+// version stops being the newest of its key. It does nothing if that version is nil or an ordinary object.
+func (c *call) unindexNewestMarker(bucket *ompb.BucketInfo, formerNewest *ompb.KeyInfo) {
+	if formerNewest.GetDeleteMarker() {
+		table.Markers.Delete(c.tx, table.ObjectKey(bucket.Id, formerNewest.Key))
 	}
 }
 
@@ -78,19 +93,27 @@ func (c *call) removeVersion(bucket *ompb.BucketInfo, why cause, version, replac
 		}
 	}
 
-	// A large version lists its blocks in extra rows, its layout. Detach deletes only the main row, because running
-	// downloads may still read the layout, which is therefore freed separately.
-	versionTable, row := rowOf(bucket, version)
-	layout := versionTable.Detach(c.tx, row)
-	c.freeLayout(layout)
-	c.removeReference(referenceOf(bucket, version), version.Blocks, nil /* keep */)
+	c.deleteVersionRow(bucket, version)
+	c.removeReference(referenceOf(bucket, version), version.Blocks, nil /* blocks to keep */) // frees unshared blocks
 }
 
-// demote makes the current version a noncurrent one, because next is newer. cur may be only a head.
-func (c *call) demote(b *ompb.BucketInfo, why cause, cur, next *ompb.KeyInfo) {
-	c.copyToPast(b, why, cur, next)
-	table.Keys.Move(c.tx, table.ObjectKey(b.Id, cur.Key), table.Versions, versionRow(b, cur.Key, orderOf(cur)))
-	c.indexVersionID(b, cur)
+// deleteVersionRow deletes the row of a version. A large version also has a layout: extra rows that list its blocks.
+// Running downloads may still be reading those, so they are handed to freeLayout, which defers their deletion.
+func (c *call) deleteVersionRow(bucket *ompb.BucketInfo, version *ompb.KeyInfo) {
+	versionTable, row := rowOf(bucket, version)
+	layout := versionTable.Detach(c.tx, row) // deletes the row, but not the layout
+	c.freeLayout(layout)
+}
+
+// demote makes the current version of a key noncurrent, because successor is being added on top of it. current need
+// only have the fields that a listing shows.
+func (c *call) demote(bucket *ompb.BucketInfo, why cause, current, successor *ompb.KeyInfo) {
+	c.copyToPast(bucket, why, current, successor) // so that the bucket can still be read as it was before
+
+	currentRow := table.ObjectKey(bucket.Id, current.Key)
+	noncurrentRow := versionRow(bucket, current.Key, orderOf(current))
+	table.Keys.Move(c.tx, currentRow, table.Versions, noncurrentRow)
+	c.indexVersionID(bucket, current)
 }
 
 // promote makes an older version the newest of its key, after the version above it was removed. successor is nil if the
@@ -99,34 +122,40 @@ func (c *call) promote(bucket *ompb.BucketInfo, why cause, successor *ompb.KeyIn
 	if successor == nil {
 		return
 	}
-	row := table.ObjectKey(bucket.Id, successor.Key)
-
-	// A delete marker stays in table.Versions, and table.Markers points to it.
 	if successor.DeleteMarker {
-		table.Markers.Put(c.tx, row, orderOf(successor).bytes())
+		// The key now has no current object. Record which marker hides the key.
+		table.Markers.Put(c.tx, table.ObjectKey(bucket.Id, successor.Key), orderOf(successor).bytes())
 		return
 	}
+	c.moveToCurrentTable(bucket, why, successor)
+}
 
-	// An object moves to table.Keys, where it is found without the index of ids.
-	c.unindexVersionID(bucket, successor)
-	table.Versions.Move(c.tx, versionRow(bucket, successor.Key, orderOf(successor)), table.Keys, row)
+// moveToCurrentTable makes a noncurrent version current, by moving it from table.Versions to table.Keys.
+func (c *call) moveToCurrentTable(bucket *ompb.BucketInfo, why cause, version *ompb.KeyInfo) {
+	currentRow := table.ObjectKey(bucket.Id, version.Key)
+	c.unindexVersionID(bucket, version) // only noncurrent versions are indexed by id
+	table.Versions.Move(c.tx, versionRow(bucket, version.Key, orderOf(version)), table.Keys, currentRow)
 
-	// The caller has decoded only some fields of successor, so read all attributes before rewriting the row.
-	current := table.Keys.Brief(c.tx, row)
-	if current == nil { // after a storage error
+	// Record in the row who has made the version current and when. The caller's copy is only partly decoded, so writing
+	// that back would lose fields.
+	stored := table.Keys.Brief(c.tx, currentRow)
+	if stored == nil { // a storage error, which fails the transaction
 		return
 	}
-	c.markCurrentAgain(why, current)
-	table.Keys.Change(c.tx, row, current)
+	c.markCurrentAgain(why, stored)
+	table.Keys.Change(c.tx, currentRow, stored)
+
 	if why.undo { // an undo announces each object that it brings back
-		c.emit(bucket, notification.CreatedCopy, current)
+		c.emit(bucket, notification.CreatedCopy, stored)
 	}
 }
 
-// indexVersionID lets findExactly find a version in table.Versions by its id.
-func (c *call) indexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
-	if _, own := parseVersionID(v.VersionId); !own {
-		table.VersionIDs.Put(c.tx, table.VersionIDKey(b.Id, v.Key, versionName(v)), orderOf(v).bytes())
+// indexVersionID lets a noncurrent version be found by its id. The index maps the id to the sort order under which the
+// version is stored. Ids that om has generated encode that order, and so need no entry.
+func (c *call) indexVersionID(bucket *ompb.BucketInfo, version *ompb.KeyInfo) {
+	if _, encodesOrder := parseVersionID(version.VersionId); !encodesOrder {
+		row := table.VersionIDKey(bucket.Id, version.Key, versionName(version))
+		table.VersionIDs.Put(c.tx, row, orderOf(version).bytes())
 	}
 }
 
@@ -150,9 +179,11 @@ func (c *call) reindex(bucket *ompb.BucketInfo, version *ompb.KeyInfo) {
 	}
 }
 
-func (c *call) unindexVersionID(b *ompb.BucketInfo, v *ompb.KeyInfo) {
-	if _, own := parseVersionID(v.VersionId); !own {
-		table.VersionIDs.Delete(c.tx, table.VersionIDKey(b.Id, v.Key, versionName(v)))
+// unindexVersionID removes a version from the index that maps ids to sort orders. An id that encodes its own sort order
+// was never indexed.
+func (c *call) unindexVersionID(bucket *ompb.BucketInfo, version *ompb.KeyInfo) {
+	if _, encodesOrder := parseVersionID(version.VersionId); !encodesOrder {
+		table.VersionIDs.Delete(c.tx, table.VersionIDKey(bucket.Id, version.Key, versionName(version)))
 	}
 }
 
@@ -187,10 +218,10 @@ func (c *call) writeAttributes(bucket *ompb.BucketInfo, edit *edit) {
 		edit.new.RelabelledIndex = c.index
 	}
 
-	// A snapshot must keep showing the old tags. So the history records the change like an overwrite: a copy with the
-	// old tags is removed now, and the version with the new tags is current from now on.
+	// A snapshot must keep showing the old tags. So the history gets a copy with the old tags, which covers the time up
+	// to now, and the version itself covers the time from now on.
 	if c.snapshotsLoseTags(bucket, edit) {
-		c.addCopy(bucket, edit.key(), &ompb.Removal{CurrentSince: edit.old.CurrentSince, Retagged: true})
+		c.addPastCopy(bucket, edit.key(), &ompb.Removal{CurrentSince: edit.old.CurrentSince, Retagged: true})
 		edit.new.CurrentSince = c.index
 	}
 
@@ -202,5 +233,6 @@ func (c *call) writeAttributes(bucket *ompb.BucketInfo, edit *edit) {
 	versionTable.Change(c.tx, row, edit.new)
 
 	// Update the version's copies in the history too, so that a read of the past cannot grant access that was revoked.
-	c.changeCopies(bucket, edit.new)
+	// Copies that a snapshot shows, like the one made above, keep their tags.
+	c.updatePastCopies(bucket, edit.new)
 }

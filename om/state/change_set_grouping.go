@@ -27,14 +27,16 @@ const (
 )
 
 // addToSeries adds a deletion or overwrite to the series of the user who made it. A series is a run of one user's
-// removals with no pause longer than seriesPause. list.Open holds the series that may still continue.
+// removals with no long pause.
 func addToSeries(list *ompb.ChangeSetList, rm removal) {
 	change := rm.asChangeSet()
 	endIdleSeries(list, change.FirstNs)
 
 	series := continueOrStartSeries(list, change.User)
 	series.Whole = extended(series.Whole, change) // Whole sums up all removals of the series
-	addToBurst(list, series, change)
+
+	// A stretch of very rapid removals within the series, a burst, is also listed on its own.
+	trackBurst(list, series, change)
 }
 
 // continueOrStartSeries returns the user's open series of removals, or a new, empty series if the user has none. Either
@@ -65,35 +67,52 @@ func endIdleSeries(list *ompb.ChangeSetList, nowNs int64) {
 	})
 }
 
-// addToBurst looks for a burst in one user's series of removals, given the latest change of the series. A burst starts
-// with burstThreshold deletions, or as many overwrites, within one second. It ends when that rate has not been reached
-// again for burstPause.
+// trackBurst detects bursts, stretches of very rapid removals, within one user's series of removals. It is called with
+// each change of the series in turn.
 //
-// Only later changes reveal whether a change belongs to a burst. Each change is therefore held in series.Waiting, and
-// moves to series.Burst once the rate is reached.
-func addToBurst(list *ompb.ChangeSetList, series *ompb.Series, change *ompb.ChangeSet) {
-	nowNs := change.FirstNs
-	secondAgoNs := nowNs - int64(time.Second)
-
-	inBurst := series.Burst != nil && nowNs-series.Burst.LastNs <= int64(burstPause)
-	if !inBurst {
-		endBurst(list, series)
-		dropWaitingBefore(series, secondAgoNs) // too old to be part of the next burst
-	}
-	series.Waiting = append(series.Waiting, change)
-
-	// The window holds the last burstThreshold deletions, or overwrites if this change is an overwrite.
-	windowStartNs, windowIsFull := slideWindow(series, change)
-	rateIsReached := windowIsFull && windowStartNs > secondAgoNs
-	if !rateIsReached {
+// Only later changes reveal whether a change belongs to a burst, so the undecided ones are held in series.Waiting.
+func trackBurst(list *ompb.ChangeSetList, series *ompb.Series, change *ompb.ChangeSet) {
+	burstIsOngoing := series.Burst != nil && change.FirstNs-series.Burst.LastNs <= int64(burstPause)
+	if !burstIsOngoing {
+		flushBurst(list, series) // lists the previous burst, if there was one
+		startBurstIfRapid(series, change)
 		return
 	}
 
-	if !inBurst {
-		dropWaitingBefore(series, windowStartNs) // a new burst starts where the window starts
+	// Each time the user reaches the rate again, the burst grows to include all changes up to this one.
+	series.Waiting = append(series.Waiting, change)
+	if _, isRapid := measureRate(series, change); isRapid {
+		moveWaitingToBurst(series)
 	}
-	// Deletions and overwrites both join, whichever reached the rate: undoing a burst reverts all of the user's changes
-	// between its start and its end.
+}
+
+// startBurstIfRapid starts a burst in a user's series of removals, if change completes a run of burstThreshold removals
+// within one second. Until that happens, series.Waiting collects the candidates: the changes of the last second.
+func startBurstIfRapid(series *ompb.Series, change *ompb.ChangeSet) {
+	secondAgoNs := change.FirstNs - int64(time.Second)
+	dropWaitingBefore(series, secondAgoNs)
+	series.Waiting = append(series.Waiting, change)
+
+	runStartNs, isRapid := measureRate(series, change)
+	if !isRapid {
+		return
+	}
+	// The run may have taken less than the full second. Candidates from before the run are not part of the burst.
+	dropWaitingBefore(series, runStartNs)
+	moveWaitingToBurst(series)
+}
+
+// measureRate counts a deletion, and reports whether the user's last burstThreshold deletions all fall within one
+// second. If so, runStartNs is the time of the first of them. Overwrites are measured in the same way, but separately.
+func measureRate(series *ompb.Series, change *ompb.ChangeSet) (runStartNs int64, isRapid bool) {
+	runStartNs, hasEnoughChanges := slideWindow(series, change)
+	secondAgoNs := change.FirstNs - int64(time.Second)
+	return runStartNs, hasEnoughChanges && runStartNs > secondAgoNs
+}
+
+// moveWaitingToBurst merges all waiting changes of a series into its burst, which it creates if necessary. Deletions
+// and overwrites both join, because undoing a burst reverts everything that the user did between its start and its end.
+func moveWaitingToBurst(series *ompb.Series) {
 	for _, waiting := range series.Waiting {
 		series.Burst = extended(series.Burst, waiting)
 	}
@@ -124,9 +143,9 @@ func slideWindow(series *ompb.Series, change *ompb.ChangeSet) (startNs int64, is
 	return startNs, true
 }
 
-// endBurst moves the ongoing burst of a series, if there is one, to the finished change sets in list. A burst is a
+// flushBurst moves the ongoing burst of a series, if there is one, to the finished change sets in list. A burst is a
 // stretch of very rapid removals within one user's longer series of removals.
-func endBurst(list *ompb.ChangeSetList, series *ompb.Series) {
+func flushBurst(list *ompb.ChangeSetList, series *ompb.Series) {
 	burst := series.Burst
 	if burst == nil {
 		return
@@ -137,19 +156,22 @@ func endBurst(list *ompb.ChangeSetList, series *ompb.Series) {
 	series.Burst = nil
 }
 
-// endSeries adds a series, one user's uninterrupted run of removals, to the finished change sets in list. If the series
-// has an unfinished burst (a stretch of very rapid removals), the burst normally becomes a change set of its own.
+// endSeries adds the entries for a finished series, one user's uninterrupted run of removals, to the list. One entry,
+// series.Whole, sums up the entire series. A burst of very rapid removals within it gets an entry of its own.
 func endSeries(list *ompb.ChangeSetList, series *ompb.Series) {
-	// A burst that spans the whole series would be a near duplicate, so the series itself is marked as a burst instead.
-	series.Whole.IsBurst = burstSpansSeries(series)
-	if !series.Whole.IsBurst {
-		endBurst(list, series)
+	if burstSpansSeries(series) {
+		// The two entries would be nearly identical, so list only the series, and label it as a burst.
+		series.Whole.IsBurst = true
+	} else {
+		series.Whole.IsBurst = false
+		flushBurst(list, series)
 	}
 	addChangeSet(list, series.Whole)
 }
 
-// burstSpansSeries reports whether a series of removals has an ongoing burst that covers the whole series, except for
-// less than a second at either end.
+// burstSpansSeries reports whether a user's series of removals (series.Whole) consists of practically nothing but its
+// latest burst, a stretch in which the removals came very rapidly. Bursts are detected by the number of removals per
+// second, so a margin of less than a second at either end is ignored.
 func burstSpansSeries(series *ompb.Series) bool {
 	if series.Burst == nil {
 		return false
@@ -179,11 +201,10 @@ func (r removal) asChangeSet() *ompb.ChangeSet {
 		FirstIndex: r.removed.index, LastIndex: r.removed.index, FirstNs: r.TimeNs, LastNs: r.TimeNs,
 	}
 
-	removesDeleteMarker := r.Unlisted // FindChangeSets filters out all other removals with this flag
 	switch {
-	case removesDeleteMarker:
-		// No object is lost, so nothing is counted. The removal only widens the time range of the larger change set, so
-		// that undoing that range restores the marker along with the versions that it hid.
+	case r.Unlisted:
+		// An unlisted removal, such as that of a delete marker, counts as no lost object. It only widens the time range
+		// of the larger change set, so that undoing that range restores the marker too.
 	case r.Overwritten:
 		set.Overwritten = 1
 	default:

@@ -51,17 +51,17 @@ func (c *call) listChangeSets(r *ompb.ListChangeSets) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_ChangeSets{ChangeSets: list}}, nil
 }
 
-// FindChangeSets reads the next page of a bucket's removals (deletions and overwrites), and groups them in list. Each
-// series of removals that one user makes without a pause becomes a change set. If list.More is set afterwards, call
-// FindChangeSets again with the same list.
+// FindChangeSets reads the next page of a bucket's removals (deletions and overwrites), and groups them into change
+// sets: removals that one user made in quick succession. list holds the state of the search, both the results so far
+// and the cursor. Start with an empty list, and call again while list.More is set.
 //
 // Both callbacks are optional. A removal is skipped if filter returns false. onLostObject is called for each removal
-// that counts as the loss of an object. Their arguments are the removal, its raft index, and the row key of the removed
-// version in table.Past.
+// that a change set counts as a deleted or overwritten object. Their arguments are the removal, its raft index, and the
+// row key of the removed version in table.Past.
 func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 	filter func(r *ompb.Removal, index uint64, pastRow []byte) bool,
 	onLostObject func(r *ompb.Removal, index uint64, pastRow []byte)) {
-	if len(list.Next) == 0 {
+	if isFirstPage := len(list.Next) == 0; isFirstPage {
 		oldestIndex := table.Histories.Get(tx, table.U64(bucket)).GetOldestIndex()
 		list.Next = table.RemovalKey(bucket, oldestIndex, 0)
 	}
@@ -70,9 +70,8 @@ func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 	examined := 0
 	var previousIndex uint64
 	for row, record := range table.Removals.Scan(tx, table.U64(bucket), slices.Clone(list.Next)) {
-		version := pastVersion{bucket: bucket, key: record.Key, removed: lastPosition(row)}
-		rm := removal{pastVersion: version, Removal: record}
-		index := version.removed.index
+		rm := removalFromRow(bucket, row, record)
+		index := rm.removed.index
 		if examined >= maxExamined && index != previousIndex { // a page ends only between two raft entries
 			list.More = true
 			return
@@ -80,15 +79,10 @@ func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 		examined++
 		previousIndex = index
 
-		switch {
-		case filter != nil && !filter(record, index, version.row()): // skipped
-		case rm.erasesMarker(tx):
-			// No object is lost, but an undo of the change set must restore the delete marker too.
-			addToSeries(list, rm)
-		case rm.losesObject(tx):
-			addToSeries(list, rm)
-			if onLostObject != nil {
-				onLostObject(record, index, version.row())
+		if filter == nil || filter(record, index, rm.row()) {
+			isCounted := groupRemoval(tx, list, rm)
+			if isCounted && onLostObject != nil {
+				onLostObject(record, index, rm.row())
 			}
 		}
 		rowCopy := append(list.Next[:0], row...) // reuses the buffer
@@ -97,6 +91,20 @@ func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 
 	// Between pages the list may be longer. Now that all removals are read, trim it to what clients are shown.
 	forgetSmallChangeSets(list, ompb.LatestChangeSets+ompb.LargestChangeSets)
+}
+
+// groupRemoval adds a removal to the change sets in list, if it is of a kind that a user may want to undo. It reports
+// whether the removal counts as a deleted or overwritten object.
+func groupRemoval(tx *table.Txn, list *ompb.ChangeSetList, rm removal) (isCounted bool) {
+	switch {
+	case rm.erasesMarker(tx): // no object is lost, but an undo of the change set must restore the delete marker too
+		addToSeries(list, rm)
+		return false
+	case rm.losesObject(tx):
+		addToSeries(list, rm)
+		return true
+	}
+	return false
 }
 
 // ChangeSets returns the latest and the largest change sets that FindChangeSets has found so far, oldest first. It does
@@ -113,9 +121,13 @@ func ChangeSets(list *ompb.ChangeSetList) []*ompb.ChangeSet {
 
 // losesObject reports whether a removal counts as a deleted or overwritten object in the change sets.
 func (r removal) losesObject(tx *table.Txn) bool {
-	if r.Unlisted || r.Retagged {
+	if r.Unlisted { // a delete marker, or a version that an administrator's undo has replaced
 		return false
 	}
+	if r.Retagged { // the object is still there, with other tags
+		return false
+	}
+	// Programs routinely delete their own temporary files, and create a file empty before they fill it.
 	return !r.cleansUp(tx) && !r.fillsNewFile(tx)
 }
 
@@ -138,18 +150,20 @@ func (r removal) cleansUp(tx *table.Txn) bool {
 	return deletesWorkFile && undoplan.IsCleanup(r.Removal, table.Past.Head(tx, r.row()))
 }
 
+// fillsNewFile reports whether a removal is merely a program overwriting the empty file that it has just created.
 func (r removal) fillsNewFile(tx *table.Txn) bool {
 	overwritesEmpty := r.Overwritten && r.Size == 0
 	return overwritesEmpty && undoplan.FillsNewFile(r.Removal, table.Past.Head(tx, r.row()))
 }
 
-// forgetSmallChangeSets drops the smallest change sets until keep remain. The latest ones are exempt.
-func forgetSmallChangeSets(list *ompb.ChangeSetList, keep int) {
-	for len(list.ChangeSets) > keep {
-		older := list.ChangeSets[:len(list.ChangeSets)-ompb.LatestChangeSets]
-		smallest := slices.MinFunc(older, func(a, b *ompb.ChangeSet) int {
-			return cmp.Compare(a.Objects(), b.Objects())
-		})
-		list.ChangeSets = slices.DeleteFunc(list.ChangeSets, func(a *ompb.ChangeSet) bool { return a == smallest })
+// forgetSmallChangeSets shortens the list to limit change sets by dropping the smallest. The most recent few, at the
+// end of the list, are kept whatever their size. limit must be at least their number, ompb.LatestChangeSets.
+func forgetSmallChangeSets(list *ompb.ChangeSetList, limit int) {
+	const recentCount = ompb.LatestChangeSets
+	bySize := func(a, b *ompb.ChangeSet) int { return cmp.Compare(a.Objects(), b.Objects()) }
+	for len(list.ChangeSets) > limit {
+		older := list.ChangeSets[:len(list.ChangeSets)-recentCount]
+		smallest := slices.MinFunc(older, bySize)
+		list.ChangeSets = slices.DeleteFunc(list.ChangeSets, func(set *ompb.ChangeSet) bool { return set == smallest })
 	}
 }

@@ -57,33 +57,43 @@ func brief(k *ompb.KeyInfo) *ompb.KeyInfo {
 	return k
 }
 
-func (c *call) commitKey(b *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response, error) {
+// commitKey finishes a PUT. The client has already written the blocks to the datanodes, and commitKey stores them as a
+// new version of the key. With r.WriteOffset, it appends them to the existing object instead.
+func (c *call) commitKey(bucket *ompb.BucketInfo, r *ompb.CommitKey) (*ompb.Response, error) {
 	if r.WriteOffset != nil {
-		// Without a response or an error, the key does not exist yet, and the append is an ordinary write.
-		if response, err := c.appendKey(b, r); response != nil || err != nil {
+		response, err := c.appendKey(bucket, r)
+		if response != nil || err != nil {
 			return response, err
 		}
+		// appendKey has found no object to append to, so create one.
 	}
-	err := errors.Join(checkMeta(r.Meta), checkDigests(r.Etag, r.Checksums), checkReplication(r.Replication),
-		checkEncryption(b, r.Encryption))
-	if err != nil {
+	if err := c.checkCommitKey(bucket, r); err != nil {
 		return nil, err
 	}
-	const mayShareBlocks = false
-	if err := c.checkBlocks(r.Blocks, storedSize(r.Encryption, r.Size), mayShareBlocks); err != nil {
-		return nil, err
-	}
-	if err := c.checkProtection(b, r.Acl, r.Retention, r.LegalHold); err != nil {
-		return nil, err
-	}
-	k := &ompb.KeyInfo{
+
+	version := &ompb.KeyInfo{
 		Key: r.Key, Size: r.Size, Etag: r.Etag, Owner: cmp.Or(r.Acl.GetOwner(), c.req.User), Meta: r.Meta,
 		Checksums: r.Checksums, Blocks: r.Blocks, Replication: r.Replication, Encryption: r.Encryption,
 		Acl: r.Acl, Retention: r.Retention, LegalHold: r.LegalHold,
 	}
-	return c.writeVersion(b, write{
-		version: k, condition: r.Condition, original: original{r.VersionId, r.ModifiedNs}, event: createdEvent(r),
+	return c.writeVersion(bucket, write{
+		version: version, condition: r.Condition, event: createdEvent(r),
+		// An object that is copied from another store keeps the id and the date that it had there.
+		original: original{id: r.VersionId, modifiedNs: r.ModifiedNs},
 	})
+}
+
+// checkCommitKey validates the attributes, the blocks and the locks of the object that r creates.
+func (c *call) checkCommitKey(bucket *ompb.BucketInfo, r *ompb.CommitKey) error {
+	err := errors.Join(checkMeta(r.Meta), checkDigests(r.Etag, r.Checksums), checkReplication(r.Replication),
+		checkEncryption(bucket, r.Encryption))
+	if err != nil {
+		return err
+	}
+	if err := c.checkBlocks(r.Blocks, storedSize(r.Encryption, r.Size), false /* mayShareBlocks */); err != nil {
+		return err
+	}
+	return c.checkProtection(bucket, r.Acl, r.Retention, r.LegalHold)
 }
 
 func createdEvent(r *ompb.CommitKey) string {

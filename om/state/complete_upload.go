@@ -198,7 +198,7 @@ func partListDigest(parts []*ompb.Part) []byte {
 func (c *call) keepCompleted(row []byte, done *ompb.UploadInfo) {
 	done.CompletedNs = c.now()
 	table.Completed.Put(c.tx, row, done)
-	table.CompleteAt.Put(c.tx, append(table.U64(uint64(c.now())), row...), nil)
+	table.CompletedByTime.Put(c.tx, append(table.U64(uint64(c.now())), row...), nil)
 }
 
 // repeatComplete returns the stored response to a repeated CompleteUpload, from any client.

@@ -36,15 +36,18 @@ func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerB
 		newCounts := table.Blocks.WrittenSince(tx, index)
 		newReferences := table.References.WrittenSince(tx, index)
 		for block := range joinUses(tx, newCounts, newReferences) {
-			countIsNew := block.hasRow
-			if !countIsNew {
-				block.readRow(tx) // loads the count from before index, if there is one
+			if !block.hasRow {
+				// The block is only in newReferences, so any count that it has was written before index.
+				block.readRow(tx)
 				wasAlreadyInUse := block.Count() > 0
 				if wasAlreadyInUse {
 					continue
 				}
 			}
-			if block.InUse() && !yield(block.Container, block.asContainerBlock(tx)) {
+			if !block.InUse() { // neither table shows a use: the count was written because the block was freed
+				continue
+			}
+			if !yield(block.Container, block.asContainerBlock(tx)) {
 				return
 			}
 		}

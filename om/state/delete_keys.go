@@ -11,7 +11,7 @@ import (
 
 // deleteKeys deletes a batch of keys or versions in order, and returns a separate result for each.
 //
-// One raft entry may change only MaxMoved block references. The deletion that would exceed this limit fails with
+// One raft entry may change only MaxBlockUpdates block references. The deletion that would exceed this limit fails with
 // Unavailable. The rest of the batch gets the same error without being attempted, and the client can send it again.
 func (c *call) deleteKeys(bucket *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Response, error) {
 	if len(r.Keys) > 1000 { // S3's limit
@@ -20,7 +20,7 @@ func (c *call) deleteKeys(bucket *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Re
 
 	out := &ompb.DeleteResults{}
 	for i, target := range r.Keys {
-		c.beginNextItem() // lets the limit stop the batch at this key
+		c.beginNextItem() // an entry's first item is exempt from the limit, so the batch must not count as one item
 		result := &ompb.DeleteResult{}
 		err := c.deleteKeyOrVersion(bucket, target, r.Lifecycle, result)
 		limitIsReached := errors.Is(err, ozerr.Unavailable)
@@ -82,9 +82,8 @@ func (c *call) deleteKey(bucket *ompb.BucketInfo, target *ompb.KeyToDelete, resu
 	if current == nil { // in S3, deleting a missing key succeeds
 		return nil
 	}
-	const addsMarker = false
 	why := c.cause()
-	return c.change(bucket, why, edit{old: current, event: why.deletionEvent(addsMarker)})
+	return c.change(bucket, why, edit{old: current, event: why.versionRemovedEvent()})
 }
 
 // addDeleteMarker hides a key behind a new delete marker, and describes the marker in result. current is the key's
@@ -97,9 +96,8 @@ func (c *call) addDeleteMarker(bucket *ompb.BucketInfo, target *ompb.KeyToDelete
 	// flag. The flag allows a later run of the import to remove the marker.
 	marker.Imported = why == byLifecycle && current.GetImported()
 
-	const addsMarker = true
 	_, err := c.writeVersion(bucket, write{
-		version: marker, condition: target.Condition, event: why.deletionEvent(addsMarker),
+		version: marker, condition: target.Condition, event: why.markerAddedEvent(),
 		// A marker that is copied from another store keeps the id and the date that it had there.
 		original: original{id: target.MarkerId, modifiedNs: target.ModifiedNs},
 	})
@@ -113,36 +111,40 @@ func (c *call) addDeleteMarker(bucket *ompb.BucketInfo, target *ompb.KeyToDelete
 	return nil
 }
 
-// deleteVersion permanently removes one version. If it was the newest, the next older one becomes
-// the newest. As in AWS, a version that does not exist is not an error.
-func (c *call) deleteVersion(b *ompb.BucketInfo, d *ompb.KeyToDelete, r *ompb.DeleteResult) error {
-	if err := checkKey(d.Key); err != nil {
+// deleteVersion removes the version that target names by its id, and describes the outcome in result. As in AWS, a
+// version that does not exist is normally not an error.
+func (c *call) deleteVersion(bucket *ompb.BucketInfo, target *ompb.KeyToDelete, result *ompb.DeleteResult) error {
+	if err := checkKey(target.Key); err != nil {
 		return err
 	}
-	// The result repeats the id only if it is well-formed.
-	if d.VersionId == nullVersion || isVersionID(d.VersionId) {
-		r.VersionId = d.VersionId
+	// The response is stored in a row of limited size, so do not echo a malformed id, which could have any length.
+	if target.VersionId == nullVersion || isVersionID(target.VersionId) {
+		result.VersionId = target.VersionId
 	}
-	v := c.find(b, d.Key, d.VersionId)
-	r.Existed = v != nil
-	if err := precondition.Check(d.Condition, v); err != nil {
+
+	version := c.find(bucket, target.Key, target.VersionId)
+	result.Existed = version != nil
+	if err := precondition.Check(target.Condition, version); err != nil {
 		return err
 	}
-	if v == nil {
-		if d.MustExist {
+	if version == nil {
+		if target.MustExist {
 			return ozerr.New(ozerr.VersionNotFound, "the version does not exist")
 		}
 		return nil
 	}
-	// A lifecycle rule has chosen the version in an earlier state, and adds conditions that must still hold.
-	if err := c.checkStillDue(b, d, v); err != nil {
+	// If the deletion comes from a lifecycle rule, the version must still qualify for that rule.
+	if err := c.checkStillDue(bucket, target, version); err != nil {
 		return err
 	}
-	const addsMarker = false
+
 	why := c.cause()
-	err := c.change(b, why, edit{old: v, bypass: d.BypassGovernance, event: why.deletionEvent(addsMarker)})
-	r.DeleteMarker = err == nil && v.DeleteMarker // whether a marker was removed
-	return err
+	deletion := edit{old: version, bypass: target.BypassGovernance, event: why.versionRemovedEvent()}
+	if err := c.change(bucket, why, deletion); err != nil {
+		return err
+	}
+	result.DeleteMarker = version.DeleteMarker
+	return nil
 }
 
 // checkStillDue returns PreconditionFailed if a version no longer qualifies for deletion by a lifecycle rule. Clients

@@ -19,10 +19,10 @@ type Emptying struct {
 
 // sweep removes the rows of one bucket from one table.
 type sweep struct {
-	bucket *ompb.BucketInfo
-	rows   func(tx *table.Txn, prefix []byte) *table.Iter
-	remove func(c *call, b *ompb.BucketInfo, row []byte) error
-	from   []byte
+	bucket       *ompb.BucketInfo
+	openIterator func(tx *table.Txn, prefix []byte) *table.Iter
+	remove       func(c *call, b *ompb.BucketInfo, row []byte) error
+	from         []byte
 }
 
 // Emptying returns the plan to empty the excluded buckets, one table after the other. table.Keys comes after
@@ -31,10 +31,10 @@ func (e Excluded) Emptying() *Emptying {
 	var sweeps []sweep
 	for _, b := range e {
 		sweeps = append(sweeps,
-			sweep{bucket: b, rows: table.Uploads.Iter, remove: (*call).discardUpload},
-			sweep{bucket: b, rows: table.Versions.Iter, remove: (*call).discardNoncurrent},
-			sweep{bucket: b, rows: table.Keys.Iter, remove: (*call).discardCurrent},
-			sweep{bucket: b, rows: table.Removals.Iter, remove: (*call).discardPast})
+			sweep{bucket: b, openIterator: table.Uploads.Iter, remove: (*call).discardUpload},
+			sweep{bucket: b, openIterator: table.Versions.Iter, remove: (*call).discardNoncurrent},
+			sweep{bucket: b, openIterator: table.Keys.Iter, remove: (*call).discardCurrent},
+			sweep{bucket: b, openIterator: table.Removals.Iter, remove: (*call).discardPast})
 	}
 	return &Emptying{sweeps}
 }
@@ -66,14 +66,16 @@ func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
 
 // removeRows removes as many of the rows as fit into the transaction, and sets s.from to where the sweep continues.
 //
-// A transaction may change only MaxMoved block references, beyond which s.remove returns Unavailable. That is no
-// failure as long as at least one row was removed.
+// A transaction may change only a limited number of block references, beyond which s.remove returns Unavailable. Its
+// first item of work is exempt, so that even a huge object can be removed.
 func (s *sweep) removeRows(c *call, rows [][]byte) error {
 	for i, row := range rows {
-		c.beginNextItem() // lets the limit stop the loop at this row
+		c.beginNextItem() // without this, all rows together would count as the exempt first item
 		if err := s.remove(c, s.bucket, row); err != nil {
 			s.from = row // to be tried again
-			if errors.Is(err, ozerr.Unavailable) && i > 0 {
+			transactionIsFull := errors.Is(err, ozerr.Unavailable)
+			madeProgress := i > 0
+			if transactionIsFull && madeProgress {
 				return nil
 			}
 			return err
@@ -83,8 +85,10 @@ func (s *sweep) removeRows(c *call, rows [][]byte) error {
 	return nil
 }
 
+// nextRows returns the keys of the next rows to remove, at most dropPage of them. A sweep clears one bucket out of one
+// table, and is finished when the result is empty.
 func (s *sweep) nextRows(tx *table.Txn) (rows [][]byte) {
-	it := s.rows(tx, table.U64(s.bucket.Id))
+	it := s.openIterator(tx, table.U64(s.bucket.Id))
 	defer it.Close()
 	for ok := it.Seek(s.from); ok && len(rows) < dropPage; ok = it.Next() {
 		rows = append(rows, bytes.Clone(it.Key()))
@@ -106,11 +110,14 @@ func (c *call) discardCurrent(b *ompb.BucketInfo, row []byte) error {
 	return c.discard(b, asLatest(table.Keys.Get(c.tx, row)))
 }
 
-func (c *call) discard(b *ompb.BucketInfo, v *ompb.KeyInfo) error {
-	if v == nil { // the version has become current
+// discard removes a version whose data was left out of the backup, regardless of its locks.
+func (c *call) discard(bucket *ompb.BucketInfo, version *ompb.KeyInfo) error {
+	// A noncurrent version leaves its row if the removal of a delete marker makes it current. It is then discarded
+	// later, with the other current versions.
+	if version == nil {
 		return nil
 	}
-	return c.change(b, byExclusion, edit{old: v})
+	return c.change(bucket, byExclusion, edit{old: version})
 }
 
 // discardPast permanently removes a past (soft-deleted) version from the bucket's history, given its row key in
@@ -120,7 +127,7 @@ func (c *call) discardPast(bucket *ompb.BucketInfo, removalRow []byte) error {
 	version := pastVersion{
 		bucket:  bucket.Id,
 		key:     table.Removals.Get(c.tx, removalRow).GetKey(),
-		removed: lastPosition(removalRow), // the row key ends with the removal's position in the raft log
+		removed: decodeTrailingPosition(removalRow), // the row key ends with the removal's position in the raft log
 	}
 	var unusedTotals ompb.Dropped
 	if withinLimit := c.dropPastVersion(history, version, &unusedTotals); !withinLimit {

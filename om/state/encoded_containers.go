@@ -25,7 +25,8 @@ func (c *call) setContainerShards(container *ompb.ContainerInfo, r *ompb.SetCont
 
 	container.Encoding = r.Encoding
 	container.Nodes = r.Nodes
-	// The replication factor has no effect on shards. It applies when the container consists of replicas, now or later.
+	// Shards ignore the replication factor. But a container that is converted to replicas always gets three of them,
+	// even if it was created with one, so the protocol defines that this request sets the factor to three.
 	container.Replication = ompb.ReplicationThree
 	c.putContainer(container)
 	return containerResponse(container), nil

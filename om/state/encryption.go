@@ -83,18 +83,26 @@ func checkSalt(e *ompb.Encryption, salt []byte) error {
 	return nil
 }
 
-// copiedEncryption returns the encryption of a copy: that of the source, or the request's, which
-// has the same data key wrapped with another encryption key. The request must then name the generation
-// of the source from which it took the data key.
-func copiedEncryption(to *ompb.BucketInfo, r *ompb.CopyKey, src *ompb.Encryption) (*ompb.Encryption, error) {
-	e := r.Encryption
-	switch {
-	case e == nil:
-		return src, checkEncryption(to, src)
-	case r.SourceCondition.GetIfGeneration() == 0:
+// copiedEncryption returns the encryption settings for a copy of an object in the bucket destination.
+//
+// The copy shares the encrypted bytes of its source, and so needs the same data key. By default it inherits the
+// source's settings. Alternatively, the sender reads the data key, wraps it anew, and passes it in r.Encryption.
+func copiedEncryption(destination *ompb.BucketInfo, r *ompb.CopyKey,
+	source *ompb.Encryption) (*ompb.Encryption, error) {
+	rewrapped := r.Encryption
+	if rewrapped == nil {
+		return source, checkEncryption(destination, source)
+	}
+
+	// If the source was overwritten after the sender read it, the data key would not fit the copied bytes. So the
+	// request must be conditional on the source's generation, a number that changes with each write.
+	if r.SourceCondition.GetIfGeneration() == 0 {
 		return nil, ozerr.New(ozerr.InvalidRequest, "a copy with a different key must name the source's generation")
-	case src == nil, !sameChunks(e, src), !bytes.Equal(e.Salt, src.Salt): // the copy shares the encrypted bytes
+	}
+	hasSameChunks := source != nil && sameChunks(rewrapped, source)
+	fitsSharedBytes := hasSameChunks && bytes.Equal(rewrapped.Salt, source.Salt)
+	if !fitsSharedBytes {
 		return nil, ozerr.New(ozerr.InvalidRequest, "the encryption of the copy does not match that of the source")
 	}
-	return e, checkEncryption(to, e)
+	return rewrapped, checkEncryption(destination, rewrapped)
 }

@@ -85,14 +85,16 @@ func reducesReplication(targets []*ompb.ReplicationTarget, change *ompb.ChangeTa
 	return change.GetRemove() && slices.ContainsFunc(targets, isNamed)
 }
 
-// reducesVersionAccess reports whether the request leaves v with fewer grants or fewer tags. The result of Apply
-// depends on this rule, so a change of the rule needs a new feature level.
-func (c *call) reducesVersionAccess(v *ompb.KeyInfo) bool {
+// reducesVersionAccess reports whether the request leaves a version with fewer grants or fewer tags.
+//
+// Such a request is exempt from quotas, so this rule decides whether entries of the raft log succeed. Old entries must
+// replay with the same outcome: put any change of the rule behind a new FeatureLevel.
+func (c *call) reducesVersionAccess(version *ompb.KeyInfo) bool {
 	switch op := c.req.Op.(type) {
 	case *ompb.Request_SetKeyAcl:
-		return grantsLess(v.GetOwner(), v.GetAcl(), op.SetKeyAcl.Acl)
-	case *ompb.Request_SetKeyTags: // a policy can depend on tags
-		return len(op.SetKeyTags.Tags) < len(v.GetMeta().GetTags())
+		return grantsLess(version.GetOwner(), version.GetAcl(), op.SetKeyAcl.Acl)
+	case *ompb.Request_SetKeyTags: // a policy can grant access to the objects with a certain tag
+		return len(op.SetKeyTags.Tags) < len(version.GetMeta().GetTags())
 	}
 	return false
 }
@@ -183,23 +185,26 @@ const (
 	documentEnabled
 )
 
-// compare returns a negative number if r gives less access than other, a positive number if it gives more, and 0 for
-// equal ranks. The first field that differs decides.
+// compare estimates which of two IAM documents gives more access. The result is negative if r gives less than other,
+// positive if it gives more, and 0 for a tie. The first criterion that differs decides.
 func (r accessRank) compare(other accessRank) int {
 	return cmp.Or(
 		cmp.Compare(r.keys, other.keys),
 		cmp.Compare(r.activeKeys, other.activeKeys),
-		cmp.Compare(r.status, other.status),
+		cmp.Compare(r.status, other.status), // missing < disabled < enabled
+		// A document that names more policies, actions and resources is assumed to allow more.
 		cmp.Compare(r.jsonStrings, other.jsonStrings),
 	)
 }
 
-// storedRank estimates how much access the IAM document with this name gives at present.
+// storedRank estimates how much access the IAM document with this name gives at present. The estimate is crude: a
+// document ranks higher if it has more access keys or, failing that, if it names more policies, actions and resources.
 func storedRank(tx *table.Txn, name string) accessRank {
 	rank := rankOf(table.IAM.Get(tx, []byte(name)))
-	if rank.status == documentMissing && userOfDocument(tx, name) != nil {
-		// A user without a document still has the default rights. Rank these like the longest possible document, so
-		// that the user's first document counts as a restriction unless it adds access keys.
+	isUserWithoutDocument := rank.status == documentMissing && userOfDocument(tx, name) != nil
+	if isUserWithoutDocument {
+		// Such a user has the default rights, and a first document should count as restricting them. So rank the
+		// default rights as if they named everything.
 		return accessRank{status: documentEnabled, jsonStrings: math.MaxInt}
 	}
 	return rank
@@ -230,5 +235,6 @@ func rankOf(document *ompb.IAMDocument) accessRank {
 	return rank
 }
 
-// countStrings measures JSON regardless of its layout. A policy inside a string counts with its own strings.
+// countStrings counts the strings in a JSON document, as a measure of its size that ignores white space. Escaped quotes
+// count too, so a policy that is embedded in a string contributes its own strings.
 func countStrings(document []byte) int { return bytes.Count(document, []byte(`"`)) / 2 }

@@ -116,17 +116,23 @@ func (c *call) storedOrder(indexTable table.Raw, rowKey []byte) (order, bool) {
 	return decodeOrder(encoded), true
 }
 
-// newest returns the head of the newest stored version of a key, which may be a delete marker, or nil.
-func (c *call) newest(b *ompb.BucketInfo, key string) *ompb.KeyInfo {
-	row := table.ObjectKey(b.Id, key)
-	if v := table.Keys.Head(c.tx, row); v != nil || b.Versioning == "" {
-		return asLatest(v)
+// newest returns the newest stored version of a key, which may be a delete marker, or nil if there is none. It decodes
+// only the version's head: the fields that a listing shows.
+func (c *call) newest(bucket *ompb.BucketInfo, key string) *ompb.KeyInfo {
+	row := table.ObjectKey(bucket.Id, key)
+	if current := table.Keys.Head(c.tx, row); current != nil {
+		return asLatest(current)
 	}
-	// The key has no current version. If a delete marker is the reason, table.Markers points to it.
-	if o, ok := c.storedOrder(table.Markers, row); ok {
-		return asLatest(table.Versions.Head(c.tx, versionRow(b, key, o)))
+	if bucket.Versioning == "" { // such a bucket has no delete markers
+		return nil
 	}
-	return nil
+
+	// If a delete marker hides the key, table.Markers has the sort order under which table.Versions stores that marker.
+	markerOrder, hasMarker := c.storedOrder(table.Markers, row)
+	if !hasMarker {
+		return nil
+	}
+	return asLatest(table.Versions.Head(c.tx, versionRow(bucket, key, markerOrder)))
 }
 
 // isNewest reports whether v, which find returned, is the newest version of its key.

@@ -23,36 +23,48 @@ func (c *call) forkBucket(r *ompb.ForkBucket) (*ompb.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	at, err := c.resolve(source, r.At)
+	sourceIndex, err := c.resolve(source, r.At) // the point in time as a raft index
 	if err != nil {
 		return nil, err
 	}
 	if err := c.checkFork(source, r.Bucket); err != nil {
 		return nil, err
 	}
+
+	// Create an ordinary bucket, and turn it into a fork that stores its data as the source does.
 	response, err := c.createBucket(r.Bucket)
 	if err != nil {
 		return nil, err
 	}
-	b := response.GetBucket()
-	b.Replication = source.Replication
-	b.Scheme = source.Scheme
-	b.Encryption = source.Encryption
-	b.BlocksCustomerKeys = source.BlocksCustomerKeys
-	b.Fork = &ompb.Fork{SourceId: source.Id, SourceIndex: at, CreatedIndex: c.index, Filter: r.Filter}
-	c.putBucket(b)
-	own := &ompb.BucketHistory{
-		Volume: b.Volume, Bucket: b.Name, Copying: true,
+	fork := response.GetBucket()
+	fork.Replication = source.Replication
+	fork.Scheme = source.Scheme
+	fork.Encryption = source.Encryption
+	fork.BlocksCustomerKeys = source.BlocksCustomerKeys
+	fork.Fork = &ompb.Fork{SourceId: source.Id, SourceIndex: sourceIndex, CreatedIndex: c.index, Filter: r.Filter}
+	c.putBucket(fork)
+	c.putHistory(fork.Id, c.newForkHistory(fork, source, r.LifetimeNs))
+
+	// The source must keep the objects that it had at that index until they are all copied.
+	sourceHistory := c.history(source)
+	pin(sourceHistory, sourceIndex)
+	c.putHistory(source.Id, sourceHistory)
+	return response, nil
+}
+
+// newForkHistory returns the history row for a bucket that has just been forked from source. The row tells the leader
+// to copy the source's objects and, if lifetimeNs is positive, when to delete the fork.
+func (c *call) newForkHistory(fork, source *ompb.BucketInfo, lifetimeNs int64) *ompb.BucketHistory {
+	history := &ompb.BucketHistory{
+		Volume: fork.Volume, Bucket: fork.Name, Copying: true,
 		ForkedFrom: source.Volume + "/" + source.Name,
 	}
-	if r.LifetimeNs > 0 {
-		own.ExpiresNs = c.latestNow() + min(r.LifetimeNs, math.MaxInt64-c.latestNow()) // without an overflow
+	if lifetimeNs > 0 {
+		nowNs := c.latestNow() // the upper bound of the uncertain clock, so that the fork never expires early
+		longestWithoutOverflow := math.MaxInt64 - nowNs
+		history.ExpiresNs = nowNs + min(lifetimeNs, longestWithoutOverflow)
 	}
-	c.putHistory(b.Id, own)
-	h := c.history(source)
-	pin(h, at) // keeps that state of the source until the copy is complete
-	c.putHistory(source.Id, h)
-	return response, nil
+	return history
 }
 
 // checkFork checks that a fork can be created. Its size is not known yet, so the quotas of its volume and
@@ -81,6 +93,7 @@ func (c *call) isOnlyInSource(b *ompb.BucketInfo, key string) bool {
 	if b.Fork == nil {
 		return false
 	}
+	// The background copy proceeds in key order. table.Inherited has the keys that were copied ahead of their turn.
 	return key > b.Fork.CopiedTo && !table.Inherited.Has(c.tx, table.ObjectKey(b.Id, key))
 }
 
@@ -113,16 +126,20 @@ func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
 	return v
 }
 
-// inherit copies a key to a fork ahead of the background copy, so that the key can be changed. Clients
-// cannot see whether a key has been copied, so it does not matter if the change fails afterwards.
-func (c *call) inherit(b *ompb.BucketInfo, key string) error {
-	if !c.isOnlyInSource(b, key) {
+// inherit makes sure that a forked bucket has its own copy of a key that is about to be changed. A fork gets its keys
+// from a background copy, which may not have reached this key yet.
+//
+// The caller need not roll the copy back if its change fails: clients see the same object with or without the copy.
+func (c *call) inherit(bucket *ompb.BucketInfo, key string) error {
+	if !c.isOnlyInSource(bucket, key) {
 		return nil
 	}
-	if err := c.copyToFork(b, c.storedAt(b.Fork.SourceId, key, b.Fork.SourceIndex)); err != nil {
+	sourceVersion := c.storedAt(bucket.Fork.SourceId, key, bucket.Fork.SourceIndex)
+	if err := c.copyToFork(bucket, sourceVersion); err != nil {
 		return err
 	}
-	table.Inherited.Put(c.tx, table.ObjectKey(b.Id, key), nil)
+	// Mark the key as copied, so that reads no longer go to the source, and the background copy skips the key.
+	table.Inherited.Put(c.tx, table.ObjectKey(bucket.Id, key), nil)
 	return nil
 }
 
@@ -168,7 +185,8 @@ func (c *call) copyFork(r *ompb.CopyFork) (*ompb.Response, error) {
 // copyPage copies up to limit keys into a forked bucket, as they were in the source at the time of the fork. It
 // advances bucket.Fork.CopiedTo, and reports whether it has reached the end of the source.
 //
-// The page ends early if the raft entry reaches MaxMoved, its budget of changed block references.
+// The page ends early if the raft entry uses up its budget of changed block references. Only the entry's first item of
+// work may exceed that budget.
 func (c *call) copyPage(bucket *ompb.BucketInfo, limit int) (wasLastPage bool) {
 	fork := bucket.Fork
 	source := c.walkKeysAt(&ompb.BucketInfo{Id: fork.SourceId}, fork.SourceIndex, "" /* prefix */, withBlocks)
@@ -180,13 +198,13 @@ func (c *call) copyPage(bucket *ompb.BucketInfo, limit int) (wasLastPage bool) {
 		if key == "" {
 			return true
 		}
-		c.beginNextItem() // lets the budget end the page at this key
+		c.beginNextItem() // without this, the whole page would count as that first item
 
 		// Skip a key that did not exist at the time of the fork, or that was copied early because a client changed it.
 		version := source.take(key)
 		if version != nil && c.isOnlyInSource(bucket, key) {
 			if err := c.copyToFork(bucket, version); err != nil {
-				// Neither quotas nor locks apply to the copy, so the budget has run out. The next page retries the key.
+				// The budget is the only check that a copy to a fork has to pass. The next page retries the key.
 				return false
 			}
 		}
@@ -209,7 +227,8 @@ func (c *call) endFork(b *ompb.BucketInfo) {
 	c.putHistory(b.Id, h)
 }
 
-// listForkVersions is listVersions for a fork that is being copied, which contains only null versions.
+// listForkVersions lists the versions in a fork whose objects are still being copied. Each key of such a bucket has
+// exactly one version, with the id "null", so the result is made from a listing of keys.
 func (c *call) listForkVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb.Response, error) {
 	response, err := c.listKeysAt(b, &ompb.ListKeys{
 		Prefix: r.Prefix, Delimiter: r.Delimiter, After: r.AfterKey, Limit: r.Limit, Metadata: r.Metadata,
@@ -221,9 +240,10 @@ func (c *call) listForkVersions(b *ompb.BucketInfo, r *ompb.ListVersions) (*ompb
 	list := &ompb.VersionList{
 		Versions: keys.Keys, CommonPrefixes: keys.CommonPrefixes, Truncated: keys.Truncated, NextKey: keys.Next,
 	}
-	for _, v := range list.Versions {
-		v.Latest = true
-		if v.Key == list.NextKey {
+	for _, version := range list.Versions {
+		version.Latest = true
+		// NextKey is where this page has ended. That may also be a common prefix, which has no version id.
+		if endsPage := version.Key == list.NextKey; endsPage {
 			list.NextVersion = nullVersion
 		}
 	}

@@ -41,17 +41,23 @@ func (c *call) getKey(bucket *ompb.BucketInfo, r *ompb.GetKey) (*ompb.Response, 
 // Brief only for the current version (see GetKey in om.proto), so the flag is ignored next to a version id.
 func wantsBriefResponse(r *ompb.GetKey) bool { return r.Brief && r.VersionId == "" }
 
-// findVersionOrMarker returns the version or delete marker that r names, or nil. It does not search the history.
-func (c *call) findVersionOrMarker(b *ompb.BucketInfo, r *ompb.GetKey) (k *ompb.KeyInfo) {
-	if wantsBriefResponse(r) {
-		k = c.briefCurrent(b, r.Key)
+// findVersionOrMarker returns the version or delete marker with the id r.VersionId, or the key's newest one if r has no
+// id. It returns nil if there is none.
+func (c *call) findVersionOrMarker(bucket *ompb.BucketInfo, r *ompb.GetKey) *ompb.KeyInfo {
+	if r.VersionId != "" {
+		return c.find(bucket, r.Key, r.VersionId)
+	}
+
+	var current *ompb.KeyInfo
+	if r.Brief { // the client does not need the lists of blocks and parts, so avoid reading them
+		current = c.briefCurrent(bucket, r.Key)
 	} else {
-		k = c.find(b, r.Key, r.VersionId)
+		current = c.current(bucket, r.Key)
 	}
-	if k == nil && r.VersionId == "" {
-		return c.newest(b, r.Key) // the delete marker that hides the key, if there is one
+	if current == nil {
+		return c.newest(bucket, r.Key) // the delete marker that hides the key, if there is one
 	}
-	return k
+	return current
 }
 
 // locations returns the nodes of the blocks, by container. It lists all registered nodes, including unhealthy ones.

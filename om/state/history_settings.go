@@ -75,25 +75,29 @@ func (c *call) keepsHistory(b *ompb.BucketInfo) bool {
 	return c.windowOpen(h) || len(h.Pins) > 0
 }
 
-// setWindow sets the undo window of a bucket. A negative ns selects the default of the store. With protect, setWindow
-// refuses a shorter window.
-func (c *call) setWindow(b *ompb.BucketInfo, ns int64, protect bool) error {
-	if ns > int64(MaxWindow) {
+// setWindow sets a bucket's undo window: how long it keeps deleted and overwritten objects. A negative windowNs selects
+// the default of the store.
+func (c *call) setWindow(bucket *ompb.BucketInfo, windowNs int64, refuseShorter bool) error {
+	if windowNs > int64(MaxWindow) {
 		return ozerr.New(ozerr.InvalidArgument, "the undo window cannot be longer than 366 days")
 	}
-	all := c.clusterHistory()
-	h := c.history(b)
-	// A history with only the new setting lets Window compute the effective length, also for the default.
-	to := &ompb.BucketHistory{}
-	if ns >= 0 {
-		to.WindowNs = &ns
+	cluster := c.clusterHistory()
+	history := c.history(bucket)
+
+	setting := &windowNs
+	newWindow := time.Duration(windowNs)
+	if usesDefault := windowNs < 0; usesDefault {
+		setting = nil
+		newWindow = time.Duration(cluster.GetDefaultWindowNs())
 	}
-	if protect && Window(all, to) < Window(all, h) {
+	oldWindow := Window(cluster, history)
+	if refuseShorter && newWindow < oldWindow {
 		return ozerr.New(ozerr.InvalidRequest, "A shorter undo window would erase history, so it needs the admin key: "+
-			"ozone sh bucket update %s --undo-window LENGTH", BucketPath(b))
+			"ozone sh bucket update %s --undo-window LENGTH", BucketPath(bucket))
 	}
-	h.WindowNs = to.WindowNs
-	c.putHistory(b.Id, h)
+
+	history.WindowNs = setting
+	c.putHistory(bucket.Id, history)
 	return nil
 }
 
@@ -103,21 +107,25 @@ func BucketPath(b *ompb.BucketInfo) string {
 }
 
 // historyInfo describes the history of a bucket for a response.
-func (c *call) historyInfo(b *ompb.BucketInfo) *ompb.HistoryInfo {
-	all := c.clusterHistory()
-	h := c.history(b)
+func (c *call) historyInfo(bucket *ompb.BucketInfo) *ompb.HistoryInfo {
+	cluster := c.clusterHistory()
+	history := c.history(bucket)
+	oldestReadableNs := max(
+		cluster.OldestNs,  // earlier times can no longer be translated to a raft index
+		history.OldestNs,  // earlier states lack versions that have expired
+		history.ThinnedNs, // earlier states may lack versions that were evicted to free space
+	)
 	info := &ompb.HistoryInfo{
-		WindowNs: int64(Window(all, h)), DefaultWindow: h.WindowNs == nil,
-		Objects: h.Objects, Bytes: h.Bytes, Snapshots: h.Snapshots, Schedule: h.Schedule, ForkedFrom: h.ForkedFrom,
-		ExpiresNs: h.ExpiresNs,
-		OldestNs:  max(all.OldestNs, h.OldestNs, h.ThinnedNs),
+		WindowNs: int64(Window(cluster, history)), DefaultWindow: history.WindowNs == nil, OldestNs: oldestReadableNs,
+		Objects: history.Objects, Bytes: history.Bytes, Snapshots: history.Snapshots, Schedule: history.Schedule,
+		ForkedFrom: history.ForkedFrom, ExpiresNs: history.ExpiresNs,
 	}
-	if h.Deleted != nil {
-		info.DeletedNs = h.DeletedNs
-		info.DeletedBy = h.DeletedBy
-		// An undelete returns to the state before the bucket was emptied, or to the oldest complete state if that is
-		// later.
-		info.EmptiedIndex = max(h.EmptiedIndex, h.OldestIndex)
+
+	if bucketIsDeleted := history.Deleted != nil; bucketIsDeleted {
+		info.DeletedNs = history.DeletedNs
+		info.DeletedBy = history.DeletedBy
+		// An undelete returns to the state before the bucket was emptied, or as far back as the history still reaches.
+		info.EmptiedIndex = max(history.EmptiedIndex, history.OldestIndex)
 	}
 	return info
 }

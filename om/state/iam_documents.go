@@ -126,24 +126,31 @@ func (c *call) checkIAM(documents []*ompb.IAMDocument) error {
 	return c.checkAccessKeys(documents, changed)
 }
 
-// checkAccessKeys returns an error if an access key of the documents is invalid or not unique. changed has the names of
-// the documents. Keys may move between those, as when a user is renamed.
-func (c *call) checkAccessKeys(documents []*ompb.IAMDocument, changed map[string]bool) error {
+// checkAccessKeys returns an error if an access key in the documents is invalid, or would not be unique once they are
+// stored. documentNames is the set of the documents' names.
+func (c *call) checkAccessKeys(documents []*ompb.IAMDocument, documentNames map[string]bool) error {
 	seen := map[string]bool{}
-	for _, d := range documents {
-		for _, k := range d.Keys {
-			document, _ := table.UserNames.Get(c.tx, []byte(byAccessKey+k.GetId()))
-			inOtherDocument := len(document) > 0 && !changed[string(document)]
-			taken := table.Users.Has(c.tx, []byte(k.GetId())) || inOtherDocument // a user's name is an access key too
-			unique := !taken && !seen[k.GetId()]
-			valid := validIAMName(k.GetId()) && len(k.SealedSecret) <= maxSealed
-			if !valid || !unique {
-				return ozerr.New(ozerr.UserAlreadyExists, "the access key %.40q is not valid or exists", k.GetId())
+	for _, document := range documents {
+		for _, key := range document.Keys {
+			id := key.GetId()
+			isDuplicate := c.accessKeyStaysTaken(id, documentNames) || seen[id]
+			isValid := validIAMName(id) && len(key.SealedSecret) <= maxSealed
+			if !isValid || isDuplicate {
+				return ozerr.New(ozerr.UserAlreadyExists, "the access key %.40q is not valid or exists", id)
 			}
-			seen[k.Id] = true
+			seen[id] = true
 		}
 	}
 	return nil
+}
+
+// accessKeyStaysTaken reports whether the id of an access key is in use outside the IAM documents that a request
+// replaces. Those documents do not count, because a key may move between them, as when a user is renamed.
+func (c *call) accessKeyStaysTaken(id string, replacedNames map[string]bool) bool {
+	holderName, _ := table.UserNames.Get(c.tx, []byte(byAccessKey+id)) // of the user's document; empty if there is none
+	isInOtherDocument := len(holderName) > 0 && !replacedNames[string(holderName)]
+	isUserName := table.Users.Has(c.tx, []byte(id)) // a user's name serves as an access key too
+	return isUserName || isInOtherDocument
 }
 
 // putIAM stores a document, its access keys and, for a new user, the row of the user.
@@ -192,18 +199,22 @@ func userOfDocument(tx *table.Txn, name string) *ompb.UserInfo {
 	return table.Users.Get(tx, []byte(user))
 }
 
-// getIAM returns what has changed after a version. If deletions since then are no longer known,
-// it returns all documents.
+// getIAM brings a gateway's copy of the IAM documents up to date. r.After is the version of that copy. The response has
+// the changes since that version if om can still tell what they are, and otherwise a full copy.
 func (c *call) getIAM(r *ompb.GetIAM) (*ompb.Response, error) {
 	head := table.IAMHead.GetOrEmpty(c.tx, nil)
-	// Deletions up to the version head.Forgotten are no longer listed. Complete means that all documents are sent.
-	changesAreKnown := head.Forgotten <= r.After && r.After <= head.Version
+	hasNoCopy := r.After == 0
+	isTooOld := r.After < head.Forgotten // om remembers only the deletions after this version
+	isAhead := r.After > head.Version    // possible after om was restored from a backup
+	hasUnusableCopy := isTooOld || isAhead
+	needsFullCopy := hasNoCopy || hasUnusableCopy
+
 	response := &ompb.IAMState{
 		Version:  head.Version,
-		Recovery: Recovery(c.tx),
-		Complete: r.After == 0 || !changesAreKnown,
+		Recovery: Recovery(c.tx), // an id that changes when om is restored, so that the gateway notices
+		Complete: needsFullCopy,
 	}
-	if r.After != head.Version {
+	if isUpToDate := r.After == head.Version; !isUpToDate {
 		c.addIAMPage(response, head, r)
 	}
 	return &ompb.Response{Result: &ompb.Response_Iam{Iam: response}}, nil

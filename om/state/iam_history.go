@@ -19,24 +19,16 @@ func iamHistoryRows() []byte { return table.VersionsKey(0, "IAM") }
 // recordInIAMHistory adds an entry to the history of IAM for each document that the request is about to store or
 // delete. It leaves out mere bookkeeping, such as updating the time at which an access key was last used.
 func (c *call) recordInIAMHistory(documents ...*ompb.IAMDocument) {
-	bySignedCaller := c.req.HasSigner()
-	byRevocation := c.req.UndoesSetting // "ozone admin revoke" sets this flag on its requests
-	mayBeBookkeeping := !bySignedCaller && !byRevocation
-
 	for _, document := range documents {
 		old := table.IAM.Get(c.tx, []byte(document.Name))
-		// The history must be able to tell which user an access key belonged to, even after the key is gone. So a
-		// change that may add or remove keys is recorded whoever makes it.
-		isDeletion := len(document.Content) == 0
-		mayAddOrRemoveKeys := isDeletion || len(document.Keys) != len(old.GetKeys())
-		if mayBeBookkeeping && !mayAddOrRemoveKeys {
+		if !c.belongsInIAMHistory(old, document) {
 			continue
 		}
 
 		change := &ompb.IAMChange{
 			Before:       documentForHistory(document.Name, old),
 			After:        documentForHistory(document.Name, document),
-			ByRevocation: byRevocation,
+			ByRevocation: c.isIAMRevocation(),
 		}
 		for _, key := range document.Keys {
 			if len(key.SealedSecret) > 0 { // requests omit the secrets that stay the same
@@ -47,6 +39,24 @@ func (c *call) recordInIAMHistory(documents ...*ompb.IAMDocument) {
 	}
 }
 
+// belongsInIAMHistory reports whether the request's change of an IAM document is worth recording. old may be nil.
+func (c *call) belongsInIAMHistory(old, updated *ompb.IAMDocument) bool {
+	// The history exists to show what was done with an access key, and what was revoked afterwards.
+	if c.req.HasSigner() || c.isIAMRevocation() {
+		return true
+	}
+
+	// Other requests are mostly a gateway's own bookkeeping. They matter when access keys come or go, because the
+	// history must be able to tell which user a key belonged to.
+	isDeletion := len(updated.Content) == 0
+	changesKeyCount := len(updated.Keys) != len(old.GetKeys())
+	return isDeletion || changesKeyCount
+}
+
+// isIAMRevocation reports whether a change of IAM comes from "ozone admin revoke", which disables stolen credentials.
+// That command marks its requests with the same flag as an undo of settings.
+func (c *call) isIAMRevocation() bool { return c.req.UndoesSetting }
+
 // documentForHistory returns a copy of d without secrets. d may be nil.
 func documentForHistory(name string, d *ompb.IAMDocument) *ompb.IAMDocument {
 	kept := &ompb.IAMDocument{Name: name, Content: d.GetContent()}
@@ -56,6 +66,8 @@ func documentForHistory(name string, d *ompb.IAMDocument) *ompb.IAMDocument {
 	return kept
 }
 
+// noteIAMChange appends a change to the history of IAM, with the sender of the request as its author. A cluster that
+// still has to finalize its upgrade from an earlier release records nothing.
 func (c *call) noteIAMChange(change *ompb.IAMChange) {
 	if c.recordsAuthors() {
 		by := c.newAuthor()

@@ -23,52 +23,67 @@ func labelsOf(v *ompb.KeyInfo) *ompb.Labels { return &ompb.Labels{Acl: v.Acl, Ta
 // noteLabels records, in the new version of an edit, who has set the version's labels (its ACL and its tags).
 func (c *call) noteLabels(why cause, change *edit) {
 	version := change.new
-	isCopyToFork := why.copiesToFork // the copy already has the records of its source
-	if version == nil || isCopyToFork {
+	if version == nil {
+		return
+	}
+	if why.copiesToFork { // the copy of a version in a cloned bucket already has the records of its source
 		return
 	}
 	if change.inPlace() {
-		c.addLabelChange(version, labelsOf(change.old), nil /* uploadCreator */)
+		c.addLabelChange(version, labelsOf(change.old), nil /* onBehalfOf */)
+		return
+	}
+	// AddedIndex is set when a version is stored. A version that already has one is being renamed or restored, and
+	// brings its records along.
+	if version.AddedIndex != 0 {
 		return
 	}
 
-	hasLabels := version.Acl != nil || len(version.Meta.GetTags()) > 0
-	isNew := version.AddedIndex == 0 // as opposed to renamed or restored, which keeps the labels and their records
-	if hasLabels && isNew {
-		labelsBefore := &ompb.Labels{}
-		c.addLabelChange(version, labelsBefore, change.uploadCreator)
+	if hasLabels := version.Acl != nil || len(version.Meta.GetTags()) > 0; hasLabels {
+		// The labels of a multipart object were chosen by whoever created the upload, not by whoever completes it.
+		onBehalfOf := change.uploadCreator // nil for other objects
+		noLabels := &ompb.Labels{}
+		c.addLabelChange(version, noLabels, onBehalfOf)
 	}
 }
 
 // addLabelChange records in the version that its labels (its ACL and tags) have changed, if they differ from before.
 // After an access key is stolen, these records show what the attacker has changed.
 //
-// The change is attributed to the sender of the request, unless uploadCreator is given: the labels of a multipart
-// object are chosen by whoever created the upload.
-func (c *call) addLabelChange(version *ompb.KeyInfo, before *ompb.Labels, uploadCreator *ompb.Author) {
+// The change is attributed to the sender of the request, or to onBehalfOf if that is not nil.
+func (c *call) addLabelChange(version *ompb.KeyInfo, before *ompb.Labels, onBehalfOf *ompb.Author) {
 	if proto.Equal(before, labelsOf(version)) {
 		return
 	}
 	// The admin key is trusted. Its changes matter only when they follow a recorded change, which they may revert.
-	byAdminKey := !c.mayBeSuspect()
-	if byAdminKey && len(version.LabelChanges) == 0 {
+	if c.isSentWithAdminKey() && len(version.LabelChanges) == 0 {
 		return
 	}
-	if !c.recordsAuthors() { // the cluster's feature level is still too low for these records
+	if !c.recordsAuthors() { // some servers may still run a release without these records
 		return
 	}
 
 	author := &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, DateNs: c.latestNow()}
-	if uploadCreator != nil {
-		author.User = uploadCreator.User
-		author.AccessKey = uploadCreator.AccessKey
+	if onBehalfOf != nil {
+		author.User = onBehalfOf.User
+		author.AccessKey = onBehalfOf.AccessKey
 	}
+	c.appendLabelChange(version, before, author)
+}
 
-	if len(version.LabelChanges) == maxLabelChanges {
+// isSentWithAdminKey reports whether the request comes from a holder of the admin key. That is the only kind of sender
+// who can never be suspected of using a stolen access key.
+func (c *call) isSentWithAdminKey() bool { return !c.mayBeSuspect() }
+
+// appendLabelChange adds a record to a version's bounded list of ACL and tag changes.
+//
+// A full list normally drops its oldest record. But an attacker must not be able to hide a change by pushing it out. So
+// while the oldest record is less than a day old, it stays, and the new change is merged into the newest record.
+func (c *call) appendLabelChange(version *ompb.KeyInfo, before *ompb.Labels, author *ompb.Author) {
+	if isFull := len(version.LabelChanges) == maxLabelChanges; isFull {
 		oldest := version.LabelChanges[0]
-		newest := version.LabelChanges[maxLabelChanges-1]
-		// An attacker must not be able to hide a change of the last day by pushing it out of the full list.
-		if lastAuthor(oldest).DateNs >= c.oneDayAgoNs() {
+		if mustStay := lastAuthor(oldest).DateNs >= c.oneDayAgoNs(); mustStay {
+			newest := version.LabelChanges[maxLabelChanges-1]
 			mergeLabelChange(newest, author)
 			return
 		}
@@ -92,11 +107,14 @@ func mergeLabelChange(change *ompb.LabelChange, by *ompb.Author) {
 	change.Merged = true
 }
 
+// isSuspectChange reports whether a recorded change of a version's ACL or tags may have been made with one of the
+// stolen credentials in suspects.
 func isSuspectChange(change *ompb.LabelChange, suspects ompb.Suspects) bool {
-	if len(change.By) == maxLabelAuthors { // authors may have been dropped, so any suspect of that time counts
-		return slices.ContainsFunc(suspects, func(s *ompb.Suspect) bool {
-			return s.FromNs <= lastAuthor(change).DateNs
-		})
+	// A record can combine many changes, but lists at most maxLabelAuthors of their authors. A full list may have left
+	// out the attacker, so assume the worst if any credential was already stolen at the time.
+	if len(change.By) == maxLabelAuthors {
+		wasAlreadyStolen := func(suspect *ompb.Suspect) bool { return suspect.FromNs <= lastAuthor(change).DateNs }
+		return slices.ContainsFunc(suspects, wasAlreadyStolen)
 	}
 	return slices.ContainsFunc(change.By, suspects.Include)
 }

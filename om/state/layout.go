@@ -4,6 +4,8 @@
 package state
 
 import (
+	"iter"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -41,55 +43,70 @@ func (c *call) load(versions table.KeyTable, row []byte, asOf uint64) *ompb.KeyI
 }
 
 // measureLayout fills in the totals and the first block of version.Layout, the handle with which a client fetches a
-// large version's blocks and parts page by page. If the version was appended to after the raft index asOf, it is cut
-// back to its content at that index.
+// large version's blocks and parts page by page. Data that was appended after the raft index asOf is left out.
 func (c *call) measureLayout(version *ompb.KeyInfo, asOf uint64) {
-	layout := version.Layout
-	wasAlreadyCurrent := version.CurrentSince <= asOf
-	grewLater := version.Generation > asOf // each append raises the generation to its own raft index
-	if wasAlreadyCurrent && grewLater {
-		c.truncateLayout(version, asOf)
+	grewLater := version.Generation > asOf    // Generation is the raft index of the last write or append
+	isVisible := version.CurrentSince <= asOf // otherwise the reader discards the version, so cutting it is pointless
+	if grewLater && isVisible {
+		c.truncateAndSumLayout(version, asOf)
 	} else {
-		hasAppends := version.Appends != nil
-		for part := range table.LayoutParts(c.tx, layout, hasAppends) {
-			countPartInLayout(version, part.Number(), part.Size())
-		}
-		if layout.Parts == 0 { // an object from a single PUT has no parts to add up
-			layout.StoredSize = storedSize(version.Encryption, version.Size)
-		}
+		c.sumLayout(version)
 	}
 
 	// After a restore from a backup, om may issue the same handle for another object. Block ids are never reused, so
 	// the first block lets checkLayout detect a stale handle.
-	layout.FirstBlock = c.firstBlock(layout)
+	version.Layout.FirstBlock = c.firstBlock(version.Layout)
 }
 
-// truncateLayout cuts a large version back, in memory, to its content at the raft index asOf. The version was read
-// without its lists of blocks and parts, and has only version.Layout, a handle for these lists. The totals in that
-// handle are set to what remains.
-func (c *call) truncateLayout(version *ompb.KeyInfo, asOf uint64) {
-	// withoutAppends needs the parts to compute the earlier size and checksums, so attach them temporarily.
-	hasAppends := version.Appends != nil
-	for part := range table.LayoutParts(c.tx, version.Layout, hasAppends) {
-		version.Parts = append(version.Parts, part.Decode(c.tx))
+// sumLayout computes the number of parts and the stored size of a large version, and writes these totals to
+// version.Layout, where they must still be zero.
+func (c *call) sumLayout(version *ompb.KeyInfo) {
+	for part := range c.partsInLayout(version) {
+		countPartInLayout(version, part.Number(), part.Size())
 	}
-	withoutAppends(version, asOf) // modifies version
-	remainingParts := version.Parts
-	version.Parts = nil
+	if version.Layout.Parts == 0 { // an object from a single PUT has no parts to add up
+		version.Layout.StoredSize = storedSize(version.Encryption, version.Size)
+	}
+}
 
-	layout := version.Layout
+// partsInLayout yields the parts of a large version from the extra rows that version.Layout refers to.
+func (c *call) partsInLayout(version *ompb.KeyInfo) iter.Seq[table.StoredPart] {
+	hasAppends := version.Appends != nil // without appends, all parts are in the first rows, and the scan can end early
+	return table.LayoutParts(c.tx, version.Layout, hasAppends)
+}
+
+// truncateAndSumLayout cuts a large version back, in memory, to its content at the raft index asOf. It writes the
+// number of remaining parts and their stored size to version.Layout, where these totals must still be zero.
+func (c *call) truncateAndSumLayout(version *ompb.KeyInfo, asOf uint64) {
+	remainingParts := c.cutAppendedParts(version, asOf)
 	for _, part := range remainingParts {
 		countPartInLayout(version, part.Number, part.Size)
 	}
-	if layout.Parts == 0 { // an object from a single PUT has no parts to add up
-		layout.StoredSize = storedSize(version.Encryption, version.Size)
+	if len(remainingParts) == 0 { // an object from a single PUT has no parts to add up
+		version.Layout.StoredSize = storedSize(version.Encryption, version.Size)
 	}
 
-	// MetadataBytes includes an amount for each part and each block. withoutAppends has subtracted the parts that it
-	// cut off, but it could not see the blocks.
-	cutBlocks := c.countBlocksBeyondSize(layout)
+	// The estimate of the version's metadata has an amount for each part and each block. cutAppendedParts has
+	// subtracted only the parts.
+	cutBlocks := c.countBlocksBeyondSize(version.Layout)
 	cutMetadata := uint64(listBytes(version.Key, cutBlocks, 0 /* parts */))
 	version.MetadataBytes -= min(version.MetadataBytes, cutMetadata)
+}
+
+// cutAppendedParts resets the size, ETag and other attributes of a large version to what they were at the raft index
+// asOf, before later appends. It returns the parts that the version had then.
+//
+// version.Parts is empty before and after the call, because clients fetch the parts of a large version separately.
+func (c *call) cutAppendedParts(version *ompb.KeyInfo, asOf uint64) []*ompb.Part {
+	// withoutAppends derives the earlier attributes from version.Parts, so load the parts just for that call.
+	for part := range c.partsInLayout(version) {
+		version.Parts = append(version.Parts, part.Decode(c.tx))
+	}
+	withoutAppends(version, asOf) // works in place
+
+	remainingParts := version.Parts
+	version.Parts = nil
+	return remainingParts
 }
 
 // countPartInLayout adds the next part of a version to the totals in version.Layout. plainSize is the size of the part
@@ -117,6 +134,7 @@ func (c *call) countBlocksBeyondSize(layout *ompb.Layout) (count int) {
 	return count
 }
 
+// firstBlock returns the id of the first block in a large version's list of blocks, or nil if the list is empty.
 func (c *call) firstBlock(l *ompb.Layout) *commonpb.BlockID {
 	for _, b := range table.LayoutBlocks(c.tx, l, 0) {
 		return b.Decode(c.tx).Id
@@ -124,7 +142,8 @@ func (c *call) firstBlock(l *ompb.Layout) *commonpb.BlockID {
 	return nil
 }
 
-// checkLayout returns KeyNotFound if a layout no longer exists.
+// checkLayout returns KeyNotFound if a client's handle for the blocks and parts of a large version is stale. Either the
+// rows are gone, or om was restored from a backup and has reused them for an object with a different first block.
 func (c *call) checkLayout(l *ompb.Layout) error {
 	if !table.HasLayout(c.tx, l) || !proto.Equal(c.firstBlock(l), l.FirstBlock) {
 		return ozerr.New(ozerr.KeyNotFound, "the object was deleted or replaced while it was read")
@@ -135,36 +154,40 @@ func (c *call) checkLayout(l *ompb.Layout) error {
 // getLayoutBlocks returns a page of the blocks that hold the bytes from r.From to r.To of a large object. All offsets
 // count stored bytes from the start of the object.
 //
-// The object's list of blocks, which r.Layout refers to, is spread over several rows. The page includes a bookmark,
-// Resume, with the last row that was read and the offset at which that row starts. The client sends it back, so that
-// the next request need not start at the first row.
+// The object's list of blocks, r.Layout, is spread over several rows. Each page says in Resume which row it has
+// reached. The client sends that back, so that the next request need not start at the first row.
 func (c *call) getLayoutBlocks(r *ompb.GetLayoutBlocks) (*ompb.Response, error) {
 	if err := c.checkLayout(r.Layout); err != nil {
 		return nil, err
 	}
 
-	bookmark := &ompb.LayoutRow{Row: r.Resume.GetRow(), Offset: r.Resume.GetOffset()}
-	blockStart := bookmark.Offset
-	page := &ompb.BlockPage{Offset: blockStart, Resume: bookmark}
-	for row, block := range table.LayoutBlocks(c.tx, r.Layout, bookmark.Row) {
-		if blockStart >= r.To || len(page.Blocks) == blocksPerPage {
+	currentRow := r.Resume.GetRow()
+	rowStart := r.Resume.GetOffset() // the offset of the first block in currentRow
+	pageStart := rowStart            // the offset of the first block that is returned
+	blockStart := rowStart
+	var blocks []*commonpb.Block
+	for row, block := range table.LayoutBlocks(c.tx, r.Layout, currentRow) {
+		if blockStart >= r.To || len(blocks) == blocksPerPage {
 			break
 		}
-		if row != bookmark.Row {
-			bookmark.Row = row
-			bookmark.Offset = blockStart
+		if row != currentRow {
+			currentRow = row
+			rowStart = blockStart
 		}
 
 		blockEnd := blockStart + block.Length()
-		if blockEnd <= r.From {
-			page.Offset = blockEnd // the block lies before the range, so the page starts after it
+		if isBeforeRange := blockEnd <= r.From; isBeforeRange {
+			pageStart = blockEnd
 		} else {
-			page.Blocks = append(page.Blocks, block.Decode(c.tx))
+			blocks = append(blocks, block.Decode(c.tx))
 		}
 		blockStart = blockEnd
 	}
 
-	page.Locations = c.locations(page.Blocks)
+	page := &ompb.BlockPage{
+		Blocks: blocks, Offset: pageStart, Locations: c.locations(blocks),
+		Resume: &ompb.LayoutRow{Row: currentRow, Offset: rowStart},
+	}
 	return &ompb.Response{Result: &ompb.Response_BlockPage{BlockPage: page}}, nil
 }
 
@@ -221,6 +244,8 @@ func (c *call) freeLayout(layout *ompb.Layout) {
 	table.FreedLayouts.Put(c.tx, table.LayoutKey(layout), &ompb.FreedLayout{Layout: layout, FreedNs: c.now()})
 }
 
+// forgetLayouts deletes the lists of blocks and parts (layouts) of removed versions, which were kept a while for
+// running downloads. It ignores a layout that is not queued for deletion in table.FreedLayouts.
 func (c *call) forgetLayouts(r *ompb.ForgetLayouts) (*ompb.Response, error) {
 	for _, l := range r.Layouts {
 		if freed := table.FreedLayouts.Get(c.tx, table.LayoutKey(l)); freed != nil {

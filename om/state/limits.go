@@ -62,15 +62,16 @@ func checkShort(values ...string) (err error) {
 	return err
 }
 
-// checkDigests checks the size of etag and checksums.
-func checkDigests(etag string, sums []*ompb.Checksum) error {
-	if len(sums) > maxChecksums {
-		return ozerr.New(ozerr.InvalidArgument, "%d checksums exceed the limit of %d", len(sums), maxChecksums)
+// checkDigests limits the size of an ETag and the number and size of checksums, so that they fit into a row.
+func checkDigests(etag string, checksums []*ompb.Checksum) error {
+	if len(checksums) > maxChecksums {
+		return ozerr.New(ozerr.InvalidArgument, "%d checksums exceed the limit of %d", len(checksums), maxChecksums)
 	}
-	for _, s := range sums {
-		if max(len(s.Algorithm), len(s.Type)) > maxAlgorithm || len(s.Value) > maxDigest {
+	for _, checksum := range checksums {
+		hasOverlongName := len(checksum.Algorithm) > maxAlgorithm || len(checksum.Type) > maxAlgorithm
+		if hasOverlongName || len(checksum.Value) > maxDigest {
 			return ozerr.New(ozerr.InvalidArgument, "checksum of %d bytes exceeds the limit of %d",
-				len(s.Value), maxDigest)
+				len(checksum.Value), maxDigest)
 		}
 	}
 	return checkSize("etag", len(etag), maxDigest)

@@ -183,7 +183,7 @@ func TestMovesInOneEntryAreBounded(t *testing.T) {
 	for i := range 250 {
 		copies = append(copies, copyOf("bkt", "src", "bkt", fmt.Sprintf("copy%03d", i)))
 	}
-	if n := apply(copies); n != MaxMoved/1000 {
+	if n := apply(copies); n != MaxBlockUpdates/1000 {
 		t.Errorf("%d copies in one entry", n)
 	}
 	if n := apply(copies[200:]); n != 50 {
@@ -192,7 +192,7 @@ func TestMovesInOneEntryAreBounded(t *testing.T) {
 	for i := range 250 {
 		renames = append(renames, rename("bkt", fmt.Sprintf("copy%03d", i), fmt.Sprintf("renamed%03d", i)))
 	}
-	const renamed = MaxMoved / 2 / 1000
+	const renamed = MaxBlockUpdates / 2 / 1000
 	if n := apply(renames); n != renamed {
 		t.Errorf("%d renames in one entry", n)
 	}
@@ -203,7 +203,7 @@ func TestMovesInOneEntryAreBounded(t *testing.T) {
 	if n := refused(t, m.must(remove("bkt", keys...))); n != 50 {
 		t.Errorf("%d deletions had to wait", n)
 	}
-	if n := refused(t, m.must(remove("bkt", keys[MaxMoved/1000:]...))); n != 0 {
+	if n := refused(t, m.must(remove("bkt", keys[MaxBlockUpdates/1000:]...))); n != 0 {
 		t.Errorf("%d deletions had to wait again", n)
 	}
 }

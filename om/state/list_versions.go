@@ -155,14 +155,23 @@ func (w *versionWalk) startInKey(key, id string) error {
 	}
 	w.seekOlder(key, lastListed)
 
-	// The walk flags a version as the latest if its key differs from previousKey. That must not happen again if an
-	// earlier page has listed the key's newest version.
-	newest := w.c.newest(w.bucket, key)
-	newestWasListed := newest != nil && !orderOf(newest).older(lastListed)
-	if newestWasListed {
+	// The walk flags the first version that it sees of each key as the latest. If it resumes below the newest version,
+	// it must treat the key as already seen.
+	if w.newestWasListed(key, lastListed) {
 		w.previousKey = key
 	}
 	return nil
+}
+
+// newestWasListed reports whether a listing that has reached the position lastListed has passed the key's newest
+// version. Versions are listed newest first, so it has, unless all the listed versions were deleted in the meantime.
+func (w *versionWalk) newestWasListed(key string, lastListed order) bool {
+	newest := w.c.newest(w.bucket, key)
+	if newest == nil {
+		return false
+	}
+	isStillToList := orderOf(newest).older(lastListed)
+	return !isStillToList
 }
 
 // sortPositionOf returns where the version with this id sorts among the versions of its key. For a version that no

@@ -14,11 +14,11 @@ const (
 	extensionGap = 2 * time.Hour
 )
 
-// forgetExtension removes at most one entry from the version's list of lock changes: an extension of the retention that
-// the same access key has since extended further. The locks in effect stay the same.
+// forgetExtension tries to free one entry in a version's bounded list of lock changes.
 //
-// The list has a limited length, but an access key may extend a retention as often as it likes. So its extensions
-// displace each other, and never the entries of other access keys.
+// A client may extend a retention again and again, say to May, to June and to July. The entry for June can then go
+// without affecting the lock. Only the entries of the given user and access key are considered, so that nobody can push
+// out the entries of others.
 func forgetExtension(version *ompb.KeyInfo, user, accessKey string) {
 	var ownChanges []*ompb.LockChange
 	for _, change := range version.LockChanges {
@@ -29,16 +29,17 @@ func forgetExtension(version *ompb.KeyInfo, user, accessKey string) {
 		}
 	}
 
-	forgotten := leastNeededExtension(ownChanges)
-	isForgotten := func(change *ompb.LockChange) bool { return change == forgotten }
-	version.SetLocks(slices.DeleteFunc(version.LockChanges, isForgotten))
+	dispensable := leastNeededExtension(ownChanges) // nil if all are needed, in which case nothing is deleted
+	isDispensable := func(change *ompb.LockChange) bool { return change == dispensable }
+	version.SetLocks(slices.DeleteFunc(version.LockChanges, isDispensable))
 }
 
-// leastNeededExtension picks, from changes of a retention in chronological order, the intermediate extension whose
-// removal leaves the shortest gap in time. Of extensions at 9:00, 9:01, 9:02 and 10:00, it picks the one at 9:01.
+// leastNeededExtension chooses which entry to drop when a version's list of retention changes is full. changes must be
+// in chronological order. The result is nil if no entry can be spared.
 //
-// It returns nil if every gap would exceed extensionGap. Gaps matter when an attacker's changes are reverted: the
-// retention then falls back to the last change on record before the attack, which must not be much too old.
+// Reverting an attack falls back to the last entry before the attack, so the list should have no long gaps in time. The
+// choice is therefore the extension that leaves the shortest gap, which may be at most extensionGap. Of extensions made
+// at 9:00, 9:01, 9:02 and 10:00, that is the one at 9:01.
 func leastNeededExtension(changes []*ompb.LockChange) *ompb.LockChange {
 	var best *ompb.LockChange
 	shortestGap := extensionGap

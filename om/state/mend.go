@@ -77,40 +77,57 @@ func (c *call) mendBlock(resolver *References, mend *ompb.BlockMend) {
 	}
 }
 
-// blocksOf returns the blocks of the version or part that a reference names, or nil if there is no such row.
-func (r *References) blocksOf(name reference) []*commonpb.Block {
-	switch {
-	case len(name) < referenceHead+positionSize: // too short for any kind of reference
-		return nil
-	case name[0] == partReferenceKind:
-		return table.Parts.Get(r.c.tx, name[1:]).GetBlocks()
-	case name[0] == versionReferenceKind && len(name) < referenceHead+orderSize:
+// blocksOf returns the blocks of the version or upload part that a reference names. It returns nil if that version or
+// part does not exist, or if the reference is malformed.
+func (r *References) blocksOf(ref reference) []*commonpb.Block {
+	if ref.isTruncated() {
 		return nil
 	}
-	_, v := r.version(name)
-	return v.GetBlocks()
+	if kind := ref[0]; kind == partReferenceKind {
+		partRow := ref[1:]
+		return table.Parts.Get(r.c.tx, partRow).GetBlocks()
+	}
+	_, version := r.version(ref)
+	return version.GetBlocks()
 }
 
-// mendCounter adds a difference to a counter.
-func (c *call) mendCounter(m *ompb.CounterMend) {
-	switch row := m.Row.(type) {
+// isTruncated reports whether a block reference is too short to be decoded. Its first byte says what kind it is.
+func (ref reference) isTruncated() bool {
+	const (
+		minSize        = referenceHead + positionSize // the shortest kind, which names a soft-deleted version
+		minVersionSize = referenceHead + orderSize    // the kind that names a live version
+	)
+	if len(ref) < minSize {
+		return true
+	}
+	return ref[0] == versionReferenceKind && len(ref) < minVersionSize
+}
+
+// mendCounter corrects a counter that a check of the store has found to be wrong. mend.Objects and mend.Bytes are the
+// signed differences to add. A volume or a history that was deleted since the check is skipped.
+func (c *call) mendCounter(mend *ompb.CounterMend) {
+	switch row := mend.Row.(type) {
 	case *ompb.CounterMend_Usage:
-		// An "m" before the row key says that the bytes are those of the metadata.
-		if name, ofMetadata := bytes.CutPrefix(row.Usage, []byte("m")); ofMetadata {
-			c.addUsage(name, amount{metadata: m.Bytes})
+		// A usage row counts the bytes of data and of metadata separately. A prefix on the row key selects the latter.
+		const metadataPrefix = "m"
+		usageRow, isMetadata := bytes.CutPrefix(row.Usage, []byte(metadataPrefix))
+		if isMetadata {
+			c.addUsage(usageRow, amount{metadata: mend.Bytes})
 		} else {
-			c.addUsage(name, amount{bytes: m.Bytes, objects: m.Objects})
+			c.addUsage(usageRow, amount{bytes: mend.Bytes, objects: mend.Objects})
 		}
 	case *ompb.CounterMend_Volume:
-		if v := table.Volumes.Get(c.tx, []byte(row.Volume)); v != nil {
-			c.countBuckets(v, int(m.Objects))
+		if volume := table.Volumes.Get(c.tx, []byte(row.Volume)); volume != nil {
+			bucketDifference := int(mend.Objects) // for a volume, the protocol uses this field to count buckets
+			c.countBuckets(volume, bucketDifference)
 		}
 	case *ompb.CounterMend_History:
-		if h := table.Histories.Get(c.tx, table.U64(row.History)); h != nil {
+		bucketID := row.History
+		if history := table.Histories.Get(c.tx, table.U64(bucketID)); history != nil {
 			// A negative difference wraps around, and so is subtracted.
-			h.Objects += uint64(m.Objects)
-			h.Bytes += uint64(m.Bytes)
-			c.putOrDeleteHistory(row.History, h)
+			history.Objects += uint64(mend.Objects)
+			history.Bytes += uint64(mend.Bytes)
+			c.putOrDeleteHistory(bucketID, history)
 		}
 	}
 }

@@ -41,6 +41,7 @@ func descriptionBytes(key string, d versionOrUpload) int {
 	return rowBytes + len(key) + proto.Size(d.GetMeta()) + proto.Size(d.GetAcl()) + proto.Size(d.GetEncryption())
 }
 
+// formerLabelBytes returns the size of the earlier ACLs and tags that a version keeps on record.
 func formerLabelBytes(v *ompb.KeyInfo) (size int) {
 	for _, change := range v.LabelChanges {
 		size += proto.Size(change.Before)
@@ -48,6 +49,7 @@ func formerLabelBytes(v *ompb.KeyInfo) (size int) {
 	return size
 }
 
+// listBytes estimates the metadata for an object's blocks and parts. Each block has a reference that contains the key.
 func listBytes(key string, blocks, parts int) int {
 	return blocks*(blockBytes+len(key)) + parts*rowBytes
 }
@@ -85,19 +87,28 @@ func attributeBytes(key string, version *ompb.KeyInfo) int {
 // exemptMetadata returns how much of the metadata that an edit adds is exempt from quotas. A user who has reached a
 // quota must still be able to delete objects and to restrict access to them, although both can add metadata.
 func (c *call) exemptMetadata(bucket *ompb.BucketInfo, change *edit) amount {
-	// With versioning, deleting an object adds a delete marker on top of its current version. A marker copied from
-	// another store is inserted by its date instead, and is not exempt.
-	addsMarkerOnTop := change.new.GetDeleteMarker() && !change.byDate
-	if addsMarkerOnTop && isCurrent(c.newest(bucket, change.key())) {
-		return sizeOf(change.new)
+	if c.hidesObjectBehindMarker(bucket, change) {
+		return sizeOf(change.new) // the delete marker
 	}
 
-	// Even removing grants or tags makes a version larger, because it keeps a record of its previous ACL and tags.
-	// Earlier releases lacked this exemption, and the feature level makes their log entries replay with the same
-	// result.
-	requestRemovesGrantsOrTags := c.reducesVersionAccess(change.old)
-	if requestRemovesGrantsOrTags && FeatureLevel(c.tx) >= restrictionsExemptLevel {
+	// Removing grants or tags makes a version larger, because it keeps a record of its previous ACL and tags.
+	if c.reducesVersionAccess(change.old) {
+		if FeatureLevel(c.tx) < restrictionsExemptLevel {
+			return amount{} // earlier releases lacked this exemption, and their log entries must replay unchanged
+		}
 		return change.growth()
 	}
 	return amount{}
+}
+
+// hidesObjectBehindMarker reports whether an edit deletes an existing object by putting a delete marker on top of it.
+func (c *call) hidesObjectBehindMarker(bucket *ompb.BucketInfo, change *edit) bool {
+	if !change.new.GetDeleteMarker() {
+		return false
+	}
+	if change.byDate { // a marker copied from another store is sorted in by its date, rather than put on top
+		return false
+	}
+	newest := c.newest(bucket, change.key())
+	return newest != nil && !newest.DeleteMarker
 }

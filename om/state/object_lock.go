@@ -72,46 +72,56 @@ func (c *call) applyLockChange(version *ompb.KeyInfo, onBehalfOf *ompb.Author, c
 	version.AddLockChange(change, revertibleSinceNs)
 }
 
-// noteFirstLocks records who has set the retention and the legal hold of a new version, so that an attacker's locks can
-// be reverted later. A nil author stands for the sender of the request.
+// recordInitialLocks records who has set the retention and the legal hold of a new version, so that an attacker's locks
+// can be reverted later. A nil author stands for the sender of the request.
 //
-// A version's locks must always follow from its list of lock changes. A new version, however, arrives with the wanted
-// locks set directly in its fields. So the fields are reset to what the list says, and each wanted lock that is then
-// missing is applied as a recorded change.
-func (c *call) noteFirstLocks(bucket *ompb.BucketInfo, version *ompb.KeyInfo, author *ompb.Author) {
+// Every lock must be backed by an entry in version.LockChanges, but a new version arrives with its locks set directly.
+// So these locks are taken off, and then applied again as recorded changes.
+func (c *call) recordInitialLocks(bucket *ompb.BucketInfo, version *ompb.KeyInfo, author *ompb.Author) {
 	wantedRetention := version.Retention
 	wantedHold := version.LegalHold
-	recorded := version.LockChanges // empty, unless an undo has copied the version along with its list
-	version.SetLocks(recorded)
+	hadRecords := len(version.LockChanges) > 0 // only if an undo has copied them from an older version
+	dropUnrecordedLocks(version)
 
 	if version.LegalHold != wantedHold {
 		c.applyLockChange(version, author, &ompb.LockChange{LegalHold: new(wantedHold)})
 	}
+	if !isSameRetention(wantedRetention, version.Retention) {
+		c.applyInitialRetention(bucket, version, author, wantedRetention)
+		return
+	}
 
-	// Comparing the pointers is a shortcut for the usual case, in which both are nil.
-	hasWantedRetention := wantedRetention == version.Retention || proto.Equal(wantedRetention, version.Retention)
-	// With object lock, even "no retention" is recorded, because an attacker may have removed the bucket's default.
+	// Even "no retention" gets a record, because it may be due to an attacker who has removed the bucket's default.
 	canBeLocked := bucket.ObjectLock != nil && !version.DeleteMarker
-	needsFirstRecord := canBeLocked && len(recorded) == 0
-	if !hasWantedRetention || needsFirstRecord {
-		c.applyFirstRetention(bucket, version, author, wantedRetention)
+	if canBeLocked && !hadRecords {
+		c.applyInitialRetention(bucket, version, author, nil /* retention */)
 	}
 }
 
-// applyFirstRetention gives a new version its retention, which may be nil, as a recorded lock change.
-//
-// If the retention merely follows from the bucket's default, the record says when that default was applied. Should an
-// attacker turn out to have changed the default before then, the version can be given the earlier default instead.
-func (c *call) applyFirstRetention(bucket *ompb.BucketInfo, version *ompb.KeyInfo, author *ompb.Author,
-	retention *ompb.Retention) {
-	change := &ompb.LockChange{Retention: retention}
-	c.applyLockChange(version, author, change) // fills in change.By, and keeps the pointer in the version's list
+// dropUnrecordedLocks recomputes a version's retention and legal hold from its list of lock changes, which discards any
+// lock that was set without an entry in that list.
+func dropUnrecordedLocks(version *ompb.KeyInfo) { version.SetLocks(version.LockChanges) }
 
-	// Having no retention follows from the default too, namely from its absence.
-	followsDefault := retention == nil || c.isDefaultRetention(bucket, version, retention)
-	if followsDefault {
-		change.DefaultAt = change.By.Position // the position of this change in the raft log
+// isSameRetention reports whether two retentions are equal. Comparing the pointers is a shortcut for the usual case, in
+// which both are nil.
+func isSameRetention(a, b *ompb.Retention) bool { return a == b || proto.Equal(a, b) }
+
+// applyInitialRetention gives a new version its retention, which may be nil, as a recorded lock change.
+//
+// The record also says whether the retention came from the bucket's default. Suppose that an attacker changes or
+// removes the default. The versions written afterwards can then be recognized, and given the earlier default.
+func (c *call) applyInitialRetention(bucket *ompb.BucketInfo, version *ompb.KeyInfo, author *ompb.Author,
+	retention *ompb.Retention) {
+	record := &ompb.LockChange{Retention: retention}
+	c.applyLockChange(version, author, record)
+
+	isChosenByClient := retention != nil && !c.isDefaultRetention(bucket, version, retention)
+	if isChosenByClient {
+		return
 	}
+	// Note at which position in the raft log the default was applied. This has to come last, because applyLockChange
+	// assigns the position. The version holds a pointer to the record, and so sees the update.
+	record.DefaultAt = record.By.Position
 }
 
 // isDefaultRetention reports whether r is the bucket's default, counted from now or, as for a copy from another store,
@@ -155,6 +165,7 @@ func (c *call) setKeyLock(bucket *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Re
 	if err != nil {
 		return nil, err
 	}
+	// The clock is uncertain. With its lower bound, a retention is refused only if it has certainly ended already.
 	change, err := requestedLockChange(r, c.earliestNow())
 	if err != nil {
 		return nil, err
@@ -162,20 +173,31 @@ func (c *call) setKeyLock(bucket *ompb.BucketInfo, r *ompb.SetKeyLock) (*ompb.Re
 
 	updated := proto.CloneOf(old)
 	c.applyLockChange(updated, nil /* onBehalfOf */, change)
-
-	// A version can record only so many lock changes. If the sender has extended the retention again and again, one of
-	// the intermediate extensions can be dropped to stay within the limit.
-	user := c.actor()
-	accessKey := c.req.AccessKey
-	if updated.HasTooManyLockChanges(user, accessKey) && FeatureLevel(c.tx) >= extensionLevel {
-		forgetExtension(updated, user, accessKey)
-	}
-	if updated.HasTooManyLockChanges(user, accessKey) {
-		return nil, ozerr.New(ozerr.InvalidRequest, "the locks of the version have changed too often within a day")
+	if err := c.enforceLockChangeLimit(updated); err != nil {
+		return nil, err
 	}
 
 	// changeKey refuses the edit if the old retention forbids it.
 	return c.changeKey(bucket, c.cause(), edit{old: old, new: updated, bypass: r.BypassGovernance})
+}
+
+// enforceLockChangeLimit returns an error if the sender has made a version's list of lock changes too long. It first
+// tries to shorten the list, by dropping one of the sender's superseded extensions of the retention.
+func (c *call) enforceLockChangeLimit(version *ompb.KeyInfo) error {
+	user := c.actor()
+	accessKey := c.req.AccessKey
+	if !version.HasTooManyLockChanges(user, accessKey) {
+		return nil
+	}
+
+	// Earlier releases drop nothing, and all servers must reach the same result.
+	if allServersAreUpgraded := FeatureLevel(c.tx) >= extensionLevel; allServersAreUpgraded {
+		forgetExtension(version, user, accessKey)
+	}
+	if version.HasTooManyLockChanges(user, accessKey) {
+		return ozerr.New(ozerr.InvalidRequest, "the locks of the version have changed too often within a day")
+	}
+	return nil
 }
 
 // requestedLockChange validates r, and returns the change of the legal hold or the retention that it asks for. A new

@@ -111,7 +111,7 @@ func (r *References) version(ref reference) (*ompb.BucketInfo, *ompb.KeyInfo) {
 		// Reading table.Past takes the object key, which this form lacks. table.Removals maps the bucket id and the
 		// position to that key.
 		objectKey := table.Removals.Get(r.c.tx, afterKind).GetKey()
-		past := pastVersion{bucket: bucket.Id, key: objectKey, removed: lastPosition(ref)}
+		past := pastVersion{bucket: bucket.Id, key: objectKey, removed: decodeTrailingPosition(ref)}
 		return bucket, table.Past.Get(r.c.tx, past.row())
 	}
 

@@ -15,6 +15,9 @@ import (
 // creation is the name under which the history of settings has the creator of a bucket.
 const creation = "creation"
 
+// noteCreator records which access key has created a bucket, in case that key turns out to be stolen. The record is
+// stored like a change of a setting named "creation". There is none if no access key has signed the request, or if the
+// cluster has yet to finalize its upgrade from an earlier release.
 func (c *call) noteCreator(b *ompb.BucketInfo) {
 	if c.req.HasSigner() && c.recordsAuthors() {
 		by := c.newAuthor()
@@ -23,6 +26,8 @@ func (c *call) noteCreator(b *ompb.BucketInfo) {
 	}
 }
 
+// isCreatedBy reports whether a bucket is known to have been created with one of the stolen credentials in suspects.
+// The history of settings has at most one record of the creation.
 func (c *call) isCreatedBy(b *ompb.BucketInfo, suspects ompb.Suspects) bool {
 	for _, change := range table.SettingChanges.Scan(c.tx, table.VersionsKey(b.Id, creation), nil) {
 		return suspects.Include(change.By)
@@ -30,69 +35,82 @@ func (c *call) isCreatedBy(b *ompb.BucketInfo, suspects ompb.Suspects) bool {
 	return false
 }
 
-// openingsOfBucket reports what an attacker has done to the bucket itself: created it, changed its settings, or deleted
-// its snapshots. suspects are the credentials that the attacker has had. The result is the first page of ListOpenings,
-// which lists the attacker's changes that are still in effect ("openings").
-func (c *call) openingsOfBucket(bucket *ompb.BucketInfo, suspects ompb.Suspects) *ompb.Openings {
+// searchBucketItself reports what an attacker has done to a bucket apart from its objects: created it, changed its
+// settings, or deleted its snapshots. suspects are the stolen credentials. The result is the first page of the report.
+func (c *call) searchBucketItself(bucket *ompb.BucketInfo, suspects ompb.Suspects) *ompb.Openings {
 	createdBySuspect := c.isCreatedBy(bucket, suspects)
 	history := c.history(bucket)
 	page := &ompb.Openings{
-		Created:   createdBySuspect,
-		HasWrites: createdBySuspect, // any change by a suspect counts as a write
+		Created: createdBySuspect,
 		// If the attacker has created the bucket as a fork with a lifetime, it will vanish with all its objects.
-		Expires:      createdBySuspect && isExpiringFork(history),
-		HasPublicAcl: undoplan.IsPublicACL(bucket.Acl),
-		Next:         []byte{uploadsTable}, // the token for the second page, which searches the unfinished uploads
+		Expires: createdBySuspect && isExpiringFork(history),
+		Next:    startOfTable(uploadsTable), // the second page searches the unfinished uploads
 	}
 
+	anySettingChanged := false
 	for _, name := range bucketsetting.Names() {
-		stillInEffect, everChanged := c.openingOfSetting(bucket, name, suspects)
-		if everChanged {
-			page.HasWrites = true
-		}
+		stillInEffect, everChanged := c.suspectChangeOfSetting(bucket, name, suspects)
+		anySettingChanged = anySettingChanged || everChanged
 		if stillInEffect != nil {
 			page.Settings = append(page.Settings, stillInEffect)
 		}
 	}
+	page.DeletedSnapshots = c.snapshotsDeletedBy(bucket, suspects)
 
-	for _, snapshot := range Snapshots(c.tx, bucket.Id) {
-		// A client's deletion only gives a snapshot an expiry. Earlier releases did not record who deleted it.
-		isDeleted := snapshot.ExpiresNs != 0
-		mayBeBySuspect := snapshot.DeletedBy == nil || suspects.Include(snapshot.DeletedBy)
-		if isDeleted && mayBeBySuspect {
-			page.DeletedSnapshots = append(page.DeletedSnapshots, snapshot.Name)
-		}
-	}
+	// The operator gets a warning if the attacker has been active in a bucket that strangers can read, no matter who
+	// has made the bucket public.
+	page.HasWrites = createdBySuspect || anySettingChanged
+	page.HasPublicAcl = undoplan.IsPublicACL(bucket.Acl)
 	return page
 }
 
-// openingOfSetting replays the history of a bucket setting to find an opening: a change that was made with an
-// attacker's credentials (suspects) and is still in effect. The opening holds the present value and the value that the
-// attacker has replaced, and is nil if there is no such change. everChanged reports whether the attacker has changed
-// the setting at all, even if that was reverted.
-func (c *call) openingOfSetting(bucket *ompb.BucketInfo, name string,
-	suspects ompb.Suspects) (opening *ompb.OpenSetting, everChanged bool) {
+// snapshotsDeletedBy returns the names of the snapshots that may have been deleted with the stolen credentials in
+// suspects. These snapshots still exist, because a client's deletion only gives a snapshot an expiry.
+func (c *call) snapshotsDeletedBy(bucket *ompb.BucketInfo, suspects ompb.Suspects) (names []string) {
+	for _, snapshot := range Snapshots(c.tx, bucket.Id) {
+		isDeleted := snapshot.ExpiresNs != 0
+		authorIsUnknown := snapshot.DeletedBy == nil // earlier releases did not record it
+		mayBeBySuspect := authorIsUnknown || suspects.Include(snapshot.DeletedBy)
+		if isDeleted && mayBeBySuspect {
+			names = append(names, snapshot.Name)
+		}
+	}
+	return names
+}
+
+// suspectChangeOfSetting finds out whether an attacker has changed a bucket setting with the stolen credentials in
+// suspects. If the change is still in effect, it returns the present value and the value from before the attack, and
+// otherwise nil. everChanged is true even if the change has been reverted.
+func (c *call) suspectChangeOfSetting(bucket *ompb.BucketInfo, name string,
+	suspects ompb.Suspects) (stillInEffect *ompb.OpenSetting, everChanged bool) {
+	// Replay the setting's history into a ledger, which remembers the values that the attacker has overwritten and
+	// nobody has restored. It knows these values only by their hashes.
 	transitions, presentValue := c.settingTransitions(bucket, name, suspects)
 	ledger, everChanged := blameTransitions(transitions)
-	replacedFingerprint, stillInEffect := ledger.Earlier(fingerprint(presentValue))
-	if !stillInEffect {
+	hashBeforeAttack, differsFromPresent := ledger.Earlier(fingerprint(presentValue))
+	if !differsFromPresent {
 		return nil, everChanged
 	}
 
-	// The ledger has only a fingerprint. The value itself is stored with the last change that replaced it.
-	var changeIndex uint64
-	for _, transition := range transitions {
-		if transition.from == replacedFingerprint {
-			changeIndex = transition.index
-		}
-	}
+	// The value itself is stored with the change that overwrote it.
+	changeIndex := indexOfLastChangeFrom(transitions, hashBeforeAttack)
 	return &ompb.OpenSetting{
 		Name:         name,
 		Present:      presentValue,
 		Before:       SettingBefore(c.tx, bucket, name, changeIndex),
 		ChangeIndex:  changeIndex,
-		ChangedSince: ledger.ChangedSince,
+		ChangedSince: ledger.ChangedSince, // whether somebody else has changed the setting after the attacker
 	}, everChanged
+}
+
+// indexOfLastChangeFrom returns the raft index of the last change of a setting that overwrote the value with this hash.
+func indexOfLastChangeFrom(transitions []settingTransition, valueHash string) (index uint64) {
+	for _, transition := range transitions {
+		if transition.from == valueHash {
+			index = transition.index
+		}
+	}
+	return index
 }
 
 // settingTransition is one change in the history of a bucket setting.
@@ -110,12 +128,7 @@ const atBucketCreation = 0
 // creation of the bucket counts as the first change. Changes made with the credentials in suspects are flagged.
 func (c *call) settingTransitions(bucket *ompb.BucketInfo, name string,
 	suspects ompb.Suspects) (transitions []settingTransition, presentValue *ompb.Setting) {
-	isChosenByCreator := name == bucketsetting.ACL || name == "tagging"
-	transitions = []settingTransition{{
-		from:      fingerprint(SettingBefore(c.tx, bucket, name, atBucketCreation)),
-		index:     atBucketCreation,
-		bySuspect: isChosenByCreator && c.isCreatedBy(bucket, suspects),
-	}}
+	transitions = []settingTransition{c.transitionAtCreation(bucket, name, suspects)}
 	for _, change := range table.SettingChanges.Scan(c.tx, table.VersionsKey(bucket.Id, name), nil) {
 		transitions = append(transitions, settingTransition{
 			from:      fingerprint(change.Before),
@@ -135,29 +148,47 @@ func (c *call) settingTransitions(bucket *ompb.BucketInfo, name string,
 	return transitions, presentValue
 }
 
+// transitionAtCreation describes the creation of a bucket as a change of one setting, from unset to its first value.
+// The caller fills in that first value. suspects are an attacker's stolen credentials.
+func (c *call) transitionAtCreation(bucket *ompb.BucketInfo, name string, suspects ompb.Suspects) settingTransition {
+	unsetValue := SettingBefore(c.tx, bucket, name, atBucketCreation)
+	// The request that creates a bucket can bring an ACL and tags, so an attacker needs no later change to set these.
+	isChosenByCreator := name == bucketsetting.ACL || name == "tagging"
+	return settingTransition{
+		from:      fingerprint(unsetValue),
+		index:     atBucketCreation,
+		bySuspect: isChosenByCreator && c.isCreatedBy(bucket, suspects),
+	}
+}
+
 // blameTransitions replays the changes of a setting into a ledger, which tracks the values that an attacker (a suspect)
-// has replaced and that nobody has restored. anyBySuspect reports whether any change was blamed on the attacker.
-//
-// An undo is judged by the value that it brings back, not by who ran it. Suppose that the attacker changes A to B, and
-// the owner restores A. An undo that returns to B puts the attacker's change back into effect, so it is blamed on the
-// attacker.
+// has overwritten and that nobody has restored. anyBySuspect reports whether any change was blamed on the attacker.
 func blameTransitions(transitions []settingTransition) (ledger blame.Ledger, anyBySuspect bool) {
-	tainted := map[string]bool{} // values like B, which contained an attacker's change when they were last set
+	carriesAttack := map[string]bool{} // for each value so far, whether it contained a change by the attacker
 	for _, transition := range transitions {
 		bySuspect := transition.bySuspect
-		if transition.byUndo {
-			// Returning to the very value that the attacker has replaced is always a repair.
-			replacedByAttacker, _ := ledger.Earlier(transition.from)
-			isRepair := transition.to == replacedByAttacker
-			bySuspect = tainted[transition.to] && !isRepair
+		if transition.byUndo { // an undo is judged by the value that it brings back, not by who ran it
+			bySuspect = undoRevivesAttack(transition, ledger, carriesAttack)
 		}
 		ledger.Note(transition.from, transition.to, bySuspect)
 		anyBySuspect = anyBySuspect || bySuspect
 
-		_, attackIsInEffect := ledger.Earlier(transition.to)
-		tainted[transition.to] = attackIsInEffect
+		_, differsFromBeforeAttack := ledger.Earlier(transition.to)
+		carriesAttack[transition.to] = differsFromBeforeAttack
 	}
 	return ledger, anyBySuspect
+}
+
+// undoRevivesAttack reports whether an undo of a setting puts an attacker's change back into effect. For example, the
+// attacker changes A to B, the owner restores A, and an undo then returns to B.
+//
+// ledger has seen the changes up to the undo. carriesAttack is true for values like B.
+func undoRevivesAttack(undo settingTransition, ledger blame.Ledger, carriesAttack map[string]bool) bool {
+	valueBeforeAttack, _ := ledger.Earlier(undo.from) // "" if no attack is in effect
+	if isRepair := undo.to == valueBeforeAttack; isRepair {
+		return false
+	}
+	return carriesAttack[undo.to]
 }
 
 // SettingBefore returns the value that a bucket setting had before it was changed at a raft index, or nil if the
@@ -178,8 +209,9 @@ func SettingBefore(tx *table.Txn, bucket *ompb.BucketInfo, name string, index ui
 	return nil
 }
 
+// fingerprint returns a hash of a message, by which the values of a setting are compared.
 func fingerprint(m proto.Message) string {
-	content, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m) // the message comes from a row
+	content, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m) // cannot fail: it was stored before
 	sum := sha256.Sum256(content)
 	return string(sum[:])
 }

@@ -32,6 +32,7 @@ const (
 	uploadsTable  = 3
 )
 
+// recordsAuthors reports whether all servers are recent enough to record who changes ACLs, tags, buckets and IAM.
 func (c *call) recordsAuthors() bool { return FeatureLevel(c.tx) >= authorsLevel }
 
 // mayBeSuspect reports whether the request is signed or anonymous. Other requests come from a holder of the admin key.
@@ -41,9 +42,8 @@ func (c *call) mayBeSuspect() bool { return c.req.HasSigner() || c.req.User == "
 // credentials (r.Suspects) and is still in effect, such as a public ACL. The first page covers the bucket's settings.
 // Later pages cover the unfinished uploads, and then the versions.
 func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
-	// ComparesBytes serves as a protocol version, which both sides set. (The name refers to how later releases detect
-	// changes.) The command of release 1.0.0 lacks the flag, and would misread the response.
-	if !r.ComparesBytes {
+	// A client of release 1.0.0 would misread the response. All later clients set this flag.
+	if isOldClient := !r.ComparesBytes; isOldClient {
 		return nil, ozerr.New(ozerr.NotSupported, "this command is of an earlier version: use that of the server")
 	}
 	bucket, err := c.bucketOrDeleted(r.Ref, r.DeletedId, "" /* expectedOwner */)
@@ -53,25 +53,28 @@ func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
 
 	var page *ompb.Openings
 	if len(r.From) == 0 {
-		page = c.openingsOfBucket(bucket, r.Suspects)
+		page = c.searchBucketItself(bucket, r.Suspects)
 	} else {
 		// A fork has its settings from the start, but its objects can be searched only once they have all been copied.
 		if err := checkForkComplete(bucket); err != nil {
 			return nil, err
 		}
 		if token := openingsToken(r.From); token.tableNumber() == uploadsTable {
-			page = c.openingsOfUploads(bucket, r.Suspects, token)
+			page = c.searchUploads(bucket, r.Suspects, token)
 		} else {
-			page = c.openingsOfVersions(bucket, r)
+			page = c.searchVersions(bucket, r)
 		}
 	}
-	page.ComparesBytes = true
+	page.ComparesBytes = true // tells the client that the server is newer than 1.0.0 too
 	return &ompb.Response{Result: &ompb.Response_Openings{Openings: page}}, nil
 }
 
 // openingsToken says where a page of ListOpenings starts. Its first byte is the number of a table, such as keysTable.
 // The rest is a row key without the leading bucket id, and is empty at the start of the table.
 type openingsToken []byte
+
+// startOfTable returns the token for a page that starts at the bucket's first row in a table.
+func startOfTable(tableNumber byte) openingsToken { return openingsToken{tableNumber} }
 
 // tableNumber returns the number of the table that the page searches.
 func (t openingsToken) tableNumber() byte { return t[0] }
@@ -86,10 +89,12 @@ func (t openingsToken) continueAt(row []byte) openingsToken {
 	return append(openingsToken{t.tableNumber()}, row[bucketIDSize:]...)
 }
 
-// openingsOfUploads returns a page of the unfinished uploads that an attacker has created with an ACL, tags or locks.
-// suspects are the credentials that the attacker has had. Such an upload is an opening, a change that outlasts the
-// attack: whoever completes the upload, the object gets what the attacker has chosen.
-func (c *call) openingsOfUploads(bucket *ompb.BucketInfo, suspects ompb.Suspects, token openingsToken) *ompb.Openings {
+// searchUploads returns a page of the unfinished uploads that an attacker has created with an ACL, tags or locks.
+// suspects are the stolen credentials. Such an upload stays dangerous after the attack: whoever completes it, the
+// object gets what the attacker has chosen.
+//
+// The response has no separate list for uploads. They appear in Versions, with an upload id instead of a version id.
+func (c *call) searchUploads(bucket *ompb.BucketInfo, suspects ompb.Suspects, token openingsToken) *ompb.Openings {
 	page := &ompb.Openings{}
 	searched := 0
 	for row, upload := range table.Uploads.Scan(c.tx, table.U64(bucket.Id), token.startRow(bucket.Id)) {
@@ -111,14 +116,16 @@ func (c *call) openingsOfUploads(bucket *ompb.BucketInfo, suspects ompb.Suspects
 		}
 	}
 
-	page.Next = openingsToken{keysTable} // the search continues with the current versions
+	page.Next = startOfTable(keysTable) // the search continues with the current versions
 	return page
 }
 
-// openingsOfVersions searches one page of a bucket's versions for openings, the changes by an attacker that are still
-// in effect. Successive pages go through three tables: the current, the noncurrent and the past (soft-deleted)
-// versions. The page also says whether the attacker may have written or removed any of the searched versions.
-func (c *call) openingsOfVersions(bucket *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Openings {
+// searchVersions returns a page of the versions whose ACL or tags an attacker has changed. The page also says whether
+// the attacker may have written or removed any of the searched versions.
+//
+// Successive pages go through three tables: the current, the noncurrent and the past (soft-deleted) versions. The page
+// token therefore consists of the number of a table and a row in that table.
+func (c *call) searchVersions(bucket *ompb.BucketInfo, r *ompb.ListOpenings) *ompb.Openings {
 	tables := []table.KeyTable{keysTable: table.Keys, versionsTable: table.Versions, pastTable: table.Past}
 	token := openingsToken(r.From)
 	tableNumber := min(token.tableNumber(), pastTable) // the token comes from the client, and may be out of range
@@ -136,8 +143,8 @@ func (c *call) openingsOfVersions(bucket *ompb.BucketInfo, r *ompb.ListOpenings)
 			page.Next = token.continueAt(it.Key())
 			return page
 		}
-		version := versions.Brief(c.tx, it.Key())
-		if version == nil {
+		version := versions.Brief(c.tx, it.Key()) // without long lists of blocks and parts
+		if version == nil {                       // a storage error, which fails the whole request
 			continue
 		}
 
@@ -145,33 +152,35 @@ func (c *call) openingsOfVersions(bucket *ompb.BucketInfo, r *ompb.ListOpenings)
 		if isPast {
 			page.HasWrites = page.HasWrites || c.mayHaveRemoved(r, bucket, it.Key())
 		}
-		reportACLAndTags(page, version, r.Suspects, isPast)
+		reportIfChangedBySuspect(page, version, r.Suspects, isPast)
 	}
 
 	if !isPast { // another table follows
-		page.Next = openingsToken{tableNumber + 1}
+		page.Next = startOfTable(tableNumber + 1)
 	}
 	return page
 }
 
-// reportACLAndTags adds a version to the page if its ACL or its tags still carry a change that was made with an
-// attacker's credentials (suspects). A past, soft-deleted version is only counted. The page also notes a public ACL,
-// whoever has set it.
-func reportACLAndTags(page *ompb.Openings, version *ompb.KeyInfo, suspects ompb.Suspects, isPast bool) {
+// reportIfChangedBySuspect adds a version to the page if its ACL or its tags still carry a change that was made with an
+// attacker's credentials (suspects).
+func reportIfChangedBySuspect(page *ompb.Openings, version *ompb.KeyInfo, suspects ompb.Suspects, isPast bool) {
+	// Note a public ACL whoever has set it, because it may let strangers read what the attacker has written.
 	page.HasPublicAcl = page.HasPublicAcl || undoplan.IsPublicACL(version.Acl)
 
-	changed := openingOfLabels(version, suspects)
+	changed := suspectACLAndTags(version, suspects)
 	if changed.Acl == nil && changed.TagSet == nil {
 		return
 	}
-	if isPast {
+	if isPast { // a soft-deleted version matters only if an undo brings it back, so a count is enough
 		page.PastVersions++
 	} else {
 		page.Versions = append(page.Versions, changed)
 	}
 }
 
-// mayBeWriter includes all roles and web identities, because a version does not record which key has begun a session.
+// mayBeWriter reports whether actor, who has written or removed a version, may be the attacker that r describes. Every
+// session of a role or a web identity (whose name contains a space) may be, because a version does not record which
+// access key has begun the session.
 func mayBeWriter(r *ompb.ListOpenings, actor string) bool {
 	isSession := strings.HasPrefix(actor, ompb.RolePrefix) || strings.Contains(actor, " ")
 	return isSession || slices.Contains(r.Writers, actor)
@@ -200,41 +209,55 @@ func mayHaveWritten(r *ompb.ListOpenings, version *ompb.KeyInfo, sinceIndex uint
 	})
 }
 
+// mayHaveRemoved reports whether the attacker that r describes may have deleted or overwritten a soft-deleted version.
+// The version's row key, pastRow, ends with a position in the raft log, under which table.Removals has who removed it.
 func (c *call) mayHaveRemoved(r *ompb.ListOpenings, b *ompb.BucketInfo, pastRow []byte) bool {
 	position := pastRow[len(pastRow)-len(table.PositionKey(0, 0)):]
 	removal := table.Removals.Get(c.tx, append(table.U64(b.Id), position...))
 	return removal.GetTimeNs() >= r.SinceNs && mayBeWriter(r, removal.GetUser())
 }
 
-// openingOfLabels replays the recorded changes of a version's labels (its ACL and its tags) to find an opening: a
-// change that was made with an attacker's credentials (suspects) and is still in effect. In the result, Acl and TagSet
-// are each nil if there is no such change.
-func openingOfLabels(version *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
-	// A ledger tracks the values that the attacker has replaced and that nobody has restored.
-	var aclLedger, tagsLedger blame.Ledger
-	for i, change := range version.LabelChanges {
-		after := labelsAfterChange(version, i)
-		aclBefore := aclText(version.Owner, change.Before.GetAcl())
-		aclAfter := aclText(version.Owner, after.GetAcl())
-
-		// When a version's list is full, further changes are merged into one record, and the ACLs between them are
-		// lost. Assume the worst: that the version was private just before the attacker's change. The replay of the ACL
-		// starts over from there.
-		if change.Merged && isSuspectChange(change, suspects) {
-			const privateACL = ""
-			aclBefore = privateACL
-			aclLedger = blame.Ledger{}
-		}
-		replayLabelChange(&aclLedger, change, suspects, aclBefore, aclAfter)
-		replayLabelChange(&tagsLedger, change, suspects, tagsText(change.Before), tagsText(after))
-	}
-
+// suspectACLAndTags returns what an attacker has changed about a version's ACL and tags with the stolen credentials in
+// suspects. In the result, Acl and TagSet are each nil unless such a change is still in effect.
+func suspectACLAndTags(version *ompb.KeyInfo, suspects ompb.Suspects) *ompb.OpenVersion {
 	return &ompb.OpenVersion{
 		Key:       version.Key,
 		VersionId: versionName(version),
-		Acl:       changedValue(aclLedger, aclText(version.Owner, version.Acl)),
-		TagSet:    changedValue(tagsLedger, tagsText(labelsOf(version))),
+		Acl:       suspectChangeOfACL(version, suspects),
+		TagSet:    suspectChangeOfTags(version, suspects),
 	}
+}
+
+// suspectChangeOfACL returns a version's ACL as it is now, and as it was before an attacker changed it with the stolen
+// credentials in suspects. It returns nil if no such change is in effect.
+func suspectChangeOfACL(version *ompb.KeyInfo, suspects ompb.Suspects) *ompb.ChangedValue {
+	var ledger blame.Ledger // tracks the values that the attacker has overwritten and nobody has restored
+	for i, change := range version.LabelChanges {
+		before := aclText(version.Owner, change.Before.GetAcl())
+		after := aclText(version.Owner, labelsAfterChange(version, i).GetAcl())
+
+		// A merged record stands for several changes, and the ACLs between them are lost. Assume the worst, that the
+		// version was private just before the attacker's change, and start over from there.
+		if change.Merged && isSuspectChange(change, suspects) {
+			const privateACL = ""
+			before = privateACL
+			ledger = blame.Ledger{}
+		}
+		replayLabelChange(&ledger, change, suspects, before, after)
+	}
+	return changedValue(ledger, aclText(version.Owner, version.Acl))
+}
+
+// suspectChangeOfTags returns a version's tags as they are now, and as they were before an attacker changed them with
+// the stolen credentials in suspects. It returns nil if no such change is in effect.
+func suspectChangeOfTags(version *ompb.KeyInfo, suspects ompb.Suspects) *ompb.ChangedValue {
+	var ledger blame.Ledger // tracks the values that the attacker has overwritten and nobody has restored
+	for i, change := range version.LabelChanges {
+		before := tagsText(change.Before)
+		after := tagsText(labelsAfterChange(version, i))
+		replayLabelChange(&ledger, change, suspects, before, after)
+	}
+	return changedValue(ledger, tagsText(labelsOf(version)))
 }
 
 // labelsAfterChange returns the ACL and the tags that resulted from version.LabelChanges[i]. A change records only the
@@ -246,19 +269,19 @@ func labelsAfterChange(version *ompb.KeyInfo, i int) *ompb.Labels {
 	return labelsOf(version)
 }
 
-// replayLabelChange tells the ledger that a recorded change has turned an ACL or a tag set from before into after, and
-// whether the change was made with an attacker's credentials (suspects).
+// replayLabelChange feeds one recorded change of a label (a version's ACL or its tag set) to a ledger. The ledger works
+// out whether a change made with stolen credentials (suspects) is still in effect, and whether a trusted user has
+// changed the value since.
 func replayLabelChange(ledger *blame.Ledger, change *ompb.LabelChange, suspects ompb.Suspects, before, after string) {
-	if before == after {
+	if before == after { // for example, the ledger follows the ACL, and only the tags have changed
 		return
 	}
 	ledger.Note(before, after, isSuspectChange(change, suspects))
 
-	// One record can combine the changes of several authors, such as the attacker and then the owner. The ledger must
-	// learn that somebody else came last. The value in between is unknown, so note a change that keeps the final value.
-	if !suspects.Include(lastAuthor(change)) {
-		const bySuspect = false
-		ledger.Note(after, after, bySuspect)
+	// One record can combine several changes, say the attacker's and then the owner's. The call above has blamed all of
+	// it on the attacker. Add an empty change, which only tells the ledger that a trusted user wrote last.
+	if lastAuthorIsTrusted := !suspects.Include(lastAuthor(change)); lastAuthorIsTrusted {
+		ledger.Note(after, after, false /* bySuspect */)
 	}
 }
 
@@ -294,7 +317,8 @@ func tagsText(labels *ompb.Labels) string {
 	return string(text)
 }
 
-// changedValue returns nil if no change of a suspect is in effect.
+// changedValue returns the present value of an ACL or a tag set, together with its value before an attack. ledger must
+// have seen all changes of the value. The result is nil if no change by the attacker is in effect.
 func changedValue(ledger blame.Ledger, present string) *ompb.ChangedValue {
 	earlier, differs := ledger.Earlier(present)
 	if !differs {

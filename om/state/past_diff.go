@@ -23,7 +23,7 @@ func (c *call) diffKeys(b *ompb.BucketInfo, r *ompb.DiffKeys) (*ompb.Response, e
 	diff := &ompb.KeyDiff{}
 	limit := pageSize(r.Limit)
 	for examined := 0; ; examined++ {
-		key := firstKey(fromWalk.key(), toWalk.key())
+		key := minNonEmpty(fromWalk.key(), toWalk.key())
 		if key == "" { // both walks have ended, so there is no next page
 			diff.Next = ""
 			break

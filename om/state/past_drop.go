@@ -3,13 +3,11 @@ package state
 import (
 	"iter"
 	"slices"
-	"sort"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/om/table"
-	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -22,6 +20,7 @@ type removal struct {
 	*ompb.Removal
 }
 
+// pinned reports whether a snapshot or a fork needs the removed version, having been taken while it was current.
 func (r removal) pinned(h *ompb.BucketHistory) bool {
 	return pinned(h, r.GetCurrentSince(), r.removed.index)
 }
@@ -29,7 +28,7 @@ func (r removal) pinned(h *ompb.BucketHistory) bool {
 // NextRemoval returns the raft index of a bucket's first removal at or after the row key from, or 0 if there is none.
 func NextRemoval(tx *table.Txn, bucket uint64, from []byte) uint64 {
 	for row := range table.Removals.Scan(tx, table.U64(bucket), from) {
-		return lastPosition(row).index
+		return decodeTrailingPosition(row).index
 	}
 	return 0
 }
@@ -55,11 +54,8 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 	return droppedResponse(result), nil
 }
 
-// expirePage drops one page of a bucket's oldest past (soft-deleted) versions, and counts them in result. It keeps the
-// versions that a snapshot or a fork has pinned, and those that the filters in r exclude.
-//
-// The stored cursor history.SweptTo says where the next page starts. result.Next only tells the sender that there is
-// more to do.
+// expirePage drops one page of a bucket's oldest past (soft-deleted) versions, and counts them in result. It continues
+// from the stored cursor history.SweptTo. If there is more to do, it tells the sender so by setting result.Next.
 func (c *call) expirePage(history *ompb.BucketHistory, r *ompb.ExpireHistory, result *ompb.Dropped) {
 	// Read one more than a page, to find out whether another page follows.
 	candidates := slices.Collect(removals(c.tx, r.BucketId, history.SweptTo, r.ToIndex, dropPage+1))
@@ -68,25 +64,35 @@ func (c *call) expirePage(history *ompb.BucketHistory, r *ompb.ExpireHistory, re
 			result.Next = candidate.removalRow()
 			return
 		}
-
-		// Expiry does not filter by when a version was written, so the version itself need not be read.
-		if candidate.pinned(history) || isSpared(r, candidate, nil /* version */) {
-			result.Kept++
-		} else {
-			if dropped := c.dropPastVersion(history, candidate.pastVersion, result); !dropped {
-				result.Next = candidate.removalRow() // this raft entry can take no more changes
-				return
-			}
-			// The bucket can no longer be shown as it was before this version was deleted.
-			noteLostStates(history, candidate.removed.index, candidate.TimeNs)
+		if fitsRaftEntry := c.expireVersion(history, r, candidate, result); !fitsRaftEntry {
+			result.Next = candidate.removalRow()
+			return
 		}
 		history.SweptTo = rowKeyAfter(candidate.removalRow())
 	}
 }
 
-// thinPage does one page of thinning: to free space, it drops recently written data from a bucket's past (soft-deleted)
-// versions before their undo window ends. It counts the versions in result. If there is more to do, it sets
-// result.Next, which the leader sends back as r.From.
+// expireVersion drops one past (soft-deleted) version unless it is protected, and counts it in result. It returns false
+// if the raft entry can take no more changes, so that the version has to wait for the next request.
+func (c *call) expireVersion(history *ompb.BucketHistory, r *ompb.ExpireHistory, candidate removal,
+	result *ompb.Dropped) (fitsRaftEntry bool) {
+	isInSnapshotOrFork := candidate.pinned(history)
+	if isInSnapshotOrFork || isExcludedByFilters(r, candidate, nil /* version: only needed to filter by age */) {
+		result.Kept++
+		return true
+	}
+
+	if !c.dropPastVersion(history, candidate.pastVersion, result) {
+		return false
+	}
+	// The bucket can no longer be shown as it was before this version was deleted.
+	noteLostStates(history, candidate.removed.index, candidate.TimeNs)
+	return true
+}
+
+// thinPage does one page of thinning, which frees space by dropping past (soft-deleted) versions before their undo
+// window ends. It counts the versions in result. If there is more to do, it sets result.Next, which the leader sends
+// back as r.From.
 func (c *call) thinPage(history *ompb.BucketHistory, r *ompb.ExpireHistory, result *ompb.Dropped) {
 	// Read one more than a page, to find out where the next page starts.
 	candidates := slices.Collect(removals(c.tx, r.BucketId, r.From, r.ToIndex, dropPage+1))
@@ -96,27 +102,37 @@ func (c *call) thinPage(history *ompb.BucketHistory, r *ompb.ExpireHistory, resu
 			result.Next = candidate.removalRow()
 			return
 		}
-
-		if candidate.pinned(history) { // a snapshot or a fork needs the version
-			result.Kept++
-			continue
-		}
-		if isSpared(r, candidate, version) {
-			result.Kept++
-			// A version written before r.WrittenFrom stays, but data appended to it since then is recent, and may go.
-			if losesAppends(r, candidate, version) {
-				c.dropAppends(history, candidate, r.WrittenFrom, result)
-			}
-			continue
-		}
-
-		if dropped := c.dropPastVersion(history, candidate.pastVersion, result); !dropped {
-			result.Next = candidate.removalRow() // this raft entry can take no more changes
+		if fitsRaftEntry := c.thinVersion(history, r, candidate, version, result); !fitsRaftEntry {
+			result.Next = candidate.removalRow()
 			return
 		}
-		noteThinned(history, candidate, version.GetWrittenIndex()) // which points in time now lack a version
-		c.noteLossForUndo(history, candidate, version)             // which kinds of undo must warn about the loss
 	}
+}
+
+// thinVersion drops one past (soft-deleted) version early to free space, and counts it in result. Old data is
+// protected: only what was written since the raft index r.WrittenFrom may go. rm is the record of the version's
+// deletion. The result is false if the raft entry can take no more changes.
+func (c *call) thinVersion(history *ompb.BucketHistory, r *ompb.ExpireHistory, rm removal, version *ompb.KeyInfo,
+	result *ompb.Dropped) (fitsRaftEntry bool) {
+	if rm.pinned(history) { // a snapshot or a fork needs the version
+		result.Kept++
+		return true
+	}
+	if isExcludedByFilters(r, rm, version) {
+		result.Kept++
+		// An old version stays, but it may end with new data that was appended to it.
+		if mayDropAppends(r, rm, version) {
+			c.dropAppends(history, rm, r.WrittenFrom, result)
+		}
+		return true
+	}
+
+	if !c.dropPastVersion(history, rm.pastVersion, result) {
+		return false
+	}
+	noteThinned(history, rm, version.GetWrittenIndex()) // which points in time now lack a version
+	c.noteLossForUndo(history, rm, version)             // which kinds of undo must warn about the loss
+	return true
 }
 
 func hasDroppedEnough(r *ompb.ExpireHistory, out *ompb.Dropped) bool {
@@ -125,28 +141,31 @@ func hasDroppedEnough(r *ompb.ExpireHistory, out *ompb.Dropped) bool {
 	return enoughObjects || enoughBytes
 }
 
-// isSpared reports whether one of the filters in r protects a past (soft-deleted) version from being dropped. rm
-// records when and how the version was deleted. version may be nil if r has no filters.
-func isSpared(r *ompb.ExpireHistory, rm removal, version *ompb.KeyInfo) bool {
-	if version.GetWrittenIndex() < r.WrittenFrom {
+// isExcludedByFilters reports whether one of the filters in r protects a past (soft-deleted) version from being
+// dropped. rm records when and how the version was deleted. version may be nil if r does not filter by age.
+func isExcludedByFilters(r *ompb.ExpireHistory, rm removal, version *ompb.KeyInfo) bool {
+	if isOldData := version.GetWrittenIndex() < r.WrittenFrom; isOldData {
 		return true
 	}
 	lifetimeNs := rm.TimeNs - version.GetWrittenNs()
-	if r.MaxLifeNs > 0 && lifetimeNs >= r.MaxLifeNs {
+	if r.MaxLifeNs > 0 && lifetimeNs >= r.MaxLifeNs { // r asks only for short-lived versions
 		return true
 	}
 
-	// KeepUndone protects the versions that an administrator's undo has replaced, so that the undo can be reversed.
-	// They are recognized by being hidden from the list of change sets, which is otherwise true only of delete markers.
-	wasUndone := rm.Unlisted
-	return r.KeepUndone && wasUndone
+	// KeepUndone protects what an administrator's undo has replaced, so that the undo can be reversed. Such versions
+	// have the flag Unlisted. So do delete markers, which are kept along with them.
+	return r.KeepUndone && rm.Unlisted
 }
 
-// losesAppends reports whether a spared version still loses its recent appends. That happens in the last pass of
-// thinning, which has no limit on the lifetime.
-func losesAppends(r *ompb.ExpireHistory, rm removal, v *ompb.KeyInfo) bool {
-	sparedOnlyForAge := v.GetWrittenIndex() < r.WrittenFrom && !rm.Unlisted
-	return sparedOnlyForAge && r.MaxLifeNs == 0
+// mayDropAppends reports whether a request to free space may cut recent appends off a soft-deleted version that is
+// itself protected by its age. That is a last resort, after earlier passes have dropped the short-lived versions.
+func mayDropAppends(r *ompb.ExpireHistory, rm removal, version *ompb.KeyInfo) bool {
+	if rm.Unlisted { // what an administrator's undo has replaced stays whole, so that the undo can be reversed
+		return false
+	}
+	isProtectedByAge := version.GetWrittenIndex() < r.WrittenFrom
+	isLastPass := r.MaxLifeNs == 0 // no longer limited to short-lived versions
+	return isProtectedByAge && isLastPass
 }
 
 // dropAppends frees the data that was appended to a past (soft-deleted) version at or after the raft index fromIndex,
@@ -165,29 +184,40 @@ func (c *call) dropAppends(history *ompb.BucketHistory, rm removal, fromIndex ui
 	if droppedBytes == 0 {
 		return
 	}
-	if !c.tryReserveBlocks(whole) { // this raft entry can take no more changes, so the version stays whole
+	if !c.tryReserveBlockUpdates(whole) { // this raft entry can take no more changes, so the version stays whole
 		return
 	}
 
-	// Release the appended blocks, and replace the stored version.
-	keptBlocks := truncated.Blocks
-	c.removeReference(rm.reference(), whole.Blocks, keptBlocks)
-	c.deletePastRow(rm.row())
-	table.Past.Put(c.tx, c.index, rm.row(), truncated)
-
+	c.storeTruncated(rm.pastVersion, whole, truncated)
 	history.Bytes -= droppedBytes
 	result.Bytes += droppedBytes
 	result.FreedBytes = c.freed // a running total for the whole request
 
-	// Record that the bucket's states since fromIndex are incomplete. ThinnedOthers says the same to an undo of a
-	// single user's changes, which would have restored the data if somebody else had appended it.
+	// Record the loss, so that a later undo can warn that its result is incomplete.
 	noteThinned(history, rm, fromIndex)
+	noteLossOfOthersData(history, rm) // any user may have appended the data, not only the one who deleted it
+}
+
+// storeTruncated replaces a past (soft-deleted) version with a shortened copy, and releases the blocks that are cut
+// off.
+func (c *call) storeTruncated(past pastVersion, whole, truncated *ompb.KeyInfo) {
+	keptBlocks := truncated.Blocks
+	c.removeReference(past.reference(), whole.Blocks, keptBlocks)
+
+	// Put alone would destroy the old list of blocks at once. deletePastRow keeps that list for running downloads.
+	c.deletePastRow(past.row())
+	table.Past.Put(c.tx, c.index, past.row(), truncated)
+}
+
+// noteLossOfOthersData records that the history has evicted data that one user wrote and another user deleted, in the
+// removal rm. An undo of a single user's changes warns if it goes back beyond the latest such removal.
+func noteLossOfOthersData(history *ompb.BucketHistory, rm removal) {
 	history.ThinnedOthers = max(history.ThinnedOthers, rm.removed.index)
 }
 
-// tryReserveBlocks charges the blocks of a version to the raft entry's budget of changed block references (MaxMoved).
-// It returns false if they do not fit.
-func (c *call) tryReserveBlocks(version *ompb.KeyInfo) bool {
+// tryReserveBlockUpdates charges the blocks of a version to the raft entry's budget of changed block references
+// (MaxBlockUpdates). It returns false if they do not fit.
+func (c *call) tryReserveBlockUpdates(version *ompb.KeyInfo) bool {
 	// The first item of a raft entry may exceed the budget. Each version counts as an item of its own, so that this
 	// exception covers one version rather than the whole request.
 	c.beginNextItem()
@@ -201,41 +231,45 @@ func (c *call) deletePastRow(row []byte) {
 	c.freeLayout(layout)
 }
 
-// noteThinned records that thinning, which frees space early, has dropped a soft-deleted version. The version existed
-// from writtenIndex until its removal rm, so the bucket's states in that range of raft indexes are now incomplete.
+// noteThinned records that a soft-deleted version was dropped early to free space. The version existed from the raft
+// index writtenIndex until its removal rm, so the bucket can no longer be shown completely for that period.
 //
-// The history keeps a single range, from ThinnedFrom to ThinnedIndex, which is widened to cover all such losses.
+// The history tracks all such losses as a single gap, which noteThinned widens to include the period.
 func noteThinned(history *ompb.BucketHistory, rm removal, writtenIndex uint64) {
-	oldRangeHasExpired := history.ThinnedIndex <= history.OldestIndex // if so, the range starts afresh
-	if oldRangeHasExpired || writtenIndex < history.ThinnedFrom {
+	gapStart := history.ThinnedFrom
+	gapEnd := history.ThinnedIndex
+	historyStart := history.OldestIndex
+
+	gapHasExpired := gapEnd <= historyStart // if so, a new gap begins
+	if gapHasExpired || writtenIndex < gapStart {
 		history.ThinnedFrom = writtenIndex
 	}
-
-	if rm.removed.index > history.ThinnedIndex {
+	if rm.removed.index > gapEnd {
 		history.ThinnedIndex = rm.removed.index
-		// Points in time are whole seconds, so the first complete one is the second after the removal.
-		history.ThinnedNs = nextSecond(rm.TimeNs)
+		history.ThinnedNs = nextSecond(rm.TimeNs) // the end of the gap as a time; the history counts in whole seconds
 	}
 }
 
-// noteLossForUndo records what an undo can no longer do, now that thinning has dropped a soft-deleted version to free
+// noteLossForUndo records which kinds of undo would have needed a soft-deleted version that was just dropped to free
 // space. rm describes the deletion or overwrite that had put the version into the history.
 //
-// The history has a high-water mark, a raft index, for each of three kinds of loss. An undo that goes back beyond a
-// mark warns that its result may be incomplete.
+// For each kind, the history keeps the raft index of the latest deletion that can no longer be undone. An undo that
+// goes back further warns that its result may be incomplete.
 func (c *call) noteLossForUndo(history *ompb.BucketHistory, rm removal, version *ompb.KeyInfo) {
-	// A user has removed somebody else's version. Undoing that user's changes would have restored it.
+	deletionIndex := rm.removed.index
+
+	// An undo of one user's changes needs the versions that others wrote and this user removed. The user's own versions
+	// are among the changes to be undone.
 	if version.Author() != rm.User {
-		history.ThinnedOthers = max(history.ThinnedOthers, rm.removed.index)
+		noteLossOfOthersData(history, rm)
 	}
-	// The version was erased from a versioned bucket, rather than just made noncurrent. An undo would have put it back
-	// among the versions of its key.
+	// An undo in a versioned bucket needs the versions that were erased, rather than just made noncurrent.
 	if rm.Erased {
-		history.ThinnedErased = max(history.ThinnedErased, rm.removed.index)
+		history.ThinnedErased = max(history.ThinnedErased, deletionIndex)
 	}
-	// A replication target may still have the version. An undo with --exact would have sent it the deletion.
+	// An undo with --exact needs the deletions that a replication target has missed, in order to send them.
 	if c.targetMayHaveMissed(history, rm, version) {
-		history.ThinnedUnsent = max(history.ThinnedUnsent, rm.removed.index)
+		history.ThinnedUnsent = max(history.ThinnedUnsent, deletionIndex)
 	}
 }
 
@@ -245,12 +279,13 @@ func (c *call) targetMayHaveMissed(history *ompb.BucketHistory, rm removal, vers
 	if len(c.targets(rm.bucket).Targets) == 0 {
 		return false
 	}
-	// An overwrite reaches the targets as a write. There is no deletion to send, unless the overwrite has also erased
-	// the old version from a versioned bucket.
+	// An ordinary overwrite reaches the targets as a write, so there is no deletion to miss. The exception, marked as
+	// Erased, is an overwrite in a versioned bucket that destroys the old version instead of keeping it as noncurrent.
 	if rm.Overwritten && !rm.Erased {
 		return false
 	}
 
+	// Targets stay registered when the bucket's replication rules are deleted, but nothing is sent to them any more.
 	bucket := BucketOf(c.tx, history)
 	hasReplicationRules := c.replicatedTo(bucket) != nil
 	if !hasReplicationRules {
@@ -261,137 +296,29 @@ func (c *call) targetMayHaveMissed(history *ompb.BucketHistory, rm removal, vers
 	return targetsTold < targetsToTell
 }
 
-// removals yields the removals of a bucket, the oldest first. The range includes the row key "from" and the raft index
-// "to", but has at most limit removals.
-func removals(tx *table.Txn, bucket uint64, from []byte, to uint64, limit int) iter.Seq[removal] {
+// removals yields up to limit of a bucket's deletions and overwrites, oldest first. It starts at fromRow, a cursor into
+// table.Removals, and leaves out what was removed after the raft index maxIndex.
+func removals(tx *table.Txn, bucket uint64, fromRow []byte, maxIndex uint64, limit int) iter.Seq[removal] {
 	return func(yield func(removal) bool) {
-		for row, r := range table.Removals.Scan(tx, table.U64(bucket), from) {
-			rm := removal{pastVersion{bucket, r.Key, lastPosition(row)}, r}
-			limit--
-			if limit < 0 || rm.removed.index > to {
+		count := 0
+		for row, record := range table.Removals.Scan(tx, table.U64(bucket), fromRow) {
+			rm := removalFromRow(bucket, row, record)
+			if count >= limit || rm.removed.index > maxIndex {
 				return
 			}
 			if !yield(rm) {
 				return
 			}
+			count++
 		}
 	}
 }
 
-// purgeHistory permanently erases one page of a bucket's past (soft-deleted) versions, in key order. A user who purges
-// wants the data gone, so the response also says where it may survive: in other objects, and in forks.
-func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
-	bucket, err := c.bucketOrDeleted(r.Ref, r.DeletedId, r.ExpectedOwner)
-	if err != nil {
-		return nil, err
-	}
-	history := c.history(bucket)
-	// r.Snapshots extends the purge to the versions that are kept for snapshots and forks. An unfinished fork has yet
-	// to copy those versions.
-	if copyingForks(history) > 0 && r.Snapshots {
-		return nil, ozerr.New(ozerr.InvalidBucketState, "a fork of bucket %s is being copied: try again later",
-			bucket.Name)
-	}
-
-	result, firstBlocks := c.purgePage(bucket, history, r)
-	// Count the purged versions whose data lives on in a copy. A copy of an object shares all its blocks, so the first
-	// block serves as a sample.
-	for _, id := range firstBlocks {
-		if BlockReferenced(c.tx, id) {
-			result.Shared++
-		}
-	}
-	if isLastPage := result.Next == nil; isLastPage {
-		result.Forks = c.forksOf(bucket)
-	}
-
-	// Tell the backup about the purge even if nothing was erased here. The backup may still hold deleted objects that
-	// are not in the bucket's history.
-	c.changeBackupNeeds(func(needs *ompb.BackupNeeds) { needs.PurgedNs = c.now() })
-	c.putOrDeleteHistory(bucket.Id, history)
-	return droppedResponse(result), nil
-}
-
-// purgePage permanently drops one page of the past (soft-deleted) versions under r.Prefix. It also returns the first
-// block of each dropped version, with which the caller checks whether another object still shares the data.
-func (c *call) purgePage(bucket *ompb.BucketInfo, history *ompb.BucketHistory,
-	r *ompb.PurgeHistory) (result *ompb.Dropped, firstBlocks []*commonpb.BlockID) {
-	result = &ompb.Dropped{}
-	snapshots := Snapshots(c.tx, bucket.Id)
-	for i, version := range c.pastVersions(bucket, r.Prefix, r.After) {
-		blocks := table.Past.Get(c.tx, version.row()).GetBlocks()
-		rm := removal{pastVersion: version, Removal: table.Removals.Get(c.tx, version.removalRow())}
-		if i == dropPage { // pastVersions also returns the first version of the next page
-			result.Next = version.row()
-			break
-		}
-
-		snapshotsWithVersion := rm.shownBy(snapshots)
-		if slices.ContainsFunc(snapshotsWithVersion, c.isLocked) {
-			result.Locked++
-			continue
-		}
-		// Keep a version that a snapshot or a fork needs, unless the request asks to purge snapshots too.
-		if rm.pinned(history) && !r.Snapshots {
-			result.Kept++
-			continue
-		}
-
-		if dropped := c.dropPastVersion(history, version, result); !dropped {
-			result.Next = version.row() // this raft entry can take no more changes
-			break
-		}
-		c.markIncomplete(bucket, snapshotsWithVersion)
-		if r.Prefix == "" {
-			// The whole history is being purged, so om refuses to read the bucket's earlier states from now on.
-			noteLostStates(history, version.removed.index, rm.GetTimeNs())
-		} else {
-			// The earlier states stay readable. PurgedIndex lets an undo warn that they may lack keys.
-			history.PurgedIndex = max(history.PurgedIndex, version.removed.index)
-		}
-		if len(blocks) > 0 {
-			firstBlocks = append(firstBlocks, blocks[0].Id)
-		}
-	}
-	return result, firstBlocks
-}
-
-// shownBy returns the snapshots that show the version. snapshots must be sorted by raft index.
-func (r removal) shownBy(snapshots []*ompb.SnapshotInfo) []*ompb.SnapshotInfo {
-	from := func(index uint64) int {
-		return sort.Search(len(snapshots), func(i int) bool { return snapshots[i].Index >= index })
-	}
-	return snapshots[from(r.GetCurrentSince()):from(r.removed.index)]
-}
-
-func (c *call) markIncomplete(b *ompb.BucketInfo, snapshots []*ompb.SnapshotInfo) {
-	for _, s := range snapshots {
-		if !s.Incomplete {
-			s.Incomplete = true
-			table.Snapshots.Put(c.tx, table.ObjectKey(b.Id, s.Name), s)
-		}
-	}
-}
-
-// forksOf returns up to 20 direct or indirect forks of a bucket, including deleted forks that still have a history.
-func (c *call) forksOf(b *ompb.BucketInfo) []string {
-	family := []string{b.Volume + "/" + b.Name}
-	for _, h := range table.Histories.Scan(c.tx, nil, table.U64(b.Id+1)) { // forks are newer than their source
-		if len(family) <= 20 && slices.Contains(family, h.ForkedFrom) {
-			family = append(family, h.Volume+"/"+h.Bucket)
-		}
-	}
-	return family[1:]
-}
-
-// pastVersions returns a page of the past versions with a prefix, and the first one of the next page.
-func (c *call) pastVersions(b *ompb.BucketInfo, prefix string, from []byte) (found []pastVersion) {
-	it := table.Past.Iter(c.tx, table.NamePrefix(b.Id, prefix))
-	defer it.Close()
-	for ok := it.Seek(from); ok && len(found) <= dropPage; ok = it.Next() {
-		found = append(found, pastVersion{b.Id, table.Past.Name(it), lastPosition(it.Key())})
-	}
-	return found
+// removalFromRow builds a removal from the key and the value of a row in table.Removals. The row key ends with the
+// position in the raft log at which the version was removed.
+func removalFromRow(bucket uint64, row []byte, record *ompb.Removal) removal {
+	version := pastVersion{bucket: bucket, key: record.Key, removed: decodeTrailingPosition(row)}
+	return removal{pastVersion: version, Removal: record}
 }
 
 func droppedResponse(d *ompb.Dropped) *ompb.Response {
@@ -408,7 +335,7 @@ func (c *call) dropPastVersion(history *ompb.BucketHistory, past pastVersion, re
 		c.tx.Corrupt("a soft-deleted object is missing")
 		return false
 	}
-	if !c.tryReserveBlocks(version) {
+	if !c.tryReserveBlockUpdates(version) {
 		return false
 	}
 

@@ -19,8 +19,9 @@ const positionSize = 8 + 4
 
 func (p position) bytes() []byte { return table.PositionKey(p.index, p.ordinal) }
 
-// lastPosition decodes the position that ends the row key of a past version or removal, or a past version's reference.
-func lastPosition(name []byte) position {
+// decodeTrailingPosition decodes the position that ends the row key of a past version or removal, or a past version's
+// reference.
+func decodeTrailingPosition(name []byte) position {
 	b := name[len(name)-positionSize:]
 	return position{binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:])}
 }
@@ -44,23 +45,15 @@ func (p pastVersion) reference() reference {
 	return append(reference{pastReferenceKind}, p.removalRow()...)
 }
 
-// wasCurrent reports whether a past version was current in some state. The periods of a key's versions never overlap.
+// wasCurrent reports whether a soft-deleted version was the current version of its key up to its removal. For a version
+// that was removed while noncurrent, CurrentSince equals the raft index of the removal.
 func wasCurrent(v *ompb.KeyInfo, removed position) bool { return v.CurrentSince < removed.index }
 
 // moveToPast soft-deletes a version: it moves the version and its block references to the bucket's history. If the
 // history does not need the version, moveToPast returns false and leaves its deletion to the caller. replacement is the
 // version that overwrites it, or nil.
 func (c *call) moveToPast(bucket *ompb.BucketInfo, why cause, version, replacement *ompb.KeyInfo) bool {
-	record := c.describeRemoval(bucket, why, version, replacement)
-	// The history of a versioned bucket also has copies of versions that merely became noncurrent. Erased tells an undo
-	// that this version has really left the bucket.
-	record.Erased = bucket.Versioning != ""
-	isNoncurrent := !isCurrent(version)
-	if isNoncurrent {
-		// Reads of the past show a version from CurrentSince until its removal, which is now. They must not show a
-		// noncurrent version, so make that interval empty.
-		record.CurrentSince = c.index
-	}
+	record := c.describeSoftDeletion(bucket, why, version, replacement)
 	if keep := c.offerToHistory(bucket, why, version, record); !keep {
 		return false
 	}
@@ -68,25 +61,42 @@ func (c *call) moveToPast(bucket *ompb.BucketInfo, why cause, version, replaceme
 	liveTable, liveRow := rowOf(bucket, version)
 	past := c.addRemoval(bucket, version, record)
 	liveTable.Move(c.tx, liveRow, table.Past, past.row())
-	if isNoncurrent { // the moved row has its own CurrentSince, which must agree with the record
-		version.CurrentSince = record.CurrentSince
+	if !isCurrent(version) {
+		// Reads of the past assume that a version was current from CurrentSince until its removal. This one was not, so
+		// make that period empty.
+		version.CurrentSince = c.index
 		table.Past.Change(c.tx, past.row(), version)
 	}
 	c.moveReferences(referenceOf(bucket, version), past.reference(), version.Blocks)
 	return true
 }
 
-// copyToPast copies the current version to the history when next makes it noncurrent, so that the past states of a
-// bucket never depend on its noncurrent versions. cur may be only a head.
-func (c *call) copyToPast(b *ompb.BucketInfo, why cause, cur, next *ompb.KeyInfo) {
-	record := c.describeRemoval(b, why, cur, next)
-	if keep := c.offerToHistory(b, why, cur, record); keep {
-		c.addCopy(b, cur.Key, record)
+// describeSoftDeletion returns the history's record for a version that leaves the bucket altogether, as opposed to one
+// that only becomes noncurrent. replacement is the version that overwrites it, or nil.
+func (c *call) describeSoftDeletion(bucket *ompb.BucketInfo, why cause,
+	version, replacement *ompb.KeyInfo) *ompb.Removal {
+	record := c.describeRemoval(bucket, why, version, replacement)
+	// Only a versioned bucket has both kinds of record, and needs this flag to tell them apart.
+	record.Erased = bucket.Versioning != ""
+	if !isCurrent(version) {
+		// The record says that the version was current from CurrentSince until now. It was not, so make that period
+		// empty.
+		record.CurrentSince = c.index
+	}
+	return record
+}
+
+// copyToPast copies the current version of a key to the history when successor makes it noncurrent. Reads of the past
+// thus never depend on noncurrent versions. current need only have the fields that a listing shows.
+func (c *call) copyToPast(bucket *ompb.BucketInfo, why cause, current, successor *ompb.KeyInfo) {
+	record := c.describeRemoval(bucket, why, current, successor)
+	if keep := c.offerToHistory(bucket, why, current, record); keep {
+		c.addPastCopy(bucket, current.Key, record)
 	}
 }
 
-// addCopy adds a copy of the current version of a key to the past versions.
-func (c *call) addCopy(b *ompb.BucketInfo, key string, r *ompb.Removal) {
+// addPastCopy adds a copy of the current version of a key to the past versions.
+func (c *call) addPastCopy(b *ompb.BucketInfo, key string, r *ompb.Removal) {
 	if v := table.Keys.Get(c.tx, table.ObjectKey(b.Id, key)); v != nil {
 		p := c.addRemoval(b, v, r)
 		table.Past.Put(c.tx, c.index, p.row(), v)
@@ -94,16 +104,17 @@ func (c *call) addCopy(b *ompb.BucketInfo, key string, r *ompb.Removal) {
 	}
 }
 
-// snapshotsLoseTags reports whether a change in place gives new tags to a version that a snapshot or a fork shows. The
-// snapshot or fork then gets a past version with the old tags, and the version begins a new period.
+// snapshotsLoseTags reports whether an edit changes the tags of a version that a snapshot or a fork shows (has pinned).
+// If so, the caller must preserve a copy with the old tags. A noncurrent version already has a copy in the history.
 func (c *call) snapshotsLoseTags(b *ompb.BucketInfo, e *edit) bool {
 	retagsCurrent := isCurrent(e.old) && !maps.Equal(e.old.Meta.GetTags(), e.new.Meta.GetTags())
 	return retagsCurrent && pinned(c.history(b), e.old.CurrentSince, c.index)
 }
 
-// changeCopies applies the tags, ACL and locks of a version to its copies in the history, which gets a copy each time
-// the version stops being current. Otherwise a read of the past, or an undo, would grant access that has been revoked.
-func (c *call) changeCopies(bucket *ompb.BucketInfo, version *ompb.KeyInfo) {
+// updatePastCopies applies the tags, ACL and locks of a version to its copies in the history, which gets a copy each
+// time the version stops being current. Otherwise a read of the past, or an undo, would grant access that has been
+// revoked.
+func (c *call) updatePastCopies(bucket *ompb.BucketInfo, version *ompb.KeyInfo) {
 	history := c.history(bucket)
 	if history.Objects == 0 || hasAlwaysBeenCurrent(version) {
 		return
@@ -116,19 +127,27 @@ func (c *call) changeCopies(bucket *ompb.BucketInfo, version *ompb.KeyInfo) {
 	earliestRow := table.PastKey(bucket.Id, version.Key, version.WrittenIndex, 0)
 	for ok := it.Seek(earliestRow); ok; ok = it.Next() {
 		past := table.Past.DecodeHead(it)
-		removedAt := lastPosition(it.Key())
+		removedAt := decodeTrailingPosition(it.Key())
 		if past.SameVersion(version) {
-			isInSnapshot := pinned(history, past.CurrentSince, removedAt.index)
-			c.updatePastCopy(it.Key(), version, isInSnapshot)
+			keepTags := pinned(history, past.CurrentSince, removedAt.index) // a snapshot must go on showing its tags
+			c.updatePastCopy(it.Key(), version, keepTags)
 		}
-
-		// The versions of a key take turns at being current, and each turn leaves one copy. So no copies follow once
-		// the scan has reached the version's latest turn, or a turn after that.
-		reachedLatestTurn := wasCurrent(past, removedAt) && past.CurrentSince >= version.CurrentSince
-		if reachedLatestTurn {
+		if noLaterCopyExists(version, past, removedAt) { // saves reading the rest of a long history
 			return
 		}
 	}
+}
+
+// noLaterCopyExists reports whether a chronological scan of a key's history has seen all copies of version. entry is
+// the row that the scan has just read, which entered the history at removedAt.
+//
+// The history gets a copy at the end of each period in which a version was current. The last such period of version
+// began at version.CurrentSince, so the scan is done when it reaches that period or a later one.
+func noLaterCopyExists(version, entry *ompb.KeyInfo, removedAt position) bool {
+	if !wasCurrent(entry, removedAt) {
+		return false // the entry is a deleted noncurrent version, which stands for no period
+	}
+	return entry.CurrentSince >= version.CurrentSince
 }
 
 // hasAlwaysBeenCurrent reports whether a version is known to have been the current version of its key ever since it was
@@ -140,21 +159,23 @@ func hasAlwaysBeenCurrent(version *ompb.KeyInfo) bool {
 	return isCurrent(version) && version.CurrentSince == version.AddedIndex
 }
 
-// updatePastCopy gives the copy of a version in a row of table.Past the present ACL, locks and tags of that version. A
-// copy that is part of a snapshot keeps its tags.
-func (c *call) updatePastCopy(row []byte, version *ompb.KeyInfo, isInSnapshot bool) {
-	pastCopy := table.Past.Brief(c.tx, row)
+// updatePastCopy brings the history's copy of a version up to date with the version's locks and its labels, that is,
+// its ACL and (unless keepTags is set) its tags. row is the copy's key in table.Past.
+func (c *call) updatePastCopy(row []byte, version *ompb.KeyInfo, keepTags bool) {
+	pastCopy := table.Past.Brief(c.tx, row) // reads the attributes, without long lists of blocks
 
-	oldACLAndTags := labelsOf(pastCopy)
-	if !isInSnapshot {
+	oldLabels := labelsOf(pastCopy)
+	if !keepTags {
 		pastCopy.Meta = version.Meta // contains the tags
 	}
 	pastCopy.Acl = version.Acl
+
+	// Record when the labels have changed, and who has changed them.
 	pastCopy.RelabelledIndex = version.RelabelledIndex
-	c.addLabelChange(pastCopy, oldACLAndTags, nil /* uploadCreator */) // records who has made the change
+	c.addLabelChange(pastCopy, oldLabels, nil /* onBehalfOf */)
 
 	pastCopy.SetLocks(version.LockChanges)
-	table.Past.Change(c.tx, row, pastCopy)
+	table.Past.Change(c.tx, row, pastCopy) // writes the attributes back
 }
 
 // describeRemoval returns the record for the history that says how a version is being deleted, overwritten or made
@@ -166,11 +187,12 @@ func (c *call) describeRemoval(bucket *ompb.BucketInfo, why cause, version, repl
 		Size:         version.Size,
 		Overwritten:  replacement != nil && !replacement.DeleteMarker,
 		ByUndo:       why.undo,
-		// The list of changes that users can undo omits delete markers, and what an administrator's undo has replaced.
-		Unlisted: version.DeleteMarker || !why.listed,
+		// Users are shown lists of the objects that they have lost (change sets). A delete marker is no such loss.
+		Unlisted: version.DeleteMarker || !why.inChangeSets,
 	}
-	// SentTo is the number of replication targets to which a later undo need not send this removal. Either they are
-	// told now, or the removal is a lifecycle expiration, which is never replicated.
+
+	// Record how many replication targets are told of the removal, so that an undo can later catch up any that were
+	// not. A lifecycle expiration must never be replicated, so it is recorded as if all targets had been told.
 	if why.replicates || why.expires {
 		record.SentTo = c.targetsOfRemoval(bucket, version)
 	}
@@ -185,9 +207,10 @@ func (c *call) offerToHistory(bucket *ompb.BucketInfo, why cause, version *ompb.
 	// The transaction holds on to the pointer and encodes it when it commits, so the changes below are stored too.
 	c.putHistory(bucket.Id, history)
 
-	isOrdinaryDeletion := !record.Overwritten && why.listed // not, for example, part of an administrator's undo
-	if isOrdinaryDeletion {
-		c.noteDeletion(history)
+	// A user may be emptying the bucket in order to delete it. To bring the bucket back, om must know when that began.
+	// Only deletions that users are offered to undo (in change sets) count.
+	if isDeletion := !record.Overwritten; isDeletion && why.inChangeSets {
+		c.noteEmptying(history)
 	}
 
 	if pinned(history, record.CurrentSince, c.index) { // a snapshot or a fork needs the version
@@ -198,39 +221,46 @@ func (c *call) offerToHistory(bucket *ompb.BucketInfo, why cause, version *ompb.
 		noteLostStates(history, c.index, c.latestNow())
 		return false
 	}
-	if record.Erased { // an undo puts back every version that a versioned bucket has lost, however short-lived
-		return true
-	}
 	return !c.isTooShortLivedToKeep(why, version, record)
 }
 
 // isTooShortLivedToKeep reports whether a version that is being removed, as record describes, has existed so briefly
 // that the history can do without it.
 func (c *call) isTooShortLivedToKeep(why cause, version *ompb.KeyInfo, record *ompb.Removal) bool {
-	// Points in time are whole seconds, so none refers to a version that is written and overwritten within one second.
-	// If its own writer overwrites it, it is dropped: a key that one user rewrites constantly then leaves only one
-	// version per second. What an undo overwrites is kept, so that the undo can be reversed.
-	if record.Overwritten {
-		startOfThisSecond := c.clusterHistory().LastIndex // the raft index of the latest point in time
-		overwrittenByItsWriter := version.MadeCurrentBy() == c.actor() && !why.undo
-		if version.AddedIndex >= startOfThisSecond && overwrittenByItsWriter {
-			return true
-		}
+	if leavesVersionedBucket := record.Erased; leavesVersionedBucket {
+		return false // in such a bucket, an undo must be able to put back every single version
 	}
-
+	if record.Overwritten && c.isRapidRewrite(why, version) {
+		return true // a key that one user rewrites constantly leaves only one version per second
+	}
 	// No reader has ever seen a version that a single raft entry adds and removes.
 	return version.AddedIndex >= c.index
+}
+
+// isRapidRewrite reports whether the sender is overwriting a version that the sender wrote within the same second. The
+// history is only exact to the second, so it need not keep such a version.
+func (c *call) isRapidRewrite(why cause, overwritten *ompb.KeyInfo) bool {
+	if why.undo { // what an undo overwrites is needed to reverse the undo
+		return false
+	}
+	if overwritten.MadeCurrentBy() != c.actor() { // somebody else's version is needed to undo the sender's changes
+		return false
+	}
+	// The cluster notes the raft index at which each second begins. LastIndex is the most recent of these.
+	firstIndexOfThisSecond := c.clusterHistory().LastIndex
+	return overwritten.AddedIndex >= firstIndexOfThisSecond
 }
 
 // emptyingPause is the longest pause between two of the deletions that empty a bucket.
 const emptyingPause = time.Minute
 
-// noteDeletion records where the latest series of deletions began, for UndeleteBucket.
-func (c *call) noteDeletion(h *ompb.BucketHistory) {
-	if c.now()-h.LastDeletionNs > int64(emptyingPause) {
-		h.EmptiedIndex = c.index - 1
+// noteEmptying is called for each deletion, and tracks where the latest uninterrupted series of deletions began. If the
+// series empties the bucket and the bucket is then deleted, an undelete returns to history.EmptiedIndex.
+func (c *call) noteEmptying(history *ompb.BucketHistory) {
+	if startsNewSeries := c.now()-history.LastDeletionNs > int64(emptyingPause); startsNewSeries {
+		history.EmptiedIndex = c.index - 1 // the state just before this deletion
 	}
-	h.LastDeletionNs = c.now()
+	history.LastDeletionNs = c.now()
 }
 
 // resendRemoval queues the deletion of a past (soft-deleted) version for the bucket's replication targets. An undo asks
@@ -242,16 +272,16 @@ func (c *call) resendRemoval(bucket *ompb.BucketInfo, past pastVersion) {
 		return
 	}
 
-	// A target without versioning is told only about the removal of a key's newest version. Treat the version as the
-	// newest, so that such targets are included, as they are in the count below.
+	// Some targets mirror only the newest version of each key, and are told of no other removals. Assume that this
+	// version was the newest, so that no target is left out.
 	const wasNewest = true
 	for _, target := range c.replicatedTo(bucket) {
 		c.queueRemoved(bucket, target, version, wasNewest)
 	}
 
-	// Store the number of targets that have been told, so that repeating the undo does not send the deletion again.
-	targetCount := c.targetsOfRemoval(bucket, version)
-	record.SentTo = targetCount
+	// queueRemoved has skipped the targets whose rules do not ask for this deletion. Record that all the others have
+	// been told, so that repeating the undo does not send the deletion again.
+	record.SentTo = c.targetsOfRemoval(bucket, version)
 	table.Removals.Put(c.tx, past.removalRow(), record)
 }
 

@@ -57,28 +57,31 @@ func (c *call) storedAt(bucket uint64, key string, atIndex uint64) *ompb.KeyInfo
 		return nil
 	}
 
-	// Look in the history for a version that had become current by atIndex, and was removed only afterwards. The past
-	// versions of a key are sorted by the raft index of their removal.
+	// The history lists a key's versions in the order of their removal. The only candidate is the first version that
+	// stopped being current after atIndex.
 	it := table.Past.Iter(c.tx, table.VersionsKey(bucket, key))
 	defer it.Close()
 	firstRemovedLater := table.PastKey(bucket, key, atIndex+1, 0 /* ordinal */)
 	for ok := it.Seek(firstRemovedLater); ok; ok = it.Next() {
-		if beginsLaterPeriod(it, atIndex) { // the search has passed atIndex, so the remaining rows are too new as well
-			return nil
+		candidate := table.Past.DecodeHead(it)
+		removedAt := decodeTrailingPosition(it.Key())
+		if !wasCurrent(candidate, removedAt) {
+			continue // the deletion of a noncurrent version, which did not change what the key showed
 		}
-		if table.Past.DecodeHead(it).CurrentSince <= atIndex {
-			return c.load(table.Past, it.Key(), atIndex)
+		if candidate.CurrentSince > atIndex {
+			return nil // the key did not exist at atIndex, and got this version only later
 		}
-		// This row was never current, like that of a deleted noncurrent version. The wanted row may still follow.
+		return c.load(table.Past, it.Key(), atIndex)
 	}
 	return nil
 }
 
-// beginsLaterPeriod reports whether the past version under the iterator was current for a period that began after the
-// given raft index. If so, none of the key's remaining past versions was current at that index either.
-func beginsLaterPeriod(it *table.Iter, at uint64) bool {
-	v := table.Past.DecodeHead(it)
-	return v.CurrentSince > at && wasCurrent(v, lastPosition(it.Key()))
+// becameCurrentAfter reports whether the past version under the iterator became the current version of its key after
+// the given raft index. It is false for a row that records the deletion of a noncurrent version.
+func becameCurrentAfter(it *table.Iter, index uint64) bool {
+	version := table.Past.DecodeHead(it)
+	removedAt := decodeTrailingPosition(it.Key())
+	return version.CurrentSince > index && wasCurrent(version, removedAt)
 }
 
 // detail is how much of a version a walk decodes.
@@ -134,28 +137,36 @@ func (w *keyWalk) close() {
 // seek moves to the first key at or after name.
 func (w *keyWalk) seek(name string) {
 	w.keysValid = w.keys.Seek(table.ObjectKey(w.bucket.Id, name))
-	w.pastValid = w.at != present && w.past.Seek(table.NamePrefix(w.bucket.Id, name))
+
+	needsHistory := w.at != present
+	w.pastValid = needsHistory && w.past.Seek(table.NamePrefix(w.bucket.Id, name))
+
 	if w.source != nil {
-		w.source.seek(max(name, w.bucket.Fork.CopiedTo+"\x00"))
+		// The bucket is a fork whose keys are being copied in order. Only the uncopied keys are read from its source.
+		firstUncopied := w.bucket.Fork.CopiedTo + "\x00"
+		w.source.seek(max(name, firstUncopied))
 	}
 }
 
-// key returns the next key, "" at the end.
-func (w *keyWalk) key() (key string) {
+// key returns the next key without advancing the walk, or "" at the end.
+//
+// The walk merges up to three sorted streams: the bucket's current objects, its past versions and, if the bucket is a
+// fork, the keys of its source. The next key is the smallest one at the front of any stream.
+func (w *keyWalk) key() (smallest string) {
 	if w.keysValid {
-		key = table.Keys.Name(w.keys)
+		smallest = table.Keys.Name(w.keys)
 	}
 	if w.pastValid {
-		key = firstKey(key, table.Past.Name(w.past))
+		smallest = minNonEmpty(smallest, table.Past.Name(w.past))
 	}
 	if w.source != nil {
-		key = firstKey(key, w.source.key())
+		smallest = minNonEmpty(smallest, w.source.key())
 	}
-	return key
+	return smallest
 }
 
-// firstKey returns the first of two keys. "" stands for the end.
-func firstKey(a, b string) string {
+// minNonEmpty returns the smaller of two keys. It ignores an empty key, which stands for an exhausted iterator.
+func minNonEmpty(a, b string) string {
 	if a == "" {
 		return b
 	}
@@ -204,9 +215,11 @@ func (w *keyWalk) findInHistory(key string) *ompb.KeyInfo {
 		if version := w.decodeIfVisible(table.Past, w.past); version != nil {
 			return version
 		}
-		if beginsLaterPeriod(w.past, w.at) { // the search has passed w.at, so the remaining rows are too new as well
+		if becameCurrentAfter(w.past, w.at) { // the search has passed w.at, so the remaining rows are too new as well
 			return nil
 		}
+		// The history also has rows for deletions of noncurrent versions. Such a row says nothing about which version
+		// was current, so skip it.
 		w.pastValid = w.past.Next()
 	}
 	return nil

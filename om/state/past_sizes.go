@@ -13,11 +13,12 @@ import (
 // maxMeasured is the number of past versions that a request examines for the sizes of snapshots.
 const maxMeasured = 1_000_000
 
-// measureSnapshots sets the ExclusiveBytes of all snapshots of a bucket.
-func (c *call) measureSnapshots(b *ompb.BucketInfo, all []*ompb.SnapshotInfo) {
-	for rm := range removals(c.tx, b.Id, nil, present, maxMeasured) {
-		if showing := rm.shownBy(all); len(showing) == 1 {
-			showing[0].ExclusiveBytes += table.Past.Head(c.tx, rm.row()).GetSize()
+// measureSnapshots sets ExclusiveBytes in each of a bucket's snapshots: the size of the past versions that no other
+// snapshot contains. It examines at most maxMeasured versions.
+func (c *call) measureSnapshots(bucket *ompb.BucketInfo, snapshots []*ompb.SnapshotInfo) {
+	for past := range removals(c.tx, bucket.Id, nil /* from */, present /* up to */, maxMeasured) {
+		if containing := past.shownBy(snapshots); len(containing) == 1 {
+			containing[0].ExclusiveBytes += table.Past.Head(c.tx, past.row()).GetSize()
 		}
 	}
 }
@@ -25,37 +26,57 @@ func (c *call) measureSnapshots(b *ompb.BucketInfo, all []*ompb.SnapshotInfo) {
 // ProtectedBytes returns the total size of the past (soft-deleted) versions that must not be evicted when a bucket's
 // history exceeds its space budget. It reads the whole history.
 //
-// firstRecent is the raft index of the bucket's first deletion or overwrite in the last day. The versions that the
-// bucket held just before then are its "originals". They are protected, so that the last day can still be undone.
+// firstRecent is the raft index of the bucket's first deletion or overwrite in the last day.
 func ProtectedBytes(tx *table.Txn, bucket uint64, history *ompb.BucketHistory, firstRecent uint64) (total uint64) {
 	for past := range removals(tx, bucket, nil /* from */, present /* up to */, math.MaxInt /* limit */) {
 		version := table.Past.Head(tx, past.row())
-		isInSnapshot := past.pinned(history)
-		replacedByAdminUndo := past.Unlisted // delete markers have this flag too, but they have no size
-		isOriginal := version.GetWrittenIndex() < firstRecent && firstRecent <= past.removed.index
-		hasRecentAppends := version.GetGeneration() >= firstRecent // an append sets Generation to its raft index
-
 		switch {
-		case isInSnapshot, replacedByAdminUndo: // protected whatever their age
+		case past.pinned(history): // a snapshot or a fork needs the version
 			total += version.GetSize()
-		case isOriginal && hasRecentAppends:
-			// Only the content from before the appends is protected. Finding its size takes the list of parts.
-			withParts := cmp.Or(table.Past.Get(tx, past.row()), &ompb.KeyInfo{})
-			total += withoutAppends(withParts, firstRecent-1).Size
-		case isOriginal:
+		case past.isMarkerOrUndoneByAdmin(): // kept so that the undo can be reversed; a delete marker adds no bytes
 			total += version.GetSize()
+		default: // what the bucket held a day ago is kept, so that the last day can still be undone
+			total += sizeJustBefore(tx, past, version, firstRecent)
 		}
 	}
 	return total
 }
 
-// BucketOf returns the bucket, possibly deleted, to which a history belongs. The caller must not modify the result.
-func BucketOf(tx *table.Txn, h *ompb.BucketHistory) *ompb.BucketInfo {
-	b, _ := (&call{tx: tx}).sharedBucket(&ompb.BucketRef{Volume: h.Volume, Bucket: h.Bucket}, "")
-	if h.Deleted != nil || b == nil {
-		return cmp.Or(h.Deleted, &ompb.BucketInfo{Volume: h.Volume, Name: h.Bucket})
+// isMarkerOrUndoneByAdmin reports whether the removed version is a delete marker, or was replaced by an administrator's
+// undo. These are the two kinds of removals that are left out when users list their losses.
+func (r removal) isMarkerOrUndoneByAdmin() bool { return r.Unlisted }
+
+// sizeJustBefore returns the size that a past version had just before a raft index, or 0 if the version was not in the
+// bucket then. past is the record of the version's removal.
+func sizeJustBefore(tx *table.Txn, past removal, version *ompb.KeyInfo, index uint64) uint64 {
+	notYetWritten := version.GetWrittenIndex() >= index
+	alreadyRemoved := past.removed.index < index
+	if notYetWritten || alreadyRemoved {
+		return 0
 	}
-	return b
+	if lastWriteIndex := version.GetGeneration(); lastWriteIndex < index {
+		return version.GetSize()
+	}
+
+	// Data has been appended since. The list of parts records the size before each append.
+	withParts := cmp.Or(table.Past.Get(tx, past.row()), &ompb.KeyInfo{})
+	return withoutAppends(withParts, index-1).Size
+}
+
+// BucketOf returns the bucket, possibly deleted, to which a history belongs. If the bucket cannot be found, the result
+// has only its names, so it is never nil. The caller must not modify the result.
+func BucketOf(tx *table.Txn, history *ompb.BucketHistory) *ompb.BucketInfo {
+	reader := &call{tx: tx}
+	ref := &ompb.BucketRef{Volume: history.Volume, Bucket: history.Bucket}
+	live, _ := reader.sharedBucket(ref, "" /* expectedOwner */) // nil after an error
+	switch {
+	case history.Deleted != nil: // a live bucket with the same name would be a different, newer bucket
+		return history.Deleted
+	case live != nil:
+		return live
+	default:
+		return &ompb.BucketInfo{Volume: history.Volume, Name: history.Bucket}
+	}
 }
 
 // SpaceQuota returns the smallest byte quota of a bucket, its volume and its owner, or math.MaxUint64 if none is set.

@@ -488,7 +488,7 @@ func TestHistoryRespectsMaxMoved(t *testing.T) {
 	inFullEntry := func(req *ompb.Request) *ompb.Response { // only one more key fits
 		m.index++
 		m.entry, m.left = m.db.Update(), 1
-		m.entry.Charge(m.index, MaxMoved-150)
+		m.entry.Charge(m.index, MaxBlockUpdates-150)
 		m.stamp(req)
 		return m.join(req)
 	}

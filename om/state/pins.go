@@ -7,8 +7,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// pinned reports whether a snapshot or a fork needs a version that was current from one raft index
-// until another.
+// pinned reports whether a snapshot or a fork needs a version that was current during the raft indexes [since, until).
+// h.Pins is the sorted list of the raft indexes at which the snapshots and forks were taken.
 func pinned(h *ompb.BucketHistory, since, until uint64) bool {
 	i, _ := slices.BinarySearch(h.Pins, since)
 	return i < len(h.Pins) && h.Pins[i] < until
@@ -23,12 +23,17 @@ func pin(h *ompb.BucketHistory, index uint64) {
 	h.Pins = slices.Insert(h.Pins, i, index)
 }
 
-// unpin undoes one call of pin, and rewinds the expiry cursor so that the unpinned versions can expire.
-func unpin(bucket uint64, h *ompb.BucketHistory, index uint64) {
-	if i, ok := slices.BinarySearch(h.Pins, index); ok {
-		h.Pins = slices.Delete(h.Pins, i, i+1)
+// unpin undoes one call of pin, so that the versions that the bucket had at a raft index can expire.
+func unpin(bucket uint64, history *ompb.BucketHistory, index uint64) {
+	if i, found := slices.BinarySearch(history.Pins, index); found {
+		history.Pins = slices.Delete(history.Pins, i, i+1)
 	}
-	if from := table.RemovalKey(bucket, index+1, 0); slices.Compare(from, h.SweptTo) < 0 {
-		h.SweptTo = from
+
+	// Expiry sweeps through the history once, in the order of removal, and skips pinned versions. SweptTo is its
+	// cursor. The versions under this pin still existed at index, so they were all removed later. If the cursor has
+	// passed any of them, rewind it.
+	firstRemovedLater := table.RemovalKey(bucket, index+1, 0 /* ordinal */)
+	if slices.Compare(history.SweptTo, firstRemovedLater) > 0 {
+		history.SweptTo = firstRemovedLater
 	}
 }

@@ -56,14 +56,24 @@ func (c *call) indexAt(ns int64) uint64 {
 	if ns < c.clusterHistory().GetOldestNs() {
 		return 0
 	}
-	// The state at the beginning of a second is the one before the first change in or after that second.
-	for _, index := range table.PointsInTime.Scan(c.tx, nil, table.U64(uint64(seconds(ns)))) {
-		if len(index) == 8 {
-			return binary.BigEndian.Uint64(index) - 1
-		}
+	nextChange, found := c.firstChangeSince(seconds(ns))
+	if !found { // nothing has changed since then
+		return c.newestIndex()
 	}
-	// Nothing has changed since then.
-	return c.newestIndex()
+	return nextChange - 1
+}
+
+// firstChangeSince returns the raft index of the first change in or after the given second of Unix time.
+func (c *call) firstChangeSince(second int64) (index uint64, found bool) {
+	// Only seconds in which something changed have a row, so scan forward to the nearest one.
+	const uint64Size = 8
+	for _, encodedIndex := range table.PointsInTime.Scan(c.tx, nil /* prefix */, table.U64(uint64(second))) {
+		if len(encodedIndex) != uint64Size {
+			continue // the row is damaged, and cannot be decoded
+		}
+		return binary.BigEndian.Uint64(encodedIndex), true
+	}
+	return 0, false
 }
 
 // resolve translates a point in time (a date, a snapshot or a raft index) into a raft index. It fails unless the
@@ -77,10 +87,13 @@ func (c *call) resolve(bucket *ompb.BucketInfo, point *ompb.At) (uint64, error) 
 		return 0, ozerr.New(ozerr.InvalidRequest, "@%d is in the future", requested)
 	}
 
-	// Lack of space never costs a snapshot any versions. If a snapshot is incomplete, somebody has deliberately erased
-	// objects from the history, and the rest should stay readable.
-	isSnapshot := point.GetSnapshot() != ""
-	if incomplete && !isSnapshot {
+	if point.GetSnapshot() != "" {
+		// A snapshot is incomplete only if somebody has deliberately erased objects from it. The rest stays readable.
+		return index, nil
+	}
+	if incomplete {
+		// The point in time is recent enough, but versions were evicted early ("thinned") to free space. ThinnedNs is
+		// the end of the resulting gap in the history.
 		completeSince := formatNS(c.history(bucket).ThinnedNs)
 		return 0, ozerr.New(ozerr.HistoryExpired, "space was short, so the history of bucket %s is complete only "+
 			`from %s on; "ozone undo" brings back what is left of earlier times`, bucket.Name, completeSince)
@@ -112,18 +125,22 @@ func (c *call) checkInWindow(bucket *ompb.BucketInfo, point *ompb.At, index uint
 
 func formatNS(ns int64) string { return time.Unix(0, ns).UTC().Format(time.RFC3339) }
 
-// hasExpired reports whether versions of the state at a raft index may have left the undo window.
-func hasExpired(h *ompb.BucketHistory, index uint64) bool {
-	if index == 0 { // see IndexAt
+// hasExpired reports whether the history may have dropped, because of their age, versions that the bucket had at a raft
+// index.
+func hasExpired(history *ompb.BucketHistory, index uint64) bool {
+	if index == 0 { // stands for a time that is too old to be translated into a raft index
 		return true
 	}
-	return index < h.OldestIndex && !slices.Contains(h.Pins, index)
+	isTooOld := index < history.OldestIndex
+	return isTooOld && !slices.Contains(history.Pins, index) // a snapshot or a fork preserves the state that it pins
 }
 
-// isThinned reports whether versions of the state at a raft index may have been evicted to free space.
-func isThinned(h *ompb.BucketHistory, index uint64) bool {
-	inThinnedRange := h.ThinnedFrom <= index && index < h.ThinnedIndex
-	return inThinnedRange && !slices.Contains(h.Pins, index)
+// isThinned reports whether the history may have evicted, to free space, versions that the bucket had at a raft index.
+func isThinned(history *ompb.BucketHistory, index uint64) bool {
+	gapStart := history.ThinnedFrom
+	gapEnd := history.ThinnedIndex
+	isInGap := gapStart <= index && index < gapEnd
+	return isInGap && !slices.Contains(history.Pins, index) // a snapshot or a fork preserves the state that it pins
 }
 
 // resolveAllowingIncomplete translates a point in time (a date, a snapshot or a raft index) into a raft index. A point
@@ -147,11 +164,7 @@ func (c *call) resolveAllowingIncomplete(bucket *ompb.BucketInfo,
 		if requested.TimeNs < cluster.OldestNs { // go back as far as possible
 			return c.indexAt(cluster.OldestNs), true, nil
 		}
-		// A date after the last change means the present, and must not be looked up. If the clock was once ahead, old
-		// changes are recorded under future dates, and indexAt would find one of those.
-		if seconds(requested.TimeNs) <= cluster.LastSecond {
-			index = c.indexAt(requested.TimeNs)
-		}
+		index = c.indexOfDate(cluster, requested.TimeNs)
 	}
 
 	lostToAge := hasExpired(history, index)
@@ -159,21 +172,37 @@ func (c *call) resolveAllowingIncomplete(bucket *ompb.BucketInfo,
 	return index, lostToAge || lostToLackOfSpace, nil
 }
 
+// indexOfDate is like indexAt, but treats every date after the most recent change as the present.
+//
+// The two differ after the clock was set back. Suppose that one change is recorded at 15:00, the clock is corrected,
+// and the most recent change is recorded at 12:00. Asked for 13:00, indexAt would find the entry for 15:00, and return
+// an outdated state.
+func (c *call) indexOfDate(cluster *ompb.ClusterHistory, dateNs int64) uint64 {
+	if isAfterLastChange := seconds(dateNs) > cluster.LastSecond; isAfterLastChange {
+		return c.newestIndex()
+	}
+	return c.indexAt(dateNs)
+}
+
 // maxPointsInTime is the number of rows of table.PointsInTime that one request drops.
 const maxPointsInTime = 10_000
 
-// expirePointsInTime drops the named changes of settings, and a page of the rows of table.PointsInTime before a time.
+// expirePointsInTime deletes two kinds of records that are too old for any undo: records of changed bucket settings,
+// which the request lists, and one page of the rows that translate times before r.BeforeNs into raft indexes. The
+// protocol's name for this request is ExpireMoments.
 func (c *call) expirePointsInTime(r *ompb.ExpireMoments) (*ompb.Response, error) {
 	for _, row := range r.SettingChanges {
 		table.SettingChanges.Delete(c.tx, row)
 	}
-	all := c.clusterHistory()
+
+	cluster := c.clusterHistory()
 	for _, row := range pointsInTimeBefore(c.tx, r.BeforeNs, maxPointsInTime) {
 		table.PointsInTime.Delete(c.tx, row)
+
+		// The row stood for one second. The oldest time that can still be translated is the end of that second.
 		second := int64(binary.BigEndian.Uint64(row))
-		// Times up to the end of this second can no longer be translated to a raft index.
-		all.OldestNs = max(all.OldestNs, (second+1)*int64(time.Second))
-		table.ClusterHistory.Put(c.tx, nil, all)
+		cluster.OldestNs = max(cluster.OldestNs, (second+1)*int64(time.Second))
+		table.ClusterHistory.Put(c.tx, nil, cluster)
 	}
 	return nil, nil
 }
@@ -183,8 +212,13 @@ func HasPointInTimeBefore(tx *table.Txn, ns int64) bool {
 	return len(pointsInTimeBefore(tx, ns, 1)) > 0
 }
 
-// pointsInTimeBefore returns the row keys of the oldest seconds that ended before a time.
-func pointsInTimeBefore(tx *table.Txn, ns int64, most int) [][]byte {
-	from := table.U64(uint64(max(seconds(table.ClusterHistory.Get(tx, nil).GetOldestNs())-1, 0)))
-	return rowsBefore(table.PointsInTime.Scan(tx, nil, from), table.U64(uint64(max(seconds(ns), 0))), most)
+// pointsInTimeBefore returns up to limit row keys of table.PointsInTime, oldest first, for seconds that ended by the
+// time ns.
+func pointsInTimeBefore(tx *table.Txn, ns int64, limit int) [][]byte {
+	rowOfSecond := func(second int64) []byte { return table.U64(uint64(max(second, 0))) } // row keys are unsigned
+
+	// Continue where the previous expiry has stopped.
+	lastExpiredSecond := seconds(table.ClusterHistory.Get(tx, nil).GetOldestNs()) - 1
+	rows := table.PointsInTime.Scan(tx, nil /* prefix */, rowOfSecond(lastExpiredSecond))
+	return rowsBefore(rows, rowOfSecond(seconds(ns)), limit)
 }

@@ -35,39 +35,61 @@ func (c *call) renameKey(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response,
 	return response, err
 }
 
-// rename adds the content of the current version of r.Key as a new version of r.To, and deletes r.Key, in one change.
-func (c *call) rename(b *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response, error) {
+// rename moves the current object of r.Key to the key r.To. It adds the new key and deletes the old one atomically.
+func (c *call) rename(bucket *ompb.BucketInfo, r *ompb.RenameKey) (*ompb.Response, error) {
 	if err := checkKey(r.To); err != nil {
 		return nil, err
 	}
-	k, err := c.existingObject(b, r.Key, "")
+	source, err := c.existingObject(bucket, r.Key, "" /* version id */)
 	if err != nil {
 		return nil, err
 	}
-	if err := precondition.Check(r.SourceCondition, k); err != nil {
+	if err := precondition.Check(r.SourceCondition, source); err != nil {
 		return nil, err
 	}
+
 	if r.To == r.Key {
-		return keyResponse(b, k), nil
+		return keyResponse(bucket, source), nil
 	}
-	replaced := c.briefCurrent(b, r.To)
-	if err := precondition.Check(r.Condition, replaced); err != nil {
+	if err := c.checkRenameDestination(bucket, r); err != nil {
 		return nil, err
 	}
-	if replaced != nil && !r.Replace {
-		return nil, ozerr.New(ozerr.KeyAlreadyExists, "key %q already exists", r.To)
+
+	renamed := c.renamedVersion(bucket, source, r.To)
+	deletion := edit{old: source, event: notification.RemovedDelete}
+	if bucket.Versioning != "" { // with versioning, a key is deleted by adding a delete marker
+		deletion = c.editToAddNewest(bucket, c.newMarker(r.Key), notification.RemovedMarker)
 	}
-	renamed := asNewVersion(proto.CloneOf(k))
-	renamed.Key = r.To
-	// Origin identifies the content for undos. With 0, the renamed version gets a new one when it is stored.
+	addition := c.editToAddNewest(bucket, renamed, notification.CreatedCopy)
+	return c.changeKey(bucket, byClient, addition, deletion)
+}
+
+// checkRenameDestination returns an error if the key r.To fails the request's condition, or has an object that the
+// request may not replace.
+func (c *call) checkRenameDestination(bucket *ompb.BucketInfo, r *ompb.RenameKey) error {
+	existing := c.briefCurrent(bucket, r.To) // without its blocks, which no condition needs
+	if err := precondition.Check(r.Condition, existing); err != nil {
+		return err
+	}
+	if existing != nil && !r.Replace {
+		return ozerr.New(ozerr.KeyAlreadyExists, "key %q already exists", r.To)
+	}
+	return nil
+}
+
+// renamedVersion returns a new, unstored version of newKey with the content and the dates of source.
+func (c *call) renamedVersion(bucket *ompb.BucketInfo, source *ompb.KeyInfo, newKey string) *ompb.KeyInfo {
+	renamed := asNewVersion(proto.CloneOf(source))
+	renamed.Key = newKey
+
+	// An undo takes two versions with equal Origin for the same upload. A rename counts as a new upload, so clear the
+	// number. The version gets a fresh one when it is stored.
 	renamed.Origin = 0
-	renamed.SetLocks(nil) // the locks stay with the old version
-	renamed.Retention = b.ObjectLock.RetentionFrom(c.latestNow())
-	deletion := edit{old: k, event: notification.RemovedDelete}
-	if b.Versioning != "" {
-		deletion = c.addNewest(b, c.newMarker(r.Key), notification.RemovedMarker)
-	}
-	return c.changeKey(b, byClient, c.addNewest(b, renamed, notification.CreatedCopy), deletion)
+
+	// Like any new upload, the version starts with the bucket's default retention. The source keeps its own locks.
+	renamed.SetLocks(nil)
+	renamed.Retention = bucket.ObjectLock.RetentionFrom(c.latestNow())
+	return renamed
 }
 
 // tokenRow returns the key of the row in table.Completed that stores the response for a client token. The
@@ -77,16 +99,17 @@ func (c *call) tokenRow(b *ompb.BucketInfo, token string) []byte {
 	return table.UploadKey(b.Id, "", sum[:table.UploadIDSize])
 }
 
-// renameDigest returns a digest of the client's request. It leaves out the generation of the
-// source, which the gateway adds.
+// renameDigest returns a hash of a rename request, by which a retry is told from another request with the same token.
 func renameDigest(r *ompb.RenameKey) []byte {
+	// Hash only what the client has sent. The gateway adds IfGeneration, which may differ from one attempt to the next.
 	r = proto.CloneOf(r)
 	if r.SourceCondition != nil {
 		r.SourceCondition.IfGeneration = 0
-		if proto.Size(r.SourceCondition) == 0 {
+		if proto.Size(r.SourceCondition) == 0 { // an empty condition would be encoded differently from none
 			r.SourceCondition = nil
 		}
 	}
+
 	raw, _ := proto.MarshalOptions{Deterministic: true}.Marshal(r) // cannot fail for a parsed message
 	sum := sha256.Sum256(raw)
 	return sum[:]

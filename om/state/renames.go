@@ -15,8 +15,10 @@ import (
 const maxSharers = 16
 
 // CurrentCopy looks for a live copy of a deleted version: an object under another key of the bucket that uses exactly
-// the same stored bytes. It returns the key of the copy, or "" if it finds none. Such a copy shows that the deletion
-// was part of a rename, and lost no data.
+// the same stored bytes. It returns the key of the copy, or "" if it finds none.
+//
+// The alarm for mass deletions uses it to ignore renames. If a copy exists, no data is lost yet, and the alarm counts
+// the loss only when the copy is deleted too.
 func CurrentCopy(tx *table.Txn, bucket uint64, deleted *ompb.KeyInfo) string {
 	for _, ref := range sharers(tx, bucket, deleted, versionReferenceKind) {
 		// ref names a live version that shares a block. It consists of the key and a sort order of fixed size.
@@ -24,8 +26,8 @@ func CurrentCopy(tx *table.Txn, bucket uint64, deleted *ompb.KeyInfo) string {
 		if key == deleted.Key {
 			continue
 		}
-		// A copy that looks like a lock file or a temporary file does not count. Programs clean those up all the time,
-		// so its deletion would go unreported, and the data would be lost unnoticed.
+		// The alarm never counts deletions of work files (lock files and temporary files). If such a copy were
+		// accepted, renaming an object to a temporary name and then deleting it would go unnoticed.
 		if undoplan.IsWorkFile(key, deleted.Size) {
 			continue
 		}
@@ -45,10 +47,9 @@ func CurrentCopy(tx *table.Txn, bucket uint64, deleted *ompb.KeyInfo) string {
 // another key that shares the blocks.
 func BeforeRenames(tx *table.Txn, bucket uint64, version *ompb.KeyInfo) *ompb.KeyInfo {
 	for _, ref := range sharers(tx, bucket, version, pastReferenceKind) {
-		// ref names a past version that shares a block. It contains only the position in the raft log at which that
-		// version was removed. The record of the removal has the rest, including the key.
-		candidate := pastVersion{bucket: bucket, removed: lastPosition(ref)}
-		record := table.Removals.Get(tx, candidate.removalRow())
+		// A reference names a past version by the position in the raft log at which the version was removed.
+		removedAt := decodeTrailingPosition(ref)
+		record := table.Removals.Get(tx, table.RemovalKey(bucket, removedAt.index, removedAt.ordinal))
 		wasDeleted := record != nil && !record.Overwritten
 		if !wasDeleted {
 			continue
@@ -56,32 +57,42 @@ func BeforeRenames(tx *table.Txn, bucket uint64, version *ompb.KeyInfo) *ompb.Ke
 
 		isOlder := record.AddedIndex < version.AddedIndex
 		if isOlder && record.Key != version.Key {
-			candidate.key = record.Key
-			return table.Past.Head(tx, candidate.row())
+			original := pastVersion{bucket: bucket, key: record.Key, removed: removedAt}
+			return table.Past.Head(tx, original.row())
 		}
 	}
 	return version
 }
 
-// sharers finds the versions in a bucket that share the first block of v. kind selects live or past versions. It
-// returns up to maxSharers references, each without its leading kind and bucket id. If nothing but v uses the block,
-// the result is empty.
-func sharers(tx *table.Txn, bucket uint64, v *ompb.KeyInfo, kind byte) (names [][]byte) {
-	if len(v.GetBlocks()) == 0 {
+// sharers finds the versions in a bucket that may be copies of a version. A copy shares all blocks with its original,
+// so it is enough to list who refers to the first block. kind selects references from live or from past versions.
+//
+// The result has up to maxSharers references, each cut down to the part that names a version within the bucket. It may
+// include the reference of version itself.
+func sharers(tx *table.Txn, bucket uint64, version *ompb.KeyInfo, kind byte) (refs [][]byte) {
+	if len(version.GetBlocks()) == 0 {
 		return nil
 	}
-	id := idOf(v.Blocks[0])
-	if block, _ := (&call{tx: tx}).blockRow(id); block.refs < 2 {
+	firstBlock := idOf(version.Blocks[0])
+	if !hasSeveralReferences(tx, firstBlock) { // saves the scan
 		return nil
 	}
-	prefix := slices.Concat(id.row(), []byte{kind}, table.U64(bucket))
+
+	prefix := slices.Concat(firstBlock.row(), []byte{kind}, table.U64(bucket))
 	for row := range table.References.Scan(tx, prefix, nil) {
-		names = append(names, slices.Clone(row[len(prefix):]))
-		if len(names) == maxSharers {
+		refs = append(refs, slices.Clone(row[len(prefix):]))
+		if len(refs) == maxSharers {
 			break
 		}
 	}
-	return names
+	return refs
+}
+
+// hasSeveralReferences reports whether more than one version or part uses a block.
+func hasSeveralReferences(tx *table.Txn, id blockID) bool {
+	reader := &call{tx: tx}
+	block, found := reader.blockRow(id)
+	return found && block.refs > 1
 }
 
 // extent is a range of the bytes of a block.

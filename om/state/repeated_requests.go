@@ -82,7 +82,7 @@ func (c *call) forgetResults(client string, from, below uint64) uint64 {
 		return from
 	}
 	if below-from > denseRun {
-		n, next := c.forgetScan(client, from, below, pruneBatch)
+		n, next := c.deleteResultsInRange(client, from, below, pruneBatch)
 		if n == pruneBatch {
 			return next // the next request continues
 		}
@@ -94,51 +94,72 @@ func (c *call) forgetResults(client string, from, below uint64) uint64 {
 	return below
 }
 
-// forgetScan removes up to most results in [from, below). It returns their number and the
-// sequence after the last one.
-func (c *call) forgetScan(client string, from, below uint64, most int) (n int, next uint64) {
-	results := table.Results.Raw.Scan(c.tx, table.AppendEscaped(nil, client), table.ResultKey(client, from))
-	rows := rowsBefore(results, table.ResultKey(client, below), most)
+// deleteResultsInRange deletes up to limit of a client's stored responses, among those with sequence numbers in [from,
+// below). It returns how many it has deleted, and the sequence number at which a further call should continue.
+func (c *call) deleteResultsInRange(client string, from, below uint64, limit int) (deleted int, next uint64) {
+	clientPrefix := table.AppendEscaped(nil, client)
+	results := table.Results.Raw.Scan(c.tx, clientPrefix, table.ResultKey(client, from))
+	rows := rowsBefore(results, table.ResultKey(client, below), limit)
+
+	next = from
 	for _, row := range rows {
 		table.Results.Delete(c.tx, row)
-		sequence := binary.BigEndian.Uint64(row[len(row)-8:])
-		from = sequence + 1
+		sequence := binary.BigEndian.Uint64(row[len(row)-8:]) // the row key ends with the sequence number
+		next = sequence + 1
 	}
-	return len(rows), from
+	return len(rows), next
 }
 
-// pruneResults removes the sessions of clients without requests since before_ns, and the responses of
-// uploads that were completed before. One call removes a limited number of rows, and the next one
-// continues.
+// pruneResults deletes old responses, which were stored in case a client retried its request. One call deletes a
+// limited number of rows, and the next call continues.
 func (c *call) pruneResults(r *ompb.PruneResults) (*ompb.Response, error) {
-	var idle []string
-	for row, v := range table.Sessions.Scan(c.tx, nil, nil) {
-		if isIdle(v, r.BeforeNs) {
-			idle = append(idle, string(row))
+	c.pruneIdleSessions(r.BeforeNs)
+	c.pruneCompletedUploads(r.BeforeNs)
+	return nil, nil
+}
+
+// pruneIdleSessions deletes the sessions and the stored responses of clients that have sent no request since cutoffNs.
+// It deletes at most pruneBatch of each.
+func (c *call) pruneIdleSessions(cutoffNs int64) {
+	var idleClients []string
+	for client, session := range table.Sessions.Scan(c.tx, nil, nil) {
+		if isIdle(session, cutoffNs) {
+			idleClients = append(idleClients, string(client))
 		}
-		if len(idle) == pruneBatch {
+		if len(idleClients) == pruneBatch {
 			break
 		}
 	}
+
 	budget := pruneBatch
-	for _, client := range idle {
-		removed, _ := c.forgetScan(client, 0, math.MaxUint64, budget) // results with any sequence number
-		budget -= removed
-		if budget == 0 { // the client may have more results, so its session stays
+	for _, client := range idleClients {
+		deleted, _ := c.deleteResultsInRange(client, 0, math.MaxUint64, budget) // with any sequence number
+		budget -= deleted
+		if budget == 0 { // the client may have more responses; keep its session, so that the next call finds them
 			break
 		}
 		table.Sessions.Delete(c.tx, []byte(client))
 	}
-	for _, row := range completedBefore(c.tx, r.BeforeNs, pruneBatch) {
-		table.CompleteAt.Delete(c.tx, row)
-		table.Completed.Delete(c.tx, row[8:]) // after the time comes the row key of the upload
+}
+
+// pruneCompletedUploads deletes the stored responses of up to pruneBatch uploads that were completed before cutoffNs.
+func (c *call) pruneCompletedUploads(cutoffNs int64) {
+	// The responses have an index by time. A key in that index is a timestamp, followed by the key of the response.
+	const timestampSize = 8
+	for _, indexKey := range completedBefore(c.tx, cutoffNs, pruneBatch) {
+		table.CompletedByTime.Delete(c.tx, indexKey)
+		table.Completed.Delete(c.tx, indexKey[timestampSize:])
 	}
-	return nil, nil
 }
 
 // isIdle reports whether a session row shows that its client has sent no request since the time ns.
 func isIdle(session []byte, ns int64) bool {
-	return len(session) == 16 && int64(binary.BigEndian.Uint64(session[8:])) < ns
+	// The row holds a sequence number and the time of the last request, in 8 bytes each.
+	if isDamaged := len(session) != 16; isDamaged {
+		return false
+	}
+	lastRequestNs := int64(binary.BigEndian.Uint64(session[8:]))
+	return lastRequestNs < ns
 }
 
 // HasResultsBefore reports whether PruneResults with this time has something to do.
@@ -151,7 +172,7 @@ func HasResultsBefore(tx *table.Txn, ns int64) bool {
 	return len(completedBefore(tx, ns, 1)) > 0
 }
 
-// completedBefore returns the names of the oldest rows of table.CompleteAt before a time.
+// completedBefore returns the names of the oldest rows of table.CompletedByTime before a time.
 func completedBefore(tx *table.Txn, ns int64, most int) [][]byte {
-	return rowsBefore(table.CompleteAt.Scan(tx, nil, nil), table.U64(uint64(max(ns, 0))), most)
+	return rowsBefore(table.CompletedByTime.Scan(tx, nil, nil), table.U64(uint64(max(ns, 0))), most)
 }

@@ -14,29 +14,42 @@ import (
 // Invariant: if a target may lack a change that one of its rules selects, a row in table.Unsent tells the sender to
 // examine that version. To mark a version is to write such a row, which happens in the raft entry of the change.
 
-// queueEdit queues the versions of an applied edit for each target of replication. wasNewest says whether the old
-// version was the newest of its key. A copy from another store is only counted, so that two stores cannot send a change
-// back and forth.
-func (c *call) queueEdit(b *ompb.BucketInfo, why cause, e *edit, wasNewest bool) {
-	for _, t := range c.replicatedTo(b) {
-		if why == byCopy {
-			c.countLeftOut(b, t, e)
-			continue
-		}
-		sameContent := e.inPlace() && e.appended == nil
-		if sameContent && e.old.VersionId == e.new.VersionId {
-			c.queueChanged(b, t, e.new)
-			continue
-		}
-		// At the target, a new version with the same id replaces the old one, which then needs no removal.
-		reusesID := e.new != nil && versionid.Dashed(e.old.GetVersionId()) == versionid.Dashed(e.new.VersionId)
-		if e.old != nil && !reusesID {
-			c.queueRemoved(b, t, e.old, wasNewest)
-		}
-		if e.new != nil {
-			c.queueWritten(b, t, e.new)
+// queueEdit queues an applied edit for each of the bucket's replication targets. wasNewest says whether the edit's old
+// version was the newest of its key.
+func (c *call) queueEdit(bucket *ompb.BucketInfo, why cause, applied *edit, wasNewest bool) {
+	for _, target := range c.replicatedTo(bucket) {
+		switch {
+		case why.isFromOtherStore(): // never forwarded, or two stores could send a change back and forth
+			c.countLeftOut(bucket, target, applied)
+		case applied.keepsContentAndID(): // only attributes have changed, such as tags or locks
+			c.queueChanged(bucket, target, applied.new)
+		default:
+			// At the target, a new version with the same id overwrites the old one, which then needs no removal.
+			if applied.old != nil && !applied.reusesID() {
+				c.queueRemoved(bucket, target, applied.old, wasNewest)
+			}
+			if applied.new != nil {
+				c.queueWritten(bucket, target, applied.new)
+			}
 		}
 	}
+}
+
+// keepsContentAndID reports whether the edit modifies an existing version without changing its bytes or its version id.
+func (e *edit) keepsContentAndID() bool {
+	if !e.inPlace() || e.appended != nil {
+		return false
+	}
+	return e.old.VersionId == e.new.VersionId // they differ when an undo gives a version its original id back
+}
+
+// reusesID reports whether a replication target sees the same version id in the edit's old and new version.
+func (e *edit) reusesID() bool {
+	if e.new == nil {
+		return false
+	}
+	// An id can be spelled with or without dashes. Targets always get it with dashes, like a UUID.
+	return versionid.Dashed(e.old.GetVersionId()) == versionid.Dashed(e.new.VersionId)
 }
 
 // countLeftOut updates a replication target's count of the versions that match its rules, but are not sent to it.
@@ -54,6 +67,13 @@ func (c *call) countLeftOut(bucket *ompb.BucketInfo, target *ompb.ReplicationTar
 // ruleForVersion returns the first enabled rule of a replication target that matches a version's key and tags, or nil.
 func ruleForVersion(target *ompb.ReplicationTarget, version *ompb.KeyInfo) *ompb.ReplicationRule {
 	ignoreTagFilters := version.DeleteMarker // a delete marker has no tags
+	return replicationrule.Match(target, version.Key, version.Meta.GetTags(), ignoreTagFilters)
+}
+
+// ruleForKeyAndTags returns the first enabled rule of a replication target that matches a version's key and tags, or
+// nil. Unlike ruleForVersion, it makes no exception for delete markers.
+func ruleForKeyAndTags(target *ompb.ReplicationTarget, version *ompb.KeyInfo) *ompb.ReplicationRule {
+	const ignoreTagFilters = false
 	return replicationrule.Match(target, version.Key, version.Meta.GetTags(), ignoreTagFilters)
 }
 
@@ -93,7 +113,7 @@ func (c *call) queueWritten(bucket *ompb.BucketInfo, target *ompb.ReplicationTar
 
 // queueChanged queues a version for a replication target after the version's tags or lock have changed.
 func (c *call) queueChanged(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, version *ompb.KeyInfo) {
-	rule := replicationrule.Match(target, version.Key, version.Meta.GetTags(), false /* anyTags */)
+	rule := ruleForKeyAndTags(target, version)
 	if rule == nil {
 		return
 	}
@@ -106,12 +126,13 @@ func (c *call) queueChanged(bucket *ompb.BucketInfo, target *ompb.ReplicationTar
 		return
 	}
 
-	// If the target turns out to lack the version, the sender copies all of it. Targets sort versions by date, so a
-	// noncurrent version must then arrive with an earlier date than the newest.
+	// The sender uploads the whole version if the target turns out to lack it. For that case, supply a date that keeps
+	// an old version from becoming the newest one there.
 	c.queueVersion(target, version, &ompb.Unsent{DateNs: c.dateOverride(bucket, version)})
 }
 
-// queueRemoved marks a removed version whose id no other version has taken.
+// queueRemoved queues the removal of a version for a replication target, if the target's rules ask for it. wasNewest
+// says whether the version was the newest of its key.
 func (c *call) queueRemoved(b *ompb.BucketInfo, t *ompb.ReplicationTarget, v *ompb.KeyInfo, wasNewest bool) {
 	if row := unsentRemoval(b, t, v, wasNewest); row != nil {
 		c.queueVersion(t, v, row)
@@ -128,28 +149,35 @@ func unsentRemoval(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, vers
 	}
 	sendsVersionDeletions := rule.Deletes
 	sendsKeyDeletions := rule.DeleteMarkers // despite its name, this setting also applies without versioning
+	isVersioned := bucket.Versioning != ""
 
-	if getsAllVersions(target) && sendsVersionDeletions {
+	switch {
+	case isVersioned && !getsAllVersions(target):
+		return unsentRemovalForMirror(rule, version, wasNewest)
+	case getsAllVersions(target) && sendsVersionDeletions:
 		return &ompb.Unsent{Removed: true}
-	}
-	if bucket.Versioning == "" { // the key had only this version, so the key itself was deleted
-		if sendsKeyDeletions {
-			return &ompb.Unsent{Removed: true}
-		}
+	case !isVersioned && sendsKeyDeletions: // the key had only this version, so the key itself was deleted
+		return &ompb.Unsent{Removed: true}
+	default:
 		return nil
 	}
+}
 
-	// One case remains: the target mirrors only the newest version of each key, and that version was removed.
-	if getsAllVersions(target) || !wasNewest {
+// unsentRemovalForMirror returns the queue entry for a version that was removed from a versioned bucket, for a target
+// that mirrors only the current object of each key. It returns nil if the target is not to be told.
+//
+// The sender will look at the key as it is by then. Written tells it to upload the current object if there is one, and
+// Removed tells it to delete the target's object if there is none.
+func unsentRemovalForMirror(rule *ompb.ReplicationRule, version *ompb.KeyInfo, wasNewest bool) *ompb.Unsent {
+	switch {
+	case !wasNewest: // the current object has not changed
 		return nil
-	}
-	// Removing a delete marker only brings an object back, so it is sent even if deletions are not.
-	if !sendsVersionDeletions && !version.DeleteMarker {
+	case rule.Deletes: // the rule asks for deletions of versions
+		return &ompb.Unsent{Written: true, Removed: true}
+	case version.DeleteMarker: // removing a marker can only bring an object back, which counts as a write
+		return &ompb.Unsent{Written: true}
+	default:
 		return nil
-	}
-	return &ompb.Unsent{
-		Written: true,                  // if an older version has become current, send it
-		Removed: sendsVersionDeletions, // if none has, delete the target's object
 	}
 }
 
@@ -233,52 +261,76 @@ func (c *call) queueExisting(target *ompb.ReplicationTarget) {
 		version := versions.take()
 		isNewest := version.Key != target.Scan.Key
 
-		// The target sorts versions by date. So an older version must arrive with an earlier date than the one that
-		// was visited just before. DateNs overrides the version's own date if necessary, and is 0 otherwise.
-		entry := &ompb.Unsent{Scanned: true, Resync: target.Resyncing}
+		// The target sorts versions by date. If a version is not dated before its successor, which the scan has just
+		// visited, it must be sent with an earlier date.
+		var dateOverride int64 // 0: the version's own date will do
 		if !isNewest {
-			entry.DateNs = dateBefore(version, target.Scan.DateNs)
+			successorDate := target.Scan.DateNs
+			dateOverride = dateBefore(version, successorDate)
 		}
+		dateAtTarget := cmp.Or(dateOverride, version.ModifiedNs)
+		advanceScan(target.Scan, version, dateAtTarget)
 
-		target.Scan.Key = version.Key
-		target.Scan.OrderNs = version.OrderNs
-		target.Scan.Serial = version.Serial
-		target.Scan.DateNs = cmp.Or(entry.DateNs, version.ModifiedNs)
+		entry := &ompb.Unsent{Scanned: true, Resync: target.Resyncing, DateNs: dateOverride}
 		c.queueScanned(target, version, entry, isNewest)
 	}
+}
+
+// advanceScan records the last version that a scan has visited, and the date that this version gets at the replication
+// target.
+func advanceScan(scan *ompb.ScanPosition, version *ompb.KeyInfo, dateAtTarget int64) {
+	scan.Key = version.Key
+	scan.OrderNs = version.OrderNs
+	scan.Serial = version.Serial
+	scan.DateNs = dateAtTarget
 }
 
 // queueScanned decides whether a replication target should get a version that the scan of existing versions has found.
 // If so, it adds entry to the target's queue. isNewest says whether the version is the newest of its key.
 func (c *call) queueScanned(target *ompb.ReplicationTarget, version *ompb.KeyInfo, entry *ompb.Unsent, isNewest bool) {
 	rule := ruleForVersion(target, version)
-	if rule == nil || !rule.Scanning { // the scan is running on behalf of other rules
+	if rule == nil || !isLeftToScan(rule, version) {
 		return
-	}
-	writtenUnderRule := version.Generation > rule.Since // both are raft indexes
-	if writtenUnderRule {
-		return // the write itself has queued the version
 	}
 
 	// A version that replication has brought here may be a stale copy from this very target. It is sent only if the
 	// user has asked for a full resync.
-	isReplica := version.Imported && version.Replicated
-	if isReplica && !target.Resyncing {
+	if arrivedByReplication(version) && !target.Resyncing {
 		target.LeftOut++
 		return
 	}
-
-	if version.DeleteMarker {
-		// At a target without versions, the marker would turn into the deletion of an object that may be the target's
-		// own. A scan must delete nothing.
-		if getsAllVersions(target) && rule.DeleteMarkers {
-			c.queueVersion(target, version, entry)
-		}
-		return
-	}
-	if getsAllVersions(target) || isNewest {
+	if acceptsFromScan(target, rule, version, isNewest) {
 		c.queueVersion(target, version, entry)
 	}
+}
+
+// isLeftToScan reports whether a replication rule relies on the running scan of existing versions to queue a version.
+func isLeftToScan(rule *ompb.ReplicationRule, version *ompb.KeyInfo) bool {
+	if !rule.Scanning { // all rules of a target share one scan, and this rule has not asked for it
+		return false
+	}
+	// Writes after the raft index rule.Since are queued as they happen.
+	lastWriteIndex := version.Generation
+	return lastWriteIndex <= rule.Since
+}
+
+// arrivedByReplication reports whether another store has replicated a version to this one. Imported marks every copy
+// from another store, and Replicated tells replication from a one-time import.
+func arrivedByReplication(version *ompb.KeyInfo) bool { return version.Imported && version.Replicated }
+
+// acceptsFromScan reports whether the scan of existing versions may send this kind of version to a replication target.
+// isNewest says whether the version is the newest of its key.
+func acceptsFromScan(target *ompb.ReplicationTarget, rule *ompb.ReplicationRule, version *ompb.KeyInfo,
+	isNewest bool) bool {
+	if !getsAllVersions(target) {
+		// The target holds only current objects. There, a delete marker would delete an object that may be the target's
+		// own, and a scan must delete nothing.
+		return isNewest && !version.DeleteMarker
+	}
+	if version.DeleteMarker {
+		return rule.DeleteMarkers
+	}
+	return true
 }
 
 // endScan records that the scan for a target has marked all existing versions.
@@ -299,7 +351,7 @@ func (c *call) endScan(t *ompb.ReplicationTarget) {
 func (c *call) replicationStatus(bucket *ompb.BucketInfo, version *ompb.KeyInfo) string {
 	var anyPending, anyUnknown, anyCompleted bool
 	for _, target := range c.replicatedTo(bucket) {
-		rule := replicationrule.Match(target, version.Key, version.Meta.GetTags(), false /* anyTags */)
+		rule := ruleForKeyAndTags(target, version)
 		targetGetsVersion := getsAllVersions(target) || version.Latest
 		if rule == nil || !targetGetsVersion {
 			continue

@@ -71,48 +71,79 @@ func targetWithID(all *ompb.ReplicationTargets, id uint64) *ompb.ReplicationTarg
 }
 
 // changeTargets makes one change to the replication of a bucket: it sets the rules, or adds, changes, removes or
-// resyncs a target.
-func (c *call) changeTargets(b *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.Response, error) {
-	recordChanges := c.watchSettings(b, bucketsetting.Rules, bucketsetting.Targets)
-	defer recordChanges()
-	all := proto.CloneOf(c.targets(b.Id)) // an error must change nothing
-	t := targetWithID(all, r.Target)
-	err := checkForkComplete(b)
-	if err != nil {
+// resyncs a target. The response describes the affected target, if there is one.
+func (c *call) changeTargets(bucket *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.Response, error) {
+	recordChangesForUndo := c.watchSettings(bucket, bucketsetting.Rules, bucketsetting.Targets)
+	defer recordChangesForUndo()
+
+	targets := proto.CloneOf(c.targets(bucket.Id)) // work on a copy, so that an error changes nothing
+	if err := checkForkComplete(bucket); err != nil {
 		return nil, err
 	}
+
+	target := targetWithID(targets, r.Target)
+	addsTarget := r.GetAddress() != nil && r.Target == 0 // a new target has no id yet
+	var err error
 	switch {
 	case r.GetRules() != nil:
-		err = c.setRules(b, all, r.GetRules())
-	case r.GetAddress() != nil && r.Target == 0: // the request names no existing target
-		t, err = c.addTarget(b, all, r.GetAddress())
-	case t == nil || t.Removed:
-		err = ozerr.New(ozerr.InvalidArgument, "bucket %s has no target %d", b.Name, r.Target)
-	case r.GetAddress() != nil:
-		err = c.setAddress(t, r.GetAddress())
-	case r.GetRemove() && len(t.Rules) == 0:
-		t.Removed = true
-		t.Address.Secret = ""
-		t.Address.SealedSecret = nil
-	case r.GetRemove():
-		err = ozerr.New(ozerr.InvalidRequest, "a rule of bucket %s uses the target: remove the rule first", b.Name)
-	case r.GetResync() && t.Enabled():
-		t.Resyncing = true
-		// The resync examines every version, so the warning that the target may lack old objects ends.
-		t.Unchecked = 0
-		c.scanFor(t, t.Rules...)
+		err = c.setRules(bucket, targets, r.GetRules())
+	case addsTarget:
+		target, err = c.addTarget(bucket, targets, r.GetAddress())
 	default:
-		err = ozerr.New(ozerr.InvalidRequest, "no enabled rule of bucket %s uses the target", b.Name)
+		err = c.changeExistingTarget(bucket, target, r)
 	}
 	if err != nil {
 		return nil, err
 	}
-	c.putTargets(b.Id, all)
-	// A change of the rules names no single target for the response.
-	if t == nil {
+
+	c.putTargets(bucket.Id, targets)
+	if target == nil { // the request has set the rules for the whole bucket
 		return nil, nil
 	}
-	return targetsResponse([]*ompb.ReplicationTarget{withoutSecret(t)}), nil
+	return targetsResponse([]*ompb.ReplicationTarget{withoutSecret(target)}), nil
+}
+
+// changeExistingTarget gives a replication target a new address, removes it, or starts a resync, as r asks. target is
+// nil if the bucket has no target with the id in r.
+func (c *call) changeExistingTarget(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget,
+	r *ompb.ChangeTargets) error {
+	if target == nil || target.Removed {
+		return ozerr.New(ozerr.InvalidArgument, "bucket %s has no target %d", bucket.Name, r.Target)
+	}
+
+	switch {
+	case r.GetAddress() != nil:
+		return c.setAddress(target, r.GetAddress())
+	case r.GetRemove():
+		if len(target.Rules) > 0 {
+			return ozerr.New(ozerr.InvalidRequest, "a rule of bucket %s uses the target: remove the rule first",
+				bucket.Name)
+		}
+		markTargetRemoved(target)
+		return nil
+	case r.GetResync() && target.Enabled():
+		c.startResync(target)
+		return nil
+	default: // a resync of a target without an enabled rule, or an empty request
+		return ozerr.New(ozerr.InvalidRequest, "no enabled rule of bucket %s uses the target", bucket.Name)
+	}
+}
+
+// markTargetRemoved marks a replication target as removed, and erases its secret at once. putTargets drops the rest of
+// the target when its queue is empty.
+func markTargetRemoved(target *ompb.ReplicationTarget) {
+	target.Removed = true
+	target.Address.Secret = ""
+	target.Address.SealedSecret = nil
+}
+
+// startResync starts a scan that has every existing version compared with a replication target, and sent if necessary.
+func (c *call) startResync(target *ompb.ReplicationTarget) {
+	target.Resyncing = true
+	// Unchecked is the raft index up to which the target may lack versions, for example after a restore. The resync
+	// checks them all.
+	target.Unchecked = 0
+	c.startScan(target, target.Rules...)
 }
 
 // addTarget adds a target, or changes the one that has this URL and bucket.
@@ -135,52 +166,81 @@ func (c *call) addTarget(b *ompb.BucketInfo, all *ompb.ReplicationTargets,
 	return t, c.setAddress(t, a)
 }
 
-// setAddress changes the address of a target. If the URL or the bucket changes, the target's rules start over.
-func (c *call) setAddress(t *ompb.ReplicationTarget, a *ompb.TargetAddress) error {
-	// Versions says whether the target gets all versions or only current ones. Rules and queued rows depend on that, so
-	// it cannot change while there are any.
-	if len(t.Rules) > 0 || t.Waiting > 0 {
-		if t.Address.Versions && !a.Versions {
+// setAddress changes the address of a replication target. After an error, the caller must discard the target.
+func (c *call) setAddress(target *ompb.ReplicationTarget, address *ompb.TargetAddress) error {
+	// A target gets either all versions (Versions) or only current objects. Its rules and its queue depend on that
+	// mode, so a target that is in use keeps its mode.
+	if inUse := len(target.Rules) > 0 || target.Waiting > 0; inUse {
+		if !getsAllVersions(target) {
+			address.Versions = false // any store can take current objects, even if it could take versions too
+		} else if !address.Versions {
 			return ozerr.New(ozerr.InvalidRequest, "the target must remain a Mini Ozone or MinIO with versioning")
 		}
-		a.Versions = t.Address.Versions
 	}
-	if a.Url != t.Address.GetUrl() || a.Bucket != t.Address.GetBucket() {
-		for _, r := range t.Rules {
-			c.beginRule(t, r)
+	err := checkShort(address.Url, address.Bucket, address.Region, address.Path,
+		address.AccessKey, address.Secret, string(address.SealedSecret))
+	if err != nil {
+		return err
+	}
+
+	// Another destination has not received what was sent so far, so the rules start over.
+	if address.Url != target.Address.GetUrl() || address.Bucket != target.Address.GetBucket() {
+		for _, rule := range target.Rules {
+			c.beginRule(target, rule)
 		}
 	}
-	t.Address = a
-	return checkShort(a.Url, a.Bucket, a.Region, a.Path, a.AccessKey, a.Secret, string(a.SealedSecret))
+	target.Address = address
+	return nil
 }
 
-// setRules replaces the rules of all targets. A target whose rules are unchanged keeps its progress.
-func (c *call) setRules(b *ompb.BucketInfo, all *ompb.ReplicationTargets, set *ompb.ChangeTargets_Rules) error {
-	ruleBytes := proto.Size(set) - len(set.Document)
-	hasRules := len(set.Rules) > 0
-	hasDocument := len(set.Document) > 0
-	if ruleBytes > maxRuleBytes || hasRules != hasDocument {
+// setRules replaces a bucket's replication configuration. The caller must store targets, or discard them after an
+// error.
+//
+// The configuration comes in two forms: the document that clients read back, and the parsed rules on which om acts. If
+// both are empty, the configuration is deleted.
+func (c *call) setRules(bucket *ompb.BucketInfo, targets *ompb.ReplicationTargets,
+	config *ompb.ChangeTargets_Rules) error {
+	hasRules := len(config.Rules) > 0
+	hasDocument := len(config.Document) > 0
+	lacksOneForm := hasRules != hasDocument
+	rulesAreTooLarge := proto.Size(config)-len(config.Document) > maxRuleBytes
+	if lacksOneForm || rulesAreTooLarge {
 		return ozerr.New(ozerr.InvalidArgument, "rules need a document, and can have %d bytes", maxRuleBytes)
 	}
-	byTarget := map[uint64][]*ompb.ReplicationRule{}
-	for _, r := range set.Rules {
-		t := targetWithID(all, r.Target)
-		if t == nil || t.Removed {
-			return ozerr.New(ozerr.InvalidArgument, "bucket %s has no target %d", b.Name, r.Target)
-		} else if t.Address.Versions && b.Versioning != enabled {
-			return ozerr.New(ozerr.InvalidRequest, "the target gets versions: enable versioning on bucket %s", b.Name)
-		}
-		byTarget[t.Id] = append(byTarget[t.Id], r)
+
+	if err := c.distributeRules(bucket, targets, config.Rules); err != nil {
+		return err
 	}
-	for _, t := range all.Targets {
-		c.replaceRules(t, byTarget[t.Id])
-	}
-	document := &ompb.BucketDocument{Kind: replicationDocument, Content: set.Document}
+
+	document := &ompb.BucketDocument{Kind: replicationDocument, Content: config.Document}
 	if err := checkDocumentSize(document); err != nil {
 		return err
 	}
-	c.putDocument(b, document)
-	c.putBucket(b)
+	c.putDocument(bucket, document)
+	c.putBucket(bucket) // the bucket's row lists its documents
+	return nil
+}
+
+// distributeRules replaces the rules of each replication target with those of the given rules that name the target. It
+// fails if a rule names a target that the bucket cannot use.
+func (c *call) distributeRules(bucket *ompb.BucketInfo, targets *ompb.ReplicationTargets,
+	rules []*ompb.ReplicationRule) error {
+	byTarget := map[uint64][]*ompb.ReplicationRule{}
+	for _, rule := range rules {
+		target := targetWithID(targets, rule.Target)
+		if target == nil || target.Removed {
+			return ozerr.New(ozerr.InvalidArgument, "bucket %s has no target %d", bucket.Name, rule.Target)
+		}
+		if getsAllVersions(target) && bucket.Versioning != enabled {
+			return ozerr.New(ozerr.InvalidRequest, "the target gets versions: enable versioning on bucket %s",
+				bucket.Name)
+		}
+		byTarget[target.Id] = append(byTarget[target.Id], rule)
+	}
+
+	for _, target := range targets.Targets {
+		c.replaceRules(target, byTarget[target.Id])
+	}
 	return nil
 }
 
@@ -225,7 +285,7 @@ func (c *call) beginRule(target *ompb.ReplicationTarget, rule *ompb.ReplicationR
 		return
 	}
 	if rule.Existing {
-		c.scanFor(target, rule)
+		c.startScan(target, rule)
 		return
 	}
 
@@ -237,48 +297,58 @@ func (c *call) beginRule(target *ompb.ReplicationTarget, rule *ompb.ReplicationR
 	}
 }
 
-// scanFor starts the background scan that queues the existing versions for a target, if these rules select them. The
-// target's counters of progress start over.
-func (c *call) scanFor(t *ompb.ReplicationTarget, rules ...*ompb.ReplicationRule) {
-	for _, r := range rules {
-		r.Since = c.index
-		r.Scanning = true
+// startScan starts, or restarts, the background scan that queues a bucket's existing versions for a replication target.
+// The scan covers the versions that the given rules select.
+func (c *call) startScan(target *ompb.ReplicationTarget, rules ...*ompb.ReplicationRule) {
+	for _, rule := range rules {
+		// Since divides the work. The scan queues the versions that were written up to this raft index, and later
+		// writes are queued as they happen.
+		rule.Since = c.index
+		rule.Scanning = true
 	}
-	t.Scan = &ompb.ScanPosition{}
-	t.ScanBeganNs = c.now()
-	t.ScanEndedNs = 0
-	t.Sent = 0
-	t.SentBytes = 0
-	t.LeftOut = 0
+	target.Scan = &ompb.ScanPosition{} // before the first key
+
+	// Progress is reported from the beginning of the latest scan.
+	target.ScanBeganNs = c.now()
+	target.ScanEndedNs = 0
+	target.Sent = 0
+	target.SentBytes = 0
+	target.LeftOut = 0
 }
 
-// markTargetsUnchecked notes that the targets may have received changes that this state lacks. It starts no scan,
-// because a scan could not tell an object that was lost at a target from an object that a client has deleted there.
+// markTargetsUnchecked records, after a restore or a recovery, that every replication target may differ from its
+// bucket. The targets may have received changes that this store has now lost.
+//
+// A resync is left to the user. A scan could not tell an object that a target has lost from one that a client has
+// deleted there.
 func (c *call) markTargetsUnchecked() {
-	for _, all := range allRows(table.Targets.Scan(c.tx, nil, nil)) {
-		all.MarkUnchecked(c.index)
-		c.putTargets(all.Targets[0].BucketId, all)
+	for _, ofBucket := range allRows(table.Targets.Scan(c.tx, nil, nil)) {
+		ofBucket.MarkUnchecked(c.index)
+		bucketID := ofBucket.Targets[0].BucketId // an empty list is never stored
+		c.putTargets(bucketID, ofBucket)
 	}
 }
 
-// removeTargets ends the replication of a bucket that is being deleted. Unsent changes are dropped.
-func (c *call) removeTargets(b *ompb.BucketInfo) {
-	all := c.targets(b.Id)
-	if len(all.Targets) == 0 {
+// removeTargets ends the replication of a bucket that is being deleted.
+func (c *call) removeTargets(bucket *ompb.BucketInfo) {
+	list := c.targets(bucket.Id)
+	if len(list.Targets) == 0 {
 		return
 	}
-	recordChanges := c.watchSettings(b, bucketsetting.Rules, bucketsetting.Targets)
-	defer recordChanges()
-	for _, t := range all.Targets {
-		t.Removed = true
-		t.Rules = nil
-		t.Scan = nil
-		t.Address.Secret = ""
-		t.Address.SealedSecret = nil
+	recordChangesForUndo := c.watchSettings(bucket, bucketsetting.Rules, bucketsetting.Targets)
+	defer recordChangesForUndo()
+
+	// A target cannot be deleted while it has a queue of unsent changes, so only mark it. Its sender then discards the
+	// queue in the background, and the target disappears with the last entry.
+	for _, target := range list.Targets {
+		markTargetRemoved(target)
+		target.Rules = nil
+		target.Scan = nil
 	}
-	c.putTargets(b.Id, all)
-	// A document without content removes the stored one.
-	c.putDocument(b, &ompb.BucketDocument{Kind: replicationDocument})
+	c.putTargets(bucket.Id, list)
+
+	// A document without content removes the stored configuration.
+	c.putDocument(bucket, &ompb.BucketDocument{Kind: replicationDocument})
 }
 
 // listTargets returns the replication targets of the bucket r.Ref. If r.Ref is nil, it searches all buckets for the

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	scanPage   = 500    // versions that one request looks at
-	scanBehind = 10_000 // a scan pauses at this backlog of rows, so that new changes do not wait for the whole scan
+	scanPage          = 500    // versions that one request looks at
+	maxBacklogForScan = 10_000 // a scan pauses while this many untried entries are queued
 )
 
 // unsentRows returns the prefix of the waiting or the failed rows of a target in table.Unsent.
@@ -75,9 +75,11 @@ func (c *call) countUnsent(target *ompb.ReplicationTarget, entry *ompb.Unsent, d
 	table.UnsentCount.Put(c.tx, row, counters)
 }
 
-func (c *call) putUnsent(t *ompb.ReplicationTarget, row *ompb.Unsent) {
-	table.Unsent.Put(c.tx, append(unsentRows(t, row.Error != ""), row.Position...), row)
-	c.countUnsent(t, row, 1)
+// putUnsent adds an entry to a replication target's queue. Entries that have failed are kept apart from untried ones.
+func (c *call) putUnsent(target *ompb.ReplicationTarget, entry *ompb.Unsent) {
+	hasFailed := entry.Error != ""
+	table.Unsent.Put(c.tx, append(unsentRows(target, hasFailed), entry.Position...), entry)
+	c.countUnsent(target, entry, 1)
 }
 
 // takeUnsent removes the row at a position and returns it, or nil. Waiting and failed rows have different prefixes, so
@@ -94,8 +96,9 @@ func (c *call) takeUnsent(t *ompb.ReplicationTarget, position []byte) *ompb.Unse
 	return nil
 }
 
-// finishUnsent removes the rows that a sender has sent to a target, and moves those with an error to the failed rows.
-// While few rows wait, it also advances the scan of existing versions.
+// finishUnsent updates a replication target's queue with a sender's report on the entries that it has tried to send.
+//
+// These reports also drive the background scan that queues the bucket's existing versions, for example for a new rule.
 func (c *call) finishUnsent(r *ompb.FinishUnsent) (*ompb.Response, error) {
 	isMalformed := func(result *ompb.FinishUnsent_Result) bool {
 		return len(result.GetPosition()) != positionSize || checkShort(result.Error) != nil
@@ -103,38 +106,48 @@ func (c *call) finishUnsent(r *ompb.FinishUnsent) (*ompb.Response, error) {
 	if len(r.Results) > 1000 || slices.ContainsFunc(r.Results, isMalformed) {
 		return nil, ozerr.New(ozerr.InvalidArgument, "want up to 1000 results with a position and a short error")
 	}
-	all := c.targets(r.BucketId)
-	t := targetWithID(all, r.Target)
-	if t == nil {
+	targets := c.targets(r.BucketId)
+	target := targetWithID(targets, r.Target)
+	if target == nil { // removed in the meantime
 		return nil, nil
 	}
+
 	for _, result := range r.Results {
-		row := c.takeUnsent(t, result.Position)
-		if row == nil {
-			continue
-		}
-		if result.Error != "" {
-			row.Error = result.Error
-			c.putUnsent(t, row)
-		} else {
-			t.Sent++
-			t.SentBytes += result.Bytes
-		}
+		c.recordSendResult(target, result)
 	}
-	// Waiting includes the failed rows, so the difference is the backlog that the sender has not tried yet.
-	if t.Scan != nil && t.Waiting-t.Failed < scanBehind {
-		c.queueExisting(t)
+
+	// Scan another page only while the queue is short, so that new changes do not have to wait behind the whole bucket.
+	untried := target.Waiting - target.Failed // Waiting includes the failed entries
+	if target.Scan != nil && untried < maxBacklogForScan {
+		c.queueExisting(target)
 	}
-	c.putTargets(r.BucketId, all)
+	c.putTargets(r.BucketId, targets)
 	return nil, nil
 }
 
+// recordSendResult takes an entry off a replication target's queue after an attempt to send it. If the attempt has
+// failed, the entry is stored again with its error, to be retried later.
+func (c *call) recordSendResult(target *ompb.ReplicationTarget, result *ompb.FinishUnsent_Result) {
+	entry := c.takeUnsent(target, result.Position)
+	if entry == nil { // an earlier report has finished it
+		return
+	}
+	if result.Error != "" {
+		entry.Error = result.Error
+		c.putUnsent(target, entry)
+		return
+	}
+	target.Sent++
+	target.SentBytes += result.Bytes
+}
+
+// listUnsent returns a replication target with one page of its queue. The list is empty if the target no longer exists.
 func (c *call) listUnsent(r *ompb.ListUnsent) (*ompb.Response, error) {
-	t := targetWithID(c.targets(r.BucketId), r.Target)
-	list := &ompb.UnsentList{}
-	list.Target = proto.CloneOf(t)
-	if t != nil {
-		list.Rows = c.firstUnsent(t, r.Failed, r.After[:min(len(r.After), positionSize)], pageSize(r.Limit))
+	target := targetWithID(c.targets(r.BucketId), r.Target)
+	list := &ompb.UnsentList{Target: proto.CloneOf(target)}
+	if target != nil {
+		after := r.After[:min(len(r.After), positionSize)] // comes from the client, and may be too long
+		list.Rows = c.firstUnsent(target, r.Failed, after, pageSize(r.Limit))
 	}
 	return &ompb.Response{Result: &ompb.Response_Unsent{Unsent: list}}, nil
 }

@@ -13,30 +13,41 @@ const RoutineLevel = 2
 // maxRoutines is how many routines of a bucket are stored. Every deletion rewrites the row that has them.
 const maxRoutines = 16
 
-// noteRoutine stores a routine: a large change by a user, after which similar changes raise no alarm. A change is
-// reported again as it grows, so the new record replaces the smaller ones.
+// noteRoutine adds a routine to a bucket's history.
+//
+// Mass deletions raise an alarm, but some are regular jobs, such as a monthly cleanup. So each large change is
+// remembered as a precedent, called a routine. From the time FromNs on, it excuses changes of a similar size by the
+// same user.
 func (c *call) noteRoutine(r *ompb.NoteRoutine) (*ompb.Response, error) {
-	h := table.Histories.Get(c.tx, table.U64(r.BucketId))
-	if h == nil || r.Routine == nil {
+	history := table.Histories.Get(c.tx, table.U64(r.BucketId))
+	added := r.Routine
+	if history == nil || added == nil {
 		return nil, nil
 	}
-	h.Routines = slices.DeleteFunc(h.Routines, func(old *ompb.Routine) bool {
-		// An old record adds nothing if the new one is at least as large, and takes effect no later.
-		isCovered := old.Objects <= r.Routine.Objects && old.FromNs >= r.Routine.FromNs
-		return old.User == r.Routine.User && isCovered
+
+	// A change in progress is reported repeatedly as it grows. Drop the records that the new one supersedes.
+	history.Routines = slices.DeleteFunc(history.Routines, func(old *ompb.Routine) bool {
+		if old.User != added.User {
+			return false
+		}
+		excusesAsMuch := added.Objects >= old.Objects
+		excusesAsEarly := added.FromNs <= old.FromNs
+		return excusesAsMuch && excusesAsEarly
 	})
-	// If the list is full, the oldest records go.
-	excess := max(len(h.Routines)+1-maxRoutines, 0)
-	h.Routines = append(h.Routines[excess:], r.Routine)
-	c.putHistory(r.BucketId, h)
+
+	// If the list is full, drop the oldest records.
+	excess := max(len(history.Routines)+1-maxRoutines, 0)
+	history.Routines = append(history.Routines[excess:], added)
+	c.putHistory(r.BucketId, history)
 	return nil, nil
 }
 
-// retractRoutines stops treating a mass deletion as routine once an undo restores any of its keys.
+// retractRoutines marks the mass deletions from which an undo has restored keys, so that they no longer count as
+// normal.
 //
-// The status warns when a user deletes or overwrites much of a bucket. The bucket then remembers that change as a
-// "routine", so that a regular job such as a monthly cleanup does not cause the warning again. But a change that had to
-// be undone was not harmless, and must not excuse the next one.
+// A mass deletion raises an alarm, and is then remembered as a precedent, called a routine. That keeps a regular job,
+// such as a monthly cleanup, from raising the alarm every time. But a deletion that had to be undone was not harmless,
+// and must not excuse the next one.
 func (c *call) retractRoutines(bucket *ompb.BucketInfo, restored []*ompb.KeyToRestore) {
 	history := c.history(bucket)
 	for _, routine := range history.Routines {

@@ -22,8 +22,10 @@ func Setting(tx *table.Txn, b *ompb.BucketInfo, name string) *ompb.Setting {
 		document := table.Documents.Get(tx, table.DocumentKey(b.Id, replicationDocument))
 		return c.targets(b.Id).RulesSetting(document.GetContent())
 	}
-	document := table.Documents.Get(tx, table.DocumentKey(b.Id, name))
-	return &ompb.Setting{Value: &ompb.Setting_Property{Property: requestToRestore(b, name, document)}}
+	// All other settings are changed with SetBucket. Their value is represented by the request that would set it, so
+	// that an undo can simply send a recorded value.
+	document := table.Documents.Get(tx, table.DocumentKey(b.Id, name)) // nil unless the setting is kept as a document
+	return &ompb.Setting{Value: &ompb.Setting_Property{Property: settingAsRequest(b, name, document)}}
 }
 
 // watchSettings reads the named settings, and returns a function that records any changes to them in the history.
@@ -42,10 +44,17 @@ func (c *call) watchSettings(b *ompb.BucketInfo, names ...string) (record func()
 	}
 }
 
+// newAuthor returns the record of who makes a change in this request, and when. Each call yields a new position in the
+// raft log.
 func (c *call) newAuthor() *ompb.Author {
-	at := table.PositionKey(c.index, c.tx.Ordinal(c.index))
-	return &ompb.Author{User: c.actor(), AccessKey: c.req.AccessKey, Position: at,
-		TimeNs: c.earliestNow(), DateNs: c.latestNow()}
+	return &ompb.Author{
+		User:      c.actor(),
+		AccessKey: c.req.AccessKey,
+		Position:  table.PositionKey(c.index, c.tx.Ordinal(c.index)),
+		// The clock is uncertain, so record both bounds of the time.
+		TimeNs: c.earliestNow(),
+		DateNs: c.latestNow(),
+	}
 }
 
 // unchangedDefault returns the default retention of b, provided that b had the same default at a raft index. Otherwise
@@ -66,10 +75,10 @@ func (c *call) unchangedDefault(b *ompb.BucketInfo, index uint64) *ompb.ObjectLo
 	return b.ObjectLock
 }
 
-// requestToRestore captures the present value of a bucket's setting, in the form of the request that would set it back
+// settingAsRequest captures the present value of a bucket's setting, in the form of the request that would set it back
 // to that value. If the setting is kept as a document, such as a policy, stored is that document, or nil if there is
 // none.
-func requestToRestore(bucket *ompb.BucketInfo, setting string, stored *ompb.BucketDocument) *ompb.SetBucket {
+func settingAsRequest(bucket *ompb.BucketInfo, setting string, stored *ompb.BucketDocument) *ompb.SetBucket {
 	request := &ompb.SetBucket{}
 	switch setting {
 	case bucketsetting.Versioning:

@@ -15,7 +15,7 @@ func TestEveryChangeOfABucketHasASetting(t *testing.T) {
 	full := &ompb.BucketInfo{ObjectLock: &ompb.ObjectLock{}, PublicAccessBlock: &ompb.PublicAccessBlock{}, Acl: &ompb.ACL{}}
 	for _, name := range bucketsetting.Names() {
 		for _, b := range []*ompb.BucketInfo{{}, full} {
-			covered[string(requestToRestore(b, name, nil).ProtoReflect().WhichOneof(changes).Name())] = true
+			covered[string(settingAsRequest(b, name, nil).ProtoReflect().WhichOneof(changes).Name())] = true
 		}
 	}
 	for i := range changes.Fields().Len() {

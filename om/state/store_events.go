@@ -23,24 +23,34 @@ const (
 	maxRuleEvents    = 100
 )
 
-// emit stores an event about k for each target that the bucket's notification document names. It
-// is part of the raft entry that changes k, so an event exists if, and only if, the change does.
-// Clients that listen to events get it too, from memory.
-func (c *call) emit(b *ompb.BucketInfo, event string, k *ompb.KeyInfo) {
-	c.tx.NoteChange(c.event(b, event, k))
-	if b.Documents["notification"] == 0 {
-		return
-	}
-	if c.notifications == nil {
-		document := table.Documents.Get(c.tx, table.DocumentKey(b.Id, "notification"))
-		config, _ := notification.Decode(document.GetContent()) // checkDocument has accepted it
-		c.notifications = cmp.Or(config, &notification.Config{})
-	}
-	for _, r := range c.notifications.Targets {
-		if notification.Wants(r, event, k.Key) {
-			c.putEvent(b, r, event, k)
+// emit announces an event about a version, both to listening clients and to the bucket's notification targets. It runs
+// in the transaction that changes the version, so the event exists if, and only if, the change does.
+func (c *call) emit(bucket *ompb.BucketInfo, eventName string, version *ompb.KeyInfo) {
+	// Clients that are listening right now get every event, from memory.
+	c.tx.AddEventForListeners(c.event(bucket, eventName, version))
+
+	// For the configured targets, the event is stored until it has been delivered.
+	for _, rule := range c.notificationRules(bucket) {
+		if notification.Wants(rule, eventName, version.Key) {
+			c.putEvent(bucket, rule, eventName, version)
 		}
 	}
+}
+
+// notificationRules returns the rules of the bucket's notification configuration, or nil if it has none.
+func (c *call) notificationRules(bucket *ompb.BucketInfo) []*notification.Rule {
+	const kind = "notification"
+	if hasDocument := bucket.Documents[kind] != 0; !hasDocument {
+		return nil
+	}
+
+	// A request may change many keys, but all in one bucket. So decode the document only once per request.
+	if c.notifications == nil {
+		document := table.Documents.Get(c.tx, table.DocumentKey(bucket.Id, kind))
+		config, _ := notification.Decode(document.GetContent()) // it was validated when it was stored
+		c.notifications = cmp.Or(config, &notification.Config{})
+	}
+	return c.notifications.Targets
 }
 
 // event describes an event of the version k. The fields that depend on the notification target stay empty.
@@ -77,10 +87,10 @@ func (c *call) putEvent(bucket *ompb.BucketInfo, rule *notification.Rule, eventN
 	event.ConfigId = rule.Id
 	table.Events.Put(c.tx, table.EventKey(event.Target, event.Index, event.Ordinal), event)
 
-	// To bound its memory, each raft entry has a budget of writes (MaxMoved), which is measured in blocks. Convert the
-	// size of the event's row into that unit: a fixed cost, plus a share for the object's metadata.
+	// To bound its memory, each raft entry has a budget of writes (MaxBlockUpdates), which is measured in blocks.
+	// Convert the size of the event's row into that unit: a fixed cost, plus a share for the object's metadata.
 	metadataCost := proto.Size(event.Meta) / metaPerBlock
-	c.charge(eventCost + metadataCost)
+	c.chargeBlockUpdates(eventCost + metadataCost)
 }
 
 func checkNotification(c *notification.Config) error {

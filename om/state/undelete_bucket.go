@@ -145,21 +145,12 @@ func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
 }
 
 // addBucketAgain puts a deleted bucket back into its volume, with the same checks of the name as for a new bucket.
-//
-// Besides its name in the volume, a bucket may have a name in S3's global namespace (bucket.S3). The two are the same
-// unless bucket.Link holds an alias for S3. Another bucket may have taken either name since the deletion.
 func (c *call) addBucketAgain(bucket *ompb.BucketInfo) error {
-	hasAlias := bucket.Link != ""
-	usesOwnNameInS3 := bucket.S3 && !hasAlias
-	create := &ompb.CreateBucket{Volume: bucket.Volume, Bucket: bucket.Name, S3: usesOwnNameInS3}
+	create := &ompb.CreateBucket{Volume: bucket.Volume, Bucket: bucket.Name, S3: usesOwnNameInS3(bucket)}
 	if err := c.checkCreateBucket(create); err != nil {
 		return err
 	}
-	isTaken := c.bucketWithName(create) != nil
-	if !isTaken && hasAlias {
-		isTaken = !c.s3NameAvailable(bucket.Link)
-	}
-	if isTaken {
+	if c.bucketWithName(create) != nil || c.isS3AliasTaken(bucket) {
 		return ozerr.New(ozerr.BucketAlreadyExists, "bucket %s exists again: choose another name", bucket.Name)
 	}
 
@@ -167,9 +158,20 @@ func (c *call) addBucketAgain(bucket *ompb.BucketInfo) error {
 	if err != nil {
 		return err
 	}
-	if !bucket.S3 { // like a new bucket, it becomes visible in S3 if its name is free there
+	if !bucket.S3 {
+		// S3 clients could not see the bucket. Like a new bucket, it becomes visible if its name is free in S3 now.
 		bucket.S3 = c.s3NameAvailable(bucket.Name)
 	}
 	c.addBucket(volume, bucket)
 	return nil
+}
+
+// usesOwnNameInS3 reports whether S3 clients see a bucket under the name that it has in its volume. Other buckets are
+// either invisible in S3, or have an alias there (Link).
+func usesOwnNameInS3(bucket *ompb.BucketInfo) bool { return bucket.S3 && bucket.Link == "" }
+
+// isS3AliasTaken reports whether a deleted bucket had an alias in S3 that is no longer available.
+func (c *call) isS3AliasTaken(deleted *ompb.BucketInfo) bool {
+	alias := deleted.Link
+	return alias != "" && !c.s3NameAvailable(alias)
 }

@@ -70,13 +70,13 @@ func TestUndoOfAUserNamesWhatAnotherHasChangedSince(t *testing.T) {
 	m.must(by("mallory", remove("bkt", "a")))
 	m.putAs("mallory", 3)
 	m.putAs("accomplice", 4)
-	if left := m.warning(r, undowarning.ChangedSince); left.Count != 1 || left.First != "k" {
+	if left := m.warning(r, undowarning.ChangedSinceByOthers); left.Count != 1 || left.First != "k" {
 		t.Errorf("changed since: %v", left)
 	}
 	r.At = m.thisState()
 	m.putAs("accomplice", 5)
 	m.putAs("mallory", 6)
-	if left := m.warning(r, undowarning.Shared); left.Count != 1 {
+	if left := m.warning(r, undowarning.ChangedBySeveralUsers); left.Count != 1 {
 		t.Errorf("shared in the other order: %v", left)
 	}
 }
@@ -93,7 +93,7 @@ func TestUndoOfAUserNamesWhatAnotherHasCreatedAgain(t *testing.T) {
 		m.must(by("mallory", remove("bkt", "k")))
 		for i, user := range []string{"accomplice", "mallory"} { // after both, the undo would return the accomplice's
 			m.putAs(user, uint64(2+i))
-			if left := m.warning(r, undowarning.ChangedSince); left.Count != 1 {
+			if left := m.warning(r, undowarning.ChangedSinceByOthers); left.Count != 1 {
 				t.Errorf("versioning %q, after an upload of %s: changed since: %v", versioning, user, left)
 			}
 		}

@@ -8,35 +8,45 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// isCopy reports whether the writer of v chose its date or its id. v may be nil, but must be more than just a head.
-func isCopy(v *ompb.KeyInfo) bool {
-	_, own := parseVersionID(v.GetVersionId())
-	hasForeignID := v.GetVersionId() != "" && !own
-	return v.GetImported() || hasForeignID
+// isCopy reports whether a version was copied from another store, and has brought its date or its id from there.
+// version may be nil. It must be decoded with its attributes: the fields of a listing are not enough.
+func isCopy(version *ompb.KeyInfo) bool {
+	_, isGeneratedHere := parseVersionID(version.GetVersionId())
+	hasForeignID := version.GetVersionId() != "" && !isGeneratedHere
+	hasForeignDate := version.GetImported()
+	return hasForeignDate || hasForeignID
 }
 
 // hasLostID reports whether an earlier undo restored a past version under a new id, because its own id was taken.
-func (c *call) hasLostID(b *ompb.BucketInfo, past *ompb.KeyInfo) bool {
-	return past.VersionId != "" && c.findByOrder(b, past.Key, orderOf(past)).GetFormerId() == past.VersionId
+func (c *call) hasLostID(bucket *ompb.BucketInfo, past *ompb.KeyInfo) bool {
+	if past.VersionId == "" { // the null version has no id to lose
+		return false
+	}
+	restored := c.findByOrder(bucket, past.Key, orderOf(past)) // a restored version keeps its sort order
+	return restored.GetFormerId() == past.VersionId
 }
 
-// returnID gives a version its original id back. An earlier undo has restored it under a new id, because the original
-// one was taken. past is the version as the history has it, with the original id.
-func (c *call) returnID(b *ompb.BucketInfo, past *ompb.KeyInfo) error {
-	if c.find(b, past.Key, past.VersionId) != nil {
-		return ozerr.New(ozerr.InvalidBucketState, "another version still has the id %s", past.VersionId)
+// restoreOriginalID gives a version its original id back. An earlier undo had to restore the version under a new id,
+// because the original id was taken. original is the version as the history has it.
+//
+// The caller must have checked with hasLostID that the restored version exists.
+func (c *call) restoreOriginalID(bucket *ompb.BucketInfo, original *ompb.KeyInfo) error {
+	if c.find(bucket, original.Key, original.VersionId) != nil {
+		return ozerr.New(ozerr.InvalidBucketState, "another version still has the id %s", original.VersionId)
 	}
-	old := c.findByOrder(b, past.Key, orderOf(past))
-	v := proto.CloneOf(old)
-	v.VersionId = past.VersionId
-	v.FormerId = ""
-	return c.change(b, c.cause(), edit{old: old, new: v})
+
+	// A restored version keeps its unique sort order, so it can be found without knowing its new id.
+	restored := c.findByOrder(bucket, original.Key, orderOf(original))
+	corrected := proto.CloneOf(restored)
+	corrected.VersionId = original.VersionId
+	corrected.FormerId = ""
+	return c.change(bucket, c.cause(), edit{old: restored, new: corrected})
 }
 
 // removeCopy carries out an undo step that soft-deletes a version which was imported or replicated from another store.
 //
 // The sender of such a copy chooses its date and its id, so the copy can pose as any version of its key. That is why
-// "ozone undo --exact" removes the copies that have arrived since its point in time.
+// "ozone undo --exact" removes the copies that arrived during the time that it undoes.
 func (c *call) removeCopy(bucket *ompb.BucketInfo, step *ompb.KeyToRestore) error {
 	sortOrder := decodeOrder(step.CopyOrder) // identifies the copy among the versions of its key
 	version := c.findByOrder(bucket, step.Key, sortOrder)
@@ -47,12 +57,12 @@ func (c *call) removeCopy(bucket *ompb.BucketInfo, step *ompb.KeyToRestore) erro
 		return ozerr.New(ozerr.InvalidRequest, "an undo removes only versions that are copies from another store")
 	}
 
-	// Removing the newest version would make the next older one current. If the key should end up deleted instead, the
-	// planner has left Noncurrent unset, and a delete marker replaces the copy.
-	wantsDeleteMarker := !step.Noncurrent
-	if wantsDeleteMarker && c.isNewest(bucket, version) {
+	// The planner marks all these steps as Noncurrent, except when the copy is the delete marker that hides its key.
+	// Simply removing that marker would uncover an older version, so replace it with a marker of our own.
+	keyMustStayDeleted := !step.Noncurrent
+	if keyMustStayDeleted && c.isNewest(bucket, version) {
 		return c.change(bucket, c.cause(),
-			edit{old: version, new: c.newMarker(step.Key), getsID: true, event: notification.RemovedMarker})
+			edit{old: version, new: c.newMarker(step.Key), needsNewID: true, event: notification.RemovedMarker})
 	}
 	return c.change(bucket, c.cause(), edit{old: version, event: notification.RemovedDelete})
 }

@@ -11,19 +11,23 @@ import (
 // undoKey reads the rows of one key for the planner. It implements undoplan.Details. After a storage error, which fails
 // the request, the versions of periods are empty.
 type undoKey struct {
-	*undoPage
-	name string
-	last undoplan.Period // that was read last; most keys have only one
+	c      *call
+	bucket *ompb.BucketInfo // has the live versions
+	source *ompb.BucketInfo // has the past versions: the bucket itself, or a deleted one
+	name   string
+	last   undoplan.Record // that was read last; most keys have only one
 }
 
-func withoutBody(v *ompb.KeyInfo) *ompb.KeyInfo {
-	if v != nil {
-		v.Blocks = nil
-		v.Parts = nil
-		v.LockChanges = nil
-		v.LabelChanges = nil
+// clearLongLists clears the potentially long lists in a version, which the plan of an undo does not need. It modifies
+// the version, which may be nil, and returns it.
+func clearLongLists(version *ompb.KeyInfo) *ompb.KeyInfo {
+	if version != nil {
+		version.Blocks = nil
+		version.Parts = nil
+		version.LockChanges = nil
+		version.LabelChanges = nil
 	}
-	return v
+	return version
 }
 
 func (k *undoKey) past(end undoplan.Position) pastVersion {
@@ -32,8 +36,8 @@ func (k *undoKey) past(end undoplan.Position) pastVersion {
 
 // Period returns the period of the key's history that ended at the given position in the raft log. A period consists of
 // the version that was current during it, and the record of how that version was removed. The last result is cached.
-func (k *undoKey) Period(end undoplan.Position) undoplan.Period {
-	if k.last.End == end {
+func (k *undoKey) Period(end undoplan.Position) undoplan.Record {
+	if k.last.RemovedAt == end {
 		return k.last
 	}
 
@@ -43,26 +47,27 @@ func (k *undoKey) Period(end undoplan.Position) undoplan.Period {
 		// A storage error has occurred, which will fail the request. Until then, the planner needs a non-nil version.
 		version = &ompb.KeyInfo{}
 	}
-	k.last = undoplan.Period{
-		Version: withoutBody(version), // the planner needs no lists of blocks and parts
-		End:     end,
-		Removal: table.Removals.Get(k.c.tx, past.removalRow()),
+	k.last = undoplan.Record{
+		Version:   clearLongLists(version), // the planner needs no lists of blocks and parts
+		RemovedAt: end,
+		Removal:   table.Removals.Get(k.c.tx, past.removalRow()),
 	}
 	return k.last
 }
 
-// complete returns the version of a period with its blocks and parts, or nil.
-func (k *undoKey) complete(end undoplan.Position) *ompb.KeyInfo {
-	if end.Index == 0 {
+// complete reads the version that was removed at the given position in the raft log, with its blocks and parts. The
+// zero position stands for the current version. The result is nil if there is no such version.
+func (k *undoKey) complete(removedAt undoplan.Position) *ompb.KeyInfo {
+	if removedAt.Index == 0 {
 		return table.Keys.Get(k.c.tx, table.ObjectKey(k.bucket.Id, k.name))
 	}
-	return table.Past.Get(k.c.tx, k.past(end).row())
+	return table.Past.Get(k.c.tx, k.past(removedAt).row())
 }
 
 func (k *undoKey) Parts(end undoplan.Position) []*ompb.Part { return k.complete(end).GetParts() }
 
 func (k *undoKey) Truncated(end undoplan.Position, index uint64) *ompb.KeyInfo {
-	return withoutBody(withoutAppends(cmp.Or(k.complete(end), &ompb.KeyInfo{}), index))
+	return clearLongLists(withoutAppends(cmp.Or(k.complete(end), &ompb.KeyInfo{}), index))
 }
 
 // LostMarkerAt reports whether the key lost a delete marker at a raft index, because a client erased the marker by its
@@ -75,7 +80,7 @@ func (k *undoKey) LostMarkerAt(index uint64) bool {
 	// One raft entry can remove several versions of the key. The history is sorted by removal, so they are adjacent.
 	firstOfEntry := table.PastKey(k.source.Id, k.name, index, 0 /* ordinal */)
 	for ok := it.Seek(firstOfEntry); ok; ok = it.Next() {
-		removedAt := lastPosition(it.Key())
+		removedAt := decodeTrailingPosition(it.Key())
 		if removedAt.index != index {
 			break
 		}
@@ -95,7 +100,7 @@ func (k *undoKey) LostMarkerAt(index uint64) bool {
 func (k *undoKey) Newest() *ompb.KeyInfo { return k.c.newest(k.bucket, k.name) }
 
 func (k *undoKey) WithOrder(o undoplan.Order) *ompb.KeyInfo {
-	return withoutBody(k.c.findByOrder(k.bucket, k.name, order{o.Ns, o.Serial}))
+	return clearLongLists(k.c.findByOrder(k.bucket, k.name, order{o.Ns, o.Serial}))
 }
 
 func (k *undoKey) WithID(id string) *ompb.KeyInfo {

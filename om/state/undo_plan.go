@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
 	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/om/table"
 	"github.com/mini-ozone/mini-ozone/om/undoplan"
+	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -43,23 +45,32 @@ func (c *call) planUndo(bucket *ompb.BucketInfo, r *ompb.PlanUndo) (*ompb.Respon
 // newUndoPage returns an empty page of an undo plan, with the planner's options taken from the request.
 func (c *call) newUndoPage(bucket *ompb.BucketInfo, r *ompb.PlanUndo) *undoPage {
 	options := undoplan.Undo{
-		Purpose:    purposeOf(r),
-		BeganIndex: c.newestIndex(),
-		By:         r.By,
-		DeletedID:  r.DeletedId,
-		Versioned:  bucket.Versioning != "",
-		ToSnapshot: r.At.GetSnapshot() != "",
-		// Lock files and other temporary work files normally stay deleted. They come back if the user asks for them,
-		// either with a flag or by naming a single object.
-		WorkFiles: r.LockFiles || r.SingleKey,
-	}
-	if r.CountNewer != 0 {
-		// The request follows up on an undo, to count the newer objects that it keeps. Despite its name, the field
-		// holds the raft index at which that undo began.
-		options.BeganIndex = r.CountNewer
+		Purpose:         purposeOf(r),
+		BeganIndex:      c.undoStartIndex(r),
+		NamedUser:       r.By,
+		DeletedBucketID: r.DeletedId,
+		Versioned:       bucket.Versioning != "",
+		ToSnapshot:      r.At.GetSnapshot() != "",
+		WorkFiles:       restoresWorkFiles(r),
 	}
 	return &undoPage{Undo: options, c: c, r: r, bucket: bucket, limit: newPageLimit(r.Limit), plan: &ompb.UndoPlan{}}
 }
+
+// undoStartIndex returns the raft index at which an undo began. Normally the undo begins with this request.
+//
+// After an undo, however, the client may ask how many newer objects the undo has left alone. It does so by repeating
+// the request, with the start index of that undo in the field CountNewer.
+func (c *call) undoStartIndex(r *ompb.PlanUndo) uint64 {
+	if r.CountNewer != 0 {
+		return r.CountNewer
+	}
+	return c.newestIndex()
+}
+
+// restoresWorkFiles reports whether an undo also brings back lock files and temporary files, which normally stay
+// deleted. The user asks for them either with the option LockFiles, which covers both kinds, or by naming a single
+// object.
+func restoresWorkFiles(r *ompb.PlanUndo) bool { return r.LockFiles || r.SingleKey }
 
 // onlyCountsNewer reports whether the request wants no steps, but only the number of objects that the undo keeps
 // although they are newer than its point in time.
@@ -67,8 +78,8 @@ func (u *undoPage) onlyCountsNewer() bool { return u.r.CountNewer != 0 }
 
 // response adds the undo's raft indexes and the collected warnings to the plan, and returns the plan as a response.
 func (u *undoPage) response() *ompb.Response {
-	u.plan.AtIndex = u.At
-	u.plan.UntilIndex = u.Until
+	u.plan.AtIndex = u.FromIndex
+	u.plan.UntilIndex = u.UntilIndex
 	u.plan.BeganIndex = u.BeganIndex
 	for _, warning := range u.warnings {
 		u.plan.Warnings = append(u.plan.Warnings,
@@ -77,20 +88,22 @@ func (u *undoPage) response() *ompb.Response {
 	return &ompb.Response{Result: &ompb.Response_UndoPlan{UndoPlan: u.plan}}
 }
 
+// purposeOf returns which of the four kinds of undo a request asks for.
 func purposeOf(r *ompb.PlanUndo) undoplan.Purpose {
 	switch {
-	case r.Exact:
+	case r.Exact: // restore lost objects, and also delete those that were created since r.At
 		return undoplan.MakeExact
-	case r.LastVersions:
-		return undoplan.RefillLast
-	case r.DeletedId != 0:
-		return undoplan.Refill
+	case r.LastVersions: // restore the objects of a deleted bucket, each in its last version
+		return undoplan.RestoreBucketLatest
+	case r.DeletedId != 0: // restore the objects of the deleted bucket with this id, as they were at r.At
+		return undoplan.RestoreBucketAsOf
+	default: // restore what was deleted or overwritten, and delete nothing
+		return undoplan.BringBack
 	}
-	return undoplan.BringBack
 }
 
 // resolve works out what the request refers to. It sets u.source to the bucket whose history supplies the old versions,
-// and u.At and u.Until to the raft indexes between which changes are undone.
+// and u.FromIndex and u.UntilIndex to the raft indexes between which changes are undone.
 func (u *undoPage) resolve() (err error) {
 	u.source = u.bucket
 	if u.r.DeletedId != 0 { // the objects of a deleted bucket are to be restored into this one
@@ -102,18 +115,18 @@ func (u *undoPage) resolve() (err error) {
 		}
 	}
 
-	u.Until = present
+	u.UntilIndex = present
 	if u.r.Until != nil {
 		// Nothing is restored to this point in time, so gaps in its history do not matter.
-		if u.Until, _, err = u.c.resolveAllowingIncomplete(u.source, u.r.Until); err != nil {
+		if u.UntilIndex, _, err = u.c.resolveAllowingIncomplete(u.source, u.r.Until); err != nil {
 			return err
 		}
 	}
 
-	if u.At, u.Incomplete, err = u.resolveRestorePoint(); err != nil {
+	if u.FromIndex, u.Incomplete, err = u.resolveRestorePoint(); err != nil {
 		return err
 	}
-	if u.Until < u.At {
+	if u.UntilIndex < u.FromIndex {
 		return ozerr.New(ozerr.InvalidArgument, "the period of the undo ends before it begins")
 	}
 	return nil
@@ -123,7 +136,7 @@ func (u *undoPage) resolve() (err error) {
 // lost some of the versions that the bucket had then.
 func (u *undoPage) resolveRestorePoint() (index uint64, incomplete bool, err error) {
 	// Such a loss is an error unless the user has accepted it. A deleted bucket always gets back whatever has survived.
-	restoresDeletedBucket := u.Purpose == undoplan.Refill || u.Purpose == undoplan.RefillLast
+	restoresDeletedBucket := u.Purpose == undoplan.RestoreBucketAsOf || u.Purpose == undoplan.RestoreBucketLatest
 	if !u.r.AcceptIncomplete && !restoresDeletedBucket {
 		index, err = u.c.resolve(u.source, u.r.At)
 		return index, false, err
@@ -144,105 +157,48 @@ func (u *undoPage) resolveRestorePoint() (index uint64, incomplete bool, err err
 	return index, incomplete, nil
 }
 
-// assessHistory gives the planner the facts that it needs about the history of the source bucket, above all where that
-// history has gaps.
-func (u *undoPage) assessHistory() {
-	history := u.c.history(u.source)
-	u.PastVersioned = u.source.Versioning != ""
-	u.DeletedBy = cmp.Or(history.DeletedBy, u.r.DeletedBy)
-	u.EvictedUpTo = history.ThinnedIndex // versions removed up to this raft index may have been evicted to free space
-
-	if u.mayMistakeOldKeysForNew(history) {
-		u.Incomplete = true // makes the planner cautious about deleting keys
-	}
-
-	// u.BaselineIndex is the index at which the planner checks whether a version already existed. Normally that is the
-	// undo's point in time. If the history no longer reaches back that far, its oldest point has to do.
-	u.BaselineIndex = u.At
-	if hasExpired(history, u.At) {
-		u.BaselineIndex = max(u.At, history.OldestIndex)
-	}
-}
-
-// mayMistakeOldKeysForNew reports whether the history may have lost versions to which this undo should return. A key
-// whose earlier version is lost looks as if it had been newly created.
-func (u *undoPage) mayMistakeOldKeysForNew(history *ompb.BucketHistory) bool {
-	// Undoing one user's changes restores the versions that this user has removed, even if other users wrote them after
-	// u.At. Such versions may have been evicted to free space, up to the raft index ThinnedOthers.
-	undoesOneUser := u.r.By != ""
-	if undoesOneUser && u.At < history.ThinnedOthers {
-		return true
-	}
-	// Keys can also be purged from the history on request. That misleads only an exact undo, which deletes new keys.
-	return u.r.Exact && u.goesBackBeforePurge(history)
-}
-
-// goesBackBeforePurge reports whether keys have been purged, that is, deliberately erased from the history, since the
-// undo's point in time. It is false for a snapshot, which records for itself whether it has lost anything.
-func (u *undoPage) goesBackBeforePurge(history *ompb.BucketHistory) bool {
-	return !u.ToSnapshot && u.At < history.PurgedIndex
-}
-
-// warnOfGapsInHistory tells the user, through the plan, what the undo may be unable to bring back.
-//
-// When space is short, past versions are evicted early ("thinned"). For each kind of loss, the history records the raft
-// index up to which it is affected. A loss matters if the undo goes back to before that index.
-func (u *undoPage) warnOfGapsInHistory() {
-	history := u.c.history(u.source)
-
-	// Objects that the bucket had at u.At, whether they have expired, were evicted, or were purged on request.
-	lacksOldObjects := u.Incomplete
-	u.plan.Incomplete = lacksOldObjects || u.goesBackBeforePurge(history)
-
-	// Objects that were written after u.At. This smaller loss is not worth mentioning if old objects are missing too.
-	if u.lacksNewObjects() && !lacksOldObjects {
-		u.warnings.Add(undowarning.Warning{Kind: undowarning.LostNewObjects})
-	}
-
-	// Noncurrent versions, which not even a snapshot protects. No evicted version is older than ThinnedFrom.
-	u.plan.LostVersions = history.ThinnedFrom <= u.At && u.At < history.ThinnedErased
-
-	// Deletions that a replication target has missed. Only "undo --exact" would have sent them again.
-	u.plan.LostDeletions = u.r.Exact && u.At < history.ThinnedUnsent
-}
-
-// lacksNewObjects reports whether objects may have been evicted that were both written and removed in the period. They
-// belong to no state that an exact undo or a snapshot names, but any other undo would bring them back.
-func (u *undoPage) lacksNewObjects() bool {
-	h := u.c.history(u.source)
-	restoresOneState := u.r.Exact || u.ToSnapshot
-	thinnedInPeriod := u.At < h.ThinnedIndex && h.ThinnedFrom < u.Until
-	return thinnedInPeriod && !restoresOneState
-}
-
-// addKeys plans the undo of one key after another, beginning with startKey, until the page is full or no keys are left.
-// If the previous page ended in the middle of startKey, startStep is the step with which that key continues.
-func (u *undoPage) addKeys(startKey string, startStep undoplan.Cursor) {
+// addKeys plans the undo of one key after another, until the page is full or no keys are left. It continues where the
+// previous page has ended: at resumeKey, and among the steps for that key at resumeCursor.
+func (u *undoPage) addKeys(resumeKey string, resumeCursor undoplan.Cursor) {
 	keys := u.walkKeys()
 	defer keys.close()
-	keys.seek(startKey)
+	keys.seek(resumeKey)
 
-	for keys.hasNext() && u.plan.Next == nil { // Next is set once the page is full
+	for keys.hasNext() && !u.hasEnded() { // planKey ends the page if the steps of a key do not all fit
 		name := keys.nextName()
 		if u.r.SingleKey && name != u.r.Prefix { // Prefix is the wanted key, which sorts before all longer ones
 			return
 		}
-		var firstStep undoplan.Cursor
-		if name == startKey {
-			firstStep = startStep
-		}
-		if keys.examined >= maxExamined || u.limit.reached(len(u.plan.Steps)) {
-			u.endBefore(name, firstStep)
-			return
+
+		var cursor undoplan.Cursor // all other keys start at their first step
+		if name == resumeKey {
+			cursor = resumeCursor
 		}
 
-		key := keys.take(name)
-		switch {
-		case u.onlyCountsNewer():
-			u.countKey(key)
-		case len(key.Removed) > 0, u.r.Exact: // an exact undo may also delete a new key, which has lost no version
-			u.addKey(key, firstStep)
+		isPageFull := keys.examined >= maxExamined || u.limit.reached(len(u.plan.Steps))
+		if isPageFull {
+			u.endBefore(name, cursor)
+			return
 		}
+		u.planKey(keys.take(name), cursor)
+	}
+}
+
+// hasEnded reports whether endBefore has ended the page, by setting the token for the next one.
+func (u *undoPage) hasEnded() bool { return u.plan.Next != nil }
+
+// planKey adds to the page what the request wants to know about one key. Normally these are the key's undo steps, from
+// the cursor on.
+func (u *undoPage) planKey(key undoplan.Key, cursor undoplan.Cursor) {
+	if u.onlyCountsNewer() { // the client wants no steps, but the number of newer objects that the undo leaves alone
+		u.countKey(key)
+		return
+	}
+
+	// A key that has lost no version has nothing to restore. But "undo --exact" may still have to delete it.
+	hasLostVersions := len(key.Removed) > 0
+	if hasLostVersions || u.r.Exact {
+		u.addKey(key, cursor)
 	}
 }
 
@@ -252,7 +208,7 @@ type undoKeyWalk struct {
 	undo      *undoPage
 	past      *table.Iter  // over the history
 	pastValid bool         // whether past is at a row
-	stored    *versionWalk // over the versions that the bucket has now
+	live      *versionWalk // over the versions that the bucket has now
 	examined  int          // keys and rows so far, which bounds the work for one page
 }
 
@@ -260,37 +216,41 @@ type undoKeyWalk struct {
 // close.
 func (u *undoPage) walkKeys() *undoKeyWalk {
 	return &undoKeyWalk{
-		undo:   u,
-		past:   table.Past.Iter(u.c.tx, table.NamePrefix(u.source.Id, u.r.Prefix)),
-		stored: u.c.walkVersions(u.bucket, u.r.Prefix),
+		undo: u,
+		past: table.Past.Iter(u.c.tx, table.NamePrefix(u.source.Id, u.r.Prefix)),
+		live: u.c.walkVersions(u.bucket, u.r.Prefix),
 	}
 }
 
 func (w *undoKeyWalk) close() {
-	w.stored.close()
+	w.live.close()
 	w.past.Close()
 }
 
-// seek moves to the first row of the first key at or after name.
+// seek moves to the first key at or after name. The walk merges two iterators: one over the removed versions in the
+// history, and one over the live versions in the bucket.
 func (w *undoKeyWalk) seek(name string) {
 	w.pastValid = w.past.Seek(table.NamePrefix(w.undo.source.Id, name))
 
-	// Keys without a history matter only to an exact undo, which deletes new keys, and to a count of the newer objects.
-	// For any other request, w.stored is never positioned, and so yields nothing.
-	if w.undo.r.Exact || w.undo.onlyCountsNewer() {
-		w.stored.seekKey(name)
+	// Most undos need only the history. They never position the second iterator, which then yields nothing.
+	if w.undo.needsKeysWithoutHistory() {
+		w.live.seekKey(name)
 	}
 }
 
+// needsKeysWithoutHistory reports whether the request also concerns keys that have never lost a version. Such keys may
+// be newly created, so they matter when new keys are to be deleted ("undo --exact") or counted.
+func (u *undoPage) needsKeysWithoutHistory() bool { return u.r.Exact || u.onlyCountsNewer() }
+
 // hasNext reports whether any keys are left.
-func (w *undoKeyWalk) hasNext() bool { return w.pastValid || w.stored.key() != "" }
+func (w *undoKeyWalk) hasNext() bool { return w.pastValid || w.live.key() != "" }
 
 // nextName returns the name of the next key, from whichever iterator has the smaller one. It does not advance the walk.
 func (w *undoKeyWalk) nextName() string {
 	if !w.pastValid {
-		return w.stored.key()
+		return w.live.key()
 	}
-	return firstKey(w.stored.key(), table.Past.Name(w.past))
+	return minNonEmpty(w.live.key(), table.Past.Name(w.past))
 }
 
 // take returns the planner's input for the next key, whose name the caller has got from nextName.
@@ -300,8 +260,8 @@ func (w *undoKeyWalk) nextName() string {
 func (w *undoKeyWalk) take(name string) undoplan.Key {
 	w.examined++
 	storedVersions := func(yield func(*ompb.KeyInfo) bool) {
-		for w.stored.key() == name {
-			if !yield(w.stored.take()) {
+		for w.live.key() == name {
+			if !yield(w.live.take()) {
 				return
 			}
 			w.examined++
@@ -316,7 +276,7 @@ func (w *undoKeyWalk) takeRemovals(name string) (positions []undoplan.Position) 
 	rowPrefix := table.VersionsKey(w.undo.source.Id, name)
 	for w.pastValid && bytes.HasPrefix(w.past.Key(), rowPrefix) {
 		w.examined++
-		if removedAt := lastPosition(w.past.Key()); removedAt.index > w.undo.At {
+		if removedAt := decodeTrailingPosition(w.past.Key()); removedAt.index > w.undo.FromIndex {
 			positions = append(positions, undoplan.Position{Index: removedAt.index, Ordinal: removedAt.ordinal})
 		}
 		w.pastValid = w.past.Next()
@@ -326,8 +286,8 @@ func (w *undoKeyWalk) takeRemovals(name string) (positions []undoplan.Position) 
 
 // decide returns the planner's decision about a key, and the key's current version or nil.
 func (u *undoPage) decide(key undoplan.Key, from undoplan.Cursor) (undoplan.Decision, *ompb.KeyInfo) {
-	key.Current = withoutBody(asLatest(table.Keys.Brief(u.c.tx, table.ObjectKey(u.bucket.Id, key.Name))))
-	key.Details = &undoKey{undoPage: u, name: key.Name}
+	key.Current = clearLongLists(asLatest(table.Keys.Brief(u.c.tx, table.ObjectKey(u.bucket.Id, key.Name))))
+	key.Details = &undoKey{c: u.c, bucket: u.bucket, source: u.source, name: key.Name}
 	return undoplan.Plan(u.Undo, key, from), key.Current
 }
 
@@ -373,51 +333,71 @@ func (u *undoPage) addKey(key undoplan.Key, firstStep undoplan.Cursor) {
 	}
 }
 
-// completeStep fills in the fields of an undo step that the planner leaves to its caller. cursor is the step's position
-// among the steps of its key, and current is the key's current version, or nil.
-//
-// An undo must be reversible, so RestoreKeys refuses to remove a version that the history would not keep. step.Refusal
-// predicts that error, so that a dry run can show it.
+// completeStep fills in the fields of an undo step that the planner leaves to its caller. cursor identifies the step,
+// and current is the current version of the step's key, or nil.
 func (u *undoPage) completeStep(step *ompb.UndoStep, cursor undoplan.Cursor, current *ompb.KeyInfo) {
-	const removalIndex = present // the step has yet to run, so it comes after every raft index so far
-
-	removesCopy := cursor.Copy != undoplan.Order{}
+	// Two kinds of steps take a version out of the bucket, which RestoreKeys may refuse. A dry run should show that.
 	switch {
-	case removesCopy: // the step removes step.Version, which was imported or replicated from another store
+	case isRemovalOfCopy(cursor): // the step removes step.Version, which was copied from another store
 		step.Restore.CopyOrder = orderOf(step.Version).bytes() // tells RestoreKeys which version that is
-		step.Refusal = errorResponse(u.c.checkHistoryWouldKeep(u.bucket, step.Version, removalIndex))
-	case !u.Versioned: // the step replaces or deletes the current version
-		step.Refusal = errorResponse(u.c.checkHistoryWouldKeep(u.bucket, current, removalIndex))
+		step.Refusal = u.predictRefusal(step.Version)
+	case !u.Versioned: // the step overwrites or deletes the current version
+		step.Refusal = u.predictRefusal(current)
 	}
+
+	// An unsigned request is recorded with an empty user, whom UserName presents as "anonymous".
 	step.RemovedBy = ompb.UserName(step.RemovedBy)
 }
 
-// endBefore ends the page with the token of the next one, which begins with a step of a key.
-func (u *undoPage) endBefore(key string, next undoplan.Cursor) {
-	copied := order{next.Copy.Ns, next.Copy.Serial}
-	erased := position{next.Erased.Index, next.Erased.Ordinal}
-	u.plan.Next = slices.Concat(table.U64(u.BeganIndex), copied.bytes(), erased.bytes(), []byte(key))
+// isRemovalOfCopy reports whether a cursor points at a step that removes a version copied from another store. A cursor
+// identifies a step by the version on which it acts, and uses the field Copy only for this kind of step.
+func isRemovalOfCopy(cursor undoplan.Cursor) bool { return cursor.Copy != undoplan.Order{} }
+
+// predictRefusal returns the error with which RestoreKeys would refuse to remove a version, or nil. An undo must be
+// reversible, so it may remove only what the history or a snapshot would keep.
+func (u *undoPage) predictRefusal(version *ompb.KeyInfo) *commonpb.Error {
+	// The raft index of the removal is not known yet. All that matters is that it follows every existing snapshot.
+	const removalIndex = math.MaxUint64
+	return errorResponse(u.c.checkHistoryWouldKeep(u.bucket, version, removalIndex))
+}
+
+// endBefore ends the page by setting the token for the next one. That page will begin at the given key, and among the
+// steps for that key at the cursor. The token also tells it when the undo began.
+func (u *undoPage) endBefore(key string, cursor undoplan.Cursor) {
+	u.plan.Next = slices.Concat(table.U64(u.BeganIndex), encodeUndoCursor(cursor), []byte(key))
 }
 
 // resume decodes a page token that endBefore has made, and returns the key with which this page begins. One key can
-// need more undo steps than fit on a page, so the token also has the planner's cursor among the steps of that key.
-// resume also restores u.BeganIndex, so that all pages agree on when the undo began.
+// need more undo steps than fit on a page, so the token also has a cursor among the steps of that key.
 func (u *undoPage) resume(token []byte) (key string, cursor undoplan.Cursor) {
-	// The token consists of u.BeganIndex, the two fields of the cursor, and the key.
+	// The token consists of a raft index, the cursor, and the key.
 	const (
-		copyOffset   = 8
-		erasedOffset = copyOffset + orderSize
-		keyOffset    = erasedOffset + positionSize
+		cursorOffset = 8
+		keyOffset    = cursorOffset + undoCursorSize
 	)
 	if len(token) <= keyOffset { // the first page has no token
 		return "", undoplan.Cursor{}
 	}
 
-	u.BeganIndex = binary.BigEndian.Uint64(token[:copyOffset])
-	copied := decodeOrder(token[copyOffset:erasedOffset])
-	erased := lastPosition(token[erasedOffset:keyOffset])
-	return string(token[keyOffset:]), undoplan.Cursor{
-		Copy:   undoplan.Order{Ns: copied.ns, Serial: copied.serial},
-		Erased: undoplan.Position{Index: erased.index, Ordinal: erased.ordinal},
+	u.BeganIndex = binary.BigEndian.Uint64(token[:cursorOffset]) // all pages must agree on when the undo began
+	return string(token[keyOffset:]), decodeUndoCursor(token[cursorOffset:keyOffset])
+}
+
+const undoCursorSize = orderSize + positionSize
+
+// encodeUndoCursor encodes the two fields of a cursor for a page token, in undoCursorSize bytes.
+func encodeUndoCursor(cursor undoplan.Cursor) []byte {
+	copyToRemove := order{cursor.Copy.Ns, cursor.Copy.Serial}
+	erasureToUndo := position{cursor.Erased.Index, cursor.Erased.Ordinal}
+	return slices.Concat(copyToRemove.bytes(), erasureToUndo.bytes())
+}
+
+// decodeUndoCursor is the inverse of encodeUndoCursor.
+func decodeUndoCursor(encoded []byte) undoplan.Cursor {
+	copyToRemove := decodeOrder(encoded[:orderSize])
+	erasureToUndo := decodeTrailingPosition(encoded[orderSize:])
+	return undoplan.Cursor{
+		Copy:   undoplan.Order{Ns: copyToRemove.ns, Serial: copyToRemove.serial},
+		Erased: undoplan.Position{Index: erasureToUndo.index, Ordinal: erasureToUndo.ordinal},
 	}
 }

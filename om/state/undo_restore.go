@@ -15,40 +15,48 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// restoreKeys carries out the steps of an undo, in order. The response has one error for each step, which is empty if
-// the step has succeeded.
-//
-// One raft entry may change only a limited number of blocks (MaxMoved). The step that exceeds this budget and all steps
-// after it get UNAVAILABLE, and the client sends them again.
+// restoreKeys carries out a batch of undo steps, and responds with the outcome of each.
 func (c *call) restoreKeys(bucket *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.Response, error) {
 	if len(r.Keys) > 1000 {
 		return nil, ozerr.New(ozerr.InvalidArgument, "%d keys to restore exceed the limit of 1000", len(r.Keys))
 	}
+	outcomes, err := c.runUndoSteps(bucket, r.Keys)
+	if err != nil {
+		return nil, err
+	}
 
-	results := &ompb.RestoreResults{BeforeIndex: c.index - 1, Actor: c.actor()}
-	for i, step := range r.Keys {
-		c.beginNextItem() // the budget is checked for each step separately
+	// The alarm for mass deletions learns which deletions are routine. Tell it that those undone here were not.
+	c.retractRoutines(bucket, r.Keys)
+
+	results := &ompb.RestoreResults{Errors: outcomes, BeforeIndex: c.index - 1, Actor: c.actor()}
+	return &ompb.Response{Result: &ompb.Response_Restores{Restores: results}}, nil
+}
+
+// runUndoSteps carries out undo steps in order. It returns one outcome for each step: an error, which is empty if the
+// step has succeeded.
+//
+// One raft entry may change only a limited number of blocks. The step that exceeds this limit and all steps after it
+// get UNAVAILABLE, and the client sends them again.
+func (c *call) runUndoSteps(bucket *ompb.BucketInfo, steps []*ompb.KeyToRestore) ([]*commonpb.Error, error) {
+	var outcomes []*commonpb.Error
+	for i, step := range steps {
+		c.beginNextItem() // an entry's first item is exempt from the limit; that must be one step, not the whole batch
 		err := c.restore(bucket, step)
 		if errors.Is(err, ozerr.Unavailable) {
 			if i == 0 { // nothing has been done, so the request as a whole can be retried
 				return nil, err
 			}
-			for range r.Keys[i:] {
-				results.Errors = append(results.Errors, errorResponse(err))
+			for range steps[i:] {
+				outcomes = append(outcomes, errorResponse(err))
 			}
 			break
 		}
-		results.Errors = append(results.Errors, cmp.Or(errorResponse(err), &commonpb.Error{}))
+		outcomes = append(outcomes, cmp.Or(errorResponse(err), &commonpb.Error{}))
 	}
-
-	// The status warns of mass deletions, unless they resemble an earlier one that passed for routine. If these keys
-	// were lost in such a deletion, the undo shows that it was not routine after all.
-	c.retractRoutines(bucket, r.Keys)
-	return &ompb.Response{Result: &ompb.Response_Restores{Restores: results}}, nil
+	return outcomes, nil
 }
 
-// restore carries out one step of an undo. Most steps copy a version from the history back into the bucket. The version
-// also stays in the history.
+// restore carries out one step of an undo.
 //
 // Invariant: in a bucket that has had versioning, an undo removes nothing but delete markers and versions that were
 // copied from another store.
@@ -57,24 +65,33 @@ func (c *call) restore(bucket *ompb.BucketInfo, step *ompb.KeyToRestore) error {
 		return err
 	}
 
-	// Two kinds of steps bring nothing back.
-	namesCopyToRemove := len(step.CopyOrder) == orderSize // the field is empty in all other steps
-	if namesCopyToRemove {
-		return c.removeCopy(bucket, step) // a version that was imported or replicated from another store
-	}
-	if step.Resend { // a replication target has missed a deletion
+	switch {
+	case namesCopyToRemove(step):
+		return c.removeCopy(bucket, step)
+	case step.Resend: // a replication target has missed a deletion
 		removedAt := position{step.RemovedIndex, step.RemovedOrdinal}
 		c.resendRemoval(bucket, pastVersion{bucket: bucket.Id, key: step.Key, removed: removedAt})
 		return nil
+	default:
+		return c.restoreEarlierState(bucket, step)
 	}
+}
 
+// namesCopyToRemove reports whether an undo step asks to remove a version that was copied from another store. Such a
+// step has the encoded sort order of that version in CopyOrder. All other steps leave the field empty.
+func namesCopyToRemove(step *ompb.KeyToRestore) bool { return len(step.CopyOrder) == orderSize }
+
+// restoreEarlierState carries out an ordinary undo step. The step either copies a version from the history back into
+// the bucket or, with step.Delete, deletes a key that did not exist at the earlier time.
+func (c *call) restoreEarlierState(bucket *ompb.BucketInfo, step *ompb.KeyToRestore) error {
 	version := c.versionToRestore(bucket, step)
-	if version == nil && !step.Delete { // a step that deletes a newly created key needs no version
+	if version == nil && !step.Delete {
 		return ozerr.New(ozerr.HistoryExpired, "the soft-deleted object no longer exists")
 	}
 	if !isPossibleStep(bucket, step, version) {
 		return ozerr.New(ozerr.InvalidRequest, "the soft-deleted object cannot be restored in this way")
 	}
+
 	if step.Noncurrent {
 		return c.restoreNoncurrent(bucket, version)
 	}
@@ -87,7 +104,7 @@ func (c *call) restoreNoncurrent(bucket *ompb.BucketInfo, version *ompb.KeyInfo)
 	// An earlier undo may have put the version back already, but under a new version id, because its own id was taken
 	// at the time. Then only the id is left to restore.
 	if c.hasLostID(bucket, version) {
-		return c.returnID(bucket, version)
+		return c.restoreOriginalID(bucket, version)
 	}
 	return c.change(bucket, c.cause(), c.putBackBelowLaterWrites(bucket, version)...)
 }
@@ -103,7 +120,7 @@ func (c *call) restoreCurrent(bucket *ompb.BucketInfo, step *ompb.KeyToRestore, 
 		return c.undoCreation(bucket, step.Key, current)
 	}
 	if bucket.Versioning != "" {
-		return c.change(bucket, c.cause(), c.makeCurrent(bucket, version, step)...)
+		return c.change(bucket, c.cause(), c.editsToMakeCurrent(bucket, version, step)...)
 	}
 
 	// Without versioning, a copy of the old content overwrites the current object. Backups and caches detect changes by
@@ -124,7 +141,7 @@ func (c *call) undoCreation(bucket *ompb.BucketInfo, key string, current *ompb.K
 	}
 	// In a bucket that has had versioning, an undo never removes an object that a client has written there. So hide the
 	// object behind a delete marker, even if versioning is now suspended.
-	return c.change(bucket, c.cause(), edit{new: c.newMarker(key), getsID: true, event: notification.RemovedMarker})
+	return c.change(bucket, c.cause(), edit{new: c.newMarker(key), needsNewID: true, event: notification.RemovedMarker})
 }
 
 // truncateToRestorePoint cuts off any data that was appended to a version after the raft index to which an undo step
@@ -151,72 +168,94 @@ func isPossibleStep(bucket *ompb.BucketInfo, step *ompb.KeyToRestore, version *o
 	return bucket.Versioning != ""
 }
 
-// makeCurrent returns the edits that make the content of a past version current again, in a bucket with versioning.
-// Ideally the version itself becomes current, with its old id. If it cannot, a copy is added as the newest version.
-func (c *call) makeCurrent(bucket *ompb.BucketInfo, past *ompb.KeyInfo, step *ompb.KeyToRestore) (edits []edit) {
-	// The key should show the version without any data that was appended after the undo's point in time. Truncate a
-	// clone: if the version itself came back truncated, it could never be restored in full.
-	wanted := truncateToRestorePoint(proto.CloneOf(past), step)
-
-	// A replication target that is not told of deletions still has all the versions that were deleted here. The only
-	// way to change its current version is to add a copy that is dated after all of them.
-	var newestAtTargetNs int64
-	if c.targetKeepsVersions(bucket, past.Key) {
-		newestAtTargetNs = c.latestPastOrder(bucket, past.Key)
-	}
-	targetNeedsCopy := newestAtTargetNs != 0
-
-	// Whether or not a copy is needed, the version itself returns too, unless it belongs to another (deleted) bucket or
-	// the step asks only for its content.
-	if step.DeletedId == 0 && !step.OnlyContent {
-		markerToRemove, suffices := c.puttingBackSuffices(bucket, past, wanted)
-		if suffices && !targetNeedsCopy {
-			return c.putBack(bucket, past, markerToRemove)
-		}
-		edits = c.putBack(bucket, past, nil /* markerToRemove */)
-	}
-
-	// The copy is dated now, because lifecycle rules count the older versions as noncurrent from its date.
-	newCopy := c.restoredCopy(bucket, wanted, true /* newDate */)
-	return append(edits, edit{new: newCopy, getsID: true, afterNs: newestAtTargetNs, event: notification.CreatedCopy})
-}
-
-// puttingBackSuffices reports whether a key would show the wanted content if a past version simply returned to its old
-// position among the key's versions. wanted is that same version, minus any appended data that the undo cuts off.
+// editsToMakeCurrent returns the edits that make a key show the content of an old version again, in a versioned bucket.
 //
-// One delete marker may be in the way. The answer assumes that the caller removes markerToRemove, unless it is nil.
-func (c *call) puttingBackSuffices(bucket *ompb.BucketInfo,
-	past, wanted *ompb.KeyInfo) (markerToRemove *ompb.KeyInfo, suffices bool) {
-	newest := c.newest(bucket, past.Key)
-	isHiddenByMarker := newest.GetDeleteMarker() && orderOf(past).older(orderOf(newest))
-	if isHiddenByMarker {
-		// newest is only partly decoded, and an edit needs all of the marker, so read it again.
-		markerToRemove = asLatest(c.findByOrder(bucket, past.Key, orderOf(newest)))
-		newest = c.nextOlder(bucket, newest) // the newest version once the marker is gone
+// There are two means. The original version can be reinserted, with its old id and at its old position among the key's
+// versions. And a new version with the same content can be added on top.
+func (c *call) editsToMakeCurrent(bucket *ompb.BucketInfo, original *ompb.KeyInfo, step *ompb.KeyToRestore) []edit {
+	// The key should not show data that was appended later. The original keeps that data, so that nothing is lost.
+	content := truncateToRestorePoint(proto.CloneOf(original), step)
+	staleAtTargetNs := c.newestLeftAtTargets(bucket, original.Key)
+
+	belongsToOtherBucket := step.DeletedId != 0
+	if belongsToOtherBucket || step.OnlyContent {
+		return []edit{c.editToCopyOnTop(bucket, content, staleAtTargetNs)}
 	}
 
-	if newest.SameObject(wanted) { // the content is there already
-		return markerToRemove, true
+	// Ideally it is enough to reinsert the original, and to remove the delete marker that hides it, if any. But a
+	// replication target that still has versions which were deleted here can only be corrected by a newer version.
+	hidingMarker, suffices := c.puttingBackSuffices(bucket, original, content)
+	targetNeedsNewVersion := staleAtTargetNs != 0
+	if suffices && !targetNeedsNewVersion {
+		return c.editsToPutBack(bucket, original, hidingMarker)
 	}
-	returnsAsNewest := orderOf(newest).older(orderOf(past))
-	nothingIsCutOff := past.SameObject(wanted)
-	return markerToRemove, returnsAsNewest && nothingIsCutOff
+
+	// Otherwise do both. A delete marker can stay, because the new version goes above it.
+	reinsertion := c.editsToPutBack(bucket, original, nil /* markerToRemove */)
+	return append(reinsertion, c.editToCopyOnTop(bucket, content, staleAtTargetNs))
 }
 
-// latestPastOrder returns the highest order_ns of the past versions of a key.
-func (c *call) latestPastOrder(b *ompb.BucketInfo, key string) (ns int64) {
-	it := table.Past.Iter(c.tx, table.VersionsKey(b.Id, key))
+// editToCopyOnTop returns the edit that adds restored content as the newest version of its key, with a new id. The
+// version also sorts after the time afterNs.
+func (c *call) editToCopyOnTop(bucket *ompb.BucketInfo, content *ompb.KeyInfo, afterNs int64) edit {
+	// The copy is dated now, because lifecycle rules count the older versions as noncurrent from its date.
+	version := c.restoredCopy(bucket, content, true /* newDate */)
+	return edit{new: version, needsNewID: true, afterNs: afterNs, event: notification.CreatedCopy}
+}
+
+// puttingBackSuffices reports whether a key would show the wanted content once the version original is back at its old
+// position among the key's versions.
+//
+// If a delete marker on top of the key would hide original, it is returned as hidingMarker. The answer then assumes
+// that the caller removes this marker.
+func (c *call) puttingBackSuffices(bucket *ompb.BucketInfo,
+	original, wantedContent *ompb.KeyInfo) (hidingMarker *ompb.KeyInfo, suffices bool) {
+	hidingMarker, newestRemaining := c.lookBelowHidingMarker(bucket, original)
+	if newestRemaining.SameObject(wantedContent) {
+		// The key shows the content even without the reinsertion. Typically the original was only hidden, not removed.
+		return hidingMarker, true
+	}
+
+	becomesCurrent := orderOf(newestRemaining).older(orderOf(original))
+	hasWantedContent := original.SameObject(wantedContent) // false if the undo must cut off appended data
+	return hidingMarker, becomesCurrent && hasWantedContent
+}
+
+// lookBelowHidingMarker checks whether the newest version of a key is a delete marker that sorts above the given
+// version. It returns that marker, or nil, and the version that would be the newest without the marker, or nil.
+func (c *call) lookBelowHidingMarker(bucket *ompb.BucketInfo,
+	version *ompb.KeyInfo) (marker, newestRemaining *ompb.KeyInfo) {
+	newest := c.newest(bucket, version.Key)
+	hidesVersion := newest.GetDeleteMarker() && orderOf(version).older(orderOf(newest))
+	if !hidesVersion {
+		return nil, newest
+	}
+
+	// newest is only partly decoded, but an edit that removes the marker needs all of it. So read it again, and restore
+	// the flag Latest, which findByOrder does not set in delete markers.
+	marker = asLatest(c.findByOrder(bucket, version.Key, orderOf(newest)))
+	return marker, c.nextOlder(bucket, newest)
+}
+
+// newestLeftAtTargets returns the timestamp of the newest past version of a key that a replication target may still
+// have, or 0 if there is none. A target that is not told of deletions keeps all the versions that were deleted here.
+func (c *call) newestLeftAtTargets(bucket *ompb.BucketInfo, key string) (newestNs int64) {
+	if !c.targetKeepsVersions(bucket, key) {
+		return 0
+	}
+
+	it := table.Past.Iter(c.tx, table.VersionsKey(bucket.Id, key))
 	defer it.Close()
 	for ok := it.Seek(nil); ok; ok = it.Next() {
-		ns = max(ns, table.Past.DecodeHead(it).OrderNs)
+		newestNs = max(newestNs, table.Past.DecodeHead(it).OrderNs)
 	}
-	return ns
+	return newestNs
 }
 
-// putBack returns the edit that reinserts a version from the history at its old position among the versions of its key.
-// The same edit removes the delete marker markerToRemove, unless that is nil. If there is nothing to do, the result is
-// empty.
-func (c *call) putBack(bucket *ompb.BucketInfo, version, markerToRemove *ompb.KeyInfo) []edit {
+// editsToPutBack returns the edit that reinserts a version from the history at its old position among the versions of
+// its key. The same edit removes the delete marker markerToRemove, unless that is nil. If there is nothing to do, the
+// result is empty.
+func (c *call) editsToPutBack(bucket *ompb.BucketInfo, version, markerToRemove *ompb.KeyInfo) []edit {
 	isInBucket := c.findByOrder(bucket, version.Key, orderOf(version)) != nil
 	if isInBucket {
 		if markerToRemove == nil {
@@ -249,19 +288,25 @@ func (c *call) putBack(bucket *ompb.BucketInfo, version, markerToRemove *ompb.Ke
 // it may sort above a later write, and become current. In that case the later write is repeated on top of it.
 func (c *call) putBackBelowLaterWrites(bucket *ompb.BucketInfo, returning *ompb.KeyInfo) []edit {
 	key := returning.Key
-	edits := c.putBack(bucket, returning, nil /* markerToRemove */)
+	edits := c.editsToPutBack(bucket, returning, nil /* markerToRemove */)
 
-	// c.newest omits the blocks, which are needed to repeat the write. So read that version again, in full.
-	newest := c.findByOrder(bucket, key, orderOf(c.newest(bucket, key)))
+	// The edits have not been applied yet, so this is the version that is on top before the reinsertion.
+	newest := c.newestWithBlocks(bucket, key)
 	if newest == nil || !wouldHideLaterWrite(returning, newest) {
 		return edits
 	}
 
 	if newest.DeleteMarker {
-		return append(edits, edit{new: c.newMarker(key), getsID: true, event: notification.RemovedMarker})
+		return append(edits, edit{new: c.newMarker(key), needsNewID: true, event: notification.RemovedMarker})
 	}
-	repeated := c.restoredCopy(bucket, newest, true /* newDate */)
-	return append(edits, edit{new: repeated, getsID: true, event: notification.CreatedCopy})
+	return append(edits, c.editToCopyOnTop(bucket, newest, 0 /* afterNs */))
+}
+
+// newestWithBlocks returns the newest version or delete marker of a key, fully decoded, or nil if the key has none.
+func (c *call) newestWithBlocks(bucket *ompb.BucketInfo, key string) *ompb.KeyInfo {
+	partlyDecoded := c.newest(bucket, key)
+	sortOrder := orderOf(partlyDecoded) // for nil, this is the zero order, which no version has
+	return c.findByOrder(bucket, key, sortOrder)
 }
 
 // wouldHideLaterWrite reports whether a version that returns from the history would sort above the key's newest
@@ -292,14 +337,25 @@ func (c *call) restoredCopy(bucket *ompb.BucketInfo, version *ompb.KeyInfo, newD
 		version.Replicated = wasReplicated
 	}
 
-	// Like any new version, a copy that is not under retention gets the bucket's default retention. But if the default
-	// has changed since the content was written, an attacker may have changed it, and the copy gets none.
-	latestNow := c.latestNow() // the upper bound of the uncertain present time, so that no retention ends early
-	if !retains(version.Retention, latestNow) {
-		trustedDefault := c.unchangedDefault(bucket, version.WrittenIndex) // nil if it has changed
-		version.Retention = trustedDefault.RetentionFrom(latestNow)
-	}
+	version.Retention = c.retentionOfRestored(bucket, version)
 	return version
+}
+
+// retentionOfRestored returns the retention for a version that an undo adds, or nil for none. A retention that is still
+// running is kept. Otherwise the version gets the bucket's default, like any new version.
+func (c *call) retentionOfRestored(bucket *ompb.BucketInfo, version *ompb.KeyInfo) *ompb.Retention {
+	nowNs := c.latestNow() // rounded up by the clock's possible error, so that a new retention is never too short
+	if retains(version.Retention, nowNs) {
+		return version.Retention
+	}
+
+	// An attacker may have set a default of many years, and the undo would then make all that it restores undeletable.
+	// So use the default only if it is the same as when the content was written.
+	trustedDefault := c.unchangedDefault(bucket, version.WrittenIndex)
+	if trustedDefault == nil {
+		return nil
+	}
+	return trustedDefault.RetentionFrom(nowNs)
 }
 
 // checkHistoryWouldKeep returns an error if a version would be lost for good when an undo removes it at the raft index
@@ -325,12 +381,15 @@ func (c *call) checkHistoryWouldKeep(bucket *ompb.BucketInfo, version *ompb.KeyI
 		"what the key has now would be lost, because bucket %s has no undo window: take a snapshot first", bucket.Name)
 }
 
-// hadOtherContent reports whether a key has had other content since v, which r brings back.
-func (c *call) hadOtherContent(b *ompb.BucketInfo, r *ompb.KeyToRestore, v *ompb.KeyInfo) bool {
-	it := table.Past.Iter(c.tx, table.VersionsKey(b.Id, r.Key))
+// hadOtherContent reports whether a key has had any other content since the content that an undo step restores.
+func (c *call) hadOtherContent(bucket *ompb.BucketInfo, step *ompb.KeyToRestore, content *ompb.KeyInfo) bool {
+	it := table.Past.Iter(c.tx, table.VersionsKey(bucket.Id, step.Key))
 	defer it.Close()
-	for ok := it.Seek(table.PastKey(b.Id, r.Key, r.RemovedIndex, r.RemovedOrdinal)); ok; ok = it.Next() {
-		if !table.Past.DecodeHead(it).SameObject(v) {
+
+	// The history of a key is sorted by removal, so the later versions follow the one that the step restores.
+	restoredRow := table.PastKey(bucket.Id, step.Key, step.RemovedIndex, step.RemovedOrdinal)
+	for ok := it.Seek(restoredRow); ok; ok = it.Next() {
+		if !table.Past.DecodeHead(it).SameObject(content) {
 			return true
 		}
 	}

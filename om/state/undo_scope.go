@@ -56,19 +56,22 @@ func (c *call) firstStoredKey(bucket *ompb.BucketInfo, prefix string) string {
 	return versions.key()
 }
 
-// keyWithItsPast returns a key as the planner needs it, with the positions of all its removals.
-func (c *call) keyWithItsPast(b *ompb.BucketInfo, name string) undoplan.Key {
+// keyWithItsPast returns the undo planner's input for one key: its current version, the positions in the raft log at
+// which its past versions were removed, and a reader for further details.
+func (c *call) keyWithItsPast(bucket *ompb.BucketInfo, name string) undoplan.Key {
 	key := undoplan.Key{
 		Name:    name,
-		Current: table.Keys.Head(c.tx, table.ObjectKey(b.Id, name)),
-		Details: &undoKey{undoPage: &undoPage{c: c, bucket: b, source: b}, name: name},
+		Current: table.Keys.Head(c.tx, table.ObjectKey(bucket.Id, name)),
+		Details: &undoKey{c: c, bucket: bucket, source: bucket, name: name},
 	}
-	rows := table.VersionsKey(b.Id, name)
-	past := table.Past.Iter(c.tx, rows)
-	defer past.Close()
-	for ok := past.Seek(rows); ok; ok = past.Next() {
-		end := lastPosition(past.Key())
-		key.Removed = append(key.Removed, undoplan.Position{Index: end.index, Ordinal: end.ordinal})
+
+	// The row key of a past version consists of this prefix and the position of the removal.
+	prefix := table.VersionsKey(bucket.Id, name)
+	it := table.Past.Iter(c.tx, prefix)
+	defer it.Close()
+	for ok := it.Seek(prefix); ok; ok = it.Next() {
+		removedAt := decodeTrailingPosition(it.Key())
+		key.Removed = append(key.Removed, undoplan.Position{Index: removedAt.index, Ordinal: removedAt.ordinal})
 	}
 	return key
 }

@@ -70,13 +70,21 @@ func (c *call) setUser(r *ompb.SetUser) (*ompb.Response, error) {
 	user.ModifiedNs = c.now()
 	table.Users.Put(c.tx, []byte(user.Name), user)
 
-	// userResponse hides the encrypted secret from clients. But a request that sets a secret always comes from the
-	// leader itself, which needs the secret back: after a retry, the one from the first attempt is the one that counts.
-	response := userResponse(user)
-	if len(r.SealedSecret) > 0 {
-		response.GetUser().SealedSecret = r.SealedSecret
+	return setUserResponse(user, r.SealedSecret), nil
+}
+
+// setUserResponse returns the response to SetUser. Unlike other responses, it includes the encrypted secret if the
+// request has set one. Only the leader itself can send such a request.
+//
+// The leader cannot assume that the secret it has sent was stored. If a client retries, the leader generates a second
+// secret, but Apply recognizes the retry and only replays the first response. So the leader takes the secret from the
+// response.
+func setUserResponse(user *ompb.UserInfo, newSealedSecret []byte) *ompb.Response {
+	response := userResponse(user) // leaves the secret out
+	if len(newSealedSecret) > 0 {
+		response.GetUser().SealedSecret = newSealedSecret
 	}
-	return response, nil
+	return response
 }
 
 // checkUserConflicts returns an error if the name or e-mail address in a SetUser request is not available, or if a

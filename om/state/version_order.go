@@ -49,14 +49,11 @@ func decodeOrder(b []byte) order {
 func (o order) versionID() string { return hex.EncodeToString(o.bytes()) }
 
 // unusedVersionID returns an id for a version that no other version of its key has.
-//
-// Normally the id is the version's sort order (its timestamp and unique serial number) in hex, so om's own ids never
-// collide. But a version copied from another store brings its own id. Such an id cannot be plain hex like om's, yet it
-// can be the same digits with dashes, like a UUID, and lookups treat the two spellings as the same id.
 func (c *call) unusedVersionID(bucket *ompb.BucketInfo, version *ompb.KeyInfo) string {
+	// The usual id contains the version's unique serial number, so om never generates it twice. But a version that was
+	// copied from another store brings its own id, which could be the same.
 	id := orderOf(version).versionID()
-	isTaken := c.findExactly(bucket, version.Key, versionid.Dashed(id)) != nil
-	if !isTaken {
+	if !c.isIDTakenByCopy(bucket, version.Key, id) {
 		return id
 	}
 
@@ -64,6 +61,14 @@ func (c *call) unusedVersionID(bucket *ompb.BucketInfo, version *ompb.KeyInfo) s
 	const uuidBytes = 16
 	random := sha256.Sum256(append(orderOf(version).bytes(), c.req.Entropy...))
 	return versionid.Dashed(hex.EncodeToString(random[:uuidBytes]))
+}
+
+// isIDTakenByCopy reports whether a version that was copied from another store already has an id that om has generated.
+//
+// An id has two equivalent spellings: "0123456789ab..." and, like a UUID, "01234567-89ab-...". Copies may use only the
+// second one.
+func (c *call) isIDTakenByCopy(bucket *ompb.BucketInfo, key, id string) bool {
+	return c.findExactly(bucket, key, versionid.Dashed(id)) != nil
 }
 
 // parseVersionID returns the order in an id, and false if the id does not have the form of versionID.

@@ -53,8 +53,8 @@ func (c *call) writeVersion(bucket *ompb.BucketInfo, w write) (*ompb.Response, e
 		}
 	}
 
-	asNewest := c.addNewest(bucket, version, w.event)
-	addition, err := c.applyOriginalIDAndDate(bucket, asNewest, w)
+	asNewest := c.editToAddNewest(bucket, version, w.event)
+	addition, err := c.adaptEditToCopy(bucket, asNewest, w)
 	if err != nil {
 		return nil, err
 	}
@@ -62,13 +62,18 @@ func (c *call) writeVersion(bucket *ompb.BucketInfo, w write) (*ompb.Response, e
 	addition.prepaid = w.prepaid
 	addition.uploadCreator = w.uploadCreator
 
-	// Copies are not forwarded to this bucket's replication targets. But a copy that brings no date is treated like a
-	// client's own write, and so is forwarded.
+	return c.changeKey(bucket, c.causeOfWrite(w), addition)
+}
+
+// causeOfWrite returns whether a write counts as a client's own or as a copy from another store. The difference is that
+// copies are not forwarded to the bucket's replication targets.
+func (c *call) causeOfWrite(w write) cause {
 	why := c.cause()
-	if why == byCopy && originalDate == 0 {
-		why = byClient
+	if why.isFromOtherStore() && w.original.modifiedNs == 0 {
+		// Without its original date, the version is dated now and becomes the newest, just like a client's own write.
+		return byClient
 	}
-	return c.changeKey(bucket, why, addition)
+	return why
 }
 
 // setDatesAndProvenance dates a new version, and records whether it was copied from another store. originalDate is the
@@ -77,37 +82,41 @@ func (c *call) setDatesAndProvenance(version *ompb.KeyInfo, originalDate int64) 
 	version.CreatedNs = cmp.Or(originalDate, c.now())
 	version.ModifiedNs = version.CreatedNs
 
-	// A copy arrives either by an import or by replication. Imported is set in both cases, provided that the copy keeps
-	// its date. Replicated tells the two cases apart.
-	keepsOriginalDate := originalDate != 0
-	if keepsOriginalDate {
+	// Record whether the date comes from another store.
+	hasForeignDate := originalDate != 0
+	if hasForeignDate {
 		version.Imported = true
 	}
+
+	// Record whether the sender is that store's continuous replication, as opposed to a one-time import.
 	version.Replicated = c.req.Replicated
 
-	// The ETag of a copy was chosen by the other store, so it cannot be trusted to match the bytes.
-	declaredAsCopy := c.req.Replica // by a header of the request, with or without a date
-	fromOtherStore := keepsOriginalDate || declaredAsCopy
-	if fromOtherStore && !version.DeleteMarker {
+	// Record whether the ETag comes from another store, in which case it need not match the bytes.
+	fromOtherStore := hasForeignDate || c.isDeclaredAsCopy()
+	hasETag := !version.DeleteMarker
+	if fromOtherStore && hasETag {
 		version.ForeignEtag = true
 	}
 }
 
-// addNewest returns the edit that makes v the newest version of its key. As in AWS, v gets an id if versioning is
+// isDeclaredAsCopy reports whether the sender of the request says that it is copying a change from another store.
+func (c *call) isDeclaredAsCopy() bool { return c.req.Replica }
+
+// editToAddNewest returns the edit that makes v the newest version of its key. As in AWS, v gets an id if versioning is
 // enabled, and replaces the null version otherwise.
-func (c *call) addNewest(b *ompb.BucketInfo, v *ompb.KeyInfo, event string) edit {
+func (c *call) editToAddNewest(b *ompb.BucketInfo, v *ompb.KeyInfo, event string) edit {
 	if b.Versioning == enabled {
-		return edit{new: v, getsID: true, event: event}
+		return edit{new: v, needsNewID: true, event: event}
 	}
 	return edit{old: c.find(b, v.Key, nullVersion), new: v, event: event}
 }
 
-// applyOriginalIDAndDate lets a version that was copied from another store keep the id and the date that it had there
-// (w.original). It fails if the id or the date is not acceptable.
+// adaptEditToCopy adapts the edit for an ordinary write to a version that was copied from another store.
 //
-// addition is the edit for an ordinary write, which adds the version as the newest of its key. The result is that edit,
-// adjusted for the copy. If w brings neither an id nor a date, the edit is returned unchanged.
-func (c *call) applyOriginalIDAndDate(bucket *ompb.BucketInfo, addition edit, w write) (edit, error) {
+// An ordinary write becomes the newest version of its key, and gets a new id. A copy is instead sorted in by its
+// original date, which the caller has already set in the version, and keeps its original id. If w brings neither, the
+// edit is returned unchanged. An unacceptable id or date is an error.
+func (c *call) adaptEditToCopy(bucket *ompb.BucketInfo, addition edit, w write) (edit, error) {
 	id := w.original.id
 	date := w.original.modifiedNs
 	if date < 0 || date > maxDate {
@@ -127,7 +136,7 @@ func (c *call) applyOriginalIDAndDate(bucket *ompb.BucketInfo, addition edit, w 
 	}
 
 	// The copy keeps its id instead of getting one from om, and replaces any version that already has this id.
-	addition.getsID = false
+	addition.needsNewID = false
 	addition.old = c.find(bucket, addition.key(), id)
 	if id != nullVersion { // the id "null" is stored as ""
 		addition.new.VersionId = id
@@ -140,15 +149,15 @@ func (c *call) applyOriginalIDAndDate(bucket *ompb.BucketInfo, addition edit, w 
 func (c *call) checkMayKeepID(bucket *ompb.BucketInfo, w write, replaced *ompb.KeyInfo) error {
 	id := w.original.id
 
-	// A copy without a date is forwarded to this bucket's replication targets like a client's own write. There it would
-	// overwrite the version that has the same id.
+	// Without a date, the copy counts as a client's own write (see causeOfWrite), and such writes are replicated. At
+	// the targets, it would then overwrite the version that has the same id.
 	hasIDButNoDate := id != nullVersion && w.original.modifiedNs == 0
 	if hasIDButNoDate && c.replicatesVersions(bucket) {
 		return ozerr.New(ozerr.InvalidRequest, "in a replicated bucket, a copy with an id needs a date too")
 	}
 
-	callerMayDeleteVersions := !w.condition.GetKeepVersions()
-	if replaced != nil && !callerMayDeleteVersions {
+	// Replacing a version deletes it. The gateway sets KeepVersions for callers who lack the permission to do that.
+	if replaced != nil && w.condition.GetKeepVersions() {
 		return ozerr.New(ozerr.PermissionDenied, "the version %s exists, and the caller may not delete it", id)
 	}
 

@@ -30,11 +30,12 @@ func failedCheck(f *Facts) *ompb.Problem {
 	switch {
 	case len(last.Findings) == 0 || last.Findings[0].Severity != ompb.Finding_ERROR: // the worst finding comes first
 		found.Kind = problems.CheckIncomplete
-		found.First = f.reconnectAdvice()
+		found.AdviceBefore = f.reconnectAdvice()
 	case last.DeletionsStopped:
 		found.Detail += " The metadata contradicts itself or the disks. " +
 			"No bytes are deleted, so deleted objects free no space."
-		found.Then = `If you have understood the cause and need the space, run "ozone admin check --resume-deletions".`
+		found.AdviceAfter = `If you have understood the cause and need the space, ` +
+			`run "ozone admin check --resume-deletions".`
 	case slices.ContainsFunc(last.Findings, storecheck.SuspectsMetadata):
 		found.Detail += " The metadata contradicts itself or the disks."
 	default:

@@ -37,7 +37,7 @@ func (f *Facts) wrongOMClocks() (wrong []string) {
 
 func (f *Facts) wrongDatanodeClocks() (wrong []string) {
 	for _, n := range f.Datanodes {
-		if d := f.Offsets[n.ID]; d > 0 {
+		if d := f.ClockOffsets[n.ID]; d > 0 {
 			wrong = append(wrong,
 				fmt.Sprintf("%s (%s) is %s ahead of the metadata server", n.Node.GetHost(), n.ID, d.Round(time.Second)))
 		} else if d < 0 {

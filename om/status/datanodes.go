@@ -49,7 +49,7 @@ func (f *Facts) failureDomain(n fleet.Status) string {
 	return n.Node.GetHost()
 }
 
-// silentDatanodes reports datanodes that do not count as down yet.
+// silentDatanodes reports the datanodes that have just failed to answer a probe, but do not count as down yet.
 func silentDatanodes(f *Facts) *ompb.Problem {
 	silent := f.found(problems.DatanodesSilent)
 	for _, n := range f.Datanodes {
@@ -75,7 +75,7 @@ func (f *Facts) lastHeartbeat(n fleet.Status) string {
 // deadDatanodes reports the datanodes that are down, each with the time of its last heartbeat.
 func deadDatanodes(f *Facts) *ompb.Problem {
 	down := f.found(problems.DatanodesDown)
-	down.First = f.scaleUp() // the first advice, if Docker Compose runs the datanodes
+	down.AdviceBefore = f.composeAdvice() // how to restart them with Docker Compose; empty in other deployments
 	for _, n := range f.Datanodes {
 		if f.isDown(n) {
 			down.Add(n.Node.GetHost(), nameOf(n)+", "+f.lastHeartbeat(n))
@@ -125,17 +125,25 @@ func failedDisks(f *Facts) *ompb.Problem {
 	return failed.IfAny()
 }
 
+// unadoptedDatanodes reports the datanodes that do not accept this om's metadata. After a recovery of the metadata, a
+// datanode stays loyal to the old metadata until it is "adopted".
 func unadoptedDatanodes(f *Facts) *ompb.Problem {
-	if f.NotServingErr != nil {
-		found := problems.Found{Kind: problems.MetadataNotFollowed, Items: f.Unadopted,
-			First: f.NotServingErr.Error() + "."}
-		return found.Problem()
+	if f.NotServingErr == nil {
+		// om serves clients without these datanodes, so they only deserve a warning.
+		return problems.DatanodesNotAdopted.Of(f.Unadopted...)
 	}
-	return problems.DatanodesNotAdopted.Of(f.Unadopted...)
+
+	// Their refusal keeps om from serving clients at all. The text of the error says what to do.
+	return problems.Found{
+		Kind:         problems.MetadataNotFollowed,
+		Items:        f.Unadopted,
+		AdviceBefore: f.NotServingErr.Error() + ".",
+	}.Problem()
 }
 
+// foreignDatanodes reports the datanodes that contact this om, but belong to another cluster.
 func foreignDatanodes(f *Facts) *ompb.Problem {
-	if len(f.Datanodes) == 0 {
+	if len(f.Datanodes) == 0 { // if all are foreign, om may have lost its metadata and started a new cluster
 		return problems.OnlyForeignDatanodes.Of(f.Foreign...)
 	}
 	return problems.ForeignDatanodes.Of(f.Foreign...)

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	growthStep = 10 * time.Second   // between the first samples
-	growthMin  = time.Hour          // shorter periods are not representative
-	growthMax  = 7 * 24 * time.Hour // older samples are forgotten
-	growthWait = 10 * time.Minute   // after a start, the first samples lack the datanodes that have not reported yet
-	maxSamples = 1024
+	growthStep     = 10 * time.Second   // between the first samples
+	minObservation = time.Hour          // shorter periods are not representative
+	growthMax      = 7 * 24 * time.Hour // older samples are forgotten
+	growthWarmUp   = 10 * time.Minute   // after a start, some datanodes may not have reported yet
+	maxSamples     = 1024
 )
 
 // Growth measures how fast the datanodes fill up. The zero value is ready.
@@ -71,25 +71,33 @@ func (g *Growth) Samples(n int) []*ompb.SpaceSample {
 	return out
 }
 
-// Rate returns the growth in bytes per second; 0 if it is unknown, or if the use shrinks. The steepest seventh of the
-// period is left out, because a single step, such as a weekly dump or a rebuild, is no trend.
+// Rate returns the growth of the used space in bytes per second. It is 0 if that is unknown, or if the use shrinks.
 func (g *Growth) Rate() float64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	// The first samples after a start lack the datanodes that had not reported yet.
-	from := slices.IndexFunc(g.samples, func(s sample) bool { return s.at.Sub(g.samples[0].at) >= growthWait })
-	if from < 0 {
+
+	// Skip the first samples after a start, which lack the datanodes that had not reported yet.
+	isAfterWarmUp := func(s sample) bool { return s.at.Sub(g.samples[0].at) >= growthWarmUp }
+	start := slices.IndexFunc(g.samples, isAfterWarmUp)
+	if start < 0 {
 		return 0
 	}
-	first := g.samples[from]
-	last := g.samples[len(g.samples)-1]
+	samples := g.samples[start:]
+	first := samples[0]
+	last := samples[len(samples)-1]
+
 	period := last.at.Sub(first.at)
-	steepestRise, took := largestRise(g.samples[from:], period/7)
-	// growthWait+period is the whole time of observation, including the samples that were skipped.
-	if growthWait+period < growthMin || last.used <= first.used+steepestRise {
+	if observed := growthWarmUp + period; observed < minObservation {
 		return 0
 	}
-	return float64(last.used-first.used-steepestRise) / (period - took).Seconds()
+
+	// A single jump, such as a weekly dump or a rebuild, is no trend. So leave out the steepest seventh of the period,
+	// which is one day of a week.
+	jumpBytes, jumpDuration := largestRise(samples, period/7)
+	if last.used <= first.used+jumpBytes { // nothing has grown apart from the jump
+		return 0
+	}
+	return float64(last.used-first.used-jumpBytes) / (period - jumpDuration).Seconds()
 }
 
 // largestRise returns by how many bytes the use has grown at most within a time, and how long that growth took.

@@ -15,20 +15,29 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
+// missingObjects reports the objects that cannot be read.
+//
+// The standard advice is to bring back missing disks, or else to restore or delete the objects that "ozone admin
+// container report" lists. The sentences added here surround that advice, and refer to it.
 func missingObjects(f *Facts) *ompb.Problem {
 	found := problems.Found{Kind: problems.ObjectsUnreadable, Items: f.Missing, More: f.MoreMissing}
-	if slices.ContainsFunc(f.Jobs, func(j *ompb.JobStatus) bool { return j.Job == ompb.BackupJob }) {
-		found.First = "Delete none of these objects yet: the store fetches them from its backup, normally within " +
-			"minutes. That needs a working backup and space for the objects. If either was lacking, the next attempt " +
-			"can take over an hour. The rest applies to objects that stay unreadable, or that the backup leaves out. "
+
+	hasBackup := slices.ContainsFunc(f.Jobs, func(job *ompb.JobStatus) bool { return job.Job == ompb.BackupJob })
+	if hasBackup {
+		found.AdviceBefore = "Delete none of these objects yet: the store fetches them from its backup, " +
+			"normally within minutes. That needs a working backup and space for the objects. " +
+			"If either was lacking, the next attempt can take over an hour. " +
+			"The rest applies to objects that stay unreadable, or that the backup leaves out. "
 	}
-	found.First += f.reconnectAdvice()
+	found.AdviceBefore += f.reconnectAdvice()
+
 	if f.Space.Versioned {
-		found.Then = "In a bucket with versioning, only the id from that report deletes the lost version: " +
+		found.AdviceAfter = "In a bucket with versioning, only the id from that report deletes the lost version: " +
 			`"ozone mc rm --version-id ID ALIAS/BUCKET/KEY".`
 	}
-	if f.Backup.GetLacking() && f.Backup.Restore != nil {
-		found.Then += " If the restore has met damaged files, put good copies of them into the backup " +
+	restoreLacksData := f.Backup.GetLacking() && f.Backup.Restore != nil
+	if restoreLacksData {
+		found.AdviceAfter += " If the restore has met damaged files, put good copies of them into the backup " +
 			"(docs/reference/backup.md)."
 	}
 	return found.IfAny()
@@ -64,10 +73,10 @@ func unreadableContainers(facts *Facts) *ompb.Problem {
 		count = max(count, missing+unhealthy)
 	}
 
-	// First and Then are shown before and after the standard advice for this kind of problem.
-	found := problems.Found{Kind: problems.ContainersUnreadable, Count: count, First: facts.reconnectAdvice()}
+	found := problems.Found{Kind: problems.ContainersUnreadable, Count: count, AdviceBefore: facts.reconnectAdvice()}
 	if facts.allDatanodesWork() { // no outage explains the problem, so the data itself is damaged
-		found.Then = `The store repairs what it can, and "ozone admin check" names the objects that are damaged. ` +
+		found.AdviceAfter = `The store repairs what it can, ` +
+			`and "ozone admin check" names the objects that are damaged. ` +
 			"A repair needs space for a copy of the container: if the disks are nearly full, free space first."
 	}
 	return found.IfAny()
@@ -87,8 +96,8 @@ func uploadProblem(facts *Facts) *ompb.Problem {
 	detail := fmt.Sprintf("Each object should get %s, and %s can accept data.",
 		english.Plural(facts.Replicas, "copy", "copies"), plural(writable, facts.holder()))
 
-	// An upload may make do with fewer copies, down to facts.LeastReplicas, when datanodes have failed, but not when
-	// any is full.
+	// While datanodes are down, an upload may make do with fewer copies, because the rest can be made later. That does
+	// not hold if datanodes are full: there would be no space for the missing copies.
 	canWriteAllCopies := writable >= facts.Replicas
 	mayWriteFewerCopies := writable >= facts.LeastReplicas && full == 0
 	if canWriteAllCopies || mayWriteFewerCopies {
@@ -102,9 +111,10 @@ func uploadProblem(facts *Facts) *ompb.Problem {
 		}
 	}
 
-	// Too few datanodes can accept data.
+	// Uploads cannot proceed. Blame the lack of space only if enough datanodes are running for a full set of copies.
+	running := writable + full
 	switch {
-	case writable+full < facts.Replicas: // freeing space would not be enough: datanodes are missing ("safe mode")
+	case running < facts.Replicas: // "safe mode" is the name for a lack of datanodes
 		return facts.problemWithDetail(problems.SafeMode, detail)
 	case facts.Freeing: // deleted blocks are about to free some space
 		return facts.found(problems.WritesWaitForSpace).Problem()
@@ -148,7 +158,7 @@ func (f *Facts) problemWithDetail(kind problems.Kind, detail string) *ompb.Probl
 func (f *Facts) storeFull(fullDisks []string, detail string) *ompb.Problem {
 	found := problems.Found{Kind: problems.StoreFull, Items: fullDisks, Detail: detail}
 	if f.Balancing {
-		found.First = "The balancer is moving data to emptier disks, which may free space within minutes. " +
+		found.AdviceBefore = "The balancer is moving data to emptier disks, which may free space within minutes. " +
 			"The rest applies if the store stays full. "
 	}
 	return f.withRemedies(found)
@@ -164,9 +174,9 @@ func workingDisks(n fleet.Status) (disks []string) {
 	return disks
 }
 
-// shardsWithoutSpare reports the containers that are waiting for a datanode with free space, either to be repaired or
-// to be converted to another redundancy scheme.
-func shardsWithoutSpare(facts *Facts) *ompb.Problem {
+// containersAwaitingSpace reports the containers that are waiting for a datanode with free space, either to be repaired
+// or to be converted to another redundancy scheme.
+func containersAwaitingSpace(facts *Facts) *ompb.Problem {
 	awaitingRepair := facts.Encoding.GetWithoutSpare()
 	awaitingConversion := facts.Encoding.GetWaitingFor()[string(evaluation.ForDatanodes)]
 	waiting := awaitingRepair + awaitingConversion
@@ -176,35 +186,45 @@ func shardsWithoutSpare(facts *Facts) *ompb.Problem {
 
 	found := facts.found(problems.NoSpareDisk)
 	found.Count = waiting
-	found.First = facts.reconnectAdvice() // if datanodes are down, the first advice is to start them
-	found.Items = facts.shortfalls()      // the disks that lack space, and how much
+	found.AdviceBefore = facts.reconnectAdvice() // if datanodes are down, the first advice is to start them
+	found.Items = facts.shortfalls()             // the disks that lack space, and how much
 	if len(found.Items) > 0 {
-		// This continues the standard text, "Repairs, removals and conversions ... wait for a disk with free space."
+		// These disks may still show free space, which is held back for uploads. Explain why the work waits anyway.
+		// "They" are the repairs and conversions, which the preceding standard text has just mentioned.
 		found.Detail = "They do not all fit, so they stop before they take the space for uploads."
 	}
 	return found.Problem()
 }
 
-// exposedShards reports the containers that have too many copies or shards on one machine or in one rack.
-func exposedShards(facts *Facts) *ompb.Problem {
-	report := facts.Encoding
-	exposed := report.GetExposed() // these would not survive the loss of that machine or rack
-
-	// In a cluster of "ozone server" machines, an operator takes a good status to mean that the data is spread as well
-	// as the machines allow. So count every badly spread container there, provided that there is space to move it.
-	if facts.IsServerCluster && facts.canSpread() {
-		badlySpread := facts.Containers[string(evaluation.MisReplicated)]
-		exposed = max(exposed, badlySpread) // the two sets overlap, so a sum would count containers twice
+// badlySpreadContainers reports the containers that have too many copies or shards on one machine or in one rack.
+func badlySpreadContainers(facts *Facts) *ompb.Problem {
+	if !facts.EnoughReported { // containers can be judged only once enough datanodes have reported
+		return nil
 	}
-	if !facts.EnoughReported || exposed == 0 { // the counts are valid only once enough datanodes have reported
+	count := facts.countBadlySpread()
+	if count == 0 {
 		return nil
 	}
 
+	report := facts.Encoding
 	total := report.Replicated.GetContainers() + report.Waiting.GetContainers() + report.Encoded.GetContainers() +
 		report.Degraded.GetContainers()
-	total = max(total, exposed) // the two are counted separately, and the message must not contradict itself
+	total = max(total, count) // the two are counted separately, and the message must not contradict itself
 	detail := fmt.Sprintf("The store has %s.", plural(int(total), "container"))
-	return problems.Found{Kind: problems.ShardsConcentrated, Count: exposed, Detail: detail}.Problem()
+	return problems.Found{Kind: problems.ShardsConcentrated, Count: count, Detail: detail}.Problem()
+}
+
+// countBadlySpread returns the number of containers whose distribution over machines and racks deserves a warning.
+func (f *Facts) countBadlySpread() uint64 {
+	atRisk := f.Encoding.GetExposed() // these would not survive the loss of one machine or rack
+
+	// In a cluster of "ozone server" machines, a good status promises more: that the data is spread as well as
+	// possible. So every container that could be spread better counts, provided that there is space to move it.
+	if f.IsServerCluster && f.canSpread() {
+		improvable := f.Containers[string(evaluation.MisReplicated)]
+		return max(atRisk, improvable) // the two sets overlap, so a sum would count containers twice
+	}
+	return atRisk
 }
 
 // canSpread reports whether every working datanode has space for data that moves only to be safer.

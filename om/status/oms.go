@@ -16,7 +16,7 @@ import (
 // members returns how many oms the group has.
 func (f *Facts) members() (n int) {
 	for _, m := range f.OMs {
-		if m.Member {
+		if m.Joined {
 			n++
 		}
 	}
@@ -38,7 +38,7 @@ func unreachableOMs(facts *Facts) *ompb.Problem {
 		host, name := facts.hostAndNameOf(om)
 		switch {
 		case om.Foreign != "": // it belongs to another cluster, which foreignOMs reports
-		case !om.Member:
+		case !om.Joined:
 			down.Add(host, om.ID+" has not joined the others")
 		case om.Configured && !om.Reachable:
 			down.Add(host, name)
@@ -90,12 +90,12 @@ func forgottenOMs(f *Facts) *ompb.Problem {
 // metadataCopies reports a problem if too few datanodes keep an up-to-date backup of the metadata.
 func metadataCopies(facts *Facts) *ompb.Problem {
 	nodes := facts.surveyBackupNodes()
-	wanted := min(facts.Backups, nodes.inService)
+	wanted := min(facts.WantedBackups, nodes.inService)
 
-	// Backups are assigned only to datanodes with space, so a full datanode does no harm while another can stand in.
-	// But no other datanode stands in for one whose backup is outdated.
-	assigned := min(wanted, nodes.withSpace)
-	upToDate := assigned - nodes.outdated
+	// om chooses the keepers of the backups among the datanodes that have space, and does not replace a keeper that
+	// falls behind. If 3 backups are wanted, 5 datanodes have space and 1 backup is outdated, then 2 are up to date.
+	keepers := min(wanted, nodes.withSpace)
+	upToDate := keepers - nodes.outdated
 	if upToDate >= wanted {
 		return nil
 	}
@@ -104,8 +104,10 @@ func metadataCopies(facts *Facts) *ompb.Problem {
 	found.Detail = fmt.Sprintf("%s should have one, and only %d do.", plural(wanted, "datanode"), upToDate)
 	largeEnough := nodes.inService - nodes.tooSmall
 	if largeEnough < wanted { // freeing space cannot solve the problem, so put this before the standard advice
-		found.First = fmt.Sprintf("Enlarge the disks that are too small to at least %s.",
-			humanize.IBytes(2*ombackup.MinFree))
+		// A backup needs MinFree of free space, and not even an empty disk is entirely free. So advise a margin.
+		const advisedDiskSize = 2 * ombackup.MinFree
+		found.AdviceBefore = fmt.Sprintf("Enlarge the disks that are too small to at least %s.",
+			humanize.IBytes(advisedDiskSize))
 	}
 	return found.IfAny()
 }
@@ -170,6 +172,7 @@ func isTooSmallForBackups(node fleet.Status) bool {
 	return true
 }
 
+// differingOMs reports the oms whose metadata differs from the leader's, each with a description of the difference.
 func differingOMs(f *Facts) *ompb.Problem {
 	var differing []string
 	for _, m := range f.OMs {
@@ -180,14 +183,17 @@ func differingOMs(f *Facts) *ompb.Problem {
 	return problems.OMsDiffer.Of(differing...)
 }
 
+// replacedMetadata reports leftover directories with unusable metadata. An om that cannot use its metadata moves the
+// directory aside, and fetches a fresh copy from the other oms. The operator should find the cause, and then delete the
+// directory.
 func replacedMetadata(f *Facts) *ompb.Problem {
-	var aside []string
-	for _, m := range f.OMs {
-		for _, dir := range m.Replaced {
-			aside = append(aside, m.ID+": "+dir)
+	var leftovers []string
+	for _, om := range f.OMs {
+		for _, dirAndReason := range om.Quarantined {
+			leftovers = append(leftovers, om.ID+": "+dirAndReason)
 		}
 	}
-	return problems.MetadataReplaced.Of(aside...)
+	return problems.MetadataReplaced.Of(leftovers...)
 }
 
 // recoveryNotice is how long the status mentions a recovery.

@@ -33,11 +33,11 @@ func (f *Facts) reconnectAdvice() string {
 	if !slices.ContainsFunc(f.Datanodes, f.isOutOfReach) {
 		return ""
 	}
-	return f.choose(f.scaleUp()+"Start the datanodes that are down.", "Mount the missing disks.")
+	return f.choose(f.composeAdvice()+"Start the datanodes that are down.", "Mount the missing disks.")
 }
 
-// scaleUp returns the command for datanodes that Compose has removed, with a space at its end, or "".
-func (f *Facts) scaleUp() string {
+// composeAdvice returns the command for datanodes that Compose has removed, with a space at its end, or "".
+func (f *Facts) composeAdvice() string {
 	if !f.IsComposeService {
 		return ""
 	}

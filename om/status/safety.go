@@ -11,20 +11,28 @@ func underReplicated(f *Facts) *ompb.Problem {
 	return found.IfAny()
 }
 
-// unconfirmedCopies keeps the status from calling a store fine while it is not known that all copies exist.
+// unconfirmedCopies warns while it is not known that all copies of the data exist. If it can, it names the likely
+// cause.
 func unconfirmedCopies(f *Facts) *ompb.Problem {
 	if !f.Safety.GetUnknown() && f.Safety.GetUnconfirmedContainers() == 0 {
 		return nil
 	}
 	found := problems.Found{Kind: problems.CopiesUnconfirmed}
-	switch full := f.disksWithoutFreeSpace(); {
-	case silentDatanodes(f) != nil: // that problem is the cause, and names the datanodes
-	case len(f.Safety.Silent) > 0:
-		found.Items = f.Safety.Silent
-	case len(full) > 0:
-		found.Items = full
+
+	// Datanodes that do not answer are reported as a problem of their own, so do not list them a second time.
+	if silentDatanodes(f) != nil {
+		return found.Problem()
+	}
+	// Other servers, such as oms, may have failed to answer too.
+	if silentServers := f.Safety.Silent; len(silentServers) > 0 {
+		found.Items = silentServers
+		return found.Problem()
+	}
+
+	if fullDisks := f.disksWithoutFreeSpace(); len(fullDisks) > 0 {
+		found.Items = fullDisks
 		found.Detail = "A full disk cannot close its containers, and copies are only compared after that."
-		found.Then = "If the warning stays, free space on these disks."
+		found.AdviceAfter = "If the warning stays, free space on these disks."
 	}
 	return found.Problem()
 }

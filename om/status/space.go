@@ -39,25 +39,40 @@ func (f *Facts) fullAt() int64 {
 
 // space warns if the store is nearly full, or will be full soon at its present growth.
 func space(f *Facts) *ompb.Problem {
-	full := f.fullAt()
-	isSoonFull := full != 0 && time.Duration(full-f.Now.UnixNano()) < soonFull
+	fullAtNs := f.fullAt() // 0 if the store is not expected to fill up
+	isSoonFull := fullAtNs != 0 && time.Duration(fullAtNs-f.Now.UnixNano()) < soonFull
 	if !f.Usable.NearFull() && !isSoonFull {
 		return nil
 	}
-	meaning := fmt.Sprintf("There is space for %s of objects, out of %s.",
+
+	detail := fmt.Sprintf("There is space for %s of objects, out of %s.",
 		humanize.IBytes(f.Usable.Free), humanize.IBytes(f.Usable.Capacity))
 	if isSoonFull {
-		meaning += fmt.Sprintf(" At the present rate the store will be full %s.", f.relative(time.Unix(0, full)))
+		detail += fmt.Sprintf(" At the present rate the store will be full %s.", f.relative(time.Unix(0, fullAtNs)))
 	}
-	if f.Usable.Stranded > f.Usable.OnDisks { // most of the free space is unusable, which needs an explanation
-		meaning += fmt.Sprintf(" Another %s of the disks are free, but cannot be used: each object needs space on "+
-			"several %s, and that space is on too few.", humanize.IBytes(f.Usable.Stranded),
-			f.choose("disks and machines", "disks"))
+	detail += f.explainUnusableSpace()
+	if f.HistoryBytes > 0 {
+		detail += fmt.Sprintf(" The history keeps %s of deleted and overwritten objects.",
+			humanize.IBytes(f.HistoryBytes))
 	}
-	if f.Past > 0 {
-		meaning += fmt.Sprintf(" The history keeps %s of deleted and overwritten objects.", humanize.IBytes(f.Past))
+	return f.withRemedies(problems.Found{Kind: problems.LowSpace, Detail: detail})
+}
+
+// explainUnusableSpace returns a sentence that explains why a store is short of space although its disks are not full.
+// It returns "" unless most of the free disk space is unusable, as happens with disks of very unequal sizes.
+func (f *Facts) explainUnusableSpace() string {
+	usableFree := f.Usable.OnDisks
+	unusableFree := f.Usable.Stranded
+	if unusableFree <= usableFree {
+		return ""
 	}
-	return f.withRemedies(problems.Found{Kind: problems.LowSpace, Detail: meaning})
+
+	failureDomains := "disks and machines"
+	if f.IsMultiDiskServer {
+		failureDomains = "disks"
+	}
+	return fmt.Sprintf(" Another %s of the disks are free, but cannot be used: each object needs space on "+
+		"several %s, and that space is on too few.", humanize.IBytes(unusableFree), failureDomains)
 }
 
 // shortfalls lists the disks that lack space, and how much. Repairs, removals and conversions wait for that space.
@@ -102,8 +117,8 @@ func (f *Facts) disksOutOfUse(kind problems.Kind, matches func(reason string) bo
 func omDisk(f *Facts) *ompb.Problem {
 	var fullOMs []string
 	for _, om := range f.OMs {
-		if om.DiskShortage != "" {
-			fullOMs = append(fullOMs, om.ID+": "+om.DiskShortage)
+		if om.DiskTrouble != "" {
+			fullOMs = append(fullOMs, om.ID+": "+om.DiskTrouble)
 		}
 	}
 
@@ -125,14 +140,16 @@ func undoWindow(f *Facts) *ompb.Problem {
 	return problems.Found{Kind: problems.UndoWindowShrunk, Detail: where}.Problem()
 }
 
+// heldHistory reports the buckets whose history is kept although space is short. It stays quiet while deleted blocks
+// are about to free space anyway.
 func heldHistory(f *Facts) *ompb.Problem {
 	if len(f.UndoHeld) == 0 || f.Freeing {
 		return nil
 	}
 	purge := `"ozone sh bucket purge-history ` + f.UndoHeld[0] + `" frees the most space at once.`
-	return problems.Found{Kind: problems.HistoryHeld, Items: f.UndoHeld, Then: purge}.Problem()
+	return problems.Found{Kind: problems.HistoryHeld, Items: f.UndoHeld, AdviceAfter: purge}.Problem()
 }
 
 func lateTasks(f *Facts) *ompb.Problem {
-	return problems.Found{Kind: problems.TasksLate, Items: f.LateTasks, First: f.reconnectAdvice()}.IfAny()
+	return problems.Found{Kind: problems.TasksLate, Items: f.LateTasks, AdviceBefore: f.reconnectAdvice()}.IfAny()
 }

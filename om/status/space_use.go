@@ -4,7 +4,6 @@ package status
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/dustin/go-humanize"
@@ -45,77 +44,117 @@ func (s Space) largest(part func(*ompb.BucketSpace) uint64) []*ompb.BucketSpace 
 
 func everything(b *ompb.BucketSpace) uint64 { return b.Objects + b.History + b.Uploads }
 
-// use splits the used disk space into objects, history, unfinished uploads, metadata and dead bytes.
-//
-// The first three are estimates. Datanodes do not know what a block belongs to, so the bytes that they report as live
-// are divided in proportion to the sizes that om has recorded.
+// use splits the used disk space into objects, history, unfinished uploads, metadata and dead bytes (garbage).
 func (s Space) use() *ompb.SpaceUse {
-	factor := s.diskBytesPerByte()
-	onDisks := func(part func(*ompb.BucketSpace) uint64) uint64 { return uint64(factor * float64(s.total(part))) }
+	// Datanodes do not know what a block belongs to. So estimate the first three from the sizes that om has recorded,
+	// multiplied by the average overhead of replicas and parity.
+	overhead := s.diskBytesPerByte()
+	diskBytes := func(contentBytes uint64) uint64 { return uint64(overhead * float64(contentBytes)) }
 	use := &ompb.SpaceUse{
-		Objects:  onDisks((*ompb.BucketSpace).GetObjects),
-		History:  onDisks((*ompb.BucketSpace).GetHistory),
-		Uploads:  onDisks((*ompb.BucketSpace).GetUploads),
-		Metadata: s.OMs + s.Datanodes.Metadata,
+		Objects:  diskBytes(s.total((*ompb.BucketSpace).GetObjects)),
+		History:  diskBytes(s.total((*ompb.BucketSpace).GetHistory)),
+		Uploads:  diskBytes(s.total((*ompb.BucketSpace).GetUploads)),
+		Metadata: s.OMs + s.Datanodes.MetadataBytes,
 		Largest:  s.largest(everything),
 	}
 
-	// To a datanode, every block is live until it is deleted. But some blocks belong to nothing: they are waiting for
-	// their deletion, or were never committed. The user sees these blocks as dead bytes.
-	referenced := min(s.Datanodes.Live, use.Objects+use.History+use.Uploads)
-	unreferenced := s.Datanodes.Live - referenced
-	use.Dead = s.Datanodes.Dead + unreferenced
+	// The datanodes may hold more than these estimates explain: blocks that are waiting for their deletion, or were
+	// never committed. A datanode still counts such blocks as live, but to the user they are garbage too.
+	explained := min(s.Datanodes.LiveBytes, use.Objects+use.History+use.Uploads)
+	unexplained := s.Datanodes.LiveBytes - explained
+	use.Dead = s.Datanodes.DeadBytes + unexplained
 	return use
 }
 
 // diskBytesPerByte returns how much disk space one byte of content takes on average: 3 with three replicas.
 func (s Space) diskBytesPerByte() float64 {
-	// There are two measures of the content, and the larger one is what the disk space is spread over.
-	recordedByOM := s.total(everything)  // larger if copies of an object share their blocks
-	storedInBlocks := s.Datanodes.Blocks // larger if some blocks belong to nothing
-	content := max(recordedByOM, storedInBlocks)
+	diskBytes := s.Datanodes.LiveBytes   // all stored blocks, with their replicas and parity
+	blockBytes := s.Datanodes.BlockBytes // the same blocks, each counted once
 
-	return float64(s.Datanodes.Live) / float64(max(content, 1)) // an empty store must not divide by zero
+	// Copies of an object share their blocks, so the sizes that om has recorded can add up to more than blockBytes.
+	// Divide by that sum then. Otherwise the objects would seem to take more disk space than is in use.
+	recordedBytes := s.total(everything)
+	contentBytes := max(blockBytes, recordedBytes)
+
+	return float64(diskBytes) / float64(max(contentBytes, 1)) // an empty store must not divide by zero
 }
 
 // remedy is a part of the used space that can be freed without deleting an object.
 type remedy struct {
-	bytes  uint64
-	part   string
-	action string
+	bytes      uint64
+	part       string // what takes the space, such as "Unfinished uploads"
+	mainBucket string // the path of the bucket that has the most of it; "": none is named
+	action     string // how to free the space
 }
 
-// remedies returns the kinds of used space that are worth freeing, the largest first. Each has a piece of advice, which
-// begins with punctuation: it is appended to a text such as "Unfinished uploads take 5 GiB". With nameBuckets, the
-// advice names the bucket that has the most of that kind.
+// sentence returns the remedy as advice, such as "Unfinished uploads take 5 GiB: ... aborts them." amount is the text
+// that follows "take".
+func (r remedy) sentence(amount string) string {
+	finding := r.part + " take " + amount
+	if r.mainBucket != "" {
+		finding += ", most of all in " + r.mainBucket
+	}
+	return finding + ": " + r.action
+}
+
+// remedies returns the worthwhile ways to free space without deleting an object, the most effective first.
+// deletionsStopped says that a failed check of the store has halted the deletion of blocks. nameBuckets allows the
+// advice to name buckets.
 func (s Space) remedies(deletionsStopped, nameBuckets bool) []remedy {
 	use := s.use()
-	whereUploads := ""
-	purgeArguments := "/s3v/BUCKET"
-	if nameBuckets && len(s.Buckets) > 0 {
-		whereUploads = ", most of all in " + s.largest((*ompb.BucketSpace).GetUploads)[0].Path
-		b := s.largest((*ompb.BucketSpace).GetHistory)[0]
-		purgeArguments = b.Path
-		if b.Deleted {
-			purgeArguments += " --deleted"
-		}
-	}
-	deadAction := ": the store frees them by itself, within minutes after a deletion " +
-		"and within days after a failed write."
-	if deletionsStopped {
-		deadAction = `: a failed check holds them back, see "ozone admin check --resume-deletions".`
-	}
 	all := []remedy{
-		{use.Uploads, "Unfinished uploads",
-			whereUploads + `: "ozone mc rm --incomplete --recursive --force ALIAS/BUCKET" aborts them.`},
-		{use.History, "Deleted and overwritten objects",
-			`: if no undo needs them, "ozone sh bucket purge-history ` + purgeArguments + `" erases them. ` +
-				"Those in snapshots stay until the snapshots are deleted."},
-		{use.Dead, "Dead bytes", deadAction},
+		s.remedyForUploads(use.Uploads, nameBuckets),
+		s.remedyForHistory(use.History, nameBuckets),
+		remedyForDeadBytes(use.Dead, deletionsStopped),
 	}
 	slices.SortStableFunc(all, func(a, b remedy) int { return cmp.Compare(b.bytes, a.bytes) })
-	least := uint64(worthFreeing * float64(s.Datanodes.Live+s.Datanodes.Dead))
-	return slices.DeleteFunc(all, func(r remedy) bool { return r.bytes <= least })
+
+	usedBytes := s.Datanodes.LiveBytes + s.Datanodes.DeadBytes
+	negligible := uint64(worthFreeing * float64(usedBytes))
+	return slices.DeleteFunc(all, func(r remedy) bool { return r.bytes <= negligible })
+}
+
+// remedyForUploads says how to free the bytes of unfinished uploads. With nameBucket, it names the bucket that has the
+// most.
+func (s Space) remedyForUploads(bytes uint64, nameBucket bool) remedy {
+	abort := remedy{
+		bytes:  bytes,
+		part:   "Unfinished uploads",
+		action: `"ozone mc rm --incomplete --recursive --force ALIAS/BUCKET" aborts them.`,
+	}
+	if nameBucket && len(s.Buckets) > 0 {
+		abort.mainBucket = s.largest((*ompb.BucketSpace).GetUploads)[0].Path
+	}
+	return abort
+}
+
+// remedyForHistory says how to free the bytes that are kept for undos. With nameBucket, the suggested command names the
+// bucket with the largest history instead of a placeholder.
+func (s Space) remedyForHistory(bytes uint64, nameBucket bool) remedy {
+	arguments := "/s3v/BUCKET"
+	if nameBucket && len(s.Buckets) > 0 {
+		bucket := s.largest((*ompb.BucketSpace).GetHistory)[0]
+		arguments = bucket.Path
+		if bucket.Deleted {
+			arguments += " --deleted"
+		}
+	}
+	return remedy{
+		bytes: bytes,
+		part:  "Deleted and overwritten objects",
+		action: `if no undo needs them, "ozone sh bucket purge-history ` + arguments + `" erases them. ` +
+			"Those in snapshots stay until the snapshots are deleted.",
+	}
+}
+
+// remedyForDeadBytes says what will free the dead bytes: the garbage that deletions and failed writes leave on the
+// disks.
+func remedyForDeadBytes(bytes uint64, deletionsStopped bool) remedy {
+	action := "the store frees them by itself, within minutes after a deletion and within days after a failed write."
+	if deletionsStopped {
+		action = `a failed check holds them back, see "ozone admin check --resume-deletions".`
+	}
+	return remedy{bytes: bytes, part: "Dead bytes", action: action}
 }
 
 // adviceForOtherFiles ends the advice for a lack of space. om cannot tell such files from those of another datanode
@@ -124,8 +163,8 @@ const adviceForOtherFiles = " Also check whether other programs fill the disks."
 
 // AdviceForWriters says what will free space in a full store. Any writer gets the text, so it has no names or sizes.
 func (s Space) AdviceForWriters(deletionsStopped bool) string {
-	if remedies := s.remedies(deletionsStopped, false); len(remedies) > 0 {
-		return remedies[0].part + " take space" + remedies[0].action + adviceForOtherFiles
+	if remedies := s.remedies(deletionsStopped, false /* nameBuckets */); len(remedies) > 0 {
+		return remedies[0].sentence("space" /* amount */) + adviceForOtherFiles
 	}
 	return `Add disks as "ozone admin status" says, or delete objects and run ` +
 		`"ozone sh bucket purge-history /s3v/BUCKET".` + s.adviceForVersions() + adviceForOtherFiles
@@ -140,17 +179,21 @@ func (s Space) adviceForVersions() string {
 		`"ozone mc rm --recursive --force --versions --non-current ALIAS/BUCKET" deletes all of them.`
 }
 
-// withRemedies returns a problem about a lack of space, with advice on what would free some in this store.
+// withRemedies completes a problem about a lack of space. Around the standard advice for such a problem, it adds what
+// would help in this particular store.
 func (f *Facts) withRemedies(found problems.Found) *ompb.Problem {
-	if f.SpaceTaken && f.Past > 0 { // Past is the size of the history
-		found.First += "Another program has just taken space on the disks: remove its files. " +
+	// A full store normally evicts history to free space. Explain why that is not happening yet.
+	if f.OtherProgramTookSpace && f.HistoryBytes > 0 {
+		found.AdviceBefore += "Another program has just taken space on the disks: remove its files. " +
 			"History is evicted only if that shortage lasts for 15 minutes. "
 	}
-	const nameBuckets = true
-	for _, r := range f.Space.remedies(f.Check.GetLast().GetDeletionsStopped(), nameBuckets) {
-		found.First += fmt.Sprintf("%s take %s%s ", r.part, humanize.IBytes(r.bytes), r.action)
+
+	deletionsStopped := f.Check.GetLast().GetDeletionsStopped()
+	for _, remedy := range f.Space.remedies(deletionsStopped, true /* nameBuckets */) {
+		found.AdviceBefore += remedy.sentence(humanize.IBytes(remedy.bytes)) + " "
 	}
-	found.Then = f.moreDisks() + f.Space.adviceForVersions()
+
+	found.AdviceAfter = f.moreDisks() + f.Space.adviceForVersions()
 	return found.Problem()
 }
 

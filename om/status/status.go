@@ -49,11 +49,11 @@ type Facts struct {
 	Clock          string // what is wrong with the leader's clock
 	// the leader has started long after the last change, and no other clock confirms the date
 	DateUnconfirmed    bool
-	Offsets            map[string]time.Duration // how far the wrong clocks of datanodes are ahead of the date
+	ClockOffsets       map[string]time.Duration // how far the wrong clocks of datanodes are ahead of the date
 	UnprotectedAddress string                   // address at which the cluster is open to anyone by default; "": none
 	Unpatched          bool                     // om was built without our patch of badger
 	Growth             float64                  // bytes per second that datanodes fill up with, 0 if unknown
-	Backups            int                      // how many datanodes should back up the metadata, if there are enough
+	WantedBackups      int                      // how many datanodes should back up the metadata, if there are enough
 	Recovered          time.Time                // when the metadata was last restored or recovered; zero: never
 	Unreadable         []string                 // access keys whose secrets cannot be decrypted
 	IsMultiDiskServer  bool                     // one server with several disks, which names lost disks itself
@@ -70,22 +70,22 @@ type Facts struct {
 	Check          *ompb.CheckRecord
 	Contradictions []string // blocks about whose use the metadata contradicts itself
 
-	MassChanges  []string // recent deletions and overwrites of much of a bucket
-	Past         uint64   // bytes of all past versions
-	Freeing      bool     // space is short, and deleted blocks are about to free some
-	Balancing    bool     // the balancer is moving data to emptier datanodes
-	LateTasks    []string // background work that has fallen behind, each with its age
-	UndoShortage string   // where space is so short that the undo window shrinks; "": it does not
-	SpaceTaken   bool     // another program has just taken space, so no history is evicted yet
-	UndoHeld     []string // buckets whose history is kept although space is short
+	MassChanges           []string // recent deletions and overwrites of much of a bucket
+	HistoryBytes          uint64   // bytes of all past versions
+	Freeing               bool     // space is short, and deleted blocks are about to free some
+	Balancing             bool     // the balancer is moving data to emptier datanodes
+	LateTasks             []string // background work that has fallen behind, each with its age
+	UndoShortage          string   // where space is so short that the undo window shrinks; "": it does not
+	OtherProgramTookSpace bool     // another program has just taken space, so no history is evicted yet
+	UndoHeld              []string // buckets whose history is kept although space is short
 }
 
 // OM is a member of the metadata group, or configured to be one.
 type OM struct {
 	ID, Host                      string
-	Member, Configured, Reachable bool
-	Clock, DiskShortage           string   // what is wrong with them
-	Replaced                      []string // directories with metadata that it could not use, each with the reason
+	Joined, Configured, Reachable bool
+	Clock, DiskTrouble            string   // what is wrong with them
+	Quarantined                   []string // directories with metadata that it could not use, each with the reason
 	Differs                       string   // how its rows differ from those of the leader
 	Foreign                       string   // the other cluster that the om at its address belongs to
 }
@@ -111,7 +111,7 @@ func Assess(f *Facts) *ompb.ClusterStatus {
 func (f *Facts) figures() *ompb.ClusterStatus {
 	status := &ompb.ClusterStatus{
 		Objects: f.Objects, Use: f.Space.use(), Oms: uint32(f.members()), Datanodes: uint32(len(f.Datanodes)),
-		TimeNs: f.Now.UnixNano(), Encoding: f.Encoding, PastBytes: f.Past, Jobs: f.Jobs, Safety: f.Safety,
+		TimeNs: f.Now.UnixNano(), Encoding: f.Encoding, PastBytes: f.HistoryBytes, Jobs: f.Jobs, Safety: f.Safety,
 		CheckPassedNs: f.Check.GetPassedNs(), DataCheckPassedNs: f.Check.GetDataPassedNs(),
 	}
 
@@ -142,7 +142,7 @@ func (f *Facts) findProblems() []*ompb.Problem {
 		unreadableContainers, contradictedBlocks, failedCheck, massChanges, uploadProblem,
 		deadMachines, unlessMultiDisk(deadDatanodes),
 		unlessMultiDisk(failedDisks), unlessMultiDisk(unresponsiveDisks), fullDisks,
-		underReplicated, unconfirmedCopies, silentDatanodes, shardsWithoutSpare, exposedShards,
+		underReplicated, unconfirmedCopies, silentDatanodes, containersAwaitingSpace, badlySpreadContainers,
 		unlessMultiDisk(unreachableOMs), unlessMultiDisk(laggingOMs), foreignOMs, forgottenOMs,
 		foreignDatanodes, unadoptedDatanodes,
 		omDisk, undoWindow, heldHistory, unlessMultiDisk(metadataCopies), unconfirmedDate, clocks, space,

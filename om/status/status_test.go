@@ -18,13 +18,13 @@ var now = time.Date(2026, 12, 21, 12, 0, 0, 0, time.UTC)
 
 // healthy returns the facts of a cluster without problems.
 func healthy() *Facts {
-	f := &Facts{Now: now, OutOfService: map[string]bool{}, Replicas: 3, LeastReplicas: 2, MinFree: 5 << 30, Containers: map[string]uint64{}, EnoughReported: true, Backups: 3}
+	f := &Facts{Now: now, OutOfService: map[string]bool{}, Replicas: 3, LeastReplicas: 2, MinFree: 5 << 30, Containers: map[string]uint64{}, EnoughReported: true, WantedBackups: 3}
 	for _, id := range []string{"1", "2", "3", "4"} {
 		f.Datanodes = append(f.Datanodes, fleet.Status{
 			ID: id, Node: &commonpb.Node{Id: id, Host: "dn" + id}, Health: fleet.Healthy, Seen: now, Capacity: 100 << 30, Remaining: 60 << 30, Used: 40 << 30,
 			Disks: []*dnpb.Disk{{Path: "/d1", Capacity: 100 << 30, Remaining: 60 << 30}},
 		})
-		f.OMs = append(f.OMs, OM{ID: "om" + id, Member: true, Configured: true, Reachable: true})
+		f.OMs = append(f.OMs, OM{ID: "om" + id, Joined: true, Configured: true, Reachable: true})
 	}
 	f.Usable = new(fleet.Estimator).Usable(fleet.Policy{Replicas: 3}, nil, f.Datanodes, 0)
 	return f
@@ -142,15 +142,15 @@ func TestAssess(t *testing.T) {
 		"many unreadable":                 {func(f *Facts) { f.Missing, f.MoreMissing = []string{"a/b/c", "a/b/d"}, true }, "More than 2 objects", "a/b/c", true},
 		"om down":                         {func(f *Facts) { f.OMs[2].Reachable = false }, "1 metadata server down", "om3", false},
 		"om of another cluster":           {func(f *Facts) { f.OMs[2].Reachable, f.OMs[2].Foreign = false, "CID-2" }, "1 metadata server of another cluster", "om3: CID-2", false},
-		"om never joined":                 {func(f *Facts) { f.OMs[2].Member = false }, "1 metadata server down", "om3 has not joined", false},
+		"om never joined":                 {func(f *Facts) { f.OMs[2].Joined = false }, "1 metadata server down", "om3 has not joined", false},
 		"om replaced":                     {func(f *Facts) { f.OMs[2].Configured, f.OMs[2].Reachable = false, false }, "1 metadata server not in the settings", "decommission -nodeid om3", false},
 		"om not added":                    {func(f *Facts) { f.OMs[2].Configured = false }, "1 metadata server not in the settings", "om3 is running", false},
 		"foreign datanode":                {func(f *Facts) { f.Foreign = []string{"dn9 (9): CID-2"} }, "1 datanode of another cluster", "dn9 (9): CID-2", false},
 		"wrong clock":                     {func(f *Facts) { f.OMs[1].Clock = "its clock is 2 h ahead" }, "Clocks disagree", "om2: its clock", false},
 		"unconfirmed date":                {func(f *Facts) { f.Clock, f.DateUnconfirmed = "40 days later", true }, "The date may be wrong", "40 days later", false},
-		"datanode ahead":                  {func(f *Facts) { f.Offsets = map[string]time.Duration{"2": 2 * time.Hour} }, "Clocks disagree", "dn2 (2) is 2h0m0s ahead of the metadata server", false},
-		"datanodes behind":                {func(f *Facts) { f.Offsets = map[string]time.Duration{"1": -time.Minute, "2": -time.Hour} }, "Clocks disagree", "dn1 (1) is 1m0s behind the metadata server", false},
-		"follower's disk full":            {func(f *Facts) { f.OMs[1].DiskShortage = "no inodes left" }, "1 metadata server with a full disk", "om2: no inodes left", false},
+		"datanode ahead":                  {func(f *Facts) { f.ClockOffsets = map[string]time.Duration{"2": 2 * time.Hour} }, "Clocks disagree", "dn2 (2) is 2h0m0s ahead of the metadata server", false},
+		"datanodes behind":                {func(f *Facts) { f.ClockOffsets = map[string]time.Duration{"1": -time.Minute, "2": -time.Hour} }, "Clocks disagree", "dn1 (1) is 1m0s behind the metadata server", false},
+		"follower's disk full":            {func(f *Facts) { f.OMs[1].DiskTrouble = "no inodes left" }, "1 metadata server with a full disk", "om2: no inodes left", false},
 		"no inodes":                       {func(f *Facts) { f.Datanodes[1].Disks[0].Reason = "no free inodes (df -i)" }, "1 disk without free inodes", "/d1 on dn2: no free inodes", false},
 		"metadata disk full":              {func(f *Facts) { f.LeaderDiskFull = true }, "disk with the metadata is full", "", true},
 		"full soon":                       {func(f *Facts) { f.Growth = float64(f.Usable.OnDisks) / (24 * 3600) }, "Space is running out", "", false},
@@ -160,7 +160,7 @@ func TestAssess(t *testing.T) {
 		}, "2 containers without a spare disk", "/d1 on dn2 lacks 3.0 GiB", false},
 		"full in years":            {func(f *Facts) { f.Growth = 1000 }, "", "", false},
 		"different rows":           {func(f *Facts) { f.OMs[1].Differs = "it has 3 rows" }, "The metadata servers have different metadata", "om2: it has 3 rows", true},
-		"damaged metadata":         {func(f *Facts) { f.OMs[1].Replaced = []string{"/data/damaged-1 (x)"} }, "Metadata was replaced", "om2: /data/damaged-1 (x)", false},
+		"damaged metadata":         {func(f *Facts) { f.OMs[1].Quarantined = []string{"/data/damaged-1 (x)"} }, "Metadata was replaced", "om2: /data/damaged-1 (x)", false},
 		"old copy of the metadata": {func(f *Facts) { f.Datanodes[1].OldBackup = time.Hour }, "metadata has too few copies", "dn2 (2): its copy is 1h0m0s old", false},
 		"no space for copies": {func(f *Facts) {
 			f.Datanodes[0].Disks[0].Remaining, f.Datanodes[1].Disks[0].Remaining = 1000<<20, 1000<<20
@@ -259,7 +259,7 @@ func TestAdviceSendsNobodyToLookForWorkingDisks(t *testing.T) {
 	f.IsMultiDiskServer, f.Encoding = true, &ompb.EncodingReport{WithoutSpare: 1}
 	f.Check = &ompb.CheckRecord{Last: &ompb.CheckReport{}}
 	f.LateTasks = []string{"deletions"}
-	for _, p := range []*ompb.Problem{shardsWithoutSpare(f), failedCheck(f), lateTasks(f)} {
+	for _, p := range []*ompb.Problem{containersAwaitingSpace(f), failedCheck(f), lateTasks(f)} {
 		if strings.Contains(p.Action, "Mount") || strings.Contains(p.Action, "Start") {
 			t.Errorf("%s: %s", p.Kind, p.Action)
 		}
@@ -382,7 +382,7 @@ func TestAdviceNamesWhatKeepsDeletedObjects(t *testing.T) {
 				t.Errorf("%q does not name %s", advice, want)
 			}
 		}
-		f.Space.Buckets, f.Space.Datanodes.Live = []*ompb.BucketSpace{{History: 100}}, 100
+		f.Space.Buckets, f.Space.Datanodes.LiveBytes = []*ompb.BucketSpace{{History: 100}}, 100
 	}
 }
 
@@ -411,7 +411,7 @@ func TestAdviceNamesTheFilesOfOtherPrograms(t *testing.T) {
 	f := healthy()
 	f.Objects = 1
 	for _, dead := range []uint64{0, 100} {
-		f.Space.Datanodes.Dead = dead
+		f.Space.Datanodes.DeadBytes = dead
 		for _, advice := range []string{f.storeFull(nil, "").Action, f.Space.AdviceForWriters(false)} {
 			if !strings.Contains(advice, "other programs") {
 				t.Error(advice)
@@ -450,12 +450,12 @@ func TestStatusWaitsForCopiesThatCanSpread(t *testing.T) {
 	f.IsServerCluster = true
 	f.Encoding = &ompb.EncodingReport{}
 	f.Containers[string(evaluation.MisReplicated)] = 1
-	if exposedShards(f) == nil {
+	if badlySpreadContainers(f) == nil {
 		t.Error("no problem, although a copy is about to move")
 	}
 	f.Datanodes[0].Remaining = 0
 	f.Datanodes[0].Disks[0].Remaining = 0
-	if p := exposedShards(f); p != nil {
+	if p := badlySpreadContainers(f); p != nil {
 		t.Errorf("the copy may have nowhere to go, but the status says: %v", p)
 	}
 }

@@ -100,12 +100,18 @@ func (db *DB) progress() (applied, durable position, lastWrite *pendingWrite) {
 	return db.applied, db.durable, db.lastWrite
 }
 
-// advanceCheckpoint makes the rows up to target durable, and only then records target in the checkpoint file. write is
-// the background write of the commit at target, or nil if that write has finished.
-func (db *DB) advanceCheckpoint(target position, write *pendingWrite) error {
-	if err := write.wait(); err != nil {
-		return err
+// advanceCheckpoint makes all commits up to the raft position target durable, and only then records target in the
+// checkpoint file.
+//
+// A commit hands its rows to badger in the background. If the last of these commits is still doing so, inFlight is its
+// write. Otherwise inFlight is nil.
+func (db *DB) advanceCheckpoint(target position, inFlight *pendingWrite) error {
+	if inFlight != nil { // the rows must be in badger's files before these are synced
+		if err := inFlight.wait(); err != nil {
+			return err
+		}
 	}
+
 	// syncFiles records the checksum of badger's MANIFEST, which Open will trust. Repair any damage first, or the
 	// checksum would certify the damaged file.
 	if err := db.repairManifest(); err != nil {

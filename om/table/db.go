@@ -97,7 +97,7 @@ func newDB(dir string, checkpoint position, readOnly bool) *DB {
 		durable:    checkpoint,
 		views:      make(map[uint64]int),
 		hot:        newHotRows(checkpoint.index),
-		gaps:       gaps{index: checkpoint.index},
+		gaps:       gaps{lastCommitIndex: checkpoint.index},
 		resultSums: make(map[string]Sum),
 
 		// Tests replace these.
@@ -148,23 +148,27 @@ func openError(dir string, err error) error {
 	return fmt.Errorf("open metadata in %s: %w", dir, err)
 }
 
-// checkCheckpoint verifies that badger has the commit that the checkpoint names, and loads db.sum. Each commit ends by
-// writing the applied row, with its position and the Sum of all rows. So if badger's log has lost its end, that row
-// shows another position.
+// checkCheckpoint verifies, during Open, that badger still has the commit that the checkpoint file calls durable. It
+// also loads db.sum, the checksum of all rows.
+//
+// Every commit ends by writing its raft position and that checksum to a special row, the "applied row". If badger has
+// lost the end of its log, this row shows an earlier position than the checkpoint.
 func (db *DB) checkCheckpoint() error {
-	if db.applied.index == 0 {
+	checkpoint := db.applied   // a database that has just been opened is positioned at its checkpoint
+	if checkpoint.index == 0 { // nothing has been made durable yet
 		return nil
 	}
-	t := db.View()
-	defer t.Discard()
-	var got position
-	got, db.sum = t.appliedRow()
-	if t.err != nil {
-		return t.err
+
+	view := db.View()
+	defer view.Discard()
+	lastCommit, sum := view.appliedRow()
+	db.sum = sum
+	if view.err != nil {
+		return view.err
 	}
-	if got != db.applied {
+	if lastCommit != checkpoint {
 		return fmt.Errorf("%w: checkpoint says index %d term %d, rows say %d and %d",
-			ErrCorrupt, db.applied.index, db.applied.term, got.index, got.term)
+			ErrCorrupt, checkpoint.index, checkpoint.term, lastCommit.index, lastCommit.term)
 	}
 	return nil
 }

@@ -78,24 +78,29 @@ func (t *Txn) exportHeader() []byte {
 	return append(header, clusterID...)
 }
 
-// eachVerifiedRow calls f with every row that badger has for a view, and returns their number. It adds up the hashes of
-// the rows on the way. If the total differs from the recorded Sum, the whole database is marked as failed.
-func (t *Txn) eachVerifiedRow(f func(key, value []byte) error) (count uint64, err error) {
-	var rows tally
+// eachVerifiedRow calls visit with every stored row that the transaction sees, and returns the number of rows. If rows
+// turn out to be damaged or missing, it marks the whole database as failed.
+func (t *Txn) eachVerifiedRow(visit func(key, value []byte) error) (count uint64, err error) {
+	// One of the rows holds the expected checksum of all the others. The verifier picks that row out as it passes, and
+	// computes the actual checksum from the rest.
+	var verifier sumVerifier
 	for key, value := range t.StoredRows(nil, nil) {
-		if err := rows.add(key, value); err != nil {
+		if err := verifier.add(key, value); err != nil {
 			return 0, t.db.fail(err)
 		}
-		if err := f(key, value); err != nil {
+		if err := visit(key, value); err != nil {
 			return 0, err
 		}
 		count++
 	}
-	// After a read error, the scan is incomplete, so a difference proves nothing.
-	if err := rows.check(); err != nil && t.err == nil {
+
+	if t.err != nil { // a read error has cut the scan short, so a wrong checksum would prove nothing
+		return count, t.err
+	}
+	if err := verifier.check(); err != nil {
 		return 0, t.db.fail(err)
 	}
-	return count, t.err
+	return count, nil
 }
 
 // Import creates a database in dir, which must not exist, from the stream of an Export. It returns when
@@ -114,68 +119,84 @@ func Import(dir string, r io.Reader, o Options) (index, term uint64, err error) 
 }
 
 // importInto builds a database in dir from an export, makes it durable, and returns its position in the raft log.
-func importInto(dir string, r io.Reader, o Options) (p position, err error) {
-	in := &exportReader{r: bufio.NewReaderSize(r, 256<<10), sum: crc32c.New()}
-	if p, err = in.readHeader(); err != nil {
-		return p, err
-	}
-	o.ReadOnly = false
-	// A small base size limits the memory: the imported tables get 32 times that size, and up to 16 of them wait in
-	// memory for a slow disk.
-	b, err := badger.OpenManaged(badgerOptions(dir, o).WithBaseTableSize(512 << 10))
+func importInto(dir string, r io.Reader, options Options) (position, error) {
+	export := &exportReader{r: bufio.NewReaderSize(r, 256<<10), sum: crc32c.New()}
+	applied, err := export.readHeader()
 	if err != nil {
-		return p, err
+		return applied, err
 	}
-	buildErr := buildTables(b.NewStreamWriter(), in, p.index)
-	closeErr := b.Close()
+
+	store, err := openBadgerForImport(dir, options)
+	if err != nil {
+		return applied, err
+	}
+	buildErr := buildTables(store.NewStreamWriter(), export, applied.index)
+	closeErr := store.Close()
 	if err := errors.Join(buildErr, closeErr); err != nil {
-		return p, err
+		return applied, err
 	}
-	// badger is closed again. This DB only serves to sync the files.
-	db := &DB{dir: dir, sync: atomicfile.Sync}
-	if err := db.syncFiles(); err != nil {
-		return p, err
-	}
-	return p, writeCheckpoint(dir, p, db.sync)
+	return applied, checkpointClosedDB(dir, applied)
 }
 
-// buildTables writes the rows of the stream at an index, and checks its end and their Sum. The rows are sorted, so they
-// go straight into the tables of the lowest level, without logs and compactions.
-func buildTables(w *badger.StreamWriter, in *exportReader, index uint64) error {
+// openBadgerForImport creates a badger database in dir, tuned so that a bulk load needs little memory.
+func openBadgerForImport(dir string, options Options) (*badger.DB, error) {
+	// badger builds each table file in memory, and up to 16 of them can be waiting for a slow disk. So keep the files
+	// small. In a bulk load they get 32 times the base size, which makes 16 MiB each.
+	const baseTableSize = 512 << 10
+
+	options.ReadOnly = false
+	return badger.OpenManaged(badgerOptions(dir, options).WithBaseTableSize(baseTableSize))
+}
+
+// checkpointClosedDB makes the files of the closed database in dir durable, and then records applied as its checkpoint.
+func checkpointClosedDB(dir string, applied position) error {
+	db := &DB{dir: dir, sync: atomicfile.Sync} // syncFiles works on the directory alone, and needs no open database
+	if err := db.syncFiles(); err != nil {
+		return err
+	}
+	return writeCheckpoint(dir, applied, db.sync)
+}
+
+// buildTables loads the rows of an export into badger, and verifies that the export is complete and undamaged. All rows
+// get raftIndex as their version. They are sorted already, so w writes them straight into table files, without logs and
+// compactions.
+func buildTables(w *badger.StreamWriter, export *exportReader, raftIndex uint64) error {
 	defer w.Cancel()
 	if err := w.Prepare(); err != nil {
 		return err
 	}
 	batch := z.NewBuffer(2*batchBytes, "import")
-	defer func() { _ = batch.Release() }() // it is in memory
-	var last []byte
-	var rows tally
-	for count := uint64(0); ; count++ {
-		key, value, err := in.readRow()
-		switch {
-		case err != nil:
-			return err
-		case key == nil: // the rows have ended
-			trailerErr := in.readTrailer(count)
-			sumErr := rows.check()
-			writeErr := w.Write(batch)
-			flushErr := w.Flush()
-			return errors.Join(cmp.Or(trailerErr, sumErr), writeErr, flushErr)
-		case len(key) > maxKey || bytes.Compare(key, last) <= 0: // badger would end the process
-			return fmt.Errorf("%w: export with a bad key in row %d", ErrCorrupt, count)
-		}
-		if err := rows.add(key, value); err != nil {
+	defer func() { _ = batch.Release() }() // cannot fail for a buffer in memory
+
+	var verifier sumVerifier
+	rowCount, err := export.eachRow(func(key, value []byte) error {
+		if err := verifier.add(key, value); err != nil {
 			return err
 		}
-		last = key
-		badger.KVToBuffer(&pb.KV{Key: key, Value: value, Version: index}, batch)
-		if batch.LenNoPadding() > batchBytes {
-			if err := w.Write(batch); err != nil {
-				return err
-			}
-			batch.Reset()
-		}
+		badger.KVToBuffer(&pb.KV{Key: key, Value: value, Version: raftIndex}, batch)
+		return writeIfFull(w, batch)
+	})
+	if err != nil {
+		return err
 	}
+	damageErr := cmp.Or(export.readTrailer(rowCount), verifier.check())
+
+	// Write the last batch. That is harmless even for a damaged export: after any error, Import removes the directory.
+	writeErr := w.Write(batch)
+	flushErr := w.Flush()
+	return errors.Join(damageErr, writeErr, flushErr)
+}
+
+// writeIfFull hands a batch of rows to badger and empties it, once it has grown beyond batchBytes.
+func writeIfFull(w *badger.StreamWriter, batch *z.Buffer) error {
+	if batch.LenNoPadding() <= batchBytes {
+		return nil
+	}
+	if err := w.Write(batch); err != nil {
+		return err
+	}
+	batch.Reset()
+	return nil
 }
 
 // exportReader reads an export and keeps its checksum.
@@ -221,6 +242,30 @@ func (s *exportReader) readHeader() (p position, err error) {
 	}
 	_, err = s.take(n)
 	return p, err
+}
+
+// eachRow calls visit with every row of the export, and returns the number of rows. It stops before the trailer.
+func (s *exportReader) eachRow(visit func(key, value []byte) error) (count uint64, err error) {
+	var previousKey []byte
+	for {
+		key, value, err := s.readRow()
+		if err != nil {
+			return 0, err
+		}
+		if key == nil { // the rows have ended
+			return count, nil
+		}
+
+		// badger would end the process if it were given a key that is too long or out of order.
+		if len(key) > maxKey || bytes.Compare(key, previousKey) <= 0 {
+			return 0, fmt.Errorf("%w: export with a bad key in row %d", ErrCorrupt, count)
+		}
+		if err := visit(key, value); err != nil {
+			return 0, err
+		}
+		previousKey = key
+		count++
+	}
 }
 
 // readRow returns the next row, nil after the last.

@@ -49,6 +49,7 @@ func (db *DB) withFullDiskHandling(options badger.Options) badger.Options {
 	return patched.WithRetries(db.retryLog, db.awaitSpaceForTable)
 }
 
+// mayMeanFull reports whether a full disk may have caused err. In a memory-mapped file, it causes a fault (EFAULT).
 func mayMeanFull(err error) bool { return errors.Is(err, syscall.EFAULT) || ballast.IsFull(err) }
 
 // lacksSpace reports whether the disk is known to be too full for a file of some bytes.
@@ -57,21 +58,26 @@ func (db *DB) lacksSpace(bytes int64) bool {
 	return unix.Statfs(db.dir, &disk) == nil && int64(disk.Bavail)*int64(disk.Bsize) < bytes+largestFault
 }
 
-// retryLog decides about a failed write to one of badger's logs. It returns nil to repeat the write, or else the error
-// to report. failures counts the attempts that have failed so far.
+// retryLog is called by badger when a write to one of its logs has failed. It returns nil to have the write repeated,
+// or else the error to report. failures counts the attempts that have failed so far.
 func (db *DB) retryLog(path string, failures int, cause error) error {
-	switch {
-	case !mayMeanFull(cause):
+	if !mayMeanFull(cause) {
 		return cause
-	case ballast.Release(path, failures): // gives up some of the reserved space
+	}
+	// The ballast is a file that reserves disk space for this situation.
+	if freedSpace := ballast.Release(path, failures); freedSpace {
 		return nil
-	case failures < retriesDespiteSpace:
-		// The disk may have got free space just now.
+	}
+	// Somebody else may have freed space since the write failed, so a few retries are always worthwhile.
+	if failures < retriesDespiteSpace {
 		return nil
-	case db.lacksSpace(0):
+	}
+
+	// Give up. The logs are memory-mapped, so cause may be a mere memory fault, which looks the same for a full disk
+	// and for a broken one. Tell the two apart by the free space.
+	if db.lacksSpace(0 /* bytes beyond the minimum */) {
 		return fmt.Errorf("write %s: %w", path, syscall.ENOSPC)
 	}
-	// The disk has space, so the fault was an I/O error.
 	return fmt.Errorf("write %s: %w", path, syscall.EIO)
 }
 
@@ -122,13 +128,23 @@ func (db *DB) pollForSpace(path string, size int64, closed func() bool) error {
 	return nil
 }
 
-// deallocate frees the space of a partly written file, and returns the length, which stays. The file may be missing.
-func deallocate(path string) (int64, error) {
+// deallocate discards the content of a partly written file to free its disk space, and returns the file's length. A
+// missing file has the length 0.
+//
+// The file keeps its length, because badger still has it mapped into memory, and will repeat the write through that
+// mapping.
+func deallocate(path string) (length int64, err error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return 0, err
 	}
-	return info.Size(), errors.Join(os.Truncate(path, 0), os.Truncate(path, info.Size()))
+	length = info.Size()
+
+	// Shrinking the file frees its blocks. Extending it again makes it a sparse file, which takes no space.
+	shrinkErr := os.Truncate(path, 0)
+	extendErr := os.Truncate(path, length)
+	return length, errors.Join(shrinkErr, extendErr)
 }

@@ -12,8 +12,8 @@ import (
 // They ask badger for all versions and pass the dead ones themselves, because its iterator reads one row ahead, and
 // would walk over the tombstones behind a row before it returns that row.
 //
-// Invariant: a gap with emptyAt = i has no row in any state from index i on. The view at i has found none, and each
-// later commit has shortened the gap to end at the first row that it wrote there, before that state could be read.
+// Invariant: a gap with confirmedAtIndex = i has no row in any state from index i on. The view at i has found none, and
+// each later commit has shortened the gap to end at the first row that it wrote there, before that state could be read.
 // A gap that is recorded after later commits has missed their rows. It counts only once another view has confirmed it.
 //
 // Transactions that write never use gaps, so the state machine does not depend on them.
@@ -37,78 +37,85 @@ type walkLimits struct {
 
 // gap is a range of row keys, without its end.
 type gap struct {
-	from, to     string
-	watchedSince uint64 // the commits after this index have shortened it
-	emptyAt      uint64 // 0: not confirmed
-	recorded     time.Time
+	from, to         string
+	recordedAtIndex  uint64 // the commits after this index have shortened it
+	confirmedAtIndex uint64 // 0: not confirmed
+	recorded         time.Time
 }
+
+// isConfirmed reports whether the gap is known to have no live row, so that scans may skip it.
+func (g *gap) isConfirmed() bool { return g.confirmedAtIndex != 0 }
+
+// confirm notes that the gap has no live row at a raft index. Scans at that index or a later one may then skip it.
+func (g *gap) confirm(index uint64) { g.confirmedAtIndex = index }
 
 // gaps are the latest ranges in which a view has passed many tombstones and found no row.
 type gaps struct {
-	mu    sync.RWMutex
-	index uint64 // of the last commit
-	list  []gap
+	mu              sync.RWMutex
+	lastCommitIndex uint64
+	list            []gap
 }
 
 // around looks up the gap that contains key, so that a scan can jump over it. A gap is a range of row keys with only
-// deleted rows. index is the raft index of the scan's view. If no gap is known, both results are key.
-func (g *gaps) around(key []byte, index uint64) (from, to []byte) {
+// deleted rows. scanIndex is the raft index at which the scan reads. If no gap is known, both results are key.
+func (g *gaps) around(key []byte, scanIndex uint64) (from, to []byte) {
 	from = key
 	to = key
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	for _, e := range g.list {
-		// A gap holds from the index emptyAt on. With 0, no view has confirmed it yet.
-		isEmpty := e.emptyAt != 0 && e.emptyAt <= index
-		reachesFurther := e.from <= string(key) && e.to > string(to)
-		if isEmpty && reachesFurther {
-			from = []byte(e.from)
-			to = []byte(e.to)
+	for _, known := range g.list {
+		// A scan of an older state may still see the rows that were deleted since.
+		isEmptyForScan := known.isConfirmed() && known.confirmedAtIndex <= scanIndex
+		// Gaps can overlap. Choose the gap that allows the longest jump.
+		reachesFurther := known.from <= string(key) && known.to > string(to)
+		if isEmptyForScan && reachesFurther {
+			from = []byte(known.from)
+			to = []byte(known.to)
 		}
 	}
 	return from, to
 }
 
-// record remembers a gap, a range of row keys that later scans can skip: a view at viewIndex has found only deleted
-// rows in [from, to).
+// record remembers that a scan at the raft index scanIndex has found only deleted rows in [from, to). Later scans can
+// jump over such a range, which is called a gap.
 //
-// If there have been commits since the view began, they may have written into the range. The gap is then recorded as
-// unconfirmed, and scans do not use it until a later view has found it empty too.
-func (g *gaps) record(from, to string, viewIndex uint64) {
+// A commit that ran during the scan may have written into the range unnoticed. In that case the gap stays unconfirmed,
+// and is not used until a second scan has found it empty too.
+func (g *gaps) record(from, to string, scanIndex uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.confirmExisting(from, to, viewIndex) {
-		return
+	if g.confirmExisting(from, to, scanIndex) {
+		return // this was the second scan
 	}
 
-	lastCommitIndex := g.index
-	added := gap{from: from, to: to, watchedSince: lastCommitIndex, recorded: time.Now()}
-	if viewIndex == lastCommitIndex {
-		added.emptyAt = viewIndex // confirmed, because the view has missed no commit
+	added := gap{from: from, to: to, recordedAtIndex: g.lastCommitIndex, recorded: time.Now()}
+	if sawAllCommits := scanIndex == g.lastCommitIndex; sawAllCommits {
+		added.confirm(scanIndex)
 	}
 
 	oldestToDrop := max(len(g.list)+1-maxGaps, 0)
 	g.list = append(g.list[oldestToDrop:], added)
 }
 
-// confirmExisting confirms that an earlier recorded gap has no rows, after a view at viewIndex has found none in
-// [from, to). It reports whether there was a gap to confirm. The caller holds g.mu.
-func (g *gaps) confirmExisting(from, to string, viewIndex uint64) bool {
+// confirmExisting uses the result of a scan to confirm one recorded gap, and reports whether it could. The scan has
+// read at the raft index scanIndex, and found no live row in [from, to). The caller holds g.mu.
+//
+// A gap is a range of deleted rows that scans can jump over. It is unconfirmed if rows may have been written into it
+// just before it was recorded. Later writes are no danger, because they shrink the gap.
+func (g *gaps) confirmExisting(from, to string, scanIndex uint64) bool {
 	for i := range g.list {
 		known := &g.list[i]
-		isConfirmed := known.emptyAt != 0
-		beginsInRange := from <= known.from && known.from < to
-		if isConfirmed || !beginsInRange {
+		beginsInScannedRange := from <= known.from && known.from < to
+		if known.isConfirmed() || !beginsInScannedRange {
 			continue
 		}
-
-		// The view has seen all commits up to viewIndex, and gaps.commit has applied all commits after watchedSince to
-		// the gap. Together, the two must cover every commit.
-		if known.watchedSince <= viewIndex {
-			known.to = min(known.to, to)
-			known.emptyAt = viewIndex
-			return true
+		if scanIndex < known.recordedAtIndex {
+			continue // this scan is too old to have seen the writes in question
 		}
+
+		known.to = min(known.to, to) // the scan proves nothing beyond its own range
+		known.confirm(scanIndex)
+		return true // one gap is enough for the next scan to jump over
 	}
 	return false
 }
@@ -120,7 +127,7 @@ func (g *gaps) confirmExisting(from, to string, viewIndex uint64) bool {
 func (g *gaps) commit(writes map[string][]byte, index uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.index = index
+	g.lastCommitIndex = index
 	if len(g.list) == 0 {
 		return
 	}
@@ -142,28 +149,39 @@ func (g *gaps) commit(writes map[string][]byte, index uint64) {
 	})
 }
 
-// seekLiveRow moves badger's iterator of a view to the first row at or after key.
+// seekLiveRow moves badger's iterator to the first row at or after key that is not deleted.
 func (i *Iter) seekLiveRow(key []byte) {
-	from, to := i.t.db.gaps.around(key, i.t.index)
-	i.it.Seek(to)
-	i.skipTombstones(from)
+	// If key lies in a known range of deleted rows (a gap), jump to its end. Otherwise both bounds equal key.
+	gapStart, gapEnd := i.t.db.gaps.around(key, i.t.index)
+	i.badgerIter.Seek(gapEnd)
+
+	// More deleted rows may follow. They continue the same gap.
+	i.skipTombstones(gapStart)
 }
 
-// skipVersions moves badger's iterator past all versions of the current row key. It sets i.afterSkipped to the smallest
-// possible key after that row key, which tells the caller where a following range of deleted rows would begin.
-func (i *Iter) skipVersions() {
-	// badger's key is valid only until the iterator moves, so copy it. The buffer is reused to avoid an allocation.
-	key := append(i.afterSkipped[:0], i.it.Item().Key()...)
-	i.afterSkipped = append(key, 0)
+// nextLiveRow moves badger's iterator from the current row to the next row that is not deleted.
+func (i *Iter) nextLiveRow() {
+	afterCurrentRow := i.skipVersions()
+	i.skipTombstones(afterCurrentRow)
+}
+
+// skipVersions moves badger's iterator past all versions of the current row. It returns the successor of that row's
+// key, which is the smallest possible key after it. The result is valid until the next call.
+func (i *Iter) skipVersions() (successor []byte) {
+	// Copy the key, because badger's slice is valid only until the iterator moves. The successor is the key plus a zero
+	// byte, so one reused buffer can hold both.
+	key := append(i.successorKey[:0], i.badgerIter.Item().Key()...)
+	i.successorKey = append(key, 0)
 
 	// Most rows have few versions, and a few steps cost less than a seek.
 	for range i.t.db.walk.seekAfter {
-		i.it.Next()
-		if !i.it.Valid() || !bytes.Equal(i.it.Item().Key(), key) {
-			return
+		i.badgerIter.Next()
+		if !i.badgerIter.Valid() || !bytes.Equal(i.badgerIter.Item().Key(), key) {
+			return i.successorKey
 		}
 	}
-	i.it.Seek(i.afterSkipped)
+	i.badgerIter.Seek(i.successorKey)
+	return i.successorKey
 }
 
 // skipTombstones moves badger's iterator past deleted rows, to the next live row. If there are many, it records their
@@ -195,8 +213,8 @@ func (i *Iter) skipTombstones(emptyFrom []byte) {
 		return
 	}
 	gapEnd := After(i.prefix) // if no live row follows, the gap reaches to the end of the scanned range
-	if i.it.Valid() {
-		gapEnd = i.it.Item().Key()
+	if i.badgerIter.Valid() {
+		gapEnd = i.badgerIter.Item().Key()
 	}
 	db.gaps.record(gapStart, string(gapEnd), i.t.index)
 }
@@ -204,12 +222,14 @@ func (i *Iter) skipTombstones(emptyFrom []byte) {
 // jumpOverKnownGap moves badger's iterator to the end of the gap that it is in, if any. A gap is a range of row keys in
 // which an earlier scan has found only deleted rows.
 func (i *Iter) jumpOverKnownGap() {
-	key := i.it.Item().Key()
+	key := i.badgerIter.Item().Key()
 	_, gapEnd := i.t.db.gaps.around(key, i.t.index)
 	isInGap := !bytes.Equal(gapEnd, key) // outside a gap, around returns the key itself
 	if isInGap {
-		i.it.Seek(gapEnd)
+		i.badgerIter.Seek(gapEnd)
 	}
 }
 
-func (i *Iter) atTombstone() bool { return i.it.Valid() && i.it.Item().IsDeletedOrExpired() }
+func (i *Iter) atTombstone() bool {
+	return i.badgerIter.Valid() && i.badgerIter.Item().IsDeletedOrExpired()
+}

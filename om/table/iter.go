@@ -14,7 +14,7 @@ import (
 type Iter struct {
 	t             *Txn
 	table         byte
-	it            *badger.Iterator
+	badgerIter    *badger.Iterator
 	prefix        []byte   // with the table's byte
 	buffered      []string // names of buffered rows under the prefix, sorted
 	nextBuffered  int
@@ -22,8 +22,8 @@ type Iter struct {
 	bufferedValue []byte // of a buffered row; nil: the current row is badger's
 	ok            bool
 
-	seesDeadEntries bool   // it also returns old versions and tombstones, and gaps are used; buffered is empty
-	afterSkipped    []byte // the smallest key after the row that skipVersions has last skipped
+	skipsDeletedRowsItself bool   // badgerIter shows old versions and tombstones (see gaps.go); buffered is empty
+	successorKey           []byte // the smallest key after the row that skipVersions has last skipped
 }
 
 // iter returns an iterator over the rows of a table whose keys begin with prefix.
@@ -32,34 +32,41 @@ func (t *Txn) iter(table byte, prefix []byte) *Iter {
 	return t.iterWith(table, prefix, badger.IteratorOptions{AllVersions: t.isView()})
 }
 
-// iterWith returns an iterator over the rows of a table whose keys begin with prefix.
-//
-// The iterator must also show two kinds of rows that badger does not have yet: the transaction's own writes, and those
-// of the last commit, which are stored in the background.
+// iterWith returns an iterator over the rows of a table whose keys begin with prefix. The iterator merges the rows in
+// badger with the buffered writes that have not reached badger yet.
 func (t *Txn) iterWith(table byte, prefix []byte, opts badger.IteratorOptions) *Iter {
 	fullPrefix := append([]byte{table}, prefix...)
+	opts.Prefix = fullPrefix
 
-	bufferedKeys := t.keysWithPrefix(string(fullPrefix))
+	var bufferedKeys []string
 	if t.isView() {
-		// A read-only view speeds up its scans by skipping ranges of deleted rows, or rows older than opts.SinceTs.
-		// That works only for rows in badger, so wait until the last commit has arrived there.
+		// A read-only transaction scans badger alone, because its optimizations (see gaps.go) cannot handle buffered
+		// writes. So the last commit, which is stored in the background, has to arrive in badger first.
 		if err := t.lastWrite.wait(); err != nil {
 			t.Fail(err)
 		}
-	} else if t.lastWrite != nil {
-		bufferedKeys = append(bufferedKeys, t.lastWrite.keysWithPrefix(string(fullPrefix))...)
+	} else {
+		bufferedKeys = t.sortedBufferedKeys(string(fullPrefix))
 	}
-	slices.Sort(bufferedKeys)
 
-	opts.Prefix = fullPrefix
 	return &Iter{
-		t:               t,
-		table:           table,
-		prefix:          fullPrefix,
-		it:              t.badger.NewIterator(opts),
-		buffered:        slices.Compact(bufferedKeys),
-		seesDeadEntries: opts.AllVersions,
+		t:                      t,
+		table:                  table,
+		prefix:                 fullPrefix,
+		badgerIter:             t.badger.NewIterator(opts),
+		buffered:               bufferedKeys,
+		skipsDeletedRowsItself: opts.AllVersions, // this option turns off badger's own filtering
 	}
+}
+
+// sortedBufferedKeys returns the row keys with a prefix whose latest write may not have reached badger yet.
+func (t *Txn) sortedBufferedKeys(prefix string) []string {
+	keys := t.buffer.keysWithPrefix(prefix)
+	if t.lastWrite != nil { // the previous commit is still being stored in the background
+		keys = append(keys, t.lastWrite.keysWithPrefix(prefix)...)
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 // IterSince iterates over the rows of a view that were written after an index, and perhaps older ones. It reads only
@@ -96,7 +103,7 @@ func (i *Iter) Count(limit int) (n int) {
 }
 
 // Close frees the iterator.
-func (i *Iter) Close() { i.it.Close() }
+func (i *Iter) Close() { i.badgerIter.Close() }
 
 // Seek moves to the first row at or after key, and reports whether there is one. key does not include the leading byte
 // that identifies the table.
@@ -107,11 +114,10 @@ func (i *Iter) Seek(key []byte) bool {
 	}
 
 	// The rows come from two sources, badger and the buffered writes. Seek in both, and choose the smaller key.
-	if i.seesDeadEntries {
-		// badger was asked not to filter out deleted rows, because we can jump over long runs of them.
+	if i.skipsDeletedRowsItself {
 		i.seekLiveRow(target)
 	} else {
-		i.it.Seek(target)
+		i.badgerIter.Seek(target) // badger skips the deleted rows
 	}
 	i.nextBuffered, _ = slices.BinarySearch(i.buffered, string(target))
 	return i.chooseRow()
@@ -128,49 +134,37 @@ func (i *Iter) Next() bool {
 	switch {
 	case currentIsBuffered:
 		i.nextBuffered++
-	case i.seesDeadEntries:
-		// badger was asked to filter out nothing. Skip the older versions of the current row, and then the deleted
-		// rows that follow it.
-		i.skipVersions()
-		i.skipTombstones(i.afterSkipped)
+	case i.skipsDeletedRowsItself:
+		i.nextLiveRow()
 	default:
-		i.it.Next()
+		i.badgerIter.Next() // badger skips the deleted rows
 	}
 	return i.chooseRow()
 }
 
-// chooseRow merges the iterator's two sources, badger and the buffered writes: it makes the next row with the smaller
-// key the current row. It returns false if both sources are exhausted, or after a storage error.
+// chooseRow merges the iterator's two sources, badger and the buffered writes: the row with the smaller key becomes the
+// current row. Its source stays at that row until Next is called. chooseRow returns false if both sources are
+// exhausted, or after a storage error.
 func (i *Iter) chooseRow() bool {
 	// badger's iterator returns no errors, so check for a failure of the database whenever it may have moved.
 	for i.t.checkHealthy() {
-		badgerHasRow := i.it.ValidForPrefix(i.prefix)
-		if i.nextBuffered == len(i.buffered) { // only badger's rows are left
-			if !badgerHasRow {
-				i.bufferedValue = nil
-				break
-			}
-			i.useBadgerRow()
-			return true
+		badgerHasRow := i.badgerIter.ValidForPrefix(i.prefix)
+		if i.nextBuffered == len(i.buffered) {
+			return i.useBadgerRow(badgerHasRow)
 		}
 
 		bufferedKey := i.buffered[i.nextBuffered]
 		if badgerHasRow {
-			order := strings.Compare(string(i.it.Item().Key()), bufferedKey)
+			order := strings.Compare(string(i.badgerIter.Item().Key()), bufferedKey)
 			if order < 0 {
-				i.useBadgerRow()
-				return true
+				return i.useBadgerRow(true /* exists */)
 			}
 			if order == 0 { // the buffered write replaces badger's row
-				i.it.Next()
+				i.badgerIter.Next()
 			}
 		}
 
-		value, _ := i.t.bufferedWrite(bufferedKey) // every key in i.buffered has a write
-		if value != nil {
-			i.ok = true
-			i.bufferedValue = value
-			i.current = []byte(bufferedKey)
+		if i.useBufferedRow(bufferedKey) {
 			return true
 		}
 		i.nextBuffered++ // the write is a deletion, so keep looking
@@ -179,11 +173,28 @@ func (i *Iter) chooseRow() bool {
 	return false
 }
 
-// useBadgerRow makes the row at badger's iterator the current row.
-func (i *Iter) useBadgerRow() {
+// useBufferedRow makes a buffered write the current row. It returns false if the write is a deletion. key must be one
+// of i.buffered.
+func (i *Iter) useBufferedRow(key string) bool {
+	value, _ := i.t.bufferedWrite(key) // every key in i.buffered has a write
+	if value == nil {
+		return false
+	}
 	i.ok = true
-	i.bufferedValue = nil
-	i.current = i.it.Item().Key()
+	i.bufferedValue = value
+	i.current = []byte(key)
+	return true
+}
+
+// useBadgerRow makes the row at badger's iterator the current row, or ends the iteration if no such row exists. It
+// reports whether there is a current row.
+func (i *Iter) useBadgerRow(exists bool) bool {
+	i.ok = exists
+	i.bufferedValue = nil // makes Value and Next turn to badger
+	if exists {
+		i.current = i.badgerIter.Item().Key()
+	}
+	return i.ok
 }
 
 // Key returns the row's key without the table's byte. It is valid until the iterator moves.
@@ -195,5 +206,5 @@ func (i *Iter) Value(f func([]byte) error) {
 		i.t.decode(i.current, i.bufferedValue, f)
 		return
 	}
-	i.t.Fail(i.it.Item().Value(func(v []byte) error { i.t.decode(i.current, v, f); return nil }))
+	i.t.Fail(i.badgerIter.Item().Value(func(v []byte) error { i.t.decode(i.current, v, f); return nil }))
 }

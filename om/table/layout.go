@@ -123,29 +123,31 @@ func LayoutParts(t *Txn, layout *ompb.Layout, hasAppends bool) iter.Seq[StoredPa
 				return
 			}
 
-			// The parts of an upload fill the first rows, so a row without parts normally ends the list. But an append
-			// adds its part to the last row.
-			if !rowHasParts && !hasAppends {
-				return
+			if hasAppends {
+				continue // appended parts are in the last rows, so every row must be read
+			}
+			if !rowHasParts {
+				return // an upload packs its parts into the first rows, so the remaining rows have only blocks
 			}
 		}
 	}
 }
 
-// visit calls f with each element of one list in a body row. It returns false if f returns false, or after an error.
-func (b bodyRef) visit(t *Txn, row uint64, list protowire.Number, f func([]byte) bool) bool {
+// visit reads one of the rows that hold the blocks and parts of a large object. It passes each block or each part to
+// yield, still encoded, depending on whether wantedField is blocksField or partsField. It returns false if yield has
+// stopped the iteration, or after an error, which is recorded in t.
+func (b bodyRef) visit(t *Txn, row uint64, wantedField protowire.Number, yield func([]byte) bool) bool {
 	more := true
-	found := t.get(bodyRows.key(b.key(row)), func(v []byte) error {
-		for more && len(v) > 0 {
-			field, _, tagSize := protowire.ConsumeTag(v)
-			element, size := protowire.ConsumeBytes(v[max(tagSize, 0):])
-			if tagSize < 0 || size < 0 { // protowire reports errors as negative sizes
-				return protowire.ParseError(min(tagSize, size))
+	found := t.get(bodyRows.key(b.key(row)), func(message []byte) error {
+		for more && len(message) > 0 {
+			field, content, rest, err := cutBytesField(message)
+			if err != nil {
+				return err
 			}
-			v = v[tagSize+size:]
-			if field == list {
-				more = f(element)
+			if field == wantedField {
+				more = yield(content)
 			}
+			message = rest
 		}
 		return nil
 	})
@@ -153,6 +155,20 @@ func (b bodyRef) visit(t *Txn, row uint64, list protowire.Number, f func([]byte)
 		t.Fail(errNoBody)
 	}
 	return found && more
+}
+
+// cutBytesField splits the first field off an encoded protobuf message. The field must be length-delimited.
+func cutBytesField(message []byte) (field protowire.Number, content, rest []byte, err error) {
+	// protowire returns a negative error code instead of a size if it cannot parse its input.
+	field, _, tagSize := protowire.ConsumeTag(message)
+	if tagSize >= 0 {
+		message = message[tagSize:]
+	}
+	content, contentSize := protowire.ConsumeBytes(message)
+	if errorCode := min(tagSize, contentSize); errorCode < 0 { // either of the two calls has failed
+		return 0, nil, nil, protowire.ParseError(errorCode)
+	}
+	return field, content, message[contentSize:], nil
 }
 
 // integerField returns a field of an encoded message, or 0 if the field is missing.

@@ -32,27 +32,38 @@ const (
 	changeHeaderSize   = 8 // length u32 and checksum u32 of a change
 )
 
-// manifestNote returns the note with which Open can detect that badger's MANIFEST was truncated, or nil if the MANIFEST
-// has no complete change.
-func manifestNote(manifest []byte) []byte {
-	// Find the end of the last complete change. The head of each change begins with its length.
+// encodeManifestNote returns the content of the file MANIFEST.NOTE. That file records the length and the checksum of
+// badger's MANIFEST, a log of changes, so that Open can detect a truncation. The result is nil if the MANIFEST has no
+// complete change yet.
+func encodeManifestNote(manifest []byte) []byte {
+	length := endOfCompleteChanges(manifest)
+	if length == manifestHeaderSize {
+		return nil
+	}
+	note := binary.BigEndian.AppendUint64([]byte(noteMagic), uint64(length))
+	note = binary.BigEndian.AppendUint32(note, crc32c.Sum(manifest[:length]))
+
+	// The MANIFEST also gets shorter when badger rewrites it, which is harmless. Open can tell that from a truncation,
+	// because a rewritten file begins with a different change.
+	firstChangeHeader := manifest[manifestHeaderSize : manifestHeaderSize+changeHeaderSize]
+	note = append(note, firstChangeHeader...)
+
+	return binary.BigEndian.AppendUint32(note, crc32c.Sum(note))
+}
+
+// endOfCompleteChanges returns the offset after the last complete change in badger's MANIFEST. The file consists of a
+// header and a series of changes. Each change has a header of its own, which begins with the length of the payload.
+func endOfCompleteChanges(manifest []byte) int {
 	end := manifestHeaderSize
 	for len(manifest)-end >= changeHeaderSize {
-		next := end + changeHeaderSize + int(binary.BigEndian.Uint32(manifest[end:]))
-		if next > len(manifest) { // the last change is incomplete
+		payloadSize := int(binary.BigEndian.Uint32(manifest[end:]))
+		next := end + changeHeaderSize + payloadSize
+		if next > len(manifest) {
 			break
 		}
 		end = next
 	}
-	if end == manifestHeaderSize {
-		return nil
-	}
-	// The note has the length and the checksum of the MANIFEST up to there; the head of the first change, which differs
-	// once badger has rewritten the file; and its own checksum.
-	b := binary.BigEndian.AppendUint64([]byte(noteMagic), uint64(end))
-	b = binary.BigEndian.AppendUint32(b, crc32c.Sum(manifest[:end]))
-	b = append(b, manifest[manifestHeaderSize:manifestHeaderSize+changeHeaderSize]...)
-	return binary.BigEndian.AppendUint32(b, crc32c.Sum(b))
+	return end
 }
 
 // checkManifest returns ErrCorrupt if badger's MANIFEST has lost or changed bytes that were durable. badger itself
@@ -132,16 +143,16 @@ func (db *DB) repairManifest() error {
 	return err
 }
 
-// syncFiles makes badger's write-ahead logs and its MANIFEST durable. Then it records the length and the checksum of
-// the MANIFEST in a separate file, the note.
+// syncFiles makes badger's write-ahead logs and its MANIFEST, the list of table files, durable.
 //
-// Invariant: while a note exists, Open can detect a lost file without reading all rows. The note protects the list of
-// table files in the MANIFEST, and the loss of the newest log shows because the last commit is missing.
+// It also maintains the note, a small file with the MANIFEST's length and checksum. With a note, Open can check cheaply
+// that no file was lost. Without a note, Open has to verify all rows.
 func (db *DB) syncFiles() error {
 	notePath := filepath.Join(db.dir, noteName)
 
-	// Nothing would reveal the loss of an older log. Remove the note, so that Open verifies all rows.
-	if mayHaveOlderLog(db.dir) {
+	// badger has several logs while it flushes a memtable. The cheap check only notices the loss of the newest log,
+	// which holds the last commit. So remove the note to force the full check.
+	if mayHaveMultipleLogs(db.dir) {
 		db.note = nil
 		removeErr := os.RemoveAll(notePath)
 		syncErr := syncLogs(db.dir, db.sync)
@@ -157,7 +168,7 @@ func (db *DB) syncFiles() error {
 		return err
 	}
 
-	note := manifestNote(manifest)
+	note := encodeManifestNote(manifest)
 	if note == nil || bytes.Equal(note, db.note) { // the MANIFEST is empty or unchanged
 		return nil
 	}
@@ -168,9 +179,9 @@ func (db *DB) syncFiles() error {
 	return nil
 }
 
-// mayHaveOlderLog reports whether badger may have a write-ahead log besides the active one. It keeps such a log until
-// the log's rows are flushed to a table file.
-func mayHaveOlderLog(dir string) bool {
+// mayHaveMultipleLogs reports whether badger may have a write-ahead log besides the active one. It keeps such a log
+// until the log's rows are flushed to a table file.
+func mayHaveMultipleLogs(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return true // an older log cannot be ruled out

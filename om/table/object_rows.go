@@ -96,11 +96,13 @@ func (k KeyTable) Get(t *Txn, row []byte) *ompb.KeyInfo {
 	return b.readInto(t, info)
 }
 
-// readInto adds the blocks and parts in the body rows to info. It returns info, or nil after an error.
+// readInto completes info with the blocks and parts that a large object keeps in separate rows, to which b refers. It
+// returns info, or nil after an error, which is recorded in t.
 func (b bodyRef) readInto(t *Txn, info *ompb.KeyInfo) *ompb.KeyInfo {
-	for c := range b.rowCount {
-		found := t.get(bodyRows.key(b.key(c)), func(v []byte) error { return merge.Unmarshal(v, info) })
-		if !found {
+	// Each row is an encoded KeyInfo with a section of the two lists. Merging protobuf messages concatenates lists.
+	appendToInfo := func(value []byte) error { return merge.Unmarshal(value, info) }
+	for row := range b.rowCount {
+		if found := t.get(bodyRows.key(b.key(row)), appendToInfo); !found {
 			t.Fail(errNoBody)
 			return nil
 		}
@@ -136,7 +138,8 @@ func (k KeyTable) get(t *Txn, row []byte) (info *ompb.KeyInfo, body bodyRef) {
 	return info, body
 }
 
-// decodeRow decodes the value of a key row into info, and returns the name of its body rows.
+// decodeRow decodes both halves of an object's row into info: the fields for listings, and the rest. It returns the
+// reference to the separate rows in which a large object keeps its blocks and parts.
 func decodeRow(v []byte, info *ompb.KeyInfo) (bodyRef, error) {
 	h, b, rest, err := splitKeyRow(v)
 	if err != nil {
@@ -175,24 +178,32 @@ func (k KeyTable) Extend(t *Txn, raftIndex uint64, row []byte, info, added *ompb
 	k.put(t, row, info, body)
 }
 
-// extend adds blocks and parts to the last body row, or to new ones if that has many already.
-func (b bodyRef) extend(t *Txn, more *ompb.KeyInfo) bodyRef {
-	row := b.key(b.rowCount - 1)
-	last := bodyRows.Get(t, row)
+// extend appends the blocks and parts of added to those of a large object, which are stored in the series of rows that
+// b refers to. It returns the reference to the extended series.
+func (b bodyRef) extend(t *Txn, added *ompb.KeyInfo) bodyRef {
+	lastKey := b.key(b.rowCount - 1)
+	last := bodyRows.Get(t, lastKey)
 	if last == nil {
 		t.Fail(errNoBody)
 		return b
 	}
-	if len(last.Blocks)+len(last.Parts)+len(more.Blocks)+len(more.Parts) > InlinePieces {
-		return b.add(t, more)
+
+	// Adding to a row means rewriting it. To keep appends cheap, rewrite no more than the row of a small object can
+	// hold, and otherwise start a new row.
+	const maxPiecesToRewrite = InlinePieces
+	pieces := len(last.Blocks) + len(last.Parts) + len(added.Blocks) + len(added.Parts)
+	if pieces > maxPiecesToRewrite {
+		return b.add(t, added)
 	}
-	last.Blocks = append(last.Blocks, more.Blocks...)
-	last.Parts = append(last.Parts, more.Parts...)
-	bodyRows.Put(t, row, last)
+
+	last.Blocks = append(last.Blocks, added.Blocks...)
+	last.Parts = append(last.Parts, added.Parts...)
+	bodyRows.Put(t, lastKey, last)
 	return b
 }
 
-// body returns the name of the body rows of a row.
+// body returns the reference to the separate rows in which a large object keeps its blocks and parts. The reference is
+// empty if the object is small or does not exist.
 func (k KeyTable) body(t *Txn, row []byte) (b bodyRef) {
 	t.get(k.rows.key(row), func(v []byte) (err error) { _, b, _, err = splitKeyRow(v); return err })
 	return b

@@ -98,14 +98,14 @@ func (t *Txn) readRowSum(key []byte) (sum Sum) {
 	return sum
 }
 
-// tally compares all rows of a database with the Sum in its applied row.
-type tally struct{ computed, recorded Sum }
+// sumVerifier compares all rows of a database with the Sum in its applied row.
+type sumVerifier struct{ computed, recorded Sum }
 
 // add adds a stored row to the computed checksum of the database.
 //
 // One row is special: in the applied row, each commit records the checksum of all other rows. add keeps that recorded
 // value, so that check can compare the two.
-func (c *tally) add(key, stored []byte) (err error) {
+func (c *sumVerifier) add(key, stored []byte) (err error) {
 	if len(stored) == 0 || stored[0] != format {
 		return fmt.Errorf("%w: row %q has an unknown format", ErrCorrupt, key)
 	}
@@ -120,7 +120,7 @@ func (c *tally) add(key, stored []byte) (err error) {
 	return nil
 }
 
-func (c *tally) check() error {
+func (c *sumVerifier) check() error {
 	if c.computed != c.recorded {
 		return fmt.Errorf("%w: there are %v, but there should be %v", ErrCorrupt, c.computed, c.recorded)
 	}

@@ -4,39 +4,39 @@ import "github.com/mini-ozone/mini-ozone/proto/ompb"
 
 // The tables. The package comment describes their row keys and values.
 var (
-	Volumes    = rowsOf[ompb.VolumeInfo]('v')
-	Buckets    = rowsOf[ompb.BucketInfo]('b')
-	S3Names    = Raw{'s'}
-	Uploads    = rowsOf[ompb.UploadInfo]('u')
-	Completed  = rowsOf[ompb.UploadInfo]('U')
-	CompleteAt = Raw{'T'}
-	Parts      = rowsOf[ompb.PartInfo]('p')
-	Blocks     = Raw{'B'}
-	References = Raw{'O'}
-	Deleted    = rowsOf[ompb.DeletedBlock]('D')
-	Containers = rowsOf[ompb.ContainerInfo]('C')
-	Retired    = Raw{'d'}
-	Missing    = decodedOf[ompb.SetMissingBlocks]('l')
-	BadBlocks  = rowsOf[ompb.SetBadBlocks]('J')
-	Nodes      = rowsOf[ompb.NodeInfo]('N')
-	IDs        = Raw{'I'}
-	Results    = rowsOf[ompb.Response]('R')
-	Sessions   = Raw{'S'}
-	Cluster    = Raw{'L'}
-	Extra      = Raw{'X'}
-	TokenKeys  = rowsOf[ompb.SetTokenKeys]('t')
-	Documents  = rowsOf[ompb.BucketDocument]('g')
-	Users      = rowsOf[ompb.UserInfo]('a')
-	UserNames  = Raw{'e'}
-	IAM        = rowsOf[ompb.IAMDocument]('i')
-	IAMHead    = decodedOf[ompb.IAMHead]('j')
-	Markers    = Raw{'z'}
-	VersionIDs = Raw{'n'}
-	Events     = rowsOf[ompb.EventInfo]('E')
-	Restore    = rowsOf[ompb.RestoreInfo]('A')
-	Backup     = rowsOf[ompb.BackupNeeds]('W')
-	Check      = rowsOf[ompb.CheckRecord]('K')
-	Usage      = decodedOf[ompb.Usage]('q')
+	Volumes         = rowsOf[ompb.VolumeInfo]('v')
+	Buckets         = rowsOf[ompb.BucketInfo]('b')
+	S3Names         = Raw{'s'}
+	Uploads         = rowsOf[ompb.UploadInfo]('u')
+	Completed       = rowsOf[ompb.UploadInfo]('U')
+	CompletedByTime = Raw{'T'}
+	Parts           = rowsOf[ompb.PartInfo]('p')
+	Blocks          = Raw{'B'}
+	References      = Raw{'O'}
+	Deleted         = rowsOf[ompb.DeletedBlock]('D')
+	Containers      = rowsOf[ompb.ContainerInfo]('C')
+	Retired         = Raw{'d'}
+	Missing         = decodedOf[ompb.SetMissingBlocks]('l')
+	BadBlocks       = rowsOf[ompb.SetBadBlocks]('J')
+	Nodes           = rowsOf[ompb.NodeInfo]('N')
+	IDs             = Raw{'I'}
+	Results         = rowsOf[ompb.Response]('R')
+	Sessions        = Raw{'S'}
+	Cluster         = Raw{'L'}
+	Extra           = Raw{'X'}
+	TokenKeys       = rowsOf[ompb.SetTokenKeys]('t')
+	Documents       = rowsOf[ompb.BucketDocument]('g')
+	Users           = rowsOf[ompb.UserInfo]('a')
+	UserNames       = Raw{'e'}
+	IAM             = rowsOf[ompb.IAMDocument]('i')
+	IAMHead         = decodedOf[ompb.IAMHead]('j')
+	Markers         = Raw{'z'}
+	VersionIDs      = Raw{'n'}
+	Events          = rowsOf[ompb.EventInfo]('E')
+	Restore         = rowsOf[ompb.RestoreInfo]('A')
+	Backup          = rowsOf[ompb.BackupNeeds]('W')
+	Check           = rowsOf[ompb.CheckRecord]('K')
+	Usage           = decodedOf[ompb.Usage]('q')
 )
 
 // FreedLayouts lists the body rows that have outlived their versions, in rows named by LayoutKey.

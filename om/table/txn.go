@@ -129,8 +129,8 @@ func (t *Txn) Enter(index uint64) bool {
 	return first
 }
 
-// NoteChange adds an event to Changes. It is not stored.
-func (t *Txn) NoteChange(e *ompb.EventInfo) { t.changes = append(t.changes, e) }
+// AddEventForListeners adds an event to Changes. It is not stored.
+func (t *Txn) AddEventForListeners(e *ompb.EventInfo) { t.changes = append(t.changes, e) }
 
 // Changes returns the changes of objects in this transaction, for clients that listen to them.
 func (t *Txn) Changes() []*ompb.EventInfo { return t.changes }
@@ -152,7 +152,23 @@ func (t *Txn) Commit(index, term uint64) error {
 		return fmt.Errorf("commit at index %d, applied is %d", index, t.index)
 	}
 
-	// Rows that change often have been kept as decoded messages so far. Encode them, so that t.writes is complete.
+	checksum, err := t.prepareCommit()
+	if err != nil {
+		return err
+	}
+
+	// Store the position and the checksum of the whole database with the rows, so that Open can detect lost data.
+	applied := position{index, term}
+	t.buffer.writes[string(appliedRowKey)] = encodeApplied(applied, checksum)
+	t.db.sum = checksum
+	t.db.publish(t.buffer, applied)
+	return nil
+}
+
+// prepareCommit completes the transaction's buffered writes, and waits until badger is ready for them. It returns the
+// checksum that the whole database will have after the commit.
+func (t *Txn) prepareCommit() (Sum, error) {
+	// Rows that change often have been kept as decoded messages so far. They must be encoded to count in the checksum.
 	t.writeDecoded()
 	checksum := t.sumAfterWrites()
 
@@ -160,18 +176,13 @@ func (t *Txn) Commit(index, term uint64) error {
 	if err := t.lastWrite.wait(); err != nil {
 		t.Fail(err)
 	}
+	// Each of the steps above records its failure in t.err.
 	if t.err != nil {
-		// sumAfterWrites has cached the checksums of rows that now will not be written.
+		// sumAfterWrites has cached checksums of new rows for later commits. Those rows will now never exist.
 		clear(t.db.resultSums)
-		return t.err
+		return Sum{}, t.err
 	}
-
-	// Store the position and the checksum of the whole database with the rows, so that Open can detect lost data.
-	applied := position{index, term}
-	t.writes[string(appliedRowKey)] = encodeApplied(applied, checksum)
-	t.db.sum = checksum
-	t.db.publish(t.buffer, applied)
-	return nil
+	return checksum, nil
 }
 
 // Discard ends the transaction and drops its writes. After Commit, it does nothing.
@@ -242,29 +253,39 @@ func (t *Txn) bufferedWrite(key string) (value []byte, ok bool) {
 	return value, ok
 }
 
-// getHot is get for rows of hotTables that have no buffered write.
-func (t *Txn) getHot(key []byte, f func([]byte) error) bool {
-	row, ok := t.db.hot.get(key, t.index)
-	if !ok {
-		if row.value, ok = t.load(key); !ok {
+// getHot reads a row through the cache of frequently used rows, which all transactions share, and passes its value to
+// use. It returns false if the row does not exist, or after an error, which is recorded in t.err.
+func (t *Txn) getHot(key []byte, use func(value []byte) error) bool {
+	row, isCached := t.db.hot.get(key, t.index)
+	if !isCached {
+		loaded, ok := t.load(key)
+		if !ok {
 			return false
 		}
-		t.db.hot.add(key, row.value, t.index)
+		t.db.hot.add(key, loaded, t.index)
+		row.value = loaded
 	}
-	return row.value != nil && t.decode(key, row.value, f)
+
+	exists := row.value != nil // the absence of a row is cached too
+	return exists && t.decode(key, row.value, use)
 }
 
-// getCached is get for rows without a buffered write in an Update transaction. There is no other
-// writer, so it reads each row from badger only once.
-func (t *Txn) getCached(key []byte, f func([]byte) error) bool {
-	value, ok := t.reads[string(key)]
-	if !ok {
-		if value, ok = t.load(key); !ok {
+// getCached reads a row through the transaction's own cache, and passes its value to use. It returns false if the row
+// does not exist, or after an error, which is recorded in t.err. The cache cannot go stale: there is no other writer,
+// and the caller looks at the transaction's own writes first.
+func (t *Txn) getCached(key []byte, use func(value []byte) error) bool {
+	value, isCached := t.reads[string(key)]
+	if !isCached {
+		loaded, ok := t.load(key)
+		if !ok {
 			return false
 		}
-		t.reads[string(key)] = value
+		t.reads[string(key)] = loaded
+		value = loaded
 	}
-	return value != nil && t.decode(key, value, f)
+
+	exists := value != nil // the absence of a row is cached too
+	return exists && t.decode(key, value, use)
 }
 
 // load returns a copy of a row in badger, nil if it does not exist. ok is false after an error.
@@ -308,14 +329,16 @@ func (t *Txn) del(key []byte) { t.write(key, nil) }
 
 // write buffers a row until the commit. A nil value deletes the row.
 func (t *Txn) write(key, value []byte) {
-	if t.writes == nil {
+	if t.isView() {
 		t.Fail(errors.New("write in a view"))
 		return
 	}
 	if t.err != nil {
 		return
 	}
-	if key[0] == versionRows {
+
+	// Requests often scan the versions of one object. Index these rows, so that a scan need not search all writes.
+	if table := key[0]; table == versionRows {
 		t.trackVersionRow(string(key))
 	}
 	t.writes[string(key)] = value

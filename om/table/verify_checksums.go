@@ -23,8 +23,10 @@ func (db *DB) Files() (ids []uint64) {
 	return ids
 }
 
-// Verify reads table files and verifies their checksums. It ignores those that a compaction has deleted. It returns
-// ErrCorrupt for a mismatch, and the database has then failed. So damage is also found in blocks that nobody reads.
+// Verify checks the checksums of the table files with the given ids. Its purpose is to find damage in data that no
+// request happens to read. Files that a compaction has deleted in the meantime are ignored.
+//
+// If a file is damaged, Verify returns ErrCorrupt, and so does every transaction from then on.
 func (db *DB) Verify(ids ...uint64) error {
 	for _, id := range ids {
 		err := db.verifyTable(id)
@@ -36,7 +38,7 @@ func (db *DB) Verify(ids ...uint64) error {
 		}
 		return err
 	}
-	return db.Err()
+	return db.Err() // another reader may have found damage
 }
 
 // isFileDeleted reports whether a compaction has deleted the table file with this id.
@@ -111,11 +113,12 @@ func (db *DB) Unverified() bool { return db.verifyPostponed }
 // verifyRows detects lost rows during Open: it reads all rows, and compares them with the checksum that the last commit
 // has recorded. It skips a read-only database, and if possible a large one.
 func (db *DB) verifyRows() error {
-	// The note is a file with the checksum of badger's manifest. If it exists, Open has already ruled out lost files.
-	// That is enough for a database that is so large that the verification of its tables was postponed.
+	// Reading all rows of a large database would delay the start. A cheaper check for lost files will do: Open has
+	// already compared badger's list of files with a saved checksum, provided that the file with this checksum exists.
 	_, err := os.Stat(filepath.Join(db.dir, noteName))
-	hasNote := err == nil
-	canSkip := db.verifyPostponed && hasNote
+	fileListWasChecked := err == nil
+	isLarge := db.verifyPostponed
+	canSkip := isLarge && fileListWasChecked
 	if db.readOnly || canSkip {
 		return nil
 	}

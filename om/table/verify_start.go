@@ -19,34 +19,48 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/system/uncached"
 )
 
-// VerifyStart makes sure that the running database could be opened again after a crash. It verifies the files that only
-// Open reads, and lets badger rewrite its manifest if that file has been replaced.
+// VerifyStart makes sure that the running database could be opened again after a crash. Some files are read only by
+// Open, so damage to them would otherwise go unnoticed until then. One problem, a replaced manifest, is repaired
+// instead of being reported.
 //
-// An error does not make the database fail. badger may change the files while they are read, so only an error that
+// The database stays usable after an error. badger may change the files while they are read, so only an error that
 // repeats means damage.
 func (db *DB) VerifyStart() error {
-	db.barrier.Lock()
+	db.barrier.Lock() // keeps a checkpoint from changing the files
 	defer db.barrier.Unlock()
+
+	// The last commit is written in the background, and must be in the files before they are checked.
 	applied, durable, lastWrite := db.progress()
 	if err := lastWrite.wait(); err != nil {
 		return err
 	}
-
-	// Evicting a file from the page cache makes the next read see what the disk has.
-	checkpointErr := verifyCheckpointFile(db.dir, durable.index)
-	uncached.Evict(filepath.Join(db.dir, manifestName))
-	uncached.Evict(filepath.Join(db.dir, badger.KeyRegistryFileName))
-	_, manifestParseErr := readManifest(db.dir, Options{})
-	_, registryErr := badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: db.dir, ReadOnly: true})
-	logsErr := db.verifyLogs(applied.index)      // the next checkpoint will rely on all that is applied
-	manifestChecksumErr := checkManifest(db.dir) // a truncated manifest still parses
-	if err := cmp.Or(checkpointErr, manifestChecksumErr, manifestParseErr, registryErr, logsErr); err != nil {
+	if err := db.verifyStartupFiles(applied.index, durable.index); err != nil {
 		return err
 	}
 
 	// Somebody may have replaced the manifest with an identical copy, which passes all the checks. But badger would
 	// keep appending to the old file that it has open, and the next Open would miss those changes.
 	return db.repairManifest()
+}
+
+// verifyStartupFiles checks the files that only Open reads. If several are damaged, it reports one of them. The
+// arguments are the raft indexes of the last commit and of the last checkpoint.
+func (db *DB) verifyStartupFiles(appliedIndex, durableIndex uint64) error {
+	checkpointErr := verifyCheckpointFile(db.dir, durableIndex)
+
+	// badger reads these two files through the page cache, which would hide damage on the disk.
+	uncached.Evict(filepath.Join(db.dir, manifestName))
+	uncached.Evict(filepath.Join(db.dir, badger.KeyRegistryFileName))
+	_, parseErr := readManifest(db.dir, Options{})
+	_, registryErr := badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: db.dir, ReadOnly: true})
+
+	// The next checkpoint will rely on the logs having every commit.
+	logsErr := db.verifyLogs(appliedIndex)
+
+	// A truncated manifest still parses, so compare it with its saved checksum too.
+	manifestErr := cmp.Or(checkManifest(db.dir), parseErr)
+
+	return cmp.Or(checkpointErr, manifestErr, registryErr, logsErr)
 }
 
 // verifyCheckpointFile checks that the checkpoint file in dir is intact, and is not behind durableIndex.
@@ -64,41 +78,58 @@ func verifyCheckpointFile(dir string, durableIndex uint64) error {
 // logHeaderSize is the size of the header of badger's logs. Without encryption, its first eight bytes are zero.
 const logHeaderSize = 20
 
-// verifyLogs verifies the headers of badger's logs. It also verifies that a log or a table reaches the raft index.
+// verifyLogs checks that badger's log files have valid headers, and that the commit at a raft index could be recovered
+// from the disk.
 func (db *DB) verifyLogs(index uint64) error {
 	entries, err := os.ReadDir(db.dir)
 	if err != nil {
 		return err
 	}
-	var reached uint64
-	for _, e := range entries {
-		var limit int64 // bytes to read
-		switch filepath.Ext(e.Name()) {
-		case ".vlog":
-			// No row is large enough for the value log, so only its header matters.
-			limit = logHeaderSize
-		case ".mem":
-			limit = math.MaxInt64
+	var lastLoggedIndex uint64
+	for _, entry := range entries {
+		var maxBytes int64
+		switch filepath.Ext(entry.Name()) {
+		case ".mem": // a write-ahead log
+			maxBytes = math.MaxInt64
+		case ".vlog": // a log for large values; our rows are too small for it, so only its header matters
+			maxBytes = logHeaderSize
 		default:
 			continue
 		}
-		log, err := uncached.ReadStart(filepath.Join(db.dir, e.Name()), limit)
-		switch {
-		case err != nil && !errors.Is(err, fs.ErrNotExist): // badger deletes a log when a table has its rows
+		records, err := readLogRecords(db.dir, entry.Name(), maxBytes)
+		if err != nil {
 			return err
-		case len(log) < logHeaderSize: // the log is gone, or has no header yet
-		case binary.BigEndian.Uint64(log) != 0:
-			// Without encryption, the first eight bytes of the header are zero.
-			return fmt.Errorf("%s in %s has a bad header", e.Name(), db.dir)
-		default:
-			reached = max(reached, lastCommit(log[logHeaderSize:]))
 		}
+		lastLoggedIndex = max(lastLoggedIndex, lastCommit(records))
 	}
-	inTable := func(t badger.TableInfo) bool { return t.MaxVersion >= index }
-	if reached < index && !slices.ContainsFunc(db.badger.Tables(), inTable) {
+	if lastLoggedIndex >= index {
+		return nil
+	}
+
+	// The commit may have been flushed from its log to a table file. badger's versions are our raft indexes.
+	hasCommit := func(table badger.TableInfo) bool { return table.MaxVersion >= index }
+	if !slices.ContainsFunc(db.badger.Tables(), hasCommit) {
 		return fmt.Errorf("the write-ahead files in %s end before entry %d", db.dir, index)
 	}
 	return nil
+}
+
+// readLogRecords reads up to maxBytes of one of badger's log files, bypassing the page cache. It verifies the header,
+// and returns the bytes after it. A missing file counts as empty, because badger deletes a log after flushing it.
+func readLogRecords(dir, name string, maxBytes int64) ([]byte, error) {
+	log, err := uncached.ReadStart(filepath.Join(dir, name), maxBytes)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	if len(log) < logHeaderSize {
+		return nil, nil // the file is gone, or badger is just creating it
+	}
+
+	// The header begins with the id of an encryption key, and we do not use badger's encryption.
+	if keyID := binary.BigEndian.Uint64(log); keyID != 0 {
+		return nil, fmt.Errorf("%s in %s has a bad header", name, dir)
+	}
+	return log[logHeaderSize:], nil
 }
 
 // inTransaction is the flag of the records that badger's replay ignores until a record without it ends the transaction.

@@ -92,8 +92,7 @@ func (r *Runner) round(ctx context.Context, lane []*Task) (more bool) {
 	for _, t := range lane {
 		term, leads := r.leading()
 		if !leads {
-			// Only a leader has an unfinished run that could become late.
-			t.runBeganNs.Store(0)
+			t.clearBacklogTimer() // only a leader has work with which it could fall behind
 		} else if t.isDue(term) {
 			t.term = term
 			taskHasMore := r.batch(ctx, t)
@@ -112,36 +111,54 @@ func (t *Task) isDue(term uint64) bool {
 }
 
 // batch runs one batch of a task, schedules the next one, and reports whether that should follow at once.
-func (r *Runner) batch(ctx context.Context, t *Task) bool {
-	if !t.Long {
+//
+// It also keeps the task's backlog timer running for as long as work is left over. The timer reveals tasks that fall
+// behind.
+func (r *Runner) batch(ctx context.Context, task *Task) bool {
+	if !task.Long {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, batchTimeout)
 		defer cancel()
 	}
-	t.batchBegan = time.Now()
-	// t.runBeganNs is when the unfinished run began, from which the backlog is measured. Only a run's first batch sets
-	// it.
-	t.runBeganNs.CompareAndSwap(0, t.batchBegan.UnixNano())
-	more, err := t.Batch(ctx)
+	task.batchBegan = time.Now()
+	task.startBacklogTimer()
+
+	more, err := task.Batch(ctx)
 	switch {
-	case errors.Is(err, ozerr.NotLeader), errors.Is(err, ErrNotYet): // due again at the next tick, but not late
-		t.nextBatchAt = t.batchBegan
-		t.runBeganNs.Store(0)
+	case errors.Is(err, ozerr.NotLeader), errors.Is(err, ErrNotYet):
+		// The task is not allowed to work now, which does not count as falling behind. Try again at the next tick.
+		task.nextBatchAt = task.batchBegan
+		task.clearBacklogTimer()
 	case err != nil:
-		// Retry after ten times the duration of the batch, so that a long batch that keeps failing does not take all of
-		// om's time. Wait at least retryAfter, but no longer than the task's interval.
-		t.nextBatchAt = t.batchBegan.Add(min(t.Every, max(retryAfter, 10*time.Since(t.batchBegan))))
-		if !errors.Is(ctx.Err(), context.Canceled) {
-			r.log.Warn().Err(err).Str("task", t.Name).Msg("background task failed, will retry")
+		task.nextBatchAt = task.batchBegan.Add(task.retryDelay())
+		if isShuttingDown := errors.Is(ctx.Err(), context.Canceled); !isShuttingDown {
+			r.log.Warn().Err(err).Str("task", task.Name).Msg("background task failed, will retry")
 		}
 	case more:
-		t.nextBatchAt = t.batchBegan
+		task.nextBatchAt = task.batchBegan
 		return true
-	default:
-		t.nextBatchAt = t.batchBegan.Add(t.Every)
-		t.runBeganNs.Store(0)
+	default: // all work is done
+		task.nextBatchAt = task.batchBegan.Add(task.Every)
+		task.clearBacklogTimer()
 	}
 	return false
+}
+
+// startBacklogTimer notes that the task has had work to do since the current batch began. If an earlier batch has left
+// work over, the earlier time stays.
+func (t *Task) startBacklogTimer() { t.runBeganNs.CompareAndSwap(0, t.batchBegan.UnixNano()) }
+
+// clearBacklogTimer notes that no work is waiting for the task.
+func (t *Task) clearBacklogTimer() { t.runBeganNs.Store(0) }
+
+// retryDelay returns the time from the start of the batch that has just failed to the next attempt.
+func (t *Task) retryDelay() time.Duration {
+	// A slow batch that keeps failing should take only a tenth of om's time.
+	batchDuration := time.Since(t.batchBegan)
+	delay := max(retryAfter, 10*batchDuration)
+
+	// But a failure never makes the task wait longer than a success would.
+	return min(delay, t.Every)
 }
 
 // backlog returns how long a task's work has been waiting: since its unfinished run began, or since its oldest item

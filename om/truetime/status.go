@@ -13,31 +13,32 @@ type Status struct {
 	// Jump is how far all clocks together have jumped, compared with the monotonic clock. It is 0 if
 	// they have not, or once the jump is accepted.
 	Jump time.Duration
-	// Gap is how far the date is ahead of the earliest possible time, because this om has started with a
-	// clock that is later than the last change, and no other machine has confirmed it yet.
-	Gap time.Duration
+	// UnconfirmedDowntime is how far the date is ahead of the earliest possible time, because this om has started with
+	// a clock that is later than the last change, and no other machine has confirmed it yet.
+	UnconfirmedDowntime time.Duration
 	// Others is the number of known clocks of other machines.
 	Others int
-	// Blind is true until another om has answered, if there is one.
-	Blind bool
+	// AwaitsPeer is true until another om has answered, if there is one.
+	AwaitsPeer bool
 }
 
 // Good is the text of a Status without a problem.
 const Good = "good"
 
-// gapShown is the gap from which it is reported. Shorter ones are normal after a stop.
-const gapShown = 48 * time.Hour
+// longDowntime is the UnconfirmedDowntime above which it is reported. Shorter ones are normal after a stop.
+const longDowntime = 48 * time.Hour
 
-// Late reports whether this om has started long after the last change, and its clock is not confirmed yet.
-func (s Status) Late() bool { return s.Gap > gapShown }
+// HasLongUnconfirmedDowntime reports whether this om has started long after the last change, and its clock is not
+// confirmed yet.
+func (s Status) HasLongUnconfirmedDowntime() bool { return s.UnconfirmedDowntime > longDowntime }
 
 // Good reports whether the time is reliable enough to delete something because of its date.
 func (s Status) Good() bool {
 	clocksAgree := s.Offset == 0 && s.Jump == 0
-	return clocksAgree && !s.Blind
+	return clocksAgree && !s.AwaitsPeer
 }
 
-// String describes the status in one line.
+// String describes the state of this machine's clock in one line, for operators. It names at most one problem.
 func (s Status) String() string {
 	switch {
 	case s.Offset != 0:
@@ -46,11 +47,13 @@ func (s Status) String() string {
 	case s.Jump != 0:
 		return fmt.Sprintf("jumped %s by %s",
 			direction(s.Jump, "forward", "back"), s.Jump.Abs().Round(time.Millisecond))
-	case s.Blind:
+	case s.AwaitsPeer:
 		return "not yet compared with another metadata server"
-	case s.Late():
+	case s.HasLongUnconfirmedDowntime():
+		// om has started with a clock far past the last change in its raft log. Either it was down for that long, or
+		// the clock is wrong. Expiration lags behind until om knows which.
 		return fmt.Sprintf("%s later than the last change: until that is confirmed, objects expire late",
-			s.Gap.Round(time.Hour))
+			s.UnconfirmedDowntime.Round(time.Hour))
 	}
 	return Good
 }

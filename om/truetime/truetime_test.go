@@ -187,7 +187,7 @@ func TestAloneWithAWrongClockAtTheStart(t *testing.T) {
 	w.start(false, 40*day)
 	w.clock.RecordPastTime(w.true().UnixNano())
 	w.wants("at the start", 40*day, 0, 40*day)
-	if s := w.pass(quietPeriod); s.Gap < 39*day || s.String() == Good {
+	if s := w.pass(quietPeriod); s.UnconfirmedDowntime < 39*day || s.String() == Good {
 		t.Errorf("the status does not mention the gap: %s", s)
 	}
 	w.wants("after an hour", 40*day, 0, 40*day)

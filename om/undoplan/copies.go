@@ -12,9 +12,9 @@ import (
 
 // storedVersions summarizes the versions that a key has now. It is empty unless the undo is exact.
 type storedVersions struct {
-	copies     []Order       // of the versions that the undo removes, the oldest first
-	survivor   *ompb.KeyInfo // the head of the newest version that is not in copies, or nil
-	relabelled bool          // see isRelabelled
+	copies          []Order       // of the versions that the undo removes, the oldest first
+	survivor        *ompb.KeyInfo // the head of the newest version that is not in copies, or nil
+	keepsRelabelled bool          // see isRelabelled
 }
 
 // summarizeVersions divides the key's versions into the copies that the undo removes, and the versions that stay.
@@ -27,7 +27,7 @@ func (p *planner) summarizeVersions() (summary storedVersions) {
 	}
 
 	for version := range p.Stored { // newest first
-		order := orderOf(version) // the sort key, which identifies the version
+		order := sortKeyOf(version) // the sort key, which identifies the version
 		if p.undoesArrivalOf(version) && p.IsCopy(order) {
 			summary.copies = append(summary.copies, order)
 			continue
@@ -36,7 +36,7 @@ func (p *planner) summarizeVersions() (summary storedVersions) {
 			summary.survivor = version // the newest version that stays
 		}
 		// An undo does not revert new tags or ACLs ("labels"), but warns about them.
-		summary.relabelled = summary.relabelled || p.isRelabelled(version)
+		summary.keepsRelabelled = summary.keepsRelabelled || p.isRelabelled(version)
 	}
 
 	// removeCopies pages through the copies from the oldest to the newest.
@@ -50,18 +50,19 @@ func (p *planner) undoesArrivalOf(version *ompb.KeyInfo) bool {
 	if !p.Versioned {
 		return false
 	}
-
-	// An undo that names no user (p.By) covers all authors. But if the history is incomplete, what the version has
-	// replaced may be gone. The undo then deletes only the uploads of a user who is named explicitly.
-	coversAllAuthors := p.By == "" && !p.Incomplete
-	if !coversAllAuthors && !p.isNamedUser(version.Author()) {
+	arrivalIndex := version.Generation
+	arrivedInRange := p.FromIndex < arrivalIndex && arrivalIndex <= p.lastUndoneIndex()
+	if !arrivedInRange {
 		return false
 	}
 
-	// All of these are raft indexes. Versions that arrive while the undo is running always stay.
-	arrivalIndex := version.Generation
-	lastUndoneIndex := min(p.Until, p.BeganIndex)
-	return p.At < arrivalIndex && arrivalIndex <= lastUndoneIndex
+	// By naming a user, the operator has declared that user's uploads to be unwanted.
+	if p.isNamedUser(version.Author()) {
+		return true
+	}
+	// An undo for all users removes everybody's uploads, but only if the history is complete. Otherwise there may be no
+	// older version left to take over.
+	return p.NamedUser == "" && !p.Incomplete
 }
 
 // isIDTakenByCopy reports whether v's version id now belongs to an imported copy that the undo removes. That copy must
@@ -71,64 +72,73 @@ func (p *planner) isIDTakenByCopy(v *ompb.KeyInfo) bool {
 		return false
 	}
 	holder := p.WithID(v.VersionId)
-	return !holder.SameVersion(v) && slices.Contains(p.stored.copies, orderOf(holder))
+	return !holder.SameVersion(v) && slices.Contains(p.stored.copies, sortKeyOf(holder))
 }
 
-// regainsID reports whether the undo gives a version its original version id back.
+// regainsID reports whether the undo gives a version from the history its original version id back. That is needed
+// after this sequence:
 //
-// A copy that is imported from another store chooses its own id, and can take the id of a deleted version. If an
-// earlier undo has restored that version, it had to assign a new id. An undo with --exact removes such copies, and so
-// can return the original id.
-func (p *planner) regainsID(past *ompb.KeyInfo) bool {
-	originalID := past.VersionId
-	if p.Purpose != MakeExact || originalID == "" {
+//  1. The version is deleted.
+//  2. A copy that is imported from another store takes its id.
+//  3. An earlier undo restores the version, and has to assign a new id.
+func (p *planner) regainsID(deleted *ompb.KeyInfo) bool {
+	if p.Purpose != MakeExact {
+		return false // only an undo with --exact reverts what imported copies have done
+	}
+	originalID := deleted.VersionId
+	if originalID == "" {
 		return false
 	}
-
-	// A restored version keeps its sort order, so it can be looked up by that.
-	restored := p.WithOrder(orderOf(past))
-	if restored.GetFormerId() != originalID {
-		return false // the version was not restored, or did not lose its id
+	wasRestoredUnderNewID := p.findRestored(deleted).GetFormerId() == originalID
+	if !wasRestoredUnderNewID {
+		return false
 	}
 
 	// The id must be free already, or become free when this undo removes the copy.
-	holderOfID := p.WithID(originalID)
-	return holderOfID == nil || p.isIDTakenByCopy(past)
+	return p.isIDFree(originalID) || p.isIDTakenByCopy(deleted)
 }
 
-// removingCopiesSuffices reports whether the step that sets the key's current version should be left out. An undo with
-// --exact also removes copies that were imported from another store, and that alone may uncover the right version.
+// shouldUncoverInstead reports whether to skip a step that sets the key's current version, and to rely on the removal
+// of imported copies to uncover the right version.
 //
-// The step is left out only where it would do harm. Versions sort by date, and a copy can claim a date in the future.
-// The step would have to add a version with an even later date, which would hide all copies that arrive until then.
-func (p *planner) removingCopiesSuffices(step *ompb.UndoStep) bool {
+// This matters if the newest copy claims a date in the future, say 2099. Versions sort by date, so the step would have
+// to add a version with an even later date. That version would hide every legitimate import until 2099.
+func (p *planner) shouldUncoverInstead(step *ompb.UndoStep) bool {
 	if len(p.stored.copies) == 0 {
 		return false
 	}
-	// A replication target that is not told about removals can only be corrected by a new version.
 	if p.TargetKeepsVersions() {
-		return false
+		return false // a replication target is not told about removals, so only the step's new version corrects it
 	}
 	if !p.removesPostdatedCopy(p.Newest()) {
-		return false
+		return false // the step is harmless
+	}
+	return p.removingCopiesSuffices(step)
+}
+
+// removingCopiesSuffices reports whether the key reaches the right state without the given step, merely because the
+// undo removes the versions that were imported from another store.
+func (p *planner) removingCopiesSuffices(step *ompb.UndoStep) bool {
+	uncovered := p.stored.survivor // the newest version once the copies are gone
+	if uncovered == nil {
+		return step.Restore.Delete
 	}
 
-	uncovered := p.stored.survivor // the newest version once the copies are gone, or nil
-	switch {
-	case uncovered != nil && uncovered.Generation >= p.firstChange:
-		// The version is too new for the restored state. It may stay only if its author's changes are not undone.
-		return !p.selects(uncovered.Author())
-	case step.Restore.Delete:
-		return uncovered == nil || uncovered.DeleteMarker
-	default:
-		return uncovered.SameObject(step.Version)
+	if writeIndex := uncovered.Generation; writeIndex >= p.firstUndoneIndex {
+		// The version was written after the unwanted changes began. It is either one of them, or legitimate work by
+		// another user, which should stay.
+		return !p.undoesChangesOf(uncovered.Author())
 	}
+	if step.Restore.Delete {
+		return uncovered.DeleteMarker
+	}
+	return uncovered.SameObject(step.Version)
 }
 
 // removesPostdatedCopy reports whether a version is one of the imported copies that the undo removes, and claims a date
 // that is later than its arrival in this store.
 func (p *planner) removesPostdatedCopy(version *ompb.KeyInfo) bool {
-	if !slices.Contains(p.stored.copies, orderOf(version)) {
+	if !slices.Contains(p.stored.copies, sortKeyOf(version)) {
 		return false
 	}
 	claimedDate := version.OrderNs
@@ -144,31 +154,39 @@ func (p *planner) removeCopies(currentStep *ompb.UndoStep, from Cursor) iter.Seq
 			return
 		}
 
-		newest := p.newestAfterStep(currentStep)
-		for _, order := range p.stored.copies {
-			if order.olderThan(from.Copy) {
+		top := p.newestAfterStep(currentStep)
+		for _, sortKey := range p.stored.copies { // each version of a key has a unique sort key
+			if sortKey.olderThan(from.Copy) {
 				continue // an earlier page had this copy
 			}
-			isNewest := order == orderOf(newest)
-			if isNewest && !newest.DeleteMarker {
+			isOnTop := sortKey == sortKeyOf(top)
+			if isOnTop && !top.DeleteMarker {
 				continue // this is the object that the key should show after the undo
 			}
 
-			version := p.WithOrder(order)
+			version := p.WithOrder(sortKey)
 			if version == nil {
 				return // the lookup has met a storage error, which fails the whole request
 			}
-			// If the copy is the delete marker on top, the key must stay deleted. Without Noncurrent, the step puts a
-			// new marker in its position.
-			restore := &ompb.KeyToRestore{Key: p.Name, Delete: true, Noncurrent: !isNewest}
-			step := &ompb.UndoStep{
-				Restore: restore, Version: version, RemovedNs: version.WrittenNs, RemovedBy: version.Author(),
-			}
-			if !yield(Cursor{Copy: order}, step) {
+			// Simply removing a delete marker from the top would revive the key.
+			keepKeyDeleted := isOnTop
+			if !yield(Cursor{Copy: sortKey}, p.removeCopyStep(version, keepKeyDeleted)) {
 				return
 			}
 		}
 	}
+}
+
+// removeCopyStep returns the step that removes a version that was imported from another store. With keepKeyDeleted, a
+// new delete marker replaces the version.
+func (p *planner) removeCopyStep(version *ompb.KeyInfo, keepKeyDeleted bool) *ompb.UndoStep {
+	step := &ompb.UndoStep{
+		// As in S3, a plain deletion adds a delete marker. Noncurrent suppresses that marker.
+		Restore: &ompb.KeyToRestore{Key: p.Name, Delete: true, Noncurrent: !keepKeyDeleted},
+		Version: version,
+	}
+	describeUndoneChange(step, version.WrittenNs, version.Author())
+	return step
 }
 
 // newestAfterStep returns the version that is on top of the key's versions after a step has run, or nil if the step

@@ -1,30 +1,31 @@
 package undoplan
 
 import (
-	"slices"
-
 	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// stepForCurrent returns the step that gives the key its current version, or nil if the key needs none.
+// stepForCurrent returns the step that sets the key's current version, or nil if the key needs none.
 func (p *planner) stepForCurrent() *ompb.UndoStep {
-	switch {
-	case !p.hasChangeToUndo():
+	if !p.hasChangeToUndo() {
 		return nil
-	case p.Purpose != BringBack && p.Purpose != MakeExact:
-		// The two remaining purposes restore the objects of a deleted bucket.
-		return p.refill()
-	case p.hasChangedAfterUntil():
-		// A change after the undo's period stays. Warn only if the undo would otherwise have done something.
-		if p.wouldChange() {
-			p.warn(undowarning.KeepsLater)
+	}
+	if p.isBucketRestore() {
+		return p.restoreKeyOfDeletedBucket()
+	}
+
+	// The undo covers a range of time. If the key was changed again after that range, the later work must not be lost.
+	if p.hasChangedAfterRange() {
+		if p.wouldChange() { // otherwise skipping the key makes no difference
+			p.warn(undowarning.ChangedAfterPeriod)
 		}
 		return nil
-	case p.Purpose == BringBack:
-		return p.bringBack()
 	}
-	return p.makeExact()
+
+	if p.Purpose == BringBack {
+		return p.bringBack() // restores what was deleted or overwritten
+	}
+	return p.makeExact() // also deletes a new key, and cuts off appends
 }
 
 // wouldChange reports whether returning the key to its state at p.restoreIndex would change what the key shows. The
@@ -45,28 +46,35 @@ func (p *planner) wouldChange() bool {
 }
 
 // bringBack returns the step that restores the version that the key had at p.restoreIndex, or nil if no step is needed.
-// It never deletes the key. If the key was both created and deleted after that index, its last upload comes back.
+// It never deletes the key.
 func (p *planner) bringBack() *ompb.UndoStep {
 	// Some clients write a file in two steps, first empty and then with content. Do not return to the empty file.
-	p.advanceToFilledFile()
+	p.restoreIndex = p.advanceToFilledFile(p.restoreIndex)
 
 	wanted := p.currentAt(p.restoreIndex)
-	if wanted.Version != nil {
-		// A version that is still current is left alone, with all that was appended to it. The exception is a
-		// replication target that shows something else, and needs a new version.
-		isStillCurrent := wanted.Version.SameVersion(p.Current)
-		if isStillCurrent && !p.replicationTargetIsStale(p.restoreIndex) {
-			return nil
-		}
+	if wanted.Version == nil {
+		return p.bringBackNewKey()
+	}
+	if !wanted.Version.SameVersion(p.Current) {
 		return p.restoreIfDifferent(wanted, p.restoreIndex)
 	}
 
-	// The key was created after p.restoreIndex.
-	if p.Current == nil {
-		return p.restoreIfDifferent(p.lastUpload(p.Until), afterAllChanges /* keep all appends */)
+	// The right version is current here. But a replication target may still show a newer version that this bucket has
+	// since deleted. Writing the right version again makes it replicate.
+	if p.replicationTargetIsStale(p.restoreIndex) {
+		return p.restoreIfDifferent(wanted, p.restoreIndex)
 	}
-	p.warnIfNewKeyWasOverwritten()
-	return nil
+	return nil // anything that was appended to the version stays
+}
+
+// bringBackNewKey handles a key that was created by the undone changes, in an undo that deletes nothing. If the key has
+// been deleted again, the returned step restores its last upload. A key that still exists needs no step.
+func (p *planner) bringBackNewKey() *ompb.UndoStep {
+	if p.Current != nil {
+		p.warnIfNewKeyWasOverwritten()
+		return nil
+	}
+	return p.restoreIfDifferent(p.lastUpload(p.UntilIndex), afterAllChanges /* keep all appends */)
 }
 
 // warnIfNewKeyWasOverwritten warns if the current version of a new key has replaced another version. The undo leaves
@@ -75,92 +83,110 @@ func (p *planner) warnIfNewKeyWasOverwritten() {
 	replaced := p.currentAt(p.Current.CurrentSince - 1)
 	// Nothing was lost if a client has merely created an empty file and then filled it.
 	if replaced.Version != nil && !replaced.isUnfilledNewFile() {
-		p.warn(undowarning.Newer)
+		p.warn(undowarning.CreatedInPeriod)
 	}
 }
 
-// advanceToFilledFile keeps the undo from emptying a file that was just being written.
+// advanceToFilledFile adjusts the raft index to which the key returns, so that the undo does not empty a file that was
+// just being written.
 //
 // FUSE clients such as goofys store an empty object when a file is opened, and its content when the file is closed. If
-// p.restoreIndex, the raft index to which the key returns, lies between these two writes, it is moved to the second.
-func (p *planner) advanceToFilledFile() {
-	wanted := p.currentAt(p.restoreIndex)
+// restoreIndex lies between these two writes, the result is the index of the second.
+func (p *planner) advanceToFilledFile(restoreIndex uint64) uint64 {
+	wanted := p.currentAt(restoreIndex)
 	if !wanted.isUnfilledNewFile() {
-		return
+		return restoreIndex
 	}
 	if p.ToSnapshot {
-		return // the user has asked for the objects that the snapshot shows, even empty ones
+		return restoreIndex // the user has asked for the objects that the snapshot shows, even empty ones
 	}
 
-	fillIndex := wanted.End.Index
+	fillIndex := wanted.RemovedAt.Index
 	// Warn only if content has followed. pyarrow, for example, overwrites its empty folder markers with empty ones.
 	if filled := p.currentAtOrAfter(fillIndex).Version; filled.GetSize() > 0 {
-		p.warn(undowarning.Filled)
+		p.warn(undowarning.NotEmptied)
 	}
-	p.restoreIndex = fillIndex
+	return fillIndex
 }
 
 // makeExact returns the step that gives the key exactly the content that it had at p.restoreIndex, or that deletes the
 // key if it did not exist then. It returns nil if no step is needed, or if deleting the key is not safe.
 func (p *planner) makeExact() *ompb.UndoStep {
-	if wanted := p.currentAt(p.restoreIndex); wanted.Version != nil {
+	wanted := p.currentAt(p.restoreIndex)
+	switch {
+	case wanted.Version != nil:
 		return p.restoreIfDifferent(wanted, p.restoreIndex)
-	}
-	current := p.Current
-	if current == nil {
+	case p.Current == nil:
 		return nil
-	}
-
-	// If the history has lost versions, the key may only look new. The undo then deletes nothing but the uploads of the
-	// user whom the request has named as the culprit (p.By).
-	if p.Incomplete {
-		if p.By == "" {
-			return nil
-		}
-		// Old content under a new key was not uploaded but renamed. The history may have lost the object under its old
-		// name, so this one must stay.
-		wasRenamed := current.WrittenIndex <= p.restoreIndex
-		if wasRenamed {
-			return p.cutAppendsOfUser()
-		}
-	}
-
-	return &ompb.UndoStep{
-		Restore: &ompb.KeyToRestore{Key: p.Name, Delete: true},
-		Version: current, RemovedNs: current.ModifiedNs, RemovedBy: current.MadeCurrentBy(),
+	case p.Incomplete: // the history has lost versions, so the key may only look new
+		return p.revertSeeminglyNewKey()
+	default:
+		return p.deleteStep()
 	}
 }
 
-// cutAppendsOfUser returns the step that truncates the current object before the first append that the user p.By has
-// made after the raft index p.At. It returns nil if there is no such append.
+// revertSeeminglyNewKey returns the step, if any, for a key that an incomplete history shows as newly created. Deleting
+// such a key could remove the last version of an old object, so only the uploads of a named culprit are deleted.
+func (p *planner) revertSeeminglyNewKey() *ompb.UndoStep {
+	if p.NamedUser == "" {
+		return nil
+	}
+
+	// An undo for one user never goes back past another user's write. So it is the named user who has created the key
+	// after p.restoreIndex, by either an upload or a rename. A renamed object keeps its old WrittenIndex.
+	if wasUploaded := p.Current.WrittenIndex > p.restoreIndex; wasUploaded {
+		return p.deleteStep()
+	}
+
+	// The history may have lost the renamed object under its old name, so keep it under the new name. What the user has
+	// appended to it is still unwanted.
+	return p.cutAppendsOfUser()
+}
+
+// deleteStep returns the step that deletes the key, which must exist.
+func (p *planner) deleteStep() *ompb.UndoStep {
+	step := &ompb.UndoStep{Restore: &ompb.KeyToRestore{Key: p.Name, Delete: true}, Version: p.Current}
+	describeUndoneChange(step, p.Current.ModifiedNs, p.Current.MadeCurrentBy())
+	return step
+}
+
+// describeUndoneChange notes in a step when the change that it undoes was made, and by whom. This is shown to the
+// operator. Despite their names, the two fields serve for every kind of change.
+func describeUndoneChange(step *ompb.UndoStep, timeNs int64, user string) {
+	step.RemovedNs = timeNs
+	step.RemovedBy = user
+}
+
+// cutAppendsOfUser returns the step that truncates the current object before the first append that the user p.NamedUser
+// has made after the raft index p.FromIndex. It returns nil if there is no such append.
 func (p *planner) cutAppendsOfUser() *ompb.UndoStep {
-	current := Period{Version: p.Current}
-	appendIndex, _ := p.appendAfter(current, p.At, p.By)
+	current := Record{Version: p.Current}
+	appendIndex, _ := p.appendAfter(current, p.FromIndex, p.NamedUser)
 	if appendIndex == 0 {
 		return nil
 	}
 	return p.restoreIfDifferent(current, appendIndex-1)
 }
 
-// refill returns the step that restores a key after its bucket was deleted, or nil. The bucket has since been undeleted
-// or created anew, and objects that clients have written to it are never overwritten.
-func (p *planner) refill() *ompb.UndoStep {
-	switch {
-	case p.Purpose == Refill && p.isMissingOrRefilled():
-		// Refill returns to a chosen point in time. It may replace an object that an earlier refill has restored.
-		return p.bringBack()
-	case p.Current == nil:
-		// The purpose is RefillLast, which gives each missing key the last object that it had.
-		return p.refillWithLastUpload()
-	default:
-		p.warnIfKeyIsTaken()
-		return nil
+// restoreKeyOfDeletedBucket returns the step that restores a key after its bucket was deleted, or nil. The bucket has
+// since been undeleted or created anew, and objects that clients have written to it are never overwritten.
+func (p *planner) restoreKeyOfDeletedBucket() *ompb.UndoStep {
+	if p.Purpose == RestoreBucketLatest && p.Current == nil {
+		return p.restoreLastUpload()
 	}
+	// Returning to a chosen point in time works like an ordinary undo. It may replace the result of an earlier restore,
+	// so that the operator can try again with another point in time.
+	if p.Purpose == RestoreBucketAsOf && p.isMissingOrRestored() {
+		return p.bringBack()
+	}
+
+	p.warnIfKeyIsTaken()
+	return nil
 }
 
-// refillWithLastUpload returns the step that gives a key of a deleted bucket the last object that it had, or nil if the
+// restoreLastUpload returns the step that gives a key of a deleted bucket the last object that it had, or nil if the
 // key stays deleted.
-func (p *planner) refillWithLastUpload() *ompb.UndoStep {
+func (p *planner) restoreLastUpload() *ompb.UndoStep {
 	last := p.lastUpload(afterAllChanges)
 	step := p.restoreIfDifferent(last, afterAllChanges /* keep all appends */)
 	if step == nil {
@@ -175,73 +201,87 @@ func (p *planner) refillWithLastUpload() *ompb.UndoStep {
 }
 
 // warnIfKeyIsTaken warns if an object of a deleted bucket cannot be restored into a new bucket, because the new bucket
-// has an object of its own under the same key.
+// has an object of its own under the same key. The key must exist.
 func (p *planner) warnIfKeyIsTaken() {
-	if p.DeletedID == 0 {
+	if !p.restoresFromOtherBucket() {
 		return // the bucket itself was undeleted, so there is no second bucket
 	}
-	// A refill restores either the first object since its point in time, or the last. If the key has one of these two,
-	// an earlier refill has put it there.
-	if !p.isFirstOrLastUpload(p.Current) {
-		p.warn(undowarning.Taken)
+	if p.isResultOfBucketRestore(p.Current) {
+		return // the restore is being repeated, and has met its own result
 	}
+	p.warn(undowarning.KeyOccupied)
 }
 
-// isFirstOrLastUpload reports whether v has the first content that the key had since Undo.At, or the last. Equal ETags
-// would prove nothing, because the writer of a copy can choose the ETag.
-func (p *planner) isFirstOrLastUpload(v *ompb.KeyInfo) bool {
-	return v.SameObject(p.currentAtOrAfter(p.At).Version) || v.SameObject(p.lastUpload(afterAllChanges).Version)
+// isResultOfBucketRestore reports whether an object is one of the two that a restore of the deleted bucket can
+// give this key: the object at the requested point in time, or the key's last object.
+func (p *planner) isResultOfBucketRestore(object *ompb.KeyInfo) bool {
+	// Comparing ETags would prove nothing, because whoever imports an object can choose its ETag.
+	return object.SameObject(p.currentAtOrAfter(p.FromIndex).Version) ||
+		object.SameObject(p.lastUpload(afterAllChanges).Version)
 }
 
-// isMissingOrRefilled reports whether the key has no current version, or a copy of one that the deleted bucket had at
-// or after Undo.At.
-func (p *planner) isMissingOrRefilled() bool {
+// isMissingOrRestored reports whether the key has no object, or only one that was restored from the history of the
+// deleted bucket. In both cases, writing the key destroys no client's work.
+func (p *planner) isMissingOrRestored() bool {
 	if p.Current == nil {
 		return true
 	}
-	isSource := func(end Position) bool { return p.Current.SameObject(p.Period(end).Version) }
-	return slices.ContainsFunc(p.Removed, isSource)
+	for record := range p.historyOldestFirst {
+		if p.Current.SameObject(record.Version) {
+			return true
+		}
+	}
+	return false
 }
 
 // lastUpload returns the last object that a deleted key had, together with the record of its removal. Removals after
-// the raft index until are ignored. The result is empty if the key should stay deleted.
-func (p *planner) lastUpload(until uint64) Period {
-	for _, position := range slices.Backward(p.Removed) {
-		past := p.Period(position)
-		if past.wasNeverCurrent() || position.Index > until {
+// untilIndex are ignored. The result is empty if the key should stay deleted.
+func (p *planner) lastUpload(untilIndex uint64) Record {
+	for record := range p.historyLatestFirst {
+		if record.wasNeverCurrent() || record.RemovedAt.Index > untilIndex {
 			continue
 		}
-		if p.leavesDeleted(past.Removal) {
-			return Period{}
+		if p.shouldStayDeleted(record.Removal) {
+			return Record{}
 		}
-
-		// A client that deletes all versions, newest first, makes each older version current in turn. Skip the versions
-		// that were uncovered like this, unless that happened before the changes that are being undone.
-		version := past.Version
-		wasUncovered := !version.ByUndo && version.CurrentSince != version.AddedIndex
-		if wasUncovered && version.CurrentSince > p.BaselineIndex {
+		// A client that deletes v3, v2 and v1 by id makes v2 and v1 briefly current. The last upload is still v3.
+		if p.wasUncoveredByUndoneChange(record.Version) {
 			continue
 		}
-		return past
+		return record
 	}
-	return Period{}
+	return Record{}
 }
 
-// leavesDeleted reports whether the undo accepts the deletion of a key, instead of bringing its last object back.
-func (p *planner) leavesDeleted(removal *ompb.Removal) bool {
-	// What an administrator's undo has deleted was deleted on purpose. Such an undo can be recognized because its
-	// removals are hidden from the list of changes that users see.
-	byAdminUndo := removal.GetByUndo() && removal.GetUnlisted()
-	if byAdminUndo && p.Purpose == BringBack {
+// wasUncoveredByUndoneChange reports whether a version became current only as a side effect of the changes that are
+// being undone, because they removed a newer version.
+func (p *planner) wasUncoveredByUndoneChange(version *ompb.KeyInfo) bool {
+	if version.ByUndo {
+		return false // an earlier undo has made it current on purpose
+	}
+	wasUncovered := version.CurrentSince != version.AddedIndex    // an upload is current as soon as it is added
+	return wasUncovered && version.CurrentSince > p.BaselineIndex // the undone changes are those after the baseline
+}
+
+// shouldStayDeleted reports whether the undo accepts the deletion of a key, instead of bringing its last object back.
+func (p *planner) shouldStayDeleted(removal *ompb.Removal) bool {
+	// An undo of one user's changes leaves the deletions of other users alone.
+	if !p.undoesChangesOf(removal.GetUser()) {
 		return true
 	}
-	// An undo of one user's changes leaves the deletions of other users alone.
-	return !p.selects(removal.GetUser())
+	// The restore of a deleted bucket brings keys back no matter how the bucket was emptied.
+	if p.Purpose != BringBack {
+		return false
+	}
+
+	// An ordinary undo repairs unintended losses. If an administrator has removed an unwanted upload with an earlier
+	// undo, that was intended. Only an administrator's undo marks its removals of objects as unlisted.
+	return removal.GetByUndo() && removal.GetUnlisted()
 }
 
 // restoreIfDifferent returns the step that restores wanted.Version, without any bytes that were appended after the raft
 // index asOf. It returns nil if there is no such version, or if the key has that content already.
-func (p *planner) restoreIfDifferent(wanted Period, asOf uint64) *ompb.UndoStep {
+func (p *planner) restoreIfDifferent(wanted Record, asOf uint64) *ompb.UndoStep {
 	if wanted.Version == nil {
 		return nil
 	}
@@ -266,30 +306,35 @@ func (p *planner) replicationTargetIsStale(index uint64) bool {
 
 // restoreStep returns the step that restores source.Version, without any bytes that were appended after the raft index
 // asOf. The source is either a removed version from the history, or the current version, which is then only truncated.
-func (p *planner) restoreStep(source Period, asOf uint64) *ompb.UndoStep {
+func (p *planner) restoreStep(source Record, asOf uint64) *ompb.UndoStep {
 	step := &ompb.UndoStep{
+		// These fields locate the version in the history. A position of zero means the current version.
 		Restore: &ompb.KeyToRestore{
-			Key: p.Name, RemovedIndex: source.End.Index, RemovedOrdinal: source.End.Ordinal, DeletedId: p.DeletedID,
+			Key:            p.Name,
+			RemovedIndex:   source.RemovedAt.Index,
+			RemovedOrdinal: source.RemovedAt.Ordinal,
+			DeletedId:      p.DeletedBucketID, // 0 unless the history is that of a deleted bucket
 		},
 		Version: source.Version,
-		// These two tell the user when the undone change was made, and by whom.
-		RemovedNs: source.Removal.GetTimeNs(),
-		RemovedBy: source.Removal.GetUser(),
 	}
-	lastWriteIndex := source.Version.Generation
-	if lastWriteIndex <= asOf {
-		return step // there are no appends to cut off
-	}
+	describeUndoneChange(step, source.Removal.GetTimeNs(), source.Removal.GetUser())
 
-	// For the current version, the undone change is not a removal but the appends. Report who has begun them, and when
-	// the object was last modified.
-	isCurrent := source.Removal == nil
-	if appendIndex, appender := p.appendAfter(source, asOf, anyUser); appendIndex != 0 && isCurrent {
-		step.RemovedNs = source.Version.ModifiedNs
-		step.RemovedBy = appender
+	if lastWriteIndex := source.Version.Generation; lastWriteIndex > asOf {
+		p.cutAppends(step, source, asOf)
+	}
+	return step
+}
+
+// cutAppends makes a step that restores source.Version leave out the bytes that were appended after the raft index
+// asOf.
+func (p *planner) cutAppends(step *ompb.UndoStep, source Record, asOf uint64) {
+	appendIndex, appender := p.appendAfter(source, asOf, anyUser)
+	// If the version was never removed, the appends are the change that the operator should see in the plan.
+	undoesOnlyAppends := appendIndex != 0 && source.Removal == nil
+	if undoesOnlyAppends {
+		describeUndoneChange(step, source.Version.ModifiedNs, appender)
 	}
 
 	step.Restore.AtIndex = asOf
-	step.Version = p.Truncated(source.End, asOf)
-	return step
+	step.Version = p.Truncated(source.RemovedAt, asOf)
 }

@@ -1,11 +1,8 @@
 package undoplan
 
 import (
-	"cmp"
 	"iter"
-	"slices"
 
-	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
@@ -17,23 +14,24 @@ func (p *planner) putBackErased(currentStep *ompb.UndoStep, from Cursor) iter.Se
 		// The history can have several records of one version, but the version must be restored only once.
 		restored := map[uint64]bool{} // by Serial, which identifies a version
 		if currentStep != nil && p.restoresOriginal(currentStep) {
+			// currentStep brings back the version itself, rather than copying its content into a new version.
 			restored[currentStep.Version.Serial] = true
 		}
 
 		for _, position := range p.removedFrom(from.Erased) {
-			past := p.Period(position)
-			shouldRestore := p.mustPutBack(past)
+			record := p.recordAt(position)
+			shouldRestore := p.mustPutBack(record)
 
 			var step *ompb.UndoStep
 			switch {
-			case restored[past.Version.Serial]:
+			case restored[record.Version.Serial]:
 				continue
 			case shouldRestore:
-				restored[past.Version.Serial] = true
-				// The records of a version can differ in length because of appends.
-				step = p.withLongestRecord(p.noncurrentStep(past))
-			case p.mustResendRemoval(past):
-				step = p.resendStep(past)
+				restored[record.Version.Serial] = true
+				// Another record of this version may include more appended bytes, which must not get lost.
+				step = p.withLongestRecord(p.noncurrentStep(record))
+			case p.mustResendRemoval(record):
+				step = p.resendStep(record)
 			default:
 				continue
 			}
@@ -46,17 +44,17 @@ func (p *planner) putBackErased(currentStep *ompb.UndoStep, from Cursor) iter.Se
 
 // noncurrentStep returns the step that puts a removed version back at its old position among the key's versions,
 // instead of making it the current version.
-func (p *planner) noncurrentStep(past Period) *ompb.UndoStep {
-	step := p.restoreStep(past, afterAllChanges /* keep all appends */)
+func (p *planner) noncurrentStep(record Record) *ompb.UndoStep {
+	step := p.restoreStep(record, afterAllChanges /* keep all appends */)
 	step.Restore.Noncurrent = true
 	return step
 }
 
 // resendStep returns the step that tells the replication targets about the removal of a version.
-func (p *planner) resendStep(past Period) *ompb.UndoStep {
+func (p *planner) resendStep(record Record) *ompb.UndoStep {
 	// The step names the version in the same way as a step that restores it. The two flags together mean that the
 	// deletion is only sent, and that the bucket itself does not change.
-	step := p.noncurrentStep(past)
+	step := p.noncurrentStep(record)
 	step.Restore.Delete = true
 	step.Restore.Resend = true
 	return step
@@ -64,11 +62,16 @@ func (p *planner) resendStep(past Period) *ompb.UndoStep {
 
 // restoresOriginal reports whether the step that sets the current version brings back the original version, with its id
 // and its position among the versions, and not merely its content.
-func (p *planner) restoresOriginal(current *ompb.UndoStep) bool {
-	if p.isIDTakenByCopy(current.Version) || p.removingCopiesSuffices(current) {
-		return false
+func (p *planner) restoresOriginal(currentStep *ompb.UndoStep) bool {
+	switch {
+	case p.isIDTakenByCopy(currentStep.Version):
+		return false // an imported version has the id, and is only removed by a later step
+	case p.shouldUncoverInstead(currentStep):
+		return false // the step will be skipped
+	case p.regainsID(currentStep.Version):
+		return false // the version is back under another id, which a later step corrects
 	}
-	return !p.regainsID(current.Version)
+	return true
 }
 
 // fallback returns what to do if currentStep fails, or nil if nothing needs to be done then.
@@ -77,234 +80,273 @@ func (p *planner) restoresOriginal(current *ompb.UndoStep) bool {
 // was deleted permanently, it should still come back. The fallback restores it as a noncurrent version, below the
 // client's write.
 func (p *planner) fallback(currentStep *ompb.UndoStep) *ompb.KeyToRestore {
-	for _, position := range slices.Backward(p.Removed) {
-		past := p.Period(position)
-		if !past.Version.SameVersion(currentStep.Version) || !p.mustPutBack(past) {
-			continue
-		}
-		if !p.restoresOriginal(currentStep) {
-			continue // currentStep only copies the content, and the version itself has a later step of its own
-		}
-		return p.noncurrentStep(past).Restore
+	if !p.mayNeedStepsForVersions(currentStep) {
+		return nil // for example, the bucket has no versioning
 	}
-	return nil
+	erasure, found := p.findErasureToUndo(currentStep.Version)
+	if !found {
+		return nil
+	}
+	if !p.restoresOriginal(currentStep) {
+		return nil // currentStep only copies the content, and the version itself has a later step of its own
+	}
+	return p.noncurrentStep(erasure).Restore
 }
 
-// withLongestRecord makes a step restore its version from the longest record in the history, and returns the step.
-//
-// The history gets a record each time a version is removed, and the records of one version can differ in how many
-// appends they include. Only one of them can be restored. Suppose the step wants 10 bytes, and another record has 15.
-// Then the version returns with all 15 bytes, so that nothing is lost, and a new current version gets the first 10.
-func (p *planner) withLongestRecord(step *ompb.UndoStep) *ompb.UndoStep {
-	restore := step.Restore
-	wanted := step.Version
-
-	// Only a bucket with versioning can keep both lengths. And appends are possible only before versioning is enabled,
-	// so only an object without a version id can have any.
-	mayHaveAppends := wanted.GetVersionId() == "" && !wanted.GetDeleteMarker()
-	if !p.PastVersioned || !mayHaveAppends {
-		return step
-	}
-	restoresFromHistory := restore.RemovedIndex != 0 && !restore.Resend // Resend only notifies replication targets
-	if !restoresFromHistory {
-		return step
-	}
-
-	longest := wanted.Size
-	for _, position := range p.Removed {
-		record := p.Period(position).Version
-		if !record.SameVersion(wanted) || record.Size <= longest {
-			continue
+// findErasureToUndo returns the record of the latest permanent deletion of a version that the undo must reverse.
+func (p *planner) findErasureToUndo(version *ompb.KeyInfo) (erasure Record, found bool) {
+	for record := range p.historyLatestFirst {
+		if record.Version.SameVersion(version) && p.mustPutBack(record) {
+			return record, true
 		}
-		longest = record.Size
-		restore.RemovedIndex = position.Index
-		restore.RemovedOrdinal = position.Ordinal
-		// The new current version omits the appends after AtIndex. Generation is the index of the last wanted write.
-		restore.AtIndex = cmp.Or(restore.AtIndex, wanted.Generation)
+	}
+	return Record{}, false
+}
+
+// withLongestRecord keeps a step from losing bytes that were appended to its version. It changes and returns the step.
+//
+// Suppose a version was deleted with 10 bytes, restored, extended to 15 bytes, and deleted again. The history then has
+// two records of the version, but only one can return to the bucket. So the step is pointed at the longer record.
+func (p *planner) withLongestRecord(step *ompb.UndoStep) *ompb.UndoStep {
+	if !p.mayHaveLongerRecord(step) {
+		return step
+	}
+	longest, found := p.findLongerRecord(step.Version)
+	if !found {
+		return step
+	}
+	step.Restore.RemovedIndex = longest.Index
+	step.Restore.RemovedOrdinal = longest.Ordinal
+
+	// The key should still show the shorter content. If AtIndex is set, the restore adds a new current version on top
+	// of the long one, without the appends after that raft index.
+	if step.Restore.AtIndex == 0 {
+		lastWantedWrite := step.Version.Generation
+		step.Restore.AtIndex = lastWantedWrite
 	}
 	return step
 }
 
-// mustPutBack reports whether the undo must return past.Version, a version from the history, to the key's versions.
-func (p *planner) mustPutBack(past Period) bool {
-	version := past.Version
-
-	// The version must have been erased (deleted by its id) by one of the changes that are being undone. A delete
-	// marker also qualifies if it was left over from such erasures and cleaned up later: the objects that it hid must
-	// not return without it.
-	isUndone := p.isSelectedErasure(past) || p.isLeftoverMarker(past)
-	if !isUndone || !p.belongsToRestoredState(version) {
+// mayHaveLongerRecord reports whether it is worth searching the history for a record of a step's version that includes
+// more appended bytes.
+func (p *planner) mayHaveLongerRecord(step *ompb.UndoStep) bool {
+	if !p.SourceVersioned {
+		return false // without versioning, a bucket cannot keep the longer content besides the wanted one
+	}
+	// Appends are possible only before versioning is enabled, so only an object without a version id can have any.
+	if step.Version.GetVersionId() != "" || step.Version.GetDeleteMarker() {
 		return false
 	}
-
-	// A marker must not hide an object that has to stay visible, and an outdated object must not become current.
-	if p.wouldHide(version) || p.wouldSurface(version) {
-		return false
-	}
-
-	// An earlier undo may have restored the version already. It then needs another step only if it had to take a new
-	// version id at the time, and can now have its original id back.
-	isRestoredAlready := p.WithOrder(orderOf(version)) != nil
-	return !isRestoredAlready || p.regainsID(version)
+	refersToHistory := step.Restore.RemovedIndex != 0
+	return refersToHistory && !step.Restore.Resend // Resend restores nothing, and only notifies replication targets
 }
 
-// isSelectedErasure reports whether a version was deleted by its id, in the period and by the user of the undo.
-func (p *planner) isSelectedErasure(period Period) bool {
-	erasedInPeriod := period.Removal.GetErased() && period.End.Index <= p.Until
-	return erasedInPeriod && p.selects(period.Removal.User)
-}
-
-// findFirstErased returns the raft index of the first erasure of an object that the undo must reverse, or
-// afterAllChanges if there is none. An erasure is a deletion by version id.
-func (p *planner) findFirstErased() uint64 {
-	for _, position := range p.Removed { // oldest first
-		past := p.Period(position)
-		if !p.isSelectedErasure(past) || past.Version.DeleteMarker {
-			continue
+// findLongerRecord returns the position of the history's record in which a version has the most bytes. found is false
+// if no record has more than version.Size.
+func (k *Key) findLongerRecord(version *ompb.KeyInfo) (longest Position, found bool) {
+	maxSize := version.Size
+	for record := range k.historyOldestFirst {
+		if record.Version.SameVersion(version) && record.Version.Size > maxSize {
+			maxSize = record.Version.Size
+			longest = record.RemovedAt
 		}
-		// A version does not come back if it was only added after the state to which the key returns.
-		if p.belongsToRestoredState(past.Version) {
-			return position.Index
+	}
+	return longest, maxSize > version.Size
+}
+
+// mustPutBack reports whether the undo must return a version from the history to the key's list of versions.
+func (p *planner) mustPutBack(record Record) bool {
+	version := record.Version
+	if !p.wasLostToUndoneChanges(record) {
+		return false
+	}
+
+	// The version must not change what the key shows by landing on top of the list.
+	wouldHideObject := p.isMarkerAboveProtectedObject(version)
+	wouldShowStaleContent := p.isAboveCeiling(version)
+	if wouldHideObject || wouldShowStaleContent {
+		return false
+	}
+
+	// An earlier undo may have restored the version already, perhaps under a new version id. All that is left to do
+	// then is to return the original id.
+	if p.findRestored(version) != nil {
+		return p.regainsID(version)
+	}
+	return true
+}
+
+// wasLostToUndoneChanges reports whether a version belongs to the state that the undo restores, and was erased (deleted
+// by its id) as a result of the changes that are being undone.
+func (p *planner) wasLostToUndoneChanges(record Record) bool {
+	// A delete marker can also be lost indirectly: an attacker erases the objects below it, and somebody else then
+	// cleans up the lone marker. If the objects returned without the marker, a deleted key would reappear.
+	wasLost := p.isErasureToUndo(record) || p.isLeftoverMarker(record)
+	return wasLost && p.belongsToRestoredState(record.Version)
+}
+
+// isErasureToUndo reports whether a version was erased (deleted by its id) by one of the changes that are being undone.
+func (p *planner) isErasureToUndo(record Record) bool {
+	// The start of the range needs no check, because the planner is given no earlier records.
+	erasedInRange := record.Removal.GetErased() && record.RemovedAt.Index <= p.UntilIndex
+	return erasedInRange && p.undoesChangesOf(record.Removal.User)
+}
+
+// findFirstErasureIndex returns the raft index at which the undone changes first erased an object that the undo wants
+// back. To erase is to delete by version id. The result is afterAllChanges if no such object was erased.
+func (p *planner) findFirstErasureIndex() uint64 {
+	for record := range p.historyOldestFirst {
+		erasesObject := p.isErasureToUndo(record) && !record.Version.DeleteMarker
+		if erasesObject && p.belongsToRestoredState(record.Version) {
+			return record.RemovedAt.Index
 		}
 	}
 	return afterAllChanges
 }
 
-// isLeftoverMarker reports whether a delete marker was erased without uncovering anything, after the selected changes
-// had erased objects of its key. Those objects must not return without the marker, whoever has erased it, and whenever.
-func (p *planner) isLeftoverMarker(period Period) bool {
-	erasesMarker := period.Version.DeleteMarker && period.Removal.GetErased()
-	if !erasesMarker || period.Removal.ByUndo {
+// isLeftoverMarker reports whether a record is about the cleanup of a delete marker that had nothing left to hide,
+// because the undone changes had erased the objects below it. Those objects must not return without the marker, no
+// matter who has cleaned it up, or when.
+func (p *planner) isLeftoverMarker(record Record) bool {
+	erasesMarker := record.Version.DeleteMarker && record.Removal.GetErased()
+	if !erasesMarker || record.Removal.ByUndo { // an undo removes markers to restore objects, not to clean up
 		return false
 	}
-	return period.End.Index >= p.firstErased() && p.currentAt(period.End.Index).Version == nil
+	if record.RemovedAt.Index < p.firstErasureIndex() {
+		return false // the marker was gone before the first object was erased
+	}
+	uncovered := p.currentAt(record.RemovedAt.Index).Version
+	return uncovered == nil
 }
 
 // belongsToRestoredState reports whether a version is part of the state to which the undo returns the key.
 func (p *planner) belongsToRestoredState(version *ompb.KeyInfo) bool {
-	// The version existed already at the undo's point in time.
-	if version.AddedIndex <= p.BaselineIndex {
+	if predatesUndoneChanges := version.AddedIndex <= p.BaselineIndex; predatesUndoneChanges {
 		return true
 	}
 
-	// An undo for one user returns to just before that user's first change, if there is any. This state includes what
-	// other users have added until then.
-	byOtherUser := !p.selects(version.Author())
-	beforeFirstChange := version.AddedIndex < cmp.Or(p.firstChange, afterAllChanges)
-	if byOtherUser && beforeFirstChange {
+	// Restoring the latest state of a deleted bucket has no cutoff for objects: even those that were written while the
+	// bucket was being emptied come back. The delete markers from that time would only hide them.
+	if p.Purpose == RestoreBucketLatest && !version.DeleteMarker {
 		return true
 	}
 
-	// RefillLast restores a bucket that was emptied and deleted. It also brings back the objects that were written
-	// while the bucket was being emptied.
-	return p.Purpose == RefillLast && !version.DeleteMarker
-}
-
-// wouldHide reports whether v is a delete marker that would hide the object which must stay visible.
-func (p *planner) wouldHide(v *ompb.KeyInfo) bool {
-	if p.visible == nil {
+	if p.undoesChangesOf(version.Author()) {
 		return false
 	}
-	return v.DeleteMarker && orderOf(p.visible).olderThan(orderOf(v))
+	// The undo is limited to one user, and somebody else has added the version. The key returns to just before that
+	// user's first change of the current version, if there is such a change.
+	hasNoSuchChange := p.firstUndoneIndex == 0
+	return hasNoSuchChange || version.AddedIndex < p.firstUndoneIndex
 }
 
-// wouldSurface reports whether v would become current although the undo does not change what the key shows.
-func (p *planner) wouldSurface(v *ompb.KeyInfo) bool {
-	return p.ceiling != nil && p.ceiling.olderThan(orderOf(v))
+// isMarkerAboveProtectedObject reports whether v is a delete marker that would hide the object which must stay visible.
+func (p *planner) isMarkerAboveProtectedObject(v *ompb.KeyInfo) bool {
+	if p.protectedObject == nil {
+		return false
+	}
+	return v.DeleteMarker && sortKeyOf(p.protectedObject).olderThan(sortKeyOf(v))
 }
 
-// holdBackSuperseded keeps an outdated version from becoming current as a side effect of being restored. It is called
-// for a key whose current state the undo leaves alone.
+// isAboveCeiling reports whether a version sorts as too new to be restored. The ceiling, if there is one, keeps
+// restored versions from becoming current in a key whose content the undo leaves alone.
+func (p *planner) isAboveCeiling(v *ompb.KeyInfo) bool {
+	return p.ceiling != nil && p.ceiling.olderThan(sortKeyOf(v))
+}
+
+// findCeiling returns the sort key above which no erased version may be restored, or nil if no limit is needed. It is
+// for a key whose visible content the undo must not change.
 //
-// Suppose v1 was deleted within the undo's time range, and its successor v2 afterwards. Restoring v1 alone would make
-// the key show old content. In such a case the function warns, and sets p.ceiling: versions that sort as newer than the
-// ceiling are not restored.
-func (p *planner) holdBackSuperseded() {
-	if p.Purpose != BringBack && p.Purpose != MakeExact {
-		return // the other purposes refill a deleted bucket
+// Suppose v1 was erased within the undo's time range, and its successor v2 afterwards. Restoring v1 alone would put it
+// on top of the key's versions, and the key would show outdated content.
+func (p *planner) findCeiling() *Order {
+	if p.isBucketRestore() {
+		return nil // the limit applies only to the undo of a time range
 	}
 	if !p.Versioned || len(p.Removed) == 0 {
-		return
+		return nil // there are no erased versions
 	}
 
-	// Among the versions that the key would have after the undo, find the newest that may be on top, and the newest
-	// that may not. The search for both starts at the version that is on top now.
-	newestAllowed := orderOf(p.Newest())
-	newestOutdated := newestAllowed
-	for _, position := range p.Removed {
-		past := p.Period(position)
-		order := orderOf(past.Version)
-		couldBeOnTop := newestAllowed.olderThan(order) && p.mustPutBack(past)
-		if !couldBeOnTop {
-			continue
+	// A version is harmful if it would change the visible content from the top of the list, and otherwise harmless.
+	newestHarmless := sortKeyOf(p.Newest()) // the present top
+	var newestHarmful *Order
+	for record := range p.historyOldestFirst {
+		sortKey := sortKeyOf(record.Version)
+		if !newestHarmless.olderThan(sortKey) || !p.mustPutBack(record) {
+			continue // the version would be covered, or is not restored anyway
 		}
-		if !p.wouldShowOutdatedContent(past.Version) {
-			newestAllowed = order
-		} else if newestOutdated.olderThan(order) {
-			newestOutdated = order
+		if !p.wouldChangeVisibleContent(record.Version) {
+			newestHarmless = sortKey
+		} else if newestHarmful == nil || newestHarmful.olderThan(sortKey) {
+			newestHarmful = &sortKey
 		}
 	}
 
-	if newestAllowed.olderThan(newestOutdated) {
-		p.ceiling = &newestAllowed
-		p.warn(undowarning.Superseded)
+	harmfulEndsOnTop := newestHarmful != nil && newestHarmless.olderThan(*newestHarmful)
+	if !harmfulEndsOnTop {
+		return nil
 	}
+	return &newestHarmless
 }
 
-// wouldShowOutdatedContent reports whether restoring a version that sorts above all existing versions would make the
-// key show an object that it does not show now.
-func (p *planner) wouldShowOutdatedContent(version *ompb.KeyInfo) bool {
+// wouldChangeVisibleContent reports whether restoring a version would make the key show an object that it does not show
+// now. The version must have a later date than all existing versions, so that it would normally become current.
+func (p *planner) wouldChangeVisibleContent(version *ompb.KeyInfo) bool {
 	if version.DeleteMarker || version.SameObject(p.Current) {
 		return false
 	}
-	// Versions sort by date, but their serial numbers give the true order of the writes. If the version sorts on top
-	// only because its date is wrong, the restore keeps the later write current.
-	wasWrittenEarlier := version.Serial < p.Newest().GetSerial()
-	return !wasWrittenEarlier
+
+	// Dates can be wrong, whereas serial numbers give the true order of the writes. A restore never lets a version hide
+	// a later write, so a version that is merely misdated does not become current.
+	top := p.Newest() // the current object or a delete marker, or nil
+	isMisdated := version.Serial < top.GetSerial()
+	return !isMisdated
 }
 
-// findVisible returns the object that no restored delete marker may hide, or nil. An ordinary undo promises to delete
-// nothing, and putting an old marker back on top of an object would amount to a deletion.
-func (p *planner) findVisible() *ompb.KeyInfo {
+// findProtectedObject returns the object that must remain visible after the undo, or nil. An ordinary undo promises to
+// delete nothing, so it must not restore an old delete marker on top of this object.
+func (p *planner) findProtectedObject() *ompb.KeyInfo {
 	// An undo with --exact is allowed to delete objects, unless the history has lost versions.
 	if p.Purpose == MakeExact && !p.Incomplete {
 		return nil
 	}
 
-	// Protect the object that the key showed when the undo began to run.
-	if p.Current != nil && p.Current.CurrentSince <= p.BeganIndex {
+	wasVisibleWhenUndoBegan := p.Current != nil && p.Current.CurrentSince <= p.BeganIndex
+	if wasVisibleWhenUndoBegan {
 		return p.Current
 	}
 
-	// If a key was created after the restored state and then deleted, an ordinary undo brings back its last upload.
-	// Protect that object too.
-	bringsKeyBack := p.Purpose == BringBack && p.hasChangeToUndo()
-	if bringsKeyBack && p.currentAt(p.restoreIndex).Version == nil {
-		// Ignore the changes after the requested time range, and those made while the undo is running.
-		lastUndoneIndex := min(p.Until, p.BeganIndex)
-		return p.lastUpload(lastUndoneIndex).Version
+	// An ordinary undo reverts deletions, but not creations. So if the undone changes have created the key and deleted
+	// it again, its last upload is about to come back, and needs the same protection.
+	revertsDeletion := p.Purpose == BringBack && p.hasChangeToUndo()
+	if !revertsDeletion {
+		return nil
+	}
+	if isNewKey := p.currentAt(p.restoreIndex).Version == nil; isNewKey {
+		return p.lastUpload(p.lastUndoneIndex()).Version
 	}
 	return nil
 }
 
-// mustResendRemoval reports whether the undo must send the removal of past.Version to replication targets that have
-// missed it. Only an undo with --exact does that.
+// mustResendRemoval reports whether the undo must tell replication targets about a deletion that they have missed. Only
+// an undo with --exact does that.
 //
-// A target misses a removal if replication was switched off at the time. It also misses a removal whose request was
-// marked as replicated from another store, because such requests are not passed on. An attacker can forge that mark.
-func (p *planner) mustResendRemoval(past Period) bool {
-	if p.Purpose != MakeExact || !p.isPermanentDeletion(past.Removal) {
+// An attacker can keep a deletion from the targets by switching replication off, or by posing as another store, because
+// requests from other stores are not passed on.
+func (p *planner) mustResendRemoval(record Record) bool {
+	if p.Purpose != MakeExact || !p.isPermanentDeletion(record.Removal) {
 		return false
 	}
 
-	// If the version itself came from another store, that store may really have removed it. Such a removal is sent only
-	// if it was made by a user whose changes are being undone.
-	if past.Version.Replicated && !p.selects(past.Removal.GetUser()) {
+	// A store that has sent us a version may legitimately delete it again. Trust such a deletion, unless it was made by
+	// a user whose changes are being undone.
+	cameFromOtherStore := record.Version.Replicated
+	if cameFromOtherStore && !p.undoesChangesOf(record.Removal.GetUser()) {
 		return false
 	}
 
-	targetsNotified := past.Removal.GetSentTo()
-	return targetsNotified < p.TargetsOfRemoval(past.Version)
+	targetsNotified := record.Removal.GetSentTo()
+	return targetsNotified < p.TargetsOfRemoval(record.Version)
 }
 
 // isPermanentDeletion reports whether a record in the history stands for a deletion that took a version out of the

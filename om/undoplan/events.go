@@ -1,17 +1,13 @@
 package undoplan
 
-import (
-	"slices"
-
-	"github.com/mini-ozone/mini-ozone/proto/ompb"
-)
+import "github.com/mini-ozone/mini-ozone/proto/ompb"
 
 type eventKind int
 
 const (
-	written  eventKind = iota // a version became current
-	appended                  // the first selected append to a version
-	removed                   // the current version was deleted or overwritten
+	becameCurrent eventKind = iota // a version became current
+	appended                       // the first unwanted append to a version
+	removed                        // the current version was deleted or overwritten
 )
 
 // event is a change of what a key shows. New tags are no events.
@@ -20,17 +16,17 @@ type event struct {
 	index  uint64
 	actor  string
 	byUndo bool
-	period Period // of the version
+	record Record // of the version
 }
 
-// events yields the writes, appends and removals of the key after the undo's point in time, the latest first.
+// events yields the writes, appends and removals of the key after p.FromIndex, the latest first.
 //
-// The history stores no events, only periods: the spans of time in which one version was current. So events walks back
-// through the periods, and derives what has happened from each pair of neighbors.
+// The history stores no events, only a record for each version that was once current. So events walks back through
+// these records, and works out what has led from each version to the next.
 func (p *planner) events(yield func(event) bool) {
-	later := Period{Version: p.Current}
-	for earlier := range p.endedPeriods {
-		for _, change := range p.eventsSinceEndOf(earlier, later) {
+	later := Record{Version: p.Current}
+	for earlier := range p.formerCurrentVersions {
+		for _, change := range p.eventsBetween(earlier, later) {
 			if !yield(change) {
 				return
 			}
@@ -38,101 +34,107 @@ func (p *planner) events(yield func(event) bool) {
 		later = earlier
 	}
 
-	// The oldest period has no neighbor before it.
-	for _, change := range p.eventsOf(later, false /* beganWithNewTags */) {
+	// The loop has ended with the removal of the oldest version. The writes to that version remain.
+	oldest := later
+	for _, change := range p.writesTo(oldest, Record{} /* no predecessor */) {
 		if !yield(change) {
 			return
 		}
 	}
 }
 
-// endedPeriods yields the past spans of time in which the key had a current version, the latest first. Each comes with
-// the removal that has ended it.
-func (k *Key) endedPeriods(yield func(Period) bool) {
-	var skipped Period // the record that the loop has skipped last
-	for _, position := range slices.Backward(k.Removed) {
-		period := k.Period(position)
-		// The history also records removals that end no span of time, such as those of noncurrent versions.
-		if period.wasNeverCurrent() {
-			skipped = period
+// formerCurrentVersions yields the records of the versions that were once current, the latest first.
+func (k *Key) formerCurrentVersions(yield func(Record) bool) {
+	var lastSkipped Record
+	for record := range k.historyLatestFirst {
+		if record.wasNeverCurrent() {
+			lastSkipped = record
 			continue
 		}
-
-		// If one raft entry changes a version's tags and then removes the version, there are two records. The change of
-		// tags ends the period, and the real removal is in the record that was skipped.
-		removedInSameEntry := period.Version.SameVersion(skipped.Version) && position.Index == skipped.End.Index
-		if period.Removal.GetRetagged() && removedInSameEntry {
-			period.Removal = skipped.Removal
-		}
-		if !yield(period) {
+		// One removal can be spread over two records, of which the loop has skipped the later one.
+		if !yield(mergeRetagWithRemoval(record, lastSkipped)) {
 			return
 		}
 	}
 }
 
-// eventsSinceEndOf takes two consecutive periods, each a span of time in which one version was current. It returns the
-// events of the later period, followed by the removal that has ended the earlier period.
-func (p *planner) eventsSinceEndOf(earlier, later Period) []event {
-	removal := earlier.Removal
-	// A change of tags can split the time of one version into two periods. That is neither a removal nor a write.
-	endedByNewTags := removal.GetRetagged()
-	beganWithNewTags := endedByNewTags && earlier.Version.SameVersion(later.Version)
+// mergeRetagWithRemoval handles a raft entry that changes a version's tags and then removes the version. Such an entry
+// leaves two records. The first covers the time in which the version was current, but ends with the change of tags. The
+// second has the real removal. If the arguments are such a pair, the result combines them. Otherwise it is first.
+func mergeRetagWithRemoval(first, second Record) Record {
+	removedInSameEntry := first.Version.SameVersion(second.Version) && first.RemovedAt.Index == second.RemovedAt.Index
+	if first.Removal.GetRetagged() && removedInSameEntry {
+		first.Removal = second.Removal
+	}
+	return first
+}
 
-	events := p.eventsOf(later, beganWithNewTags)
-	// The later version cannot record that its writer was anonymous. Only the removal shows that.
-	correctAnonymousWriter(events, removal, earlier.End.Index)
-	if endedByNewTags {
-		return events
+// eventsBetween returns the events that have led from one current version to the next. The callers walk back in
+// time, so the writes to the later version come first, and the removal of the earlier version last.
+func (p *planner) eventsBetween(earlier, later Record) []event {
+	removal := earlier.Removal
+	removalIndex := earlier.RemovedAt.Index
+
+	events := p.writesTo(later, earlier)
+	// An anonymous write looks like a write by the version's owner. Only the removal that it has caused tells them
+	// apart.
+	correctAnonymousWriter(events, removal, removalIndex)
+
+	if removal.GetRetagged() {
+		return events // the record only preserves old tags, and nothing was removed
 	}
 	return append(events, event{
-		kind: removed, index: earlier.End.Index, actor: removal.GetUser(), byUndo: removal.GetByUndo(), period: earlier,
+		kind: removed, index: removalIndex, actor: removal.GetUser(), byUndo: removal.GetByUndo(), record: earlier,
 	})
 }
 
-// correctAnonymousWriter attributes the write at a raft index to the anonymous user, if that user has made it.
+// correctAnonymousWriter fixes the actor of the event in which an anonymous request has made a version current.
 //
-// A version cannot record an anonymous writer, and names its owner instead. But the same request has also removed the
-// previous version, and the record of that removal names the real user.
-func correctAnonymousWriter(events []event, removal *ompb.Removal, index uint64) {
+// The anonymous user has an empty name, but an empty writer in a version means "the owner". So the event wrongly names
+// the owner. The same request has also removed the previous version, and that removal names the real user.
+func correctAnonymousWriter(events []event, removal *ompb.Removal, removalIndex uint64) {
 	const anonymous = ""
-	// An overwrite makes a new version current. An erasure (a deletion by version id) makes the next older version
-	// current, which counts as a write too.
+	// Two kinds of removal make another version current: an overwrite, and a deletion by version id, which uncovers the
+	// version below.
 	madeOtherVersionCurrent := removal.GetOverwritten() || removal.GetErased()
 	if !madeOtherVersionCurrent || removal.GetUser() != anonymous {
 		return
 	}
 
 	for i, change := range events {
-		if change.kind == written && change.index == index {
+		bySameRequest := change.index == removalIndex
+		if change.kind == becameCurrent && bySameRequest {
 			events[i].actor = anonymous
 		}
 	}
 }
 
-// eventsOf returns the events of a period, the span of time in which one version was current. They are the first append
-// to undo, and the write that made the version current, in this order. Only events after the raft index p.At count.
-// beganWithNewTags says that the period began with a mere change of tags, and not with a write.
-func (p *planner) eventsOf(period Period, beganWithNewTags bool) (events []event) {
-	version := period.Version
+// writesTo returns the events after p.FromIndex that have made record.Version current or have extended it, the latest
+// first. predecessor is the record before it in the history, and may be empty.
+func (p *planner) writesTo(record, predecessor Record) (events []event) {
+	version := record.Version
 	if version == nil {
 		return nil
 	}
-	writeBy := func(actor string, byUndo bool) event {
-		return event{kind: written, index: version.CurrentSince, actor: actor, byUndo: byUndo, period: period}
+	madeCurrentBy := func(actor string, byUndo bool) event {
+		return event{kind: becameCurrent, index: version.CurrentSince, actor: actor, byUndo: byUndo, record: record}
 	}
 
-	if index, user := p.firstAppend(period); index != 0 {
-		events = append(events, event{kind: appended, index: index, actor: user, period: period})
+	// One event covers all appends, because cutting off the first unwanted append also cuts off the later ones.
+	if index, user := p.firstAppendToUndo(record); index != 0 {
+		events = append(events, event{kind: appended, index: index, actor: user, record: record})
 	}
 
-	// A version that is imported with an old date does not become current, so its arrival is no event. If an undo later
-	// restores it as the current version, the write below names only the user of that undo. Name the importer too.
+	// Suppose eve imports a version with an old date, so that it is not current, and bob's undo later restores it as
+	// the current version. An undo of eve's changes must find that version, so she gets an event as well as bob.
 	if p.isNewImport(version) && wasPutBackByUndo(version) {
-		events = append(events, writeBy(version.Author(), true /* byUndo */))
+		events = append(events, madeCurrentBy(version.Author(), true /* byUndo */))
 	}
 
-	if !beganWithNewTags && version.CurrentSince > p.At {
-		events = append(events, writeBy(version.MadeCurrentBy(), p.countsAsWriteOfUndo(version)))
+	// A change of tags can start a new record and reset CurrentSince, although the version was current all along.
+	wasOnlyRetagged := predecessor.Removal.GetRetagged() && predecessor.Version.SameVersion(version)
+	if !wasOnlyRetagged && version.CurrentSince > p.FromIndex {
+		events = append(events, madeCurrentBy(version.MadeCurrentBy(), p.countsAsWriteOfUndo(version)))
 	}
 	return events
 }
@@ -140,7 +142,7 @@ func (p *planner) eventsOf(period Period, beganWithNewTags bool) (events []event
 // isNewImport reports whether a version has arrived from another store after the undo's point in time.
 func (p *planner) isNewImport(version *ompb.KeyInfo) bool {
 	arrivalIndex := version.Generation
-	return version.Imported && arrivalIndex > p.At
+	return version.Imported && arrivalIndex > p.FromIndex
 }
 
 // wasPutBackByUndo reports whether a version was deleted permanently and then restored by an undo. The undo raises the
@@ -150,106 +152,122 @@ func wasPutBackByUndo(version *ompb.KeyInfo) bool {
 }
 
 // countsAsWriteOfUndo reports whether an earlier undo, rather than a user, is responsible for a version being current.
-// An undo for one user goes back past the writes of earlier undos, but stops at the writes of other users.
+// The difference matters when one user's changes are undone: the work of other users must be kept, whereas the result
+// of an earlier undo may be replaced.
 func (p *planner) countsAsWriteOfUndo(version *ompb.KeyInfo) bool {
-	// By removing newer versions, an undo can uncover a version that another user has recently imported. That content
-	// is the other user's change, and not something that the undo has restored.
-	importedByOtherUser := p.isNewImport(version) && !p.isNamedUser(version.Author())
-	wasUncovered := version.AddedIndex < version.CurrentSince
-	if importedByOtherUser && wasUncovered {
+	if !version.ByUndo {
 		return false
 	}
-	return version.ByUndo
+
+	// Unlike an upload, an import can arrive below the current version. It first becomes visible when the versions
+	// above it are removed. Even if an undo has removed them, the content is still the importer's work.
+	importedByOtherUser := p.isNewImport(version) && !p.isNamedUser(version.Author())
+	becameCurrentLater := version.AddedIndex < version.CurrentSince
+	isOtherUsersWork := importedByOtherUser && becameCurrentLater
+	return !isOtherUsersWork
 }
 
-// firstAppend returns the raft index and the user of the first append to undo in a period, or 0.
-func (p *planner) firstAppend(period Period) (uint64, string) {
-	return p.appendAfter(period, max(p.At, period.Version.AddedIndex), p.By)
+// firstAppendToUndo returns the raft index and the user of the first append to record.Version that the undo should
+// revert. The index is 0 if there is none.
+func (p *planner) firstAppendToUndo(record Record) (index uint64, user string) {
+	// A renamed or restored object brings its earlier appends along. Those are not changes of this version.
+	after := max(p.FromIndex, record.Version.AddedIndex)
+	return p.appendAfter(record, after, p.NamedUser)
 }
 
-// findRestoreIndex sets two raft indexes: p.firstChange, the first change to undo (0 if there is none), and
-// p.restoreIndex, the state to which the key returns.
-func (p *planner) findRestoreIndex() {
-	// An undo for all users returns every key to the same point in time, the baseline.
-	p.restoreIndex = p.BaselineIndex
-	if p.By == "" {
-		p.firstChange = p.firstChangeOfAnyUser()
-		return
+// findFirstChangeToUndo returns the raft index of the key's earliest change that the undo should revert, or 0.
+func (p *planner) findFirstChangeToUndo() uint64 {
+	if p.NamedUser == "" {
+		return p.firstChangeOfAnyUser()
 	}
 
-	// An undo for one user returns the key to just before that user's changes, but never to before the baseline.
-	p.findFirstChangeOfUser()
-	if p.firstChange > p.BaselineIndex {
-		p.restoreIndex = p.firstChange - 1
+	// The key should return to the version that the named user found, which is the result of the preceding change.
+	seriesStart, preceding := p.findLatestSeriesOfUser()
+	if seriesStart == 0 {
+		return 0
 	}
+	if p.isReplacementEvicted(preceding, seriesStart) {
+		// The history has lost that version. Undo the preceding change too, to reach a version that survives.
+		p.Incomplete = true
+		return preceding.index
+	}
+	return seriesStart
 }
 
-// firstChangeOfAnyUser returns the raft index of the key's first change after the undo's point in time, p.At. It
+// findRestoreIndex returns the raft index of the state to which the key returns.
+func (p *planner) findRestoreIndex() uint64 {
+	// The baseline is the start of the undone range. An undo for all users returns every key to that state. An undo for
+	// one user only goes back to just before that user's changes.
+	if p.NamedUser != "" && p.firstUndoneIndex > p.BaselineIndex {
+		return p.firstUndoneIndex - 1
+	}
+	return p.BaselineIndex
+}
+
+// firstChangeOfAnyUser returns the raft index of the key's first creation, removal or append after p.FromIndex. It
 // returns 0 if the key has not changed.
 func (p *planner) firstChangeOfAnyUser() uint64 {
-	first := p.currentAtOrAfter(p.At)
-	switch {
-	case first.Version == nil: // the key has had no object since then
-		return 0
-	case first.Version.CurrentSince > p.BaselineIndex:
-		// The key was created. The baseline equals p.At, unless the history no longer reaches back that far.
-		return first.Version.CurrentSince
-	case first.End.Index != 0: // the object was deleted or overwritten
-		return first.End.Index
-	default: // the object is still current, and can only have grown
-		appendIndex, _ := p.firstAppend(first)
-		return appendIndex
+	oldestRecord := p.currentAtOrAfter(p.FromIndex)
+	version := oldestRecord.Version
+	if version == nil {
+		return 0 // the key has had no object since then
 	}
+
+	// The history is complete from p.BaselineIndex on, which normally equals p.FromIndex. Only from there does the lack
+	// of an earlier version prove that the key is new.
+	if wasCreated := version.CurrentSince > p.BaselineIndex; wasCreated {
+		return version.CurrentSince
+	}
+	if wasRemoved := oldestRecord.RemovedAt.Index != 0; wasRemoved {
+		return oldestRecord.RemovedAt.Index
+	}
+
+	// The same version has been current all along, but clients may have appended to it.
+	appendIndex, _ := p.firstAppendToUndo(oldestRecord)
+	return appendIndex
 }
 
 // hasChangeToUndo reports whether the current version has a change to undo.
-func (p *planner) hasChangeToUndo() bool { return p.firstChange != 0 && p.firstChange <= p.Until }
-
-// findFirstChangeOfUser sets p.firstChange to the raft index at which the user named in p.By began their latest series
-// of changes to the key. It walks back in time until it meets a change by another user, which the undo must keep.
-//
-// Earlier undos do not end the series, and neither do other users' appends, which p.events omits. Otherwise an innocent
-// append to an attacker's object would make the attacker's write impossible to undo.
-func (p *planner) findFirstChangeOfUser() {
-	for change := range p.events {
-		if change.index > p.Until {
-			continue // after the undo's time range
-		}
-		if p.isNamedUser(change.actor) {
-			// The events are not strictly sorted: an append can be older than the write that made its version current
-			// again.
-			if p.firstChange == 0 || change.index < p.firstChange {
-				p.firstChange = change.index
-			}
-			continue
-		}
-		if change.byUndo {
-			continue
-		}
-
-		// This is another user's change, and the key should return to its result. If the history has lost that version,
-		// go back one change further, to the last version that survives.
-		if p.isReplacementEvicted(change) {
-			p.firstChange = change.index
-			p.Incomplete = true
-		}
-		return
-	}
+func (p *planner) hasChangeToUndo() bool {
+	return p.firstUndoneIndex != 0 && p.firstUndoneIndex <= p.UntilIndex
 }
 
-// isReplacementEvicted reports whether a change is an overwrite whose new version was later evicted from the history to
-// free space. The change must be the last known one before the raft index p.firstChange.
+// findLatestSeriesOfUser finds the changes that p.NamedUser has made to the key since another user last changed it. It
+// returns the raft index of the earliest of them, or 0. preceding is the other user's change, or the zero event.
 //
-// For example, bob overwrites v1 with v2, and eve overwrites v2 at p.firstChange. If v2 is evicted, the history still
-// says that v1 was overwritten, but has no version for the time just before eve's write.
-func (p *planner) isReplacementEvicted(change event) bool {
-	isOverwrite := change.kind == removed && change.period.Removal.GetOverwritten()
-	if !isOverwrite || p.firstChange == 0 {
+// Other users' appends do not interrupt the series, because p.events omits them. Otherwise an innocent append to an
+// attacker's object would make the attacker's write impossible to undo.
+func (p *planner) findLatestSeriesOfUser() (startIndex uint64, preceding event) {
+	for change := range p.events { // back in time
+		switch {
+		case change.index > p.UntilIndex:
+			// The change is outside the undo's time range.
+		case p.isNamedUser(change.actor):
+			// Take the minimum, because appends can be reported out of order.
+			if startIndex == 0 || change.index < startIndex {
+				startIndex = change.index
+			}
+		case change.byUndo:
+			// An earlier undo is nobody's new work, so the series continues.
+		default:
+			return startIndex, change
+		}
+	}
+	return startIndex, event{}
+}
+
+// isReplacementEvicted reports whether a change is an overwrite whose new version has since been evicted from the
+// history to free space. nextChangeIndex is the raft index of the key's next known change.
+func (p *planner) isReplacementEvicted(change event, nextChangeIndex uint64) bool {
+	isOverwrite := change.kind == removed && change.record.Removal.GetOverwritten()
+	if !isOverwrite {
 		return false
 	}
-	if p.firstChange > p.EvictedUpTo {
-		return false // no version that was removed so recently has been evicted
+	if nextChangeIndex > p.EvictedUpTo {
+		return false // eviction has not reached this part of the history
 	}
-	replacement := p.currentAt(p.firstChange - 1).Version
+
+	// After an overwrite, the key has a version until its next change. If the history shows none, it was evicted.
+	replacement := p.currentAt(nextChangeIndex - 1).Version
 	return replacement == nil
 }

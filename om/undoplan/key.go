@@ -12,7 +12,7 @@ import (
 type Key struct {
 	Name    string
 	Current *ompb.KeyInfo // without blocks and parts; nil: the key does not exist
-	Removed []Position    // of the versions that were removed after Undo.At, the oldest first
+	Removed []Position    // of the versions that were removed after Undo.FromIndex, the oldest first
 	// Stored yields the heads of the versions that the key has now, the newest first. Only MakeExact reads them, once.
 	Stored iter.Seq[*ompb.KeyInfo]
 	Details
@@ -20,13 +20,13 @@ type Key struct {
 
 // Details is an unchanging view of one key. It is read on demand, because a key can have millions of versions.
 type Details interface {
-	// Period returns the period that ended at one of the positions in Key.Removed.
-	Period(end Position) Period
+	// Period returns the record of the version that was removed at one of the positions in Key.Removed.
+	Period(end Position) Record
 	// Parts returns the parts of a period's version, which record its appends.
 	Parts(end Position) []*ompb.Part
 	// Truncated returns a period's version without what was appended after a raft index.
 	Truncated(end Position, index uint64) *ompb.KeyInfo
-	// LostMarkerAt reports whether a client erased a delete marker at a raft index, which may be before Undo.At.
+	// LostMarkerAt reports whether a client erased a delete marker at a raft index, which may be before Undo.FromIndex.
 	LostMarkerAt(index uint64) bool
 
 	// Newest, WithOrder and WithID return a version or delete marker that the key has now, or nil.
@@ -58,7 +58,7 @@ type Order struct {
 	Serial uint64
 }
 
-func orderOf(v *ompb.KeyInfo) Order { return Order{v.GetOrderNs(), v.GetSerial()} }
+func sortKeyOf(v *ompb.KeyInfo) Order { return Order{v.GetOrderNs(), v.GetSerial()} }
 
 func (o Order) olderThan(p Order) bool {
 	if o.Ns != p.Ns {
@@ -67,14 +67,48 @@ func (o Order) olderThan(p Order) bool {
 	return o.Serial < p.Serial
 }
 
-// Period is the time during which a version was current. A noncurrent version that is erased gets an empty period.
-type Period struct {
-	Version *ompb.KeyInfo // without blocks and parts
-	End     Position      // zero: the period has not ended
-	Removal *ompb.Removal // nil: the period has not ended
+// Record is an entry in a key's history: a version, and when and how it was removed. It covers the period during which
+// the version was current. A noncurrent version that is erased gets an empty period. A Record without a removal stands
+// for the key's current version.
+type Record struct {
+	Version   *ompb.KeyInfo // without blocks and parts
+	RemovedAt Position      // zero: the period has not ended
+	Removal   *ompb.Removal // nil: the period has not ended
 }
 
-func (p Period) wasNeverCurrent() bool { return p.Version.CurrentSince >= p.End.Index }
+// wasNeverCurrent reports whether the record covers no time in which its version was current. That is the case for the
+// deletion of a noncurrent version, whose CurrentSince is set to the raft index of the deletion.
+func (r Record) wasNeverCurrent() bool { return r.Version.CurrentSince >= r.RemovedAt.Index }
+
+// recordAt reads the history's record of the version that was removed at a position in the raft log.
+func (k *Key) recordAt(removedAt Position) Record { return k.Details.Period(removedAt) }
+
+// historyOldestFirst yields the records of the key's removed versions, in the order of their removal.
+func (k *Key) historyOldestFirst(yield func(Record) bool) {
+	for _, position := range k.Removed {
+		if !yield(k.recordAt(position)) {
+			return
+		}
+	}
+}
+
+// historyLatestFirst yields the records of the key's removed versions, beginning with the latest removal.
+func (k *Key) historyLatestFirst(yield func(Record) bool) {
+	for _, position := range slices.Backward(k.Removed) {
+		if !yield(k.recordAt(position)) {
+			return
+		}
+	}
+}
+
+// findRestored looks for a version from the history among the versions that the key has now. It returns nil if the
+// version is not there. The lookup uses the sort key, which a restored version keeps even if it gets a new id.
+func (k *Key) findRestored(removed *ompb.KeyInfo) *ompb.KeyInfo {
+	return k.WithOrder(sortKeyOf(removed))
+}
+
+// isIDFree reports whether none of the key's versions has the given id.
+func (k *Key) isIDFree(versionID string) bool { return k.WithID(versionID) == nil }
 
 // removedFrom returns the positions of the removals from a position on.
 func (k *Key) removedFrom(first Position) []Position {
@@ -85,56 +119,77 @@ func (k *Key) removedFrom(first Position) []Position {
 // currentAtOrAfter returns the version that was current at a raft index or, if there was none, the next version that
 // became current. The result also says when and how that version was removed. It is empty if the key has had no version
 // since the index.
-func (k *Key) currentAtOrAfter(index uint64) Period {
+func (k *Key) currentAtOrAfter(index uint64) Record {
 	// The wanted version is the first current version that was removed after the index.
 	for _, position := range k.removedFrom(Position{Index: index + 1}) {
-		past := k.Period(position)
-		if past.wasNeverCurrent() {
+		record := k.recordAt(position)
+		if record.wasNeverCurrent() {
 			continue // this record is about the deletion of a noncurrent version
 		}
-		return past
+		return record
 	}
-	return Period{Version: k.Current}
+	return Record{Version: k.Current}
 }
 
 // currentAt returns the version that was current at a raft index, together with the record of its removal. The result
 // is empty if the key had no version then.
-//
-// The index p.BaselineIndex is special, because it stands for p.At, the point in time that the user has asked for. The
-// two are normally equal. But if the user asks for index 100 and the history is complete only from 150, the baseline is
-// 150. The best answer is then the oldest surviving version that was current at any time from 100 to 150.
-func (p *planner) currentAt(index uint64) Period {
-	searchFrom := index
+func (p *planner) currentAt(index uint64) Record {
 	if index == p.BaselineIndex {
-		searchFrom = p.At
+		// This is the state before all undone changes. Parts of it may have expired, which takes a wider search.
+		return p.versionBeforeRange()
 	}
+	return p.firstCurrentBetween(index, index)
+}
 
-	found := p.currentAtOrAfter(searchFrom)
-	if found.Version.GetCurrentSince() > index {
-		return Period{} // the version became current only later
+// versionBeforeRange returns the version that the key had before the undone changes, or an empty record.
+//
+// That is normally the version at p.FromIndex, and p.BaselineIndex is the same raft index. But if that state has
+// expired, the baseline is the later index from which the history is complete. The oldest version that survives from
+// the time in between is then the best substitute.
+func (p *planner) versionBeforeRange() Record {
+	return p.firstCurrentBetween(p.FromIndex, p.BaselineIndex)
+}
+
+// firstCurrentBetween returns the first version that was current at any raft index in [first, last], or an empty
+// record.
+func (k *Key) firstCurrentBetween(first, last uint64) Record {
+	found := k.currentAtOrAfter(first)
+	if found.Version.GetCurrentSince() > last {
+		return Record{}
 	}
 	return found
 }
 
-// anyUser makes appendAfter consider the appends of all users.
+// anyUser stands for all users where changes are filtered by user.
 const anyUser = ""
 
-// appendAfter finds the first append to period.Version after a raft index. It returns the raft index and the user of
+// appendAfter finds the first append to record.Version after a raft index. It returns the raft index and the user of
 // that append, or 0 if there is none. Only the appends of byUser count, which may be anyUser.
-func (k *Key) appendAfter(period Period, index uint64, byUser string) (appendIndex uint64, user string) {
-	// Generation is the raft index of the version's last write or append. Checking it usually saves reading the parts.
-	if period.Version.Generation <= index {
-		return 0, ""
+func (k *Key) appendAfter(record Record, index uint64, byUser string) (appendIndex uint64, user string) {
+	if lastWriteIndex := record.Version.Generation; lastWriteIndex <= index {
+		return 0, "" // the usual case, in which the list of appends need not be loaded
 	}
 
-	// Each append adds a part. The parts are loaded on demand, and period.End identifies the version in the history.
-	for _, part := range k.Parts(period.End) {
-		// An appended part records what the object was before, and also who made the append and when.
-		appendRecord := part.Before // nil for the parts of the original upload
-		userMatches := byUser == anyUser || byUser == ompb.UserName(appendRecord.GetUser())
-		if userMatches && appendRecord.GetIndex() > index {
-			return appendRecord.Index, appendRecord.User
+	for appendedAt, appender := range k.appendsTo(record) {
+		userMatches := byUser == anyUser || byUser == ompb.UserName(appender)
+		if userMatches && appendedAt > index {
+			return appendedAt, appender
 		}
 	}
 	return 0, ""
+}
+
+// appendsTo yields the raft index and the user of each append to record.Version, the oldest first.
+func (k *Key) appendsTo(record Record) iter.Seq2[uint64, string] {
+	return func(yield func(uint64, string) bool) {
+		// Each append adds a part to the object, and describes itself in that part's field Before.
+		for _, part := range k.Parts(record.RemovedAt) { // the history stores a version under its removal
+			if part.Before == nil {
+				continue // a part of the original upload
+			}
+			if !yield(part.Before.Index, part.Before.User) {
+				return
+			}
+		}
+	}
 }

@@ -6,16 +6,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// keepsNewer reports whether the key ends up with an object that it did not have at the undo's point in time. The user
-// is told when such newer objects are mixed with restored ones. Even an object that the undo itself brings back can be
-// newer, if it was uploaded after that time.
-//
-// step is the step that sets the key's current version, or nil. The answer is the same before and after the undo has
-// carried out its steps.
+// keepsNewer reports whether the key ends up with an object that it did not have before the undone changes. The user is
+// told when such newer objects are mixed with restored ones. step sets the key's current version, and may be nil.
 func (p *planner) keepsNewer(step *ompb.UndoStep) bool {
+	// Judge the outcome, so that the answer is the same before and after the undo has run.
 	afterUndo := p.Current
 	if step != nil {
-		afterUndo = step.Version
+		afterUndo = step.Version // can be newer too, if the key was both created and deleted by the undone changes
 	}
 	if afterUndo == nil || step.GetRestore().GetDelete() {
 		return false
@@ -23,14 +20,20 @@ func (p *planner) keepsNewer(step *ompb.UndoStep) bool {
 
 	// A folder marker has no data that could mix with the restored objects.
 	isFolderMarker := afterUndo.Size == 0 && strings.HasSuffix(p.Name, "/")
-	return !isFolderMarker && !p.existed(afterUndo)
+	return !isFolderMarker && !p.existedBeforeRange(afterUndo)
 }
 
-// existed reports whether the key had an object at the undo's point in time. An append makes no new object.
-func (p *planner) existed(v *ompb.KeyInfo) bool {
-	then := p.currentAt(p.BaselineIndex)
-	if then.Version == nil {
+// existedBeforeRange reports whether the key already had this object before the undone changes.
+func (p *planner) existedBeforeRange(object *ompb.KeyInfo) bool {
+	original := p.versionBeforeRange()
+	if original.Version == nil {
 		return false
 	}
-	return v.SameVersion(then.Version) || v.SameObject(p.restoreStep(then, p.BaselineIndex).Version)
+	if object.SameVersion(original.Version) {
+		return true // even if it has grown since, because an append makes no new object
+	}
+
+	// An undo may have copied the original into a new version, without its later appends.
+	asRestored := p.restoreStep(original, p.BaselineIndex).Version
+	return object.SameObject(asRestored)
 }

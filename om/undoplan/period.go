@@ -18,118 +18,134 @@ func FillsNewFile(r *ompb.Removal, v *ompb.KeyInfo) bool {
 	return byItsWriter && time.Duration(r.TimeNs-v.WrittenNs) < time.Minute
 }
 
-func (p Period) isUnfilledNewFile() bool { return FillsNewFile(p.Removal, p.Version) }
+// isUnfilledNewFile reports whether the version is an empty placeholder that its writer has soon overwritten.
+func (r Record) isUnfilledNewFile() bool { return FillsNewFile(r.Removal, r.Version) }
 
 // endOfLastWrite returns the raft index up to which the changes of this key are undone.
 //
-// The user asks to undo the changes after p.At and up to p.Until, and a key that has changed later is left alone. But
-// some clients write a file in several requests. If p.Until falls between them, the last request would look like a
-// later change. So the range is extended to include that request.
+// That is normally the requested end, p.UntilIndex, and a key that has changed later is left alone. But some clients
+// write a file in several requests. If the end falls between them, the last request would look like a later change. So
+// the range is extended to include that request.
 func (p *planner) endOfLastWrite() uint64 {
-	if p.Until == afterAllChanges {
-		return afterAllChanges
+	end := p.UntilIndex
+	if end == afterAllChanges {
+		return end
 	}
-	until := p.Until
-	last := p.currentAtOrAfter(p.Until)
-	writeIndex := last.Version.GetCurrentSince()
+	record := p.currentAtOrAfter(end)
+	if record.Version == nil {
+		return end
+	}
+	writtenAt := record.Version.CurrentSince
 
-	// A client may have been overwriting the key several times within one second.
-	if last.Version != nil && p.continuesRapidOverwrites(last.Version) {
-		until = max(until, writeIndex)
+	// The history omits the intermediate versions of a burst of overwrites. If the range ends within a burst, the
+	// lookup has therefore found the burst's final version, which was written after the end.
+	if p.continuesRapidOverwrites(record.Version) {
+		end = max(end, writtenAt)
 	}
 
-	// A FUSE client may have created an empty file within the range, and stored the content afterwards.
-	createdInRange := p.At < writeIndex && writeIndex <= until
-	if createdInRange && last.isUnfilledNewFile() {
-		return last.End.Index // the write that replaced the empty file
+	// A FUSE client may have created an empty file within the range, and overwritten it with the content afterwards.
+	writtenInRange := p.FromIndex < writtenAt && writtenAt <= end
+	if writtenInRange && record.isUnfilledNewFile() {
+		end = record.RemovedAt.Index
 	}
-	return until
+	return end
 }
 
-// continuesRapidOverwrites reports whether the key's last removal up to the raft index p.Until was an overwrite by a
-// client, and version was written within a second of it. The history omits the intermediate versions of such a burst of
-// writes, so only the times show that the two belong together.
+// continuesRapidOverwrites reports whether a version is the result of a burst of overwrites that a client began within
+// the undo's time range. The history omits versions that are overwritten within a second, so only the timestamps can
+// link the first overwrite of a burst to its final version.
 func (p *planner) continuesRapidOverwrites(version *ompb.KeyInfo) bool {
-	firstLater, _ := slices.BinarySearchFunc(p.Removed, Position{Index: p.Until + 1}, Position.compare)
-	if firstLater == 0 {
-		return false // nothing was removed up to p.Until
-	}
-	lastRemoval := p.Period(p.Removed[firstLater-1]).Removal
-
-	overwrittenByClient := lastRemoval.GetOverwritten() && !lastRemoval.ByUndo
-	return overwrittenByClient && time.Duration(version.WrittenNs-lastRemoval.TimeNs).Abs() < time.Second
-}
-
-// hasChangedAfterUntil reports whether the key's content is now different from its content at p.Until, the end of the
-// undo's time range. The undo leaves such a key alone.
-//
-// A later change does not count if it has been undone. So a user can first undo Tuesday's changes, and then Monday's.
-func (p *planner) hasChangedAfterUntil() bool {
-	if p.Until == afterAllChanges {
+	removal := p.lastRemovalUpTo(p.UntilIndex)
+	isOverwriteByClient := removal.GetOverwritten() && !removal.GetByUndo()
+	if !isOverwriteByClient {
 		return false
 	}
-	then := p.currentAt(p.Until)
+	return time.Duration(version.WrittenNs-removal.TimeNs).Abs() < time.Second
+}
+
+// lastRemovalUpTo returns the key's last removal at or before a raft index, or nil.
+func (k *Key) lastRemovalUpTo(index uint64) *ompb.Removal {
+	firstLater, _ := slices.BinarySearchFunc(k.Removed, Position{Index: index + 1}, Position.compare)
+	if firstLater == 0 {
+		return nil
+	}
+	return k.recordAt(k.Removed[firstLater-1]).Removal
+}
+
+// hasChangedAfterRange reports whether the key's content is now different from its content at p.UntilIndex, the end of
+// the undo's time range. The undo leaves such a key alone.
+//
+// A later change does not count if it has been undone. So a user can first undo Tuesday's changes, and then Monday's.
+func (p *planner) hasChangedAfterRange() bool {
+	if p.UntilIndex == afterAllChanges {
+		return false
+	}
+	then := p.currentAt(p.UntilIndex)
 	if then.Version == nil {
 		return p.Current != nil
 	}
 
 	// then.Version includes what was appended to it later, so comparing the objects would not reveal appends.
-	appendIndex, _ := p.appendAfter(then, p.Until, anyUser)
+	appendIndex, _ := p.appendAfter(then, p.UntilIndex, anyUser)
 	return appendIndex != 0 || !p.Current.SameObject(then.Version)
 }
 
 // BeforeLastLoss returns the raft index just before a user last deleted or overwrote the key's object, or 0 if the
 // history has no such change. The user "" stands for all users. key.Removed must cover the key's whole history.
-//
-// A client that deletes several versions by id, newest first, makes each older version current in turn. Such a series
-// counts as one loss, and the result is the index before its first deletion.
 func BeforeLastLoss(key Key, user string) uint64 {
 	var beforeLoss uint64
-	for _, position := range slices.Backward(key.Removed) {
-		past := key.Period(position)
-		if !key.isLossCausedBy(past, user) {
+	for record := range key.historyLatestFirst {
+		if !key.isLossCausedBy(record, user) {
 			continue
 		}
-		beforeLoss = position.Index - 1
-		if !key.continuesSeriesOfErasures(past) {
-			break
+		beforeLoss = record.RemovedAt.Index - 1
+
+		// A client that deletes v3, v2 and v1 by id makes v2 and v1 briefly current. The object to get back is v3, so
+		// keep going until the first deletion of such a series.
+		if key.continuesSeriesOfErasures(record) {
+			continue
 		}
+		return beforeLoss
 	}
 	return beforeLoss
 }
 
 // isLossCausedBy reports whether a record in the history says that a user has deleted or overwritten the content that
 // the key showed. The user "" stands for all users.
-func (k *Key) isLossCausedBy(past Period, user string) bool {
+func (k *Key) isLossCausedBy(record Record, user string) bool {
 	switch {
-	case past.wasNeverCurrent():
+	case record.wasNeverCurrent():
 		return false
-	case past.isUnfilledNewFile(): // a client has created an empty file, and then stored its content
+	case record.isUnfilledNewFile(): // a client has created an empty file, and then stored its content
 		return false
-	case past.Removal.GetRetagged(): // only the tags have changed
+	case record.Removal.GetRetagged(): // only the tags have changed
 		return false
-	case past.Removal.GetByUndo() && k.Current != nil:
-		// An undo has replaced unwanted content. Repeating the undo must not bring that content back.
+	case record.Removal.GetByUndo() && k.Current != nil:
+		// An undo has replaced unwanted content. Repeating the undo must not bring that content back. But if the key
+		// is gone now, there is no restored object to protect, and the removal counts like any other.
 		return false
 	}
-	selection := Undo{By: user}
-	return selection.selects(past.Removal.GetUser())
+	return user == anyUser || user == ompb.UserName(record.Removal.GetUser())
 }
 
-// continuesSeriesOfErasures reports whether past.Version was erased (deleted by its id), and had itself become current
-// only through the erasure of a newer version.
-func (k *Key) continuesSeriesOfErasures(past Period) bool {
-	version := past.Version
+// continuesSeriesOfErasures reports whether record.Version was erased (deleted by its id), and had itself become
+// current only because a client had erased the version above it.
+func (k *Key) continuesSeriesOfErasures(record Record) bool {
+	version := record.Version
+	if !record.Removal.GetErased() {
+		return false
+	}
+	if version.ByUndo {
+		return false // an undo has made the version current on purpose
+	}
+
 	// A version that became current later than it was added was uncovered by the removal of a newer one.
-	wasUncovered := !version.ByUndo && version.AddedIndex < version.CurrentSince
-	if !wasUncovered || !past.Removal.GetErased() {
-		return false
-	}
-	return k.lostVersionAt(version.CurrentSince)
+	wasUncovered := version.AddedIndex < version.CurrentSince
+	return wasUncovered && k.wasCurrentErasedAt(version.CurrentSince)
 }
 
-// lostVersionAt reports whether the current version was deleted by its id at a raft index.
-func (k *Key) lostVersionAt(index uint64) bool {
+// wasCurrentErasedAt reports whether the current version was deleted by its id at a raft index.
+func (k *Key) wasCurrentErasedAt(index uint64) bool {
 	period := k.currentAtOrAfter(index - 1)
-	return period.End.Index == index && period.Removal.GetErased()
+	return period.RemovedAt.Index == index && period.Removal.GetErased()
 }

@@ -23,31 +23,32 @@ type Purpose int
 
 // The purposes of an undo.
 const (
-	BringBack  Purpose = iota // restore what was deleted or overwritten, and delete nothing
-	MakeExact                 // also delete new keys, and cut off appends
-	Refill                    // give missing and refilled keys the version that they had at the point in time
-	RefillLast                // give only missing keys the version that they had last
+	BringBack           Purpose = iota // restore what was deleted or overwritten, and delete nothing
+	MakeExact                          // also delete new keys, and cut off appends
+	RestoreBucketAsOf                  // restore a deleted bucket's objects as they were at FromIndex
+	RestoreBucketLatest                // restore the last object of each key of a deleted bucket
 )
 
 // Undo is what all keys of an undo have in common. Its points in time are raft indexes.
 type Undo struct {
-	Purpose   Purpose
-	At, Until uint64 // the changes after At are undone, but a key that has changed after Until stays as it is
-	// A version that became current up to BaselineIndex counts as having existed at At. BaselineIndex equals At or, if
-	// that state has expired, the index of the oldest complete state.
+	Purpose Purpose
+	// The changes after FromIndex and up to UntilIndex are undone. A key that has changed later stays as it is.
+	FromIndex, UntilIndex uint64
+	// A version that became current up to BaselineIndex counts as having existed at FromIndex. It equals FromIndex or,
+	// if that state has expired, the index of the oldest complete state.
 	BaselineIndex uint64
 	BeganIndex    uint64 // when the first page was planned; later writes stay
-	By            string // only this user's changes; "": those of all users
+	NamedUser     string // only this user's changes; "": those of all users
 
-	ToSnapshot bool   // At is that of a snapshot, whose objects come back even if they were about to be filled
-	WorkFiles  bool   // work files come back too, see work_files.go
-	DeletedID  uint64 // the past is that of this deleted bucket; 0: of the bucket itself
-	DeletedBy  string // who has deleted the bucket that is refilled
+	ToSnapshot      bool   // FromIndex is that of a snapshot, so even files that were still empty come back
+	WorkFiles       bool   // work files come back too, see work_files.go
+	DeletedBucketID uint64 // the past is that of this deleted bucket; 0: of the bucket itself
+	DeletedBy       string // who has deleted the bucket that is being restored
 
-	Versioned     bool   // the bucket has had versioning
-	PastVersioned bool   // the bucket with the past has had versioning
-	Incomplete    bool   // versions of the state At may be gone
-	EvictedUpTo   uint64 // versions that were removed up to this index may have been evicted
+	Versioned       bool   // the bucket has had versioning
+	SourceVersioned bool   // the bucket with the past has had versioning
+	Incomplete      bool   // versions of the state at FromIndex may be gone
+	EvictedUpTo     uint64 // versions that were removed up to this index may have been evicted
 }
 
 // Cursor names a step of a key. The zero Cursor names the step for the current version, which comes first.
@@ -62,20 +63,20 @@ type Decision struct {
 	Steps      iter.Seq2[Cursor, *ompb.UndoStep]
 	Warnings   []undowarning.Kind
 	Incomplete bool // the version to which the key should return may be gone
-	KeepsNewer bool // the key keeps an object that it did not have at Undo.At
+	KeepsNewer bool // the key keeps an object that it did not have at Undo.FromIndex
 }
 
 // planner holds the arguments and the intermediate results of one call of Plan.
 type planner struct {
 	Undo
 	Key
-	stored       storedVersions
-	firstChange  uint64        // the raft index of the first change to undo; 0: there is none
-	restoreIndex uint64        // the raft index of the state to which the key returns
-	visible      *ompb.KeyInfo // see findVisible
-	firstErased  func() uint64 // findFirstErased, which reads the whole past, only once and on demand
-	ceiling      *Order        // above which no erased version returns; nil: there is no limit
-	warnings     []undowarning.Kind
+	stored            storedVersions
+	firstUndoneIndex  uint64        // the raft index of the first change to undo; 0: there is none
+	restoreIndex      uint64        // the raft index of the state to which the key returns
+	protectedObject   *ompb.KeyInfo // no restored delete marker may hide it; may be nil
+	firstErasureIndex func() uint64 // calls findFirstErasureIndex, once and on demand
+	ceiling           *Order        // above which no erased version returns; nil: there is no limit
+	warnings          []undowarning.Kind
 }
 
 // Plan decides what an undo does to one key. The result has all warnings about the key, and its steps from a cursor on.
@@ -84,57 +85,68 @@ func Plan(undo Undo, key Key, from Cursor) Decision {
 
 	currentStep := p.stepForCurrent()
 	if currentStep == nil {
-		// The undo leaves the key's current version alone. It may still put back erased versions, but none of those
-		// may become current and show outdated content.
-		p.holdBackSuperseded()
+		// The key keeps its current version. Permanently deleted versions may still be restored, but only up to a
+		// ceiling, so that none of them lands on top and changes what the key shows.
+		p.ceiling = p.findCeiling()
+		if p.ceiling != nil {
+			p.warn(undowarning.BlockedByLaterDeletion)
+		}
 	}
 
 	var steps iter.Seq2[Cursor, *ompb.UndoStep]
 	if warning := p.workFileWarning(currentStep); warning != "" {
-		// The key is a program's work file, such as a lock, which would do harm if it came back. Restore nothing.
+		// The key is a program's work file, such as a lock, which would do harm if it came back. Drop every step that
+		// restores something.
 		p.warn(warning)
 		currentStep = nil
-		steps = onlyDeletions(p.steps(nil, from))
+		steps = onlyDeletions(p.allSteps(currentStep, from))
 	} else {
-		steps = p.steps(currentStep, from)
+		steps = p.allSteps(currentStep, from)
 	}
 
 	p.addWarnings(currentStep)
 	return Decision{Steps: steps, Warnings: p.warnings, Incomplete: p.Incomplete, KeepsNewer: p.keepsNewer(currentStep)}
 }
 
-// newPlanner returns a planner with the facts about a key that all steps and warnings depend on.
+// newPlanner returns a planner with the facts about a key that all steps and warnings depend on. Each fact may build on
+// those before it.
 func newPlanner(undo Undo, key Key) *planner {
 	p := &planner{Undo: undo, Key: key}
 
-	// The end of the undone time range must not split a write that took several operations, so it may move forward.
-	// Everything below depends on that end.
-	p.Until = p.endOfLastWrite()
+	// Extend the range of undone changes if it would end in the middle of a write that took several requests.
+	p.UntilIndex = p.endOfLastWrite()
+
+	// Divide the key's existing versions into those that the undo removes and those that stay.
 	p.stored = p.summarizeVersions()
 
-	// findRestoreIndex sets p.firstChange and p.restoreIndex, which the two searches after it use.
-	p.findRestoreIndex()
-	p.visible = p.findVisible()
-	p.firstErased = sync.OnceValue(p.findFirstErased) // reads the key's whole history, so only on demand
+	// Decide how far back this key goes.
+	p.firstUndoneIndex = p.findFirstChangeToUndo()
+	p.restoreIndex = p.findRestoreIndex()
+
+	// These two decide which delete markers are restored. A marker must not hide an object that has to stay visible,
+	// but must return together with the erased objects that it used to hide.
+	p.protectedObject = p.findProtectedObject()
+	p.firstErasureIndex = sync.OnceValue(p.findFirstErasureIndex) // reads the key's whole history, so only on demand
 	return p
 }
 
-// steps yields the key's steps from a cursor on, in this order:
+// allSteps yields the key's steps from a cursor on, in this order:
 //
 //  1. currentStep, which changes the key's current version, unless it is nil.
 //  2. The steps that remove copies, which are versions that were imported from another store.
 //  3. The steps that put back erased versions, which were deleted by their version id.
-func (p *planner) steps(currentStep *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
+func (p *planner) allSteps(currentStep *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
 	return func(yield func(Cursor, *ompb.UndoStep) bool) {
 		// A nonzero cursor points past currentStep.
-		if currentStep != nil && from == (Cursor{}) {
-			step := p.finishCurrentStep(currentStep)
-			if step != nil && !yield(Cursor{}, step) {
+		isPending := currentStep != nil && from == (Cursor{})
+		// The step can be unnecessary, because removing the copies may uncover the right version.
+		if isPending && !p.shouldUncoverInstead(currentStep) {
+			if !yield(Cursor{}, p.finishCurrentStep(currentStep)) {
 				return
 			}
 		}
 
-		if !p.mayHaveFurtherSteps(currentStep) {
+		if !p.mayNeedStepsForVersions(currentStep) {
 			return
 		}
 		for cursor, step := range p.removeCopies(currentStep, from) {
@@ -150,52 +162,55 @@ func (p *planner) steps(currentStep *ompb.UndoStep, from Cursor) iter.Seq2[Curso
 	}
 }
 
-// finishCurrentStep makes the step for the key's current version ready for execution. It returns nil if the step is
-// redundant, because removing the versions that were imported from another store uncovers the right version anyway.
+// finishCurrentStep adds the details that are needed to execute the step that sets the key's current version.
 func (p *planner) finishCurrentStep(step *ompb.UndoStep) *ompb.UndoStep {
-	if p.removingCopiesSuffices(step) {
-		return nil
-	}
+	// If a client writes the key while the undo is running, the step must fail instead of overwriting the new object.
+	// The version may then still be restored as a noncurrent one.
+	step.Otherwise = p.fallback(step)
+	step.Replaces = p.Current != nil
+	step.Restore.IfGeneration = min(p.Current.GetGeneration(), p.BeganIndex) // a later write never matches
 
-	// The step is conditional, and fails if a client writes the key during the undo. An erased version should then
-	// still come back, as a noncurrent one.
-	if p.mayHaveFurtherSteps(step) {
-		step.Otherwise = p.fallback(step)
+	// A version cannot return while a copy from another store occupies its version id. Restore only its content for
+	// now. Later steps remove the copy, and bring back the version itself.
+	if p.isIDTakenByCopy(step.Version) {
+		step.Restore.OnlyContent = true
 	}
-	step = p.withConditions(step)
 
 	// The history may have recorded the version both before and after an append. No appended bytes must get lost.
 	return p.withLongestRecord(step)
 }
 
-// mayHaveFurtherSteps reports whether the key can need other steps than currentStep, which changes its current version
-// and may be nil.
-func (p *planner) mayHaveFurtherSteps(currentStep *ompb.UndoStep) bool {
-	if p.restoresDeletedBucket() { // only the current versions of such a bucket are restored
+// mayNeedStepsForVersions reports whether the undo has to examine the key's individual versions, in addition to setting
+// its current version. currentStep is the step that does the latter, or nil.
+func (p *planner) mayNeedStepsForVersions(currentStep *ompb.UndoStep) bool {
+	if p.restoresFromOtherBucket() { // only current versions are carried over from a deleted bucket
 		return false
 	}
 	if p.Versioned {
 		return true
 	}
-	// Without versioning, a further step can only tell replication targets of a deletion that they have missed.
-	keyIsDeleted := p.Current == nil
-	return keyIsDeleted && currentStep == nil
+
+	// Without versioning, the only remaining job is to send a deletion to replication targets that have missed it. That
+	// makes sense only if the key is deleted, and the undo does not bring it back.
+	staysDeleted := p.Current == nil && currentStep == nil
+	return staysDeleted
 }
 
-// restoresDeletedBucket reports whether the undo takes its objects from the history of a deleted bucket, rather than
+// restoresFromOtherBucket reports whether the undo takes its objects from the history of a deleted bucket, rather than
 // from the history of the bucket that it changes.
-func (u *Undo) restoresDeletedBucket() bool { return u.DeletedID != 0 }
+func (u *Undo) restoresFromOtherBucket() bool { return u.DeletedBucketID != 0 }
 
-// withConditions makes the step for the current version fail if the key is written after the undo has begun.
-func (p *planner) withConditions(step *ompb.UndoStep) *ompb.UndoStep {
-	step.Replaces = p.Current != nil
-	step.Restore.IfGeneration = min(p.Current.GetGeneration(), p.BeganIndex)
-	step.Restore.OnlyContent = step.Restore.OnlyContent || p.isIDTakenByCopy(step.Version)
-	return step
+// isBucketRestore reports whether the undo brings back the objects of a bucket that was deleted.
+func (u *Undo) isBucketRestore() bool {
+	return u.Purpose == RestoreBucketAsOf || u.Purpose == RestoreBucketLatest
 }
 
-// selects reports whether the changes of a user are to be undone.
-func (u *Undo) selects(user string) bool { return u.By == "" || u.isNamedUser(user) }
+// lastUndoneIndex returns the raft index of the last change that may be undone. Changes after the requested range stay,
+// and so do those that are made while the undo is running.
+func (u *Undo) lastUndoneIndex() uint64 { return min(u.UntilIndex, u.BeganIndex) }
+
+// undoesChangesOf reports whether the changes of a user are to be undone.
+func (u *Undo) undoesChangesOf(user string) bool { return u.NamedUser == "" || u.isNamedUser(user) }
 
 // isNamedUser reports whether the undo is limited to the changes of this user.
-func (u *Undo) isNamedUser(user string) bool { return u.By == ompb.UserName(user) }
+func (u *Undo) isNamedUser(user string) bool { return u.NamedUser == ompb.UserName(user) }

@@ -1,8 +1,6 @@
 package undoplan
 
 import (
-	"slices"
-
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/internal/undowarning"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
@@ -13,7 +11,7 @@ func (p *planner) warn(kind undowarning.Kind) { p.warnings = append(p.warnings, 
 // addWarnings warns of results of the undo that may surprise the operator. currentStep is the step that changes the
 // key's current version, or nil.
 func (p *planner) addWarnings(currentStep *ompb.UndoStep) {
-	if p.By != "" { // only one user's changes are undone
+	if p.NamedUser != "" { // only one user's changes are undone
 		p.warnOfOtherUsers()
 	}
 	if p.restoresShortLived(currentStep) {
@@ -21,7 +19,7 @@ func (p *planner) addWarnings(currentStep *ompb.UndoStep) {
 	}
 	// A deleted object may end up visible only because its delete marker was erased.
 	if p.Versioned && p.endsUncovered(currentStep) {
-		p.warn(undowarning.Uncovered)
+		p.warn(undowarning.DeleteMarkerErased)
 	}
 	p.warnOfExpiration()
 	p.warnOfChangedLabels(currentStep)
@@ -37,13 +35,16 @@ func (p *planner) restoresShortLived(step *ompb.UndoStep) bool {
 	return !existedThen
 }
 
-// warnOfExpiration warns if an undo of one user's changes leaves out an object that lifecycle rules have deleted. That
-// user may have caused the deletion with a rule, a tag or a new version, but the history cannot tell. The warning is
-// only for undos within a bucket's own history.
+// warnOfExpiration warns if the key has lost an object to lifecycle rules, and the undo does not bring it back.
+//
+// An undo of one user's changes does not cover expirations. Yet that user may have caused them, with a rule, a tag or a
+// new version. The history cannot tell, so the operator has to check.
 func (p *planner) warnOfExpiration() {
-	revertsExpirations := p.selects(ompb.LifecycleActor)
-	if revertsExpirations || p.restoresDeletedBucket() {
-		return
+	if p.undoesChangesOf(ompb.LifecycleActor) {
+		return // expired objects come back
+	}
+	if p.restoresFromOtherBucket() {
+		return // the check below compares a bucket with its own history
 	}
 	if p.lostObjectToLifecycle() {
 		p.warn(undowarning.Expired)
@@ -51,36 +52,38 @@ func (p *planner) warnOfExpiration() {
 }
 
 // warnOfChangedLabels warns if a version was relabelled, meaning that its tags or its ACL were changed after the undo's
-// point in time. An undo does not revert such changes. currentStep may be nil.
-func (p *planner) warnOfChangedLabels(currentStep *ompb.UndoStep) {
-	inKeptVersion := p.stored.relabelled // one of the versions that the key has now, and keeps
-	inStepVersion := currentStep != nil && p.isRelabelled(currentStep.Version)
-	if inKeptVersion || inStepVersion {
+// point in time. An undo does not revert such changes. step sets the key's current version, and may be nil.
+func (p *planner) warnOfChangedLabels(step *ompb.UndoStep) {
+	// Look both at the version that the step handles, and at the stored versions that the undo keeps.
+	stepHasRelabelled := step != nil && p.isRelabelled(step.Version)
+	if stepHasRelabelled || p.stored.keepsRelabelled {
 		p.warn(undowarning.Relabelled)
 	}
 
 	// Restoring a version with a changed ACL may publish an object that used to be private.
-	restoresRelabelled := inStepVersion && !currentStep.Restore.Delete
-	if restoresRelabelled && IsPublicACL(currentStep.Version.GetAcl()) {
-		p.warn(undowarning.Published)
+	restoresRelabelled := stepHasRelabelled && !step.Restore.Delete
+	if restoresRelabelled && IsPublicACL(step.Version.GetAcl()) {
+		p.warn(undowarning.RestoredWithPublicACL)
 	}
 }
 
 // warnOfOtherUsers warns if an undo of one user's changes cannot fully restore the key, because the changes of other
 // users are kept. It adds only the first warning that applies. In the examples, the undo is for alice.
 func (p *planner) warnOfOtherUsers() {
-	exactUntilNow := p.Purpose == MakeExact && p.Until == afterAllChanges
+	// With --exact and no end time, the operator expects that no trace of alice remains. Other undos keep newer objects
+	// anyway, so a remaining change is no surprise there.
+	expectsNoTrace := p.Purpose == MakeExact && p.UntilIndex == afterAllChanges
 	switch {
-	case !p.restoresDeletedBucket() && p.leavesRemovalUnreverted(p.At):
+	case !p.restoresFromOtherBucket() && p.leavesRemovalUnreverted(p.FromIndex):
 		// alice deleted an object, and then bob wrote the key. The deleted object is not restored. (The restore of a
 		// deleted bucket has its own warning for an occupied key.)
-		p.warn(undowarning.ChangedSince)
+		p.warn(undowarning.ChangedSinceByOthers)
 	case p.wasChangedByBoth():
 		// bob overwrote the key, and then alice did. The key goes back to bob's version, not to the original.
-		p.warn(undowarning.Shared)
-	case exactUntilNow && p.wasLastChangedByOther():
+		p.warn(undowarning.ChangedBySeveralUsers)
+	case expectsNoTrace && p.wasLastChangedByOther():
 		// bob made the last change, which is kept. But if alice is an attacker, bob may be her second identity.
-		p.warn(undowarning.OfOthers)
+		p.warn(undowarning.ChangedUnderOtherNames)
 	}
 }
 
@@ -103,52 +106,49 @@ func IsPublicACL(acl *ompb.ACL) bool {
 }
 
 // restoresUncovered reports whether a step, in an undo of one user's changes, revives an object that had already been
-// deleted before that user came along. This happens if the user erases a key's versions by id, newest first:
+// deleted before that user came along.
 //
-//  1. The user erases the delete marker, which uncovers the object below it, making it current.
-//  2. The user erases the object too, which now looks like the loss of a live object.
+// This happens if the user erases all versions of a deleted key by id. Erasing the delete marker makes the object below
+// it current. Erasing that object then looks like the loss of live data.
 func (p *planner) restoresUncovered(step *ompb.UndoStep) bool {
 	restoresFromHistory := step.Restore.RemovedIndex != 0
-	isForOneUser := p.By != ""
-	if !restoresFromHistory || !isForOneUser {
+	if !restoresFromHistory || p.NamedUser == "" {
 		return false
 	}
+	record := p.recordAt(Position{step.Restore.RemovedIndex, step.Restore.RemovedOrdinal})
+	return p.isErasureToUndo(record) && p.userErasedMarkerAbove(record.Version)
+}
 
-	// Has the user erased the object (2)?
-	record := p.Period(Position{step.Restore.RemovedIndex, step.Restore.RemovedOrdinal})
-	if !p.isSelectedErasure(record) {
+// userErasedMarkerAbove reports whether an object became current because p.NamedUser erased the delete marker that had
+// hidden it.
+func (p *planner) userErasedMarkerAbove(object *ompb.KeyInfo) bool {
+	wasUncovered := object.AddedIndex < object.CurrentSince // an upload is current as soon as it is added
+	if !wasUncovered || !p.isNamedUser(object.MadeCurrentBy()) {
 		return false
 	}
-
-	// Has the user uncovered it (1)? Then it became current later than it was added, just as a marker was erased.
-	object := record.Version
-	wasUncovered := object.AddedIndex < object.CurrentSince
-	uncoveredByUser := wasUncovered && p.isNamedUser(object.MadeCurrentBy())
-	return uncoveredByUser && p.LostMarkerAt(object.CurrentSince)
+	// What the user removed at that raft index may also have been a newer object, rather than a marker.
+	return p.LostMarkerAt(object.CurrentSince)
 }
 
 // staysUncovered reports whether an object that was once deleted remains visible after the undo.
 //
-// A client uncovers a deleted object by erasing its delete marker, that is, by deleting the marker's version id. The
-// undo normally puts erased versions back. But it leaves out a marker that would hide an object which the key has to
-// keep. staysUncovered searches the key's history for such a marker.
+// A client can revive a deleted object by erasing its delete marker. To revert that, the undo would have to put the
+// marker back. But an ordinary undo promises to delete nothing, so it protects the object and leaves the marker out.
 func (p *planner) staysUncovered() bool {
-	for _, position := range p.Removed {
-		record := p.Period(position)
-		// Only clients' erasures that this undo covers are of interest, not the work of earlier undos.
-		if !p.isSelectedErasure(record) || record.Removal.ByUndo {
+	for record := range p.historyOldestFirst {
+		// If an earlier undo has erased the marker, the object is meant to be visible.
+		if !p.isErasureToUndo(record) || record.Removal.ByUndo {
 			continue
 		}
-		shouldComeBack := p.belongsToRestoredState(record.Version)
-		if shouldComeBack && p.wouldHide(record.Version) {
+		if p.belongsToRestoredState(record.Version) && p.isMarkerAboveProtectedObject(record.Version) {
 			return true
 		}
 	}
 	return false
 }
 
-// wasLastChangedByOther reports whether the key's latest change is neither an undo nor by Undo.By. An attacker may have
-// made that change with a role, with a new user, or anonymously.
+// wasLastChangedByOther reports whether the key's latest change is neither an undo nor by Undo.NamedUser. An attacker
+// may have made that change with a role, with a new user, or anonymously.
 func (p *planner) wasLastChangedByOther() bool {
 	for e := range p.events {
 		byClient := !e.byUndo && e.actor != ompb.LifecycleActor
@@ -158,99 +158,114 @@ func (p *planner) wasLastChangedByOther() bool {
 }
 
 // leavesRemovalUnreverted reports whether an undo of one user's changes fails to restore an object that this user has
-// removed. For example, alice deletes a key, and then bob writes it. An undo of alice's changes keeps bob's object, so
-// the deleted object stays lost. The search begins with the user's first removal after the given raft index.
-func (p *planner) leavesRemovalUnreverted(after uint64) bool {
-	removal, undoWrites := p.firstRemovalAndUndoWrites(after)
+// removed after a raft index. For example, alice deletes a key, and then bob writes it. An undo of alice's changes
+// keeps bob's object, so the deleted object stays lost.
+func (p *planner) leavesRemovalUnreverted(afterIndex uint64) bool {
+	history := p.summarizeRemovals(afterIndex)
+	removal := history.firstRemoval
 	if removal.index == 0 { // the user has removed nothing
 		return false
 	}
-	revertedByThisUndo := p.hasChangeToUndo() && p.firstChange <= removal.index
+	revertedByThisUndo := p.hasChangeToUndo() && p.firstUndoneIndex <= removal.index
 	if revertedByThisUndo {
 		return false
 	}
 
-	// This undo does not reach back to the removal, so the object is lost unless a previous undo has repaired that.
-	repair, found := p.findLastingRepair(removal, undoWrites)
-	if !found {
+	// This undo does not reach back to the removal, so the object is lost unless a previous undo has restored it.
+	repair, laterUndos, found := p.findRepair(removal, history.undoWrites)
+	if !found || isRepairReverted(repair, laterUndos) {
 		return true
 	}
-	if isLatestUndo := repair == 0; isLatestUndo {
-		return false // the changes since the key's latest undo count as ordinary work
+
+	// The object did come back. If the key has needed no undo since, the matter is settled. Otherwise there may have
+	// been a second attack, so ask the same question about the time after the repair.
+	if len(laterUndos) == 0 {
+		return false
 	}
-	// Further undos have followed, so the user may have removed the object again. Examine the next removal.
-	return p.leavesRemovalUnreverted(undoWrites[repair].index)
+	return p.leavesRemovalUnreverted(repair.index)
 }
 
-// firstRemovalAndUndoWrites scans the key's events. It returns the earliest removal after a raft index that the undo is
-// meant to revert, or the zero event. It also returns all writes by previous undos, the latest first.
-func (p *planner) firstRemovalAndUndoWrites(after uint64) (removal event, undoWrites []event) {
+// removalSummary is the result of summarizeRemovals.
+type removalSummary struct {
+	firstRemoval event   // zero if there is none
+	undoWrites   []event // in which previous undos made a version current, the latest first
+}
+
+// summarizeRemovals gathers what is needed to tell whether an object that p.NamedUser has removed is still lost: the
+// user's first removal after afterIndex, and the writes of previous undos, which may have restored the object. It finds
+// both in one pass, because a key can have millions of versions.
+func (p *planner) summarizeRemovals(afterIndex uint64) (summary removalSummary) {
 	for change := range p.events {
-		if p.isSelectedRemoval(change) && change.index > after {
-			removal = change // events come latest first, so the earliest match remains
-		} else if change.kind == written && change.byUndo {
-			undoWrites = append(undoWrites, change)
+		switch {
+		case p.isRemovalToUndo(change) && change.index > afterIndex:
+			summary.firstRemoval = change // events come latest first, so the earliest match remains
+		case change.kind == becameCurrent && change.byUndo:
+			summary.undoWrites = append(summary.undoWrites, change)
 		}
 	}
-	return removal, undoWrites
+	return summary
 }
 
-// findLastingRepair finds the latest undo that has made up for a removal, by restoring either the removed object or the
-// object that the key had at p.At. undoWrites are the writes of previous undos, the latest first, and the result is a
-// position in that slice. found is false if there is no such repair, or if another undo has reverted it.
-func (p *planner) findLastingRepair(removal event, undoWrites []event) (position int, found bool) {
+// findRepair finds the latest undo that has made up for a removal. undoWrites are the writes of previous undos, the
+// latest first. laterUndos are those of them that came after the repair.
+func (p *planner) findRepair(removal event, undoWrites []event) (repair event, laterUndos []event, found bool) {
 	for i, write := range undoWrites {
 		if write.index < removal.index {
 			break
 		}
-		restored := write.period.Version
-		isRepair := restored.SameObject(removal.period.Version) || restored.SameObject(p.currentAt(p.At).Version)
-		if !isRepair {
-			continue
+		// A repair restores either the removed object, or the object from before all undone changes.
+		restored := write.record.Version
+		if restored.SameObject(removal.record.Version) || restored.SameObject(p.currentAt(p.FromIndex).Version) {
+			return write, undoWrites[:i], true
 		}
-
-		// A later undo has reverted the repair if it went back to an object that was written before the repair.
-		for _, later := range undoWrites[:i] {
-			if later.period.Version.WrittenIndex < write.index {
-				return 0, false
-			}
-		}
-		return i, true
 	}
-	return 0, false
+	return event{}, nil, false
 }
 
-// isSelectedRemoval reports whether a change is a deletion or overwrite that an undo of one user's changes is meant to
+// isRepairReverted reports whether a repair, an undo that restored a lost object, was itself undone. Each of laterUndos
+// has made some other object current.
+func isRepairReverted(repair event, laterUndos []event) bool {
+	for _, undo := range laterUndos {
+		// An object that was uploaded after the repair is new work, and restoring it concerns a separate incident.
+		// Restoring an object from before the repair turns the key back to its unrepaired state.
+		if uploadIndex := undo.record.Version.WrittenIndex; uploadIndex < repair.index {
+			return true
+		}
+	}
+	return false
+}
+
+// isRemovalToUndo reports whether a change is a deletion or overwrite that an undo of one user's changes is meant to
 // revert.
-func (p *planner) isSelectedRemoval(change event) bool {
+func (p *planner) isRemovalToUndo(change event) bool {
 	if change.kind != removed || change.byUndo {
 		return false
 	}
-	if !p.isNamedUser(change.actor) || change.index > p.Until {
+	if !p.isNamedUser(change.actor) || change.index > p.UntilIndex {
 		return false
 	}
 
 	// Work files, such as locks, would disturb their program if they came back, so the undo skips them on purpose.
-	if _, leaveDeleted := p.removedWorkFile(change.period.Removal, change.period.Version); leaveDeleted {
+	if _, leaveDeleted := p.removedWorkFile(change.record.Removal, change.record.Version); leaveDeleted {
 		return false
 	}
 	// File system mounts create a file as an empty object, and then overwrite it with the content. That loses nothing.
-	return !change.period.isUnfilledNewFile()
+	return !change.record.isUnfilledNewFile()
 }
 
-// wasChangedByBoth reports whether an existing key was changed both by the user named in the undo and by another user.
-// The undo then keeps the other user's change, which an attacker can exploit with a second identity.
+// wasChangedByBoth reports whether the key was changed both by p.NamedUser and by another user. The undo then keeps the
+// other user's change, which an attacker can exploit with a second identity.
+//
+// Creating the key does not count as a change: if bob creates it and alice deletes it, the result is false.
 func (p *planner) wasChangedByBoth() bool {
-	// If the undo has found a change to revert, that change is the named user's. This also accounts for that user's
-	// appends, so the loop looks only at writes and removals.
-	byNamedUser := p.firstChange != 0
+	byNamedUser := p.firstUndoneIndex != 0 // the planner has already found a change of this user to undo
 	byOtherUser := false
-	for change := range p.events { // the latest first
-		if change.index > p.Until || change.kind == appended {
-			continue
+	for change := range p.events { // back in time
+		if change.index > p.UntilIndex || change.resultsFromUndo() {
+			continue // only the users' own changes in the undo's time range matter
 		}
-		if change.resultsFromUndo() {
-			continue // previous undos count as no user's change
+		if change.kind == appended {
+			continue // an append replaces nobody's object
 		}
 		if p.isNamedUser(change.actor) {
 			byNamedUser = true
@@ -258,10 +273,11 @@ func (p *planner) wasChangedByBoth() bool {
 			byOtherUser = true
 		}
 
-		// A write may merely have created the key, which does not count. An overwrite comes with a removal event for
-		// the old object, so wait for a removal before answering.
+		// Reaching a removal proves that the key already existed, so none of the changes seen so far was its creation.
+		// Every overwrite includes such a removal.
+		keyExistedBefore := change.kind == removed
 		byBoth := byNamedUser && byOtherUser
-		if byBoth && change.kind == removed {
+		if byBoth && keyExistedBefore {
 			return true
 		}
 	}
@@ -271,23 +287,21 @@ func (p *planner) wasChangedByBoth() bool {
 // resultsFromUndo reports whether an undo has caused the event. That is broader than e.byUndo, which is false if an
 // undo has made another user's imported version current.
 func (e event) resultsFromUndo() bool {
-	madeCurrentByUndo := e.kind == written && e.period.Version.ByUndo
+	madeCurrentByUndo := e.kind == becameCurrent && e.record.Version.ByUndo
 	return e.byUndo || madeCurrentByUndo
 }
 
-// lostObjectToLifecycle reports whether lifecycle rules have deleted an object of this key that an undo of all users'
-// changes would restore.
+// lostObjectToLifecycle reports whether lifecycle rules have deleted an object that a wider undo could restore. It
+// finds out by planning a second undo of the key, which is not limited to one user.
 func (p *planner) lostObjectToLifecycle() bool {
-	// Save the work of a second plan if lifecycle rules have removed nothing.
-	byLifecycle := func(position Position) bool { return p.Period(position).Removal.GetUser() == ompb.LifecycleActor }
-	if !slices.ContainsFunc(p.Removed, byLifecycle) {
-		return false
+	if !p.hasRemovalBy(ompb.LifecycleActor) {
+		return false // saves the work of the second plan
 	}
 
-	forAllUsers := p.Undo
-	forAllUsers.By = ""
-	forAllUsers.Purpose = BringBack
-	for _, step := range Plan(forAllUsers, p.Key, Cursor{}).Steps {
+	wider := p.Undo
+	wider.NamedUser = anyUser
+	wider.Purpose = BringBack // so that every step restores something, and none deletes
+	for _, step := range Plan(wider, p.Key, Cursor{}).Steps {
 		if step.RemovedBy == ompb.LifecycleActor && !step.Version.DeleteMarker {
 			return true
 		}
@@ -295,7 +309,18 @@ func (p *planner) lostObjectToLifecycle() bool {
 	return false
 }
 
-// isRelabelled reports whether v, which may be nil, existed at Undo.At and has had its tags or ACL changed since.
+// hasRemovalBy reports whether an actor has removed any of the versions in the key's history.
+func (k *Key) hasRemovalBy(actor string) bool {
+	for record := range k.historyOldestFirst {
+		if record.Removal.GetUser() == actor {
+			return true
+		}
+	}
+	return false
+}
+
+// isRelabelled reports whether v, which may be nil, existed at Undo.FromIndex and has had its tags or ACL changed
+// since.
 func (p *planner) isRelabelled(v *ompb.KeyInfo) bool {
-	return v.GetRelabelledIndex() > p.At && v.WrittenIndex <= p.At
+	return v.GetRelabelledIndex() > p.FromIndex && v.WrittenIndex <= p.FromIndex
 }

@@ -102,37 +102,55 @@ func (p *planner) removedWorkFile(removal *ompb.Removal, version *ompb.KeyInfo) 
 // A work file is a program's temporary object, such as a lock. Restoring one can block the program or corrupt its
 // data, even if the file did exist at the undo's point in time, as restic's lock does during a prune.
 func (p *planner) workFileWarning(step *ompb.UndoStep) undowarning.Kind {
+	const noWarning = ""
 	if p.WorkFiles { // the operator has asked for work files too
-		return ""
-	}
-	removedIndex := step.GetRestore().GetRemovedIndex()
-	if removedIndex == 0 { // the step restores nothing from the history
-		return ""
+		return noWarning
 	}
 
-	// The record of the version that was current just before removedIndex says how that version was removed.
-	removal := p.currentAtOrAfter(removedIndex - 1).Removal
+	removal := p.removalRevertedBy(step)
+	if removal == nil { // the step brings nothing back
+		return noWarning
+	}
 	kind, leaveDeleted := p.removedWorkFile(removal, step.Version)
-	switch {
-	case !leaveDeleted:
-		return ""
-	case p.Current != nil && removal.GetOverwritten():
-		// The file still exists, so the step only reverts its content.
-		return ""
-	case p.Purpose == MakeExact && !kind.corruptsData:
-		// An exact undo reproduces the earlier state even with its locks, and omits only files that corrupt data.
-		return ""
+	if !leaveDeleted {
+		return noWarning
+	}
+
+	// A file that was overwritten and still exists does not come back. It only gets its earlier content.
+	onlyRevertsContent := p.Current != nil && removal.GetOverwritten()
+	// An exact undo reproduces the earlier state even with its locks, and omits only files that corrupt data.
+	neededForExactUndo := p.Purpose == MakeExact && !kind.corruptsData
+	if onlyRevertsContent || neededForExactUndo {
+		return noWarning
 	}
 	return kind.warning
 }
 
-// onlyDeletions yields the steps that delete a version, and drops those that restore one. It is for keys that must not
-// come back, such as released locks. Even restoring an old version of such a key is unsafe, because that version could
-// become current.
+// removalRevertedBy returns the record of the deletion or overwrite that a step reverts. It returns nil if the step is
+// nil, or restores nothing from the history.
+func (p *planner) removalRevertedBy(step *ompb.UndoStep) *ompb.Removal {
+	removedIndex := step.GetRestore().GetRemovedIndex() // the raft index of the removal, or 0
+	if removedIndex == 0 {
+		return nil
+	}
+
+	// The record is kept with the removed version, which was still current one index earlier.
+	beforeRemoval := removedIndex - 1
+	return p.currentAtOrAfter(beforeRemoval).Removal
+}
+
+// onlyDeletions filters the undo steps of one key, and yields only those that delete a version.
+//
+// It is for objects that must not come back, such as a lock file that its program has deleted. Even restoring an old
+// version of such an object is unsafe, because that version could become current.
 func onlyDeletions(steps iter.Seq2[Cursor, *ompb.UndoStep]) iter.Seq2[Cursor, *ompb.UndoStep] {
 	return func(yield func(Cursor, *ompb.UndoStep) bool) {
 		for cursor, step := range steps {
-			if step.Restore.Delete && !yield(cursor, step) {
+			// Every step restores an earlier state. Delete is set if the version did not exist in that state.
+			if !step.Restore.Delete {
+				continue
+			}
+			if !yield(cursor, step) {
 				return
 			}
 		}

@@ -9,26 +9,40 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// BucketSizes returns what each bucket keeps, in no order, and leaves out the empty ones. It reads all buckets, and the
-// parts of all unfinished uploads. ownBytes takes the shared bytes out of the size of a bucket's history.
-func BucketSizes(tx *table.Txn, ownBytes func(bucket, total uint64) uint64) (sizes []*ompb.BucketSpace) {
-	uploads := map[uint64]uint64{}
-	// The row key of an upload begins with the bucket id, and ends with the upload id.
-	for key := range table.Uploads.Scan(tx, nil, nil) {
-		for _, part := range table.Parts.Scan(tx, key[len(key)-table.UploadIDSize:], nil) {
-			uploads[binary.BigEndian.Uint64(key)] += part.Size
-		}
-	}
-	for id, b := range state.AllBuckets(tx) {
+// BucketSizes returns the space that each non-empty bucket takes for its objects, its history and its unfinished
+// uploads, in no particular order. It reads all buckets, and the parts of all unfinished uploads.
+//
+// A version in the history takes no extra space if another object uses the same blocks, as after a rename.
+// unsharedBytes corrects for this: given the total size of a bucket's history, it returns the space really taken.
+func BucketSizes(tx *table.Txn, unsharedBytes func(bucketID, total uint64) uint64) (sizes []*ompb.BucketSpace) {
+	uploadBytes := uploadBytesByBucket(tx)
+	for id, bucket := range state.AllBuckets(tx) {
 		history := table.Histories.Get(tx, table.U64(id))
-		// The usage includes the parts of unfinished uploads, which are reported separately.
-		used := state.BucketUsage(tx, b).Bytes
-		if used+history.GetBytes() > 0 {
-			sizes = append(sizes, &ompb.BucketSpace{
-				Path:    "/" + bucketname.PathVolume(b.Volume, b.S3) + "/" + b.S3Name(),
-				Objects: used - min(used, uploads[id]), History: ownBytes(id, history.GetBytes()),
-				Uploads: uploads[id], Deleted: history.GetDeleted() != nil,
-			})
+		objectsAndUploads := state.BucketUsage(tx, bucket).Bytes
+		if objectsAndUploads+history.GetBytes() == 0 {
+			continue
+		}
+
+		sizes = append(sizes, &ompb.BucketSpace{
+			Path:    "/" + bucketname.PathVolume(bucket.Volume, bucket.S3) + "/" + bucket.S3Name(),
+			Objects: objectsAndUploads - min(objectsAndUploads, uploadBytes[id]), // never below zero
+			History: unsharedBytes(id, history.GetBytes()),
+			Uploads: uploadBytes[id],
+			Deleted: history.GetDeleted() != nil,
+		})
+	}
+	return sizes
+}
+
+// uploadBytesByBucket returns the total size of the parts of unfinished multipart uploads, by bucket id.
+func uploadBytesByBucket(tx *table.Txn) map[uint64]uint64 {
+	sizes := map[uint64]uint64{}
+	for rowKey := range table.Uploads.Scan(tx, nil, nil) {
+		// The row key of an upload begins with the bucket id, and ends with the upload id.
+		bucketID := binary.BigEndian.Uint64(rowKey)
+		uploadID := rowKey[len(rowKey)-table.UploadIDSize:]
+		for _, part := range table.Parts.Scan(tx, uploadID, nil) {
+			sizes[bucketID] += part.Size
 		}
 	}
 	return sizes

@@ -36,9 +36,10 @@ func (c *Collector) largestBuckets(tx *table.Txn) []*ompb.BucketInfo {
 	defer c.mu.Unlock()
 
 	page := c.scanNextPage(tx)
+	previousWinners := c.previousLargestExcept(tx, page) // a bucket that is also on the page must not compete twice
 	// The previous winners come first, so that they win ties in the stable sort. Otherwise equally large buckets would
 	// take turns, and their metrics would come and go.
-	candidates := slices.Concat(c.previousLargest(tx, page), page)
+	candidates := slices.Concat(previousWinners, page)
 	for _, bucket := range candidates {
 		bucket.Usage = state.BucketUsage(tx, bucket)
 	}
@@ -68,9 +69,9 @@ func (c *Collector) scanNextPage(tx *table.Txn) (page []*ompb.BucketInfo) {
 	return page
 }
 
-// previousLargest reads the buckets that were the largest at the previous scrape. It leaves out those in except, and
-// those that have been deleted since. c.mu must be held.
-func (c *Collector) previousLargest(tx *table.Txn, except []*ompb.BucketInfo) (buckets []*ompb.BucketInfo) {
+// previousLargestExcept reads the buckets that were the largest at the previous scrape. It leaves out those in except,
+// and those that have been deleted since. c.mu must be held.
+func (c *Collector) previousLargestExcept(tx *table.Txn, except []*ompb.BucketInfo) (buckets []*ompb.BucketInfo) {
 	excluded := map[uint64]bool{}
 	for _, bucket := range except {
 		excluded[bucket.Id] = true

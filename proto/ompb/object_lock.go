@@ -16,12 +16,16 @@ func (l *ObjectLock) RetentionFrom(ns int64) *Retention {
 	return &Retention{Mode: l.Mode, UntilNs: until.UnixNano()}
 }
 
-// SetLocks gives v these changes, and the retention and the legal hold that follow from them.
+// SetLocks replaces v's log of lock changes, and recomputes v's retention and legal hold by replaying the new log,
+// oldest change first. Each change sets either the legal hold or the retention.
 func (v *KeyInfo) SetLocks(changes []*LockChange) {
 	v.LockChanges = changes
-	v.Retention = nil
+
+	// S3 distinguishes three states of a legal hold: on, turned off, and never set. In the last, both flags are false.
 	v.LegalHold = false
 	v.LegalHoldOff = false
+	v.Retention = nil
+
 	for _, change := range changes {
 		if change.LegalHold != nil {
 			v.LegalHold = *change.LegalHold
@@ -32,10 +36,11 @@ func (v *KeyInfo) SetLocks(changes []*LockChange) {
 	}
 }
 
-// AddLockChange applies a change of v's retention or legal hold, and records it so that it can be reverted. A change is
-// skipped if it only repeats the last change of that lock, by the same access key.
+// AddLockChange changes one of v's two locks, the retention or the legal hold, by appending to v's log of lock changes.
+// A change is skipped if it only repeats the last change of that lock, by the same access key.
 //
-// Changes from before revertibleSinceNs can no longer be reverted, so AddLockChange also prunes their records.
+// The log exists so that changes can be reverted. Changes from before revertibleSinceNs no longer can be, so
+// AddLockChange also prunes the log.
 func (v *KeyInfo) AddLockChange(change *LockChange, revertibleSinceNs int64) {
 	var previous *LockChange // the last change of the same lock
 	for _, old := range v.LockChanges {
@@ -48,7 +53,7 @@ func (v *KeyInfo) AddLockChange(change *LockChange, revertibleSinceNs int64) {
 	if previous == nil || !isRepetition(previous, change) {
 		changes = append(changes, change)
 	}
-	v.SetLocks(changes)
+	v.SetLocks(changes) // stores the log, and derives the current retention and legal hold from it
 }
 
 // pruneLockChanges returns a copy of changes, which are sorted oldest first, without those that no revert can return

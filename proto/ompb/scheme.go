@@ -81,17 +81,22 @@ func (s Scheme) UsableSpace(free []uint64) (usable uint64) {
 // maxStripes returns how many stripes fit on a set of disks, if a stripe takes one byte on each of width different
 // disks. free is the free space of the disks, in ascending order.
 //
-// Split the disks into smaller and larger ones. Each larger disk takes at most one byte of a stripe, so the rest of
-// the stripe must go to the smaller disks. Every such split sets a limit, and the lowest limit is the result. For
-// example, with width 3 and 10, 10 and 100 bytes free, the two small disks take 2 bytes of each stripe: 20/2 = 10 fit.
+// However large a disk is, it takes only one byte of each stripe, so the small disks can run out first. Each group of
+// smallest disks therefore sets a limit, and the lowest limit is the result. For width 3 and free = [10, 20, 40, 100]:
+//
+//	smallest disks   other disks   bytes per stripe left for the group   limit
+//	10               3             0                                     none
+//	10+20            2             1                                     30/1 = 30 (the result)
+//	10+20+40         1             2                                     70/2 = 35
+//	10+20+40+100     0             3                                     170/3 = 56
 func maxStripes(free []uint64, width int) uint64 {
 	stripes := uint64(math.MaxUint64)
-	var freeOnSmaller uint64
+	var freeInGroup uint64
 	for i, bytes := range free {
-		freeOnSmaller += bytes
-		largerDisks := len(free) - 1 - i
-		if restOfStripe := width - largerDisks; restOfStripe > 0 {
-			stripes = min(stripes, freeOnSmaller/uint64(restOfStripe))
+		freeInGroup += bytes
+		otherDisks := len(free) - 1 - i
+		if leftForGroup := width - otherDisks; leftForGroup > 0 {
+			stripes = min(stripes, freeInGroup/uint64(leftForGroup))
 		}
 	}
 	return stripes

@@ -173,44 +173,55 @@ func hasACLHeaders(h http.Header) bool {
 		func(g grantHeader) bool { return h.Get(g.name) != "" })
 }
 
-// HeaderACL returns the ACL in the headers x-amz-acl or x-amz-grant-* of a request that creates a
-// bucket or object, nil if there is none. For an object, the object ownership of the bucket
-// decides whether it can have an ACL and who owns it.
-func (a *Control) HeaderACL(r *request.Request, on *request.Resource) (*client.ACL, error) {
+// HeaderACL returns the ACL that the headers x-amz-acl or x-amz-grant-* give to the bucket or object that r creates. It
+// returns nil if there is no ACL to store.
+func (a *Control) HeaderACL(r *request.Request, resource *request.Resource) (*client.ACL, error) {
 	if !hasACLHeaders(r.Header) {
 		return nil, nil
 	}
-	owner := r.CallerName()
-	// Without a key, the request creates a bucket.
-	if r.Key == "" {
-		return a.readACLHeaders(r, owner, "")
+	if createsBucket := r.Key == ""; createsBucket {
+		const noParentOwner = "" // only an object has a second owner to grant rights to, that of its bucket
+		return a.readACLHeaders(r, r.CallerName(), noParentOwner)
 	}
-	b, err := a.BucketOf(r, on)
+	return a.newObjectACL(r, resource)
+}
+
+// newObjectACL reads the ACL headers of a request that creates an object, and checks them against the settings of the
+// bucket. It returns the ACL to store with the object, or nil if there is none to store.
+func (a *Control) newObjectACL(r *request.Request, resource *request.Resource) (*client.ACL, error) {
+	bucket, err := a.BucketOf(r, resource)
 	if err != nil {
 		return nil, err
 	}
-	if b.ObjectOwnership == authz.BucketOwnerEnforced {
+	if bucket.ObjectOwnership == authz.BucketOwnerEnforced {
+		// ACLs are disabled. Only bucket-owner-full-control is acceptable, which changes nothing.
 		return nil, requireOwnersACL(r.Header)
 	}
+
+	// The writer owns the object, unless the writer offers it to a bucket owner who prefers to own it.
+	owner := r.CallerName()
 	givesBucketOwnerControl := r.Header.Get(cannedHeader) == bucketOwnerFullControl
-	if b.ObjectOwnership == authz.BucketOwnerPreferred && givesBucketOwnerControl {
-		owner = b.Owner
+	if bucket.ObjectOwnership == authz.BucketOwnerPreferred && givesBucketOwnerControl {
+		owner = bucket.Owner
 	}
-	acl, err := a.readACLHeaders(r, owner, b.Owner)
+	acl, err := a.readACLHeaders(r, owner, bucket.Owner)
 	if err != nil {
 		return nil, err
 	}
 	acl.Owner = owner
-	if a.ignoresACL(r, on, b, acl) {
+
+	// Applications that come from MinIO send public-read without having the right to, because MinIO ignores the
+	// header. If the bucket ignores public ACLs anyway, such an upload succeeds without its ACL.
+	if a.dropsPublicACL(r, resource, bucket, acl) {
 		return nil, nil
 	}
-	return acl, CheckPublicACL(b, acl)
+	return acl, CheckPublicACL(bucket, acl)
 }
 
-// ignoresACL reports whether the public ACL in x-amz-acl is silently dropped from a new object, instead of failing the
-// upload. That is so if the bucket ignores public ACLs anyway, and the caller may not set them. Applications that come
-// from MinIO send such ACLs, which had no effect there.
-func (a *Control) ignoresACL(r *request.Request, on *request.Resource, b client.Bucket, acl *client.ACL) bool {
+// dropsPublicACL reports whether the public ACL in x-amz-acl is silently dropped from a new object, instead of failing
+// the upload. That is so if the bucket ignores public ACLs anyway, and the caller may not set them. Applications that
+// come from MinIO send such ACLs, which had no effect there.
+func (a *Control) dropsPublicACL(r *request.Request, on *request.Resource, b client.Bucket, acl *client.ACL) bool {
 	ignoresPublicACLs := b.PublicAccessBlock != nil && b.PublicAccessBlock.IgnorePublicACLs
 	if !a.Secure || !ignoresPublicACLs {
 		return false

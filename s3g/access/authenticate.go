@@ -48,7 +48,8 @@ func (a *Control) verify(r *request.Request) error {
 	if r.Auth.Kind == sigv4.Anonymous { // has the permissions of anonymous users
 		return nil
 	}
-	if hash := r.Auth.PayloadHash; hash != "" { // absent in version 2
+	// Only the syntax of the body's hash is checked here. Signature Version 2 has no such hash.
+	if hash := r.Auth.PayloadHash; hash != "" {
 		if err := payload.CheckHash(hash); err != nil {
 			return err
 		}
@@ -101,10 +102,16 @@ func (a *Control) verifySignature(r *request.Request, secret string) error {
 		return s3err.SignatureDoesNotMatch.Withf("Presigned URLs with %s need AWS Signature Version 4.", subresource)
 	}
 
-	r.Auth.HostBucket = request.VirtualBucket(r.Context(), r.Host, a.Domains)
-	r.Auth.Keys = a.signingKeys
+	r.Auth.HostBucket = request.VirtualBucket(r.Context(), r.Host, a.Domains) // Version 2 signs the bucket's name
+	r.Auth.Keys = a.signingKeys                                               // caches Version 4's derived keys
 	err := r.Auth.Verify(r.Request, secret)
-	if err != nil && a.isSignedByProxy(r, secret) {
+	if err == nil {
+		return nil
+	}
+
+	// The check above used the host name that the client has addressed. But some proxies sign a request again, for the
+	// gateway's own host name. Such a signature is valid too, if it was made with the same secret.
+	if a.isSignedByProxy(r, secret) {
 		return nil
 	}
 	return err

@@ -1,11 +1,9 @@
 package access
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
@@ -76,9 +74,11 @@ func (a *Control) allowConditionalWrite(r *request.Request, resource *request.Re
 	return a.AllowETags(r, resource, ref, etags)
 }
 
-// allowsAnonymousMultipart reports whether the policy of the bucket is meant for uploads in parts by anonymous callers:
-// it lets them abort one, as that of "mc anonymous set upload" does, or it is in MinIO's language. AWS refuses them
-// all, because other anonymous callers could add parts.
+// allowsAnonymousMultipart reports whether the bucket policy opts in to multipart uploads by anonymous callers. AWS
+// refuses all such uploads, because any other anonymous caller could add parts.
+//
+// A policy opts in by letting anonymous callers abort an upload, as the policy of "mc anonymous set upload" does. In a
+// policy that was written for MinIO, s3:PutObject is enough.
 func (a *Control) allowsAnonymousMultipart(r *request.Request, on *request.Resource) bool {
 	n := Need{Action: "s3:AbortMultipartUpload", minioAction: "s3:PutObject", Bucket: *on.Bucket, Ref: r.CurrentRef()}
 	return a.Decide(r.Unrecorded(), on, n) == nil
@@ -106,25 +106,38 @@ func (a *Control) allowUpload(r *request.Request, resource *request.Resource) er
 		return err
 	}
 
+	// Root may continue any upload, unless its credentials are limited, for example by a session policy.
+	if r.IsRoot() && !r.Limited() {
+		return nil
+	}
+
+	// Anonymous callers cannot be told apart, so they may continue an anonymous upload only if the bucket opts in.
 	caller := client.Caller(r.Context()) // "" if anonymous
 	ownerIsAnonymous := upload.Owner == "" || upload.Owner == identity.Anonymous
 	bothAnonymous := caller == "" && ownerIsAnonymous
-	switch {
-	case r.IsRoot() && !r.Limited():
+	if bothAnonymous && a.allowsAnonymousMultipart(r, resource) {
 		return nil
-	case bothAnonymous && a.allowsAnonymousMultipart(r, resource):
-		return nil
-	case caller == "" || caller != upload.Owner:
-		return r.Deny("another user initiated the upload")
 	}
 
-	// All IAM users write on behalf of one owner, the account. Only upload.Initiator says which of them began the
-	// upload, and was then authorized to set the ACL, tags and lock that the object will get.
+	if caller == "" || caller != upload.Owner {
+		return r.Deny("another user initiated the upload")
+	}
+	return a.allowUploadProperties(r, resource, &upload)
+}
+
+// allowUploadProperties returns an error unless the caller may write an object with the tags, ACL and locks that were
+// chosen when a multipart upload began.
+//
+// These properties were authorized for the upload's initiator. But an upload of an IAM user belongs to the whole
+// account, so another IAM user, with fewer rights, can continue it.
+func (a *Control) allowUploadProperties(r *request.Request, resource *request.Resource, upload *client.Upload) error {
+	// A user outside IAM records no initiator, because nobody else can continue that user's uploads.
 	isInitiator := upload.Initiator == "" || upload.Initiator == r.Initiator()
+
+	// The initiator needs no second check, except with limited credentials, such as a session with its own policy.
 	if isInitiator && !r.Limited() {
 		return nil
 	}
-	// Any other user needs those rights too. So do limited credentials, which have fewer rights than their user.
 	return a.AllowProperties(r, resource, upload.Meta.Tags, &upload.Protection)
 }
 
@@ -148,7 +161,7 @@ type Need struct {
 	Object        *client.Object      // nil: it does not exist, or does not matter for the action
 	isNew         bool                // the request writes the object
 	isCopySource  bool                // the object is the source of a copy
-	aclShares     bool                // the value of authz.Question.Shares
+	aclShares     bool                // the value of authz.Question.ACLSharesObject
 	everyKey      bool                // the value of authz.Question.EveryKey
 	minioAction   string              // the value of authz.Question.MinIOAction
 	NewProperties *request.Properties // nil: what the headers say
@@ -234,20 +247,23 @@ func (a *Control) uploadAsObject(r *request.Request, resource *request.Resource,
 	}, nil
 }
 
-// AllowNew decides on an action on the object that r writes.
-func (a *Control) AllowNew(r *request.Request, on *request.Resource, n Need) error {
+// AllowNew returns an error unless the caller has a permission, such as s3:PutObjectTagging, on the object that r is
+// about to create. need names the action, and AllowNew fills in the bucket and the object.
+func (a *Control) AllowNew(r *request.Request, resource *request.Resource, need Need) error {
 	if !a.Secure {
 		return nil
 	}
-	b, err := a.BucketOf(r, on)
+	bucket, err := a.BucketOf(r, resource)
 	if err != nil {
 		return err
 	}
-	n.Bucket = b
-	n.Ref = r.CurrentRef()
-	n.isNew = true
-	n.Object = &client.Object{ObjectInfo: client.ObjectInfo{Key: r.Key, Owner: r.CallerName()}, Bucket: b}
-	return a.Decide(r, on, n)
+	need.Bucket = bucket
+	need.Ref = r.CurrentRef() // the key without a version id, because a write does not address an existing version
+
+	// The object cannot be looked up yet, so describe it as it will be: new, and owned by the caller.
+	need.isNew = true
+	need.Object = &client.Object{ObjectInfo: client.ObjectInfo{Key: r.Key, Owner: r.CallerName()}, Bucket: bucket}
+	return a.Decide(r, resource, need)
 }
 
 // AllowSharing decides whether the caller may give the existing object o this ACL, after Allow
@@ -264,161 +280,6 @@ func (a *Control) AllowSharing(r *request.Request, on *request.Resource, o *clie
 func sharesObject(acl *client.ACL, owner, bucketOwner string) bool {
 	ids := [...]string{identity.CanonicalID(owner), identity.CanonicalID(bucketOwner)}
 	return slices.ContainsFunc(acl.Grants, func(g client.Grant) bool { return !slices.Contains(ids[:], g.ID) })
-}
-
-// AllowSource decides whether the caller may read o, the source of a copy, or may learn that it does not exist.
-// lookupErr is the error of looking it up. With copiesTags, the caller must also be allowed to read the tags of o and
-// give them to the copy.
-func (a *Control) AllowSource(r *request.Request, on *request.Resource, src client.KeyRef, o *client.Object,
-	lookupErr error, copiesTags bool) error {
-	lookupFailed := lookupErr != nil && !storage.Absent(lookupErr) // the handler returns that error
-	if !a.Secure || lookupFailed {
-		return nil
-	}
-	if lookupErr != nil {
-		// The source does not exist, so its bucket needs a lookup of its own.
-		b, err := a.store.GetBucket(r.Context(), src.BucketRef, "")
-		if err != nil {
-			return request.SourceError(src, r, err)
-		}
-		return a.Decide(r, on, Need{Action: "s3:GetObject", Bucket: b, Ref: src, isCopySource: true})
-	}
-	read := Need{Action: "s3:GetObject", Bucket: o.Bucket, Ref: src, Object: o, isCopySource: true}
-	if err := a.Decide(r, on, read); err != nil {
-		return err
-	}
-	if !copiesTags || len(o.Meta.Tags) == 0 {
-		return nil
-	}
-	read.Action = "s3:GetObjectTagging"
-	read.minioAction = "s3:GetObject"
-	if err := a.Decide(r, on, read); err != nil {
-		return err
-	}
-	// Conditions on the request's tags must also hold for inherited tags, so s3:PutObject is decided again with them.
-	copied := &request.Properties{Tags: o.Meta.Tags}
-	if err := a.AllowNew(r, on, Need{Action: "s3:PutObject", NewProperties: copied}); err != nil {
-		return err
-	}
-	return a.AllowNew(r, on, Need{Action: "s3:PutObjectTagging", minioAction: "s3:PutObject", NewProperties: copied})
-}
-
-// question translates a permission that r needs into a question for package authz. The bucket policy is left out, and
-// must be added before the question is decided.
-func (a *Control) question(r *request.Request, resource *request.Resource, need Need) *authz.Question {
-	question := &authz.Question{
-		Caller:        client.Caller(r.Context()),
-		Principal:     r.Principal(),
-		Action:        need.Action,
-		MinIOAction:   need.minioAction,
-		Bucket:        AccessBucket(need.Bucket),
-		Key:           need.Ref.Key,
-		EveryKey:      need.everyKey,
-		Shares:        need.aclShares,
-		ConditionKeys: a.conditionKeys(r, resource, &need),
-		Budget:        r.Budget,
-	}
-	if object := need.Object; object != nil {
-		question.Object = &authz.Object{Owner: ObjectOwner(object), Grants: grantsOf(object.ACL), New: need.isNew}
-	}
-
-	switch {
-	case !need.Ref.At.IsZero():
-		// The request reads the bucket as it was at an earlier time. authz has its own rules for that, which also cover
-		// access to versions.
-		question.Past = a.pastOf(r, need)
-	case need.Ref.VersionID != "":
-		// Access to a specific version is a separate action, such as s3:GetObjectVersion instead of s3:GetObject.
-		question.Action = authz.WithVersion(need.Action)
-	}
-	addMinIOExceptions(question, r, need.Action)
-	return question
-}
-
-// conditionKeys returns the values that the conditions of policies see when they decide on a permission for r.
-func (a *Control) conditionKeys(r *request.Request, resource *request.Resource, need *Need) *ConditionKeys {
-	keys := &ConditionKeys{
-		R: r, ref: need.Ref, object: need.Object, newProperties: need.NewProperties, isSource: need.isCopySource,
-	}
-
-	// A read from the bucket's history selects a version by time. s3:VersionId must still show that version's id.
-	readsHistory := !need.Ref.At.IsZero()
-	if readsHistory && need.Object != nil {
-		keys.ref.VersionID = request.VersionName(need.Object.VersionID)
-	}
-
-	// An empty object stands in for a missing one. With nil, conditions on the object's tags could fall back to the
-	// tags in the request.
-	if need.Object == nil && authz.NeedsObject(need.Action) {
-		keys.object = new(client.Object)
-	}
-
-	switch r.Op {
-	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload":
-		// Conditions on encryption see the settings with which the upload was created.
-		keys.upload = func() (client.Upload, error) { return a.UploadOf(r, resource) }
-	}
-	return keys
-}
-
-// addMinIOExceptions adjusts a question for the operations that MinIO authorizes differently from AWS, so that policies
-// written for MinIO keep their meaning. It sets the action that MinIO checks instead (MinIOAction), or an alternative
-// that MinIO accepts as well (SecondMinIOAction). neededAction is the permission that the question is about.
-func addMinIOExceptions(question *authz.Question, r *request.Request, neededAction string) {
-	switch r.Op {
-	case "HeadBucket":
-		question.SecondMinIOAction = "s3:HeadBucket"
-	case "ListObjectVersions":
-		// On MinIO, the right to list objects includes their versions. That does not extend to questions about the
-		// listed objects, nor to listings of the bucket's history.
-		isAboutListing := neededAction == r.Action
-		readsHistory := question.Past != nil
-		if isAboutListing && !readsHistory {
-			question.SecondMinIOAction = "s3:ListBucket"
-		}
-	case "GetObjectAttributes":
-		// Left empty, MinIOAction would default to s3:GetObject for s3:GetObjectVersion. But in this operation MinIO
-		// checks the same action as AWS.
-		question.MinIOAction = question.Action
-	case "ListObjectAnnotations":
-		// MinIO lacks this operation, so it counts as a read of the object.
-		question.MinIOAction = "s3:GetObject"
-	case "PostObject":
-		// MinIO refuses anonymous form uploads whatever its policies say.
-		question.NotOnMinIO = question.Caller == ""
-	}
-}
-
-// pastOf returns what authz must know to decide on a read from the bucket's history.
-func (a *Control) pastOf(r *request.Request, need Need) *authz.Past {
-	return &authz.Past{
-		// The virtual folder, such as ".snapshot/monday/", is in the URL or else in the source of a copy.
-		Folder:       cmp.Or(r.Folder.Prefix, r.SourceFolder.Prefix),
-		BeforeCaller: func() bool { return a.mayPredateCaller(r, need) },
-	}
-}
-
-// mayPredateCaller reports whether the past state of the bucket that is being read may be older than the calling user.
-// If so, authz withholds rights that depend on the user's name: a new user "ann" must not read what an earlier "ann"
-// kept in home/${aws:username}/.
-func (a *Control) mayPredateCaller(r *request.Request, need Need) bool {
-	// stateTime stays zero if the state is given as a position in om's log, or if its snapshot cannot be looked up.
-	// The zero time is before every user, which is the safe answer.
-	stateTime := need.Ref.At.Time
-	if name := need.Ref.At.Snapshot; name != "" {
-		snapshots, _ := a.store.ListSnapshots(r.Context(), need.Ref.BucketRef)
-		for _, snapshot := range snapshots {
-			if snapshot.Name == name {
-				stateTime = snapshot.Time
-				break
-			}
-		}
-	}
-
-	// IAM records only the second in which a user was created, so assume the end of that second.
-	callerCreated := r.Caller.Created.Truncate(time.Second).Add(time.Second)
-	// A bucket that is younger than the user has no older states, even if stateTime is unknown.
-	return need.Bucket.Created.Before(callerCreated) && stateTime.Before(callerCreated)
 }
 
 // MayRead reports whether the caller may perform a reading action on an object. Handlers use it to decide what to

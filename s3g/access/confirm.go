@@ -14,35 +14,37 @@ import (
 
 // Confirm authorizes a slow request again, with the users and policies as they are now. It rechecks the credentials,
 // and each permission that the request has been granted so far. If operationAllowed says that the request has passed
-// AllowOperation, that check is repeated too. The audit log keeps the original decisions, so the new ones go
-// unrecorded.
+// AllowOperation, that check is repeated too.
 func (a *Control) Confirm(r *request.Request, resource *request.Resource, operationAllowed bool) error {
 	refreshed, err := a.confirmCaller(r)
 	if err != nil {
 		return err
 	}
-	r.Caller = refreshed.Caller // from here on, r is judged by the caller's current policies
+	r.Caller = refreshed.Caller // the handler's later checks must also see the caller's current policies
 
 	// Forget the cached bucket, object and upload, so that they are looked up again. Only the properties that were
 	// read from the request's body stay valid.
 	rechecks := resource.Granted
 	*resource = request.Resource{NewProperties: resource.NewProperties}
+
+	// The audit log keeps the original decisions, so the repeated ones go unrecorded.
 	for _, recheck := range rechecks {
-		if err := recheck(r.Unrecorded(), resource); err != nil {
+		if err := recheck(refreshed.Unrecorded(), resource); err != nil {
 			return err
 		}
 	}
-
 	if !operationAllowed {
 		return nil
 	}
-	// refreshed is a copy of r with an unspent budget for evaluating policies. AllowOperation also caches the object
-	// in resource again, so that the handler changes the version that was authorized.
+	// This also caches the object in resource again, so that the handler changes the version that was authorized.
 	return a.AllowOperation(refreshed.Unrecorded(), resource)
 }
 
-// Revoked returns the error of Confirm if it is a denial. An upload takes space long before its end, so it must not
-// outlast its rights. Other errors are ignored, so that a short outage of om does not end an upload.
+// Revoked returns an error if the caller has lost the rights for a request whose body is still arriving. This stops an
+// upload from taking more space. Server errors are ignored, so that a short outage of om does not end the upload.
+//
+// The arguments are those of Confirm. They are passed by value, because Confirm would change them while the handler is
+// using them.
 func (a *Control) Revoked(r request.Request, on request.Resource, operationAllowed bool) error {
 	err := a.Confirm(&r, &on, operationAllowed)
 	if err != nil && request.Translate(&r, err).Status < http.StatusInternalServerError {

@@ -52,18 +52,18 @@ func limitForkToReadable(options *client.ForkOptions, bucketOwner, caller string
 	if allowed("s3:GetObject", caller) {
 		readableOwners = append(readableOwners, caller)
 	}
-	if allowed("s3:GetObject", anybodyElse) {
-		// This right does not depend on ownership, so the fork needs no filter by owner.
+	mayReadAnybodys := allowed("s3:GetObject", anybodyElse)
+	if mayReadAnybodys {
 		readableOwners = append(readableOwners, anybodyElse)
-	} else {
-		// Objects without an owner, of anonymous writers, and of the account belong to the bucket's owner.
-		options.Owners = slices.Concat(readableOwners, []string{"", identity.Anonymous, identity.Account})
 	}
 
-	// A fork has either the tags of all its objects, or none.
-	for _, owner := range readableOwners {
-		if !options.NoTags && !allowed("s3:GetObjectTagging", owner) {
-			options.NoTags = true
-		}
+	// A fork has either all tags or none, so the caller must be allowed to read the tags of each of these owners.
+	hasUnreadableTags := func(owner string) bool { return !allowed("s3:GetObjectTagging", owner) }
+	options.NoTags = options.NoTags || slices.ContainsFunc(readableOwners, hasUnreadableTags)
+
+	// Unless the caller may read everything, the fork takes only the objects of the readable owners.
+	if !mayReadAnybodys {
+		countAsBucketOwner := []string{"", identity.Anonymous, identity.Account} // writers who are no individual user
+		options.Owners = slices.Concat(readableOwners, countAsBucketOwner)
 	}
 }

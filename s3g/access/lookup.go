@@ -12,22 +12,25 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// BucketOf returns the properties of the addressed bucket; in a request for an object, without usage and history.
-// The error is AccessDenied if the bucket has another owner than expected.
-func (a *Control) BucketOf(r *request.Request, on *request.Resource) (client.Bucket, error) {
-	if on.Bucket == nil {
-		get := a.store.GetBucket
+// BucketOf returns the bucket that r addresses, and caches it in resource for the rest of the request. It fails with
+// AccessDenied if the request expects the bucket to have a different owner.
+func (a *Control) BucketOf(r *request.Request, resource *request.Resource) (client.Bucket, error) {
+	if resource.Bucket == nil {
+		lookUp := a.store.GetBucket
 		if r.Target.Level == request.Object {
-			get = a.store.StatBucket
+			// Operations on objects do not need the bucket's Usage and History, which this cheaper call leaves out.
+			lookUp = a.store.StatBucket
 		}
-		b, err := get(r.Context(), r.BucketRef(), r.ExpectedOwner(on))
+		bucket, err := lookUp(r.Context(), r.BucketRef(), r.ExpectedOwner(resource))
 		if err != nil {
-			return b, err
+			return bucket, err
 		}
-		on.Bucket = &b
+		resource.Bucket = &bucket
 	}
-	r.NoteCORS(*on.Bucket)
-	return *on.Bucket, nil
+
+	// The response needs a Vary header if the bucket has CORS rules. Noting that here saves another lookup.
+	r.NoteCORS(*resource.Bucket)
+	return *resource.Bucket, nil
 }
 
 // Lookup returns the object version that r addresses. It caches the result in resource, so that the access decision

@@ -109,27 +109,33 @@ func (a *Control) canonicalID(r *request.Request, grantee string) (string, error
 		return grantee, nil
 	}
 
-	// An IAM user's canonical id is derived from a unique id, whereas om derives canonical ids from user names. A user
-	// who is named like that unique id would match in om, and get the grant. So IAM is asked first.
-	directory := a.IAM.Directory()
-	iamUserName, err := directory.UserNameByGranteeID(r.Context(), grantee)
+	// Only IAM knows the canonical ids of its users. Ask IAM before om, which computes ids from user names: someone
+	// with a specially chosen name could have the same id there, and would capture the grant.
+	iamUserName, err := a.IAM.Directory().UserNameByGranteeID(r.Context(), grantee)
 	if err != nil {
 		return grantee, err
 	}
-	if iamUserName != "" {
+	if isIDOfIAMUser := iamUserName != ""; isIDOfIAMUser {
 		return grantee, nil
 	}
+	return a.findGranteeInOM(r, grantee)
+}
 
-	for _, query := range []client.UserQuery{{CanonicalID: grantee}, {Name: grantee}} {
+// findGranteeInOM looks up a user in om, first by canonical id and then by name. It returns the id by which ACLs refer
+// to that user.
+func (a *Control) findGranteeInOM(r *request.Request, idOrName string) (string, error) {
+	for _, query := range []client.UserQuery{{CanonicalID: idOrName}, {Name: idOrName}} {
 		user, err := a.store.GetUser(r.Context(), query)
-		if err == nil {
-			return directory.GranteeID(r.Context(), user) // for an IAM user, this differs from om's id
+		if unknownUser(err) {
+			continue
 		}
-		if !unknownUser(err) {
+		if err != nil {
 			return "", err
 		}
+		// If the user was created through IAM, ACLs use an id that IAM has assigned, instead of om's.
+		return a.IAM.Directory().GranteeID(r.Context(), user)
 	}
-	return "", s3err.Argument("CanonicalUser/ID", grantee, "Invalid id")
+	return "", s3err.Argument("CanonicalUser/ID", idOrName, "Invalid id")
 }
 
 // idOfEmail returns the canonical id of the user with that e-mail address.

@@ -16,27 +16,33 @@ func (a *Control) WithPolicy(ctx context.Context, b client.Bucket) (bucket authz
 	return bucket, err
 }
 
-// Possible returns those of the actions that the caller may be able to perform in a bucket, below a prefix.
-func (a *Control) Possible(r *request.Request, b authz.Bucket, prefix string, actions []string) []string {
+// Possible returns those of the actions that the caller may be able to perform on at least one resource. Actions on
+// objects are considered for the keys below prefix in the bucket. The result informs people, and authorizes nothing.
+func (a *Control) Possible(r *request.Request, bucket authz.Bucket, prefix string, actions []string) []string {
+	const anyName = authz.AnyKey // a placeholder at the end of a resource
+
 	possible := []string{}
 	for _, action := range actions {
-		q := authz.Question{
+		question := authz.Question{
 			Caller: client.Caller(r.Context()), Principal: r.Principal(), Action: action,
 			ConditionKeys: &ConditionKeys{R: r}, Budget: r.Budget,
 		}
-		// Each kind of action has its own resource. AnyKey stands for "some user" or "some new bucket".
+
+		// The resource depends on the kind of action.
 		switch service, _, _ := strings.Cut(action, ":"); {
 		case service == "admin":
-			q.ARN = "arn:aws:s3:::" + b.Name
+			question.ARN = "arn:aws:s3:::" + bucket.Name
 		case service == "iam":
-			q.ARN = "arn:aws:iam::" + authz.AnyKey
-			q.OwnAccessKeys = strings.Contains(action, "AccessKey")
+			question.ARN = "arn:aws:iam::" + anyName
+			// For an action on access keys, the best case is the caller's own keys, which may need no policy.
+			question.OwnAccessKeys = strings.Contains(action, "AccessKey")
 		case action == "s3:CreateBucket":
-			q.Bucket.Name = authz.AnyKey
+			question.Bucket.Name = anyName
 		default:
-			q.Bucket = b
+			question.Bucket = bucket
 		}
-		if !a.Secure || q.MayBeAllowed(prefix) {
+
+		if !a.Secure || question.MayBeAllowed(prefix) {
 			possible = append(possible, action)
 		}
 	}

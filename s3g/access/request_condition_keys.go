@@ -32,19 +32,18 @@ type ConditionKeys struct {
 }
 
 // Values returns the values that a condition key has in the request, or nil if the key is absent. It implements
-// authz.ConditionKeys.
+// authz.ConditionKeys. The name has one of three forms:
 //
-// A plain name asks for the values as on AWS. For policies that were written for MinIO, authz adds a prefix to the
-// name.
+//   - "MinIO:KEY" asks for the values that MinIO would compute. Policies that were written for MinIO use these.
+//   - "Real:KEY" asks for the same, but computed from the object's actual tags. MinIO often believes the tags in the
+//     request, so without this cross-check a caller could meet a condition by sending false tags.
+//   - A plain "KEY" asks for the values as on AWS.
 func (k *ConditionKeys) Values(name string) []string {
 	if key, ok := strings.CutPrefix(name, authz.MinIOValuePrefix); ok {
 		return k.valuesOnMinIO(key)
 	}
-	// MinIO can mistake the tags in a request header for those of the object. So authz also asks for the values that
-	// follow from the object's real tags.
 	if key, ok := strings.CutPrefix(name, authz.RealTagsPrefix); ok {
-		tags := k.realTags(key)
-		return tagValuesOnMinIO(tags, key)
+		return tagValuesOnMinIO(k.realTags(key), key)
 	}
 	return k.valuesOnAWS(name)
 }
@@ -117,9 +116,10 @@ func (k *ConditionKeys) globalValues(name string) []string {
 	return nil
 }
 
-// operationsWithKey returns the operations whose requests carry the S3 condition key name, or nil if all do. The
-// other operations ignore the key's header or parameter. They must not carry the key: any caller could add the ignored
-// header to meet a condition of an Allow.
+// operationsWithKey returns the operations to which an S3 condition key is restricted, or nil if it is unrestricted.
+//
+// A key counts only in the operations that act on its header or parameter. For example, GetObject ignores x-amz-acl.
+// If policies saw the header there, any reader could add it just to meet the condition of an Allow.
 func operationsWithKey(name string) []string {
 	writes := []string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}
 	switch {
@@ -137,7 +137,7 @@ func operationsWithKey(name string) []string {
 	case strings.HasPrefix(name, "s3:object-lock-"):
 		return append(writes, "PutObjectRetention", "PutObjectLegalHold")
 	case name == "s3:x-amz-copy-source", name == "s3:x-amz-content-sha256":
-		return nil
+		return nil // unrestricted, unlike the other x-amz- headers below
 	case strings.HasPrefix(name, "s3:x-amz-server-side-encryption"):
 		return append(writes, "UploadPart", "UploadPartCopy", "CompleteMultipartUpload")
 	case strings.HasPrefix(name, "s3:x-amz-"):

@@ -15,8 +15,7 @@ import (
 // them can be forgotten.
 
 // AllowProperties returns an error unless the caller may set the given tags, ACL and locks on the object that r writes.
-// Each property has a permission of its own. Policies that were written for MinIO are checked for minioAction instead,
-// where that is set, because MinIO requires only the right to write for those properties.
+// Each property has a permission of its own.
 func (a *Control) AllowProperties(r *request.Request, resource *request.Resource, tags map[string]string,
 	protection *client.Protection) error {
 	if !a.Secure {
@@ -33,11 +32,12 @@ func (a *Control) AllowProperties(r *request.Request, resource *request.Resource
 		// object with others. A private ACL is checked nevertheless, because an explicit Deny still applies.
 		need := Need{Action: "s3:PutObjectAcl", aclShares: sharesObject(protection.ACL, r.CallerName(), bucket.Owner)}
 		if !need.aclShares {
-			need.minioAction = "s3:PutObject"
+			need.minioAction = "s3:PutObject" // what a policy that was written for MinIO is asked instead
 		}
 		needs = append(needs, need)
 	}
 	if len(tags) > 0 {
+		// On MinIO, the right to write an object includes setting its tags.
 		needs = append(needs, Need{Action: "s3:PutObjectTagging", minioAction: "s3:PutObject"})
 	}
 	if protection.Retention != nil {
@@ -55,7 +55,8 @@ func (a *Control) AllowProperties(r *request.Request, resource *request.Resource
 	return nil
 }
 
-// AllowKeptACL decides whether the caller may give the key that r writes the ACL of o, which moves there.
+// AllowKeptACL authorizes the ACL that the object o keeps when r renames it. If the ACL shares the object with other
+// users, the caller needs the right to set such an ACL on the new key.
 func (a *Control) AllowKeptACL(r *request.Request, on *request.Resource, o *client.Object) error {
 	aclInEffect := o.ACL != nil && o.Bucket.ObjectOwnership != authz.BucketOwnerEnforced
 	if !aclInEffect || !sharesObject(o.ACL, ObjectOwner(o), o.Bucket.Owner) {

@@ -83,54 +83,73 @@ func (s *Service) PutBucketLogging(w http.ResponseWriter, r *request.Request, on
 	return request.WriteEmpty(w)
 }
 
-// checkLogging checks the configuration of the log of b. As on AWS, the target bucket must exist and
-// have the same owner. The logging service or the caller must be allowed to write to it.
-func (s *Service) checkLogging(r *request.Request, on *request.Resource, b client.Bucket,
-	l *s3xml.LoggingEnabled) error {
+// checkLogging validates a new logging configuration for the bucket source. As on AWS, the target bucket, which
+// receives the log, must exist, have the same owner, and permit the delivery.
+func (s *Service) checkLogging(r *request.Request, on *request.Resource, source client.Bucket,
+	config *s3xml.LoggingEnabled) error {
 	switch {
-	case len(l.Grants) > 0:
+	case len(config.Grants) > 0:
 		return s3err.NotImplemented.With("TargetGrants is not implemented. Use the policy of the target bucket.")
-	case len(l.TargetPrefix) > maxLogPrefix || !request.ValidText(l.TargetPrefix):
+	case len(config.TargetPrefix) > maxLogPrefix || !request.ValidText(config.TargetPrefix):
 		return s3err.InvalidArgument.With("The target prefix for logging is too long or has invalid characters.")
-	case !validKeyFormat(l.KeyFormat):
+	case !validKeyFormat(config.KeyFormat):
 		return s3err.MalformedXML
 	}
-	refused := s3err.InvalidTargetBucketForLogging.WithField("TargetBucket", l.TargetBucket)
-	if !request.PlausibleBucket(l.TargetBucket) {
+
+	refused := s3err.InvalidTargetBucketForLogging.WithField("TargetBucket", config.TargetBucket)
+	if !request.PlausibleBucket(config.TargetBucket) {
 		return refused
 	}
-	target, err := s.store.GetBucket(r.Context(), client.S3Bucket(l.TargetBucket), anyOwner)
+	target, err := s.store.GetBucket(r.Context(), client.S3Bucket(config.TargetBucket), anyOwner)
 	if errors.Is(err, ozerr.BucketNotFound) {
 		return refused
 	}
 	if err != nil {
 		return err
 	}
+
 	if !s.access.Secure { // open mode enforces no permissions
 		return nil
 	}
-	if target.Owner != b.Owner {
+	if target.Owner != source.Owner {
 		return refused.With("The owner for the bucket to be logged and the target bucket must be the same.")
 	}
-	delivery, err := s.deliveryQuestion(r.Context(), b, target, l.TargetPrefix)
+	permitted, err := s.permitsDelivery(r, on, source, target, config)
 	if err != nil {
 		return err
 	}
-	if delivery.Decide().Allowed {
-		return nil
-	}
-	// The caller's own permission is enough too, unless the policy explicitly denies the logging service.
-	ref := client.KeyRef{BucketRef: client.S3Bucket(l.TargetBucket), Key: delivery.Key}
-	err = s.access.Decide(r, on, access.Need{Action: delivery.Action, Bucket: target, Ref: ref})
-	callerDenied := errors.Is(err, s3err.AccessDenied)
-	if err != nil && !callerDenied {
-		return err
-	}
-	if callerDenied || delivery.Denied() {
+	if !permitted {
 		return refused.With("The policy of the target bucket must allow logging.s3.amazonaws.com to put objects with " +
 			"the target prefix.")
 	}
 	return nil
+}
+
+// permitsDelivery reports whether the access log of source may be written to target. Either the logging service or the
+// caller who sets up the log must be allowed to put objects there.
+func (s *Service) permitsDelivery(r *request.Request, on *request.Resource, source, target client.Bucket,
+	config *s3xml.LoggingEnabled) (bool, error) {
+	putByService, err := s.deliveryQuestion(r.Context(), source, target, config.TargetPrefix)
+	if err != nil {
+		return false, err
+	}
+	if putByService.Decide().Allowed {
+		return true, nil
+	}
+
+	logObject := client.KeyRef{BucketRef: client.S3Bucket(config.TargetBucket), Key: putByService.Key}
+	putByCaller := access.Need{Action: putByService.Action, Bucket: target, Ref: logObject}
+	err = s.access.Decide(r, on, putByCaller)
+	if errors.Is(err, s3err.AccessDenied) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+
+	// The caller's permission makes up for the service's missing Allow, but does not override an explicit Deny.
+	serviceHasExplicitDeny := putByService.Denied()
+	return !serviceHasExplicitDeny, nil
 }
 
 // validKeyFormat reports whether f, the optional format of the keys of log objects, is one that AWS accepts.

@@ -138,26 +138,32 @@ func (l *Log) Run(ctx context.Context) {
 	unregister := context.AfterFunc(ctx, cancelAfterGrace)
 	defer unregister()
 	for ticks.Wait(ctx, ticks.UntilNext(min(tick, l.interval)), l.wake) {
-		const all = false // only the batches that are due
-		l.deliver(delivering, all)
+		const flush = false // only the batches that are due
+		l.deliver(delivering, flush)
 	}
 }
 
 // Flush delivers all lines. It is called when the gateway shuts down.
 func (l *Log) Flush(ctx context.Context) { l.deliver(ctx, true) }
 
-// deliver stores the batches that are due, or all of them. New batches are due immediately, to find
-// out whether their bucket has a log.
-func (l *Log) deliver(ctx context.Context, all bool) {
-	for id, b := range l.due(all) {
+// deliver tries to store each batch of log lines that is due. With flush, it stores all batches, due or not.
+func (l *Log) deliver(ctx context.Context, flush bool) {
+	for id, pending := range l.due(flush) {
 		if ctx.Err() != nil {
 			return
 		}
-		doneBytes, err := l.store(ctx, id, b, all)
-		if err != nil {
+		doneBytes, err := l.store(ctx, id, pending, flush)
+		switch {
+		case err != nil:
 			l.log.Warn().Err(err).Str("bucket", id.bucket).Msg("could not store the access log of a bucket, will retry")
+			l.retryOrGiveUp(id)
+		case doneBytes == 0: // store has found the batch too young and too small for a log object
+			l.keepCollecting(id)
+		default:
+			l.mu.Lock()
+			l.dropLines(id, doneBytes, time.Now())
+			l.mu.Unlock()
 		}
-		l.settle(id, doneBytes, err) // removes those bytes from the batch, or schedules the next attempt
 	}
 }
 
@@ -175,8 +181,10 @@ func (l *Log) due(all bool) map[batchID]batch {
 	return due
 }
 
-// store stores the lines of b if they are due or flush is true. It returns how many bytes of b are no
-// longer needed.
+// store writes a batch of lines as one log object. It returns how many bytes the caller can drop from the batch.
+//
+// A new batch gets here at once, so that no lines pile up for a bucket without a log. If the bucket does have a log,
+// store returns 0 until the batch is old enough or full, or flush is set.
 func (l *Log) store(ctx context.Context, id batchID, b batch, flush bool) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, putTimeout)
 	defer cancel()
@@ -203,33 +211,32 @@ func (l *Log) store(ctx context.Context, id batchID, b batch, flush bool) (int, 
 	return len(b.lines), target.Put(ctx, target.key(id.bucket, id.day, time.Now()), content)
 }
 
-// settle updates a batch of log lines after an attempt to deliver it, and schedules the next attempt. The attempt has
-// either failed with err, disposed of the first doneBytes of the batch, or found that it is too early to deliver.
-func (l *Log) settle(id batchID, doneBytes int, err error) {
+// retryOrGiveUp schedules another attempt for a batch of log lines whose delivery has failed. If the delivery is
+// overdue by more than maxAge, it drops the lines instead, and counts them as lost.
+func (l *Log) retryOrGiveUp(id batchID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	pending := l.batches[id]
 	now := time.Now()
 
-	// A batch first collects lines for one interval. After that, its delivery is retried for up to maxAge.
-	collectUntil := pending.since.Add(l.interval)
-	retryUntil := collectUntil.Add(maxAge)
-
-	switch {
-	case err != nil && now.After(retryUntil):
+	dueAt := pending.since.Add(l.interval)
+	if now.After(dueAt.Add(maxAge)) {
 		lineCount := bytes.Count(pending.lines, []byte("\n"))
 		l.lost(float64(lineCount))
 		l.dropLines(id, len(pending.lines), now)
-	case err != nil:
-		pending.nextAttempt = now.Add(retryTime)
-	case doneBytes != 0:
-		l.dropLines(id, doneBytes, now)
-	default:
-		// It was too early: a new batch gets an attempt at once, only to find out whether its bucket has a log. Keep
-		// collecting, unless the batch has filled up during the attempt and is therefore due.
-		if len(pending.lines) < maxObject {
-			pending.nextAttempt = collectUntil
-		}
+		return
+	}
+	pending.nextAttempt = now.Add(retryTime)
+}
+
+// keepCollecting postpones the delivery of a batch until it has collected log lines for a whole interval. A batch that
+// has filled up in the meantime stays due.
+func (l *Log) keepCollecting(id batchID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	pending := l.batches[id]
+	if len(pending.lines) < maxObject {
+		pending.nextAttempt = pending.since.Add(l.interval)
 	}
 }
 

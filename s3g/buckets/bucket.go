@@ -68,46 +68,58 @@ func New(cfg Defaults, store storage.Store, who *access.Control, encryption *enc
 	return s
 }
 
-// CreateBucket handles PUT of a bucket. If the caller already owns the bucket, the response is
-// 200, as in AWS us-east-1, or 409, as in Ozone, if that is configured.
+// CreateBucket handles PUT of a bucket. The new bucket is empty, unless the headers ask for a fork, which starts with
+// the objects of another bucket.
 func (s *Service) CreateBucket(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	if !ValidName(r.Bucket) {
 		return s3err.InvalidBucketName.WithField("BucketName", r.Bucket)
 	}
-	o := client.CreateBucketOptions{
+	options, err := s.requestedBucketOptions(r, on)
+	if err != nil {
+		return err
+	}
+	if err := s.access.AllowNewBucket(r, &options); err != nil {
+		return err
+	}
+
+	// Fall back to the gateway's default ownership. ObjectWriter need not be stored, because no setting means the same.
+	if options.Ownership == "" && s.cfg.ObjectOwnership != authz.ObjectWriter {
+		options.Ownership = s.cfg.ObjectOwnership
+	}
+
+	if asksForFork(r.Header) {
+		err = s.fork(w, r, on, options)
+	} else {
+		// As in AWS us-east-1, creating one's own bucket again normally succeeds, and only resets the bucket's ACL.
+		err = s.createOrReset(r, on, options)
+	}
+	if err != nil {
+		return err
+	}
+	w.Header()["Location"] = []string{"/" + r.Bucket}
+	return request.WriteEmpty(w)
+}
+
+// requestedBucketOptions collects the settings that a CreateBucket request gives its bucket.
+func (s *Service) requestedBucketOptions(r *request.Request,
+	on *request.Resource) (options client.CreateBucketOptions, err error) {
+	options = client.CreateBucketOptions{
 		Volume: VolumeFor(client.Caller(r.Context())),
 		Bucket: r.Bucket,
 		Owner:  r.CallerName(),
 		S3:     true,
 	}
-	var err error
-	if o.ObjectLock, err = lockEnabled(r.Header); err != nil {
-		return err
+	if options.ObjectLock, err = lockEnabled(r.Header); err != nil {
+		return options, err
 	}
-	if o.ACL, o.Ownership, err = s.newBucketAccess(r, on); err != nil {
-		return err
+	if options.ACL, options.Ownership, err = s.newBucketAccess(r, on); err != nil {
+		return options, err
 	}
-	// on.NewProperties has the region and the tags from the request's body, which was read for the authorization.
-	o.Location = on.NewProperties.Location
-	o.Documents = on.NewProperties.Documents
-	if err := s.access.AllowNewBucket(r, &o); err != nil {
-		return err
-	}
-	// The gateway's default applies. ObjectWriter need not be stored, because no setting means the same.
-	if o.Ownership == "" && s.cfg.ObjectOwnership != authz.ObjectWriter {
-		o.Ownership = s.cfg.ObjectOwnership
-	}
-	if asksForFork(r.Header) {
-		err = s.fork(w, r, on, o)
-	} else {
-		err = s.createOrReset(r, on, o)
-	}
-	if err != nil {
-		return err
-	}
-	h := w.Header()
-	h["Location"] = []string{"/" + r.Bucket}
-	return request.WriteEmpty(w)
+
+	// The region and the tags come from the request's body, which the authorization has already parsed.
+	options.Location = on.NewProperties.Location
+	options.Documents = on.NewProperties.Documents
+	return options, nil
 }
 
 // ReadNewBucket reads the optional document of CreateBucket, and returns the settings that the request gives the new
@@ -152,8 +164,10 @@ func ReadNewBucket(r *request.Request) (*request.Properties, error) {
 // createAttempts is how often createOrReset tries if the bucket is deleted at the same time.
 const createAttempts = 8
 
-// createOrReset creates a bucket. If the caller already owns it, its ACL is reset instead, unless RecreateConflict asks
-// for an error. If the bucket is deleted between these two steps, createOrReset tries again.
+// createOrReset creates a bucket. If the caller already owns the bucket, its ACL is reset instead, as in AWS us-east-1.
+// The setting RecreateConflict makes that case an error (409), as in Ozone.
+//
+// Somebody may delete the bucket between the failed creation and the reset. createOrReset then starts over.
 func (s *Service) createOrReset(r *request.Request, on *request.Resource, o client.CreateBucketOptions) error {
 	for range createAttempts {
 		_, err := s.store.CreateBucket(r.Context(), o)

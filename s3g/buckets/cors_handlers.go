@@ -16,15 +16,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// corsTimeout is how long FindCORS waits for the bucket.
+// corsTimeout is how long AddVaryHeaderIfCORS waits for the bucket.
 const corsTimeout = 2 * time.Second
 
-// FindCORS makes sure that the response has the header "Vary: Origin" if the bucket has CORS rules, so that caches do
-// not reuse the response for another origin.
+// AddVaryHeaderIfCORS makes sure that the response has the header "Vary: Origin" if the bucket has CORS rules, so that
+// caches do not reuse the response for another origin.
 //
-// Most operations get the header as a side effect of looking up their bucket. FindCORS is for cacheable responses that
-// may need no such lookup: listings, and reads of missing objects.
-func (s *Service) FindCORS(r *request.Request, on *request.Resource) {
+// Most operations get the header as a side effect of looking up their bucket. This method is for cacheable responses
+// that may need no such lookup: listings, and reads of missing objects.
+func (s *Service) AddVaryHeaderIfCORS(r *request.Request, on *request.Resource) {
 	alreadyLookedUp := on.Bucket != nil
 	alreadyHasHeader := r.Writer.Vary != nil
 	if alreadyLookedUp || alreadyHasHeader {

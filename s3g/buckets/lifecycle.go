@@ -153,24 +153,29 @@ func readFilter(r *expiration.Rule, x *s3xml.LifecycleRule) error {
 	return readFilterConditions(r, x.Filter.And)
 }
 
-// readFilterConditions checks the prefix, the tags and the size limits of a filter, and stores them in r.
-func readFilterConditions(r *expiration.Rule, f *s3xml.LifecycleConditions) (err error) {
-	if f.Prefix != nil {
-		if len(*f.Prefix) > maxRulePrefix {
+// readFilterConditions checks the prefix, the tags and the size limits of a filter, and stores them in rule. It also
+// records how they were written, because GET must return a rule as it was sent.
+func readFilterConditions(rule *expiration.Rule, filter *s3xml.LifecycleConditions) (err error) {
+	if filter.Prefix != nil {
+		if len(*filter.Prefix) > maxRulePrefix {
 			return s3err.InvalidRequest.With("The maximum size of a prefix is 1024.")
 		}
-		r.Prefix = *f.Prefix
-		r.HasFilterPrefix = !r.V1Prefix
+		rule.Prefix = *filter.Prefix
+		// <Prefix> is either inside <Filter> or, in the older syntax, directly inside <Rule>. In the latter case, the
+		// caller has set V1Prefix.
+		rule.HasFilterPrefix = !rule.V1Prefix
 	}
-	if len(f.Tags) > 0 {
-		if r.Tags, err = request.TagMap(f.Tags); err != nil {
+
+	if len(filter.Tags) > 0 {
+		if rule.Tags, err = request.TagMap(filter.Tags); err != nil {
 			return err
 		}
 	}
-	for _, tag := range f.Tags {
-		r.TagOrder = append(r.TagOrder, tag.Key)
+	for _, tag := range filter.Tags {
+		rule.TagOrder = append(rule.TagOrder, tag.Key)
 	}
-	r.LargerThan, r.SmallerThan, err = filterSizes(f.ObjectSizeGreaterThan, f.ObjectSizeLessThan)
+
+	rule.LargerThan, rule.SmallerThan, err = filterSizes(filter.ObjectSizeGreaterThan, filter.ObjectSizeLessThan)
 	return err
 }
 

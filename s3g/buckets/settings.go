@@ -23,11 +23,13 @@ func (s *Service) changeBucket(w http.ResponseWriter, r *request.Request, on *re
 	return request.WriteEmpty(w)
 }
 
-// expectsNoContent reports whether a change of a bucket is answered with 204. As on AWS, that holds for DELETE,
-// policies and tags. All other changes get 200.
+// expectsNoContent reports whether the client expects 204, rather than 200, after a change of a bucket's settings. AWS
+// sends 204 for every DELETE, and for changes of the policy or the tags.
 func expectsNoContent(r *request.Request) bool {
 	switch {
-	case r.Method == http.MethodDelete, r.Target.Level == request.Control:
+	case r.Method == http.MethodDelete:
+		return true
+	case r.Target.Level == request.Control: // the S3 Control API, which this gateway offers only for tags
 		return true
 	case r.Target.Sub == "tagging": // minio-js accepts only MinIO's 200, and other clients only 204
 		return !strings.Contains(r.UserAgent(), "minio-js/")

@@ -146,7 +146,7 @@ func (k *Service) CheckCompleteKey(r *request.Request, upload *client.Upload) er
 		return nil
 	}
 
-	// The gateway fills in the default algorithm by itself, so that algorithm does not count as the client's choice.
+	// An upload gets the default algorithm without asking, so that algorithm does not count as the client's choice.
 	choseChecksum := upload.ChecksumAlgorithm != "" && upload.ChecksumAlgorithm != request.DefaultChecksum
 	sentKey := r.Header.Get(request.CustomerPrefix+"Algorithm") != ""
 	if !choseChecksum && !sentKey {

@@ -213,18 +213,27 @@ func (s *Encrypter) Encryption() *client.Encryption {
 // Digests returns the ETag, the size and the checksums of a body that has been read to its end. The receiver is nil for
 // an object that is not encrypted.
 func (s *Encrypter) Digests(body *payload.Body) (client.Digests, error) {
-	plaintext, err := body.Digests()
+	digests, err := PlaintextDigests(body)
 	if err != nil {
 		return client.Digests{}, err
 	}
 
 	// As on AWS, the ETag is the MD5 of the plaintext only without encryption or with SSE-S3.
-	result := client.Digests{ETag: plaintext.MD5, Size: plaintext.Size}
 	isEncrypted := s != nil
 	if isEncrypted && s.meta.Kind != sse.KindS3 {
-		result.ETag = randomETag()
+		digests.ETag = randomETag()
 	}
+	return digests, nil
+}
 
+// PlaintextDigests returns the size and the checksums of a body that has been read to its end, with its MD5 as the
+// ETag.
+func PlaintextDigests(body *payload.Body) (client.Digests, error) {
+	plaintext, err := body.Digests()
+	if err != nil {
+		return client.Digests{}, err
+	}
+	result := client.Digests{ETag: plaintext.MD5, Size: plaintext.Size}
 	for _, sum := range plaintext.Checksums {
 		checksum := client.Checksum{Algorithm: sum.Algorithm, Value: sum.Value, Type: request.FullObject}
 		result.Checksums = append(result.Checksums, checksum)
@@ -289,31 +298,41 @@ func (k *Service) unwrap(ctx context.Context, meta *client.Encryption, customer 
 	return sse.DataKey{}, s3err.InternalError.Wrap(err)
 }
 
-// Read returns a reader of n decrypted bytes of o from offset off.
-func (k *Service) Read(ctx context.Context, o client.Object, customer *CustomerKey,
-	off, n int64) (client.Reader, error) {
-	e := o.Encryption
-	if e == nil {
-		return k.store.ReadObject(ctx, o, off, n), nil
+// Read returns a reader for a range of an object's plaintext, and decrypts the object if necessary. customer is the
+// client's key for an object with SSE-C.
+func (k *Service) Read(ctx context.Context, object client.Object, customer *CustomerKey,
+	offset, length int64) (client.Reader, error) {
+	meta := object.Encryption
+	if meta == nil {
+		return k.store.ReadObject(ctx, object, offset, length), nil
 	}
-	key, err := k.DataKey(ctx, e, customer)
+	key, err := k.DataKey(ctx, meta, customer)
 	if err != nil {
 		return nil, err
 	}
-	if e.Overhead != sse.Overhead || e.Chunk < 1 {
+	if meta.Overhead != sse.Overhead || meta.Chunk < 1 {
 		return nil, s3err.InternalError.Wrap(errors.New("the object is encrypted in a form of a later version"))
 	}
-	found, err := o.Parts.InRange(ctx, off, n)
+
+	// Decrypt gets only the parts that overlap the range, and counts all offsets from the first of these parts.
+	overlapping, err := object.Parts.InRange(ctx, offset, length)
 	if err != nil {
 		return nil, err
 	}
-	// Decrypt sees only the parts in the range, so its offsets count from the first of them.
-	open := func(off, n int64) io.ReadCloser { return k.store.ReadObject(ctx, o, found.StoredOffset+off, n) }
-	return sse.Decrypt(open, key, int64(e.Chunk), streams(&o, found.Parts), off-found.Offset, n), nil
+	parts := encryptedParts(&object, overlapping.Parts)
+
+	// Encryption adds bytes, so that first part begins at different offsets in the plaintext and in the ciphertext.
+	plainBase := overlapping.Offset
+	cipherBase := overlapping.StoredOffset
+	openCiphertext := func(cipherOffset, cipherLength int64) io.ReadCloser {
+		return k.store.ReadObject(ctx, object, cipherBase+cipherOffset, cipherLength)
+	}
+	return sse.Decrypt(openCiphertext, key, int64(meta.Chunk), parts, offset-plainBase, length), nil
 }
 
-// streams returns separately encrypted ranges of o: the given parts, or all of an object without parts.
-func streams(o *client.Object, parts []client.Part) []sse.Part {
+// encryptedParts returns the sizes and salts that are needed to decrypt the given parts of the object o. An object
+// without parts is encrypted like a single part.
+func encryptedParts(o *client.Object, parts []client.Part) []sse.Part {
 	if o.Parts.Len() == 0 {
 		return []sse.Part{{Size: o.Size, Salt: o.Encryption.Salt}}
 	}
@@ -341,15 +360,20 @@ func (k *Service) checkSupportsSSES3() error {
 	return nil
 }
 
-// checkSupportsKMS returns an error if the gateway does not support SSE-KMS.
+// checkSupportsKMS returns an error if the gateway has no master keys for SSE-KMS.
 func (k *Service) checkSupportsKMS() error {
-	servedByClusterKeys := false
-	if keys := k.cfg.ClusterKeys; keys != nil {
-		servedByClusterKeys = k.cfg.StaticKMS || keys.ServesKMS()
+	if hasExternalKMS := k.cfg.KMS != nil; hasExternalKMS {
+		return nil
 	}
-	if k.cfg.KMS == nil && !servedByClusterKeys {
-		return s3err.NotImplemented.With("Server-side encryption with aws:kms is not implemented: " +
-			"no KMS is configured. Use AES256, or configure one: see docs/guides/encryption.md.")
+
+	// The store's own master keys, which are meant for SSE-S3, can stand in for a KMS if the operator has enabled that.
+	if ownKeys := k.cfg.ClusterKeys; ownKeys != nil {
+		enabledInSettings := k.cfg.StaticKMS
+		enabledInKeyFile := ownKeys.ServesKMS()
+		if enabledInSettings || enabledInKeyFile {
+			return nil
+		}
 	}
-	return nil
+	return s3err.NotImplemented.With("Server-side encryption with aws:kms is not implemented: " +
+		"no KMS is configured. Use AES256, or configure one: see docs/guides/encryption.md.")
 }

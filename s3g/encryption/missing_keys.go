@@ -19,8 +19,9 @@ const (
 	tryVaultEvery = time.Minute
 	// failedWritesKept ends the report of a key with which nobody writes any more, for example a retired one.
 	failedWritesKept = 5 * time.Minute
-	// searchRest is the pause after a search for objects that need a key, as a multiple of the duration of the search.
-	searchRest = 200
+	// pausePerSearchTime is the pause after a search for objects that need a key, as a multiple of the duration of the
+	// search.
+	pausePerSearchTime = 200
 )
 
 // failedKeys has data keys that requests could not unwrap, one for each encryption key. If Vault was
@@ -36,19 +37,25 @@ type failedKey struct {
 	reason string    // "" until it is known
 }
 
+// isFailedWrite reports whether an entry of failedKeys stems from a write for which Vault could not wrap the new data
+// key. The other entries stem from existing objects, and have the wrapped key that could not be unwrapped.
 func isFailedWrite(entry client.DataKey) bool { return entry.InVault && entry.Wrapped == nil }
 
-// add records a failure, for up to maxFailedKeys keys. An empty reason keeps the one that is already known.
-func (f *failedKeys) add(key client.DataKey, reason string) {
+// add records that a master key has failed to wrap or unwrap dataKey, so that the operator can be told. There is one
+// entry for each master key, up to maxFailedKeys. If reason is empty, the entry keeps its earlier reason.
+func (f *failedKeys) add(dataKey client.DataKey, reason string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.byID == nil {
 		f.byID = map[string]failedKey{}
 	}
-	id := key.KeyID + ":" + key.KeyChecksum
-	if old, known := f.byID[id]; known || len(f.byID) < maxFailedKeys {
-		f.byID[id] = failedKey{key, time.Now(), cmp.Or(reason, old.reason)}
+
+	masterKey := dataKey.KeyID + ":" + dataKey.KeyChecksum // after a rotation, several master keys can share an id
+	earlier, known := f.byID[masterKey]
+	if !known && len(f.byID) >= maxFailedKeys {
+		return
 	}
+	f.byID[masterKey] = failedKey{key: dataKey, last: time.Now(), reason: cmp.Or(reason, earlier.reason)}
 }
 
 func (f *failedKeys) setReason(id, reason string) {
@@ -130,6 +137,7 @@ func (k *Service) retryMissingKeys(ctx context.Context) {
 	}
 }
 
+// retry repeats the operation at which a master key has failed: wrapping a new data key, or unwrapping the given one.
 func (k *Service) retry(ctx context.Context, key client.DataKey) error {
 	if isFailedWrite(key) {
 		_, err := k.cfg.KMS.Wrap(ctx, key.KeyID, "", sse.NewDataKey())
@@ -177,12 +185,14 @@ func (k *Service) defaultKeys(ctx context.Context) []Spec {
 	}
 }
 
-// forgetUnneededKeys forgets the MissingKeys whose objects have been deleted and purged. It runs until ctx ends.
+// forgetUnneededKeys regularly prunes k.failed, the list of unusable master keys that is shown to the operator. A key
+// stops being a problem once all objects that need it have been deleted and purged. The function runs until ctx ends.
 func (k *Service) forgetUnneededKeys(ctx context.Context) {
-	for pause := lookEvery; ticks.Sleep(ctx, pause); {
+	pause := lookEvery
+	for ticks.Sleep(ctx, pause) {
 		began := time.Now()
 		for id, key := range k.failed.all() {
-			// No object depends on the key of a failed write. Such entries expire by themselves.
+			// A key that has failed to encrypt a new object is a problem even if no stored object needs it.
 			if isFailedWrite(key) {
 				continue
 			}
@@ -190,9 +200,11 @@ func (k *Service) forgetUnneededKeys(ctx context.Context) {
 				k.failed.remove(id)
 			}
 		}
-		// The pause is a multiple of the time that the searches took, so they stay a small part of om's work in a store
-		// of any size.
-		pause = min(lookEvery+searchRest*time.Since(began), time.Hour)
+
+		// NeedsEncryptionKey makes om search the objects. Pause in proportion, so that the searches stay a small part
+		// of om's work in a store of any size.
+		searchTime := time.Since(began)
+		pause = min(lookEvery+pausePerSearchTime*searchTime, time.Hour)
 	}
 }
 

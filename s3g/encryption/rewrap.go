@@ -10,31 +10,42 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/encryption/sse"
 )
 
-// Rewrapper returns a function that wraps a data key again with the newest master key. With SSE-S3, that is the first
-// cluster key. With aws:kms, clients see the id of the master key, so it is the newest key with the same id. The
-// function caches what it learns from Vault, and is for one step of a rewrap.
+// Rewrapper returns a function that encrypts an object's data key again with the newest master key, after a rotation.
+//
+// The function caches which versions of Vault's keys are the newest, and may miss a later rotation. Use it for one
+// batch of objects only.
 func (m MasterKeys) Rewrapper() client.Rewrapper {
-	var newestInVault sync.Map // checksums by the names of keys
+	var newestInVault sync.Map
 	return func(ctx context.Context, old client.DataKey) (client.DataKey, error) {
-		if !old.InVault {
-			return m.rewrapWithClusterKey(old)
+		if old.InVault {
+			return m.rewrapInVaultIfOutdated(ctx, old, &newestInVault)
 		}
-		if m.KMS == nil {
-			return old, unusable(old, errNoVault)
-		}
-		// Once the newest version of a key is known, data keys that already use it need no call of Vault.
-		if checksum, _ := newestInVault.Load(old.KeyID); checksum == old.KeyChecksum {
-			return old, nil
-		}
-		key, err := m.rewrapInVault(ctx, old)
-		if errors.Is(err, sse.ErrKMSKey) || errors.Is(err, sse.ErrKMSDenied) {
-			return old, unusable(old, err)
-		} else if err != nil {
-			return old, errors.New(Reason(err))
-		}
-		newestInVault.Store(key.KeyID, key.KeyChecksum)
-		return key, nil
+		return m.rewrapWithClusterKey(old)
 	}
+}
+
+// rewrapInVaultIfOutdated wraps a data key with the newest version of its master key in Vault.
+//
+// Each version of a master key is identified by a checksum. newestChecksums caches the newest one by key id, so that
+// data keys that are already up to date need no call to Vault.
+func (m MasterKeys) rewrapInVaultIfOutdated(ctx context.Context, old client.DataKey,
+	newestChecksums *sync.Map) (client.DataKey, error) {
+	if m.KMS == nil {
+		return old, unusable(old, errNoVault)
+	}
+	if newest, _ := newestChecksums.Load(old.KeyID); newest == old.KeyChecksum {
+		return old, nil
+	}
+
+	rewrapped, err := m.rewrapInVault(ctx, old)
+	if errors.Is(err, sse.ErrKMSKey) || errors.Is(err, sse.ErrKMSDenied) { // Vault lacks or refuses this master key
+		return old, unusable(old, err)
+	}
+	if err != nil {
+		return old, errors.New(Reason(err)) // the operator sees this text, so Reason strips the package's prefix
+	}
+	newestChecksums.Store(rewrapped.KeyID, rewrapped.KeyChecksum)
+	return rewrapped, nil
 }
 
 func unusable(key client.DataKey, err error) error {
@@ -54,7 +65,7 @@ func (m MasterKeys) rewrapWithClusterKey(old client.DataKey) (client.DataKey, er
 	if old.Kind == sse.KindS3 {
 		rewrapped.Wrapped, rewrapped.KeyID = m.ClusterKeys.Wrap(plain)
 	} else {
-		// An SSE-KMS object keeps its key id, and gets the newest cluster key with that id.
+		// Clients see the key id of an SSE-KMS object. So it keeps the id, and gets the newest key with that id.
 		rewrapped.Wrapped, _, err = m.ClusterKeys.WrapKMS(old.KeyID, old.Context, plain)
 		if err != nil {
 			return old, err

@@ -40,9 +40,8 @@ func NewAdmission(cfg Config) *Admission {
 	// Every request is charged this much on top of what it asks for, so that at most maxRequests fit at once.
 	baseCharge := max(capacityBytes/maxRequests, minBaseCharge)
 
-	// A report is a large response, such as a listing with metadata. The queue lets one user hold three quarters of the
-	// capacity. At a quarter plus the base charge each, two reports of one user fit, and enough is left for another
-	// user.
+	// A report is a large response, such as a listing with metadata. It reserves at most a quarter of the capacity, so
+	// that two reports of one user still leave enough for another user's report.
 	reportMemory := min(capacityBytes/4, maxReportMemory)
 	reportMemory = max(reportMemory, ListingMemory) // never less than an ordinary listing
 

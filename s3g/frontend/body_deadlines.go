@@ -10,8 +10,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
 
-// FreeBytes is how much of a body is read before its request waits for memory, so that a silent client holds none.
-const FreeBytes = 16 << 10
+// UnreservedBytes is how much of a body is read before its request waits for memory, so that a silent client holds
+// none.
+const UnreservedBytes = 16 << 10
 
 // bodyCheckInterval is how often a body that is still arriving runs the check of SetCheck.
 const bodyCheckInterval = 5 * time.Second
@@ -21,10 +22,10 @@ const bodyCheckInterval = 5 * time.Second
 // waiting for the client counts, not the time that the gateway takes to store.
 type Body struct {
 	io.ReadCloser
-	request   *http.Request
-	control   *http.ResponseController
-	admission *Admission
-	linger    *linger // nil: the rest of the body can stay unread
+	request    *http.Request
+	control    *http.ResponseController
+	admission  *Admission
+	fullDuplex bool // the response can be sent before the body has been read; see Finish
 
 	releaseMemory func()                // see SetMemory; nil once it has been called
 	reserveMemory func(more bool) error // likewise
@@ -40,9 +41,8 @@ type Body struct {
 	received int64         // bytes in this window
 }
 
-// NewBody wraps r's body. It returns nil for an empty one. By default, net/http reads the rest of
-// an HTTP/1 body before it sends the response, so the request would hold its memory while it waits
-// for the client. NewBody disables this. Finish reads the rest after the response instead.
+// NewBody wraps r's body in a reader that times out if the client is too slow. It returns nil if the body is empty.
+// The caller must call Finish after it has written the response.
 func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 	hasBody := r.Body != nil && r.Body != http.NoBody
 	if !hasBody || r.ContentLength == 0 {
@@ -50,14 +50,17 @@ func (a *Admission) NewBody(w http.ResponseWriter, r *http.Request) *Body {
 		return nil
 	}
 	b := &Body{ReadCloser: r.Body, request: r, control: http.NewResponseController(w), admission: a}
-	if b.control.EnableFullDuplex() == nil {
-		b.linger = a.linger // net/http now leaves the rest of the body to Finish
+
+	// By default, net/http delays a response until it has read the rest of the body. A refused request would hold its
+	// memory all that time. In full-duplex mode, the response can go out first.
+	if err := b.control.EnableFullDuplex(); err == nil {
+		b.fullDuplex = true
 	}
 	return b
 }
 
-// SetMemory makes Read call release before it first waits for the client, and reserve once FreeBytes or the whole body
-// have arrived. Read fails with the error of reserve.
+// SetMemory makes Read call release before it first waits for the client, and reserve once UnreservedBytes or the whole
+// body have arrived. Read fails with the error of reserve.
 func (b *Body) SetMemory(release func(), reserve func(more bool) error) {
 	b.releaseMemory = release
 	b.reserveMemory = reserve
@@ -82,18 +85,22 @@ func (b *Body) Refuse(h http.Header) {
 	}
 }
 
-// Finish sends the response, then reads the part of the body that the handler has not read. Many
-// clients read the response only after they have sent everything. If the body does not end within
-// the limits, Finish aborts, because the next bytes on the connection are not a request. In HTTP/2
-// only the stream ends.
+// Finish sends the response, and then discards the part of the request's body that the handler has not read. This is
+// necessary because many clients read the response only after they have sent everything.
 func (b *Body) Finish() {
-	hasUnreadRest := b != nil && !b.ended
-	if !hasUnreadRest || b.linger == nil {
+	if b == nil || b.ended { // the request has no body, or all of it has been read
 		return
 	}
+	if !b.fullDuplex { // net/http then deals with the unread rest itself
+		return
+	}
+
 	_ = b.control.Flush() // the read below fails if the client has gone
-	drained := b.linger.drain(b.ReadCloser, b.control.SetReadDeadline)
-	if !drained && b.request.ProtoMajor == 1 {
+	reachedEnd := b.admission.linger.drain(b.ReadCloser, b.control.SetReadDeadline)
+
+	// drain gives up on a body that is too long or too slow. An HTTP/1 connection must then be closed, because its next
+	// bytes are not a request. In HTTP/2, only this request's stream is affected.
+	if !reachedEnd && b.request.ProtoMajor == 1 {
 		b.Abort()
 	}
 }
@@ -134,24 +141,41 @@ func (b *Body) Read(p []byte) (int, error) {
 		}
 		b.lastCheck = time.Now()
 	}
-	// Silent clients must not use up the memory. So the request gives its memory back before the first read, and
-	// reserves it again once FreeBytes or the whole body have arrived. Each function is cleared, so that it runs once.
-	if b.releaseMemory != nil {
-		b.releaseMemory()
-		b.releaseMemory = nil
-	}
+
+	// Clients that announce a body and then stay silent must not tie up the gateway's memory. So the request holds no
+	// memory reservation while it waits for the start of its body.
+	b.releaseMemoryOnce()
 	n, err := b.readWithDeadline(p)
 	b.total += int64(n)
-	needsMemory := b.total >= FreeBytes || b.ended
-	if needsMemory && b.reserveMemory != nil {
-		reserve := b.reserveMemory
-		b.reserveMemory = nil
-		stillReceiving := !b.ended
-		if err := reserve(stillReceiving); err != nil {
+
+	startHasArrived := b.total >= UnreservedBytes || b.ended
+	if startHasArrived {
+		if err := b.reserveMemoryOnce(); err != nil {
 			return 0, err
 		}
 	}
 	return n, err
+}
+
+// releaseMemoryOnce gives up the request's memory reservation, using the callback from SetMemory, if there is one.
+// Later calls do nothing.
+func (b *Body) releaseMemoryOnce() {
+	if b.releaseMemory != nil {
+		b.releaseMemory()
+		b.releaseMemory = nil
+	}
+}
+
+// reserveMemoryOnce waits for the memory that the request needs, using the callback from SetMemory, if there is one.
+// Later calls do nothing.
+func (b *Body) reserveMemoryOnce() error {
+	reserve := b.reserveMemory
+	if reserve == nil {
+		return nil
+	}
+	b.reserveMemory = nil
+	stillReceiving := !b.ended
+	return reserve(stillReceiving)
 }
 
 // readWithDeadline reads under the rolling deadline, and lifts the deadline when the body ends.

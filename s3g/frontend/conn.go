@@ -77,16 +77,16 @@ type conn struct {
 
 	// net/http buffers 4 KiB, so it needs two writes for the headers and a small object. Each write
 	// takes a tenth of the processor time of the request. See join.
-	joining bool
-	held    *bytes.Buffer // the first write, which waits for the second
+	holdNextWrite bool
+	held          *bytes.Buffer // the first write, which waits for the second
 }
 
 // join calls write, which writes the whole body of a response at once. If net/http's buffer
 // overflows during the call, more bytes follow, and the first ones are held back until then.
 func (c *conn) join(write func()) {
-	c.joining = true
+	c.holdNextWrite = true
 	write()
-	c.joining = false
+	c.holdNextWrite = false
 }
 
 // expectRequest prepares for the next request.
@@ -140,23 +140,25 @@ func (c *conn) Read(p []byte) (int, error) {
 	return c.socket.Read(p)
 }
 
-// Write writes p, with two special cases. It replaces the error responses of net/http itself with those of S3. And
-// while c.joining is set, it holds p back, to send it together with the next write.
+// Write sends p to the client. It replaces net/http's own error responses with S3 errors, and combines the two writes
+// of a small response into one system call.
 func (c *conn) Write(p []byte) (int, error) {
-	if c.awaitsHandler.Load() { // no handler runs, so p comes from net/http
-		if early := earlyResponse(p, &c.framing); early != nil {
-			_, err := c.write(early)
-			// net/http closes the connection next. What the client still sends is read first, so that it gets the
-			// response and not a reset.
-			c.linger.conn(c.socket)
+	// A write before any handler runs is net/http's plain-text answer to a request that it cannot parse.
+	if c.awaitsHandler.Load() {
+		if s3Error := earlyResponse(p, &c.framing); s3Error != nil {
+			_, err := c.write(s3Error)
+			// net/http closes the connection next. With unread input, that would cause a reset, and the client could
+			// lose the response.
+			c.linger.closeWriteAndDrain(c.socket)
 			return len(p), err
 		}
 	}
+
 	switch {
-	case c.joining: // a second write is certain to follow, and both get one system call
-		c.joining = false
+	case c.holdNextWrite: // p is the first of two writes, as announced by c.join
+		c.holdNextWrite = false
 		return c.holdBack(p)
-	case c.held != nil:
+	case c.held != nil: // p is the second
 		return c.writeWithHeld(p)
 	}
 	return c.write(p)

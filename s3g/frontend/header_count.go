@@ -37,9 +37,8 @@ func (f *framing) read(from io.Reader, p []byte) (int, error) {
 // readFewLines reads from source into buf, but hands out at most readAheadLines lines per call. It withholds the rest
 // for the following calls.
 //
-// The connection limits the number of headers by counting lines as they are read, but starts counting for a request
-// only after the previous response. If a client sends two requests back to back, net/http may already have buffered the
-// start of the second request by then. Short reads keep the number of these uncounted lines small.
+// This closes a gap in the limit on the number of headers. net/http reads ahead, possibly into the next request, and
+// header lines that are read so early escape the count. Short reads keep those lines few.
 func (f *framing) readFewLines(source io.Reader, buf []byte) (int, error) {
 	if len(f.withheld) > 0 {
 		n := copy(buf, firstLines(f.withheld))
@@ -53,9 +52,8 @@ func (f *framing) readFewLines(source io.Reader, buf []byte) (int, error) {
 		return n, err
 	}
 
-	// Headers always pass through net/http's buffer, which has readAheadBytes. A larger buf must therefore belong to a
-	// handler that reads a body, whose lines need no limit.
-	if len(buf) > readAheadBytes {
+	// A body needs no limit, and net/http never reads headers with a buffer larger than readAheadBytes.
+	if isBodyRead := len(buf) > readAheadBytes; isBodyRead {
 		return n, nil
 	}
 

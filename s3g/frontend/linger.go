@@ -31,8 +31,8 @@ func newLinger(cfg Config) *linger {
 	return &linger{slots: make(chan struct{}, max(1, n)), idle: min(lingerIdle, cfg.StallTimeout)}
 }
 
-// conn ends the sending half of a connection and reads until the client closes its half.
-func (l *linger) conn(c socket) {
+// closeWriteAndDrain ends the sending half of a connection and reads until the client closes its half.
+func (l *linger) closeWriteAndDrain(c socket) {
 	_ = c.CloseWrite() // fails only if the client has gone
 	l.drain(c, c.SetReadDeadline)
 }

@@ -65,18 +65,20 @@ func (s *Server) crowded() bool {
 	return open > s.cfg.Memory.Connections()/16
 }
 
-// connChanged is http.Server.ConnState. It prepares an idle connection for the head of its next request, and keeps the
-// connection limits up to date.
+// connChanged is the hook http.Server.ConnState. It keeps the counts behind the connection limits up to date. When an
+// HTTP/1 connection becomes idle, it also resets the scanner that checks the headers of each request.
 func (s *Server) connChanged(c net.Conn, state http.ConnState) {
-	if state == http.StateIdle {
-		switch c := c.(type) {
-		case *conn:
+	// The listeners use a different type of connection for each protocol.
+	switch c := c.(type) {
+	case *conn: // HTTP/1 without TLS
+		if state == http.StateIdle {
 			c.expectRequest()
-		case *tlsConn:
+		}
+	case *tlsConn: // HTTP/1 over TLS
+		if state == http.StateIdle {
 			c.framing.reset()
 		}
-	}
-	if _, isHTTP2 := c.(*tls.Conn); isHTTP2 { // only HTTP/2 is served unwrapped: see tlsConn.ConnectionState
+	case *tls.Conn: // HTTP/2, which has an additional limit of its own
 		s.http2.Changed(c, state)
 	}
 	s.connections.Changed(c, state)

@@ -36,9 +36,9 @@ const maxJoined = 16 << 10
 // stream disconnects a client that reads an HTTP/2 stream too slowly. In HTTP/1 the connection does
 // this (conn.go), but an HTTP/2 stream can be blocked while its connection transfers other bytes.
 type stream struct {
-	control  *http.ResponseController
-	stall    time.Duration
-	deadline time.Time // as last set
+	control      *http.ResponseController
+	stallTimeout time.Duration
+	deadline     time.Time // as last set
 }
 
 // NewWriter returns the writer of the response to r, with the headers that every response has.
@@ -55,7 +55,7 @@ func (a *Admission) NewWriter(w http.ResponseWriter, r *http.Request, id string)
 	out := &Writer{ResponseWriter: w, head: r.Method == http.MethodHead}
 	out.conn, _ = r.Context().Value(connKey{}).(*conn) // nil with TLS
 	if r.ProtoMajor == 2 {
-		out.stream = &stream{control: http.NewResponseController(w), stall: a.stall}
+		out.stream = &stream{control: http.NewResponseController(w), stallTimeout: a.stall}
 	}
 	return out
 }
@@ -161,23 +161,25 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
-// write writes p to an HTTP/2 stream, and fails if the client is slower than minRate. It writes in pieces, each under a
-// deadline, so that the size of p does not matter.
-func (s *stream) write(to http.ResponseWriter, p []byte) (done int, err error) {
+// write writes p to an HTTP/2 stream, and fails if the client reads too slowly.
+//
+// A single deadline for all of p would be too short for a large p. So p is written in pieces, each small enough that a
+// client at the lowest accepted rate, minRate bytes per second, receives it in time.
+func (s *stream) write(w http.ResponseWriter, p []byte) (written int, err error) {
+	timePerPiece := s.stallTimeout / 2
+	pieceSize := max(1, int(timePerPiece.Seconds()*minRate))
 	for {
-		// Each piece gets at least half of the stall time, and is sized for that.
-		if now := time.Now(); s.deadline.Sub(now) < s.stall/2 {
-			s.deadline = now.Add(s.stall)
+		// Extend the deadline only if it leaves too little time for the next piece.
+		if now := time.Now(); s.deadline.Sub(now) < timePerPiece {
+			s.deadline = now.Add(s.stallTimeout)
 			_ = s.control.SetWriteDeadline(s.deadline) // HTTP/2 streams always support deadlines
 		}
-		end := min(len(p), done+s.piece())
-		n, err := to.Write(p[done:end])
-		done += n
-		if err != nil || done >= len(p) {
-			return done, err
+
+		end := min(len(p), written+pieceSize)
+		n, err := w.Write(p[written:end])
+		written += n
+		if err != nil || written >= len(p) {
+			return written, err
 		}
 	}
 }
-
-// piece returns how many bytes a client with minRate receives in half of the stall time.
-func (s *stream) piece() int { return max(1, int(s.stall.Seconds()*minRate/2)) }

@@ -27,6 +27,8 @@ func (s *Service) checkBucketChanges(r *request.Request, undo client.UndoOptions
 	}
 
 	if fromDeletedBucket := undo.DeletedID != 0; fromDeletedBucket {
+		// The objects move into another bucket with the same name, which an attacker may have created. So the caller
+		// must confirm any settings that differ. In an ordinary undo, the objects stay in their own bucket.
 		return changes, checkSettingsConfirmed(r, changes.Settings)
 	}
 	if undo.At.Time.IsZero() {

@@ -38,7 +38,7 @@ func (s *Service) ListDeletedBuckets(w http.ResponseWriter, r *request.Request, 
 	// would look like a denied request.
 	visible := []deletedBucket{}
 	for _, bucket := range all {
-		if s.allowDeleted(r.Unrecorded(), on, bucket) != nil {
+		if s.allowHistoryOfDeleted(r.Unrecorded(), on, bucket) != nil {
 			continue
 		}
 		visible = append(visible, deletedBucket{
@@ -47,7 +47,7 @@ func (s *Service) ListDeletedBuckets(w http.ResponseWriter, r *request.Request, 
 			Deleted:    bucket.History.Deleted,
 			DeletedBy:  bucket.History.DeletedBy,
 			Bytes:      bucket.History.Bytes,
-			Full:       bucket.History.Full.String(), // the point in time before the bucket was emptied
+			Full:       bucket.History.BeforeEmptying.String(), // the point in time before the bucket was emptied
 			MayRestore: s.mayRestore(r.Unrecorded(), on, bucket),
 		})
 	}
@@ -92,20 +92,25 @@ func (s *Service) UndeleteBucket(w http.ResponseWriter, r *request.Request, on *
 	if err != nil {
 		return err
 	}
-	return request.WriteJSON(w, map[string]string{"Full": b.History.Full.String()})
+	return request.WriteJSON(w, map[string]string{"Full": b.History.BeforeEmptying.String()})
 }
 
-// allowDeleted decides whether the caller may undo changes in b, and list it as it was when it was deleted.
-func (s *Service) allowDeleted(r *request.Request, on *request.Resource, b client.Bucket) error {
-	bare := client.Bucket{Name: b.Name, Owner: b.Owner, Created: b.Created} // its policy is not in force
-	last := client.KeyRef{BucketRef: client.S3Bucket(b.Name), At: client.PointInTime{Time: b.History.Deleted}}
-	if err := s.Access.Decide(r, on, access.Need{Action: authz.Undo, Bucket: bare}); err != nil {
+// allowHistoryOfDeleted checks that the caller may use the history of a deleted bucket. That takes two permissions: to
+// undo changes, and to list the bucket's final state.
+func (s *Service) allowHistoryOfDeleted(r *request.Request, on *request.Resource, deleted client.Bucket) error {
+	// The policy of a deleted bucket is not in force, so the checks must not see the bucket's settings.
+	withoutSettings := client.Bucket{Name: deleted.Name, Owner: deleted.Owner, Created: deleted.Created}
+	if err := s.Access.Decide(r, on, access.Need{Action: authz.Undo, Bucket: withoutSettings}); err != nil {
 		return err
 	}
-	return s.Access.Decide(r, on, access.Need{Action: "s3:ListBucket", Bucket: bare, Ref: last})
+
+	deletedAt := client.PointInTime{Time: deleted.History.Deleted}
+	finalState := client.KeyRef{BucketRef: client.S3Bucket(deleted.Name), At: deletedAt}
+	return s.Access.Decide(r, on, access.Need{Action: "s3:ListBucket", Bucket: withoutSettings, Ref: finalState})
 }
 
-// allowUndelete decides whether the caller could create b with all its settings.
+// allowUndelete checks that the caller may bring back the deleted bucket b. The bucket returns with its settings, so
+// the caller needs the permission to put each of them, as well as access to the bucket's history.
 func (s *Service) allowUndelete(r *request.Request, on *request.Resource, b client.Bucket) error {
 	isOwnerOrRoot := b.Owner == r.CallerName() || r.IsRoot()
 	if s.Access.Secure && !isOwnerOrRoot {
@@ -121,7 +126,7 @@ func (s *Service) allowUndelete(r *request.Request, on *request.Resource, b clie
 			return err
 		}
 	}
-	return s.allowDeleted(r, on, b)
+	return s.allowHistoryOfDeleted(r, on, b)
 }
 
 // hasSetting reports whether the bucket b differs from a new bucket in the given setting. If so, a caller who undeletes

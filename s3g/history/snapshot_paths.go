@@ -81,9 +81,8 @@ func (s *Service) locateListing(r *request.Request) error {
 	return nil
 }
 
-// pointInTimeToAuthorize returns the point in time that a caller must be allowed to read in order to list .snapshot/
-// itself. Any point in time requires the permission to read the bucket's history. An early one can still be denied, for
-// example because the caller did not exist yet.
+// pointInTimeToAuthorize returns how far into the past a listing of the folder .snapshot/ can see. The authorization
+// needs to know this, because a user may be allowed to read only the more recent history of a bucket.
 func pointInTimeToAuthorize(listing client.ListOptions, now time.Time) client.PointInTime {
 	if listing.Delimiter == "" {
 		// A recursive listing reveals the keys inside the snapshots, however old those are.

@@ -87,7 +87,7 @@ type change struct {
 // undoes one page of changes or, with dry-run, only previews them. A change that cannot be undone gets an error in its
 // entry of the response, and does not affect the others.
 func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	options, selected, err := s.readAndAuthorizeUndo(r, on)
+	options, keyFilter, err := s.readAndAuthorizeUndo(r, on)
 	if err != nil {
 		return err
 	}
@@ -95,10 +95,7 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 	if err != nil {
 		return err
 	}
-	steps := slices.DeleteFunc(plan.Steps, func(step client.UndoStep) bool {
-		// A step with Resends only repeats a deletion at the replication targets, which is a job for administrators.
-		return !selected.has(step.Version.Key) || step.Resends
-	})
+	steps := keyFilter.filterSteps(plan.Steps) // the user may have picked only some of the keys
 
 	page := undoPage{
 		Next:     base64.RawURLEncoding.EncodeToString(plan.Next),
@@ -106,9 +103,11 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 		Began:    plan.Began.String(),
 		Folders:  describeFolders(plan.Folders),
 	}
+	// This undo covers only objects. Tell the user if the bucket itself has changed too, for example its policy.
 	if page.bucketChanges, err = s.checkBucketChanges(r, options); err != nil {
 		return err
 	}
+
 	if page.Changes, err = s.authorizeSteps(r, on, options.At, steps); err != nil {
 		return err
 	}
@@ -116,6 +115,16 @@ func (s *Service) UndoChanges(w http.ResponseWriter, r *request.Request, on *req
 		return err
 	}
 	return request.WriteJSON(w, page)
+}
+
+// filterSteps returns the steps of an undo plan that change one of the selected keys. It modifies the slice.
+func (s *selection) filterSteps(steps []client.UndoStep) []client.UndoStep {
+	return slices.DeleteFunc(steps, func(step client.UndoStep) bool {
+		// Some steps change nothing in this store, and only send a deletion to the replication targets again. Those
+		// steps are left to administrators.
+		onlyAffectsReplicas := step.Resends
+		return !s.has(step.Version.Key) || onlyAffectsReplicas
+	})
 }
 
 // authorizeSteps decides which steps of an undo may be carried out. It returns an entry of the response for each step,
@@ -148,13 +157,11 @@ func (s *Service) authorizeSteps(r *request.Request, on *request.Resource, undoT
 func (s *Service) undoApprovedChanges(r *request.Request, on *request.Resource, page *undoPage) error {
 	var steps []client.UndoStep
 	var entryOfStep []*change
-	for i, entry := range page.Changes {
-		if entry.approvedStep != nil && !r.Query.Has("dry-run") {
-			steps = append(steps, *entry.approvedStep)
-			entryOfStep = append(entryOfStep, &page.Changes[i])
-		}
+	if !r.Query.Has("dry-run") {
+		steps, entryOfStep = page.approvedSteps()
 	}
 
+	// Without steps, Restore does nothing, and returns the empty outcome that a preview reports.
 	outcome, err := s.Store.Restore(r.Context(), r.BucketRef(), steps, r.ExpectedOwner(on))
 	if err != nil {
 		return err
@@ -170,6 +177,18 @@ func (s *Service) undoApprovedChanges(r *request.Request, on *request.Resource, 
 	page.After = outcome.After.String()
 	page.By = outcome.By
 	return nil
+}
+
+// approvedSteps returns the steps of the page that may be carried out. entries[i] is the entry of the response that
+// describes steps[i].
+func (p *undoPage) approvedSteps() (steps []client.UndoStep, entries []*change) {
+	for i, entry := range p.Changes {
+		if entry.approvedStep != nil {
+			steps = append(steps, *entry.approvedStep)
+			entries = append(entries, &p.Changes[i])
+		}
+	}
+	return steps, entries
 }
 
 // readAndAuthorizeUndo parses a request for an undo. It checks that the caller may undo changes in the bucket, and may
@@ -193,7 +212,7 @@ func (s *Service) readAndAuthorizeUndo(r *request.Request,
 		if err != nil {
 			return options, selected, err
 		}
-		if err := s.allowDeleted(r, on, deleted); err != nil {
+		if err := s.allowHistoryOfDeleted(r, on, deleted); err != nil {
 			return options, selected, err
 		}
 		options.DeletedID = deleted.ID
@@ -246,19 +265,20 @@ func (s *Service) allowStep(r *request.Request, on *request.Resource, undoTo cli
 	version := step.Version
 	version.Bucket = bucket
 
-	// Policies must see the key and the properties of this version, and not the headers of the undo request. A made-up
-	// request carries them, whichever action is checked.
-	standIn := equivalentPut(r, &version, step.Replaces)
+	// Policies must see the key and the properties of this version, and not the headers of the undo request.
+	keyExists := step.Replaces
+	standIn := standInRequest(r, &version, keyExists)
 
-	isDeletion := version.DeleteMarker || step.Deletes
-	if !isDeletion {
+	switch {
+	case step.Deletes && step.Noncurrent: // deletes a single version
+		target := standIn.KeyRef()
+		target.VersionID = cmp.Or(version.VersionID, "null")
+		return s.Access.Allow(standIn, on, "s3:DeleteObject", target)
+	case step.Deletes, version.DeleteMarker: // deletes the key, directly or by bringing back a delete marker
+		return s.Access.Allow(standIn, on, "s3:DeleteObject", standIn.KeyRef())
+	default:
 		return s.allowCopyFromPast(standIn, on, undoTo, version)
 	}
-	target := standIn.KeyRef()
-	if step.Deletes && step.Noncurrent { // only one version is deleted, and not the key
-		target.VersionID = cmp.Or(version.VersionID, "null")
-	}
-	return s.Access.Allow(standIn, on, "s3:DeleteObject", target)
 }
 
 // allowCopyFromPast decides whether the caller may read the version o at a point in time, and write it again with its
@@ -282,9 +302,9 @@ func (s *Service) allowCopyFromPast(put *request.Request, on *request.Resource, 
 		access.CheckPublicACL(b, o.ACL))
 }
 
-// equivalentPut returns the PUT with which the caller of r would write o. The conditions of policies then see the
+// standInRequest returns the PUT with which the caller of r would write o. The conditions of policies then see the
 // object that an undo brings back, and not headers that the caller has chosen.
-func equivalentPut(r *request.Request, o *client.Object, replaces bool) *request.Request {
+func standInRequest(r *request.Request, o *client.Object, replaces bool) *request.Request {
 	h := http.Header{"User-Agent": r.Header["User-Agent"], "Referer": r.Header["Referer"]}
 	if !replaces { // this satisfies policies that forbid overwriting
 		h.Set("If-None-Match", "*")
@@ -313,8 +333,8 @@ func equivalentPut(r *request.Request, o *client.Object, replaces bool) *request
 	return &put
 }
 
-// setACLHeaders sets the headers for what the ACL of o grants to others than its owner: the canned ACL if there is
-// one for a grant, or else the grant itself.
+// setACLHeaders expresses an object's ACL as the headers of a PUT, so that the conditions of policies can test it. A
+// grant that corresponds to a canned ACL, such as public-read, sets X-Amz-Acl. Other grants become X-Amz-Grant-*.
 func setACLHeaders(h http.Header, o *client.Object) {
 	canned := map[client.Grant]string{
 		{URI: identity.AllUsers, Permission: authz.Read}:                          "public-read",
@@ -327,8 +347,9 @@ func setACLHeaders(h http.Header, o *client.Object) {
 		header := "X-Amz-Grant-" + strings.ReplaceAll(g.Permission, "_", "-")
 		switch {
 		case g.ID == identity.CanonicalID(access.ObjectOwner(o)):
-			continue
+			continue // the owner's own access needs no header
 		case canned[g] != "":
+			// The header has one value, so the last such grant wins. public-read-write is stored as Read, then Write.
 			h.Set("X-Amz-Acl", canned[g])
 		case g.URI != "":
 			h.Add(header, "uri="+g.URI)

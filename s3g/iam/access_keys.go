@@ -34,10 +34,8 @@ func shownDetails(d AccessKeyDetails) fields {
 // createAccessKey gives a user a new access key, and returns it with its secret. The console can add details: a name, a
 // policy and an expiry.
 func createAccessKey(c *call) (fields, error) {
-	// A key of root has all rights, so another caller needs the right to make a user an administrator.
-	if c.addsKeyToRootAsOther() {
-		c.Form.Set("PolicyArn", AdministratorAccess)
-		if err := c.authorize("iam:AttachUserPolicy", c.resource("iam:AttachUserPolicy")); err != nil {
+	if c.namesRootUser() {
+		if err := c.authorizeKeyForRoot(); err != nil {
 			return nil, err
 		}
 	}
@@ -67,13 +65,22 @@ func createAccessKey(c *call) (fields, error) {
 	return fields{{"AccessKey", shown}}, nil
 }
 
-// addsKeyToRootAsOther reports whether, in secure mode, the request names root but its caller is not root.
-func (c *call) addsKeyToRootAsOther() bool {
+// namesRootUser reports whether the user that the request is about is root.
+func (c *call) namesRootUser() bool {
 	name, err := c.nameOf(User)
-	if err != nil || !c.IsRoot(name) {
-		return false
+	return err == nil && c.IsRoot(name)
+}
+
+// authorizeKeyForRoot checks that the caller may create an access key for root. Such a key has all rights, so the
+// caller needs the same permission as for attaching the policy AdministratorAccess to a user.
+func (c *call) authorizeKeyForRoot() error {
+	if c.Open || c.Caller.isRoot() { // in open mode, no permissions are enforced
+		return nil
 	}
-	return !c.Open && !c.Caller.isRoot()
+	// The caller may be allowed to attach only certain policies. Such a condition tests the parameter PolicyArn, so set
+	// it as a real AttachUserPolicy request would.
+	c.Form.Set("PolicyArn", AdministratorAccess)
+	return c.authorize("iam:AttachUserPolicy", c.resource("iam:AttachUserPolicy"))
 }
 
 // requestedDetails reads the parameters that the console adds to CreateAccessKey.
@@ -124,28 +131,30 @@ func (i *Identity) countPlainKeys() (count int) {
 // AdministratorAccess is the ARN of the policy that allows everything.
 const AdministratorAccess = "arn:aws:iam::aws:policy/AdministratorAccess"
 
-// AddAccessKey adds an access key to a user. The root credentials do not belong to a user. If user
-// is the root access key, the new key belongs to a user with the same name and the policy
-// AdministratorAccess.
-func (s *Service) AddAccessKey(ctx context.Context, user string, k client.AccessKey, details AccessKeyDetails) error {
+// AddAccessKey adds an access key to the named user, who may be root.
+func (s *Service) AddAccessKey(ctx context.Context, userName string, key client.AccessKey,
+	details AccessKeyDetails) error {
 	return s.dir.Update(ctx, func(tx *Tx) error {
-		u, err := s.dir.Find(ctx, tx.State, User, user)
-		if s.IsRoot(user) && HasCode(err, "NoSuchEntity") {
-			u = s.rootUser()
-			err = nil
-		}
-		if err != nil {
+		user, err := s.dir.Find(ctx, tx.State, User, userName)
+		if s.IsRoot(userName) && HasCode(err, "NoSuchEntity") {
+			// So far, root exists only in the gateway's settings. Create an administrator with its name to hold the
+			// key.
+			user = s.rootUser()
+		} else if err != nil {
 			return err
 		}
-		u = u.editableCopy()
-		userHasKey := u.key(k.ID) != nil || k.ID == user // the name of a user is an access key too
-		if userHasKey || s.IsRoot(k.ID) {
-			return alreadyExists("Access key", k.ID)
+		user = user.editableCopy()
+
+		// The names of the user and of root serve as access keys too, so the new key must differ from both.
+		clashesWithName := key.ID == userName || s.IsRoot(key.ID)
+		if user.key(key.ID) != nil || clashesWithName {
+			return alreadyExists("Access key", key.ID)
 		}
-		k.Created = tx.Now
-		u.AccessKeys = append(u.AccessKeys, k)
-		u.AccessKeyDetails[k.ID] = details
-		tx.PutIdentity(u)
+
+		key.Created = tx.Now
+		user.AccessKeys = append(user.AccessKeys, key)
+		user.AccessKeyDetails[key.ID] = details
+		tx.PutIdentity(user)
 		return nil
 	})
 }
@@ -203,32 +212,39 @@ func NewAccessKey() client.AccessKey {
 	return client.AccessKey{ID: newID("AKIA", keyLength), Secret: newSecret()}
 }
 
-// nameKey returns the access key that is the user's own name, if the user has one. Its id here is
-// derived from the name, because AWS's clients refuse ids of fewer than 16 characters.
-func (c *call) nameKey(user *Identity) (client.AccessKey, bool, error) {
-	u, err := c.dir.store.GetUser(c.ctx, client.UserQuery{Name: user.Name})
+// nameKey describes a user's name and password as an access key, for the responses of the IAM API. A user who has a
+// password can sign requests with these two. exists is false for a user without a password.
+func (c *call) nameKey(user *Identity) (key client.AccessKey, exists bool, err error) {
+	// Passwords are in om's table of users, except for root's, which is in the gateway's settings.
+	omUser, err := c.dir.store.GetUser(c.ctx, client.UserQuery{Name: user.Name})
 	if err != nil && !errors.Is(err, ozerr.UserNotFound) {
 		return client.AccessKey{}, false, err
 	}
-	return client.AccessKey{
-		ID: derivedID("AKIA", user.Name, keyLength), Created: cmp.Or(u.Created, user.Created), Inactive: user.Disabled,
-	}, u.HasSecret || c.IsRoot(user.Name), nil
+	hasPassword := omUser.HasSecret || c.IsRoot(user.Name)
+
+	// AWS's clients refuse key ids of fewer than 16 characters, so responses show a longer alias instead of the name.
+	alias := derivedID("AKIA", user.Name, keyLength)
+	key = client.AccessKey{ID: alias, Created: cmp.Or(omUser.Created, user.Created), Inactive: user.Disabled}
+	return key, hasPassword, nil
 }
 
-// listAccessKeys lists the access keys of u. The user's name can be an access key too, which u.AccessKeys does not
-// contain.
-func listAccessKeys(c *call, u *Identity) (fields, error) {
+// listAccessKeys handles ListAccessKeys. All keys of a disabled user are shown as inactive.
+func listAccessKeys(c *call, user *Identity) (fields, error) {
 	keys := list{}
-	nameKey, hasNameKey, err := c.nameKey(u)
+
+	// Some users can also sign requests with their name and password. That pair is listed as the first key.
+	nameKey, hasNameKey, err := c.nameKey(user) // already inactive if the user is disabled
 	if err != nil {
 		return nil, err
 	}
 	if hasNameKey {
-		keys = append(keys, shownKey(u.Name, nameKey))
+		keys = append(keys, shownKey(user.Name, nameKey))
 	}
-	for _, k := range u.AccessKeys {
-		k.Inactive = k.Inactive || u.Disabled
-		keys = append(keys, append(shownKey(u.Name, k), shownDetails(u.AccessKeyDetails[k.ID])...))
+
+	for _, key := range user.AccessKeys {
+		key.Inactive = key.Inactive || user.Disabled
+		details := shownDetails(user.AccessKeyDetails[key.ID])
+		keys = append(keys, append(shownKey(user.Name, key), details...))
 	}
 	return c.page("AccessKeyMetadata", keys)
 }

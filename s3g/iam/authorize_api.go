@@ -101,39 +101,61 @@ func (c *call) enforce(q *authz.Question, d authz.Decision) error {
 		d.Reason)
 }
 
-// resource returns the ARN of the resource of an action, for the decision. It ignores parameters
-// that the operation does not use. Otherwise, the caller could add a parameter to get a decision
-// about another resource.
+// resource returns the ARN on which the caller needs the permission for an IAM action.
+//
+// Each case reads only the parameters that its operation uses. Otherwise a caller could add a parameter to have the
+// permission checked on another resource.
 func (c *call) resource(action string) string {
-	// The name of an action tells the kind of its resource. The order matters: AddUserToGroup is about the group,
-	// and AttachUserPolicy about the user.
-	has := func(part string) bool { return strings.Contains(action, part) }
-	switch {
-	case action == "iam:ListUsers", action == "iam:ListGroups", action == "iam:ListRoles", action == "iam:ListPolicies",
-		action == "iam:ListOpenIDConnectProviders":
-		return arnPrefix + "*"
-	case action == "iam:GetAccessKeyLastUsed":
-		if u, _ := c.state.userOfKey(c.Form.Get("AccessKeyId")); u != nil {
-			return u.ARN()
+	const wholeAccount = arnPrefix + "*"
+
+	switch action {
+	case "iam:ListUsers", "iam:ListGroups", "iam:ListRoles", "iam:ListPolicies", "iam:ListOpenIDConnectProviders":
+		return wholeAccount
+	case "iam:GetAccessKeyLastUsed":
+		if user, _ := c.state.userOfKey(c.Form.Get("AccessKeyId")); user != nil {
+			return user.ARN()
 		}
-	case has("Group") && action != "iam:ListGroupsForUser":
-		return c.identityARN(Group, action == "iam:CreateGroup")
-	case has("Role"):
-		return c.identityARN(Role, action == "iam:CreateRole")
-	case has("User"), aboutCaller(action):
-		return c.identityARN(User, action == "iam:CreateUser")
-	case action == "iam:CreateOpenIDConnectProvider":
-		return (&Provider{Name: providerName(c.Form.Get("Url"))}).ARN()
-	case has("OpenIDConnectProvider"):
-		return cmp.Or(c.Form.Get("OpenIDConnectProviderArn"), arnPrefix+"*")
-	case action == "iam:SimulatePrincipalPolicy":
-		return cmp.Or(c.Form.Get("PolicySourceArn"), arnPrefix+"*")
-	case action == "iam:CreatePolicy":
+		return wholeAccount
+	case "iam:CreateOpenIDConnectProvider":
+		provider := Provider{Name: providerName(c.Form.Get("Url"))}
+		return provider.ARN()
+	case "iam:SimulatePrincipalPolicy":
+		return cmp.Or(c.Form.Get("PolicySourceArn"), wholeAccount)
+	case "iam:CreatePolicy":
 		return c.newPolicyARN()
-	case has("Policy"):
+	}
+
+	// For all other actions, the name tells the kind of resource. Users, groups and roles come first, because
+	// AttachUserPolicy, for example, is about the user and not the policy.
+	if kind, ok := identityKindOf(action); ok {
+		createsIdentity := action == "iam:Create"+kind.title()
+		return c.identityARN(kind, createsIdentity)
+	}
+	if strings.Contains(action, "OpenIDConnectProvider") {
+		return cmp.Or(c.Form.Get("OpenIDConnectProviderArn"), wholeAccount)
+	}
+	if strings.Contains(action, "Policy") {
 		return cmp.Or(c.Form.Get("PolicyArn"), c.newPolicyARN())
 	}
-	return arnPrefix + "*"
+	return wholeAccount
+}
+
+// identityKindOf tells from the name of an IAM action whether its resource is a user, a group or a role. ok is false if
+// it is none of these.
+func identityKindOf(action string) (kind Kind, ok bool) {
+	switch {
+	case action == "iam:ListGroupsForUser":
+		return User, true
+	case strings.Contains(action, "Group"): // before "User", because AddUserToGroup is about the group
+		return Group, true
+	case strings.Contains(action, "Role"):
+		return Role, true
+	case strings.Contains(action, "User"):
+		return User, true
+	case aboutCaller(action): // actions on a user's credentials, such as CreateAccessKey
+		return User, true
+	}
+	return "", false
 }
 
 // identityARN returns the ARN of the user, group or role that the request names, as the resource for the permission
@@ -170,8 +192,8 @@ func (c *call) newPolicyARN() string {
 	return arnPrefix + "policy" + cmp.Or(c.Form.Get("Path"), "/") + name
 }
 
-// simulatePrincipalPolicy decides what the policies of a user, group or role allow, without those
-// of buckets.
+// simulatePrincipalPolicy handles SimulatePrincipalPolicy. For each combination of the given actions and resources, it
+// reports what the policies of a user, group or role would decide. Bucket policies are not considered.
 func simulatePrincipalPolicy(c *call) (fields, error) {
 	caller, err := c.dir.callerOf(c.ctx, c.state, c.Form.Get("PolicySourceArn"))
 	if err != nil {
@@ -181,37 +203,54 @@ func simulatePrincipalPolicy(c *call) (fields, error) {
 	if len(resources) == 0 {
 		resources = []string{"*"}
 	}
-	context := map[string][]string{}
-	for i, key := range c.listParameter("ContextEntries", ".ContextKeyName") {
-		entry := "ContextEntries.member." + strconv.Itoa(i+1)
-		context[strings.ToLower(key)] = c.listParameter(entry+".ContextKeyValues", "")
-	}
+	scenario := simulated{caller: caller, context: c.contextEntries()}
 	actions := c.listParameter("ActionNames", "")
-	// These are AWS's limits. Each result repeats both texts.
+
+	// AWS's limits on these lengths keep the response small, which quotes an action and a resource in every result.
 	const maxAction = 128
 	const maxResource = 2048
 	if anyLonger(actions, maxAction) || anyLonger(resources, maxResource) {
 		return nil, invalid("An action name can have %d characters, and a resource ARN %d.", maxAction, maxResource)
 	}
-	// There is one result for each pair of an action and a resource.
-	return c.pageOf("EvaluationResults", len(actions)*len(resources), func(i int) fields {
-		action := actions[i/len(resources)]
-		arn := resources[i%len(resources)]
-		q := authz.Question{
-			Caller: caller.Owner, Principal: caller.Principal, Action: action, ARN: arn,
-			ConditionKeys: simulated{caller, context}, Object: &authz.Object{}, Budget: &c.budget,
-		}
-		decision := "implicitDeny"
-		if d := q.Decide(); d.Allowed {
-			decision = "allowed"
-		} else if q.Denied() {
-			decision = "explicitDeny"
-		}
-		return fields{
-			{"EvalActionName", action}, {"EvalResourceName", arn}, {"EvalDecision", decision},
-			{"MatchedStatements", list{}}, {"MissingContextValues", list{}},
-		}
+
+	// The results form a table with a row for each action and a column for each resource. pageOf asks only for the
+	// cells on the requested page, which are numbered row by row.
+	columns := len(resources)
+	return c.pageOf("EvaluationResults", len(actions)*columns, func(cell int) fields {
+		action := actions[cell/columns]
+		resource := resources[cell%columns]
+		return c.simulate(scenario, action, resource)
 	})
+}
+
+// contextEntries returns the condition keys that a SimulatePrincipalPolicy request supplies, by lower-case name.
+func (c *call) contextEntries() map[string][]string {
+	values := map[string][]string{}
+	for i, key := range c.listParameter("ContextEntries", ".ContextKeyName") {
+		entry := "ContextEntries.member." + strconv.Itoa(i+1) // AWS numbers the items of a list from 1
+		values[strings.ToLower(key)] = c.listParameter(entry+".ContextKeyValues", "")
+	}
+	return values
+}
+
+// simulate returns one result of SimulatePrincipalPolicy: whether the scenario's caller may perform the action on the
+// resource.
+func (c *call) simulate(scenario simulated, action, resource string) fields {
+	question := authz.Question{
+		Caller: scenario.caller.Owner, Principal: scenario.caller.Principal, Action: action, ARN: resource,
+		ConditionKeys: scenario, Budget: &c.budget,
+		Object: &authz.Object{}, // assume that the object exists; nil would select the rules for missing objects
+	}
+	decision := "implicitDeny"
+	if question.Decide().Allowed {
+		decision = "allowed"
+	} else if question.Denied() {
+		decision = "explicitDeny"
+	}
+	return fields{
+		{"EvalActionName", action}, {"EvalResourceName", resource}, {"EvalDecision", decision},
+		{"MatchedStatements", list{}}, {"MissingContextValues", list{}},
+	}
 }
 
 func anyLonger(texts []string, limit int) bool {

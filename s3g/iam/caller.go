@@ -161,7 +161,7 @@ func (d *Directory) Caller(ctx context.Context, name string) (*Caller, error) {
 	return d.callerOf(ctx, s, arnPrefix+"user/"+name)
 }
 
-// callerOf returns the caller for the user, group or role with the given ARN, or NoSuchEntity if there is none.
+// callerOf returns the caller for the user, group or role with exactly the given ARN, or NoSuchEntity if there is none.
 func (d *Directory) callerOf(ctx context.Context, state *State, arn string) (*Caller, error) {
 	for _, stored := range state.identities {
 		if stored.ARN() == arn {
@@ -169,16 +169,18 @@ func (d *Directory) callerOf(ctx context.Context, state *State, arn string) (*Ca
 		}
 	}
 
-	// The ARN may still belong to a user that was created with the command "ozone s3". Only om knows such a user, so
-	// IAM has no policies for it.
 	name, isUserARN := strings.CutPrefix(arn, arnPrefix+"user/")
 	if !isUserARN {
 		return nil, noSuchEntity("identity", arn)
 	}
-	if state.Identity(User, name) != nil { // Find would return this user, whose ARN has a different path
+	// The right name is not enough: "user/alice" does not refer to the user whose ARN ends in "user/team/alice".
+	if userHasOtherARN := state.Identity(User, name) != nil; userHasOtherARN {
 		return nil, noSuchEntity("identity", arn)
 	}
-	if _, err := d.Find(ctx, state, User, name); err != nil { // asks om whether the user exists
+
+	// That leaves the users that were created with the command "ozone s3". Only om knows them, so they have no
+	// policies.
+	if _, err := d.findUserInOM(ctx, name); err != nil {
 		return nil, err
 	}
 	return callerWithoutPolicies(name), nil
@@ -191,8 +193,8 @@ func (c *Caller) Values(name string) []string {
 		return c.ConditionKeys[name]
 	}
 
-	// The caller was created with the command "ozone s3", and is not stored in IAM yet. Answer exactly as for a stored
-	// user. Users become stored simply by creating an access key, so any difference would let them evade a condition.
+	// A user that IAM does not store yet has no prepared keys. Give the same answers as for a stored user, so that the
+	// user cannot evade a condition by getting stored, which takes no more than creating an access key.
 	switch name {
 	case "aws:username":
 		return []string{c.User}
@@ -208,12 +210,14 @@ func (c *Caller) Values(name string) []string {
 	return nil
 }
 
-// copyKeys returns all condition keys of the caller, also of a user without a document.
-func (c *Caller) copyKeys() map[string][]string {
+// copyConditionKeys returns all condition keys of the caller, in a new map that may be modified.
+func (c *Caller) copyConditionKeys() map[string][]string {
 	if c.ConditionKeys != nil {
 		return maps.Clone(c.ConditionKeys)
 	}
-	keys := conditionKeys(c.ARN, c.ID, "User", nil)
+
+	// A user that was created outside IAM, with the command "ozone s3", has no prepared map.
+	keys := conditionKeys(c.ARN, c.ID, "User", nil /* no tags */)
 	keys["aws:username"] = []string{c.User}
 	return keys
 }
@@ -280,12 +284,17 @@ func (s *State) principalOf(who *Identity) *authz.Principal {
 		principal.Limits = []authz.Limit{limit}
 	}
 
+	// A policy can refer to an identity by its present name, or by an id that never changes.
+	byID := who.permanentID()
 	if who.Kind == User {
-		principal.Entities = append(authz.UserEntities(who.Path, who.Name, who.countsAsAccount()), who.entity())
+		hasAccountARN := who.countsAsAccount() // some users can also be named as arn:aws:iam::NAME:root
+		principal.Entities = authz.UserEntities(who.Path, who.Name, hasAccountARN)
+		principal.Entities = append(principal.Entities, byID)
 	} else {
 		// A role acts only through sessions. Each session fills Entities with its own names, and has the role as its
 		// parent.
-		principal.Parents = []authz.Entity{entityOf(who.ARN()), who.entity()}
+		byRoleName := entityOf(who.ARN())
+		principal.Parents = []authz.Entity{byRoleName, byID}
 	}
 	return principal
 }
@@ -327,90 +336,18 @@ func (s *State) attached(arn string) authz.Attached {
 	return authz.Attached{Name: arn, Policy: authz.Unreadable()}
 }
 
-// session returns the caller for a session of base, which is a user, a role or root.
-func (s *State) session(base *Caller, t *token) *Caller {
-	if t.Limited {
-		base = base.limited(s.limitOf(t))
-	}
-	// Other requests share base, so the session gets copies of the caller, its principal and its condition keys.
-	c := *base
-	c.Principal = new(*base.principal())
-	c.Temporary = true
-	c.WebIdentity = t.WebIdentity
-	c.actor = cmp.Or(s.actorOf(t.WebIdentity), base.String())
-	c.firstKey = t.FirstKey
-	c.keyProof = t.Proof
-	c.ConditionKeys = base.copyKeys()
-	c.ConditionKeys["aws:tokenissuetime"] = []string{time.Unix(t.Issued, 0).UTC().Format(time.RFC3339)}
-	c.ConditionKeys["aws:multifactorauthpresent"] = []string{"false"}
-	for _, tag := range t.Tags {
-		c.ConditionKeys["aws:principaltag/"+strings.ToLower(tag.Key)] = []string{tag.Value}
-	}
-	// With GetSessionToken and single sign-on, the caller is still the user.
-	switch t.Kind {
-	case roleSession:
-		c.becomeRoleSession(t)
-	case federatedSession:
-		c.becomeFederatedUser(t)
-	}
-	return &c
-}
-
-// becomeRoleSession turns c, a private copy of a role's caller, into the session of that role with the token t.
-func (c *Caller) becomeRoleSession(t *token) {
-	c.becomeSession(c.ID+":"+t.Session, stsPrefix+"assumed-role/"+t.Name+"/"+t.Session)
-	c.ConditionKeys["aws:principaltype"] = []string{"AssumedRole"}
-	// A role has no access key, so the token carries the expiry of the key that began the session.
-	c.accessKey.Expires = t.KeyExpires
-	if t.Provider != "" {
-		c.ConditionKeys["aws:federatedprovider"] = []string{t.Provider}
-	}
-}
-
-// becomeFederatedUser turns c, a private copy of a user's caller, into a session from GetFederationToken.
-func (c *Caller) becomeFederatedUser(t *token) {
-	c.becomeSession(identity.AccountID+":"+t.Session, stsPrefix+"federated-user/"+t.Session)
-	c.ConditionKeys["aws:principaltype"] = []string{"FederatedUser"}
-	c.ConditionKeys["aws:principalarn"] = []string{c.ARN}
-	delete(c.ConditionKeys, "aws:username")
-}
-
-// becomeSession gives c the id and the ARN of a session. The user or role behind the session becomes a parent. A policy
-// that names a parent applies to the session too, but does not override the session's limits.
-func (c *Caller) becomeSession(id, arn string) {
-	c.ID = id
-	c.ARN = arn
-	c.User = ""
-	c.ConditionKeys["aws:userid"] = []string{id}
-	c.Principal.Parents = append(slices.Clone(c.Principal.Parents), c.Principal.Entities...)
-	c.Principal.Entities = []authz.Entity{entityOf(arn), {Kind: authz.ID, Name: id}}
-	c.Principal.Name = arn
-}
-
-// limitOf returns the limit that the policies of a session put on it.
-func (s *State) limitOf(t *token) authz.Limit {
-	// On AWS, a bucket policy that names the caller overrides the session's policies. MinIO has no bucket policies for
-	// users, so for its kinds of sessions the limit is strict: it always applies.
-	l := authz.Limit{Name: "policy of the session", Strict: t.usesMinIOPolicies()}
-	if t.parsed != nil {
-		l.Policies = append(l.Policies, authz.Attached{Name: "of the session", Policy: t.parsed})
-	}
-	for _, arn := range t.PolicyARNs {
-		l.Policies = append(l.Policies, s.attached(arn))
-	}
-	return l
-}
-
 // entityOf returns the entity with that ARN, which is empty if policies cannot name it.
 func entityOf(arn string) authz.Entity {
 	e, _ := authz.EntityOf(arn)
 	return e
 }
 
-// principal returns the principal of c, also for a user without a document.
+// principal returns c.Principal. A user that was created outside IAM, with the command "ozone s3", has none, and gets
+// a principal without policies.
 func (c *Caller) principal() *authz.Principal {
 	if c.Principal != nil {
 		return c.Principal
 	}
-	return &authz.Principal{Name: c.User, Entities: authz.UserEntities("/", c.User, true)}
+	const hasAccountARN = true // policies can also name such a user as arn:aws:iam::NAME:root
+	return &authz.Principal{Name: c.User, Entities: authz.UserEntities("/", c.User, hasAccountARN)}
 }

@@ -82,8 +82,9 @@ func (c *call) reauthenticate(ctx context.Context) (*Caller, error) {
 	return caller, nil
 }
 
-// noteChange records that the request of WithRequest has changed IAM.
-func noteChange(ctx context.Context) {
+// skipFurtherSenderChecks records that the request in ctx has changed IAM, so that confirmSender does not
+// check the request again. The change may have replaced the sender's own secret or rights.
+func skipFurtherSenderChecks(ctx context.Context) {
 	if c, _ := ctx.Value(requestKey{}).(*call); c != nil {
 		c.hasChangedIAM = true
 	}
@@ -108,8 +109,9 @@ func (d *Directory) changeUserRow(ctx context.Context, change func() error) erro
 	if err := confirmSender(ctx); err != nil {
 		return err
 	}
-	// Even after an error, om may have stored the change, so the cached credentials are always dropped.
-	defer d.changed()
-	defer noteChange(ctx)
+	// Even after an error, om may have stored the change, so both deferred calls are unconditional.
+	defer d.dropCachedCredentials()
+	// The change may replace the sender's own secret, which must not make the rest of this request fail.
+	defer skipFurtherSenderChecks(ctx)
 	return change()
 }

@@ -41,9 +41,9 @@ const (
 
 // Directory holds the current state of IAM. It is safe for concurrent use.
 type Directory struct {
-	store   Store
-	now     func() time.Time
-	changed func() // called after each change of users
+	store                 Store
+	now                   func() time.Time
+	dropCachedCredentials func() // called after each change of users
 
 	state      atomic.Pointer[State]
 	failure    atomic.Pointer[error] // of the last refresh for which requests had to wait
@@ -53,7 +53,7 @@ type Directory struct {
 
 // NewDirectory returns a directory that reads the state when it is first used.
 func NewDirectory(store Store, now func() time.Time) *Directory {
-	d := &Directory{store: store, now: now, changed: func() {}}
+	d := &Directory{store: store, now: now, dropCachedCredentials: func() {}}
 	d.state.Store(newState())
 	return d
 }
@@ -222,10 +222,10 @@ func (d *Directory) Update(ctx context.Context, change func(tx *Tx) error) error
 		if errors.Is(err, ozerr.PreconditionFailed) {
 			continue
 		}
-		// Even after an error, such as a timeout, om may have stored the change. So the request counts as having
-		// changed IAM, and the cached credentials are dropped.
-		noteChange(ctx)
-		d.changed()
+		// Even after an error, such as a timeout, om may have stored the change. It may have replaced any secret,
+		// including the sender's own, which must not make the rest of this request fail.
+		skipFurtherSenderChecks(ctx)
+		d.dropCachedCredentials()
 		if err == nil {
 			// Reading the change back makes it apply at once at this gateway.
 			_, err = d.newest(ctx)
@@ -250,13 +250,13 @@ func (tx *Tx) PutIdentity(updated *Identity) {
 
 	// If this change enables an access key again, record when, so that sessions from before do not come back to life.
 	if old := tx.Identity(updated.Kind, updated.Name); old != nil && updated.Kind == User {
-		updated.Reactivated = updated.reactivatedAfter(old, tx.Now)
+		updated.Reactivated = updated.reactivationTimes(old, tx.Now)
 	}
 
-	// Root's additional access keys belong to a user with root's name, and end when the root password changes. For that
-	// user, record the present password's hash, and tidy the list of keys that earlier changes have ended.
-	tx.root.updateRootOwnership(updated)
-	updated.pruneEndedKeys()
+	// Access keys that root has created must stop working when the root password changes. These two calls keep the
+	// records for that up to date. They do nothing for an identity that has never held such keys.
+	tx.root.updateTieToRoot(updated)
+	updated.pruneRevokedRootKeys()
 
 	tx.put(string(updated.Kind)+"/"+updated.Name, updated, updated.AccessKeys)
 	tx.changed = append(tx.changed, updated)

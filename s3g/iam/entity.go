@@ -171,19 +171,21 @@ func (i *Identity) editableCopy() *Identity {
 	return &c
 }
 
-// reactivatedAfter returns when each access key was last enabled again, for an identity that replaces old.
-func (i *Identity) reactivatedAfter(old *Identity, now time.Time) map[string]time.Time {
+// reactivationTimes returns when each of the user's access keys last went from disabled to enabled, by key id. i is
+// about to replace old. The keys that this change enables get the time now, and the others keep their recorded time.
+func (i *Identity) reactivationTimes(old *Identity, now time.Time) map[string]time.Time {
 	times := map[string]time.Time{}
-	userEnabled := old.Disabled && !i.Disabled
+	changeEnablesUser := old.Disabled && !i.Disabled
+
 	keys := append([]client.AccessKey{{ID: i.Name}}, i.AccessKeys...) // the user's name is an access key too
-	for _, k := range keys {
-		before := old.key(k.ID)
-		wasInactive := before != nil && before.Inactive
-		keyEnabled := wasInactive && !k.Inactive
-		if userEnabled || keyEnabled {
-			times[k.ID] = now
-		} else if earlier, ok := old.Reactivated[k.ID]; ok {
-			times[k.ID] = earlier
+	for _, key := range keys {
+		oldKey := old.key(key.ID)
+		wasInactive := oldKey != nil && oldKey.Inactive
+		changeEnablesKey := wasInactive && !key.Inactive
+		if changeEnablesUser || changeEnablesKey {
+			times[key.ID] = now
+		} else if recorded, ok := old.Reactivated[key.ID]; ok {
+			times[key.ID] = recorded
 		}
 	}
 	return times

@@ -58,23 +58,28 @@ func (c *call) find(state *State, kind Kind, name string) (*Identity, error) {
 	return found, err
 }
 
-// Find returns a user, group or role. A user that was created with "ozone s3" has no document
-// before its first change.
-func (d *Directory) Find(ctx context.Context, s *State, kind Kind, name string) (*Identity, error) {
-	if i := s.Identity(kind, name); i != nil {
-		return i, nil
+// Find returns the user, group or role with the given name, or NoSuchEntity if there is none.
+func (d *Directory) Find(ctx context.Context, state *State, kind Kind, name string) (*Identity, error) {
+	if stored := state.Identity(kind, name); stored != nil {
+		return stored, nil
 	}
-	if kind != User {
-		return nil, noSuchEntity(string(kind), name)
+	if kind == User {
+		// The command "ozone s3" creates users directly in om. They are missing from state until IAM changes them.
+		return d.findUserInOM(ctx, name)
 	}
-	u, err := d.store.GetUser(ctx, client.UserQuery{Name: name})
+	return nil, noSuchEntity(string(kind), name)
+}
+
+// findUserInOM looks a name up in om's table of users. It returns an identity without policies, or NoSuchEntity.
+func (d *Directory) findUserInOM(ctx context.Context, name string) (*Identity, error) {
+	user, err := d.store.GetUser(ctx, client.UserQuery{Name: name})
 	if errors.Is(err, ozerr.UserNotFound) {
 		return nil, noSuchEntity("user", name)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return PlainUser(u), nil
+	return PlainUser(user), nil
 }
 
 // withIdentity returns an operation on the user, group or role that the request names.

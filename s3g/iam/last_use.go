@@ -3,6 +3,7 @@ package iam
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 )
@@ -55,26 +56,44 @@ func (u *uses) pending() map[string]time.Time {
 	return maps.Clone(u.last)
 }
 
-// SaveUses stores what Used has recorded. After an error, the next call tries again.
+// SaveUses stores when access keys were last used, from the times that Used has collected in memory. After an error,
+// the unsaved times remain in memory for the next call.
 func (s *Service) SaveUses(ctx context.Context) error {
-	for pending := s.uses.pending(); len(pending) > 0; {
-		// om limits the documents in one change, so the uses are stored in batches.
-		batch := map[string]time.Time{}
-		for key, at := range pending {
-			if len(batch) < usesPerSave {
-				batch[key] = at
-				delete(pending, key)
-			}
-		}
-		if err := s.dir.Update(ctx, func(tx *Tx) error { tx.putUses(batch); return nil }); err != nil {
+	for _, batch := range splitUses(s.uses.pending()) {
+		err := s.dir.Update(ctx, func(tx *Tx) error {
+			tx.putUses(batch)
+			return nil
+		})
+		if err != nil {
 			return err
 		}
-		// The keys of the stored batch are no longer pending.
-		s.uses.mu.Lock()
-		maps.DeleteFunc(s.uses.last, func(key string, _ time.Time) bool { return !batch[key].IsZero() })
-		s.uses.mu.Unlock()
+		s.uses.forget(batch)
 	}
 	return nil
+}
+
+// splitUses divides the last uses of access keys into batches of at most usesPerSave, because om limits the size of a
+// change.
+func splitUses(lastUseByKey map[string]time.Time) (batches []map[string]time.Time) {
+	allKeys := slices.Collect(maps.Keys(lastUseByKey))
+	for keys := range slices.Chunk(allKeys, usesPerSave) {
+		batch := map[string]time.Time{}
+		for _, key := range keys {
+			batch[key] = lastUseByKey[key]
+		}
+		batches = append(batches, batch)
+	}
+	return batches
+}
+
+// forget removes the access keys whose last use has been saved. If a key was used again while it was being saved, that
+// use is lost. This is acceptable, because the stored times are only accurate to usePrecision anyway.
+func (u *uses) forget(saved map[string]time.Time) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for accessKey := range saved {
+		delete(u.last, accessKey)
+	}
 }
 
 // putUses stores when access keys were last used. The times are kept with the keys' users, and a user with several keys
@@ -86,10 +105,9 @@ func (tx *Tx) putUses(lastUseByKey map[string]time.Time) {
 		if user == nil || !usedAt.After(user.LastUsed[accessKey]) {
 			continue
 		}
-		if tx.root.passwordChangedSince(user) {
-			// This user holds root's access keys, and was stored under a different root password than this gateway has.
-			// The keys are therefore inactive in this gateway's memory. Writing the user back would deactivate them at
-			// all gateways.
+		// A gateway with a different root password deactivates root's access keys, but only in its own memory. Storing
+		// their user would deactivate them at all gateways.
+		if deactivatedLocally := tx.root.passwordChangedSince(user); deactivatedLocally {
 			continue
 		}
 		if editedCopies[user] == nil {

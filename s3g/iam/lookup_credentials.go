@@ -69,7 +69,7 @@ func (s *Service) session(ctx context.Context, find FindCredential, accessKey, s
 	if state.hasLockedOut(session) || state.wasKeyDisabledDuring(session) {
 		return nil, "", errInvalid
 	}
-	return state.session(owner, session), session.secret, nil
+	return state.sessionCaller(owner, session), session.secret, nil
 }
 
 // wasKeyDisabledDuring reports whether the access key that began a session has since been disabled and enabled again.

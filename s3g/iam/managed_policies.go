@@ -97,20 +97,23 @@ func (d *Directory) DeletePolicy(ctx context.Context, name string) error {
 	})
 }
 
-func (tx *Tx) deletePolicy(p *Policy) error {
-	if tx.used(p.ARN()) {
+// deletePolicy deletes a managed policy, unless it is in use or a different built-in policy would take over its name.
+func (tx *Tx) deletePolicy(policy *Policy) error {
+	if tx.used(policy.ARN()) {
 		return deleteConflict("it is attached to entities. Detach the policy first.")
 	}
-	// An imported policy can hide a built-in one with its name. Deleting it must not silently change the rights of
-	// those whose single sign-on names it.
-	hidden := BuiltInPolicy(p.Name)
-	uncoversBuiltIn := hidden != nil && hidden.claimable()
-	if uncoversBuiltIn && hidden.Document() != p.Document() {
-		original, _ := authz.ForMinIO(hidden.Document())
+
+	// With single sign-on, a person's identity token lists policies by name, such as "readonly". An imported policy can
+	// override the built-in policy with such a name. Deleting it would silently give the person the built-in rights.
+	builtIn := BuiltInPolicy(policy.Name)
+	tokensWouldGetBuiltIn := builtIn != nil && builtIn.claimable()
+	if tokensWouldGetBuiltIn && builtIn.Document() != policy.Document() {
+		inMinIODialect, _ := authz.ForMinIO(builtIn.Document())
 		return deleteConflict("tokens that name it would get the built-in policy %s. If you want that, "+
-			`first give it this document with "mc admin policy create": %s`, p.Name, original)
+			`first give it this document with "mc admin policy create": %s`, policy.Name, inMinIODialect)
 	}
-	tx.delete(policyKind + p.Name)
+
+	tx.delete(policyKind + policy.Name)
 	return nil
 }
 

@@ -58,21 +58,24 @@ func (d *Directory) ExpectHTTPS(ctx context.Context, expected bool) error {
 // putMark stores a mark as the document with the given name.
 func (tx *Tx) putMark(name string, mark Mark) { tx.put(name, mark, nil /* no access keys */) }
 
-// clientSecretMark returns a hash of the client secret of single sign-on (Proof), and since when that secret has been
-// in use (Time). The time is zero for the store's first secret.
-func (s *Service) clientSecretMark(state *State) Mark {
-	stored := state.marks[signOnMark]
-	proof := s.sealer.proof(s.cfg.SingleSignOn.ClientSecret)
+// newestClientSecret identifies the newest client secret of single sign-on. It returns a hash of the secret, and when
+// the secret replaced its predecessor. While a new secret is being rolled out, the newest one can be either the secret
+// in this gateway's settings, or the secret that another gateway has recorded in state.
+func (s *Service) newestClientSecret(state *State) (hash []byte, changedAt time.Time) {
+	recorded := state.marks[signOnMark]
+	recordedHash := recorded.Proof
+	ownHash := s.sealer.proof(s.cfg.SingleSignOn.ClientSecret)
+
 	switch {
-	case stored.Proof == nil:
-		return Mark{Proof: proof}
-	case bytes.Equal(stored.Proof, proof):
-		return stored
-	case s.started.Before(stored.Time): // a gateway that started later has a newer secret
-		return stored
+	case recordedHash == nil: // the store's first secret has no predecessor
+		return ownHash, time.Time{}
+	case bytes.Equal(recordedHash, ownHash):
+		return recordedHash, recorded.Time
+	case s.started.Before(recorded.Time): // a gateway that started later has brought a newer secret
+		return recordedHash, recorded.Time
+	default: // this gateway has brought a new secret, which counts even before it is recorded
+		return ownHash, s.started
 	}
-	// This gateway has a new secret, which applies from its start, even before RecordSecrets has stored it.
-	return Mark{Time: s.started, Proof: proof}
 }
 
 // RecordSecrets stores hashes ("proofs") of the two secrets in the gateway's settings: the client secret of single
@@ -86,13 +89,13 @@ func (s *Service) RecordSecrets(ctx context.Context) error {
 	})
 }
 
-// recordClientSecret stores a hash ("proof") of the client secret of single sign-on, if that secret has changed.
+// recordClientSecret stores a hash of the client secret of single sign-on, if that secret has changed.
 func (s *Service) recordClientSecret(tx *Tx) {
-	current := s.clientSecretMark(tx.State)
-	stored := tx.marks[signOnMark]
+	newestHash, changedAt := s.newestClientSecret(tx.State)
+	recordedHash := tx.marks[signOnMark].Proof
 	usesSignOn := s.cfg.SingleSignOn.ConfigURL != ""
-	if usesSignOn && !bytes.Equal(current.Proof, stored.Proof) {
-		tx.putMark(signOnMark, current)
+	if usesSignOn && !bytes.Equal(newestHash, recordedHash) {
+		tx.putMark(signOnMark, Mark{Time: changedAt, Proof: newestHash})
 	}
 }
 
@@ -105,40 +108,60 @@ func (s *Service) addMissingRootProof(tx *Tx) {
 	if user == nil || !user.OfRoot {
 		return
 	}
-	if user.RootProof != "" {
-		// If this gateway was started with a mistyped password, storing the user would deactivate the keys permanently.
-		return
+
+	// PutIdentity sets RootProof from this gateway's password. An existing hash is left alone, because a single start
+	// with a mistyped password would otherwise deactivate the keys permanently.
+	if user.RootProof == "" {
+		tx.PutIdentity(user.editableCopy())
 	}
-	tx.PutIdentity(user.editableCopy()) // PutIdentity fills in RootProof
 }
 
 // recordRootPassword makes this gateway's root password the current one in the store's history of root passwords. The
-// history knows each password only by a salted hash, called its proof.
+// history knows each password only by its hash.
 func (s *Service) recordRootPassword(tx *Tx) {
-	if s.cfg.RootAccessKey == "" {
+	if s.cfg.RootAccessKey == "" { // this gateway has no root credentials
 		return
 	}
 
-	stored, hasHistory := tx.marks[RootMark]
-	history := Mark{Time: s.now(), FirstUses: map[string]time.Time{}}
-	var changedAt time.Time // stays zero for the store's first password, because that is not a change
-	if hasHistory {
-		history.Time = stored.Time // the creation time serves as the salt of all proofs, so it must stay the same
-		maps.Copy(history.FirstUses, stored.FirstUses)
-		changedAt = s.now()
+	history, existed := tx.editablePasswordHistory(s.now())
+	var firstUse time.Time // the zero time marks the store's original password
+	if existed {
+		firstUse = s.now()
 	}
 
-	proof := tx.root.passwordProofFor(history)
-	if proof == string(stored.Proof) {
-		return // the password is already the current one
+	ownHash := tx.root.passwordHashFor(history)
+	if ownHash == history.currentPasswordHash() {
+		return
 	}
 	// Going back to an earlier password does not make that password new again.
-	if _, usedBefore := history.FirstUses[proof]; !usedBefore {
-		history.FirstUses[proof] = changedAt
+	if _, usedBefore := history.FirstUses[ownHash]; !usedBefore {
+		history.FirstUses[ownHash] = firstUse
 	}
 	// Assume that all gateways have the password. If some do not, RecordRootAgreement corrects this later.
-	history.setAgreedPassword(proof, s.now())
+	history.setAgreedPassword(ownHash, s.now())
 	tx.putMark(RootMark, history)
+}
+
+// editablePasswordHistory returns a copy of the store's history of root passwords. If there is none yet, it returns an
+// empty history with the creation time now.
+func (s *State) editablePasswordHistory(now time.Time) (history Mark, existed bool) {
+	stored, existed := s.marks[RootMark]
+	if !existed {
+		return Mark{Time: now, FirstUses: map[string]time.Time{}}, false
+	}
+	history = stored // keeps the creation time, which is the salt of all password hashes
+	history.FirstUses = map[string]time.Time{}
+	maps.Copy(history.FirstUses, stored.FirstUses)
+	return history, true
+}
+
+// currentPasswordHash returns the hash of the current root password, according to the password history m.
+func (m *Mark) currentPasswordHash() string { return string(m.Proof) }
+
+// setGatewaysDisagree notes in the password history m that the running gateways have different root passwords.
+func (m *Mark) setGatewaysDisagree() {
+	// OthersEnded is when the last gateway stopped using any other password. Zero means that this has yet to happen.
+	m.OthersEnded = time.Time{}
 }
 
 // gatewaysAgree reports whether all gateways have the same root password, according to the password history m.
@@ -158,20 +181,21 @@ func (s *Service) HasHadSeveralRootPasswords() bool {
 	return s.cfg.RootAccessKey != "" && len(s.dir.state.Load().marks[RootMark].FirstUses) > 1
 }
 
-// RootPasswordsDiffer reports whether some gateway uses a different root password than this one, according to the
-// stored history of root passwords. That happens while a new password is being rolled out.
+// RootPasswordsDiffer reports whether some gateway uses a different root password than this one, according to what the
+// gateways have recorded in the store. That happens while a new password is being rolled out.
 func (s *Service) RootPasswordsDiffer(ctx context.Context) bool {
 	state, err := s.dir.State(ctx, anyVersion)
 	if err != nil {
 		return false // no difference is known, and the caller asks again regularly
 	}
-	history := state.marks[RootMark]
-	if !history.gatewaysAgree() {
+	record := state.marks[RootMark]
+	if !record.gatewaysAgree() {
 		return true
 	}
-	agreedHash := string(history.Proof)
-	ownHash := state.root.passwordProofFor(history)
-	return agreedHash != ownHash
+
+	// The record names one password for all gateways, but this gateway may still have another one.
+	ownHash := state.root.passwordHashFor(record)
+	return ownHash != record.currentPasswordHash()
 }
 
 // RecordRootAgreement notes in the store's history of root passwords whether all running gateways have the same root
@@ -179,8 +203,8 @@ func (s *Service) RootPasswordsDiffer(ctx context.Context) bool {
 func (s *Service) RecordRootAgreement(ctx context.Context, agree bool) error {
 	return s.dir.Update(ctx, func(tx *Tx) error {
 		history := tx.marks[RootMark]
-		storedHash := string(history.Proof)
-		ownHash := tx.root.passwordProofFor(history)
+		storedHash := history.currentPasswordHash()
+		ownHash := tx.root.passwordHashFor(history)
 
 		if agree {
 			if history.gatewaysAgree() && storedHash == ownHash {
@@ -191,7 +215,7 @@ func (s *Service) RecordRootAgreement(ctx context.Context, agree bool) error {
 			if !history.gatewaysAgree() {
 				return nil
 			}
-			history.OthersEnded = time.Time{} // the use of other passwords has not ended after all
+			history.setGatewaysDisagree()
 		}
 		tx.putMark(RootMark, history)
 		return nil
@@ -209,7 +233,7 @@ func (s *Service) RootPasswordChange() (name string, changed time.Time) {
 	}
 
 	// The history maps the hash of each password to its first use. It lists the original password with the zero time.
-	ownHash := state.root.passwordProofFor(history)
+	ownHash := state.root.passwordHashFor(history)
 	if firstUse, isRecorded := history.FirstUses[ownHash]; isRecorded {
 		return name, firstUse
 	}
@@ -236,13 +260,12 @@ func (d *Directory) LookUpRootPassword(ctx context.Context, password string) (Ro
 		return RootPasswordPast{}, nil
 	}
 
-	// The history knows each password only by a salted hash, called its proof.
+	// The history knows each password only by a salted hash.
 	candidate := &rootCredentials{password: password}
-	proof := candidate.passwordProofFor(history)
-	proofAtLastStart := string(history.Proof)
+	hash := candidate.passwordHashFor(history)
 	return RootPasswordPast{
-		HasSuccessor:         history.hasPasswordNewerThan(proof),
-		DiffersFromLastStart: proof != proofAtLastStart,
+		HasSuccessor:         history.hasPasswordNewerThan(hash),
+		DiffersFromLastStart: hash != history.currentPasswordHash(),
 	}, nil
 }
 

@@ -142,7 +142,7 @@ func (v *verifier) discover(ctx context.Context, p *Provider) (*oidc.Provider, e
 		err = provider.Claims(&document)
 	}
 	if err != nil {
-		v.trouble.suspected.Store(true) // makes CheckSignOn look for the reason
+		v.trouble.checkRequested.Store(true) // makes CheckSignOn look for the reason
 		return nil, &unreadableError{reason: err, error: fail(http.StatusBadRequest, "IDPCommunicationError",
 			"Couldn't retrieve the configuration of the identity provider %s.", p.URL)}
 	}
@@ -296,24 +296,28 @@ func (f *fetcher) refreshIfDue(entry *fetched, r *http.Request) {
 	entry.waiting.Add(-1)
 }
 
-// fetch sends the request. If that fails, an earlier good response remains valid for staleFor. The response is for all
-// callers, so it does not matter if the client of this one closes its connection.
-func fetch(r *http.Request, next http.RoundTripper, now time.Time, earlier *response) *response {
+// fetch sends a request to an identity provider, and returns the response or the error to be cached. cached is what the
+// cache holds so far, and is never nil. To bridge an outage of the provider, fetch returns cached instead of a failure,
+// as long as cached is a success and younger than staleFor.
+func fetch(r *http.Request, transport http.RoundTripper, now time.Time, cached *response) *response {
+	// Other requests will use the result too, so the fetch must go on even if r is canceled.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), fetchTimeout)
 	defer cancel()
-	a := &response{got: now}
-	resp, err := next.RoundTrip(r.WithContext(ctx))
-	if err == nil {
-		a.status = resp.StatusCode
-		a.header = resp.Header
-		a.body, err = io.ReadAll(io.LimitReader(resp.Body, maxFetched))
+
+	fresh := &response{got: now}
+	if resp, err := transport.RoundTrip(r.WithContext(ctx)); err != nil {
+		fresh.err = err
+	} else {
+		fresh.status = resp.StatusCode
+		fresh.header = resp.Header
+		fresh.body, fresh.err = io.ReadAll(io.LimitReader(resp.Body, maxFetched))
 		_ = resp.Body.Close() // everything needed has been read
 	}
-	a.err = err
-	failed := err != nil || a.status != http.StatusOK
-	earlierIsUsable := earlier.status == http.StatusOK && now.Sub(earlier.got) < staleFor
-	if failed && earlierIsUsable {
-		return earlier
+
+	failed := fresh.err != nil || fresh.status != http.StatusOK
+	cachedIsUsable := cached.status == http.StatusOK && now.Sub(cached.got) < staleFor
+	if failed && cachedIsUsable {
+		return cached
 	}
-	return a
+	return fresh
 }

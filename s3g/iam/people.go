@@ -215,25 +215,35 @@ func (c *call) recordPerson(session *token) error {
 		person.Name = name
 		// The Actor is the person's unique name in histories and logs. Once chosen, it never changes.
 		if person.Actor == "" {
-			person.Actor = tx.unusedActor(name, session.WebIdentity)
+			person.Actor = tx.uniqueDisplayName(name, session.WebIdentity)
 		}
 		tx.putPerson(person)
 		return nil
 	})
 }
 
-// unusedActor chooses the unique name under which histories and logs show a new person: "NAME (PROVIDER)" or, if
-// another person has that already, "NAME (PROVIDER SUBJECT)". webIdentity is "PROVIDER SUBJECT".
-func (s *State) unusedActor(name, webIdentity string) string {
+// uniqueDisplayName chooses the unique name under which histories and logs show a person who signs in for the first
+// time. webIdentity consists of the identity provider and the person's id there, as in "id.example.com 1234".
+func (s *State) uniqueDisplayName(name, webIdentity string) string {
 	if name == "" {
 		return webIdentity
 	}
 	provider, _, _ := strings.Cut(webIdentity, " ")
-	actor := name + " (" + provider + ")"
-	for _, other := range s.marks {
-		if other.Actor == actor {
-			return name + " (" + webIdentity + ")"
+	short := name + " (" + provider + ")" // "ann (id.example.com)"
+	if !s.isDisplayNameTaken(short) {
+		return short
+	}
+	return name + " (" + webIdentity + ")" // "ann (id.example.com 1234)"
+}
+
+// isDisplayNameTaken reports whether histories and logs already show some person under the given name, which is stored
+// as the person's Actor.
+func (s *State) isDisplayNameTaken(name string) bool {
+	// s.marks holds the records of all people, along with a few other records whose Person is empty.
+	for _, record := range s.marks {
+		if record.Actor == name {
+			return true
 		}
 	}
-	return actor
+	return false
 }

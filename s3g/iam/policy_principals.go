@@ -41,30 +41,39 @@ func (d *Directory) Principals(ctx context.Context, p *authz.Policy) (map[string
 	return ids, nil
 }
 
-// resolve returns the permanent form of the entity that e means now, such as "id/AIDA…" for "user/alice", or
-// noEntity if there is none.
-func (d *Directory) resolve(ctx context.Context, s *State, e authz.Entity) (string, error) {
-	if entity := resolvePermanent(e); entity != "" {
-		return entity, nil
+// resolve returns the permanent id of the user, role or session to which a principal in a policy refers at present. For
+// example, "user/alice" yields "id/AIDA…". The result is noEntity if the principal refers to nobody.
+func (d *Directory) resolve(ctx context.Context, state *State, principal authz.Entity) (string, error) {
+	if id := resolveWithoutLookup(principal); id != "" {
+		return id, nil
 	}
-	switch e.Kind {
+
+	switch principal.Kind {
 	case authz.Role:
-		if r := s.Identity(Role, nameWithoutPath(e)); r != nil && entityOf(r.ARN()) == e {
-			return r.entity().String(), nil
+		role := state.Identity(Role, nameWithoutPath(principal))
+		// The lookup ignores the path, but "role/admin" must not resolve to "role/team/admin".
+		if role == nil || entityOf(role.ARN()) != principal {
+			return noEntity, nil
 		}
-		return noEntity, nil
+		return role.permanentID().String(), nil
+
 	case authz.RoleSession:
-		role, session, _ := strings.Cut(e.Name, "/")
-		if r := s.Identity(Role, role); r != nil {
-			return authz.Entity{Kind: authz.ID, Name: r.ID + ":" + session}.String(), nil
+		roleName, session, _ := strings.Cut(principal.Name, "/")
+		role := state.Identity(Role, roleName)
+		if role == nil {
+			return noEntity, nil
 		}
-		return noEntity, nil
-	case authz.CanonicalUser:
-		if u := s.grantees()[e.Name]; u != nil {
-			return u.entity().String(), nil
+		return authz.Entity{Kind: authz.ID, Name: role.ID + ":" + session}.String(), nil
+
+	case authz.CanonicalUser: // the id by which ACLs name a user
+		if user := state.grantees()[principal.Name]; user != nil {
+			return user.permanentID().String(), nil
 		}
+		return d.resolveUser(ctx, state, principal) // also finds the users that were created outside IAM
+
+	default:
+		return d.resolveUser(ctx, state, principal)
 	}
-	return d.resolveUser(ctx, s, e)
 }
 
 // nameWithoutPath returns "alice" for the user or role "team/alice".
@@ -74,7 +83,7 @@ func nameWithoutPath(e authz.Entity) string { return e.Name[strings.LastIndexByt
 // returns noEntity if there is no such user. The principal can be a user's ARN, a bare name, or a canonical id.
 func (d *Directory) resolveUser(ctx context.Context, state *State, principal authz.Entity) (string, error) {
 	if user := state.userMatching(principal); user != nil {
-		return user.entity().String(), nil
+		return user.permanentID().String(), nil
 	}
 
 	// Ask om, which can search by canonical id, and also knows the users that were created outside IAM.
@@ -90,17 +99,16 @@ func (d *Directory) resolveUser(ctx context.Context, state *State, principal aut
 		return "", err
 	}
 
-	// If IAM has the user that om has found, the permanent id comes from IAM.
 	iamUser := state.Identity(User, omUser.Name)
-	if iamUser == nil {
-		return PlainUser(omUser).entity().String(), nil
+	if iamUser == nil { // only om knows this user
+		return PlainUser(omUser).permanentID().String(), nil
 	}
+	// om has compared only the name. For an ARN, the path must match too ("user/alice" is not "user/team/alice"), and
+	// userMatching has already found that no user of IAM has this ARN.
 	if isUserARN := principal.Kind == authz.User; isUserARN {
-		// The user's real ARN would have matched at the top. om ignores paths, so it has found "user/team/alice" for
-		// "user/alice", which is not the same user.
 		return noEntity, nil
 	}
-	return iamUser.entity().String(), nil
+	return iamUser.permanentID().String(), nil
 }
 
 // userMatching returns the user of IAM whom a principal in a policy names, or nil. If the principal is an ARN, its path
@@ -118,9 +126,9 @@ func (s *State) userMatching(principal authz.Entity) *Identity {
 	return user
 }
 
-// entity returns the entity that never means another user or role. Users of "ozone s3" are identified by name, like
-// their buckets.
-func (i *Identity) entity() authz.Entity {
+// permanentID returns the name to which policies are bound for this user or role. That is normally its unique id. But a
+// user that was created with the command "ozone s3" owns its buckets by name, and is identified by that name here too.
+func (i *Identity) permanentID() authz.Entity {
 	if i.Owner != "" {
 		return authz.Entity{Kind: authz.Owner, Name: i.Owner}
 	}

@@ -34,17 +34,17 @@ func permanentName(entity string) string {
 	return cmp.Or(name, idOfNobody)
 }
 
-// resolvePermanent returns the entity for a principal that is written as a unique id, or as arn:aws:iam::NAME:root.
-// These forms never change their meaning, and need no lookup. It returns "" for all others.
-func resolvePermanent(e authz.Entity) string {
-	owner := ownerARN.FindStringSubmatch(e.Name)
-	switch {
-	case e.Kind != authz.User:
+// resolveWithoutLookup returns the permanent id, such as "id/AIDA…", for a principal that a policy has written in a
+// form that never changes its meaning. It returns "" for ordinary names, which have to be looked up.
+func resolveWithoutLookup(principal authz.Entity) string {
+	if principal.Kind != authz.User { // the policy parser classifies both forms below as users
 		return ""
-	case uniqueID.MatchString(e.Name):
-		return authz.Entity{Kind: authz.ID, Name: e.Name}.String()
-	case owner != nil:
-		return authz.Entity{Kind: authz.Owner, Name: owner[1]}.String()
+	}
+	if uniqueID.MatchString(principal.Name) { // AIDA… or AROA…
+		return authz.Entity{Kind: authz.ID, Name: principal.Name}.String()
+	}
+	if match := ownerARN.FindStringSubmatch(principal.Name); match != nil { // arn:aws:iam::OWNER:root
+		return authz.Entity{Kind: authz.Owner, Name: match[1]}.String()
 	}
 	return ""
 }
@@ -180,7 +180,7 @@ func (i *Identity) PermanentTrust() string {
 // userARN returns the present ARN of the user with a permanent id such as "id/AIDA…", or "" if there is no such user.
 func (s *State) userARN(permanentID string) string {
 	for _, user := range s.All(User) {
-		if user.entity().String() == permanentID {
+		if user.permanentID().String() == permanentID {
 			return user.ARN()
 		}
 	}

@@ -30,7 +30,7 @@ func (e *unreadableError) Unwrap() error { return e.error }
 
 // providerTrouble holds the last failures of the provider of single sign-on. It is safe for concurrent use.
 type providerTrouble struct {
-	suspected atomic.Bool // something has failed since the last check began
+	checkRequested atomic.Bool // something has failed since the last check began
 
 	mu                  sync.Mutex
 	unreadable, refusal error
@@ -54,20 +54,25 @@ func (t *providerTrouble) noteExchange(err error, now time.Time) {
 	t.refused = now
 }
 
-func (t *providerTrouble) checkIsDue(now time.Time) bool {
+// beginCheckIfDue reports whether the caller should now test that the identity provider can be reached. Such a check is
+// due on request, after a failed check, and otherwise at regular intervals.
+func (t *providerTrouble) beginCheckIfDue(now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.suspected.Swap(false) {
+
+	// A failure to reach the provider requests a check. Clear the request, because the caller is about to fulfil it.
+	if t.checkRequested.Swap(false) {
 		return true
 	}
-	return t.unreadable != nil || now.Sub(t.checked) >= checkProviderEvery
+	lastCheckFailed := t.unreadable != nil
+	return lastCheckFailed || now.Sub(t.checked) >= checkProviderEvery
 }
 
 // CheckSignOn reads the configuration and the keys of the provider, unless they were fine a short while ago. It records
 // the outcome for SignOnTrouble.
 func (s *Service) CheckSignOn(ctx context.Context) {
 	t := &s.oidc.trouble
-	if !t.checkIsDue(s.now()) {
+	if !t.beginCheckIfDue(s.now()) {
 		return
 	}
 	err := s.readSignOnProvider(ctx)

@@ -28,7 +28,7 @@ func createRole(c *call) (fields, error) {
 	if err != nil {
 		return nil, err
 	}
-	if i.Trust, i.Trusted, err = c.trust("AssumeRolePolicyDocument"); err != nil {
+	if i.Trust, i.Trusted, err = c.readTrustPolicy("AssumeRolePolicyDocument"); err != nil {
 		return nil, err
 	}
 	if i.MaxSession, err = c.maxSession(); err != nil {
@@ -41,19 +41,28 @@ func createRole(c *call) (fields, error) {
 	return fields{{"Role", i.shown(inFull)}}, nil
 }
 
-// trust returns the trust policy of the request and the users and roles that it names. trusted maps their names to
-// their permanent ids.
-func (c *call) trust(parameter string) (document string, trusted map[string]string, err error) {
-	document, err = c.document(parameter, maxTrust, authz.ParseTrust)
-	if err == nil && !c.Open {
-		trusted, err = c.dir.Principals(c.ctx, parseOrDenyAll(document, authz.ParseTrust))
+// readTrustPolicy validates and returns the trust policy in a parameter of the request. principalIDs maps the users and
+// roles that the policy names to their permanent ids, so that a later user with the same name is not trusted.
+func (c *call) readTrustPolicy(parameter string) (text string, principalIDs map[string]string, err error) {
+	text, err = c.document(parameter, maxTrust, authz.ParseTrust)
+	if err != nil {
+		return text, nil, err
 	}
-	// Once a principal is deleted, the policy shows its unique id, which can be longer than its name. That text must
-	// also fit, so that clients can store it again.
-	if err == nil && policySize(document)+GrowthByUniqueIDs([]byte(document), trusted) > maxTrust {
-		err = limitExceeded("PolicySize", maxTrust)
+
+	// In open mode, callers can use any name without being stored, so there are no ids to look up.
+	if !c.Open {
+		policy := parseOrDenyAll(text, authz.ParseTrust) // c.document validates, but returns only the text
+		if principalIDs, err = c.dir.Principals(c.ctx, policy); err != nil {
+			return text, nil, err
+		}
 	}
-	return document, trusted, err
+
+	// Once a principal is deleted, the policy shows its id, which can be longer than its name. That text must also fit,
+	// so that clients can store it again.
+	if policySize(text)+GrowthByUniqueIDs([]byte(text), principalIDs) > maxTrust {
+		return text, principalIDs, limitExceeded("PolicySize", maxTrust)
+	}
+	return text, principalIDs, nil
 }
 
 func getRole(c *call, i *Identity) (fields, error) {
@@ -90,14 +99,15 @@ func updateRoleDescription(c *call) (fields, error) {
 	return getRole(c, changed)
 }
 
+// updateAssumeRolePolicy replaces a role's trust policy, which says who may assume the role.
 func updateAssumeRolePolicy(c *call) (fields, error) {
-	document, trusted, err := c.trust("PolicyDocument")
+	policyText, principalIDs, err := c.readTrustPolicy("PolicyDocument")
 	if err != nil {
 		return nil, err
 	}
-	return nil, c.change(Role, func(_ *Tx, i *Identity) error {
-		i.Trust = document
-		i.Trusted = trusted
+	return nil, c.change(Role, func(_ *Tx, role *Identity) error {
+		role.Trust = policyText
+		role.Trusted = principalIDs // the permanent ids of the users and roles that the text names
 		return nil
 	})
 }

@@ -28,9 +28,9 @@ type rootCredentials struct {
 
 func (r *rootCredentials) proofFor(u *Identity) string { return r.proof(u.ID) }
 
-// passwordProofFor computes the hash by which the store's history of root passwords knows r's password. The salt is the
+// passwordHashFor computes the hash by which the store's history of root passwords knows r's password. The salt is the
 // time at which the history was created.
-func (r *rootCredentials) passwordProofFor(history Mark) string {
+func (r *rootCredentials) passwordHashFor(history Mark) string {
 	salt := history.Time.UTC().Format(time.RFC3339Nano)
 	return r.proof(salt)
 }
@@ -55,32 +55,38 @@ func (r *rootCredentials) passwordChangedSince(i *Identity) bool {
 	return i.RootProof != r.proofFor(i)
 }
 
-// revokeKeysOfFormerRoot is called for each identity that is loaded. If i holds the additional access keys of root, it
-// disables i if root has another name now, and deactivates the keys if root has another password.
-func (r *rootCredentials) revokeKeysOfFormerRoot(i *Identity) {
-	if r == nil || !i.OfRoot {
+// revokeKeysOfFormerRoot makes the access keys that root has created stop working once root has a new name or password.
+// Those keys belong to a user with the flag OfRoot. The function is applied to each identity as it is loaded.
+func (r *rootCredentials) revokeKeysOfFormerRoot(user *Identity) {
+	if r == nil { // this process does not know the root credentials
 		return
 	}
-	switch {
-	case i.Name != r.name:
-		i.Disabled = true
-	case r.passwordChangedSince(i):
-		i.AccessKeys = slices.Clone(i.AccessKeys)
-		for n, k := range i.AccessKeys {
-			if !k.Inactive {
-				// EndedKeys tells these keys from those that somebody has deactivated on purpose.
-				i.EndedKeys = append(i.EndedKeys, k.ID)
-			}
-			i.AccessKeys[n].Inactive = true
+	if !user.OfRoot {
+		return
+	}
+	if rootWasRenamed := user.Name != r.name; rootWasRenamed {
+		user.Disabled = true
+		return
+	}
+	if !r.passwordChangedSince(user) {
+		return
+	}
+
+	user.AccessKeys = slices.Clone(user.AccessKeys) // the slice is still shared with om's response
+	for i, key := range user.AccessKeys {
+		if !key.Inactive {
+			user.AccessKeys[i].Inactive = true
+			// EndedKeys distinguishes these keys from those that somebody has deactivated on purpose.
+			user.EndedKeys = append(user.EndedKeys, key.ID)
 		}
 	}
 }
 
-// updateRootOwnership sets or clears the fields that tie an identity to root, just before the identity is stored.
+// updateTieToRoot sets or clears the fields that tie an identity to root, just before the identity is stored.
 //
 // Root comes from the gateway's settings, and is not stored in IAM. When root creates additional access keys, they are
 // kept in a user that has root's name, the flag OfRoot, and the rights of an administrator.
-func (r *rootCredentials) updateRootOwnership(user *Identity) {
+func (r *rootCredentials) updateTieToRoot(user *Identity) {
 	if r == nil { // this process does not know the root credentials
 		return
 	}
@@ -97,9 +103,9 @@ func (r *rootCredentials) updateRootOwnership(user *Identity) {
 	}
 }
 
-// pruneEndedKeys tidies i.EndedKeys, the list of root's access keys that were deactivated automatically when the root
-// password changed. It removes the keys that have since been deleted or activated again.
-func (i *Identity) pruneEndedKeys() {
+// pruneRevokedRootKeys tidies i.EndedKeys, the list of root's access keys that were deactivated automatically when the
+// root password changed. It removes the keys that have since been deleted or activated again.
+func (i *Identity) pruneRevokedRootKeys() {
 	i.EndedKeys = slices.DeleteFunc(slices.Clone(i.EndedKeys), func(id string) bool {
 		key := i.key(id)
 		return key == nil || !key.Inactive

@@ -52,7 +52,7 @@ func New(store Store, cfg Config, credential FindCredential) (*Service, error) {
 	}
 	dir := NewDirectory(store, cfg.Now)
 	if cfg.Changed != nil {
-		dir.changed = cfg.Changed
+		dir.dropCachedCredentials = cfg.Changed
 	}
 	sealer, err := newSealer(cfg.SessionKey)
 	if err != nil {

@@ -80,15 +80,16 @@ func webPath(address string) (string, bool) {
 	return u.Path, true
 }
 
-// signOnProvider returns the provider of single sign-on, nil if there is none. Its URL is the issuer that the document
-// at the config URL names: gateways often reach a provider at another address than browsers do.
+// signOnProvider returns the identity provider that is configured for single sign-on, or nil if there is none.
 func (s *Service) signOnProvider(ctx context.Context) (*Provider, error) {
 	settings := &s.cfg.SingleSignOn
 	if settings.ConfigURL == "" {
 		return nil, nil
 	}
-	p := &Provider{URL: settings.ConfigURL, ClientIDs: []string{settings.ClientID}, signOn: settings}
-	discovered, err := s.oidc.discover(ctx, p)
+
+	// Tokens name their provider by its public URL, the issuer. The gateway often reaches the provider at another
+	// address, so it has to read the issuer from the provider's discovery document.
+	discovered, err := s.oidc.discover(ctx, &Provider{URL: settings.ConfigURL, signOn: settings})
 	if err != nil {
 		return nil, err
 	}
@@ -96,9 +97,13 @@ func (s *Service) signOnProvider(ctx context.Context) (*Provider, error) {
 	if err := discovered.Claims(&document); err != nil || document.Issuer == "" {
 		return nil, invalidToken("The configuration of the identity provider names no issuer.")
 	}
-	p.URL = document.Issuer
-	p.Name = providerName(document.Issuer)
-	return p, nil
+
+	return &Provider{
+		Name:      providerName(document.Issuer),
+		URL:       document.Issuer,
+		ClientIDs: []string{settings.ClientID},
+		signOn:    settings,
+	}, nil
 }
 
 // signOnProof ties a session to the settings that gave it its rights. A new client secret ends all sessions.
@@ -114,7 +119,7 @@ func (c *call) signOnPolicies(settings *SingleSignOn) (arns []string, err error)
 		return c.state.claimedPolicies(c.web.claims, settings.Claim)
 	}
 	for _, name := range settings.RolePolicies {
-		p := c.state.attachable(name)
+		p := c.state.attachablePolicy(name)
 		if p == nil { // it might have been the one with a Deny
 			return nil, accessDenied("The role policy %s of single sign-on does not exist.", name)
 		}
@@ -123,17 +128,25 @@ func (c *call) signOnPolicies(settings *SingleSignOn) (arns []string, err error)
 	return arns, nil
 }
 
-// claimedPolicies returns the ARNs of the policies that a claim of an identity token names. Names without a policy are
-// skipped, because most groups of a person have nothing to do with this store.
+// claimedPolicies returns the ARNs of the policies that a person gets through single sign-on. One claim of the identity
+// token, such as "groups", lists the names of these policies.
 func (s *State) claimedPolicies(claims map[string]any, claim string) (arns []string, err error) {
 	if isUnverified(claims, claim) {
 		return nil, accessDenied("The identity provider has not verified the claim %q.", claim)
 	}
+
 	for _, name := range namesInClaim(claims[claim]) {
-		if p := s.attachable(name); p != nil && p.claimable() {
-			arns = append(arns, p.ARN())
+		policy := s.attachablePolicy(name)
+		if policy == nil {
+			continue // most groups of a person have nothing to do with this store
 		}
+		if !policy.claimable() {
+			continue // one of AWS's built-in policies: a company's group AdministratorAccess is meant for AWS
+		}
+		arns = append(arns, policy.ARN())
 	}
+
+	// Skipping a name is not safe if it is merely another spelling of a policy that takes rights away.
 	if err := s.checkNoDenyMissed(claims, claim, arns); err != nil {
 		return nil, err
 	}
@@ -153,9 +166,10 @@ func (s *State) checkNoDenyMissed(claims map[string]any, claim string, grantedAR
 		if !policy.parsed.HasDeny() || !claimMayMean(name) {
 			continue
 		}
-		// An imported policy with a slash in its name is never granted, even if its ARN equals that of a granted one.
-		canBeGranted := s.attachable(name) != nil
-		if !canBeGranted || !slices.Contains(grantedARNs, policy.ARN()) {
+		// The ARN alone does not prove that the person has this policy. An imported policy named "team/interns" cannot
+		// be attached, yet has the same ARN as a policy "interns" with the path "/team/".
+		isGranted := s.attachablePolicy(name) != nil && slices.Contains(grantedARNs, policy.ARN())
+		if !isGranted {
 			return accessDenied("The claim %q may mean the policy %q, which has a Deny, "+
 				"but a comma, a slash or a space makes the name unclear.", claim, name)
 		}
@@ -182,8 +196,10 @@ func looseSpelling(names string) string {
 	return "," + strings.Join(parts, ",") + ","
 }
 
-// attachable is PolicyNamed without the placeholders of an import whose names have a slash. No ARN leads to them.
-func (s *State) attachable(name string) *Policy {
+// attachablePolicy returns the policy with the given name, or nil if there is none that can be given to a caller. An
+// import can leave placeholder policies with a slash in their names. Those cannot be attached, because a lookup by ARN
+// takes everything before the slash for a path.
+func (s *State) attachablePolicy(name string) *Policy {
 	if strings.Contains(name, "/") {
 		return nil
 	}
@@ -253,7 +269,7 @@ func (c *call) checkSignOnRequest() error {
 	idToken := c.web.id
 
 	// Changing the client secret ends all sessions. A token from before the change must not begin a new one.
-	secretChangedAt := c.clientSecretMark(c.state).Time
+	_, secretChangedAt := c.newestClientSecret(c.state)
 	if idToken.IssuedAt.Before(secretChangedAt) {
 		return invalidToken("The web identity token is older than the client secret. Sign in again.")
 	}
@@ -282,24 +298,26 @@ func (c *call) newSignOnSession(policyARNs []string) *token {
 	}
 }
 
-// jwtKeys turns the claims of an identity token into MinIO's condition keys for policies, such as jwt:email. It adds up
-// to two internal keys, which tell the policy evaluation what it cannot take at face value.
+// jwtKeys turns the claims of an identity token into MinIO's condition keys for policies, such as jwt:email.
 func jwtKeys(claims map[string]any) map[string][]string {
 	// As on MinIO, only the groups can be a list. All other claims must be strings.
 	keys := map[string][]string{"jwt:groups": claimValues(claims["groups"])}
-	unverified := addStringClaims(keys, claims)
+	keysFromMiscasedClaims := addStringClaims(keys, claims) // such as jwt:email from a claim "Email"
 
-	// An unverified key can trigger a Deny, but an Allow cannot rely on it.
+	// Miscased claims cannot be trusted, and neither can contact details that the provider has not verified. An
+	// internal key lists them for the policy evaluation, which lets them trigger a Deny, but not an Allow.
+	untrusted := keysFromMiscasedClaims
 	for _, name := range []string{"email", "phone_number"} {
 		if isUnverified(claims, name) {
-			unverified = append(unverified, "jwt:"+name)
+			untrusted = append(untrusted, "jwt:"+name)
 		}
 	}
-	if len(unverified) > 0 {
-		keys[authz.UnverifiedClaims] = unverified
+	if len(untrusted) > 0 {
+		keys[authz.UnverifiedClaims] = untrusted
 	}
 
-	// The string "a,b" is one group on MinIO, but the provider may mean two. The evaluation considers both readings.
+	// The string "a,b" is one group on MinIO, but the provider may mean two. Another internal key holds the separate
+	// names, so that the evaluation can consider both readings.
 	if groups, _ := claims["groups"].(string); strings.Contains(groups, ",") {
 		keys[authz.GroupsInText] = namesInClaim(groups)
 	}

@@ -45,53 +45,66 @@ func StateOf(documents []client.IAMDocument) *State {
 	return newState().with(client.IAMChanges{Complete: true, Documents: documents})
 }
 
-// with returns the state after the changes. If c.Complete is set, c has all documents, and nothing of s is kept but the
-// root credentials.
-func (s *State) with(c client.IAMChanges) *State {
-	if c.Version == s.version && !c.Complete {
+// with returns a new state that results from applying changes to s. If changes.Complete is set, the changes contain all
+// documents, and replace those of s.
+func (s *State) with(changes client.IAMChanges) *State {
+	if changes.Version == s.version && !changes.Complete {
 		same := *s // a copy, in which the caller can set the time of reading
 		return &same
 	}
+
 	next := newState()
-	next.version = c.Version
-	next.recovery = c.Recovery
+	next.version = changes.Version
+	next.recovery = changes.Recovery
 	next.root = s.root
-	if !c.Complete {
+	if !changes.Complete {
 		maps.Copy(next.identities, s.identities)
 		maps.Copy(next.policies, s.policies)
 		maps.Copy(next.providers, s.providers)
 		maps.Copy(next.marks, s.marks)
 	}
-	for _, name := range c.Deleted {
+
+	for _, name := range changes.Deleted {
 		next.remove(name)
 	}
-	for _, d := range c.Documents {
-		next.add(d)
+	for _, document := range changes.Documents {
+		next.add(document)
 	}
-	for _, i := range next.identities {
-		for _, k := range i.AccessKeys {
-			next.keys[k.ID] = i
-		}
-	}
-	// These two indexes are built only when they are first needed: identities by their names in lower case, and users
-	// of IAM by their ids in ACLs.
-	next.byLowerName = sync.OnceValue(func() map[string]*Identity {
-		all := make(map[string]*Identity, len(next.identities))
-		for name, i := range next.identities {
-			all[strings.ToLower(name)] = i
-		}
-		return all
-	})
-	next.grantees = sync.OnceValue(func() map[string]*Identity {
-		all := map[string]*Identity{}
-		for _, i := range next.identities {
-			if i.Kind == User && i.Owner == "" {
-				all[identity.CanonicalID(i.ID)] = i
-			}
-		}
-		return all
-	})
+	next.buildIndexes()
 	return next
+}
+
+// buildIndexes sets up the indexes over the identities of a new state. The index by access key is filled at once, and
+// the other two on first use.
+func (s *State) buildIndexes() {
+	for _, user := range s.identities {
+		for _, key := range user.AccessKeys {
+			s.keys[key.ID] = user
+		}
+	}
+	s.byLowerName = sync.OnceValue(s.indexByLowerName)
+	s.grantees = sync.OnceValue(s.indexByGranteeID)
+}
+
+// indexByLowerName returns all identities by "kind/name" in lower case.
+func (s *State) indexByLowerName() map[string]*Identity {
+	index := make(map[string]*Identity, len(s.identities))
+	for name, who := range s.identities {
+		index[strings.ToLower(name)] = who
+	}
+	return index
+}
+
+// indexByGranteeID returns users by the canonical id under which ACLs name them. It leaves out the users that were
+// created outside IAM, whose canonical ids derive from their names and are looked up in om.
+func (s *State) indexByGranteeID() map[string]*Identity {
+	index := map[string]*Identity{}
+	for _, who := range s.identities {
+		if who.Kind == User && !who.createdOutsideIAM() {
+			index[identity.CanonicalID(who.ID)] = who
+		}
+	}
+	return index
 }
 
 // remove removes the entity of a document.

@@ -3,13 +3,10 @@ package iam
 import (
 	"net/http"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/coreos/go-oidc/v3/oidc"
 
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/identity"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
@@ -110,28 +107,43 @@ func (c *call) issueCredentials(session *token, defaultSeconds, maxSeconds int) 
 		return nil, err
 	}
 
-	// A session must not outlast the access key that begins it.
-	expires := c.now().Add(time.Duration(seconds) * time.Second)
-	session.KeyExpires = c.Caller.accessKey.Expires
-	if keyExpiresFirst := c.Caller.accessKey.expired(expires); keyExpiresFirst {
-		expires = session.KeyExpires
-	}
 	session.Key = newID("ASIA", keyLength) // AWS's prefix for temporary access keys
-	session.Issued = c.now().Unix()
-	session.Expires = expires.Unix()
-	c.tieToPermanentKey(session)
+	expires := c.setLifetime(session, seconds)
+	c.tieToPermanentKey(session) // so that revoking the caller's access key also ends the session
 
 	if signsInThroughProvider := c.web != nil; signsInThroughProvider {
 		// An administrator can lock out only people who are on record, so the sign-in fails if recording does.
-		if err := c.recordPerson(session); err != nil {
+		if err := c.recordSignIn(session); err != nil {
 			return nil, err
 		}
-		// At a first sign-in, recordPerson has only just chosen the name under which logs show the caller.
-		c.Caller.actor = c.dir.state.Load().actorOf(session.WebIdentity)
 	}
 
 	c.AddAuditName("AccessKeyId", session.Key)
 	return c.credentialsResponse(session, expires)
+}
+
+// setLifetime makes a session begin now and last for the given seconds, but no longer than the caller's access key. It
+// returns the session's expiry.
+func (c *call) setLifetime(session *token, seconds int) time.Time {
+	expires := c.now().Add(time.Duration(seconds) * time.Second)
+	if keyExpiresFirst := c.Caller.accessKey.expired(expires); keyExpiresFirst {
+		expires = c.Caller.accessKey.Expires
+	}
+	session.Issued = c.now().Unix()
+	session.Expires = expires.Unix()
+	session.KeyExpires = c.Caller.accessKey.Expires // also limits any session that this session begins
+	return expires
+}
+
+// recordSignIn stores the record of a person who signs in through an identity provider. A new record gives the person a
+// name for logs, the actor. recordSignIn reads that name back, so that this request is already logged under it.
+func (c *call) recordSignIn(session *token) error {
+	if err := c.recordPerson(session); err != nil {
+		return err
+	}
+	stateWithRecord := c.dir.state.Load()
+	c.Caller.actor = stateWithRecord.actorOf(session.WebIdentity)
+	return nil
 }
 
 // tieToPermanentKey records the caller's permanent access key in a new session, with a hash ("proof") of its secret.
@@ -265,7 +277,7 @@ func assumeRole(c *call) (fields, error) {
 	question := c.question(c.Action, arn)
 	// The role's trust policy needs a principal to match. principal() supplies one even if IAM does not store the user.
 	question.Principal = c.Caller.principal()
-	return c.roleSession(question, maxSeconds, &token{WebIdentity: c.Caller.WebIdentity})
+	return c.beginRoleSession(question, maxSeconds, &token{WebIdentity: c.Caller.WebIdentity})
 }
 
 // isPlaceholderRoleARN reports whether the parameter RoleArn is clearly not meant as a role. SDKs insist on this
@@ -274,182 +286,77 @@ func isPlaceholderRoleARN(arn string) bool {
 	return !strings.HasPrefix(arn, "arn:aws") || strings.HasPrefix(arn, "arn:aws:s3:")
 }
 
-// assumeSelf begins a session of the caller. That needs no Allow, but a Deny applies. The resource is the caller.
+// assumeSelf handles MinIO's form of AssumeRole, which names no role. It issues temporary credentials with the caller's
+// own rights.
 func (c *call) assumeSelf() (fields, error) {
-	t, err := c.ownSession(userSession)
+	session, err := c.ownSession(userSession)
 	if err != nil {
 		return nil, err
 	}
-	if q := c.question(c.Action, c.Caller.ARN); q.Denied() {
-		return nil, c.enforce(q, q.Decide())
+
+	// The caller gains no rights, and so needs no Allow. Only an explicit Deny stops the request.
+	question := c.question(c.Action, c.Caller.ARN)
+	if question.Denied() {
+		denial := question.Decide() // supplies the reason for the error and the audit log
+		return nil, c.enforce(question, denial)
 	}
-	if err := c.readSessionPolicies(t); err != nil {
+
+	if err := c.readSessionPolicies(session); err != nil {
 		return nil, err
 	}
-	return c.issueCredentials(t, defaultSession, selfSessionMax)
+	return c.issueCredentials(session, defaultSession, selfSessionMax)
 }
 
-// roleSession begins a session of the role that q is about, if its trust policy allows that. It completes the token t.
-// The session lasts at most maxSeconds.
-func (c *call) roleSession(q *authz.Question, maxSeconds int, t *token) (fields, error) {
-	role := c.state.role(q.ARN)
+// beginRoleSession issues temporary credentials for the role question.ARN, if the role trusts the caller. It fills in
+// the rest of the token session. The session lasts at most maxSeconds.
+func (c *call) beginRoleSession(question *authz.Question, maxSeconds int, session *token) (fields, error) {
+	role := c.state.role(question.ARN)
 	if role == nil {
-		return nil, c.enforce(q, authz.Decision{Reason: "the role does not exist"})
+		return nil, c.enforce(question, authz.Decision{Reason: "the role does not exist"})
 	}
-	d := q.DecideTrust(role.trust)
-	t.Tags = c.tags()
-	if d.Allowed && len(t.Tags) > 0 { // the trust policy must also allow the tags
-		tag := authz.Question{
-			Caller:        q.Caller,
-			Principal:     q.Principal,
-			ARN:           q.ARN,
-			ConditionKeys: q.ConditionKeys,
-			Action:        "sts:TagSession",
-		}
-		if ofTags := tag.DecideTrust(role.trust); !ofTags.Allowed {
-			// The error and the audit log then name sts:TagSession.
-			q = &tag
-			d = ofTags
-		}
-	}
-	// Open mode records a denial, but allows everything.
-	if err := c.enforce(q, d); err != nil && !c.Open {
+	session.Tags = c.tags()
+	// With security turned off (open mode), a refusal by the trust policy is only recorded for the audit log.
+	if err := c.checkTrustPolicy(question, role, session.Tags); err != nil && !c.Open {
 		return nil, err
 	}
-	t.Kind = roleSession
-	t.Name = role.Name
-	t.ID = role.ID
-	t.Session = c.Form.Get("RoleSessionName")
-	if !sessionName.MatchString(t.Session) {
+
+	session.Kind = roleSession
+	session.Name = role.Name
+	session.ID = role.ID
+	session.Session = c.Form.Get("RoleSessionName")
+	if !sessionName.MatchString(session.Session) {
 		return nil, invalid("RoleSessionName must have 2 to 64 characters of [\\w+=,.@-].")
 	}
-	if err := c.readSessionPolicies(t); err != nil {
+	if err := c.readSessionPolicies(session); err != nil {
 		return nil, err
 	}
-	result, err := c.issueCredentials(t, defaultSession, min(maxSeconds, role.MaxSession))
+
+	result, err := c.issueCredentials(session, defaultSession, min(maxSeconds, role.MaxSession))
 	if err != nil {
 		return nil, err
 	}
 	user := fields{
-		{"AssumedRoleId", role.ID + ":" + t.Session},
-		{"Arn", stsPrefix + "assumed-role/" + role.Name + "/" + t.Session},
+		{"AssumedRoleId", role.ID + ":" + session.Session},
+		{"Arn", stsPrefix + "assumed-role/" + role.Name + "/" + session.Session},
 	}
 	return append(result, field{"AssumedRoleUser", user}), nil
 }
 
-// assumeRoleWithWebIdentity begins a session for a user of an identity provider. The request is not signed.
-func assumeRoleWithWebIdentity(c *call) (fields, error) {
-	raw := strings.TrimSpace(c.Form.Get("WebIdentityToken")) // boto sends the file with its newline
-	provider, err := c.providerOf(raw)
-	if err != nil {
-		return nil, err
-	}
-	if err := c.authenticateWebIdentity(provider, raw); err != nil {
-		return nil, err
-	}
-	begin := c.assumeWebRole
-	if provider.signOn != nil {
-		begin = c.beginSignOn
-	}
-	result, err := begin(provider)
-	if err != nil {
-		return nil, err
-	}
-	return append(result, field{"SubjectFromWebIdentityToken", c.web.id.Subject},
-		field{"Audience", strings.Join(c.web.id.Audience, ",")}, field{"Provider", provider.ARN()}), nil
-}
-
-// assumeWebRole begins a session of a role. Clients of MinIO name no role. They get the one that the user can assume.
-func (c *call) assumeWebRole(p *Provider) (fields, error) {
-	if c.Form.Get("RoleArn") == "" {
-		if err := c.chooseRole(p); err != nil {
-			return nil, err
+// checkTrustPolicy returns an error unless the role's trust policy lets the caller assume the role. For a session with
+// tags, the policy must also allow sts:TagSession.
+func (c *call) checkTrustPolicy(mayAssume *authz.Question, role *Identity, sessionTags []Tag) error {
+	decision := mayAssume.DecideTrust(role.trust)
+	if decision.Allowed && len(sessionTags) > 0 {
+		mayTag := &authz.Question{
+			Caller:        mayAssume.Caller,
+			Principal:     mayAssume.Principal,
+			ARN:           mayAssume.ARN,
+			ConditionKeys: mayAssume.ConditionKeys,
+			Action:        "sts:TagSession",
+		}
+		if tagDecision := mayTag.DecideTrust(role.trust); !tagDecision.Allowed {
+			return c.enforce(mayTag, tagDecision)
 		}
 	}
-	t := &token{Provider: p.ARN(), WebIdentity: c.Caller.WebIdentity}
-	return c.roleSession(c.webQuestion(p, c.roleARN()), maxRoleSession, t)
-}
-
-// webIdentity is the verified token of an identity provider that a request has.
-type webIdentity struct {
-	id     *oidc.IDToken
-	claims map[string]any
-	tags   []Tag
-}
-
-// chooseRole fills in the parameters RoleArn and RoleSessionName for a caller who has signed in at an identity provider
-// but names no role. It fails unless there is exactly one role that the caller can assume.
-func (c *call) chooseRole(provider *Provider) error {
-	// The session name comes first, because the trust policies of the roles may depend on it.
-	if c.Form.Get("RoleSessionName") == "" {
-		c.Form.Set("RoleSessionName", c.personName(provider))
-	}
-	assumable := c.webRoles(provider)
-	if len(assumable) != 1 {
-		return invalid("RoleArn is missing, and the user can assume %d roles, not one.", len(assumable))
-	}
-	c.Form.Set("RoleArn", assumable[0].ARN())
-	return nil
-}
-
-// providerOf returns the identity provider that has to verify a token: one that is stored in IAM, or that of single
-// sign-on, which comes from the settings.
-func (c *call) providerOf(raw string) (*Provider, error) {
-	iss, audience, err := issuerAndAudience(raw)
-	if err != nil {
-		return nil, err
-	}
-	var stored *Provider
-	for _, p := range c.state.providers {
-		if p.URL == iss {
-			stored = p
-		}
-	}
-	// Both may have the same issuer. Single sign-on then gets the tokens for its client id, unless the request names a
-	// role of this account.
-	namesRole := strings.HasPrefix(c.roleARN(), arnPrefix)
-	meantForSignOn := !namesRole && slices.Contains(audience, c.cfg.SingleSignOn.ClientID)
-	if stored != nil && !meantForSignOn {
-		return stored, nil
-	}
-	signOn, err := c.signOnProvider(c.ctx)
-	switch {
-	case err != nil:
-		return nil, err
-	case signOn != nil && signOn.URL == iss:
-		return signOn, nil
-	case stored != nil:
-		return stored, nil
-	}
-	return nil, invalidToken("No OpenIDConnect provider found in your account for %s", iss)
-}
-
-// authenticateWebIdentity verifies a token of an identity provider and makes its user the caller.
-func (c *call) authenticateWebIdentity(provider *Provider, raw string) error {
-	claims, id, err := c.oidc.verify(c.ctx, provider, raw)
-	if err != nil {
-		return err
-	}
-	c.Caller = &Caller{
-		ARN: provider.ARN(), ConditionKeys: provider.claimKeys(claims), WebIdentity: provider.Name + " " + id.Subject,
-	}
-	c.Caller.actor = c.state.actorOf(c.Caller.WebIdentity)
-	if c.state.marks[PersonMark(c.Caller.WebIdentity)].Disabled {
-		return accessDenied("An administrator of this store has locked you out.")
-	}
-	tags, err := tagsOf(claims)
-	if err != nil {
-		return err
-	}
-	c.web = &webIdentity{id, claims, tags}
-	return nil
-}
-
-// webQuestion returns the question whether the trust policy of a role allows the user of an identity
-// provider.
-func (c *call) webQuestion(p *Provider, role string) *authz.Question {
-	return &authz.Question{
-		Principal: &authz.Principal{Entities: []authz.Entity{entityOf(p.ARN())}},
-		Action:    c.Action, ARN: role, ConditionKeys: parameters{c, c.Action, role}, Budget: &c.budget,
-	}
+	return c.enforce(mayAssume, decision) // records the decision for the audit log, and turns a denial into an error
 }

@@ -32,7 +32,8 @@ func (d *Directory) CreateUser(ctx context.Context, u Identity) (*Identity, erro
 	return &u, d.Update(ctx, func(tx *Tx) error { return tx.create(&u) })
 }
 
-// checkNameUnused returns an error if there is a user with that name, including users without a document.
+// checkNameUnused returns an error if a user with this name exists. It asks om rather than IAM's state, because a user
+// that was created with the command "ozone s3" may exist only in om's table of users.
 func (d *Directory) checkNameUnused(ctx context.Context, name string) error {
 	_, err := d.store.GetUser(ctx, client.UserQuery{Name: name})
 	if err == nil {
@@ -62,6 +63,7 @@ func (d *Directory) DeleteUser(ctx context.Context, name string) error {
 	if err := d.changeUserRow(ctx, func() error { return d.store.DeleteUser(ctx, name) }); err != nil {
 		return err
 	}
+	// Reload IAM's state, so that the deletion takes effect at this gateway at once.
 	_, err := d.newest(ctx)
 	return err
 }
@@ -129,7 +131,8 @@ func (d *Directory) Users(ctx context.Context) ([]*Identity, error) {
 	return users, nil
 }
 
-// PlainUser returns the identity of a user without a document.
+// PlainUser makes up an IAM identity for a user that exists only in om's table of users, such as one that was created
+// with the command "ozone s3". "AIDA" is the prefix of user ids on AWS.
 func PlainUser(u client.User) *Identity {
 	return &Identity{
 		Kind: User, Name: u.Name, Path: "/", ID: derivedID("AIDA", u.Name, idLength), Owner: u.Name,

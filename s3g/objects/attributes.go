@@ -18,7 +18,7 @@ func (s *Service) GetObjectAttributes(w http.ResponseWriter, r *request.Request,
 	if err != nil {
 		return err
 	}
-	parts := partsPage(r.Header)
+	page := partsPage(r.Header)
 	o, err := s.Access.Lookup(r, on)
 	if err != nil {
 		return err
@@ -35,7 +35,7 @@ func (s *Service) GetObjectAttributes(w http.ResponseWriter, r *request.Request,
 		doc.Checksum = attributeChecksums(&o)
 	}
 	if wanted["ObjectParts"] && o.Parts.Len() > 0 {
-		if doc.ObjectParts, err = parts.of(r.Context(), &o); err != nil {
+		if doc.ObjectParts, err = describeParts(r.Context(), &o, page); err != nil {
 			return err
 		}
 	}
@@ -95,39 +95,41 @@ func countHeader(h http.Header, name string, fallback int) int {
 	return int(n)
 }
 
-// of returns the page p of the parts of o, which must have parts. As on AWS, the result always has the number of parts,
-// but lists them only if the object's checksum is composed of their checksums.
-func (p partPage) of(ctx context.Context, o *client.Object) (*s3xml.ObjectParts, error) {
-	doc := &s3xml.ObjectParts{PartsCount: o.Parts.Len()}
-	first, err := o.Parts.After(ctx, 0, 1) // only the first part
+// describeParts returns the ObjectParts attribute of a multipart object. As on AWS, it always has the number of parts.
+// It also lists the requested page of parts, but only if the object's checksum is composed of their checksums.
+func describeParts(ctx context.Context, object *client.Object, page partPage) (*s3xml.ObjectParts, error) {
+	doc := &s3xml.ObjectParts{PartsCount: object.Parts.Len()}
+	first, err := object.Parts.After(ctx, 0, 1) // the first part shows whether the parts have checksums
 	if err != nil {
 		return nil, err
 	}
 	partsHaveChecksums := len(first.Parts[0].Checksums) > 0
-	hasFullChecksum := len(o.Checksums) > 0 && o.Checksums[0].Type == request.FullObject
+	hasFullChecksum := len(object.Checksums) > 0 && object.Checksums[0].Type == request.FullObject
 	if !partsHaveChecksums || hasFullChecksum {
 		return doc, nil
 	}
-	found, err := o.Parts.After(ctx, p.after, p.limit+1) // one more shows whether the list is truncated
+
+	found, err := object.Parts.After(ctx, page.after, page.limit+1) // one more shows whether the list is truncated
 	if err != nil {
 		return nil, err
 	}
-	last := p.after
-	more := false
-	for _, part := range found.Parts {
-		if len(doc.Parts) == p.limit {
-			more = true
-			break
-		}
+	parts := found.Parts
+	truncated := len(parts) > page.limit
+	if truncated {
+		parts = parts[:page.limit]
+	}
+
+	lastNumber := page.after
+	for _, part := range parts {
 		entry := s3xml.ObjectPart{PartNumber: part.Number, Size: part.Size}
 		setXMLChecksums(&entry.Checksums, part.Checksums)
-		entry.ChecksumType = "" // AWS offers it for objects only
+		entry.ChecksumType = "" // AWS shows the type only for objects, not for parts
 		doc.Parts = append(doc.Parts, entry)
-		last = part.Number
+		lastNumber = part.Number
 	}
-	doc.IsTruncated = &more
-	doc.MaxParts = &p.limit
-	doc.PartNumberMarker = &p.after
-	doc.NextPartNumberMarker = &last
+	doc.IsTruncated = &truncated
+	doc.MaxParts = &page.limit
+	doc.PartNumberMarker = &page.after
+	doc.NextPartNumberMarker = &lastNumber
 	return doc, nil
 }

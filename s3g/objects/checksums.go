@@ -84,29 +84,21 @@ func objectChecksums(h http.Header, kind string) ([]client.Checksum, error) {
 	return sums, nil
 }
 
-// prepareCompositeChecksum does om's work on the checksum of a multipart object if om does not know the algorithm.
+// prepareCompositeChecksum computes and verifies the checksum of a multipart object if om cannot.
 //
 // When an upload is completed, om normally combines the checksums of the parts, and compares the result with the
-// checksum that the client expects (options.Checksums). For the algorithms that S3 added later, the gateway does both,
-// and hands om the result in options.Computed.
+// checksum that the client expects. om does not know the algorithms that S3 added later. For those, the gateway does
+// both steps, and hands om the result in options.Computed.
 func prepareCompositeChecksum(options *client.CompleteOptions, upload *client.Upload, parts []client.Part) error {
-	// If om cannot verify the client's checksum, take it out of the options and verify it here.
-	var expected *client.Checksum
-	if len(options.Checksums) > 0 && !client.CombinesChecksum(options.Checksums[0].Algorithm) {
-		expected = &options.Checksums[0] // a request has at most one
-		options.Checksums = nil
-
-		// If the upload is gone, this request may be the retry of a successful completion, which om recognizes.
-		uploadExists := upload.ID != ""
-		if uploadExists && upload.ChecksumAlgorithm != expected.Algorithm {
-			return s3err.InvalidRequest.Withf("The parts have no %s checksums to compare with.", expected.Algorithm)
-		}
+	expected, err := takeChecksumUnknownToOM(options, upload)
+	if err != nil {
+		return err
 	}
-
 	algorithm := upload.ChecksumAlgorithm
 	if client.CombinesChecksum(algorithm) { // om knows the algorithm, or there is none
 		return nil
 	}
+
 	// The part checksums come from the client. They can be trusted, because om compares them with the stored ones.
 	partSums, err := listedChecksums(parts, algorithm)
 	if err != nil {
@@ -120,6 +112,25 @@ func prepareCompositeChecksum(options *client.CompleteOptions, upload *client.Up
 		return wrongChecksum(algorithm)
 	}
 	return nil
+}
+
+// takeChecksumUnknownToOM removes the checksum that the client expects from options, if om does not know its algorithm.
+// It returns that checksum for the gateway to verify, or nil if there is nothing for the gateway to verify.
+func takeChecksumUnknownToOM(options *client.CompleteOptions, upload *client.Upload) (*client.Checksum, error) {
+	if len(options.Checksums) == 0 {
+		return nil, nil
+	}
+	expected := &options.Checksums[0] // a request has at most one
+	if omCanVerify := client.CombinesChecksum(expected.Algorithm); omCanVerify {
+		return nil, nil
+	}
+	options.Checksums = nil
+
+	// A missing upload is left to om, because the request may be the retry of a successful completion.
+	if uploadExists(upload) && upload.ChecksumAlgorithm != expected.Algorithm {
+		return nil, s3err.InvalidRequest.Withf("The parts have no %s checksums to compare with.", expected.Algorithm)
+	}
+	return expected, nil
 }
 
 // listedChecksums returns the checksum with that algorithm of each part. It fails if the client has left one out.
@@ -200,8 +211,8 @@ func setChecksumHeaders(h http.Header, sums []client.Checksum) {
 	}
 }
 
-// crcOf returns the algorithm of a CRC of o, which om can combine with the CRC of the new bytes. If
-// o has none, it returns the default algorithm.
+// crcOf chooses the checksum algorithm for bytes that are appended to o. om can combine two CRCs of the same kind into
+// that of the whole object, so it returns the algorithm of o's CRC, or the default algorithm if o has none.
 func crcOf(o *client.Object) string {
 	i := slices.IndexFunc(o.Checksums, func(c client.Checksum) bool { return strings.HasPrefix(c.Algorithm, "CRC") })
 	if i < 0 {

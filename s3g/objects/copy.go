@@ -102,38 +102,44 @@ func deleteMarkerSourceError(src client.KeyRef, o *client.Object) error {
 		WithHeader(request.SourceVersionHeader, request.VersionName(o.VersionID))
 }
 
-// CopyOptions reads and checks the headers of a copy, except those about its source and encryption.
-func (s *Service) CopyOptions(r *request.Request, on *request.Resource) (o client.CopyOptions, err error) {
-	if o.ReplaceMetadata, err = directive(r.Header, "X-Amz-Metadata-Directive",
-		"Unknown metadata directive."); err != nil {
-		return o, err
+// CopyOptions turns the headers of a CopyObject request into options for the store. It also checks that the caller may
+// give the copy the requested tags, ACL and lock.
+func (s *Service) CopyOptions(r *request.Request, on *request.Resource) (options client.CopyOptions, err error) {
+	options.ReplaceMetadata, err = directive(r.Header, "X-Amz-Metadata-Directive", "Unknown metadata directive.")
+	if err != nil {
+		return options, err
 	}
-	if o.ReplaceTags, err = directive(r.Header, "X-Amz-Tagging-Directive", "Unknown tagging directive."); err != nil {
-		return o, err
+	options.ReplaceTags, err = directive(r.Header, "X-Amz-Tagging-Directive", "Unknown tagging directive.")
+	if err != nil {
+		return options, err
 	}
+	// The algorithm is only validated here. It is used when the source is read.
 	if name := r.Header.Get("X-Amz-Checksum-Algorithm"); name != "" && payload.Algorithm(name) == "" {
-		return o, payload.UnknownAlgorithm()
+		return options, payload.UnknownAlgorithm()
 	}
-	if o.Meta, err = request.ParseMeta(r); err != nil {
-		return o, err
+
+	if options.Meta, err = request.ParseMeta(r); err != nil {
+		return options, err
 	}
-	if !o.ReplaceTags { // those of the source are looked up later
-		o.Meta.Tags = nil
-	}
-	if o.Condition, err = request.WriteCondition(r.Header); err != nil {
-		return o, err
+	if !options.ReplaceTags { // the copy gets the source's tags, so ignore those in the request
+		options.Meta.Tags = nil
 	}
 	if r.Header.Get("X-Amz-Storage-Class") != "" {
 		// ParseMeta returns "" for STANDARD, which would look as if the request named no class.
-		o.Meta.StorageClass = request.ClassOrDefault(o.Meta.StorageClass)
+		options.Meta.StorageClass = request.ClassOrDefault(options.Meta.StorageClass)
 	}
-	o.SourceCondition = request.ReadConditions(r.Header, request.SourceConditions, r.Start)
-	o.ExpectedOwner = r.ExpectedOwner(on)
-	o.SourceExpectedOwner = r.OwnerHeader("X-Amz-Source-Expected-Bucket-Owner")
-	if o.Protection, err = s.protection(r, on); err != nil {
-		return o, err
+
+	if options.Condition, err = request.WriteCondition(r.Header); err != nil {
+		return options, err
 	}
-	return o, s.Access.AllowProperties(r, on, o.Meta.Tags, &o.Protection)
+	options.SourceCondition = request.ReadConditions(r.Header, request.SourceConditions, r.Start)
+	options.ExpectedOwner = r.ExpectedOwner(on)
+	options.SourceExpectedOwner = r.OwnerHeader("X-Amz-Source-Expected-Bucket-Owner")
+
+	if options.Protection, err = s.protection(r, on); err != nil { // the ACL and the lock
+		return options, err
+	}
+	return options, s.Access.AllowProperties(r, on, options.Meta.Tags, &options.Protection)
 }
 
 // directive returns true for REPLACE, and false for COPY or if the header is absent.
@@ -172,7 +178,7 @@ func (s *Service) copy(r *request.Request, on *request.Resource, src client.KeyR
 		}
 		obj, err := s.copyVersion(r, on, src, &from, spec, o)
 		mayHaveChanged := errors.Is(err, ozerr.PreconditionFailed) || errors.Is(err, ozerr.VersionNotFound)
-		retry := mayHaveChanged && s.overwritten(r, src, &from)
+		retry := mayHaveChanged && s.overwritten(r, src, from.Generation)
 		if !retry {
 			return obj, err
 		}
@@ -321,20 +327,19 @@ func (s *Service) digestSource(r *request.Request, from *client.Object, customer
 		return client.Digests{}, err
 	}
 	defer done()
-	if _, err := io.Copy(io.Discard, body); err != nil {
+	if _, err := io.Copy(io.Discard, body); err != nil { // the body hashes its bytes as they are read
 		return client.Digests{}, err
 	}
-	var plain *encryption.Encrypter // nil means no encryption
-	return plain.Digests(body)
+	return encryption.PlaintextDigests(body)
 }
 
 // readSource opens a byte range of the source of a copy. The returned body yields the decrypted bytes, and computes
 // their checksum with the given algorithm. The caller must call done to close it.
 func (s *Service) readSource(r *request.Request, source *client.Object, customerKey *encryption.CustomerKey,
 	byteRange span, algorithm string) (body *payload.Body, done func(), err error) {
-	// Each request holds a share of the gateway's memory budget. A large read reserves its buffers separately as it
-	// goes, so release the share first, just as a GET does.
-	r.BeginDownload(byteRange.n)
+	// A large read reserves its own buffers as it goes, so it does not need the memory that was reserved for the
+	// request.
+	r.ReleaseMemoryIfLargeRead(byteRange.n)
 
 	reader, err := s.Encryption.Read(r.Context(), *source, customerKey, byteRange.off, byteRange.n)
 	if err != nil {
@@ -402,10 +407,11 @@ func (s *Service) copyBytes(r *request.Request, from *client.Object, customer *e
 	return obj, nil
 }
 
-// overwritten reports whether src is no longer the version from.
-func (s *Service) overwritten(r *request.Request, src client.KeyRef, from *client.Object) bool {
-	now, err := s.Store.GetObject(r.Context(), src, anyOwner)
-	return err != nil || now.Generation != from.Generation
+// overwritten reports whether the object at src has been replaced or deleted since it had the given generation. A
+// failed lookup counts as a change, so that the caller starts over.
+func (s *Service) overwritten(r *request.Request, src client.KeyRef, generation uint64) bool {
+	current, err := s.Store.GetObject(r.Context(), src, anyOwner)
+	return err != nil || current.Generation != generation
 }
 
 // copiedAlgorithm returns the checksum algorithm of the copy: the one in the headers, or that of

@@ -13,48 +13,66 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
-// withDefaultChecksum returns an upload with the algorithm that applies to it. The zero Upload stays as it is.
-func withDefaultChecksum(up client.Upload) client.Upload {
-	if up.ID != "" && up.ChecksumAlgorithm == "" {
-		up.ChecksumAlgorithm = request.DefaultChecksum
-		up.ChecksumType = request.FullObject
+// withDefaultChecksum fills in the default checksum algorithm, if the client has not chosen one for the upload.
+func withDefaultChecksum(upload client.Upload) client.Upload {
+	if uploadExists(&upload) && upload.ChecksumAlgorithm == "" {
+		upload.ChecksumAlgorithm = request.DefaultChecksum
+		upload.ChecksumType = request.FullObject
 	}
-	return up
+	return upload
 }
 
-// addDefaultChecksum sets o.Computed to the object's default checksum, CRC64NVME, which it joins from the stored parts
-// that the client has listed. If the client expects a value of that algorithm, om computes it instead. A missing part
-// or upload is no error here: om reports it, or recognises a repeated request.
-func (s *Service) addDefaultChecksum(ctx context.Context, ref client.UploadRef, o *client.CompleteOptions,
+// addDefaultChecksum computes the default checksum, CRC64NVME, for a multipart object whose client has not chosen an
+// algorithm. It combines the stored checksums of the listed parts, and puts the result into options.Computed.
+func (s *Service) addDefaultChecksum(ctx context.Context, ref client.UploadRef, options *client.CompleteOptions,
 	listed []client.Part) error {
 	isDefault := func(c client.Checksum) bool { return c.Algorithm == request.DefaultChecksum }
-	if slices.ContainsFunc(o.Checksums, isDefault) {
-		return nil
+	if slices.ContainsFunc(options.Checksums, isDefault) {
+		return nil // the client has sent the value that it expects, so om computes the checksum to verify it
 	}
-	var parts []client.Part
+
+	stored, err := s.findStoredParts(ctx, ref, listed)
+	if errors.Is(err, ozerr.NoSuchUpload) {
+		return nil // om will report the missing upload, or recognize the retry of a successful completion
+	}
+	if err != nil {
+		return err
+	}
+	if len(stored) < len(listed) {
+		return nil // om will report the missing part
+	}
+	options.Computed = client.JoinChecksums(request.DefaultChecksum, stored)
+	return nil
+}
+
+// findStoredParts returns om's records of the wanted parts of an upload, which it matches by number and ETag. If a
+// wanted part does not exist, the result ends before that part.
+func (s *Service) findStoredParts(ctx context.Context, ref client.UploadRef,
+	wanted []client.Part) ([]client.Part, error) {
+	var found []client.Part
+	// Both lists are sorted by number, so a stored part can only match the first wanted part that is not yet found.
+	isNextWanted := func(stored client.Part) bool {
+		if len(found) == len(wanted) {
+			return false
+		}
+		next := wanted[len(found)]
+		return stored.Number == next.Number && stored.ETag == next.ETag
+	}
+
 	after := 0
 	for {
 		page, err := s.Store.ListParts(ctx, ref, after, request.MaxListKeys)
-		if errors.Is(err, ozerr.NoSuchUpload) {
-			return nil
-		} else if err != nil {
-			return err
+		if err != nil {
+			return nil, err
 		}
-		// Both lists are sorted by number, but the client may leave stored parts out.
-		for _, p := range page.Parts {
-			isNextListed := len(listed) > 0 && listed[0].Number == p.Number
-			if isNextListed && listed[0].ETag == p.ETag {
-				parts = append(parts, p)
-				listed = listed[1:]
+		for _, stored := range page.Parts {
+			if isNextWanted(stored) {
+				found = append(found, stored)
 			}
-			after = p.Number
+			after = stored.Number
 		}
 		if !page.Truncated {
-			break
+			return found, nil
 		}
 	}
-	if len(listed) == 0 { // every listed part was found
-		o.Computed = client.JoinChecksums(request.DefaultChecksum, parts)
-	}
-	return nil
 }

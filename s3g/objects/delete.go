@@ -38,48 +38,72 @@ func (s *Service) DeleteObject(w http.ResponseWriter, r *request.Request, on *re
 
 // DeleteObjects handles POST ?delete: up to 1000 keys, each with its own result.
 func (s *Service) DeleteObjects(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	req, err := readDelete(r)
+	doc, err := readDelete(r)
 	if err != nil {
 		return err
 	}
-	if s.Access.Secure { // so that a missing bucket is not looked up for each key
+	// In secure mode, each key is authorized against the bucket. Only a successful lookup of the bucket is cached, so
+	// fail now if the bucket is missing, rather than once for every key.
+	if s.Access.Secure {
 		if _, err := s.Access.BucketOf(r, on); err != nil {
 			return err
 		}
 	}
-	deletions := make([]request.Deletion, len(req.Objects))
-	var keys []client.DeleteKey // those that are valid and allowed
-	var positions []int         // for each of keys, its index in deletions
-	for i, o := range req.Objects {
-		if err := r.Context().Err(); err != nil { // the client has gone, and decisions may take long
-			return err
-		}
-		key, err := parseDeleteEntry(o)
-		if err == nil {
-			err = s.allowDeletion(r, on, &key)
-		}
-		deletions[i] = request.Deletion{Deleted: s3xml.Deleted{Key: *o.Key, VersionID: key.VersionID}, Err: err}
-		if err == nil {
-			keys = append(keys, key)
-			positions = append(positions, i)
-		}
-	}
-	results, err := s.deleteKeys(r, on, keys)
+
+	outcomes, allowedKeys, err := s.checkDeleteEntries(r, on, doc.Objects)
 	if err != nil {
 		return err
 	}
-	for i, res := range results {
-		o := &deletions[positions[i]]
-		switch {
-		case res.Err != nil:
-			o.Err = request.Translate(r, res.Err)
-		case res.DeleteMarker:
-			o.DeleteMarker = true
-			o.DeleteMarkerVersionID = res.VersionID
+	results, err := s.deleteKeys(r, on, allowedKeys)
+	if err != nil {
+		return err
+	}
+	mergeDeleteResults(r, outcomes, results)
+
+	r.Record.Deleted(outcomes) // for the logs
+	return request.WriteXML(w, deleteResult(outcomes, doc.Quiet))
+}
+
+// checkDeleteEntries validates and authorizes the entries of a DeleteObjects request. It returns an outcome for every
+// entry, with Err set if the entry is refused, and the keys of the entries that may be deleted.
+func (s *Service) checkDeleteEntries(r *request.Request, on *request.Resource,
+	entries []s3xml.ObjectIdentifier) (outcomes []request.Deletion, allowedKeys []client.DeleteKey, _ error) {
+	outcomes = make([]request.Deletion, len(entries))
+	for i, entry := range entries {
+		// Authorizing many keys can take long, so stop if the client has gone.
+		if err := r.Context().Err(); err != nil {
+			return nil, nil, err
+		}
+
+		key, refusal := parseDeleteEntry(entry)
+		if refusal == nil {
+			refusal = s.allowDeletion(r, on, &key)
+		}
+		outcomes[i] = request.Deletion{Deleted: s3xml.Deleted{Key: *entry.Key, VersionID: key.VersionID}, Err: refusal}
+		if refusal == nil {
+			allowedKeys = append(allowedKeys, key)
 		}
 	}
-	r.Record.Deleted(deletions)
-	return request.WriteXML(w, deleteResult(deletions, req.Quiet))
+	return outcomes, allowedKeys, nil
+}
+
+// mergeDeleteResults copies the store's results into the outcomes of a DeleteObjects request. Both lists are in the
+// order of the request, but results lacks the entries that the gateway has refused.
+func mergeDeleteResults(r *request.Request, outcomes []request.Deletion, results []client.DeleteResult) {
+	i := 0
+	for _, result := range results {
+		for outcomes[i].Err != nil { // skip the refused entries
+			i++
+		}
+		switch {
+		case result.Err != nil:
+			outcomes[i].Err = request.Translate(r, result.Err)
+		case result.DeleteMarker:
+			outcomes[i].DeleteMarker = true
+			outcomes[i].DeleteMarkerVersionID = result.VersionID
+		}
+		i++
+	}
 }
 
 // allowDeletion decides whether the caller may delete one of the keys, and sets whether it may bypass a lock.

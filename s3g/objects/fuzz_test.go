@@ -26,7 +26,7 @@ func FuzzAttributes(f *testing.F) {
 			t.Fatalf("%q asks for nothing", list)
 		}
 		p := partsPage(h)
-		doc, err := p.of(t.Context(), &client.Object{Parts: client.NewPartList(parts...)})
+		doc, err := describeParts(t.Context(), &client.Object{Parts: client.NewPartList(parts...)}, p)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -35,8 +35,8 @@ func (s *Service) SendObject(w http.ResponseWriter, r *request.Request, resource
 	}
 
 	// Each request holds a share of the gateway's memory budget. A large download reserves its buffers separately as it
-	// goes, so BeginDownload releases the share.
-	r.BeginDownload(selected.n)
+	// goes, so it releases the share.
+	r.ReleaseMemoryIfLargeRead(selected.n)
 	body, err := s.Encryption.Read(r.Context(), object, selected.key, selected.off, selected.n)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (s *Service) openObject(w http.ResponseWriter, r *request.Request,
 	object, err := s.Access.Lookup(r, on)
 	if err != nil {
 		// Browsers and CDNs cache errors too, so add "Vary: Origin" to the response if the bucket has CORS rules.
-		s.Buckets.FindCORS(r, on)
+		s.Buckets.AddVaryHeaderIfCORS(r, on)
 		return object, view{}, err
 	}
 	r.Record.Transferred(object.Size) // the access log shows the object's size, however much of it is sent

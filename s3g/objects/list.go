@@ -35,27 +35,31 @@ func (l listing) owner(o *client.ObjectInfo) s3xml.Owner {
 
 // parseListing reads the parameters that all listings of objects and versions have in common.
 func (s *Service) parseListing(r *request.Request, on *request.Resource) (listing, error) {
-	l := listing{encode: plainName, owners: s.Access.Owners(r)}
+	params := listing{encode: plainName, owners: s.Access.Owners(r)}
 	var err error
-	if l.Limit, err = countParam(r, "max-keys", request.MaxListKeys); err != nil {
-		return l, err
+	if params.Limit, err = countParam(r, "max-keys", request.MaxListKeys); err != nil {
+		return params, err
 	}
-	if l.encoding, l.encode, err = encodingType(r); err != nil {
-		return l, err
+	if params.encoding, params.encode, err = encodingType(r); err != nil {
+		return params, err
 	}
-	l.Prefix = r.Query.Get("prefix")
-	l.Delimiter = r.Query.Get("delimiter")
-	l.ExpectedOwner = r.ExpectedOwner(on)
-	l.Metadata = r.Query.Get("metadata") == "true" // MinIO's extension
-	if l.Metadata {
-		l.readMetadata = func(o *client.Object) (s3xml.ListedMetadata, error) {
-			return s.listedMetadata(r, on, l.bucket, o)
+	params.Prefix = r.Query.Get("prefix")
+	params.Delimiter = r.Query.Get("delimiter")
+	params.ExpectedOwner = r.ExpectedOwner(on)
+
+	// Reuse the bucket that the authorization has looked up. Without access control, the listing does not need it.
+	if on.Bucket != nil {
+		params.bucket = *on.Bucket
+	}
+
+	// With metadata=true, an extension of MinIO, the listing includes each object's metadata and tags.
+	params.Metadata = r.Query.Get("metadata") == "true"
+	if params.Metadata {
+		params.readMetadata = func(object *client.Object) (s3xml.ListedMetadata, error) {
+			return s.listedMetadata(r, on, params.bucket, object)
 		}
 	}
-	if on.Bucket != nil { // the authorization has looked it up; open mode does not need it
-		l.bucket = *on.Bucket
-	}
-	return l, nil
+	return params, nil
 }
 
 // countParam reads max-keys and similar parameters, which are non-negative integers. most is both the default and
@@ -101,7 +105,7 @@ func plainName(s string) string { return s }
 // fetch returns a page of the bucket's objects. With max-keys=0 it only checks that the bucket exists.
 func (s *Service) fetch(r *request.Request, on *request.Resource, params listing) (client.Listing, error) {
 	// Browsers and CDNs may cache a listing, so add "Vary: Origin" to the response if the bucket has CORS rules.
-	s.Buckets.FindCORS(r, on)
+	s.Buckets.AddVaryHeaderIfCORS(r, on)
 
 	if params.Limit == 0 {
 		_, err := s.Store.GetBucket(r.Context(), r.BucketRef(), params.ExpectedOwner)

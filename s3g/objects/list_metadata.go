@@ -17,9 +17,8 @@ import (
 // MinIO. The permission to list does not cover them, so it includes only what the caller may read from the object.
 func (s *Service) listedMetadata(r *request.Request, on *request.Resource, bucket client.Bucket,
 	object *client.Object) (listed s3xml.ListedMetadata, err error) {
-	// Policies must see the key ".snapshot/monday/a.txt" as "a.txt", so MayRead strips r.Folder from the key. But in a
-	// listing of all snapshots, r.Folder is just ".snapshot/". Use a copy of the request whose folder is that of this
-	// object's snapshot, ".snapshot/monday/".
+	// One listing can span several snapshots. Authorize an entry such as ".snapshot/monday/a.txt" as if the request had
+	// listed only ".snapshot/monday/", so that policies see the key "a.txt".
 	if snapshotFolder := r.Folder.Narrow(object.Key); snapshotFolder.Prefix != r.Folder.Prefix {
 		inSnapshot := *r
 		inSnapshot.Folder = snapshotFolder

@@ -69,7 +69,7 @@ func versionMarker(r *request.Request) (string, error) {
 func (s *Service) fetchVersions(r *request.Request, on *request.Resource, params listing,
 	afterVersion string) (client.VersionListing, error) {
 	// Browsers and CDNs may cache a listing, so add "Vary: Origin" to the response if the bucket has CORS rules.
-	s.Buckets.FindCORS(r, on)
+	s.Buckets.AddVaryHeaderIfCORS(r, on)
 
 	if params.Limit == 0 {
 		_, err := s.Store.GetBucket(r.Context(), r.BucketRef(), params.ExpectedOwner)

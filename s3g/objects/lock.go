@@ -117,18 +117,22 @@ func (s *Service) SetLock(w http.ResponseWriter, r *request.Request, on *request
 	return request.WriteEmpty(w)
 }
 
-// requireLockDigest refuses a PUT with a lock but without a digest, because a damaged object
-// could not be replaced. POST forms cannot have one. Unlike on AWS, a signature of the body is
-// sufficient, as minio-go sends nothing else.
-func requireLockDigest(r *request.Request, p *client.Protection) error {
-	locks := p.Retention != nil || p.LegalHold
-	needsDigest := locks && r.Method == http.MethodPut
-	if !needsDigest || payload.HasDigest(r.Header) {
+// requireLockDigest refuses to write a locked object unless the request has a digest that verifies the body. An object
+// that is damaged in transit could not be replaced once it is locked.
+func requireLockDigest(r *request.Request, protection *client.Protection) error {
+	if isLocked := protection.Retention != nil || protection.LegalHold; !isLocked {
 		return nil
 	}
-	// With these values, the signature does not cover the body.
+	if r.Method != http.MethodPut {
+		return nil // a browser's POST form cannot carry a digest
+	}
+	if payload.HasDigest(r.Header) {
+		return nil
+	}
+
+	// Unlike on AWS, a signature that covers the body is enough, because minio-go sends nothing else.
 	switch r.Header.Get("X-Amz-Content-Sha256") {
-	case "", "UNSIGNED-PAYLOAD", "STREAMING-UNSIGNED-PAYLOAD-TRAILER":
+	case "", "UNSIGNED-PAYLOAD", "STREAMING-UNSIGNED-PAYLOAD-TRAILER": // the body is not signed
 		return s3err.InvalidRequest.With("Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object " +
 			"requests with Object Lock parameters")
 	}

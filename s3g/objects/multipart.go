@@ -58,54 +58,65 @@ func (s *Service) CreateMultipartUpload(w http.ResponseWriter, r *request.Reques
 	return request.WriteXML(w, &s3xml.InitiateMultipartUploadResult{Bucket: r.Bucket, Key: r.Key, UploadID: up.ID})
 }
 
-// CompleteMultipartUpload handles POST ?uploadId: om creates the object from the listed parts in
-// one step.
-func (s *Service) CompleteMultipartUpload(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	up, err := s.Access.UploadOf(r, on)
-	// A missing upload is no error yet: the client may be repeating a request that has succeeded, and om then repeats
-	// its response.
+// CompleteMultipartUpload handles POST ?uploadId: om creates the object from the listed parts in one step.
+func (s *Service) CompleteMultipartUpload(w http.ResponseWriter, r *request.Request, resource *request.Resource) error {
+	// If the upload is missing, go on with the zero Upload. The client may be retrying a request that has succeeded,
+	// and om then repeats its response.
+	upload, err := s.Access.UploadOf(r, resource)
 	if err != nil && !errors.Is(err, ozerr.NoSuchUpload) {
 		return err
 	}
-	uploadExists := up.ID != ""
-	usesDefaultChecksum := uploadExists && up.ChecksumAlgorithm == ""
-	up = withDefaultChecksum(up)
-	o, err := completeOptions(r, &up)
+
+	options, err := completeOptions(r, &upload)
 	if err != nil {
 		return err
 	}
-	if err := s.Encryption.CheckCompleteKey(r, &up); err != nil {
+	if err := s.Encryption.CheckCompleteKey(r, &upload); err != nil {
 		return err
 	}
 	parts, err := readParts(r)
 	if err != nil {
 		return err
 	}
-	// om computes the object's checksum from the parts, except in two cases that the gateway adds to o: algorithms that
-	// om does not combine, and the default checksum of an upload that has named none.
-	if err := prepareCompositeChecksum(&o, &up, parts); err != nil {
+	if err := s.prepareObjectChecksum(r, resource, &upload, parts, &options); err != nil {
 		return err
 	}
-	if usesDefaultChecksum {
-		if err := s.addDefaultChecksum(r.Context(), r.UploadRef(on), &o, parts); err != nil {
-			return err
-		}
+
+	object, err := s.Store.CompleteUpload(r.Context(), r.UploadRef(resource), parts, options)
+	if errors.Is(err, ozerr.BadDigest) && len(options.Checksums) > 0 {
+		return wrongChecksum(options.Checksums[0].Algorithm) // S3's message names the client's algorithm
 	}
-	obj, err := s.Store.CompleteUpload(r.Context(), r.UploadRef(on), parts, o)
-	if errors.Is(err, ozerr.BadDigest) && len(o.Checksums) > 0 {
-		return wrongChecksum(o.Checksums[0].Algorithm)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
+
 	doc := &s3xml.CompleteMultipartUploadResult{
-		Location: s.location(r), Bucket: r.Bucket, Key: r.Key, ETag: request.Quote(obj.ETag),
+		Location: s.location(r), Bucket: r.Bucket, Key: r.Key, ETag: request.Quote(object.ETag),
 	}
-	setXMLChecksums(&doc.Checksums, obj.Checksums)
-	request.SetNewVersionHeader(w.Header(), &obj)
-	encryption.SetManagedEncryptionHeaders(w.Header(), obj.Encryption)
-	s.Buckets.SetExpiration(w.Header(), r, &obj)
+	setXMLChecksums(&doc.Checksums, object.Checksums)
+	request.SetNewVersionHeader(w.Header(), &object)
+	encryption.SetManagedEncryptionHeaders(w.Header(), object.Encryption)
+	s.Buckets.SetExpiration(w.Header(), r, &object)
 	return request.WriteXML(w, doc)
 }
+
+// prepareObjectChecksum adds the checksum of a multipart object to options, in the two cases in which om does not
+// compute it from the parts.
+func (s *Service) prepareObjectChecksum(r *request.Request, resource *request.Resource, upload *client.Upload,
+	parts []client.Part, options *client.CompleteOptions) error {
+	// The client may have chosen an algorithm that om does not know.
+	if err := prepareCompositeChecksum(options, upload, parts); err != nil {
+		return err
+	}
+	// Or it may have chosen none. The object gets the default checksum all the same.
+	if uploadExists(upload) && upload.ChecksumAlgorithm == "" {
+		return s.addDefaultChecksum(r.Context(), r.UploadRef(resource), options, parts)
+	}
+	return nil
+}
+
+// uploadExists reports whether a lookup has found the upload. A failed lookup returns the zero Upload.
+func uploadExists(upload *client.Upload) bool { return upload.ID != "" }
 
 // location returns the URL of the object, in the style of the request.
 func (s *Service) location(r *request.Request) string {
@@ -132,7 +143,8 @@ func completeOptions(r *request.Request, up *client.Upload) (client.CompleteOpti
 				request.Text(v))
 		}
 	}
-	kind, err := completeType(r, up)
+	withDefaults := withDefaultChecksum(*up)
+	kind, err := completeType(r, &withDefaults)
 	if err != nil {
 		return o, err
 	}

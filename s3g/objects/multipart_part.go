@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -46,9 +47,9 @@ func (s *Service) UploadPart(w http.ResponseWriter, r *request.Request, on *requ
 		return err
 	}
 	up = withDefaultChecksum(up)
-	// Every part needs a checksum with the upload's algorithm. If that is the default algorithm, the client may send
-	// any other checksum, and Always makes the body compute both. For all other uploads, checkPartAlgorithm refuses a
-	// mismatch.
+
+	// The object's checksum will be built from those of its parts. So compute a checksum with the upload's algorithm,
+	// whichever checksum the client sends.
 	body, err := r.OpenBody(payload.Options{MaxSize: request.MaxPart, Algorithm: up.ChecksumAlgorithm, Always: true})
 	if err != nil {
 		return err
@@ -70,7 +71,7 @@ func (s *Service) UploadPart(w http.ResponseWriter, r *request.Request, on *requ
 	request.SetEncryptionHeaders(h, up.Encryption)
 	h["Etag"] = []string{request.Quote(part.ETag)}
 	setChecksumHeaders(h, partChecksum(&part))
-	delete(h, "X-Amz-Checksum-Type") // AWS offers it for objects only
+	delete(h, "X-Amz-Checksum-Type") // AWS shows the type only for objects, not for parts
 	return request.WriteEmpty(w)
 }
 
@@ -143,13 +144,13 @@ func (s *Service) UploadPartCopy(w http.ResponseWriter, r *request.Request, on *
 // copied. If that is not possible, it returns shared == false and no error.
 func (s *Service) trySharePart(r *request.Request, on *request.Resource, upload *client.Upload, number int,
 	source *client.Object, sourceRange span) (_ client.Part, shared bool, _ error) {
-	// Find the part of the source that contains the first byte of the range.
-	const oneByte = 1
-	atStart, err := source.Parts.InRange(r.Context(), sourceRange.off, oneByte)
-	if err != nil {
+	// Only a whole part of the source can be shared. The digests of other ranges are unknown, and sharing a piece of a
+	// block would keep the whole block on the disks.
+	original, isWholePart, err := partMatchingRange(r.Context(), source, sourceRange)
+	if err != nil || !isWholePart {
 		return client.Part{}, false, err
 	}
-	part, canShare := s.sharablePart(source, atStart, sourceRange, upload)
+	part, canShare := s.sharablePart(source, original, upload)
 	if !canShare {
 		return client.Part{}, false, nil
 	}
@@ -163,34 +164,38 @@ func (s *Service) trySharePart(r *request.Request, on *request.Resource, upload 
 	return stored, err == nil, err
 }
 
-// sharablePart reports whether a new part of upload can share the blocks of a range of source. If so, it returns the
-// size and the digests of the new part. atStart holds the part of source in which the range begins, if there is one.
-//
-// The range must be exactly one part of source, or a whole object without parts. The digests of other ranges are
-// unknown, and sharing a piece of a block would keep the whole block on the disks.
-func (s *Service) sharablePart(source *client.Object, atStart client.PartRange, sourceRange span,
-	upload *client.Upload) (client.Part, bool) {
-	if source.Encryption != nil || upload.Encryption != nil {
+// partMatchingRange returns the part of an object that consists of exactly the given bytes, if there is one. An object
+// that was not uploaded in parts counts as a single part.
+func partMatchingRange(ctx context.Context, object *client.Object, byteRange span) (_ client.Part, ok bool, _ error) {
+	if object.Parts.Len() == 0 {
+		whole := client.Part{Size: object.Size, ETag: object.ETag, Checksums: object.Checksums}
+		// ForeignETag warns that an ETag may not be the MD5 of the bytes. An ETag with a dash never is.
+		whole.ForeignETag = object.ForeignETag || strings.Contains(object.ETag, "-")
+		return whole, byteRange == span{off: 0, n: whole.Size}, nil
+	}
+
+	// The only candidate is the part that contains the first byte of the range.
+	const oneByte = 1
+	found, err := object.Parts.InRange(ctx, byteRange.off, oneByte)
+	if err != nil || len(found.Parts) == 0 {
+		return client.Part{}, false, err
+	}
+	candidate := found.Parts[0]
+	return candidate, byteRange == span{off: found.Offset, n: candidate.Size}, nil
+}
+
+// sharablePart reports whether a new part of upload can share the blocks of original, which is a part of source. If so,
+// it returns the size and the digests of the new part.
+func (s *Service) sharablePart(source *client.Object, original client.Part, upload *client.Upload) (client.Part, bool) {
+	if source.Encryption != nil || upload.Encryption != nil { // the bytes must be decrypted or encrypted
 		return client.Part{}, false
 	}
 	// The blocks must already have the redundancy that the upload's bucket and storage class call for.
 	if !s.Classes.canShareBlocks(source, &upload.Bucket, upload.Meta.StorageClass) {
 		return client.Part{}, false
 	}
-
-	// The new part inherits an ETag, which must be the MD5 of its bytes. A foreign ETag was imported from another store
-	// and may be anything, and an ETag with a dash was computed from parts.
-	objectETagIsMD5 := !source.ForeignETag && !strings.Contains(source.ETag, "-")
-	var original client.Part
-	switch {
-	case source.Parts.Len() == 0 && objectETagIsMD5: // the whole object serves as one part
-		original = client.Part{Size: source.Size, ETag: source.ETag, Checksums: source.Checksums}
-	case len(atStart.Parts) > 0 && !atStart.Parts[0].ForeignETag:
-		original = atStart.Parts[0]
-	default:
-		return client.Part{}, false
-	}
-	if sourceRange.off != atStart.Offset || sourceRange.n != original.Size {
+	// The new part inherits the ETag, which must be the MD5 of its bytes. An ETag from another store may be anything.
+	if original.ForeignETag {
 		return client.Part{}, false
 	}
 

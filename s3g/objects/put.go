@@ -5,14 +5,11 @@ import (
 	"net/http"
 
 	"github.com/mini-ozone/mini-ozone/internal/client"
+	"github.com/mini-ozone/mini-ozone/s3g/encryption"
 	"github.com/mini-ozone/mini-ozone/s3g/payload"
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
-
-// checkBucketSize is the size of bodies from which storeObject checks that the bucket exists
-// before it reads the body. For smaller ones om returns that error soon enough.
-const checkBucketSize = 1 << 20
 
 // PutObject handles PUT of an object.
 func (s *Service) PutObject(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
@@ -28,54 +25,72 @@ func (s *Service) PutObject(w http.ResponseWriter, r *request.Request, on *reque
 	return request.WriteEmpty(w)
 }
 
-// storeObject stores the body of r with the properties in its headers, and sets the response
-// headers in h. r is a PUT request, or corresponds to a POST form.
-func (s *Service) storeObject(h http.Header, r *request.Request, on *request.Resource,
-	limits payload.Options) (client.Object, error) {
-	options, err := s.putOptions(r, on)
+// storeObject stores the body of r as an object, with the properties in the request's headers. It describes the new
+// object in the response headers. r is a PUT request, or was converted from a POST form.
+func (s *Service) storeObject(response http.Header, r *request.Request, resource *request.Resource,
+	bodyOptions payload.Options) (client.Object, error) {
+	options, err := s.putOptions(r, resource)
 	if err != nil {
 		return client.Object{}, err
 	}
-	encrypter, err := s.Encryption.WriteEncrypter(r, on)
+	encrypter, err := s.Encryption.WriteEncrypter(r, resource)
 	if err != nil {
 		return client.Object{}, err
 	}
-	limits.Algorithm = cmp.Or(limits.Algorithm, request.DefaultChecksum)
-	body, err := r.OpenBody(limits)
+
+	bodyOptions.Algorithm = cmp.Or(bodyOptions.Algorithm, request.DefaultChecksum) // every object gets a checksum
+	body, err := r.OpenBody(bodyOptions)
 	if err != nil {
 		return client.Object{}, err
 	}
 	defer func() { _ = body.Close() }()
-	// om reports a missing bucket only at the commit, which is too late for a body that is large or of unknown size.
-	if n := body.Size(); n < 0 || n >= checkBucketSize {
-		if _, err := s.Access.BucketOf(r, on); err != nil {
-			return client.Object{}, err
-		}
+	if err := s.checkBucketBeforeLargeBody(r, resource, body.Size()); err != nil {
+		return client.Object{}, err
 	}
+
 	options.Encryption = encrypter.Encryption()
-	options.ExpectedOwner = r.ExpectedOwner(on)
+	object, err := s.putBody(r, resource, body, encrypter, options)
+	if err != nil {
+		return object, err
+	}
+	r.Record.Transferred(object.Size) // for the logs
+
+	response["Etag"] = []string{request.Quote(object.ETag)}
+	request.SetNewVersionHeader(response, &object)
+	s.Buckets.SetExpiration(response, r, &object)
+	setChecksumHeaders(response, object.Checksums)
+	request.SetEncryptionHeaders(response, options.Encryption)
+	return object, nil
+}
+
+// checkBucketBeforeLargeBody makes sure that the bucket exists before a large body is received. om would report a
+// missing bucket only when the object is committed, after the whole transfer. bodySize is negative if it is unknown.
+func (s *Service) checkBucketBeforeLargeBody(r *request.Request, resource *request.Resource, bodySize int64) error {
+	const largeBody = 1 << 20
+	if isSmall := bodySize >= 0 && bodySize < largeBody; isSmall {
+		return nil // om's error comes soon enough, so save the lookup
+	}
+	_, err := s.Access.BucketOf(r, resource)
+	return err
+}
+
+// putBody streams a body through encrypter to the store, and commits it as the object that r addresses.
+func (s *Service) putBody(r *request.Request, resource *request.Resource, body *payload.Body,
+	encrypter *encryption.Encrypter, options client.PutOptions) (client.Object, error) {
+	options.ExpectedOwner = r.ExpectedOwner(resource)
 	options.Size = body.Size()
-	appends := options.WriteOffset != nil
-	// The store calls Finish between the last byte and the commit. An append is authorized again then, because another
-	// user may have created the object while the body arrived.
+	isAppend := options.WriteOffset != nil
+
+	// The store calls Finish after the last byte, and commits the object only if Finish succeeds.
 	options.Finish = func(int64) (client.Digests, error) {
 		digests, err := encrypter.Digests(body)
-		if err == nil && appends {
-			err = s.reauthorizeAppend(r, on)
+		if err == nil && isAppend {
+			// Another user may have created the object while the body arrived.
+			err = s.reauthorizeAppend(r, resource)
 		}
 		return digests, err
 	}
-	o, err := s.Store.PutObject(r.Context(), r.KeyRef(), encrypter.Reader(body), options)
-	if err != nil {
-		return o, err
-	}
-	r.Record.Transferred(o.Size)
-	h["Etag"] = []string{request.Quote(o.ETag)}
-	request.SetNewVersionHeader(h, &o)
-	s.Buckets.SetExpiration(h, r, &o)
-	setChecksumHeaders(h, o.Checksums)
-	request.SetEncryptionHeaders(h, options.Encryption)
-	return o, nil
+	return s.Store.PutObject(r.Context(), r.KeyRef(), encrypter.Reader(body), options)
 }
 
 // putOptions reads and checks the headers of a PUT, except those about encryption.

@@ -23,9 +23,6 @@ const (
 )
 
 // RenameObject handles PUT ?renameObject. om changes the key atomically, and keeps everything else about the object.
-//
-// Permissions depend on the source object, which another client may overwrite after it has been authorized. So om is
-// told to rename only the authorized generation of the source. If that generation is gone, the handler starts over.
 func (s *Service) RenameObject(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	src, err := s.renameSource(r, on)
 	if err != nil {
@@ -36,47 +33,80 @@ func (s *Service) RenameObject(w http.ResponseWriter, r *request.Request, on *re
 		return err
 	}
 
+	// Start over if another client overwrites the source between the authorization and the rename.
 	for range copyAttempts {
-		authorized, err := s.allowRename(r, on, src, opts.Token)
-		if err != nil {
-			return err
-		}
-		opts.SourceCondition.IfGeneration = authorized.Generation
-		renameErr := s.Store.RenameObject(r.Context(), src, r.Key, opts)
-		if renameErr == nil {
+		err := s.tryRename(r, on, src, opts)
+		if err == nil {
 			return request.WriteEmpty(w)
 		}
-		if err := s.checkRenameRetryable(r, on, src, &authorized, opts.Token, renameErr); err != nil {
+		if !errors.Is(err, errSourceChanged) {
 			return err
 		}
 	}
 	return s3err.SlowDown // nothing has been changed, and the client may try again
 }
 
-// checkRenameRetryable examines the error of a failed rename. It returns nil if the source has changed since it was
-// authorized, so that another attempt makes sense. Otherwise it returns the error for the client.
-//
-// authorized is the source object that allowRename has returned.
-func (s *Service) checkRenameRetryable(r *request.Request, on *request.Resource, src client.KeyRef,
-	authorized *client.Object, clientToken string, renameErr error) error {
-	sourceWasMissing := authorized.Generation == storage.NoGeneration
-	if sourceWasMissing && clientToken != "" {
-		// In this case allowRename has postponed its check. The error would reveal that the source is missing, and not
-		// every caller may learn that.
-		if err := s.Access.AllowSource(r, on, src, authorized, ozerr.KeyNotFound, renameKeepsTags); err != nil {
-			return err
-		}
-	}
-	if !errors.Is(renameErr, ozerr.PreconditionFailed) {
-		return request.SourceError(src, r, renameErr)
+// errSourceChanged means that nothing was renamed, because the source is no longer the object that was authorized.
+var errSourceChanged = errors.New("the source of the rename has changed")
+
+// tryRename makes one attempt to authorize and rename the object at src. It returns errSourceChanged if another client
+// has written to src in between.
+func (s *Service) tryRename(r *request.Request, on *request.Resource, src client.KeyRef,
+	opts client.RenameOptions) error {
+	if !s.Access.Secure { // there is nothing to authorize
+		return s.renameInStore(r, src, opts)
 	}
 
-	// The failed condition is either the gateway's, on the generation of the source, or one that the client has sent.
-	gatewaySetCondition := authorized.Generation != 0 // it sets none in open mode, where nothing is authorized
-	if gatewaySetCondition && s.overwritten(r, src, authorized) {
+	// The permissions depend on the object, so om is told to rename only the generation that has been authorized.
+	source, lookupErr := s.Store.StatObject(r.Context(), src, r.ExpectedOwner(on))
+	switch {
+	case lookupErr == nil:
+		if err := s.allowRenameOfObject(r, on, src, &source); err != nil {
+			return err
+		}
+		opts.SourceCondition.IfGeneration = source.Generation
+		return s.renameInStore(r, src, opts)
+	case !storage.Absent(lookupErr):
+		return lookupErr
+	}
+
+	// The source is missing. If the request has an idempotency token, an earlier attempt may have renamed it.
+	if opts.Token != "" {
+		return s.confirmEarlierRename(r, on, src, opts)
+	}
+	// Otherwise let om report the missing source, provided that the caller may learn of it.
+	if err := s.Access.AllowSource(r, on, src, &source, lookupErr, renameKeepsTags); err != nil {
+		return err
+	}
+	opts.SourceCondition.IfGeneration = storage.NoGeneration // matches no object, in case one appears now
+	return s.renameInStore(r, src, opts)
+}
+
+// confirmEarlierRename handles a rename whose source is missing, but which has an idempotency token. The client may be
+// retrying a rename that has already succeeded. If so, om recognizes the token and reports success again.
+func (s *Service) confirmEarlierRename(r *request.Request, on *request.Resource, src client.KeyRef,
+	opts client.RenameOptions) error {
+	// Nothing has been authorized, so om must not rename an object that appears now. NoGeneration matches no object.
+	opts.SourceCondition.IfGeneration = storage.NoGeneration
+	renameErr := s.Store.RenameObject(r.Context(), src, r.Key, opts)
+	if renameErr == nil {
 		return nil
 	}
-	return renameErr
+
+	// om's error would reveal that the source is missing. Check that the caller may learn that.
+	missing := &client.Object{Generation: storage.NoGeneration}
+	if err := s.Access.AllowSource(r, on, src, missing, ozerr.KeyNotFound, renameKeepsTags); err != nil {
+		return err
+	}
+	return s.translateRenameError(r, src, opts, renameErr)
+}
+
+// renameInStore asks om to rename the object at src to the key that r addresses.
+func (s *Service) renameInStore(r *request.Request, src client.KeyRef, opts client.RenameOptions) error {
+	if err := s.Store.RenameObject(r.Context(), src, r.Key, opts); err != nil {
+		return s.translateRenameError(r, src, opts, err)
+	}
+	return nil
 }
 
 // renameOptions reads the conditions and the client token.
@@ -97,30 +127,21 @@ func renameOptions(r *request.Request, on *request.Resource) (o client.RenameOpt
 	return o, err
 }
 
-// allowRename checks that the caller may rename src, and returns the object that it has authorized. If src does not
-// exist, the result has storage.NoGeneration, which matches no object. In open mode nothing is checked, and the result
-// is the zero Object.
-func (s *Service) allowRename(r *request.Request, on *request.Resource, src client.KeyRef,
-	clientToken string) (client.Object, error) {
-	if !s.Access.Secure {
-		return client.Object{}, nil
-	}
-	source, lookupErr := s.Store.StatObject(r.Context(), src, r.ExpectedOwner(on))
-	if lookupErr == nil {
-		return source, s.allowRenameOfObject(r, on, src, &source)
-	}
-	if !storage.Absent(lookupErr) {
-		return source, lookupErr
+// translateRenameError turns om's error for a rename into the error for the client, or into errSourceChanged if the
+// gateway should try again.
+func (s *Service) translateRenameError(r *request.Request, src client.KeyRef, opts client.RenameOptions,
+	renameErr error) error {
+	if !errors.Is(renameErr, ozerr.PreconditionFailed) {
+		return request.SourceError(src, r, renameErr) // makes a "not found" name the source instead of the destination
 	}
 
-	missing := client.Object{Generation: storage.NoGeneration}
-	if clientToken != "" {
-		// The client may be retrying a rename that has already succeeded. om would recognize the token and report
-		// success, so let the request through. If om refuses it, checkRenameRetryable makes up for the check below.
-		return missing, nil
+	// om does not say which condition has failed: one of the client's, such as If-Match, or the gateway's own, that the
+	// source is still the generation that was authorized. Look at the source again to find out.
+	authorized := opts.SourceCondition.IfGeneration // 0 if the gateway has set no condition
+	if authorized != 0 && s.overwritten(r, src, authorized) {
+		return errSourceChanged
 	}
-	// Given the error of the lookup, AllowSource checks that the caller may learn that the source is missing.
-	return missing, s.Access.AllowSource(r, on, src, &source, lookupErr, renameKeepsTags)
+	return renameErr
 }
 
 // allowRenameOfObject checks that the caller may rename source, the existing object at src. A rename counts as copying

@@ -173,42 +173,52 @@ func (b *Body) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// PinFunc keeps the owner of a buffer from modifying or reusing it until unpin is called. It is called once for each
+// goroutine that goes on reading the buffer in the background.
+type PinFunc = func() (unpin func())
+
 // ReadShared is like Read, but does not wait for the background goroutines that hash a large body. So io.EOF only means
 // that all bytes have arrived. The caller must learn from Digests that they are valid before it makes them visible.
 //
-// The optional pin saves copying p for those goroutines. ReadShared calls pin for each goroutine that will read p, and
-// the goroutine calls unpin when it is done. The caller must not modify p while p is pinned.
-func (b *Body) ReadShared(p []byte, pin func() (unpin func())) (int, error) {
-	if b.err != nil {
+// The goroutines read p after the call has returned, and hold on to it with pin. If pin is nil, they get a copy.
+func (b *Body) ReadShared(p []byte, pin PinFunc) (int, error) {
+	if b.err != nil { // the body has already ended or failed
 		return 0, b.err
 	}
 	if len(p) == 0 {
 		return 0, nil
 	}
 
-	n, err := b.src.Read(p)
-	if pin != nil && err == nil {
-		n, err = b.fillPiece(p, n) // keep reading, because a few bytes are not worth waking a hashing goroutine
+	n, readErr := b.src.Read(p)
+	if pin != nil && readErr == nil {
+		// p goes straight to the hashing goroutines. Keep reading, because a few bytes are not worth waking them.
+		n, readErr = b.fillPiece(p, n)
 	}
 	if n > 0 {
-		b.hashBytes(p[:n], pin)
+		b.countAndHash(p[:n], pin)
 	}
 
+	b.updateErr(readErr)
+	return n, b.err
+}
+
+// updateErr decides after a read whether the body has ended or failed. If so, it sets b.err, which this read and all
+// later ones return. readErr is the result of the underlying reader.
+func (b *Body) updateErr(readErr error) {
 	switch {
 	case b.size > b.maxSize:
 		b.err = tooLarge(b.size, b.maxSize)
-	case err == io.EOF:
+	case readErr == io.EOF:
 		b.err = b.checkFinalSize() // io.EOF if the size is right
+		// Check the digests right away, unless that would mean waiting for the goroutines that compute them.
 		if b.err == io.EOF && !b.hashesInBackground() {
-			// The digests are complete, so there is nothing to wait for. On a mismatch, verify overwrites b.err.
-			b.verify()
+			b.verify() // replaces io.EOF with an error if a digest does not match
 		}
-	case err != nil && b.fromStore: // the bytes come from the store, so the client is not to blame
-		b.err = err
-	case err != nil:
-		b.err = readError(err)
+	case readErr != nil && b.fromStore: // the bytes come from the store, so the client is not to blame
+		b.err = readErr
+	case readErr != nil:
+		b.err = readError(readErr)
 	}
-	return n, b.err
 }
 
 // hashesInBackground reports whether the goroutines that hash a large body (the digester's "lanes") are running.
@@ -230,17 +240,18 @@ func (b *Body) fillPiece(p []byte, n int) (int, error) {
 	return n, nil
 }
 
-// hashBytes adds p to the size and the digests of the body.
-//
-// A large body is hashed by background goroutines, called lanes, which may still need p after the call. pin keeps the
-// owner of p from reusing the buffer until they call unpin. If pin is nil, they get a copy of p.
-func (b *Body) hashBytes(p []byte, pin func() (unpin func())) {
-	// If the client has not announced the size, it shows only now that the body is large.
-	becomesLarge := b.size <= largeBodySize && b.size+int64(len(p)) > largeBodySize
+// countAndHash adds p to the size and the digests of the body. If pin is not nil, the hashes may hold on to p instead
+// of copying it.
+func (b *Body) countAndHash(p []byte, pin PinFunc) {
+	// A large body is hashed by background goroutines, called lanes. They are already running if the client has
+	// announced a large size. Otherwise start them when the body crosses the threshold.
+	newSize := b.size + int64(len(p))
+	becomesLarge := b.size <= largeBodySize && newSize > largeBodySize
 	if becomesLarge && !b.hashesInBackground() {
 		b.digests.startLanes()
 	}
-	b.size += int64(len(p))
+
+	b.size = newSize
 	b.digests.write(p, pin)
 }
 

@@ -30,19 +30,20 @@ const (
 	errVersionIDConflict = refusal("the target has other content with the id of this version")
 )
 
-// mismatchError chooses the error to report when remote, the object at the target, differs from this version. The
-// error advises a resync only if a resync would overwrite remote.
+// mismatchError chooses the error to report when remote differs from this version. remote is what the target has under
+// the same key and version id. The error advises a resync only if a resync would overwrite remote.
 func (v *version) mismatchError(remote s3client.Version) error {
 	if remote.HasID() {
-		// remote was looked up by our version id, so two different objects share that id. A resync leaves both alone.
+		// A version id stands for one content forever, so this is not a matter of older and newer.
 		return errVersionIDConflict
 	}
-	if !v.mayBeNewer(remote) {
+
+	// Without a version id, a resync overwrites remote only if our object is certainly the newer one.
+	if !v.mayBeOlderThan(remote) {
 		return errNeedsResync
 	}
-
-	// A resync never overwrites a newer object. But remote may just be our own copy, whose metadata names the target
-	// has altered. That would be the more helpful explanation.
+	// remote looks like a newer write. But it may be our own copy, if the target has renamed a metadata key, for
+	// example from "a_b" to "a-b". That would be the more helpful explanation.
 	if err := v.checkMetadataNames(remote); err != nil {
 		return err
 	}
@@ -62,21 +63,24 @@ func (v *version) checkMetadataNames(remote s3client.Version) error {
 	return nil
 }
 
-// mayBeNewer reports whether the object at the target may have been written after this version.
-func (v *version) mayBeNewer(remote s3client.Version) bool {
+// mayBeOlderThan reports whether this version may have been written before remote, the object at the target. That
+// cannot be ruled out if remote has no date, or is from the same second: HTTP dates have no fractions.
+func (v *version) mayBeOlderThan(remote s3client.Version) bool {
 	return remote.Date.IsZero() || !remote.Date.Before(v.stored.Modified.Truncate(time.Second))
 }
 
-// isCopy reports whether remote is a copy of this version, without downloading it. remote is what the target has
-// returned for the key and the version id of v. So if v has an id, remote has the same one.
+// isCopy reports whether remote is a copy of this version, without downloading it. remote is what the target has under
+// the same key and version id.
 func (v *version) isCopy(remote s3client.Version) bool {
 	if !v.sameSizeAndEncryption(remote) {
 		return false
 	}
 	if v.HasID() {
-		// SameContent compares ETags, which encryption at the target may change. Then the shared id has to suffice.
+		// A version id identifies a single write, so comparing the ETags in SameContent is only a cross-check. It is
+		// waived if the target encrypts, which may change the ETag.
 		return v.SameContent(remote) || remote.Encrypted()
 	}
+	// Without a version id, remote may come from any write of the key, even one with the same bytes but other metadata.
 	return v.SameContent(remote) && v.sameMetadata(remote)
 }
 

@@ -30,9 +30,9 @@ type sender struct {
 	targetClient   *s3client.Client // nil until om has told the secret
 	largeBodySlots chan struct{}
 
-	probing         ticks.Mutex
-	lastGoodProbe   time.Time // the target has answered a probe that began then; needs probing
-	lastFailedProbe time.Time // when the last probe has failed; needs probing
+	probing      ticks.Mutex
+	lastSeenUp   time.Time // the target has answered a probe that began then; needs probing
+	lastSeenDown time.Time // when the last probe has failed; needs probing
 
 	omTrouble, targetTrouble trouble
 }
@@ -79,7 +79,9 @@ func (s *sender) updateTarget(t *client.Target) error {
 		return errTargetChanged
 	}
 	if s.targetClient == nil {
-		return s.connectTo(t)
+		err := s.connectTo(t)
+		s.target.Store(t) // even without a connection, the queue needs the current size of the backlog
+		return err
 	}
 	old := s.target.Load()
 	if t.TargetAddress != old.TargetAddress || t.Enabled != old.Enabled {
@@ -89,12 +91,8 @@ func (s *sender) updateTarget(t *client.Target) error {
 	return nil
 }
 
-// connectTo prepares the sender for sending to target: it creates the S3 client, and the semaphore that limits how many
-// large bodies are in flight.
+// connectTo creates the S3 client for target, and the semaphore that limits how many large bodies are in flight.
 func (s *sender) connectTo(target *client.Target) (err error) {
-	// target is also om's latest report on the backlog, which holds whether or not a client can be created.
-	defer s.target.Store(target)
-
 	s.largeBodySlots = make(chan struct{}, maxLarge)
 	s.targetClient, err = connect(target.TargetAddress, s.Authorities, s.Transport)
 	if err != nil {
@@ -111,33 +109,47 @@ func (s *sender) disconnect() {
 	}
 }
 
-// sendPatiently sends a change with retries, and returns the number of bytes sent. It waits out any outage
-// of the target, so an error is specific to this change.
-func (s *sender) sendPatiently(ctx context.Context, change client.Unsent) (int64, error) {
-	for tried := 1; ; {
+// sendWithRetries sends a change to the target. It waits out any outage of the target, and gives a change that fails
+// for another reason a few attempts. The count of bytes sent is meaningful only if the error is nil.
+func (s *sender) sendWithRetries(ctx context.Context, change client.Unsent) (sentBytes int64, err error) {
+	for attempt := 1; ; {
 		began := time.Now()
-		sent, err := s.send(ctx, change)
-		if err == nil {
-			return sent, nil
+		sentBytes, err = s.send(ctx, change)
+		if !s.mayBeTemporary(ctx, err) {
+			return sentBytes, err
 		}
-		if _, refused := errors.AsType[refusal](err); refused { // another attempt would end in the same way
-			return sent, err
+
+		if hadOutage := s.waitOutOutage(ctx, began, err); hadOutage {
+			continue // the change was not at fault, so this attempt does not count
 		}
-		if ctx.Err() != nil || s.lease.Err() != nil {
-			return sent, err
-		}
-		if wasAway := s.awaitTarget(ctx, began, err); wasAway {
-			continue // an outage does not count as an attempt
-		}
-		if isFinalStatus(s3client.Status(err)) || tried == attempts {
+		if shouldRetry := backOff(ctx, attempt, err); !shouldRetry {
 			return 0, err
 		}
-		backoff := time.Duration(tried*tried) * 200 * time.Millisecond // 0.2 s, then 0.8 s
-		if !ticks.Sleep(ctx, backoff) {
-			return 0, err
-		}
-		tried++
+		attempt++
 	}
+}
+
+// mayBeTemporary reports whether sendErr is a failure that this sender might overcome by trying again.
+func (s *sender) mayBeTemporary(ctx context.Context, sendErr error) bool {
+	if sendErr == nil {
+		return false
+	}
+	// A refusal is our own verdict that the version cannot be replicated, for example because of a conflict.
+	if _, isRefusal := errors.AsType[refusal](sendErr); isRefusal {
+		return false
+	}
+	isStopping := ctx.Err() != nil || s.lease.Err() != nil
+	return !isStopping
+}
+
+// backOff sleeps between a failed attempt, counted from 1, and the next attempt. It returns false if there should be no
+// next attempt, because the target has rejected the request for good, all attempts are used up, or ctx has ended.
+func backOff(ctx context.Context, attempt int, sendErr error) (shouldRetry bool) {
+	if isFinalStatus(s3client.Status(sendErr)) || attempt == attempts {
+		return false
+	}
+	pause := time.Duration(attempt*attempt) * 200 * time.Millisecond // 0.2 s, then 0.8 s
+	return ticks.Sleep(ctx, pause)
 }
 
 // isFinalStatus reports whether a retry would get the same HTTP status.
@@ -151,34 +163,51 @@ func isFinalStatus(status int) bool {
 	return status >= 300 && status < 500
 }
 
-// awaitTarget is called after a failed request, and blocks until the target answers a probe. It reports
-// whether any probe has failed since the request began. Concurrent callers share the probes.
-func (s *sender) awaitTarget(ctx context.Context, began time.Time, cause error) (wasAway bool) {
-	failedAt := time.Now()
+// waitOutOutage is called after a request has failed. It blocks until the target is known to be up, and reports whether
+// the target was down at any time since the request began. It returns false if ctx ends first.
+func (s *sender) waitOutOutage(ctx context.Context, requestBegan time.Time, requestErr error) (hadOutage bool) {
+	requestFailed := time.Now()
+
+	// An outage fails many requests at once. One caller probes the target while the others wait for this lock. They
+	// then find s.lastSeenUp updated, and skip the loop.
 	if s.probing.LockContext(ctx) != nil {
 		return false
 	}
 	defer s.probing.Unlock()
+
 	backoff := ticks.Backoff{First: 250 * time.Millisecond, Longest: longestPause}
-	// While this caller waited for the lock, the probe of another caller may have succeeded already.
-	for !s.lastGoodProbe.After(failedAt) {
-		asked := time.Now()
-		err := s.probe(ctx, http.MethodHead, nil)
-		if err == nil {
-			s.lastGoodProbe = asked
-			s.targetTrouble.set(nil)
+	for !s.lastSeenUp.After(requestFailed) {
+		if isUp := s.probeAndRecord(ctx, requestErr); isUp {
 			break
 		}
-		if s3client.Status(err) != 0 && s3client.Status(err) == s3client.Status(cause) {
-			err = cause // the response to HEAD has no explanation
-		}
-		s.lastFailedProbe = time.Now()
-		s.targetTrouble.set(err)
 		if !ticks.Sleep(ctx, backoff.Next()) {
 			return false
 		}
 	}
-	return !s.lastFailedProbe.Before(began)
+
+	wasUpThroughout := s.lastSeenDown.Before(requestBegan)
+	return !wasUpThroughout
+}
+
+// probeAndRecord tests whether the target is up, and records the outcome for other requests and for the target's
+// status. requestErr is the failure that has prompted the probe. The caller holds s.probing.
+func (s *sender) probeAndRecord(ctx context.Context, requestErr error) (isUp bool) {
+	probeBegan := time.Now()
+	err := s.probe(ctx, http.MethodHead, nil)
+	if err == nil {
+		s.lastSeenUp = probeBegan
+		s.targetTrouble.set(nil)
+		return true
+	}
+
+	// A response to HEAD has no error message. If the request got the same HTTP status, show its message instead.
+	status := s3client.Status(err) // 0 if there was no response
+	if status != 0 && status == s3client.Status(requestErr) {
+		err = requestErr
+	}
+	s.lastSeenDown = time.Now()
+	s.targetTrouble.set(err)
+	return false
 }
 
 // watchTarget probes the target until ctx ends, so that an outage is noticed even if there is nothing to send.
@@ -200,7 +229,7 @@ func (s *sender) checkForOutage(ctx context.Context) {
 	if s3client.Status(err) != 0 {
 		err = s.probe(ctx, http.MethodGet, url.Values{"max-keys": {"1"}})
 	}
-	s.awaitTarget(ctx, began, err)
+	s.waitOutOutage(ctx, began, err)
 }
 
 // probe sends a request for the bucket of the target.

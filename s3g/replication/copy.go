@@ -115,8 +115,8 @@ func (v *version) uploadMultipart(ctx context.Context, parts []client.Part) erro
 
 // checksumFor picks a stored checksum to send with the copy, or returns none. parts is empty for a single PUT.
 func (v *version) checksumFor(parts []client.Part) s3client.Checksum {
-	// Only targets that receive version ids are known to accept checksums.
-	if v.ID == "" {
+	// A version is sent with an id only to MinIO or Mini Ozone. Any other S3 store might reject a checksum.
+	if mayBeAnyS3Store := v.ID == ""; mayBeAnyS3Store {
 		return s3client.Checksum{}
 	}
 	for _, c := range v.stored.Checksums {

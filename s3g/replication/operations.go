@@ -38,16 +38,16 @@ func (s Operations) GetBucketReplication(asStored request.Handler) request.Handl
 	}
 }
 
-// getRulesForMC responds with the replication rules of a bucket, with ARNs in MinIO's format.
+// getRulesForMC responds with the replication rules of a bucket, in the form that MinIO's client mc understands.
 func (s Operations) getRulesForMC(w http.ResponseWriter, r *request.Request, _ client.Bucket) error {
-	c, err := readRules(r.Context(), s.Store, r.BucketRef())
+	config, err := readRules(r.Context(), s.Store, r.BucketRef()) // converts the targets' ARNs to MinIO's format
 	if err != nil {
 		return err
 	}
-	if c.Rules == nil {
+	if config.Rules == nil {
 		return s3err.ReplicationConfigurationNotFound
 	}
-	doc, err := xml.Marshal(c)
+	doc, err := xml.Marshal(config)
 	if err != nil {
 		return err
 	}
@@ -136,26 +136,35 @@ func failures(n uint64) minio.TimedErrStats {
 
 // resyncState returns MinIO's word for the state of the target's last resync, or "" if there is nothing to report.
 //
-// A resync scans the bucket, and adds a change for each object to the target's backlog. A change stays in the backlog
-// while it is waiting to be sent, and also if sending it has failed.
+// A resync scans the bucket, and queues a change for each object. It is over when each of those changes has either been
+// sent or has failed.
 func resyncState(target client.Target) string {
-	if target.Scanning {
+	hasLeftovers := hasUnsentChangesFromScan(target)
+	isSending := hasLeftovers && target.Waiting > 0 // Waiting does not count failed changes
+	if target.Scanning || isSending {
 		return "Ongoing"
 	}
 
-	oldestInBacklog := target.Oldest // zero if the backlog is empty
-	backlogDatesFromScan := !oldestInBacklog.IsZero() && !oldestInBacklog.After(target.ScanEnded)
-	switch {
-	case backlogDatesFromScan && target.Waiting > 0:
-		return "Ongoing"
-	case target.ScanEnded.IsZero(): // there has been no resync
+	neverRan := target.ScanEnded.IsZero()
+	isOutdated := target.WhyUnverified != "" // a later restore or undo has invalidated the result
+	if neverRan || isOutdated {
 		return ""
-	case target.WhyUnverified != "": // a later restore or undo has invalidated the result
-		return ""
-	case backlogDatesFromScan: // nothing is waiting, so only failed changes are left
+	}
+
+	if hasLeftovers {
 		return "Failed"
 	}
 	return "Completed"
+}
+
+// hasUnsentChangesFromScan reports whether the target's backlog still has a change, waiting or failed, that was queued
+// by the time the last scan of the bucket ended.
+func hasUnsentChangesFromScan(target client.Target) bool {
+	oldestQueuedAt := target.Oldest
+	if oldestQueuedAt.IsZero() { // the backlog is empty
+		return false
+	}
+	return !oldestQueuedAt.After(target.ScanEnded)
 }
 
 // Resync handles MinIO's PUT ?replication-reset, which begins a resync, and GET ?replication-reset-status.

@@ -28,8 +28,8 @@ const (
 // its turn comes. So the last request about a version reflects its last change, and a copy cannot overtake a deletion.
 type queue struct {
 	*sender
-	waiting, failed cursor
-	nextRetry       time.Time
+	waitingCursor, failedCursor cursor
+	nextRetry                   time.Time
 
 	workers sync.WaitGroup
 	slots   chan struct{}
@@ -46,20 +46,20 @@ type sendResult struct {
 
 // keyChanges are the changes of one key that wait for their turn.
 type keyChanges struct {
-	turns     []string // the ids of the versions, in the order of their first changes
-	byVersion map[string][]client.Unsent
+	versionOrder []string // the ids of the versions, in the order of their first changes
+	byVersion    map[string][]client.Unsent
 }
 
 func (k *keyChanges) add(row client.Unsent) {
 	if k.byVersion[row.VersionID] == nil {
-		k.turns = append(k.turns, row.VersionID)
+		k.versionOrder = append(k.versionOrder, row.VersionID)
 	}
 	k.byVersion[row.VersionID] = append(k.byVersion[row.VersionID], row)
 }
 
 // cursor is how far the waiting or the failed changes have been fetched.
 type cursor struct {
-	after      []byte
+	position   []byte
 	inProgress int // fetched, and not yet reported as finished
 }
 
@@ -100,7 +100,7 @@ func (q *queue) pollOM(ctx context.Context) error {
 			pause = idlePause
 		case hasMore:
 			pause = 0
-		case q.waiting.inProgress+q.failed.inProgress > 0: // changes are being sent
+		case q.waitingCursor.inProgress+q.failedCursor.inProgress > 0: // changes are being sent
 			lastBusy = time.Now()
 		case time.Since(lastBusy) > idleAfter:
 			pause = idlePause
@@ -114,20 +114,16 @@ func (q *queue) pollOM(ctx context.Context) error {
 // step is one round of the exchange with om. It reports the results of sent changes, fetches new changes, and retries
 // failed ones. It returns true if the next round should follow at once.
 func (q *queue) step(ctx context.Context) (more bool, err error) {
-	target := q.target.Load()
-	gatewayHasCapacity := q.waiting.inProgress < maxInProgress
-	omBacklogIsSmall := target.Waiting < maxInProgress
+	hasCapacity := q.waitingCursor.inProgress < maxInProgress
 
-	// While om scans the bucket for existing objects, each report makes it queue another batch of them. Push the scan
-	// forward with extra reports only as long as the sending keeps up.
-	keepsUp := gatewayHasCapacity && omBacklogIsSmall
-	advanceScan := target.Scanning && keepsUp
+	// om's scan for existing objects does not run by itself: each report of results moves it one batch further.
+	advanceScan := hasCapacity && isScanReadyForNextBatch(q.target.Load())
 	hasMoreResults, err := q.reportResults(ctx, advanceScan)
 	if err != nil {
 		return false, err
 	}
 
-	fetched, err := q.fetchWaiting(ctx, gatewayHasCapacity)
+	fetched, err := q.fetchWaiting(ctx, hasCapacity)
 	if err != nil {
 		return false, err
 	}
@@ -138,55 +134,72 @@ func (q *queue) step(ctx context.Context) (more bool, err error) {
 	return moreToReport || moreToFetch, err
 }
 
-// fetchWaiting fetches the next page of waiting changes, starts to send them, and returns their number.
-//
-// hasCapacity is false if too many changes are in progress already. Then fetchWaiting asks om for an empty page,
-// because the reply also shows whether the target's settings have changed.
+// isScanReadyForNextBatch reports whether om is scanning a bucket for existing objects to send to target, and the
+// backlog is small enough to take more of them.
+func isScanReadyForNextBatch(target *client.Target) bool {
+	return target.Scanning && target.Waiting < maxInProgress
+}
+
+// om keeps two lists of unsent changes for each target. These values of the parameter "failed" select a list.
+const (
+	waitingList = false
+	failedList  = true
+)
+
+// fetchWaiting fetches the next page of waiting changes, starts to send them, and returns their number. hasCapacity is
+// false if too many changes are in progress already.
 func (q *queue) fetchWaiting(ctx context.Context, hasCapacity bool) (int, error) {
-	position := q.waiting.after
+	position := q.waitingCursor.position
 	if !hasCapacity {
-		// Positions are byte strings of a fixed length, so no change comes after ff...ff. The cursor has that length,
-		// because it was set when the changes in progress were fetched.
-		position = bytes.Repeat([]byte{0xff}, len(position))
+		// We want no more changes, but still need om's reply, which has the target's current settings. So ask for the
+		// empty page at the end of the list.
+		position = endOfList(position)
 	}
-	const wantFailed = false
-	changes, err := q.fetch(ctx, wantFailed, position)
+	changes, err := q.fetch(ctx, waitingList, position)
 	if err != nil {
 		return 0, err
 	}
-	q.dispatch(ctx, changes, &q.waiting)
+	q.dispatch(ctx, changes, &q.waitingCursor)
 
-	isIdle := len(changes) == 0 && q.waiting.inProgress == 0
+	isIdle := len(changes) == 0 && q.waitingCursor.inProgress == 0
 	if isIdle && q.target.Load().Waiting > 0 {
-		// We have finished everything up to the cursor and found nothing after it, yet om has waiting changes. So om
-		// has gone back to an older state. Start again from the beginning.
-		q.waiting.after = nil
+		// We have finished the whole list, yet om still counts waiting changes. They must lie before our position,
+		// which happens if om has gone back to an older state. Start again from the beginning.
+		q.waitingCursor.position = nil
 	}
 	return len(changes), nil
 }
 
-// retryFailed fetches the failed changes again, a page at a time, so that they do not hold up the others. It returns
-// their number.
-func (q *queue) retryFailed(ctx context.Context) (n int, err error) {
-	t := q.target.Load()
-	// While nothing has failed, the timer restarts, so that a new failure waits a whole interval for its retry.
-	if t.Failed == 0 {
-		q.nextRetry = time.Now().Add(retryEvery)
+// endOfList returns a position that sorts after every change in om's list. All positions are byte strings of the same
+// length, which endOfList takes from samplePosition.
+func endOfList(samplePosition []byte) []byte {
+	return bytes.Repeat([]byte{0xff}, len(samplePosition))
+}
+
+// retryFailed starts another attempt at the next page of failed changes, and returns their number. Successive calls
+// walk through om's whole list of failed changes, and then pause for retryEvery.
+func (q *queue) retryFailed(ctx context.Context) (int, error) {
+	target := q.target.Load()
+	if nothingHasFailed := target.Failed == 0; nothingHasFailed {
+		q.nextRetry = time.Now().Add(retryEvery) // so that a new failure waits a whole interval for its retry
 		return 0, nil
 	}
-	// A disabled target need not wait, because its changes are only dropped, and not sent.
-	tooEarly := t.Enabled && time.Now().Before(q.nextRetry)
-	if q.failed.inProgress > 0 || tooEarly { // the previous page must be finished first
+	// The pause does not apply to a disabled target, whose changes are merely discarded.
+	if target.Enabled && time.Now().Before(q.nextRetry) {
 		return 0, nil
 	}
-	const wantFailed = true
-	changes, err := q.fetch(ctx, wantFailed, q.failed.after)
+	// Retry only one page at a time, so that failing changes do not crowd out new ones.
+	if q.failedCursor.inProgress > 0 {
+		return 0, nil
+	}
+
+	changes, err := q.fetch(ctx, failedList, q.failedCursor.position)
 	if err != nil {
 		return 0, err
 	}
-	q.dispatch(ctx, changes, &q.failed)
+	q.dispatch(ctx, changes, &q.failedCursor) // advances the cursor
 	if wasLastPage := len(changes) < page; wasLastPage {
-		q.failed.after = nil
+		q.failedCursor.position = nil
 		q.nextRetry = time.Now().Add(retryEvery)
 	}
 	return len(changes), nil
@@ -218,7 +231,7 @@ func (q *queue) dispatch(ctx context.Context, changes []client.Unsent, listCurso
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, change := range changes {
-		listCursor.after = change.Position
+		listCursor.position = change.Position
 		listCursor.inProgress++
 
 		// Each key has one goroutine, so that its changes are sent in order. A new goroutine waits for q.mu, and thus
@@ -241,13 +254,13 @@ func (q *queue) sendKey(ctx context.Context, key string) {
 			return
 		}
 		rows := q.take(key)
-		sent, err := q.sendPatiently(ctx, merge(rows))
+		sent, err := q.sendWithRetries(ctx, merge(rows))
 		<-q.slots
 		// An interrupted change gets no result. It stays in om for the next holder of the lease.
 		if ctx.Err() != nil || q.lease.Err() != nil {
 			return
 		}
-		more = q.record(rows, sent, err)
+		more = q.recordResult(rows, sent, err)
 	}
 }
 
@@ -256,9 +269,9 @@ func (q *queue) take(key string) (rows []client.Unsent) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	k := q.byKey[key]
-	id := k.turns[0]
+	id := k.versionOrder[0]
 	rows = k.byVersion[id]
-	k.turns = k.turns[1:]
+	k.versionOrder = k.versionOrder[1:]
 	delete(k.byVersion, id)
 	return rows
 }
@@ -280,21 +293,23 @@ func merge(rows []client.Unsent) client.Unsent {
 	return all
 }
 
-// record saves the outcome of a send for the next report to om. changes all belong to one version, and were sent
-// together. record reports whether their key has more changes to send. If not, it removes the key from the queue.
-func (q *queue) record(changes []client.Unsent, sentBytes int64, sendErr error) (keyHasMore bool) {
+// recordResult saves the outcome of a send for the next report to om. changes all belong to one version, and were sent
+// together. It reports whether more versions of the same key are queued. If not, it removes the key from the queue.
+func (q *queue) recordResult(changes []client.Unsent, sentBytes int64, sendErr error) (keyHasMore bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
 	changes[0].Bytes = uint64(sentBytes) // the content was sent once, so only one change accounts for it
 	for _, change := range changes {
-		result := sendResult{change: change, fetchedBy: q.cursorOf(change)}
-		result.change.Error = describe(sendErr) // "" after a success
-		q.results = append(q.results, result)
+		// The change came from om's list of waiting changes or of failed ones. The cursor into that list counts it as
+		// in progress until the result is reported.
+		listCursor := q.cursorOf(change)
+		change.Error = describe(sendErr) // "" after a success
+		q.results = append(q.results, sendResult{change: change, fetchedBy: listCursor})
 	}
 
 	key := changes[0].Key
-	if len(q.byKey[key].turns) > 0 {
+	if queuedVersions := q.byKey[key].versionOrder; len(queuedVersions) > 0 {
 		return true
 	}
 	delete(q.byKey, key)
@@ -305,9 +320,9 @@ func (q *queue) record(changes []client.Unsent, sentBytes int64, sendErr error) 
 // and only the failed ones arrive with an error.
 func (q *queue) cursorOf(fetched client.Unsent) *cursor {
 	if fetched.Error != "" {
-		return &q.failed
+		return &q.failedCursor
 	}
-	return &q.waiting
+	return &q.waitingCursor
 }
 
 // reportResults tells om the outcome of up to a page of changes, so that om drops them from its backlog or marks them

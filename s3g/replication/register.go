@@ -26,18 +26,21 @@ const gatewayPatience = 2 * (probeTimeout + findTargetsEvery)
 // testKeyPrefix begins the keys of the uploads that test a target. They are never completed.
 const testKeyPrefix = "replication-test-"
 
-// Register tests a target, finds out whether it can receive versions, and stores it. id names an existing target that
-// gets the new address. With id 0, the target is added, or replaces the one with the same URL and bucket.
+// Register tests the target at address from this gateway, and then saves it in store as a target of the bucket ref.
+//
+// id names an existing target that gets the new address. With id 0, the target is added, or replaces the target with
+// the same URL and bucket.
 func (s *Service) Register(ctx context.Context, store Store, ref client.BucketRef, id uint64,
-	a client.TargetAddress) (client.Target, error) {
+	address client.TargetAddress) (client.Target, error) {
 	source, err := store.GetBucket(ctx, ref, anyOwner)
 	if err != nil {
 		return client.Target{}, err
 	}
-	if err := s.testTarget(ctx, source, &a); err != nil {
-		return client.Target{}, unusable(a, describe(err))
+	// The test also fills in what it learns about the target, such as its region.
+	if err := s.testTarget(ctx, source, &address); err != nil {
+		return client.Target{}, unusable(address, describe(err))
 	}
-	return store.SetTarget(ctx, ref, id, a)
+	return store.SetTarget(ctx, ref, id, address)
 }
 
 // Register has a gateway test the target at address, and then stores the target for the bucket ref. id is the existing
@@ -78,20 +81,22 @@ func unusable(a client.TargetAddress, reason string) error {
 	return ozerr.New(ozerr.InvalidRequest, "%s/%s cannot be a target of this server: %s", a.URL, a.Bucket, reason)
 }
 
-// answerTests runs the tests of new targets that commands such as "ozone replicate" have left with om, until ctx ends.
-func (s *Service) answerTests(ctx context.Context) {
+// runRequestedTargetTests runs the tests of new targets that commands such as "ozone replicate" have left with om,
+// until ctx ends.
+func (s *Service) runRequestedTargetTests(ctx context.Context) {
 	for range ticks.Every(ctx, findTargetsEvery) {
 		pending, _ := s.Store.PendingTargetTests(ctx) // after an error there are none, and the loop asks again
 		var tests sync.WaitGroup
 		for _, t := range pending {
-			tests.Go(func() { s.answer(ctx, t) })
+			tests.Go(func() { s.runRequestedTargetTest(ctx, t) })
 		}
 		tests.Wait()
 	}
 }
 
-// answer runs one test of a target, and leaves the result with om for the command that has asked for it.
-func (s *Service) answer(ctx context.Context, t client.TargetTest) {
+// runRequestedTargetTest runs one test of a target, and leaves the result with om for the command that has asked for
+// it.
+func (s *Service) runRequestedTargetTest(ctx context.Context, t client.TargetTest) {
 	source, err := s.Store.GetBucket(ctx, t.Source, anyOwner)
 	if err == nil {
 		err = s.testTarget(ctx, source, &t.Address)
@@ -104,30 +109,34 @@ func (s *Service) answer(ctx context.Context, t client.TargetTest) {
 	_, _ = s.Store.RelayTargetTest(ctx, t) // after an error, the test stays pending and is repeated
 }
 
-// testTarget connects to a target as the sender would, and completes its address.
-func (s *Service) testTarget(ctx context.Context, source client.Bucket, a *client.TargetAddress) error {
-	c, err := connect(*a, s.Authorities, s.Transport)
+// testTarget verifies that the bucket source can be replicated to address. It also completes address: it normalizes the
+// URL, and has checkAccess fill in the region and whether the target can receive versions.
+func (s *Service) testTarget(ctx context.Context, source client.Bucket, address *client.TargetAddress) error {
+	targetClient, err := connect(*address, s.Authorities, s.Transport)
 	if err != nil {
 		return err
 	}
-	defer c.Close()
-	a.URL = c.URL
-	a.Versions = false // until examine finds that the target can receive versions
+	defer targetClient.Close()
+	address.URL = targetClient.URL
+	address.Versions = false // the test decides this, not the caller
+
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if err := examine(ctx, s.Store, c, source, a); err != nil {
+	if err := checkAccess(ctx, s.Store, targetClient, source, address); err != nil {
 		return err
 	}
-	targets, err := s.Store.ListTargets(ctx, source.Ref())
+
+	// A new target must also support the source's object locks and encryption. An existing target is exempt, because it
+	// may just be getting new credentials. Refusing them would stop even the objects that need neither feature.
+	existing, err := s.Store.ListTargets(ctx, source.Ref())
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(targets, func(t client.Target) bool { return t.URL == a.URL && t.Bucket == a.Bucket }) {
-		// The target is registered already, and may just be getting a new access key. Refusing that key over locks or
-		// encryption would also stop the replication of objects that need neither.
+	isSameTarget := func(other client.Target) bool { return other.URL == address.URL && other.Bucket == address.Bucket }
+	if slices.ContainsFunc(existing, isSameTarget) {
 		return nil
 	}
-	return checkProtections(ctx, c, source, a.Bucket)
+	return checkProtections(ctx, targetClient, source, address.Bucket)
 }
 
 // tryUpload begins and aborts an upload in the target's bucket, to verify that c may write there. It also fails if
@@ -176,31 +185,36 @@ func checkProtections(ctx context.Context, c *s3client.Client, source client.Buc
 	return nil
 }
 
-// examine verifies that the access key of a target may write, list and read. It also fills in a.Region and a.Versions,
-// which says whether the target receives versions.
-func examine(ctx context.Context, store Store, c *s3client.Client, source client.Bucket,
-	a *client.TargetAddress) (err error) {
-	if a.Region == "" {
-		if a.Region, err = c.Core.GetBucketLocation(ctx, a.Bucket); err != nil {
+// checkAccess verifies that our credentials may write, list and read in the target's bucket. Along the way, it fills in
+// address.Region, and sets address.Versions if the target can receive all versions of the source's objects.
+func checkAccess(ctx context.Context, store Store, targetClient *s3client.Client, source client.Bucket,
+	address *client.TargetAddress) (err error) {
+	if address.Region == "" {
+		if address.Region, err = targetClient.Core.GetBucketLocation(ctx, address.Bucket); err != nil {
 			return err
 		}
 	}
-	key := testKeyPrefix + rand.Text()
-	if err := tryUpload(ctx, store, c, source, a.Bucket, key); err != nil {
+
+	// Test writing. The upload is aborted, so no object is created.
+	unusedName := testKeyPrefix + rand.Text()
+	if err := tryUpload(ctx, store, targetClient, source, address.Bucket, unusedName); err != nil {
 		return err
 	}
-	// For a missing object, S3 answers 404 only to those who may list the bucket, and 403 to others.
-	// No object has the test key, so a HEAD of it tests the permissions.
-	h, err := c.Send(ctx, s3client.Version{Bucket: a.Bucket, Key: key}.Request(http.MethodHead, ""))
+
+	// Test listing and reading. For a missing object, S3 answers 404 to those with these permissions, and else 403.
+	missingObject := s3client.Version{Bucket: address.Bucket, Key: unusedName}
+	header, err := targetClient.Send(ctx, missingObject.Request(http.MethodHead, ""))
 	if s3client.Status(err) != http.StatusNotFound {
 		return fmt.Errorf("the key must be allowed to list the bucket and to read objects (%v)", err)
 	}
-	// A target receives versions if both buckets are versioned, and its store supports MinIO's replication of versions.
-	// Only such stores send X-Minio-Error-Code, and proxies do not change that header.
-	if source.Versioning != enabled || h.Get("X-Minio-Error-Code") == "" {
+
+	// Sending versions requires two versioned buckets, and a target with MinIO's extensions to S3. Only such a target
+	// adds this header to a 404, and proxies leave the header alone.
+	hasMinIOExtensions := header.Get("X-Minio-Error-Code") != ""
+	if source.Versioning != enabled || !hasMinIOExtensions {
 		return nil
 	}
-	versioning, err := c.Core.GetBucketVersioning(ctx, a.Bucket)
-	a.Versions = versioning.Enabled()
+	targetVersioning, err := targetClient.Core.GetBucketVersioning(ctx, address.Bucket)
+	address.Versions = targetVersioning.Enabled()
 	return err
 }

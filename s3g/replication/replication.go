@@ -35,33 +35,44 @@ type Service struct {
 	Log         zerolog.Logger
 }
 
-// Run keeps one goroutine running for each target that has work, until ctx ends.
+// Run replicates until ctx ends. It regularly asks om which targets are active, and keeps a worker running for each.
 func (s *Service) Run(ctx context.Context) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
-	workers.Go(func() { s.answerTests(ctx) })
-	running := map[string]context.CancelFunc{}
+
+	// Before a command adds a target, it asks for a gateway to test the connection.
+	workers.Go(func() { s.runRequestedTargetTests(ctx) })
+
+	stopByJob := map[string]context.CancelFunc{} // the running workers; each target has a job name of its own
 	for range ticks.Every(ctx, findTargetsEvery) {
-		targets, err := s.Store.ListTargets(ctx, client.BucketRef{}) // of all buckets
-		// While om does not respond, the goroutines are left alone. They stop sending when their leases expire.
+		var allBuckets client.BucketRef
+		active, err := s.Store.ListTargets(ctx, allBuckets)
 		if err != nil {
-			continue
+			continue // if om stays unreachable, the workers lose their leases, and pause by themselves
 		}
-		// The goroutine of each listed target moves from running to wanted, or is started.
-		wanted := map[string]context.CancelFunc{}
-		for _, t := range targets {
-			wanted[t.Job] = running[t.Job]
-			if wanted[t.Job] == nil {
-				work, stop := context.WithCancel(ctx)
-				wanted[t.Job] = stop
-				workers.Go(func() { s.serve(work, t) })
+
+		for _, target := range active {
+			if _, isRunning := stopByJob[target.Job]; !isRunning {
+				workerCtx, stop := context.WithCancel(ctx)
+				stopByJob[target.Job] = stop
+				workers.Go(func() { s.serve(workerCtx, target) })
 			}
-			delete(running, t.Job)
 		}
-		for _, stop := range running { // these targets are no longer listed
+		stopInactiveWorkers(stopByJob, active)
+	}
+}
+
+// stopInactiveWorkers stops each worker whose job belongs to none of the active targets, and removes it from stopByJob.
+func stopInactiveWorkers(stopByJob map[string]context.CancelFunc, active []client.Target) {
+	isActive := map[string]bool{}
+	for _, target := range active {
+		isActive[target.Job] = true
+	}
+	for job, stop := range stopByJob {
+		if !isActive[job] {
 			stop()
+			delete(stopByJob, job)
 		}
-		running = wanted
 	}
 }
 

@@ -128,32 +128,50 @@ func parseRules(doc []byte, targets []client.Target) (rules []client.Replication
 		if err != nil {
 			return nil, err
 		}
-		rules = append(rules, r.forTarget(t.ID))
+		rules = append(rules, r.toStoredRule(t.ID))
 	}
 	return rules, nil
 }
 
 // check returns the S3 error for a rule that is malformed, or that asks for an unsupported feature.
 func (r *rule) check() error {
-	d := r.Destination
-	s := cmp.Or(r.Selection, &selection{})
-	toggles := []*toggle{{r.Status}, r.Markers, r.Deletes, r.Existing, s.ReplicaChanges, s.Encrypted}
-	for _, t := range toggles {
-		if !t.isValid() {
-			return s3err.MalformedXML.With("A Status must be Enabled or Disabled.")
-		}
-	}
 	switch {
+	case !r.hasValidStatuses():
+		return s3err.MalformedXML.With("A Status must be Enabled or Disabled.")
 	case r.Status == "" || !r.hasValidFilter():
 		return s3err.MalformedXML.With("A rule needs a Status, and can have one prefix and one value for each tag.")
-	case d.hasUnsupported():
+	case r.Destination.hasUnsupported():
 		return s3err.NotImplemented.With("A Destination can only have a Bucket and a StorageClass.")
-	case s.Encrypted != nil && !s.Encrypted.on():
+	case r.excludesKMSObjects():
 		return s3err.NotImplemented.With("Objects with SSE-KMS are always replicated: leave the element out.")
-	case !isClassName(d.StorageClass):
+	case !isClassName(r.Destination.StorageClass):
 		return s3err.MalformedXML.With("The StorageClass is not valid.")
 	}
 	return nil
+}
+
+// hasValidStatuses reports whether every Status element in the rule's XML has a valid value. The rule itself has such
+// an element, and so does each of its optional features.
+func (r *rule) hasValidStatuses() bool {
+	wholeRule := &toggle{Status: r.Status}
+	statuses := []*toggle{wholeRule, r.Markers, r.Deletes, r.Existing}
+	if r.Selection != nil {
+		statuses = append(statuses, r.Selection.ReplicaChanges, r.Selection.Encrypted)
+	}
+	for _, status := range statuses {
+		if !status.isValid() { // an absent element is nil, which is valid
+			return false
+		}
+	}
+	return true
+}
+
+// excludesKMSObjects reports whether the rule explicitly turns off the replication of objects encrypted with SSE-KMS.
+func (r *rule) excludesKMSObjects() bool {
+	if r.Selection == nil || r.Selection.Encrypted == nil {
+		return false
+	}
+	return !r.Selection.Encrypted.on()
 }
 
 // isClassName reports whether s has the form of a storage class, such as STANDARD_IA, or is empty.
@@ -216,8 +234,8 @@ func (r *rule) keyPrefix() string {
 	return ""
 }
 
-// forTarget converts the rule to the form that om stores. id is that of the target to which the rule sends.
-func (r *rule) forTarget(id uint64) client.ReplicationRule {
+// toStoredRule converts the rule to the form that om stores. id is that of the target to which the rule sends.
+func (r *rule) toStoredRule(id uint64) client.ReplicationRule {
 	f := cmp.Or(r.Filter, &filter{})
 	// AWS's first form of rules has neither Filter nor DeleteMarkerReplication, and replicates delete markers.
 	isFirstForm := r.Filter == nil && r.Markers == nil

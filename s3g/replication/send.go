@@ -44,23 +44,22 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 	if errors.Is(err, ozerr.BucketNotFound) || bucketWasRecreated {
 		return 0, nil // the changes of a deleted bucket are dropped
 	}
-	isDeleted := storage.Absent(err)
-	if err != nil && !isDeleted {
+	isGoneOrMarker := storage.Absent(err)
+	if err != nil && !isGoneOrMarker {
 		return 0, err
 	}
 
-	outgoing, selected := s.prepareVersion(target, change, stored)
-	replicatesMarker := stored.DeleteMarker && target.Versions // only a target with versions can hold a marker
+	outgoing, matchesRule := s.prepareVersion(target, change, stored)
+	// A target without versions cannot hold a delete marker, so its object is removed instead.
+	canCopyMarker := stored.DeleteMarker && target.Versions
 	switch {
-	case isDeleted && !replicatesMarker:
+	case isGoneOrMarker && !canCopyMarker:
+		// matchesRule does not count here: it depends on the tags, which are gone with the version.
 		return 0, outgoing.sendRemoval(ctx, target, change)
-	case !selected: // the tags match no rule
+	case !matchesRule:
 		return 0, nil
 	case stored.DeleteMarker:
 		return 0, outgoing.sendMarker(ctx, target)
-	}
-	if err := outgoing.checkTargetKeepsKeyName(ctx); err != nil {
-		return 0, err
 	}
 	return outgoing.sendObject(ctx, change)
 }
@@ -97,10 +96,7 @@ func (v *version) sendRemoval(ctx context.Context, target *client.Target, change
 	}
 
 	// Consult the rule again. Since the deletion was queued, an operator may have edited the rule to save the copy.
-	sendsKeyDeletions, sendsVersionDeletions := target.SendsDeletions(v.Key)
-	// At a target with versions, deleting a key only adds a delete marker, and removes nothing.
-	keyDeletionRemovesCopy := sendsKeyDeletions && !target.Versions
-	if !sendsVersionDeletions && !keyDeletionRemovesCopy {
+	if !ruleAllowsRemoval(target, v.Key) {
 		return nil
 	}
 
@@ -115,15 +111,26 @@ func (v *version) sendRemoval(ctx context.Context, target *client.Target, change
 	return v.targetClient.Remove(ctx, v.Version, nil)
 }
 
-// sendMarker copies a delete marker to the target, if the present rule replicates the deletion of keys.
-func (v *version) sendMarker(ctx context.Context, t *client.Target) error {
-	if ofKeys, _ := t.SendsDeletions(v.Key); !ofKeys {
+// sendMarker copies a delete marker to the target, provided that the rule for its key still replicates markers.
+func (v *version) sendMarker(ctx context.Context, target *client.Target) error {
+	if sendsMarkers, _ := target.SendsDeletions(v.Key); !sendsMarkers {
 		return nil
 	}
+	// Some targets read the key "/a" as "a", and the marker would hide the wrong object.
 	if err := v.checkTargetKeepsKeyName(ctx); err != nil {
 		return err
 	}
 	return v.addMarker(ctx)
+}
+
+// ruleAllowsRemoval reports whether the replication rule for key allows us to remove a copy from the target. A rule has
+// separate switches for plain DELETE requests, and for those that name a version id.
+func ruleAllowsRemoval(target *client.Target, key string) bool {
+	sendsPlainDeletes, sendsVersionDeletes := target.SendsDeletions(key)
+	if target.Versions { // at such a target, a plain DELETE only adds a delete marker
+		return sendsVersionDeletes
+	}
+	return sendsPlainDeletes || sendsVersionDeletes
 }
 
 const errKeyNameAltered = refusal("the target takes this key for another one")
@@ -154,12 +161,22 @@ func (v *version) checkTargetKeepsKeyName(ctx context.Context) error {
 	return nil
 }
 
-// sendObject copies a newly written version. After any other change, it first looks at the target's object, and copies
-// the content only if that object is missing or older.
+// sendObject brings the target's copy of this version up to date, and returns the number of bytes sent. Only newly
+// written content is sent without a look at what the target has.
 func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent int64, err error) {
+	// Some targets read the key "/a" as "a", and would overwrite the wrong object.
+	if err := v.checkTargetKeepsKeyName(ctx); err != nil {
+		return 0, err
+	}
 	if change.Written {
 		return v.sendContent(ctx)
 	}
+	return v.reconcileWithTarget(ctx, change)
+}
+
+// reconcileWithTarget handles a change that has written no new content, such as a change of tags or a resync. It looks
+// at the target's object first, and sends only what the target lacks. It returns the number of bytes sent.
+func (v *version) reconcileWithTarget(ctx context.Context, change client.Unsent) (sent int64, err error) {
 	remote, err := v.targetClient.Head(ctx, v.Version)
 	switch {
 	case s3client.Status(err) == http.StatusNotFound:
@@ -179,8 +196,9 @@ func (v *version) sendObject(ctx context.Context, change client.Unsent) (sent in
 		// The target has other content under the same version id, so one of the two sites has replaced the version.
 		// Nothing is overwritten, because the target may have the only genuine copy.
 		return 0, errVersionIDConflict
-	case v.mayBeNewer(remote):
-		// A newer object is never overwritten. If it has the same content, it counts as the copy.
+	case v.mayBeOlderThan(remote):
+		// A client may have written to the target since, so its object must not be overwritten. If the content is the
+		// same as ours, the object counts as the copy. Otherwise compareContent reports the conflict.
 		if err := v.compareContent(ctx, remote); err != nil {
 			return 0, err
 		}

@@ -59,26 +59,42 @@ type RuleOptions struct {
 	KeepsVersions bool // deletions of versions are not sent, but those of keys are
 }
 
-// AddRule gives a target a rule. It replaces a rule of this target with the same prefix and no tags.
-func AddRule(ctx context.Context, store Store, t client.Target, o RuleOptions) error {
-	return editRules(ctx, store, t, func(rules []rule, ofTarget func(rule) bool) []rule {
-		rules = slices.DeleteFunc(rules, func(r rule) bool {
-			old := r.forTarget(t.ID)
-			sameFilter := old.Prefix == o.Prefix && len(old.Tags) == 0
-			return ofTarget(r) && sameFilter
-		})
-		r := rule{
-			ID: rand.Text(), Status: enabled, Filter: &filter{Prefix: o.Prefix},
-			Destination: destination{Bucket: ARN(t)},
-			Markers:     toggleOf(!o.KeepsDeleted), Deletes: toggleOf(!o.KeepsDeleted && !o.KeepsVersions),
-			Existing: toggleOf(true), Selection: &selection{ReplicaChanges: toggleOf(true)},
-		}
-		// The new rule gets the highest priority.
+// AddRule adds a replication rule for target, with a higher priority than all other rules of the bucket. If the target
+// already has a rule with the same filter, that rule is replaced.
+func AddRule(ctx context.Context, store Store, target client.Target, opts RuleOptions) error {
+	return editRules(ctx, store, target, func(rules []rule, sendsToTarget func(rule) bool) []rule {
+		isReplaced := func(old rule) bool { return sendsToTarget(old) && old.filtersOnlyByPrefix(opts.Prefix) }
+		rules = slices.DeleteFunc(rules, isReplaced)
+
+		added := newRule(target, opts)
 		for _, other := range rules {
-			r.Priority = max(r.Priority, other.Priority+1)
+			added.Priority = max(added.Priority, other.Priority+1)
 		}
-		return append(rules, r)
+		return append(rules, added)
 	})
+}
+
+// filtersOnlyByPrefix reports whether the rule selects objects by exactly this key prefix, and not by tags.
+func (r *rule) filtersOnlyByPrefix(prefix string) bool {
+	hasTags := r.Filter != nil && len(r.Filter.tags()) > 0
+	return r.keyPrefix() == prefix && !hasTags
+}
+
+// newRule returns a rule that replicates everything under opts.Prefix to target, except the deletions that opts exempt.
+func newRule(target client.Target, opts RuleOptions) rule {
+	// The options say what the target keeps, whereas a rule says which deletions are sent.
+	sendsDeletes := !opts.KeepsDeleted
+	sendsVersionDeletes := sendsDeletes && !opts.KeepsVersions
+	return rule{
+		ID:          rand.Text(),
+		Status:      enabled,
+		Filter:      &filter{Prefix: opts.Prefix},
+		Destination: destination{Bucket: ARN(target)},
+		Markers:     toggleOf(sendsDeletes),
+		Deletes:     toggleOf(sendsVersionDeletes),
+		Existing:    toggleOf(true),                             // objects that are older than the rule
+		Selection:   &selection{ReplicaChanges: toggleOf(true)}, // changes to copies from another store
+	}
 }
 
 // Remove removes a target with its rules.
@@ -234,9 +250,8 @@ func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) it
 				}
 			}
 		}
-		const failedChanges, waitingChanges = true, false
-		if yieldList(failedChanges) && waiting {
-			yieldList(waitingChanges)
+		if yieldList(failedList) && waiting {
+			yieldList(waitingList)
 		}
 	}
 }

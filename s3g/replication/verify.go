@@ -63,7 +63,8 @@ func Verify(ctx context.Context, source Source, target client.Target, trusted *x
 		return err
 	}
 	defer v.targetClient.Close()
-	// This flag also affects reads: HEAD then asks for no checksum, for which AWS may demand more permissions.
+	// Send the same HEAD requests as replication does. Otherwise they would ask for checksums, for which AWS may demand
+	// permissions that the target's credentials lack.
 	v.targetClient.Replicates = true
 
 	// Both walks add a check for each listed version to the same group.
@@ -139,10 +140,9 @@ func (v *verifier) startCheck(ctx context.Context, check func(context.Context, c
 // at the target. It searches om's list of the changes that wait for this target, which was empty when Verify began.
 // (The version's own replication status would not do, because it covers all targets together.)
 func (v *verifier) changedDuringVerify(ctx context.Context, ref client.KeyRef) bool {
-	const wantFailed = false
 	var position []byte
 	for {
-		_, changes, err := v.source.ListUnsent(ctx, &v.target, wantFailed, position)
+		_, changes, err := v.source.ListUnsent(ctx, &v.target, waitingList, position)
 		if err != nil {
 			return false // without evidence of a change, the difference is not excused
 		}

@@ -39,9 +39,11 @@ func (v *verifier) checkContent(ctx context.Context, ours *version, remote s3cli
 	if err != nil {
 		return err
 	}
-	// Some parts may have no stored sum, so the download would only show that they are readable. That is enough if the
-	// ETags of the two objects agree. Otherwise, compute the missing sums from our own content.
-	if ours.ETag != remote.ETag && ours.Size > 0 {
+	// Imported or encrypted parts may have no stored MD5 sum. Computing one means reading our own content, so skip that
+	// if the contents are already known to match. The download then only has to show that those parts are readable.
+	areBothEmpty := ours.Size == 0
+	isKnownToMatch := ours.ETag == remote.ETag || areBothEmpty
+	if !isKnownToMatch {
 		if err := v.fillInMissingMD5s(ctx, ours, parts); err != nil {
 			return err
 		}

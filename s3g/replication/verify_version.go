@@ -26,40 +26,63 @@ const (
 	errAttributes   = refusal("the target has other tags or weaker locks: set the right ones here")
 )
 
-// checkCopy verifies that the target has a correct copy of the source's version ref: its content, tags and locks.
+// checkCopy verifies that the target has a correct copy of the source's version ref.
 func (v *verifier) checkCopy(ctx context.Context, ref client.KeyRef) error {
-	o, found, err := v.atSource(ctx, ref)
+	original, existsAtSource, err := v.atSource(ctx, ref)
 	if err != nil {
 		return err
 	}
-	if !found || !v.target.Covers(ref.Key, &o) { // deleted meanwhile, or no rule selects it
+	if !existsAtSource || !v.target.Covers(ref.Key, &original) { // deleted meanwhile, or no rule selects it
 		return nil
 	}
+	if original.DeleteMarker {
+		return v.checkCopyOfMarker(ctx, ref, original)
+	}
+	return v.checkCopyOfObject(ctx, ref, original)
+}
+
+// checkCopyOfObject verifies that the target has the version ref, with the content, tags and locks of original.
+func (v *verifier) checkCopyOfObject(ctx context.Context, ref client.KeyRef, original client.Object) error {
 	remote, found, err := v.atTarget(ctx, ref)
 	if err != nil {
 		return err
 	}
-	// The target may lack a delete marker that a lifecycle rule has added, because those are not replicated.
-	excused := !found && v.mayBeLifecycleMarker(ref.Key, &o)
-	hasSameKind := found && remote.Marker == o.DeleteMarker
-	if !hasSameKind && !excused {
+	if !found || remote.Marker {
 		return errNeedsResync
 	}
-	if !o.DeleteMarker {
-		ours := &version{Version: describeObject(o), stored: o}
-		if err := v.checkContent(ctx, ours, remote); err != nil {
-			return err
-		}
-		if err := v.checkAttributes(ctx, ours.Version, remote); err != nil {
-			return err
-		}
+
+	ours := &version{Version: describeObject(original), stored: original}
+	if err := v.checkContent(ctx, ours, remote); err != nil {
+		return err
 	}
+	if err := v.checkAttributes(ctx, ours.Version, remote); err != nil {
+		return err
+	}
+
 	// A target with versions must also agree on which version is the current one.
-	switch {
-	case v.target.Versions && o.DeleteMarker:
-		return v.checkKeyIsDeleted(ctx, ref)
-	case v.target.Versions && o.Latest:
+	if v.target.Versions && original.Latest {
 		return v.checkIsCurrent(ctx, ref)
+	}
+	return nil
+}
+
+// checkCopyOfMarker verifies that the target has a copy of the source's delete marker, which ref names.
+func (v *verifier) checkCopyOfMarker(ctx context.Context, ref client.KeyRef, marker client.Object) error {
+	remote, found, err := v.atTarget(ctx, ref)
+	if err != nil {
+		return err
+	}
+	if found && !remote.Marker {
+		return errNeedsResync
+	}
+	// Markers that lifecycle rules add are never replicated, so only those may be missing.
+	if !found && !v.mayBeLifecycleMarker(ref.Key, &marker) {
+		return errNeedsResync
+	}
+
+	// Having the marker is not enough for a target with versions, where another version could lie on top of it.
+	if v.target.Versions {
+		return v.checkKeyIsDeleted(ctx, ref) // passes if the key has been written again at the source
 	}
 	return nil
 }
@@ -70,7 +93,9 @@ func (v *verifier) mayBeLifecycleMarker(key string, o *client.Object) bool {
 		return false
 	}
 	hidden := s3client.Version{Key: key, Tagged: true} // stands for any object that the marker may hide
-	return v.mayHaveExpired(hidden, true)
+	// Lifecycle rules add a marker when they expire the current version.
+	const asCurrentVersion = true
+	return v.mayHaveExpired(hidden, asCurrentVersion)
 }
 
 // checkAttributes returns errAttributes if the copy at the target has other tags than our version, or a weaker lock. A
@@ -200,21 +225,36 @@ func (v *verifier) withTags(ctx context.Context, object s3client.Version) (s3cli
 }
 
 // mayHaveExpired reports whether a lifecycle rule may have deleted the source's original of remote. That would explain
-// why only the target has it, because such deletions are not replicated. current selects the rules for current
-// versions instead of those for noncurrent ones.
-func (v *verifier) mayHaveExpired(remote s3client.Version, current bool) bool {
-	hasExpired := func(latest bool) bool {
-		// The other versions of the key are unknown, so assume what lets this one expire earliest.
-		verdict := expiration.Judge(v.lifecycle, &expiration.Version{Key: remote.Key, Size: uint64(remote.Size),
-			Tags: remote.Tags, TagsUnknown: remote.Tagged && remote.Tags == nil,
-			Modified: remote.Date, DeleteMarker: remote.Marker, Latest: latest, Only: latest,
-			NoncurrentSince: remote.Date, Newer: math.MaxInt32}, expiration.Calendar{})
-		return verdict.Action != expiration.Keep && verdict.Due.Before(time.Now())
-	}
-	if hasExpired(current) {
+// why only the target has the version, because such deletions are not replicated.
+//
+// Lifecycle rules treat current and noncurrent versions differently. asCurrent says which of the two to assume.
+func (v *verifier) mayHaveExpired(remote s3client.Version, asCurrent bool) bool {
+	if v.isPastEarliestExpiry(remote, asCurrent) {
 		return true
 	}
-	return remote.Marker && hasExpired(true) // a delete marker can also expire as the only version of its key
+	// A delete marker has a second way to expire: as the current version, once no other version of its key is left.
+	return remote.Marker && v.isPastEarliestExpiry(remote, true /* asCurrent */)
+}
+
+// isPastEarliestExpiry reports whether the source's lifecycle rules could have expired a version like remote by now.
+// asCurrent says whether to judge it as the current (latest) version of its key, or as a noncurrent version.
+func (v *verifier) isPastEarliestExpiry(remote s3client.Version, asCurrent bool) bool {
+	candidate := &expiration.Version{
+		Key:          remote.Key,
+		Size:         uint64(remote.Size),
+		Tags:         remote.Tags,
+		TagsUnknown:  remote.Tagged && remote.Tags == nil,
+		Modified:     remote.Date,
+		DeleteMarker: remote.Marker,
+		Latest:       asCurrent,
+
+		// The other versions of the key are unknown, so assume whatever leads to the earliest expiry.
+		Only:            asCurrent,     // a current version has no older ones behind it
+		NoncurrentSince: remote.Date,   // a noncurrent version was superseded at once,
+		Newer:           math.MaxInt32, // and by more versions than any rule retains
+	}
+	verdict := expiration.Judge(v.lifecycle, candidate, expiration.Calendar{})
+	return verdict.Action != expiration.Keep && verdict.Due.Before(time.Now())
 }
 
 // atSource looks up a version. A delete marker counts as found only if the target gets versions.

@@ -57,9 +57,9 @@ func addTag(tags map[string]string, key, value string) error {
 		return s3err.InvalidTag.With(msg).WithField("TagKey", strings.ToValidUTF8(key, "?"))
 	}
 	switch {
-	case key == "", !tagText(key), utf8.RuneCountInString(key) > maxTagKey:
+	case key == "", !isValidTagText(key), utf8.RuneCountInString(key) > maxTagKey:
 		return bad("The TagKey you have provided is invalid")
-	case !tagText(value), utf8.RuneCountInString(value) > maxTagValue:
+	case !isValidTagText(value), utf8.RuneCountInString(value) > maxTagValue:
 		return bad("The TagValue you have provided is invalid").WithField("TagValue", strings.ToValidUTF8(value, "?"))
 	case strings.HasPrefix(strings.ToLower(key), "aws:"):
 		return bad("System tags cannot be added/updated by requester")
@@ -85,19 +85,28 @@ func TagMap(set []s3xml.Tag) (map[string]string, error) {
 	return tags, nil
 }
 
-// tagText reports whether AWS allows all characters of s in tags: letters, digits, spaces and _ .
-// : / = + - @.
-func tagText(s string) bool {
-	// The inner function returns true for a forbidden character.
-	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(c rune) bool {
-		if unicode.IsLetter(c) || unicode.IsNumber(c) {
+// isValidTagText reports whether text consists only of characters that are allowed in the key or value of a tag.
+func isValidTagText(text string) bool {
+	if !utf8.ValidString(text) {
+		return false
+	}
+	for _, char := range text {
+		if !isAllowedInTag(char) {
 			return false
 		}
-		if c == '\v' || c == '\f' { // white space that XML cannot hold, so the tag would be read back changed
-			return true
-		}
-		return !unicode.IsSpace(c) && !strings.ContainsRune("_.:/=+-@", c)
-	})
+	}
+	return true
+}
+
+// isAllowedInTag reports whether a tag may contain char. AWS allows letters, digits, white space and a few symbols.
+func isAllowedInTag(char rune) bool {
+	if unicode.IsLetter(char) || unicode.IsNumber(char) {
+		return true
+	}
+	if char == '\v' || char == '\f' { // white space that XML cannot hold, so the tag would be read back changed
+		return false
+	}
+	return unicode.IsSpace(char) || strings.ContainsRune("_.:/=+-@", char)
 }
 
 // ReadTagging reads the document of the tagging operations.

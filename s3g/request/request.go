@@ -99,9 +99,9 @@ func (r *Request) Operation() string {
 	return cmp.Or(r.Op, "Unknown")
 }
 
-// BeginDownload is called before n bytes of an object are read. A large download gives back the memory of its request,
-// because it waits for the memory of each piece in package client.
-func (r *Request) BeginDownload(n int64) {
+// ReleaseMemoryIfLargeRead is called before n bytes of an object are read. A large read reserves its own buffers as it
+// goes, so it gives back the memory that the gateway has reserved for the request.
+func (r *Request) ReleaseMemoryIfLargeRead(n int64) {
 	if n > client.SmallBody {
 		r.Writer.ReleaseMemory()
 	}

@@ -30,12 +30,13 @@ func CheckHeaders(r *Request) error {
 		if !found {
 			continue
 		}
-		// Ignoring this header deceives nobody: an empty bucket is deleted anyway, and any other gives an error.
+		// A forced DeleteBucket can safely run as an ordinary one. If the bucket is empty, the result is the same. If
+		// not, the request fails, so the client cannot wrongly believe that the bucket is gone.
 		if name == forceDeleteHeader && r.Op == "DeleteBucket" {
 			continue
 		}
 		value := strings.Join(values, ",")
-		turnsOff := value == HoldOff || strings.EqualFold(value, "false")
+		turnsOff := value == "OFF" || strings.EqualFold(value, "false")
 		if !turnsOff {
 			name = strings.ToLower(name)
 			return s3err.NotImplemented.Withf("The header %s is not implemented. %s", name, advice).

@@ -28,25 +28,31 @@ type Upload struct {
 	version Version
 }
 
-// Begin creates the upload of a version.
-func (s *Client) Begin(ctx context.Context, v Version) (*Upload, error) {
-	r := s.datedRequest(v, http.MethodPost, "uploads")
-	r.Header.Del(api.SourceDateHeader) // MinIO may take an upload with an old date for an abandoned one
-	v.addProperties(r.Header)
-	if sum := v.Checksum; sum.Value != "" {
+// Begin starts a multipart upload that will create version in the store.
+func (s *Client) Begin(ctx context.Context, version Version) (*Upload, error) {
+	// Send the usual headers of a copy, except for the date of the original: MinIO may mistake an upload with an old
+	// date for an abandoned one. Complete sends the date instead.
+	r := s.datedRequest(version, http.MethodPost, "uploads")
+	r.Header.Del(api.SourceDateHeader)
+	version.addProperties(r.Header)
+
+	if sum := version.Checksum; sum.Value != "" {
 		r.Header.Set(checksumPrefix+"Algorithm", sum.Algorithm)
-		if !sum.Composite && strings.HasPrefix(sum.Algorithm, "CRC") {
+		// For a multipart upload, S3 offers a checksum of the full object only with CRCs, because only those can be
+		// computed from the checksums of the parts.
+		coversFullObject := !sum.Composite
+		if coversFullObject && strings.HasPrefix(sum.Algorithm, "CRC") {
 			r.Header.Set(checksumPrefix+"Type", "FULL_OBJECT")
 		}
 	}
+
 	resp, err := s.Do(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	u := &Upload{Header: resp.Header, store: s, version: v}
-	// The document in the response has the id of the upload.
-	err = xml.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(u)
-	return u, errors.Join(err, resp.Body.Close())
+	upload := &Upload{Header: resp.Header, store: s, version: version}
+	err = xml.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(upload) // fills in Key and ID
+	return upload, errors.Join(err, resp.Body.Close())
 }
 
 // PutParts sends count parts, atOnce of them at a time. For each index, the function content opens the bytes of that

@@ -154,34 +154,49 @@ func malformed(format string, args ...any) error {
 	return s3err.AuthorizationHeaderMalformed.Withf("The authorization header is malformed; "+format, args...)
 }
 
-// parseHeaderV4 parses an Authorization header of version 4 into a. rest is the header after the name of the algorithm.
-func parseHeaderV4(r *http.Request, rest string, a Auth, now time.Time) (Auth, error) {
-	credential, err := a.parseComponents(rest)
+// parseHeaderV4 completes auth from an Authorization header of version 4, and from the headers with the date and the
+// payload hash. components is the part of the Authorization header after the name of the algorithm.
+func parseHeaderV4(r *http.Request, components string, auth Auth, now time.Time) (Auth, error) {
+	credential, err := auth.parseComponents(components)
 	if err != nil {
 		return Auth{}, err
 	}
-	if err := a.parseCredential(credential, malformed); err != nil {
+	newError := malformed // parseCredential also serves presigned URLs, which have a different error code
+	if err := auth.parseCredential(credential, newError); err != nil {
 		return Auth{}, err
 	}
-	if a.AccessKey == "" {
+	if auth.AccessKey == "" {
 		return Auth{}, s3err.AuthorizationHeaderMalformed
 	}
-	if a.Date, err = requestDate(r.Header); err != nil {
+
+	if auth.Date, err = requestDate(r.Header); err != nil {
 		return Auth{}, err
 	}
-	if day := a.Date.Format(shortFormat); day != a.Scope.Date {
-		if err := a.Fresh(now); err != nil { // a wrong clock is the cause of the error
-			return Auth{}, err
-		}
-		return Auth{}, malformed("Invalid credential date %q. This date is not the same as X-Amz-Date: %q.",
-			a.Scope.Date, day)
+	if err := auth.checkCredentialDate(now); err != nil {
+		return Auth{}, err
 	}
+
 	// Requests to IAM and STS may omit the header, because the gateway has hashed their body itself.
-	a.PayloadHash = cmp.Or(r.Header.Get("X-Amz-Content-Sha256"), a.bodyHash)
-	if a.PayloadHash == "" {
+	auth.PayloadHash = cmp.Or(r.Header.Get("X-Amz-Content-Sha256"), auth.bodyHash)
+	if auth.PayloadHash == "" {
 		return Auth{}, s3err.InvalidRequest.With("Missing required header for this request: x-amz-content-sha256")
 	}
-	return a, nil
+	return auth, nil
+}
+
+// checkCredentialDate returns an error unless the credential names the same day as the timestamp of the request.
+func (a *Auth) checkCredentialDate(now time.Time) error {
+	requestDay := a.Date.Format(shortFormat)
+	if requestDay == a.Scope.Date {
+		return nil
+	}
+
+	// One of the two dates is wrong. If the timestamp is far from our clock, blame the timestamp.
+	if skewErr := a.Fresh(now); skewErr != nil {
+		return skewErr
+	}
+	return malformed("Invalid credential date %q. This date is not the same as X-Amz-Date: %q.",
+		a.Scope.Date, requestDay)
 }
 
 // parseComponents parses `Credential=…, SignedHeaders=…, Signature=…`.

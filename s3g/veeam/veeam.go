@@ -33,32 +33,44 @@ const etagPrefix = "sosapi-"
 // GetObject implements storage.Objects. Veeam learns about a store by reading two documents from the bucket, system.xml
 // and capacity.xml. If no real object has such a key, GetObject describes a generated one.
 func (s *Store) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error) {
-	o, err := s.Store.GetObject(ctx, ref, expectedOwner)
+	object, err := s.Store.GetObject(ctx, ref, expectedOwner)
 	hasDocumentKey := ref.Key == systemKey || ref.Key == capacityKey
-	wantsDocument := hasDocumentKey && ref.VersionID == ""
+	wantsDocument := hasDocumentKey && ref.VersionID == "" // generated documents have no versions
 	if !wantsDocument || !errors.Is(err, ozerr.KeyNotFound) {
-		return o, err
+		return object, err
 	}
-	b, err := s.GetBucket(ctx, ref.BucketRef, expectedOwner)
+
+	bucket, err := s.GetBucket(ctx, ref.BucketRef, expectedOwner)
 	if err != nil {
-		return o, err
+		return object, err
 	}
-	o = client.Object{Bucket: b, Generation: storage.NoGeneration} // by which ReadObject recognises a document
-	o.Key = ref.Key
-	o.Owner = b.Owner
-	o.Modified = time.Now()
-	o.ETag = etagPrefix
-	o.Meta.Headers = map[string]string{"Content-Type": "application/xml"}
-	if ref.Key == capacityKey {
-		c, err := s.capacity(ctx, b)
+	return s.describeDocument(ctx, bucket, ref.Key)
+}
+
+// describeDocument makes up the metadata of system.xml or capacity.xml. Neither document is stored: ReadObject later
+// generates the content from this metadata alone.
+func (s *Store) describeDocument(ctx context.Context, bucket client.Bucket, key string) (client.Object, error) {
+	object := client.Object{Bucket: bucket}
+	object.Generation = storage.NoGeneration // tells ReadObject that this is not a stored object
+	object.Key = key
+	object.Owner = bucket.Owner
+	object.Modified = time.Now()
+	object.ETag = etagPrefix
+	object.Meta.Headers = map[string]string{"Content-Type": "application/xml"}
+
+	if key == capacityKey {
+		space, err := s.capacity(ctx, bucket)
 		if err != nil {
-			return o, err
+			return object, err
 		}
-		// The ETag carries the figures, so that ReadObject returns the same ones, with the size stated here.
-		o.ETag += fmt.Sprintf("%d-%d-%d", c.Capacity, c.Available, c.Used)
+		// If ReadObject measured the space again, its document might not have the size that we announce below. So we
+		// hand it our figures, as part of the ETag.
+		object.ETag += fmt.Sprintf("%d-%d-%d", space.Capacity, space.Available, space.Used)
 	}
-	o.Size = int64(len(document(o.ETag)))
-	return o, nil
+
+	content := document(object.ETag)
+	object.Size = int64(len(content))
+	return object, nil
 }
 
 // ReadObject implements storage.Objects.

@@ -141,13 +141,16 @@ type Redirect struct {
 	Location string
 }
 
-// Page returns the key of the page: for a folder, that of its index document.
+// Page returns the key of the object to serve for a requested key. For a folder, that is its index document.
 func (c *Config) Page(key string) string {
-	if key == "" || strings.HasSuffix(key, "/") {
+	if isFolderKey(key) {
 		return key + c.doc.IndexDocument.Suffix
 	}
 	return key
 }
+
+// isFolderKey reports whether a requested key stands for the root of the website or for a folder in it.
+func isFolderKey(key string) bool { return key == "" || strings.HasSuffix(key, "/") }
 
 // Folder returns the key of the index document if key is a folder without its last slash.
 func (c *Config) Folder(key string) string { return c.Page(key + "/") }
@@ -163,19 +166,22 @@ func (c *Config) ErrorPage() string {
 // beforeLookup stands for the error status of a page that has not been looked up yet.
 const beforeLookup = 0
 
-// Route returns where q is redirected, and whether it is. It is called before the page is looked up, with beforeLookup
-// as failedStatus, and again with the HTTP status if the lookup fails.
-func (c *Config) Route(q Request, failedStatus int) (Redirect, bool) {
-	if all := c.doc.RedirectAllRequestsTo; all != nil {
-		return Redirect{http.StatusMovedPermanently, q.location(all.Protocol, all.HostName, escape(q.Key))}, true
+// Route returns the redirect that the website's configuration prescribes for req, if there is one.
+//
+// Some routing rules apply only if the page's lookup has failed with a certain HTTP status, such as 404. lookupStatus
+// is that status. If the page has not been looked up yet, pass the constant beforeLookup.
+func (c *Config) Route(req Request, lookupStatus int) (_ Redirect, found bool) {
+	if destination := c.doc.RedirectAllRequestsTo; destination != nil {
+		location := req.location(destination.Protocol, destination.HostName, escape(req.Key))
+		return Redirect{Status: http.StatusMovedPermanently, Location: location}, true
 	}
 	if c.doc.RoutingRules == nil {
 		return Redirect{}, false
 	}
 	for i := range c.doc.RoutingRules.Rules {
-		r := &c.doc.RoutingRules.Rules[i]
-		if applies(r.Condition, q.Key, failedStatus) {
-			return redirect(r, q), true
+		rule := &c.doc.RoutingRules.Rules[i]
+		if applies(rule.Condition, req.Key, lookupStatus) {
+			return redirect(rule, req), true
 		}
 	}
 	return Redirect{}, false

@@ -90,35 +90,47 @@ func (s *Service) Serve(w http.ResponseWriter, r *request.Request, on *request.R
 	return s.sendPage(w, r, page, http.StatusOK)
 }
 
-// missingPage responds to a request for a page that does not exist or is not public. As on AWS, it
-// redirects to the folder with that name if there is one, or as a routing rule for the error says.
-// Otherwise it sends the error page. The audit log records only the decision on the missing page.
-func (s *Service) missingPage(w http.ResponseWriter, r *request.Request, b client.Bucket, config *Config,
-	asked Request, failed *s3err.Error) error {
-	isClientError := failed.Status/100 == 4
-	namesFile := config.Page(asked.Key) == asked.Key
-	if isClientError && namesFile { // "docs" may mean "docs/"
-		if _, err := s.findPage(withKey(r, config.Folder(asked.Key)).Unrecorded(), b); err == nil {
+// missingPage responds to a request for a page that does not exist or is not public. It tries the same fallbacks as
+// AWS, and returns lookupErr if none applies.
+func (s *Service) missingPage(w http.ResponseWriter, r *request.Request, bucket client.Bucket, config *Config,
+	asked Request, lookupErr *s3err.Error) error {
+	isClientError := lookupErr.Status/100 == 4
+
+	// The visitor may have typed "docs" for "docs/". Redirect if that folder has an index document.
+	if isClientError && !isFolderKey(asked.Key) {
+		getIndex := withKey(r, config.Folder(asked.Key)).Unrecorded() // the audit log shows only the requested page
+		if _, err := s.findPage(getIndex, bucket); err == nil {
 			return sendRedirect(w, Redirect{Status: http.StatusFound, Location: folderPath(asked.Key)})
 		}
 	}
-	if to, ok := config.Route(asked, failed.Status); ok {
+
+	// A routing rule may redirect the requests that fail with this status.
+	if to, ok := config.Route(asked, lookupErr.Status); ok {
 		return sendRedirect(w, to)
 	}
-	if !isClientError || config.ErrorPage() == "" {
-		return failed
+
+	if isClientError && config.ErrorPage() != "" {
+		return s.sendErrorPage(w, withKey(r, config.ErrorPage()), bucket, lookupErr)
 	}
-	get := withKey(r, config.ErrorPage())
-	page, err := s.findPage(get.Unrecorded(), b)
+	return lookupErr
+}
+
+// sendErrorPage sends the website's custom error page, with the HTTP status of originalErr. r is the visitor's request,
+// with its key changed to that of the error page. If that page is unavailable too, the result is originalErr.
+func (s *Service) sendErrorPage(w http.ResponseWriter, r *request.Request, bucket client.Bucket,
+	originalErr *s3err.Error) error {
+	page, err := s.findPage(r.Unrecorded(), bucket) // the audit log shows only the page that the visitor asked for
 	if err != nil {
-		return failed
+		return originalErr
 	}
-	get.Request = get.Clone(get.Context())
-	// Headers such as Range were meant for the missing page, and must not apply to the error page.
+
+	// Headers such as Range were meant for the missing page, and must not apply to the error page. Delete them from a
+	// clone, because the original request shares the map.
+	r.Request = r.Clone(r.Context())
 	for _, name := range selectingHeaders {
-		delete(get.Header, name)
+		delete(r.Header, name)
 	}
-	return s.sendPage(w, get, page, failed.Status)
+	return s.sendPage(w, r, page, originalErr.Status)
 }
 
 // folderPath returns the path of a folder. It never begins with two slashes, because a host would

@@ -26,76 +26,83 @@ type keyCopies struct {
 	unusable     []*Disk // have an outdated key, or a zeroed sector
 }
 
-// classifyKeyCopies groups the disks by the state of their copy of the named key file.
-//
-// The label of each disk records the checksum that the key had when the disk was last in use. newestSum is the checksum
-// in the newest of all labels, or "" if the store no longer has this key. So a file that matches newestSum is current,
-// and a file that matches only the label of its own disk has missed a change of the key.
+// classifyKeyCopies groups the disks by the state of their copy of the named key file. newestSum is the checksum that
+// the store last recorded for the key, or "" if the store no longer has this key.
 func classifyKeyCopies(name, newestSum string, disks []*Disk) keyCopies {
 	copies := keyCopies{name: name}
 	for _, disk := range disks {
 		content, hasFile := disk.keys[name]
-		sumInOwnLabel := disk.label.Keys[name]
-		if !hasFile {
-			if sumInOwnLabel != "" {
+		switch {
+		case !hasFile:
+			if usedToHaveFile := disk.label.Keys[name] != ""; usedToHaveFile {
 				copies.removed = append(copies.removed, disk)
 			}
-			continue
-		}
-
-		fileSum := checksum(content)
-		matchesOwnLabel := fileSum == sumInOwnLabel
-		switch {
-		case fileSum == newestSum:
+		case checksum(content) == newestSum:
 			copies.current = append(copies.current, disk)
-		case matchesOwnLabel && newestSum == "":
+		case newestSum == "" && isKeyFileUntouched(disk, name):
 			// The key was removed while this disk was absent. setAsideRemovedKeys deals with the leftover file.
-		case matchesOwnLabel && !mayHaveNewerKey(disk, disks, name):
-			// The key was changed while this disk was absent.
+		case hasMissedKeyChange(disk, disks, name), startsWithZeroedSector(content):
 			copies.unusable = append(copies.unusable, disk)
-		case bytes.HasPrefix(content, []byte{0}):
-			// Key files are text, so this is a zeroed sector.
-			copies.unusable = append(copies.unusable, disk)
-		default:
-			// The file was edited by an operator, is damaged in another way, or may have a newer key than the others.
+		default: // for example, an operator has edited the file
 			copies.unrecognised = append(copies.unrecognised, disk)
 		}
 	}
 	return copies
 }
 
-// mayHaveNewerKey reports whether the named key on a disk may be newer than the different key on other disks, even
-// though one of those has the newest label.
-//
-// That is possible only on a machine of a cluster, which can start with any one of its disks. If the machine has run
-// once with only disk A and once with only disk B, their labels do not show which run came last.
-func mayHaveNewerKey(disk *Disk, all []*Disk, name string) bool {
-	isInCluster := disk.label.hasJoinedCluster()
-	if !isInCluster {
-		return false
+// isKeyFileUntouched reports whether the named key file is as it was when the store last used the disk. The disk's
+// label has the checksum from that time.
+func isKeyFileUntouched(disk *Disk, name string) bool {
+	return checksum(disk.keys[name]) == disk.label.Keys[name]
+}
+
+// startsWithZeroedSector reports whether a key file, which should be text, begins with a zero byte.
+func startsWithZeroedSector(content []byte) bool { return bytes.HasPrefix(content, []byte{0}) }
+
+// hasMissedKeyChange is called for a disk whose named key file differs from the store's key. It reports whether the
+// file is certainly outdated, because the key was changed while the disk was absent.
+func hasMissedKeyChange(disk *Disk, allDisks []*Disk, name string) bool {
+	if !isKeyFileUntouched(disk, name) {
+		return false // the difference comes from an edit or from damage
 	}
-	for _, other := range all {
-		hasDifferentKey := checksum(other.keys[name]) != disk.label.Keys[name]
-		tookPartInLastRun := slices.Contains(disk.label.InUse, other.label.Disk)
-		if hasDifferentKey && tookPartInLastRun {
-			return false // both disks had the same key during that run, so the other disk got its key later
+	// A single server starts only with a quorum of its disks, so it always knows which key is the latest.
+	if !disk.label.hasJoinedCluster() {
+		return true
+	}
+	// A machine of a cluster can start with any one disk. It may have run with this disk alone and got a new key then,
+	// unknown to the other disks. So we need proof that this disk has the older key.
+	return hasFormerPeerChangedKey(disk, allDisks, name)
+}
+
+// hasFormerPeerChangedKey reports whether a disk that was in use together with the given disk now has different content
+// in the named key file. Disks that are in use together have the same keys, so the peer's content must be the newer.
+func hasFormerPeerChangedKey(disk *Disk, allDisks []*Disk, name string) bool {
+	// The label describes the store as it was when this disk was last in use.
+	peerIDs := disk.label.InUse
+	sharedKeySum := disk.label.Keys[name]
+
+	for _, other := range allDisks {
+		wasPeer := slices.Contains(peerIDs, other.label.Disk)
+		if wasPeer && checksum(other.keys[name]) != sharedKeySum {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
 // chooseKey decides which content of the named key file is right, given the copies on the disks. newestSum is the
-// checksum that the store last recorded for the file. found reports whether any disk has a usable copy. If the copies
-// contradict each other, found is true and the error says so.
-func chooseKey(name, newestSum string, disks []*Disk) (key []byte, found bool, err error) {
+// checksum of the current key, the one with which the store last ran.
+//
+// hasCandidate reports whether any copy could be right. It is also true with the error for conflicting copies.
+func chooseKey(name, newestSum string, disks []*Disk) (key []byte, hasCandidate bool, err error) {
 	copies := classifyKeyCopies(name, newestSum, disks)
 	switch {
 	case len(copies.current) > 0:
-		// The recorded key still exists. It is right, unless the operator has begun to replace it on other disks.
+		// Keep the current key. But if the operator has changed it on some disks, fail rather than revert that change.
 		key = copies.current[0].keys[name]
-		return key, true, copies.checkUnchanged(key)
+		return key, true, copies.checkNoPartialChange(key)
 	case len(copies.unrecognised) > 0:
-		// The recorded key is gone, and the files have a new content. The operator may have replaced the key.
+		// No disk has the current key, and some have unknown content. The operator may have replaced the key.
 		key, err = copies.chooseReplacement()
 		return key, true, err
 	case len(copies.unusable) > 0:
@@ -103,30 +110,32 @@ func chooseKey(name, newestSum string, disks []*Disk) (key []byte, found bool, e
 			"disk that has the key, or replace these files with your copy of the key; then start again",
 			copies.paths(copies.unusable))
 	}
-	return nil, false, nil
+	return nil, false, nil // the store has no such key
 }
 
-// chooseReplacement returns the new content of a key file whose recorded key is on no disk any more. It returns an
-// error if the disks disagree about the new content. At least one disk must have an unrecognised file.
+// chooseReplacement returns the new content of a key file after the operator has replaced the key on all disks. It
+// returns an error if the disks disagree about that content.
+//
+// It chooses among c.unrecognised, the disks whose file has content unknown to the store. There must be at least one.
 func (c keyCopies) chooseReplacement() ([]byte, error) {
-	var noCurrentKey []byte
-	candidates := c.changed(noCurrentKey) // leaves out the files that look damaged rather than edited
+	// Unknown content comes from an edit or from damage. Prefer the edited files.
+	candidates := c.editedByOperator(nil /* no old key is left to compare with */)
 	if len(candidates) == 0 {
 		// All files look damaged. Use them anyway, so that the server that needs the key says what is wrong with it.
 		candidates = c.unrecognised
 	}
 
-	allAgree := c.countSame(candidates[0]) == len(candidates)
-	if !allAgree {
+	newKey := candidates[0].keys[c.name]
+	if allAgree := countKeyFiles(candidates, c.name, newKey) == len(candidates); !allAgree {
 		return nil, ozerr.New(ozerr.InvalidRequest, "%s differ, but each disk needs the same keys. Copy the "+
 			"right file to all folders, and keep the others in a safe place; then start again", c.paths(candidates))
 	}
-	return candidates[0].keys[c.name], nil
+	return newKey, nil
 }
 
-// checkUnchanged returns an error if an operator has changed or removed the current key on only some of the disks.
-func (c keyCopies) checkUnchanged(current []byte) error {
-	if changed := c.changed(current); len(changed) > 0 {
+// checkNoPartialChange returns an error if an operator has changed or removed the current key on only some disks.
+func (c keyCopies) checkNoPartialChange(current []byte) error {
+	if changed := c.editedByOperator(current); len(changed) > 0 {
 		return ozerr.New(ozerr.InvalidRequest, "a key is new in %s, but still the old one in %s. Nothing was changed. "+
 			"Copy the file that you want over the others, then start again", c.paths(changed), c.paths(c.current))
 	}
@@ -137,19 +146,23 @@ func (c keyCopies) checkUnchanged(current []byte) error {
 	return nil
 }
 
-// changed returns the disks on which an operator has replaced the current key, which is nil if no disk has that key.
-func (c keyCopies) changed(current []byte) []*Disk {
-	return slices.DeleteFunc(slices.Clone(c.unrecognised), func(d *Disk) bool {
+// editedByOperator returns the disks whose key file has unknown content that looks deliberate rather than damaged.
+// currentKey is the key with which the store last ran, or nil if no disk has it any more.
+func (c keyCopies) editedByOperator(currentKey []byte) (edited []*Disk) {
+	for _, disk := range c.unrecognised {
+		content := disk.keys[c.name]
 		// Damage produces neither a new valid key, nor the same content on two disks.
-		isDamaged := !isOtherKey(c.name, d.keys[c.name], current) && c.countSame(d) == 1
-		return isDamaged
-	})
+		if isOtherKey(c.name, content, currentKey) || countKeyFiles(c.unrecognised, c.name, content) > 1 {
+			edited = append(edited, disk)
+		}
+	}
+	return edited
 }
 
-// countSame returns how many disks of c.unrecognised have the same content as d.
-func (c keyCopies) countSame(d *Disk) (count int) {
-	for _, o := range c.unrecognised {
-		if checksum(o.keys[c.name]) == checksum(d.keys[c.name]) {
+// countKeyFiles returns on how many of the disks the named key file has the given content.
+func countKeyFiles(disks []*Disk, name string, content []byte) (count int) {
+	for _, disk := range disks {
+		if checksum(disk.keys[name]) == checksum(content) { // unlike bytes.Equal, this ignores surrounding white space
 			count++
 		}
 	}

@@ -54,12 +54,15 @@ func (s *Set) create(ctx context.Context) error {
 	return s.beginJournal(ctx, disks, oldMetadataDir)
 }
 
-// HasOnlyBegunToGrow reports whether a folder with the ListFile is still a whole store. No disk gets a state before
-// every disk has a label.
+// HasOnlyBegunToGrow reports whether dir, a folder with the MultiDiskMarker, is still a complete single-folder store.
+// That is the case if its conversion to several disks was interrupted early.
+//
+// The conversion takes effect only after every disk has a label file. So if dir has no label, and still has om's log,
+// no other disk can have newer data.
 func HasOnlyBegunToGrow(dir string) bool {
-	_, ofLabel := os.Stat(filepath.Join(dir, labelFile))
-	_, ofLog := os.Stat(filepath.Join(dir, omDirName, "log"))
-	return errors.Is(ofLabel, fs.ErrNotExist) && ofLog == nil
+	_, labelErr := os.Stat(filepath.Join(dir, labelFile))
+	_, logErr := os.Stat(filepath.Join(dir, omDirName, "log"))
+	return errors.Is(labelErr, fs.ErrNotExist) && logErr == nil
 }
 
 // enrol prepares the disks of a new store: it gives each disk an id, and writes the key files to it. The labels, which
@@ -78,42 +81,71 @@ func (s *Set) enrol(ctx context.Context, disks []*Disk) error {
 	return nil
 }
 
-// draftFirstLabels builds, in memory, the first state of a new store and a label with a new id for each of its disks.
+// draftFirstLabels prepares the first state of a new store, and a label with a new id for each of its disks. Both stay
+// in memory until the caller commits the state.
 func (s *Set) draftFirstLabels(disks []*Disk) {
-	first := state{Store: newID()}
-	// An interrupted attempt may have left labels on the disks. Keep their store id. Also note which version numbers
-	// (generations) that attempt has reserved, because no number may be used twice.
+	first := state{Store: chooseStoreID(disks), Cluster: existingClusterID(disks)}
 	for _, disk := range disks {
-		first.Store = cmp.Or(disk.label.Store, first.Store)
-		first.Cluster = cmp.Or(first.Cluster, disk.cluster)
-		s.authority.noteReserved(disk.label)
-	}
+		// The states of a store are numbered, and no number may be used twice. An interrupted attempt to create the
+		// store may have reserved a number in the disk's old label, so keep that reservation.
+		oldLabel := disk.label
+		s.consensus.noteReserved(oldLabel)
 
-	for _, disk := range disks {
 		id := newID()
-		disk.label = label{Disk: id, Reserved: disk.label.Reserved, state: state{Store: first.Store}}
+		disk.label = label{Disk: id, Reserved: oldLabel.Reserved, state: state{Store: first.Store}}
 		first.Members = append(first.Members, s.refreshedMember(disk, Member{ID: id}))
 	}
-	s.authority.state = first
-	s.authority.uncommitted = true
+	s.consensus.state = first
+	s.consensus.uncommitted = true
+}
+
+// chooseStoreID returns the id for a new store on the disks. If an interrupted attempt to create the store has left an
+// id in their labels, that id is kept.
+func chooseStoreID(disks []*Disk) string {
+	id := newID()
+	for _, disk := range disks {
+		if disk.label.Store != "" {
+			id = disk.label.Store
+		}
+	}
+	return id
+}
+
+// existingClusterID returns the cluster id that a datanode has stored on one of the disks, or "" if there is none.
+func existingClusterID(disks []*Disk) string {
+	for _, disk := range disks {
+		if disk.cluster != "" {
+			return disk.cluster
+		}
+	}
+	return ""
 }
 
 // checkInitialDisks returns an error unless all folders can be used to create a store.
 func (s *Set) checkInitialDisks() error {
-	for _, d := range s.all() {
-		err := d.Trouble()
-		// An empty folder may be a missing mount or a typing error, unless the operator has marked it as new.
-		if err == nil && d.isBlankAndUnmarked() {
-			err = cmp.Or(d.unmounted, s.checkNotMistyped(d))
-		}
-		if err == nil {
-			err = cmp.Or(d.unwritable, d.checkNames(), raftnode.CheckNotRestoring(filepath.Join(d.Path, omDirName)))
-		}
-		if err != nil {
-			return s.explainUnusable(d, err)
+	for _, disk := range s.all() {
+		if err := s.checkInitialDisk(disk); err != nil {
+			return s.explainUnusable(disk, err)
 		}
 	}
 	return nil
+}
+
+// checkInitialDisk returns the reason why a new store cannot use a disk, or nil if there is none.
+func (s *Set) checkInitialDisk(disk *Disk) error {
+	if err := disk.Trouble(); err != nil {
+		return err
+	}
+	// An empty folder may be a missing mount or a typing error, unless the operator has marked it as new.
+	if disk.isBlankAndUnmarked() {
+		if err := cmp.Or(disk.mountErr, s.checkNotMistyped(disk)); err != nil {
+			return err
+		}
+	}
+
+	nameConflict := disk.checkNames()
+	unfinishedRestore := raftnode.CheckNotRestoring(filepath.Join(disk.Path, omDirName))
+	return cmp.Or(disk.permissionErr, nameConflict, unfinishedRestore)
 }
 
 // explainUnusable returns the error for the operator when a new store cannot use the folder d for the reason why. The
@@ -138,7 +170,7 @@ func (s *Set) explainUnusable(d *Disk, why error) error {
 func (s *Set) checkNotMistyped(d *Disk) error {
 	hasOwnDisk := func(other *Disk) bool { return !other.isOnSystemDisk() }
 	wouldBeOnSystemDisk := d.isMissing && d.isOnSystemDisk()
-	if wouldBeOnSystemDisk && slices.ContainsFunc(s.answering(), hasOwnDisk) {
+	if wouldBeOnSystemDisk && slices.ContainsFunc(s.usableFolders(), hasOwnDisk) {
 		return errors.New("it does not exist, and would be on the system disk (create the folder if you want that)")
 	}
 	return nil
@@ -149,7 +181,7 @@ func (s *Set) checkNotMistyped(d *Disk) error {
 func findOM(disks []*Disk) (string, error) {
 	var dirs []string
 	for _, d := range disks {
-		if d.hasOM {
+		if d.hasOMLog {
 			dirs = append(dirs, filepath.Join(d.Path, omDirName))
 		}
 	}
@@ -183,37 +215,47 @@ func (b firstBase) AddBasePart(index uint64, n int, part []byte, last bool) erro
 	return b.set.addBasePart(b.ctx, index, n, part, last)
 }
 
-// beginJournal creates a journal on some of the disks, none of which may have one yet. It then commits the labels,
-// which record where the copies of the journal are. If omDir is not "", the journal begins with a base: a snapshot of
-// the metadata in that directory. Otherwise the journal is empty.
+// beginJournal creates a journal on some of the disks, none of which may have one yet, and commits a state of the store
+// that records where its copies are. The journal begins with the metadata in omDir, or empty if omDir is "".
 func (s *Set) beginJournal(ctx context.Context, disks []*Disk, omDir string) error {
-	s.journal = journal{fileSizes: map[string]int64{}, tail: logName(1), current: map[*Disk]bool{}}
-	s.authority.state.Journal = nil
-	for _, disk := range s.chooseJournalDisks(disks) {
-		s.authority.state.Journal = append(s.authority.state.Journal, disk.ID())
-		s.journal.current[disk] = true // a base is written only to copies that count as up to date
-	}
+	s.journal = journal{finishedSizes: map[string]int64{}, tail: logName(1), upToDate: map[*Disk]bool{}}
+	journalDisks := s.chooseJournalDisks(disks)
+	s.consensus.state.Journal = idsOf(journalDisks)
 
 	if omDir != "" {
-		baseWriter := firstBase{s.Journal(ctx)}
-		if err := raftnode.MoveToJournal(ctx, omDir, baseWriter); err != nil {
+		if err := s.importSnapshot(ctx, journalDisks, omDir); err != nil {
 			return fmt.Errorf("take over the metadata in %s: %w", omDir, err)
 		}
-		// The log now begins after the base, instead of at entry 1.
-		s.journal.lastIndex = s.journal.base()
-		s.journal.tail = logName(s.journal.lastIndex + 1)
 	}
 
-	// No copy has the first log file yet. Mark all as outdated, so that the commit below writes that file to them
-	// before it writes the labels.
-	clear(s.journal.current)
-	firstState := s.authority.draft()
+	// The first log file exists only in memory so far. A commit begins by bringing all copies of the journal up to
+	// date, so it also writes that file.
+	firstState := s.consensus.draft()
 	return s.commitOnWorkingDisks(ctx, firstState)
+}
+
+// importSnapshot writes a snapshot of the metadata in omDir to a new, empty journal on journalDisks. The snapshot
+// becomes the journal's base, from which its log continues.
+func (s *Set) importSnapshot(ctx context.Context, journalDisks []*Disk, omDir string) error {
+	// The journal writes only to disks that are up to date. While it is empty, all of them are.
+	for _, disk := range journalDisks {
+		s.journal.upToDate[disk] = true
+	}
+	baseWriter := firstBase{s.Journal(ctx)}
+	if err := raftnode.MoveToJournal(ctx, omDir, baseWriter); err != nil {
+		return err
+	}
+
+	// Begin the first log file right after the base. No disk has that file yet, so none is up to date any more.
+	s.journal.lastIndex = s.journal.base()
+	s.journal.tail = logName(s.journal.lastIndex + 1)
+	clear(s.journal.upToDate)
+	return nil
 }
 
 // chooseJournalDisks returns the disks that get a copy of a new journal: those with the most free space.
 func (s *Set) chooseJournalDisks(disks []*Disk) (chosen []*Disk) {
-	count := min(len(disks), wantedCopies(len(s.authority.state.Members), s.opts.Parity))
+	count := min(len(disks), wantedCopies(len(s.consensus.state.Members), s.opts.Parity))
 	remaining := slices.Clone(disks)
 	for range count {
 		best := mostFreeSpace(remaining)
@@ -223,65 +265,76 @@ func (s *Set) chooseJournalDisks(disks []*Disk) (chosen []*Disk) {
 	return chosen
 }
 
-// restoreJournal replaces the journal by the state of the om in dir. The old journal is kept under another name.
-func (s *Set) restoreJournal(ctx context.Context, disks []*Disk, dir string) error {
-	at, err := raftnode.Inspect(dir)
+// restoreJournal replaces the journal by the metadata in restoredDir, the directory of a stopped om. The old journal is
+// kept under another name.
+func (s *Set) restoreJournal(ctx context.Context, disks []*Disk, restoredDir string) error {
+	restored, err := raftnode.Inspect(restoredDir)
 	if err != nil {
 		return err
 	}
-	if own := s.authority.state.Cluster; at.Cluster != own && own != "" {
+	ownCluster := s.consensus.state.Cluster // "" if no id has been recorded yet
+	if restored.Cluster != ownCluster && ownCluster != "" {
 		return ozerr.New(ozerr.InvalidArgument, "%s has the metadata of cluster %s, but the disks belong to %s",
-			dir, at.Cluster, own)
+			restoredDir, restored.Cluster, ownCluster)
 	}
-	var folders []string
-	for _, d := range disks {
-		folders = append(folders, d.Path)
-	}
-	if err := CheckNoNewerBackup(folders, dir); err != nil {
+	if err := CheckNoNewerBackup(pathsOf(disks), restoredDir); err != nil {
 		return err
 	}
-	aside := fmt.Sprintf("%s.replaced-%d", journalDir, time.Now().UnixMilli())
-	err = onAll(ctx, s.opts.timeouts, disks, func(d *Disk) error {
-		if err := d.root.Rename(journalDir, aside); !errors.Is(err, fs.ErrNotExist) {
-			return err
+
+	savedName := fmt.Sprintf("%s.replaced-%d", journalDir, time.Now().UnixMilli())
+	err = onAll(ctx, s.opts.timeouts, disks, func(disk *Disk) error {
+		err := disk.root.Rename(journalDir, savedName)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // only some disks have a copy of the journal
 		}
-		return nil
+		return err
 	})
 	if err != nil {
 		return err
 	}
-	return s.beginJournal(ctx, disks, dir)
+	return s.beginJournal(ctx, disks, restoredDir)
 }
 
-// CheckNoNewerBackup returns an error if one of a store's folders has a backup with changes that the restored metadata
-// in dir lacks.
-func CheckNoNewerBackup(folders []string, dir string) error {
-	var newest ombackup.Header
-	var folder string
-	for _, disk := range folders {
-		path := filepath.Join(disk, firstDatanodeDir, "om-backup")
-		_, backup, _, err := ombackup.Find(path)
-		if err != nil {
-			continue
-		}
-		order := cmp.Or(cmp.Compare(backup.Recovery, newest.Recovery), cmp.Compare(backup.Index, newest.Index))
-		if order > 0 {
-			newest = backup
-			folder = path
-		}
+// CheckNoNewerBackup guards against restoring the wrong backup. It returns an error if one of the store's folders has
+// a newer backup of the metadata than the one from which restoredDir was restored.
+func CheckNoNewerBackup(storeFolders []string, restoredDir string) error {
+	backupDir, backup := newestBackup(storeFolders)
+	if backupDir == "" {
+		return nil
 	}
-	if _, lacks := raftnode.OriginLacks(dir, newest.Recovery, newest.Index); !lacks {
+	restoreLacksChanges := raftnode.OriginLacks(restoredDir, backup.Recovery, backup.Index)
+	if !restoreLacksChanges {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidRequest, "%s has a metadata backup of %s, with changes that %s lacks. Nothing was "+
 		"changed. Restore that folder instead. To give those changes up, rename the folder",
-		folder, newest.Time.UTC().Format(time.RFC3339), dir)
+		backupDir, backup.Time.UTC().Format(time.RFC3339), restoredDir)
 }
 
-// DropOldOM deletes the state of the om that the journal has replaced. Call it after a complete start.
+// newestBackup returns the directory and the header of the newest intact metadata backup in the store's folders. The
+// directory is "" if there is no such backup.
+func newestBackup(storeFolders []string) (newestDir string, newest ombackup.Header) {
+	for _, folder := range storeFolders {
+		backupDir := filepath.Join(folder, firstDatanodeDir, "om-backup")
+		_, backup, _, err := ombackup.Find(backupDir)
+		if err != nil {
+			continue // this folder has no backup that could be restored
+		}
+		// A recovery can set the log index back, so a backup from after a later recovery is newer whatever its index.
+		order := cmp.Or(cmp.Compare(backup.Recovery, newest.Recovery), cmp.Compare(backup.Index, newest.Index))
+		if order > 0 {
+			newest = backup
+			newestDir = backupDir
+		}
+	}
+	return newestDir, newest
+}
+
+// DropOldOM deletes, in the background, the files in which om kept the metadata before the store grew to several disks.
+// The journal has replaced those files. Call DropOldOM only after the server has started successfully.
 func (s *Set) DropOldOM() {
 	for _, d := range s.InUse() {
-		if d.hasOM {
+		if d.hasOMLog {
 			d.enqueue(func() {
 				for _, name := range []string{"table", "snapshot", "backup", "om.id", "cluster", "log"} {
 					_ = d.root.RemoveAll(filepath.Join(omDirName, name)) // the next start tries again

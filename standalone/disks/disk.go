@@ -32,8 +32,8 @@ type Disk struct {
 	lock *dirlock.Lock
 
 	// These fields are accessed only by operations, so they need no lock.
-	log         *os.File // the newest log file of the journal
-	logReplaced bool     // another program has replaced that file, and checkFiles has not said so yet
+	log                  *os.File // the newest log file of the journal
+	closedLogWasReplaced bool     // by another program, and checkFiles has not reported that yet
 
 	watching atomic.Bool
 	full     atomic.Bool // for tests: store finds no space

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -23,8 +22,8 @@ import (
 
 // Names in a folder, besides the label, the journal and the keys.
 const (
-	// ListFile marks a folder as one of several disks, so that a single-folder server refuses to use it.
-	ListFile = "folders"
+	// MultiDiskMarker marks a folder as one of several disks, so that a single-folder server refuses to use it.
+	MultiDiskMarker = "folders"
 	// NewFile is an empty file that an operator creates to confirm that the store may use an empty folder.
 	NewFile = "new"
 	// CopyFile says that the folder is a copy, and has the path of the original.
@@ -35,8 +34,8 @@ const (
 	firstDatanodeDir = "datanode-1"
 )
 
-// listText is the content of the ListFile.
-const listText = "This folder is one of several disks of a store.\n"
+// multiDiskMarkerText is the content of the MultiDiskMarker.
+const multiDiskMarkerText = "This folder is one of several disks of a store.\n"
 
 // contents describes what was found in a folder when it was examined.
 type contents struct {
@@ -44,15 +43,15 @@ type contents struct {
 	labelledAs     string // label.Disk as it was found; a folder that joins gets a new label
 	cluster, node  string // of its datanode
 	lastPath       string // of the folder, when its datanode last ran
-	hasOM          bool   // the folder has the state of an om with a log of its own
+	hasOMLog       bool   // the folder has the state of an om with a log of its own
 	keys           map[string][]byte
 	markedNew      bool
-	isEnrolled     bool     // the folder has a label or the ListFile, which may be damaged
+	isEnrolled     bool     // the folder has a label or the MultiDiskMarker, which may be damaged
 	isCopy         bool     // the folder has the CopyFile
 	foreignEntries []string // the folder's entries; nil if a store on several disks has written to the folder
-	minIO          bool
-	unmounted      error  // see CheckMounted
-	unwritable     error  // see checkWritable
+	hasMinIOData   bool
+	mountErr       error  // see CheckMounted
+	permissionErr  error  // see checkWritable
 	isMissing      bool   // the folder does not exist
 	resolved       string // the path without symbolic links
 	mount          string
@@ -62,7 +61,7 @@ type contents struct {
 
 // blank reports whether the folder has no trace of a store.
 func (c *contents) blank() bool {
-	hasServer := c.node != "" || c.hasOM
+	hasServer := c.node != "" || c.hasOMLog
 	return c.label.Generation == 0 && !hasServer
 }
 
@@ -85,7 +84,7 @@ func (c *contents) isHarmlessEntry(name string) bool {
 	switch name {
 	case "lost+found":
 		return true
-	case "in_use.lock", ListFile + ".tmp", ballast.Name: // left by an earlier attempt to use the folder
+	case "in_use.lock", MultiDiskMarker + ".tmp", ballast.Name: // left by an earlier attempt to use the folder
 		return true
 	case NewFile:
 		return c.markedNew // only an empty file of that name is the operator's marker
@@ -98,50 +97,52 @@ func (c *contents) isHarmlessEntry(name string) bool {
 
 // checkOwner returns an error with the remedy if the server may not write to the folder.
 func (d *Disk) checkOwner() error {
-	if d.unwritable == nil {
+	if d.permissionErr == nil {
 		return nil
 	}
-	return fmt.Errorf("%w; run: mkdir -p %s && chown -R %d:%d %[2]s", d.unwritable, d.Path, os.Geteuid(), os.Getegid())
+	return fmt.Errorf("%w; run: mkdir -p %s && chown -R %d:%d %[2]s",
+		d.permissionErr, d.Path, os.Geteuid(), os.Getegid())
 }
 
-// checkNames returns an error if the folder has a foreign file under a name that the store needs, because the store
-// would overwrite or delete that file.
+// checkNames returns an error if the folder has somebody else's file under a name that the store needs, because the
+// store would overwrite or delete that file.
 func (c *contents) checkNames() error {
-	reserved := []string{labelFile, journalDir}
-	// ListFile is the store's marker in each of its folders. A file of that name is foreign only if the folder has no
-	// data of a store. Beside such data, it is the store's own marker with a damaged content.
-	if c.blank() {
-		reserved = append(reserved, ListFile)
-	}
-
+	hasStoreData := !c.blank()
 	for _, name := range c.foreignEntries {
-		if slices.Contains(reserved, name) {
+		// The store recognises its marker file by the text in it, so a damaged marker looks foreign. Data of the store
+		// in the same folder shows that the file is the store's after all.
+		if name == MultiDiskMarker && hasStoreData {
+			continue
+		}
+		switch name {
+		case labelFile, journalDir, MultiDiskMarker:
 			return fmt.Errorf("it has %q, a name that the store needs for itself; use a new folder on that disk", name)
 		}
 	}
 	return nil
 }
 
-// examine finds out what the folder contains and where it is mounted, and records that in d.contents. It must be the
-// first access to a Disk. Any error takes the disk out of use.
+// examine finds out what the disk's folder contains and where it is mounted, and records the findings in d. It must be
+// the first access to a Disk. If it returns an error, the disk is taken out of use.
 func (d *Disk) examine(opts *Options) (err error) {
-	d.noteStat() // comes first, so that Disk.watch notices even a change during the examination
+	// Later changes of the folder are detected by comparison with this stat. Take it first, so that none is missed.
+	d.rememberFolderStat()
 	defer func() { d.finishExamination(err) }()
 
 	if err := dataformat.CheckDir(d.Path); err != nil {
 		return err
 	}
 	entries, err := os.ReadDir(d.Path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	d.isMissing = errors.Is(err, fs.ErrNotExist)
+	if err != nil && !d.isMissing {
 		return err
 	}
-	d.isMissing = errors.Is(err, fs.ErrNotExist)
-	d.unwritable = checkWritable(d.Path)
+	d.permissionErr = checkWritable(d.Path) // matters only if the folder is to become a new disk of the store
 	hasStoreData := d.noteEntries(entries)
 
 	d.resolved = resolve(d.Path)
 	d.mount, d.device = mountOf(d.resolved)
-	d.unmounted = CheckMounted(d.Path, opts.Fstab)
+	d.mountErr = CheckMounted(d.Path, opts.Fstab) // matters only if the folder is empty
 
 	if !hasStoreData {
 		return d.read() // the folder may be the wrong one, so not even a lock file is written to it
@@ -172,14 +173,14 @@ func (c *contents) noteEntries(entries []fs.DirEntry) (hasStoreData bool) {
 		case labelFile:
 			hasStoreData = true
 			c.isEnrolled = true
-		case ListFile: // marks the folder as one of several disks, even before it has a label
+		case MultiDiskMarker: // marks the folder as one of several disks, even before it has a label
 			c.isEnrolled = true
 		case NewFile: // the operator's confirmation that the store may use an empty folder
 			c.markedNew = isEmptyFile(entry)
 		case CopyFile: // marks the folder as a copy of another store's folder
 			c.isCopy = true
 		case ".minio.sys":
-			c.minIO = true
+			c.hasMinIOData = true
 		}
 	}
 	return hasStoreData
@@ -196,7 +197,7 @@ func isEmptyFile(entry fs.DirEntry) bool {
 
 // lockAndRead locks the folder against other processes, and reads the files that identify it.
 func (d *Disk) lockAndRead() error {
-	lockErr := d.claim()
+	lockErr := d.createAndLock()
 	if errors.Is(lockErr, syscall.EROFS) {
 		// A read-only disk counts as failed. But its datanode can still be started to serve reads (see
 		// Set.FoundReadOnly), so the id of that datanode is needed.
@@ -208,9 +209,9 @@ func (d *Disk) lockAndRead() error {
 	return d.read()
 }
 
-// claim creates the folder if necessary, and locks it.
-func (d *Disk) claim() (err error) {
-	if d.root != nil {
+// createAndLock creates the folder if necessary, and locks it.
+func (d *Disk) createAndLock() (err error) {
+	if isLocked := d.root != nil; isLocked {
 		return nil
 	}
 	if err := atomicfile.MkdirAll(d.Path, 0o750); err != nil {
@@ -222,12 +223,13 @@ func (d *Disk) claim() (err error) {
 	if d.root, err = os.OpenRoot(d.Path); err != nil {
 		return err
 	}
-	d.noteStat()
-	d.measure()
+	d.rememberFolderStat() // the folder may be new, which must not be mistaken for a swapped disk later
+	d.measureSpace()
 	return nil
 }
 
-func (d *Disk) noteStat() {
+// rememberFolderStat saves the folder's present stat, against which later changes such as an unmount are detected.
+func (d *Disk) rememberFolderStat() {
 	now := statWithAccess(d.Path)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -244,14 +246,15 @@ func (d *Disk) read() error {
 }
 
 // readLabel reads the two files that show that a folder is a disk of a store: the label, which identifies the disk and
-// the store, and the ListFile, a marker with a fixed text.
+// the store, and a marker file with a fixed text.
 func (d *Disk) readLabel() error {
 	encoded, _, labelErr := d.readOptionalFile(labelFile)
 	d.label, _ = parseLabel(encoded) // a damaged label is left zero, like a missing one
 	d.labelledAs = d.label.Disk      // kept separately, because d.label is replaced if the disk gets a new id
+	marker, _, markerErr := d.readOptionalFile(MultiDiskMarker)
 
-	marker, _, markerErr := d.readOptionalFile(ListFile)
-	belongsToStore := d.label.Store != "" || string(marker) == listText
+	// Up to here, everything in the folder was presumed to be somebody else's. Either file disproves that.
+	belongsToStore := d.label.Store != "" || string(marker) == multiDiskMarkerText
 	if belongsToStore {
 		d.foreignEntries = nil
 	}
@@ -275,7 +278,7 @@ func (d *Disk) readKeyFiles() (lastErr error) {
 // readServerDirs records whether the folder has the raft log of an om, and what the folder's first datanode has stored
 // about itself: its cluster, its id, and the path of the folder during its last run.
 func (d *Disk) readServerDirs() (err error) {
-	d.hasOM, err = presence.Exists(filepath.Join(d.Path, omDirName, "log"))
+	d.hasOMLog, err = presence.Exists(filepath.Join(d.Path, omDirName, "log"))
 
 	// Errors are ignored here, because the datanode reports unreadable ids when it starts.
 	datanodeDir := filepath.Join(d.Path, firstDatanodeDir)
@@ -294,7 +297,8 @@ func (d *Disk) readOptionalFile(name string) (content []byte, ok bool, err error
 	return content, err == nil, err
 }
 
-func (d *Disk) measure() {
+// measureSpace updates the numbers that Space returns. After an error, the old numbers stay.
+func (d *Disk) measureSpace() {
 	if u, err := d.fileSystem().Usage(d.Path); err == nil {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -322,32 +326,38 @@ func (d *Disk) watch() {
 
 	go func() { // the caller must not wait for a disk that hangs
 		defer d.watching.Store(false)
-		if !d.hasFolderChanged(before, wasEverUsed, isInUse) {
-			d.measure()
-			return
-		}
-		if isInUse {
+		switch {
+		case isInUse && d.hasLostFolder(before):
 			d.Fail(fmt.Errorf("its files are gone; is it mounted at %s?", d.mount))
+			d.requestExamination()
+		case !isInUse && d.mayHaveBecomeUsable(before, wasEverUsed):
+			d.requestExamination()
+		default:
+			d.measureSpace()
 		}
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.changed = true // the folder will be examined again
 	}()
 }
 
-// hasFolderChanged reports whether the folder differs from its earlier stat in a way that calls for a new examination.
-// Which differences matter depends on whether the store has ever used the folder, and whether it still does.
-func (d *Disk) hasFolderChanged(before folderStat, wasEverUsed, isInUse bool) bool {
-	now := statWithAccess(d.Path)
-	if !now.isSameFolder(before) || now.isDir != before.isDir {
+// requestExamination marks the folder as changed, so that Set.Run examines it again.
+func (d *Disk) requestExamination() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.changed = true
+}
+
+// hasLostFolder reports whether the folder of a disk in use was unmounted, replaced or emptied since the stat before.
+func (d *Disk) hasLostFolder(before folderStat) bool {
+	if now := statWithAccess(d.Path); now.hasReplaced(before) {
 		return true
 	}
-	if isInUse {
-		return d.lock.Check() != nil // a folder that was emptied keeps its inode, but loses the lock file
-	}
+	return d.lock.Check() != nil // a folder that was emptied keeps its inode, but loses the lock file
+}
 
-	// An unused folder may have become usable, through new permissions or a change of its entries.
-	if now.access != before.access {
+// mayHaveBecomeUsable reports whether an unused folder has changed since the stat before, in a way that may let the
+// store use it: through a mount, new permissions, or added or deleted files.
+func (d *Disk) mayHaveBecomeUsable(before folderStat, wasEverUsed bool) bool {
+	now := statWithAccess(d.Path)
+	if now.hasReplaced(before) || now.access != before.access {
 		return true
 	}
 	if wasEverUsed {

@@ -22,7 +22,7 @@ import (
 // searched for such disks.
 func (s *Set) checkNoneAdded(ctx context.Context) error {
 	hasData := func(disk *Disk) bool { return !disk.blank() }
-	if slices.ContainsFunc(s.answering(), hasData) {
+	if slices.ContainsFunc(s.usableFolders(), hasData) {
 		return nil
 	}
 
@@ -38,8 +38,9 @@ func (s *Set) checkNoneAdded(ctx context.Context) error {
 		"empty these too", strings.Join(found, " "))
 }
 
-// searchAddedDisks searches the machine's mounts for disks that "ozone admin disk add" has added to an earlier store in
-// this server's folders. It returns their paths, sorted.
+// searchAddedDisks searches the machine's mounts for surviving disks of an earlier store, and returns their paths,
+// sorted. It is called when the server's own folders are empty. A store that once used those folders may have had
+// further disks, from "ozone admin disk add", whose paths are not on the command line.
 func (s *Set) searchAddedDisks(ctx context.Context) []string {
 	patterns := s.searchPatterns()
 	slowWarning := time.AfterFunc(noticeable, func() {
@@ -80,10 +81,11 @@ func (s *Set) searchPatterns() []string {
 	return patterns
 }
 
-// findLabels is an operation that searches for the added disks of an earlier store. It accepts only a store that has
-// also used one of Options.Paths. The result maps disk ids to paths.
+// findLabels reads the disk labels in the folders that match a glob pattern, such as /mnt/*. It returns the paths, by
+// disk id, of the disks that meet two conditions: the disk came from "ozone admin disk add", and its store has also
+// used a folder that is on this server's command line.
 //
-// pattern.Path is a glob pattern such as /mnt/*. It is wrapped in a Disk, so that a hanging search can be given up.
+// The pattern is the Path of a temporary Disk, which lets the caller give up a search that hangs.
 func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 	paths := map[string]string{}
 	isOnCommandLine := func(m Member) bool { return slices.Contains(s.opts.Paths, m.Path) }
@@ -93,7 +95,7 @@ func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 		if info, err := os.Stat(path); err != nil || info.Size() != 2*labelBytes {
 			continue // no label, or an unrelated file with that name
 		}
-		content, _ := sectors.ReadFile(path)
+		content, _ := sectors.ReadFile(path) // an unreadable label does not parse
 		found, ok := parseLabel(content)
 		if !ok {
 			continue

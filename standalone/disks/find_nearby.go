@@ -25,19 +25,28 @@ func (s *Set) findNearby(ctx context.Context) (found []string) {
 	return slices.Compact(found)
 }
 
-// storesAround returns the folders that hold a store at or near a location. The location is either a default folder or
-// an empty folder from the command line. The error is always nil, and exists for the sake of probePaths.
+// storesAround returns the folders with a store at or near one of the locations that findNearby searches. The error is
+// always nil, and exists for the sake of probePaths.
 func (s *Set) storesAround(location *Disk) ([]string, error) {
-	candidates := []string{location.Path}
+	var candidates []string
 	if isOnCommandLine := slices.Contains(s.opts.Paths, location.Path); isOnCommandLine {
-		// The operator may have typed too little or too much, such as /mnt/disk for /mnt/disk/data. So look two levels
-		// down and up instead. Sibling folders are left out, because they usually belong to somebody else.
-		const levelsDown = 2
-		parent := filepath.Dir(location.Path)
-		grandparent := filepath.Dir(parent)
-		candidates = append(foldersBelow(location.Path, levelsDown), parent, grandparent)
+		// The caller knows that this folder itself is empty, but the operator may have meant one close to it.
+		candidates = foldersAround(location.Path)
+	} else {
+		// This is where a packaged server keeps its data by default, so only the exact path is of interest.
+		candidates = []string{location.Path}
 	}
 	return slices.DeleteFunc(candidates, func(dir string) bool { return !hasStore(dir) }), nil
+}
+
+// foldersAround returns the paths up to two levels below and above dir. An operator who has typed too little or too
+// much, such as /mnt/disk for /mnt/disk/data, may have meant one of those. Siblings of dir are left out, because they
+// usually belong to somebody else.
+func foldersAround(dir string) []string {
+	const levelsDown = 2
+	parent := filepath.Dir(dir)
+	grandparent := filepath.Dir(parent)
+	return append(foldersBelow(dir, levelsDown), parent, grandparent)
 }
 
 // foldersBelow returns the entries of dir, which need not exist, down to a depth. It does not look into a store.
@@ -53,10 +62,11 @@ func foldersBelow(dir string, depth int) (all []string) {
 	return all
 }
 
+// hasStore reports whether dir has any data of a store.
 func hasStore(dir string) bool {
-	d := Folder(dir)
-	_ = d.read() // a store that this user cannot read could not grow here either
-	return !d.blank()
+	folder := Folder(dir)
+	_ = folder.read() // an unreadable store does not count, because this server could not use it anyway
+	return !folder.blank()
 }
 
 // checkNoneNearby refuses to create an empty store if the command line seems to have missed an existing one.

@@ -25,6 +25,12 @@ func (s folderStat) isSameFolder(other folderStat) bool {
 	return s.device == other.device && s.inode == other.inode
 }
 
+// hasReplaced reports whether s describes something else than an earlier stat of the same path. The type is compared
+// too, because the inode of a deleted file can be reused for a folder.
+func (s folderStat) hasReplaced(earlier folderStat) bool {
+	return !s.isSameFolder(earlier) || s.isDir != earlier.isDir
+}
+
 // access has what a mount, chown or chmod changes about a folder.
 type access struct {
 	device      uint64

@@ -15,12 +15,12 @@ import (
 
 // identityFacts is what a start knows of its folders. A string has the paths that show the fact, and is "" otherwise.
 type identityFacts struct {
-	sameDisk     string // two folders have one disk
-	machines     string // folders are of two machines of a cluster
-	stores       string // folders are of two stores
-	runsAlone    string // a folder is a whole store, beside disks with labels
-	diverged     string // a disk has run on its own since a recovery gave it up
-	twoHistories string // labels have different histories
+	duplicateDisk     string // two folders have one disk
+	mixedMachines     string // folders are of two machines of a cluster
+	mixedStores       string // folders are of two stores
+	singleFolderStore string // a folder is a whole store, beside disks with labels
+	divergedDisk      string // a disk has run on its own since a recovery gave it up
+	twoHistories      string // labels have different histories
 
 	moved           string // a named folder had a path that is no longer named
 	hasUnmovedDisk  bool   // a folder is where its own label says
@@ -29,12 +29,14 @@ type identityFacts struct {
 	unnamedDisks    string // other disks of the store are at paths that are not named
 	isMarkedAsCopy  bool   // a folder has the CopyFile
 
-	tablesDir      string // Options.TablesDir has metadata, or may have some
-	isNewTablesDir bool   // the labels have recorded another one
+	occupiedMetadataDir string // Options.TablesDir has metadata, or may have some
+	isNewMetadataDir    bool   // the labels have recorded another one
 }
 
-// mayHaveOriginal is enough to refuse a start that could write to an original, but not to stop a backup.
-func (f identityFacts) mayHaveOriginal() bool { return f.originals != "" || f.unreadablePaths != "" }
+// originalMayExist reports whether the folders may be a copy of a store that still exists at their former paths: either
+// the same disks were found there, or those paths could not be read. Such a suspicion is enough to refuse a start that
+// could write to the original. It is not enough to mark the store as a copy, which would stop its backups.
+func (f identityFacts) originalMayExist() bool { return f.originals != "" || f.unreadablePaths != "" }
 
 // identityRow is a row of the decision.
 type identityRow struct {
@@ -68,37 +70,34 @@ func (f identityFacts) mixedFolderRows() []identityRow {
 	return []identityRow{
 		{
 			name:    "same-disk-twice",
-			applies: f.sameDisk != "",
-			refusal: f.sameDisk + " are copies of one disk. Mount the right disks, " +
+			applies: f.duplicateDisk != "",
+			refusal: f.duplicateDisk + " are copies of one disk. Mount the right disks, " +
 				"or empty the older copy to use it as a new disk; then start again",
 		},
 		{
 			name:    "two-machines",
-			applies: f.machines != "",
-			refusal: f.machines + ". The cluster needs both: put each disk back into its machine, then start again",
+			applies: f.mixedMachines != "",
+			refusal: f.mixedMachines +
+				". The cluster needs both: put each disk back into its machine, then start again",
 		},
 		{
 			name:    "two-stores",
-			applies: f.stores != "",
-			refusal: f.stores + ". Mount the right disks. If the data of one of these stores is " +
+			applies: f.mixedStores != "",
+			refusal: f.mixedStores + ". Mount the right disks. If the data of one of these stores is " +
 				"not needed any more, empty its folders; then start again",
 		},
 		// One folder is a complete single-folder store, and the other disks were added to a copy of that folder.
-		grownApart(f.runsAlone, "the other disks"),
+		grownApart(f.singleFolderStore, "the other disks"),
 	}
 }
 
 // unsafeCopyRows returns the rows of the decision table that refuse to start what may be a copy of a store, because the
 // copy could write to folders of its original. A string in f names the folders concerned, or is "" if there are none.
 func (f identityFacts) unsafeCopyRows() []identityRow {
-	// After its first start, a copy no longer knows where its original is. So it cannot tell whether a metadata folder
-	// that it has not used before belongs to the original.
-	isCopyWithNewDir := f.isMarkedAsCopy && f.isNewTablesDir
-	mayShareTablesDir := f.mayHaveOriginal() || isCopyWithNewDir
 	return []identityRow{
 		{
 			name:    "store-and-copy",
-			applies: f.mayHaveOriginal() && f.hasUnmovedDisk,
+			applies: f.originalMayExist() && f.hasUnmovedDisk, // some folders look copied, and others do not
 			refusal: "the command line mixes the folders of a store with " +
 				"those of its copy. Nothing was changed. Name the folders of only one of the two. Only if the named " +
 				"folders replace their counterparts for good, first unmount or rename " +
@@ -106,8 +105,8 @@ func (f identityFacts) unsafeCopyRows() []identityRow {
 		},
 		{
 			name:    "shared-metadata-dir",
-			applies: mayShareTablesDir && f.tablesDir != "",
-			refusal: "the folders are a copy of a store, which may also use " + f.tablesDir +
+			applies: f.mayShareMetadataDirWithOriginal(),
+			refusal: "the folders are a copy of a store, which may also use " + f.occupiedMetadataDir +
 				". Nothing was changed. Copy its content into one of the folders, and " +
 				"give the copy an empty --metadata-dir, or none. If the store has moved for good, unmount or rename " +
 				"its old folders instead",
@@ -122,14 +121,28 @@ func (f identityFacts) unsafeCopyRows() []identityRow {
 	}
 }
 
+// mayShareMetadataDirWithOriginal reports whether the store may be a copy whose --metadata-dir holds the metadata of
+// the original store.
+func (f identityFacts) mayShareMetadataDirWithOriginal() bool {
+	if f.occupiedMetadataDir == "" { // the option is not set, or the folder has no metadata
+		return false
+	}
+	if f.originalMayExist() {
+		return true
+	}
+	// A copy can find its original only at its first start. Afterwards, just a marker file says that it is a copy. Any
+	// metadata in a folder that the copy has not used before may then be the original's.
+	return f.isMarkedAsCopy && f.isNewMetadataDir
+}
+
 // splitHistoryRows returns the rows of the decision table that refuse to start with disks of one store that have run
 // separately from each other. Each fact in f names the offending disks, or is "" if there are none.
 func (f identityFacts) splitHistoryRows() []identityRow {
 	return []identityRow{
 		{
 			name:    "diverged",
-			applies: f.diverged != "",
-			refusal: f.diverged + ": " + errDiverged.Error() + ". Nothing was changed. Start " +
+			applies: f.divergedDisk != "",
+			refusal: f.divergedDisk + ": " + errDiverged.Error() + ". Nothing was changed. Start " +
 				"with the disks of only one of the two histories, and keep the others until you are sure that you " +
 				"need none of their data",
 		},
@@ -143,6 +156,7 @@ func (f identityFacts) splitHistoryRows() []identityRow {
 	}
 }
 
+// decide returns the first row of the decision table that applies. The last row always does.
 func (f identityFacts) decide() identityRow {
 	rows := f.rows()
 	return rows[slices.IndexFunc(rows, func(row identityRow) bool { return row.applies })]
@@ -162,6 +176,8 @@ func (r identityRow) isAtRecordedPaths() bool { return r.name == rowSame }
 // isCopy reports whether the verdict is that the folders are a copy of a store that still exists.
 func (r identityRow) isCopy() bool { return r.name == rowCopy }
 
+// grownApart returns the row of the decision table that refuses to combine the single-folder store in folder with disks
+// or machines that were added to a copy of that store. others names them. The row does not apply if folder is "".
 func grownApart(folder, others string) identityRow {
 	return identityRow{"grown-apart", folder != "", fmt.Sprintf("%s is a store of its own, and %s have grown from "+
 		"another copy of that store. Nothing was changed. If %[1]s is the right one, start it alone, or give it empty "+

@@ -9,9 +9,9 @@ import (
 // allIdentityFacts returns every combination of the facts.
 func allIdentityFacts() (all []identityFacts) {
 	var f identityFacts
-	texts := []*string{&f.sameDisk, &f.machines, &f.stores, &f.runsAlone, &f.diverged, &f.twoHistories, &f.moved,
-		&f.originals, &f.unreadablePaths, &f.unnamedDisks, &f.tablesDir}
-	flags := []*bool{&f.hasUnmovedDisk, &f.isMarkedAsCopy, &f.isNewTablesDir}
+	texts := []*string{&f.duplicateDisk, &f.mixedMachines, &f.mixedStores, &f.singleFolderStore, &f.divergedDisk, &f.twoHistories, &f.moved,
+		&f.originals, &f.unreadablePaths, &f.unnamedDisks, &f.occupiedMetadataDir}
+	flags := []*bool{&f.hasUnmovedDisk, &f.isMarkedAsCopy, &f.isNewMetadataDir}
 	for bits := range 1 << (len(texts) + len(flags)) {
 		for i, text := range texts {
 			*text = strings.Repeat("/path", bits>>i&1)
@@ -31,7 +31,7 @@ func TestEveryCombinationOfFactsKeepsThePromises(t *testing.T) {
 		row := f.decide()
 		reached[row.name] = true
 		refused := row.err() != nil
-		conflicts := f.sameDisk + f.machines + f.stores + f.runsAlone + f.diverged + f.twoHistories
+		conflicts := f.duplicateDisk + f.mixedMachines + f.mixedStores + f.singleFolderStore + f.divergedDisk + f.twoHistories
 		mayBeCopy := f.originals+f.unreadablePaths != ""
 		for promise, c := range map[string]struct{ given, then bool }{
 			"different histories never run together":      {conflicts != "", refused},
@@ -39,10 +39,10 @@ func TestEveryCombinationOfFactsKeepsThePromises(t *testing.T) {
 			"a copy spares the backup of its original":    {f.originals != "", refused || row.name == rowCopy},
 			"a copy gets no named disk of its original":   {mayBeCopy && f.hasUnmovedDisk, refused},
 			"a copy gets no added disk of its original":   {f.moved != "", row.name != rowSame},
-			"a copy gets no metadata of its original":     {mayBeCopy && f.tablesDir != "", refused},
+			"a copy gets no metadata of its original":     {mayBeCopy && f.occupiedMetadataDir != "", refused},
 			"no disk is left behind silently":             {f.moved != "" && f.unnamedDisks != "", refused},
 			"an honest store starts":                      {conflicts+f.originals+f.unreadablePaths+f.unnamedDisks == "" && !f.isMarkedAsCopy, !refused},
-			"a store may leave a path that it cannot see": {conflicts+f.unnamedDisks+f.tablesDir == "" && !f.hasUnmovedDisk, !refused},
+			"a store may leave a path that it cannot see": {conflicts+f.unnamedDisks+f.occupiedMetadataDir == "" && !f.hasUnmovedDisk, !refused},
 		} {
 			if c.given && !c.then {
 				t.Fatalf("with %+v, the row %s breaks the promise that %s", f, row.name, promise)

@@ -11,65 +11,79 @@ import (
 	"strings"
 )
 
-// gatherIdentity collects the facts by which a start decides whether its folders are the same store as before, a moved
-// store, a copy, or a mixture.
+// gatherIdentity collects evidence of whether the server's folders belong together, and whether they were moved or
+// copied since their last run. identityFacts.decide draws the conclusion.
 //
-// labelled are the disks with a label, the file that records the store's disks and their paths. A new store and a
-// single-folder store have none. unexamined are the recorded paths of further disks, which the command line does not
-// name. Unless the store has moved, the caller examines those disks next, and calls gatherIdentity again.
-func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, unexamined []string) identityFacts {
-	folders := s.answering()
+// labelled are the disks with a label, the file that lists all disks of the store. unexaminedPaths are the paths of
+// further disks on that list, which the server has not opened yet.
+func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, unexaminedPaths []string) identityFacts {
+	folders := s.usableFolders()
 	facts := identityFacts{
-		sameDisk: describeDuplicateDisk(folders),
-		machines: describeMixedMachines(folders),
-		stores:   describeMixedStores(folders),
+		duplicateDisk: describeDuplicateDisk(folders),
+		mixedMachines: describeMixedMachines(folders),
+		mixedStores:   describeMixedStores(folders),
 	}
-	s.gatherMoveFacts(ctx, &facts, labelled, unexamined)
+	s.gatherMoveFacts(&facts, labelled)
+	s.gatherCopyFacts(ctx, &facts, labelled, unexaminedPaths)
 	if len(labelled) == 0 {
-		return facts
+		return facts // the remaining facts concern only an existing store on several disks
 	}
 
-	// The comparison of the disks' histories goes by majority, so it waits until no more disks will be examined.
-	isLastCall := len(unexamined) == 0 || facts.moved != ""
-	if isLastCall {
-		facts.diverged, facts.twoHistories = s.compareHistories(labelled)
+	// The histories of the disks are judged by majority, which has to wait until all disks have been opened. A store
+	// that has moved opens no further disks, because it distrusts the paths on its list.
+	hasMoved := facts.moved != ""
+	if len(unexaminedPaths) == 0 || hasMoved {
+		s.gatherHistoryFacts(&facts, labelled)
 	}
-	facts.runsAlone = s.folderThatRunsAlone() // a complete single-folder store does not belong among labelled disks
-
-	// A copy must not use the separate metadata folder (Options.TablesDir) of its original.
-	facts.isMarkedAsCopy = slices.ContainsFunc(labelled, func(disk *Disk) bool { return disk.isCopy })
-	facts.isNewTablesDir = s.opts.TablesDir != s.authority.state.TablesDir
-	mayBeCopy := facts.mayHaveOriginal() || facts.isMarkedAsCopy
-	if mayBeCopy && s.tablesDirMayHaveMetadata(ctx) {
-		facts.tablesDir = s.opts.TablesDir
-	}
+	facts.singleFolderStore = s.findSingleFolderStore() // such a folder does not belong among labelled disks
+	s.gatherMetadataDirFacts(ctx, &facts, labelled)
 	return facts
 }
 
-// gatherMoveFacts adds to facts whether the disks are still at the paths that their labels record, and if not, what is
-// at those paths now. unexamined are the recorded paths of disks that the command line does not name.
-func (s *Set) gatherMoveFacts(ctx context.Context, facts *identityFacts, labelled []*Disk, unexamined []string) {
-	// A disk's own label can contradict the newest label if folders of a store and of its copy are mixed.
-	newest := s.authority.state
+// gatherMoveFacts adds to facts whether any of the disks has moved to a new path, and whether any has stayed. Both can
+// be true if the command line mixes folders of a store with folders of its copy.
+func (s *Set) gatherMoveFacts(facts *identityFacts, labelled []*Disk) {
 	for _, disk := range labelled {
-		if s.earlierPath(disk, disk.label.state) == "" {
-			facts.hasUnmovedDisk = true
-		}
-		formerPath := s.earlierPath(disk, newest)
-		if formerPath != "" && facts.moved == "" { // one example is enough
-			facts.moved = disk.Path + " was at " + formerPath + " before"
+		if oldPath := s.movedFrom(disk, s.consensus.state); oldPath != "" {
+			facts.moved = disk.Path + " was at " + oldPath + " before"
+			break // one example is enough
 		}
 	}
 
-	// If the former paths still have the same disks, those are the originals, and this server's folders are copies.
-	formerPaths := s.earlierPaths(labelled)
-	facts.originals, facts.unnamedDisks, facts.unreadablePaths = s.classifyPaths(ctx, formerPaths)
+	// The newest state, used above, may have been written by the copy, and then makes the original's disks look moved.
+	// So to find a disk that has stayed, ask the state in that disk's own label.
+	hasStayed := func(disk *Disk) bool { return s.movedFrom(disk, disk.label.state) == "" }
+	facts.hasUnmovedDisk = slices.ContainsFunc(labelled, hasStayed)
+}
 
-	// What seems to have moved may be a copy, whose recorded paths lead to disks of the original. So any disk of the
-	// store at such a path is reported instead of used. An unreadable path counts as a lost disk.
+// gatherCopyFacts looks at the store's old paths, to tell a copied store from a moved one, and adds the findings to
+// facts. facts.moved must be filled in already. unexaminedPaths are the recorded paths of the store's disks that the
+// command line does not name.
+func (s *Set) gatherCopyFacts(ctx context.Context, facts *identityFacts, labelled []*Disk, unexaminedPaths []string) {
+	atFormerPaths := s.classifyPaths(ctx, s.formerPaths(labelled))
+	facts.originals = atFormerPaths.duplicates // a disk that is still at its former path too was copied from there
+	facts.unnamedDisks = atFormerPaths.otherDisks
+	facts.unreadablePaths = atFormerPaths.unreadable
+
+	// The server normally opens the unexamined paths by itself. But a store that seems to have moved may be a copy, and
+	// would then take over disks of its original. So any disk there is reported to the operator instead.
 	if facts.moved != "" {
-		duplicates, otherDisks, _ := s.classifyPaths(ctx, unexamined)
-		facts.unnamedDisks = join(duplicates, otherDisks, facts.unnamedDisks)
+		found := s.classifyPaths(ctx, unexaminedPaths) // an unreadable path just counts as a lost disk
+		facts.unnamedDisks = join(found.duplicates, found.otherDisks, facts.unnamedDisks)
+	}
+}
+
+// gatherMetadataDirFacts adds the facts that keep a copy of a store from using the same --metadata-dir as its original.
+// TablesDir is the value of that option.
+func (s *Set) gatherMetadataDirFacts(ctx context.Context, facts *identityFacts, labelled []*Disk) {
+	dir := s.opts.TablesDir
+	dirOfLastRun := s.consensus.state.TablesDir
+	facts.isNewMetadataDir = dir != dirOfLastRun
+	facts.isMarkedAsCopy = slices.ContainsFunc(labelled, func(disk *Disk) bool { return disk.isCopy })
+
+	mayBeCopy := facts.originalMayExist() || facts.isMarkedAsCopy
+	if mayBeCopy && s.tablesDirMayHaveMetadata(ctx) {
+		facts.occupiedMetadataDir = dir
 	}
 }
 
@@ -143,56 +157,76 @@ func describeMixedStores(folders []*Disk) string {
 	return ""
 }
 
-// earlierPath returns the path from which a disk was moved or copied, according to the list of disks in recorded. It
-// returns "" if the disk does not count as moved.
-func (s *Set) earlierPath(disk *Disk, recorded state) string {
-	commandLine := s.opts.Paths
-	entry := recorded.member(disk.label.Disk)
-	switch {
-	case entry == nil:
+// movedFrom returns the path from which a disk was moved or copied, or "" if it has not moved. A disk counts as moved
+// if the command line names its present path, and no longer names the path in the recorded state.
+func (s *Set) movedFrom(disk *Disk, recorded state) string {
+	record := recorded.member(disk.label.Disk)
+	if record == nil {
 		return ""
-	case slices.Contains(commandLine, entry.Path):
-		return "" // the disk is where it was, or the store's disks have only swapped their paths
-	case !slices.Contains(commandLine, disk.Path):
-		return "" // a disk from "ozone admin disk add", which was found by following a recorded path
 	}
-	return entry.Path
+	commandLine := s.opts.Paths
+	if slices.Contains(commandLine, record.Path) {
+		return "" // the disk is where it was, or the store's disks have only swapped their paths
+	}
+	if !slices.Contains(commandLine, disk.Path) {
+		return "" // neither path is named, which is normal for a disk from "ozone admin disk add"
+	}
+	return record.Path
 }
 
-// earlierPaths returns the paths from which the server's folders were moved or copied, sorted and without duplicates.
-// labelled are the disks with a label. Each label records the paths of all disks of the store.
-func (s *Set) earlierPaths(labelled []*Disk) []string {
+// formerPaths returns the paths from which the server's folders were moved or copied, sorted and without duplicates.
+// labelled are the disks with a label file. A single-folder store has none.
+func (s *Set) formerPaths(labelled []*Disk) []string {
 	var paths []string
-	for _, folder := range s.answering() {
-		if len(labelled) == 0 {
-			// A single-folder store has no label, but its datanode remembers the path of its last run.
-			if !slices.Contains(s.opts.Paths, folder.lastPath) {
-				paths = append(paths, folder.lastPath)
-			}
-			continue
-		}
-		// The newest label alone is not enough. It may have been written by a copy of the store, and then has only the
-		// paths of that copy.
-		for _, disk := range labelled {
-			paths = append(paths, s.earlierPath(folder, disk.label.state))
-		}
+	if len(labelled) > 0 {
+		paths = s.formerPathsInLabels(labelsOf(labelled))
+	} else {
+		paths = s.formerPathsOfDatanodes()
 	}
-
-	paths = slices.DeleteFunc(paths, func(path string) bool { return path == "" }) // folders that have not moved
 	slices.Sort(paths)
 	return slices.Compact(paths)
 }
 
-// classifyPaths looks for disks of this store at paths that the server does not use. Each result is a space-separated
-// list of paths:
-//   - duplicates hold the same disk as one of the server's own folders, so one is a copy of the other;
-//   - otherDisks hold a different disk of this store;
-//   - unreadable paths fail or hang, so their content is unknown.
-func (s *Set) classifyPaths(ctx context.Context, paths []string) (duplicates, otherDisks, unreadable string) {
-	ownFolders := s.answering()
+// formerPathsInLabels returns the paths from which the server's folders were moved or copied, according to any of the
+// labels. Each label records the paths of all disks. All labels are consulted, because some may have been rewritten by
+// a copy of the store, and no longer have the paths of the original.
+func (s *Set) formerPathsInLabels(labels []label) (paths []string) {
+	for _, folder := range s.usableFolders() {
+		for _, recorded := range labels {
+			if path := s.movedFrom(folder, recorded.state); path != "" {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
+}
+
+// formerPathsOfDatanodes returns the paths from which the server's folders were moved or copied, according to their
+// datanodes. A datanode records the path of its folder whenever it runs.
+func (s *Set) formerPathsOfDatanodes() (paths []string) {
+	for _, folder := range s.usableFolders() {
+		isStillOnCommandLine := slices.Contains(s.opts.Paths, folder.lastPath)
+		if folder.lastPath != "" && !isStillOnCommandLine {
+			paths = append(paths, folder.lastPath)
+		}
+	}
+	return paths
+}
+
+// pathClasses groups paths by what they hold. Each field is a space-separated list.
+type pathClasses struct {
+	duplicates string // hold the same disk as one of the server's own folders, so one is a copy of the other
+	otherDisks string // hold a different disk of this store
+	unreadable string // fail or hang, so their content is unknown
+}
+
+// classifyPaths reads folders that the server does not use. It reports which of them duplicate one of the server's own
+// disks, which hold another disk of this store, and which are unreadable. Any other folder is left out.
+func (s *Set) classifyPaths(ctx context.Context, paths []string) (classes pathClasses) {
+	ownFolders := s.usableFolders()
 	results := probePaths(ctx, s.opts.timeouts, paths, func(folder *Disk) (contents, error) {
 		if isAliasOfAny(folder.Path, ownFolders) {
-			return contents{}, nil // an alias is no copy, so treat it like an empty folder, which is in no list
+			return contents{}, nil // an alias is no copy, so treat it like an empty folder, which is left out
 		}
 		err := folder.read()
 		return folder.contents, err
@@ -203,14 +237,14 @@ func (s *Set) classifyPaths(ctx context.Context, paths []string) (duplicates, ot
 		found := &result.value
 		switch {
 		case slices.ContainsFunc(ownFolders, func(own *Disk) bool { return own.isSameDisk(found) }):
-			duplicates = join(duplicates, result.Path)
-		case s.authority.state.member(found.label.Disk) != nil:
-			otherDisks = join(otherDisks, result.Path)
+			classes.duplicates = join(classes.duplicates, result.Path)
+		case s.consensus.state.member(found.label.Disk) != nil:
+			classes.otherDisks = join(classes.otherDisks, result.Path)
 		case result.err != nil: // checked last, because a partly readable folder may still have been identified
-			unreadable = join(unreadable, result.Path)
+			classes.unreadable = join(classes.unreadable, result.Path)
 		}
 	}
-	return duplicates, otherDisks, unreadable
+	return classes
 }
 
 // isAliasOfAny reports whether path is only a second name for one of the folders, such as a symbolic link.

@@ -21,6 +21,8 @@ import (
 // Invariant: a label without a journal proves that the first change was committed, so the old server can never start
 // again. Only then is any one disk enough for a change, because the oms decide who may write.
 
+// hasJoinedCluster reports whether the machine has completed both steps of joining a cluster: it has recorded its role,
+// and dropped the journal that it had as a single server.
 func (s state) hasJoinedCluster() bool { return s.Role != nil && len(s.Journal) == 0 }
 
 // Findings are what Survey has found in the folders.
@@ -66,32 +68,32 @@ func Survey(ctx context.Context, opts Options) (Findings, error) {
 	return found, ctx.Err()
 }
 
-// findings summarises the examined folders for Survey. labelled are the folders with a label, the file that records
-// the machine's disks and its role in the cluster.
+// findings summarises what this machine's disks contain, for the other machines of the cluster. labelled are the disks
+// with a label, the file in which an earlier run has recorded the machine's disks and its role.
 func (s *Set) findings(labelled []*Disk) Findings {
-	recorded := s.authority.state // from the newest label
-	folders := s.answering()
-	found := Findings{
-		Role:        recorded.Role,
-		Cluster:     recorded.Cluster,
-		Absent:      s.absent(labelled),
-		RunsAlone:   s.folderThatRunsAlone(), // a complete single-folder store, if there is one
-		MarkedNew:   slices.ContainsFunc(folders, func(disk *Disk) bool { return disk.markedNew }),
-		HasOwnDisks: !slices.ContainsFunc(folders, (*Disk).isOnSystemDisk),
-	}
+	disks := s.usableFolders()
 
-	withData := slices.DeleteFunc(folders, (*Disk).blank)
-	for _, disk := range withData {
-		found.WithData = append(found.WithData, disk.Path)
-		found.Cluster = cmp.Or(found.Cluster, disk.cluster) // without a label, only the datanode knows the id
-	}
+	// What the labels say about the last run.
+	recorded := s.consensus.state
+	found := Findings{Role: recorded.Role, Absent: s.describeAbsentDisks(labelled)}
+
+	// Which data the machine has. Without a label, only a datanode knows the id of the cluster.
+	withData := slices.DeleteFunc(slices.Clone(disks), (*Disk).blank)
+	found.WithData = pathsOf(withData)
+	found.Cluster = cmp.Or(recorded.Cluster, existingClusterID(withData))
+	found.RunsAlone = s.findSingleFolderStore()
 	found.SSEKey, _, _ = chooseKey(SSEKey, recorded.Keys[SSEKey], withData) // Open deals with a damaged key
+
+	// Two signs that an empty machine is really new, and has not just failed to mount its disks: the operator has said
+	// so with a marker file, or nothing is on the system disk.
+	found.MarkedNew = slices.ContainsFunc(disks, func(disk *Disk) bool { return disk.markedNew })
+	found.HasOwnDisks = !slices.ContainsFunc(disks, (*Disk).isOnSystemDisk)
 	return found
 }
 
-// absent describes the disks of the store that are not among the labelled ones.
-func (s *Set) absent(labelled []*Disk) (lines []string) {
-	for _, m := range s.authority.state.Members {
+// describeAbsentDisks describes the disks of the store that are not among the labelled ones.
+func (s *Set) describeAbsentDisks(labelled []*Disk) (lines []string) {
+	for _, m := range s.consensus.state.Members {
 		if !slices.ContainsFunc(labelled, func(d *Disk) bool { return d.label.Disk == m.ID }) {
 			lines = append(lines, fmt.Sprintf("%s: %v", m.Path, s.whyMissing(m)))
 		}
@@ -102,7 +104,7 @@ func (s *Set) absent(labelled []*Disk) (lines []string) {
 // openInCluster opens the disks of a machine that starts as part of a cluster, in the role s.opts.Role. labelled are
 // the disks with a label, the file in which an earlier run has recorded the machine's disks and its role at the time.
 func (s *Set) openInCluster(ctx context.Context, labelled []*Disk) error {
-	for _, disk := range s.answering() {
+	for _, disk := range s.usableFolders() {
 		if disk.cluster != "" && disk.cluster != s.opts.Role.Cluster {
 			return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", disk.Path, errForeign)
 		}
@@ -111,7 +113,7 @@ func (s *Set) openInCluster(ctx context.Context, labelled []*Disk) error {
 	if isFirstStart := len(labelled) == 0; isFirstStart {
 		return s.createInCluster(ctx)
 	}
-	if recordedRole := s.authority.state.Role; recordedRole == nil { // the disks last ran as a single server
+	if recordedRole := s.consensus.state.Role; recordedRole == nil { // the disks last ran as a single server
 		return ozerr.New(ozerr.InvalidRequest, "%s is from the time before this store became a cluster. Mount the "+
 			"present disks of this machine, or start it with empty ones. But if you have gone back to that time on "+
 			"purpose, keep these disks, and give the other machines empty ones", labelled[0].Path)
@@ -128,19 +130,19 @@ func (s *Set) createInCluster(ctx context.Context) error {
 	if err := s.enrol(ctx, s.all()); err != nil {
 		return err
 	}
-	s.authority.state.Role = s.opts.Role
-	s.authority.state.Cluster = s.opts.Role.Cluster
-	return s.change(ctx, nil) // writes this state to the labels, without a further edit
+	s.consensus.state.Role = s.opts.Role
+	s.consensus.state.Cluster = s.opts.Role.Cluster
+	return s.updateState(ctx, nil) // writes this state to the labels, without a further edit
 }
 
 // JoinCluster records the role on the disks of a stopped server with a journal. Afterwards, the Set can only be closed.
 func (s *Set) JoinCluster(ctx context.Context, role *machines.Role) error {
-	return s.change(ctx, func(next *state) { next.Role = role })
+	return s.updateState(ctx, func(next *state) { next.Role = role })
 }
 
 // finishJoiningCluster completes a JoinCluster that was interrupted, and then drops the journal from the labels.
 func (s *Set) finishJoiningCluster(ctx context.Context) error {
-	return s.change(ctx, func(next *state) {
+	return s.updateState(ctx, func(next *state) {
 		next.Role = s.opts.Role
 		next.Journal = nil
 		next.Tables = ""

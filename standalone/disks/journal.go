@@ -2,7 +2,6 @@ package disks
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -87,23 +86,25 @@ func (j Journal) lockWhenSynced() error {
 func (s *Set) repairCopies(ctx context.Context) error {
 	// Every update of the store's state includes these repairs, so an update that edits nothing is enough.
 	var noEdit func(*state)
-	return s.settle(ctx, noEdit)
+	return s.updateStateLocked(ctx, noEdit)
 }
 
-// areCopiesSynced reports whether the label is committed, and all copies that it names are current.
+// areCopiesSynced reports whether every disk that is recorded as holding the journal works and is up to date. The
+// result is false during an unfinished update of the store's state, which may be changing that list of disks.
 func (s *Set) areCopiesSynced() bool {
-	return !s.authority.uncommitted && len(s.copies()) == len(s.authority.state.Journal)
+	return !s.consensus.uncommitted && len(s.copies()) == len(s.consensus.state.Journal)
 }
 
-// copies returns the disks that the label names for the journal, and that work and are current.
-func (s *Set) copies() []*Disk { return s.journal.currentOf(s.working(s.authority.state.Journal)) }
+// copies returns the disks that are recorded as holding the journal, and that work and are up to date.
+func (s *Set) copies() []*Disk { return s.journal.upToDateAmong(s.working(s.consensus.state.Journal)) }
 
-// onCopies runs f on the current copies. A copy stays current only if f succeeds on it.
+// onCopies runs f concurrently on the given disks, which hold the journal. Afterwards, only the disks on which f has
+// succeeded count as up to date. Once one disk has succeeded, the others get a shorter timeout.
 func (s *Set) onCopies(ctx context.Context, copies []*Disk, f func(*Disk) error) {
-	clear(s.journal.current)
+	clear(s.journal.upToDate)
 	operation := func(d *Disk) (struct{}, error) { return struct{}{}, f(d) }
 	for _, o := range each(ctx, s.opts.timeouts, hurried, copies, operation) {
-		s.journal.current[o.Disk] = o.err == nil
+		s.journal.upToDate[o.Disk] = o.err == nil
 	}
 }
 
@@ -126,14 +127,16 @@ func (j Journal) Bounds() (base, last uint64, err error) {
 // Append adds a record to all copies of the journal, and returns when the record is durable. last is the index of the
 // last log entry in the record. After an error, the record may still become durable later.
 //
-// baseDue asks om to write a new base: a snapshot of its tables, which supersedes the journal's older files.
+// baseDue asks om to write a new base: a snapshot of its tables, which supersedes the journal's older files. A base is
+// due when the log has grown long, or when one of those files is damaged beyond repair.
 func (j Journal) Append(last uint64, record []byte) (baseDue bool, err error) {
 	err = j.withSyncedCopies(func(files *journal) error {
 		if last <= files.lastIndex {
 			return fmt.Errorf("entry %d does not follow entry %d", last, files.lastIndex)
 		}
 		if isLogFileFull := len(files.tailContent) >= fileBytes; isLogFileFull {
-			baseDue = files.rotate()
+			files.beginNextLogFile()
+			baseDue = files.requestBaseIfLogIsLong()
 		}
 		if j.set.shouldRequestBaseForDamage() {
 			baseDue = true
@@ -155,8 +158,9 @@ func (s *Set) shouldRequestBaseForDamage() bool {
 	return isDamaged && isFirstAppendSinceCheck
 }
 
-// appendToCopies adds a record that ends with the entry lastIndex to the newest log file, the tail: first in memory,
-// and then on all disks with a copy. A copy whose write fails is marked as outdated. The caller holds s.writing.
+// appendToCopies adds a record that ends with the entry lastIndex to the tail, which is the newest log file: first in
+// memory, and then on all disks with a copy. onCopies marks a copy as outdated if its write fails. The caller holds
+// s.writing.
 func (s *Set) appendToCopies(ctx context.Context, lastIndex uint64, record []byte) {
 	files := &s.journal
 	name := files.tail
@@ -165,28 +169,39 @@ func (s *Set) appendToCopies(ctx context.Context, lastIndex uint64, record []byt
 	files.lastIndex = lastIndex
 	encoded := files.tailContent[offset:]
 
-	// The ballast is a file that reserves space for emergencies on a full disk. The first entries of a new om may use
-	// that space, because om serves no reads without them.
-	mayUseBallast := lastIndex <= files.lastStartupIndex
+	// om has to append a few entries in order to start. It must be able to start on full disks too, so that the store
+	// stays readable. Those entries may therefore use the disks' emergency reserve.
+	mayUseReserve := lastIndex <= files.lastStartupIndex
+
 	copies := s.copies()
-	timings := s.beginAppends(copies) // they reveal a disk that is much slower than the others
-	s.onCopies(ctx, copies, func(disk *Disk) (err error) {
-		defer func() { timings[disk].End(len(encoded), err == nil) }()
-		write := func() error { return disk.appendLog(name, encoded, offset) }
-		if mayUseBallast {
-			return disk.failUnlessFull(ballast.Retry(filepath.Join(disk.Path, journalDir), write))
-		}
-		return disk.failUnlessFull(write())
+	timers := s.beginAppends(copies) // the times reveal a disk that is much slower than the others
+	s.onCopies(ctx, copies, func(disk *Disk) error {
+		err := disk.appendOrFail(name, encoded, offset, mayUseReserve)
+		timers[disk].End(len(encoded), err == nil)
+		return err
 	})
 }
 
-// rotate finishes the newest log file, the tail, and begins a new one in memory. It reports whether the log has grown
-// enough to ask om for a new base: a snapshot of om's tables, which supersedes the log so far.
-func (j *journal) rotate() (baseDue bool) {
-	j.fileSizes[j.tail] = int64(len(j.tailContent))
+// appendOrFail calls appendLog, and takes the disk out of use after any error other than a lack of space. If the disk
+// is full and mayUseReserve is set, it frees space from the ballast, a file that is kept for this purpose, and retries.
+func (d *Disk) appendOrFail(name string, record []byte, offset int, mayUseReserve bool) error {
+	write := func() error { return d.appendLog(name, record, offset) }
+	if mayUseReserve {
+		return d.failUnlessFull(ballast.Retry(filepath.Join(d.Path, journalDir), write))
+	}
+	return d.failUnlessFull(write())
+}
+
+// beginNextLogFile finishes the tail, which is the newest log file, and begins an empty tail in memory.
+func (j *journal) beginNextLogFile() {
+	j.finishedSizes[j.tail] = int64(len(j.tailContent))
 	j.tail = logName(j.lastIndex + 1)
 	j.tailContent = nil
+}
 
+// requestBaseIfLogIsLong reports whether the log has grown enough to ask om for a new base: a snapshot of om's tables,
+// which supersedes the log so far. If so, it notes the request, which the caller must pass on to om.
+func (j *journal) requestBaseIfLogIsLong() bool {
 	// A larger base costs more to write, so the threshold is a fixed fraction of its size, with a minimum.
 	baseBytes, logBytes := j.sizes()
 	threshold := max(minLog, baseBytes/logShare)
@@ -204,7 +219,9 @@ func (d *Disk) appendLog(name string, record []byte, offset int) (err error) {
 	if offset == 0 {
 		// If another program has replaced the previous log file, the appends to it were lost. Only a comparison with
 		// the open file can show that, so check before closing it.
-		d.noteReplacedLog()
+		if d.isOpenLogReplaced() {
+			d.closedLogWasReplaced = true // the next checkFiles reports this
+		}
 		d.closeLog()
 		// The file gets its full size at once, so that later syncs need not update the file system's metadata.
 		return d.store(name, padded(record))
@@ -224,12 +241,12 @@ func (d *Disk) appendLog(name string, record []byte, offset int) (err error) {
 	return d.log.Sync() // on macOS, O_DSYNC does not flush the disk's cache
 }
 
-// store is an operation that writes a whole file of the journal.
+// store atomically writes a whole file of the journal. It must run on the disk's queue (see Disk.enqueue).
 func (d *Disk) store(name string, content []byte) error {
-	if d.full.Load() {
+	if d.full.Load() { // set only by tests
 		return syscall.ENOSPC
 	}
-	ballast.KeepIn(d.root)
+	ballast.KeepIn(d.root) // maintains the emergency reserve with which om can start on a full disk
 	return replaceFile(d.root, filepath.Join(journalDir, name), content)
 }
 
@@ -242,7 +259,7 @@ func (d *Disk) closeLog() {
 
 // Records implements raftnode.Journal.
 func (j Journal) Records(index uint64) ([][]byte, error) {
-	m, err := j.read(func(files *journal) string { return files.logWith(index) })
+	m, err := j.read(func(files *journal) string { return files.logContaining(index) })
 	return m.payloads, err
 }
 
@@ -263,10 +280,10 @@ func (j Journal) BasePart(previous bool, n int) ([]byte, error) {
 // fileOfPart returns the name of the file with part n of the snapshot at baseIndex, or "" if there is no such part.
 func (j *journal) fileOfPart(baseIndex uint64, n int) string {
 	name := partName(baseIndex, n)
-	if j.fileSizes[name] > 0 {
+	if j.finishedSizes[name] > 0 {
 		return name
 	}
-	if j.fileSizes[name+lastPartSuffix] > 0 { // the name of the last part has a suffix
+	if j.finishedSizes[name+lastPartSuffix] > 0 { // the name of the last part has a suffix
 		return name + lastPartSuffix
 	}
 	return ""
@@ -292,6 +309,11 @@ func (j Journal) read(chooseFile func(*journal) string) (merged, error) {
 	return file, err
 }
 
+// readFile is like read, for a file whose name is known in advance.
+func (j Journal) readFile(name string) (merged, error) {
+	return j.read(func(*journal) string { return name })
+}
+
 // fileSource says where the content of a journal file is.
 type fileSource struct {
 	name string
@@ -303,148 +325,44 @@ type fileSource struct {
 	disks []*Disk // the disks that have a copy
 }
 
-// locate returns where to read the journal file whose name chooseFile returns. It waits until all copies of the journal
-// are in sync, so that the reader sees only durable entries.
+// locate returns where to read a file of the journal. It waits until all copies of the journal are in sync, so that the
+// reader sees only durable entries.
+//
+// Files come and go unless the journal is locked. So the caller names the file through chooseFile, which runs under the
+// lock.
 func (j Journal) locate(chooseFile func(*journal) string) (source fileSource, err error) {
 	err = j.withSyncedCopies(func(files *journal) error {
 		name := chooseFile(files)
-		source = fileSource{name: name, size: files.fileSizes[name], disks: j.set.copies()}
+		source = fileSource{name: name, size: files.finishedSizes[name], disks: j.set.copies()}
 		if name == files.tail { // the newest log file
 			source.isInMemory = true
-			// With a single copy, merge only parses the records. The copy in memory has no damage to report.
-			source.records, _ = merge(name, [][]byte{files.tailContent})
+			source.records = files.parseTail()
 		}
 		return nil
 	})
 	return source, err
 }
 
-// isAnyFileObsolete reports whether any of the files is no longer part of the journal. Files are read without holding
-// Set.writing, so a new base may delete a file during a read. That must not be mistaken for damage.
+// parseTail returns the records of the newest log file, from memory.
+func (j *journal) parseTail() merged {
+	// merge parses a file from any number of copies. It also reports damage, which the copy in memory cannot have.
+	onlyCopy := [][]byte{j.tailContent}
+	records, _ := merge(j.tail, onlyCopy)
+	return records
+}
+
+// isAnyFileObsolete reports whether a newer snapshot has superseded any of the named journal files. The journal deletes
+// such files even while they are being read, so a caller whose read has failed asks this before it reports damage.
 func (s *Set) isAnyFileObsolete(ctx context.Context, names ...string) bool {
 	if s.writing.LockContext(ctx) != nil {
-		return false
+		return false // ctx has ended, so let the caller's error stand
 	}
 	defer s.writing.Unlock()
-	return slices.ContainsFunc(names, func(name string) bool {
-		_, has := s.journal.fileSizes[name]
-		return !has
-	})
-}
 
-// errNoSpaceForBase means that a new base does not fit beside the old one.
-var errNoSpaceForBase = errors.New("a disk with the metadata has no space for a second copy of it")
-
-// AddBasePart implements raftnode.Journal.
-func (j Journal) AddBasePart(index uint64, n int, part []byte, last bool) error {
-	return j.withSyncedCopies(func(*journal) error { return j.set.addBasePart(j.ctx, index, n, part, last) })
-}
-
-// addBasePart writes part n of a new base to all copies of the journal. A base is a snapshot of om's tables as of the
-// log entry at index. The last part completes the base, which then supersedes older files.
-func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte, isLast bool) error {
-	if n == 0 {
-		if err := s.prepareForBase(index); err != nil {
-			return err
+	for _, name := range names {
+		if _, isInJournal := s.journal.finishedSizes[name]; !isInJournal {
+			return true
 		}
 	}
-	name := partName(index, n)
-	if isLast {
-		name += lastPartSuffix
-	}
-	content := appendRecord(nil, name, index, part)
-
-	// Every disk that is recorded as holding the journal must get the part. Otherwise a disk could return with a gap
-	// in its copy, and be trusted as complete.
-	copies := s.copies()
-	if len(copies) < len(s.authority.state.Journal) {
-		return errors.New("a disk with the metadata has just dropped out")
-	}
-	write := func(disk *Disk) error { return disk.failUnlessFull(disk.store(name, content)) }
-	if err := onAll(ctx, s.opts.timeouts, copies, write); err != nil {
-		s.discardUnneededFiles() // the parts written so far
-		return err
-	}
-	s.journal.fileSizes[name] = int64(len(content))
-
-	if isLast {
-		s.finishBase(index)
-	}
-	return nil
-}
-
-// prepareForBase checks that a new base (a snapshot of om's tables) at index can be written: it must be newer than the
-// current base, and fit on the disks.
-func (s *Set) prepareForBase(index uint64) error {
-	if current := s.journal.base(); index <= current {
-		return fmt.Errorf("there is a base at entry %d already", current)
-	}
-	s.journal.trim() // forgets the parts of an unfinished earlier attempt
-	if s.hasSpaceForBase() {
-		return nil
-	}
-
-	// The base before the current one is only a fallback. Give it up, so that om's next attempt may find space.
-	s.journal.dropPrevious()
-	s.deleteObsoleteFiles(s.copies())
-	return errNoSpaceForBase
-}
-
-// discardUnneededFiles drops unfinished snapshots and superseded files: first from the journal's list of files, and
-// then, in the background, from the disks.
-func (s *Set) discardUnneededFiles() {
-	s.journal.trim()
-	s.deleteObsoleteFiles(s.copies())
-}
-
-// finishBase is called when all parts of the base at index, a new snapshot of om's tables, are on the disks. It resets
-// the triggers for the next base, and deletes the files that this one supersedes.
-func (s *Set) finishBase(index uint64) {
-	// The previous base and its log are normally kept as a fallback. They are given up if they are damaged, or if the
-	// next base will need their space.
-	isDamaged := s.damagedAt.Load() > 0
-	if isDamaged || !s.hasSpaceForBase() {
-		s.journal.dropPrevious()
-	}
-
-	// One trigger is the growth of the log, which is measured from this base on.
-	s.journal.logBytesAtRequest = 0
-	// The other trigger is damage. damagedAt is the log index at which it was discovered. Only a later base repairs the
-	// damage, because an earlier one may itself have lost parts.
-	if index > s.damagedAt.Load() {
-		s.damagedAt.Store(0)
-	}
-
-	s.discardUnneededFiles()
-}
-
-// spareBytes is the space that stays free for the log when a copy of the journal or a base is written.
-const spareBytes = 4 << 20
-
-// hasSpaceForBase reports whether a new base fits on all disks with a copy.
-func (s *Set) hasSpaceForBase() bool {
-	return !slices.ContainsFunc(s.copies(), func(d *Disk) bool { return !s.journal.fitsOn(d) })
-}
-
-// fitsOn reports whether a disk has space for a copy of the journal without the previous base.
-func (j *journal) fitsOn(d *Disk) bool {
-	base, log := j.sizes()
-	_, free := d.Space()
-	return free >= uint64(base+log)+spareBytes
-}
-
-// freeSpaceOn drops the previous base if the whole journal does not fit on a disk. An additional copy of the journal is
-// worth more than the previous base.
-func (j *journal) freeSpaceOn(d *Disk) {
-	if _, free := d.Space(); free < spareBytes+j.totalSize() {
-		j.dropPrevious()
-	}
-}
-
-// totalSize returns the bytes of one copy of the journal, without the file that is being written.
-func (j *journal) totalSize() (bytes uint64) {
-	for _, size := range j.fileSizes {
-		bytes += uint64(size)
-	}
-	return bytes
+	return false
 }

@@ -9,11 +9,11 @@ import (
 // Some labels may have the proposal, and name a copy that would miss the entry.
 func TestNoEntryIsAcknowledgedDuringAProposal(t *testing.T) {
 	s := newShelf(t, 3)
-	if !s.set.authority.propose(new(s.set.authority.draft())) {
+	if !s.set.consensus.propose(new(s.set.consensus.draft())) {
 		t.Fatal("the proposal is refused")
 	}
 	s.append(1, 10)
-	if !s.set.authority.settled() {
+	if !s.set.consensus.settled() {
 		t.Error("the proposal is still open")
 	}
 }
@@ -23,11 +23,11 @@ func TestACopyCannotMissAWriteAndStayCurrent(t *testing.T) {
 	s := newShelf(t, 3)
 	defer s.hang(1)()
 	s.disk(1).giveUp()
-	if s.set.addBasePart(t.Context(), 3, 0, []byte("part"), false) == nil && s.set.journal.current[s.disk(1)] {
+	if s.set.addBasePart(t.Context(), 3, 0, []byte("part"), false) == nil && s.set.journal.upToDate[s.disk(1)] {
 		t.Error("the copy has missed a part of a base")
 	}
 	s.set.onCopies(t.Context(), s.set.copies(), func(*Disk) error { return nil })
-	if s.set.journal.current[s.disk(1)] {
+	if s.set.journal.upToDate[s.disk(1)] {
 		t.Error("the copy has missed an entry")
 	}
 }
@@ -75,14 +75,14 @@ func TestANewCopyNeedsEveryFile(t *testing.T) {
 }
 
 func TestEveryEntryAfterTheBaseIsKept(t *testing.T) {
-	for name, forget := range map[string]func(*journal){"trim": (*journal).trim, "drop": (*journal).dropPrevious} {
+	for name, forget := range map[string]func(*journal){"trim": (*journal).trim, "drop": (*journal).dropFallbackBase} {
 		for base := uint64(1); base <= 10; base++ {
-			j := journal{tail: logName(10), fileSizes: map[string]int64{
+			j := journal{tail: logName(10), finishedSizes: map[string]int64{
 				logName(1): 1, logName(4): 1, logName(7): 1, partName(base, 0) + lastPartSuffix: 1,
 			}}
-			next := j.logWith(base + 1)
+			next := j.logContaining(base + 1)
 			forget(&j)
-			if j.base() != base || j.logWith(base+1) != next {
+			if j.base() != base || j.logContaining(base+1) != next {
 				t.Errorf("with a base at %d, %s leaves %v", base, name, j.names())
 			}
 		}

@@ -23,12 +23,12 @@ import (
 // A file is a sequence of records. A record consists of recordMagic, a CRC32C u32, the length u32 of its data, the
 // index u64 of its last entry, and the data. The checksum also covers the file's name and the record's offset.
 type journal struct {
-	fileSizes         map[string]int64 // of all files but the tail
+	finishedSizes     map[string]int64 // of all files but the tail
 	tail              string           // name of the newest log file
 	tailContent       []byte
 	lastIndex         uint64         // of the last entry
 	lastChecked       uint64         // the value of lastIndex at the latest check of restoreDeletedFiles
-	current           map[*Disk]bool // the copies that are up to date and synced
+	upToDate          map[*Disk]bool // the copies that are up to date and synced
 	logBytesAtRequest int64          // size of the log when a new base was last asked for
 
 	lastStartupIndex uint64 // index of the last entry that may use ballast
@@ -188,9 +188,9 @@ func (m merged) complete(name, next string) bool {
 // base as complete, and a complete base supersedes older files. So if an earlier part is missing, the last part is
 // removed from the journal's list of files.
 func (j *journal) forgetBrokenBases() {
-	for name := range j.fileSizes {
+	for name := range j.finishedSizes {
 		if strings.HasSuffix(name, lastPartSuffix) && !j.hasAllPartsBefore(name) {
-			delete(j.fileSizes, name)
+			delete(j.finishedSizes, name)
 		}
 	}
 }
@@ -204,60 +204,70 @@ func (j *journal) hasAllPartsBefore(lastPartName string) bool {
 		if reachedLast := name+lastPartSuffix == lastPartName; reachedLast {
 			return true
 		}
-		if _, exists := j.fileSizes[name]; !exists {
+		if _, exists := j.finishedSizes[name]; !exists {
 			return false
 		}
 	}
 }
 
 // names returns the names of all files in order: first the bases, then the log files, which end with the tail.
-func (j *journal) names() []string { return append(slices.Sorted(maps.Keys(j.fileSizes)), j.tail) }
+func (j *journal) names() []string { return append(slices.Sorted(maps.Keys(j.finishedSizes)), j.tail) }
 
 // base returns the index of the newest complete base, 0 if there is none.
 func (j *journal) base() uint64 { return j.baseBefore(math.MaxUint64) }
 
-// previousBase returns the index of the complete base before the newest, 0 if the journal lacks it or its log.
+// previousBase returns the log index of the second newest complete base (a snapshot of om's tables). It returns 0 if
+// the journal lacks such a base, or the log entries that follow it.
 func (j *journal) previousBase() uint64 {
-	if previous := j.baseBefore(j.base()); j.logWith(previous+1) != "" {
+	if previous := j.baseBefore(j.base()); j.logContinuesFrom(previous) {
 		return previous
 	}
 	return 0
 }
 
-// baseBefore returns the index of the newest complete base below limit, 0 if there is none.
-func (j *journal) baseBefore(limit uint64) (index uint64) {
-	for name := range j.fileSizes {
+// logContinuesFrom reports whether the log reaches back far enough to follow a snapshot at baseIndex without a gap.
+func (j *journal) logContinuesFrom(baseIndex uint64) bool { return j.logContaining(baseIndex+1) != "" }
+
+// baseBefore returns the highest log index below limit at which the journal has a complete base (a snapshot of om's
+// tables), or 0 if there is none.
+func (j *journal) baseBefore(limit uint64) (newest uint64) {
+	for name := range j.finishedSizes {
+		// A base is written as a series of files, so it is complete if its last part exists.
 		if !strings.HasSuffix(name, lastPartSuffix) {
 			continue
 		}
-		if i, _ := indexOf(name); i < limit {
-			index = max(index, i)
+		if index, _ := indexOf(name); index < limit {
+			newest = max(newest, index)
 		}
 	}
-	return index
+	return newest
 }
 
-// logWith returns the name of the log file that contains the entry at index, or "" if the log begins after that entry.
-func (j *journal) logWith(index uint64) (file string) {
-	for _, name := range j.names() {
+// logContaining returns the name of the log file with the entry at index, or "" if the log begins after that entry.
+func (j *journal) logContaining(index uint64) string {
+	// A log file is named after the zero-padded index of its first entry, so comparing names compares those indexes.
+	// Look for the last file that begins at or before the entry.
+	sortedNames := j.names()
+	for _, name := range slices.Backward(sortedNames) {
 		if isLog(name) && name <= logName(index) {
-			file = name
+			return name
 		}
 	}
-	return file
+	return ""
 }
 
 // trim forgets all bases except the last two complete ones, and also forgets the log that precedes those two.
-func (j *journal) trim() { j.fileSizes = j.filesFrom(cmp.Or(j.previousBase(), j.base())) }
+func (j *journal) trim() { j.finishedSizes = j.filesFrom(cmp.Or(j.previousBase(), j.base())) }
 
-// dropPrevious removes from the journal's list of files everything that the newest complete base (a snapshot of om's
-// tables) supersedes: older bases, and log files without any later entry. A base that is still being written stays.
-func (j *journal) dropPrevious() {
-	firstNeededLog := j.logWith(j.base() + 1)
+// dropFallbackBase removes from the journal's list of files everything that the newest complete base (a snapshot of
+// om's tables) supersedes: older bases, and log files without any later entry. A base that is still being written
+// stays.
+func (j *journal) dropFallbackBase() {
+	firstNeededLog := j.logContaining(j.base() + 1)
 	newestBasePrefix := basePrefix(j.base())
 
 	// The names contain a zero-padded log index, so among files of one kind, a smaller name means an older file.
-	maps.DeleteFunc(j.fileSizes, func(name string, _ int64) bool {
+	maps.DeleteFunc(j.finishedSizes, func(name string, _ int64) bool {
 		if isLog(name) {
 			return name < firstNeededLog
 		}
@@ -269,7 +279,7 @@ func (j *journal) dropPrevious() {
 // at startIndex. These are that base and the log files after it. If there is a newer complete base, the newest is
 // included too. The result maps file names to sizes.
 func (j *journal) filesFrom(startIndex uint64) map[string]int64 {
-	firstNeededLog := j.logWith(startIndex + 1)
+	firstNeededLog := j.logContaining(startIndex + 1)
 	startBasePrefix := basePrefix(startIndex)
 	newestBasePrefix := basePrefix(j.base())
 	isNeeded := func(name string) bool {
@@ -279,7 +289,7 @@ func (j *journal) filesFrom(startIndex uint64) map[string]int64 {
 		return strings.HasPrefix(name, startBasePrefix) || strings.HasPrefix(name, newestBasePrefix)
 	}
 
-	files := maps.Clone(j.fileSizes)
+	files := maps.Clone(j.finishedSizes)
 	maps.DeleteFunc(files, func(name string, _ int64) bool { return !isNeeded(name) })
 	return files
 }

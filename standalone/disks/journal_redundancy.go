@@ -53,35 +53,37 @@ func (s *Set) replaceCopies(ctx context.Context, next state, intact []*Disk) ([]
 	return nil, ErrFull
 }
 
-// requiredCopies returns how many copies of the journal must exist before the state next may be committed.
+// requiredCopies returns how many copies of the journal must exist before the proposed state may be committed.
 //
 // A failed disk is one of the losses that the store is designed to survive, so writes may continue without its copy. A
 // full disk is no such loss, so its copy must be replaced first. For example, if one of three disks with a copy fails,
 // two copies are required. If that disk fills up instead, three are required.
-func (s *Set) requiredCopies(next state) int {
-	journalDiskIDs := common(next.Journal, s.authority.state.Journal) // have a copy now, and are meant to keep it
-	onWorkingDisks := len(s.working(journalDiskIDs))                  // a full disk counts as working
-	wanted := wantedCopies(len(next.Members), s.opts.Parity)
-	toPreserve := min(onWorkingDisks, wanted)
+func (s *Set) requiredCopies(proposed state) int {
+	// Count the existing copies that are meant to stay, except those on failed disks. A full disk counts as working.
+	stayingIDs := common(proposed.Journal, s.consensus.state.Journal)
+	required := len(s.working(stayingIDs))
 
-	minimum := s.fewestCopies(next) // wanted, less one for each failed disk
-	return max(minimum, toPreserve)
+	// Surplus copies need no replacement.
+	required = min(required, wantedCopies(len(proposed.Members), s.opts.Parity))
+
+	// The journal may have been short of copies already. It must still survive as many further losses as the objects.
+	return max(required, s.fewestCopies(proposed))
 }
 
-// copyToSpares copies the journal to spare disks of the state next, trying to reach the required number of copies.
-// copies are the disks that have one already, and the result adds the disks with new ones. The caller holds s.writing.
-func (s *Set) copyToSpares(ctx context.Context, next state, copies []*Disk, required int) []*Disk {
+// copyToSpares copies the journal to spare disks until it has the required number of copies, or the spares run out.
+// layout lists the store's disks. copies are the disks that have the journal already, and the result adds the disks
+// with new copies. The caller holds s.writing, so all writes to the store wait meanwhile.
+func (s *Set) copyToSpares(ctx context.Context, layout state, copies []*Disk, required int) []*Disk {
 	// Try for a second copy even if only one is required. Otherwise a brief stall of the other disks would leave all
 	// metadata on a single disk.
-	goal := max(required, 2)
+	desired := max(required, 2)
 
-	spares := slices.DeleteFunc(s.spares(next), func(disk *Disk) bool { return !s.journal.fitsOn(disk) })
-	for len(copies) < goal && len(spares) > 0 {
-		canReachRequired := len(copies)+len(spares) >= required
-		if !canReachRequired || ctx.Err() != nil {
+	spares := slices.DeleteFunc(s.spares(layout), func(disk *Disk) bool { return !s.journal.fitsOn(disk) })
+	for len(copies) < desired && len(spares) > 0 {
+		isHopeless := len(copies)+len(spares) < required
+		if isHopeless || ctx.Err() != nil {
 			break
 		}
-		s.journal.dropPrevious() // writes are waiting, so save time by giving up the older, fallback snapshot
 		target := mostFreeSpace(spares)
 		spares = slices.DeleteFunc(spares, func(disk *Disk) bool { return disk == target })
 		if s.copyToSpare(ctx, target) {
@@ -92,32 +94,47 @@ func (s *Set) copyToSpares(ctx context.Context, next state, copies []*Disk, requ
 }
 
 // copyToSpare puts a complete copy of the journal on a spare disk, and reports whether it has succeeded. The caller
-// holds s.writing.
+// holds s.writing, so all writes to the store wait meanwhile.
 func (s *Set) copyToSpare(ctx context.Context, target *Disk) bool {
-	// Leftovers of an old journal are normally erased first. But an earlier attempt may have filled this disk, and then
-	// failed halfway through recording that in the disk labels. A restart could rely on that copy, so it must stay.
-	isLabelUpdateUnfinished := s.authority.uncommitted
-	hasUpToDateCopy := s.journal.current[target]
-	mayBeRecorded := isLabelUpdateUnfinished && hasUpToDateCopy
+	s.journal.dropFallbackBase() // shortens the wait, because the journal's older snapshot need not be copied
 
-	delete(s.journal.current, target) // completeCopies would skip a disk that is marked as up to date
-	if !mayBeRecorded {
+	// Whatever the disk has left of an earlier copy is not trusted to be up to date, and is erased if that is safe.
+	isSafeToErase := !s.restartMayRelyOn(target)
+	delete(s.journal.upToDate, target)
+	if isSafeToErase {
 		if err := s.runWithTimeout(ctx, target, (*Disk).eraseJournal); err != nil {
 			return false
 		}
 	}
+
 	completed := s.completeCopies(ctx, []*Disk{target})
 	return len(completed) > 0
 }
 
-// CheckScheme refuses a scheme that tolerates more lost disks than the journal does, because the objects are of no
-// use without their metadata. A scheme that needs more disks than the store has is left to om, which refuses it.
+// restartMayRelyOn reports whether a restart could expect to find the journal on a disk that still counts as a spare.
+//
+// A new copy is made in two steps: the spare is brought up to date, and then a commit records the copy on all disks. If
+// that commit fails halfway, some disks already say that the spare has the journal, and a restart would believe them.
+func (s *Set) restartMayRelyOn(spare *Disk) bool {
+	isCommitUnfinished := s.consensus.uncommitted
+	return isCommitUnfinished && s.journal.upToDate[spare]
+}
+
+// CheckScheme refuses an erasure coding scheme that tolerates more lost disks than the journal with the metadata does,
+// because objects are of no use without their metadata.
 func (s *Set) CheckScheme(scheme ompb.Scheme) error {
-	disks := len(s.committed().Members)
-	if copies := wantedCopies(disks, s.opts.Parity); scheme.Parity >= copies && scheme.Shards() <= disks {
-		return ozerr.New(ozerr.InvalidArgument, "%s would survive the loss of %d disks, but the metadata of this "+
-			"store only of %d: use fewer parity shards, or start the server with -D mini.om.encoding.default=%[1]s",
-			scheme, scheme.Parity, copies-1)
+	diskCount := len(s.committed().Members)
+	if scheme.Shards() > diskCount {
+		return nil // om refuses a scheme for which the store has too few disks
 	}
-	return nil
+	lossesObjectsSurvive := scheme.Parity
+	lossesJournalSurvives := wantedCopies(diskCount, s.opts.Parity) - 1 // one copy must remain
+	if lossesObjectsSurvive <= lossesJournalSurvives {
+		return nil
+	}
+
+	// s.opts.Parity comes from the default scheme. So making this scheme the default gives the journal more copies.
+	return ozerr.New(ozerr.InvalidArgument, "%s would survive the loss of %d disks, but the metadata of this "+
+		"store only of %d: use fewer parity shards, or start the server with -D mini.om.encoding.default=%[1]s",
+		scheme, lossesObjectsSurvive, lossesJournalSurvives)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/outlier"
 )
 
-// ShareOutlierWatch makes the journal report its appends to w, and follow the verdicts of w. There, a disk has the id
-// of its datanode.
+// ShareOutlierWatch connects the journal to w, which detects disks that are far slower than the others. The journal
+// reports the duration of its appends to w, and moves off the disks that w finds slow.
 func (s *Set) ShareOutlierWatch(w *outlier.Watch) { s.outliers.Store(w) }
 
 // nodesOf returns the ids of the datanodes of a disk.
@@ -65,19 +65,22 @@ func (s *Set) quickSpares(now state) []*Disk {
 	return slices.DeleteFunc(s.quick(s.spares(now)), func(d *Disk) bool { return !s.journal.fitsOn(d) })
 }
 
-// slowDiskToSkip returns a slow disk for which the commit of the state next need not wait, or nil if there is none.
+// slowDiskToSkip returns a slow disk that the caller may skip when it commits the proposed state, or nil.
 //
-// A commit writes to every disk several times, and blocks all appends to the journal meanwhile. When the commit moves
-// the journal off a slow disk, that very disk would hold up the appends. So the disk is skipped, provided that enough
-// other disks record the state. The caller holds s.writing.
-func (s *Set) slowDiskToSkip(next state) *Disk {
-	journalDisks := s.working(common(s.authority.state.Journal, next.InUse))
+// A commit writes to every disk in use, and blocks all appends to the journal meanwhile. When the commit moves the
+// journal off a slow disk, that very disk would hold up the appends. So the disk is skipped, provided that enough other
+// disks record the state. The caller holds s.writing.
+func (s *Set) slowDiskToSkip(proposed state) *Disk {
+	journalDisks := s.working(s.consensus.state.Journal)
 	for _, disk := range journalDisks {
-		keepsJournal := slices.Contains(next.Journal, disk.ID())
+		if !slices.Contains(proposed.InUse, disk.ID()) {
+			continue // the commit does not write to this disk anyway
+		}
+		keepsJournal := slices.Contains(proposed.Journal, disk.ID())
 		if !s.isSlow(disk) || keepsJournal {
 			continue
 		}
-		if next.canCommitWithoutOneDisk() {
+		if proposed.canCommitWithoutOneDisk() {
 			return disk
 		}
 	}

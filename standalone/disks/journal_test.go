@@ -171,7 +171,7 @@ func TestFileIsReplacedWhileItIsRead(t *testing.T) {
 	}()
 	<-chosen
 	s.must(s.set.writing.LockContext(t.Context()))
-	delete(s.set.journal.fileSizes, logName(1))
+	delete(s.set.journal.finishedSizes, logName(1))
 	s.must(os.Remove(s.path(1, journalDir, logName(1))), os.Remove(s.path(2, journalDir, logName(1))))
 	s.set.writing.Unlock()
 	thaw[0]()
@@ -223,7 +223,7 @@ func (s *shelf) fill(full bool, disks ...int) {
 		if full {
 			d.free = 0
 		} else {
-			d.measure()
+			d.measureSpace()
 		}
 	}
 }

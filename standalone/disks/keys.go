@@ -50,7 +50,7 @@ func (s *Set) chooseKeys(disks []*Disk) error {
 	for name, key := range s.keys {
 		checksums[name] = checksum(key)
 	}
-	s.authority.state.Keys = checksums
+	s.consensus.state.Keys = checksums
 	return nil
 }
 
@@ -64,7 +64,7 @@ func (s *Set) loadKeysFromDisks(disks []*Disk) error {
 
 	s.keys = map[string][]byte{}
 	for _, name := range keyFiles() {
-		recordedSum := s.authority.state.Keys[name]
+		recordedSum := s.consensus.state.Keys[name]
 		key, hasUsableCopy, err := chooseKey(name, recordedSum, disks)
 		if err != nil {
 			comesFromOtherMachine := s.isInCluster() && !hasUsableCopy
@@ -91,21 +91,28 @@ func (s *Set) checkKeysUnchanged(disk *Disk) error {
 		if s.isKeyFromSettings(name) { // operators do not edit such a file
 			continue
 		}
-		sumAtLastUse := disk.label.Keys[name]
-		if sumAtLastUse == "" { // the disk did not have this key when it was last in use
-			continue
-		}
-
 		keyOnDisk := disk.keys[name]
-		wasEdited := checksum(keyOnDisk) != sumAtLastUse
-		ranSeparately := s.hasRunSeparately(disk) // the key may have been changed for that run
-		mayBeNewer := wasEdited || ranSeparately
-		if mayBeNewer && isOtherKey(name, keyOnDisk, keyInUse) {
+		if s.keyMayHaveChangedWhileAbsent(disk, name) && isOtherKey(name, keyOnDisk, keyInUse) {
 			return fmt.Errorf("its %s was changed, and is not the key in use; "+
 				"put the right file on all disks, and restart the server", name)
 		}
 	}
 	return nil
+}
+
+// keyMayHaveChangedWhileAbsent reports whether an operator may have changed the named key file on a returning disk. The
+// evidence is the disk's label, which has the checksum of each key file as of the disk's last use.
+func (s *Set) keyMayHaveChangedWhileAbsent(disk *Disk, name string) bool {
+	sumAtLastUse := disk.label.Keys[name]
+	if sumAtLastUse == "" {
+		return false // the disk had no such key that could have been changed
+	}
+	if checksum(disk.keys[name]) != sumAtLastUse {
+		return true
+	}
+	// The file matches the label. But if the server has run on this disk without the other disks, that run may have
+	// recorded a new key, of which the others know nothing.
+	return s.hasRunSeparately(disk)
 }
 
 // hasRunSeparately reports whether none of the disks now in use took part in the last run of the given disk. That is
@@ -118,32 +125,49 @@ func (s *Set) hasRunSeparately(disk *Disk) bool {
 	return len(inBothRuns) == 0
 }
 
-// writeKeyFiles marks a disk's folder as part of the store, and makes its key files match the keys in use. It may hang,
-// so it must run on the disk's queue (see Disk.enqueue).
+// writeKeyFiles makes the key files on a disk match the keys in use. If the disk is new, it also sets up the folder. It
+// may hang, so it must run on the disk's queue (see Disk.enqueue).
 func (s *Set) writeKeyFiles(disk *Disk) error {
-	if err := disk.claim(); err != nil { // creates and locks the folder
+	if err := disk.createAndLock(); err != nil {
 		return err
 	}
+	if err := s.clearAwayUnusedKeyFiles(disk); err != nil {
+		return err
+	}
+	// Mark the folder before the keys are written. Otherwise, after a crash, they would look like somebody else's
+	// files.
+	if err := s.markFolderAsOwn(disk); err != nil {
+		return err
+	}
+	return s.writeKeysInUse(disk)
+}
 
-	// Clear away key files that the store no longer uses.
+// clearAwayUnusedKeyFiles rids a disk of redundant backups of keys, and of keys that the operator has removed from the
+// store. It attempts both, and returns the first error.
+func (s *Set) clearAwayUnusedKeyFiles(disk *Disk) error {
 	dropErr := s.dropKeyBackups(disk)
 	setAsideErr := s.setAsideRemovedKeys(disk)
-	if err := cmp.Or(dropErr, setAsideErr); err != nil {
-		return err
-	}
+	return cmp.Or(dropErr, setAsideErr)
+}
 
-	// Write the store's marker file before the keys. Otherwise, after a crash, the keys would look like foreign files.
-	if err := s.writeListFile(disk); err != nil {
+// markFolderAsOwn marks a disk's folder as part of the store. The NewFile, by which the operator has allowed the use of
+// the empty folder, has then served its purpose, and is removed.
+func (s *Set) markFolderAsOwn(disk *Disk) error {
+	if err := s.writeMultiDiskMarker(disk); err != nil {
 		return err
 	}
 	if disk.markedNew {
-		// The operator created this file to allow the use of the empty folder. It is harmless if it stays.
-		_ = disk.root.Remove(NewFile)
+		_ = disk.root.Remove(NewFile) // the file is harmless if it stays
 	}
+	return nil
+}
 
+// writeKeysInUse writes each key file that is missing or different on a disk. It then updates the disk's backup of the
+// master keys for server-side encryption.
+func (s *Set) writeKeysInUse(disk *Disk) error {
 	for name, keyInUse := range s.keys {
 		keyOnDisk, exists := disk.keys[name]
-		if exists && checksum(keyOnDisk) == checksum(keyInUse) {
+		if exists && checksum(keyOnDisk) == checksum(keyInUse) { // the checksum ignores surrounding white space
 			continue
 		}
 		if err := s.replaceKey(disk, name, keyOnDisk, exists); err != nil {
@@ -151,7 +175,6 @@ func (s *Set) writeKeyFiles(disk *Disk) error {
 		}
 	}
 
-	// The master keys of server-side encryption also have a backup file on each disk.
 	err := CopyMasterKeys(disk.root, s.keys[SSEKey], s.opts.Log)
 	if isFull(err) {
 		return nil // the old backup stays until a later start finds space
@@ -159,29 +182,32 @@ func (s *Set) writeKeyFiles(disk *Disk) error {
 	return err
 }
 
-// writeListFile writes the ListFile, a marker with a fixed text that keeps a single-folder server from using the disk's
-// folder. It must run on the disk's queue (see Disk.enqueue).
-func (s *Set) writeListFile(disk *Disk) error {
-	existing, _ := disk.root.ReadFile(ListFile) // an unreadable file is treated like a missing one
-	if string(existing) == listText {
+// writeMultiDiskMarker writes the file that marks a folder as one of several disks, so that a single-folder server
+// refuses to start on it. It must run on the disk's queue (see Disk.enqueue).
+func (s *Set) writeMultiDiskMarker(disk *Disk) error {
+	existing, _ := disk.root.ReadFile(MultiDiskMarker) // an unreadable file is treated like a missing one
+	if string(existing) == multiDiskMarkerText {
 		return nil
 	}
-
-	// The label is another file, which records the disk's membership. A disk that is just joining has none yet.
-	hasLabel := disk.label.Generation > 0
-
-	// If a machine of a cluster has the metadata of a single-folder server, that server is being converted into the
-	// cluster. Until the label makes the conversion final, the old server must still be able to start.
-	isBeingConverted := s.isInCluster() && disk.hasOM
-	if isBeingConverted && !hasLabel {
-		return nil
+	if s.isBeingConvertedToCluster(disk) {
+		return nil // if the conversion fails, the old single-folder server must still be able to start
 	}
 
-	err := replaceFile(disk.root, ListFile, []byte(listText))
-	if isFull(err) && hasLabel {
-		return nil // the label is marker enough until there is space
+	err := replaceFile(disk.root, MultiDiskMarker, []byte(multiDiskMarkerText))
+	isAlreadyMemberDisk := disk.label.Generation > 0
+	if isFull(err) && isAlreadyMemberDisk {
+		return nil // an error would cost the store a working disk, so leave the marker to a later start
 	}
 	return err
+}
+
+// isBeingConvertedToCluster reports whether a disk holds a single-folder store that is just becoming part of a cluster.
+// The conversion is final once the disk has a label file.
+func (s *Set) isBeingConvertedToCluster(disk *Disk) bool {
+	hasSingleFolderMetadata := disk.hasOMLog
+	hasBegun := s.isInCluster() && hasSingleFolderMetadata
+	hasLabel := disk.label.Generation > 0
+	return hasBegun && !hasLabel
 }
 
 // dropKeyBackups deletes backups of key files that a disk no longer needs. A single-folder store keeps a backup beside
@@ -195,14 +221,7 @@ func (s *Set) dropKeyBackups(disk *Disk) error {
 		if err != nil {
 			continue // there is no backup, or no way to tell whether it is still needed
 		}
-		if name == SSEKey {
-			continue // the master keys keep their backup even on several disks; see CopyMasterKeys
-		}
-
-		// A file can hold several keys. Stored data may still depend on a key that survives only in the backup.
-		keysOnlyInBackup := keyfile.Dropped(keysInUse, backup)
-		protectsData := name != AdminKey
-		if protectsData && len(keysOnlyInBackup) > 0 {
+		if isKeyBackupNeeded(name, keysInUse, backup) {
 			continue
 		}
 		if err := disk.root.Remove(backupName); err != nil {
@@ -210,6 +229,21 @@ func (s *Set) dropKeyBackups(disk *Disk) error {
 		}
 	}
 	return nil
+}
+
+// isKeyBackupNeeded reports whether a store on several disks must keep the backup of the named key file. keysInUse and
+// backup are the contents of the two files, with one key in each line.
+func isKeyBackupNeeded(name string, keysInUse, backup []byte) bool {
+	switch name {
+	case SSEKey:
+		return true // the master keys always have a backup, in case the operator removes one that objects still need
+	case AdminKey:
+		return false // this key only grants access, so no stored data depends on an old one
+	default:
+		// Stored data may be encrypted with a key that survives only in the backup.
+		areAllStillInUse := keyfile.Keeps(keysInUse, backup)
+		return !areAllStillInUse
+	}
 }
 
 // setAsideRemovedKeys renames the key files on a disk that the operator removed from the other disks while this disk

@@ -111,8 +111,8 @@ func (s state) former(c *contents) *Former {
 	return nil
 }
 
-// vacated reports whether an operator has removed the disk at a path, and no other has been there since.
-func (s state) vacated(path string) bool {
+// wasDiskRemovedAt reports whether an operator has removed the disk at a path, and no other has been there since.
+func (s state) wasDiskRemovedAt(path string) bool {
 	wasRemoved := slices.ContainsFunc(s.Former, func(f Former) bool { return f.Path == path && f.Successor == "" })
 	isOccupied := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Path == path })
 	return wasRemoved && !isOccupied
@@ -130,7 +130,8 @@ func (s *state) retire(id, successorID string) {
 		Path:      member.Path,
 		Nodes:     member.Nodes,
 		Successor: successorID,
-		Until:     s.newestVersionExpectedOn(member),
+		// If the disk returns with a newer version of the state than this, it has run as a separate store.
+		Until: s.newestVersionExpectedOn(member),
 	}
 
 	const maxFormerDisks = MaxDisks
@@ -141,15 +142,13 @@ func (s *state) retire(id, successorID string) {
 
 // newestVersionExpectedOn returns an upper bound for the version of the state that this store has written to a leaving
 // disk. If the disk comes back with a higher version, it has run as a separate store in the meantime.
-//
-// Versions are ordered first by Recovery, which only "ozone admin disk recover" raises, and then by Generation, which
-// every update raises.
-func (s *state) newestVersionExpectedOn(member *Member) version {
-	if givenUpAt := member.Lost; givenUpAt != nil {
+func (s *state) newestVersionExpectedOn(leaving *Member) version {
+	if givenUpAt := leaving.Lost; givenUpAt != nil {
 		return *givenUpAt // the store has not written to the disk since the operator gave it up
 	}
-	// Any other disk cannot start without this store's disks, unless the operator runs that command on it. So only a
-	// higher Recovery is suspicious, and any Generation is fine.
+
+	// On its own, the leaving disk lacks a quorum. It can become a separate store only by "ozone admin disk recover",
+	// which raises the version's major part, Recovery. So the minor part, Generation, needs no limit.
 	return version{Recovery: s.Recovery, Generation: math.MaxUint64}
 }
 

@@ -83,7 +83,8 @@ func isPublic(folder *os.Root, name string) bool {
 	return err == nil && info.Mode()&0o007 != 0
 }
 
-// DropMasterKeyCopy deletes the copy in a folder if all its keys are known to be among the configured keys.
+// DropMasterKeyCopy deletes the backup copy of the master key file in a folder, provided that all its keys are among
+// the configured keys. Otherwise objects may still need the backup, so it is kept, with a warning.
 func DropMasterKeyCopy(folder *os.Root, configured *sse.Keyring, log zerolog.Logger) error {
 	text, readErr := folder.ReadFile(KeyCopy(SSEKey))
 	if errors.Is(readErr, fs.ErrNotExist) {
@@ -100,12 +101,14 @@ func DropMasterKeyCopy(folder *os.Root, configured *sse.Keyring, log zerolog.Log
 	return folder.Remove(KeyCopy(SSEKey))
 }
 
-// DropMasterKeyCopies deletes the copies of master keys that an operator has moved from the disks to the settings.
+// DropMasterKeyCopies cleans up after an operator has moved the master keys from their key file to the server's
+// settings. Each disk still has a backup copy of that file, which DropMasterKeyCopy deletes if no key is lost that way.
+// configured has the keys from the settings, or is nil if there are none.
 func (s *Set) DropMasterKeyCopies(ctx context.Context, configured *sse.Keyring) error {
-	if _, isOnDisks := s.keys[SSEKey]; isOnDisks || configured == nil {
-		return nil
+	if _, hasKeyFile := s.keys[SSEKey]; hasKeyFile || configured == nil {
+		return nil // the keys have not moved, so the backups are still needed
 	}
-	return onAll(ctx, s.opts.timeouts, s.InUse(), func(d *Disk) error {
-		return DropMasterKeyCopy(d.root, configured, s.opts.Log)
+	return onAll(ctx, s.opts.timeouts, s.InUse(), func(disk *Disk) error {
+		return DropMasterKeyCopy(disk.root, configured, s.opts.Log)
 	})
 }

@@ -79,14 +79,14 @@ func (d *Disk) setID(id string) {
 // until a later call succeeds.
 func (s *Set) reconcileDisks(ctx context.Context) error {
 	s.reexamineUnusedFolders() // runs in the background, so a later call may be the one that sees the results
-	for _, disk := range s.answering() {
+	for _, disk := range s.usableFolders() {
 		if isAdmitted := disk.ID() != ""; !isAdmitted {
 			s.admit(ctx, disk)
 		}
 	}
 
-	// Besides applying this edit, change records which disks work. It writes to the disks only if anything differs.
-	err := s.change(ctx, func(next *state) {
+	// Besides applying this edit, updateState records which disks work. It writes only if anything differs.
+	err := s.updateState(ctx, func(next *state) {
 		next.TablesDir = s.opts.TablesDir // the setting may be new since the last start
 		for i, member := range next.Members {
 			if disk := s.workingDisk(member.ID); disk != nil {
@@ -151,155 +151,6 @@ func (s *Set) admit(ctx context.Context, disk *Disk) {
 	}
 }
 
-// checkAutomaticJoin returns nil if a disk may join the store under a new id without a command from the operator.
-// replacedID is the missing member disk that it would replace, or "". whyNoReturn says why the disk was not accepted
-// as an existing member, and serves as the default refusal.
-func (s *Set) checkAutomaticJoin(disk *Disk, replacedID string, whyNoReturn error) error {
-	current := s.committed()
-
-	// A disk that was once replaced is welcome back. Its data may be needed, because its replacement may have been a
-	// mistake, or may not be filled yet.
-	if former := current.former(&disk.contents); former != nil && former.Successor != "" {
-		return s.checkAddable(disk)
-	}
-
-	// The label file identifies a disk. If the label is intact, the disk was refused for what it really is.
-	if hasLabel := disk.label.Generation > 0; hasLabel {
-		return whyNoReturn
-	}
-
-	// The operator has removed the disk at this path from the store, and may have erased it to give it away.
-	if disk.isBlankAndUnmarked() && current.vacated(disk.Path) {
-		return errVacated
-	}
-
-	if isNewDisk := disk.blank() && !disk.minIO; isNewDisk {
-		return cmp.Or(disk.checkEmpty(), checkOnOwnDisk(disk, s.InUse(), current.Members), disk.checkOwner())
-	}
-
-	// The disk has data but no label. It may be the missing disk itself, whose label is damaged or was never written.
-	if replacedID != "" {
-		return s.checkAddable(disk)
-	}
-	return whyNoReturn
-}
-
-// approveReturn decides whether a disk that has reappeared may resume its membership under the id in its label. The
-// result is nil if the disk is a member, is not a duplicate of a disk in use, and has not run as a separate store.
-// In that case, the store also takes note of the version numbers that the disk has seen.
-func (s *Set) approveReturn(ctx context.Context, disk *Disk) error {
-	if err := s.writing.LockContext(ctx); err != nil {
-		return err
-	}
-	defer s.writing.Unlock()
-
-	if err := s.checkLabel(disk.label); err != nil {
-		return err
-	}
-	isInUseWithSameID := func(other *Disk) bool { return other.ID() == disk.label.Disk && other.Ended() == nil }
-	if slices.ContainsFunc(s.all(), isInUseWithSameID) {
-		return errClone
-	}
-	if s.authority.state.hasForkedFrom(disk.label) {
-		return errDiverged
-	}
-
-	// An interrupted update of the labels may have reserved a version number on this disk only. No number may be used
-	// twice.
-	s.authority.noteReserved(disk.label)
-	return nil
-}
-
-// checkLabel returns nil if the label found on a disk shows that the disk is a member of this store, and that no other
-// server has written to the disk independently.
-func (s *Set) checkLabel(found label) error {
-	current := s.authority.state
-	if found.Store != current.Store {
-		return errForeign
-	}
-
-	member := current.member(found.Disk)
-	idsBeforePendingChange := current.Before // a disk still counts while its removal is unfinished
-	if member == nil && !slices.Contains(idsBeforePendingChange, found.Disk) {
-		return errRemoved
-	}
-
-	// A label that is newer than anything this store has written comes from another server. Recovery is the time of the
-	// last "ozone admin disk recover", by which an operator gives up the absent disks and continues without them.
-	if found.Recovery > current.Recovery || s.isAhead(found) {
-		return errDiverged
-	}
-
-	// The disks that were given up in this way may have continued on their own. Their labels have then advanced without
-	// learning of the recovery.
-	if member != nil && member.Lost != nil {
-		versionWhenGivenUp := *member.Lost
-		hasAdvanced := found.version.compare(versionWhenGivenUp) > 0
-		if hasAdvanced && found.Recovery != current.Recovery {
-			return errDiverged
-		}
-	}
-	return nil
-}
-
-// checkAddable returns an error if a disk has data that must not become part of the store.
-func (s *Set) checkAddable(disk *Disk) error {
-	current := s.committed()
-	if disk.minIO {
-		return errMinIO
-	}
-
-	// Both the disk's label file and its datanode record to which store they belong. Either may be missing.
-	hasLabel := disk.label.Generation > 0
-	hasForeignLabel := hasLabel && disk.label.Store != current.Store
-	hasForeignDatanode := disk.cluster != "" && disk.cluster != current.Cluster
-	if hasForeignLabel || hasForeignDatanode {
-		return errForeign
-	}
-	if err := current.checkSameHistory(disk); err != nil {
-		return err
-	}
-
-	// If the same datanode already exists on a working disk, this disk is a copy of that disk.
-	for _, member := range current.Members {
-		if slices.Contains(member.Nodes, disk.node) && s.workingDisk(member.ID) != nil {
-			return errClone
-		}
-	}
-	return disk.checkNames() // the store must not overwrite other people's files
-}
-
-// checkSameHistory returns an error if a disk may have been in use apart from the store whose state is s. The evidence
-// is mainly the disk's label, which holds the last state that was written to the disk.
-func (s state) checkSameHistory(disk *Disk) error {
-	switch {
-	case disk.runsAlone(): // the disk holds a complete single-folder store
-		return errDiverged
-	case s.hasForkedFrom(disk.label): // the disk has a different state under a version that this store has used
-		return errDiverged
-	case s.isBehind(disk.label): // the disk has a version that this store has not reached
-		return errDiverged
-	}
-
-	// "ozone admin disk recover" begins a new history, which the field Recovery identifies. Within one history, the
-	// checks above are enough.
-	hasLabel := disk.label.Generation > 0
-	if !hasLabel || disk.label.Recovery == s.Recovery {
-		return nil
-	}
-
-	// A disk from another history is safe only if the store remembers the disk, and its label has not advanced since.
-	former := s.former(&disk.contents)
-	if former == nil {
-		return errors.New("it has data from before a recovery, which may not fit the store; " +
-			"keep the disk while \"ozone admin status\" says that objects are missing")
-	}
-	if newestExpected := former.Until; disk.label.version.compare(newestExpected) > 0 {
-		return errDiverged
-	}
-	return nil
-}
-
 // findMissingMember returns the id of the first member disk that matches and is gone, "" if there is none.
 func (s *Set) findMissingMember(matches func(Member) bool) string {
 	for _, m := range s.committed().Members {
@@ -355,24 +206,18 @@ func (s *Set) join(ctx context.Context, disk *Disk, replacedID string) error {
 		return ozerr.New(ozerr.InvalidRequest, "a store has at most %d disks", MaxDisks)
 	}
 
-	// The disk may have been a member in the past. It then keeps its datanodes. It still needs a new id, because its
-	// label and its copy of the journal are outdated, and must not count.
-	joining := Member{ID: newID()}
-	pastID := ""
-	if past := s.committed().former(&disk.contents); past != nil {
-		pastID = past.ID
-		joining.Nodes = past.Nodes
-	}
-	joining.Returned = pastID != ""
+	joining, formerID := s.newMemberFor(disk) // formerID is "" unless this disk has been a member before
 
-	disk.label = label{Disk: joining.ID, state: state{Store: s.committed().Store}} // s.change completes and writes it
+	// The label only identifies the disk for now. updateState completes it, and writes it to the disk.
+	disk.label = label{Disk: joining.ID, state: state{Store: s.committed().Store}}
 	if err := s.giveKeysAndID(ctx, disk, joining.ID); err != nil {
 		return err
 	}
-	err := s.change(ctx, func(next *state) {
-		next.Former = slices.DeleteFunc(next.Former, func(past Former) bool { return past.ID == pastID })
+
+	err := s.updateState(ctx, func(next *state) {
+		next.Former = slices.DeleteFunc(next.Former, func(former Former) bool { return former.ID == formerID })
 		if replaced := next.member(replacedID); replaced != nil {
-			next.removeReplaced(*replaced, joining.ID, disk.node)
+			next.removeReplaced(*replaced, disk)
 		}
 		next.Members = append(next.Members, s.refreshedMember(disk, joining))
 	})
@@ -383,20 +228,32 @@ func (s *Set) join(ctx context.Context, disk *Disk, replacedID string) error {
 	return nil
 }
 
-// removeReplaced removes a member disk that is being replaced by the disk successorID. successorDatanode is the id of
-// the datanode that was found on the successor, or "".
-func (s *state) removeReplaced(replaced Member, successorID, successorDatanode string) {
-	if slices.Contains(replaced.Nodes, successorDatanode) {
+// newMemberFor returns the record, with a new id, under which a disk joins the store. If the disk has been a member
+// before, formerID is the id that it had then. That id is not reused, because the disk's label and its copy of the
+// journal are outdated, and must not count.
+func (s *Set) newMemberFor(disk *Disk) (joining Member, formerID string) {
+	joining = Member{ID: newID()}
+	if former := s.committed().former(&disk.contents); former != nil {
+		formerID = former.ID
+		joining.Nodes = former.Nodes // the disk's old datanodes may have the only copies of some data
+	}
+	joining.Returned = formerID != ""
+	return joining, formerID
+}
+
+// removeReplaced removes a member disk that is being replaced by successor, which must have its new id already.
+func (s *state) removeReplaced(replaced Member, successor *Disk) {
+	if hasSameDatanode := slices.Contains(replaced.Nodes, successor.node); hasSameDatanode {
 		// Both are the same physical disk, which needs a new id because its label was damaged. Just forget the old id.
 		s.drop(replaced.ID)
 		return
 	}
-	s.retire(replaced.ID, successorID) // remembers the replaced disk, in case it comes back
+	s.retire(replaced.ID, successor.ID()) // remembers the replaced disk, in case it comes back
 }
 
 // ClearReturned clears Member.Returned, once om has put the member disk's datanodes back into service.
 func (s *Set) ClearReturned(ctx context.Context, id string) error {
-	return s.change(ctx, func(next *state) {
+	return s.updateState(ctx, func(next *state) {
 		if m := next.member(id); m != nil {
 			m.Returned = false
 		}
@@ -502,7 +359,7 @@ func (s *Set) Remove(ctx context.Context, leavingID string) error {
 		return err
 	}
 	const noSuccessor = ""
-	if err := s.change(ctx, func(next *state) { next.retire(leavingID, noSuccessor) }); err != nil {
+	if err := s.updateState(ctx, func(next *state) { next.retire(leavingID, noSuccessor) }); err != nil {
 		return fmt.Errorf("remove the disk: %w", err)
 	}
 

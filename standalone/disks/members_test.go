@@ -262,7 +262,7 @@ func TestFailedAddIsTriedAgain(t *testing.T) {
 	if d := s.disk(3); d.retryAt.IsZero() {
 		t.Fatal("the folder is never tried again")
 	} else {
-		d.noteStat()
+		d.rememberFolderStat()
 		d.retryAt = time.Now()
 	}
 	s.await("+++")

@@ -35,16 +35,17 @@ func CheckMounted(dir, fstab string) error {
 	return nil
 }
 
-// MissingMounts returns the mount points of the folders that fstab lists, and that are not mounted. It follows no
-// symbolic links, and so never waits for a disk.
+// MissingMounts returns the mount points that the given folders are still waiting for: fstab lists them, but nothing is
+// mounted there. If fstab is "", /etc/fstab is used. MissingMounts follows no symbolic links, and so never waits for a
+// disk.
 func MissingMounts(dirs []string, fstab string) (points []string) {
 	configured, err := os.ReadFile(cmp.Or(fstab, fstabFile))
 	if err != nil {
-		return nil
+		return nil // containers have no fstab, and CheckMounted reports one that is unreadable
 	}
 	mounted, err := os.ReadFile(mountsFile)
 	if err != nil {
-		return nil
+		return nil // only Linux has this file, and without it there is no way to tell
 	}
 	for _, dir := range dirs {
 		point := missingMountPoint(dir, mountPoints(string(configured)), mountPoints(string(mounted)))
@@ -64,8 +65,8 @@ func checkOnOwnDisk(folder *Disk, inUse []*Disk, members []Member) error {
 	if folder.markedNew { // the operator has confirmed with a marker file that this is the right folder
 		return nil
 	}
-	if folder.unmounted != nil { // fstab lists a disk for the folder, and that disk is not mounted
-		return folder.unmounted
+	if folder.mountErr != nil { // fstab lists a disk for the folder, and that disk is not mounted
+		return folder.mountErr
 	}
 
 	// Sharing a file system with another folder is acceptable only if the whole store does so, as in a test.
@@ -91,7 +92,8 @@ func checkOnOwnDisk(folder *Disk, inUse []*Disk, members []Member) error {
 	return errNoOwnDisk
 }
 
-// isOnSystemDisk also recognises the system disk of a container's host, on which the container has its /etc/hosts.
+// isOnSystemDisk reports whether the folder is on the disk of the operating system. In a container, the system disk of
+// the host counts too. That disk is recognised by /etc/hosts, which the container has mounted from there.
 func (d *Disk) isOnSystemDisk() bool {
 	return d.device == statFolder("/").device || d.device == statFolder("/etc/hosts").device
 }

@@ -14,10 +14,18 @@ type stamped struct {
 	Stamp string
 }
 
-// ancestry returns the value of Earlier for the successor of a state.
+// ancestry identifies s and the most recent states that led to it, oldest first. It returns at most rememberedStates
+// entries.
 func (s state) ancestry() []stamped {
 	surplus := max(0, len(s.Earlier)+1-rememberedStates)
 	return slices.Concat(s.Earlier[surplus:], []stamped{{s.version, s.Stamp}})
+}
+
+// stampAsSuccessorOf gives a new state a random stamp, and records the stamps of the states that led to it. A clone of
+// the store would count through the same version numbers, so only the stamps tell its states from this store's.
+func (s *state) stampAsSuccessorOf(previous state) {
+	s.Stamp = newID()
+	s.Earlier = previous.ancestry()
 }
 
 // hasForkedFrom reports whether the label found on a disk was written by a clone of the store whose state is s.
@@ -41,89 +49,126 @@ func (s state) hasForkedFrom(found label) bool {
 	return false
 }
 
-// isBehind reports whether a label has a later state, which no disk that has left this store can have.
-func (s state) isBehind(l label) bool {
-	isLater := l.Recovery == s.Recovery && l.Generation > s.Generation
-	return isLater && !s.hasJoinedCluster()
+// isBehind reports whether the label found on a disk has a later state than s, which another server must have written.
+func (s state) isBehind(found label) bool {
+	if s.hasJoinedCluster() {
+		return false // a machine of a cluster may start with any one disk, so it may have written that state itself
+	}
+	isComparable := found.Recovery == s.Recovery // each recovery of the store begins a new sequence of states
+	return isComparable && found.Generation > s.Generation
 }
 
-// compareHistories checks at startup that the disks have always run together. If a clone of the store has run at the
-// same paths, and its disks are mixed with the real ones, the clone's journal could replace the real journal.
+// gatherHistoryFacts adds to facts any evidence that the disks have not always run together.
 //
-// At most one result is set. separateDisk is the path of a disk that is known to have run as a separate store.
-// twoGroups names two groups of disks that disagree about the past, such as "/a /b and /c /d".
-func (s *Set) compareHistories(labelled []*Disk) (separateDisk, twoGroups string) {
-	var members []*Disk // leaves out foreign and removed disks
+// An operator may run a clone of the store, for example from snapshots of its disks. If disks of the clone are later
+// mixed with the real ones, the clone's journal could overwrite the real journal, and with it the store's metadata.
+func (s *Set) gatherHistoryFacts(facts *identityFacts, labelled []*Disk) {
+	var memberDisks []*Disk
 	for _, disk := range labelled {
 		err := s.checkLabel(disk.label)
 		if errors.Is(err, errDiverged) {
-			return disk.Path, ""
+			facts.divergedDisk = disk.Path
+			return // that alone stops the server from starting
 		}
-		if err == nil {
-			members = append(members, disk)
+		if err != nil {
+			continue // a foreign or removed disk, whose journal is never used
 		}
-	}
-	if s.authority.state.hasJoinedCluster() {
-		return "", "" // a machine of a cluster has no journal that could be replaced
+		memberDisks = append(memberDisks, disk)
 	}
 
-	agreeing, disagreeing, hasSignOfClone := s.compareWithNewestState(members)
-	if len(disagreeing) == 0 {
-		return "", ""
+	if hasJournal := !s.consensus.state.hasJoinedCluster(); hasJournal {
+		facts.twoHistories = s.describeConflictingHistories(memberDisks)
 	}
-	// A disk can also simply be behind, after a crash or because an older image of it was put back. That is tolerated
-	// for a minority of the disks.
-	if !hasSignOfClone && len(disagreeing) < len(agreeing) {
-		return "", ""
-	}
-	return "", join(agreeing...) + " and " + join(disagreeing...)
 }
 
-// compareWithNewestState returns the paths of the disks whose labels agree with the newest state of the store, and of
-// those whose labels contradict it. A disk that was merely absent when that state was written is in neither list.
-// hasSignOfClone reports that a contradiction points to a clone of the store, rather than to an outdated disk.
-func (s *Set) compareWithNewestState(disks []*Disk) (agreeing, disagreeing []string, hasSignOfClone bool) {
-	newest := s.authority.state
+// describeConflictingHistories names two groups of disks whose labels disagree about the store's past, such as
+// "/a /b and /c /d". It returns "" if the disks can safely be used together.
+func (s *Set) describeConflictingHistories(disks []*Disk) string {
+	var agreeing, disagreeing []string
+	hasSignOfClone := false
 	for _, disk := range disks {
-		// Before a state is written anywhere, its generation number is reserved on the disks in use. So even after a
-		// crash, the reservation shows whether a disk took part.
-		tookPart := disk.label.Reserved >= newest.Generation
-		shouldHaveTakenPart := slices.Contains(newest.InUse, disk.label.Disk)
-
-		switch {
-		case newest.hasForkedFrom(disk.label): // the disk has a different state under the same version
+		switch s.compareWithNewestState(disk) {
+		case historyAgrees:
+			agreeing = append(agreeing, disk.Path)
+		case historyOutdated:
+			disagreeing = append(disagreeing, disk.Path)
+		case historyCloned:
 			disagreeing = append(disagreeing, disk.Path)
 			hasSignOfClone = true
-		case tookPart:
-			agreeing = append(agreeing, disk.Path)
-		case shouldHaveTakenPart:
-			disagreeing = append(disagreeing, disk.Path)
-			if s.earlierPath(disk, newest) != "" { // the state was written to a disk with this id at another path
-				hasSignOfClone = true
-			}
+		case historyAbsent: // a disk that is known to have been absent is evidence for neither side
 		}
 	}
-	return agreeing, disagreeing, hasSignOfClone
+	if len(disagreeing) == 0 {
+		return ""
+	}
+
+	// A disk can be outdated after a crash, or because an older image of it was put back. That is tolerated for a
+	// minority of the disks.
+	if !hasSignOfClone && len(disagreeing) < len(agreeing) {
+		return ""
+	}
+	return join(agreeing...) + " and " + join(disagreeing...)
 }
 
-// isAhead reports whether a disk has a state that this running store has never written.
-func (s *Set) isAhead(l label) bool {
-	now := s.authority.state
-	isNeverReserved := l.Recovery == now.Recovery && l.Generation > s.authority.highestGeneration
-	return isNeverReserved && !now.hasJoinedCluster()
+// diskHistory says how the label of a disk relates to the newest state of the store.
+type diskHistory int
+
+const (
+	historyAgrees   diskHistory = iota // the disk took part in writing that state
+	historyAbsent                      // the state was written without the disk, and says so
+	historyOutdated                    // the state lists the disk as in use, but the disk knows nothing of the state
+	historyCloned                      // either the disk or the state comes from a clone of the store
+)
+
+// compareWithNewestState determines whether a disk's label fits the newest state of the store that any disk has.
+func (s *Set) compareWithNewestState(disk *Disk) diskHistory {
+	newest := s.consensus.state
+	if newest.hasForkedFrom(disk.label) {
+		return historyCloned
+	}
+
+	// States are numbered by Generation. The server records that number in the field Reserved of the disks in use,
+	// before it writes the state itself. So even after a crash, that field shows whether a disk took part.
+	if tookPart := disk.label.Reserved >= newest.Generation; tookPart {
+		return historyAgrees
+	}
+	if !slices.Contains(newest.InUse, disk.label.Disk) {
+		return historyAbsent
+	}
+
+	// The state claims to have been written to this disk, but the disk knows nothing of it. If the state also lists the
+	// disk at another path, the write must have gone to a duplicate of the disk there.
+	if s.movedFrom(disk, newest) != "" {
+		return historyCloned
+	}
+	return historyOutdated
 }
 
-// runsAlone reports whether a folder is a whole store. A growth marks the folder before any other disk gets a state.
-// So disks with a state have grown from a copy or a snapshot of this folder, and lack whatever it has stored since.
-func (c *contents) runsAlone() bool {
-	hasAllServers := c.hasOM && c.node != ""
+// hasUnissuedGeneration reports whether the label found on a disk has a higher generation number than this store has
+// ever given to a state, even in a failed update. Another server must have written such a label.
+func (s *Set) hasUnissuedGeneration(found label) bool {
+	current := s.consensus.state
+	if current.hasJoinedCluster() {
+		return false // a machine of a cluster may start with any one disk, so it may not know all its own numbers
+	}
+	isComparable := found.Recovery == current.Recovery // each recovery of the store begins a new sequence of states
+	return isComparable && found.Generation > s.consensus.highestGeneration
+}
+
+// isSingleFolderStore reports whether a folder is a complete store by itself: it has an om and a datanode, and was
+// never enrolled as one of several disks.
+//
+// A store that grows to several disks enrols its folder first. So if such a folder turns up beside other disks of the
+// store, those disks have grown from a copy of the folder, and lack whatever it has stored since.
+func (c *contents) isSingleFolderStore() bool {
+	hasAllServers := c.hasOMLog && c.node != ""
 	return hasAllServers && !c.isEnrolled
 }
 
-// folderThatRunsAlone returns the path of a folder that is a whole store by itself, or "".
-func (s *Set) folderThatRunsAlone() string {
-	for _, d := range s.answering() {
-		if d.runsAlone() {
+// findSingleFolderStore returns the path of a folder that is a whole store by itself, or "".
+func (s *Set) findSingleFolderStore() string {
+	for _, d := range s.usableFolders() {
+		if d.isSingleFolderStore() {
 			return d.Path
 		}
 	}

@@ -29,7 +29,7 @@ func TestPreviousBaseIsKept(t *testing.T) {
 			t.Errorf("entry %d is in %d records", index, len(records))
 		}
 	}
-	for name := range s.set.journal.fileSizes {
+	for name := range s.set.journal.finishedSizes {
 		if strings.HasPrefix(name, basePrefix(3)) {
 			t.Errorf("%s is still there", name)
 		}

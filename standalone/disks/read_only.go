@@ -7,16 +7,22 @@ import (
 	"syscall"
 )
 
-// ReadOnly reports whether a disk is still at its path, but its file system has become read-only, as ext4 does after an
-// error. It finds out by opening a file for writing.
-//
-// The result is false if the disk does not answer in time. A read-only file system normally refuses at once, so the
-// timeout is short. Set patient to get the usual disk timeout, if one slow answer must not count as a hanging disk.
-func (s *Set) ReadOnly(ctx context.Context, disk *Disk, patient bool) bool {
-	timeouts := s.opts.timeouts
-	if !patient {
-		timeouts.long = briefProbeTimeout // the only timeout that probePaths applies
-	}
+// IsReadOnly reports whether a disk is still at its path, but its file system has become read-only, as ext4 does after
+// an error. Such a file system normally answers at once, so IsReadOnly soon gives up on a silent disk, and returns
+// false.
+func (s *Set) IsReadOnly(ctx context.Context, disk *Disk) bool {
+	return probeReadOnly(ctx, disk, s.opts.timeouts.withLongestWait(briefProbeTimeout))
+}
+
+// IsStillReadOnly is like IsReadOnly, but waits for the usual disk timeout, so that one slow answer does not change the
+// result.
+func (s *Set) IsStillReadOnly(ctx context.Context, disk *Disk) bool {
+	return probeReadOnly(ctx, disk, s.opts.timeouts)
+}
+
+// probeReadOnly tries to open a file on the disk for writing. It reports whether that is refused, within the timeouts,
+// because the file system is read-only.
+func probeReadOnly(ctx context.Context, disk *Disk, timeouts diskTimeouts) bool {
 	openForWriting := func(*Disk) (struct{}, error) {
 		file, err := disk.Files().OpenWrite(filepath.Join(disk.Path, labelFile)) // fails if the disk was swapped
 		if err != nil {
@@ -25,7 +31,8 @@ func (s *Set) ReadOnly(ctx context.Context, disk *Disk, patient bool) bool {
 		return struct{}{}, file.Close()
 	}
 
-	// probePaths bypasses the disk's own queue, in which earlier calls may be stuck.
+	// Earlier calls may be stuck in the disk's own queue. So probePaths runs this call on a temporary Disk, which
+	// serves only to enforce the timeout.
 	results := probePaths(ctx, timeouts, []string{disk.Path}, openForWriting)
 	return errors.Is(results[0].err, syscall.EROFS)
 }

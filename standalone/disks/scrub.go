@@ -46,8 +46,7 @@ func (j Journal) Scrub() (findings []*ompb.Finding, err error) {
 // ones. It returns those repairs, a finding for each file that is damaged in all copies, and any other read errors.
 func (j Journal) scrubFiles(names []string) (repairs []outcome[string], beyondRepair []*ompb.Finding, err error) {
 	for _, name := range names {
-		chooseThisFile := func(*journal) string { return name }
-		file, readErr := j.read(chooseThisFile)
+		file, readErr := j.readFile(name)
 		if errors.Is(readErr, errDamaged) {
 			j.set.noteDamaged(j.ctx) // om will be asked for a snapshot that supersedes the file
 			beyondRepair = append(beyondRepair, &ompb.Finding{Severity: ompb.Finding_WARNING, Text: readErr.Error()})
@@ -55,7 +54,8 @@ func (j Journal) scrubFiles(names []string) (repairs []outcome[string], beyondRe
 		}
 		err = errors.Join(err, readErr)
 
-		// If the journal itself has deleted the file during the read, missing copies are not worth reporting.
+		// A new snapshot may have made the file obsolete during the read. Its copies were then deleted on purpose, and
+		// their repair is no sign of damage.
 		if len(file.repairs) > 0 && !j.set.isAnyFileObsolete(j.ctx, name) {
 			repairs = append(repairs, file.repairs...)
 		}
@@ -72,23 +72,24 @@ func findingOfRepair(repair outcome[string]) *ompb.Finding {
 	return &ompb.Finding{Severity: ompb.Finding_NOTE, Text: path + " was damaged, and is written again"}
 }
 
-// scrubTail compares each disk's copy of the newest log file, the tail, with the content in memory. It returns one
-// entry for each damaged copy, with the file's path as its value. It must run inside Journal.withSyncedCopies, which
-// afterwards rewrites every copy that is no longer flagged as current.
-func (s *Set) scrubTail(ctx context.Context) (repairs []outcome[string]) {
+// scrubTail compares each disk's copy of the tail (the newest log file) with the content in memory, and returns the
+// disk and the path of each damaged copy. It must run inside Journal.withSyncedCopies, which afterwards rewrites the
+// copies that are not up to date.
+func (s *Set) scrubTail(ctx context.Context) (damaged []outcome[string]) {
 	files := &s.journal
 	expected := padded(files.tailContent) // on disk, the file is filled up with zeros
 
-	// The other results describe a merge of the copies, which is not needed when the right content is known.
-	reads, _, _ := s.readCopies(ctx, s.copies(), files.tail)
-	for _, read := range reads {
+	for _, read := range s.readCopies(ctx, s.copies(), files.tail) {
+		// A rewrite is harmless, so a copy stays up to date only if it is proven intact.
 		isIntact := bytes.Equal(read.value, expected)
-		files.current[read.Disk] = isIntact
-		if !isIntact && read.isConclusive(ctx) { // a cancelled read or a failed disk proves no damage to the file
-			repairs = append(repairs, outcome[string]{Disk: read.Disk, value: filepath.Join(journalDir, files.tail)})
+		files.upToDate[read.Disk] = isIntact
+
+		// A report needs proof of damage, which a cancelled read or a failed disk does not give.
+		if !isIntact && read.isConclusive(ctx) {
+			damaged = append(damaged, outcome[string]{Disk: read.Disk, value: filepath.Join(journalDir, files.tail)})
 		}
 	}
-	return repairs
+	return damaged
 }
 
 // scrubLabels compares the label file on each disk with that disk's label in memory, and rewrites the files that
@@ -135,8 +136,10 @@ func (s *Set) scrubKeyFile(ctx context.Context, name string, keyInUse []byte) (r
 	if len(differing) == 0 {
 		return nil
 	}
-	if isExtendedEverywhere(reads, keyInUse) {
-		return nil // the operator has added a key on all disks, for the next start
+	// If all disks have the same new content, which still includes the key in use, the operator has added a key for the
+	// next start.
+	if content, allAgree := commonContent(reads); allAgree && keyfile.Keeps(content, keyInUse) {
+		return nil
 	}
 
 	mostDiffer := 2*len(differing) > len(reads)
@@ -156,17 +159,16 @@ func (s *Set) scrubKeyFile(ctx context.Context, name string, keyInUse []byte) (r
 	return repairs
 }
 
-// isExtendedEverywhere reports whether all disks have the same content in a key file, and that content still includes
-// every line of keysInUse. reads has the result of reading the file from each disk, and must not be empty.
-func isExtendedEverywhere(reads []outcome[[]byte], keysInUse []byte) bool {
-	content := reads[0].value
+// commonContent returns the content of a key file if all disks have the same, apart from surrounding white space. reads
+// has the result of reading the file from each disk, and must not be empty.
+func commonContent(reads []outcome[[]byte]) (content []byte, allAgree bool) {
+	content = reads[0].value
 	for _, read := range reads {
 		if read.err != nil || checksum(read.value) != checksum(content) {
-			return false
+			return nil, false
 		}
 	}
-	missingLines := keyfile.Dropped(content, keysInUse)
-	return len(missingLines) == 0
+	return content, true
 }
 
 // saveKeyAndAdvise handles a key file that no longer has the key in use, but must not be overwritten, because the

@@ -6,7 +6,7 @@
 //
 //	in_use.lock     one server for each folder
 //	label           see label
-//	folders         see ListFile
+//	folders         see MultiDiskMarker
 //	journal/        on some disks, see journal
 //	admin.key, sse.key, om/secret.key
 //
@@ -16,7 +16,6 @@ package disks
 import (
 	"context"
 	"errors"
-	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -73,7 +72,7 @@ type Set struct {
 
 	// writing is held while labels or the journal are written. It guards the next fields and the labels of the disks.
 	writing   ticks.Mutex
-	authority authority
+	consensus consensus
 	journal   journal
 	// damagedAt is the index of the journal's last entry at the time when a file was found damaged in all copies. A
 	// later base resets it to 0. Status reads it without the lock.
@@ -141,28 +140,36 @@ func idsOf(disks []*Disk) (ids []string) {
 	return ids
 }
 
-// change locks s.writing and calls settle.
-func (s *Set) change(ctx context.Context, edit func(*state)) error {
+// pathsOf returns the folder of each disk.
+func pathsOf(disks []*Disk) (paths []string) {
+	for _, disk := range disks {
+		paths = append(paths, disk.Path)
+	}
+	return paths
+}
+
+// updateState applies edit to the state of the store, and commits the result to the disks. See updateStateLocked.
+func (s *Set) updateState(ctx context.Context, edit func(*state)) error {
 	if err := s.writing.LockContext(ctx); err != nil {
 		return err
 	}
 	defer s.writing.Unlock()
-	return s.settle(ctx, edit)
+	return s.updateStateLocked(ctx, edit)
 }
 
-// settle applies edit to the state of the store, and commits the result to the disks, together with the list of the
-// disks that work. If nothing has changed, no disk is accessed. The caller holds s.writing.
+// updateStateLocked applies edit to the state of the store, and commits the result to the disks, together with the list
+// of the disks that work. If nothing has changed, no disk is accessed. The caller holds s.writing.
 //
-// edit may be nil. It may be called several times, because settle starts over when a disk fails. After an error, the
-// edit may already be on some disks, and may still take effect at the next start.
-func (s *Set) settle(ctx context.Context, edit func(*state)) error {
+// edit may be nil. It may be called several times, because the update starts over when a disk fails. After an error,
+// the edit may already be on some disks, and may still take effect at the next start.
+func (s *Set) updateStateLocked(ctx context.Context, edit func(*state)) error {
 	for {
 		// Only one change may be under way at a time, and a failed attempt may have left one unfinished.
 		if err := s.finishPendingChange(ctx); err != nil {
 			return err
 		}
 
-		next := s.authority.draft() // a copy of the current state
+		next := s.consensus.draft() // a copy of the current state
 		if edit != nil {
 			edit(&next)
 		}
@@ -180,16 +187,16 @@ func (s *Set) settle(ctx context.Context, edit func(*state)) error {
 // finishPendingChange commits the current state, without any edit, until no change is under way any more. A change is
 // under way at startup, after a failed commit, and between the two commits that add or remove a disk.
 func (s *Set) finishPendingChange(ctx context.Context) error {
-	for !s.authority.settled() {
+	for !s.consensus.settled() {
 		// An attempt that does not commit leaves the change pending, so the loop repeats it.
-		if _, err := s.tryCommit(ctx, s.authority.draft()); err != nil {
+		if _, err := s.tryCommit(ctx, s.consensus.draft()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// tryCommit makes one attempt to commit the state next. It returns an error only if another attempt would not help.
+// tryCommit makes one attempt to commit a new state. It returns an error only if another attempt would not help.
 // If it returns false without an error, the caller should try again.
 func (s *Set) tryCommit(ctx context.Context, next state) (isCommitted bool, err error) {
 	err = s.commitOnWorkingDisks(ctx, next)
@@ -204,55 +211,76 @@ func (s *Set) tryCommit(ctx context.Context, next state) (isCommitted bool, err 
 	return true, nil
 }
 
-// commitOnWorkingDisks commits next as the new state of the store, on whichever disks work. A restart trusts every disk
-// in next.Journal to have the whole journal. So those copies are first brought up to date, and the list is corrected
-// for copies that were lost or replaced. The caller holds s.writing.
+// commitOnWorkingDisks commits a new state of the store on whichever disks work. The caller holds s.writing.
 func (s *Set) commitOnWorkingDisks(ctx context.Context, next state) error {
-	participantIDs := s.authority.participants(next)
-	if isInCluster := next.Role != nil; isInCluster { // a machine of a cluster has no journal
-		return s.commit(ctx, next, s.working(participantIDs))
+	if isInCluster := next.Role != nil; isInCluster { // a machine of a cluster has no journal to look after
+		return s.commit(ctx, next, s.working(s.consensus.participants(next)))
 	}
 
-	journalDisks := s.completeCopies(ctx, s.working(next.Journal))
-	// Disks may fail during the copying, so check only now which ones work.
-	workingDisks := s.working(participantIDs)
-	hasFailed := func(disk *Disk) bool { return !slices.Contains(workingDisks, disk) }
-	journalDisks = slices.DeleteFunc(journalDisks, hasFailed)
-
-	if s.shouldReplaceCopies(next, workingDisks, len(journalDisks)) {
-		var err error
-		if journalDisks, err = s.replaceCopies(ctx, next, journalDisks); err != nil {
+	// A restart trusts every disk in next.Journal to have the whole journal. So first bring those copies up to date,
+	// replace the ones that are lost, and correct the list.
+	disks := s.catchUpCopies(ctx, next)
+	if s.shouldReplaceCopies(next, disks) {
+		if err := s.replaceLostCopies(ctx, next, &disks); err != nil {
 			return err
 		}
-		// More disks may have failed during this second round of copying.
-		workingDisks = slices.DeleteFunc(workingDisks, func(disk *Disk) bool { return disk.Trouble() != nil })
-		survivingCopies := common(idsOf(journalDisks), idsOf(workingDisks))
-		if len(survivingCopies) < len(journalDisks) {
-			return errNoAnswer // the caller starts over without the failed disk
-		}
 	}
-
 	// A slow disk gives up its copy once the other disks have enough copies.
-	journalDisks = s.withoutSlow(journalDisks, wantedCopies(len(next.Members), s.opts.Parity))
+	journalDisks := s.withoutSlow(disks.withJournal, wantedCopies(len(next.Members), s.opts.Parity))
 	if len(journalDisks) == 0 {
 		return errNoJournal
 	}
 	next.Journal = idsOf(journalDisks)
-	return s.commit(ctx, next, workingDisks)
+
+	return s.commit(ctx, next, disks.working)
 }
 
-// shouldReplaceCopies reports whether the journal has lost copies since the last commit, and an attempt to replace them
-// before committing the state next makes sense. intactCopies is the number of copies that are left.
-func (s *Set) shouldReplaceCopies(next state, workingDisks []*Disk, intactCopies int) bool {
-	if copiesAtLastCommit := len(s.authority.state.Journal); intactCopies >= copiesAtLastCommit {
-		return false
+// commitDisks are the disks that take part in a commit.
+type commitDisks struct {
+	working     []*Disk // get the new state
+	withJournal []*Disk // of these, the ones with an up-to-date copy of the journal
+}
+
+// catchUpCopies brings the copies of the journal up to date before a commit of the proposed state. It returns the disks
+// that can take part in that commit. The caller holds s.writing.
+func (s *Set) catchUpCopies(ctx context.Context, proposed state) commitDisks {
+	upToDate := s.completeCopies(ctx, s.working(proposed.Journal))
+
+	// Disks may fail during the copying, so check only now which ones work.
+	working := s.working(s.consensus.participants(proposed))
+	hasFailed := func(disk *Disk) bool { return !slices.Contains(working, disk) }
+	return commitDisks{working: working, withJournal: slices.DeleteFunc(upToDate, hasFailed)}
+}
+
+// replaceLostCopies makes the new copies of the journal that a commit of the proposed state requires, and updates disks
+// to match. The caller holds s.writing.
+func (s *Set) replaceLostCopies(ctx context.Context, proposed state, disks *commitDisks) (err error) {
+	if disks.withJournal, err = s.replaceCopies(ctx, proposed, disks.withJournal); err != nil {
+		return err
 	}
-	if sources := s.working(next.Journal); len(sources) == 0 {
-		return false
+
+	// Leave out the disks that have failed during the copying. If one of them has the journal, the copies may be too
+	// few again, and errNoAnswer makes the commit start over.
+	disks.working = slices.DeleteFunc(disks.working, func(disk *Disk) bool { return disk.Trouble() != nil })
+	survivingCopies := common(idsOf(disks.withJournal), idsOf(disks.working))
+	if len(survivingCopies) < len(disks.withJournal) {
+		return errNoAnswer
 	}
-	// The copying is pointless if the commit will be refused because too few disks work.
-	next.InUse = idsOf(workingDisks)
-	return s.authority.wouldAccept(next)
+	return nil
+}
+
+// shouldReplaceCopies reports whether lost copies of the journal should be replaced before the proposed state is
+// committed on the given disks.
+func (s *Set) shouldReplaceCopies(proposed state, disks commitDisks) bool {
+	if copiesAtLastCommit := len(s.consensus.state.Journal); len(disks.withJournal) >= copiesAtLastCommit {
+		return false // no copy was lost
+	}
+	if sources := s.working(proposed.Journal); len(sources) == 0 {
+		return false // there is nothing to copy from
+	}
+	// The copying is pointless if the commit will be refused because the working disks are not a quorum.
+	proposed.InUse = idsOf(disks.working)
+	return s.consensus.wouldAccept(proposed)
 }
 
 // commit makes next the state of the store, by writing it to the label file of each of the given disks. The state
@@ -260,26 +288,21 @@ func (s *Set) shouldReplaceCopies(next state, workingDisks []*Disk, intactCopies
 // s.writing.
 func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 	next.InUse = idsOf(disks)
-	previous := s.authority.state
-	isPreviousOnDisks := !s.authority.uncommitted
-	if isPreviousOnDisks && reflect.DeepEqual(next, previous) {
-		return nil
+	if s.consensus.hasCommitted(next) {
+		return nil // nothing has changed
 	}
-
-	// propose checks the quorum, and sets next.Generation to a new version number.
-	if !s.authority.propose(&next) {
+	if hasQuorum := s.consensus.propose(&next); !hasQuorum {
 		return errTooFew
 	}
-	// A clone of the store would count through the same numbers. A random stamp for each state tells the two apart.
-	next.Stamp = newID()
-	next.Earlier = previous.ancestry()
+	next.stampAsSuccessorOf(s.consensus.state)
 
+	// All writes to the store wait for this commit. So if the other disks suffice, a slow disk gets the state later.
 	slowDisk := s.slowDiskToSkip(next) // usually nil
 	awaitedDisks := slices.DeleteFunc(slices.Clone(disks), func(disk *Disk) bool { return disk == slowDisk })
 	if err := s.writeState(ctx, awaitedDisks, next); err != nil {
 		return err
 	}
-	s.authority.commit(next)
+	s.consensus.commit(next)
 	if slowDisk != nil {
 		slowDisk.writeStateInBackground(next)
 	}
@@ -291,7 +314,7 @@ func (s *Set) commit(ctx context.Context, next state, disks []*Disk) error {
 	return nil
 }
 
-// writeState writes the state next to the labels of the disks, in two rounds. All disks reserve the state's generation
+// writeState writes a new state to the labels of the disks, in two rounds. All disks reserve the state's generation
 // number before any disk gets the state itself. So after a crash, the number cannot be reused for a different state.
 func (s *Set) writeState(ctx context.Context, disks []*Disk, next state) error {
 	if err := s.writeLabels(ctx, disks, func(onDisk *label) { onDisk.Reserved = next.Generation }); err != nil {
@@ -307,17 +330,20 @@ func (d *Disk) writeStateInBackground(committed state) {
 	d.enqueue(func() { _ = d.storeLabel(updated) }) // on an error, storeLabel takes the disk out of use
 }
 
-// writeLabels changes the labels of the disks.
+// writeLabels applies edit to the label of each disk, and writes the labels concurrently. The caller holds s.writing.
 func (s *Set) writeLabels(ctx context.Context, disks []*Disk, edit func(*label)) error {
-	labels := map[*Disk]label{}
-	for _, d := range disks {
-		edit(&d.label)
-		labels[d] = d.label
+	// A write to a hanging disk can outlive this call, and with it the lock that guards disk.label. So the writes use
+	// copies of the labels.
+	copies := map[*Disk]label{}
+	for _, disk := range disks {
+		edit(&disk.label)
+		copies[disk] = disk.label
 	}
-	return onAll(ctx, s.opts.timeouts, disks, func(d *Disk) error { return d.storeLabel(labels[d]) })
+	return onAll(ctx, s.opts.timeouts, disks, func(disk *Disk) error { return disk.storeLabel(copies[disk]) })
 }
 
-// storeLabel is an operation that writes a label. A disk that cannot store its label is not used any more.
+// storeLabel writes the disk's label file, and takes the disk out of use if that fails. It must run on the disk's queue
+// (see Disk.enqueue).
 func (d *Disk) storeLabel(l label) error {
 	err := writeLabel(d.root, l)
 	if err != nil {
@@ -332,12 +358,12 @@ func (s *Set) TablesFolderName() string { return s.committed().Tables }
 
 // SetTables records the name that TablesFolderName returns.
 func (s *Set) SetTables(ctx context.Context, name string) error {
-	return s.change(ctx, func(next *state) { next.Tables = name })
+	return s.updateState(ctx, func(next *state) { next.Tables = name })
 }
 
 // SetNodes records the id of om's cluster, and the ids of the datanodes of some disks, by the id of the disk.
 func (s *Set) SetNodes(ctx context.Context, cluster string, nodes map[string][]string) error {
-	return s.change(ctx, func(next *state) {
+	return s.updateState(ctx, func(next *state) {
 		next.Cluster = cluster
 		for id, own := range nodes {
 			if m := next.member(id); m != nil {

@@ -22,6 +22,12 @@ func defaultTimeouts() diskTimeouts {
 	return diskTimeouts{short: 10 * time.Second, long: 30 * time.Second, staysAwake: 2 * time.Minute}
 }
 
+// withLongestWait returns a copy of t in which the long timeout, which applies to every call, is set to limit.
+func (t diskTimeouts) withLongestWait(limit time.Duration) diskTimeouts {
+	t.long = limit
+	return t
+}
+
 // noticeable is the delay after which a wait for a disk is logged, or its progress is looked at.
 const noticeable = time.Second
 
@@ -133,23 +139,25 @@ func (d *Disk) noteAnswer() {
 	d.lastAnswer = time.Now()
 }
 
-// pollStalled samples the progress of a disk for which a caller has been waiting since waitStart. It reports whether
-// the disk has been stalled for at least timeout. It also records any progress for Set.SlowProgress, from which clients
-// learn that the disk is merely slow, and that they should keep waiting.
+// pollStalled reports whether a call that began at waitStart has seen no progress of the disk for at least timeout. A
+// slow disk that keeps working is not stalled, until the wait exceeds diskprogress.LongestWait.
 func (d *Disk) pollStalled(waitStart time.Time, timeout time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	// Progress is an answer to any of the store's calls, or any other I/O that the device has completed.
-	lastDeviceActivity := d.Watch.Last(d.stat.device)
-	lastProgress := later(d.lastAnswer, lastDeviceActivity)
+	lastProgress := d.lastProgress()
 	if lastProgress.After(waitStart) {
-		d.slowProgress = lastProgress
+		d.slowProgress = lastProgress // tells clients that the disk is merely slow, so that they keep waiting
 	}
-
-	// Silence is the shorter of the two durations, except that progress no longer excuses an extremely long wait.
 	stalledFor := diskprogress.Silence(time.Since(waitStart), time.Since(lastProgress))
 	return stalledFor >= timeout
+}
+
+// lastProgress returns when the disk last answered one of the store's calls, or completed any other I/O. The caller
+// holds d.mu.
+func (d *Disk) lastProgress() time.Time {
+	lastDeviceActivity := d.Watch.Last(d.stat.device)
+	return later(d.lastAnswer, lastDeviceActivity)
 }
 
 // SlowProgress returns when a disk last made progress while the store was waiting noticeably for that disk.

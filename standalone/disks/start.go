@@ -47,6 +47,8 @@ func Open(ctx context.Context, opts Options) (*Set, error) {
 // startStore creates or resumes the store, once Open has read its folders. disksWithLabel are the disks that an earlier
 // run has labelled as part of a store.
 func (s *Set) startStore(ctx context.Context, disksWithLabel []*Disk) error {
+	// If the folders were moved or copied, only the old paths in their labels show it. Act on that first, because the
+	// following steps rewrite the labels.
 	if err := s.recordMoveOrCopy(ctx); err != nil {
 		return err
 	}
@@ -56,7 +58,7 @@ func (s *Set) startStore(ctx context.Context, disksWithLabel []*Disk) error {
 
 	// On several disks, om uses the shared journal instead of a log of its own. So a disk with such a log shows that
 	// the store has just grown from a single folder, or from a restored backup.
-	s.grown = slices.ContainsFunc(s.InUse(), func(disk *Disk) bool { return disk.hasOM })
+	s.grown = slices.ContainsFunc(s.InUse(), func(disk *Disk) bool { return disk.hasOMLog })
 
 	return s.reconcileDisks(ctx) // admits new disks, such as replacements
 }
@@ -99,7 +101,7 @@ func examineAll(ctx context.Context, opts Options) (s *Set, labelled []*Disk, er
 		labelled = s.labelledDisks()
 		var addedPaths []string
 		if len(labelled) > 0 {
-			s.authority = newAuthority(labelsOf(labelled)) // adopts the newest state in the labels
+			s.consensus = newConsensus(labelsOf(labelled)) // adopts the newest state in the labels
 			addedPaths = s.unexaminedAddedPaths(labelled)
 		}
 
@@ -125,7 +127,7 @@ func examineAll(ctx context.Context, opts Options) (s *Set, labelled []*Disk, er
 // labelledDisks returns the usable disks that have a label, the file that ties a disk to its store. It returns nil if
 // the store does not exist yet.
 func (s *Set) labelledDisks() []*Disk {
-	labelled := slices.DeleteFunc(s.answering(), func(disk *Disk) bool { return disk.label.Store == "" })
+	labelled := slices.DeleteFunc(s.usableFolders(), func(disk *Disk) bool { return disk.label.Store == "" })
 
 	// An interrupted creation can leave preliminary labels, of generation 0. Those alone do not make a store.
 	hasCompleteLabel := func(disk *Disk) bool { return disk.label.Generation > 0 }
@@ -145,7 +147,7 @@ func labelsOf(disks []*Disk) (labels []label) {
 // unexaminedAddedPaths returns the paths at which a start still has to look for disks from "ozone admin disk add". Such
 // disks are not on the command line, so only the store's state has their paths. found are the disks found so far.
 func (s *Set) unexaminedAddedPaths(found []*Disk) (paths []string) {
-	for _, member := range s.authority.state.Members {
+	for _, member := range s.consensus.state.Members {
 		isFound := slices.ContainsFunc(found, func(disk *Disk) bool { return disk.label.Disk == member.ID })
 		if !member.Added || isFound {
 			continue
@@ -158,39 +160,45 @@ func (s *Set) unexaminedAddedPaths(found []*Disk) (paths []string) {
 	return paths
 }
 
-// recordMoveOrCopy takes lasting precautions if the store's folders were moved or copied since the last run. Only this
-// start can notice that, because it is about to overwrite the recorded paths with the new ones.
+// recordMoveOrCopy takes lasting precautions if the store's folders were moved or copied since the last run. Later runs
+// could not notice that, because this run is about to overwrite the recorded paths with the new ones.
 func (s *Set) recordMoveOrCopy(ctx context.Context) error {
 	verdict := s.identity.decide()
 	if verdict.isAtRecordedPaths() {
 		return nil
 	}
 
-	// The flag Added tells a start to open a disk at its recorded path, although the command line does not name it.
-	// That path may now lead to a disk of the original store, so clear the flag. The next commit saves this edit.
-	edited := s.authority.state.clone()
-	for i := range edited.Members {
-		edited.Members[i].Added = false
-	}
-	s.authority.state = edited
+	// Even a store that seems to have moved may be a copy, whose recorded paths lead to the disks of its original.
+	s.stopOpeningRecordedPaths()
 	if !verdict.isCopy() {
 		return nil
 	}
 
-	// Mark the folders of a copy with a file that has the paths of the original.
-	disksWithData := slices.DeleteFunc(s.answering(), (*Disk).blank)
+	// Mark the folders of a proven copy with a file that has the paths of the original.
+	disksWithData := slices.DeleteFunc(s.usableFolders(), (*Disk).blank)
 	return onAll(ctx, s.opts.timeouts, disksWithData, func(disk *Disk) error {
 		content := fmt.Appendln(nil, s.identity.originals)
 		return atomicfile.ReplaceFile(filepath.Join(disk.Path, CopyFile), content, atomicfile.Sync)
 	})
 }
 
-// IdentifyFolder decides about a store in one folder, which the caller has locked. A copy gets the CopyFile.
+// stopOpeningRecordedPaths restricts future runs to the folders on the command line. Normally, the server also opens
+// the recorded path of each disk that is flagged as Added. The edit becomes durable with the next commit of the state.
+func (s *Set) stopOpeningRecordedPaths() {
+	edited := s.consensus.state.clone()
+	for i := range edited.Members {
+		edited.Members[i].Added = false
+	}
+	s.consensus.state = edited
+}
+
+// IdentifyFolder finds out whether the single-folder store at path is a copy of a store that still exists, and if so,
+// marks it with the CopyFile. The caller has locked the folder.
 func IdentifyFolder(ctx context.Context, path string) error {
 	folder := Folder(path)
 	_ = folder.read() // the servers report unreadable files, and can restore some
 	s := &Set{opts: Options{Paths: []string{path}, timeouts: defaultTimeouts()}, disks: []*Disk{folder}}
-	s.identity = s.gatherIdentity(ctx, nil, nil)
+	s.identity = s.gatherIdentity(ctx, nil, nil) // such a store has no labels, and no further disks
 	return cmp.Or(ctx.Err(), s.recordMoveOrCopy(ctx))
 }
 
@@ -220,7 +228,7 @@ func (s *Set) examinePaths(ctx context.Context, paths []string) error {
 		if errors.Is(err, dirlock.ErrInUse) || errors.Is(err, dataformat.ErrOlder) {
 			return err
 		}
-		if err == nil && d.minIO {
+		if err == nil && d.hasMinIOData {
 			return ozerr.New(ozerr.InvalidArgument, "%s: %v", d.Path, errMinIO)
 		}
 	}
@@ -242,20 +250,20 @@ func (s *Set) checkDistinct() error {
 	return nil
 }
 
-// answering returns the folders that were examined successfully and are still usable.
-func (s *Set) answering() []*Disk {
+// usableFolders returns the folders that were examined successfully and are still usable.
+func (s *Set) usableFolders() []*Disk {
 	return slices.DeleteFunc(s.all(), func(d *Disk) bool { return d.Trouble() != nil })
 }
 
 // resume starts an existing store. labelled are the disks with a label, the file that ties a disk to its store.
 func (s *Set) resume(ctx context.Context, labelled []*Disk) error {
-	memberDisks, err := s.recognise(labelled)
+	memberDisks, err := s.identifyMemberDisks(labelled)
 	if err != nil {
 		return err
 	}
 	// Check the quorum early, so that a start with too few disks does not touch any key file.
-	if !s.authority.couldCommitWith(idsOf(memberDisks)) {
-		return s.explain(errTooFew)
+	if !s.consensus.couldCommitWith(idsOf(memberDisks)) {
+		return s.withAdvice(errTooFew)
 	}
 	if err := s.distributeKeys(ctx, memberDisks); err != nil {
 		return err
@@ -268,14 +276,13 @@ func (s *Set) resume(ctx context.Context, labelled []*Disk) error {
 	} else {
 		err = s.resumeJournal(ctx)
 	}
-	return s.explain(err) // adds advice for the operator; nil stays nil
+	return s.withAdvice(err) // adds advice for the operator; nil stays nil
 }
 
-// recognise returns the disks whose labels show that they are members of the store, and gives them the ids from those
-// labels. If a disk has missed the latest update of the store's state, its copy of the journal stops counting.
-func (s *Set) recognise(labelled []*Disk) (memberDisks []*Disk, err error) {
-	newest := &s.authority.state
-	lastRanInCluster := newest.Role != nil
+// identifyMemberDisks returns the disks whose labels show that they are members of the store, and gives them the ids
+// from those labels. It fails if the disks belong to a cluster, but the server was started on its own.
+func (s *Set) identifyMemberDisks(labelled []*Disk) (memberDisks []*Disk, err error) {
+	lastRanInCluster := s.consensus.state.Role != nil
 	if lastRanInCluster && !s.isInCluster() {
 		return nil, errInCluster(labelled[0].Path)
 	}
@@ -284,18 +291,22 @@ func (s *Set) recognise(labelled []*Disk) (memberDisks []*Disk, err error) {
 		if err := s.checkLabel(disk.label); err != nil {
 			continue // not a member; once the store runs, Set.admit lets the disk join or reports why not
 		}
-		id := disk.label.Disk
-
-		// An update first reserves its generation number on the disks. If a disk is listed as holding the journal but
-		// lacks that reservation, an older image of the disk was put back, and its journal is outdated.
-		if missedUpdate := disk.label.Reserved < newest.Generation; missedUpdate {
-			isThisDisk := func(other string) bool { return other == id }
-			newest.Journal = slices.DeleteFunc(slices.Clone(newest.Journal), isThisDisk)
-		}
-		disk.setID(id)
+		s.consensus.state.distrustJournalIfRolledBack(disk.label) // the disk may have been restored from an old image
+		disk.setID(disk.label.Disk)
 		memberDisks = append(memberDisks, disk)
 	}
 	return memberDisks, nil
+}
+
+// distrustJournalIfRolledBack removes a disk from s.Journal, the list of disks with a complete journal, if the label
+// found on the disk shows that an older image of it was put back.
+func (s *state) distrustJournalIfRolledBack(found label) {
+	// Before s was written, every disk on that list stored the number s.Generation in the field Reserved of its label.
+	// So not even a crash explains a lower number.
+	if found.Reserved < s.Generation {
+		isThisDisk := func(id string) bool { return id == found.Disk }
+		s.Journal = slices.DeleteFunc(slices.Clone(s.Journal), isThisDisk)
+	}
 }
 
 // distributeKeys writes the right keys to the disks. A disk on which that fails is taken out of use.
@@ -313,47 +324,66 @@ func (s *Set) distributeKeys(ctx context.Context, disks []*Disk) error {
 	return ctx.Err()
 }
 
+// resumeJournal opens the existing journal at startup, and commits the store's state.
 func (s *Set) resumeJournal(ctx context.Context) error {
-	if err := s.openJournal(ctx, s.working(s.authority.state.Journal)); err != nil {
+	if err := s.openJournal(ctx, s.working(s.consensus.state.Journal)); err != nil {
 		return err
 	}
-	return s.change(ctx, nil)
+	// Even without an edit, the update brings all copies of the journal in sync, and records which disks work.
+	return s.updateState(ctx, nil)
 }
 
-// explain extends a startup error with the list of missing disks and with advice on how to recover.
-func (s *Set) explain(err error) error {
+// withAdvice extends a startup error with the list of missing disks and with advice on how to recover. It returns nil
+// if err is nil.
+func (s *Set) withAdvice(err error) error {
 	if denied := s.explainPermission(err); denied != nil {
 		return denied
 	}
-	var present, descriptions []string
-	for _, m := range s.authority.state.Members {
-		if found := s.working([]string{m.ID}); len(found) > 0 {
-			present = append(present, found[0].Path)
-		} else {
-			descriptions = append(descriptions, fmt.Sprintf("%s (%v)", m.Path, s.whyMissing(m)))
-		}
-	}
-	missingCount := len(descriptions)
-	recoverCommand := "ozone admin disk recover " + strings.Join(present, " ")
-	if len(s.FoundReadOnly()) > 0 {
-		descriptions = append(descriptions, "of which the read-only ones still have their data: "+
-			"repair their file systems, or copy their folders to other disks")
-	}
+	presentPaths, missing := s.presentAndMissingDisks()
+	missingText := s.formatMissingDisks(missing)
+	recoverCommand := "ozone admin disk recover " + strings.Join(presentPaths, " ")
+
 	switch {
 	case errors.Is(err, errTooFew):
 		return ozerr.New(ozerr.Unavailable, "%d of %d disks are missing, and they may have newer data than the "+
 			"others: %s. Mount them, then start again. Only if they are lost for good, run: %s",
-			missingCount, len(s.authority.state.Members), strings.Join(descriptions, ", "), recoverCommand)
+			len(missing), len(s.consensus.state.Members), missingText, recoverCommand)
 	case errors.Is(err, ErrFull):
 		return ozerr.New(ozerr.DiskFull, "%v. Free space on the full ones among %s, then start again",
-			err, strings.Join(present, " "))
+			err, strings.Join(presentPaths, " "))
 	case errors.Is(err, errNoJournal), errors.Is(err, errDamaged):
 		return ozerr.New(ozerr.Unavailable, "%v. Missing disks: %s. Mount them or free space, then start again. "+
 			"Only if the metadata is lost for good, restore a backup: ozone admin om restore "+
 			"FOLDER/datanode-1/om-backup --to /tmp/restored; %s --metadata /tmp/restored",
-			err, cmp.Or(strings.Join(descriptions, ", "), "none"), recoverCommand)
+			err, cmp.Or(missingText, "none"), recoverCommand)
 	}
 	return err
+}
+
+// presentAndMissingDisks returns the paths of the member disks that work, and the records of the other member disks.
+func (s *Set) presentAndMissingDisks() (presentPaths []string, missing []Member) {
+	for _, member := range s.consensus.state.Members {
+		if disk := s.workingDisk(member.ID); disk != nil {
+			presentPaths = append(presentPaths, disk.Path)
+		} else {
+			missing = append(missing, member)
+		}
+	}
+	return presentPaths, missing
+}
+
+// formatMissingDisks returns the part of an error message that says which disks are missing, and why. If any disk is
+// merely read-only, a final clause says how to get its data back.
+func (s *Set) formatMissingDisks(missing []Member) string {
+	var clauses []string
+	for _, member := range missing {
+		clauses = append(clauses, fmt.Sprintf("%s (%v)", member.Path, s.whyMissing(member)))
+	}
+	if len(s.FoundReadOnly()) > 0 {
+		clauses = append(clauses, "of which the read-only ones still have their data: "+
+			"repair their file systems, or copy their folders to other disks")
+	}
+	return strings.Join(clauses, ", ")
 }
 
 // explainPermission advises a chown if a start has failed for lack of permission. It looks at err, the error of the
@@ -372,96 +402,4 @@ func (s *Set) explainPermission(err error) error {
 	return ozerr.New(ozerr.Unavailable, "%v. The server may have run as another user before. Give the files to its "+
 		"present user, then start again: chown -R %d:%d %s",
 		causes[denied], os.Geteuid(), os.Getegid(), strings.Join(folders, " "))
-}
-
-// Recover lets a stopped store continue with only the disks in opts.Paths, although its absent disks may have newer
-// data. It gives up the absent disks, and returns their paths. They are used again if they come back, unless they have
-// run as a separate store.
-//
-// If metadataDir is not "", it is the directory of a stopped om, whose state replaces the store's journal.
-func Recover(ctx context.Context, opts Options, metadataDir string) (givenUpPaths []string, err error) {
-	s, labelled, err := examineAll(ctx, opts)
-	defer func() { err = errors.Join(err, s.Close()) }() // s is valid even after an error
-	if err != nil {
-		return nil, err
-	}
-	present, err := s.recognise(labelled)
-	if err != nil {
-		return nil, err
-	}
-	if len(present) == 0 {
-		return nil, ozerr.New(ozerr.InvalidArgument, "none of the folders is a disk of a store on several disks")
-	}
-	if err := s.checkAllKnown(present); err != nil { // a mistyped path must not cost a working disk
-		return nil, err
-	}
-
-	// Prepare the disks as a normal start does: keep a copied store away from its original, and update the key files.
-	if err := s.recordMoveOrCopy(ctx); err != nil {
-		return nil, err
-	}
-	if err := s.distributeKeys(ctx, present); err != nil {
-		return nil, err
-	}
-
-	recovered := s.authority.state.clone()
-	givenUpPaths = recovered.giveUpAllExcept(idsOf(present))
-	recovered.beginNewHistory()
-	s.authority.state = recovered
-
-	// Either call also writes the new state to the disks.
-	if metadataDir == "" {
-		return givenUpPaths, s.explain(s.resumeJournal(ctx))
-	}
-	return givenUpPaths, s.restoreJournal(ctx, present, metadataDir)
-}
-
-// giveUpAllExcept marks exactly those member disks as lost that are not in presentIDs, and returns their paths. A lost
-// disk no longer counts towards the quorum.
-func (s *state) giveUpAllExcept(presentIDs []string) (lostPaths []string) {
-	for i := range s.Members {
-		member := &s.Members[i]
-		if slices.Contains(presentIDs, member.ID) {
-			member.Lost = nil
-			continue
-		}
-		lostPaths = append(lostPaths, member.Path)
-
-		// The mark is the version of the state at which the disk was first given up. If the disk comes back with a
-		// higher version, it has run as a separate store.
-		if member.Lost == nil {
-			member.Lost = new(s.version)
-		}
-	}
-	return lostPaths
-}
-
-// beginNewHistory turns s into the first state after a recovery, which outranks any state on the disks that were lost.
-func (s *state) beginNewHistory() {
-	// States are ordered first by the time of their last recovery, so it must increase even if the clock has gone back.
-	s.Recovery = max(s.Recovery+1, uint64(time.Now().UnixMicro()))
-	// An unfinished change of membership no longer needs the consent of the disks from before that change.
-	s.Before = nil
-	// Forget the folder with om's tables, so that om rebuilds them from the journal.
-	s.Tables = ""
-}
-
-// checkAllKnown guards a recovery against a mistyped folder name. A recovery gives up every disk that it does not find,
-// so the mistake would cost a working disk. Each named folder must therefore hold one of the found disks, or be the
-// recorded path of a member.
-func (s *Set) checkAllKnown(found []*Disk) error {
-	known := map[string]bool{}
-	for _, d := range found {
-		known[d.Path] = true
-	}
-	for _, m := range s.authority.state.Members {
-		known[m.Path] = true
-	}
-	for _, path := range s.opts.Paths {
-		if !known[path] {
-			return ozerr.New(ozerr.InvalidArgument, "%s is not a disk of this store. Nothing was changed. "+
-				"Correct that name, or leave it out; a name with spaces needs quotes", path)
-		}
-	}
-	return nil
 }

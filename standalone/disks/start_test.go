@@ -304,7 +304,7 @@ func TestLostKeyHasNoVote(t *testing.T) {
 
 func TestFilesOfAnotherUserAreNoLostDisks(t *testing.T) {
 	s := newShelf(t, 2)
-	advice := s.set.explain(errors.Join(errNoJournal, os.ErrPermission)).Error()
+	advice := s.set.withAdvice(errors.Join(errNoJournal, os.ErrPermission)).Error()
 	for _, want := range []string{"chown -R", s.path(2)} {
 		if !strings.Contains(advice, want) {
 			t.Errorf("the advice is %q, want one with %q", advice, want)
@@ -366,7 +366,7 @@ func TestCopyOfOneDiskJoinsTheOthersOnlyWithoutItsOriginal(t *testing.T) {
 
 func TestCopyDoesNotShareTheTablesOfItsOriginal(t *testing.T) {
 	s, copied := newShelf(t, 2), emptyShelf(t, 2)
-	s.must(s.set.change(t.Context(), func(next *state) { next.Tables = "tables-original" }))
+	s.must(s.set.updateState(t.Context(), func(next *state) { next.Tables = "tables-original" }))
 	s.stop()
 	s.must(os.CopyFS(copied.path(1), os.DirFS(s.path(1))), os.CopyFS(copied.path(2), os.DirFS(s.path(2))))
 	copied.o.TablesDir, copied.records = t.TempDir(), slices.Clone(s.records)

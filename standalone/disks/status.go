@@ -115,18 +115,21 @@ func disksAStartCouldMiss(members []Member, losses int) (paths []string) {
 // out of use.
 func describeUnused(folder *Disk, reason error, current state) Info {
 	info := Info{Member: Member{Path: folder.Path}, Trouble: reason}
-	hasDataOfRemovedDisk := errors.Is(reason, errRemoved)
-	isReadOnly := errors.Is(reason, syscall.EROFS)
 
-	// folder.node is set by the goroutine that first reads the folder. Only these two errors prove that the goroutine
-	// has finished, so in other cases reading the field could be a data race.
-	if hasDataOfRemovedDisk || isReadOnly {
+	// A removed or read-only disk still has its data, so name its datanode. In other cases, a goroutine may still be
+	// examining the folder, and folder.node must not be read.
+	holdsRemovedDisk := errors.Is(reason, errRemoved)
+	isReadOnly := errors.Is(reason, syscall.EROFS)
+	if holdsRemovedDisk || isReadOnly {
 		info.FoundNode = folder.node
 	}
+	if holdsRemovedDisk {
+		return info
+	}
 
-	// After the operator has removed a disk from the store, its folder may well be missing or broken. Report the
-	// removal instead of such an error. But keep errRemoved, which also warns that keys are still on the disk.
-	if current.vacated(folder.Path) && !hasDataOfRemovedDisk {
+	// Once the operator has unplugged or erased a removed disk, errors at its path are to be expected. Report the path
+	// as vacated, rather than as faulty.
+	if current.wasDiskRemovedAt(folder.Path) {
 		info.Trouble = errVacated
 	}
 	return info
@@ -172,20 +175,31 @@ func (s *Set) whyMissing(member Member) error {
 
 	// The folder is readable, so tell the operator what it contains.
 	isAdmitted := folder.ID() != "" // the store gives a folder an id when it takes the folder into use
-	hasRightLabel := folder.labelledAs == member.ID
-	hasDatanode := folder.node != ""
-	hasServedAStore := folder.cluster != ""
+	holdsRightDisk := folder.labelledAs == member.ID
 	switch {
-	case !isAdmitted && hasRightLabel:
+	case holdsRightDisk && !isAdmitted:
 		return errNotAdmittedYet
 	case s.holdsMemberOtherThan(folder, member.ID):
 		return errors.New("the folder has another disk of the store")
-	case !isAdmitted && !hasDatanode:
+	case isAdmitted: // for example, a replacement that is just joining
+		return errLabelNotFound
+	}
+	return describeUnrecognised(folder)
+}
+
+var errLabelNotFound = errors.New("the folder does not have its label")
+
+// describeUnrecognised tells the operator what is in a folder in which the store has expected one of its disks, but has
+// not found that disk's label file. The result is never nil.
+func describeUnrecognised(folder *Disk) error {
+	if hasDatanode := folder.node != ""; !hasDatanode {
 		return cmp.Or(folder.checkEmpty(), errors.New("the folder is empty")) // checkEmpty names any foreign file
-	case !isAdmitted && hasServedAStore:
+	}
+	// A datanode that has joined a cluster may hold objects. Its disk may be one that the expected disk has replaced.
+	if folder.cluster != "" {
 		return errors.New("the folder has an earlier disk, or its label is damaged; keep it, its data may be needed")
 	}
-	return errors.New("the folder does not have its label")
+	return errLabelNotFound
 }
 
 // holdsMemberOtherThan reports whether a folder holds a member disk other than the one with expectedID. A disk is
@@ -232,7 +246,7 @@ func (st Status) JournalProblems(workingPaths []string) (found []problems.Found)
 			Kind:   problems.ReadOnly,
 			Detail: fmt.Sprintf("The reason: %v.", st.Stuck),
 			// This text is appended to the standard advice, which ends in "run: ozone admin disk recover".
-			Then: strings.Join(workingPaths, " "),
+			AdviceAfter: strings.Join(workingPaths, " "),
 		})
 	}
 	if st.Damaged {

@@ -1,8 +1,11 @@
 package disks
 
-import "slices"
+import (
+	"reflect"
+	"slices"
+)
 
-// authority is the rule by which a server may change the state of a store. It does no I/O.
+// consensus is the rule by which a server may change the state of a store. It does no I/O.
 //
 // A change has three steps. propose checks the disks of the new state and gives it a generation. The server reserves
 // this generation on all these disks, and then writes the state to all of them. Then it calls commit. Between propose
@@ -20,7 +23,7 @@ import "slices"
 //   - While the member disks change, the old voters and the new ones must both agree, as in Raft's joint consensus.
 //
 // TestWhoMayWrite tries all orders of starts, failures and crashes for small stores.
-type authority struct {
+type consensus struct {
 	state             state    // the last committed one, or before the first commit the newest that was found
 	highestGeneration uint64   // the highest generation that is known
 	labelsAtStart     []label  // the labels read at startup; nil after the first commit
@@ -28,12 +31,12 @@ type authority struct {
 	uncommitted       bool     // there is no commit since the start or since the last proposal
 }
 
-// newAuthority returns the authority, which enforces the quorum for changes of the store's state, for a starting
+// newConsensus returns the consensus, which enforces the quorum for changes of the store's state, for a starting
 // server. found has the label of each disk, with the last state that was written to that disk. There must be at least
 // one label, and all must belong to the same store.
-func newAuthority(found []label) authority {
+func newConsensus(found []label) consensus {
 	newest := slices.MaxFunc(found, func(x, y label) int { return x.version.compare(y.version) })
-	a := authority{
+	a := consensus{
 		state:         newest.state,
 		labelsAtStart: found,
 		// A crash may have left the newest state on only some disks, so the server has to commit it again.
@@ -47,48 +50,59 @@ func newAuthority(found []label) authority {
 	return a
 }
 
-// noteReserved notes the generation that a disk's label has reserved. It must be called before the disk is used.
-func (a *authority) noteReserved(l label) { a.highestGeneration = max(a.highestGeneration, l.Reserved) }
+// noteReserved makes sure that future states get higher generation numbers than the one that is reserved in a disk's
+// label. It must be called before the disk is used, so that no number is used twice.
+func (a *consensus) noteReserved(l label) { a.highestGeneration = max(a.highestGeneration, l.Reserved) }
 
-// draft returns a copy of the state, to be edited and proposed. The member disks may be edited only if settled.
-func (a *authority) draft() state {
+// draft returns a copy of the store's state, to be edited and proposed. The caller may add or remove disks only while
+// no other change is under way (see settled).
+func (a *consensus) draft() state {
 	next := a.state.clone()
+	// A change of membership takes two commits. The first also needs a quorum of the old disks, which Before lists.
+	// Once that commit has succeeded, the old disks have no more say.
 	if !a.uncommitted {
-		next.Before = nil // the state with both sets of voters is committed, so the old set is no longer asked
+		next.Before = nil
 	}
 	return next
 }
 
-// settled reports whether no change is under way.
-func (a *authority) settled() bool { return !a.uncommitted && a.state.Before == nil }
+// hasCommitted reports whether the disks are known to hold exactly this state already.
+func (a *consensus) hasCommitted(candidate state) bool {
+	return !a.uncommitted && reflect.DeepEqual(candidate, a.state)
+}
 
-// propose begins a change to the state next, and gives next a new generation number. The caller has listed the working
-// disks in next.InUse. propose returns false if they are not a quorum of the voters, the disks that count towards a
-// majority. After a success, the caller writes next to the disks, and then calls commit.
-func (a *authority) propose(next *state) bool {
-	// A change of the voters needs a quorum of both the old and the new ones, as in Raft's joint consensus.
-	if oldVoters := a.state.voters(); !slices.Equal(oldVoters, next.voters()) {
-		next.Before = oldVoters
+// settled reports whether no change is under way: the state is committed, and is not the intermediate step of a change
+// of membership, in which Before lists the old disks.
+func (a *consensus) settled() bool { return !a.uncommitted && a.state.Before == nil }
+
+// propose begins an update of the store's state. It reports whether the working disks, which the caller has listed in
+// proposed.InUse, are a quorum. If so, the proposed state gets a new generation number. The caller then writes the
+// state to those disks, and calls commit.
+func (a *consensus) propose(proposed *state) bool {
+	// The voters are the disks that count towards a quorum. A state that changes them keeps the old ones in its field
+	// Before, and needs a quorum of both groups, as in Raft's joint consensus.
+	if oldVoters := a.state.voters(); !slices.Equal(oldVoters, proposed.voters()) {
+		proposed.Before = oldVoters
 	}
-	newVotersAgree := a.hasQuorum(next.voters(), next.InUse)
-	oldVotersAgree := next.Before == nil || a.hasQuorum(next.Before, next.InUse)
+	newVotersAgree := a.hasQuorum(proposed.voters(), proposed.InUse)
+	oldVotersAgree := proposed.Before == nil || a.hasQuorum(proposed.Before, proposed.InUse)
 	if !newVotersAgree || !oldVotersAgree {
 		return false
 	}
 
-	// Even a proposal that is never committed may reach some disks, so each proposal uses up a number.
+	// Even a proposal that is never committed may reach some disks. So it uses up a number, and the disks that it
+	// leaves out no longer count as having been in use ever since the last commit.
 	a.highestGeneration++
-	next.Generation = a.highestGeneration
-	a.uncommitted = true // no write is acknowledged until the commit
+	proposed.Generation = a.highestGeneration
+	a.inUseSinceCommit = common(a.inUseSinceCommit, proposed.InUse)
 
-	// Track which disks have missed no proposal. hasQuorum needs that to break a tie between two halves of the voters.
-	a.inUseSinceCommit = common(a.inUseSinceCommit, next.InUse)
+	a.uncommitted = true // no write is acknowledged until the commit
 	return true
 }
 
-// participants returns the sorted ids of the disks to which the state next should be written. While disks join or
+// participants returns the sorted ids of the disks to which a new state should be written. While disks join or
 // leave, these include the voting disks from both before and after that change.
-func (a *authority) participants(next state) []string {
+func (a *consensus) participants(next state) []string {
 	ids := slices.Concat(next.voters(), next.Before, a.state.voters())
 	slices.Sort(ids)
 	return slices.Compact(ids)
@@ -96,20 +110,20 @@ func (a *authority) participants(next state) []string {
 
 // couldCommitWith reports whether the disks with these ids are a quorum for committing the current state. It changes
 // nothing.
-func (a *authority) couldCommitWith(diskIDs []string) bool {
+func (a *consensus) couldCommitWith(diskIDs []string) bool {
 	trial := a.draft()
 	trial.InUse = diskIDs
 	return a.wouldAccept(trial)
 }
 
 // wouldAccept reports whether propose would succeed, and changes nothing.
-func (a *authority) wouldAccept(next state) bool {
+func (a *consensus) wouldAccept(next state) bool {
 	trial := *a
 	return trial.propose(&next)
 }
 
 // commit records that all disks in use have a proposed state.
-func (a *authority) commit(next state) {
+func (a *consensus) commit(next state) {
 	a.state = next
 	a.labelsAtStart = nil
 	a.inUseSinceCommit = next.InUse
@@ -118,7 +132,7 @@ func (a *authority) commit(next state) {
 
 // hasQuorum reports whether the disks inUse may change the state of the store. voters are the ids of all disks that
 // count towards a majority. The rule ensures that the absent disks can never make changes of their own as well.
-func (a *authority) hasQuorum(voters, inUse []string) bool {
+func (a *consensus) hasQuorum(voters, inUse []string) bool {
 	if a.state.hasJoinedCluster() {
 		return len(inUse) > 0 // in a cluster, Raft among the machines decides who may write, so any disk is enough
 	}
@@ -130,47 +144,54 @@ func (a *authority) hasQuorum(voters, inUse []string) bool {
 	return len(present) > absentCount
 }
 
-// winsTie reports whether the present disks, which are exactly half of the voters, may continue without the other half.
+// winsTie reports whether the store may continue with exactly half of its voters, the disks that count towards a
+// quorum. present are the ids of that half. The two halves must never both win, or their data would diverge.
 //
-// At most one half may ever win. Take a store with the disks A and B. If B fails while the server runs, the server
-// continues, and writes "only A is in use" to the label of A. The label of B still says "A and B are in use". A half
-// may start alone only if its labels name just that half, so A can restart alone, and B cannot.
-func (a *authority) winsTie(voters, present []string) bool {
+// Take a store with the disks A and B. If B fails while the server runs, A wins, and the server writes "only A is in
+// use" to the label of A. The label of B still says "A and B are in use". So A may later start alone, and B may not.
+func (a *consensus) winsTie(voters, present []string) bool {
 	if isStarting := a.labelsAtStart != nil; isStarting {
-		confirming := 0
-		for _, found := range a.labelsAtStart {
-			namesOnlyThisHalf := slices.Equal(common(voters, found.InUse), present)
-			if slices.Contains(present, found.Disk) && namesOnlyThisHalf {
-				confirming++
-			}
-		}
-		return confirming == len(present)
+		return a.wasLastInUseAlone(voters, present)
 	}
 
-	// The server is running. If all present disks were in the last commit and in every attempt since, the server cannot
-	// have written labels that name just the other half.
+	// The other half could win only with labels that leave this half out. The running server has written no such labels
+	// if it has used all present disks without a break since it last committed the labels.
 	continuouslyInUse := common(present, a.inUseSinceCommit)
 	return len(continuouslyInUse) == len(present)
 }
 
-// canCommitWithoutOneDisk reports whether the proposed state s may count as committed while one of the disks in use
-// has not stored it yet. The other disks must be a majority of the voters, the disks that count towards the quorum.
+// wasLastInUseAlone reports whether the label of every present disk, as read at startup, says that exactly the present
+// disks were in use. Only voters, the disks that count towards a quorum, are considered.
+func (a *consensus) wasLastInUseAlone(voters, present []string) bool {
+	confirming := 0
+	for _, found := range a.labelsAtStart {
+		votersInUse := common(voters, found.InUse)
+		if slices.Contains(present, found.Disk) && slices.Equal(votersInUse, present) {
+			confirming++
+		}
+	}
+	return confirming == len(present)
+}
+
+// canCommitWithoutOneDisk reports whether a commit of the proposed state s may skip one of the working disks, which
+// s.InUse lists. The rest must still be a majority of the voters: all disks, working or not, that count for a quorum.
 func (s state) canCommitWithoutOneDisk() bool {
 	if isMembershipChanging := s.Before != nil; isMembershipChanging {
 		return false // this would also need a majority of the old voters, which is not checked here
 	}
 
-	// After a crash, the skipped disk is outdated. A start tolerates that only if it finds more up-to-date disks than
-	// outdated ones (see compareHistories). A store with three voters must be able to start with any two, which could
-	// be one of each. With four voters or more, every majority has at least two disks besides the skipped one.
+	// A crash leaves the skipped disk outdated, and the server restarts only if up-to-date disks outnumber outdated
+	// ones. A store of three disks that then lost an up-to-date disk would be stuck at one against one.
 	const minVoters = 4
 	voters := s.voters()
 	if len(voters) < minVoters {
 		return false
 	}
 
-	votersWithState := len(common(voters, s.InUse)) - 1
-	return 2*votersWithState > len(voters)
+	const skippedDisks = 1
+	workingVoters := len(common(voters, s.InUse))
+	majority := len(voters)/2 + 1
+	return workingVoters-skippedDisks >= majority
 }
 
 // voters returns the ids of the member disks that an operator has not given up.

@@ -11,7 +11,7 @@ import (
 // world is the labels of all disks, and the server if one runs. Disks are named a, b, c and so on.
 type world struct {
 	labels    []label
-	server    *authority
+	server    *consensus
 	committed uint64 // generation of the last commit
 	history   string
 }
@@ -21,7 +21,7 @@ type world struct {
 type search struct {
 	disks   int
 	members bool                     // try changes of the members too
-	mutate  func(*authority, *state) // breaks the rule before a proposal
+	mutate  func(*consensus, *state) // breaks the rule before a proposal
 	forget  bool                     // generations are not reserved
 	seen    map[string]bool
 	next    []world
@@ -39,7 +39,7 @@ func (s *search) subset(mask int) (ids []string) {
 	return ids
 }
 
-// run returns the first history with up to depth proposals that breaks the invariant of authority, "" if there is none.
+// run returns the first history with up to depth proposals that breaks the invariant of consensus, "" if there is none.
 func (s *search) run(members, depth int) string {
 	first := state{version: version{Generation: 1}, InUse: s.subset(1<<members - 1)}
 	for _, id := range first.InUse {
@@ -71,7 +71,7 @@ func (s *search) expand(w world, goOn bool) {
 				found = append(found, l)
 			}
 		}
-		if a := newAuthority(found); a.state.Generation > 0 {
+		if a := newConsensus(found); a.state.Generation > 0 {
 			s.propose(w, a, a.draft(), mask, goOn, "start")
 		}
 		if w.server == nil {
@@ -94,7 +94,7 @@ func (s *search) expand(w world, goOn bool) {
 }
 
 // changeMembers adds a disk that was never used, removes a member, or does both.
-func (s *search) changeMembers(w world, a authority, mask int, goOn bool) {
+func (s *search) changeMembers(w world, a consensus, mask int, goOn bool) {
 	unused := slices.IndexFunc(w.labels, func(l label) bool { return l.Reserved == 0 })
 	for _, old := range append(a.state.voters(), "") {
 		next := a.draft()
@@ -109,7 +109,7 @@ func (s *search) changeMembers(w world, a authority, mask int, goOn bool) {
 	}
 }
 
-func (s *search) propose(w world, a authority, next state, mask int, goOn bool, what string) {
+func (s *search) propose(w world, a consensus, next state, mask int, goOn bool, what string) {
 	next.InUse = s.subset(mask)
 	if len(common(next.InUse, slices.Concat(next.voters(), next.Before, a.state.voters()))) < len(next.InUse) {
 		return
@@ -141,7 +141,7 @@ func (s *search) propose(w world, a authority, next state, mask int, goOn bool, 
 }
 
 // write adds every outcome of writing a proposal to a set of disks.
-func (s *search) write(w world, a authority, next state, mask int, history string) {
+func (s *search) write(w world, a consensus, next state, mask int, history string) {
 	for written, goOn := mask, true; goOn; written = (written - 1) & mask {
 		reserved, labelled := w, w
 		reserved.labels, labelled.labels = slices.Clone(w.labels), slices.Clone(w.labels)
@@ -167,7 +167,7 @@ func (s *search) write(w world, a authority, next state, mask int, history strin
 }
 
 // add notes a world. Its server may go on, and expand also tries starts after its crash.
-func (s *search) add(w world, a authority, history string) {
+func (s *search) add(w world, a consensus, history string) {
 	var key strings.Builder
 	write := func(st state, reserved uint64) {
 		key.WriteString(strings.Join(slices.Concat(st.voters(), []string{"/"}, st.Before, []string{"/"}, st.InUse), ""))
@@ -208,12 +208,12 @@ func TestSimplerRulesFail(t *testing.T) {
 		search
 		members int
 	}{
-		"any half may start": {search{disks: 2, mutate: func(a *authority, next *state) {
+		"any half may start": {search{disks: 2, mutate: func(a *consensus, next *state) {
 			a.labelsAtStart, a.inUseSinceCommit = nil, next.InUse
 		}}, 2},
-		"any half may go on":  {search{disks: 2, mutate: func(a *authority, next *state) { a.inUseSinceCommit = next.InUse }}, 2},
+		"any half may go on":  {search{disks: 2, mutate: func(a *consensus, next *state) { a.inUseSinceCommit = next.InUse }}, 2},
 		"nothing is reserved": {search{disks: 3, forget: true}, 3},
-		"only the new members agree": {search{disks: 3, members: true, mutate: func(a *authority, next *state) {
+		"only the new members agree": {search{disks: 3, members: true, mutate: func(a *consensus, next *state) {
 			a.state.Members = next.Members
 		}}, 2},
 	} {

@@ -70,28 +70,30 @@ func runningMembers(cluster string, answers []answer) (members []answer) {
 	return members
 }
 
-// checkMasterKeys returns an error if this machine's master keys differ from those of at least half of the running
-// cluster members, itself included. One differing member is enough if it serves S3, because it goes on encrypting with
-// its keys.
+// checkMasterKeys returns an error if this machine must not begin to serve S3, because other cluster members have
+// different master keys, and the machines could not read each other's encrypted objects.
+//
+// A machine that already serves S3 always prevails, because it goes on encrypting with its keys. Otherwise the machines
+// vote, and this machine's keys need a majority.
 func checkMasterKeys(own Greeting, answers []answer) error {
 	agreeing := 1 // this machine
 	var differing []Greeting
-	for _, a := range runningMembers(own.Cluster, answers) {
+	for _, other := range runningMembers(own.Cluster, answers) {
 		switch {
-		case len(a.MasterKeys) == 0:
+		case len(other.MasterKeys) == 0:
 			continue // that machine takes its keys from another one
-		case shareMasterKeys(own, a.Greeting):
+		case shareMasterKeys(own, other.Greeting):
 			agreeing++
-		case a.Serving:
-			return errors.New(differentMasterKeys(own, a.Greeting))
-		default:
-			differing = append(differing, a.Greeting)
+		case other.Serving:
+			return errors.New(differentMasterKeys(own, other.Greeting))
+		default: // that machine has different keys, but is still starting
+			differing = append(differing, other.Greeting)
 		}
 	}
-	if len(differing) >= agreeing {
-		return errors.New(differentMasterKeys(own, differing[0]))
+	if agreeing > len(differing) {
+		return nil
 	}
-	return nil
+	return errors.New(differentMasterKeys(own, differing[0]))
 }
 
 // hasOutvotedCredentials reports whether the cluster disagrees with this machine's root credentials. It does if at
@@ -113,23 +115,27 @@ func hasOutvotedCredentials(own Greeting, answers []answer) bool {
 	return differing >= agreeing
 }
 
-// checkHTTPS returns an error if this machine has no certificate, although at least half of the running cluster members
-// have one. So a rolling restart can turn HTTPS on, but a reinstalled machine does not fall back to plain HTTP.
+// checkHTTPS keeps a machine that has lost its certificate, for example in a reinstallation, from serving plain HTTP in
+// a cluster that uses HTTPS. Plain HTTP is allowed only if most running cluster members use it, counting this machine.
 func checkHTTPS(own Greeting, answers []answer) error {
-	plain := 1 // this machine
-	var secure []string
-	for _, a := range runningMembers(own.Cluster, answers) {
-		if a.HTTPS {
-			secure = append(secure, a.Host)
+	if own.HTTPS {
+		return nil // always allowed, so that an operator can turn HTTPS on one machine at a time
+	}
+
+	plainCount := 1 // this machine
+	var httpsHosts []string
+	for _, other := range runningMembers(own.Cluster, answers) {
+		if other.HTTPS {
+			httpsHosts = append(httpsHosts, other.Host)
 		} else {
-			plain++
+			plainCount++
 		}
 	}
-	if own.HTTPS || len(secure) < plain {
+	if plainCount > len(httpsHosts) {
 		return nil
 	}
 	return fmt.Errorf("%s has no certificate, but %s serves HTTPS: give %[1]s a certificate and restart it "+
-		"(docs/guides/https.md), or remove the certificates of the other machines too", own.Host, secure[0])
+		"(docs/guides/https.md), or remove the certificates of the other machines too", own.Host, httpsHosts[0])
 }
 
 func shareMasterKeys(a, b Greeting) bool { return decrypts(a, b) && decrypts(b, a) }
@@ -145,7 +151,7 @@ func decrypts(reader, writer Greeting) bool {
 	if len(reader.MasterKeys) == 0 || len(writer.MasterKeys) == 0 {
 		return true // a machine without keys takes them from another one
 	}
-	return slices.Contains(reader.MasterKeys, writer.MasterKeys[0])
+	return slices.Contains(reader.MasterKeys, writer.MasterKeys[0]) // a machine encrypts with its first key
 }
 
 func differentStores(a, b Greeting) string {
@@ -159,7 +165,7 @@ func kindOfStore(g Greeting) string {
 	if g.Role == nil {
 		return "a single server"
 	}
-	return "a cluster that began on " + g.Role.OMs[0].Host
+	return "a cluster that began on " + g.Role.OMs[0].Host // the founder's om is listed first
 }
 
 // topologyDifference compares the topologies of two machines: the machines and folders that their command lines list.

@@ -31,8 +31,8 @@ func decide(own Greeting, answers []answer) (Decision, error) {
 	}
 
 	agreeing := len(others.members) + len(others.newcomers) + 1 // including this machine
-	if len(others.objections) > agreeing {
-		return Decision{}, refusal(others.objections[0]) // the mistake is probably on this machine
+	if len(others.conflicts) > agreeing {
+		return Decision{}, refusal(others.conflicts[0]) // the mistake is probably on this machine
 	}
 	if clusterExists := len(others.members) > 0; clusterExists {
 		return decideAsNewcomer(own, others.members)
@@ -40,8 +40,8 @@ func decide(own Greeting, answers []answer) (Decision, error) {
 
 	// A cluster is created only when every machine has answered, and none disagrees. That ensures that all machines
 	// choose the same founder, and that no new store is created beside existing data.
-	if len(others.objections) > 0 {
-		return Decision{waitsFor: strings.Join(others.objections, "; ")}, nil
+	if len(others.conflicts) > 0 {
+		return Decision{waitsFor: strings.Join(others.conflicts, "; ")}, nil
 	}
 	if len(others.silent) > 0 {
 		return Decision{waitsFor: "no answer from " + strings.Join(others.silent, ", ") +
@@ -57,7 +57,7 @@ func refusal(why string) error {
 // answerGroups holds the other machines, grouped by their answers to this machine's greeting.
 type answerGroups struct {
 	members, newcomers []Greeting // agree with this machine
-	objections         []string
+	conflicts          []string
 	silent             []string
 }
 
@@ -65,12 +65,15 @@ type answerGroups struct {
 // those that have not answered, cluster members, and newcomers that are in no cluster yet.
 func groupAnswers(own Greeting, answers []answer) (groups answerGroups) {
 	for _, reply := range answers {
-		objection := contradiction(own, reply)
+		conflict := contradiction(own, reply)
 		switch {
-		case objection != "":
-			if heedsObjectionFrom(own, reply.from.Host) {
-				groups.objections = append(groups.objections, objection)
+		case conflict != "":
+			// Once this machine is in a cluster, it ignores conflicts with machines that run no om. Otherwise a mistake
+			// on newly added machines could keep it from starting.
+			if own.isClusterMember() && own.Role.OMOn(reply.from.Host) == "" {
+				continue
 			}
+			groups.conflicts = append(groups.conflicts, conflict)
 		case errors.As(reply.err, new(*net.DNSError)):
 			groups.silent = append(groups.silent, reply.from.Host+" (unknown name)")
 		case reply.err != nil:
@@ -84,43 +87,50 @@ func groupAnswers(own Greeting, answers []answer) (groups answerGroups) {
 	return groups
 }
 
-// heedsObjectionFrom reports whether a conflict with the given host counts against the start of this machine. A new
-// machine heeds everyone. A cluster member heeds only the machines that run an om, so that a mistake on newly added
-// machines cannot keep it from starting.
-func heedsObjectionFrom(own Greeting, host string) bool {
-	if !own.isClusterMember() {
-		return true
-	}
-	hostRunsOM := own.Role.OMOn(host) != ""
-	return hostRunsOM
-}
-
 // decideAsMember decides how a machine starts that already belongs to a cluster. others has the answers of the other
 // machines. The machine may start even if none has answered, because the oms decide whether the cluster can work.
 func decideAsMember(own Greeting, others answerGroups) (Decision, error) {
-	// The disks remember the name of their machine. A different name is fine if the machine was renamed. But if the
-	// command line still lists the remembered name, the disks belong to that other machine.
-	hostOnDisks := own.Role.Host
-	if hostOnDisks != own.Host && own.Topology.Find(hostOnDisks) != nil {
-		return Decision{}, refusal(fmt.Sprintf("%s is a disk of %s, but this machine is %s: mount the right disks, "+
-			"or empty ones", own.Data, hostOnDisks, own.Host))
+	if err := checkDisksAreOwn(own); err != nil {
+		return Decision{}, err
+	}
+	if err := checkSettingsNotOutvoted(others); err != nil {
+		return Decision{}, err
 	}
 
-	// For a cluster member, groupAnswers has kept only the objections of machines that run an om.
-	const majorityOfOMs = OMs/2 + 1
-	isOutvoted := len(others.objections) >= majorityOfOMs
-	anyClusterMemberAgrees := len(others.members) > 0
-	if isOutvoted && !anyClusterMemberAgrees {
-		return Decision{}, refusal(others.objections[0])
-	}
-
-	// Update the remembered role, because machines with an om may have been renamed, or replaced by new machines.
+	// The Role on this machine's disks says which hosts run the cluster's oms. Bring it up to date, because such a host
+	// may have been renamed, or replaced by a machine that is new to the cluster.
 	clusterMembers := append([]Greeting{own}, others.members...)
 	role, err := own.Role.forMachine(own, clusterMembers, others.newcomers)
 	if err != nil {
-		return Decision{waitsFor: err.Error()}, nil // an om has no machine, but that machine may yet start
+		// The new host of an om is unknown. It may just not have started yet, so wait instead of failing.
+		return Decision{waitsFor: err.Error()}, nil
 	}
 	return Decision{Role: role, Keys: keysOf(others.members)}, nil
+}
+
+// checkDisksAreOwn refuses to start a cluster member with the disks of another machine.
+//
+// The disks remember the name of their machine. A different name is fine if the machine was renamed. But if the cluster
+// still has a machine with the remembered name, the disks belong to that machine.
+func checkDisksAreOwn(own Greeting) error {
+	hostOnDisks := own.Role.Host
+	if hostOnDisks != own.Host && own.Topology.Find(hostOnDisks) != nil {
+		return refusal(fmt.Sprintf("%s is a disk of %s, but this machine is %s: mount the right disks, "+
+			"or empty ones", own.Data, hostOnDisks, own.Host))
+	}
+	return nil
+}
+
+// checkSettingsNotOutvoted refuses to start a cluster member whose settings or data conflict with those of most
+// machines that run an om. If another cluster member agrees with this one, it is unclear who is wrong, so it may start.
+func checkSettingsNotOutvoted(others answerGroups) error {
+	const majorityOfOMs = OMs/2 + 1
+	conflictingOMs := len(others.conflicts) // for a cluster member, groupAnswers keeps no other conflicts
+	anyClusterMemberAgrees := len(others.members) > 0
+	if conflictingOMs >= majorityOfOMs && !anyClusterMemberAgrees {
+		return refusal(others.conflicts[0])
+	}
+	return nil
 }
 
 // decideAsNewcomer decides whether a new machine can join an existing cluster now. clusterMembers has the greetings of
@@ -155,17 +165,27 @@ func decideAsNewcomer(own Greeting, clusterMembers []Greeting) (Decision, error)
 	return Decision{Role: role, Keys: keyFiles}, nil
 }
 
-// keysOf returns the key files for a machine that lacks its own, or nil. A cluster member that does not serve S3 may
-// have missed a change of the master key, so its keys count only if no other member contradicts them.
-func keysOf(members []Greeting) map[string][]byte {
-	if i := slices.IndexFunc(members, func(g Greeting) bool { return g.Keys != nil && g.Serving }); i >= 0 {
-		return members[i].Keys
+// keysOf chooses the key files that a machine without its own should adopt from the cluster members. It returns nil if
+// none of them offers keys that can be trusted.
+func keysOf(clusterMembers []Greeting) map[string][]byte {
+	// Prefer a machine that serves S3, because it has first checked its master keys against the rest of the cluster.
+	for _, machine := range clusterMembers {
+		if machine.Keys != nil && machine.Serving {
+			return machine.Keys
+		}
 	}
-	i := slices.IndexFunc(members, func(g Greeting) bool { return g.Keys != nil })
-	if i < 0 || disputeOverKeys(members) != "" {
+
+	// Any other machine has not passed that check, and may have been down while the keys were changed. So its keys are
+	// trusted only if all machines agree.
+	if disputeOverKeys(clusterMembers) != "" {
 		return nil
 	}
-	return members[i].Keys
+	for _, machine := range clusterMembers {
+		if machine.Keys != nil {
+			return machine.Keys
+		}
+	}
+	return nil
 }
 
 // disputeOverKeys names two cluster members with different master keys, or returns "".

@@ -27,14 +27,14 @@ type witness struct {
 	process string // Greeting.Process; "" if nobody has answered
 }
 
-// callBack handles the RPC by which another machine finds out who is reachable at its own address. It greets that
+// callBack handles an RPC in which another machine asks: "If you dial my address, do you reach me?" It greets the
 // address, and returns the random id of the process that answers there, or "" if none does.
 func (g *Greeter) callBack(ctx context.Context, address *wrapperspb.StringValue) (*wrapperspb.StringValue, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()
 	greeting, err := g.ask(ctx, address.Value)
 	if err != nil {
-		// An unreachable address is a valid finding. After an RPC error, the caller would ignore this machine instead.
+		// The asking machine needs to learn that it is unreachable. It discards failed calls, so do not return err.
 		return wrapperspb.String(""), nil
 	}
 

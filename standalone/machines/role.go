@@ -63,8 +63,11 @@ func (r *Role) Settings(topology Topology) map[string]string {
 	return settings
 }
 
-// forMachine returns a copy of r for the machine own. A Role also lists the hosts of all the cluster's oms, and the
-// copy has a new host for each om whose old host is no longer in the topology. The error says that none was found.
+// forMachine derives this machine's Role from r, which may be outdated or come from another machine. own is this
+// machine's greeting. clusterMembers and newcomers are the greetings of the machines inside and outside the cluster.
+//
+// A Role lists the host of each om. If such a host is no longer in the topology, forMachine looks for the om's new
+// host, and fails if it cannot find one.
 func (r *Role) forMachine(own Greeting, clusterMembers, newcomers []Greeting) (*Role, error) {
 	role := &Role{Cluster: r.Cluster, Host: own.Host, OMs: slices.Clone(r.OMs)}
 

@@ -25,25 +25,26 @@ func ReadFileHeader(f io.ReaderAt) (FileHeader, error) {
 	return h, err
 }
 
-// isOtherFormat reports whether an invalid header was written as it is, for example by a newer program.
-func isOtherFormat(b []byte) bool {
-	first := b[:fileHeaderLen]
-	preamble := logPreamble
-	preamble.Version = binary.LittleEndian.Uint32(first[8:])
-	return preamble.Check(first) == nil
+// isOtherFormat reports whether a file header that we cannot parse is nevertheless undamaged, for example because a
+// newer program wrote it. It checks the magic and the checksum, but accepts whatever version the header states.
+func isOtherFormat(header []byte) bool {
+	const versionPosition = 8
+	firstCopy := header[:fileHeaderLen]
+	expected := logPreamble
+	expected.Version = binary.LittleEndian.Uint32(firstCopy[versionPosition:])
+	return expected.Check(firstCopy) == nil
 }
 
-// NewLog returns the content of a log without blocks: the file header, and the mark with its copy.
+// NewLog returns the content of a log without blocks: the file header, followed by a record with a backup copy of the
+// header. That record describes no block, so its block fields are free to hold the copy. See ReadHeaderCopy.
 func (h FileHeader) NewLog() []byte {
 	mark := Record{Type: Mark, Durable: FileHeaderSize, BlockOffset: h.Salt, BlockLength: h.Born, BlockCRC: h.State}
 	return mark.Append(h.Encode(), h.Salt, FileHeaderSize)
 }
 
-// ReadHeaderCopy reads the backup copy of a log's file header, for when the header itself is lost. The copy lacks the
-// container and the shard, which the file's name provides. The error wraps ErrInvalid if the log has no valid copy.
-//
-// The copy is stored in the first record of the log. That record describes no block, so NewLog reuses its block fields:
-// BlockOffset holds the salt, BlockLength holds Born, and BlockCRC holds State.
+// ReadHeaderCopy reads the backup copy of a log's file header, for when the header itself is lost. The copy is stored
+// in the log's first record. It lacks the container and the shard, which the file's name provides. The error wraps
+// ErrInvalid if the log has no valid copy.
 func ReadHeaderCopy(f io.ReaderAt) (FileHeader, error) {
 	const firstRecordAt = FileHeaderSize
 	encoded := make([]byte, RecordHeaderSize)
@@ -51,18 +52,21 @@ func ReadHeaderCopy(f io.ReaderAt) (FileHeader, error) {
 		return FileHeader{}, err
 	}
 
-	// ParseRecord needs the salt to verify the record, so we have to take that field from the raw bytes.
-	const blockOffsetField = 24 // where BlockOffset is in an encoded record
-	salt := binary.LittleEndian.Uint64(encoded[blockOffsetField:])
+	// Verifying a record takes the log's salt, which is itself part of the copy. So we peek at the raw bytes first.
+	const saltPosition = 24
+	salt := binary.LittleEndian.Uint64(encoded[saltPosition:])
 	record, err := ParseRecord(encoded, salt, firstRecordAt)
-	return FileHeader{Salt: salt, Born: record.BlockLength, State: record.BlockCRC}, err
+
+	// Records have no fields for a file header, so NewLog stores the values in block fields that this record leaves
+	// unused.
+	creationTime := record.BlockLength
+	containerState := record.BlockCRC
+	return FileHeader{Salt: salt, Born: creationTime, State: containerState}, err
 }
 
-// RecoverSalt works out a salt for a log whose header is lost, from the checksum of the log's first record. The error
-// wraps ErrInvalid if there is no such record.
-//
-// The original salt has 64 bits, but it only feeds a 32-bit CRC, so many salts are equivalent: they validate exactly
-// the same records. RecoverSalt returns the equivalent salt whose upper 32 bits are zero.
+// RecoverSalt works out a salt for a log whose header is lost, from the checksum of the log's first record. The result
+// may differ from the original salt, but validates exactly the same records. The error wraps ErrInvalid if the first
+// record is lost too.
 func RecoverSalt(f io.ReaderAt) (uint64, error) {
 	// Only the first record will do. At any other offset, the bytes of an object could imitate a record.
 	const firstRecordAt = FileHeaderSize
@@ -71,22 +75,31 @@ func RecoverSalt(f io.ReaderAt) (uint64, error) {
 		return 0, err
 	}
 
-	// A CRC is linear, so XORing the checksums with and without the salt cancels out everything but the salt's effect.
-	const crcField = 4 // where the checksum is in a record header
-	withSalt := binary.LittleEndian.Uint32(header[crcField:])
-	withZeroSalt := headerCRC(header, 0, firstRecordAt)
-	effectOfSalt := withSalt ^ withZeroSalt
-
-	// The salt comes first in the CRC's input, so it has been through one CRC step for each bit of that input. Undoing
-	// these steps gives the salt back.
-	const (
-		prefixBytes = 8 + 8                // the salt and the record's offset
-		headerBytes = RecordHeaderSize - 8 // all but the magic and the checksum
-	)
-	salt := uint64(undoCRCSteps(effectOfSalt, 8*(prefixBytes+headerBytes)))
-
+	salt := uint64(solveForSalt(header, firstRecordAt))
 	_, err := ReadRecord(f, salt, firstRecordAt) // confirms that this really is a record
 	return salt, err
+}
+
+// solveForSalt returns a salt with which the record header at the given offset has a valid checksum. Salts have 64
+// bits, but the checksum has only 32, so there is always a solution that fits into 32 bits.
+//
+// The checksum is CRC(salt, offset, fields). A CRC is linear, so XORing it with CRC(0, offset, fields) cancels out the
+// offset and the fields. What remains is the salt, scrambled by one reversible CRC step for each bit of the input.
+func solveForSalt(header []byte, offset int64) uint32 {
+	const (
+		// A header consists of the magic, the checksum, and the fields.
+		magicSize    = 4
+		checksumSize = 4
+		fieldsSize   = RecordHeaderSize - magicSize - checksumSize
+
+		saltBits   = 64
+		offsetBits = 64
+		inputBits  = saltBits + offsetBits + 8*fieldsSize
+	)
+	storedChecksum := binary.LittleEndian.Uint32(header[magicSize:])
+	checksumWithZeroSalt := headerCRC(header, 0, offset)
+	scrambledSalt := storedChecksum ^ checksumWithZeroSalt
+	return undoCRCSteps(scrambledSalt, inputBits)
 }
 
 // undoCRCSteps runs the bitwise CRC32C algorithm backwards, and returns the value that its register had the given

@@ -86,17 +86,17 @@ func resultForShortFile(size, durableEnd int64) Result {
 // The rejected alternative is to truncate at the first invalid record, as most write-ahead logs do. One flipped bit
 // would then silently drop all acknowledged blocks after it.
 type scanner struct {
-	f        vfs.File
-	salt     uint64
-	size     int64
-	visit    func(Found) error
-	durable  int64   // largest seen
-	tail     []Found // valid headers not below durable, not visited yet
-	gaps     []Gap
-	validEnd int64 // where the last valid record ends
-	tornEnd  int64 // where a record would end whose payload is cut short
-	buf      []byte
-	bufAt    int64 // where in the log buf begins
+	f          vfs.File
+	salt       uint64
+	size       int64
+	visit      func(Found) error
+	durable    int64   // largest seen
+	tail       []Found // valid headers not below durable, not visited yet
+	gaps       []Gap
+	validEnd   int64 // where the last valid record ends
+	claimedEnd int64 // where a record would end whose payload is cut short
+	buf        []byte
+	bufAt      int64 // where in the log buf begins
 }
 
 // step processes the record at off, and returns the offset at which the scan continues. If there is no valid record at
@@ -138,46 +138,63 @@ func (s *scanner) visitDurable() error {
 	return nil
 }
 
-// finish completes a scan that began at the offset from. It decides where to cut off the writes that a crash has
-// interrupted, visits the records that are still waiting before that cut, and works out where the next record goes.
-func (s *scanner) finish(from int64) (Result, error) {
-	corrupt, firstTornGap := s.classifyGaps()
-	result := Result{
-		Size:    s.size,
-		Checked: s.durable,
-		Corrupt: corrupt,
-		// The next record normally follows the last valid one.
-		End: max(from, s.validEnd),
-		// If the file is not cut, the next record must follow all of it, and also any payload that a torn record
-		// claims.
-		UncutEnd: AlignUp(max(s.size, s.tornEnd)),
-	}
+// finish completes a scan that began at the offset scanStart and has reached the end of the file.
+//
+// The scan has held back the last records, the tail, because a crash may have left them half written. finish decides
+// where the tail must be cut off, and passes the records before that cut to the visitor.
+func (s *scanner) finish(scanStart int64) (Result, error) {
+	corrupt, firstGapInTail := s.classifyGaps()
+	result := s.resultBeforeCut(scanStart, corrupt)
 
-	cut, err := s.findCut(firstTornGap)
+	cut, err := s.findCut(firstGapInTail)
 	if err != nil {
 		return result, err
 	}
 	if s.foundBadSector() && cut < s.size {
-		// What looks like an interrupted write may be acknowledged data in the bad sector, so nothing is cut off.
+		// What looks half written may be acknowledged data in the bad sector. Report it instead of cutting it off.
 		result.Corrupt = append(result.Corrupt, Gap{cut, s.size})
 		cut = s.size
 	}
 
+	if err := s.visitTailBefore(cut); err != nil {
+		return result, err
+	}
+	result.applyCut(cut)
+	return result, nil
+}
+
+// resultBeforeCut describes the log as the scan has found it, before any half-written records are cut off.
+func (s *scanner) resultBeforeCut(scanStart int64, corrupt []Gap) Result {
+	endOfValidRecords := max(scanStart, s.validEnd) // validEnd is 0 if the scan has found no record
+
+	// If the file ends in the middle of a record, that record's header claims bytes beyond the end of the file. A later
+	// scan would skip those bytes, so nothing may be appended there unless the record is cut off.
+	endOfEverything := AlignUp(max(s.size, s.claimedEnd))
+
+	return Result{Size: s.size, Checked: s.durable, Corrupt: corrupt, End: endOfValidRecords, UncutEnd: endOfEverything}
+}
+
+// visitTailBefore calls the visitor for the records in s.tail that begin before the offset cut.
+func (s *scanner) visitTailBefore(cut int64) error {
 	for _, record := range s.tail {
 		if record.Off >= cut {
 			break
 		}
 		if err := s.visit(record); err != nil {
-			return result, err
+			return err
 		}
 	}
+	return nil
+}
 
-	if len(result.Corrupt) > 0 {
-		result.End = result.UncutEnd // a corrupt log is never truncated
-	} else {
-		result.End = min(result.End, AlignUp(cut))
+// applyCut sets r.End, the offset for the next record, so that the log is truncated at cut or earlier. A corrupt log is
+// never truncated, because that could destroy acknowledged data.
+func (r *Result) applyCut(cut int64) {
+	if len(r.Corrupt) > 0 {
+		r.End = r.UncutEnd
+		return
 	}
-	return result, nil
+	r.End = min(r.End, AlignUp(cut))
 }
 
 // classifyGaps judges the ranges in which the scan has found no valid record. A gap in the durable part of the log is
@@ -200,9 +217,8 @@ func (s *scanner) foundBadSector() bool {
 	return ok && tracker.FoundBadSector()
 }
 
-// findCut returns the offset at which to truncate the log after a crash. That is the offset of the first record whose
-// payload was not written completely, or limit if there is no such record before limit. Only the records in s.tail need
-// checking, because all others are known to be durable.
+// findCut returns the offset, at most limit, at which to truncate the log after a crash, so that no block is left with
+// an incomplete payload. Only the records in s.tail need checking, because all others are known to be durable.
 func (s *scanner) findCut(limit int64) (int64, error) {
 	cut := limit
 	deletedAt := s.deletionsInTail()
@@ -226,6 +242,8 @@ func (s *scanner) findCut(limit int64) (int64, error) {
 		cut = record.Off
 		break
 	}
+	// The cut may remove the very deletion that explained an erased payload. That block would then be back, but without
+	// its bytes, so the cut has to move further back and remove the block too.
 	return cutBeforeRevivedBlocks(cut, erased, deletedAt), nil
 }
 
@@ -298,7 +316,7 @@ func (s *scanner) readRecord(off int64) (Record, error) {
 	if payloadEnd > s.size {
 		// Remember where the record claims to end. If it stays in the log, appends must resume after that offset, or a
 		// later scan would skip them as part of this payload.
-		s.tornEnd = max(s.tornEnd, record.End(off))
+		s.claimedEnd = max(s.claimedEnd, record.End(off))
 		return record, fmt.Errorf("%w: payload cut short", ErrInvalid)
 	}
 	return record, nil

@@ -125,7 +125,7 @@ func (c *Client) choose(next *choice) {
 			return
 		}
 		if old != nil && old.cluster == next.cluster {
-			next.chosenAt = old.chosenAt
+			next.chosenAt = old.chosenAt // confirming a cluster must not restart its probation period
 		}
 		if c.choice.CompareAndSwap(old, next) {
 			break
@@ -223,29 +223,33 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 	return c.chooseWithoutMajority(all, failed)
 }
 
-// chooseWithoutMajority decides when no cluster has more than half of the configured oms. all holds the responses of
-// the oms, and failed the errors of those that have not answered.
-func (c *Client) chooseWithoutMajority(all []*ompb.GroupInfo, failed []error) (*choice, error) {
-	// id is the cluster with the most oms, and oms is their number. id is "" after a tie, or if no om has a cluster.
-	id, oms := ompb.MainCluster(all)
-	// A recovery is the operator's decision that an om continues without the others.
-	needsMajority := c.opts.Majority && !recovered(all, id)
-	switch {
-	case id != "" && needsMajority:
-		return nil, ozerr.New(ozerr.NotLeader,
-			"%d of the %d configured metadata servers must belong to the same cluster, and %d of them do: %s",
-			len(c.configured)/2+1, len(c.configured), oms, "start the others, or correct their addresses")
-	case id != "":
-		return &choice{cluster: id, chosenAt: time.Now(), askedAt: time.Now()}, nil
-	case oms > 0:
-		return nil, ozerr.New(ozerr.NotLeader,
-			"the configured metadata servers belong to different clusters: %s", describe(all))
-	case len(all) > 0:
+// chooseWithoutMajority chooses the cluster that the client will use, when no cluster has more than half of the
+// configured oms. It settles for the cluster with the most oms, if the client's options allow that. failures has the
+// errors of the oms that have not answered.
+func (c *Client) chooseWithoutMajority(answers []*ompb.GroupInfo, failures []error) (*choice, error) {
+	if len(answers) == 0 {
+		return nil, preferPermanentError(failures)
+	}
+
+	largestCluster, omCount := ompb.MainCluster(answers)
+	if omCount == 0 {
 		return nil, ozerr.New(ozerr.NotLeader,
 			"the metadata servers have not started a cluster yet; if that lasts, "+
 				"their logs and /readyz say what they wait for")
 	}
-	return nil, worst(failed)
+	if isTie := largestCluster == ""; isTie {
+		return nil, ozerr.New(ozerr.NotLeader,
+			"the configured metadata servers belong to different clusters: %s", describe(answers))
+	}
+
+	// After a recovery, no majority is required: the operator has decided that an om continues without the others.
+	needsMajority := c.opts.Majority && !recovered(answers, largestCluster)
+	if needsMajority {
+		return nil, ozerr.New(ozerr.NotLeader,
+			"%d of the %d configured metadata servers must belong to the same cluster, and %d of them do: %s",
+			len(c.configured)/2+1, len(c.configured), omCount, "start the others, or correct their addresses")
+	}
+	return &choice{cluster: largestCluster, chosenAt: time.Now(), askedAt: time.Now()}, nil
 }
 
 // recovered reports whether an operator has decided that an om of this cluster continues without the others.
@@ -262,10 +266,12 @@ func describe(oms []*ompb.GroupInfo) (text string) {
 	return text + "stop those that do not belong to this store"
 }
 
-// worst returns an error after which a retry does not help, if there is one, or else the first error.
-func worst(errs []error) error {
+// preferPermanentError chooses which error to report when no om has told its cluster. That is the first error that a
+// retry would not cure, or else simply the first error. errs must not be empty.
+func preferPermanentError(errs []error) error {
+	const isRepeatable = true // asking an om for its cluster changes nothing
 	for _, err := range errs {
-		if !wantsRetry(err, true) {
+		if !wantsRetry(err, isRepeatable) {
 			return err
 		}
 	}

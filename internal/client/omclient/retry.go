@@ -36,6 +36,7 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 		resp, err := c.try(ctx, target, req)
 		if err == nil {
 			c.leader.Store(target)
+			// A new client picks its cluster provisionally, and settles on it once it has served requests for a while.
 			c.finalizeClusterIfProven()
 			return resp, nil
 		}
@@ -58,8 +59,9 @@ func (c *Client) Submit(ctx context.Context, req *ompb.Request) (*ompb.Response,
 	}
 }
 
-// retryTarget returns the om to try after an attempt at the om failed has ended with err. That is the leader if err
-// names one, and otherwise the next om in turn. began is the time of the request's first attempt.
+// retryTarget chooses the om for the next attempt of a request. If err, the error of the last attempt, names a leader,
+// it chooses that leader. Otherwise it moves on from the failed om to the next in turn. began is the time of the
+// request's first attempt.
 func (c *Client) retryTarget(ctx context.Context, failed *OM, err error,
 	began time.Time) (target *OM, isHintedLeader bool) {
 	leader := c.hintedLeader(err)

@@ -43,19 +43,27 @@ func (c *Client) attemptContext(ctx context.Context, target *OM) (context.Contex
 	deadline := time.Now().Add(c.opts.AttemptTimeout)
 	pollInterval := c.progressInterval()
 
-	poll := func(ctx context.Context) time.Time {
+	// The context lives from one poll of the disks to the next. Each poll renews it, but never beyond the deadline.
+	renew := func(ctx context.Context) (expiry time.Time) {
 		if c.isSlowDiskWorking(ctx, target) {
 			deadline = time.Now().Add(c.opts.AttemptTimeout)
 		}
 		nextPoll := time.Now().Add(pollInterval)
 		if nextPoll.After(deadline) {
-			nextPoll = deadline
+			return deadline
 		}
-		// WithTimeout adds pollInterval back to this result. It polls again at that time, or ends the context if the
-		// time has already passed.
-		return nextPoll.Add(-pollInterval)
+		return nextPoll
 	}
-	return diskprogress.WithTimeout(ctx, pollInterval, poll)
+	return withRenewableTimeout(ctx, pollInterval, renew)
+}
+
+// withRenewableTimeout returns a context that is first due to expire after timeout. Whenever it is due, renew is asked
+// for a new expiry. The context ends if that time has already passed.
+func withRenewableTimeout(ctx context.Context, timeout time.Duration,
+	renew func(context.Context) (expiry time.Time)) (context.Context, context.CancelFunc) {
+	// diskprogress.WithTimeout asks when the timeout has restarted, rather than when it expires.
+	restartedAt := func(ctx context.Context) time.Time { return renew(ctx).Add(-timeout) }
+	return diskprogress.WithTimeout(ctx, timeout, restartedAt)
 }
 
 // isSlowDiskWorking reports whether a request to target may be waiting for a disk that is slow but still makes
@@ -71,7 +79,7 @@ func (c *Client) refreshDiskProgress(ctx context.Context, leader *OM) time.Time 
 	if c.opts.Progress != nil { // this process writes om's log itself, so there is no need to ask
 		return c.opts.Progress()
 	}
-	if !c.addWorkUnlessClosed() {
+	if !c.addWorkUnlessClosed() { // adds to c.wg, so that Close waits for this call
 		return time.Time{}
 	}
 	defer c.wg.Done()
@@ -90,6 +98,8 @@ func (c *Client) refreshDiskProgress(ctx context.Context, leader *OM) time.Time 
 	cache.target = leader
 	cache.askedAt = time.Now()
 	cache.result = lastProgress
+
+	// The cache has only the last answer, which may be zero. SlowProgress reports the latest progress ever seen.
 	c.noteProgress(lastProgress)
 	return lastProgress
 }

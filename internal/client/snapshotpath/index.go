@@ -26,7 +26,9 @@ func IsIndex(ctx context.Context, store Store, bucket client.BucketRef, opts cli
 	if opts.Delimiter == "/" { // asks for the names of the snapshots
 		return true, nil
 	}
-	if startsAfterFolderName(opts) { // would give a misleading result, so let Index refuse it
+	if startsAfterFolderName(opts) {
+		// The client tries to read one folder by listing .snapshot/ from that folder's name on. An ordinary listing
+		// would make the folder look empty. Index answers with an error instead, which tells the client what to do.
 		return true, nil
 	}
 

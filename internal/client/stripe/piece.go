@@ -59,17 +59,20 @@ func (p *Piece) nextCell() ([]byte, error) {
 	return p.encodeCell(stripeStart, stripeLength)
 }
 
-// encodeCell reads a whole stripe of the block, encodes it into its data and parity cells, and returns the cell that
-// belongs to this piece.
+// encodeCell returns what shard p.Number stores of one stripe. A stripe is a range of the block that is erasure-coded
+// as a whole, which yields one cell of data or parity for each shard.
 func (p *Piece) encodeCell(stripeStart, stripeLength uint64) ([]byte, error) {
 	if err := p.ReadAt(p.data[:stripeLength], stripeStart); err != nil {
 		return nil, err
 	}
+
+	// Allocate the buffers on the first call. They also fit all later stripes, which are never longer.
 	cellLength := CellsLength(p.Scheme, stripeLength)
-	for len(p.cells) < p.Scheme.Shards() { // allocated on the first call, and then reused
+	for len(p.cells) < p.Scheme.Shards() {
 		p.cells = append(p.cells, make([]byte, cellLength))
 	}
-	var noTrailer []byte
-	err := Cut(p.Scheme, [][]byte{p.data}, int(stripeLength), noTrailer, p.cells)
+
+	// Cut computes the cells of all shards, although only one is needed here.
+	err := Cut(p.Scheme, [][]byte{p.data}, int(stripeLength), nil /* nothing to append to the cells */, p.cells)
 	return p.cells[p.Number][:cellLength], err
 }

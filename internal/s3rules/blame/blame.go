@@ -41,10 +41,11 @@ func (l *Ledger) noteSuspectChange(before, after string) {
 		l.inSeries = true
 	}
 
-	// If the suspect puts back the value from before this series, the series has had no effect. Values from before
-	// older series do not count: a trusted user has made a change since then, which the suspect would be wiping out.
+	// A series that ends where it began, such as A → B → A, has had no effect, and is forgotten. Older series stay on
+	// record, because trusted users have made changes on top of them.
 	last := len(l.earlier) - 1
-	if after == l.earlier[last] {
+	valueBeforeSeries := l.earlier[last]
+	if after == valueBeforeSeries {
 		l.earlier = l.earlier[:last]
 		l.inSeries = false
 	}
@@ -62,7 +63,9 @@ func (l *Ledger) noteTrustedChange(newValue string) {
 	}
 }
 
-// Earlier returns the oldest value that suspects have replaced and that differs from the present one, if there is any.
+// Earlier returns what the value was before it was overwritten with credentials that may have been stolen. If that has
+// happened several times, Earlier picks the oldest such value that differs from present. differs is false if there is
+// none, and so nothing to restore.
 func (l Ledger) Earlier(present string) (value string, differs bool) {
 	for _, value := range l.earlier {
 		if value != present {

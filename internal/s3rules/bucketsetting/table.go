@@ -37,8 +37,9 @@ type Setting struct {
 // When a bucket is rolled back to earlier settings, they are restored in the order of these rows. So versioning must
 // stay above replication and object lock, which require it.
 //
-// An import from another store follows importOrder instead; see Imported. Versioning can come late there, because the
-// import already turns it on when it prepares the bucket.
+// An import from another store copies the settings by ascending importOrder: those with a negative number before the
+// bucket's objects, those with a positive number afterwards, and those without a number not at all. Versioning can come
+// late there, because the import already turns it on when it prepares the bucket.
 func All() []Setting {
 	return []Setting{
 		{Name: "policy", Query: "policy", action: "BucketPolicy", Document: true, importOrder: -3,

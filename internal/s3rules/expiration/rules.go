@@ -142,12 +142,13 @@ func Judge(c *Config, v *Version, cal Calendar) Verdict {
 	return first
 }
 
+// judge returns what a single rule, whose filter matches v, does to v and when. The zero Verdict keeps the version.
 func judge(r *Rule, v *Version, cal Calendar) Verdict {
 	switch {
 	case !v.Latest:
-		return noncurrent(r, v, cal)
+		return judgeNoncurrent(r, v, cal)
 	case v.DeleteMarker:
-		return marker(r, v, cal)
+		return judgeDeleteMarker(r, v, cal)
 	case r.ExpireDays > 0:
 		return Verdict{Expire, cal.After(v.Modified, r.ExpireDays), r.Id}
 	case r.ExpireDateNs != 0:
@@ -159,26 +160,30 @@ func judge(r *Rule, v *Version, cal Calendar) Verdict {
 // expiresNoncurrent reports whether r removes noncurrent versions. Without days, it does so at the next midnight.
 func expiresNoncurrent(r *Rule) bool { return r.NoncurrentDays > 0 || r.NoncurrentKeep > 0 }
 
-func noncurrent(r *Rule, v *Version, cal Calendar) Verdict {
+// judgeNoncurrent returns whether and when a rule removes a version that is not the latest. The rule spares the newest
+// NoncurrentKeep of these versions.
+func judgeNoncurrent(r *Rule, v *Version, cal Calendar) Verdict {
 	if !expiresNoncurrent(r) || v.Newer < int(r.NoncurrentKeep) {
 		return Verdict{}
 	}
 	return Verdict{Remove, cal.After(v.NoncurrentSince, r.NoncurrentDays), r.Id}
 }
 
-// marker returns the verdict for a delete marker. If it is the only version of its key,
-// ExpiredObjectDeleteMarker removes it at once, and an expiration of objects removes it at its
-// age.
-func marker(r *Rule, v *Version, cal Calendar) Verdict {
+// judgeDeleteMarker returns whether and when a rule removes a delete marker that is the latest version of its key.
+func judgeDeleteMarker(rule *Rule, deleteMarker *Version, cal Calendar) Verdict {
+	if !deleteMarker.Only {
+		return Verdict{} // the key has older versions, and removing the marker would bring the object back
+	}
+	if rule.ExpireDeleteMarker != nil && *rule.ExpireDeleteMarker {
+		return Verdict{Action: RemoveMarker, Due: deleteMarker.Modified, Rule: rule.Id} // due at once
+	}
+
+	// Otherwise the marker expires like an ordinary object, as on AWS.
 	switch {
-	case !v.Only:
-		return Verdict{}
-	case r.ExpireDeleteMarker != nil && *r.ExpireDeleteMarker:
-		return Verdict{RemoveMarker, v.Modified, r.Id}
-	case r.ExpireDays > 0:
-		return Verdict{RemoveMarker, cal.After(v.Modified, r.ExpireDays), r.Id}
-	case r.ExpireDateNs != 0:
-		return Verdict{RemoveMarker, Date(r.ExpireDateNs), r.Id}
+	case rule.ExpireDays > 0:
+		return Verdict{Action: RemoveMarker, Due: cal.After(deleteMarker.Modified, rule.ExpireDays), Rule: rule.Id}
+	case rule.ExpireDateNs != 0:
+		return Verdict{Action: RemoveMarker, Due: Date(rule.ExpireDateNs), Rule: rule.Id}
 	}
 	return Verdict{}
 }

@@ -216,9 +216,9 @@ func integer(v []byte) (n uint64) {
 	return n
 }
 
-// Join returns the checksums of the concatenated parts, for the algorithms in sums; the values in sums are ignored.
-// Only CRCs can be combined, so the other algorithms are left out, and so are those that a part lacks.
-func Join(sums []*ompb.Checksum, parts ...*ompb.Part) (joined []*ompb.Checksum) {
+// CombineCRCs returns the checksums of the concatenated parts, for the algorithms in sums. It ignores the values in
+// sums. Only CRCs can be combined, so the other algorithms are left out, and so are those that a part lacks.
+func CombineCRCs(sums []*ompb.Checksum, parts ...*ompb.Part) (joined []*ompb.Checksum) {
 	infos := make([]*ompb.PartInfo, len(parts))
 	for i, p := range parts {
 		infos[i] = &ompb.PartInfo{Number: p.Number, Size: p.Size, Checksums: p.Checksums}

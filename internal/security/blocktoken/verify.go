@@ -100,10 +100,11 @@ func covers(t *dnpb.BlockToken, use Use) bool {
 	return local == use.Block.GetLocal() || local == 0
 }
 
-// open verifies the HMAC of the token and returns its content. Before that, it uses only the id
-// of the key.
+// open checks that a token is authentic, and returns its content. A token consists of a version byte, the encoded
+// content, and an HMAC of both.
 func (k *Keys) open(token []byte) (*dnpb.BlockToken, error) {
-	validLength := len(token) > 1+sha256.Size && len(token) <= maxToken // with the version byte and the HMAC
+	const versionSize = 1
+	validLength := len(token) > versionSize+sha256.Size && len(token) <= maxToken
 	switch {
 	case len(token) == 0:
 		return nil, refused("there is none")
@@ -112,22 +113,26 @@ func (k *Keys) open(token []byte) (*dnpb.BlockToken, error) {
 	}
 	signed := token[:len(token)-sha256.Size]
 	mac := token[len(token)-sha256.Size:]
-	var t dnpb.BlockToken
-	if proto.Unmarshal(signed[1:], &t) != nil {
+
+	// The content names the signing key, so it has to be decoded first. Use no other field until the HMAC is verified.
+	var content dnpb.BlockToken
+	if proto.Unmarshal(signed[versionSize:], &content) != nil {
 		return nil, refused("it is damaged")
 	}
-	var known *key
-	if m := k.known.Load(); m != nil {
-		known = (*m)[t.GetKey()]
+	var signingKey *key
+	if keysByID := k.known.Load(); keysByID != nil {
+		signingKey = (*keysByID)[content.GetKey()]
 	}
-	if known == nil {
+	if signingKey == nil {
 		return nil, &ozerr.Error{Code: ozerr.BlockTokenRefused, Message: "block token: " + ErrUnknownKey.Error(),
 			Err: ErrUnknownKey}
 	}
-	if !hmac.Equal(mac, known.sum(make([]byte, 0, sha256.Size), signed)) {
+
+	expectedMAC := signingKey.sum(make([]byte, 0, sha256.Size), signed)
+	if !hmac.Equal(mac, expectedMAC) {
 		return nil, refused("it was not made by the metadata server, or changed")
 	}
-	return &t, nil
+	return &content, nil
 }
 
 func refused(format string, args ...any) error {

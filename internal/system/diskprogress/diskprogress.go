@@ -52,8 +52,8 @@ func (w *Watch) NoteFlush() {
 	w.progress = time.Now()
 }
 
-// Silence returns for how much of its waiting time an operation has seen no progress, if the last progress of its disk
-// was the given time ago.
+// Silence returns for how long a waiting operation has seen no progress of its disk. Once the operation has waited for
+// more than LongestWait, the disk's progress is no longer an excuse, and the whole wait counts as silence.
 func Silence(waited, sinceProgress time.Duration) time.Duration {
 	if waited > LongestWait {
 		return waited
@@ -61,18 +61,24 @@ func Silence(waited, sinceProgress time.Duration) time.Duration {
 	return min(waited, sinceProgress)
 }
 
-// Last returns when the disk last finished a flush, or was seen working through a backlog. Call Last about once a
-// second while an operation is waiting. Only flushes count if the kernel has no counters for the device, as with ZFS,
-// Btrfs, network file systems and macOS.
+// Last returns when the watched disk last made progress. device is the device number of that disk.
+//
+// Last detects progress by comparing the kernel's I/O counters with those of its previous call. So call it about once a
+// second while an operation is waiting.
 func (w *Watch) Last(device uint64) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if now := time.Now(); now.Sub(w.previous.at) >= shortestInterval {
-		stat, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(device), unix.Minor(device)))
-		if err == nil {
-			w.observe(now, string(stat))
-		}
+
+	now := time.Now()
+	if now.Sub(w.previous.at) < shortestInterval { // too soon for a meaningful comparison
+		return w.progress
 	}
+	counters, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(device), unix.Minor(device)))
+	if err != nil {
+		// ZFS, Btrfs, network file systems and macOS have no such counters. There, only NoteFlush records progress.
+		return w.progress
+	}
+	w.observe(now, string(counters)) // may advance w.progress
 	return w.progress
 }
 

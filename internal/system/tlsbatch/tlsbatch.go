@@ -22,45 +22,58 @@ type Conn struct {
 	// Crowded, if it is not nil, reports that there is no memory for batches, which slow peers would hold for long.
 	Crowded func() bool
 
-	more atomic.Bool   // further records follow at once
-	held *bytes.Buffer // needs no lock, because a tls.Conn makes one write at a time
+	moreRecordsFollow atomic.Bool   // further records follow at once
+	unsentBatch       *bytes.Buffer // needs no lock, because a tls.Conn makes one write at a time
 
 	// A tls.Conn also makes one read at a time.
-	streaming bool          // the last read filled a large buffer, so more records are probably waiting
-	received  *bytes.Buffer // nil, or the bytes of a batch that Read has not returned yet
+	inLargeTransfer bool          // the last read filled a large buffer, so more records are probably waiting
+	readAhead       *bytes.Buffer // nil, or the bytes of a batch that Read has not returned yet
 }
 
-func (c *Conn) isCrowded() bool { return c.Crowded != nil && c.Crowded() }
+func (c *Conn) isShortOfMemory() bool { return c.Crowded != nil && c.Crowded() }
 
-// Read receives records. During a large transfer, it reads ahead by one batch.
+// Read reads encrypted bytes for the tls.Conn above. During a large transfer, it saves system calls by reading several
+// records ahead, and serving the next calls from that buffer.
 func (c *Conn) Read(p []byte) (int, error) {
-	if c.received == nil {
-		// Reading ahead pays only if the last read suggests that more is waiting, and needs memory to spare.
-		if !c.streaming || c.isCrowded() {
-			return c.receive(p)
+	if c.readAhead == nil {
+		if !c.inLargeTransfer || c.isShortOfMemory() {
+			return c.readSocket(p)
 		}
-		batch := c.emptyBuffer()
-		spare := batch.AvailableBuffer()
-		n, err := c.receive(spare[:cap(spare)])
-		// An error that comes together with bytes is dropped, because the next read returns it again.
-		if n == 0 {
-			c.Buffers.Put(batch)
+		if filled, err := c.fillReadAhead(); !filled {
 			return 0, err
 		}
-		batch.Write(spare[:n]) // the bytes are in the buffer's memory already, so this sets its length
-		c.received = batch
 	}
-	n := copy(p, c.received.Next(len(p)))
-	if c.received.Len() == 0 {
-		c.Buffers.Put(c.received)
-		c.received = nil
+
+	n := copy(p, c.readAhead.Next(len(p)))
+	if c.readAhead.Len() == 0 {
+		c.Buffers.Put(c.readAhead)
+		c.readAhead = nil
 	}
 	return n, nil
 }
 
-func (c *Conn) receive(p []byte) (int, error) {
+// fillReadAhead reads from the socket once, into a large buffer that becomes c.readAhead. filled is false if no bytes
+// have arrived.
+func (c *Conn) fillReadAhead() (filled bool, err error) {
+	// bytes.Buffer has no method that reads just once. So read directly into its unused capacity.
+	buffer := c.emptyBuffer()
+	unused := buffer.AvailableBuffer()
+	n, err := c.readSocket(unused[:cap(unused)])
+	if n == 0 {
+		c.Buffers.Put(buffer)
+		return false, err
+	}
+
+	buffer.Write(unused[:n]) // the bytes are there already, so this only sets the buffer's length
+	c.readAhead = buffer
+	return true, nil // if an error came with the bytes, the next read returns it again
+}
+
+// readSocket reads from the underlying connection. If the read fills a large p, more data is probably waiting,
+// and the connection counts as being in a large transfer.
+func (c *Conn) readSocket(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.streaming = n == len(p) && n >= recordBytes/2
+	c.inLargeTransfer = n == len(p) && n >= recordBytes/2
 	return n, err
 }
 
@@ -72,45 +85,46 @@ func (c *Conn) emptyBuffer() *bytes.Buffer {
 	return bytes.NewBuffer(make([]byte, 0, batchBytes+recordBytes))
 }
 
-// WriteRecords writes p to secure, which must be the TLS connection over c. After an error, the count includes bytes
-// that may not have been sent.
-//
-// The last record sends the last batch. So only a call of secure.Write ever blocks, which secure.Close can interrupt.
+// WriteRecords is like secure.Write(p), but sends several TLS records with each system call. secure must be the TLS
+// connection over c. After an error, the count includes bytes that may not have been sent.
 func (c *Conn) WriteRecords(secure *tls.Conn, p []byte) (int, error) {
-	// A single record needs no batch, and a crowded server has no memory for one.
-	if len(p) <= recordBytes || c.isCrowded() {
+	fitsInOneRecord := len(p) <= recordBytes
+	if fitsInOneRecord || c.isShortOfMemory() {
 		return secure.Write(p)
 	}
-	// secure passes each record to c.Write, which collects records while c.more is set. So the last record is written
-	// separately, without the flag, and flushes the batch.
-	c.more.Store(true)
+
+	// Write all records but the last. secure passes each record to c.Write, which batches them while the flag is set.
 	lastRecordStart := (len(p) - 1) / recordBytes * recordBytes
+	c.moreRecordsFollow.Store(true)
 	n, err := secure.Write(p[:lastRecordStart])
-	c.more.Store(false)
+	c.moreRecordsFollow.Store(false)
 	if err != nil {
 		return n, err
 	}
-	last, err := secure.Write(p[n:])
-	return n + last, err
+
+	// Without the flag, the last record makes c.Write flush the batch. A flush can block, so it has to happen inside
+	// secure.Write, where secure.Close can interrupt it.
+	lastRecordLen, err := secure.Write(p[n:])
+	return n + lastRecordLen, err
 }
 
 // Write sends a record, or adds it to the batch.
 func (c *Conn) Write(record []byte) (int, error) {
-	more := c.more.Load() // WriteRecords has announced further records
-	if c.held == nil {
+	more := c.moreRecordsFollow.Load() // WriteRecords has announced further records
+	if c.unsentBatch == nil {
 		if !more {
 			return c.Conn.Write(record)
 		}
-		c.held = c.emptyBuffer()
+		c.unsentBatch = c.emptyBuffer()
 	}
-	c.held.Write(record)
-	if more && c.held.Len() < batchBytes {
+	c.unsentBatch.Write(record)
+	if more && c.unsentBatch.Len() < batchBytes {
 		return len(record), nil
 	}
-	if _, err := c.held.WriteTo(c.Conn); err != nil {
+	if _, err := c.unsentBatch.WriteTo(c.Conn); err != nil {
 		return 0, err
 	}
-	c.Buffers.Put(c.held)
-	c.held = nil
+	c.Buffers.Put(c.unsentBatch)
+	c.unsentBatch = nil
 	return len(record), nil
 }

@@ -91,7 +91,7 @@ func TestRecordsShareReads(t *testing.T) {
 	if socket.reads > 10 {
 		t.Errorf("64 records took %d reads", socket.reads)
 	}
-	if batch.received != nil || batch.streaming {
+	if batch.readAhead != nil || batch.inLargeTransfer {
 		t.Error("the idle connection holds a buffer")
 	}
 }
@@ -109,7 +109,7 @@ func TestACrowdedServerMakesNoBatches(t *testing.T) {
 	sending.Go(func() { // the receiver notices errors
 		_, _ = sender.WriteRecords(tls.Client(sender, &tls.Config{InsecureSkipVerify: true}), make([]byte, 1<<20))
 	})
-	receiver := tls.Server(&Conn{Conn: far, Crowded: crowded, streaming: true}, withCertificate.TLS)
+	receiver := tls.Server(&Conn{Conn: far, Crowded: crowded, inLargeTransfer: true}, withCertificate.TLS)
 	if _, err := io.CopyN(io.Discard, receiver, 1<<20); err != nil {
 		t.Error(err)
 	}

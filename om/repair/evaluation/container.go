@@ -60,21 +60,18 @@ type Container struct {
 // after the fence.
 func (c *Container) IgnoresUnlistedBlocks() bool { return c.Info.Fenced || c.Fruitless }
 
-// AllMayLackBlocks reports whether there is reason to suspect that every replica or shard of the container lacks the
-// same blocks.
-//
-// Replicas with equal contents normally count as complete. That conclusion is unsafe once a replica has been found
-// incomplete (Partial): any replica with the same content is just as incomplete.
+// AllMayLackBlocks reports whether a copy in the container's replica set has unexplained gaps, while no copy is proven
+// complete. All copies may then lack the same blocks, so callers must not take equal copies for complete ones.
 func (c *Container) AllMayLackBlocks() bool {
-	anyPartial := false
-	for _, member := range c.Members() {
-		if member.Verified {
-			return false // a comparison with om's list of blocks has shown that this one is complete
+	anyHasGaps := false
+	for _, held := range c.Members() {
+		if held.Verified {
+			return false // a comparison with om's list of blocks has proven this copy complete
 		}
-		anyPartial = anyPartial || member.Partial
+		anyHasGaps = anyHasGaps || held.Partial
 	}
-	// Blocks that are already known to be lost explain the incomplete replica, so there is nothing new to suspect.
-	return anyPartial && !c.HasLostBlocks
+	areGapsExplained := c.HasLostBlocks // om already knows which blocks are lost everywhere
+	return anyHasGaps && !areGapsExplained
 }
 
 // mayNeedSurplus reports whether om knows of damage, so that a replica or shard outside the replica set may have the

@@ -22,7 +22,6 @@ import (
 	"slices"
 
 	"github.com/mini-ozone/mini-ozone/om/fleet"
-	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
@@ -58,8 +57,14 @@ func (r Replica) condition() condition {
 	return unclosed
 }
 
-// is reports whether the replica is in one of the conditions.
-func (r Replica) is(conditions ...condition) bool { return slices.Contains(conditions, r.condition()) }
+func (r Replica) is(c condition) bool { return r.condition() == c }
+
+func (r Replica) isAnyOf(conditions ...condition) bool {
+	return slices.Contains(conditions, r.condition())
+}
+
+// isReachable reports whether a living node says that it has the replica, intact or not.
+func (r Replica) isReachable() bool { return r.Report != nil && !r.is(dead) }
 
 // takesCopy reports whether the node of an old replica can get an order to complete that replica now.
 func (r Replica) takesCopy() bool {
@@ -129,7 +134,7 @@ func (ev *evaluator) addAction(a Action) { ev.Actions = append(ev.Actions, a) }
 
 // countReplicas fills in the lists and counts on which the rest of the evaluation is based.
 func (ev *evaluator) countReplicas() {
-	ev.classifyHolders()
+	ev.classifyCopies()
 	ev.compareContents()
 	// The counting comes last, because it needs to know whether the contents agree.
 	for _, member := range ev.members {
@@ -137,28 +142,34 @@ func (ev *evaluator) countReplicas() {
 	}
 }
 
-// classifyHolders divides the container's copies into those that belong to its replica set and those that do not. It
-// also counts the copies that living nodes report, and notes whether any of them contains a block.
-func (ev *evaluator) classifyHolders() {
-	copies := ev.Replicas
-	if ev.Info.Encoding != nil {
-		shards := ev.Members() // the replica set of an encoded container, which Replicas does not include
-		copies = append(shards, copies...)
-	}
-
+// classifyCopies sorts the container's copies into ev.members, which belong to its replica set, and ev.nonMembers,
+// which do not. It also counts the copies that can be reached, and notes whether any of them contains a block.
+func (ev *evaluator) classifyCopies() {
+	copies := ev.shardsAndReplicas()
 	ev.members = make([]Replica, 0, len(copies))
 	for _, held := range copies {
-		isOnLivingNode := held.condition() != dead && held.Report != nil
+		// A lost copy matters only if it belongs to the replica set, because then it has to be replaced.
 		if held.Member {
 			ev.members = append(ev.members, held)
-		} else if isOnLivingNode {
+		} else if held.isReachable() {
 			ev.nonMembers = append(ev.nonMembers, held)
 		}
-		if isOnLivingNode {
+
+		if held.isReachable() {
 			ev.livingHolders++
 			ev.hasBlocks = ev.hasBlocks || held.Report.Blocks > 0
 		}
 	}
+}
+
+// shardsAndReplicas returns the shards that make up the container, if it is erasure-coded, followed by all its whole
+// replicas. A container can have both while it is being converted.
+func (ev *evaluator) shardsAndReplicas() []Replica {
+	if ev.Info.Encoding == nil {
+		return ev.Replicas
+	}
+	shards := ev.Members()
+	return append(shards, ev.Replicas...)
 }
 
 // compareContents records whether the present copies in the replica set all report the same content. It takes at least
@@ -186,12 +197,12 @@ func (ev *evaluator) countMember(member Replica) {
 	switch {
 	case member.Node.inMaintenance():
 		// The node may be switched off and so look dead, but it is expected back with its data.
-		if member.is(present, dead, unreported) {
+		if member.isAnyOf(present, dead, unreported) {
 			ev.maintenanceCount++
 		}
 	case !member.Node.inService():
 		// The node is being decommissioned, so its replica does not count.
-	case member.is(present, unclosed, unreported):
+	case member.isAnyOf(present, unclosed, unreported):
 		// A replica counts until it is known to be lost, even if its node has yet to close it or to report it.
 		ev.presumedIntact++
 		if ev.isSound(member) { // closed, on a healthy node, and with confirmed content
@@ -214,40 +225,63 @@ func (ev *evaluator) isSound(r Replica) bool {
 
 // repairable reports whether the replica can be repaired in place.
 func (ev *evaluator) repairable(r Replica) bool {
-	isWorthTrying := r.is(damaged, lacking) && !r.RepairFailed
+	isWorthTrying := r.isAnyOf(damaged, lacking) && !r.RepairFailed
 	nodeStays := r.Node.Health == fleet.Healthy && !r.Node.leaving()
 	return isWorthTrying && nodeStays
 }
 
-// evaluateOpen evaluates a container that is open or closing. Only closed containers can be repaired, so an open
-// container that has lost a replica gets the action Close. Package blocks takes care of one that is closing already.
+// evaluateOpen evaluates a container that is open or closing. Only closed containers can be repaired, so the only
+// remedy for a lost replica is to close the container.
 func (ev *evaluator) evaluateOpen() {
-	deadMembers := 0
-	for _, member := range ev.members {
-		if member.is(dead) {
-			deadMembers++
-		}
-	}
-	hasNoHolder := deadMembers == len(ev.members) && ev.livingHolders == 0
-	if hasNoHolder && ev.HasListedBlocks {
+	if ev.HasListedBlocks && ev.allCopiesAreOnDeadNodes() {
 		ev.Verdict.Health = Missing
 	}
 
-	isLossCertain := deadMembers > 0 || ev.Incomplete // a node is dead, or has found that it lacks blocks
-	if !isLossCertain && !slices.ContainsFunc(ev.members, ev.seemsLostWhileOpen) {
-		return
+	loss := ev.lossWhileOpen()
+	if loss == confirmedLoss && ev.HasListedBlocks {
+		ev.Verdict.LostWhileOpen = true // tells the status that stored data lack redundancy
 	}
 
-	// A replica may seem lost only because a report is late. So the verdict merely calls the container Suspect at
-	// first. After a while, the caller sets Container.SuspicionHasLasted.
-	isLossConfirmed := isLossCertain || ev.Container.SuspicionHasLasted
-	ev.Verdict.LostWhileOpen = ev.HasListedBlocks && isLossConfirmed
-	if ev.Info.State == dnpb.ContainerState_OPEN {
-		ev.Verdict.Suspect = true
-		if isLossConfirmed {
-			ev.addAction(Action{Kind: Close})
-		}
+	isClosingAlready := ev.Info.State != dnpb.ContainerState_OPEN
+	if loss == noLoss || isClosingAlready {
+		return
 	}
+	ev.noteProblem() // a suspected loss counts as confirmed once it has been noted for long enough
+	if loss == confirmedLoss {
+		ev.addAction(Action{Kind: Close})
+	}
+}
+
+// allCopiesAreOnDeadNodes reports whether every node of the replica set is dead, and no other node has the container.
+func (ev *evaluator) allCopiesAreOnDeadNodes() bool {
+	isOnLivingNode := func(r Replica) bool { return !r.is(dead) }
+	return !slices.ContainsFunc(ev.members, isOnLivingNode) && ev.livingHolders == 0
+}
+
+// lossState says how sure om is that a container has lost a replica, or a part of one.
+type lossState int
+
+const (
+	noLoss lossState = iota
+	suspectedLoss
+	confirmedLoss
+)
+
+// lossWhileOpen determines whether a container that is not closed yet has lost a replica, or a part of one.
+func (ev *evaluator) lossWhileOpen() lossState {
+	hasDeadNode := slices.ContainsFunc(ev.members, func(r Replica) bool { return r.is(dead) })
+	if hasDeadNode || ev.Incomplete { // Incomplete: a datanode has found that it lacks blocks
+		return confirmedLoss
+	}
+	if !slices.ContainsFunc(ev.members, ev.seemsLostWhileOpen) {
+		return noLoss
+	}
+
+	// A replica on a living node may seem lost only because a report is late, so give the report time to arrive.
+	if ev.SuspicionHasLasted {
+		return confirmedLoss
+	}
+	return suspectedLoss
 }
 
 // seemsLostWhileOpen reports whether a living node's replica of an open container is damaged or has disappeared.
@@ -265,17 +299,8 @@ func (ev *evaluator) seemsLostWhileOpen(replica Replica) bool {
 func (ev *evaluator) evaluateEmpty() {
 	ev.Actions = nil // drop the repairs that were added before the container turned out to be empty
 
-	for _, member := range ev.members {
-		hasUnlistedBlocks := member.is(present, damaged) && member.Report.Blocks > 0
-		needsComparison := !member.Verified && member.Node.inService()
-		switch {
-		case member.is(unclosed):
-			ev.orderWhenSettled(Close, member)
-		case hasUnlistedBlocks && needsComparison:
-			// A repair compares the replica with om's list. Once om has fenced the container against further commits,
-			// the repair also quarantines the blocks that were never committed.
-			ev.orderWhenSettled(Repair, member)
-		}
+	for _, replica := range ev.members {
+		ev.cleanUpReplicaOfEmpty(replica)
 	}
 	ev.shrinkReplicaSetOfEmpty()
 
@@ -283,6 +308,24 @@ func (ev *evaluator) evaluateEmpty() {
 	// a slow writer is about to commit.
 	if ev.Info.Fenced {
 		ev.deleteNonMembers()
+	}
+}
+
+// cleanUpReplicaOfEmpty closes a replica of an empty container, or rids it of the blocks that were never committed.
+func (ev *evaluator) cleanUpReplicaOfEmpty(replica Replica) {
+	if replica.is(unclosed) {
+		ev.orderIfProblemPersists(Close, replica)
+		return
+	}
+	stillHasBlocks := replica.isReachable() && replica.Report.Blocks > 0
+	if !stillHasBlocks || !replica.Node.inService() {
+		return
+	}
+
+	// A Repair makes the datanode compare the replica with om's list of blocks, and quarantine the unlisted ones.
+	// A Verified replica has been through that already.
+	if !replica.Verified {
+		ev.orderIfProblemPersists(Repair, replica)
 	}
 }
 
@@ -327,86 +370,15 @@ func (ev *evaluator) isRemovableWhenEmpty(member Replica) bool {
 	}
 }
 
-// orderWhenSettled marks the container as suspect. The replica gets its order only when that has lasted for a while,
-// because a report may just be late.
-func (ev *evaluator) orderWhenSettled(kind Kind, r Replica) {
-	ev.Suspect = true
-	if ev.SuspicionHasLasted && !r.Busy {
-		ev.addAction(Action{Kind: kind, Node: r.Node.ID})
+// orderIfProblemPersists adds an action for a replica, but only once the container has looked wrong for a while. What
+// looks like a problem at first may just be a late report.
+func (ev *evaluator) orderIfProblemPersists(kind Kind, replica Replica) {
+	ev.noteProblem()
+	if ev.SuspicionHasLasted && !replica.Busy {
+		ev.addAction(Action{Kind: kind, Node: replica.Node.ID})
 	}
 }
 
-// Health is the replication state of a container. The values have the same names as in Ozone.
-type Health string
-
-// From best to worst.
-const (
-	Healthy         Health = "HEALTHY"
-	Empty           Health = "EMPTY" // om lists no blocks of it, and datanodes have none that may still be committed
-	OverReplicated  Health = "OVER_REPLICATED"
-	MisReplicated   Health = "MIS_REPLICATED" // fewer racks or machines than possible
-	UnderReplicated Health = "UNDER_REPLICATED"
-	Unhealthy       Health = "UNHEALTHY" // only damaged replicas, or too few shards without damage
-	Missing         Health = "MISSING"   // no replica, or too few shards, on living nodes
-)
-
-// Healths returns all values of Health, from best to worst.
-func Healths() []Health {
-	return []Health{Healthy, Empty, OverReplicated, MisReplicated, UnderReplicated, Unhealthy, Missing}
-}
-
-// Kind of an action.
-type Kind int
-
-// The kinds of action.
-const (
-	// Copy the container to Node, or to a node of the caller's choice if Node is "". When the copy is
-	// complete, its node becomes a member of the replica set in place of Replaces.
-	Copy   Kind = iota + 1
-	Repair      // reconcile the replica or shard on Node with om's list of blocks
-	Close       // order Node to close its replica, or (Node "") close the container
-	Remove      // take Node out of the replica set
-	Adopt       // an empty container: put any node into its replica set, and take Node out
-	Delete      // remove the bytes of a replica that is not a member
-	Encode      // write the shards of Encoding; Nodes names the holder of each, or "" for the caller to choose
-	// Rebuild the shard with the number Shard on Node, or on a node of the caller's choice, which then becomes
-	// a member in place of Replaces. With Safer, the caller chooses the shard too.
-	Rebuild
-	// Switch makes the shards of Encoding on Nodes the container's members. The caller chooses a node for each "" in
-	// Nodes. If Encoding is nil, Nodes hold replicas, and the replication factor becomes three.
-	Switch
-	Discard // remove the stray shard of Encoding with the number Shard from Node
-)
-
-func (k Kind) String() string {
-	return [...]string{"none", "copy", "repair", "close", "remove", "adopt", "delete",
-		"encode", "rebuild", "switch", "discard"}[k]
-}
-
-// Action is one thing to do.
-type Action struct {
-	Kind     Kind
-	Node     string
-	Replaces string // Copy: the member to remove, "" if none
-	Safer    bool   // Copy: only to a failure domain that makes the container safer
-
-	Shard    int
-	Encoding *commonpb.Encoding
-	Nodes    []string
-}
-
-// Verdict is the result of evaluating a container.
-type Verdict struct {
-	Health  Health // "" for an open container that is not Missing
-	Suspect bool   // something looks wrong, and is repaired once the suspicion has lasted
-	Actions []Action
-	Spare   int // how many more replicas or shards can be lost
-
-	LostWhileOpen bool // the container has data and is not closed yet, and a member is dead or has lost blocks
-
-	Degraded bool        // the container is encoded, and a shard is lost or damaged
-	Wanted   ompb.Scheme // the scheme that the container should have
-	Waits    Wait        // what the conversion to Wanted waits for; "" if none is needed
-	// NeedsFence says that only the missing fence keeps the container from being converted.
-	NeedsFence bool
-}
+// noteProblem tells the caller of Evaluate that something looks wrong with the container. If that goes on for a while,
+// the caller sets Container.SuspicionHasLasted in its later calls.
+func (ev *evaluator) noteProblem() { ev.Verdict.Suspect = true }

@@ -28,7 +28,7 @@ func (sh Shard) hasEncoding(e *commonpb.Encoding) bool {
 func (sh Shard) readable() bool { return sh.Report != nil && sh.condition() != dead }
 
 // mayBeIntact reports whether the shard is present, or may be.
-func (sh Shard) mayBeIntact() bool { return sh.is(present, unclosed, unreported) }
+func (sh Shard) mayBeIntact() bool { return sh.isAnyOf(present, unclosed, unreported) }
 
 // Sound reports whether a healthy datanode holds the shard, without damage.
 func (sh Shard) Sound() bool { return sh.condition() == present && sh.Node.Health == fleet.Healthy }
@@ -125,14 +125,23 @@ func (ev *evaluator) repairShards() {
 	}
 	ev.closeShards() // a datanode that was offline may have missed the closing of the container
 
-	contentsDiffer := !ev.allAgree && !ev.onlyOnePresent
-	hasLeftovers := len(ev.Strays)+len(ev.nonMembers) > 0
-	ev.orderComparisons(toCompare{
-		// If the shards disagree, only om's list of blocks can tell which of them are complete.
-		unverified: contentsDiffer,
-		// Copies outside the replica set cannot be deleted until every shard has been compared with that list once.
-		neverCompared: hasLeftovers,
-	})
+	// Decide when the shards have to be compared with om's list of blocks.
+	var compare whenToCompare
+	if ev.contentsDiffer() {
+		compare.afterEachChange = true // only the list can tell which of the shards are complete
+	}
+	if copiesOutsideReplicaSet := len(ev.Strays) + len(ev.nonMembers); copiesOutsideReplicaSet > 0 {
+		compare.atLeastOnce = true // those copies are deleted only after the shards have proved complete
+	}
+	ev.orderComparisons(compare)
+}
+
+// contentsDiffer reports whether the copies in the replica set fail to agree on the container's content.
+func (ev *evaluator) contentsDiffer() bool {
+	if ev.onlyOnePresent {
+		return false // a single copy has nothing to differ from
+	}
+	return !ev.allAgree
 }
 
 // shardsMayGetCommit reports whether a slow writer may still commit a block that om does not list, because enough
@@ -143,11 +152,12 @@ func (ev *evaluator) shardsMayGetCommit() bool {
 
 func (sh Shard) hasBlocks() bool { return sh.readable() && sh.Report.Blocks > 0 }
 
-// MayLeave reports whether a member of an empty container is being decommissioned, and is known to have no block. Such
-// a node need not wait for the fence, although the container keeps its members until then if dead members may hold a
-// block.
+// MayLeave reports whether the shard's node is being decommissioned, and can leave the replica set of an empty
+// container at once. That is safe if the node is known to hold no block, not even one that a slow writer has yet to
+// commit.
 func (sh Shard) MayLeave() bool {
-	isKnownEmpty := sh.is(lacking, present) && !sh.hasBlocks()
+	isContentKnown := sh.isAnyOf(lacking, present) // a living node reports either no shard, or a closed one
+	isKnownEmpty := isContentKnown && !sh.hasBlocks()
 	return sh.Node.leaving() && isKnownEmpty
 }
 
@@ -155,7 +165,7 @@ func (sh Shard) MayLeave() bool {
 func (ev *evaluator) closeShards() {
 	for _, sh := range ev.Shards {
 		if sh.is(unclosed) {
-			ev.orderWhenSettled(Close, sh.Replica)
+			ev.orderIfProblemPersists(Close, sh.Replica)
 		}
 	}
 }
@@ -196,9 +206,9 @@ func (ev *evaluator) shardsToRebuild() []Shard {
 // rebuild adds the action that writes a shard again, unless it is too early to tell or the rebuild is running already.
 func (ev *evaluator) rebuild(shard Shard) {
 	if shard.is(lacking) {
-		// The node is alive but does not report the shard. The report may only be late, so mark the container as
-		// Suspect and wait. After a while, the caller sets SuspicionHasLasted.
-		ev.Suspect = true
+		// The node is alive but does not report the shard. The report may only be late, so wait until the problem
+		// has lasted for a while.
+		ev.noteProblem()
 		if !ev.SuspicionHasLasted {
 			return
 		}
@@ -241,46 +251,70 @@ func (sh Shard) usable() bool {
 }
 
 // mayHaveBlocks reports whether a shard may hold a block that a client needs, although om lists no block in the
-// container. That can happen in two ways. A reader may use a freed block until the datanodes have deleted it. And a
-// slow writer may commit a new block until om fences the container against further commits.
+// container. A reader may still be using a freed block, or a slow writer may be about to commit a new one.
 func (ev *evaluator) mayHaveBlocks(shard Shard) bool {
-	isWrittenOff := shard.is(dead) && shard.Node.leaving()
-	if isWrittenOff && ev.Info.Preserved {
-		// A container that is preserved after a recovery of om is never fenced, and would wait for the dead node
-		// forever. By decommissioning the node, the administrator has given up its blocks.
+	switch {
+	case shard.hasBlocks():
+		return true
+	case shard.is(unreported):
+		return true // the node's first report may still show blocks
+	case ev.isWrittenOff(shard):
+		return false
+	case shard.isAnyOf(dead, unclosed, damaged):
+		// Such a shard may hold a new block that no report shows. That matters as long as the block can be committed.
+		acceptsCommits := !ev.Info.Fenced
+		return acceptsCommits
+	default:
 		return false
 	}
-	if shard.hasBlocks() || shard.is(unreported) {
-		return true
-	}
-	mayHideUncommittedBlock := shard.is(dead, unclosed, damaged)
-	return mayHideUncommittedBlock && !ev.Info.Fenced
 }
 
-// dropEncoding turns an encoded container in which om lists no blocks into a replicated one. An empty replicated
-// container needs no copy on any disk, so the shards can then be deleted. The switch waits until no block can be read
-// from the shards any more.
+// isWrittenOff reports whether the administrator has given up the uncommitted blocks that a dead node may hold.
+//
+// Normally such blocks stop mattering when om fences the container against further commits. But a container that is
+// preserved after a recovery of om is never fenced. There, decommissioning the dead node is the way to end the wait.
+func (ev *evaluator) isWrittenOff(shard Shard) bool {
+	isDeadAndDecommissioned := shard.is(dead) && shard.Node.leaving()
+	return ev.Info.Preserved && isDeadAndDecommissioned
+}
+
+// dropEncoding works towards deleting the shards of a container in which om lists no blocks. It does so by turning the
+// container into a replicated one, which needs no copy on any disk while it is empty.
 func (ev *evaluator) dropEncoding() {
-	if count(ev.Shards, ev.mayHaveBlocks) < ev.Scheme().Data {
-		ev.addAction(Action{Kind: Switch, Nodes: []string{ev.nodeToKeepWhenEmpty()}})
+	// A client may need a block that om does not list: one that was freed during a read, or one that is not committed
+	// yet. So the encoding stays as long as the shards could serve any block.
+	neededForRead := ev.Scheme().Data
+	if count(ev.Shards, ev.mayHaveBlocks) >= neededForRead {
+		ev.drainShards()
 		return
 	}
 
-	// Help the shards to become empty. Once om has fenced the container against further commits, a comparison with
-	// om's list takes the uncommitted blocks out of a shard. Before that, the comparison would leave them there.
-	ev.closeShards()
-	comparisonRemovesBlocks := ev.Info.Fenced
-	ev.orderComparisons(toCompare{unverified: comparisonRemovesBlocks})
+	// A Switch without an encoding makes the container replicated. The metadata does not allow an empty replica set.
+	ev.addAction(Action{Kind: Switch, Nodes: []string{ev.nodeToKeepWhenEmpty()}})
 }
 
-// nodeToKeepWhenEmpty chooses the one node that stays in the replica set of an empty container, since a replica set
-// must name at least one. It prefers a living node. A dead node would be stuck in the replica set, and thus in the
-// cluster, for as long as the container accepts commits.
+// drainShards adds the actions that rid the shards of an empty container of blocks that were never committed.
+func (ev *evaluator) drainShards() {
+	ev.closeShards()
+
+	// A datanode removes such blocks when it compares its shard with om's list of blocks, but only if om has fenced
+	// the container against further commits. Before that, only the comparisons that every container gets are ordered.
+	var compare whenToCompare
+	if ev.Info.Fenced {
+		compare.afterEachChange = true
+	}
+	ev.orderComparisons(compare)
+}
+
+// nodeToKeepWhenEmpty chooses the one node that stays in the replica set of an empty container.
+//
+// It prefers a living node, which can be taken out again at any time. A dead node might hold an uncommitted block, so
+// om would have to keep it until the container stops accepting commits.
 func (ev *evaluator) nodeToKeepWhenEmpty() string {
 	for _, shard := range ev.Shards {
 		if !shard.is(dead) {
 			return shard.Node.ID
 		}
 	}
-	return ev.Info.Nodes[0]
+	return ev.Info.Nodes[0] // all nodes of the replica set are dead, so any of them will do
 }

@@ -43,7 +43,7 @@ func (ev *evaluator) trimAndSpread() {
 // decommissioned. Nodes in maintenance stay, because they are expected back.
 func (ev *evaluator) removeUselessMembers() (removedAny bool) {
 	for _, member := range ev.members {
-		isUseless := member.is(dead, lacking, damaged) || member.Node.leaving()
+		isUseless := member.isAnyOf(dead, lacking, damaged) || member.Node.leaving()
 		if isUseless && !member.Node.inMaintenance() {
 			ev.addAction(Action{Kind: Remove, Node: member.Node.ID})
 			removedAny = true
@@ -66,44 +66,52 @@ func (ev *evaluator) deleteNonMembers() {
 	}
 }
 
-// isDispensable reports whether a surplus replica, which is outside the replica set, has no block that the present
-// replicas in the set need. Each of those must either be verified against om's list of blocks, or have the same content
-// as the surplus replica. The caller makes sure that enough replicas are present.
+// isDispensable reports whether a surplus replica can be deleted without losing a block that the replica set lacks.
 func (ev *evaluator) isDispensable(surplus Replica) bool {
-	for _, member := range ev.members {
-		mayLackBlocks := member.is(present) && !member.Verified
-		if mayLackBlocks && !sameContent(member.Report, surplus.Report) {
-			return false
+	for _, kept := range ev.members {
+		if !kept.is(present) {
+			continue // the caller makes sure that enough other replicas are present
+		}
+		if kept.Verified {
+			continue // it has every block that om lists
+		}
+		if !sameContent(kept.Report, surplus.Report) {
+			return false // the difference may be a block that only the surplus replica has
 		}
 	}
 	return true
 }
 
-// memberToDrop returns the member of the replica set whose removal leaves the safest placement. In a tie, it picks the
-// node with the least free space.
+// memberToDrop chooses the node to remove from a replica set that has too many good replicas. The remaining replicas
+// should be spread as widely as possible over machines and racks. In a tie, the fullest node is relieved.
 func (ev *evaluator) memberToDrop() string {
-	var list []Replica
-	var domains []fleet.FailureDomain
-	for _, r := range ev.members {
-		if r.Node.inService() && ev.isSound(r) {
-			list = append(list, r)
-			domains = append(domains, r.Node.Domain)
+	var candidates []Node
+	for _, replica := range ev.members {
+		if replica.Node.inService() && ev.isSound(replica) {
+			candidates = append(candidates, replica.Node)
 		}
 	}
-	best := 0
-	leastExposure := 0
-	for i, r := range list {
-		exposureWithout := fleet.Exposure(slices.Delete(slices.Clone(domains), i, i+1))
-		byFreeSpace := cmp.Compare(r.Node.Free, list[best].Node.Free)
-		byID := cmp.Compare(r.Node.ID, list[best].Node.ID)
-		winsTie := exposureWithout == leastExposure && cmp.Or(byFreeSpace, byID) < 0
-		isBetter := exposureWithout < leastExposure || winsTie
-		if i == 0 || isBetter {
-			best = i
-			leastExposure = exposureWithout
+
+	best := slices.MinFunc(candidates, func(a, b Node) int {
+		return cmp.Or(
+			cmp.Compare(riskWithout(candidates, a), riskWithout(candidates, b)),
+			cmp.Compare(a.Free, b.Free),
+			cmp.Compare(a.ID, b.ID), // makes the choice reproducible
+		)
+	})
+	return best.ID
+}
+
+// riskWithout rates how hard the loss of one machine or rack could hit a container that has a replica on each of the
+// nodes except dropped. Lower is safer.
+func riskWithout(nodes []Node, dropped Node) int {
+	var remaining []fleet.FailureDomain
+	for _, node := range nodes {
+		if node.ID != dropped.ID {
+			remaining = append(remaining, node.Domain)
 		}
 	}
-	return list[best].Node.ID
+	return fleet.Exposure(remaining)
 }
 
 // misplaced reports whether moving one replica to another machine or rack would make the container safer.

@@ -89,21 +89,28 @@ func (ev *evaluator) anyMemberUnreported() bool {
 func (ev *evaluator) anyGood() bool {
 	return slices.ContainsFunc(ev.Replicas, func(r Replica) bool {
 		mayBeGood := r.is(unreported) && r.Member
-		return r.is(present, unclosed) || mayBeGood
+		return r.isAnyOf(present, unclosed) || mayBeGood
 	})
 }
 
-// missingReplicas returns how many replicas are missing, not counting copies under way.
+// missingReplicas returns how many more replicas the container needs on nodes in service. The result is negative if
+// there is a surplus.
 func (ev *evaluator) missingReplicas() int {
-	minimum := min(ev.MaintenanceMinimum, ev.Factor)
-	if ev.maintenanceCount == 0 {
-		minimum = 0
-	}
-	// Replicas in maintenance count towards the factor, as long as the minimum is in service.
-	return max(ev.Factor-ev.maintenanceCount-ev.presumedIntact, minimum-ev.presumedIntact)
+	return ev.replicasWantedInService() - ev.presumedIntact
 }
 
-// copiesToOrder returns how many copies to order now.
+// replicasWantedInService returns how many of the container's replicas should be on nodes in service.
+func (ev *evaluator) replicasWantedInService() int {
+	// A replica on a node in maintenance is expected back, and so needs no substitute.
+	wanted := ev.Factor - ev.maintenanceCount
+
+	// But a configured minimum must stay available meanwhile. That minimum never exceeds the replication factor.
+	minimum := min(ev.MaintenanceMinimum, ev.Factor)
+	return max(wanted, minimum)
+}
+
+// copiesToOrder returns how many new replicas to order now: the missing ones, less those that can be repaired on their
+// own nodes and those that are being written already.
 func (ev *evaluator) copiesToOrder() int {
 	return ev.missingReplicas() - ev.repairableCount - ev.Arriving
 }
@@ -111,7 +118,7 @@ func (ev *evaluator) copiesToOrder() int {
 // nodesToReplace returns the nodes that should leave the replica set, the least useful first.
 func (ev *evaluator) nodesToReplace() (nodes []string) {
 	isDead := func(r Replica) bool { return r.condition() == dead && !r.Node.inMaintenance() }
-	isBeyondRepair := func(r Replica) bool { return r.is(lacking, damaged) && !ev.repairable(r) }
+	isBeyondRepair := func(r Replica) bool { return r.isAnyOf(lacking, damaged) && !ev.repairable(r) }
 	isLeaving := func(r Replica) bool { return r.Node.leaving() }
 	for _, shouldGo := range []func(Replica) bool{isDead, isBeyondRepair, isLeaving} {
 		for _, r := range ev.members {
@@ -166,7 +173,7 @@ func (ev *evaluator) repairMembers() {
 // has disappeared.
 func (ev *evaluator) closeOrRepair(replica Replica) {
 	if replica.is(unclosed) {
-		ev.orderWhenSettled(Close, replica)
+		ev.orderIfProblemPersists(Close, replica) // the report of the closing may just be late
 		return
 	}
 	if !ev.repairable(replica) || replica.Busy {
@@ -176,81 +183,107 @@ func (ev *evaluator) closeOrRepair(replica Replica) {
 		return // there is nothing to copy to the replica
 	}
 
-	// Reported damage is certain, and is repaired at once. A replica that has disappeared may just be reported late.
-	// Its repair waits until the container has been Suspect for a while.
-	ev.Suspect = true
-	if replica.is(damaged) || ev.SuspicionHasLasted {
+	if replica.is(damaged) {
+		// The node itself has reported the damage, so there is no reason to wait.
+		ev.noteProblem()
 		ev.addAction(Action{Kind: Repair, Node: replica.Node.ID})
+		return
 	}
+	// The replica has disappeared, unless its report is just late.
+	ev.orderIfProblemPersists(Repair, replica)
 }
 
-// gainsFromRepair reports whether there is something to copy to a damaged or lacking replica. A damaged one is also its
-// own source: its blocks may be intact in a file that has a bad record, or that was deleted and is still open.
-func (ev *evaluator) gainsFromRepair(r Replica) bool {
-	if r.condition() == damaged {
-		return ev.HasListedBlocks || ev.sourcesBut(r) > 0
+// gainsFromRepair reports whether a repair could restore anything to a replica that is damaged or has disappeared.
+func (ev *evaluator) gainsFromRepair(replica Replica) bool {
+	hasOtherSource := ev.otherSourceCount(replica) > 0
+	if replica.is(damaged) {
+		// Even without another source, the datanode can try to salvage the blocks that om lists. They may be intact in
+		// a file that has a bad record, or that was deleted and is still open.
+		return hasOtherSource || ev.HasListedBlocks
 	}
-	hasData := ev.HasListedBlocks || ev.hasBlocks
-	return hasData && ev.sourcesBut(r) > 0
+	hasData := ev.HasListedBlocks || ev.hasBlocks // according to om, or to a datanode
+	return hasOtherSource && hasData
 }
 
-// repairDiffering reconciles replicas with om's list if their contents differ, if a surplus replica or
-// shard can then be removed, or if a single replica has to replace others.
+// repairDiffering has the replicas compared with om's list of blocks, if they need proof that they are complete.
 func (ev *evaluator) repairDiffering() {
-	ev.orderComparisons(toCompare{unverified: ev.needsVerification(), neverCompared: len(ev.Strays) > 0})
+	var compare whenToCompare
+	if ev.needsVerification() {
+		compare.afterEachChange = true
+	}
+	if hasLeftoverShards := len(ev.Strays) > 0; hasLeftoverShards {
+		compare.atLeastOnce = true // the shards are deleted only after the replicas have proved complete
+	}
+	ev.orderComparisons(compare)
 }
 
-// needsVerification reports whether the container's replicas have to be compared with om's list of blocks, because the
-// reports of the datanodes cannot show that the replicas are complete.
+// needsVerification reports whether the container's replicas have to be compared with om's list of blocks. Normally
+// they do not, because replicas with equal contents confirm each other.
 func (ev *evaluator) needsVerification() bool {
-	// Once the replica set has enough good replicas, those outside it are to be deleted. But a surplus replica with a
-	// different content might hold the only copy of a block.
-	mayHaveUniqueBlocks := func(surplus Replica) bool { return !ev.isDispensable(surplus) }
-	if ev.soundCount >= ev.Factor && slices.ContainsFunc(ev.nonMembers, mayHaveUniqueBlocks) {
+	if ev.contentsDiffer() || ev.surplusMayHaveUniqueBlocks() {
 		return true
 	}
+	// Nothing confirms a lone replica, so verify it before any other copy is given up in its favour.
+	return ev.onlyOnePresent && ev.loneReplicaSupersedesOthers()
+}
 
-	// Several replicas confirm each other if they have the same content.
-	if !ev.onlyOnePresent {
-		return !ev.allAgree
+// surplusMayHaveUniqueBlocks reports whether a replica outside the replica set is due for deletion, but might hold the
+// only copy of a block.
+func (ev *evaluator) surplusMayHaveUniqueBlocks() bool {
+	if ev.soundCount < ev.Factor {
+		return false // no deletion is due until the replica set has enough good replicas
+	}
+	return slices.ContainsFunc(ev.nonMembers, func(surplus Replica) bool { return !ev.isDispensable(surplus) })
+}
+
+// loneReplicaSupersedesOthers reports whether other copies are to be given up in favour of the only usable replica in
+// the replica set.
+func (ev *evaluator) loneReplicaSupersedesOthers() bool {
+	if len(ev.Strays) > 0 {
+		return true // a conversion has left shards behind
 	}
 
-	// Nothing confirms a single replica. That matters if other copies are to be given up in its favour: replicas beyond
-	// the replication factor, or shards that a conversion has left behind.
-	hasEnoughReplicas := ev.presumedIntact >= ev.Factor
-	hasOtherReplicas := len(ev.members)+len(ev.nonMembers) > 1
-	hasSurplusReplicas := hasEnoughReplicas && hasOtherReplicas
-	return hasSurplusReplicas || len(ev.Strays) > 0
+	// For example, a container with a replication factor of one has moved, and its old node still has a replica.
+	meetsFactor := ev.presumedIntact >= ev.Factor
+	knownReplicas := len(ev.members) + len(ev.nonMembers) // usable or not, inside or outside the replica set
+	return meetsFactor && knownReplicas > 1
 }
 
-// toCompare selects the replicas or shards for orderComparisons.
-type toCompare struct {
-	unverified    bool // those that are not Verified
-	neverCompared bool // those that are not even Compared
+// whenToCompare says how often each replica or shard has to be compared with om's list of blocks.
+type whenToCompare struct {
+	atLeastOnce     bool // any earlier comparison is enough
+	afterEachChange bool // a comparison counts only as long as the content stays the same
 }
 
-// orderComparisons adds a Repair for the selected replicas or shards of the replica set. A Repair makes the datanode
-// compare its copy with om's list of blocks, and fetch what is missing. The copy is Compared from then on, and Verified
-// for as long as its content stays the same.
-func (ev *evaluator) orderComparisons(selected toCompare) {
-	// If all copies are suspected of lacking the same blocks, they need verifying whatever the caller has selected.
-	mustBeVerified := selected.unverified || ev.AllMayLackBlocks()
-	for _, member := range ev.members {
-		if !member.is(present) {
-			continue
-		}
-		switch {
-		case mustBeVerified && !member.Verified,
-			selected.neverCompared && !member.Compared,
-			member.Report.State == dnpb.ContainerState_QUASI_CLOSED: // only a fully CLOSED copy can be relied on
-			ev.orderWhenSettled(Repair, member)
+// orderComparisons orders the nodes of the replica set to compare their copies with om's list of blocks, as far as that
+// is due. The order is a Repair, because the node also fetches whatever it finds missing.
+func (ev *evaluator) orderComparisons(when whenToCompare) {
+	if ev.AllMayLackBlocks() {
+		when.afterEachChange = true // equal contents prove nothing if all copies may lack the same blocks
+	}
+	for _, held := range ev.members {
+		if held.is(present) && when.isDue(held) {
+			ev.orderIfProblemPersists(Repair, held)
 		}
 	}
 }
 
-// sourcesBut returns how many living nodes report the container, apart from the node of r.
-func (ev *evaluator) sourcesBut(r Replica) int {
-	if r.Report != nil && r.condition() != dead {
+// isDue reports whether a replica or shard has to be compared with om's list of blocks now.
+func (when whenToCompare) isDue(held Replica) bool {
+	if when.atLeastOnce && !held.Compared {
+		return true
+	}
+	isUnchangedSinceComparison := held.Verified
+	if when.afterEachChange && !isUnchangedSinceComparison {
+		return true
+	}
+	// Only a fully CLOSED copy can be relied on, so a QUASI_CLOSED one is compared in any case.
+	return held.Report.State == dnpb.ContainerState_QUASI_CLOSED
+}
+
+// otherSourceCount returns how many living nodes report the container, apart from the node of the given replica.
+func (ev *evaluator) otherSourceCount(replica Replica) int {
+	if replica.isReachable() { // then livingHolders includes it
 		return ev.livingHolders - 1
 	}
 	return ev.livingHolders

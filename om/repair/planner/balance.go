@@ -179,7 +179,7 @@ func (p *plan) planMoves(request *Balance, usage utilization) (anyPostponed bool
 // move plans to move a replica or a shard, and reports whether that is possible now.
 func (p *plan) move(c *evaluation.Container, from, to string) bool {
 	// The failure domain of one replica or shard depends on those of the others, so only one moves at a time.
-	if len(p.load.additions(c.Info.Id)) > 0 {
+	if len(p.load.pendingWrites(c.Info.Id)) > 0 {
 		return false
 	}
 	a := evaluation.Action{Kind: evaluation.Copy, Node: to, Replaces: from}
@@ -214,7 +214,7 @@ func (p *plan) receiver(usage utilization, container *evaluation.Container, give
 			continue
 		}
 		shareAfter := usage.share[node.ID] + float64(bytes)/usage.size[node.ID]
-		exceedsDiskLimit := p.levelFor(node, bytes) > diskspace.Balancing.StopsAt()
+		exceedsDiskLimit := p.levelNeededFor(node, bytes) > diskspace.Balancing.StopsAt()
 		if shareAfter > maxShare || exceedsDiskLimit {
 			continue
 		}

@@ -56,27 +56,42 @@ func (p *plan) replaceBlocks(damage Damage) {
 	p.repair(container, damage.Node, damage.Locals)
 }
 
-// awaitsBackup reports whether a datanode's other repairs must let a check that reads from the backup go first. They
-// all share one retry delay, so the failing repair of a lost block would starve the only step that can restore the
-// block. The check may be nil.
-func (check *Check) awaitsBackup(c *evaluation.Container, node string) bool {
+// awaitsBackup reports whether a datanode is due to repair its copy of a container from the backup, as part of this
+// check. The check may be nil.
+//
+// The datanode's other repairs of the container must then wait. They all share one retry delay, so a repair that keeps
+// failing on a lost block would starve the only step that can restore the block.
+func (check *Check) awaitsBackup(container *evaluation.Container, node string) bool {
 	if check == nil || check.Backup == nil {
 		return false
 	}
-	return !check.Ordered[node] && c.Info.State >= dnpb.ContainerState_CLOSED
+	canBeChecked := container.Info.State >= dnpb.ContainerState_CLOSED
+	return canBeChecked && !check.Ordered[node]
 }
 
-// isBeyondRepair reports whether a node's replica or shard is damaged as a whole, or its shard is gone, while there are
-// too few sources to write it again.
-func (p *plan) isBeyondRepair(c *evaluation.Container, node string) bool {
-	if len(p.sources(c, repairOf(c, node))) >= max(c.Scheme().Data, 1) {
+// isBeyondRepair reports whether it is pointless to order a node to repair bad blocks. That is so if the node's whole
+// replica or shard would have to be written again, and there is too little to read from.
+func (p *plan) isBeyondRepair(container *evaluation.Container, node string) bool {
+	sources := p.sources(container, repairOf(container, node))
+	neededForRead := max(container.Scheme().Data, 1) // the number of data shards, or one replica
+	if len(sources) >= neededForRead {
 		return false
 	}
-	return slices.ContainsFunc(c.Members(), func(r evaluation.Replica) bool {
-		isGone := r.Report == nil && c.Info.Encoding != nil
-		isLost := isGone || r.Report.GetState() == dnpb.ContainerState_UNHEALTHY
-		return r.Node.ID == node && isLost
+
+	return slices.ContainsFunc(container.Members(), func(held evaluation.Replica) bool {
+		return held.Node.ID == node && needsFullRewrite(container, held)
 	})
+}
+
+// needsFullRewrite reports whether a replica or shard is in too bad a state for a repair of single blocks.
+func needsFullRewrite(container *evaluation.Container, held evaluation.Replica) bool {
+	if held.Report != nil {
+		return held.Report.State == dnpb.ContainerState_UNHEALTHY
+	}
+	// The node does not report its copy. A shard then has to be rebuilt from the other shards, whereas a replica comes
+	// back through an ordinary repair order.
+	isShard := container.Info.Encoding != nil
+	return isShard
 }
 
 // planCheck plans this round's part of a check, and adds it to p.Checks. In a check, each living node of the replica
@@ -95,7 +110,7 @@ func (p *plan) planCheck(container *evaluation.Container, check *Check) {
 		}
 	}
 
-	// If so many nodes are dead that the container is unreadable, other nodes have to fetch it from the backup.
+	// The loop has skipped the dead nodes. If a backup is available, other nodes may be able to restore their copies.
 	if check.Backup != nil {
 		if done := p.fetchFromBackup(container, check); !done {
 			planned.More = true
@@ -129,32 +144,55 @@ func (p *plan) planComparison(container *evaluation.Container, replica evaluatio
 }
 
 // fetchFromBackup plans to restore a container from the backup, if too many of its datanodes have died to read it. It
-// returns false if a later round has to try again.
-//
-// The first step fences the container, which makes om refuse further commits in it. Without the fence, a slow writer
-// could commit a block that only the dead datanodes have. The restored copies would already count as complete, so the
-// block would be deleted with the old copies when those datanodes return.
+// returns true if nothing is left to plan, and false if a later round has to try again.
 func (p *plan) fetchFromBackup(container *evaluation.Container, check *Check) (done bool) {
-	switch {
-	case container.Info.Preserved && !container.Info.Fenced:
-		return true // a container that is preserved after a recovery of om must not be fenced
-	case container.Arriving > 0:
-		return true // a new replica is being written already
-	case evaluation.Evaluate(*container).Health != evaluation.Missing:
-		return true // the container can be read without the backup
+	if !shouldFetchFromBackup(container) {
+		return true
 	}
 
-	firstNewStep := len(p.Steps)
+	stepsBefore := len(p.Steps)
 	p.recreateLostCopies(container)
-	for i, step := range p.Steps[firstNewStep:] {
-		step.Fences = i == 0 && !container.Info.Fenced // if the first step fails, the others are skipped
+	newSteps := p.Steps[stepsBefore:]
+	for _, step := range newSteps {
 		step.Check = check
 		step.Sources = append(step.Sources, Source{Node: check.Backup})
 	}
+	fenceBeforeRestore(container, newSteps)
 
-	// If any datanode can take no further order, a step may have been left out for that reason.
-	isAtLimit := func(node Datanode) bool { return !p.withinLimits(node.ID, noSource, fullShare) }
-	return !slices.ContainsFunc(p.targets, isAtLimit)
+	// recreateLostCopies may have left out a copy because the datanode for it was busy.
+	return !p.isAnyTargetBusy()
+}
+
+// shouldFetchFromBackup reports whether a container has to be restored from the backup, and safely can be.
+func shouldFetchFromBackup(container *evaluation.Container) bool {
+	// A restore is safe only once the container is fenced against further commits; see fenceBeforeRestore. But om never
+	// fences a container that it preserves after a recovery of its metadata.
+	if !container.Info.Fenced && container.Info.Preserved {
+		return false
+	}
+	if container.Arriving > 0 {
+		return false // a new replica is being written already
+	}
+	return evaluation.Evaluate(*container).Health == evaluation.Missing
+}
+
+// fenceBeforeRestore makes om refuse further commits in a container before the steps restore it from the backup.
+// Without that fence, a block could be lost:
+//  1. A client writes the block to the container's datanodes, which then die.
+//  2. The container is restored without the block, and the new copies are found to be complete.
+//  3. The client commits the block.
+//  4. The datanodes return, and their copies, the only ones with the block, are deleted as surplus.
+func fenceBeforeRestore(container *evaluation.Container, steps []*Step) {
+	if len(steps) > 0 && !container.Info.Fenced {
+		steps[0].Fences = true // if the first step fails, the others are skipped
+	}
+}
+
+// isAnyTargetBusy reports whether the limits on concurrent orders keep some datanode from taking a new copy.
+func (p *plan) isAnyTargetBusy() bool {
+	return slices.ContainsFunc(p.targets, func(node Datanode) bool {
+		return !p.withinLimits(node.ID, noSource, fullShare)
+	})
 }
 
 // recreateLostCopies plans a new shard for each shard on a dead datanode. A replicated container gets one new replica,
@@ -172,7 +210,7 @@ func (p *plan) recreateLostCopies(container *evaluation.Container) {
 	}
 	// The new replica replaces none of the dead datanodes, because they may return with blocks that the backup lacks.
 	action := evaluation.Action{Kind: evaluation.Copy, Replaces: ""}
-	action.Node = p.chooseTarget(container, action, urgent)
+	action.Node = p.chooseTarget(container, action, forUrgentRepair)
 	if action.Node != "" {
 		p.order(&Step{Action: action, Container: container.Info.Id, Bytes: copyBytes(container)})
 	}

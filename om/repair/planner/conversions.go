@@ -15,9 +15,10 @@ import (
 // conversionShare is the share of the limits on orders that conversions can use. The rest stays free for repairs.
 const conversionShare = 0.5
 
-func isConversion(c *evaluation.Container, a evaluation.Action) bool {
-	decodes := a.Kind == evaluation.Copy && c.Info.Encoding != nil
-	return a.Kind == evaluation.Encode || decodes
+// isConversion reports whether an action writes a container in another redundancy scheme than its present one.
+func isConversion(container *evaluation.Container, action evaluation.Action) bool {
+	makesReplicaFromShards := action.Kind == evaluation.Copy && container.Info.Encoding != nil
+	return action.Kind == evaluation.Encode || makesReplicaFromShards
 }
 
 // convert plans those of a container's actions that convert it to another redundancy scheme.
@@ -34,31 +35,30 @@ func (p *plan) convert(container *evaluation.Container, actions []evaluation.Act
 		return // a shard is being rebuilt, and repairs come before conversions
 	}
 
-	// The kind of work determines how full the targets may get, and depends on the forecast of free space. A trial
-	// plan serves to make that forecast, so it keeps this function and calls it again with its result.
-	scheme := ompb.SchemeOf(actions[0].Encoding)
-	reason := p.load.needOf(container)
-	kindOfWork := func(f Forecast) diskspace.Work { return f.conversionWork(reason, container, scheme, p.Replicas) }
+	// The more pressing the reason for the conversion, the fuller its targets may get.
+	reason := p.load.reasonToWrite(container)
+	newScheme := ompb.SchemeOf(actions[0].Encoding) // the same in all actions
+	limit := p.fillLimitOfConversion(reason, container, newScheme)
 
-	steps := p.conversionSteps(container, actions, reason, kindOfWork(p.Forecast).StopsAt())
+	steps := p.conversionSteps(container, actions, reason, limit.levelUnder(p.Forecast))
 	hasBusyTarget := slices.ContainsFunc(steps, func(s *Step) bool { return !p.mayConvert(s.Node, s.Container) })
 	if hasBusyTarget {
 		return
 	}
 	for _, step := range steps {
 		step.Sources = p.sources(container, step.Action)
-		p.recordTrialWrite(step, reason, kindOfWork)
-		p.add(step)
+		p.addWrite(step, reason, limit)
 	}
 }
 
 // conversionSteps chooses a datanode for each new replica or shard of a conversion, and returns the steps that write
 // them. It first considers only datanodes with plenty of free space, and then admits fuller ones, up to the fill level
 // maxLevel. It returns nil if too few datanodes qualify even then.
-func (p *plan) conversionSteps(container *evaluation.Container, actions []evaluation.Action, reason need,
+func (p *plan) conversionSteps(container *evaluation.Container, actions []evaluation.Action, reason writeReason,
 	maxLevel diskspace.Level) []*Step {
 	if p.isTrial {
-		maxLevel = overdrawn // a trial plan is only a simulation, and overfills disks to learn how much space they lack
+		// A trial plan is only a simulation, and overfills disks to learn how much space they lack.
+		maxLevel = beyondAllLevels
 	}
 	scheme := ompb.SchemeOf(actions[0].Encoding)
 	const lowestLevel = diskspace.BackfillFull
@@ -68,7 +68,7 @@ func (p *plan) conversionSteps(container *evaluation.Container, actions []evalua
 		if scheme.Shards() > 0 {
 			steps = p.encodingSteps(container, actions[0], targets) // one action stands for all shards
 		} else {
-			steps = p.decodingSteps(container, actions, targets)
+			steps = p.replicaSteps(container, actions, targets)
 		}
 		if steps != nil {
 			return steps
@@ -84,30 +84,41 @@ func (p *plan) mayConvert(node string, container uint64) bool {
 	return isAllowed && !p.load.IsTaken(container, node)
 }
 
-// conversionTargets returns the datanodes that can take one of the shards or replicas that a container has in
-// newScheme, without getting fuller than maxLevel. reason says how pressing the conversion is. Datanodes that can begin
-// now come first, and among equals the emptiest.
+// conversionTargets returns the datanodes that can take one shard or replica of a container's new scheme without
+// getting fuller than maxLevel. The best targets come first.
 func (p *plan) conversionTargets(container *evaluation.Container, newScheme ompb.Scheme, maxLevel diskspace.Level,
-	reason need) []fleet.Candidate {
-	isUnsuitable := func(node Datanode) bool {
-		levelAfter := p.levelFor(node, container.ShardBytes(newScheme))
-		if levelAfter > maxLevel {
-			return true
-		}
-		if p.awaitsDeletions(node, levelAfter, reason) {
-			return true // the datanode is nearly full, and should first delete the old copies that it still holds
-		}
-		return p.load.IsTaken(container.Info.Id, node.ID) // a datanode gets one order per container at a time
-	}
-	nodes := slices.DeleteFunc(p.working(), isUnsuitable)
+	reason writeReason) []fleet.Candidate {
+	bytes := container.ShardBytes(newScheme)
 
-	busyRank := func(node Datanode) int { return oneIf(!p.mayConvert(node.ID, container.Info.Id)) }
-	slices.SortStableFunc(nodes, func(a, b Datanode) int {
-		readyFirst := busyRank(a) - busyRank(b)
-		emptiestFirst := cmp.Compare(p.available(b, diskspace.Full), p.available(a, diskspace.Full))
-		return cmp.Or(readyFirst, emptiestFirst)
-	})
-	return candidates(nodes)
+	var ready, busy []Datanode
+	for _, node := range p.working() {
+		fillLevel := p.levelNeededFor(node, bytes)
+		if fillLevel > maxLevel {
+			continue
+		}
+		if p.awaitsDeletions(node, fillLevel, reason) {
+			continue // unless the reason is urgent, a nearly full datanode first deletes its obsolete copies
+		}
+		if p.load.IsTaken(container.Info.Id, node.ID) {
+			continue // a datanode gets one order per container at a time
+		}
+
+		if p.mayConvert(node.ID, container.Info.Id) {
+			ready = append(ready, node)
+		} else {
+			busy = append(busy, node) // suitable, but the conversion would have to wait for it
+		}
+	}
+
+	p.sortEmptiestFirst(ready)
+	p.sortEmptiestFirst(busy)
+	return candidates(append(ready, busy...))
+}
+
+// sortEmptiestFirst sorts datanodes by how many more bytes they can take until they are full, in descending order.
+func (p *plan) sortEmptiestFirst(nodes []Datanode) {
+	freeBytes := func(node Datanode) int64 { return p.bytesLeftBefore(node, diskspace.Full) }
+	slices.SortStableFunc(nodes, func(a, b Datanode) int { return cmp.Compare(freeBytes(b), freeBytes(a)) })
 }
 
 // encodingSteps returns a step for each shard that a conversion to erasure coding has yet to finish. It returns nil if
@@ -168,11 +179,33 @@ func isShardWritten(container *evaluation.Container, write evaluation.Action) bo
 	})
 }
 
-// decodingSteps returns the steps that write whole replicas of an encoded container, one for each action in copies. An
-// action that names no node gets one of the targets. The result is nil if there are too few targets.
-func (p *plan) decodingSteps(container *evaluation.Container, copies []evaluation.Action,
+// replicaSteps returns the steps that convert an erasure-coded container to whole replicas, one for each action in
+// copies. The result is nil if there are too few targets.
+//
+// An action names its node if that node has an old replica, which only needs completing. Each other action gets one of
+// the targets.
+func (p *plan) replicaSteps(container *evaluation.Container, copies []evaluation.Action,
 	targets []fleet.Candidate) (steps []*Step) {
-	// The new replicas should avoid the machines and racks that have a replica already.
+	mostNeeded := len(copies) // if no action names its node
+	newNodes := chooseReplicaNodes(container, targets, mostNeeded)
+
+	replicaBytes := container.ShardBytes(ompb.Scheme{}) // the zero scheme stands for whole replicas
+	for _, action := range copies {
+		if action.Node == "" {
+			if len(newNodes) == 0 {
+				return nil
+			}
+			action.Node = newNodes[0].ID
+			newNodes = newNodes[1:]
+		}
+		steps = append(steps, &Step{Action: action, Container: container.Info.Id, Bytes: replicaBytes, Converts: true})
+	}
+	return steps
+}
+
+// chooseReplicaNodes chooses up to count of the targets for further replicas of a container, the best first. It avoids
+// the machines and racks that have a replica in service already. The call overwrites targets.
+func chooseReplicaNodes(container *evaluation.Container, targets []fleet.Candidate, count int) []fleet.Candidate {
 	var occupied []fleet.FailureDomain
 	for _, replica := range container.Replicas {
 		if replica.Node.Health != fleet.Dead && replica.Node.State == ompb.InService {
@@ -180,18 +213,5 @@ func (p *plan) decodingSteps(container *evaluation.Container, copies []evaluatio
 		}
 	}
 	targets = slices.DeleteFunc(targets, func(n fleet.Candidate) bool { return hasReplica(container, n.ID) })
-	chosen := fleet.Choose(targets, len(copies), occupied, pickFirst) // not random: plans are reproducible
-
-	replicaBytes := container.ShardBytes(ompb.Scheme{}) // the zero scheme stands for whole replicas
-	for _, action := range copies {
-		if action.Node == "" {
-			if len(chosen) == 0 {
-				return nil
-			}
-			action.Node = chosen[0].ID
-			chosen = chosen[1:]
-		}
-		steps = append(steps, &Step{Action: action, Container: container.Info.Id, Bytes: replicaBytes, Converts: true})
-	}
-	return steps
+	return fleet.Choose(targets, count, occupied, pickFirst) // not random: plans are reproducible
 }

@@ -5,19 +5,21 @@ package planner
 import (
 	"slices"
 
-	"github.com/mini-ozone/mini-ozone/internal/diskspace"
 	"github.com/mini-ozone/mini-ozone/om/fleet"
 	"github.com/mini-ozone/mini-ozone/om/repair/evaluation"
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// copy plans a further replica. If there is no datanode for it, a replica whose repairs have failed is tried once more.
-func (p *plan) copy(c *evaluation.Container, a evaluation.Action) {
-	if a.Node != "" {
-		p.write(c, a)
-	} else if !p.writeElsewhere(c, a) {
-		p.repairAgain(c, a.Replaces)
+// copy plans a further replica, and chooses its datanode unless the action names one.
+func (p *plan) copy(container *evaluation.Container, action evaluation.Action) {
+	if action.Node != "" {
+		p.write(container, action)
+		return
+	}
+	if hasTarget := p.writeElsewhere(container, action); !hasTarget {
+		// The last resort is another attempt to repair the replica that the new one was meant to replace.
+		p.repairAgain(container, action.Replaces)
 	}
 }
 
@@ -49,7 +51,7 @@ func (p *plan) rebuild(container *evaluation.Container, action evaluation.Action
 // safestMove finds the shard whose move to another datanode makes a container safest. It returns the action with that
 // shard in Shard, and the shard's present node in Replaces. If no move helps, the action keeps the shard that it has.
 func (p *plan) safestMove(container *evaluation.Container, action evaluation.Action) evaluation.Action {
-	reason := p.needFor(container, action)
+	reason := p.reasonForAction(container, action)
 	best := action
 	best.Replaces = container.Info.Nodes[action.Shard]
 
@@ -72,31 +74,29 @@ func (p *plan) safestMove(container *evaluation.Container, action evaluation.Act
 	return best
 }
 
-// needFor classifies how badly a container needs the new replica or shard that an action asks for.
-func (p *plan) needFor(container *evaluation.Container, action evaluation.Action) need {
-	if action.Safer {
-		// No copy is missing, and the action only spreads the copies better over machines and racks. That is optional,
-		// unless the loss of a single machine would destroy the container.
+// reasonForAction returns why an action writes a new replica or shard. The reason decides how far the write may fill a
+// disk: an optional improvement must leave ample space, whereas a repair may take more.
+func (p *plan) reasonForAction(container *evaluation.Container, action evaluation.Action) writeReason {
+	if onlyImprovesSpread := action.Safer; onlyImprovesSpread {
+		// A better spread over machines and racks is optional, unless one failed machine would destroy the container.
 		if dependsOnOneMachine(container, container.LivingDomains()) {
-			return repair
+			return forRepair
 		}
-		return improvement
+		return forImprovement
 	}
 
-	// Any other action makes up for a copy that is lost or is going away, so it is never a mere improvement.
-	reason := p.load.needOf(container)
-	if reason == improvement {
-		return repair
-	}
-	return reason
+	// Any other action makes up for a copy that is lost or is going away, so it is at least a repair. The state of the
+	// container may give a more pressing reason. Reasons are ordered from the least to the most pressing.
+	return max(forRepair, p.load.reasonToWrite(container))
 }
 
 // writeElsewhere chooses a datanode for the new replica or shard of an action, and plans the write. It reports whether
 // it has found a datanode, even if the write cannot be ordered yet.
 func (p *plan) writeElsewhere(container *evaluation.Container, action evaluation.Action) (hasTarget bool) {
-	reason := p.needFor(container, action) // the more pressing the reason, the fuller the target may be
-	if p.isTrial && reason == improvement {
-		return false // a trial plan forecasts the space for necessary work, and leaves out optional moves
+	reason := p.reasonForAction(container, action) // the more pressing the reason, the fuller the target may be
+	if p.isTrial && reason == forImprovement {
+		// This plan only simulates whether the necessary work fits on the disks, so it leaves out optional moves.
+		return false
 	}
 	action.Node = p.chooseTarget(container, action, reason)
 	if action.Node == "" {
@@ -104,10 +104,7 @@ func (p *plan) writeElsewhere(container *evaluation.Container, action evaluation
 	}
 
 	if step := p.newCopy(container, action); step != nil {
-		// A trial can classify its writes only at its end, when the forecast is known, so it is given a function.
-		kindOfWork := func(f Forecast) diskspace.Work { return f.copyWork(reason, step.Node) }
-		p.recordTrialWrite(step, reason, kindOfWork)
-		p.add(step)
+		p.addWrite(step, reason, fillLimitOfCopy(reason, step.Node))
 	}
 	return true
 }
@@ -140,18 +137,24 @@ func (p *plan) newCopy(container *evaluation.Container, action evaluation.Action
 		}
 	}
 
-	// A step without sources is useless, with two exceptions:
-	//   - A shard may be rebuilt from the backup, which fetchFromBackup adds as a source later.
-	//   - The target may hold the only replica, as when a datanode has returned under a new id. The order then just
-	//     verifies that replica.
-	needsSource := action.Kind == evaluation.Copy && !targetHasCopy
-	if needsSource && len(step.Sources) == 0 {
-		return nil
-	}
-	if !p.mayOrder(step) {
+	if !hasSomethingToRead(step, targetHasCopy) || !p.mayOrder(step) {
 		return nil
 	}
 	return step
+}
+
+// hasSomethingToRead reports whether a step that writes a replica or shard can get the data from anywhere.
+func hasSomethingToRead(step *Step, targetHasCopy bool) bool {
+	if len(step.Sources) > 0 {
+		return true
+	}
+	if targetHasCopy {
+		// The target holds the only copy, as when a datanode has returned under a new id. The step just verifies it.
+		return true
+	}
+	// A shard may still be rebuilt from the backup, which fetchFromBackup adds to the sources later.
+	writesShard := step.Kind != evaluation.Copy
+	return writesShard
 }
 
 // repairAgain plans another repair of a replica whose repairs have failed.

@@ -20,8 +20,8 @@ type Forecast struct {
 	RepairsFit bool
 	// RemovalsFit means that uploads are still possible afterwards.
 	RemovalsFit bool
-	// Tight has the datanodes that may go beyond the level Full for that.
-	Tight map[string]bool
+	// MayUseReserve has the datanodes that may go beyond the level Full for that.
+	MayUseReserve map[string]bool
 
 	Waiting map[uint64]bool // the containers whose repair or removal will wait for space
 	// Shortfalls is what they wait for, ordered by datanode. If they lack nothing, it is what conversions wait for.
@@ -37,11 +37,11 @@ type Shortfall struct {
 	Bytes uint64
 }
 
-func (f Forecast) fits(why need) bool {
-	if why == removal {
+func (f Forecast) fits(why writeReason) bool {
+	if why == forRemoval {
 		return f.RemovalsFit
 	}
-	return why == repair && f.RepairsFit
+	return why == forRepair && f.RepairsFit
 }
 
 // trialWrite is a replica or a shard that the trial of all repairs has put on a datanode.
@@ -49,42 +49,44 @@ type trialWrite struct {
 	container uint64
 	node      string
 	bytes     uint64
-	why       need
-	work      func(Forecast) diskspace.Work
+	why       writeReason
+	limit     fillLimit
 
-	level      diskspace.Level // see levelFor
-	beyondFull int64           // by how many bytes the write has passed the level Full
-	beyondStop int64           // the same for the level at which its work stops in the trial
+	levelNeeded      diskspace.Level // see levelNeededFor
+	bytesBeyondFull  int64           // by how many bytes the write has passed the level Full
+	bytesBeyondLimit int64           // the same for the level at which its work stops in the trial
 }
 
-// recordTrialWrite records how full a step would make its datanode. It does so only in a trial, the simulated plan from
-// which TryRepairs forecasts whether all repairs fit on the disks. Call it before adding the step to the plan, or the
-// step's bytes count twice.
-//
-// kindOfWork classifies the write, which determines how full the datanode may get. It is a function because the answer
-// depends on the forecast, and the final forecast is known only after the trial.
-func (p *plan) recordTrialWrite(step *Step, reason need, kindOfWork func(Forecast) diskspace.Work) {
-	if !p.isTrial {
-		return
+// addWrite adds a step that writes a new replica or shard. If the plan only simulates whether repairs fit on the disks,
+// the write is also recorded for that judgement.
+func (p *plan) addWrite(step *Step, reason writeReason, limit fillLimit) {
+	if p.isTrial {
+		p.recordTrialWrite(step, reason, limit)
 	}
+	p.add(step)
+}
+
+// recordTrialWrite records how full a simulated step would make its datanode. Call it before adding the step to the
+// plan, or the step's bytes count twice.
+func (p *plan) recordTrialWrite(step *Step, reason writeReason, limit fillLimit) {
 	node := p.Datanodes[step.Node]
 	// The result is negative if the datanode stays below the fill level.
-	bytesBeyond := func(level diskspace.Level) int64 { return int64(step.Bytes) - p.available(node, level) }
+	bytesBeyond := func(level diskspace.Level) int64 { return int64(step.Bytes) - p.bytesLeftBefore(node, level) }
 	p.writes = append(p.writes, trialWrite{
-		container:  step.Container,
-		node:       step.Node,
-		bytes:      step.Bytes,
-		why:        reason,
-		work:       kindOfWork,
-		level:      p.levelFor(node, step.Bytes),
-		beyondFull: bytesBeyond(diskspace.Full),
-		beyondStop: bytesBeyond(kindOfWork(p.Forecast).StopsAt()),
+		container:        step.Container,
+		node:             step.Node,
+		bytes:            step.Bytes,
+		why:              reason,
+		limit:            limit,
+		levelNeeded:      p.levelNeededFor(node, step.Bytes),
+		bytesBeyondFull:  bytesBeyond(diskspace.Full),
+		bytesBeyondLimit: bytesBeyond(limit.levelUnder(p.Forecast)),
 	})
 }
 
 // allowedLevel returns how full the write may make its datanode under a forecast.
 func (w trialWrite) allowedLevel(forecast Forecast) diskspace.Level {
-	return w.work(forecast).StopsAt()
+	return w.limit.levelUnder(forecast)
 }
 
 // countAsFreed makes the rest of a trial treat the space of a replica or shard as free.
@@ -95,21 +97,15 @@ func (p *plan) countAsFreed(held evaluation.Replica) { p.freed[held.Node.ID] += 
 // once, ignores the limits on orders and on space, and is never carried out.
 func (c *Cluster) TryRepairs(findings []Finding) Forecast {
 	trial := c.newTrial()
-	// Old copies whose deletion waits for no repair count as free space from the start.
-	for _, finding := range findings {
-		for _, old := range trial.leftovers(&finding) {
-			if isDeletedFirst(finding.Verdict, old) {
-				trial.countAsFreed(old.Replica)
-			}
-		}
-	}
+	trial.simulatePendingDeletions(findings) // first, because the repairs can use the space that they free
 	for _, finding := range mostUrgentFirst(findings) {
-		trial.addToTrial(finding)
+		trial.simulateRepair(finding)
 	}
 
+	// Decide whether the work fits, and then record what holds it up: too little space, or no eligible datanode.
 	forecast := trial.judgeTrial()
 	trial.addShortfalls(&forecast)
-	trial.addWithoutTarget(&forecast, findings)
+	trial.findContainersWithoutTarget(&forecast, findings)
 
 	// Conversions to another redundancy scheme may lack space too, but they can wait. As long as repairs lack space,
 	// the operator should see only the amount that the repairs need.
@@ -119,24 +115,50 @@ func (c *Cluster) TryRepairs(findings []Finding) Forecast {
 	return forecast
 }
 
-// addWithoutTarget records in forecast.WithoutTarget the containers that need a new replica or shard which no datanode
-// may take. forecast.AwaitsMachine marks those of them that have a copy on a machine that is down and expected back.
+// simulatePendingDeletions counts as free space the obsolete copies that will be deleted even if nothing is repaired.
+func (p *plan) simulatePendingDeletions(findings []Finding) {
+	for _, finding := range findings {
+		for _, old := range p.leftovers(&finding) {
+			if isDeletedWithoutRepair(finding.Verdict, old) {
+				p.countAsFreed(old.Replica)
+			}
+		}
+	}
+}
+
+// findContainersWithoutTarget records in the forecast which containers cannot be repaired because no datanode is
+// eligible for their new replica or shard.
 //
-// p must have planned all findings without limits on orders or space. If a container got no step even so, it has no
-// eligible datanode.
-func (p *plan) addWithoutTarget(forecast *Forecast, findings []Finding) {
+// p must have planned all findings without limits on orders or space. The lack of a datanode is then the only reason
+// why a container can have been left out.
+func (p *plan) findContainersWithoutTarget(forecast *Forecast, findings []Finding) {
 	forecast.WithoutTarget = map[uint64]bool{}
 	forecast.AwaitsMachine = map[uint64]bool{}
 	for i := range findings {
-		container := &findings[i].Container
-		id := container.Info.Id
-		needsTarget := func(action evaluation.Action) bool { return adds(action) && !isConversion(container, action) }
-		isPlanned := len(p.load.additions(id)) > 0 || p.load.Converts(id)
-		if !isPlanned && slices.ContainsFunc(findings[i].Verdict.Actions, needsTarget) {
-			forecast.WithoutTarget[id] = true
-			forecast.AwaitsMachine[id] = slices.ContainsFunc(container.Info.Nodes, p.isExpectedBack)
+		info := findings[i].Container.Info
+		needsNewCopy := len(findings[i].copyActions()) > 0
+		if needsNewCopy && !p.getsNewCopies(info.Id) {
+			forecast.WithoutTarget[info.Id] = true
+			// The problem may solve itself if one of the container's machines is only switched off.
+			forecast.AwaitsMachine[info.Id] = slices.ContainsFunc(info.Nodes, p.isExpectedBack)
 		}
 	}
+}
+
+// copyActions returns the actions that give the container a new replica or shard in its present redundancy scheme.
+func (f *Finding) copyActions() (actions []evaluation.Action) {
+	for _, action := range f.Verdict.Actions {
+		if addsCopy(action) && !isConversion(&f.Container, action) {
+			actions = append(actions, action)
+		}
+	}
+	return actions
+}
+
+// getsNewCopies reports whether a running or planned order writes a replica or shard of a container, either in its
+// present redundancy scheme or by converting it to another.
+func (p *plan) getsNewCopies(container uint64) bool {
+	return len(p.load.pendingWrites(container)) > 0 || p.load.Converts(container)
 }
 
 // tryWaitingConversions returns how many bytes each datanode lacks for the conversions that wait only for space. To
@@ -145,8 +167,7 @@ func (p *plan) addWithoutTarget(forecast *Forecast, findings []Finding) {
 func (p *plan) tryWaitingConversions(findings []Finding) []Shortfall {
 	p.writes = nil // drop the writes of the repairs, so that only the conversions count below
 	for _, finding := range findings {
-		// If a conversion waits for datanodes although enough of them work, those datanodes must be too full.
-		if finding.Verdict.Waits == evaluation.ForDatanodes && p.layout(finding.Verdict.Wanted).possible {
+		if p.conversionWaitsForSpace(finding.Verdict) {
 			p.simulateConversion(finding.Container)
 		}
 	}
@@ -154,9 +175,15 @@ func (p *plan) tryWaitingConversions(findings []Finding) []Shortfall {
 	// A datanode lacks as many bytes as its worst write has gone beyond the limit.
 	missing := map[string]int64{}
 	for _, write := range p.writes {
-		missing[write.node] = max(missing[write.node], write.beyondStop)
+		missing[write.node] = max(missing[write.node], write.bytesBeyondLimit)
 	}
 	return p.shortfalls(missing)
+}
+
+// conversionWaitsForSpace reports whether only full disks keep a container from getting its wanted redundancy scheme.
+func (c *Cluster) conversionWaitsForSpace(verdict evaluation.Verdict) bool {
+	// ForDatanodes means that the datanodes are either too few or too full, so rule out the former.
+	return verdict.Waits == evaluation.ForDatanodes && c.layout(verdict.Wanted).hasEnoughNodes
 }
 
 // simulateConversion adds a container's conversion to a trial plan, although the datanodes lack the space for it.
@@ -173,32 +200,57 @@ func (p *plan) simulateConversion(container evaluation.Container) {
 	}
 }
 
-// judgeTrial decides whether repairs and datanode removals may fill the disks beyond the level BackfillFull, at which
-// background work normally stops. They may if they can all be finished and leave enough space for uploads. p is a
-// trial, a simulated plan that contains all this work.
+// judgeTrial decides whether the repairs and datanode removals that p has simulated fit on the disks. They fit if they
+// can all be finished, and leave enough space for uploads.
 func (p *plan) judgeTrial() Forecast {
-	passesBackfillFull := func(w trialWrite) bool { return w.level > diskspace.BackfillFull }
-	if !slices.ContainsFunc(p.writes, passesBackfillFull) {
-		return Forecast{RepairsFit: true, RemovalsFit: true, Tight: map[string]bool{}}
+	// Background work may always fill a disk up to BackfillFull. Only the space beyond that is kept for uploads.
+	takesUploadSpace := func(write trialWrite) bool { return write.levelNeeded > diskspace.BackfillFull }
+	if !slices.ContainsFunc(p.writes, takesUploadSpace) {
+		return Forecast{RepairsFit: true, RemovalsFit: true, MayUseReserve: map[string]bool{}}
 	}
 
-	// How many bytes of uploads the cluster can take now, and after the simulated work.
+	spaceBefore, spaceAfter := p.spaceForUploads()
+	// A disk's reserve is available only where using it takes nothing more away from uploads.
+	forecast := Forecast{MayUseReserve: p.nodesAllowedBeyondFull(spaceBefore)}
+
+	switch {
+	case !p.canFinishAllWrites(forecast.MayUseReserve):
+		// Neither repairs nor removals fit.
+	case 2*spaceAfter >= spaceBefore: // at least half of the space is left
+		forecast.RepairsFit = true
+		forecast.RemovalsFit = true
+	case spaceAfter > 0:
+		// Little space is left. That is acceptable for a removal, which the operator has asked for. Repairs start by
+		// themselves, and must not surprise the operator with a nearly full store.
+		forecast.RemovalsFit = true
+	}
+	return forecast
+}
+
+// spaceForUploads returns how many bytes of objects the cluster can take before and after the work that p has planned.
+func (p *plan) spaceForUploads() (before, after uint64) {
 	uploadLimit := diskspace.Upload.StopsAt()
-	spaceBefore := p.usable(func(node Datanode) int64 { return node.Space.AvailableBefore(uploadLimit) })
-	spaceAfter := p.usable(func(node Datanode) int64 { return p.available(node, uploadLimit) })
-	uploadsHaveStopped := spaceBefore == 0
-	tight := p.nodesAllowedBeyondFull(uploadsHaveStopped)
+	before = p.usableSpace(func(node Datanode) int64 { return node.Space.AvailableBefore(uploadLimit) })
+	after = p.usableSpace(func(node Datanode) int64 { return p.bytesLeftBefore(node, uploadLimit) })
+	return before, after
+}
 
-	// The work cannot be finished if a write would exceed its limit even under a favourable decision.
-	favourable := Forecast{RepairsFit: true, RemovalsFit: true, Tight: tight}
-	if slices.ContainsFunc(p.writes, func(w trialWrite) bool { return w.level > w.allowedLevel(favourable) }) {
-		return Forecast{RepairsFit: false, RemovalsFit: false, Tight: tight}
+// canFinishAllWrites reports whether every simulated write finds space if repairs and removals get their most generous
+// limits. mayUseReserve has the datanodes on which those limits include a part of the disk's reserve.
+func (p *plan) canFinishAllWrites(mayUseReserve map[string]bool) bool {
+	generous := generousForecast(mayUseReserve)
+	for _, write := range p.writes {
+		if write.levelNeeded > write.allowedLevel(generous) {
+			return false
+		}
 	}
+	return true
+}
 
-	// Repairs start by themselves, and must not surprise the operator with a full store. A removal was asked for, so
-	// it only has to keep uploads possible.
-	leavesHalf := 2*spaceAfter >= spaceBefore
-	return Forecast{RepairsFit: leavesHalf, RemovalsFit: leavesHalf || spaceAfter > 0, Tight: tight}
+// generousForecast returns the forecast that lets repairs and removals fill the disks furthest: as far as uploads may,
+// and on the given datanodes even further.
+func generousForecast(mayUseReserve map[string]bool) Forecast {
+	return Forecast{RepairsFit: true, RemovalsFit: true, MayUseReserve: mayUseReserve}
 }
 
 // nodesAllowedBeyondFull says for each datanode whether repairs may fill it beyond the level Full, at which it refuses
@@ -206,26 +258,24 @@ func (p *plan) judgeTrial() Forecast {
 //
 // Passing that level costs nothing extra if uploads have stopped already, or if the datanode ends up beyond the level
 // in any case. Uploads count on every other datanode, so those must not become full even temporarily.
-func (p *plan) nodesAllowedBeyondFull(uploadsHaveStopped bool) map[string]bool {
+func (p *plan) nodesAllowedBeyondFull(spaceForUploadsNow uint64) map[string]bool {
+	uploadsHaveStopped := spaceForUploadsNow == 0
 	allowed := map[string]bool{}
 	for _, node := range p.targets {
-		allowed[node.ID] = uploadsHaveStopped || p.available(node, diskspace.Full) < 0
+		allowed[node.ID] = uploadsHaveStopped || p.bytesLeftBefore(node, diskspace.Full) < 0
 	}
 	return allowed
 }
 
-// newTrial returns an empty trial: a plan that is never carried out, and only shows whether repairs fit on the disks.
-//
-// Every plan needs a forecast, which tells it how far repairs may fill each disk. The real forecast will be the result
-// of the trial, so the trial itself runs with the most permissive one.
+// newTrial returns an empty trial: a plan that is never carried out, and only shows whether repairs can fit on the
+// disks at all. So it has no limits on orders, and the most generous limits on space on every datanode.
 func (c *Cluster) newTrial() *plan {
 	mayUseReserve := map[string]bool{}
 	for _, node := range c.targets {
 		mayUseReserve[node.ID] = true
 	}
-	permissive := Forecast{RepairsFit: true, RemovalsFit: true, Tight: mayUseReserve}
 
-	trial := c.newPlan(Request{Unlimited: true, Forecast: permissive})
+	trial := c.newPlan(Request{Unlimited: true, Forecast: generousForecast(mayUseReserve)})
 	trial.isTrial = true
 	return trial
 }
@@ -238,7 +288,7 @@ func (p *plan) leftovers(finding *Finding) (leftovers []evaluation.Shard) {
 		return nil
 	}
 
-	writes := p.load.additions(container.Info.Id)
+	writes := p.load.pendingWrites(container.Info.Id)
 	wanted := finding.Verdict.Wanted
 	for _, held := range allCopies(container) {
 		isBeingWritten := slices.ContainsFunc(writes, func(s *Step) bool { return isTargetOf(s.Action, held) })
@@ -251,33 +301,32 @@ func (p *plan) leftovers(finding *Finding) (leftovers []evaluation.Shard) {
 	return leftovers
 }
 
-// isDeletedFirst reports whether a leftover is deleted even if its container gets no further replica or shard.
-func isDeletedFirst(v evaluation.Verdict, old evaluation.Shard) bool {
-	isDue := slices.ContainsFunc(v.Actions, func(a evaluation.Action) bool {
-		return isDeletion(a) && isTargetOf(a, old)
+// isDeletedWithoutRepair reports whether an obsolete copy will be deleted even if its container gets no new replica or
+// shard. Obsolete copies are normally kept until their container is complete.
+func isDeletedWithoutRepair(verdict evaluation.Verdict, old evaluation.Shard) bool {
+	isDeletionRequested := slices.ContainsFunc(verdict.Actions, func(action evaluation.Action) bool {
+		return isDeletion(action) && isTargetOf(action, old)
 	})
-	return isDue || !slices.ContainsFunc(v.Actions, adds)
+	isContainerComplete := !slices.ContainsFunc(verdict.Actions, addsCopy)
+	return isDeletionRequested || isContainerComplete
 }
 
-func adds(a evaluation.Action) bool { return a.Kind == evaluation.Copy || a.Kind == evaluation.Rebuild }
+func addsCopy(a evaluation.Action) bool {
+	return a.Kind == evaluation.Copy || a.Kind == evaluation.Rebuild
+}
 
-// addToTrial simulates the repair of one container in p, the trial plan that shows whether all repairs fit on the
-// disks. It plans the new replicas or shards, and counts the copies that they make obsolete as free space.
-func (p *plan) addToTrial(finding *Finding) {
-	// First plan the new copies in the container's present redundancy scheme.
+// simulateRepair adds the repair of one container to p, the trial plan that shows whether all repairs fit on the disks.
+// It plans the new replicas or shards, and counts the copies that they make obsolete as free space.
+func (p *plan) simulateRepair(finding *Finding) {
 	container := &finding.Container
-	for _, action := range finding.Verdict.Actions {
-		if adds(action) && !isConversion(container, action) {
-			p.act(container, action)
-		}
+	for _, action := range finding.copyActions() {
+		p.planAction(container, action)
 	}
 
-	// A conversion to another scheme is normally optional, and no part of the trial. But if a copy is lost or its
-	// datanode is leaving, the conversion may have to serve as the repair. It then counts even if the container was
-	// closed too recently to be converted right now.
-	isOptional := p.load.needOf(container) == improvement
-	if !isOptional {
-		p.convert(container, actionsWhenOld(finding))
+	// A conversion to another redundancy scheme writes all copies anew, so it may have to serve as the repair.
+	if p.load.mustReplaceCopy(container) {
+		// A container that was closed only recently is not converted yet, but will soon need the space.
+		p.convert(container, actionsIgnoringAge(finding))
 	}
 
 	p.freeObsoleteCopies(finding)
@@ -287,29 +336,31 @@ func (p *plan) addToTrial(finding *Finding) {
 // writes have finished.
 func (p *plan) freeObsoleteCopies(finding *Finding) {
 	container := &finding.Container
-	writes := p.load.additions(container.Info.Id)
-	isConverting := p.load.Converts(container.Info.Id)
-	if len(writes) == 0 && !isConverting {
+	if !p.getsNewCopies(container.Info.Id) {
 		return
 	}
 
-	for _, member := range container.Members() {
-		isReplaced := slices.ContainsFunc(writes, func(s *Step) bool { return s.Replaces == member.Node.ID })
+	// The copies that the writes replace.
+	writes := p.load.pendingWrites(container.Info.Id)
+	isConverting := p.load.Converts(container.Info.Id)
+	for _, held := range container.Members() {
+		isReplaced := slices.ContainsFunc(writes, func(s *Step) bool { return s.Replaces == held.Node.ID })
 		if isReplaced || isConverting { // a conversion replaces the whole replica set
-			p.countAsFreed(member)
+			p.countAsFreed(held)
 		}
 	}
-	// Old copies outside the replica set go too. Those whose deletion does not wait for the writes have counted as free
-	// since the start of the plan, and must not count twice.
+
+	// The leftovers of earlier moves and conversions, which are kept only until the container is complete again.
 	for _, old := range p.leftovers(finding) {
-		if !isDeletedFirst(finding.Verdict, old) {
-			p.countAsFreed(old.Replica)
+		if isDeletedWithoutRepair(finding.Verdict, old) {
+			continue // simulatePendingDeletions has counted it already
 		}
+		p.countAsFreed(old.Replica)
 	}
 }
 
-// actionsWhenOld returns the actions that a container has once it is old enough for a conversion.
-func actionsWhenOld(f *Finding) []evaluation.Action {
+// actionsIgnoringAge returns the actions that a container has once it is old enough for a conversion.
+func actionsIgnoringAge(f *Finding) []evaluation.Action {
 	if !f.Container.Goal.RecentlyClosed {
 		return f.Verdict.Actions
 	}
@@ -318,9 +369,9 @@ func actionsWhenOld(f *Finding) []evaluation.Action {
 	return evaluation.Evaluate(old).Actions
 }
 
-// usable returns how many bytes of objects the cluster can take, if uploads may write available(node) bytes to each
-// datanode.
-func (c *Cluster) usable(available func(Datanode) int64) uint64 {
+// usableSpace returns how many bytes of objects the cluster can take, if uploads may write available(node) bytes to
+// each datanode.
+func (c *Cluster) usableSpace(available func(Datanode) int64) uint64 {
 	var working []fleet.Candidate
 	for _, node := range c.targets {
 		if node.Failed {
@@ -337,88 +388,4 @@ func (c *Cluster) usable(available func(Datanode) int64) uint64 {
 	// result measures their free space, regardless of datanodes that are down.
 	wholeCluster := working
 	return c.Uploads.Fill(wholeCluster, working).ObjectBytes
-}
-
-// addShortfalls records which repairs will have to wait for space. It goes through the writes that p has simulated, and
-// finds those that make a datanode fuller than the forecast allows. Their containers go into forecast.Waiting, and the
-// bytes that each datanode lacks into forecast.Shortfalls.
-func (p *plan) addShortfalls(forecast *Forecast) {
-	forecast.Waiting = map[uint64]bool{}
-	missing := map[string]int64{}
-	for _, write := range p.writes {
-		allowed := write.allowedLevel(*forecast)
-		if p.Datanodes[write.node].Space.Remaining == 0 {
-			// A datanode reports only the free space outside its reserve. When that is 0, the reserve may be used up
-			// as well, so no write can count on it.
-			allowed = min(allowed, diskspace.Reserve)
-		}
-		if write.level > allowed {
-			forecast.Waiting[write.container] = true
-			missing[write.node] = max(missing[write.node], p.missingBytes(write, allowed))
-		}
-	}
-	forecast.Shortfalls = p.shortfalls(missing)
-}
-
-// missingBytes estimates how much more space a datanode needs for a simulated write that has filled it beyond the
-// allowed level. p contains all simulated writes and deletions.
-func (p *plan) missingBytes(write trialWrite, allowed diskspace.Level) int64 {
-	if write.why == removal {
-		// Once the removal of a datanode is known to fit, it may fill the other datanodes up to the level Full.
-		allowed = diskspace.Full
-	}
-	availableAtEnd := p.available(p.Datanodes[write.node], allowed) // negative if the datanode ends up too full
-	excess := -availableAtEnd
-	if write.level > diskspace.Full {
-		// Old copies are deleted only after the write, so the datanode may be fuller at that time than at the end.
-		excess = max(excess, write.beyondFull)
-	}
-	if excess < 0 {
-		return 0
-	}
-	// Add a margin of one copy, because the next simulation may distribute the copies differently.
-	return excess + int64(write.bytes)
-}
-
-// shortfalls lists the datanodes that lack bytes, ordered by id.
-func (c *Cluster) shortfalls(missing map[string]int64) (list []Shortfall) {
-	for _, n := range c.targets {
-		if bytes := missing[n.ID]; bytes > 0 {
-			list = append(list, Shortfall{n.ID, uint64(bytes)})
-		}
-	}
-	return list
-}
-
-// LacksSpare reports whether the cluster has too few spare datanodes to rebuild a container's shards. Each shard that
-// is lost or has to move needs its own spare: a datanode outside the replica set with space for the shard.
-//
-// A container that is being converted to another redundancy scheme needs no spare, because all its shards are replaced.
-func (c *Cluster) LacksSpare(container *evaluation.Container, verdict evaluation.Verdict) bool {
-	needed := 0
-	for _, action := range verdict.Actions {
-		if isConversion(container, action) {
-			return false
-		}
-		needsNewNode := action.Kind == evaluation.Rebuild && action.Node == ""
-		isOptional := action.Safer // the move only improves the spread over machines and racks
-		if needsNewNode && !isOptional {
-			needed++
-		}
-	}
-	// Arriving counts whole replicas that are being written. An encoded container gets those only in a conversion.
-	isBeingConverted := container.Goal.Converting || container.Arriving > 0
-	if needed == 0 || isBeingConverted {
-		return false
-	}
-
-	spares := 0
-	shardBytes := int64(container.RebuildBytes())
-	for _, node := range c.targets {
-		hasSpace := !node.Failed && node.Space.Available(diskspace.UrgentRepair) >= shardBytes
-		if hasSpace && !isMember(container, node.ID) {
-			spares++
-		}
-	}
-	return spares < needed
 }

@@ -96,28 +96,36 @@ func mostUrgentFirst(findings []Finding) []*Finding {
 func (p *plan) repairContainer(finding *Finding) {
 	container := &finding.Container
 	for _, action := range finding.Verdict.Actions {
-		repairsMember := action.Kind == evaluation.Repair && isMember(container, action.Node)
-		switch {
-		case isConversion(container, action):
-			// The caller plans conversions after the repairs of all containers.
-		case isDeletion(action):
-			// A deletion has a grace period. Those that are due are planned below.
-		case repairsMember && finding.Check.awaitsBackup(container, action.Node):
-			// Keep the node free for the check below, which can read lost blocks from the backup. A plain repair would
-			// fail again and again, and each failure would postpone the check.
-		default:
-			p.act(container, action)
+		if !finding.mustPostpone(action) {
+			p.planAction(container, action)
 		}
 	}
 
-	for _, deletion := range finding.Deletions {
+	for _, deletion := range finding.Deletions { // those whose grace period is over
 		isNodeBusy := p.load.IsTaken(container.Info.Id, deletion.Node) // with another order for this container
 		if !isNodeBusy {
 			p.add(&Step{Action: deletion, Container: container.Info.Id})
 		}
 	}
+
 	if finding.Check != nil {
 		p.planCheck(container, finding.Check)
+	}
+}
+
+// mustPostpone reports whether one of the finding's actions has to wait, instead of being planned with the repairs.
+func (f *Finding) mustPostpone(action evaluation.Action) bool {
+	switch {
+	case isConversion(&f.Container, action):
+		return true // conversions come after the repairs of all containers
+	case isDeletion(action):
+		return true // a deletion has a grace period, after which it appears in f.Deletions
+	case action.Kind == evaluation.Repair && isMember(&f.Container, action.Node):
+		// If the node is about to fetch lost blocks from the backup, keep it free for that. An ordinary repair could
+		// not find those blocks.
+		return f.Check.awaitsBackup(&f.Container, action.Node)
+	default:
+		return false
 	}
 }
 
@@ -127,9 +135,9 @@ func isDeletion(a evaluation.Action) bool {
 
 func isMember(c *evaluation.Container, node string) bool { return slices.Contains(c.Info.Nodes, node) }
 
-// act turns one action into a step of the plan, and chooses the datanodes that the action leaves open. It adds no step
-// if the action is not possible now.
-func (p *plan) act(container *evaluation.Container, action evaluation.Action) {
+// planAction turns one action into a step of the plan, and chooses the datanodes that the action leaves open. It adds
+// no step if the action is not possible now.
+func (p *plan) planAction(container *evaluation.Container, action evaluation.Action) {
 	switch action.Kind {
 	case evaluation.Copy:
 		p.copy(container, action)
@@ -152,7 +160,7 @@ func (p *plan) planAdoption(container *evaluation.Container, action evaluation.A
 	step := &Step{Action: action, Container: container.Info.Id}
 	step.Replaces = action.Node
 	// Nothing is written, so even the fullest disks will do. chooseTarget accepts those only for urgent work.
-	step.Node = p.chooseTarget(container, step.Action, urgent)
+	step.Node = p.chooseTarget(container, step.Action, forUrgentRepair)
 	if step.Node != "" {
 		p.add(step)
 	}
@@ -174,8 +182,7 @@ func (p *plan) add(s *Step) *Step {
 	return s
 }
 
-// order adds a heavy step and returns it, unless the step exceeds the limits or its replica has another order. Repairs
-// of single blocks have no limits, because they move few bytes.
+// order adds a step that copies data, and returns it. It returns nil if the step cannot be ordered in this round.
 func (p *plan) order(s *Step) *Step {
 	if !p.mayOrder(s) {
 		return nil
@@ -183,9 +190,12 @@ func (p *plan) order(s *Step) *Step {
 	return p.add(s)
 }
 
-func (p *plan) mayOrder(s *Step) bool {
-	isWithinLimits := s.Locals != nil || p.withinLimits(s.Node, s.FirstSource(), fullShare)
-	return isWithinLimits && !p.load.IsTaken(s.Container, s.Node)
+// mayOrder reports whether a step that copies data can be ordered in this round. The step must be within the limits on
+// concurrent orders, and its datanode must have no other order for the container.
+func (p *plan) mayOrder(step *Step) bool {
+	repairsSingleBlocks := step.Locals != nil // exempt from the limits, because it moves few bytes
+	isWithinLimits := repairsSingleBlocks || p.withinLimits(step.Node, step.FirstSource(), fullShare)
+	return isWithinLimits && !p.load.IsTaken(step.Container, step.Node)
 }
 
 // Arguments of withinLimits.

@@ -15,13 +15,13 @@ import (
 
 // layout says how the shards of a scheme, or the replicas of the zero scheme, can be placed now.
 type layout struct {
-	scheme    ompb.Scheme
-	width     int             // how many datanodes the scheme needs
-	exposure  int             // the lowest exposure that a placement can achieve
-	tolerance fleet.Tolerance // required of new shards; the highest that the cluster allows
+	scheme            ompb.Scheme
+	width             int             // how many datanodes the scheme needs
+	leastExposure     int             // the lowest exposure that a placement can achieve
+	requiredTolerance fleet.Tolerance // required of new shards; the highest that the cluster allows
 
-	possible bool                      // enough datanodes work, with or without space
-	largest  map[diskspace.Level]int64 // the largest shard that fits before a level, in bytes; filled on demand
+	hasEnoughNodes    bool                      // enough datanodes work, with or without space
+	largestShardCache map[diskspace.Level]int64 // the results of largestShard, by level
 }
 
 // layout returns how the shards of a scheme can be spread over the datanodes, and caches the result.
@@ -30,26 +30,31 @@ func (c *Cluster) layout(scheme ompb.Scheme) *layout {
 		return cached
 	}
 
-	// The exposure rates how crowded shards are on machines and in racks. Existing containers are measured against the
-	// best spread that is possible right now, on the datanodes that are up.
-	bestNow := fleet.BestDomains(candidates(c.targets), scheme)
-	leastExposure := fleet.ShardExposure(bestNow, scheme.Parity)
-
-	// The tolerance is how many machines and racks a newly encoded container must be able to lose. Datanodes that are
-	// down count here too, so that an outage does not lower the requirement.
-	bestWithoutOutage := fleet.BestDomains(c.Permanent, scheme)
-	requiredTolerance := fleet.ToleranceOf(bestWithoutOutage, scheme.Parity)
-
 	result := &layout{
-		scheme:    scheme,
-		width:     cmp.Or(scheme.Shards(), c.Replicas), // a scheme without shards stands for replicas
-		exposure:  leastExposure,
-		tolerance: requiredTolerance,
-		largest:   map[diskspace.Level]int64{},
+		scheme:            scheme,
+		width:             cmp.Or(scheme.Shards(), c.Replicas), // a scheme without shards stands for replicas
+		leastExposure:     c.exposureOfBestSpread(scheme),
+		requiredTolerance: c.lossesToTolerate(scheme),
+		largestShardCache: map[diskspace.Level]int64{},
 	}
-	result.possible = result.fitsOn(c.working()) // to take a shard, a datanode must be up and have a working disk
+	result.hasEnoughNodes = result.fitsOn(c.working())
 	c.layouts[scheme] = result
 	return result
+}
+
+// exposureOfBestSpread rates how hard the loss of one machine or rack would hit a container whose shards are spread as
+// well as possible over the datanodes that are up. A container with a higher rating can be improved by moving a shard.
+func (c *Cluster) exposureOfBestSpread(scheme ompb.Scheme) int {
+	bestSpread := fleet.BestDomains(candidates(c.targets), scheme)
+	return fleet.ShardExposure(bestSpread, scheme.Parity)
+}
+
+// lossesToTolerate returns how many machines and racks a newly encoded container must be able to lose: as many as the
+// best spread of its shards allows.
+func (c *Cluster) lossesToTolerate(scheme ompb.Scheme) fleet.Tolerance {
+	// Permanent includes the datanodes that are down, so that an outage does not lower the requirement.
+	bestSpread := fleet.BestDomains(c.Permanent, scheme)
+	return fleet.ToleranceOf(bestSpread, scheme.Parity)
 }
 
 // working returns the targets with a disk that works. The caller may change the result.
@@ -57,12 +62,13 @@ func (c *Cluster) working() []Datanode {
 	return slices.DeleteFunc(slices.Clone(c.targets), func(n Datanode) bool { return n.Failed })
 }
 
-// allows reports whether new shards or replicas may be in these failure domains.
+// allows reports whether a container may be written with one replica or shard in each of these failure domains.
+// Replicas only have to be numerous enough. Shards must also survive the loss of enough machines and racks.
 func (l *layout) allows(domains []fleet.FailureDomain) bool {
-	if l.scheme.Shards() == 0 {
+	if isReplicated := l.scheme.Shards() == 0; isReplicated {
 		return len(domains) >= l.width
 	}
-	return len(domains) == l.width && fleet.ToleranceOf(domains, l.scheme.Parity).Covers(l.tolerance)
+	return len(domains) == l.width && fleet.ToleranceOf(domains, l.scheme.Parity).Covers(l.requiredTolerance)
 }
 
 // fitsOn reports whether the datanodes are enough, in enough failure domains.
@@ -77,10 +83,10 @@ func (l *layout) fitsOn(nodes []Datanode) bool {
 // without making a disk fuller than maxLevel. The result is negative if nothing fits. It is cached.
 func (c *Cluster) largestShard(scheme ompb.Scheme, maxLevel diskspace.Level) int64 {
 	layout := c.layout(scheme)
-	bytes, isCached := layout.largest[maxLevel]
+	bytes, isCached := layout.largestShardCache[maxLevel]
 	if !isCached {
 		bytes = layout.largestShardOn(c.working(), maxLevel)
-		layout.largest[maxLevel] = bytes
+		layout.largestShardCache[maxLevel] = bytes
 	}
 	return bytes
 }
@@ -100,60 +106,70 @@ func (l *layout) largestShardOn(nodes []Datanode, maxLevel diskspace.Level) int6
 }
 
 // LeastExposure returns the lowest exposure that the shards of a scheme can have on the datanodes in service.
-func (c *Cluster) LeastExposure(scheme ompb.Scheme) int { return c.layout(scheme).exposure }
+func (c *Cluster) LeastExposure(scheme ompb.Scheme) int { return c.layout(scheme).leastExposure }
 
 // Fits reports whether the datanodes can take a container if it is converted to newScheme.
 func (c *Cluster) Fits(container *evaluation.Container, newScheme ompb.Scheme) bool {
-	if !c.layout(newScheme).possible {
-		return false // too few datanodes, machines or racks
+	if !c.layout(newScheme).hasEnoughNodes {
+		return false
 	}
-
-	// If a copy of the container is lost or its datanode is leaving, the conversion also serves as the repair. Free
-	// space is then not checked here, because TryRepairs checks it for all repairs together.
-	reason := c.Running.needOf(container)
-	if isOptional := reason == improvement; !isOptional {
+	if c.Running.mustReplaceCopy(container) {
+		// The conversion also serves as a repair, and TryRepairs checks the free space for all repairs together.
 		return true
 	}
+	return int64(container.ShardBytes(newScheme)) <= c.spaceForOptionalConversion(container, newScheme)
+}
 
-	// How full an optional conversion may make the disks does not depend on the forecast for repairs.
-	var anyForecast Forecast
-	maxLevel := anyForecast.conversionWork(reason, container, newScheme, c.Replicas).StopsAt()
-	spacePerShard := c.largestShard(newScheme, maxLevel)
-	return int64(container.ShardBytes(newScheme)) <= spacePerShard
+// spaceForOptionalConversion returns how many bytes each new shard may have if an intact container is converted.
+func (c *Cluster) spaceForOptionalConversion(container *evaluation.Container, newScheme ompb.Scheme) int64 {
+	limit := c.fillLimitOfConversion(forImprovement, container, newScheme)
+	// A forecast only raises the limits of repairs and removals, so none is needed here.
+	maxLevel := limit.levelUnder(Forecast{})
+	return c.largestShard(newScheme, maxLevel)
 }
 
 // spareFactor is the headroom needed to widen a container's stripes, as a multiple of the size of the new shards.
 const spareFactor = 4
 
-// ChooseScheme returns the redundancy scheme that a container should get. That is the wanted scheme, except that:
-//   - A container of small blocks keeps full copies.
-//   - A container with fewer than minBytes is not converted merely to save space.
-//   - Stripes are widened, as from 2+2 to 4+2, only if there is space to spare.
-//
-// dependsOnSpace is true if the last rule has decided, so that the answer may change with the free space.
+// ChooseScheme returns the redundancy scheme that a container should get. That is the wanted scheme, unless the
+// conversion is not worth its cost. dependsOnSpace says that the answer may change with the free space.
 func (c *Cluster) ChooseScheme(container *evaluation.Container, wanted ompb.Scheme,
 	minBytes uint64) (_ ompb.Scheme, dependsOnSpace bool) {
 	current := container.Scheme()
 	bytes, blocks := container.Size()
 
-	hasFullCopies := current.Data <= 1 // replicas, or a scheme such as 1+3 in which every shard is a full copy
-	if hasFullCopies && areSmallBlocks(bytes, blocks) {
+	// Small blocks are not worth splitting. They stay whole, in enough copies to be as safe as the wanted scheme.
+	if keepsBlocksWhole(current) && areSmallBlocks(bytes, blocks) {
 		wanted = wanted.Copies()
 	}
 
+	// Widening the stripes, as from 2+2 to 4+2, saves space but adds no safety.
 	widens := c.wouldBeginWidening(container, wanted)
-	if blocks > 0 && bytes < minBytes {
-		// Wider stripes add no safety. Nor do two parity shards instead of three replicas: both survive two losses.
-		replicasAreAsSafe := current.Shards() == 0 && wanted.Parity <= 2
-		if widens || replicasAreAsSafe {
-			return current, false
-		}
-	}
+	onlySavesSpace := widens || replacesEquallySafeReplicas(current, wanted)
+	hasLittleData := blocks > 0 && bytes < minBytes
 
-	if widens && !c.hasSpaceToWiden(container, wanted) {
+	switch {
+	case onlySavesSpace && hasLittleData:
+		return current, false
+	case !widens:
+		return wanted, false
+	case c.hasSpaceToWiden(container, wanted):
+		return wanted, true
+	default: // the widening waits until there is space to spare
 		return current, true
 	}
-	return wanted, widens
+}
+
+// keepsBlocksWhole reports whether a scheme stores full copies of each block. That is true of replicas, which have no
+// data shards, and of a scheme with a single data shard, such as 1+3.
+func keepsBlocksWhole(scheme ompb.Scheme) bool { return scheme.Data <= 1 }
+
+// replacesEquallySafeReplicas reports whether a conversion would replace replicas with a scheme that survives no more
+// lost disks than three replicas do.
+func replacesEquallySafeReplicas(current, wanted ompb.Scheme) bool {
+	const lossesThatReplicasSurvive = 2
+	isReplicated := current.Shards() == 0
+	return isReplicated && wanted.Parity <= lossesThatReplicasSurvive
 }
 
 // areSmallBlocks reports whether blocks with this total size are, on average, too small to be split into shards.

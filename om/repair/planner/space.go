@@ -14,53 +14,65 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// overdrawn is the result of levelFor if no work may write the bytes.
-const overdrawn = diskspace.UrgentFull + 1
+// beyondAllLevels is the result of levelNeededFor if no work may write the bytes.
+const beyondAllLevels = diskspace.UrgentFull + 1
 
-// available returns how many bytes a datanode takes before a level, once the running and planned orders are done.
-func (p *plan) available(n Datanode, level diskspace.Level) int64 {
-	incoming := p.load.incoming[n.ID]
-	n.Space.Used += incoming // an empty datanode keeps nothing for uploads yet, see diskspace.BackfillFull
-	return n.Space.AvailableBefore(level) - int64(incoming) + int64(p.freed[n.ID])
+// bytesLeftBefore returns how many more bytes a datanode can take until it reaches a level of fullness, once the
+// running and planned orders are done. The result is negative if the datanode will be beyond that level.
+func (p *plan) bytesLeftBefore(node Datanode, level diskspace.Level) int64 {
+	incoming := p.load.incoming[node.ID]
+	// Used does not reduce the free space. It only moves the level BackfillFull, which keeps more space for uploads the
+	// more data a disk holds.
+	node.Space.Used += incoming
+	return node.Space.AvailableBefore(level) - int64(incoming) + int64(p.freed[node.ID])
 }
 
-// levelFor returns how full a datanode would be after a write of the given size. Levels are the thresholds that a disk
-// reaches as it fills, and the result is the lowest one that the datanode would not exceed. For example, a datanode
-// that ends up between BackfillFull and Full yields Full, so only work that may fill a disk that far may do the write.
+// levelNeededFor returns the lowest fill level below which a datanode has space for a write of the given size.
 //
-// The result is overdrawn if the write exceeds even the limit for urgent repairs.
-func (p *plan) levelFor(node Datanode, bytes uint64) diskspace.Level {
+// Levels are the thresholds that a disk reaches as it fills. Those for background work range from BackfillFull, where
+// optional work stops, to UrgentFull, where even urgent repairs stop.
+func (p *plan) levelNeededFor(node Datanode, bytes uint64) diskspace.Level {
 	for level := diskspace.BackfillFull; level <= diskspace.UrgentFull; level++ {
-		if p.available(node, level) >= int64(bytes) {
+		if p.bytesLeftBefore(node, level) >= int64(bytes) {
 			return level
 		}
 	}
-	return overdrawn
+	return beyondAllLevels
 }
 
 // awaitsDeletions reports whether a write must wait for the deletion of a datanode's old replicas and shards. Those
 // stay for some minutes after a move or a conversion. Without the wait, work that fits in the end could fill the
-// datanode meanwhile. level is the result of levelFor.
-func (p *plan) awaitsDeletions(n Datanode, level diskspace.Level, why need) bool {
+// datanode meanwhile. level is the result of levelNeededFor.
+func (p *plan) awaitsDeletions(n Datanode, level diskspace.Level, why writeReason) bool {
 	gainsFromWaiting := level > diskspace.BackfillFull && p.freeing[n.ID]
-	return gainsFromWaiting && why != urgent
+	return gainsFromWaiting && why != forUrgentRepair
 }
 
 // deletesOldCopiesSoon reports whether a container's old copies, which are no longer in its replica set, are about to
 // be deleted.
 func deletesOldCopiesSoon(verdict evaluation.Verdict) bool {
-	// A Switch ends a conversion: it puts the new copies into the replica set, which makes the previous ones obsolete.
-	endsConversion := len(verdict.Actions) == 1 && verdict.Actions[0].Kind == evaluation.Switch
-	if endsConversion || slices.ContainsFunc(verdict.Actions, isDeletion) {
+	if slices.ContainsFunc(verdict.Actions, isDeletion) {
 		return true
+	}
+	if endsConversion(verdict) {
+		return true // the copies in the previous scheme become obsolete
 	}
 
 	// The verdict asks for no deletion yet. But if the container needs no repair or conversion, its old copies only
 	// wait for short steps, such as a comparison of the replica set with om's list of blocks.
 	needsNoRepair := verdict.Health == evaluation.Healthy || verdict.Health == evaluation.OverReplicated
-	needsNoConversion := verdict.Waits == ""
-	return needsNoRepair && needsNoConversion
+	return needsNoRepair && !hasPendingConversion(verdict)
 }
+
+// endsConversion reports whether a verdict switches a container over to the copies in its new redundancy scheme.
+// Evaluate drops all other actions when it orders that Switch.
+func endsConversion(verdict evaluation.Verdict) bool {
+	return len(verdict.Actions) == 1 && verdict.Actions[0].Kind == evaluation.Switch
+}
+
+// hasPendingConversion reports whether a container has yet to be converted to another redundancy scheme. The verdict
+// then always names what the conversion waits for, even if that is only its turn.
+func hasPendingConversion(verdict evaluation.Verdict) bool { return verdict.Waits != "" }
 
 // nodesFreeingSpace returns the set of datanodes that will soon delete an old copy: a replica or shard that is not in
 // its container's replica set.
@@ -82,36 +94,42 @@ func nodesFreeingSpace(findings []Finding) map[string]bool {
 	return nodes
 }
 
-// need is why a container gets a new replica or shard.
-type need int
+// writeReason is why a container gets a new replica or shard. The values go from the least to the most pressing.
+type writeReason int
 
 const (
-	improvement need = iota // the container is complete, and survives the loss of a machine if it can
-	repair                  // a replica or shard is lost, or the loss of one machine would destroy the container
-	removal                 // an operator takes a datanode out of the store
-	urgent                  // one more failed disk would lose the container
+	forImprovement  writeReason = iota // the container is complete, and survives the loss of a machine if it can
+	forRepair                          // a copy is lost, or the loss of one machine would destroy the container
+	forRemoval                         // an operator takes a datanode out of the store
+	forUrgentRepair                    // one more failed disk would lose the container
 )
 
-// needOf returns the most pressing reason to give a container a new replica or shard.
-func (l *Load) needOf(container *evaluation.Container) need {
+// reasonToWrite returns the most pressing reason to give a container a new replica or shard.
+func (l *Load) reasonToWrite(container *evaluation.Container) writeReason {
 	if l.isUrgent(container) { // one more failed disk would lose the container
-		return urgent
+		return forUrgentRepair
 	}
 
 	replicaSet := container.Members()
 	isLeaving := func(r evaluation.Replica) bool { return r.Node.State == ompb.Decommissioning }
 	if slices.ContainsFunc(replicaSet, isLeaving) {
-		return removal
+		return forRemoval
 	}
 
 	isUnavailable := func(r evaluation.Replica) bool { return r.Node.State != ompb.InService || !isSound(r) }
 	hasTooFewReplicas := container.Info.Encoding == nil && len(replicaSet) < container.Factor
 	if slices.ContainsFunc(replicaSet, isUnavailable) || hasTooFewReplicas {
-		return repair
+		return forRepair
 	}
 
 	// Nothing is wrong with the container, so any work on it is optional.
-	return improvement
+	return forImprovement
+}
+
+// mustReplaceCopy reports whether a container needs a new replica or shard, for example because a copy is lost or its
+// datanode is leaving. Otherwise any write would be an optional improvement.
+func (l *Load) mustReplaceCopy(container *evaluation.Container) bool {
+	return l.reasonToWrite(container) != forImprovement
 }
 
 // isSound reports whether a replica or shard is undamaged and on a healthy datanode. The test for shards applies to
@@ -151,13 +169,37 @@ func dependsOnOneMachine(c *evaluation.Container, domains []fleet.FailureDomain)
 	return fleet.ReplicaTolerance(domains).Machines == 0
 }
 
+// fillLimit says how far a write may fill a disk. It is no fixed level, because a repair may go further if the forecast
+// shows that all repairs fit. TryRepairs tests the same writes against several forecasts.
+type fillLimit struct {
+	kindOfWork func(Forecast) diskspace.Work
+}
+
+// levelUnder returns the level of fullness that the write must not pass, given a forecast.
+func (l fillLimit) levelUnder(forecast Forecast) diskspace.Level {
+	return l.kindOfWork(forecast).StopsAt()
+}
+
+// fillLimitOfCopy returns how far a new replica or shard may fill a datanode.
+func fillLimitOfCopy(reason writeReason, node string) fillLimit {
+	return fillLimit{kindOfWork: func(f Forecast) diskspace.Work { return f.copyWork(reason, node) }}
+}
+
+// fillLimitOfConversion returns how far the conversion of a container to newScheme may fill the datanodes.
+func (c *Cluster) fillLimitOfConversion(reason writeReason, container *evaluation.Container,
+	newScheme ompb.Scheme) fillLimit {
+	return fillLimit{kindOfWork: func(f Forecast) diskspace.Work {
+		return f.conversionWork(reason, container, newScheme, c.Replicas)
+	}}
+}
+
 // copyWork classifies the write of a new replica or shard to a datanode. The class decides how far the write may fill
 // the datanode's disk.
-func (f Forecast) copyWork(why need, node string) diskspace.Work {
+func (f Forecast) copyWork(why writeReason, node string) diskspace.Work {
 	switch why {
-	case improvement:
+	case forImprovement:
 		return diskspace.Balancing // leaves ample space for uploads
-	case urgent:
+	case forUrgentRepair:
 		return diskspace.UrgentRepair // may even use a part of the disk's reserve
 	}
 
@@ -166,7 +208,7 @@ func (f Forecast) copyWork(why need, node string) diskspace.Work {
 	if !f.fits(why) {
 		return diskspace.Repair // stops as early as Balancing
 	}
-	if mayUseReserve := f.Tight[node]; mayUseReserve {
+	if f.MayUseReserve[node] {
 		return diskspace.TightRepair // goes as far as UrgentRepair
 	}
 	return diskspace.FittingRepair // stops where uploads stop
@@ -177,12 +219,12 @@ func (f Forecast) copyWork(why need, node string) diskspace.Work {
 //
 // A conversion writes all copies anew. So it also serves as the repair of a container that has lost a copy, or whose
 // datanode is being removed. why says whether that is the case.
-func (f Forecast) conversionWork(why need, container *evaluation.Container, to ompb.Scheme,
+func (f Forecast) conversionWork(why writeReason, container *evaluation.Container, to ompb.Scheme,
 	replicas int) diskspace.Work {
 	// These conversions may fill a disk as far as uploads may.
 	isAffordableRepair := f.fits(why) // the forecast has found space for all repairs of this kind
 	switch {
-	case why == urgent, container.Begun(to), isAffordableRepair:
+	case why == forUrgentRepair, container.Begun(to), isAffordableRepair:
 		return diskspace.NeededConversion
 	case overhead(to, replicas) <= overhead(container.Scheme(), container.Factor):
 		return diskspace.SavingConversion // the space comes back when the old copies are deleted
@@ -190,7 +232,7 @@ func (f Forecast) conversionWork(why need, container *evaluation.Container, to o
 
 	// The others make the container larger, and must leave ample space for uploads. Both classes have that same low
 	// limit.
-	if why == improvement {
+	if why == forImprovement {
 		return diskspace.GrowingConversion
 	}
 	return diskspace.Repair

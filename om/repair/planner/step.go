@@ -42,7 +42,7 @@ func (s *Step) FirstSource() string {
 func (s *Step) CopiesData() bool { return s.Adds() || s.Kind == evaluation.Repair }
 
 // Adds reports whether the step writes a new replica or shard.
-func (s *Step) Adds() bool { return adds(s.Action) }
+func (s *Step) Adds() bool { return addsCopy(s.Action) }
 
 // replica identifies a container on a datanode. A datanode has one order for a container at a time.
 type replica struct {
@@ -130,8 +130,8 @@ func (l *Load) IsTaken(container uint64, node string) bool { return l.taken[repl
 // Arriving returns how many further replicas of a container are being written.
 func (l *Load) Arriving(container uint64) int { return len(l.copies[container]) }
 
-// additions returns the orders that write a replica of a container, or a shard of its present scheme.
-func (l *Load) additions(container uint64) []*Step {
+// pendingWrites returns the orders that write a replica of a container, or a shard of its present scheme.
+func (l *Load) pendingWrites(container uint64) []*Step {
 	return slices.Concat(l.copies[container], l.rebuilds[container])
 }
 

@@ -14,27 +14,33 @@ import (
 
 // option is a datanode that can take a replica or shard. For the fields up to exposure, lower is better.
 type option struct {
-	overdrawn  int // 1 if the work may not write the bytes; only the trial has such options
-	oneMachine int // 1 if the loss of one machine would destroy the container
+	spacePenalty      int // 1 if the work may not write the bytes; only the trial has such options
+	oneMachinePenalty int // 1 if the loss of one machine would destroy the container
 	// Space comes before exposure. Otherwise the data of a lost disk would fill the other disks of its machine.
-	level    diskspace.Level
-	crowded  int // 1 if the datanode is beyond BackfillFull, and another one has more than twice its free bytes
-	exposure int
+	levelNeeded      diskspace.Level
+	imbalancePenalty int // 1 if the datanode is beyond BackfillFull, and another one has more than twice its free bytes
+	exposure         int
 
 	node Datanode
 	free int64 // bytes before the level Full, after the write
 }
 
+// compareOptions sorts the better of two datanodes for a new copy first. The criteria are in order of importance.
 func compareOptions(a, b option) int {
-	return cmp.Or(a.overdrawn-b.overdrawn, a.oneMachine-b.oneMachine, int(a.level-b.level), a.crowded-b.crowded,
-		a.exposure-b.exposure)
+	return cmp.Or(
+		cmp.Compare(a.spacePenalty, b.spacePenalty),
+		cmp.Compare(a.oneMachinePenalty, b.oneMachinePenalty),
+		cmp.Compare(a.levelNeeded, b.levelNeeded),
+		cmp.Compare(a.imbalancePenalty, b.imbalancePenalty),
+		cmp.Compare(a.exposure, b.exposure),
+	)
 }
 
 // chooseTarget returns the datanode that gets the new replica or shard of an action. Among the options with the best
 // rank, it chooses the one with the most free bytes that can take an order now.
 //
 // It returns "" if there is none. The action then waits, instead of settling for an option of a worse rank.
-func (p *plan) chooseTarget(container *evaluation.Container, action evaluation.Action, why need) string {
+func (p *plan) chooseTarget(container *evaluation.Container, action evaluation.Action, why writeReason) string {
 	options := p.options(container, action, why)
 	if len(options) == 0 {
 		return ""
@@ -55,17 +61,17 @@ func (p *plan) chooseTarget(container *evaluation.Container, action evaluation.A
 }
 
 // canTakeOrderNow reports whether a datanode can be ordered to write a replica or shard in this round.
-func (p *plan) canTakeOrderNow(target option, why need) bool {
+func (p *plan) canTakeOrderNow(target option, why writeReason) bool {
 	if !p.withinLimits(target.node.ID, noSource, fullShare) {
 		return false // the datanode or the cluster is busy with other orders
 	}
 	// A nearly full datanode that is about to delete old copies does that first, so that it does not fill up meanwhile.
-	return !p.awaitsDeletions(target.node, target.level, why)
+	return !p.awaitsDeletions(target.node, target.levelNeeded, why)
 }
 
 // options returns the datanodes that may get the new replica or shard of an action, including those that are busy now.
 // Each option is rated for free space and for safety, so that compareOptions can rank it.
-func (p *plan) options(container *evaluation.Container, action evaluation.Action, why need) []option {
+func (p *plan) options(container *evaluation.Container, action evaluation.Action, why writeReason) []option {
 	options := p.optionsWithSpace(container, action, why)
 
 	otherCopies := p.domainsBesides(container, action.Replaces)
@@ -78,37 +84,43 @@ func (p *plan) options(container *evaluation.Container, action evaluation.Action
 		})
 	}
 
-	markCrowded(options)
+	penalizeImbalance(options)
 	return options
 }
 
 // optionsWithSpace returns the datanodes that may hold the new replica or shard of an action, and have space for it.
-// Each option says how full its datanode would be after the write.
-func (p *plan) optionsWithSpace(container *evaluation.Container, action evaluation.Action, why need) []option {
+func (p *plan) optionsWithSpace(container *evaluation.Container, action evaluation.Action, why writeReason) []option {
 	barredMachines := p.barredMachines(container, action.Replaces)
 	bytes := copyBytes(container)
 
 	options := make([]option, 0, len(p.targets))
 	for _, node := range p.targets {
-		// Each kind of work may fill a disk only up to a certain level.
-		work := p.Forecast.copyWork(why, node.ID)
-		levelAfterWrite := p.levelFor(node, bytes)
-		lacksSpace := levelAfterWrite > work.StopsAt()
-		// A trial is only a simulation. It overfills datanodes to find out how much space is missing.
-		if lacksSpace && !p.isTrial {
-			continue
-		}
 		if !p.mayHold(container, node) || slices.Contains(barredMachines, node.Domain) {
 			continue
 		}
-		options = append(options, option{
-			node:      node,
-			level:     levelAfterWrite,
-			overdrawn: oneIf(lacksSpace),
-			free:      p.available(node, diskspace.Full) - int64(bytes),
-		})
+		candidate, hasSpace := p.rateSpace(node, bytes, why)
+		// A trial is only a simulation. It overfills datanodes to find out how much space is missing.
+		if hasSpace || p.isTrial {
+			options = append(options, candidate)
+		}
 	}
 	return options
+}
+
+// rateSpace describes how full a datanode would be after a write of the given size. hasSpace reports whether the reason
+// for the write justifies filling the datanode that far.
+func (p *plan) rateSpace(node Datanode, bytes uint64, why writeReason) (rated option, hasSpace bool) {
+	rated = option{
+		node:        node,
+		levelNeeded: p.levelNeededFor(node, bytes),
+		free:        p.bytesLeftBefore(node, diskspace.Full) - int64(bytes),
+	}
+	levelAllowed := fillLimitOfCopy(why, node.ID).levelUnder(p.Forecast)
+	if rated.levelNeeded > levelAllowed {
+		rated.spacePenalty = 1 // ranks it behind all datanodes that have space
+		return rated, false
+	}
+	return rated, true
 }
 
 // rateSafety records in each option how badly the loss of one machine or rack could hit a container, if the container's
@@ -128,22 +140,27 @@ func rateSafety(options []option, container *evaluation.Container, otherCopies [
 			byMachine[machine] = rated
 		}
 		options[i].exposure = rated.exposure
-		options[i].oneMachine = rated.oneMachine
+		options[i].oneMachinePenalty = rated.oneMachine
 	}
 }
 
-// markCrowded lowers the rank of each nearly full datanode that has less than half the free space of the emptiest
-// option.
-func markCrowded(options []option) {
+// penalizeImbalance makes nearly full datanodes fill up evenly. Such a datanode gets a penalty in the choice of a
+// target if another option has more than twice its free space.
+func penalizeImbalance(options []option) {
 	var mostFree int64
 	for _, candidate := range options {
 		mostFree = max(mostFree, candidate.free)
 	}
 	for i, candidate := range options {
-		isNearlyFull := candidate.level == diskspace.Full // Full is the next level that the datanode would reach
-		options[i].crowded = oneIf(isNearlyFull && 2*candidate.free < mostFree)
+		if candidate.isNearlyFull() && mostFree > 2*candidate.free {
+			options[i].imbalancePenalty = 1
+		}
 	}
 }
+
+// isNearlyFull reports whether the write would leave the datanode in the last stretch before Full: the write fits below
+// that level, but not below any lower one.
+func (o option) isNearlyFull() bool { return o.levelNeeded == diskspace.Full }
 
 func oneIf(condition bool) int {
 	if condition {
@@ -152,13 +169,16 @@ func oneIf(condition bool) int {
 	return 0
 }
 
-// isSafer reports whether a container gains from a replica or shard in another failure domain. A shard moves there,
-// with the given exposure. A replica is added, and a later round removes the one that is then of the least use.
-func isSafer(c *evaluation.Container, others []fleet.FailureDomain, to fleet.FailureDomain, exposure int) bool {
-	if c.Info.Encoding == nil {
-		return fleet.Safer(others, to)
+// isSafer reports whether a new copy in the failure domain target would protect a container better against the loss of
+// a machine or rack. exposureAfter rates that risk with the new copy; lower is safer.
+func isSafer(container *evaluation.Container, otherCopies []fleet.FailureDomain, target fleet.FailureDomain,
+	exposureAfter int) bool {
+	if container.Info.Encoding == nil {
+		// Only a later round decides which replica the new one replaces, so Safer tries each of them.
+		return fleet.Safer(otherCopies, target)
 	}
-	return exposure < c.Exposure(c.DomainsWithout(""))
+	exposureNow := container.Exposure(container.LivingDomains())
+	return exposureAfter < exposureNow
 }
 
 // domainsBesides returns the failure domains that a container's replicas or shards will be in once its running and
@@ -168,7 +188,7 @@ func (p *plan) domainsBesides(container *evaluation.Container, excludedNode stri
 
 	// The datanodes that are joining the replica set.
 	var replacedNodes []string
-	for _, step := range p.load.additions(container.Info.Id) {
+	for _, step := range p.load.pendingWrites(container.Info.Id) {
 		if !isMember(container, step.Node) {
 			domains = append(domains, p.Datanodes[step.Node].Domain)
 			replacedNodes = append(replacedNodes, step.Replaces)
@@ -185,52 +205,67 @@ func (p *plan) domainsBesides(container *evaluation.Container, excludedNode stri
 	return domains
 }
 
-// mayHold reports whether a datanode can become another member of a container, if the datanode has space.
-func (p *plan) mayHold(c *evaluation.Container, n Datanode) bool {
-	isInvolved := isMember(c, n.ID) || p.load.IsTaken(c.Info.Id, n.ID)
-	if n.Failed || isInvolved {
+// mayHold reports whether the planner may choose a datanode for a new copy of a container, free space aside.
+func (p *plan) mayHold(container *evaluation.Container, node Datanode) bool {
+	hasCopyOrOrder := isMember(container, node.ID) || p.load.IsTaken(container.Info.Id, node.ID)
+	if node.Failed || hasCopyOrOrder {
 		return false
 	}
-	return c.Info.Encoding != nil || !hasReplica(c, n.ID) // the evaluation decides about old replicas
+	if container.Info.Encoding != nil {
+		return true // a shard can be stored next to an old replica
+	}
+	// If the datanode had an old replica that was fit for reuse, Evaluate would have named the datanode itself.
+	return !hasReplica(container, node.ID)
 }
 
 func hasReplica(c *evaluation.Container, node string) bool {
 	return slices.ContainsFunc(c.Replicas, func(r evaluation.Replica) bool { return r.Node.ID == node })
 }
 
-// copyBytes estimates the size of one more replica or shard.
-func copyBytes(c *evaluation.Container) (bytes uint64) {
-	if c.Info.Encoding != nil {
-		return c.RebuildBytes()
+// copyBytes estimates the size of one more replica or shard of a container.
+func copyBytes(container *evaluation.Container) uint64 {
+	if container.Info.Encoding != nil {
+		return container.RebuildBytes()
 	}
-	for _, r := range c.Replicas {
-		bytes = max(bytes, bytesOnDisk(r))
+
+	var largest uint64
+	for _, replica := range container.Replicas {
+		largest = max(largest, bytesOnDisk(replica))
 	}
-	return cmp.Or(bytes, c.Info.UsedBytes) // only the backup has the container
+	if largest == 0 {
+		// No datanode reports a size, as when only the backup has the container. Use the size in om's metadata.
+		return container.Info.UsedBytes
+	}
+	return largest
 }
 
 func bytesOnDisk(r evaluation.Replica) uint64 {
 	return max(r.Report.GetUsedBytes(), r.Report.GetDiskBytes())
 }
 
-// fillGaps gives each shard of a Switch a node: ["a", "", "c"] becomes ["a", "b", "c"]. It prefers nodes that can
-// rebuild the shard. Any other node is later replaced like a failed datanode. It returns nil if there are too few.
-func (p *plan) fillGaps(nodes []string) []string {
-	if !slices.Contains(nodes, "") {
-		return nodes
+// fillGaps completes a list that names the datanode of each shard, using datanodes that are not in the list yet. For
+// example, ["a", "", "c"] becomes ["a", "b", "c"]. It returns nil if the cluster has too few datanodes.
+func (p *plan) fillGaps(nodeByShard []string) []string {
+	if !slices.Contains(nodeByShard, "") {
+		return nodeByShard
 	}
-	var preferred []string
-	for _, n := range p.targets {
-		preferred = append(preferred, n.ID)
+
+	// Prefer healthy datanodes, which can rebuild the missing shard. Failing that, even a dead datanode will do as a
+	// placeholder: its shard counts as lost, and is rebuilt elsewhere when that becomes possible.
+	var healthy []string
+	for _, node := range p.targets {
+		healthy = append(healthy, node.ID)
 	}
-	nodes = slices.Clone(nodes)
-	for _, id := range slices.Concat(preferred, slices.Sorted(maps.Keys(p.Datanodes))) {
-		if gap := slices.Index(nodes, ""); gap >= 0 && !slices.Contains(nodes, id) {
-			nodes[gap] = id
+	all := slices.Sorted(maps.Keys(p.Datanodes))
+
+	filled := slices.Clone(nodeByShard)
+	for _, id := range slices.Concat(healthy, all) {
+		if gap := slices.Index(filled, ""); gap >= 0 && !slices.Contains(filled, id) {
+			filled[gap] = id
 		}
 	}
-	if slices.Contains(nodes, "") {
+	if slices.Contains(filled, "") {
 		return nil
 	}
-	return nodes
+	return filled
 }

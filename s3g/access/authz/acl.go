@@ -64,12 +64,12 @@ func PublicGrants(grants []Grant) bool {
 // awsExec is the canonical id of the AWS service in aws-exec-read.
 const awsExec = "6aa5a366c34c1cbe25dc49211496e913e0351eb0e8c37aa3477e40942ec6b97c"
 
-// byGrant decides by ownership and ACLs on an action that the bucket policy does not allow. required says what the
-// action demands of the caller.
+// byOwnershipOrACL decides an action that the bucket policy does not allow. required says what the action then demands
+// of the caller: a signature, ownership, or a permission in an ACL.
 //
 // IAM users and roles act on behalf of the account, which owns all that they create. So unlike standalone users, they
 // get no rights from ownership, or merely from having signed the request.
-func (q *Question) byGrant(required need) Decision {
+func (q *Question) byOwnershipOrACL(required need) Decision {
 	switch required {
 	case needSigned:
 		if q.actsForAccount() {
@@ -93,19 +93,23 @@ func (q *Question) byGrant(required need) Decision {
 		}
 		return deny("not the owner of the object, and no policy allows it")
 	}
-	return q.byOwnerOrACL(required)
+	return q.byACLPermission(required)
 }
 
-// byDefaultOwnerRule decides on an action that has no rule of its own, which includes all actions of IAM. Without a
-// policy, users may perform such an action only on what they own: their access keys and their buckets.
+// byDefaultOwnerRule decides an action that no ACL can grant and that has no special rule, such as s3:PutBucketCORS or
+// any action of IAM. Unless a policy allows such an action, only the owner of the resource may perform it.
 func (q *Question) byDefaultOwnerRule() Decision {
+	// There are two kinds of callers. IAM users and roles act on behalf of the account, and are never owners.
+	if q.actsForAccount() {
+		return deny("no policy allows it")
+	}
+
+	// Standalone users, who were created outside IAM, own their access keys and their buckets.
 	isOutsideS3 := q.ARN != "" // a resource of S3 is given by q.Bucket and q.Key instead
 	switch {
-	case q.actsForAccount(): // IAM users and roles own nothing themselves
-		return deny("no policy allows it")
 	case q.OwnAccessKeys:
 		return allow("users may manage their own access keys")
-	case isOutsideS3: // such a resource has no owner
+	case isOutsideS3: // a resource such as a role or a group has no owner
 		return deny("no policy allows it")
 	case q.ownsBucket():
 		return allow("the caller owns the bucket")
@@ -113,31 +117,37 @@ func (q *Question) byDefaultOwnerRule() Decision {
 	return deny("not the owner of the bucket, and no policy allows it")
 }
 
-// byOwnerOrACL decides on a need that the ACL of the bucket or of the object can grant.
-func (q *Question) byOwnerOrACL(n need) Decision {
-	what := "bucket"
+// byACLPermission decides an action that an ACL can grant. required says which permission the action takes, such as
+// READ, and whether the bucket's ACL or the object's ACL must grant that permission.
+func (q *Question) byACLPermission(required need) Decision {
+	resourceKind := "bucket"
 	owner := q.Bucket.Owner
-	owns := q.ownsBucket()
+	callerIsOwner := q.ownsBucket()
 	grants := q.Bucket.Grants
-	if n.ofObject() {
-		what = "object"
+	if required.ofObject() {
+		resourceKind = "object"
 		owner = q.objectOwner()
-		owns = q.ownsObject()
+		callerIsOwner = q.ownsObject()
 		grants = q.Object.Grants
 	}
-	if owns && q.ownerAlwaysMay(n) {
-		return allow("the caller owns the %s", what)
+
+	// An owner keeps a few rights whatever the ACL says, such as the right to change the ACL. The owner's other rights
+	// come from the ACL, like everyone else's.
+	if callerIsOwner && q.isInherentRightOfOwner(required) {
+		return allow("the caller owns the %s", resourceKind)
 	}
-	// Without an ACL in effect, the resource is private.
-	if grants == nil || q.Bucket.Ownership == BucketOwnerEnforced {
+
+	// Without an ACL in effect, the resource is private to its owner.
+	aclsDisabled := q.Bucket.Ownership == BucketOwnerEnforced
+	if grants == nil || aclsDisabled {
 		grants = []Grant{{ID: identity.CanonicalID(owner), Permission: FullControl}}
 	}
-	return q.byACL(grants, n.permission(), what)
+	return q.byACL(grants, required.permission(), resourceKind)
 }
 
-// ownerAlwaysMay reports whether owners have a right regardless of the ACL. These are the rights to read
+// isInherentRightOfOwner reports whether owners have a right regardless of the ACL. These are the rights to read
 // and write the ACL, and to delete objects in their bucket.
-func (q *Question) ownerAlwaysMay(n need) bool {
+func (q *Question) isInherentRightOfOwner(n need) bool {
 	switch n {
 	case needBucketReadACP, needBucketWriteACP, needObjectReadACP, needObjectWriteACP:
 		return true
@@ -175,7 +185,8 @@ func toWhom(g *Grant) string {
 	return ""
 }
 
-// grantee returns the name of the caller in ACLs.
+// grantee returns the name under which ACLs grant permissions to the caller. All IAM users and roles have the account
+// as q.Caller, so they go by the name of their principal instead.
 func (q *Question) grantee() string {
 	if q.actsForAccount() && q.Principal != nil {
 		return q.Principal.Name

@@ -25,48 +25,58 @@ type ambiguousKey struct {
 	isVariable bool
 }
 
-func (k ambiguousKey) isTag() bool { return withoutTagName(k.name) != k.name }
+func (k ambiguousKey) isTag() bool { return namesOneTag(k.name) }
 
 func (k ambiguousKey) isGroups() bool { return k.name == "jwt:groups" || k.name == "aws:groups" }
 
-// findAmbiguousKeys fills s.ambiguousKeys with the keys in the statement whose value in a request may be open to
-// interpretation. The statement is later evaluated once for each interpretation.
-//
-// Two kinds of keys are affected. An identity provider's claims may be unverified. And the name of a tag may match
-// several tags, such as "team" and "Team".
+// findAmbiguousKeys records in s.ambiguousKeys which of the statement's condition keys can have an uncertain value in a
+// request. When that happens, the statement has to be evaluated once with each possible value.
 func (s *statement) findAmbiguousKeys() {
-	add := func(key ambiguousKey) {
-		if !slices.Contains(s.ambiguousKeys, key) {
-			s.ambiguousKeys = append(s.ambiguousKeys, key)
-		}
-	}
-
-	// Among the keys that conditions test, tags need no entry, because a condition can test several values itself.
-	patterns := slices.Clone(s.resources)
+	// A claim from an identity provider, such as jwt:email, may be unverified, and so may or may not be the caller's.
 	for _, condition := range s.conditions {
 		if key := (ambiguousKey{name: condition.key}); key.isClaim() {
-			add(key)
+			s.addAmbiguousKey(key)
 		}
-		patterns = append(patterns, condition.values...)
 	}
 
-	// A ${variable} expands to a single value, so here tags count too.
+	// Keys also appear as ${variables}, in resources and in the values of conditions.
+	s.addAmbiguousVariables(s.resources)
+	for _, condition := range s.conditions {
+		s.addAmbiguousVariables(condition.values)
+	}
+}
+
+// addAmbiguousVariables records in s.ambiguousKeys the ${variables} of the patterns whose value can be uncertain.
+//
+// That is true of an identity provider's claims, which may be unverified. It is also true of tags: a variable expands
+// to a single value, but the tag name "team" matches both of the tags "team" and "Team".
+func (s *statement) addAmbiguousVariables(patterns []pattern) {
 	for _, pattern := range patterns {
 		for _, variable := range pattern.vars {
 			key := ambiguousKey{name: variable.name, isVariable: true}
 			if key.isClaim() || key.isTag() {
-				add(key)
+				s.addAmbiguousKey(key)
 			}
 		}
 	}
 }
 
+func (s *statement) addAmbiguousKey(key ambiguousKey) {
+	if !slices.Contains(s.ambiguousKeys, key) {
+		s.ambiguousKeys = append(s.ambiguousKeys, key)
+	}
+}
+
+// reading is one interpretation of an ambiguous condition key: the values that the key is taken to have. A nil reading
+// takes the key to be absent.
+type reading []string
+
 // isClaim reports whether the key's value can come from the token of an identity provider.
 func (k ambiguousKey) isClaim() bool { return IsClaimKey(k.name) || k.isGroups() }
 
-// readings returns the possible interpretations of the key in a request, each as a list of values. It returns nil if
-// there is only one. The key names either a tag or a claim of an identity provider.
-func (k ambiguousKey) readings(question *Question) [][]string {
+// readings returns the alternative values that the condition key k could be taken to have in a question. It returns nil
+// if the value is certain. k refers either to a tag or to a claim of an identity provider.
+func (k ambiguousKey) readings(question *Question) []reading {
 	if question.ConditionKeys == nil {
 		return nil
 	}
@@ -75,36 +85,48 @@ func (k ambiguousKey) readings(question *Question) [][]string {
 	}
 
 	values := question.ConditionKeys.Values(k.name)
-	if !k.isTag() {
-		return k.claimReadings(values, question.ConditionKeys)
+	if k.isTag() {
+		return tagReadings(values)
 	}
+	return k.claimReadings(values, question.ConditionKeys)
+}
+
+// tagReadings takes the values of all tags that match one name, such as the tags "team" and "Team". If there are
+// several, a policy could mean any of them, so each value becomes an alternative reading. Otherwise the result is nil.
+func tagReadings(values []string) []reading {
 	if len(values) <= 1 {
 		return nil
 	}
-	// Several tags match the name, such as "team" and "Team". The value of each tag is one reading.
-	return slices.Collect(slices.Chunk(values, 1))
+	readings := make([]reading, len(values))
+	for i := range values {
+		readings[i] = values[i : i+1]
+	}
+	return readings
 }
 
-// claimReadings returns the possible interpretations of an identity provider's claim that has the given values, or nil
-// if there is only one. It gets further facts about the provider's token from two internal entries of keys.
-func (k ambiguousKey) claimReadings(values []string, keys ConditionKeys) [][]string {
-	if len(values) != 1 { // the claim is absent, or a proper list
+// claimReadings returns the alternative ways to read k, a claim in the token of an identity provider. asGiven is the
+// claim's value in the token. The result is nil if that value can be taken as it is.
+func (k ambiguousKey) claimReadings(asGiven reading, token ConditionKeys) []reading {
+	if len(asGiven) != 1 { // the cases below concern only a claim that is a single string
 		return nil
 	}
-	var absent []string // the second reading of a claim that cannot be trusted
 
-	// In home/${jwt:name}/*, the name "ann/private" would reach into ann's folder.
-	if k.isVariable && !namesOneFolder(values[0]) {
-		return [][]string{values, absent}
+	// A claim that cannot be trusted is read both as given, and as if the token did not have it.
+	var asAbsent reading
+	if k.isVariable && !namesOneFolder(asGiven[0]) {
+		// In home/${jwt:name}/*, the name "ann/private" would reach into ann's folder.
+		return []reading{asGiven, asAbsent}
 	}
-	// A claim that the provider has not verified, such as an email address, may belong to another person.
-	if unverified := keys.Values(UnverifiedClaims); slices.Contains(unverified, k.name) {
-		return [][]string{values, absent}
+	if slices.Contains(token.Values(UnverifiedClaims), k.name) {
+		// An unverified email address, for example, may belong to another person.
+		return []reading{asGiven, asAbsent}
 	}
-	// The text "a,b" may name just one group, or the groups a and b as well.
+
+	// The string "a,b" may name just one group, or the groups a and b as well.
 	if k.isGroups() {
-		if splitAtCommas := keys.Values(GroupsInText); len(splitAtCommas) > 0 {
-			return [][]string{values, slices.Concat(values, splitAtCommas)}
+		if splitAtCommas := token.Values(GroupsInText); len(splitAtCommas) > 0 {
+			asSeveralGroups := slices.Concat(asGiven, splitAtCommas)
+			return []reading{asGiven, asSeveralGroups}
 		}
 	}
 	return nil
@@ -112,26 +134,32 @@ func (k ambiguousKey) claimReadings(values []string, keys ConditionKeys) [][]str
 
 func namesOneFolder(value string) bool { return value != "" && !strings.Contains(value, "/") }
 
-// matchesReadings reports whether the statement matches a question in which the key s.ambiguousKeys[keyIndex] has
-// several possible readings. For example, an unverified email address is read both as given and as absent. To be safe,
-// an Allow must match with every reading, whereas one reading is enough for a Deny.
-func (s *statement) matchesReadings(question *Question, keyIndex int, readings [][]string) bool {
-	keyName := s.ambiguousKeys[keyIndex].name
+// matchesRequest reports whether the statement's action, resource and conditions match q.
+//
+// ambiguous lists the condition keys that may have several readings. For example, an unverified email address is read
+// both as given and as absent. To be safe, an Allow must match with every combination of readings, whereas one
+// combination is enough for a Deny. Each level of the recursion chooses the reading of one key.
+func (s *statement) matchesRequest(q *Question, ambiguous []ambiguousKey) bool {
+	if len(ambiguous) == 0 {
+		return s.coversActionAndResource(q) && s.conditionsHold(q)
+	}
 
-	// matches calls this function for the first key that it finds ambiguous. Leave it only the later keys, so that the
-	// recursion tries all combinations of readings, and ends.
-	remaining := *s
-	remaining.ambiguousKeys = s.ambiguousKeys[keyIndex+1:]
+	key := ambiguous[0]
+	otherKeys := ambiguous[1:]
+	readings := key.readings(q)
+	if readings == nil { // in this request, the key's value is certain
+		return s.matchesRequest(q, otherKeys)
+	}
 
-	variant := *question
-	variant.Budget = question.budget() // the work on the copy counts towards the limit of the original
+	variant := *q
+	variant.Budget = q.budget() // the work on the copy counts towards the limit of the original
 	for _, values := range readings {
-		variant.ConditionKeys = changedKeys{question.ConditionKeys, keyName, values}
-		matches, _ := remaining.matches(&variant)
-		if s.allow && !matches {
+		variant.ConditionKeys = changedKeys{ConditionKeys: q.ConditionKeys, name: key.name, values: values}
+		matched := s.matchesRequest(&variant, otherKeys)
+		if s.allow && !matched {
 			return false
 		}
-		if !s.allow && matches {
+		if !s.allow && matched {
 			return true
 		}
 	}

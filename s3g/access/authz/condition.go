@@ -166,23 +166,24 @@ func (c *condition) holds(q *Question, inAllow bool) bool {
 // applies then, and every such Deny does.
 const UnknownAddress = "unknown"
 
-// holdsFor reports whether the condition is met when the request has the given values for the condition key. inAllow is
-// true if the condition belongs to an Allow, and false for a Deny. An uncertain value counts against the caller.
+// holdsFor reports whether the condition is met when the request has the given values for the condition key.
+//
+// inAllow is true if the condition belongs to an Allow, and false for a Deny. It matters when the true value is not
+// known, because holdsFor then errs on the side of refusing access.
 func (c *condition) holdsFor(values []string, q *Question, inAllow bool) bool {
 	// On MinIO, keys such as aws:referer are empty instead of absent.
 	if len(values) == 0 && c.neverAbsent {
 		values = []string{""}
 	}
 
-	// The client may be anywhere, so no Allow that depends on the address applies, and every such Deny does.
+	// If the client's address is unknown, no Allow that depends on the address applies, and every such Deny does.
 	if c.key == "aws:sourceip" && slices.Contains(values, UnknownAddress) {
 		return !inAllow
 	}
 
-	// A key that names one tag has several values if there are tags such as "team" and "Team". Either tag may be meant,
-	// so an Allow must hold for all of them, while one is enough for a Deny.
-	isAmbiguousTag := len(values) > 1 && withoutTagName(c.key) != c.key
-	if isAmbiguousTag {
+	// Tag names ignore case, so s3:ExistingObjectTag/team has two values if an object has the tags "team" and "Team".
+	// Either tag may be meant, so an Allow must hold for both, while one is enough for a Deny.
+	if len(values) > 1 && namesOneTag(c.key) {
 		holdsForTag := func(value string) bool { return c.applyOperator([]string{value}, q, inAllow) }
 		if inAllow {
 			return trueForAll(values, holdsForTag)
@@ -192,6 +193,9 @@ func (c *condition) holdsFor(values []string, q *Question, inAllow bool) bool {
 
 	return c.applyOperator(values, q, inAllow)
 }
+
+// namesOneTag reports whether a condition key ends with the name of a tag, as s3:existingobjecttag/team does.
+func namesOneTag(key string) bool { return withoutTagName(key) != key }
 
 // applyOperator evaluates the condition's operator, with modifiers such as ForAllValues, on the values that the request
 // has for the condition key. inAllow says whether the condition belongs to an Allow.

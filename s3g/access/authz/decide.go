@@ -43,17 +43,17 @@ type Question struct {
 	MinIOAction string
 	// SecondMinIOAction is a second action that is sufficient on MinIO; "": none.
 	SecondMinIOAction string
-	// NotOnMinIO reports whether MinIO refuses the request whatever its policies say.
-	NotOnMinIO bool
-	ARN        string // of the resource, if it is not one of S3
-	Bucket     Bucket // empty for actions of the service
-	Key        string // "" for actions of the bucket
+	// AlwaysDeniedOnMinIO reports whether MinIO refuses the request whatever its policies say.
+	AlwaysDeniedOnMinIO bool
+	ARN                 string // of the resource, if it is not one of S3
+	Bucket              Bucket // empty for actions of the service
+	Key                 string // "" for actions of the bucket
 	// Object must be set for actions with NeedsObject, if the object exists, and for those with
 	// NeedsUpload, with the owner of the upload.
 	Object *Object
-	// Shares reports whether the ACL that PutObjectAcl sets grants anything to others
+	// ACLSharesObject reports whether the ACL that PutObjectAcl sets grants anything to others
 	// than the owners of the object and of the bucket.
-	Shares bool
+	ACLSharesObject bool
 	// EveryKey reports whether the action is about all objects of the bucket; see every_key.go.
 	EveryKey bool
 	// OwnAccessKeys reports whether the action concerns only the caller and its access keys.
@@ -98,9 +98,8 @@ type Decision struct {
 func allow(format string, args ...any) Decision { return Decision{true, fmt.Sprintf(format, args...)} }
 func deny(format string, args ...any) Decision  { return Decision{false, fmt.Sprintf(format, args...)} }
 
-// Decide returns whether the caller may perform the action, and why. It handles the special kinds of questions, and
-// leaves AWS's ordinary rules to decide. If evaluating the policies takes more work than the request's Budget permits,
-// the action is denied.
+// Decide returns whether the caller may perform the action, and why. If evaluating the policies takes more work than
+// the request's Budget permits, the action is denied.
 //
 // For the actions ReadHistory and Undo, Decide clears q.Bucket.Policy.
 func (q *Question) Decide() Decision {
@@ -111,11 +110,12 @@ func (q *Question) Decide() Decision {
 		return q.decidePast()
 	}
 
-	// A bucket policy cannot grant these two rights, or everyone who may write the policy could take them.
+	// The bucket policy has no say in these two rights, or anyone who may edit the policy could take them. Its Deny
+	// statements still apply to the reads and writes that follow, which are authorized separately.
 	if q.Action == ReadHistory || q.Action == Undo {
 		q.Bucket.Policy = nil
 	}
-	decision := q.withinBudget(q.decide)
+	decision := q.withinBudget(q.applyRules)
 	if decision.Allowed || q.SecondMinIOAction == "" {
 		return decision
 	}
@@ -124,57 +124,60 @@ func (q *Question) Decide() Decision {
 	// was written for MinIO may allow only the second action, so try again with that name.
 	retry := *q
 	retry.MinIOAction = q.SecondMinIOAction
-	if second := retry.withinBudget(retry.decide); second.Allowed {
+	if second := retry.withinBudget(retry.applyRules); second.Allowed {
 		return second
 	}
 	return decision
 }
 
-// decide applies AWS's rules to one action. An explicit Deny wins. Otherwise something must allow the action, and the
-// caller's limits, such as a permissions boundary, must allow it too.
-func (q *Question) decide() Decision {
+// applyRules decides one action by AWS's rules of policy evaluation. In general, an explicit Deny wins, and otherwise
+// something must allow the action.
+func (q *Question) applyRules() Decision {
 	if policyName, denial := q.Principal.denial(q); denial != nil {
 		return deny("%s of policy %s denies it", denial.name(), policyName)
 	}
 
-	// This check comes before the bucket policy is read, so that the policy cannot lock out the owner.
+	// This check comes before the bucket policy is read, so that the policy cannot lock out the owner. Limits on the
+	// caller's credentials, such as a session policy, bind even the owner and root.
 	rootOrOwner := q.isRoot() || q.ownsBucket()
 	if rootOrOwner && managesBucketPolicy(q.Action) {
 		return q.Principal.applyAllLimits(q, allow("the bucket's owner may always manage its policy"))
 	}
 
-	bucketStatement, callerNaming := q.Bucket.Policy.find(q)
+	bucketStatement, howCallerMatches := q.Bucket.Policy.find(q)
 	if bucketStatement != nil && !bucketStatement.allow {
 		return deny("policy %s denies it", bucketStatement.name())
 	}
 
-	// Many clients send a private ACL with every upload, so setting such an ACL needs no Allow.
-	setsFirstACL := q.Action == "s3:PutObjectAcl" && q.writesObject()
-	if setsFirstACL && !q.Shares {
+	// Many clients send a private ACL with every upload. Such an ACL gives nothing away, so neither a policy nor the
+	// caller's limits have to allow it.
+	setsACLOfNewObject := q.Action == "s3:PutObjectAcl" && q.writesObject()
+	if setsACLOfNewObject && !q.ACLSharesObject {
 		return allow("the ACL of the new object shares nothing")
 	}
+
 	if q.isRoot() {
 		return q.Principal.applyAllLimits(q, allow("the root credentials"))
 	}
-	return q.findPermission(bucketStatement, callerNaming)
+	return q.findPermission(bucketStatement, howCallerMatches)
 }
 
 // findPermission decides on an action that no policy denies. It looks for a permission first on the resource (bucket
 // policy, ACLs and ownership), and then in the caller's identity policies. The result is subject to the caller's
 // limits, such as a permissions boundary.
 //
-// bucketAllow is the matching Allow of the bucket policy, or nil. callerNaming says whether its Principal element names
+// bucketAllow is the matching Allow of the bucket policy, or nil. match says whether its Principal element names
 // the caller itself, the caller's role, or only the account.
-func (q *Question) findPermission(bucketAllow *statement, callerNaming naming) Decision {
+func (q *Question) findPermission(bucketAllow *statement, match principalMatch) Decision {
 	// As on AWS, an Allow for the whole account grants nothing by itself. It delegates to the identity policies.
-	if callerNaming == accountNamed {
+	if match == accountMatch {
 		bucketAllow = nil
 	}
 
 	decision, allowedByBucketPolicy := q.byResource(bucketAllow)
 	if allowedByBucketPolicy {
 		// A bucket policy that names the caller itself is exempt from some of the limits.
-		return q.Principal.applyLimits(q, callerNaming, decision)
+		return q.Principal.applyLimits(q, match, decision)
 	}
 
 	if !decision.Allowed {
@@ -192,11 +195,13 @@ func (q *Question) byResource(bucketAllow *statement) (decision Decision, byPoli
 	if requiredRight == needSigned && q.Caller == "" {
 		return deny("anonymous"), false
 	}
+	// Someone who has written an object into another user's bucket owns that object. But to tag the object, or to share
+	// it through an ACL, the writer also needs the consent of the bucket's owner: an Allow in the bucket policy.
 	if q.lacksConsentToTagOrShare(bucketAllow) {
 		return deny("the bucket belongs to another user, and no policy allows it"), false
 	}
 	if bucketAllow == nil {
-		return q.byGrant(requiredRight), false
+		return q.byOwnershipOrACL(requiredRight), false
 	}
 
 	// A matching Allow can still be ignored, for example for an object that the bucket's owner does not own.
@@ -206,8 +211,8 @@ func (q *Question) byResource(bucketAllow *statement) (decision Decision, byPoli
 	}
 
 	// An ACL or ownership may be enough without the Allow.
-	if byGrant := q.byGrant(requiredRight); byGrant.Allowed {
-		return byGrant, false
+	if withoutPolicy := q.byOwnershipOrACL(requiredRight); withoutPolicy.Allowed {
+		return withoutPolicy, false
 	}
 	return deny("%s", whyIgnored), false
 }
@@ -246,30 +251,34 @@ func (q *Question) publicPolicyIsRestricted() bool {
 func (q *Question) tagsOrSharesObject() bool {
 	switch q.Action {
 	case "s3:PutObjectAcl", "s3:PutObjectVersionAcl":
-		return q.Shares
+		return q.ACLSharesObject
 	case "s3:PutObjectTagging", "s3:PutObjectVersionTagging", "s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging":
 		return true
 	}
 	return false
 }
 
-// needsConsent reports whether the action needs an Allow in the bucket policy, even if the caller owns the object. That
-// is so for tagging or sharing an object in another user's bucket. Tags steer that user's policies and lifecycle rules,
-// and the right to write objects does not include the right to publish them.
+// needsConsent reports whether the bucket's owner must agree to the action, with an Allow in the bucket policy.
+//
+// Someone who writes an object into another user's bucket owns the object, and so could normally tag it or share it.
+// But tags steer the bucket's policy and lifecycle rules, and the right to write is not a right to publish.
 func (q *Question) needsConsent() bool {
 	if !q.tagsOrSharesObject() {
 		return false
 	}
-	// A bucket ACL that lets everyone write counts as consent for anonymous uploads, as from forms of web pages.
-	anonymousUpload := q.Object.New && q.Caller == ""
-	if anonymousUpload && q.Bucket.everyoneMayWrite() {
+	if q.inOwnOrAccountBucket() { // there is no other user to ask
 		return false
 	}
-	if q.inOwnOrAccountBucket() {
-		return false
+
+	if q.Object.New {
+		// A bucket ACL that lets everyone write already invites anonymous uploads, as from the forms of web pages.
+		isInvitedAnonymous := q.Caller == "" && q.Bucket.everyoneMayWrite()
+		return !isInvitedAnonymous
 	}
-	// On an existing object of the bucket's owner, any right of the caller comes from that owner anyway.
-	return q.Object.New || q.objectOwner() != q.Bucket.Owner
+	if q.objectOwner() == q.Bucket.Owner {
+		return false // any right that the caller has to this object comes from the bucket's owner already
+	}
+	return true
 }
 
 // managesBucketPolicy reports whether the action manages the policy. Owners cannot lock themselves out of
@@ -310,8 +319,9 @@ func (q *Question) ownsObject() bool {
 // writesObject reports whether the question is about the object that the request is creating.
 func (q *Question) writesObject() bool { return q.Object != nil && q.Object.New }
 
-// objectOwner returns the owner of the object. Objects that were written by anonymous callers or by
-// the account belong to the owner of the bucket, who could not read them otherwise.
+// objectOwner returns the user who counts as the owner of q.Object. That is normally its writer. But the bucket's owner
+// owns all objects if the bucket enforces this. The bucket's owner also gets the objects without an individual writer,
+// which would otherwise be unreadable: those of anonymous callers, and those written on behalf of the account.
 func (q *Question) objectOwner() string {
 	if q.Bucket.Ownership == BucketOwnerEnforced {
 		return q.Bucket.Owner

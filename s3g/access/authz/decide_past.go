@@ -88,20 +88,28 @@ func (q Question) dependsOnReusableClaim() bool {
 
 // dependsOnUserName reports whether an allowed read of the history would be denied if aws:username had no value.
 func (q Question) dependsOnUserName() bool {
-	q.ConditionKeys = changedKeys{ConditionKeys: q.ConditionKeys, name: "aws:username", values: nil}
+	q.ConditionKeys = withoutKey(q.ConditionKeys, "aws:username")
 	return !q.decideWithReadHistory().Allowed
 }
 
-// withoutReusableClaims hides the claims that an identity provider can pass on to another person, such as jwt:email.
-// The store cannot know since when the caller has had them.
+// withoutReusableClaims returns keys without the claims that an identity provider can reassign to another person.
+//
+// Such claims must not give access to the history of a bucket. For example, what was in home/${jwt:email}/ last week
+// may belong to a previous holder of the caller's email address.
 func withoutReusableClaims(keys ConditionKeys) ConditionKeys {
-	kept := []string{"jwt:sub", "jwt:groups", "jwt:iss", "jwt:aud", "jwt:client_id", "jwt:scope"}
-	for _, name := range claimKeys {
-		if !slices.Contains(kept, name) {
-			keys = changedKeys{keys, name, nil}
+	// jwt:sub is a person's permanent id, and the other claims in this list do not identify a person.
+	safeClaims := []string{"jwt:sub", "jwt:groups", "jwt:iss", "jwt:aud", "jwt:client_id", "jwt:scope"}
+	for _, claim := range claimKeys {
+		if !slices.Contains(safeClaims, claim) {
+			keys = withoutKey(keys, claim)
 		}
 	}
 	return keys
+}
+
+// withoutKey returns a view of keys in which the named condition key is absent.
+func withoutKey(keys ConditionKeys, name string) ConditionKeys {
+	return changedKeys{ConditionKeys: keys, name: name, values: nil}
 }
 
 // decideWithReadHistory is like Decide, but also requires the caller to have the right ReadHistory on the bucket.
@@ -118,12 +126,13 @@ func (q Question) decideWithReadHistory() Decision {
 	return d
 }
 
-// aboutVersions returns a copy of q that asks for the same access to older versions. For example, s3:GetObject becomes
-// s3:GetObjectVersion, and a listing becomes s3:ListBucketVersions.
+// aboutVersions takes a question about reading an object or listing a bucket, and returns the same question about older
+// versions. For example, s3:GetObject becomes s3:GetObjectVersion. The result serves to find a Deny of that access.
 func (q Question) aboutVersions() *Question {
+	isListing := q.Object == nil
 	versionAction := WithVersion(q.Action)
 	switch {
-	case q.Object == nil:
+	case isListing:
 		q.Action = "s3:ListBucketVersions"
 		q.Key = ""
 	case versionAction != q.Action:
@@ -133,8 +142,8 @@ func (q Question) aboutVersions() *Question {
 		q.Action = "s3:GetObjectVersion"
 	}
 
-	// For policies that were written for MinIO, s3:GetObjectVersion is normally translated back to s3:GetObject.
-	// Setting MinIOAction prevents that translation.
+	// Policies that were written for MinIO are searched for the same Deny. By default they would be asked about
+	// s3:GetObject again, which is what MinIO checks for versions too.
 	q.MinIOAction = q.Action
 
 	// These were computed from the old action and key.

@@ -44,7 +44,7 @@ type world struct {
 func (w world) decide(t *testing.T, caller, action string) authz.Decision {
 	t.Helper()
 	q := authz.Question{
-		Caller: caller, Action: action, ConditionKeys: keys{}, Shares: w.shares,
+		Caller: caller, Action: action, ConditionKeys: keys{}, ACLSharesObject: w.shares,
 		Bucket: authz.Bucket{
 			Name: "bucket", Owner: "owner", Grants: w.bucket, Ownership: w.ownership,
 			IgnorePublicACLs: w.ignore, RestrictPublicBuckets: w.restrict,

@@ -48,26 +48,38 @@ func (s statement) forEveryKey() *statement {
 	return &s
 }
 
-// matchesResource reports whether one of the statement's resource patterns matches the resource of q. The variables in
-// the pattern have already been replaced.
-//
-// Most questions are about a single resource. A question about a whole folder has a resource such as "bucket/photos/*",
-// where the final "*" (AnyKey) is a placeholder for the names in the folder.
+// matchesResource reports whether pattern, one of the statement's resources with its variables replaced, matches the
+// resource that q asks about. That resource is usually one bucket or object, but can also be a folder of objects.
 func (s *statement) matchesResource(q *Question, pattern, resource string) bool {
 	if !q.isAboutManyKeys() {
 		return q.match(pattern, resource)
 	}
 
-	// The placeholder can also stand for a bucket, to ask whether the caller may create any. MinIO's rules append a
-	// slash to a bucket's name. Remove the slash, so that the placeholder comes last.
-	if q.someRequest && q.Bucket.Name == AnyKey {
-		resource = strings.TrimSuffix(resource, "/")
+	resource = q.trimSlashOfAnyBucket(resource)
+	if folder, isFolder := strings.CutSuffix(resource, AnyKey); isFolder { // such as "bucket/photos/*"
+		return s.matchesFolder(q, pattern, folder)
 	}
-	folder, hasPlaceholder := strings.CutSuffix(resource, AnyKey)
-	if !hasPlaceholder { // the action is on the bucket itself
-		return q.match(pattern, resource)
-	}
+	return q.match(pattern, resource) // the action is on the bucket itself, as a listing is
+}
 
+// trimSlashOfAnyBucket corrects the resource of the question "may the caller create some bucket?". It returns the
+// resources of other questions unchanged.
+//
+// That question has the placeholder AnyKey instead of a bucket name. A placeholder is recognized only at the very end
+// of a resource, so the slash that MinIO's rules append to every bucket name has to go.
+func (q *Question) trimSlashOfAnyBucket(resource string) string {
+	isAboutSomeBucket := q.someRequest && q.Bucket.Name == AnyKey
+	if isAboutSomeBucket {
+		return strings.TrimSuffix(resource, "/")
+	}
+	return resource
+}
+
+// matchesFolder reports whether a resource pattern of the statement counts as a match for the keys in a folder.
+//
+// Depending on the question, the pattern must match all of those keys, or just one. For "may the caller read every
+// key?", for example, an Allow must cover the whole folder, whereas a Deny of a single key settles the answer.
+func (s *statement) matchesFolder(q *Question, pattern, folder string) bool {
 	if s.mustMatchWholeFolder(q) {
 		// A pattern that matches the folder and ends with * also matches everything below the folder.
 		return strings.HasSuffix(pattern, star) && q.match(pattern, folder)

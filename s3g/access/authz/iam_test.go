@@ -45,7 +45,7 @@ func TestManagedUsers(t *testing.T) {
 		{ann, "s3:GetObject", func(q *authz.Question) { q.Object.Grants = grants("users READ") }, true},
 		{writer, "s3:PutObject", nil, true},
 		{writer, "s3:PutObjectAcl", func(q *authz.Question) { q.Object.New = true }, true},
-		{writer, "s3:PutObjectAcl", func(q *authz.Question) { q.Object.New, q.Shares = true, true }, false},
+		{writer, "s3:PutObjectAcl", func(q *authz.Question) { q.Object.New, q.ACLSharesObject = true, true }, false},
 		{writer, "s3:PutObjectTagging", func(q *authz.Question) { q.Object.New = true }, false},
 		{writer, "s3:AbortMultipartUpload", nil, false},
 		{writer, "iam:CreateUser", func(q *authz.Question) { q.ARN = iam + "user/bob" }, true},

@@ -39,17 +39,21 @@ func (a Attached) allows(q *Question) bool {
 	return s != nil && s.allow
 }
 
-// denial returns the statement that denies the action, and the name of its policy; nil if there
-// is none.
+// denial searches the principal's identity policies, and then its limits, for a statement that denies the action. It
+// returns the statement and the name of its policy, or nil if there is no such statement. p may be nil.
 func (p *Principal) denial(q *Question) (string, *statement) {
 	if p == nil {
 		return "", nil
 	}
-	by, s := denies(p.Policies, q)
-	for i := 0; s == nil && i < len(p.Limits); i++ {
-		by, s = denies(p.Limits[i].Policies, q)
+	if policyName, denial := denies(p.Policies, q); denial != nil {
+		return policyName, denial
 	}
-	return by, s
+	for _, limit := range p.Limits {
+		if policyName, denial := denies(limit.Policies, q); denial != nil {
+			return policyName, denial
+		}
+	}
+	return "", nil
 }
 
 func denies(policies []Attached, q *Question) (string, *statement) {
@@ -79,17 +83,16 @@ func (p *Principal) allowByIdentityPolicy(q *Question) (decision Decision, found
 // applyLimits turns a positive decision into a denial if one of the principal's limits does not allow the action. A
 // limit is a permissions boundary, or the policy of a session or of an access key. p may be nil.
 //
-// If the decision comes from a bucket policy or a trust policy, callerNaming says how that policy refers to the caller.
-func (p *Principal) applyLimits(q *Question, callerNaming naming, decision Decision) Decision {
+// match describes the Allow behind the decision. It is directMatch if a bucket policy or a trust policy grants the
+// action to the caller itself, rather than to the caller's role or account.
+func (p *Principal) applyLimits(q *Question, match principalMatch, decision Decision) Decision {
 	if p == nil || !decision.Allowed {
 		return decision
 	}
 
 	allowsAction := func(policy Attached) bool { return policy.allowsAsLimit(q) }
 	for _, limit := range p.Limits {
-		// As on AWS, a policy that names the caller itself, rather than its role or account, bypasses the limits. The
-		// exceptions are marked as Strict, such as the policy of an access key.
-		if callerNaming == named && !limit.Strict {
+		if limit.isBypassedBy(match) { // as on AWS, a direct grant overrides most kinds of limits
 			continue
 		}
 		if !slices.ContainsFunc(limit.Policies, allowsAction) {
@@ -99,23 +102,36 @@ func (p *Principal) applyLimits(q *Question, callerNaming naming, decision Decis
 	return decision
 }
 
+// isBypassedBy reports whether an Allow in a bucket policy or a trust policy overrides the limit. match says how the
+// Allow's Principal element matches the caller.
+func (l Limit) isBypassedBy(match principalMatch) bool {
+	if l.Strict { // such a limit always applies; an example is the policy of an access key
+		return false
+	}
+	// AWS's rule is that the Allow must be for the caller itself, and not merely for its role or account.
+	return match == directMatch
+}
+
 // applyAllLimits is applyLimits for a decision that comes from neither a bucket policy nor a trust policy, and
 // therefore bypasses no limit.
 func (p *Principal) applyAllLimits(q *Question, decision Decision) Decision {
-	return p.applyLimits(q, notNamed, decision)
+	return p.applyLimits(q, noMatch, decision)
 }
 
 // allowsAsLimit reports whether the policy allows the action when it serves as a limit, such as a session policy.
+//
+// This differs from allows in one case. To delete a version, an ordinary MinIO policy needs only s3:DeleteObject, but
+// MinIO requires a limit to allow s3:DeleteObjectVersion as well.
 func (a Attached) allowsAsLimit(q *Question) bool {
 	if q.Action != "s3:DeleteObjectVersion" {
 		return a.allows(q)
 	}
 
-	// For a policy that was written for MinIO, this action is translated to s3:DeleteObject. But MinIO requires a limit
-	// to allow both actions, so ask a second time without the translation.
-	untranslated := *q
-	untranslated.MinIOAction = q.Action
-	return a.allows(q) && a.allows(&untranslated)
+	// MinIOAction is the action to look for in a policy that was written for MinIO. For q it defaults to
+	// s3:DeleteObject, so the additional action takes a second question.
+	additional := *q
+	additional.MinIOAction = "s3:DeleteObjectVersion"
+	return a.allows(q) && a.allows(&additional)
 }
 
 // LogDelivery is the service that writes access logs. Only the policy and the ACL of the target

@@ -31,23 +31,36 @@ var narrowingKeys = []string{
 // narrows reports whether the condition makes a statement non-public, by AWS's definition: it limits aws:SourceIp to
 // small networks, or a key such as aws:userid to fixed values.
 func (c condition) narrows() bool {
-	if !c.requiresMatch() || len(c.values) == 0 {
+	// The condition must be a list of who is admitted. Operators such as StringNotEquals or StringEqualsIfExists also
+	// admit requests that match none of the values.
+	isAllowList := c.requiresMatch() && len(c.values) > 0
+	if !isAllowList {
 		return false
 	}
-	for i := range c.values {
-		v := c.values[i].source
-		hasWildcard := c.op.wild && strings.ContainsAny(v, "*?")
-		isFixed := !hasWildcard && len(c.values[i].vars) == 0
-		switch {
-		case c.key == "aws:sourceip":
-			if n, ok := network(v); !ok || wide(n) {
-				return false
-			}
-		case !slices.Contains(narrowingKeys, c.key) || !isFixed:
+
+	// A request has to match only one value, so a single broad value leaves the statement public.
+	for _, value := range c.values {
+		if !c.isNarrowValue(value) {
 			return false
 		}
 	}
 	return true
+}
+
+// isNarrowValue reports whether one value of the condition admits only a limited set of callers. The value must be a
+// small network for aws:SourceIp, or a fixed value for a key such as aws:userid.
+func (c condition) isNarrowValue(value pattern) bool {
+	if c.key == "aws:sourceip" {
+		addresses, ok := network(value.source)
+		return ok && !wide(addresses)
+	}
+	if !slices.Contains(narrowingKeys, c.key) {
+		return false
+	}
+
+	hasWildcard := c.op.wild && strings.ContainsAny(value.source, "*?") // only operators like StringLike have wildcards
+	hasVariable := len(value.vars) > 0
+	return !hasWildcard && !hasVariable
 }
 
 // wide reports whether n is so large that AWS considers it public: larger than /8, or /32 for

@@ -32,7 +32,7 @@ type node struct {
 	fields []field
 	text   string
 	// A string is between these offsets, after white space and a separator.
-	after, end int
+	previousTokenEnd, end int
 }
 
 type field struct {
@@ -74,7 +74,7 @@ func readNode(d *json.Decoder, depth int) (node, error) {
 		}
 		return readFields(d, byte(t), depth+1)
 	case string:
-		return node{kind: jsonString, text: t, after: previousEnd, end: int(d.InputOffset())}, nil
+		return node{kind: jsonString, text: t, previousTokenEnd: previousEnd, end: int(d.InputOffset())}, nil
 	case json.Number:
 		return node{kind: jsonNumber, text: t.String()}, nil
 	case bool:

@@ -48,12 +48,18 @@ var userManagement = []string{
 	"admin:UpdateServiceAccount", "admin:RemoveServiceAccount", "admin:ImportIAM", "admin:ExportIAM",
 }
 
-// actionAndKeyOnMinIO returns the action and the key that MinIO would ask about.
+// actionAndKeyOnMinIO returns the action that MinIO would require for q, and the object key that it would check the
+// action on. The key is empty for an action on the bucket.
 func (q *Question) actionAndKeyOnMinIO() (action, key string) {
-	if name := minioSubstitutes[q.Action]; name != "" && q.MinIOAction == "" {
-		return name, ""
+	if q.MinIOAction != "" {
+		return q.MinIOAction, q.Key
 	}
-	return cmp.Or(q.MinIOAction, ofVersions[q.Action], q.Action), q.Key
+	// A feature that MinIO lacks, such as ACLs, takes the action on the bucket that gives the same power.
+	if substitute := minioSubstitutes[q.Action]; substitute != "" {
+		return substitute, ""
+	}
+	// MinIO does not distinguish versions: s3:GetObjectVersion becomes s3:GetObject.
+	return cmp.Or(ofVersions[q.Action], q.Action), q.Key
 }
 
 // appliesOnMinIO reports whether a statement that was written for MinIO covers the action and the resource of q.
@@ -64,20 +70,28 @@ func (s *statement) appliesOnMinIO(q *Question) bool {
 	if inBucketPolicy && !isAnonymous {
 		return false
 	}
-	// MinIO refuses some requests whatever its policies say, such as an anonymous upload with a form.
-	if s.allow && q.NotOnMinIO {
+	// MinIO refuses some requests whatever its policies allow, such as an anonymous upload with a form.
+	if s.allow && q.AlwaysDeniedOnMinIO {
 		return false
 	}
-	if !strings.HasPrefix(q.Action, "s3:") {
-		return s.administersOnMinIO(q)
-	}
 
-	// MinIO may check a different action than AWS for the same request, such as s3:GetBucketPolicy instead of
-	// s3:GetObjectAcl. Try MinIO's action first, and then AWS's.
-	action, key := q.actionAndKeyOnMinIO()
-	if s.coversMinIOAction(q, action) && s.coversPath(q, q.Bucket.Name, key) {
+	if strings.HasPrefix(q.Action, "s3:") {
+		return s.coversS3ActionOnMinIO(q)
+	}
+	return s.coversNonS3ActionOnMinIO(q)
+}
+
+// coversS3ActionOnMinIO reports whether a statement that was written for MinIO covers an S3 action and its resource.
+//
+// MinIO and AWS can require different actions for the same request. For example, reading an object's ACL takes
+// s3:GetObjectAcl on AWS, but s3:GetBucketPolicy by MinIO's rules.
+func (s *statement) coversS3ActionOnMinIO(q *Question) bool {
+	minioAction, minioKey := q.actionAndKeyOnMinIO()
+	if s.coversMinIOAction(q, minioAction) && s.coversPath(q, q.Bucket.Name, minioKey) {
 		return true
 	}
+
+	// The policy's author may have written AWS's action instead, and then expects it to have an effect.
 	return s.appliesByAWSName(q) && s.coversPath(q, q.Bucket.Name, q.Key)
 }
 
@@ -92,8 +106,8 @@ func (s *statement) coversMinIOAction(q *Question, action string) bool {
 	return listed
 }
 
-// appliesByAWSName reports whether a statement that was written for MinIO covers q.Action, the action that AWS checks
-// for the request. It is the fallback for a statement that does not cover the action that MinIO checks.
+// appliesByAWSName reports whether a statement that was written for MinIO applies because it lists q.Action, which is
+// AWS's name for the action. MinIO itself might ignore that name.
 func (s *statement) appliesByAWSName(q *Question) bool {
 	if !s.allow {
 		return s.deniesByAWSName(q)
@@ -108,41 +122,52 @@ func (s *statement) appliesByAWSName(q *Question) bool {
 	return minioLacksAction && slices.Contains(s.actions, strings.ToLower(q.Action))
 }
 
-// deniesByAWSName reports whether a Deny that was written for MinIO covers q.Action, the action that AWS checks for the
-// request, even though MinIO may check a different action.
+// deniesByAWSName reports whether a Deny that was written for MinIO applies because of q.Action, which is AWS's name
+// for the action. As a rule, a Deny holds for every action that it lists, even if MinIO would ignore that action.
 func (s *statement) deniesByAWSName(q *Question) bool {
-	switch {
-	case s.notAction:
-		// "Deny everything except …" follows MinIO, which also looks for a Deny of AWS's action only in this one case.
-		return q.Action == "s3:DeleteObjectVersion" && !s.hasAction(q)
-	case q.Action == "s3:ListBucketVersions":
-		// MinIO accepts s3:ListBucket in place of this action, which must not be a way around the Deny.
-		return s.hasAction(q)
-	case q.MinIOAction != "":
-		// In this request, MinIO's action replaces AWS's entirely. For example, an upload with tags needs only
-		// s3:PutObject on MinIO, so a Deny of s3:PutObjectTagging does not stop the upload.
-		return false
-	default:
-		// The author of a Deny that lists the action expects the Deny to apply.
-		return s.hasAction(q)
+	if s.notAction {
+		// The author of "deny everything except …" had no reason to exempt actions that MinIO ignores, so those are not
+		// denied. But MinIO does honor a Deny of s3:DeleteObjectVersion, so that action needs an exemption.
+		if q.Action != "s3:DeleteObjectVersion" {
+			return false
+		}
+		isExempt := s.hasAction(q)
+		return !isExempt
 	}
+
+	// Some requests do not involve AWS's action at all on MinIO. For example, an upload with tags is a plain
+	// s3:PutObject there, which a Deny of s3:PutObjectTagging must not stop.
+	if q.isActionReplacedOnMinIO() {
+		return false
+	}
+	return s.hasAction(q)
+}
+
+// isActionReplacedOnMinIO reports whether q.MinIOAction completely replaces q.Action for policies that were written for
+// MinIO, so that even a Deny of q.Action has no effect.
+func (q *Question) isActionReplacedOnMinIO() bool {
+	// For a listing of versions, MinIO's s3:ListBucket is only an alternative, and must not be a way around a Deny.
+	if q.Action == "s3:ListBucketVersions" {
+		return false
+	}
+	return q.MinIOAction != ""
 }
 
 // coversPath reports whether the statement's resources cover a bucket and a key, by MinIO's rules. key is empty for an
 // action on a bucket, and bucket is empty too for an action on the whole store.
 func (s *statement) coversPath(q *Question, bucket, key string) bool {
 	path := s.pathOnMinIO(bucket, key)
+	matchesPath := func(pattern string) bool { return s.matchesResource(q, pattern, path) }
 
-	// In a question about many keys at once, a final "*" is a placeholder and not a part of a real key.
-	isPlaceholder := q.isAboutManyKeys() && strings.HasSuffix(key, AnyKey)
+	standsForManyKeys := q.isAboutManyKeys() && strings.HasSuffix(key, AnyKey) // such as "photos/*"
+	if standsForManyKeys {
+		return s.covers(q, matchesPath)
+	}
 
+	// For a single bucket or object, MinIO also accepts the exact path without its final slash. So the resource
+	// "bucket" covers the path "bucket/".
 	return s.covers(q, func(pattern string) bool {
-		if s.matchesResource(q, pattern, path) {
-			return true
-		}
-		// MinIO also compares literally, without a final slash, so that "bucket" covers "bucket/". A literal
-		// comparison would mistake the placeholder for an object whose name is "*".
-		return !isPlaceholder && pattern == strings.TrimSuffix(path, "/")
+		return matchesPath(pattern) || pattern == strings.TrimSuffix(path, "/")
 	})
 }
 
@@ -162,23 +187,26 @@ func (s *statement) pathOnMinIO(bucket, key string) string {
 
 const s3ARNPrefix = "arn:aws:s3:::"
 
-// administersOnMinIO reports whether a statement that was written for MinIO covers an action outside S3: an action of
-// MinIO's admin API ("admin:…"), or of a service such as IAM or STS.
-func (s *statement) administersOnMinIO(q *Question) bool {
+// coversNonS3ActionOnMinIO reports whether a statement that was written for MinIO covers an action outside S3.
+//
+// There are two independent ways to cover an action such as iam:CreateUser, and either is enough. The statement can
+// list the action by this AWS name, or cover its equivalent in MinIO's admin API, admin:CreateUser.
+func (s *statement) coversNonS3ActionOnMinIO(q *Question) bool {
 	service, _, _ := strings.Cut(q.Action, ":")
+	hasAWSName := service != "admin"
+	listsAWSName := hasAWSName && s.listsWithPrefix(q, service+":", q.Action) // "iam:*" counts, but "*" does not
+	includedByName := listsAWSName && !s.notAction
+	excludedByName := listsAWSName && s.notAction
 
-	// The statement may list an action of IAM or STS directly, as "iam:CreateUser" and "iam:*" do.
-	listedDirectly := service != "admin" && s.listsWithPrefix(q, service+":", q.Action)
-	if listedDirectly {
-		if s.allow && s.notAction { // the Allow explicitly excludes the action
-			return false
-		}
-		if !s.notAction && s.coversResource(q) {
-			return true
-		}
+	if includedByName && s.coversResource(q) {
+		return true
+	}
+	// An Allow never grants what its NotAction excludes. A Deny gets no such exit, because it must deny at least as
+	// much as on MinIO, which knows only the admin action.
+	if excludedByName && s.allow {
+		return false
 	}
 
-	// Otherwise the statement must cover an equivalent action of MinIO, such as admin:CreateUser.
 	for _, action := range s.equivalentAdminActions(q, service) {
 		if s.coversAdminAction(q, action) {
 			return true
@@ -187,16 +215,25 @@ func (s *statement) administersOnMinIO(q *Question) bool {
 	return false
 }
 
-// equivalentAdminActions returns the actions that stand for q.Action, an action outside S3, in a statement that was
-// written for MinIO. The statement applies if it covers any of them. service is the part of q.Action before the colon.
+// equivalentAdminActions translates q.Action into the terms of MinIO's admin API. The statement applies to q if it
+// covers any of the returned actions. service is the part of q.Action before the colon, such as "iam".
 func (s *statement) equivalentAdminActions(q *Question, service string) []string {
-	existsOnMinIO := q.MinIOAction != "" || service == "admin"
-	if existsOnMinIO {
-		return []string{cmp.Or(q.MinIOAction, q.Action)}
+	switch {
+	case q.MinIOAction != "": // the question comes with its translation
+		return []string{q.MinIOAction}
+	case service == "admin": // the action is one of MinIO's already
+		return []string{q.Action}
+	default:
+		return s.substitutesForUnknownAction(q.Action, service)
 	}
+}
 
-	// An action that MinIO lacks is allowed only to full administrators. "Everything except …" is not enough.
+// substitutesForUnknownAction returns the actions to look for in a MinIO statement, when a request needs an action that
+// MinIO does not have. The statement's author could not foresee such a request, so the choice errs towards refusing it.
+// service is the part of action before the colon.
+func (s *statement) substitutesForUnknownAction(action, service string) []string {
 	if s.allow {
+		// Only full administrators get the action. An Allow of "everything except …" is not enough.
 		if s.notAction {
 			return nil
 		}
@@ -205,9 +242,9 @@ func (s *statement) equivalentAdminActions(q *Question, service string) []string
 
 	// A Deny of any part of MinIO's user management also closes IAM, through which the caller could do the same.
 	if service == "iam" {
-		return append([]string{q.Action}, userManagement...)
+		return append([]string{action}, userManagement...)
 	}
-	return []string{q.Action}
+	return []string{action}
 }
 
 // coversAdminAction reports whether a statement that was written for MinIO covers an administrative action, such as
@@ -233,23 +270,29 @@ func (s *statement) coversWholeStore(q *Question) bool {
 	return s.coversPath(q, noBucket, noKey)
 }
 
-// coversAdminResource reports whether the resources of a statement that lists "admin:" actions cover q.
+// coversAdminResource reports whether the statement's resources let it apply to q, a request to MinIO's admin API.
 func (s *statement) coversAdminResource(q *Question) bool {
+	// A statement that names users, groups or policies applies only to those.
 	isIAMResource := func(resource pattern) bool { return strings.Contains(resource.source, ":iam:") }
-	switch {
-	case slices.ContainsFunc(s.resources, isIAMResource):
-		// The statement names users, groups or policies, and applies only to those.
+	if slices.ContainsFunc(s.resources, isIAMResource) {
 		return s.coversResource(q)
-	case !s.allow:
-		// As on MinIO, a Deny applies whichever buckets it names.
-		return true
-	case !s.minio:
-		// By AWS's rules, an Allow for some buckets grants nothing beyond those buckets.
-		return s.coversWholeStore(q)
 	}
 
-	// What remains is an Allow that was written for MinIO, which ignores the resources of admin actions. This store is
-	// stricter in one case: for an action on a single bucket, such as setting a quota, the bucket must be covered.
+	// Otherwise the statement names buckets at most, although few admin actions concern a bucket.
+	if !s.allow {
+		return true // as on MinIO, naming buckets does not weaken a Deny
+	}
+	if s.minio {
+		return s.minioAllowCoversAdminResource(q)
+	}
+	// In a policy that was written for AWS, an Allow for only some buckets does not grant administration.
+	return s.coversWholeStore(q)
+}
+
+// minioAllowCoversAdminResource reports whether an Allow that was written for MinIO covers the resource of an admin
+// action. On MinIO the answer is always yes. This store is stricter in one case: if the action is on a single bucket,
+// such as setting a quota, the Allow must cover that bucket.
+func (s *statement) minioAllowCoversAdminResource(q *Question) bool {
 	bucket, isS3Resource := strings.CutPrefix(q.ARN, s3ARNPrefix)
 	isSingleBucket := bucket != "" && bucket != "*"
 	if isS3Resource && isSingleBucket {
@@ -293,28 +336,31 @@ func supportsMinIOKey(key string) bool {
 	return key != "aws:principaltype" // this key exists here, but with another meaning
 }
 
-// adaptNegationToMinIO replaces the modifier (ForAllValues or ForAnyValue) of a negated operator, so that AWS's rules
-// give MinIO's result. AWS negates the comparison of each value, whereas MinIO negates the overall result.
+// adaptNegationToMinIO rewrites a condition with a negated operator, so that evaluating it by AWS's rules gives MinIO's
+// result. The two differ when a request has several values for the key, or none:
+//
+//	written for MinIO              meaning on MinIO      AWS's equivalent
+//	ForAllValues:StringNotEquals   some value differs    ForAnyValue:StringNotEquals
+//	ForAnyValue:StringNotEquals    every value differs   StringNotEquals
+//	StringNotEquals                every value differs   StringNotEquals
+//	NumericNotEquals               exists and differs    ForAnyValue:NumericNotEquals
+//	DateNotEquals                  exists and differs    ForAnyValue:DateNotEquals
+//
+// The other negated operators behave like StringNotEquals.
 func (c *condition) adaptNegationToMinIO(operator string) {
 	switch {
 	case c.forAll:
-		// On MinIO, ForAllValues:StringNotEquals means "not all values are equal", that is, "some value differs".
 		c.forAll = false
 		c.forAny = true
-	case operator == "NumericNotEquals", operator == "DateNotEquals":
-		// On MinIO, these operators fail if the request lacks the key. ForAnyValue has the same effect.
-		c.forAny = true
-	default:
-		// On MinIO, ForAnyValue:StringNotEquals means "no value is equal", like AWS's operator without a modifier.
+	case c.forAny:
 		c.forAny = false
+	case operator == "NumericNotEquals", operator == "DateNotEquals":
+		c.forAny = true
 	}
 }
 
-// adaptKeyToMinIO chooses which values of a request the condition is tested with, in a policy that was written for
-// MinIO. keyAsWritten is c.key in its original case.
-//
-// If MinIO computes a key differently, c.minioKey becomes the name for looking up MinIO's value. If MinIO can also
-// overlook what the request really does, c.realKey becomes the name of the actual value, and both values are tested.
+// adaptKeyToMinIO makes the condition see the value that its key would have on MinIO, where that differs from AWS.
+// keyAsWritten is c.key in its original case.
 func (c *condition) adaptKeyToMinIO(keyAsWritten string) {
 	switch baseKey := withoutTagName(c.key); baseKey {
 	case "aws:userid", "aws:username":
@@ -328,24 +374,30 @@ func (c *condition) adaptKeyToMinIO(keyAsWritten string) {
 
 	case "s3:prefix", "s3:delimiter", "s3:signatureage", "s3:x-amz-copy-source":
 		// MinIO differs in details. For example, a listing has s3:prefix only if its URL has that parameter.
-		c.minioKey = MinIOValuePrefix + c.key
+		c.useMinIOValue(c.key)
 
 	case existingTag, "s3:requestobjecttag/", "s3:requestobjecttagkeys":
-		// MinIO often takes the tags in the request for those of the object. Its tag names are case-sensitive.
-		_, tagName, _ := strings.Cut(keyAsWritten, "/")
-		c.minioKey = MinIOValuePrefix + baseKey + tagName
-		c.realKey = RealTagsPrefix + baseKey + tagName
+		_, tagName, _ := strings.Cut(keyAsWritten, "/") // MinIO's tag names are case-sensitive
+		c.useMinIOValue(baseKey + tagName)
+		// MinIO often takes the tags in the request for those of the object, which would let a caller fake them.
+		c.alsoTestActualValue(RealTagsPrefix + baseKey + tagName)
 
 	case "aws:groups", "s3:versionid", "s3:object-lock-mode", "s3:object-lock-legal-hold",
 		"s3:object-lock-retain-until-date", "s3:object-lock-remaining-retention-days", "s3:x-amz-storage-class",
 		"s3:x-amz-server-side-encryption", "s3:x-amz-server-side-encryption-aws-kms-key-id",
 		"s3:x-amz-server-side-encryption-customer-algorithm", "s3:x-amz-metadata-directive":
-		// MinIO overlooks some sources of these values, such as the body, the fields of a form or a user's groups.
-		c.minioKey = MinIOValuePrefix + c.key
-		c.realKey = c.key
+		c.useMinIOValue(c.key)
+		// MinIO misses some of these values, such as those in a body or a form, which would let a caller evade a Deny.
+		c.alsoTestActualValue(c.key)
 		c.neverAbsent = c.key == "s3:versionid" // MinIO uses "" if the request names no version
 	}
 }
+
+// useMinIOValue makes the condition test the value that MinIO would compute for key.
+func (c *condition) useMinIOValue(key string) { c.minioKey = MinIOValuePrefix + key }
+
+// alsoTestActualValue makes the condition test the value of key in addition to MinIO's value. See holdsOnMinIO.
+func (c *condition) alsoTestActualValue(key string) { c.realKey = key }
 
 // adaptVariablesToMinIO gives the variables in patterns their meaning on MinIO, where a user's id is its name.
 func adaptVariablesToMinIO(patterns []pattern) error {

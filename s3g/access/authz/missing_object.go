@@ -30,8 +30,7 @@ func (q *Question) decideMissing() Decision {
 	return deny("the object does not exist, which only callers who may list the bucket can learn: %s", listing.Reason)
 }
 
-// listingOfKey returns the question that the caller would ask with a listing whose only parameter is the key of q as
-// the prefix.
+// listingOfKey returns the question "may the same caller list the bucket with q.Key as the prefix?".
 func (q *Question) listingOfKey() *Question {
 	return &Question{
 		Caller:        q.Caller,
@@ -99,23 +98,24 @@ var connectionKeys = []string{
 // id, the tags and the headers of that request are hidden: they must not meet a condition that no listing can meet.
 type listingKeys struct{ ofRequest ConditionKeys }
 
-// Values returns the values that a condition key would have if the caller had sent a listing instead of the real
-// request. It is used to find out whether the caller may list, and so may learn that an object is missing.
+// Values implements ConditionKeys. It makes a request for an object look like a listing from the same caller, so that
+// policies can be asked whether that caller may list the bucket.
 func (k listingKeys) Values(name string) []string {
-	// Policies that were written for MinIO look up names such as "MinIO:s3:versionid". The rules below go by the plain
-	// key, "s3:versionid".
-	key := strings.TrimPrefix(name, MinIOValuePrefix)
-	key = strings.TrimPrefix(key, RealTagsPrefix)
-
-	// Despite its name, this key is true in every request except the upload of a part, and so also in a real listing.
-	if key == "s3:objectcreationoperation" {
-		return []string{"true"}
-	}
-
-	// The listing would have the same caller and connection, but not the request's tags, version id or S3 headers.
+	key := plainKeyName(name)
 	describesOperation := strings.HasPrefix(key, "s3:") && !slices.Contains(connectionKeys, key)
-	if describesOperation {
+	switch {
+	case !describesOperation: // the caller and the connection stay the same
+		return k.ofRequest.Values(name)
+	case key == "s3:objectcreationoperation": // only the upload of a part has "false"
+		return []string{"true"}
+	default: // a listing has no tags, version id or object headers
 		return nil
 	}
-	return k.ofRequest.Values(name)
+}
+
+// plainKeyName returns the name of a condition key without the prefixes that select a variant of its value. For
+// example, "MinIO:s3:versionid" becomes "s3:versionid".
+func plainKeyName(name string) string {
+	name = strings.TrimPrefix(name, MinIOValuePrefix)
+	return strings.TrimPrefix(name, RealTagsPrefix)
 }

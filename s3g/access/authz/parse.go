@@ -75,49 +75,85 @@ func parse(text []byte, kind policyKind) (*Policy, error) {
 // parsePolicy converts the JSON tree of a policy into statements. kind says which elements this kind of policy may
 // have.
 func parsePolicy(doc *node, kind policyKind) (*Policy, error) {
-	hasVariables := false
-	var statements *node
-	for i := range doc.fields {
-		f := &doc.fields[i]
-		switch f.name {
-		case "Version":
-			// Trust policies, the only kind without resources, cannot be in MinIO's language.
-			kind.minio = f.value.text == MinIOVersion && kind.resources
-			hasVariables = f.value.text == "2012-10-17" || kind.minio
-			knownVersion := hasVariables || f.value.text == "2008-10-17" // the only version without variables
-			if f.value.kind != jsonString || !knownVersion {
-				return nil, malformed("The policy must contain a valid version string")
-			}
-		case "Id", "ID": // MinIO writes the latter
-			if f.value.kind != jsonString {
-				return nil, malformed("Invalid policy syntax.")
-			}
-		case "Statement":
-			statements = &f.value
-		default:
-			return nil, malformed("Unknown field %s", f.name)
-		}
+	if err := checkTopLevelFields(doc, kind); err != nil {
+		return nil, err
 	}
-	if statements == nil {
-		return nil, malformed("Missing required field Statement")
+	items, err := statementList(doc)
+	if err != nil {
+		return nil, err
 	}
-	items := statements.fields
-	if statements.kind == jsonObject { // a single statement needs no list
-		items = []field{{value: *statements}}
+
+	// The version determines how the statements are read.
+	version := versionWithoutVariables
+	if element := doc.get("Version"); element != nil {
+		version = element.text
 	}
-	if len(items) == 0 {
-		return nil, malformed("Could not parse the policy: Statement is empty!")
-	}
-	p := &Policy{}
+	hasVariables := version != versionWithoutVariables
+	kind.minio = version == MinIOVersion
+
+	policy := &Policy{}
 	for i := range items {
-		s, err := parseStatement(&items[i].value, kind, hasVariables)
+		stmt, err := parseStatement(&items[i].value, kind, hasVariables)
 		if err != nil {
 			return nil, err
 		}
-		s.number = i + 1
-		p.statements = append(p.statements, s)
+		stmt.number = i + 1
+		policy.statements = append(policy.statements, stmt)
 	}
-	return p, nil
+	return policy, nil
+}
+
+// The versions of AWS's policy language.
+const (
+	versionWithoutVariables = "2008-10-17" // the default
+	versionWithVariables    = "2012-10-17"
+)
+
+// checkTopLevelFields returns an error if a policy has an unknown field, or an invalid Version or Id.
+func checkTopLevelFields(doc *node, kind policyKind) error {
+	for _, field := range doc.fields {
+		switch field.name {
+		case "Version":
+			if field.value.kind != jsonString || !kind.acceptsVersion(field.value.text) {
+				return malformed("The policy must contain a valid version string")
+			}
+		case "Id", "ID": // MinIO writes the latter
+			if field.value.kind != jsonString {
+				return malformed("Invalid policy syntax.")
+			}
+		case "Statement": // is checked when the statements are parsed
+		default:
+			return malformed("Unknown field %s", field.name)
+		}
+	}
+	return nil
+}
+
+// acceptsVersion reports whether this kind of policy may have the given Version. AWS's versions are always valid, and
+// MinIO's is valid everywhere but in the trust policy of a role.
+func (k policyKind) acceptsVersion(version string) bool {
+	if version == MinIOVersion {
+		return !k.isTrustPolicy()
+	}
+	return version == versionWithVariables || version == versionWithoutVariables
+}
+
+// isTrustPolicy reports whether k is the trust policy of a role, the only kind whose statements have no resources.
+func (k policyKind) isTrustPolicy() bool { return !k.resources }
+
+// statementList returns the items of a policy's Statement element, which is either an array or a single statement. Like
+// all items of JSON arrays, they are represented as fields without names.
+func statementList(doc *node) ([]field, error) {
+	element := doc.get("Statement")
+	switch {
+	case element == nil:
+		return nil, malformed("Missing required field Statement")
+	case element.kind == jsonObject:
+		return []field{{value: *element}}, nil
+	case len(element.fields) == 0:
+		return nil, malformed("Could not parse the policy: Statement is empty!")
+	}
+	return element.fields, nil
 }
 
 // parseStatement parses and checks one statement of a policy of the given kind. hasVariables says whether the policy's
@@ -140,13 +176,14 @@ func parseStatement(object *node, kind policyKind, hasVariables bool) (statement
 		return stmt, malformed("Allow with NotPrincipal is not allowed.")
 	}
 
-	// MinIO ignores the resources of the action "*". Dropping them makes such a Deny cover everything here too.
+	// On MinIO, a Deny of the action "*" applies to all resources, whichever ones it lists.
 	inMinIOIdentityPolicy := kind.minio && kind.ofIAM
 	if inMinIOIdentityPolicy && stmt.deniesAllActions() {
-		stmt.resources = nil
+		stmt.resources = nil // nil covers every resource
 	}
 
-	// Record the condition keys that need extra care in each request, such as claims that may be unverified.
+	// Some condition keys can have an uncertain value, such as an email address that may be unverified. Record them
+	// now, so that requests can evaluate the statement with each possible value.
 	stmt.findAmbiguousKeys()
 
 	if kind.minio {
@@ -261,13 +298,15 @@ func (s *statement) parseActions(value *node, kind policyKind) error {
 			if !hasService && action != "*" {
 				return malformed("Actions/Conditions must be prefaced by a vendor, e.g., iam, sdb, ec2, etc.")
 			}
-		case !kind.minio:
-			// A bucket policy is limited to the known actions of S3, unless it was written for MinIO.
+		case kind.minio:
+			// A bucket policy that was written for MinIO may list actions that AWS does not have.
+		default:
+			// Any other bucket policy is limited to the known actions of S3.
 			if !s.acceptsAction(action) {
 				return malformed("Policy has invalid action")
 			}
 		}
-		s.actions = append(s.actions, wildcardPattern(action).fixedText())
+		s.actions = append(s.actions, encodeWildcards(action))
 	}
 	return nil
 }
@@ -277,6 +316,8 @@ func (s *statement) acceptsAction(action string) bool {
 	if buckets, objects := actionTargets(action); buckets || objects {
 		return true
 	}
+	// Policies that come from MinIO list a few more actions, such as s3:HeadBucket, which have no effect here. They are
+	// tolerated in Action only. In NotAction they would seem to exclude something, but would not.
 	return !s.notAction && isIneffective(action)
 }
 
@@ -390,6 +431,9 @@ func canMatchObjects(resource string) bool { return strings.ContainsAny(resource
 func isIneffective(action string) bool {
 	return action == "s3:headbucket" || action == "s3:listallmybuckets"
 }
+
+// encodeWildcards turns * and ? into the bytes that stand for wildcards in a parsed pattern.
+func encodeWildcards(text string) string { return wildcardPattern(text).fixedText() }
 
 // decodeWildcards turns the bytes that stand for wildcards in a parsed pattern back into * and ?.
 func decodeWildcards(p string) string {

@@ -38,30 +38,22 @@ func (s *statement) name() string {
 
 // matches reports whether the statement applies to the question: its principal, action, resource and conditions must
 // all match. The second result says whether the principal is the caller itself, or only its role or account.
-func (s *statement) matches(q *Question) (bool, naming) {
-	// A question about all objects at once cannot evaluate elements that differ by object, such as tags. A Deny is
-	// evaluated without those elements, and an Allow that has any does not apply.
+func (s *statement) matches(q *Question) (bool, principalMatch) {
+	effective := s
 	if q.EveryKey {
-		if s = s.forEveryKey(); s == nil {
-			return false, notNamed
+		// A question about all objects at once cannot evaluate elements that differ by object, such as conditions on
+		// tags. To be safe, a Deny is evaluated without those elements, and an Allow that has any is dropped.
+		effective = s.forEveryKey()
+		if effective == nil {
+			return false, noMatch
 		}
 	}
 
-	callerNaming := s.naming(q)
-	if callerNaming == notNamed {
-		return false, notNamed
+	match := effective.matchPrincipal(q)
+	if match == noMatch {
+		return false, noMatch
 	}
-
-	// Some condition keys can be read in more than one way. For example, an unverified email address may not be the
-	// caller's, so the statement is evaluated both with and without the address.
-	for i, key := range s.ambiguousKeys {
-		if readings := key.readings(q); readings != nil {
-			// For each reading, this calls matches on a copy of s that has only the ambiguous keys after i. The
-			// recursion ends at the last line below, when no ambiguous key is left.
-			return s.matchesReadings(q, i, readings), callerNaming
-		}
-	}
-	return s.coversActionAndResource(q) && s.holds(q), callerNaming
+	return effective.matchesRequest(q, effective.ambiguousKeys), match
 }
 
 // appliesTo reports whether the statement applies to q, whether it names the caller itself or only its role or account.
@@ -77,23 +69,29 @@ func (s *statement) coversActionAndResource(q *Question) bool {
 		return s.appliesOnMinIO(q)
 	}
 
-	// A request to the admin API can have two names, such as iam:CreateUser in q.Action and admin:CreateUser in
-	// q.MinIOAction. The statement may use the second name.
-	listsAdminName := q.MinIOAction != "" && s.listsWithPrefix(q, "admin:", q.MinIOAction)
-	if listsAdminName {
+	// Some admin operations have a counterpart on AWS. Then q.Action is AWS's name, such as iam:CreateUser, but the
+	// statement may also use MinIO's alias, admin:CreateUser.
+	if s.listsAdminAlias(q) {
 		if s.notAction { // the action is listed in order to exclude it
 			return false
 		}
 		return s.coversAdminResource(q)
 	}
 
-	// AWS has no "admin:" actions, so an author who allows "*" on a few buckets does not mean to include them.
+	// The other admin operations have only MinIO's name. An author who allows "*" on a few buckets is thinking of S3,
+	// and must not grant these operations by mistake.
 	wouldGrantAdministration := s.allow && strings.HasPrefix(q.Action, "admin:")
 	if wouldGrantAdministration && !s.intendsAdminActions(q) {
 		return false
 	}
 
 	return s.coversAction(q) && s.coversResource(q)
+}
+
+// listsAdminAlias reports whether the statement lists the action of q under the name that MinIO's admin API has for it.
+// A pattern such as "admin:*" counts, but a bare "*" does not.
+func (s *statement) listsAdminAlias(q *Question) bool {
+	return q.MinIOAction != "" && s.listsWithPrefix(q, "admin:", q.MinIOAction)
 }
 
 // coversAction reports whether the action is among those in Action, or is not among those in NotAction.
@@ -108,28 +106,30 @@ func (s *statement) intendsAdminActions(q *Question) bool {
 	return !s.notResource && s.covers(q, func(p string) bool { return p == star })
 }
 
-// naming returns how the statement's Principal or NotPrincipal names the caller. notNamed means that the statement does
-// not apply to the caller.
-func (s *statement) naming(q *Question) naming {
-	// An identity policy has no Principal, and applies to whoever has the policy.
+// matchPrincipal returns how closely the statement's Principal or NotPrincipal element matches the caller. noMatch
+// means that the statement does not apply to the caller.
+func (s *statement) matchPrincipal(q *Question) principalMatch {
+	// An identity policy has neither element, and applies to whoever has the policy.
 	if s.principals == nil {
-		return named
+		return directMatch
 	}
-	how := s.principals.naming(q)
-	if !s.notPrincipal {
-		// A Deny for user/alice also applies to user/team/alice, although an Allow needs the exact path.
-		escapesDeny := !s.allow && how == notNamed
-		if escapesDeny && s.principals.namesWithoutPath(q) {
-			return named
+
+	// NotPrincipal makes the statement apply to everyone except the listed callers.
+	if s.notPrincipal {
+		if s.principals.exempts(q) {
+			return noMatch
 		}
-		return how
+		return directMatch
 	}
-	// NotPrincipal applies to everyone whom it does not list. As on AWS, listing the account exempts only root.
-	onlyByAccount := how == accountNamed && !q.isRoot()
-	if how == notNamed || onlyByAccount {
-		return named
+
+	if match := s.principals.match(q); match != noMatch {
+		return match
 	}
-	return notNamed
+	// A Deny is matched more loosely than an Allow: a Deny for user/alice also applies to user/team/alice.
+	if !s.allow && s.principals.namesWithoutPath(q) {
+		return directMatch
+	}
+	return noMatch
 }
 
 // listsWithPrefix reports whether an action of the statement begins with prefix, and matches action.
@@ -141,7 +141,7 @@ func (s *statement) listsWithPrefix(q *Question, prefix, action string) bool {
 }
 
 func (s *statement) listsAction(q *Question, action string) bool {
-	if action == q.Action {
+	if action == q.Action { // a shortcut: hasAction caches the lower-case form of q.Action
 		return s.hasAction(q)
 	}
 	return s.listsWithPrefix(q, "", action)
@@ -158,65 +158,88 @@ func (s *statement) hasAction(q *Question) bool {
 // in NotResource.
 func (s *statement) coversResource(q *Question) bool {
 	resource := q.Resource()
-	if s.inIAMPolicy {
+	if s.inIAMPolicy { // its patterns are whole ARNs, whereas those of a bucket policy are kept as "bucket/key"
 		resource = q.resourceARN()
 	}
 	return s.covers(q, func(p string) bool { return s.matchesResource(q, p, resource) })
 }
 
-// covers reports whether the statement covers the resource of q. With Resource, one of the patterns must match. With
-// NotResource, none may match. matches tests one pattern, after its variables have been replaced.
+// covers reports whether the statement's Resource or NotResource element covers the resource of q. matches tests one
+// pattern of the element, after its variables have been replaced.
 func (s *statement) covers(q *Question, matches func(pattern string) bool) bool {
 	// Trust policies, and statements for MinIO's admin API, have no resources and apply to all.
 	if s.resources == nil {
 		return true
 	}
 
-	isListed := false
-	hasUnsetVariable := false
-	for i := range s.resources {
-		// If q only asks whether some request could be allowed, a variable such as ${s3:prefix} may have any value.
-		// Assume the best for the caller: an Allow applies, and a Deny does not.
-		if q.someRequest && s.resources[i].differsByRequest() {
-			return s.allow
-		}
-		expanded, ok := q.expand(&s.resources[i])
-		if !ok {
-			hasUnsetVariable = true
-		} else if matches(expanded) {
-			isListed = true
-			break
-		}
+	result := s.searchResources(q, matches)
+	if result == listedForSomeRequests {
+		// q asks whether any request could be allowed, so assume the best case: an Allow applies, and a Deny does not.
+		return s.allow
 	}
 	if !s.notResource {
-		return isListed
+		return result == resourceListed
 	}
 
-	// A pattern whose variable has no value might have excluded the resource, so an Allow must not apply.
-	if s.allow && hasUnsetVariable {
-		return false
+	if result == variableUnset {
+		// A pattern that could not be evaluated might have excluded the resource. To be safe, only a Deny applies.
+		return !s.allow
 	}
-	return !isListed
+	return result == resourceNotListed
 }
 
-func (s *statement) holds(q *Question) bool {
+// resourceSearch is the result of looking for a resource among the patterns of a statement.
+type resourceSearch int
+
+const (
+	resourceNotListed     resourceSearch = iota
+	resourceListed                       // a pattern matches
+	variableUnset                        // no pattern matches, but one was skipped because its variable has no value
+	listedForSomeRequests                // the answer depends on details of the request that the question leaves open
+)
+
+// searchResources looks for the resource of q among the statement's resource patterns. It stops at the first pattern
+// that matches, or that could match. matches tests one pattern, after its variables have been replaced.
+func (s *statement) searchResources(q *Question, matches func(pattern string) bool) resourceSearch {
+	result := resourceNotListed
+	for i := range s.resources {
+		resource := &s.resources[i]
+
+		// A question can be about some hypothetical request, in which a variable such as ${s3:prefix} has any value.
+		if q.someRequest && resource.differsByRequest() {
+			return listedForSomeRequests
+		}
+
+		expanded, ok := q.expand(resource)
+		if !ok {
+			result = variableUnset // unless a later pattern matches
+			continue
+		}
+		if matches(expanded) {
+			return resourceListed
+		}
+	}
+	return result
+}
+
+func (s *statement) conditionsHold(q *Question) bool {
 	return !slices.ContainsFunc(s.conditions, func(c condition) bool { return !c.holds(q, s.allow) })
 }
 
 // find returns the statement of the policy that decides q, or nil if none matches. p may be nil.
 //
 // The first matching Deny wins. Otherwise the result is the Allow that names the caller most specifically. The second
-// result is that rank: notNamed < accountNamed < parentNamed (such as a session's role) < named (the caller itself).
-func (p *Policy) find(q *Question) (*statement, naming) {
+// result is that rank: noMatch < accountMatch < parentMatch (such as a session's role) < directMatch.
+func (p *Policy) find(q *Question) (*statement, principalMatch) {
 	if p == nil {
-		return nil, notNamed
+		return nil, noMatch
 	}
 
 	var bestAllow *statement
-	bestRank := notNamed
+	bestRank := noMatch
 	for i := range p.statements {
 		stmt := &p.statements[i]
-		if stmt.allow && bestRank == named { // only a Deny can still change the result
+		if stmt.allow && bestRank == directMatch { // only a Deny can still change the result
 			continue
 		}
 		// Questions about the history of a bucket ignore what is allowed to the public.

@@ -32,8 +32,11 @@ const (
 	ID            Kind = "id" // the unique id of a user or role of IAM, or of a session of a role
 )
 
-// UserEntities returns the entities of a user. As on AWS, a user with a path is not the one with the same name
-// and no path: many may only create users below a path. owns reports whether the user owns what it creates.
+// UserEntities returns all the entities by which a policy can name a user. path is the user's IAM path, such as "/" or
+// "/team/". owns is true for a standalone user, who owns buckets and objects and so can be named like an account.
+//
+// As on AWS, the path is a part of the user's identity. Otherwise someone who may create users only below /team/ could
+// obtain the rights of user/alice by creating user/team/alice.
 func UserEntities(path, name string, owns bool) []Entity {
 	all := []Entity{{User, path[1:] + name}, {AnyPath, name}, {CanonicalUser, identity.CanonicalID(name)}}
 	if owns {
@@ -55,15 +58,15 @@ func EntityOf(arn string) (Entity, bool) {
 	}
 	switch parsed.service + " " + kind {
 	case "iam user":
-		return userNamed(name), true
+		return userByNameOrID(name), true
 	case "iam role", "iam oidc-provider", "sts assumed-role", "sts federated-user":
 		return Entity{Kind(kind), name}, true
 	}
 	return Entity{}, false
 }
 
-// userNamed returns the user with that name or canonical id. No new user can have a canonical id as its name.
-func userNamed(name string) Entity {
+// userByNameOrID returns the user with that name or canonical id. No new user can have a canonical id as its name.
+func userByNameOrID(name string) Entity {
 	if identity.IsCanonicalID(name) {
 		return Entity{CanonicalUser, name}
 	}
@@ -104,27 +107,42 @@ func parsePrincipals(n *node) (*principals, error) {
 	return p, nil
 }
 
-// add adds one value of Principal. In {"AWS": "alice"}, the kind is "AWS".
+// add adds one value of a Principal element to p. In {"AWS": "alice"}, the kind is "AWS" and the value is "alice". It
+// returns ErrPrincipal if the value is malformed.
 func (p *principals) add(kind, value string) error {
-	switch {
-	case value == "":
-		return ErrPrincipal
-	case kind == "AWS":
-		return p.addAWS(value)
-	case kind == "CanonicalUser" && value == identity.CanonicalID(identity.Account):
-		p.account = true
-	case kind == "CanonicalUser" && !strings.ContainsAny(value, "*?"):
-		p.entities = append(p.entities, userNamed(value))
-	case kind == "Federated":
-		// Other providers, such as accounts.google.com, are not supported.
-		if e, ok := EntityOf(value); ok && e.Kind == Provider {
-			p.entities = append(p.entities, e)
-		}
-	case kind == "Service":
-		p.entities = append(p.entities, Entity{Service, value})
-	default:
+	if value == "" {
 		return ErrPrincipal
 	}
+
+	switch kind {
+	case "AWS":
+		return p.addAWS(value)
+	case "CanonicalUser":
+		return p.addCanonicalUser(value)
+	case "Federated":
+		// Callers can come only from OIDC providers, which are named by ARN. Another provider, such as
+		// accounts.google.com, is valid in a policy, but matches no caller here and so needs no entry.
+		if entity, ok := EntityOf(value); ok && entity.Kind == Provider {
+			p.entities = append(p.entities, entity)
+		}
+		return nil
+	case "Service":
+		p.entities = append(p.entities, Entity{Kind: Service, Name: value})
+		return nil
+	}
+	return ErrPrincipal
+}
+
+// addCanonicalUser adds one value of "Principal": {"CanonicalUser": …}, which identifies the account or a user.
+func (p *principals) addCanonicalUser(id string) error {
+	if strings.ContainsAny(id, "*?") { // a principal cannot be a pattern
+		return ErrPrincipal
+	}
+	if id == identity.CanonicalID(identity.Account) {
+		p.account = true
+		return nil
+	}
+	p.entities = append(p.entities, userByNameOrID(id))
 	return nil
 }
 
@@ -156,7 +174,7 @@ func (p *principals) addAWS(value string) error {
 		return ErrPrincipal
 	}
 
-	user := userNamed(value)
+	user := userByNameOrID(value)
 	p.entities = append(p.entities, user)
 	p.ofThisAccount = append(p.ofThisAccount, user)
 	return nil
@@ -215,43 +233,60 @@ func (p *principals) namesWithoutPath(q *Question) bool {
 	return false
 }
 
-// naming is how a statement names the caller.
-type naming int
+// principalMatch says how closely the principals of a statement match the caller. A greater value is a closer match.
+type principalMatch int
 
 const (
-	notNamed     naming = iota
-	accountNamed        // the account: an Allow leaves the decision to the identity policies
-	parentNamed         // the role of a session, or the user of a federated session
-	named               // the caller itself, or everybody
+	noMatch      principalMatch = iota
+	accountMatch                // the account: an Allow leaves the decision to the identity policies
+	parentMatch                 // the role of a session, or the user of a federated session
+	directMatch                 // the caller itself, or everybody
 )
 
-// naming returns the most specific way in which p names the caller: directly, by the role or user behind its session,
-// or by the account.
-func (p *principals) naming(q *Question) naming {
-	how := notNamed
-	switch {
-	case p.everybody:
-		return named
-	case q.Caller == "" && q.Principal == nil:
-		// Only "*" includes anonymous callers.
-		return notNamed
-	case p.account && q.ofAccount():
-		how = accountNamed
+// match returns the closest way in which the listed principals include the caller.
+func (p *principals) match(q *Question) principalMatch {
+	if p.everybody { // "*" is as good as listing each caller individually
+		return directMatch
 	}
-	for _, e := range p.entities {
-		switch {
-		case q.is(e):
-			return named
-		case q.Principal != nil && slices.Contains(q.Principal.Parents, e):
-			how = parentNamed
+	if q.isAnonymous() { // only "*" includes anonymous callers
+		return noMatch
+	}
+
+	closest := noMatch
+	if p.account && q.callerBelongsToAccount() {
+		closest = accountMatch
+	}
+	for _, entity := range p.entities {
+		if q.isCaller(entity) {
+			return directMatch
+		}
+		if q.isParentOfCaller(entity) { // the caller is a session of this role or user
+			closest = parentMatch
 		}
 	}
-	return how
+	return closest
 }
 
-// is reports whether the entity e, which a policy names, is the caller. A user without IAM policies has no q.Principal,
-// and is recognized by the user name in q.Caller.
-func (q *Question) is(e Entity) bool {
+// exempts reports whether p, as the list in a NotPrincipal element, exempts the caller from its statement.
+func (p *principals) exempts(q *Question) bool {
+	match := p.match(q)
+	if match == accountMatch { // as on AWS, listing the account exempts only root, and not the account's users
+		return q.isRoot()
+	}
+	return match != noMatch
+}
+
+// isAnonymous reports whether the caller has neither a user name nor any other identity that a policy could name.
+func (q *Question) isAnonymous() bool { return q.Caller == "" && q.Principal == nil }
+
+// isParentOfCaller reports whether the caller is a session, and entity is the role or the user behind that session.
+func (q *Question) isParentOfCaller(entity Entity) bool {
+	return q.Principal != nil && slices.Contains(q.Principal.Parents, entity)
+}
+
+// isCaller reports whether the entity e, which a policy names, is the caller. A user without IAM policies has no
+// q.Principal, and is recognized by the user name in q.Caller.
+func (q *Question) isCaller(e Entity) bool {
 	switch {
 	case q.Principal != nil:
 		return slices.Contains(q.Principal.Entities, e)
@@ -262,30 +297,32 @@ func (q *Question) is(e Entity) bool {
 	return namesUser && e.Name == q.Caller
 }
 
-// ofAccount reports whether the caller, who is not anonymous, belongs to the account. This is not so for
+// callerBelongsToAccount reports whether the caller, who is not anonymous, belongs to the account. This is not so for
 // services and users of identity providers.
-func (q *Question) ofAccount() bool {
+func (q *Question) callerBelongsToAccount() bool {
 	return q.Principal == nil || !slices.ContainsFunc(q.Principal.Entities,
 		func(e Entity) bool { return e.Kind == Service || e.Kind == Provider })
 }
 
-// Entities returns the users, roles and sessions of roles that the policy names. The value is true if the policy names
-// the entity as a part of this account, and false if only with an ARN of another account.
+// Entities returns the users, roles and role sessions among the policy's principals, as the keys of a map.
+//
+// The map's value says whether the entity must exist for the policy to be valid. An entity must exist if any statement
+// refers to it as belonging to this store's account, rather than to a foreign account.
 func (p *Policy) Entities() map[Entity]bool {
-	all := map[Entity]bool{}
+	mustExist := map[Entity]bool{}
 	for i := range p.statements {
-		who := p.statements[i].principals
-		if who == nil {
+		listed := p.statements[i].principals
+		if listed == nil {
 			continue
 		}
-		for _, e := range who.entities {
-			switch e.Kind {
+		for _, entity := range listed.entities {
+			switch entity.Kind {
 			case User, CanonicalUser, Role, RoleSession:
-				all[e] = all[e] || slices.Contains(who.ofThisAccount, e)
+				mustExist[entity] = mustExist[entity] || slices.Contains(listed.ofThisAccount, entity)
 			}
 		}
 	}
-	return all
+	return mustExist
 }
 
 // Bind replaces the names in the policy's principals by permanent ids, so that a new user "alice" does not inherit the

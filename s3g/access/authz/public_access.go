@@ -26,7 +26,7 @@ func (r Rights) include(action string) bool {
 	case action == listUploads:
 		return r.List || r.Write
 	}
-	return r.List && strings.HasPrefix(action, listBucket)
+	return r.List && strings.HasPrefix(action, listBucket) // the prefix also matches s3:ListBucketVersions
 }
 
 // PublicAccess says what is public below a prefix. The ACLs of single objects are not considered.
@@ -45,7 +45,7 @@ func (p PublicAccess) Any() bool { return p.More || p.Rights != Rights{} }
 // PublicAccess summarizes what anonymous callers may do below a prefix. budget limits the work spent on policies.
 func (b Bucket) PublicAccess(prefix string, budget *Budget) PublicAccess {
 	// Start with the rights to read, list and write that hold for the whole prefix.
-	access := b.plainAccess(prefix, budget)
+	access := b.accessToWholePrefix(prefix, budget)
 
 	// Anything else may be public too: other actions, single keys, or requests that meet a condition. The summary has
 	// only one flag for all of these.
@@ -63,9 +63,9 @@ func (b Bucket) PublicAccess(prefix string, budget *Budget) PublicAccess {
 	return access
 }
 
-// plainAccess returns what an anonymous request without special headers may do with an arbitrary key below prefix.
-// Rules for single keys are not considered.
-func (b Bucket) plainAccess(prefix string, budget *Budget) PublicAccess {
+// accessToWholePrefix returns what an anonymous request without special headers may do with an arbitrary key below
+// prefix. Rules for single keys are not considered.
+func (b Bucket) accessToWholePrefix(prefix string, budget *Budget) PublicAccess {
 	isPublic := func(action, key string) bool {
 		anonymous := Question{
 			Action: action, Bucket: b, Key: key, Object: &Object{}, ConditionKeys: noKeys{}, Budget: budget,
@@ -135,18 +135,21 @@ func (b Bucket) PublicByACL(key string, object *Object, budget *Budget) bool {
 	return false
 }
 
-// PublicFolders returns the rights at each longer prefix that the policy names, if there are any rights.
+// PublicFolders returns the public folders below prefix, each with what anonymous callers may do there. It considers
+// only the folders that the bucket policy mentions. budget limits the work spent on policies.
 func (b Bucket) PublicFolders(prefix string, budget *Budget) []PublicAccess {
-	folders := []PublicAccess{}
-	for _, name := range b.Policy.publicPrefixes(b.Name) {
-		if name == prefix || !strings.HasPrefix(name, prefix) {
+	public := []PublicAccess{}
+	for _, folder := range b.Policy.publicPrefixes(b.Name) {
+		isBelowPrefix := folder != prefix && strings.HasPrefix(folder, prefix)
+		if !isBelowPrefix {
 			continue
 		}
-		if folder := b.plainAccess(name, budget); folder.Any() {
-			folders = append(folders, folder)
+		// A folder in a public Allow can still be private, for example because of a Deny.
+		if access := b.accessToWholePrefix(folder, budget); access.Any() {
+			public = append(public, access)
 		}
 	}
-	return folders
+	return public
 }
 
 // publicPrefixes returns the sorted prefixes in the resources and conditions of the public statements.

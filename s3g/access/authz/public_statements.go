@@ -31,7 +31,8 @@ func SetPublicRights(document []byte, bucket, prefix string, rights Rights) ([]b
 	return policy.finish()
 }
 
-// revoke removes the public rights of a prefix. If recursive is set, it also removes those of all longer prefixes.
+// revoke removes the public rights of a prefix. If recursive is set, it also removes those of all longer prefixes. The
+// empty prefix stands for the whole bucket.
 func (p *editedPolicy) revoke(bucketARN, prefix string, recursive bool) {
 	isRevoked := func(pattern string) bool {
 		if strings.TrimRight(pattern, "*") == prefix {
@@ -39,21 +40,24 @@ func (p *editedPolicy) revoke(bucketARN, prefix string, recursive bool) {
 		}
 		return recursive && strings.HasPrefix(pattern, prefix)
 	}
-	for _, stmt := range p.editable {
+	for _, stmt := range p.publicAllows {
 		stmt.removePrefixes(bucketARN, isRevoked)
 	}
 
-	// Public rights also come with actions on the bucket itself, such as s3:GetBucketLocation.
-	wholeBucket := prefix == ""
-	p.removeBucketActions(bucketARN, wholeBucket)
+	// Actions on the bucket itself name no prefix, so they are still there. Supporting actions such as
+	// s3:GetBucketLocation go once no public folder needs them. Others, such as listing the entire bucket, go only if
+	// the whole bucket is being revoked.
+	revokesWholeBucket := prefix == ""
+	p.removeBucketActions(bucketARN, revokesWholeBucket)
 
-	p.editable = slices.DeleteFunc(p.editable, func(stmt *minioStatement) bool { return len(stmt.Action) == 0 })
+	allowsNothing := func(stmt *minioStatement) bool { return len(stmt.Action) == 0 }
+	p.publicAllows = slices.DeleteFunc(p.publicAllows, allowsNothing)
 }
 
-// finish ends the editing. It appends the editable statements to the untouched ones in p.Statement, and returns the
+// finish ends the editing. It appends the edited statements to the untouched ones in p.Statement, and returns the
 // policy as JSON. The result is nil if the policy has no statements.
 func (p *editedPolicy) finish() ([]byte, error) {
-	for _, stmt := range p.editable {
+	for _, stmt := range p.publicAllows {
 		p.Statement = append(p.Statement, stmt)
 	}
 	if len(p.Statement) == 0 {
@@ -73,16 +77,16 @@ const PatternRefusal = "In a policy, a name with *, ? or ${ also stands for othe
 
 // editedPolicy is a policy whose simple statements for everyone have been taken out of Statement.
 type editedPolicy struct {
-	ID        string `json:"Id,omitempty"`
-	Version   string `json:",omitempty"`
-	Statement []any
-	editable  []*minioStatement
+	ID           string `json:"Id,omitempty"`
+	Version      string `json:",omitempty"`
+	Statement    []any
+	publicAllows []*minioStatement
 }
 
 // splitPolicy prepares a bucket policy for editing its public rights. An empty document gives an empty policy.
 //
-// A statement is editable if it allows something to everyone, with no condition except the prefix of a listing. Those
-// statements are decoded into the field editable. All others go into the field Statement with their original text.
+// Only statements that allow something to everyone are edited, and only if they have no condition except the prefix of
+// a listing. They are decoded into publicAllows. All other statements go into Statement with their original text.
 func splitPolicy(document []byte) (*editedPolicy, error) {
 	if len(document) == 0 {
 		return &editedPolicy{Version: "2012-10-17"}, nil
@@ -104,8 +108,8 @@ func splitPolicy(document []byte) (*editedPolicy, error) {
 	for _, text := range statements {
 		// Decoding fails for an element that minioStatement lacks, such as NotPrincipal. Such a statement is kept.
 		stmt := new(minioStatement)
-		if err := decodeStrictly(text, stmt); err == nil && stmt.isEditable() {
-			policy.editable = append(policy.editable, stmt)
+		if err := decodeStrictly(text, stmt); err == nil && stmt.isSimplePublicAllow() {
+			policy.publicAllows = append(policy.publicAllows, stmt)
 		} else {
 			policy.Statement = append(policy.Statement, text)
 		}
@@ -113,8 +117,9 @@ func splitPolicy(document []byte) (*editedPolicy, error) {
 	return policy, nil
 }
 
-// isEditable reports whether s allows something to everyone, without any condition but the prefix of a listing.
-func (s *minioStatement) isEditable() bool {
+// isSimplePublicAllow reports whether s allows something to everyone, without any condition but the prefix of a
+// listing.
+func (s *minioStatement) isSimplePublicAllow() bool {
 	for operator, keys := range s.Condition {
 		comparesStrings := operator == "StringEquals" || operator == "StringLike"
 		onlyPrefix := len(keys) == 1 && keys["s3:prefix"] != nil
@@ -132,16 +137,16 @@ func (s *minioStatement) isEditable() bool {
 // removePrefixes takes folders out of a public statement. shouldRemove selects the folders; it is called with patterns
 // such as "photos/" or "photos/*". The statement must have no conditions other than those on s3:prefix.
 func (s *minioStatement) removePrefixes(bucketARN string, shouldRemove func(pattern string) bool) {
-	// The right to list names its folders in conditions.
+	// If the statement allows listing, its folders are the values of a condition on s3:prefix.
 	for _, condition := range s.Condition {
 		remaining := slices.DeleteFunc(condition["s3:prefix"], shouldRemove)
 		condition["s3:prefix"] = remaining
 		if len(remaining) == 0 {
-			s.Resource = nil // the statement has nothing left to allow
+			s.Resource = nil // nothing is left to allow, so let removeResources drop all actions
 		}
 	}
 
-	// The rights to read and write name their folders in resources.
+	// If the statement allows reading or writing, its folders are resources such as "arn:aws:s3:::bucket/photos/*".
 	s.removeResources(func(resource string) bool {
 		pattern, namesObjects := strings.CutPrefix(resource, bucketARN+"/")
 		return namesObjects && shouldRemove(pattern)
@@ -176,33 +181,42 @@ func (s *minioStatement) hasBucket() bool {
 // hasObjects reports whether one of the statement's resources can stand for objects.
 func (s *minioStatement) hasObjects() bool { return slices.ContainsFunc(s.Resource, canMatchObjects) }
 
-// removeBucketActions removes the public actions on the bucket itself that are obsolete after public rights have been
-// revoked. wholeBucket is true if the rights of the whole bucket were revoked, and false for those of a folder.
-func (p *editedPolicy) removeBucketActions(bucketARN string, wholeBucket bool) {
-	hasPublicObjects := slices.ContainsFunc(p.editable, (*minioStatement).hasObjects)
-	isWritableEverywhere := slices.ContainsFunc(p.editable, func(stmt *minioStatement) bool {
+// removeBucketActions cleans up after public access to objects has been revoked. Such access comes with actions on the
+// bucket itself, such as s3:GetBucketLocation, which may now be obsolete. revokesWholeBucket is false if only a folder
+// was revoked.
+func (p *editedPolicy) removeBucketActions(bucketARN string, revokesWholeBucket bool) {
+	isObsolete := p.obsoleteBucketActions(bucketARN, revokesWholeBucket)
+	for _, stmt := range p.publicAllows {
+		if len(stmt.Condition) > 0 { // the statement allows listing certain folders, and is left to removePrefixes
+			continue
+		}
+
+		isOnlyAboutBucket := !stmt.hasObjects()
+		if isOnlyAboutBucket {
+			stmt.Action = slices.DeleteFunc(stmt.Action, isObsolete)
+		} else if revokesWholeBucket {
+			// The statement also covers folders that stay public, so it loses only the bucket as a resource.
+			stmt.removeResources(func(resource string) bool { return resource == bucketARN })
+		}
+	}
+}
+
+// obsoleteBucketActions returns a function that reports whether an action on the bucket itself should stop being
+// public, now that some public rights have been revoked. revokesWholeBucket is false if only a folder was revoked.
+func (p *editedPolicy) obsoleteBucketActions(bucketARN string, revokesWholeBucket bool) func(action string) bool {
+	hasPublicObjects := slices.ContainsFunc(p.publicAllows, (*minioStatement).hasObjects)
+	isWritableEverywhere := slices.ContainsFunc(p.publicAllows, func(stmt *minioStatement) bool {
 		return slices.Contains(stmt.Action, "s3:PutObject") && slices.Contains(stmt.Resource, bucketARN+"/*")
 	})
-	isObsolete := func(action string) bool {
+
+	return func(action string) bool {
 		switch action {
 		case locateBucket: // clients need the bucket's location for any public folder
 			return !hasPublicObjects
 		case listUploads: // comes with the right to write to the whole bucket
 			return !isWritableEverywhere
 		default: // a right to the whole bucket, such as listing it
-			return wholeBucket
-		}
-	}
-
-	for _, stmt := range p.editable {
-		switch {
-		case len(stmt.Condition) > 0:
-			// The statement allows listing certain folders, and is left to removePrefixes.
-		case !stmt.hasObjects():
-			stmt.Action = slices.DeleteFunc(stmt.Action, isObsolete)
-		case wholeBucket:
-			// The statement is about objects too, so it loses only the bucket as a resource.
-			stmt.removeResources(func(resource string) bool { return resource == bucketARN })
+			return revokesWholeBucket
 		}
 	}
 }
@@ -217,7 +231,7 @@ func (p *editedPolicy) grant(arn, prefix string, rights Rights) {
 	if rights.List && prefix == "" {
 		p.allow(set{listBucket}, arn, nil)
 	} else if rights.List {
-		p.allow(set{listBucket}, arn, map[string]map[string]set{"StringEquals": {"s3:prefix": {prefix}}})
+		p.allow(set{listBucket}, arn, conditionElement{"StringEquals": {"s3:prefix": {prefix}}})
 	}
 	if rights.Read {
 		p.allow(readActions, arn+"/"+prefix+"*", nil)
@@ -230,33 +244,41 @@ func (p *editedPolicy) grant(arn, prefix string, rights Rights) {
 	}
 }
 
-// allow lets everyone perform the actions on a resource. condition is nil, except for the right to list a folder, where
-// it is a StringEquals on s3:prefix.
-func (p *editedPolicy) allow(actions set, resource string, condition map[string]map[string]set) {
-	// The size of a policy is limited, so try to extend a statement that has the same actions.
-	for _, stmt := range p.editable {
-		if !slices.Equal(stmt.Action, actions) {
-			continue
-		}
-		if reflect.DeepEqual(stmt.Condition, condition) {
-			stmt.Resource = append(stmt.Resource, resource)
-			stmt.Resource = slices.Compact(slices.Sorted(slices.Values(stmt.Resource)))
-			return
-		}
-
-		// If the statement allows listing other folders, it only needs another prefix. Its resource is already right,
-		// because the resource of a listing is always the policy's one bucket.
-		listsOtherFolders := len(stmt.Condition) == 1 && stmt.Condition["StringEquals"] != nil
-		if condition != nil && listsOtherFolders {
-			oldPrefixes := stmt.Condition["StringEquals"]["s3:prefix"]
-			newPrefixes := condition["StringEquals"]["s3:prefix"]
-			stmt.Condition["StringEquals"]["s3:prefix"] = slices.Concat(oldPrefixes, newPrefixes)
+// allow lets everyone perform the actions on a resource. condition is nil, or limits a listing to one folder.
+func (p *editedPolicy) allow(actions set, resource string, condition conditionElement) {
+	// The size of a policy is limited, so prefer extending a statement that has the same actions.
+	for _, stmt := range p.publicAllows {
+		if slices.Equal(stmt.Action, actions) && stmt.tryExtend(resource, condition) {
 			return
 		}
 	}
 
-	p.editable = append(p.editable, &minioStatement{
+	p.publicAllows = append(p.publicAllows, &minioStatement{
 		Effect: "Allow", Principal: map[string]set{"AWS": {"*"}}, Action: actions, Resource: set{resource},
 		Condition: condition,
 	})
+}
+
+// conditionElement is the Condition of a statement. It holds values by operator and then by condition key.
+type conditionElement = map[string]map[string]set
+
+// tryExtend widens an Allow so that it also applies to resource under condition, and reports whether that was possible.
+// condition is nil, or limits a listing to one folder: {"StringEquals": {"s3:prefix": ["photos/"]}}.
+func (s *minioStatement) tryExtend(resource string, condition conditionElement) bool {
+	// With the same condition, only the resource can be missing.
+	if reflect.DeepEqual(s.Condition, condition) {
+		s.Resource = append(s.Resource, resource)
+		s.Resource = slices.Compact(slices.Sorted(slices.Values(s.Resource)))
+		return true
+	}
+
+	// If both are about listing folders, only the folder is missing. The resource of a listing is always the bucket.
+	existing := s.Condition["StringEquals"]
+	listsOtherFolders := existing != nil && len(s.Condition) == 1 // a second operator could exclude the new folder
+	if condition != nil && listsOtherFolders {
+		added := condition["StringEquals"]
+		existing["s3:prefix"] = slices.Concat(existing["s3:prefix"], added["s3:prefix"])
+		return true
+	}
+	return false
 }

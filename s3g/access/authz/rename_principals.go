@@ -16,25 +16,35 @@ func NamedEntity(key, value string) (Entity, bool) {
 }
 
 // RenamePrincipals returns a policy in which each value of Principal and NotPrincipal is replaced by the result of
-// rename. All other bytes stay as they are.
-func RenamePrincipals(text []byte, rename func(key, value string) (string, error)) ([]byte, error) {
+// rename. For "Principal": {"AWS": "alice"}, it calls rename("AWS", "alice"). All other bytes stay as they are.
+func RenamePrincipals(text []byte, rename func(principalType, name string) (string, error)) ([]byte, error) {
 	root, err := parseJSON(text)
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range slices.Backward(principalValues(&root)) { // so that the earlier offsets stay right
-		renamed, err := rename(f.name, f.value.text)
+
+	// A replacement shifts the text after it. Working backwards keeps the offsets of the remaining principals valid.
+	for _, principal := range slices.Backward(principalValues(&root)) {
+		principalType := principal.name
+		oldName := principal.value.text
+		newName, err := rename(principalType, oldName)
 		if err != nil {
 			return nil, err
 		}
-		if renamed != f.value.text {
-			quoted, _ := json.Marshal(renamed) // a string cannot fail
-			// f.value.after is the end of the previous token, so the string begins at the next quote.
-			start := f.value.after + bytes.IndexByte(text[f.value.after:], '"')
-			text = slices.Concat(text[:start], quoted, text[f.value.end:])
+		if newName != oldName {
+			text = replaceJSONString(text, principal.value, newName)
 		}
 	}
 	return text, nil
+}
+
+// replaceJSONString returns a copy of a JSON document in which one string has a new value. old is the parsed string,
+// which knows its offsets in the document.
+func replaceJSONString(document []byte, old node, newValue string) []byte {
+	// The parser records only where tokens end. The string begins at the first quote after the previous token.
+	start := old.previousTokenEnd + bytes.IndexByte(document[old.previousTokenEnd:], '"')
+	quoted, _ := json.Marshal(newValue) // a string cannot fail
+	return slices.Concat(document[:start], quoted, document[old.end:])
 }
 
 // principalValues returns the strings in the principals of a policy in their order, each with its key.

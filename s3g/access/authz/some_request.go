@@ -32,8 +32,9 @@ func (q *Question) askAboutSomeRequest(prefix string) {
 	q.prefix = prefix
 }
 
-// holdsForSomeRequest evaluates the condition when q asks whether any request could be allowed. Only the caller and a
-// folder, q.prefix, are known. inAllow is true if the condition belongs to an Allow, and false for a Deny.
+// holdsForSomeRequest evaluates the condition without an actual request, for a question such as "might alice be able to
+// list anything in photos/?". Only the caller and the folder, q.prefix, are known. inAllow is true if the condition
+// belongs to an Allow, and false for a Deny.
 func (c *condition) holdsForSomeRequest(q *Question, inAllow bool) bool {
 	// Keys such as aws:username are the same in all requests of the caller, so the exact answer is known.
 	if strings.HasPrefix(c.key, "aws:") && isFixedForCaller(c.key) {
@@ -44,8 +45,9 @@ func (c *condition) holdsForSomeRequest(q *Question, inAllow bool) bool {
 	if !inAllow {
 		return false
 	}
-	// The exception is an Allow for listing certain prefixes, which may have nothing to do with the folder.
-	if c.key == "s3:prefix" && c.requiresMatch() {
+	// There is one exception: an Allow that is limited to listing docs/* is of no use in the folder photos/.
+	allowsOnlyListedPrefixes := c.key == "s3:prefix" && c.requiresMatch()
+	if allowsOnlyListedPrefixes {
 		return slices.ContainsFunc(c.values, func(prefix pattern) bool { return prefix.mayListKeysIn(q.prefix) })
 	}
 	return true

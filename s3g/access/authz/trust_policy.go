@@ -16,7 +16,8 @@ func (q *Question) decideTrust(trust *Policy) Decision {
 		return deny("%s of policy %s denies it", denial.name(), policyName)
 	}
 
-	matched, callerNaming := trust.find(q)
+	// matchLevel says whether the statement names the caller directly, or only the caller's role or account.
+	matched, matchLevel := trust.find(q)
 	if matched == nil {
 		return deny("the trust policy of the role does not allow it")
 	}
@@ -26,16 +27,16 @@ func (q *Question) decideTrust(trust *Policy) Decision {
 
 	// An Allow that names only the caller's account is enough for root. Everyone else in the account also needs an
 	// Allow in an identity policy.
-	if callerNaming == accountNamed && !q.isRoot() {
+	if matchLevel == accountMatch && !q.isRoot() {
 		byIdentity, found := q.Principal.allowByIdentityPolicy(q)
 		if !found {
 			return deny("the trust policy leaves it to the identity policies, and none allows it")
 		}
-		return q.Principal.applyAllLimits(q, byIdentity)
+		return q.Principal.applyAllLimits(q, byIdentity) // an identity policy never overrides a limit
 	}
 
-	// A trust policy that names the caller itself is exempt from some of the limits.
-	return q.Principal.applyLimits(q, callerNaming, allow("%s of the trust policy allows it", matched.name()))
+	// As on AWS, an Allow that names the caller directly can override a limit, so applyLimits needs matchLevel.
+	return q.Principal.applyLimits(q, matchLevel, allow("%s of the trust policy allows it", matched.name()))
 }
 
 // MayAdmitProviders reports whether a trust policy can let the users of an identity provider assume its role.

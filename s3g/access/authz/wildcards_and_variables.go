@@ -78,25 +78,30 @@ func wildcardPattern(source string) pattern { return newPattern(source, true, fa
 // in an expanded pattern makes no difference, because it can no longer match.
 const maxExpanded = 1 << 16
 
-// expanded returns the pattern with its variables replaced; false if one has no value.
-func (p *pattern) expanded(keys ConditionKeys) (string, bool) {
+// expanded returns the pattern with its variables replaced by their values: "home/${aws:username}/*" becomes
+// "home/alice/*". ok is false if a variable has no value.
+//
+// Many long values could make the result huge, so it stops growing at about maxExpanded bytes. That changes no
+// decision: shortened or not, such a pattern is too long to match anything in a request.
+func (p *pattern) expanded(keys ConditionKeys) (text string, ok bool) {
 	if len(p.vars) == 0 {
-		return p.end, true
+		return p.fixedText(), true
 	}
-	var b strings.Builder
+
+	var result strings.Builder
 	for i := range p.vars {
-		v, ok := p.vars[i].value(keys)
-		if !ok {
+		value, hasValue := p.vars[i].value(keys)
+		if !hasValue {
 			return "", false
 		}
-		// A pattern beyond maxExpanded is too long to match any value, so it need not grow further.
-		if b.Len() < maxExpanded {
-			b.WriteString(p.vars[i].before)
-			b.WriteString(v)
+		if result.Len() >= maxExpanded {
+			continue // only check that the remaining variables have values
 		}
+		result.WriteString(p.vars[i].before)
+		result.WriteString(value)
 	}
-	b.WriteString(p.end)
-	return b.String(), true
+	result.WriteString(p.end) // the text after the last variable
+	return result.String(), true
 }
 
 // value returns the variable's value in the request, or its fallback unless there is exactly one value. It returns
@@ -206,22 +211,28 @@ func cutThrough(text, part string) (after string, found bool) {
 	return "", false
 }
 
-// positionMasks returns a bit mask for each character of part, and the length of part in characters. Bit n is set if
-// the character matches at position n. part must have a ?. In "a?b", a gets the bits 0 and 1, and b the bits 1 and 2.
+// positionMasks builds the lookup table for a Shift-And search for part, a piece of a pattern with at least one
+// wildcard ?. For each character, the table has a bit mask of the positions in part that accept the character. In
+// "a?b", a is accepted at the positions 0 and 1, and b at 1 and 2. length is the number of characters in part.
 func positionMasks(part string) (masks map[string]*big.Int, length int) {
 	masks = map[string]*big.Int{}
-	for ; part != ""; length++ {
-		_, n := utf8.DecodeRuneInString(part)
-		char := part[:n]
-		part = part[n:]
+	position := 0
+	for part != "" {
+		_, size := utf8.DecodeRuneInString(part)
+		char := part[:size]
+		part = part[size:]
+
 		mask := cmp.Or(masks[char], new(big.Int))
-		masks[char] = mask.SetBit(mask, length, 1)
+		masks[char] = mask.SetBit(mask, position, 1)
+		position++
 	}
-	anyChar := masks[questionMark] // every character matches at these positions
+
+	// The loop has treated the wildcard ? like any other character. Its positions accept all characters.
+	wildcardPositions := masks[questionMark]
 	for _, mask := range masks {
-		mask.Or(mask, anyChar)
+		mask.Or(mask, wildcardPositions)
 	}
-	return masks, length
+	return masks, position
 }
 
 // glob is match for a pattern without variables.

@@ -64,7 +64,7 @@ type Brake struct {
 
 	mu       sync.Mutex
 	guessers *simplelru.LRU[sender, *guesses]
-	owners   *simplelru.LRU[sender, struct{}] // a separate table, so that guessers cannot displace owners
+	proven   *simplelru.LRU[sender, struct{}] // see markProven; separate, so that guessers cannot displace owners
 	waiting  int
 }
 
@@ -73,7 +73,7 @@ type Brake struct {
 func NewBrake(maxWaiting int, log zerolog.Logger) *Brake {
 	b := &Brake{Delay: delay, log: log, maxWaiting: maxWaiting, lines: frontend.FailureLog{Kind: "wrongly signed"}}
 	b.guessers, _ = simplelru.NewLRU[sender, *guesses](maxSenders, nil) // only an invalid size fails
-	b.owners, _ = simplelru.NewLRU[sender, struct{}](maxSenders, nil)
+	b.proven, _ = simplelru.NewLRU[sender, struct{}](maxSenders, nil)
 	return b
 }
 
@@ -90,14 +90,14 @@ func (b *Brake) Judge(from forwarded.Client, accessKey string, right bool) {
 
 	// A guesser may share an address with the key's owner, for example behind a proxy. So that the owner does not
 	// suffer, a right password is never delayed once the key has worked from that address.
-	if hasWorkedBefore := b.countRight(source); hasWorkedBefore {
+	if hasWorkedBefore := b.creditIfProven(source); hasWorkedBefore {
 		return
 	}
 
 	// The first right password is delayed like a wrong one. Otherwise a guesser would know that every late answer is a
 	// refusal, and would not wait for it.
 	b.delayIfGuessing(source)
-	b.addOwner(source)
+	b.markProven(source)
 }
 
 // delayIfGuessing sleeps if the sender has recently sent too many wrong passwords.
@@ -150,25 +150,27 @@ func (b *Brake) recent(s sender) *guesses {
 	return nil
 }
 
-// countRight credits a right password to a sender that addOwner has registered as the owner of its access key. For any
-// other sender, it does nothing and returns false.
-func (b *Brake) countRight(source sender) (isOwner bool) {
+// creditIfProven handles a right password from source, which is a pair of an address and an access key. It reports
+// whether source has already proven earlier that it knows the password. If so, one of its wrong passwords is excused,
+// and no longer counts as a guess.
+//
+// This keeps a faulty client, which knows the password but signs some requests wrongly, from being taken for a guesser.
+func (b *Brake) creditIfProven(source sender) (isProven bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_, isOwner = b.owners.Get(source)
-
-	// A faulty client may know the password and still sign some of its requests wrongly. So that such a client is not
-	// taken for a guesser, each right password cancels one earlier failure.
-	if record := b.recent(source); isOwner && record != nil {
-		record.excused = min(record.excused+1, record.wrong)
+	_, isProven = b.proven.Get(source)
+	failures := b.recent(source)
+	if isProven && failures != nil {
+		failures.excused = min(failures.excused+1, failures.wrong) // credit cannot be saved up for later failures
 	}
-	return isOwner
+	return isProven
 }
 
-func (b *Brake) addOwner(s sender) {
+// markProven remembers that a sender has proven that it knows the password of its access key.
+func (b *Brake) markProven(s sender) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.owners.Add(s.detached(), struct{}{})
+	b.proven.Add(s.detached(), struct{}{})
 }
 
 // enter decides how long the answer to a sender is delayed, and counts the request as waiting. The caller must sleep

@@ -36,28 +36,17 @@ func (c *Service) GetPublicAccess(w http.ResponseWriter, r *request.Request, sto
 	if err != nil {
 		return err
 	}
+
 	prefix := r.Query.Get("prefix")
+	budget := r.Budget // limits the work that one request spends on evaluating policies
 	response := PublicAccess{
-		PublicAccess: bucket.PublicAccess(prefix, r.Budget),
-		Folders:      bucket.PublicFolders(prefix, r.Budget),
+		PublicAccess: bucket.PublicAccess(prefix, budget),
+		Folders:      bucket.PublicFolders(prefix, budget),
+		ByACL:        hasPublicBucketACL(bucket, budget),
 		OpenMode:     !c.Access.Secure,
 	}
-
-	// Whatever is public even without the policy must come from the bucket's ACL.
-	withoutPolicy := bucket
-	withoutPolicy.Policy = nil
-	response.ByACL = withoutPolicy.PublicAccess(wholeBucket, r.Budget).Any()
-
-	// Objects can also be public through their own ACLs. The response only says whether the bucket permits this. But
-	// if the prefix is the key of an object, that one ACL is checked.
-	response.ObjectACLs = bucket.HonorsPublicACLs()
-	isPublicObject, err := c.namesPublicObject(r, bucket, prefix)
-	if err != nil {
+	if err := c.describeObjectACLs(r, bucket, prefix, &response); err != nil {
 		return err
-	}
-	if isPublicObject {
-		response.ByObjectACL = true
-		response.More = true // more is public than the rights in the response say
 	}
 
 	if r.Query.Has("propose") {
@@ -66,6 +55,32 @@ func (c *Service) GetPublicAccess(w http.ResponseWriter, r *request.Request, sto
 		}
 	}
 	return request.WriteJSON(w, response)
+}
+
+// hasPublicBucketACL reports whether the bucket's ACL gives anonymous callers any right.
+func hasPublicBucketACL(bucket authz.Bucket, budget *authz.Budget) bool {
+	// Whatever is public even without the policy must come from the ACL.
+	withoutPolicy := bucket
+	withoutPolicy.Policy = nil
+	return withoutPolicy.PublicAccess(wholeBucket, budget).Any()
+}
+
+// describeObjectACLs adds to response whether objects can be public through their own ACLs.
+func (c *Service) describeObjectACLs(r *request.Request, bucket authz.Bucket, prefix string,
+	response *PublicAccess) error {
+	// The objects of a folder are not examined. The response only warns that public ACLs would take effect.
+	response.ObjectACLs = bucket.HonorsPublicACLs()
+
+	// If the prefix is the key of a single object, its ACL gives a definite answer.
+	isPublicObject, err := c.namesPublicObject(r, bucket, prefix)
+	if err != nil {
+		return err
+	}
+	if isPublicObject {
+		response.ByObjectACL = true
+		response.More = true // more is public than response.Rights lists
+	}
+	return nil
 }
 
 // namesPublicObject reports whether prefix is the key of an object that its own ACL makes public.

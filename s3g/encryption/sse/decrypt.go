@@ -34,32 +34,40 @@ var (
 	errRange  = errors.New("sse: a range beyond the end of the object")
 )
 
-// Decrypt reads n decrypted bytes from offset off of an object with these parts, which is stored
-// in chunks of chunk bytes. open returns n stored bytes from offset off. Only the chunks with the
-// requested bytes are read.
-func Decrypt(open func(off, n int64) io.ReadCloser, key DataKey, chunk int64, parts []Part, off, n int64) *Decrypter {
-	d := &Decrypter{key: key, chunk: chunk, left: n}
-	if n <= 0 {
+// Decrypt returns a reader for length bytes of an object's plaintext, starting at offset.
+//
+// Each part of the object is encrypted in chunks of chunkSize plaintext bytes. Decrypt works out which chunks cover the
+// range, and calls openStored to read only those.
+func Decrypt(openStored func(storedOffset, storedLength int64) io.ReadCloser, key DataKey, chunkSize int64,
+	parts []Part, offset, length int64) *Decrypter {
+	d := &Decrypter{key: key, chunk: chunkSize, left: length}
+	if length <= 0 {
 		d.err = io.EOF
 		return d
 	}
-	base := int64(0) // offset of parts[0] in the stored bytes
-	for len(parts) > 0 && off >= parts[0].Size {
-		off -= parts[0].Size
-		base += StoredSize(parts[0].Size, chunk)
+
+	// Skip the parts before the range.
+	var skippedPlain, skippedStored int64
+	for len(parts) > 0 && offset-skippedPlain >= parts[0].Size {
+		skippedPlain += parts[0].Size
+		skippedStored += StoredSize(parts[0].Size, chunkSize)
 		parts = parts[1:]
 	}
 	d.parts = parts
-	d.index = off / chunk
-	d.skip = off % chunk
-	end, ok := storedEnd(parts, chunk, off+n)
+
+	// Find the first chunk, and how much of its plaintext precedes the range.
+	offsetInPart := offset - skippedPlain
+	d.index = offsetInPart / chunkSize
+	d.skip = offsetInPart % chunkSize
+
+	// Locate the chunks in the stored bytes of the remaining parts. Encryption adds Overhead bytes to each chunk.
+	chunksStart := d.index * (chunkSize + Overhead)
+	chunksEnd, ok := storedEnd(parts, chunkSize, offsetInPart+length)
 	if !ok {
 		d.err = errRange
 		return d
 	}
-	// Each stored chunk is longer than its plain text by Overhead, the authentication tag.
-	from := d.index * (chunk + Overhead)
-	d.src = open(base+from, end-from)
+	d.src = openStored(skippedStored+chunksStart, chunksEnd-chunksStart)
 	return d
 }
 

@@ -88,6 +88,8 @@ func parseKeyLine(line string, number int) (id string, key []byte, err error) {
 	return id, key, nil
 }
 
+// add appends a master key to the keyring, unless it is already there. An id can have several keys: a key can be
+// rotated without changing its id, and the old key must then remain for the existing objects.
 func (k *Keyring) add(id string, key []byte) {
 	if k.keys[id] == nil {
 		k.ids = append(k.ids, id)
@@ -249,14 +251,17 @@ func (k *Keyring) Try(kind, id, encryptionContext string, wrapped []byte) error 
 	return err
 }
 
-// Open unwraps a data key of either kind. Its errors are meant for people. The keyring may be nil.
+// Open decrypts a data key with the master key that has the given id. kind is KindS3 or KindKMS. A nil keyring has no
+// keys.
+//
+// The error tells the operator which of two things is wrong: either the keyring lacks the id, or its key with that id
+// is not the one that has encrypted the data key.
 func (k *Keyring) Open(kind, id, encryptionContext string, wrapped []byte) (DataKey, error) {
 	key, err := k.unwrap(kind, id, encryptionContext, wrapped)
 	switch {
 	case errors.Is(err, ErrUnknownKey):
 		return key, errors.New("no key has this id")
-	case err != nil:
-		// The keyring has a key with this id, but it is not the one that wrapped the data key.
+	case err != nil: // the id exists, but the decryption has failed
 		return key, errors.New("another key has this id")
 	}
 	return key, nil

@@ -32,57 +32,93 @@ func (s Handlers) WithPropertyImport(copyObject request.Handler) request.Handler
 	}
 }
 
-// changeImported changes the tags and the lock of the version src. Its content, metadata and date
-// remain unchanged.
+// changeImported updates the tags and the locks of an imported version, at the request of the store that has the
+// original. The version's content, metadata and date stay as they are.
 func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *request.Resource,
-	src client.KeyRef) error {
+	ref client.KeyRef) error {
+	// The request has the form of a CopyObject from the version onto itself, with the new values in its headers.
 	requested, err := s.CopyOptions(r, on)
 	if err != nil {
 		return err
 	}
+	// Like any copy, it is authorized as the write of a new object. An import needs one more permission.
 	if err := s.Access.AllowNew(r, on, access.Need{Action: "s3:ReplicateTags"}); err != nil {
 		return err
 	}
-	r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
-	current, err := s.Store.GetObject(r.Context(), src, r.ExpectedOwner(on))
+	markAsReplica(r) // so that this store does not replicate the changes in turn
+
+	current, err := s.Store.GetObject(r.Context(), ref, r.ExpectedOwner(on))
 	if err != nil {
-		return s.TranslateCopyError(src, r, err)
-	}
-	allowChange := func(action string, to request.Properties) error {
-		return s.Access.Decide(r, on,
-			access.Need{Action: action, Bucket: current.Bucket, Ref: src, Object: &current, NewProperties: &to})
+		return s.TranslateCopyError(ref, r, err)
 	}
 	if !maps.Equal(current.Meta.Tags, requested.Meta.Tags) {
-		if err := allowChange("s3:PutObjectTagging", request.Properties{Tags: requested.Meta.Tags}); err != nil {
+		if err := s.replaceTags(r, on, ref, &current, requested.Meta.Tags); err != nil {
 			return err
 		}
-		if _, err := s.Store.SetObjectTags(r.Context(), src, requested.Meta.Tags, r.ExpectedOwner(on)); err != nil {
-			return s.Access.ChangeError(r, on, err)
-		}
 	}
-	var locks []client.LockChange
-	if wanted := requested.Retention; wanted != nil {
-		if current.Retention == nil || *current.Retention != *wanted {
-			bypass := s.Access.MayBypass(r, on, src)
-			locks = append(locks, client.LockChange{Retention: wanted, BypassGovernance: bypass})
-		}
-	}
-	if r.Header.Get(request.LegalHoldHeader) != "" && requested.LegalHold != current.LegalHold {
-		locks = append(locks, client.LockChange{LegalHold: requested.LegalHold})
-	}
-	for _, lock := range locks {
-		action := "s3:PutObjectLegalHold"
-		if lock.Retention != nil {
-			action = "s3:PutObjectRetention"
-		}
-		if err := allowChange(action, request.Properties{Lock: &lock}); err != nil {
+	for _, change := range s.lockChanges(r, on, ref, &current, requested.Protection) {
+		if err := s.changeLock(r, on, ref, &current, change); err != nil {
 			return err
 		}
-		if _, err := s.Store.SetObjectLock(r.Context(), src, lock, r.ExpectedOwner(on)); err != nil {
-			return s.Access.ChangeError(r, on, err)
-		}
 	}
+
 	request.SetVersionHeader(w.Header(), &current)
 	result := &s3xml.CopyObjectResult{LastModified: current.Modified, ETag: request.Quote(current.ETag)}
 	return request.WriteXML(w, result)
+}
+
+// replaceTags sets the tags of the version at ref, if the caller may do so. current is that version before the change.
+func (s Handlers) replaceTags(r *request.Request, on *request.Resource, ref client.KeyRef, current *client.Object,
+	tags map[string]string) error {
+	need := access.Need{
+		Action: "s3:PutObjectTagging", Bucket: current.Bucket, Ref: ref, Object: current,
+		NewProperties: &request.Properties{Tags: tags},
+	}
+	if err := s.Access.Decide(r, on, need); err != nil {
+		return err
+	}
+	if _, err := s.Store.SetObjectTags(r.Context(), ref, tags, r.ExpectedOwner(on)); err != nil {
+		return s.Access.ChangeError(r, on, err)
+	}
+	return nil
+}
+
+// lockChanges returns the changes that give the version current the requested retention and legal hold. A lock that the
+// request does not mention is left alone.
+func (s Handlers) lockChanges(r *request.Request, on *request.Resource, ref client.KeyRef, current *client.Object,
+	requested client.Protection) []client.LockChange {
+	var changes []client.LockChange
+	if wanted := requested.Retention; wanted != nil {
+		if current.Retention == nil || *current.Retention != *wanted {
+			bypass := s.Access.MayBypass(r, on, ref) // needed to shorten a retention in governance mode
+			changes = append(changes, client.LockChange{Retention: wanted, BypassGovernance: bypass})
+		}
+	}
+
+	mentionsLegalHold := r.Header.Get(request.LegalHoldHeader) != ""
+	if mentionsLegalHold && requested.LegalHold != current.LegalHold {
+		changes = append(changes, client.LockChange{LegalHold: requested.LegalHold})
+	}
+	return changes
+}
+
+// changeLock sets either the retention or the legal hold of the version at ref, if the caller may do so. current is
+// that version before the change.
+func (s Handlers) changeLock(r *request.Request, on *request.Resource, ref client.KeyRef, current *client.Object,
+	change client.LockChange) error {
+	action := "s3:PutObjectLegalHold"
+	if change.Retention != nil {
+		action = "s3:PutObjectRetention"
+	}
+	need := access.Need{
+		Action: action, Bucket: current.Bucket, Ref: ref, Object: current,
+		NewProperties: &request.Properties{Lock: &change},
+	}
+	if err := s.Access.Decide(r, on, need); err != nil {
+		return err
+	}
+	if _, err := s.Store.SetObjectLock(r.Context(), ref, change, r.ExpectedOwner(on)); err != nil {
+		return s.Access.ChangeError(r, on, err)
+	}
+	return nil
 }

@@ -23,9 +23,16 @@ type Handlers struct{ *objects.Service }
 // IsImport reports whether a request copies a version, or a change of it, from another store.
 func IsImport(h http.Header) bool { return h.Get(api.ReplicationHeader) == "true" }
 
-// isReplication reports whether such a request comes from the replication of a MinIO or a Mini Ozone.
+// isReplication reports whether an import comes from the bucket replication of a MinIO or a Mini Ozone, rather than
+// from the command "ozone s3 import".
 func isReplication(h http.Header) bool {
 	return h.Get("X-Amz-Replication-Status") == "REPLICA" || h.Get(api.ReplicaHeader) != ""
+}
+
+// markAsReplica notes in the context of r that its changes are copied from another store. Such changes are not
+// replicated any further.
+func markAsReplica(r *request.Request) {
+	r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
 }
 
 // original holds the properties of the original version that an imported version keeps.
@@ -41,26 +48,27 @@ type original struct {
 type originalKey struct{}
 
 // WithImport wraps the handler of a write, so that a version that is imported from another store keeps the id, the
-// date and the ETag of its original. The wrapper puts these values into the request's context, where Store finds them.
+// date and the ETag of its original. The wrapper passes these overrides to Store through the request's context.
 // importAction is the additional permission that an import needs, such as s3:ReplicateObject.
 func (s Handlers) WithImport(importAction string, next request.Handler) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) (err error) {
-		from := new(original) // an ordinary request has nothing to keep
+		overrides := new(original) // none, for an ordinary request
 		if IsImport(r.Header) {
-			if from, err = s.beginImport(r, on, importAction); err != nil {
+			if overrides, err = s.beginImport(r, on, importAction); err != nil {
 				return err
 			}
 		}
 
-		// Writing a version under an existing id destroys the old version, which not every caller may do. Ordinary
-		// requests are checked too, because they can complete a multipart upload that an import has begun. In that
-		// case, mustNotReplace takes the version id from the upload.
-		if from.mustNotReplace, err = s.mustNotReplace(r, on, from.version); err != nil {
+		// An imported version replaces any version with the same id, which not every caller may do. Ordinary requests
+		// are checked too, because they can complete a multipart upload that an import has begun.
+		mayReplace, err := s.mayReplaceVersion(r, on, overrides.version)
+		if err != nil {
 			return err
 		}
+		overrides.mustNotReplace = !mayReplace
 
-		if *from != (original{}) {
-			r.Request = r.WithContext(context.WithValue(r.Context(), originalKey{}, from))
+		if hasOverrides := *overrides != (original{}); hasOverrides {
+			r.Request = r.WithContext(context.WithValue(r.Context(), originalKey{}, overrides))
 		}
 		return next(w, r, on)
 	}
@@ -79,30 +87,35 @@ func (s Handlers) beginImport(r *request.Request, on *request.Resource, importAc
 		return nil, err
 	}
 	r.Imports = true
-	r.Request = r.WithContext(client.AsReplica(r.Context(), isReplication(r.Header)))
+	markAsReplica(r)
 	return from, nil
 }
 
-// mustNotReplace reports whether om must refuse to replace an existing version with this id. Replacing a version
-// destroys it, so the caller needs the right to delete it.
-func (s Handlers) mustNotReplace(r *request.Request, on *request.Resource, id string) (bool, error) {
+// mayReplaceVersion reports whether a write under the given version id may replace an existing version with that id.
+// Replacing a version destroys it, so the caller needs the right to delete it.
+func (s Handlers) mayReplaceVersion(r *request.Request, on *request.Resource, versionID string) (bool, error) {
 	if !s.Access.Secure {
-		return false, nil
+		return true, nil
 	}
 	if r.Op == "CompleteMultipartUpload" {
-		up, err := s.Access.UploadOf(r, on)
-		if err != nil && !errors.Is(err, ozerr.NoSuchUpload) {
+		upload, err := s.Access.UploadOf(r, on)
+		if errors.Is(err, ozerr.NoSuchUpload) {
+			return true, nil // the request cannot write anything, and its handler deals with the missing upload
+		}
+		if err != nil {
 			return false, err
 		}
-		id = up.VersionID // an upload keeps the id that it began with, whatever this request says
+		versionID = upload.VersionID // an upload keeps the id that it began with, whatever this request says
 	}
-	if id == "" {
-		return false, nil
+	if versionID == "" {
+		return true, nil // an ordinary write, for which the store chooses the id
 	}
+
 	ref := r.CurrentRef()
-	ref.VersionID = id
-	mayDelete := s.Access.Allow(r.Unrecorded(), on, "s3:DeleteObject", ref) == nil
-	return !mayDelete, nil
+	ref.VersionID = versionID
+	// The request goes on even after a denial, so Unrecorded keeps this decision out of the audit log.
+	denial := s.Access.Allow(r.Unrecorded(), on, "s3:DeleteObject", ref)
+	return denial == nil, nil
 }
 
 // maxClockSkew is how far the date of a copy may be ahead, as for signatures. Until that date, the copy hides the

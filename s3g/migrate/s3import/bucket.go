@@ -41,26 +41,29 @@ func (b *bucketImport) difference(kind string) Difference {
 	return Difference{Kind: kind, Subject: "bucket " + printable(b.name), Bucket: b.name}
 }
 
-// reportIfFork returns true, and reports a difference, if the destination's bucket is a fork. The import must skip
-// a fork: its objects inherit the marks of imported copies, so the import would take them for its own.
-func (b *bucketImport) reportIfFork(ctx context.Context) (bool, error) {
-	h, err := b.to.Send(ctx, request{Method: http.MethodHead, Bucket: b.name})
+// reportIfFork checks whether the destination's bucket is a fork, that is, a clone that a user has made of another
+// bucket. The import leaves forks alone, so it tells the operator why this bucket is skipped.
+func (b *bucketImport) reportIfFork(ctx context.Context) (isFork bool, _ error) {
+	header, err := b.to.Send(ctx, request{Method: http.MethodHead, Bucket: b.name})
 	if s3client.Status(err) == http.StatusNotFound {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	if h.Get("X-Amz-Forked") == "" {
+	if header.Get("X-Amz-Forked") == "" {
 		return false, nil
 	}
-	d := b.difference(Kept)
-	d.Reason = "it is a fork"
-	if !b.goneFromSource { // the source has a bucket with this name, which cannot be copied
-		d.Kind = Missing
-		d.Reason = "a fork has its name here; delete the fork"
+
+	var skipped Difference
+	if b.goneFromSource { // the import would otherwise delete the bucket
+		skipped = b.difference(Kept)
+		skipped.Reason = "it is a fork"
+	} else { // the import would otherwise copy into the bucket
+		skipped = b.difference(Missing)
+		skipped.Reason = "a fork has its name here; delete the fork"
 	}
-	return true, b.fixOrReport(ctx, d, nil)
+	return true, b.fixOrReport(ctx, skipped, nil /* no fix */)
 }
 
 // prepare reads the properties of the source's bucket, creates the destination's bucket, and reconciles the settings
@@ -293,28 +296,32 @@ func (b *bucketImport) lookUpAndCompare(ctx context.Context, key string, mustBeA
 	return b.reconcileObject(ctx, key, source, here)
 }
 
-// eachListed calls listed for the objects in the source's listing, and unlisted for the other keys of the destination.
-func (b *bucketImport) eachListed(ctx context.Context, unlisted func(key string),
-	listed func(o object, here []version)) error {
-	here := newFinder(ctx, b.to, b.name, unlisted)
-	defer here.stop()
+// eachListed walks the bucket's listings in both stores side by side. It calls listedAtSource for each object of the
+// source, along with the destination's versions of the same key. It calls onlyAtDestination for all other keys.
+func (b *bucketImport) eachListed(ctx context.Context, onlyAtDestination func(key string),
+	listedAtSource func(original object, atDestination []version)) error {
+	// The source's listing drives the walk. The cursor calls onlyAtDestination for each key that it skips to keep up.
+	destination := newListingCursor(ctx, b.to, b.name, onlyAtDestination)
+	defer destination.stop()
 	if b.goneFromSource {
-		return here.finish()
+		return destination.skipRest()
 	}
-	for o, err := range b.from.objects(ctx, b.name, "", b.sourceVersioned) {
+
+	const anyPrefix = ""
+	for original, err := range b.from.objects(ctx, b.name, anyPrefix, b.sourceVersioned) {
 		if err != nil {
 			return err
 		}
-		found, err := here.find(ctx, o.key)
+		atDestination, err := destination.skipTo(ctx, original.key)
 		if err != nil {
 			return err
 		}
-		listed(o, found)
+		listedAtSource(original, atDestination)
 	}
-	return here.finish()
+	return destination.skipRest()
 }
 
-// eachKey calls f for the keys in the file.
+// eachKey calls f for each key in the operator's file b.Keys, which has one key per line. It stops early if ctx ends.
 func (b *bucketImport) eachKey(ctx context.Context, f func(key string)) error {
 	file, err := os.Open(b.Keys)
 	if err != nil {

@@ -1,7 +1,6 @@
 package s3import
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/s3rules/versionid"
 	s3request "github.com/mini-ozone/mini-ozone/s3g/request"
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
@@ -21,8 +19,8 @@ import (
 // errChanged means that the object has changed in one of the stores since it was listed.
 var errChanged = errors.New("the object changes faster than it can be copied")
 
-// maxAttempts is how often the comparison of an object starts again because the object has changed.
-const maxAttempts = 5
+// maxRelists is how often the comparison of an object starts again because the object has changed.
+const maxRelists = 4
 
 // objectImport compares the versions of one key. Both lists begin with the oldest version.
 type objectImport struct {
@@ -44,33 +42,55 @@ func (b *bucketImport) reconcileObject(ctx context.Context, key string, atSource
 	}
 
 	err := object.reconcileWithRetries(ctx)
-
-	// Count the versions that needed no copy. An import visits each key twice, to copy and then to check, and only the
-	// first visit counts. A dry run only checks.
-	if isFirstVisit := !b.checking || b.DryRun; isFirstVisit {
-		b.progress.Present.Add(int64(max(len(atSource)-len(object.copies), 0)))
-		b.progress.PresentBytes.Add(max(sizeOf(atSource)-sizeOf(object.copies), 0))
+	b.countUncopied(atSource, object.copies) // the progress display moves on even after a failure
+	if err != nil {
+		return b.reportOrStop(ctx, object.difference(Unchecked, wholeObject), err)
 	}
-	return b.reportOrStop(ctx, object.difference(Unchecked, wholeObject), err)
+	return nil
 }
 
-// reconcileWithRetries fixes or reports the differences of the object. If the object changes in either store meanwhile,
-// it lists the versions again and starts over, a limited number of times.
+// countUncopied advances the progress display by those listed versions of a key that were not copied. The copied ones
+// have been counted during their transfer.
+func (im *importer) countUncopied(listed, copied []version) {
+	if im.isSecondPass() {
+		return // the first pass has counted this key
+	}
+	// If the object changed during the import, more may have been copied than was listed.
+	im.progress.Present.Add(int64(max(len(listed)-len(copied), 0)))
+	im.progress.PresentBytes.Add(max(sizeOf(listed)-sizeOf(copied), 0))
+}
+
+// reconcileWithRetries fixes or reports the differences of the object. It starts with the versions that have already
+// been listed, and lists them again if they are out of date.
 func (o *objectImport) reconcileWithRetries(ctx context.Context) error {
 	existedAtDestination := len(o.atDestination) > 0
 	err := o.reconcile(ctx)
-	repeat := errors.Is(err, errChanged)
-	if err == nil {
-		// Adding copies to existing versions can create new differences. A copy may land in the wrong order among
-		// versions with the same date, or the outdated copy may live on as an older version.
-		repeat = existedAtDestination && len(o.copies) > 0
+	if errors.Is(err, errChanged) { // somebody has written to the key since it was listed
+		return o.relistAndReconcile(ctx)
+	}
+	if err != nil {
+		return err
 	}
 
-	for attempt := 2; repeat && attempt <= maxAttempts; attempt++ {
-		if o.atSource, o.atDestination, err = o.find(ctx, o.key); err == nil {
+	// Adding copies to existing versions can create new differences, so take a second look. A copy may land in the
+	// wrong order among versions with the same date, or the outdated copy may live on as an older version.
+	if existedAtDestination && len(o.copies) > 0 {
+		return o.relistAndReconcile(ctx)
+	}
+	return nil
+}
+
+// relistAndReconcile lists the object's versions in both stores again, and fixes or reports the differences. It starts
+// over if the object changes meanwhile, and gives up with errChanged after maxRelists rounds.
+func (o *objectImport) relistAndReconcile(ctx context.Context) (err error) {
+	for range maxRelists {
+		o.atSource, o.atDestination, err = o.find(ctx, o.key)
+		if err == nil {
 			err = o.reconcile(ctx)
 		}
-		repeat = errors.Is(err, errChanged)
+		if !errors.Is(err, errChanged) {
+			break
+		}
 	}
 	return err
 }
@@ -114,11 +134,11 @@ func (o *objectImport) reconcile(ctx context.Context) error {
 // version at the source with its copy by id, and then handles the versions that only the destination has.
 func (o *objectImport) reconcileVersioned(ctx context.Context) error {
 	unpaired := indexByID(o.atDestination)
-	// Dates are compared in whole seconds, so they do not reveal a wrong order of the copies within one second.
+	// Versions from the same second can have matching dates and still be in the wrong order at the destination. Find
+	// those seconds, so that reconcileVersion copies their versions again.
 	misorderedSeconds := o.findMisorderedSeconds(unpaired)
 
-	// The newest version is copied first, so that clients never get an older one as the current version.
-	for _, original := range lastToFront(o.atSource) {
+	for _, original := range inCopyOrder(o.atSource) {
 		copyID := destinationID(original.ID)
 		var err error
 		if i, hasCopy := unpaired[copyID]; hasCopy {
@@ -171,7 +191,8 @@ func (o *objectImport) reconcileUnversioned(ctx context.Context) error {
 		return o.handleOnlyAtDestination(ctx, *newest, reportClientWrite)
 	}
 
-	for _, original := range lastToFront(o.atSource) { // normally a single entry
+	// Without versioning, this loop runs at most once, unless the source's listing repeats the key.
+	for _, original := range inCopyOrder(o.atSource) {
 		var err error
 		if newest == nil {
 			err = o.handleMissingVersion(ctx, original)
@@ -190,10 +211,11 @@ func (o *objectImport) handleMissingVersion(ctx context.Context, original versio
 	return o.fixOrReport(ctx, o.difference(Missing, original), func() error { return o.copy(ctx, original) })
 }
 
-// lastToFront returns a copy of versions with the last one at the front: 1, 2, 3 becomes 3, 1, 2.
-func lastToFront(versions []version) []version {
-	last := max(len(versions)-1, 0)
-	return slices.Concat(versions[last:], versions[:last])
+// inCopyOrder takes the versions of a key, oldest first, and returns them in the order in which to copy them: 1, 2, 3
+// becomes 3, 1, 2. The newest version goes first, so that clients never get an older one as the current version.
+func inCopyOrder(versions []version) []version {
+	newest := max(len(versions)-1, 0)
+	return slices.Concat(versions[newest:], versions[:newest])
 }
 
 // handleObsoleteCopies deletes or reports obsolete copies among the destination's noncurrent versions.
@@ -256,188 +278,6 @@ func destinationID(sourceID string) string {
 
 // wholeSeconds returns t without fractions, which not every store has.
 func wholeSeconds(t time.Time) time.Time { return t.Truncate(time.Second) }
-
-// reconcileVersion compares a version at the source with its counterpart at the destination, and fixes or reports the
-// differences. misordered says that the counterpart is in the wrong order among the versions with the same date.
-func (o *objectImport) reconcileVersion(ctx context.Context, original, counterpart version, misordered bool) error {
-	diff, err := o.diffVersions(ctx, original, counterpart)
-	if err != nil {
-		return err
-	}
-	sourceSecond := original.Date.Unix() // not every store has fractions of seconds
-	destinationSecond := counterpart.Date.Unix()
-
-	// The import replaces what a client has written only if it both differs from the original and is older.
-	if diff.writtenByClient {
-		if diff.needNewCopy == nil && diff.updatable == nil {
-			return nil // another tool has copied the version
-		}
-		if destinationSecond >= sourceSecond {
-			kept := o.difference(Kept, original, "a client has written a newer one to Mini Ozone")
-			return o.fixOrReport(ctx, kept, nil /* no fix */)
-		}
-	}
-
-	if destinationSecond != sourceSecond {
-		diff.needNewCopy = append(diff.needNewCopy, "date")
-	} else if misordered {
-		diff.needNewCopy = append(diff.needNewCopy, "order")
-	}
-	return o.fixOrReportVersion(ctx, original, diff)
-}
-
-// versionDiff says how a version at the destination differs from its original at the source.
-type versionDiff struct {
-	needNewCopy     []string       // the names of the differing properties that only a new copy can change
-	updatable       []string       // the names of the differing properties that can be changed in place
-	updates         []func() error // for each updatable property, the request that changes it
-	writtenByClient bool           // the version comes from a client, and not from an import or a replication
-}
-
-// diffVersions finds out how the content and the metadata of a version at the source differ from those of its
-// counterpart at the destination. Both arguments come from listings, so the metadata has to be read first.
-func (o *objectImport) diffVersions(ctx context.Context, original, counterpart version) (versionDiff, error) {
-	sameContent := original.SameContent(counterpart)
-
-	// There is no metadata to compare if the version must be copied again anyway, or is a delete marker. The only
-	// question left is who has written the counterpart. Imports and replication mark their versions as replicas.
-	if !sameContent || original.Marker {
-		have, err := o.headAtDestination(ctx, counterpart)
-		if err != nil {
-			return versionDiff{}, err
-		}
-		diff := versionDiff{writtenByClient: !have.Replica}
-		if !sameContent {
-			diff.needNewCopy = []string{"content"}
-		}
-		return diff, nil
-	}
-
-	want, have, err := o.readMetadataOfBoth(ctx, original, counterpart)
-	if err != nil {
-		return versionDiff{}, err
-	}
-	diff := versionDiff{writtenByClient: !have.Replica}
-	diff.needNewCopy = want.FixedDifferences(have) // immutable metadata, such as Content-Type
-	diff.updatable, diff.updates = o.compareChangeable(ctx, want, have)
-	return diff, nil
-}
-
-// fixOrReportVersion makes the destination's version match the original, or reports how it differs.
-func (o *objectImport) fixOrReportVersion(ctx context.Context, original version, diff versionDiff) error {
-	// The updates come first, because they may lift a lock that would keep the version from being replaced.
-	if diff.updatable != nil {
-		updateInPlace := func() error { return o.applyUpdates(ctx, diff.updates) }
-		if err := o.fixOrReport(ctx, o.difference(Different, original, diff.updatable...), updateInPlace); err != nil {
-			return err
-		}
-	}
-	if diff.needNewCopy != nil {
-		copyAgain := func() error { return o.copy(ctx, original) }
-		return o.fixOrReport(ctx, o.difference(Outdated, original, diff.needNewCopy...), copyAgain)
-	}
-	return nil
-}
-
-// headAtDestination reads the metadata of a version at the destination, except for its tags. It retries after temporary
-// errors.
-func (o *objectImport) headAtDestination(ctx context.Context, listed version) (metadata version, err error) {
-	err = o.patience.retry(ctx, func() (err error) {
-		metadata, err = o.to.head(ctx, listed)
-		return err
-	})
-	return metadata, err
-}
-
-// readMetadataOfBoth takes the listing entries of a version in the two stores, and returns both with their full
-// metadata, including tags and locks. It retries after temporary errors.
-func (o *objectImport) readMetadataOfBoth(ctx context.Context,
-	sourceEntry, destinationEntry version) (source, destination version, err error) {
-	err = o.patience.retry(ctx, func() (err error) {
-		if destination, err = o.to.head(ctx, destinationEntry); err != nil {
-			return err
-		}
-		if source, err = o.from.head(ctx, sourceEntry); err != nil {
-			return err
-		}
-
-		// Tags are read only if Tagged is set. But not every store mentions tags in a HEAD response, and none does if
-		// the access key may not read them. So if either store reports tags, ask both.
-		eitherIsTagged := source.Tagged || destination.Tagged
-		source.Tagged = eitherIsTagged
-		destination.Tagged = eitherIsTagged
-		sourceErr := o.readTagsAndLocks(ctx, o.from, &source)
-		destinationErr := o.readTagsAndLocks(ctx, o.to, &destination)
-		return cmp.Or(sourceErr, destinationErr)
-	})
-	return source, destination, err
-}
-
-// compareChangeable compares the properties that can be changed without copying a version again: legal hold, retention
-// and tags. For each property that differs, it returns the name, and a function that updates the destination.
-func (o *objectImport) compareChangeable(ctx context.Context,
-	source, destination version) (names []string, updates []func() error) {
-	add := func(name string, update func() error) {
-		names = append(names, name)
-		updates = append(updates, update)
-	}
-
-	if source.Held() != destination.Held() {
-		add("legal hold", func() error { return o.to.SetLegalHold(ctx, destination, cmp.Or(source.LegalHold, "OFF")) })
-	}
-
-	// Compare only the retentions that are in force now. One that has expired, or is about to, counts as none.
-	storable := o.storableRetention(source)
-	now := time.Now()
-	wanted := storable.At(now)
-	actual := destination.Retention.At(now)
-	if wanted.Mode != actual.Mode || !wholeSeconds(wanted.Until).Equal(wholeSeconds(actual.Until)) {
-		const bypassGovernance = true
-		add("retention", func() error { return o.to.SetRetention(ctx, destination, wanted, bypassGovernance) })
-	}
-
-	if !maps.Equal(source.Tags, destination.Tags) {
-		add("tags", func() error { return o.to.SetTags(ctx, destination, source.Tags) })
-	}
-	return names, updates
-}
-
-// storableRetention returns the retention of a source's version as the destination stores it. A retention that ends too
-// far in the future is shortened, and the operator gets a note about that.
-func (o *objectImport) storableRetention(original version) s3client.Retention {
-	retention := original.Retention
-	latest := client.LatestTime()
-	if !retention.Until.After(latest) {
-		return retention
-	}
-	retention.Until = latest
-
-	// An import sees each version twice, to copy and then to check. Report the note only once.
-	if o.checking {
-		note := o.difference(Note, original, "its retention is shortened to "+latest.Format(time.DateOnly)+
-			", the latest date that Mini Ozone can store")
-		note.Subject = "on " + note.Subject // printed as "note on object photos/cat.jpg: ..."
-		o.report(note)
-	}
-	return retention
-}
-
-// applyUpdates sends the requests that change the legal hold, the retention or the tags of one version at the
-// destination. It carries on after a failure, and returns the first error. For example, the tags are still updated if
-// the destination refuses to shorten the retention.
-func (o *objectImport) applyUpdates(ctx context.Context, updates []func() error) error {
-	var firstErr error
-	for _, update := range updates {
-		if err := o.patience.retry(ctx, update); err != nil && firstErr == nil {
-			firstErr = err
-		}
-	}
-	if firstErr != nil {
-		return firstErr
-	}
-	o.progress.Updated.Add(1)
-	return nil
-}
 
 // handleOnlyAtDestination handles a version that the destination lists but the source does not.
 //
@@ -509,5 +349,5 @@ func (o *objectImport) remove(ctx context.Context, v version) error {
 			return err
 		}
 	}
-	return orChanged(o.to.Remove(ctx, v, h))
+	return mapToErrChanged(o.to.Remove(ctx, v, h))
 }

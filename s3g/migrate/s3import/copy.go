@@ -14,8 +14,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/s3client"
 )
 
-// copy writes one version of the source to the destination. The copy keeps the date of the original, which determines
-// its position among the other versions of the key.
+// copy writes one version of the source to the destination.
+//
+// If the destination's bucket has a default retention, this takes two steps. The default would lock the copy of an
+// unlocked version, so writeCopy gives such a copy a removable placeholder retention, and liftPlaceholder removes it.
 func (o *objectImport) copy(ctx context.Context, original version) error {
 	job := versionCopy{version: original}
 	if o.sourceVersioned {
@@ -32,11 +34,9 @@ func (o *objectImport) copy(ctx context.Context, original version) error {
 	o.copies = append(o.copies, original)
 	o.progress.Copied.Add(1)
 
-	if original.Marker || !o.needsPlaceholders() {
+	if original.Marker || !o.needsPlaceholders() { // a delete marker never has a retention
 		return nil
 	}
-	// To keep the bucket's default retention from applying, the copy may have been written with a temporary
-	// placeholder retention (see describeCopy). The placeholder has now served its purpose.
 	return o.patience.retry(ctx, func() error { return o.liftPlaceholder(ctx, job.atDestination(original)) })
 }
 
@@ -80,13 +80,14 @@ func (o *objectImport) liftPlaceholder(ctx context.Context, v version) error {
 	if err != nil || !v.Retention.Until.Equal(placeholderRetention().Until) {
 		return err
 	}
-	return o.to.SetRetention(ctx, v, s3client.Retention{}, true)
+	const bypassGovernance = true // the placeholder is in governance mode
+	return o.to.SetRetention(ctx, v, s3client.Retention{}, bypassGovernance)
 }
 
 // describeCopy returns the metadata with which a copy is to be written. It starts with source, the metadata in the
 // source's response to a GET or HEAD, and adds the original's tags and the id, date and ETag from job.
 func (b *bucketImport) describeCopy(ctx context.Context, job versionCopy, source version) (version, error) {
-	if err := b.readTagsAndLocks(ctx, b.from, &source); err != nil {
+	if err := b.completeMetadata(ctx, b.from, &source); err != nil {
 		return version{}, err
 	}
 
@@ -116,19 +117,21 @@ func (c versionCopy) atDestination(v version) version {
 	return v
 }
 
-// ifUnchanged returns the condition that the object here has not changed. So an import never
-// replaces objects that clients have written in the meantime.
-func ifUnchanged(here []version) http.Header {
-	if n := len(here); n > 0 && !here[n-1].Marker {
-		return http.Header{"If-Match": {quoted(here[n-1].ETag)}}
+// ifUnchanged returns the headers that make a write fail if a client has changed the destination's object since it was
+// listed. listed are the object's versions, oldest first.
+func ifUnchanged(listed []version) http.Header {
+	newest := len(listed) - 1
+	if objectExists := newest >= 0 && !listed[newest].Marker; objectExists {
+		return http.Header{"If-Match": {quoted(listed[newest].ETag)}}
 	}
 	return http.Header{"If-None-Match": {"*"}}
 }
 
 func quoted(etag string) string { return `"` + etag + `"` }
 
-// orChanged returns errChanged if err means that a condition of the request is not met, else err.
-func orChanged(err error) error {
+// mapToErrChanged returns errChanged if err shows that an object was replaced or deleted after the import had listed
+// it. Any other err, including nil, is returned as it is.
+func mapToErrChanged(err error) error {
 	switch s3client.Status(err) {
 	case http.StatusPreconditionFailed, http.StatusNotFound, http.StatusConflict:
 		return errChanged
@@ -192,9 +195,9 @@ func (b *bucketImport) tryCopyWhole(ctx context.Context, job versionCopy) error 
 		body.MD5 = job.ETag
 	}
 
-	// If a client has written the object meanwhile, the preconditions fail, which orChanged turns into errChanged.
+	// If a client has written the object meanwhile, the preconditions fail.
 	put := func(body s3client.Body) error { return b.to.Put(ctx, metadata, body, job.preconditions) }
-	return orChanged(b.putWithProgress(body, put))
+	return mapToErrChanged(b.putWithProgress(body, put))
 }
 
 // putWithProgress passes a body to put, and adds its bytes to the progress. If put fails because the source could not
@@ -237,7 +240,7 @@ func (b *bucketImport) requestIfUnchanged(ctx context.Context, r request, etag s
 	r.Header.Set("If-Match", quoted(etag))
 	r.Header.Set("X-Amz-Checksum-Mode", "ENABLED")
 	resp, err := b.from.Do(ctx, r)
-	return resp, orChanged(err)
+	return resp, mapToErrChanged(err)
 }
 
 // opaqueETag reports whether the ETag of an object does not depend on its content, as with

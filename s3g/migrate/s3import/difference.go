@@ -51,30 +51,37 @@ func (d Difference) String() string {
 // name identifies a difference in all runs.
 func (d Difference) name() string { return d.Kind + " " + d.Subject }
 
-// printable quotes a name that could be mistaken for another part of a line, or that a terminal would interpret.
+// printable returns the name of a bucket or an object as it appears in the import's report, in quotes if necessary.
 func printable(name string) string {
 	inQuotes := strconv.Quote(name)
-	needsEscapes := inQuotes != `"`+name+`"`
-	looksLikeSyntax := strings.Contains(name, ": ") || strings.HasSuffix(name, "*") // of Options.Accept
-	if needsEscapes || looksLikeSyntax {
+	needsEscapes := inQuotes != `"`+name+`"` // such as control characters, which a terminal would interpret
+
+	// Operators paste lines of the report into the file of --accept. There, ": " ends the name, and a final "*" is a
+	// wildcard.
+	wouldBeMisread := strings.Contains(name, ": ") || strings.HasSuffix(name, "*")
+	if needsEscapes || wouldBeMisread {
 		return inQuotes
 	}
 	return name
 }
 
-// accepted reports whether one of the lines names d, with any reason. A line that ends with * names all differences
-// that begin like it.
-func accepted(lines []string, d Difference) bool {
+// accepted reports whether the operator has chosen to tolerate a difference. patterns are the lines in the file of
+// --accept. For example, each of these lines accepts the difference named "missing object photos/cat.jpg":
+//
+//	missing object photos/*
+//	missing object photos/cat.jpg
+//	missing object photos/cat.jpg: a reason, which is ignored
+func accepted(patterns []string, d Difference) bool {
 	name := d.name()
-	return slices.ContainsFunc(lines, func(line string) bool {
-		if start, wildcard := strings.CutSuffix(line, "*"); wildcard && strings.HasPrefix(name, start) {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		if prefix, isWildcard := strings.CutSuffix(pattern, "*"); isWildcard && strings.HasPrefix(name, prefix) {
 			return true
 		}
-		return line == name || strings.HasPrefix(line, name+": ")
+		return pattern == name || strings.HasPrefix(pattern, name+": ")
 	})
 }
 
-// mayFix reports whether the options allow the import to remove a difference.
+// mayFix reports whether the options allow the import to fix a difference by changing the destination.
 func (im *importer) mayFix(d Difference) bool {
 	switch d.Kind {
 	case Outdated:
@@ -87,68 +94,87 @@ func (im *importer) mayFix(d Difference) bool {
 	return true
 }
 
-// fixOrReport handles a difference between the stores. An import compares twice: the first pass calls fix if the
-// options allow it, and the second pass (im.checking) reports what is left. fix is nil if nothing can remove the
-// difference. The error is errChanged if the object must be compared again; any other error stops the import.
+// fixOrReport handles a difference between the stores. While the import is copying, it calls fix if the options allow
+// that. During the final check, it reports the difference instead. fix is nil if the difference cannot be fixed.
+//
+// It returns errChanged if the object must be compared again. Any other error stops the import.
 func (im *importer) fixOrReport(ctx context.Context, d Difference, fix func() error) error {
 	d.Accepted = accepted(im.Accept, d)
-	shouldFix := fix != nil && im.mayFix(d)
-	switch {
-	case im.checking:
-		if why := im.whyLeft(d, shouldFix); why != "" {
-			d.Reason = strings.TrimPrefix(d.Reason+"; "+why, "; ")
+	fixable := fix != nil && im.mayFix(d)
+	if im.checking {
+		im.reportUnfixed(d, fixable)
+		return nil
+	}
+	if !fixable {
+		return nil // the final check will find the difference again, and report it
+	}
+	return im.applyFix(ctx, d, fix)
+}
+
+// applyFix calls fix to resolve the difference d. Most failures are only saved for the import's final report. It
+// returns an error if the import must stop, or errChanged if the object must be compared again.
+func (im *importer) applyFix(ctx context.Context, d Difference, fix func() error) error {
+	if err := fix(); err != nil {
+		im.recordFailure(d, s3client.Describe(err))
+		if fatal := im.fatalError(ctx, err); fatal != nil {
+			return fatal
 		}
+		if errors.Is(err, errChanged) {
+			return err
+		}
+		return nil
+	}
+
+	// Fixing something extra means deleting it. Tell the operator now, because the final check will see no trace of it.
+	if d.Kind == Extra {
+		d.Kind = Deleted
 		im.report(d)
-	case shouldFix:
-		if err := fix(); err != nil {
-			// The second pass will find the difference again, and show this reason.
-			im.recordFailure(d, s3client.Describe(err))
-			return im.fatalError(ctx, err)
-		}
-		// A deletion is reported at once, because the second pass cannot see it.
-		if d.Kind == Extra {
-			d.Kind = Deleted
-			im.report(d)
-		}
 	}
 	return nil
 }
 
-// reportOrStop decides how the import goes on after a comparison has returned err, which may be nil. subject names what
-// was compared, such as a bucket or an object.
-//
-// Most failures affect only the subject, which is then reported as Unchecked. reportOrStop returns an error only if the
-// whole import must stop.
+// reportUnfixed reports a difference that the import's final check has found, and adds why it was not fixed, if that is
+// known. fixable says that the import is able and allowed to fix such a difference.
+func (im *importer) reportUnfixed(d Difference, fixable bool) {
+	if why := im.whyUnfixed(d, fixable); why != "" {
+		d.Reason = strings.TrimPrefix(d.Reason+"; "+why, "; ") // no separator if d.Reason was empty
+	}
+	im.report(d)
+}
+
+// reportOrStop handles err, the result of comparing a subject such as a bucket or an object. Most failures affect only
+// that subject, which is then reported as Unchecked. It returns an error only if the whole import must stop.
 func (im *importer) reportOrStop(ctx context.Context, subject Difference, err error) error {
 	if err == nil {
 		return nil
 	}
-	// The stores answer with S3 errors, so an *ozerr.Error means that the import itself has already decided to stop.
-	if _, stopped := errors.AsType[*ozerr.Error](err); stopped {
+	if isAlreadyFatal(err) { // an inner step has decided to stop
 		return err
 	}
-
-	// fatalError passes errChanged on for callers that can try again. Here the attempts are over, and an object that
-	// keeps changing is merely left unchecked.
-	fatal := im.fatalError(ctx, err)
-	if fatal != nil && !errors.Is(fatal, errChanged) {
+	if fatal := im.fatalError(ctx, err); fatal != nil {
 		return fatal
 	}
 
 	subject.Kind = Unchecked
 	subject.Reason = s3client.Describe(err)
-	return im.fixOrReport(ctx, subject, nil)
+	return im.fixOrReport(ctx, subject, nil /* no fix */)
+}
+
+// isAlreadyFatal reports whether the import itself has created err in order to stop. Only those errors have the type
+// *ozerr.Error; a failed request yields an S3 error or a network error.
+func isAlreadyFatal(err error) bool {
+	_, isOurs := errors.AsType[*ozerr.Error](err)
+	return isOurs
 }
 
 // fatalError examines the error of a failed request. It returns nil if other requests can still succeed, and otherwise
-// the error with which the import ends. As an exception, errChanged is passed on, so that the caller can compare the
-// object again.
+// the error with which the import ends.
 func (im *importer) fatalError(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return im.storeError(im.to, ctx.Err())
-	case errors.Is(err, errChanged):
-		return err
+	case errors.Is(err, errChanged): // concerns only one object
+		return nil
 	case failsAllRequests(err):
 		// One of the stores refuses the credentials or is full. Probing both finds a store that refuses them.
 		if probeErr := im.checkReachable(ctx); probeErr != nil {
@@ -165,7 +191,8 @@ func (im *importer) fatalError(ctx context.Context, err error) error {
 // maxFailures bounds the memory for the reasons of failures.
 const maxFailures = 10_000
 
-// recordFailure records for the check why a difference could not be removed.
+// recordFailure saves why a difference could not be fixed, for the import's final report. To bound the memory, it keeps
+// only the first maxFailures reasons.
 func (im *importer) recordFailure(d Difference, why string) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
@@ -174,21 +201,23 @@ func (im *importer) recordFailure(d Difference, why string) {
 	}
 }
 
-// whyLeft explains to the checking pass why the copying pass has not removed a difference, or returns "". fixAllowed
-// says that the options allow removing it.
-func (im *importer) whyLeft(d Difference, fixAllowed bool) string {
+// whyUnfixed tells the operator why a difference still exists at the end of the import, or returns "" if there is
+// nothing to tell. fixable says that the import is able and allowed to fix such a difference.
+func (im *importer) whyUnfixed(d Difference, fixable bool) string {
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	if why, failed := im.failures[d.name()]; failed {
+
+	if why, fixFailed := im.failures[d.name()]; fixFailed {
 		return why
 	}
-	// No failure is recorded. Unless the record is full, the copying pass has probably not seen this difference.
-	wouldHaveTried := fixAllowed && !im.DryRun
-	allFailuresKnown := len(im.failures) < maxFailures
-	if wouldHaveTried && allFailuresKnown {
-		return "it may have changed during the import"
+	if !fixable || im.DryRun {
+		return "" // no fix was to be expected
 	}
-	return ""
+	if len(im.failures) >= maxFailures {
+		return "" // the fix may have failed after the import had stopped recording failures
+	}
+	// The import would have fixed the difference had it seen it, so the difference is probably new.
+	return "it may have changed during the import"
 }
 
 // report passes a difference to the Report callback. It also counts the difference among those that make the import

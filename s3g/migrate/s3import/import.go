@@ -71,7 +71,7 @@ type Progress struct {
 	Copied, CopiedBytes   atomic.Int64
 	Updated               atomic.Int64 // have got other tags or locks
 	Unchecked             atomic.Int64 // copied versions for which the source has no digest
-	Checking              atomic.Bool  // whether the check has begun
+	InSecondPass          atomic.Bool  // the copying is over, and its result is being checked
 	MayHide               atomic.Bool  // the source is a MinIO, whose listings can omit objects
 	MayHaveACLs           atomic.Bool  // ACLs have an effect at the source
 }
@@ -141,8 +141,8 @@ func Run(ctx context.Context, options Options, progress *Progress) error {
 	return importErr
 }
 
-// runPasses calls reconcile once for each pass of an import. In the copying pass, reconcile fixes the differences that
-// it finds. In the checking pass, when im.checking is set, it only reports them. A dry run skips the copying pass.
+// runPasses calls reconcile twice: first to fix the differences between the stores, and then, with im.checking set, to
+// report those that remain. A dry run only reports.
 func (im *importer) runPasses(reconcile func() error) error {
 	if !im.DryRun {
 		if err := reconcile(); err != nil {
@@ -151,14 +151,16 @@ func (im *importer) runPasses(reconcile func() error) error {
 	}
 
 	im.checking = true
-	// The progress display now switches from counting objects to "checking them". A dry run keeps showing the counts,
-	// because it does its counting in this pass.
-	im.progress.Checking.Store(!im.DryRun)
+	im.progress.InSecondPass.Store(im.isSecondPass()) // for the progress display
 	if err := reconcile(); err != nil {
 		return err
 	}
 	return im.result()
 }
+
+// isSecondPass reports whether the import has finished copying, and is now checking the result. A dry run has no second
+// pass, because it begins with the check.
+func (im *importer) isSecondPass() bool { return im.checking && !im.DryRun }
 
 // reconcileStores runs one pass of the import: it compares the stores, and fixes each difference or, in the checking
 // pass, reports it. If the options name buckets, it covers only those. Otherwise it covers the users and all buckets.
@@ -254,7 +256,7 @@ func (b *bucketImport) handleBucketFailure(ctx context.Context, cause error) err
 // checkReachable returns an error if one of the stores does not answer, or refuses the credentials.
 func (im *importer) checkReachable(ctx context.Context) error {
 	for _, s := range []*store{im.from, im.to} {
-		if s == nil {
+		if s == nil { // an import from an exported file has no source store
 			continue
 		}
 		_, err := s.Core.ListBuckets(ctx)
@@ -266,27 +268,40 @@ func (im *importer) checkReachable(ctx context.Context) error {
 	return nil
 }
 
-// storeError returns the error with which the import ends because of a store.
-func (im *importer) storeError(s *store, err error) error {
-	if errors.Is(err, context.Canceled) && im.Restore {
-		return ozerr.Wrap(ozerr.Canceled, err, "the restore was interrupted. If it has created the bucket, delete "+
-			"the bucket before you repeat the command")
-	} else if errors.Is(err, context.Canceled) {
-		return ozerr.Wrap(ozerr.Canceled, err, "the import was interrupted. Run the same command again to continue")
+// storeError turns the error of a request to one of the stores into the error with which the import ends. It adds
+// advice for the operator where the cause is likely to be a mistake in the command.
+func (im *importer) storeError(failed *store, err error) error {
+	if errors.Is(err, context.Canceled) {
+		return im.interruptedError(err)
 	}
+
 	code := ozerr.Unavailable
-	reason := s3client.Describe(err)
-	keysRefused := failsAllRequests(err) && s3client.Status(err) == http.StatusForbidden
-	switch {
-	case s == im.to && keysRefused:
+	storeRefuses := failsAllRequests(err) // it rejects the credentials, or is full
+	if storeRefuses {
 		code = ozerr.PermissionDenied
-		reason += " The keys for Mini Ozone come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
-	case failsAllRequests(err):
-		code = ozerr.PermissionDenied
-	case s == im.to && s3client.Status(err) == 0:
-		reason += "; --endpoint is the address of Mini Ozone, such as http://localhost:9000 for \"ozone server\""
 	}
-	return ozerr.Wrap(code, errors.New(reason), "%s", s.URL)
+
+	reason := s3client.Describe(err)
+	if isDestination := failed == im.to; isDestination {
+		const noResponse = 0
+		status := s3client.Status(err)
+		switch {
+		case storeRefuses && status == http.StatusForbidden:
+			reason += " The keys for Mini Ozone come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+		case !storeRefuses && status == noResponse:
+			reason += "; --endpoint is the address of Mini Ozone, such as http://localhost:9000 for \"ozone server\""
+		}
+	}
+	return ozerr.Wrap(code, errors.New(reason), "%s", failed.URL)
+}
+
+// interruptedError returns the error that tells the operator how to go on after a canceled import or restore.
+func (im *importer) interruptedError(cause error) error {
+	if im.Restore {
+		return ozerr.Wrap(ozerr.Canceled, cause, "the restore was interrupted. If it has created the bucket, delete "+
+			"the bucket before you repeat the command")
+	}
+	return ozerr.Wrap(ozerr.Canceled, cause, "the import was interrupted. Run the same command again to continue")
 }
 
 // count counts the objects of the source, for the estimate of the remaining time. Errors are left

@@ -26,7 +26,8 @@ func versionOf(bucket string, o *minio.ObjectInfo) version {
 // withVersions is the argument with which a listing shows all versions, and not only the current ones.
 const withVersions = true
 
-// objects lists a bucket in the order of its keys. A failure is the last element.
+// objects lists the keys with a prefix in ascending order, and groups the listing's entries by key. Unless versions is
+// set, each key has only its current version. The sequence ends after the first error.
 func (s *store) objects(ctx context.Context, bucket, prefix string, versions bool) iter.Seq2[object, error] {
 	return func(yield func(object, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -78,44 +79,56 @@ func oldestFirst(versions []version) {
 	}
 }
 
-// listed returns the versions of one key, the oldest first, as the listing shows them.
-func (s *store) listed(ctx context.Context, bucket, key string, versions bool) ([]version, error) {
-	for o, err := range s.objects(ctx, bucket, key, versions) {
+// listed returns the versions that the store's listing shows for one key, oldest first, or nil if it shows none. Unless
+// allVersions is set, it asks only for the current version.
+func (s *store) listed(ctx context.Context, bucket, key string, allVersions bool) ([]version, error) {
+	// S3 can only list by prefix. A key sorts before all longer keys that begin with it, so only the first result
+	// matters.
+	prefix := key
+	for first, err := range s.objects(ctx, bucket, prefix, allVersions) {
 		if err != nil {
 			return nil, err
 		}
-		if o.key == key {
-			return o.versions, nil
+		if first.key == key {
+			return first.versions, nil
 		}
-		break // a key comes before all others that begin with it
+		break
 	}
 	return nil, nil
 }
 
-// find returns the versions of one key, the oldest first. It also finds a key that listings
-// hide, but then only its current version.
-func (s *store) find(ctx context.Context, bucket, key string, versions bool) ([]version, error) {
-	found, err := s.listed(ctx, bucket, key, versions)
-	if found != nil {
-		return found, nil
-	}
-	var info minio.ObjectInfo
-	if err == nil { // the listing lacks the key, but a HEAD may find it
-		info, err = s.Core.StatObject(ctx, bucket, key, minio.StatObjectOptions{})
-	}
-	status := s3client.Status(err)                                        // of the listing or of the HEAD
-	if status == http.StatusNotFound || status == http.StatusBadRequest { // 400: the store cannot have such a key
-		return nil, nil
-	}
+// find returns the versions of one key, oldest first, or nil if the store does not have the key. Unless allVersions is
+// set, it asks only for the current version.
+func (s *store) find(ctx context.Context, bucket, key string, allVersions bool) ([]version, error) {
+	versions, err := s.listed(ctx, bucket, key, allVersions)
 	if err != nil {
-		return nil, err
+		return nil, ignoreMissingKey(err)
 	}
-	return []version{versionOf(bucket, &info)}, nil
+	if versions != nil {
+		return versions, nil
+	}
+
+	// The key may exist all the same: MinIO does not list "x/y" while there is an object "x". A HEAD request finds at
+	// least the current version of such a key.
+	current, err := s.Core.StatObject(ctx, bucket, key, minio.StatObjectOptions{})
+	if err != nil {
+		return nil, ignoreMissingKey(err)
+	}
+	return []version{versionOf(bucket, &current)}, nil
 }
 
-// finder finds the objects of a bucket. If they are requested in the order of their keys, it
+// ignoreMissingKey returns nil if err says that a store does not have the requested key (404), or cannot have a key of
+// that form (400). Otherwise it returns err.
+func ignoreMissingKey(err error) error {
+	if status := s3client.Status(err); status == http.StatusNotFound || status == http.StatusBadRequest {
+		return nil
+	}
+	return err
+}
+
+// listingCursor finds the objects of a bucket. If they are requested in the order of their keys, it
 // needs only one listing.
-type finder struct {
+type listingCursor struct {
 	store          *store
 	bucket         string
 	next           func() (object, error, bool)
@@ -127,15 +140,15 @@ type finder struct {
 	ended          bool
 }
 
-func newFinder(ctx context.Context, s *store, bucket string, onSkipped func(key string)) *finder {
-	f := &finder{store: s, bucket: bucket, onSkipped: onSkipped, currentHandled: true}
+func newListingCursor(ctx context.Context, s *store, bucket string, onSkipped func(key string)) *listingCursor {
+	f := &listingCursor{store: s, bucket: bucket, onSkipped: onSkipped, currentHandled: true}
 	f.next, f.stop = iter.Pull2(s.objects(ctx, bucket, "", withVersions))
 	return f
 }
 
-// find returns the versions of a key, nil if it does not exist. It walks through one listing of the bucket, so keys
+// skipTo returns the versions of a key, nil if it does not exist. It walks through one listing of the bucket, so keys
 // should be requested in ascending order.
-func (f *finder) find(ctx context.Context, key string) ([]version, error) {
+func (f *listingCursor) skipTo(ctx context.Context, key string) ([]version, error) {
 	// The listing has already passed this key, which therefore needs a request of its own.
 	if key < f.lastRequested {
 		return f.store.listed(ctx, f.bucket, key, withVersions)
@@ -153,8 +166,8 @@ func (f *finder) find(ctx context.Context, key string) ([]version, error) {
 	return f.current.versions, nil
 }
 
-// finish passes the remaining keys.
-func (f *finder) finish() (err error) {
+// skipRest moves to the end of the listing, so that f.onSkipped is called for all remaining keys.
+func (f *listingCursor) skipRest() (err error) {
 	for err == nil && !f.ended {
 		err = f.advance()
 	}
@@ -163,7 +176,7 @@ func (f *finder) finish() (err error) {
 
 // advance moves f.current to the next object of the listing, or sets f.ended if there is none. If nobody has asked for
 // the object that it leaves behind, it reports that object's key to f.onSkipped.
-func (f *finder) advance() error {
+func (f *listingCursor) advance() error {
 	if !f.currentHandled {
 		f.onSkipped(f.current.key)
 	}
@@ -171,7 +184,7 @@ func (f *finder) advance() error {
 	next, err, ok := f.next()
 	f.current = next
 	f.ended = !ok
-	// A new object is unhandled until find returns it. Past the end, there is no object left to report.
+	// A new object is unhandled until skipTo returns it. Past the end, there is no object left to report.
 	f.currentHandled = f.ended
 	return err
 }

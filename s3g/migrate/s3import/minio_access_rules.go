@@ -15,8 +15,7 @@ import (
 const ignorePublicACLs = `<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls>` +
 	`</PublicAccessBlockConfiguration>`
 
-// isSourceMinIO reports whether the source decides about access like MinIO. Having MinIO's admin API does not prove
-// that, because another Mini Ozone has it too. Only a real MinIO lacks public access blocks.
+// isSourceMinIO reports whether the source is a real MinIO, whose rules for ACLs and bucket policies differ from AWS's.
 func (b *bucketImport) isSourceMinIO(ctx context.Context) (bool, error) {
 	if !b.sourceHasAdminAPI {
 		return false, nil
@@ -24,9 +23,14 @@ func (b *bucketImport) isSourceMinIO(ctx context.Context) (bool, error) {
 	if b.from == nil { // the source is an export in MinIO's format, so there is no server to ask
 		return true, nil
 	}
-	_, err := b.from.Send(ctx, request{Method: http.MethodGet, Bucket: b.name,
-		Query: url.Values{"publicAccessBlock": {""}}})
+
+	// Another Mini Ozone has MinIO's admin API too. Tell the two apart with GetPublicAccessBlock, an S3 operation that
+	// MinIO does not implement.
+	probe := request{Method: http.MethodGet, Bucket: b.name, Query: url.Values{"publicAccessBlock": {""}}}
+	_, err := b.from.Send(ctx, probe)
 	switch {
+	case err == nil:
+		return false, nil
 	case minio.ToErrorResponse(err).Code == "NotImplemented":
 		return true, nil
 	case s3client.Status(err)/100 == 4: // such as "not found": the source knows the operation
@@ -44,7 +48,8 @@ func (b *bucketImport) ignoreACLsIfFromMinIO(ctx context.Context) error {
 	return b.to.set(ctx, b.name, "publicAccessBlock", []byte(ignorePublicACLs))
 }
 
-// usablePolicy returns a bucket policy of MinIO with its language, and what it omits.
+// usablePolicy converts one of MinIO's bucket policies for the destination. Statements about particular users are left
+// out, because they have no effect on MinIO. omitted describes those statements for the operator.
 func usablePolicy(doc []byte) (usable []byte, omitted []string, err error) {
 	usable, numbers, err := authz.BucketFromMinIO(doc)
 	for _, n := range numbers {

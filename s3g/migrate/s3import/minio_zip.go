@@ -29,10 +29,12 @@ func SettingOf(file string) string {
 	return name
 }
 
+// setting returns the document of the named bucket setting, such as "lifecycle", or nil if the export has none.
 func (e exported) setting(_ context.Context, bucket, name string) ([]byte, error) {
-	for file, doc := range e {
-		if in, file, _ := strings.Cut(file, "/"); in == bucket && SettingOf(file) == name {
-			return nilIfEmpty(name, doc)
+	for path, doc := range e {
+		folder, file, _ := strings.Cut(path, "/") // such as "photos/lifecycle.xml"
+		if folder == bucket && SettingOf(file) == name {
+			return normalizeSetting(name, doc)
 		}
 	}
 	return nil, nil

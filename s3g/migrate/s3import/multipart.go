@@ -72,40 +72,60 @@ func partCount(etag string) int {
 	return n
 }
 
-// copyMultipart copies a version as a multipart upload.
-func (b *bucketImport) copyMultipart(ctx context.Context, c versionCopy) error {
-	var p partLayout
+// copyMultipart copies a version with a multipart upload. It returns errChanged if the object has changed in either
+// store since it was listed.
+func (b *bucketImport) copyMultipart(ctx context.Context, job versionCopy) error {
 	var upload *s3client.Upload
-	err := b.patience.retry(ctx, func() error {
-		v, err := b.from.head(ctx, c.version)
-		if err != nil {
-			return err
-		}
-		if p, err = b.findParts(ctx, c); err != nil {
-			return err
-		}
-		if v, err = b.describeCopy(ctx, c, v); err != nil {
-			return err
-		}
-		upload, err = b.to.Begin(ctx, v)
+	var layout partLayout
+	err := b.patience.retry(ctx, func() (err error) {
+		upload, layout, err = b.beginUpload(ctx, job)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	// If the destination encrypts with a KMS, the ETags of its parts are no MD5s, and cannot verify the copy.
-	p.opaqueETags = p.opaqueETags || opaqueETag(upload.Header)
-	if err = b.copyParts(ctx, c, upload, p); err == nil {
-		err = orChanged(upload.Complete(ctx, c.preconditions))
+
+	err = b.copyParts(ctx, job, upload, layout)
+	if err == nil {
+		err = mapToErrChanged(upload.Complete(ctx, job.preconditions))
 	}
-	if err != nil {
-		upload.Abort(context.WithoutCancel(ctx))
+	if err == nil {
+		return nil
 	}
-	// An object that has grown by appends can have parts below the minimum size of an upload.
+
+	upload.Abort(context.WithoutCancel(ctx)) // free the parts even if the import was interrupted
+	// An object that has grown by appends can have parts that are too small for an upload. Copy it with a single PUT.
 	if minio.ToErrorResponse(err).Code == "EntityTooSmall" {
-		return b.copyWhole(ctx, c)
+		return b.copyWhole(ctx, job)
 	}
 	return err
+}
+
+// beginUpload starts a multipart upload at the destination with the metadata of the source's version. It also returns
+// how to divide the content into parts.
+func (b *bucketImport) beginUpload(ctx context.Context, job versionCopy) (*s3client.Upload, partLayout, error) {
+	sourceMetadata, err := b.from.head(ctx, job.version)
+	if err != nil {
+		return nil, partLayout{}, err
+	}
+	layout, err := b.findParts(ctx, job)
+	if err != nil {
+		return nil, partLayout{}, err
+	}
+
+	copyMetadata, err := b.describeCopy(ctx, job, sourceMetadata)
+	if err != nil {
+		return nil, partLayout{}, err
+	}
+	upload, err := b.to.Begin(ctx, copyMetadata)
+	if err != nil {
+		return nil, partLayout{}, err
+	}
+	// If the destination encrypts with a KMS, the ETags of its parts are not MD5s, and cannot verify the copy.
+	if opaqueETag(upload.Header) {
+		layout.opaqueETags = true
+	}
+	return upload, layout, nil
 }
 
 // findParts asks the source in how many parts a version was uploaded. If the source does not tell, findParts guesses

@@ -13,12 +13,12 @@ import (
 // head reads a version without its tags. The error is errChanged if the version is gone.
 func (s *store) head(ctx context.Context, v version) (version, error) {
 	found, err := s.Head(ctx, v)
-	return found, orChanged(err)
+	return found, mapToErrChanged(err)
 }
 
-// readTagsAndLocks completes metadata that was taken from the headers of a GET or HEAD response. It asks origin, the
-// store that sent the response, for what the headers leave out.
-func (b *bucketImport) readTagsAndLocks(ctx context.Context, origin *store, metadata *version) (err error) {
+// completeMetadata makes sure that nothing is missing from metadata, which was taken from the headers of a GET or HEAD
+// response. It checks that no lock is hidden, and adds the tags. origin is the store that sent the response.
+func (b *bucketImport) completeMetadata(ctx context.Context, origin *store, metadata *version) (err error) {
 	// A store silently omits the retention and the legal hold if the access key may not read them. That must be an
 	// error, or a locked version would pass for an unlocked one.
 	if err := b.checkLocksVisible(ctx, origin, *metadata); err != nil {
@@ -30,7 +30,7 @@ func (b *bucketImport) readTagsAndLocks(ctx context.Context, origin *store, meta
 		return nil
 	}
 	if metadata.Tags, err = origin.ReadTags(ctx, *metadata); err != nil {
-		return fmt.Errorf("read the tags: %w", orChanged(err)) // errChanged if the version is gone by now
+		return fmt.Errorf("read the tags: %w", mapToErrChanged(err)) // errChanged if the version is gone by now
 	}
 	return nil
 }

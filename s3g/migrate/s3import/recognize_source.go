@@ -114,7 +114,8 @@ func (im *importer) sourceLooksUnrelated(ctx context.Context) (bool, error) {
 		return len(im.Buckets) > 0 && !slices.Contains(im.Buckets, bucket.Name)
 	})
 
-	// An access key can be good for an import without the right to list buckets. The list then counts as empty.
+	// If the access key may not list the source's buckets, go on with an empty list. Nothing then shows that the stores
+	// are related, so the source counts as unrelated, and the operator is asked to confirm it.
 	atSource, err := im.from.Core.ListBuckets(ctx)
 	if err != nil && s3client.Status(err) != http.StatusForbidden {
 		return false, im.storeError(im.from, err)

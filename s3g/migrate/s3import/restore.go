@@ -92,23 +92,40 @@ func (b *bucketImport) restorePolicy(ctx context.Context) error {
 	return b.setPolicyDespiteBlock(ctx, policy, publicAccessBlock)
 }
 
-// setPolicyDespiteBlock sets a bucket policy, even a public one that the bucket's public access block refuses. The
-// source can have both, if its policy came first. block is the document of that block. Only its flag BlockPublicPolicy
-// is lifted for a short time, so nobody gains access.
-func (b *bucketImport) setPolicyDespiteBlock(ctx context.Context, policy, block []byte) error {
+// setPolicyDespiteBlock sets a bucket policy, even if the bucket's PublicAccessBlock setting rejects it as public.
+// blockXML is the current value of that setting.
+//
+// The setting's flag BlockPublicPolicy only rejects new policies, and has no effect on access to objects. So a backup
+// can have both the flag and an older public policy, and it is safe to turn the flag off while that policy is restored.
+func (b *bucketImport) setPolicyDespiteBlock(ctx context.Context, policy, blockXML []byte) error {
 	set := func(name string, doc []byte) error {
 		return b.patience.retry(ctx, func() error { return b.to.set(ctx, b.name, name, doc) })
 	}
-	lifted := bytes.Replace(block, []byte("<BlockPublicPolicy>true"), []byte("<BlockPublicPolicy>false"), 1)
-	blocksPublicPolicy := !bytes.Equal(lifted, block)
+	flagOn := []byte("<BlockPublicPolicy>true")
+	flagOff := []byte("<BlockPublicPolicy>false")
+
 	err := set("policy", policy)
-	liftingMayHelp := s3client.Status(err) == http.StatusForbidden && blocksPublicPolicy
-	if !liftingMayHelp {
+	rejectedByFlag := s3client.Status(err) == http.StatusForbidden && bytes.Contains(blockXML, flagOn)
+	if !rejectedByFlag {
 		return err
 	}
-	// The block must come back even if a step fails.
-	liftErr := set("publicAccessBlock", lifted)
+
+	// Run all three steps even if one fails, so that the flag does not stay off.
+	turnOffErr := set("publicAccessBlock", bytes.Replace(blockXML, flagOn, flagOff, 1))
 	policyErr := set("policy", policy)
-	blockErr := set("publicAccessBlock", block)
-	return cmp.Or(liftErr, policyErr, blockErr)
+	turnOnErr := set("publicAccessBlock", blockXML)
+	return cmp.Or(turnOffErr, policyErr, turnOnErr)
+}
+
+// skipInRestore reports whether a restore leaves out this bucket setting because it could do harm. If so, it also tells
+// the operator why.
+func (b *bucketImport) skipInRestore(name string, doc []byte) bool {
+	reason := whyNotRestored(name, doc)
+	if reason == "" {
+		return false
+	}
+	if b.checking { // each setting is visited twice, to copy and then to check, but one note is enough
+		b.reportSettingNote(name, reason)
+	}
+	return true
 }

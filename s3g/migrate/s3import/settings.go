@@ -40,9 +40,8 @@ func (b *bucketImport) compareSettings(ctx context.Context, names []string) erro
 		if name == "policy" && b.Restore {
 			continue
 		}
-		d := b.settingDifference(name)
-		compareErr := b.compareSetting(ctx, d)
-		if err := b.reportOrStop(ctx, d, compareErr); err != nil {
+		compareErr := b.compareSetting(ctx, name)
+		if err := b.reportOrStop(ctx, b.settingDifference(name), compareErr); err != nil {
 			return err
 		}
 	}
@@ -53,17 +52,17 @@ func (b *bucketImport) settingDifference(name string) Difference {
 	return Difference{Subject: "setting " + name + " of " + b.name, Bucket: b.name, Setting: name}
 }
 
-// compareSetting compares one bucket setting, d.Setting, between the stores, and fixes or reports any difference. The
-// caller has filled in the subject of d, but not its kind.
-func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
+// compareSetting compares one bucket setting, such as "lifecycle", between the stores, and fixes or reports any
+// difference.
+func (b *bucketImport) compareSetting(ctx context.Context, name string) error {
 	var want, have []byte         // the documents of the source and of the destination; nil if not set
 	var unsupportedParts []string // what was left out of want, because the destination cannot have it
 	err := b.patience.retry(ctx, func() (err error) {
-		if want, unsupportedParts, err = b.usableSetting(ctx, d.Setting); err != nil {
+		if want, unsupportedParts, err = b.usableSetting(ctx, name); err != nil {
 			return err
 		}
 		if b.existsAtDestination {
-			have, err = b.to.setting(ctx, b.name, d.Setting)
+			have, err = b.to.setting(ctx, b.name, name)
 		}
 		return err
 	})
@@ -71,30 +70,27 @@ func (b *bucketImport) compareSetting(ctx context.Context, d Difference) error {
 		return err
 	}
 
-	// A restore skips the settings that could do harm, and tells the operator so in the final, checking pass.
-	sourceHasSetting := want != nil || unsupportedParts != nil
-	if b.Restore && sourceHasSetting {
-		if reason := whyNotRestored(d.Setting, want); reason != "" {
-			if b.checking {
-				b.reportSettingNote(d.Setting, reason)
-			}
+	if b.Restore { // the source is a backup, and some old settings are not safe to bring back
+		backupHasSetting := want != nil || unsupportedParts != nil
+		if backupHasSetting && b.skipInRestore(name, want) {
 			return nil
 		}
 	}
 
 	for _, part := range unsupportedParts {
 		unsupported := Difference{Kind: Unsupported, Subject: part + " of " + b.name, Bucket: b.name}
-		if err := b.fixOrReport(ctx, unsupported, nil); err != nil {
+		if err := b.fixOrReport(ctx, unsupported, nil /* no fix */); err != nil {
 			return err
 		}
 	}
 
-	kind, differs := classifySetting(d.Setting, have, want)
+	kind, differs := classifySetting(name, have, want)
 	if !differs {
 		return nil
 	}
-	d.Kind = kind
-	return b.fixOrReport(ctx, d, func() error { return b.replaceSetting(ctx, d, have, want) })
+	difference := b.settingDifference(name)
+	difference.Kind = kind
+	return b.fixOrReport(ctx, difference, func() error { return b.replaceSetting(ctx, difference, have, want) })
 }
 
 // classifySetting reports whether and how a bucket setting differs between the stores. have is the destination's
@@ -142,9 +138,9 @@ func (b *bucketImport) replaceSetting(ctx context.Context, d Difference, oldDoc,
 		if err := set(nil); err != nil {
 			return err
 		}
-		// The checking pass will find the setting missing, and will look up the reason under that kind.
-		d.Kind = Missing
-		b.recordFailure(d, s3client.Describe(setErr)+"; the earlier one was removed")
+		// The import's final report will now list the setting as missing. Leave an explanation for that entry.
+		nowMissing := Difference{Kind: Missing, Subject: d.Subject}
+		b.recordFailure(nowMissing, s3client.Describe(setErr)+"; the earlier one was removed")
 	}
 	return setErr
 }
@@ -220,7 +216,7 @@ func (s *store) setting(ctx context.Context, bucket, name string) ([]byte, error
 		if err != nil {
 			return nil, err
 		}
-		return nilIfEmpty(name, doc)
+		return normalizeSetting(name, doc)
 	}
 	resp, err := s.Do(ctx, request{Method: http.MethodGet, Bucket: bucket, Query: url.Values{name: {""}}})
 	switch s3client.Status(err) {
@@ -241,38 +237,56 @@ func (s *store) setting(ctx context.Context, bucket, name string) ([]byte, error
 	if resp.Header.Get("Server") == "AmazonS3" && bytes.Contains(doc, []byte("<SSEAlgorithm>AES256<")) {
 		return nil, nil
 	}
-	return nilIfEmpty(name, doc)
+	return normalizeSetting(name, doc)
 }
 
-// nilIfEmpty returns the document of the bucket setting with this name, or nil if the document sets nothing.
-func nilIfEmpty(name string, doc []byte) ([]byte, error) {
+// normalizeSetting prepares the document of the named bucket setting for a comparison between stores. It returns nil if
+// the document sets nothing, because some stores send such a document instead of saying that the setting is absent.
+func normalizeSetting(name string, doc []byte) ([]byte, error) {
 	switch name {
-	case "policy":
+	case "policy": // JSON, which is compared as it is
 		return doc, nil
 	case "quota":
-		var q api.Quota
-		if err := json.Unmarshal(doc, &q); err != nil || q.Bytes() == 0 {
-			return nil, err
-		}
-		return api.NewQuota(q.Bytes()).JSON(), nil
+		return normalizeQuota(doc)
 	}
-	// Parsing drops the comments in which MinIO explains some settings.
+
 	var root element
 	if err := xml.Unmarshal(doc, &root); err != nil {
 		return nil, err
 	}
-	// A store that does not know the setting ignores its query parameter, and answers with a listing.
-	if len(root.Children) == 0 || root.XMLName.Local == "ListBucketResult" {
-		return nil, nil
-	}
-	// Ceph answers with these documents for a bucket without the settings.
-	hasRule := slices.ContainsFunc(root.Children, func(e element) bool { return e.XMLName.Local == "Rule" })
-	noReplication := name == "replication" && !hasRule
-	blocksNothing := name == "publicAccessBlock" && root.content() == nil
-	if noReplication || blocksNothing {
+	if setsNothing(name, &root) {
 		return nil, nil
 	}
 	return doc, nil
+}
+
+// normalizeQuota rewrites a quota document in one fixed form, because versions of MinIO have different names for the
+// size limit. It returns nil if there is no limit.
+func normalizeQuota(doc []byte) ([]byte, error) {
+	var quota api.Quota
+	if err := json.Unmarshal(doc, &quota); err != nil {
+		return nil, err
+	}
+	if quota.Bytes() == 0 {
+		return nil, nil
+	}
+	return api.NewQuota(quota.Bytes()).JSON(), nil
+}
+
+// setsNothing reports whether the XML that a store has returned for the named bucket setting means "not set".
+func setsNothing(name string, root *element) bool {
+	switch {
+	case len(root.Children) == 0: // empty, except perhaps for a comment from MinIO
+		return true
+	case root.XMLName.Local == "ListBucketResult":
+		// A store that does not know the setting ignores its query parameter, and lists the bucket instead.
+		return true
+	case name == "replication": // Ceph returns a configuration without rules
+		return !slices.ContainsFunc(root.Children, func(child element) bool { return child.XMLName.Local == "Rule" })
+	case name == "publicAccessBlock": // Ceph returns all flags as false, and content omits false flags
+		return root.content() == nil
+	}
+	return false
 }
 
 // set sets a configuration of a bucket, or removes it if doc is nil.

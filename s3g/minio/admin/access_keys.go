@@ -61,66 +61,84 @@ func expiry(t time.Time) time.Time {
 	return iam.StorableExpiry(t)
 }
 
-// extraNeedsIfRoot returns what the caller needs besides the usual permissions to get a key of a user: for the
-// root credentials, the permission to create another administrator.
-func (c *call) extraNeedsIfRoot(user string) []need {
-	if !c.iam.IsRoot(user) {
-		return nil
+// addAdminNeedsIfRoot protects the access keys of root. Whoever obtains one becomes an administrator. So if keyOwner is
+// root, the caller also needs the permissions to create an administrator.
+func (c *call) addAdminNeedsIfRoot(keyOwner string) {
+	if c.iam.IsRoot(keyOwner) {
+		c.addNeeds(need{action: "iam:CreateUser"})
+		c.addNeeds(need{action: "iam:AttachUserPolicy", policy: iam.AdministratorAccess})
 	}
-	return []need{{action: "iam:CreateUser"}, {action: "iam:AttachUserPolicy", policy: iam.AdministratorAccess}}
 }
 
-// addKey returns the task that creates an access key, by default for the caller. The body is decrypted first, because
-// the authorization depends on the user that it names.
+// newKeyRequest is the body of a request to create an access key. All fields are optional.
+type newKeyRequest struct {
+	Policy               json.RawMessage
+	TargetUser           string
+	AccessKey, SecretKey string
+	Name, Description    string
+	Expiration           time.Time
+	Comment              string
+}
+
+// addKey parses a request to create an access key, by default for the caller. The returned task creates the key, and
+// runs only after the caller has been authorized.
 func addKey(c *call) (task, error) {
-	var in struct {
-		Policy               json.RawMessage
-		TargetUser           string
-		AccessKey, SecretKey string
-		Name, Description    string
-		Expiration           time.Time
-		Comment              string // older clients
-	}
-	if err := c.readEncrypted(&in); err != nil {
+	var wanted newKeyRequest
+	if err := c.readEncrypted(&wanted); err != nil {
 		return nil, err
 	}
-	in.TargetUser = cmp.Or(in.TargetUser, c.self())
-	c.Form.Set("UserName", in.TargetUser)
-	c.requestNeeds = c.extraNeedsIfRoot(in.TargetUser)
-	return func() (any, error) {
-		k := iam.NewAccessKey()
-		k.ID = cmp.Or(in.AccessKey, k.ID)
-		k.Secret = cmp.Or(in.SecretKey, k.Secret)
-		// The audit log shows the new key.
-		c.AddAuditName("AccessKeyId", k.ID)
-		policy, err := keyPolicy(in.Policy)
-		if err != nil {
-			return nil, err
-		}
-		details := iam.AccessKeyDetails{Name: in.Name, Description: in.Description + in.Comment, Policy: policy,
-			Expires: expiry(in.Expiration)}
-		if err := c.iam.AddAccessKey(c.ctx, in.TargetUser, k, details); err != nil {
-			return nil, err
-		}
-		return map[string]any{"credentials": map[string]string{"accessKey": k.ID, "secretKey": k.Secret}}, nil
-	}, nil
+	owner := cmp.Or(wanted.TargetUser, c.self())
+
+	// The permissions that the caller needs depend on who gets the key. A key of root makes one an administrator.
+	c.setTargetUser(owner)
+	c.addAdminNeedsIfRoot(owner)
+	return func() (any, error) { return c.createKey(owner, &wanted) }, nil
 }
 
-// readKeyOwner returns the user of the access key in the URL, nil if there is none, and the key's id. It notes the key
-// for the audit log, and puts the user into c.Form, from which the authorization takes its resource.
-func (c *call) readKeyOwner() (*iam.Identity, string) {
-	id := c.Query.Get("accessKey")
-	c.AddAuditName("AccessKeyId", id)
-	u := c.state.AccessKeyOwner(id)
-	if u == nil {
-		c.Form.Set("UserName", "*") // only a caller with rights to all users learns that the key does not exist
-		return nil, id
+// createKey gives the user owner a new access key, and returns the response with its credentials. The id and the secret
+// are random unless the client has chosen them.
+func (c *call) createKey(owner string, wanted *newKeyRequest) (any, error) {
+	newKey := iam.NewAccessKey()
+	newKey.ID = cmp.Or(wanted.AccessKey, newKey.ID)
+	newKey.Secret = cmp.Or(wanted.SecretKey, newKey.Secret)
+	c.AddAuditName("AccessKeyId", newKey.ID)
+
+	policy, err := keyPolicy(wanted.Policy)
+	if err != nil {
+		return nil, err
 	}
-	c.Form.Set("UserName", u.Name)
-	return u, id
+	details := iam.AccessKeyDetails{
+		Name:        wanted.Name,
+		Description: wanted.Description + wanted.Comment, // older clients send Comment instead
+		Policy:      policy,
+		Expires:     expiry(wanted.Expiration),
+	}
+	if err := c.iam.AddAccessKey(c.ctx, owner, newKey, details); err != nil {
+		return nil, err
+	}
+	return map[string]any{"credentials": map[string]string{"accessKey": newKey.ID, "secretKey": newKey.Secret}}, nil
 }
 
-// secretOf returns the secret of an active access key, "" if there is none.
+// readKeyOwner looks up the access key in the URL, and makes its owner the target of the authorization. owner is nil if
+// the key does not exist.
+func (c *call) readKeyOwner() (owner *iam.Identity, id string) {
+	id = c.Query.Get("accessKey")
+	c.AddAuditName("AccessKeyId", id)
+	owner = c.state.AccessKeyOwner(id)
+	c.setTargetUser(keyOwnerName(owner))
+	return owner, id
+}
+
+// keyOwnerName returns the user name under which a request about an access key is authorized. owner is nil if the key
+// does not exist. Only a caller with rights on all users may learn that, so the name is then "*".
+func keyOwnerName(owner *iam.Identity) string {
+	if owner == nil {
+		return "*"
+	}
+	return owner.Name
+}
+
+// secretOf returns the secret of an access key, active or not. It returns "" if there is no such key.
 func secretOf(c *call, accessKey string) (string, error) {
 	secret, err := c.iam.SecretOf(c.ctx, accessKey)
 	if errors.Is(err, ozerr.UserNotFound) {
@@ -163,9 +181,8 @@ func removeKey(c *call) (task, error) {
 // after execute has authorized the caller.
 func updateKey(c *call) (task, error) {
 	owner, id := c.readKeyOwner()
-	ownerName := c.Form.Get("UserName") // set by readKeyOwner, even if the key does not exist
 	// Whoever sets the secret of one of root's keys becomes an administrator, so that takes additional permissions.
-	c.requestNeeds = c.extraNeedsIfRoot(ownerName)
+	c.addAdminNeedsIfRoot(keyOwnerName(owner))
 
 	return func() (any, error) {
 		// Decrypting is slow, so it is done before changeKey, where it would hold up other changes to IAM.
@@ -284,7 +301,7 @@ func keysOf(u *iam.Identity) []key {
 // the list, and runs only after execute has authorized the caller.
 func listKeys(c *call) (task, error) {
 	name := cmp.Or(c.Query.Get("user"), c.self())
-	c.Form.Set("UserName", name) // tells the authorization whose keys the caller wants to see
+	c.setTargetUser(name) // tells the authorization whose keys the caller wants to see
 
 	return func() (any, error) {
 		// Root is stored as a user only once it has additional access keys.
@@ -306,8 +323,9 @@ func listKeys(c *call) (task, error) {
 	}, nil
 }
 
-// listAllKeys returns the keys of several users. Temporary keys are not stored, so there is no list
-// of them.
+// listAllKeys parses a request to list the access keys of the named users, of all users, or by default of the caller.
+// The returned task runs only if the caller has the permissions that are collected in c.requestNeeds. The lists of
+// temporary keys ("stsKeys") are always empty, because those keys are not stored.
 func listAllKeys(c *call) (task, error) {
 	wanted := c.Query["users"]
 	if len(wanted) == 0 && c.Query.Get("all") == "true" {

@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"cmp"
-
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 	"github.com/mini-ozone/mini-ozone/s3g/s3err"
 )
@@ -29,30 +27,45 @@ func (c *call) authorize(op *operation) error {
 	return nil
 }
 
-// allNeeds returns all the permissions that the caller needs for the request. A policy can grant an action under its
-// AWS name or under its MinIO name, the alias, so each result carries both.
+// allNeeds returns all the permissions that the caller needs for a parsed request. A policy can grant an action under
+// its AWS name or under its MinIO name, the alias, so each result carries both.
 func (c *call) allNeeds(op *operation) []need {
-	// First come the permissions that op.parse has derived from the request's parameters. Unless op.parse has chosen an
-	// alias, the usual one for the action applies.
 	var needs []need
+
+	// Some permissions depend on the request's parameters, such as one for each policy that it attaches.
 	for _, required := range c.requestNeeds {
-		required.alias = cmp.Or(required.alias, aliases[required.action])
+		if required.alias == "" {
+			required.alias = aliases[required.action]
+		}
 		needs = append(needs, required)
 	}
 
-	// Then come those that the operation always needs. MinIO has one name for the whole operation, which they share.
-	alias := op.alias
-	if alias == "admin:EnableUser" && c.Query.Get("status") == api.Disabled {
-		// One operation both enables and disables users. MinIO checks admin:EnableUser in both cases, but this store
-		// honors a Deny of admin:DisableUser.
-		alias = "admin:DisableUser"
-	}
-	targetPolicy := c.Form.Get("PolicyArn") // set by op.parse if the request acts on a policy, for example deletes it
+	// The others are the same for every request of this operation.
+	alias := c.operationAlias(op)
+	targetPolicy := c.Form.Get("PolicyArn") // the policy that the request acts on, if any
 	for _, action := range op.needs {
 		needs = append(needs, need{action: action, policy: targetPolicy, alias: alias})
 	}
 	return needs
 }
+
+// operationAlias returns the action with which a MinIO policy allows or denies the requested operation.
+func (c *call) operationAlias(op *operation) string {
+	// One operation both enables and disables users. MinIO checks admin:EnableUser in both cases, but this store honors
+	// a Deny of admin:DisableUser.
+	if op.alias == "admin:EnableUser" && c.Query.Get("status") == api.Disabled {
+		return "admin:DisableUser"
+	}
+	return op.alias
+}
+
+// addNeeds adds to the permissions that the caller must have. They are checked after the request has been parsed, and
+// before its task runs.
+func (c *call) addNeeds(needs ...need) { c.requestNeeds = append(c.requestNeeds, needs...) }
+
+// setTargetUser names the user whom the request acts on. IAM reads the name from c.Form when it checks the caller's
+// permissions.
+func (c *call) setTargetUser(name string) { c.Form.Set("UserName", name) }
 
 // allow returns an error unless IAM permits the caller one action, under either its AWS name or its MinIO alias.
 func (c *call) allow(required need) error {

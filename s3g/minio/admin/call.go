@@ -34,9 +34,18 @@ type task func() (any, error)
 // file is a response that is a zip file.
 type file []byte
 
-// execute parses, authorizes and runs an operation. Parsing comes first, because the parameters determine which
-// permissions the caller needs.
+// execute parses, authorizes and runs an operation.
 func (c *call) execute(op *operation) (any, error) {
+	run, err := c.parseAndAuthorize(op)
+	if err != nil {
+		return nil, err
+	}
+	return run()
+}
+
+// parseAndAuthorize returns the task that carries out the request, if the caller has the permissions for it. Parsing
+// comes first, because the parameters determine which permissions the caller needs.
+func (c *call) parseAndAuthorize(op *operation) (task, error) {
 	// The response would be encrypted with the caller's secret key, which a store without authentication does not know.
 	if op.encrypted && c.Secret == "" {
 		return nil, errOpenMode
@@ -59,7 +68,7 @@ func (c *call) execute(op *operation) (any, error) {
 	if err := c.authorize(op); err != nil {
 		return nil, err
 	}
-	return run()
+	return run, nil
 }
 
 // mayBeAuthorized is a cheap test before the real authorization, when the request's resource is still unknown. It

@@ -22,9 +22,9 @@ func isDownload(name string) bool {
 
 // sendDownload streams a response to the client while content.write produces it.
 func (c *call) sendDownload(w http.ResponseWriter, content download) error {
-	// A request normally returns its share of the gateway's memory budget when the response begins. A download is still
-	// at work then, so it keeps its allowance for a large response (ReportMemory) and the share for the request body.
-	c.received.Writer.KeepMemory(c.ReportMemory + int64(len(c.Body)))
+	// The gateway normally releases a request's memory reservation when the response begins. A download is still being
+	// produced then, so keep the reservation until the end.
+	c.received.Writer.KeepMemory(c.LargeResponseMemory + int64(len(c.Body)))
 
 	w.Header()["Content-Type"] = []string{content.contentType}
 	w.Header()["Cache-Control"] = []string{"no-store"}

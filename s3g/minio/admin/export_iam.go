@@ -19,8 +19,8 @@ type exporter struct {
 	*call
 	*iam.State
 	*api.IAM
-	forMiniOzone         bool // the export is for Mini Ozone, which also understands policies in AWS's language
-	needsMiniOzoneExport bool // there is such a policy, or a disabled group or key, and the export is for MinIO
+	forMiniOzone    bool // the export is for Mini Ozone, which also understands policies in AWS's language
+	lostInformation bool // an export for MinIO has dropped or altered such a policy, or a disabled group or key
 }
 
 // exportIAM parses a request to export all users, groups, policies and access keys, including their secrets. The
@@ -59,7 +59,7 @@ func (c *call) buildIAMExport() (*api.IAM, error) {
 	if err := forMinIO.addAll(); err != nil {
 		return nil, err
 	}
-	if !forMinIO.needsMiniOzoneExport {
+	if !forMinIO.lostInformation {
 		return export, nil
 	}
 
@@ -100,7 +100,7 @@ func (e *exporter) document(text string) json.RawMessage {
 		return document
 	}
 	if !e.forMiniOzone {
-		e.needsMiniOzoneExport = true // asks for a second export, which will have this policy
+		e.lostInformation = true
 		return nil
 	}
 	// The wrapper tells an importing Mini Ozone to take the text as it is.
@@ -111,20 +111,28 @@ func (e *exporter) document(text string) json.RawMessage {
 // asMinIOPolicy converts a stored policy to the document that MinIO reads. ok is false unless the policy was written
 // for MinIO's rules and is valid under them.
 func asMinIOPolicy(stored string) (document json.RawMessage, ok bool) {
-	if _, followsMinIORules := authz.ForMinIO(stored); !followsMinIORules {
+	if !followsMinIORules(stored) {
 		return nil, false
 	}
-	// Somebody may have edited the policy through the IAM API. So validate and normalize it again, as if it had just
-	// arrived from MinIO. The result is in the stored form, and still has to be converted.
-	normalized, err := authz.FromMinIO([]byte(stored))
+	// Somebody may have edited the policy through the IAM API, which bypasses the validation in FromMinIO. So repeat
+	// it.
+	validated, err := authz.FromMinIO([]byte(stored))
 	if err != nil {
 		return nil, false
 	}
-	document, _ = authz.ForMinIO(normalized)
+	// The stored form has a private value in its Version field, which ForMinIO replaces with the standard one.
+	document, _ = authz.ForMinIO(validated)
 	return document, true
 }
 
-// exportedPolicy is the reverse of exporter.document.
+// followsMinIORules reports whether a stored policy is to be interpreted as MinIO does, rather than as AWS does.
+func followsMinIORules(stored string) bool {
+	_, isMinIOPolicy := authz.ForMinIO(stored)
+	return isMinIOPolicy
+}
+
+// exportedPolicy validates a policy from an export, and returns the text to store. The document is a MinIO policy,
+// unless another Mini Ozone has wrapped it as {"AWS": text} to say that it follows AWS's rules.
 func exportedPolicy(document json.RawMessage) (string, error) {
 	var p ofAWS
 	if json.Unmarshal(document, &p) == nil && p.AWS != "" {
@@ -133,25 +141,26 @@ func exportedPolicy(document json.RawMessage) (string, error) {
 	return authz.FromMinIO(document)
 }
 
-// addPolicy adds a policy to the export, and reports whether the export can express it.
+// addPolicy adds a policy to the export. It returns false if the export's format cannot express the policy. The users
+// who have that policy are then exported as disabled.
 func (e *exporter) addPolicy(policy *iam.Policy) bool {
 	if document := e.document(policy.Document()); document != nil {
 		e.IAM.Policies[policy.Name] = document
 		return true
 	}
-
-	// Single sign-on tokens can still name the policy, and would escape its Deny statements if it were missing. So a
-	// policy that denies everything is exported under its name. A built-in policy gets no such substitute. It is only
-	// exported for the users who have it, and addUser disables those users.
-	if !policy.BuiltIn() {
-		e.IAM.Policies[policy.Name], _ = authz.ForMinIO(denyAllPolicy)
+	if policy.BuiltIn() {
+		return false // only the store's custom policies must all appear in an export
 	}
+
+	// Single sign-on tokens can name the policy too, and would escape its Deny statements if it were missing. So export
+	// a substitute that denies everything.
+	e.IAM.Policies[policy.Name], _ = authz.ForMinIO(denyAllPolicy)
 	return false
 }
 
-// attached returns the policies of a user or group, and whether the export can express all its rights. It also adds
-// these policies to the export. MinIO has neither inline policies nor permissions boundaries.
-func (e *exporter) attached(i *iam.Identity) (api.Attached, bool) {
+// addAttachedPolicies adds the policies of a user or group to the export, and returns their names. It also reports
+// whether they express all of the holder's rights: MinIO has neither inline policies nor permissions boundaries.
+func (e *exporter) addAttachedPolicies(i *iam.Identity) (api.Attached, bool) {
 	complete := len(i.Inline) == 0 && i.Boundary == ""
 	var names []string
 	for _, arn := range i.Attached {
@@ -165,8 +174,8 @@ func (e *exporter) attached(i *iam.Identity) (api.Attached, bool) {
 	return api.Attached{Version: 1, Policies: strings.Join(names, ",")}, complete
 }
 
-// canName reports whether the reader of the export finds p, which may be nil, by its name. The reader would take a
-// hidden name, or the parts of a name with a comma, for other policies.
+// canName reports whether the export can refer to the policy p, which may be nil, by its name. That fails if another
+// policy has taken over the name, or if the name has a comma, which separates the names in the export's lists.
 func (e *exporter) canName(p *iam.Policy) bool {
 	if p == nil {
 		return false
@@ -180,14 +189,14 @@ func (e *exporter) addGroup(group *iam.Identity) {
 	e.IAM.Groups[group.Name] = api.Group{Version: 1, Status: status(group), Members: users, UpdatedAt: group.Created}
 
 	if group.Disabled && !e.forMiniOzone {
-		// MinIO ignores the status of a group that it imports, so the policies of a disabled group would take effect
-		// there. Leave them out, and ask for a second export, which preserves them for Mini Ozone.
-		e.needsMiniOzoneExport = true
+		// This export is for MinIO, which enables every group that it imports. Leave the policies out, so that they do
+		// not take effect there.
+		e.lostInformation = true
 		return
 	}
 
-	// If some policies cannot be exported, addUser deals with that by disabling the group's users.
-	attached, _ := e.attached(group)
+	// The ignored result says whether all policies could be exported. If not, addUser disables the group's users.
+	attached, _ := e.addAttachedPolicies(group)
 	if attached.Policies != "" {
 		e.GroupPolicies[group.Name] = attached
 	}
@@ -204,10 +213,10 @@ func (e *exporter) addUser(u *iam.Identity) error {
 	if e.iam.IsRoot(u.Name) {
 		return nil
 	}
-	policies, complete := e.attached(u)
+	policies, complete := e.addAttachedPolicies(u)
 	for _, name := range u.Groups {
 		if g := e.Identity(iam.Group, name); g != nil {
-			_, groupComplete := e.attached(g)
+			_, groupComplete := e.addAttachedPolicies(g)
 			losesStatus := g.Disabled && !e.forMiniOzone // MinIO ignores the status of an imported group
 			if !groupComplete || losesStatus {
 				complete = false
@@ -237,36 +246,47 @@ func (e *exporter) unknownSecret(id string) string {
 	return hex.EncodeToString(unknown.Sum(nil)[:20])
 }
 
-// addKey adds an access key to the export. off says that the key is inactive.
-//
-// MinIO enables each key that it imports. Omitting an inactive key would not help, because MinIO keeps the keys that it
-// has. So the export for MinIO gives such a key a secret that nobody knows.
-func (e *exporter) addKey(u *iam.Identity, id string, off bool) error {
+// addKey adds one of a user's access keys to the export.
+func (e *exporter) addKey(owner *iam.Identity, id string, inactive bool) error {
 	secret, err := secretOf(e.call, id)
-	if err != nil || secret == "" {
+	if err != nil {
 		return err
 	}
-	details := u.AccessKeyDetails[id]
-	k := api.Key{
-		Parent: u.Name, AccessKey: id, SecretKey: secret,
-		Claims: map[string]any{"accessKey": id, "parent": u.Name, "sa-policy": "inherited-policy"},
+	if secret == "" { // the store no longer knows the key
+		return nil
+	}
+
+	details := owner.AccessKeyDetails[id]
+	exported := api.Key{
+		Parent: owner.Name, AccessKey: id, SecretKey: secret,
+		Claims: map[string]any{"accessKey": id, "parent": owner.Name, "sa-policy": "inherited-policy"},
 		Status: api.On, Name: details.Name, Description: details.Description, Expiration: details.Expires,
 	}
-	if details.Policy != "" {
-		k.SessionPolicy = e.document(details.Policy)
-		if k.SessionPolicy != nil {
-			k.Claims["sa-policy"] = "embedded-policy"
-		} else {
-			off = true // without its policy, the key would have all rights of its user
-		}
+	hasOwnPolicy := details.Policy != ""
+	if hasOwnPolicy {
+		exported.SessionPolicy = e.document(details.Policy) // nil if the export's format cannot express the policy
 	}
-	if off {
-		k.Status = api.Off
+	if exported.SessionPolicy != nil {
+		exported.Claims["sa-policy"] = "embedded-policy" // tells MinIO to apply SessionPolicy
 	}
-	if off && !e.forMiniOzone {
-		k.SecretKey = e.unknownSecret(id)
-		e.needsMiniOzoneExport = true
+
+	// A key that loses its policy would have all the rights of its user.
+	losesPolicy := hasOwnPolicy && exported.SessionPolicy == nil
+	if inactive || losesPolicy {
+		e.disableKey(&exported)
 	}
-	e.IAM.Keys[id] = k
+	e.IAM.Keys[id] = exported
 	return nil
+}
+
+// disableKey makes sure that an exported access key does not work in the store that imports it.
+func (e *exporter) disableKey(exported *api.Key) {
+	exported.Status = api.Off
+	if e.forMiniOzone {
+		return
+	}
+	// MinIO ignores the status, and enables every key that it imports. Omitting the key would not help either, because
+	// MinIO may already have it. So replace the secret with one that nobody knows.
+	exported.SecretKey = e.unknownSecret(exported.AccessKey)
+	e.lostInformation = true
 }

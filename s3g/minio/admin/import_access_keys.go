@@ -9,20 +9,13 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/minio/api"
 )
 
-// addKey imports an access key for the user exported.Parent.
-//
-// If the key cannot be imported, this store may still have an older key with the same id and the wrong rights. addKey
-// marks such a key as extra, which tells the client that the key should be deleted.
+// addKey imports an access key for the user exported.Parent, or reports why that is not possible.
 func (i *importer) addKey(id string, exported api.Key) error {
 	currentOwner := i.state.AccessKeyOwner(id) // nil if this store has no such key
 	if reason := i.whyKeysUnsupported(exported.Parent); reason != "" {
 		i.unsupported(api.KeyEntity, id, "%s", reason)
-		if currentOwner == nil {
-			return nil
-		}
-		hasWrongRights := currentOwner.Name != exported.Parent || i.iam.IsRoot(currentOwner.Name)
-		if hasWrongRights {
-			i.markKeyExtra(id)
+		if currentOwner != nil && i.isUnsafeOwner(currentOwner.Name, exported.Parent) {
+			i.suggestDeletingKey(id)
 		}
 		return nil
 	}
@@ -30,7 +23,8 @@ func (i *importer) addKey(id string, exported api.Key) error {
 	policy, err := sessionPolicyOf(&exported)
 	if err != nil {
 		i.unsupported(api.KeyEntity, id, "%v", err)
-		i.markKeyExtra(id) // an earlier import may have copied the key without this policy, and so with more rights
+		// If this store has the key already, then it lacks the policy that should limit it, whoever its owner is.
+		i.suggestDeletingKey(id)
 		return nil
 	}
 
@@ -51,52 +45,63 @@ func (i *importer) addKey(id string, exported api.Key) error {
 	return err
 }
 
+// isUnsafeOwner is called for an access key that cannot be imported, but already exists in this store. A key has the
+// rights of its owner. isUnsafeOwner reports whether those are the rights of another user than on MinIO, or the
+// unlimited rights of this store's root.
+func (i *importer) isUnsafeOwner(ownerHere, ownerOnMinIO string) bool {
+	return ownerHere != ownerOnMinIO || i.iam.IsRoot(ownerHere)
+}
+
 // storeKey stores newKey as an access key of the user newOwner. If a key with the same id already exists, currentOwner
 // is the user who has it. Otherwise currentOwner is nil.
 func (i *importer) storeKey(currentOwner *iam.Identity, newOwner string, newKey *client.AccessKey,
 	details iam.AccessKeyDetails) error {
-	if currentOwner == nil {
-		return i.iam.AddAccessKey(i.ctx, newOwner, *newKey, details)
+	if currentOwner != nil && currentOwner.Name == newOwner {
+		return i.editStoredKey(newOwner, newKey.ID, func(user *iam.Identity, index int) {
+			user.AccessKeys[index].Secret = newKey.Secret
+			user.AccessKeys[index].Inactive = newKey.Inactive
+			user.AccessKeyDetails[newKey.ID] = details
+		})
 	}
 
-	// Update the existing key if the right user has it, and otherwise take it away from the wrong user.
-	err := i.iam.Directory().Change(i.ctx, iam.User, currentOwner.Name, func(_ *iam.Tx, user *iam.Identity) error {
-		return updateOrRemoveKey(user, newOwner, newKey, details)
-	})
-	if err != nil {
-		return err
-	}
-	if currentOwner.Name == newOwner { // the key was updated
-		return nil
+	if currentOwner != nil { // two users cannot have the same key, so first take it away from the wrong one
+		err := i.editStoredKey(currentOwner.Name, newKey.ID, func(user *iam.Identity, index int) {
+			user.AccessKeys = slices.Delete(user.AccessKeys, index, index+1)
+		})
+		if err != nil {
+			return err
+		}
 	}
 	return i.iam.AddAccessKey(i.ctx, newOwner, *newKey, details)
 }
 
-// markKeyExtra makes findExtras report the store's access key with this name, by dropping the key from the export.
-func (i *importer) markKeyExtra(name string) { delete(i.Keys, name) }
+// suggestDeletingKey advises the client to delete this store's access key with the given name, if there is one. It
+// drops the key from the export, because the response lists all keys that the export lacks as candidates for deletion.
+func (i *importer) suggestDeletingKey(name string) { delete(i.Keys, name) }
 
 // whyKeysUnsupported returns why the access keys of a MinIO user cannot be imported, or "" if they can. A key has the
 // rights of its user, so the user of that name in this store must not have more rights than on MinIO.
 func (i *importer) whyKeysUnsupported(user string) string {
-	if i.importedUsers[user] {
+	switch {
+	case i.importedUsers[user]: // has the same rights in both stores
 		return ""
-	}
-
-	_, inExport := i.Users[user]
-	if !i.iam.IsRoot(user) {
-		if inExport {
-			return "its user " + user + " is missing or different here"
-		}
+	case i.iam.IsRoot(user):
+		return i.whyRootKeysUnsupported(user)
+	case has(i.Users, user): // is in the export, but could not be imported
+		return "its user " + user + " is missing or different here"
+	default:
 		return "its user " + user +
 			" does not exist here. If this is the administrator of MinIO, import from the running server"
 	}
+}
 
-	// The user has the same name as this store's root, so the keys would get all rights.
-	isMinIOAdministrator := !inExport // MinIO exports its administrator's keys, but not the administrator
-	if isMinIOAdministrator || i.hasAllRightsOnMinIO(user) {
+// whyRootKeysUnsupported handles a MinIO user who has the same name as this store's root. The user's access keys would
+// get all rights here. It returns "" if they have all rights on MinIO too, and otherwise the reason for refusing them.
+func (i *importer) whyRootKeysUnsupported(user string) string {
+	isMinIORoot := !has(i.Users, user) // MinIO exports the keys of its root, but does not list root among the users
+	if isMinIORoot || i.hasAllRightsOnMinIO(user) {
 		return ""
 	}
-	// The advice works because hasAllRightsOnMinIO recognizes the administrator by having root's password.
 	return "its user " + user + " has the name of the administrator here, but may have fewer rights. " +
 		"If this is the administrator of MinIO, give both the same password during the import"
 }
@@ -125,13 +130,15 @@ func (i *importer) hasAllRightsOnMinIO(user string) bool {
 		}
 	}
 
-	// A user with the same name and secret as this store's root is taken to be MinIO's root, whom no policy limits.
-	if i.hasRootCredentials[user] {
-		return true
-	}
-	// Anyone else has all rights only if nobody has edited consoleAdmin on MinIO.
-	text, err := exportedPolicy(i.Policies[adminPolicy])
-	return err == nil && text == iam.BuiltInPolicy(adminPolicy).Document()
+	// Finally, somebody may have edited consoleAdmin itself to allow less. That would not affect MinIO's root, who is
+	// recognized by having the same name and secret as this store's root.
+	return i.hasRootCredentials[user] || i.isUneditedInExport(adminPolicy)
+}
+
+// isUneditedInExport reports whether the export has the named built-in policy with its original text.
+func (i *importer) isUneditedInExport(builtInPolicy string) bool {
+	text, err := exportedPolicy(i.Policies[builtInPolicy])
+	return err == nil && text == iam.BuiltInPolicy(builtInPolicy).Document()
 }
 
 // sessionPolicyOf returns the policy that limits the rights of an exported access key, or "" if the key has all the
@@ -176,18 +183,15 @@ func (i *importer) compareKey(currentOwner *iam.Identity, newOwner string, newKe
 	}}, nil
 }
 
-// updateOrRemoveKey updates an access key of u if u is parent, the user who should have the key. Otherwise it removes
-// the key from u.
-func updateOrRemoveKey(u *iam.Identity, parent string, wanted *client.AccessKey, details iam.AccessKeyDetails) error {
-	switch n := u.AccessKeyIndex(wanted.ID); {
-	case n < 0:
-		return &iam.Error{Message: "it was deleted meanwhile"}
-	case u.Name != parent:
-		u.AccessKeys = slices.Delete(u.AccessKeys, n, n+1)
-	default:
-		u.AccessKeys[n].Secret = wanted.Secret
-		u.AccessKeys[n].Inactive = wanted.Inactive
-		u.AccessKeyDetails[wanted.ID] = details
-	}
-	return nil
+// editStoredKey calls edit with the newest state of the user owner and the index of its access key with this id, and
+// stores the edited user.
+func (i *importer) editStoredKey(owner, id string, edit func(user *iam.Identity, index int)) error {
+	return i.iam.Directory().Change(i.ctx, iam.User, owner, func(_ *iam.Tx, user *iam.Identity) error {
+		index := user.AccessKeyIndex(id)
+		if index < 0 {
+			return &iam.Error{Message: "it was deleted meanwhile"}
+		}
+		edit(user, index)
+		return nil
+	})
 }

@@ -79,19 +79,23 @@ func newBucketResult(files map[string][]byte) api.BucketResult {
 	return result
 }
 
-// noteDifference records a remaining difference in the status of its bucket. It becomes the error of its setting, or
-// else a part of the bucket's error.
+// noteDifference records in a bucket's status, which is sent to the client, that something could not be imported.
 func noteDifference(status *api.BucketStatus, d s3import.Difference) {
-	setting := status.Setting(d.Setting)
 	if d.Accepted {
 		return
 	}
-	// Trimming drops the separator beside an empty part.
-	if setting != nil {
-		setting.Error = strings.TrimSuffix("is "+d.Kind+": "+d.Reason, ": ")
-	} else {
-		status.Error = strings.TrimPrefix(status.Error+"; "+d.String(), "; ")
+
+	if setting := status.Setting(d.Setting); setting != nil {
+		message := "is " + d.Kind + ": " + d.Reason
+		setting.Error = strings.TrimSuffix(message, ": ") // just "is missing" if there is no reason
+		return
 	}
+
+	// Whatever has no field of its own in the status is collected in the error of the whole bucket.
+	if status.Error != "" {
+		status.Error += "; "
+	}
+	status.Error += d.String()
 }
 
 // exportBuckets returns a zip file with the settings of one bucket or of all.

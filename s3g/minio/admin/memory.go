@@ -10,16 +10,16 @@ import (
 )
 
 // Demand returns the memory that a request to the API needs besides its body. The API returns whole lists instead of
-// pages, so each GET and each import is charged ReportMemory, the allowance for a large response.
+// pages, so each GET and each import is charged for a large response.
 func (s *Service) Demand(r *request.Request) frontend.Demand {
 	name := strings.TrimPrefix(s.path(r.Request), "v3/")
 	switch {
 	case name == "trace":
 		return frontend.Demand{Bytes: maxUnsentBytes, Streaming: true}
 	case isDownload(name):
-		return frontend.Demand{Bytes: s.ReportMemory, Streaming: true}
+		return frontend.Demand{Bytes: s.LargeResponseMemory, Streaming: true}
 	case r.Method == "GET" || isImport(name):
-		return frontend.Demand{Bytes: s.ReportMemory}
+		return frontend.Demand{Bytes: s.LargeResponseMemory}
 	}
 	return frontend.Demand{}
 }
@@ -49,8 +49,8 @@ func (c *call) acquireImportMemory() (done func(), err error) {
 	case needed > limit:
 		return nil, s3err.InvalidRequest.Withf("The export is too large for the %d MiB of memory that this server "+
 			"has for an import. Give the server more memory (mini.memory), or split the export.", limit>>20)
-	case needed > c.ReportMemory:
-		// The request was admitted with only ReportMemory. One request at a time may use memory beyond the budget.
+	case needed > c.LargeResponseMemory:
+		// The request was admitted with only that much. One request at a time may use memory beyond the budget.
 		return c.acquireSpareMemory()
 	}
 	return func() {}, nil

@@ -34,19 +34,26 @@ func (s *Service) MetricsEndpoint() request.Endpoint {
 	}
 }
 
-// isScrape reports whether r is a request for metrics. Those are not signed, so signed requests reach
-// objects with these names.
+// isScrape reports whether r asks for metrics at one of MinIO's paths. Such a path can also be the name of an object,
+// so requests that look like S3 requests do not count.
 func (s *Service) isScrape(r *http.Request) bool {
 	path := r.URL.Path
 	if !metricsPaths[path] && !strings.HasPrefix(path, "/minio/metrics/v3/") {
 		return false
 	}
+
+	// Prometheus sends a bearer token or no credentials at all, whereas S3 clients sign their requests.
 	auth := r.Header.Get("Authorization")
 	signedInHeader := auth != "" && !strings.HasPrefix(auth, bearer)
 	if signedInHeader || request.Presigned(r) {
 		return false
 	}
-	return r.Method == http.MethodGet && request.VirtualBucket(r.Context(), r.Host, s.Domains) == ""
+	if r.Method != http.MethodGet {
+		return false
+	}
+
+	// If the host name selects a bucket, as in photos.s3.example.com, the path is a key in that bucket.
+	return request.VirtualBucket(r.Context(), r.Host, s.Domains) == ""
 }
 
 // GetMetrics responds with the metrics of all servers in this process.

@@ -81,13 +81,13 @@ var operations = sync.OnceValue(func() map[string]operation {
 		"idp/builtin/policy/attach": {
 			method:     "POST",
 			needsAnyOf: needs("iam:AttachUserPolicy", "iam:AttachGroupPolicy"),
-			parse:      changePolicies(attaching),
+			parse:      attachPolicies,
 			encrypted:  true,
 		},
 		"idp/builtin/policy/detach": {
 			method:     "POST",
 			needsAnyOf: needs("iam:DetachUserPolicy", "iam:DetachGroupPolicy"),
-			parse:      changePolicies(detaching),
+			parse:      detachPolicies,
 			encrypted:  true,
 		},
 		"idp/builtin/policy-entities": {method: "GET", needs: needs("iam:ListEntitiesForPolicy"),

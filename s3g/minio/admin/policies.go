@@ -25,8 +25,8 @@ func arns(s *iam.State, names []string) ([]string, error) {
 	return all, nil
 }
 
-// namedPolicy returns the name of the policy in the URL. If the policy exists, it sets its ARN as a
-// parameter of IAM.
+// namedPolicy returns the name of the policy in the URL. If the policy exists, it puts its ARN into c.Form, from which
+// the authorization learns which policy the request acts on.
 func (c *call) namedPolicy() (string, error) {
 	name, err := c.readName("name", "PolicyName")
 	if p := c.state.PolicyNamed(name); p != nil {
@@ -35,17 +35,20 @@ func (c *call) namedPolicy() (string, error) {
 	return name, err
 }
 
-// addPolicy returns the task that creates or replaces the policy in the URL. The task runs only if the URL is valid and
-// the caller is authorized.
+// addPolicy parses a request to create or replace the policy in the URL. The returned task runs only after the caller
+// has been authorized.
 func addPolicy(c *call) (task, error) {
 	name, err := c.namedPolicy()
+	if err != nil {
+		return nil, err
+	}
 	return func() (any, error) {
 		text, err := authz.FromMinIO(c.Body)
 		if err != nil {
 			return nil, err
 		}
 		return nil, c.iam.Directory().PutPolicy(c.ctx, name, text)
-	}, err
+	}, nil
 }
 
 // policy returns the policy that the request names.
@@ -130,36 +133,42 @@ const (
 	detaching = false
 )
 
-// requireRightToChangePolicies makes the authorization check that the caller may attach the policies to h, or detach
-// them. It adds a check even if arns is empty, so that the request still needs a permission.
-func (c *call) requireRightToChangePolicies(h holder, attach bool, arns []string) {
-	if len(arns) == 0 {
-		arns = []string{""}
-	}
-	action := "iam:Detach" + nouns[h.kind] + "Policy"
+// policyChangeNeeds returns the permissions that a caller needs to attach the given policies to a user or a group, or
+// to detach them: one permission for each policy.
+func policyChangeNeeds(kind iam.Kind, attach bool, policyARNs []string) []need {
+	action := "iam:Detach" + nouns[kind] + "Policy" // such as iam:DetachUserPolicy
 	if attach {
-		action = "iam:Attach" + nouns[h.kind] + "Policy"
+		action = "iam:Attach" + nouns[kind] + "Policy"
 	}
-	for _, arn := range arns {
-		c.requestNeeds = append(c.requestNeeds, need{action: action, policy: arn})
+	if len(policyARNs) == 0 {
+		return []need{{action: action}} // even a request without policies must be authorized
 	}
+
+	var needs []need
+	for _, arn := range policyARNs {
+		needs = append(needs, need{action: action, policy: arn})
+	}
+	return needs
 }
 
-// requireRightToChangeGroupPolicies makes the authorization check that the caller may attach all of a group's policies
-// (on is true), or detach them. Enabling, disabling or deleting the group has the same effect.
-func (c *call) requireRightToChangeGroupPolicies(group string, on bool) {
-	g := c.state.Identity(iam.Group, group)
-	if g == nil {
+// groupPolicyNeeds returns the permissions that a caller would need to attach all of a group's current policies, or to
+// detach them. They guard the operations with the same effect: enabling, disabling and deleting the group.
+func (c *call) groupPolicyNeeds(groupName string, attach bool) []need {
+	group := c.state.Identity(iam.Group, groupName)
+	if group == nil {
 		// A missing group counts as one without policies, so that the request still needs a permission.
-		g = &iam.Identity{}
+		group = &iam.Identity{}
 	}
-	const isGroup = true
-	c.requireRightToChangePolicies(c.selectHolder(group, isGroup), on, g.Attached)
-	if len(g.Inline) > 0 && on {
-		c.requestNeeds = append(c.requestNeeds, need{action: "iam:PutGroupPolicy"})
-	} else if len(g.Inline) > 0 {
-		c.requestNeeds = append(c.requestNeeds, need{action: "iam:DeleteGroupPolicy"})
+	needs := policyChangeNeeds(iam.Group, attach, group.Attached)
+	if len(group.Inline) == 0 {
+		return needs
 	}
+
+	// IAM has separate actions for inline policies.
+	if attach {
+		return append(needs, need{action: "iam:PutGroupPolicy"})
+	}
+	return append(needs, need{action: "iam:DeleteGroupPolicy"})
 }
 
 // replacePolicies parses a request to replace all policies of a user or group. Clients from before 2023 attach policies
@@ -170,9 +179,9 @@ func replacePolicies(c *call) (task, error) {
 	newPolicies, lookupErr := arns(c.state, splitNames(c.Query.Get("policyName")))
 
 	// Replacing amounts to attaching the new policies and detaching the current ones.
-	c.requireRightToChangePolicies(target, attaching, newPolicies)
+	c.addNeeds(policyChangeNeeds(target.kind, attaching, newPolicies)...)
 	if current := c.state.Identity(target.kind, target.name); current != nil {
-		c.requireRightToChangePolicies(target, detaching, current.Attached)
+		c.addNeeds(policyChangeNeeds(target.kind, detaching, current.Attached)...)
 	}
 
 	return func() (any, error) {
@@ -183,35 +192,45 @@ func replacePolicies(c *call) (task, error) {
 	}, nil
 }
 
-// changePolicies returns the parse function of the operation that attaches policies to a user or group, or detaches
-// them. Unlike on MinIO, repeating a change is not an error, so that scripts can be run again.
-func changePolicies(attach bool) func(c *call) (task, error) {
-	return func(c *call) (task, error) {
-		target, policyNames, err := c.readPolicyChange()
-		if err != nil {
-			return nil, err
-		}
-		policyARNs, lookupErr := arns(c.state, policyNames)
-		if !attach {
-			// An imported policy hides a built-in policy with the same name. The target may still have the built-in
-			// one, so detach both.
-			policyARNs = append(policyARNs, c.hiddenPolicies(target, policyNames)...)
-		}
-
-		// execute checks this right before it runs the task below.
-		c.requireRightToChangePolicies(target, attach, policyARNs)
-		return func() (any, error) {
-			if lookupErr != nil { // held back, so that only an authorized caller learns that a policy does not exist
-				return nil, lookupErr
-			}
-			if attach {
-				err := c.attachAll(target, policyARNs)
-				return map[string]any{"updatedAt": time.Now().UTC(), "policiesAttached": policyNames}, err
-			}
-			err := c.detachAll(target, policyARNs)
-			return map[string]any{"updatedAt": time.Now().UTC(), "policiesDetached": policyNames}, err
-		}, nil
+// attachPolicies parses a request to attach policies to a user or group, and notes the permissions that the caller
+// needs. The returned task runs only if the caller has them.
+func attachPolicies(c *call) (task, error) {
+	target, policyNames, err := c.readPolicyChange()
+	if err != nil {
+		return nil, err
 	}
+	policyARNs, lookupErr := arns(c.state, policyNames)
+	c.addNeeds(policyChangeNeeds(target.kind, attaching, policyARNs)...)
+
+	return func() (any, error) {
+		if lookupErr != nil { // held back, so that only an authorized caller learns that a policy does not exist
+			return nil, lookupErr
+		}
+		err := c.attachAll(target, policyARNs)
+		return map[string]any{"updatedAt": time.Now().UTC(), "policiesAttached": policyNames}, err
+	}, nil
+}
+
+// detachPolicies parses a request to detach policies from a user or group, and notes the permissions that the caller
+// needs. The returned task runs only if the caller has them.
+func detachPolicies(c *call) (task, error) {
+	target, policyNames, err := c.readPolicyChange()
+	if err != nil {
+		return nil, err
+	}
+	policyARNs, lookupErr := arns(c.state, policyNames)
+	// An imported policy hides a built-in policy with the same name. The target may still have the built-in one, so
+	// detach both.
+	policyARNs = append(policyARNs, c.hiddenPolicies(target, policyNames)...)
+	c.addNeeds(policyChangeNeeds(target.kind, detaching, policyARNs)...)
+
+	return func() (any, error) {
+		if lookupErr != nil { // held back, so that only an authorized caller learns that a policy does not exist
+			return nil, lookupErr
+		}
+		err := c.detachAll(target, policyARNs)
+		return map[string]any{"updatedAt": time.Now().UTC(), "policiesDetached": policyNames}, err
+	}, nil
 }
 
 // readPolicyChange decrypts the body of a request to attach or detach policies. It returns the user or group that the
@@ -237,7 +256,8 @@ func (c *call) readPolicyChange() (target holder, policyNames []string, _ error)
 	return c.selectHolder(name, isGroup), body.Policies, nil
 }
 
-// attachAll attaches policies to the user or group h, in one change.
+// attachAll attaches policies to the user or group h, in one change. Unlike on MinIO, it is not an error if h already
+// has a policy, so that scripts can be run again.
 func (c *call) attachAll(h holder, policyARNs []string) error {
 	return c.iam.Directory().Change(c.ctx, h.kind, h.name, func(tx *iam.Tx, i *iam.Identity) error {
 		for _, arn := range policyARNs {
@@ -249,7 +269,8 @@ func (c *call) attachAll(h holder, policyARNs []string) error {
 	})
 }
 
-// detachAll detaches policies from the user or group h, in one change.
+// detachAll detaches policies from the user or group h, in one change. Unlike on MinIO, it is not an error if h does
+// not have a policy, so that scripts can be run again.
 func (c *call) detachAll(h holder, policyARNs []string) error {
 	return c.iam.Directory().Change(c.ctx, h.kind, h.name, func(_ *iam.Tx, i *iam.Identity) error {
 		i.Attached = slices.DeleteFunc(i.Attached, func(arn string) bool { return slices.Contains(policyARNs, arn) })

@@ -16,17 +16,23 @@ func (c *call) readBucket() (client.UsageScope, error) {
 	return client.UsageScope{Bucket: client.S3Bucket(name)}, nil
 }
 
-// getQuota returns the task that shows the quota of the bucket in the URL. The task runs only if the URL is valid and
-// the caller is authorized.
+// getQuota parses a request to show the quota of the bucket in the URL. The returned task runs only after the caller
+// has been authorized.
 func getQuota(c *call) (task, error) {
 	scope, err := c.readBucket()
+	if err != nil {
+		return nil, err
+	}
 	return func() (any, error) {
-		u, err := c.Store.Usage(c.ctx, scope)
-		if u.QuotaBytes == 0 {
-			return api.Quota{}, err
+		usage, err := c.Store.Usage(c.ctx, scope)
+		if err != nil {
+			return nil, err
 		}
-		return api.NewQuota(u.QuotaBytes), err
-	}, err
+		if usage.QuotaBytes == 0 { // the bucket has no quota
+			return api.Quota{}, nil
+		}
+		return api.NewQuota(usage.QuotaBytes), nil
+	}, nil
 }
 
 // setQuota limits the size of a bucket. 0 removes the limit.

@@ -32,50 +32,67 @@ type remoteTarget struct {
 	Online       bool   `json:"isOnline"`
 }
 
-// withTargets turns run into an operation on the replication targets of the bucket in the URL. The outer function reads
-// the request, and the task that it returns runs after the authorization.
-func withTargets(run func(c *call, ref client.BucketRef, all []client.Target) (any, error)) func(*call) (task, error) {
+// targetsHandler executes an operation on the replication targets of a bucket, and returns its response.
+type targetsHandler func(c *call, bucket client.BucketRef, targets []client.Target) (any, error)
+
+// withTargets adapts a handler that needs the replication targets of the bucket in the URL. Like every operation, the
+// result works in two stages: it parses the request, and returns a task to run once the caller has been authorized.
+func withTargets(handle targetsHandler) func(*call) (task, error) {
 	return func(c *call) (task, error) {
 		scope, err := c.readBucket()
-		return func() (any, error) {
-			all, err := c.Store.ListTargets(c.ctx, scope.Bucket)
+		if err != nil {
+			return nil, err
+		}
+
+		listAndHandle := func() (any, error) {
+			targets, err := c.Store.ListTargets(c.ctx, scope.Bucket)
 			if err != nil {
 				return nil, err
 			}
-			return run(c, scope.Bucket, all)
-		}, err
+			return handle(c, scope.Bucket, targets)
+		}
+		return listAndHandle, nil
 	}
 }
 
-// setTarget adds a replication target to a bucket, or updates one of all its targets. It returns the target's ARN.
-func setTarget(c *call, ref client.BucketRef, all []client.Target) (any, error) {
-	var in remoteTarget
-	if err := c.readEncrypted(&in); err != nil {
+// setTarget adds a replication target to a bucket or, if the URL has update=true, changes an existing target. It
+// returns the target's ARN.
+func setTarget(c *call, bucket client.BucketRef, existing []client.Target) (any, error) {
+	var wanted remoteTarget
+	if err := c.readEncrypted(&wanted); err != nil {
 		return nil, err
 	}
-	asynchronous := in.Type == "replication" && !in.Sync
-	unsupportedOption := in.Bandwidth != 0 || in.Credentials.SessionToken != ""
+	asynchronous := wanted.Type == "replication" && !wanted.Sync
+	unsupportedOption := wanted.Bandwidth != 0 || wanted.Credentials.SessionToken != ""
 	if !asynchronous || unsupportedOption {
 		return nil, s3err.NotImplemented.With(
 			"Replication is asynchronous, has no limit of bandwidth, and needs a key without a session token.")
 	}
-	a := client.TargetAddress{URL: "http://" + in.Endpoint, Bucket: in.TargetBucket, Region: in.Region, Path: in.Path,
-		AccessKey: in.Credentials.AccessKey, Secret: in.Credentials.SecretKey}
-	if in.Secure {
-		a.URL = "https://" + in.Endpoint
-	}
-	var old client.Target // without an id, Register adds a new target
+
+	var toUpdate client.Target // if its ID stays unset, Register adds a new target
 	if c.Query.Get("update") == "true" {
 		var err error
-		if old, err = replication.Find(all, in.ARN); err != nil {
+		if toUpdate, err = replication.Find(existing, wanted.ARN); err != nil {
 			return nil, err
 		}
 	}
-	registered, err := c.Replication.Register(c.ctx, c.Store, ref, old.ID, a)
+	registered, err := c.Replication.Register(c.ctx, c.Store, bucket, toUpdate.ID, wanted.address())
 	if err != nil {
 		return nil, err
 	}
 	return replication.ARN(registered), nil
+}
+
+// address returns the target's location and credentials in the form that this store uses.
+func (t *remoteTarget) address() client.TargetAddress {
+	scheme := "http://"
+	if t.Secure {
+		scheme = "https://"
+	}
+	return client.TargetAddress{
+		URL: scheme + t.Endpoint, Bucket: t.TargetBucket, Region: t.Region, Path: t.Path,
+		AccessKey: t.Credentials.AccessKey, Secret: t.Credentials.SecretKey,
+	}
 }
 
 func listTargets(_ *call, ref client.BucketRef, all []client.Target) (any, error) {
@@ -100,7 +117,7 @@ func removeTarget(c *call, ref client.BucketRef, all []client.Target) (any, erro
 }
 
 // backlog returns the operation that lists failed changes. If waiting is true, it lists pending changes too.
-func backlog(waiting bool) func(*call, client.BucketRef, []client.Target) (any, error) {
+func backlog(waiting bool) targetsHandler {
 	return func(c *call, ref client.BucketRef, all []client.Target) (any, error) {
 		arn := c.Query.Get("arn")
 		all = slices.DeleteFunc(all, func(t client.Target) bool { return arn != "" && arn != replication.ARN(t) })

@@ -39,8 +39,8 @@ type Options struct {
 
 	Replication *replication.Service
 
-	Memory       memory.Budget // of the gateway
-	ReportMemory int64         // see frontend.Admission.ReportMemory
+	Memory              memory.Budget // of the gateway
+	LargeResponseMemory int64         // see frontend.Admission.ReportMemory
 }
 
 // Service serves the API.
@@ -90,35 +90,45 @@ func (s *Service) path(r *http.Request) string {
 	return path
 }
 
-// Serve handles a request to MinIO's admin API: it reads the body, executes the operation that the path names, and
-// sends the result.
+// Serve handles a request to MinIO's admin API: it receives the whole request, executes the operation that the path
+// names, and sends the result.
 func (s *Service) Serve(w http.ResponseWriter, r *request.Request, _ *request.Resource) error {
-	name, isVersion3 := strings.CutPrefix(s.path(r.Request), "v3/")
-	body, err := s.readBody(r, name)
+	path := s.path(r.Request) // such as "v3/add-user"
+	opName := strings.TrimPrefix(path, "v3/")
+	body, err := s.readBody(r, opName)
 	if err != nil {
 		return err
 	}
 
-	if !isVersion3 {
-		return errVersion
+	op, err := findOperation(r.Method, path)
+	if err != nil {
+		return err
 	}
-	op, known := operations()[name]
-	if !known || op.method != r.Method {
-		return unavailable(r.Method, name)
-	}
-
 	// A call captures the caller's rights. Create it only now, because they may have been revoked during a slow upload.
 	c := s.newCall(r)
 	c.Body = body
 	// The body stays in memory while the response is sent, so it must go on counting against the memory budget.
 	r.Writer.KeepMemory(int64(len(body)))
 
-	result, err := c.execute(&op)
-	c.recordForAudit(name)
+	result, err := c.execute(op)
+	c.recordForAudit(opName)
 	if err != nil {
 		return c.minioError(err)
 	}
-	return c.respond(w, &op, result)
+	return c.respond(w, op, result)
+}
+
+// findOperation returns the operation for an HTTP method and a path such as "v3/add-user".
+func findOperation(method, path string) (*operation, error) {
+	name, isVersion3 := strings.CutPrefix(path, "v3/")
+	if !isVersion3 {
+		return nil, errVersion
+	}
+	op, known := operations()[name]
+	if !known || op.method != method {
+		return nil, unavailable(method, name)
+	}
+	return &op, nil
 }
 
 // readBody reads the body of a request, which must not exceed the size limit of the named operation.

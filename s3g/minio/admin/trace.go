@@ -183,9 +183,8 @@ func (c *call) reauthorizeTrace(traceOp *operation) error {
 		return err
 	}
 
-	// Executing the trace operation only checks the permission. It starts no second stream, which is the job of
-	// respond.
+	// c holds the rights that the caller had when the trace began. A new call has the current ones.
 	fresh := c.newCall(r)
-	_, err = fresh.execute(traceOp)
+	_, err = fresh.parseAndAuthorize(traceOp)
 	return fresh.minioError(err)
 }

@@ -116,11 +116,10 @@ func setGroupStatus(c *call) (task, error) {
 	}
 
 	// The status turns all of the group's policies on or off, so the caller needs the rights to attach and detach them.
-	c.requireRightToChangeGroupPolicies(name, attaching)
-	c.requireRightToChangeGroupPolicies(name, detaching)
-	// Those calls have added AWS actions to c.requestNeeds. A MinIO policy grants all of them under a single name.
-	for i := range c.requestNeeds {
-		c.requestNeeds[i].alias = "admin:EnableGroup"
+	for _, required := range slices.Concat(c.groupPolicyNeeds(name, attaching), c.groupPolicyNeeds(name, detaching)) {
+		// In a MinIO policy, this one action grants all those rights, for disabling as well as for enabling.
+		required.alias = "admin:EnableGroup"
+		c.addNeeds(required)
 	}
 	return func() (any, error) { return nil, c.setDisabled(iam.Group, name, disabled) }, nil
 }
@@ -172,17 +171,20 @@ func shownUser(s *iam.State, u *iam.Identity) user {
 	return user{PolicyName: policyNames(s, u), Status: status(u), MemberOf: u.Groups, UpdatedAt: u.Created}
 }
 
-// userInfo returns the task that describes the user in the URL. The task runs only if the URL is valid and the caller
-// is authorized.
+// userInfo parses a request to describe the user in the URL. The returned task runs only after the caller has been
+// authorized.
 func userInfo(c *call) (task, error) {
-	name, err := c.readName("accessKey", "UserName")
+	name, err := c.readName("accessKey", "UserName") // a MinIO user's name is also its access key
+	if err != nil {
+		return nil, err
+	}
 	return func() (any, error) {
-		u, err := c.iam.Directory().Find(c.ctx, c.state, iam.User, name)
+		found, err := c.iam.Directory().Find(c.ctx, c.state, iam.User, name)
 		if err != nil {
 			return nil, err
 		}
-		return shownUser(c.state, u), nil
-	}, err
+		return shownUser(c.state, found), nil
+	}, nil
 }
 
 func listUsers(c *call) (any, error) {
@@ -217,7 +219,7 @@ func updateGroup(c *call) (task, error) {
 		return func() (any, error) { return nil, c.removeFromGroup(in.Group, in.Members) }, nil
 	default: // a removal that names no users deletes the group, which also detaches its policies
 		c.requestNeeds = []need{{action: "iam:DeleteGroup"}}
-		c.requireRightToChangeGroupPolicies(in.Group, detaching)
+		c.addNeeds(c.groupPolicyNeeds(in.Group, detaching)...)
 		return func() (any, error) { return nil, c.iam.Directory().DeleteGroup(c.ctx, in.Group) }, nil
 	}
 }

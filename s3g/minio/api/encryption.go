@@ -63,15 +63,19 @@ func Decrypt(secret string, encrypted []byte) ([]byte, error) {
 	return text, nil
 }
 
-// Encrypt returns the document for a text.
-func Encrypt(secret string, text []byte) ([]byte, error) {
-	head := make([]byte, headSize) // the salt, one byte for the algorithm, and the nonce
-	_, _ = rand.Read(head)         // never fails, see crypto/rand
-	head[saltSize] = argon2AESGCM
-	cipher, err := stream(secret, head[:saltSize], argon2AESGCM)
+// Encrypt encrypts a request or response body of MinIO's admin API, with a key that is derived from the caller's secret
+// key. The result consists of a random salt, one byte for the algorithm, a random nonce, and the ciphertext.
+func Encrypt(secret string, plaintext []byte) ([]byte, error) {
+	header := make([]byte, headSize)
+	_, _ = rand.Read(header) // never fails, see crypto/rand
+	salt := header[:saltSize]
+	header[saltSize] = argon2AESGCM
+	nonce := header[saltSize+1:]
+
+	cipher, err := stream(secret, salt, argon2AESGCM)
 	if err != nil {
 		return nil, err
 	}
-	encrypted, err := io.ReadAll(cipher.EncryptReader(bytes.NewReader(text), head[saltSize+1:], nil))
-	return append(head, encrypted...), err
+	ciphertext, err := io.ReadAll(cipher.EncryptReader(bytes.NewReader(plaintext), nonce, nil))
+	return append(header, ciphertext...), err
 }

@@ -19,41 +19,53 @@ const (
 // directoryEntry begins each entry in the directory of a zip file.
 const directoryEntry = "PK\x01\x02"
 
-// ImportMemory estimates how many bytes of memory it takes to import a zip file. It scans the content without keeping
-// it, and stops soon after the estimate exceeds limit. A damaged file gets an estimate too; Unzip reports the damage.
+// ImportMemory estimates how many bytes of memory it takes to import a zip file: a fixed amount for each file in it,
+// plus an amount that depends on the file's text.
+//
+// It stops counting once the total exceeds limit. It also stops where the archive is damaged, because the import will
+// get no further either.
 func ImportMemory(zipped []byte, limit int64) int64 {
-	// Even opening the archive takes memory for each file. Count the files by the signatures of their directory
-	// entries, because package zip reads all entries, whatever number the archive declares.
-	fileCount := int64(bytes.Count(zipped, []byte(directoryEntry)))
-	estimate := &estimatingWriter{bytes: fileCount * fileMemory} // grows with the text that is written to it
-	if estimate.bytes > limit {
-		return estimate.bytes
+	total := countZipEntries(zipped) * fileMemory
+	if total > limit { // even opening the archive could take too much memory
+		return total
 	}
 	archive, err := zip.NewReader(bytes.NewReader(zipped), int64(len(zipped)))
 	if err != nil {
-		return estimate.bytes
+		return total
 	}
 
-	maxScanned := limit / byteMemory // each byte costs at least byteMemory, so this many bytes reach the limit
 	buffer := make([]byte, 32<<10)
 	for _, file := range archive.File {
-		content, err := file.Open()
-		if err != nil {
-			break // the import will get no further either
-		}
-		// The import keeps the file's name in memory too, and may repeat it in the response.
-		nameAndContent := io.MultiReader(strings.NewReader(file.Name), content)
-		_, err = io.CopyBuffer(estimate, io.LimitReader(nameAndContent, maxScanned), buffer)
-		_ = content.Close()
-		if err != nil {
-			// The import will fail at this file, but only after allocating a buffer of the size that the file declares.
-			return estimate.bytes + int64(min(file.UncompressedSize64, maxUnzipped))
-		}
-		if estimate.bytes > limit {
+		memory, damaged := textMemory(file, limit, buffer)
+		total += memory
+		if damaged || total > limit {
 			break
 		}
 	}
-	return estimate.bytes
+	return total
+}
+
+// countZipEntries returns an upper bound on the number of files in a zip archive, without opening it. It counts the
+// signatures of directory entries, because package zip reads all entries, whatever number the archive declares.
+func countZipEntries(zipped []byte) int64 { return int64(bytes.Count(zipped, []byte(directoryEntry))) }
+
+// textMemory estimates the memory that an import needs for the name and the content of one zipped file. It streams the
+// text through buffer, and reads no more than it takes to reach limit.
+func textMemory(file *zip.File, limit int64, buffer []byte) (memory int64, damaged bool) {
+	content, err := file.Open()
+	if err != nil {
+		return 0, true
+	}
+	defer func() { _ = content.Close() }()
+
+	text := io.MultiReader(strings.NewReader(file.Name), content)
+	maxLength := limit / byteMemory // every byte of text costs at least byteMemory
+	var estimate estimatingWriter   // adds up the cost of each byte that is written to it
+	if _, err := io.CopyBuffer(&estimate, io.LimitReader(text, maxLength), buffer); err != nil {
+		// The import will fail at this file, but only after allocating a buffer of the size that the file declares.
+		return estimate.bytes + int64(min(file.UncompressedSize64, maxUnzipped)), true
+	}
+	return estimate.bytes, false
 }
 
 // estimatingWriter adds up the memory for the text that is written to it.

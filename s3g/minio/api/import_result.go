@@ -1,7 +1,5 @@
 package api
 
-import "cmp"
-
 // ImportResult is the response to an import of IAM.
 type ImportResult struct {
 	Added  Entities `json:"added"`
@@ -38,18 +36,30 @@ const (
 	OutsideGroupEntity = "policies of the group"
 )
 
-// Add records a difference. It is also listed as a failure for MinIO's clients, unless it is an Extra, which only the
-// store has.
+// Add records a difference that remains between the export and the store. MinIO's clients do not know r.Differences, so
+// whatever could not be imported is listed in r.Failed too.
 func (r *ImportResult) Add(d Difference) {
 	r.Differences = append(r.Differences, d)
-	reason := d.Reason
-	if d.Kind == Different {
-		reason = "it stays as it is, although these differ: " + reason
+	if d.Kind == Extra {
+		return // the entity is not in the export, so nothing has failed
 	}
-	if list := r.Failed.of(d.Entity); d.Kind != Extra {
-		// The reason goes into the name, because MinIO's clients show nothing else.
-		*list = append(*list, Failure{Name: d.Name + " (" + cmp.Or(d.Refusal, reason, d.Kind) + ")"})
+
+	// The reason goes into the name, because MinIO's clients show nothing else.
+	failures := r.Failed.of(d.Entity)
+	*failures = append(*failures, Failure{Name: d.Name + " (" + d.whyNotImported() + ")"})
+}
+
+// whyNotImported returns the most specific explanation that d has for the operator.
+func (d Difference) whyNotImported() string {
+	switch {
+	case d.Refusal != "":
+		return d.Refusal
+	case d.Kind == Different:
+		return "it stays as it is, although these differ: " + d.Reason
+	case d.Reason != "":
+		return d.Reason
 	}
+	return d.Kind
 }
 
 // Entities are names of what an import has changed.

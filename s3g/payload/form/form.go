@@ -23,9 +23,9 @@ const (
 
 	// A parsed field or header takes about 100 bytes of memory however short its text is, and the sender is still a
 	// stranger. So their numbers are limited too. On AWS, whose 20 KiB include the boundaries, no more fields fit.
-	maxFieldCount = 256
-	maxHeadLines  = 16 + prefaceStep // of one part; the last read can contain lines of the part's content
-	prefaceStep   = 64               // bytes of one read
+	maxFieldCount  = 256
+	maxHeaderLines = 16 + maxReadSize // of one part; the last read can contain lines of the part's content
+	maxReadSize    = 64               // bytes of one read
 )
 
 // Form is an upload form that has been read up to its file.
@@ -49,7 +49,7 @@ func Read(r *http.Request) (*Form, error) {
 		return nil, s3err.MalformedPOSTRequest
 	}
 	f := &Form{values: map[string]string{}}
-	body := &preface{r: r.Body, left: maxPreface}
+	body := &fieldLimiter{body: r.Body, bytesLeft: maxPreface}
 	parts := multipart.NewReader(body, params["boundary"])
 	size := 0 // of the names and values so far
 	for {
@@ -65,7 +65,7 @@ func Read(r *http.Request) (*Form, error) {
 			return nil, err
 		}
 		if strings.EqualFold(name, "file") {
-			body.inFile = true // the limits on the fields do not apply to the file
+			body.reachedFile = true // the limits on the fields do not apply to the file
 			f.File = part
 			if err := f.expandFilename(baseName(filename), size); err != nil {
 				return nil, err
@@ -88,37 +88,40 @@ func Read(r *http.Request) (*Form, error) {
 	}
 }
 
-// preface limits how much of a form is read before its file.
-type preface struct {
-	r      io.Reader
-	left   int
-	inFile bool // the file has begun
+// fieldLimiter limits how much of a form is read before its file.
+type fieldLimiter struct {
+	body        io.Reader
+	bytesLeft   int
+	reachedFile bool // the file has begun
 
-	inHead    bool // the boundary and the headers of a part are being read
-	headLines int
+	inHeaders   bool // the boundary and the headers of a part are being read
+	headerLines int
 }
 
-// nextPart reads the head of the next part from parts, which must read from p.
-func (p *preface) nextPart(parts *multipart.Reader) (*multipart.Part, error) {
-	p.inHead = true
-	p.headLines = 0
-	defer func() { p.inHead = false }()
+// nextPart advances the multipart parser, which must read from p, to the next field of the form. Meanwhile, p.Read
+// counts the field's header lines in order to limit them.
+func (p *fieldLimiter) nextPart(parts *multipart.Reader) (*multipart.Part, error) {
+	p.inHeaders = true
+	p.headerLines = 0
+	defer func() { p.inHeaders = false }()
 	return parts.NextRawPart()
 }
 
-// Read enforces the limits on bytes and header lines until the file begins.
-func (p *preface) Read(b []byte) (int, error) {
-	if p.inFile {
-		return p.r.Read(b)
+// Read feeds the body of a browser upload to the multipart parser. The body consists of form fields, followed by the
+// uploaded file. The fields are parsed into memory before the sender is authenticated, so Read limits their total size
+// and the number of header lines in each. The file passes through without limits.
+func (p *fieldLimiter) Read(b []byte) (int, error) {
+	if p.reachedFile {
+		return p.body.Read(b)
 	}
-	if p.left == 0 || p.headLines > maxHeadLines {
+	if p.bytesLeft == 0 || p.headerLines > maxHeaderLines {
 		return 0, s3err.MaxPostPreDataLengthExceededError
 	}
 	// Short reads keep the multipart reader from buffering many headers before they are counted.
-	n, err := p.r.Read(b[:min(len(b), p.left, prefaceStep)])
-	p.left -= n
-	if p.inHead {
-		p.headLines += bytes.Count(b[:n], []byte("\n"))
+	n, err := p.body.Read(b[:min(len(b), p.bytesLeft, maxReadSize)])
+	p.bytesLeft -= n
+	if p.inHeaders { // set by nextPart while the parser reads the headers of a field
+		p.headerLines += bytes.Count(b[:n], []byte("\n"))
 	}
 	return n, err
 }

@@ -131,25 +131,29 @@ func runNodeChange(ctx context.Context, o nodeChange, names []string, now time.T
 	return nil
 }
 
-// withoutDecommissioned leaves decommissioned datanodes out of a maintenance. Its end would put them back into
-// service. It fails if a decommissioning is still under way, or if no datanode remains.
-func withoutDecommissioned(chosen []client.NodeInfo) (rest []client.NodeInfo, _ error) {
-	wouldCancel := func(n client.NodeInfo) error {
+// withoutDecommissioned returns those of the chosen datanodes that may enter maintenance.
+//
+// A datanode returns to service when its maintenance ends, which would undo a decommissioning. So datanodes that are
+// already decommissioned are skipped, and a datanode that is still being decommissioned is an error.
+func withoutDecommissioned(chosen []client.NodeInfo) (eligible []client.NodeInfo, _ error) {
+	wouldCancel := func(node client.NodeInfo) error {
 		return ozerr.New(ozerr.InvalidArgument, "a maintenance would cancel the decommissioning of %s (%s): "+
-			`name only other datanodes, or run "ozone admin datanode recommission" first`, n.Host, n.ID)
+			`name only other datanodes, or run "ozone admin datanode recommission" first`, node.Host, node.ID)
 	}
-	for _, n := range chosen {
-		if n.OpState == opDecommissioning {
-			return nil, wouldCancel(n)
+	for _, node := range chosen {
+		if node.OpState == opDecommissioning {
+			return nil, wouldCancel(node)
 		}
-		if n.OpState != opDecommissioned {
-			rest = append(rest, n)
+		if node.OpState != opDecommissioned {
+			eligible = append(eligible, node)
 		}
 	}
-	if len(rest) == 0 && len(chosen) > 0 {
+
+	// If all were skipped, say why instead of silently doing nothing. Any of them serves as the example.
+	if len(eligible) == 0 && len(chosen) > 0 {
 		return nil, wouldCancel(chosen[len(chosen)-1])
 	}
-	return rest, nil
+	return eligible, nil
 }
 
 // findNodes finds datanodes by id, host or address. Each name must match exactly one datanode. With wholeHosts, a name

@@ -24,6 +24,11 @@ func newDatanodeStatusCommand(s *cli.Session) *cobra.Command {
 		newDecommissionStatusCommand(s))
 }
 
+// newDecommissionStatusCommand returns "ozone admin datanode status decommission".
+//
+// Its help explains why even an empty container can hold up a decommissioning: a slow writer may still commit an object
+// to it. The container must first be fenced, which rules out further commits. That can take as long as the setting
+// ozone.om.open.key.expire.threshold allows a write to stay open.
 func newDecommissionStatusCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use: "decommission", Short: "Show the containers left on decommissioning datanodes",

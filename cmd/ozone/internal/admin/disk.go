@@ -220,14 +220,14 @@ func awaitDatanode(ctx context.Context, c cli.Cluster, folder string) {
 // smallDiskWarning returns a warning if adding the disk in folder has reduced the store's total capacity for objects,
 // and otherwise "". For example, if a small disk joins two large mirrored disks, each object needs space on all three,
 // and the small disk becomes the limit.
-func smallDiskWarning(folder string, oldCapacity, newCapacity uint64) string {
-	tolerance := oldCapacity / 10 // the capacities are only estimates
-	if newCapacity >= oldCapacity-tolerance {
+func smallDiskWarning(folder string, oldUsable, newUsable uint64) string {
+	tolerance := oldUsable / 10 // both figures are only estimates
+	if newUsable >= oldUsable-tolerance {
 		return ""
 	}
 	return fmt.Sprintf("Warning: this disk lowers the usable space from %s to %s in all, because each object now\n"+
 		"needs space on more disks. Add a larger disk too, or go back with: ozone admin disk remove %s\n\n",
-		humanize.IBytes(oldCapacity), humanize.IBytes(newCapacity), folder)
+		humanize.IBytes(oldUsable), humanize.IBytes(newUsable), folder)
 }
 
 // unfinishedWork says what goes on after a change of the disks, which the table of the disks does not show.

@@ -16,6 +16,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/sh"
 	"github.com/mini-ozone/mini-ozone/internal/client"
 	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
 func newLocksCommand(s *cli.Session) *cobra.Command {
@@ -141,39 +142,50 @@ func setPeriod(opts *client.ReleaseOptions, since, until string) (err error) {
 	return nil
 }
 
-// releaseEverywhere releases locks in all buckets, prints the counts, and returns their sum.
-// With o.DryRun, or without a user or an access key in o, it only counts. After most errors it goes on with the other
-// buckets, and returns the first error.
+// releaseEverywhere releases the object locks that opts selects, in all buckets. It prints the number of affected
+// versions for each bucket, and returns the total. If opts is a dry run, or names no user or access key, it only
+// counts.
+//
+// It handles as many buckets as it can, and returns the first error at the end.
 func releaseEverywhere(ctx context.Context, out io.Writer, c cli.Cluster,
-	o client.ReleaseOptions) (versions uint64, err error) {
-	// If only the deleted buckets cannot be listed, the present ones come with the error, and are still processed.
-	buckets, err := presentAndDeletedBuckets(ctx, c)
-	for _, b := range buckets {
-		ref := client.S3Bucket(b.Name)
-		o.DeletedID = deletedID(b)
-		done, bucketErr := c.ReleaseLocks(ctx, ref, o)
-		if errors.Is(bucketErr, ozerr.PermissionDenied) { // the other buckets would refuse it too
-			return versions, bucketErr
+	opts client.ReleaseOptions) (versions uint64, _ error) {
+	buckets, firstErr := presentAndDeletedBuckets(ctx, c) // may return some buckets despite an error
+	for _, bucket := range buckets {
+		ref := client.S3Bucket(bucket.Name)
+		opts.DeletedID = deletedID(bucket)
+		released, err := c.ReleaseLocks(ctx, ref, opts)
+		if errors.Is(err, ozerr.PermissionDenied) {
+			return versions, err // give up, because every other bucket would fail in the same way
 		}
-		err = cmp.Or(err, bucketErr)
-		for _, n := range done.Counts {
-			fmt.Fprintf(out, "%s: %s (%s)", ref.Bucket, english.Plural(int(n.Versions), "version", ""),
-				humanize.IBytes(n.Bytes))
-			if n.User != "" {
-				fmt.Fprintf(out, " by %s, access key %s", cli.OneLine(n.User), cli.OneLine(cmp.Or(n.AccessKey, "-")))
-			}
-			if n.PastVersions > 0 {
-				fmt.Fprintf(out, ", and %d in the history", n.PastVersions)
-			}
-			fmt.Fprintln(out)
-			versions += n.Versions + n.PastVersions
-		}
-		if done.DefaultRemains {
-			fmt.Fprintf(out, "%s: this key's change of the default retention still applies to new versions; "+
-				"revert it with \"ozone undo --settings\", and release again\n", ref.Bucket)
+		firstErr = cmp.Or(firstErr, err)
+
+		// Even a failed call reports what it has released so far.
+		printReleasedLocks(out, ref.Bucket, released)
+		for _, count := range released.Counts {
+			versions += count.Versions + count.PastVersions
 		}
 	}
-	return versions, err
+	return versions, firstErr
+}
+
+// printReleasedLocks prints how many versions in a bucket are affected by a release of object locks.
+func printReleasedLocks(out io.Writer, bucket string, released *ompb.ReleasedLocks) {
+	for _, count := range released.Counts {
+		fmt.Fprintf(out, "%s: %s (%s)", bucket, english.Plural(int(count.Versions), "version", ""),
+			humanize.IBytes(count.Bytes))
+		if count.User != "" {
+			accessKey := cmp.Or(count.AccessKey, "-")
+			fmt.Fprintf(out, " by %s, access key %s", cli.OneLine(count.User), cli.OneLine(accessKey))
+		}
+		if count.PastVersions > 0 {
+			fmt.Fprintf(out, ", and %d in the history", count.PastVersions)
+		}
+		fmt.Fprintln(out)
+	}
+	if released.DefaultRemains {
+		fmt.Fprintf(out, "%s: this key's change of the default retention still applies to new versions; "+
+			"revert it with \"ozone undo --settings\", and release again\n", bucket)
+	}
 }
 
 // presentAndDeletedBuckets returns all buckets that an access key could have reached, including those that have been

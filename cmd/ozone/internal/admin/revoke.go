@@ -20,9 +20,10 @@ import (
 // maxPasses is how often a revocation looks again while a thief is still making changes.
 const maxPasses = 50
 
-// newRevokeCommand returns "ozone admin revoke", which locks out the thief of a credential. Reverting the thief's
-// changes is left to the operator. As long as any remain, the command exits with an error, so it is repeated until it
-// succeeds.
+// newRevokeCommand returns "ozone admin revoke", which locks out the thief of a credential.
+//
+// It does not revert the thief's changes, but prints shell commands that do, and exits with an error if it has printed
+// any. The operator runs those commands and then "revoke" again, until nothing is left.
 func newRevokeCommand(s *cli.Session) *cobra.Command {
 	var yes, dryRun, lockedOut bool
 	var since string
@@ -42,7 +43,7 @@ puts the earlier value back. Nothing is reverted or deleted. The command fails w
 			} else if args[0] == "" {
 				return cli.Usagef("the name must not be empty")
 			}
-			r := &revocation{s: s, c: c, name: args[0], since: began, lockedOut: lockedOut}
+			r := &revocation{s: s, c: c, name: args[0], since: began, lockoutConfirmed: lockedOut}
 			return r.run(ctx, dryRun, yes)
 		}),
 	}
@@ -71,8 +72,8 @@ type revocation struct {
 	c     cli.Cluster
 	name  string
 	since time.Time
-	// lockedOut is the operator's word for a name that the store can neither disable nor check.
-	lockedOut bool
+	// lockoutConfirmed is the operator's word for a name that the store can neither disable nor check.
+	lockoutConfirmed bool
 
 	plan         *compromise.Plan // the latest one
 	printedSteps []string         // its steps, and those of earlier plans
@@ -81,13 +82,13 @@ type revocation struct {
 }
 
 // run disables the stolen credential and all others that its thief has gained. It then prints the thief's changes,
-// which the operator must revert by hand. Unless this is a dry run, it returns an error as long as any such change
-// remains.
+// which the operator must revert by hand. Unless this is a dry run, it fails if any such change remains.
 func (r *revocation) run(ctx context.Context, dryRun, confirmed bool) error {
-	if err := r.makePlan(ctx, time.Now()); err != nil {
+	if err := r.makePlan(ctx, time.Now()); err != nil { // also prints the planned steps
 		return err
 	}
-	var disableErr error // returned only at the end, so that the findings are printed in any case
+
+	var disableErr error
 	if !dryRun {
 		needsConsent := len(r.plan.Steps) > 0 && !confirmed
 		if needsConsent && !cli.AskYes(r.s) {
@@ -95,25 +96,25 @@ func (r *revocation) run(ctx context.Context, dryRun, confirmed bool) error {
 		}
 		disableErr = r.disable(ctx)
 	}
-	r.printLockout()
 
-	findings, listErr := r.list(ctx)
+	// Even a partial result helps the operator, so print what we know before reporting any failure.
+	r.printDisabledCredentials()
+	findings, searchErr := r.collectFindings(ctx)
 	printFindings(r.s.Out, findings)
 
-	// The revocation also fails if om has refused a step, or if the history does not go back to --since.
-	if err := errors.Join(disableErr, r.checkRefused(), listErr, r.checkHistory()); err != nil {
+	if err := errors.Join(disableErr, r.checkNoStepRefused(), searchErr, r.checkHistoryIsComplete()); err != nil {
 		return err
 	}
 	if dryRun {
 		return r.s.Printf("Nothing was changed.\n")
 	}
-	return r.conclude(findings)
+	return r.reportVerdict(findings)
 }
 
-// printLockout tells the operator which stolen credentials no longer work.
-func (r *revocation) printLockout() {
-	if len(r.plan.Disabled) > 0 {
-		fmt.Fprintf(r.s.Out, "Disabled: %s.\n", cli.OneLine(strings.Join(r.plan.Disabled, ", ")))
+// printDisabledCredentials tells the operator which stolen credentials no longer work.
+func (r *revocation) printDisabledCredentials() {
+	if len(r.plan.AlreadyDisabled) > 0 {
+		fmt.Fprintf(r.s.Out, "Disabled: %s.\n", cli.OneLine(strings.Join(r.plan.AlreadyDisabled, ", ")))
 	}
 	// Root cannot be disabled, so the operator replaces a stolen root password instead. We assume that the thief does
 	// not know the new password, and say so. The message identifies that password by its date.
@@ -123,8 +124,8 @@ func (r *revocation) printLockout() {
 	}
 }
 
-// conclude prints the last line of the output, or returns an error if the operator still has changes to revert.
-func (r *revocation) conclude(findings []compromise.Finding) error {
+// reportVerdict prints the last line of the output, or returns an error if the operator still has changes to revert.
+func (r *revocation) reportVerdict(findings []compromise.Finding) error {
 	if len(onlyToRevert(findings)) > 0 {
 		return ozerr.New(ozerr.InvalidRequest, "the revocation is not finished: "+
 			"run the commands above, except for changes that you want to keep, and then repeat this command")
@@ -158,27 +159,27 @@ func (r *revocation) makePlan(ctx context.Context, began time.Time) error {
 // One pass is not enough, because the thief can create new credentials until the gateways learn that the old ones are
 // disabled. So we repeat until a pass changes nothing, wait for the gateways, and confirm with one more pass.
 func (r *revocation) disable(ctx context.Context) error {
+	const gatewayWait = compromise.GatewayLag + time.Second // a second more, as sessions are dated in whole seconds
 	began := time.Now()
-	gatewaysUpToDate := false
+	waitedSinceLastChange := false
 	for range maxPasses {
 		foundMore, err := r.disableOnce(ctx, began)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case foundMore:
-			gatewaysUpToDate = false
-		case gatewaysUpToDate:
-			return nil
-		default:
-			// The extra second is needed because sessions are dated in whole seconds. Sleep is false if ctx has ended.
-			gatewaysUpToDate = ticks.Sleep(ctx, compromise.GatewayLag+time.Second)
 		}
+		if foundMore {
+			waitedSinceLastChange = false
+			continue
+		}
+		if waitedSinceLastChange {
+			return nil
+		}
+		waitedSinceLastChange = ticks.Sleep(ctx, gatewayWait) // false if ctx has cut the wait short
 	}
 
-	// The passes never settled. That also happens without an active thief, if om refuses to disable a role: each pass
-	// then ends the role's sessions anew. The caller reports such refusals.
 	if len(r.refused) > 0 {
-		return nil
+		// Do not blame the thief. A role that the server refuses to disable also gives every pass something to do.
+		return nil // the caller reports r.refused as an error
 	}
 	return ozerr.New(ozerr.Unavailable, "the thief is still making changes: "+
 		"disable the listed users or change the root password, and repeat the command")
@@ -195,11 +196,14 @@ func (r *revocation) disableOnce(ctx context.Context, began time.Time) (foundMor
 	if err != nil && !errors.Is(err, ozerr.PreconditionFailed) {
 		return false, fmt.Errorf("the thief may not be locked out, so repeat the command: %w", err)
 	}
-	return r.plan.Changes() != len(r.refused), nil
+	return r.plan.UpdateCount() != len(r.refused), nil
 }
 
-// checkRefused returns an error if om has refused a step. Version 1.0.0 let a thief fill a document to its last byte.
-func (r *revocation) checkRefused() error {
+// checkNoStepRefused returns an error if om has refused to disable a user or a role.
+//
+// Disabling adds a few bytes to the IAM document of the user or role, and version 1.0.0 let a thief fill a document up
+// to its size limit. So the error advises the operator to shrink the document.
+func (r *revocation) checkNoStepRefused() error {
 	if len(r.refused) == 0 {
 		return nil
 	}
@@ -207,8 +211,8 @@ func (r *revocation) checkRefused() error {
 		"Delete an access key or an inline policy of each, and repeat the command", strings.Join(r.refused, "; "))
 }
 
-// checkHistory returns an error if the store has forgotten some of what has happened since the compromise.
-func (r *revocation) checkHistory() error {
+// checkHistoryIsComplete returns an error if the store has forgotten some of what has happened since the compromise.
+func (r *revocation) checkHistoryIsComplete() error {
 	if !r.since.Before(r.plan.KnownFrom) {
 		return nil
 	}

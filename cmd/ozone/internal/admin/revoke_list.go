@@ -14,27 +14,31 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/client"
 )
 
-// list returns what the operator still has to deal with after a credential was stolen: the ways in which the thief may
-// still sign in, and the thief's changes that are still in effect. After an error, the list is incomplete.
-func (r *revocation) list(ctx context.Context) ([]compromise.Finding, error) {
-	const withLocks = true
-	changes, err := r.search(ctx, r.plan, withLocks)
+// collectFindings returns what the operator still has to deal with after a credential was stolen: the ways in which the
+// thief may still sign in, and the thief's changes that are still in effect. After an error, the list is incomplete.
+func (r *revocation) collectFindings(ctx context.Context) ([]compromise.Finding, error) {
+	const includeObjectLocks = true
+	changes, err := r.search(ctx, r.plan, includeObjectLocks)
 	if err != nil {
 		return changes, err
 	}
-	signIns, err := r.plan.SignIns(r.credentialWasUsed(changes), r.lockedOut)
+
+	wasUsed := r.credentialWasUsed(changes) // if not, the operator may have mistyped its name
+	signIns, err := r.plan.RemainingSignIns(wasUsed, r.lockoutConfirmed)
 	findings := append(signIns, changes...)
 	if err != nil {
 		return findings, err
 	}
 
-	workRemains := len(onlyToRevert(findings)) > 0 || len(r.plan.Steps) > 0
-	if workRemains {
+	hasMoreToRevert := len(onlyToRevert(findings)) > 0 // the other findings are mere warnings
+	hasMoreToDisable := len(r.plan.Steps) > 0
+	if hasMoreToRevert || hasMoreToDisable {
 		return findings, nil
 	}
+
 	// The period that the operator asked about is clean. But the compromise may have begun earlier.
-	earlier, err := r.earlierChanges(ctx)
-	return append(findings, earlier...), err
+	warnings, err := r.warnOfEarlierChanges(ctx)
+	return append(findings, warnings...), err
 }
 
 // credentialWasUsed reports whether the revocation has found any trace of the credential that the operator has named.
@@ -56,7 +60,7 @@ func (r *revocation) search(ctx context.Context, plan *compromise.Plan, withLock
 		var locks []compromise.Finding
 		changes, err := plan.InBucket(ctx, r.c.Client, bucket, deletedID(bucket), r.s.Verbose)
 		if err == nil && withLocks {
-			locks, err = r.locksIn(ctx, bucket)
+			locks, err = r.lockFindings(ctx, bucket)
 		}
 		if err != nil {
 			allErrs = errors.Join(allErrs,
@@ -71,17 +75,17 @@ func (r *revocation) search(ctx context.Context, plan *compromise.Plan, withLock
 	return found, allErrs
 }
 
-// locksIn returns a finding for each stolen credential that has changed S3 object locks in a bucket.
-//
-// Most stolen credentials are suspect up to the present. Root is suspect only until its password was replaced, so root
-// needs a second search over that shorter period.
-func (r *revocation) locksIn(ctx context.Context, bucket client.Bucket) ([]compromise.Finding, error) {
-	var openEnded time.Time
-	found, err := r.locksOfSuspectsUntil(ctx, bucket, openEnded)
+// lockFindings returns a finding for each stolen credential that has changed S3 object locks in a bucket.
+func (r *revocation) lockFindings(ctx context.Context, bucket client.Bucket) ([]compromise.Finding, error) {
+	// First search for the credentials that are still under suspicion.
+	var noEnd time.Time
+	found, err := r.locksOfSuspectsUntil(ctx, bucket, noEnd)
 	if err != nil {
 		return found, err
 	}
 
+	// If a stolen root password has been replaced, root is trusted again, so the first search has skipped root. Search
+	// for the suspects that the new password has cleared, and leave out their legitimate locks since then.
 	replacedAt, wasReplaced := r.plan.RootPasswordReplaced()
 	if !wasReplaced {
 		return found, nil
@@ -90,11 +94,9 @@ func (r *revocation) locksIn(ctx context.Context, bucket client.Bucket) ([]compr
 	return append(found, byRoot...), err
 }
 
-// locksOfSuspectsUntil returns a finding for each stolen credential that has changed S3 object locks in a bucket
-// between r.since and end. A zero end leaves the period open.
-//
-// Credentials are under suspicion for different periods, and the caller makes one call for each period. So a credential
-// is reported only if its own period has the given end.
+// locksOfSuspectsUntil examines the credentials that were under suspicion from r.since until exactly end. A zero end
+// selects those that still are. It returns a finding for each credential that has changed S3 object locks in bucket
+// during that period.
 func (r *revocation) locksOfSuspectsUntil(ctx context.Context, bucket client.Bucket,
 	end time.Time) (found []compromise.Finding, _ error) {
 	// These options name no credential, so ReleaseLocks changes nothing. It just reports who has changed locks.
@@ -102,14 +104,17 @@ func (r *revocation) locksOfSuspectsUntil(ctx context.Context, bucket client.Buc
 	report, err := r.c.ReleaseLocks(ctx, client.S3Bucket(bucket.Name), reportOnly)
 
 	for _, author := range report.Counts { // after an error, the report is partial
-		isStolen := r.plan.HasUsed(author.User, author.AccessKey)
-		if isStolen && r.plan.UsedUntil(author.User, author.AccessKey).Equal(end) {
-			found = append(found, compromise.Finding{
-				Class:    compromise.ToRevert,
-				Text:     "bucket " + bucket.Name + ": changed locks, which are final after a day",
-				Commands: []string{r.releaseCommand(author.User, author.AccessKey, end)},
-			})
+		if !r.plan.IsSuspect(author.User, author.AccessKey) {
+			continue
 		}
+		if !r.plan.SuspectUntil(author.User, author.AccessKey).Equal(end) {
+			continue // this report covers the wrong period for the author, who is left to another call
+		}
+		found = append(found, compromise.Finding{
+			Class:    compromise.ToRevert,
+			Text:     "bucket " + bucket.Name + ": changed locks, which are final after a day",
+			Commands: []string{r.releaseCommand(author.User, author.AccessKey, end)},
+		})
 	}
 	return found, err
 }
@@ -117,13 +122,12 @@ func (r *revocation) locksOfSuspectsUntil(ctx context.Context, bucket client.Buc
 // releaseCommand returns the command line that reverts what a stolen credential has done to object locks between
 // r.since and end. A zero end leaves the period open.
 func (r *revocation) releaseCommand(user, accessKey string, end time.Time) string {
-	// A session is recorded with the access key that opened it. If only the session was stolen, that key's other locks
-	// are legitimate, so the command must select by user instead.
-	const withoutUser = ""
-	keyItselfIsStolen := accessKey != "" && r.plan.HasUsed(withoutUser, accessKey)
-	selector := "--user " + cli.ShellQuote(user)
-	if keyItselfIsStolen {
+	var selector string
+	if r.plan.IsSuspectKey(accessKey) {
 		selector = cli.ShellQuote(accessKey)
+	} else {
+		// The thief had no key, or only a session that an innocent key began. That key's other locks must stay.
+		selector = "--user " + cli.ShellQuote(user)
 	}
 
 	command := "ozone admin locks release " + selector + " --since " + r.since.Format(time.RFC3339Nano)
@@ -133,22 +137,12 @@ func (r *revocation) releaseCommand(user, accessKey string, end time.Time) strin
 	return command
 }
 
-// earlierChanges returns a warning if the stolen credential also made changes before --since. Operators tend to pass
-// the time of the first visible damage, but a thief may have set up other ways in long before.
+// warnOfEarlierChanges returns a warning if the stolen credential also made changes before --since. Operators tend to
+// pass the time of the first visible damage, but the thief may have installed a back door much earlier.
 //
-// Call it only when nothing after --since is left to disable or revert. It searches the whole history, and concludes
-// that whatever it finds is older.
-func (r *revocation) earlierChanges(ctx context.Context) ([]compromise.Finding, error) {
-	beforeAllHistory := time.Unix(1, 0)
-	var neverCarriedOut time.Time // in lieu of the start of a revocation: this plan only serves the search
-	whole, err := compromise.NewPlan(ctx, r.c.Client, r.name, beforeAllHistory, neverCarriedOut)
-	if err != nil {
-		return nil, err
-	}
-	const withLocks = false
-	// The search goes on after a failure in one bucket, so its findings count even with an error.
-	found, err := r.search(ctx, whole, withLocks)
-	count := len(whole.Steps) + len(onlyToRevert(found))
+// Call it only when nothing after --since is left to disable or revert, so that every change it finds must be older.
+func (r *revocation) warnOfEarlierChanges(ctx context.Context) ([]compromise.Finding, error) {
+	count, err := r.countChangesInWholeHistory(ctx) // after an error, a partial count still deserves the warning
 	if count == 0 {
 		return nil, err
 	}
@@ -157,12 +151,30 @@ func (r *revocation) earlierChanges(ctx context.Context) ([]compromise.Finding, 
 	return []compromise.Finding{{Class: compromise.ToCheck, Text: text}}, err
 }
 
+// countChangesInWholeHistory returns how much there would be to disable or revert, apart from object locks, if the
+// credential had been stolen from the very beginning. After an error, the count is partial.
+func (r *revocation) countChangesInWholeHistory(ctx context.Context) (int, error) {
+	stolenAt := time.Unix(1, 0)   // before all history
+	var revocationStart time.Time // none, because we only inspect this plan
+	plan, err := compromise.NewPlan(ctx, r.c.Client, r.name, stolenAt, revocationStart)
+	if err != nil {
+		return 0, err
+	}
+
+	const includeObjectLocks = false
+	found, err := r.search(ctx, plan, includeObjectLocks)
+	return len(plan.Steps) + len(onlyToRevert(found)), err
+}
+
+// onlyToRevert returns the findings that the operator must act on, without those that are only to be checked.
 func onlyToRevert(found []compromise.Finding) []compromise.Finding {
 	return slices.DeleteFunc(slices.Clone(found), func(f compromise.Finding) bool {
 		return f.Class == compromise.ToCheck
 	})
 }
 
+// printFindings sorts findings by class, and prints each class under its heading. Within a class it keeps the order,
+// because the commands must run in that order.
 func printFindings(out io.Writer, found []compromise.Finding) {
 	headings := [...]string{
 		compromise.ToRevert: "Changes to revert, unless they are legitimate (an earlier value may allow more):",

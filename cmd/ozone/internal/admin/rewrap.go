@@ -79,18 +79,15 @@ func rewrapDataKeys(ctx context.Context, s *cli.Session, c cli.Cluster, before *
 	return after, err
 }
 
-// checkAllReplaced fails if, after a rewrap, objects still need an old key in the file sse.key, which the operator may
-// be about to remove. keep lists the ids of old keys that are meant to stay.
-//
-// A rewrap moves most objects to the first key in the file. Only objects encrypted with aws:kms stay behind, because
-// they are tied to the key id that their client chose. Each such id needs a new key of its own.
+// checkAllReplaced fails if objects still need an old encryption key after a rewrap, because the operator is about to
+// remove the old keys from the file sse.key. keep lists the ids of old keys that are meant to stay.
 func checkAllReplaced(ctx context.Context, c cli.Cluster, uses *ompb.KeyUses, keep []string) error {
 	gateways, err := c.RunningGateways(ctx)
 	if err != nil {
 		return err
 	}
 	if len(gateways) == 0 {
-		return nil
+		return nil // only a gateway can tell us which keys are in the file
 	}
 	keysInFile := gateways[0].EncryptionKeys // any gateway will do: a rewrap needs the same keys on all
 
@@ -104,6 +101,8 @@ func checkAllReplaced(ctx context.Context, c cli.Cluster, uses *ompb.KeyUses, ke
 	if len(stillNeeded) == 0 {
 		return nil
 	}
+	// A rewrap leaves only objects with aws:kms behind. Their clients have asked for a key by its id, such as
+	// "billing", so these objects can move only to a newer key that is also called "billing".
 	return ozerr.New(ozerr.InvalidRequest, "objects with aws:kms still need their old keys: put a new key with the "+
 		"same id before each, or leave them in sse.key and add --keep %s", strings.Join(stillNeeded, ","))
 }

@@ -39,17 +39,20 @@ minute. "ozone backup run" adds one now.
 		newResumeCommand(s), newPasswordCommand(s), newForgetCommand(s))
 }
 
-// withCode gives a code to an error of package backup, unless it begins with one.
-func withCode(err error) error {
+// withErrorCode makes sure that the message of err begins with an error code, because a failed command must print
+// "CODE message". Errors that lack a code get ozerr.Unavailable.
+func withErrorCode(err error) error {
 	if err == nil || strings.HasPrefix(err.Error(), string(ozerr.CodeOf(err))+" ") {
 		return err
 	}
 	return &ozerr.Error{Code: ozerr.Unavailable, Message: err.Error(), Err: err}
 }
 
-// open opens a backup and lists its restore points. It fails if there are none. If some may be hidden, it returns the
-// others with backend.ErrHidden.
-// Unless attacked is zero, everything that was stored after that time is ignored.
+// open opens the backup at address and lists its restore points. It fails if there are none. Unless attacked is zero,
+// everything that was stored after that time is ignored.
+//
+// In a bucket at MinIO, an attacker with write access can hide files from listings. If there are signs of that, the
+// error is backend.ErrHidden. The repository and the visible points are still returned, so that the caller can go on.
 func open(ctx context.Context, s *cli.Session, address string,
 	attacked time.Time) (*backend.Backend, []backup.Point, error) {
 	settings, err := s.OutgoingConfig()
@@ -60,22 +63,24 @@ func open(ctx context.Context, s *cli.Session, address string,
 	if err != nil {
 		return nil, nil, err
 	}
-	where := cfg.BackendOptions(address)
-	where.Attacked = attacked
+
+	opts := cfg.BackendOptions(address)
+	opts.Attacked = attacked
 	const create = false
-	repo, err := backend.Open(ctx, where, create)
+	repo, err := backend.Open(ctx, opts, create)
 	if err != nil {
-		return nil, nil, withCode(err)
+		return nil, nil, withErrorCode(err)
 	}
-	if repo.AtMinIO() {
+	if repo.AtMinIO() { // we cannot detect every way of hiding files
 		fmt.Fprintln(s.Err, "Note: at MinIO, a thief of the bucket's key can hide restore points. "+
 			"Check that the newest one has the date that you expect.")
 	}
+
 	points, err := backup.Points(ctx, repo)
 	if err == nil && len(points) == 0 {
 		err = fmt.Errorf("the backup in %s has no complete restore point yet", repo)
 	}
-	return repo, points, withCode(err)
+	return repo, points, withErrorCode(err)
 }
 
 // timeOf returns the time of a point, rounded up so that --at finds the point with it.
@@ -83,12 +88,15 @@ func timeOf(p backup.Point) string {
 	return p.Time.Add(time.Second - 1).Local().Format("2006-01-02 15:04:05 -07:00")
 }
 
-// remarksOn says if a point is of another lineage than the oldest point, and if its date cannot be true.
-func remarksOn(p, oldest backup.Point) (remarks string) {
-	if !p.Recovery().Equal(oldest.Recovery()) {
-		remarks += "  (of the store that was restored on " + p.Recovery().Format(time.DateTime) + ")"
+// remarksOn returns the notes that follow a restore point in a listing. oldest is the first point of the backup.
+func remarksOn(point, oldest backup.Point) (remarks string) {
+	// A restored store can continue the backup of its original, so one backup may hold the points of several stores.
+	// They are told apart by the time at which each store was restored.
+	storeRestoredAt := point.Recovery()
+	if isFromLaterStore := !storeRestoredAt.Equal(oldest.Recovery()); isFromLaterStore {
+		remarks += "  (of the store that was restored on " + storeRestoredAt.Format(time.DateTime) + ")"
 	}
-	if p.InFuture() {
+	if point.InFuture() {
 		remarks += "  (in the future: a clock is or was wrong)"
 	}
 	return remarks
@@ -103,27 +111,42 @@ func newListCommand(s *cli.Session) *cobra.Command {
 "restore --point" accepts. It needs no running store.
 
   ozone backup list /mnt/usb/store1`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			// If some points may be hidden, the visible ones are printed before the command fails.
-			repo, points, openErr := open(cmd.Context(), s, args[0], time.Time{})
-			if len(points) == 0 || backend.UnlessHidden(openErr) != nil {
-				return openErr
-			}
-			points, junk, err := backup.Genuine(cmd.Context(), repo, points)
-			for _, why := range junk {
-				fmt.Fprintf(s.Err, "Warning: %v, and is left out.\n", why)
-			}
-			if err == nil && len(points) == 0 {
-				err = fmt.Errorf("the backup in %s has no restore point that can be read", repo)
-			}
-			if err == nil {
-				err = printPoints(s, points, all)
-			}
-			return cmp.Or(openErr, withCode(err))
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return runList(cmd.Context(), s, args[0], all) },
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "one line for each restore point")
 	return cmd
+}
+
+// runList prints the restore points of the backup at address: one line per day, or per point if all is set.
+func runList(ctx context.Context, s *cli.Session, address string, all bool) error {
+	var noCutoff time.Time
+	repo, points, err := open(ctx, s, address, noCutoff)
+	if errors.Is(err, backend.ErrHidden) && len(points) > 0 {
+		// An attacker may have hidden some points. Show the visible ones if we can, but fail with that warning.
+		_ = printReadablePoints(ctx, s, repo, points, all)
+		return err
+	}
+	if err != nil {
+		return err
+	}
+	return withErrorCode(printReadablePoints(ctx, s, repo, points, all))
+}
+
+// printReadablePoints lists the restore points whose files can be read, and warns of the others. It prints one line per
+// day, or per point if all is set.
+func printReadablePoints(ctx context.Context, s *cli.Session, repo *backend.Backend, points []backup.Point,
+	all bool) error {
+	readable, unreadable, err := backup.SeparateUnreadable(ctx, repo, points)
+	for _, why := range unreadable {
+		fmt.Fprintf(s.Err, "Warning: %v, and is left out.\n", why)
+	}
+	if err != nil {
+		return err
+	}
+	if len(readable) == 0 {
+		return fmt.Errorf("the backup in %s has no restore point that can be read", repo)
+	}
+	return printPoints(s, readable, all)
 }
 
 // printPoints lists restore points, which must be sorted oldest first. The points of one day share a line that names
@@ -209,36 +232,41 @@ func newVerifyCommand(s *cli.Session) *cobra.Command {
 To try the encryption keys of the objects, the command unpacks the metadata in TMPDIR.
 
   ozone backup verify /mnt/usb/store1`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			repo, points, err := open(cmd.Context(), s, args[0], time.Time{})
-			if err != nil {
-				return err
-			}
-			bar := cli.NewProgress(s.Err, -1, "verifying")
-			v, err := backup.Verify(cmd.Context(), repo, points, bar.Add)
-			bar.Close()
-			if err != nil {
-				return withCode(err)
-			}
-			for _, junk := range v.Junk {
-				fmt.Fprintf(s.Err,
-					"Warning: %v, but was never a restore point of this backup. Who else writes there?\n", junk)
-			}
-			if len(v.Broken) == 0 {
-				err := cmp.Or(verifyKeys(cmd.Context(), s, repo, v), repo.VerifyKeyFiles(cmd.Context()))
-				if err != nil {
-					return withCode(err)
-				}
-				return s.Printf("%s can be restored; %s were read.\n",
-					english.Plural(len(v.Intact), "restore point", ""),
-					humanize.IBytes(v.Bytes))
-			}
-			for _, damage := range v.Damage {
-				fmt.Fprintln(s.Err, damage)
-			}
-			return brokenPoints(v)
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return runVerify(cmd.Context(), s, args[0]) },
 	}
+}
+
+// runVerify reads the whole backup at address, and fails unless all its restore points can be restored.
+func runVerify(ctx context.Context, s *cli.Session, address string) error {
+	var noCutoff time.Time
+	repo, points, err := open(ctx, s, address, noCutoff)
+	if err != nil {
+		return err
+	}
+
+	const unknownSize = -1
+	bar := cli.NewProgress(s.Err, unknownSize, "verifying")
+	verdict, err := backup.Verify(ctx, repo, points, bar.Add)
+	bar.Close()
+	if err != nil {
+		return withErrorCode(err)
+	}
+	for _, junk := range verdict.Junk {
+		fmt.Fprintf(s.Err, "Warning: %v, but was never a restore point of this backup. Who else writes there?\n", junk)
+	}
+	if len(verdict.Broken) > 0 {
+		for _, damage := range verdict.Damage {
+			fmt.Fprintln(s.Err, damage)
+		}
+		return brokenPointsError(verdict)
+	}
+
+	// The data are intact. A restore also needs the keys of encrypted objects, and the key of the backup itself.
+	if err := cmp.Or(verifyKeys(ctx, s, repo, verdict), repo.VerifyKeyFiles(ctx)); err != nil {
+		return withErrorCode(err)
+	}
+	return s.Printf("%s can be restored; %s were read.\n",
+		english.Plural(len(verdict.Intact), "restore point", ""), humanize.IBytes(verdict.Bytes))
 }
 
 // verifyKeys checks that the encryption keys for the objects of all intact restore points are available.
@@ -286,19 +314,24 @@ func tryKeys(ctx context.Context, s *cli.Session, repo *backend.Backend, point *
 	return err
 }
 
-// brokenPoints returns the error for a backup with damaged restore points. It advises against deleting files, because a
-// damaged pack may have the only copy of many intact objects.
-func brokenPoints(v backup.Verdict) error {
-	newest := "none"
-	if len(v.Intact) > 0 {
-		newest = timeOf(v.Intact[len(v.Intact)-1])
+// brokenPointsError returns the error for a backup in which some restore points cannot be fully restored.
+func brokenPointsError(verdict backup.Verdict) error {
+	newestIntact := "none"
+	if len(verdict.Intact) > 0 {
+		newestIntact = timeOf(verdict.Intact[len(verdict.Intact)-1])
 	}
-	advice := "Keep the damaged files, because a restore still reads their intact parts. Only if the original store " +
-		`still runs and has all its objects, move them aside and restart it, or repeat "ozone backup run": new ` +
-		"restore points are then complete"
-	if len(v.Damage) == 0 {
+
+	var advice string
+	if hasDamagedFiles := len(verdict.Damage) > 0; hasDamagedFiles {
+		// A damaged file may hold the only copy of many intact objects. Removing it makes the store send them again,
+		// which is safe only if the store still has them.
+		advice = "Keep the damaged files, because a restore still reads their intact parts. " +
+			"Only if the original store still runs and has all its objects, " +
+			`move them aside and restart it, or repeat "ozone backup run": new restore points are then complete`
+	} else {
+		// All files are as they were written, so the points were incomplete from the start.
 		advice = `They lack objects that the store could not read: see "ozone admin container report"`
 	}
 	return ozerr.New(ozerr.ChecksumMismatch, "%d of %d restore points are damaged; the newest intact one: %s. %s",
-		len(v.Broken), len(v.Broken)+len(v.Intact), newest, advice)
+		len(verdict.Broken), len(verdict.Broken)+len(verdict.Intact), newestIntact, advice)
 }

@@ -10,8 +10,8 @@ import (
 )
 
 func TestErrorsHaveOneCode(t *testing.T) {
-	for _, err := range []error{errors.New("down"), ozerr.New(ozerr.Unavailable, "down"), withCode(errors.New("down"))} {
-		if got := withCode(err).Error(); got != "UNAVAILABLE down" {
+	for _, err := range []error{errors.New("down"), ozerr.New(ozerr.Unavailable, "down"), withErrorCode(errors.New("down"))} {
+		if got := withErrorCode(err).Error(); got != "UNAVAILABLE down" {
 			t.Errorf("%v becomes %q", err, got)
 		}
 	}
@@ -19,7 +19,7 @@ func TestErrorsHaveOneCode(t *testing.T) {
 
 // After a total loss, a damaged pack has the only copy of its other objects.
 func TestVerifyAdvisesToKeepDamagedFiles(t *testing.T) {
-	got := brokenPoints(backup.Verdict{Broken: make([]backup.Point, 1), Damage: []error{errors.New("a pack")}}).Error()
+	got := brokenPointsError(backup.Verdict{Broken: make([]backup.Point, 1), Damage: []error{errors.New("a pack")}}).Error()
 	if !strings.Contains(got, "Keep the damaged files") || strings.Contains(strings.ToLower(got), "delete") {
 		t.Error(got)
 	}

@@ -37,7 +37,7 @@ The data are not encrypted again. If an attacker has had the old password, begin
 			}
 			repo, err := backend.Open(cmd.Context(), cfg.BackendOptions(args[0]), false)
 			if err != nil {
-				return withCode(err)
+				return withErrorCode(err)
 			}
 			var oldRemains bool
 			change := func() (err error) {
@@ -53,7 +53,7 @@ The data are not encrypted again. If an attacker has had the old password, begin
 			if oldRemains {
 				fmt.Fprintln(s.Err, "Warning: the old password works too, until the locks of the old key files end.")
 			}
-			return s.PrintIfOK(withCode(err), "The password is changed. Start the store with the new one.\n")
+			return s.PrintIfOK(withErrorCode(err), "The password is changed. Start the store with the new one.\n")
 		},
 	}
 }

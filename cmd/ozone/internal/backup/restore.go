@@ -13,8 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dustin/go-humanize"
-	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/backup"
@@ -86,15 +84,16 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 				return err
 			}
 			if r.bucket != "" {
-				return withCode(r.restoreBucket(cmd.Context(), args[0], repo, point))
+				return withErrorCode(r.restoreBucket(cmd.Context(), args[0], repo, point))
 			}
+			// Under sudo, create the files as the owner of the target folder, so that the server can open them.
 			var result restore.Result
 			err = cli.AsOwner(r.keysDir(), func() error {
 				result, err = r.restore(cmd.Context(), repo, point)
 				return err
 			})
 			if err != nil {
-				return withCode(err)
+				return withErrorCode(err)
 			}
 			return r.explain(repo, point, result, args[1:])
 		},
@@ -105,15 +104,15 @@ func newRestoreCommand(s *cli.Session) *cobra.Command {
 	f.Var(cli.Parsed(&r.Attacked, "time", "", parseTime), "attacked", "ignore what was stored in the bucket after this")
 	f.StringVar(&r.wish.Name, "point", "", "the restore point with this `name`, as \"ozone backup list\" shows it")
 	f.BoolVar(&r.Incomplete, "incomplete", false, "use a restore point although some of its objects are missing")
-	f.StringVar(&r.Dir, "om-dir", "", "for a cluster: the metadata `directory` of its first OM (ozone.om.db.dirs)")
-	f.StringVar(&r.ID, "id", "", "for a cluster: the `id` of that OM (default: ozone.om.node.id)")
+	f.StringVar(&r.OMDir, "om-dir", "", "for a cluster: the metadata `directory` of its first OM (ozone.om.db.dirs)")
+	f.StringVar(&r.OMID, "id", "", "for a cluster: the `id` of that OM (default: ozone.om.node.id)")
 	f.StringVar(&r.bucket, "bucket", "", "copy only the bucket with this `name` into a running store")
 	f.StringVarP(&r.endpoint, "endpoint", "e", "", "for --bucket: the `URL` of that store's S3 gateway")
 	return cmd
 }
 
 func (r *restoring) checkOptions() error {
-	forCluster := r.Dir != ""
+	forCluster := r.OMDir != ""
 	forMachine := r.folders != nil
 	makesNewStore := forCluster || forMachine
 	switch {
@@ -137,10 +136,14 @@ func parseTime(text string) (time.Time, error) {
 	return t, nil
 }
 
+// isForCluster reports whether the new store is a cluster. The user then names only om's directory, with --om-dir. For
+// a store on one machine, the user names data folders instead.
+func (r *restoring) isForCluster() bool { return r.folders == nil }
+
 // keysDir returns where the keys of server-side encryption go.
 func (r *restoring) keysDir() string {
-	if r.folders == nil {
-		return r.Dir
+	if r.isForCluster() {
+		return r.OMDir
 	}
 	return r.folders[0]
 }
@@ -186,7 +189,7 @@ func (r *restoring) openBackup(ctx context.Context, address string) (*backend.Ba
 
 	cause := errors.Unwrap(err) // the bare message, without the error code that open has put in front
 	if !r.Incomplete {
-		return nil, nil, withCode(fmt.Errorf("%w. --incomplete uses the restore points that are left", cause))
+		return nil, nil, withErrorCode(fmt.Errorf("%w. --incomplete uses the restore points that are left", cause))
 	}
 	fmt.Fprintf(r.Err, "Warning: %v.\n", cause)
 	return repo, points, nil
@@ -211,7 +214,7 @@ func (r *restoring) withAdvice(err error) error {
 		}
 		return ozerr.New(ozerr.InvalidArgument, "%v. Choose %s", err, strings.Join(choices, ", or "))
 	case !errors.Is(err, backup.ErrNoSuchPoint):
-		return withCode(err)
+		return withErrorCode(err)
 	case r.wish.Name != "":
 		return ozerr.New(ozerr.InvalidArgument, `%v: "ozone backup list --all" shows the names`, err)
 	}
@@ -228,9 +231,9 @@ func (r *restoring) restore(ctx context.Context, repo *backend.Backend,
 		return restore.Result{}, err
 	}
 	// Complete the id and the directory of the new om. For a cluster, --om-dir has set the directory.
-	r.ID = cmp.Or(r.ID, settings.String("ozone.om.node.id"))
-	if r.folders != nil {
-		r.Dir = filepath.Join(r.folders[0], "om")
+	r.OMID = cmp.Or(r.OMID, settings.String("ozone.om.node.id"))
+	if !r.isForCluster() {
+		r.OMDir = filepath.Join(r.folders[0], "om")
 	}
 	if err := r.prepareFolders(); err != nil {
 		return restore.Result{}, err
@@ -243,7 +246,7 @@ func (r *restoring) restore(ctx context.Context, repo *backend.Backend,
 		}
 	}()
 	// This directory marks the restore as unfinished: no store starts here until the metadata are complete.
-	if err := atomicfile.MkdirAll(filepath.Join(r.Dir, raftnode.BuildingDir), 0o750); err != nil {
+	if err := atomicfile.MkdirAll(filepath.Join(r.OMDir, raftnode.BuildingDir), 0o750); err != nil {
 		return restore.Result{}, err
 	}
 	if err := writeKeyFiles(keyFiles); err != nil {
@@ -256,8 +259,7 @@ func (r *restoring) restore(ctx context.Context, repo *backend.Backend,
 // free space of each data folder in r.Free.
 func (r *restoring) prepareFolders() error {
 	tolerated := []string{"lost+found"}
-	if err := raftnode.CheckNotRestoring(r.Dir); err != nil {
-		// An earlier restore was interrupted. Its leftovers must not block this attempt.
+	if mayHaveInterruptedRestore(r.OMDir) { // its leftovers must not block this attempt
 		tolerated = append(tolerated, "om", raftnode.BuildingDir, "in_use.lock", "secret.key", disks.SSEKey,
 			adminkey.FileName)
 	}
@@ -268,15 +270,19 @@ func (r *restoring) prepareFolders() error {
 	}
 	r.Free = freeBytes
 
-	_, err = makeEmptyFolders([]string{r.Dir}, tolerated)
+	_, err = makeEmptyFolders([]string{r.OMDir}, tolerated)
 	return err
 }
+
+// mayHaveInterruptedRestore reports whether a restore into omDir has begun but not finished. It is also true if the
+// directory cannot be examined.
+func mayHaveInterruptedRestore(omDir string) bool { return raftnode.CheckNotRestoring(omDir) != nil }
 
 // keyFiles returns the contents of the new store's key files, by path.
 func (r *restoring) keyFiles(point *backup.Loaded) map[string][]byte {
 	base := baseOf(point)
 	return map[string][]byte{
-		filepath.Join(r.Dir, "secret.key"):       secretKeyFile(base.SecretKey),
+		filepath.Join(r.OMDir, "secret.key"):     secretKeyFile(base.SecretKey),
 		filepath.Join(r.keysDir(), disks.SSEKey): base.EncryptionKeys,
 	}
 }
@@ -297,18 +303,27 @@ func writeKeyFiles(contentByPath map[string][]byte) error {
 // restoreMetadata builds om's database from a restore point, and shows a progress bar meanwhile.
 func (r *restoring) restoreMetadata(ctx context.Context, repo *backend.Backend, point *backup.Loaded,
 	settings *conf.Config) (restore.Result, error) {
-	bar := cli.NewProgress(r.Err, -1, "metadata")
+	const unknownSize = -1
+	bar := cli.NewProgress(r.Err, unknownSize, "metadata")
 	defer bar.Close()
-	r.Progress = bar.Add
 
-	// Restore checks that every object's encryption key is available. So a failure to read the configured keys is not
-	// fatal here; their file often does not exist yet. The error is kept for a warning in addConfiguredKeys.
+	r.Options.Progress = bar.Add
+	r.Options.Keyrings = r.loadKeyrings(point, settings)
+	return restore.Restore(ctx, repo, point, r.Options)
+}
+
+// loadKeyrings returns the encryption keys that are available for restored objects: the keys that are stored in the
+// restore point, and the keys in the user's settings.
+func (r *restoring) loadKeyrings(point *backup.Loaded, settings *conf.Config) []backup.Keyring {
+	// The configured key file often does not exist yet, so an error is only kept for a later warning. If an object
+	// needs a key from that file, the restore reports the key as missing.
 	r.configuredKeys, r.configuredKeysErr = backup.EncryptionKeys(settings)
-	r.Keyrings = keyrings(point, r.configuredKeys)
+
+	// The new store's key file gets only the keys from the restore point. The user must pass on any others.
 	if hasExtraKeys(r.configuredKeys, point) {
 		warnOfExtraKeys(r.Session, point)
 	}
-	return restore.Restore(ctx, repo, point, r.Options)
+	return keyrings(point, r.configuredKeys)
 }
 
 // keyrings parses the encryption keys that are stored in a restore point, and those from the user's settings.
@@ -346,6 +361,7 @@ func warnOfExtraKeys(s *cli.Session, point *backup.Loaded) {
 // baseOf returns the full backup on which a restore point builds. It has the store's keys and security mode.
 func baseOf(point *backup.Loaded) *backuppb.Point { return point.Files[0] }
 
+// secretKeyFile formats concatenated binary keys as the content of the file secret.key: one key per line, in hex.
 func secretKeyFile(keys []byte) (text []byte) {
 	for key := range slices.Chunk(keys, keyfile.Size) {
 		text = fmt.Appendf(text, "%x\n", key)
@@ -353,16 +369,18 @@ func secretKeyFile(keys []byte) (text []byte) {
 	return text
 }
 
-// cleanUp removes what a failed restore has created, so that the folders are empty again. keys has the key files by
-// their paths. Errors are ignored, because the next attempt reports any file that is in its way.
-func (r *restoring) cleanUp(keys map[string][]byte) {
-	for path := range keys {
+// cleanUp removes what a failed restore has created, so that the folders are empty again. Errors are ignored, because
+// the next attempt reports any file that is in its way.
+func (r *restoring) cleanUp(keyFilesByPath map[string][]byte) {
+	for path := range keyFilesByPath {
 		_ = os.Remove(path)
 	}
-	_ = os.Remove(filepath.Join(r.Dir, raftnode.BuildingDir))
-	_ = os.Remove(filepath.Join(r.Dir, "in_use.lock"))
-	if r.folders != nil { // otherwise the user has named this directory
-		_ = os.Remove(r.Dir)
+	_ = os.Remove(filepath.Join(r.OMDir, raftnode.BuildingDir))
+	_ = os.Remove(filepath.Join(r.OMDir, "in_use.lock"))
+
+	// For a cluster, om's directory is the user's own. On a single machine, we have created it in a data folder.
+	if !r.isForCluster() {
+		_ = os.Remove(r.OMDir)
 	}
 }
 
@@ -403,110 +421,4 @@ func makeEmptyFolders(folders, ignored []string) (free []uint64, err error) {
 		free[i] /= sharers[device]
 	}
 	return free, nil
-}
-
-// describe says what was restored.
-func (r *restoring) describe(point *backup.Loaded, result restore.Result) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "Restored the metadata of %s: %s, and %s of data in the backup.\n", timeOf(point.Point),
-		english.Plural(int(result.Objects), "version", ""), humanize.IBytes(result.Bytes))
-	if len(result.Excluded) > 0 {
-		fmt.Fprintf(&b, "These buckets are empty, because the backup has left them out (mini.backup.exclude): %s\n",
-			strings.Join(result.Excluded, ", "))
-	}
-	if result.Lacking > 0 {
-		fmt.Fprintf(&b, "%s missing. \"ozone admin container report\" will list the objects.\n",
-			english.Plural(int(result.Lacking), "block is", "blocks are"))
-	}
-	if len(result.MissingKeys) > 0 {
-		fmt.Fprintf(&b, "Some objects cannot be read without these encryption keys: %s.\n",
-			strings.Join(result.MissingKeys, ", "))
-	}
-	if len(result.Changed) > 0 && len(r.folders) == 1 {
-		b.WriteString("With one folder, all objects have a single copy.\n")
-	} else if len(result.Changed) > 0 {
-		fmt.Fprintf(&b, "There are too few disks for the redundancy of these buckets, so they get the default: %s\n",
-			strings.Join(result.Changed[:min(len(result.Changed), 20)], " "))
-	}
-	if result.SingleCopies {
-		b.WriteString("Some buckets have one copy. For more, run: " +
-			"ozone sh bucket set-replication-config /s3v/BUCKET -t EC -r auto\n")
-	}
-	if result.Load > 1 {
-		fmt.Fprintf(&b, "These disks are too small for more than a trial: the data with their redundancy need "+
-			"%.0f %% of the free space.\n", 100*result.Load)
-	}
-	return b.String()
-}
-
-// explain prints what was restored, and what to do next. folderArgs are the folders as the user has typed them.
-func (r *restoring) explain(repo *backend.Backend, point *backup.Loaded, result restore.Result,
-	folderArgs []string) error {
-	wasAttacked := !r.Attacked.IsZero()
-
-	var b strings.Builder
-	b.WriteString(r.describe(point, result))
-	if baseOf(point).EncryptionKeys == nil {
-		b.WriteString(
-			"This restore point has no keys for server-side encryption. If the store had any, name them again.\n")
-	}
-	b.WriteString(aboutRootKeys(result.IAM.RootKeys(), wasAttacked))
-	b.WriteString(whatToBring(result.IAM.ExpectsHTTPS()))
-	b.WriteString(r.startInstructions(repo, point, folderArgs))
-	b.WriteString("\nThe store is a trial, which reads its objects from the backup. When you have checked it, and\n" +
-		"the original is gone for good, run \"ozone backup resume\".\n")
-	if wasAttacked {
-		b.WriteString("Do not back up to this repository again, because the attacker may know its password.\n")
-	}
-	return r.Printf("%s", b.String())
-}
-
-// startInstructions tells the user how to start the restored store. The suggested command repeats folderArgs, the
-// folders as they were typed, such as /disk{1...6}. r.folders is the expanded list.
-func (r *restoring) startInstructions(repo *backend.Backend, point *backup.Loaded, folderArgs []string) string {
-	variables := r.backupVariables(repo.String())
-	if isCluster := r.folders == nil; isCluster {
-		return r.howToStartCluster(variables, point)
-	}
-	// "ozone local run" is meant for a store without authentication in a single folder.
-	if !baseOf(point).Secure && len(r.folders) <= 1 {
-		return howToStart(variables, "local run --data-dir", folderArgs[:1])
-	}
-	return "Set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD again.\n" + howToStart(variables, "server", folderArgs)
-}
-
-// backupVariables returns the environment variables that name the repository for the restored store, as NAME=VALUE.
-func (r *restoring) backupVariables(address string) []string {
-	if scheme, rest, isURL := strings.Cut(address, "://"); isURL {
-		address = scheme + "://KEY:SECRET@" + rest
-	}
-	if r.Attacked.IsZero() {
-		return []string{"OZONE_BACKUP_TO=" + cli.ShellWord(address)}
-	}
-	// After an attack, the store must only read the repository. The shell may still name it as the target.
-	return []string{"OZONE_BACKUP_TO=", "OZONE_BACKUP_FROM=" + cli.ShellWord(address)}
-}
-
-// howToStartCluster says in which order the servers of a restored cluster start, and which settings and keys they need.
-func (r *restoring) howToStartCluster(variables []string, point *backup.Loaded) string {
-	base := baseOf(point)
-	advice := fmt.Sprintf("Start this metadata server, then empty datanodes and other metadata servers, "+
-		"and gateways with\n\n  OZONE_BACKUP_PASSWORD\n  %s\n", strings.Join(variables, "\n  "))
-	if base.EncryptionKeys != nil {
-		advice += fmt.Sprintf("  ozone.s3g.sse.key.file: a copy of %s\n", filepath.Join(r.Dir, disks.SSEKey))
-	}
-	if base.Secure {
-		advice += "\nThe metadata server creates a new admin.key for all servers. " +
-			"Other metadata servers also need its secret.key.\n"
-	}
-	return advice
-}
-
-// howToStart returns the advice with the command line. Without quotes, a space in a path would start an empty store.
-func howToStart(variables []string, command string, folders []string) string {
-	for _, folder := range folders {
-		command += " " + cli.ShellWord(folder)
-	}
-	return fmt.Sprintf("Start the store, with OZONE_BACKUP_PASSWORD still set:\n\n  %s ozone %s\n",
-		strings.Join(variables, " "), command)
 }

@@ -66,7 +66,7 @@ func (r *restoring) prepareTemporaryStore(ctx context.Context, dir string, repo 
 	point *backup.Loaded) error {
 	r.folders = []string{dir}
 	// The temporary store will run with default settings, so its om must have the default id.
-	r.ID = conf.Default().String("ozone.om.node.id")
+	r.OMID = conf.Default().String("ozone.om.node.id")
 	// Tolerate missing objects, since they may be in other buckets. If r.bucket lacks any, the copy will fail for them.
 	r.Incomplete = true
 

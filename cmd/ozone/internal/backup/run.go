@@ -70,48 +70,64 @@ than mini.backup.keep (30 days). An interrupted run continues where it was.
 
 // backUp adds a restore point of store, including its encryption keys, to the backup in repository.
 func (o runOptions) backUp(ctx context.Context, s *cli.Session, settings *conf.Config, store backup.Store,
-	omAddress, repository string) (err error) {
+	omAddress, repository string) error {
 	// A clone of a store must not write to the backup of its original.
 	if err := checkStoreIsOriginal(localStore(s, omAddress)); err != nil {
 		return err
 	}
-
-	if store.EncryptionKeys, err = encryptionKeys(s, settings, omAddress); err != nil {
-		return withCode(err)
+	if err := o.loadEncryptionKeys(ctx, s, settings, &store, omAddress); err != nil {
+		return err
 	}
-	if err := checkKeysMatchGateways(ctx, &store, o.withoutKeys); err != nil {
+	if err := o.writeRestorePoint(ctx, s, settings, store, repository); err != nil {
 		return err
 	}
 
-	cfg, err := backup.FromConf(settings)
-	if err != nil {
-		return err
-	}
-	// The command often shares a container with the store, so it takes only part of the memory: as much as a gateway.
-	cfg.Memory = cfg.Memory.Gateway()
-	if err := runAsOwner(ctx, s, store, cfg, repository, o.create); err != nil {
-		return withCode(err)
-	}
-
-	if o.withoutKeys {
+	if o.withoutKeys { // the user accepts that keys may be missing
 		return nil
 	}
 	// Test the keys against the objects last, because a lost key must not prevent the backup.
 	return store.TryKeys(ctx)
 }
 
-// runAsOwner makes a restore point. The files in a folder go to its owner, whose server may continue the backup.
-func runAsOwner(ctx context.Context, s *cli.Session, store backup.Store, cfg backup.Config, repository string,
-	create bool) error {
-	write := func() error {
-		repo, err := backup.OpenForWriting(ctx, cfg.BackendOptions(repository), create)
+// loadEncryptionKeys puts the keys of server-side encryption into store, so that they become part of the backup. The
+// flag --without-keys only makes them optional: keys that can be found are backed up in any case.
+func (o runOptions) loadEncryptionKeys(ctx context.Context, s *cli.Session, settings *conf.Config, store *backup.Store,
+	omAddress string) error {
+	keys, err := encryptionKeys(s, settings, omAddress)
+	if err != nil {
+		return withErrorCode(err)
+	}
+	store.EncryptionKeys = keys
+	return checkKeysMatchGateways(ctx, store, o.withoutKeys)
+}
+
+// writeRestorePoint opens the backup in repository, and adds the current state of store to it.
+func (o runOptions) writeRestorePoint(ctx context.Context, s *cli.Session, settings *conf.Config, store backup.Store,
+	repository string) error {
+	cfg, err := backup.FromConf(settings)
+	if err != nil {
+		return err
+	}
+	// The command often shares a container with the store, so it takes only part of the memory: as much as a gateway.
+	cfg.Memory = cfg.Memory.Gateway()
+
+	err = asRepositoryOwner(repository, func() error {
+		repo, err := backup.OpenForWriting(ctx, cfg.BackendOptions(repository), o.create)
 		if err != nil {
 			return err
 		}
 		return run(ctx, s, store, repo, cfg)
-	}
-	if _, err := os.Stat(repository); err != nil { // a bucket, or a new folder
-		return write()
+	})
+	return withErrorCode(err)
+}
+
+// asRepositoryOwner calls write as the Unix user who owns the folder of a backup repository.
+//
+// This matters when the command runs as root. A server that runs as the folder's owner may continue the backup later,
+// and must be able to open the new files.
+func asRepositoryOwner(repository string, write func() error) error {
+	if _, err := os.Stat(repository); err != nil {
+		return write() // there is no owner: the repository is a bucket, or a folder that does not exist yet
 	}
 	return cli.AsOwner(repository, write)
 }
@@ -132,7 +148,7 @@ func localStore(s *cli.Session, omAddress string) discovery.Store {
 // checkStoreIsOriginal keeps a copy of a store from adding the newest restore point to the backup of its original.
 func checkStoreIsOriginal(local discovery.Store) error {
 	if local.Data == "" {
-		return nil
+		return nil // the store does not run on this machine, so we cannot look at its folders
 	}
 	if isCopy, err := presence.Exists(filepath.Join(local.Data, disks.CopyFile)); !isCopy {
 		return err

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,35 +102,38 @@ func (s *Session) OMs(host string) (addresses []string, key []byte, err error) {
 	return addresses, key, err
 }
 
-// omAddresses returns the addresses of om: that of --om, or else host, which comes from a URI, or else the configured
-// ones. A URI may also have the name of the configured service, which stands for the whole group of oms.
-func (s *Session) omAddresses(c *conf.Config, host string) ([]string, error) {
-	service, err := c.Service()
+// omAddresses returns the addresses of the metadata servers (oms) that a command should call. The flag --om takes
+// precedence over uriHost, the host in the command's URI. Without either, the configuration decides.
+func (s *Session) omAddresses(c *conf.Config, uriHost string) ([]string, error) {
+	service, err := c.Service() // the name of a configured group of oms, or ""
 	if err != nil {
 		return nil, ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
 	}
-	uriNamesOM := host != "" && host != service
-	isOverridden := s.om != "" || uriNamesOM
-	if service != "" && !isOverridden {
+	if uriHost == service {
+		uriHost = "" // not a real host: the URI just refers to the configured group
+	}
+	override := cmp.Or(s.om, uriHost)
+
+	if override == "" && service != "" {
 		oms, err := c.OMAddresses()
 		return oms, ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
 	}
-	// There is a single address. The configured one also supplies the port if --om or the URI has none.
+
+	// We call a single om. The configured address is needed even with an override, for which it is the source of the
+	// default port.
 	configured := c.Dial(OMAddressKey)
-	_, port, err := net.SplitHostPort(configured)
+	_, defaultPort, err := net.SplitHostPort(configured)
 	if err != nil {
 		return nil, ozerr.New(ozerr.InvalidArgument,
 			"no metadata server is configured: set %s or use --om host:port", OMAddressKey)
 	}
-	switch {
-	case s.om != "":
-		return []string{withPort(s.om, port)}, nil
-	case host != "":
-		return []string{withPort(host, port)}, nil
+	if override != "" {
+		return []string{withPort(override, defaultPort)}, nil
 	}
 	return []string{configured}, nil
 }
 
+// withPort appends port to host, unless host has a port already. An IPv6 address may come with or without brackets.
 func withPort(host, port string) string {
 	if _, _, err := net.SplitHostPort(host); err == nil {
 		return host

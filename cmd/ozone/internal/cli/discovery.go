@@ -58,8 +58,10 @@ func configuresService(config *conf.Config) bool {
 	return err != nil || service != ""
 }
 
-// defaultStore chooses a running store for a command that names no address. A single store is used wherever it listens.
-// Of several stores, only the one at the default address is. If the user could mean another, it prints its choice.
+// defaultStore chooses among the stores that run on this machine, for a command that names no address.
+//
+// If only one store runs, it is chosen wherever it listens. If several run, the store at defaultAddress is chosen.
+// Whenever the user could have meant another store, a note says which store is used.
 func (s *Session) defaultStore(stores []discovery.Store, defaultAddress string) (discovery.Store, error) {
 	atDefault := indexOfStore(stores, defaultAddress)
 	if len(stores) == 1 {
@@ -79,20 +81,20 @@ func (s *Session) defaultStore(stores []discovery.Store, defaultAddress string) 
 }
 
 // indexOfStore returns the index of the local store that an om address refers to, or -1.
-//
-// If no store listens at the default address, that address refers to the first store that is part of a cluster. A
-// single server may have grown into that cluster, and still have the default address in its settings.
 func indexOfStore(stores []discovery.Store, address string) int {
 	listensThere := func(store discovery.Store) bool { return SameOM(store.OM, address) }
 	if i := slices.IndexFunc(stores, listensThere); i >= 0 {
 		return i
 	}
 
+	// Nothing listens there. But when a store is extended from one machine to a cluster, the user's settings may still
+	// have the default address from before. So take that address to mean the local server of a cluster.
 	const defaultAddress = "localhost:9862"
-	if !SameOM(defaultAddress, address) {
-		return -1
+	if SameOM(defaultAddress, address) {
+		isInCluster := func(store discovery.Store) bool { return store.Cluster != nil }
+		return slices.IndexFunc(stores, isInCluster)
 	}
-	return slices.IndexFunc(stores, func(store discovery.Store) bool { return store.Cluster != nil })
+	return -1
 }
 
 func (s *Session) hasListener(address string) bool { return s.Listens != nil && s.Listens(address) }
@@ -161,17 +163,17 @@ func choices(stores []discovery.Store) string {
 	return strings.Join(out, ", ")
 }
 
-// SameOM reports whether two addresses name the same om. here is that of a store on this machine, and called is the one
-// that a command uses. Local hosts count as equal.
-func SameOM(here, called string) bool {
-	host, port, err := net.SplitHostPort(here)
-	calledHost, calledPort, calledErr := net.SplitHostPort(called)
-	if err != nil || calledErr != nil {
+// SameOM reports whether a command that dials dialAddress means the om that listens at listenAddress on this machine.
+// Hosts such as localhost, 127.0.0.1 and 0.0.0.0 count as equal.
+func SameOM(listenAddress, dialAddress string) bool {
+	listenHost, listenPort, listenErr := net.SplitHostPort(listenAddress)
+	dialHost, dialPort, dialErr := net.SplitHostPort(dialAddress)
+	if listenErr != nil || dialErr != nil {
 		return false
 	}
-	bothLocal := isLocal(host) && isLocal(calledHost)
-	sameHost := host == calledHost || bothLocal
-	return sameHost && port == calledPort
+	bothLocal := isLocal(listenHost) && isLocal(dialHost)
+	sameHost := listenHost == dialHost || bothLocal
+	return sameHost && listenPort == dialPort
 }
 
 func isLocal(host string) bool {

@@ -11,14 +11,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
-// RecordedName returns the name under which the history has the changes of somebody: ompb.Root for root's login name,
-// and iam.Person.Actor for a person from an identity provider. Any other name stays as it is. People can often choose
-// their own names, so root and users take precedence over a person with the same name.
+// RecordedName translates a name that an operator has typed into the name that the store's history uses for the same
+// caller. For example, root may log in as "admin", but is always recorded as ompb.Root. An unknown name stays as it is.
 func RecordedName(ctx context.Context, c *client.Client, name string) (string, error) {
-	// These names need no lookup. UserName("") is the name of anonymous callers.
-	if slices.Contains([]string{"", ompb.Root, ompb.UserName("")}, name) {
+	anonymous := ompb.UserName("")
+	if needsNoLookup := slices.Contains([]string{"", ompb.Root, anonymous}, name); needsNoLookup {
 		return name, nil
 	}
+
+	// Root's login name is known only to the gateways.
 	gateways, err := c.RunningGateways(ctx)
 	if err != nil {
 		return "", err
@@ -26,24 +27,36 @@ func RecordedName(ctx context.Context, c *client.Client, name string) (string, e
 	if slices.ContainsFunc(gateways, func(g *ompb.AnnounceGateway) bool { return g.RootName == name }) {
 		return ompb.Root, nil
 	}
+
+	// The store's own users are recorded under their plain names.
 	_, err = c.GetUser(ctx, client.UserQuery{Name: name})
-	if err == nil { // a user has this name
+	if err == nil {
 		return name, nil
 	}
 	if !errors.Is(err, ozerr.UserNotFound) {
 		return name, err
 	}
-	state, err := c.IAM(ctx, 0)
+
+	// People from an identity provider come last. They can often choose their names, and must not pass for a user.
+	return recordedNameOfPerson(ctx, c, name)
+}
+
+// recordedNameOfPerson returns the name that the history uses for a person who signs in through an identity provider,
+// such as "ann (id.example.com)" for "ann". If there is no such person, name stays as it is.
+func recordedNameOfPerson(ctx context.Context, c *client.Client, name string) (string, error) {
+	const allDocuments = 0 // instead of only the changes after some version
+	state, err := c.IAM(ctx, allDocuments)
 	if err != nil {
 		return "", err
 	}
 	person, err := iam.StateOf(state.Documents).FindPerson(name)
-	if err != nil {
+	if err != nil || person == nil {
 		return name, err
 	}
-	// If the name is the person's web identity (provider and subject), it is not replaced, because changes from before
-	// the store knew the person's name are recorded under that identity.
-	if person == nil || name == person.WebIdentity {
+
+	// Until the store learns a person's readable name, it records changes under the provider's id for that person.
+	// Leave that id untranslated, so that the operator can find those changes too.
+	if name == person.WebIdentity {
 		return name, nil
 	}
 	return person.Actor, nil

@@ -9,8 +9,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/daemon"
 )
 
-// progressFrom is how long a transfer takes before it shows its progress.
-const progressFrom = time.Second
+// progressDelay is how long a transfer takes before it shows its progress.
+const progressDelay = time.Second
 
 // Progress is a progress bar on a terminal. The zero value shows nothing.
 type Progress struct{ bar *progressbar.ProgressBar }
@@ -35,30 +35,37 @@ func NewTimer(w io.Writer, d time.Duration, what string) Progress {
 // NewPercentage returns a bar like NewProgress for an operation of n steps that mean nothing to the user.
 func NewPercentage(w io.Writer, n int64, what string) Progress { return onTerminal(w, n, what) }
 
-func onTerminal(w io.Writer, size int64, what string, unit ...progressbar.Option) Progress {
-	if w = Raw(w); !daemon.IsTerminal(w) {
+// onTerminal returns a progress bar that appears after progressDelay, or that shows nothing if w is not a terminal.
+func onTerminal(w io.Writer, total int64, label string, extraOptions ...progressbar.Option) Progress {
+	w = Raw(w) // the bar needs control characters, which a writer for text would escape
+	if !daemon.IsTerminal(w) {
 		return Progress{}
 	}
-	return newProgress(w, size, what, time.Now().Add(progressFrom), unit...)
+	return newProgress(w, total, label, time.Now().Add(progressDelay), extraOptions...)
 }
 
-func newProgress(w io.Writer, size int64, what string, from time.Time, unit ...progressbar.Option) Progress {
-	return Progress{progressbar.NewOptions64(size, append(unit,
-		progressbar.OptionSetWriter(lateWriter{w, from}),
-		progressbar.OptionSetDescription(escapeControls(what)),
+// newProgress returns a progress bar that counts up to total. Its output is discarded until the time visibleFrom, so
+// that a quick operation shows no bar at all.
+func newProgress(w io.Writer, total int64, label string, visibleFrom time.Time,
+	extraOptions ...progressbar.Option) Progress {
+	options := append(extraOptions,
+		progressbar.OptionSetWriter(delayedWriter{w, visibleFrom}),
+		progressbar.OptionSetDescription(escapeControls(label)),
 		progressbar.OptionThrottle(100*time.Millisecond),
 		progressbar.OptionSetWidth(30),
 		progressbar.OptionClearOnFinish(),
-	)...)}
+	)
+	return Progress{progressbar.NewOptions64(total, options...)}
 }
 
-// lateWriter writes nothing before the time `from`.
-type lateWriter struct {
+// delayedWriter writes nothing before the time `from`.
+type delayedWriter struct {
 	w    io.Writer
 	from time.Time
 }
 
-func (l lateWriter) Write(b []byte) (int, error) {
+// Write discards b if the time l.from has not come yet, and otherwise passes it on.
+func (l delayedWriter) Write(b []byte) (int, error) {
 	if time.Now().Before(l.from) {
 		return len(b), nil
 	}

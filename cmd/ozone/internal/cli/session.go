@@ -93,9 +93,9 @@ func (s *Session) PrintIfOK(err error, format string, args ...any) error {
 	return s.Printf(format, args...)
 }
 
-// AdminKey reads the admin key from the configured file. It returns nil in open mode if no
-// file is configured. A configured file is used in open mode too, because
-// ozone.security.enabled may be set on the servers only.
+// AdminKey reads the admin key from the configured file. It returns nil if no file is configured and security is turned
+// off (open mode). A configured file is used even in open mode, because security may be turned on only in the servers'
+// settings.
 func AdminKey(c *conf.Config) ([]byte, error) {
 	path, err := adminKeyFile(c)
 	if err != nil {
@@ -110,12 +110,16 @@ func AdminKey(c *conf.Config) ([]byte, error) {
 // adminKeyFile returns the path of the configured admin key, or "" if there is none to read.
 func adminKeyFile(c *conf.Config) (string, error) {
 	path := c.String("ozone.admin.key.file")
-	// Only a metadata server sets ozone.metadata.dirs. In open mode, its configuration may name a key file that it will
-	// create at its first secure start, as in compose/ozones3. So in that case a missing file is no error.
-	isOfOpenServer := c.IsSet("ozone.metadata.dirs") && !c.Bool("ozone.security.enabled")
-	if path == "" || !isOfOpenServer {
-		return path, nil
+	if path == "" {
+		return "", nil
 	}
+	isMetadataServer := c.IsSet("ozone.metadata.dirs") // nobody else has this setting
+	if !isMetadataServer || c.Bool("ozone.security.enabled") {
+		return path, nil // the file must exist, so let the caller fail if it does not
+	}
+
+	// We have the settings of a metadata server with security turned off. Such a server creates the key file only when
+	// it first starts with security on, so a missing file just means that there is no key yet.
 	exists, err := presence.Exists(path)
 	if err != nil {
 		return "", ozerr.Wrap(ozerr.AdminKeyRefused, err, "admin key")

@@ -27,7 +27,7 @@ func (f *files) reportFailure(err error) {
 	f.failures++
 	message := err.Error()
 	var coded *ozerr.Error
-	if errors.As(err, &coded) {
+	if errors.As(err, &coded) { // Hadoop's messages have no error code, so strip ours
 		message = strings.Replace(message, coded.Error(), coded.Message, 1)
 	}
 	fmt.Fprintf(f.session.Err, "%s: %s\n", f.verb, message)
@@ -57,19 +57,19 @@ func (f *files) eachSource(ctx context.Context, args []string, do func(found fil
 	return ctx.Err()
 }
 
-// eachLocation calls do with each of the paths, at which there may be nothing.
-// A failure is printed and counted, and the other paths follow, so the result is always nil.
-func (f *files) eachLocation(args []string, do func(location) error) error {
+// eachLocation parses each argument as a path and calls do with it. The paths need not exist, which suits commands that
+// create files or folders. A failure is reported to the user, and does not stop the remaining paths.
+func (f *files) eachLocation(args []string, do func(location) error) {
 	for _, arg := range args {
-		p, err := parse(arg)
-		if err == nil {
-			err = do(p)
-		}
+		loc, err := parse(arg)
 		if err != nil {
+			f.reportFailure(err)
+			continue
+		}
+		if err := do(loc); err != nil {
 			f.reportFailure(err)
 		}
 	}
-	return nil
 }
 
 // file is a file or a folder.

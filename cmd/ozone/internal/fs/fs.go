@@ -41,8 +41,11 @@ type verb struct {
 	short       string
 	flags       string // the flags that it accepts, separated by spaces
 	least, most int    // the number of paths; most 0: any
-	run         func(context.Context, *files, flags, []string) error
+	run         commandFunc
 }
+
+// commandFunc runs a command of "ozone fs" with its flags and its other arguments.
+type commandFunc func(ctx context.Context, f *files, given flags, args []string) error
 
 // flags are the flags of a command line, without their dash.
 type flags []string

@@ -13,7 +13,9 @@ import (
 )
 
 func makeFolders(ctx context.Context, f *files, given flags, args []string) error {
-	return f.eachLocation(args, func(p location) error { return f.makeFolder(ctx, p, given.has("p")) })
+	withParents := given.has("p")
+	f.eachLocation(args, func(p location) error { return f.makeFolder(ctx, p, withParents) })
+	return nil // eachLocation has reported any failures
 }
 
 // makeFolder creates a volume, a bucket, or the empty key of a folder. With parents, as in "mkdir -p", it also creates
@@ -169,7 +171,7 @@ func (f *files) storeFile(ctx context.Context, source string, p location) error 
 
 // touch implements -touch: it creates an empty key at each path where nothing exists.
 func touch(ctx context.Context, f *files, given flags, args []string) error {
-	return f.eachLocation(args, func(p location) error {
+	f.eachLocation(args, func(p location) error {
 		if _, err := f.stat(ctx, p); !errors.Is(err, errNotFound) {
 			return err // an existing key keeps its date, which is that of its bytes
 		}
@@ -178,4 +180,5 @@ func touch(ctx context.Context, f *files, given flags, args []string) error {
 		}
 		return asNotFound(p, cli.PutKey(ctx, f.store, p.KeyRef(), strings.NewReader(""), client.PutOptions{}))
 	})
+	return nil // eachLocation has reported any failures
 }

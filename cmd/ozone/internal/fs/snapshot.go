@@ -11,27 +11,32 @@ import (
 
 const errNoBucket = problem("Only buckets have snapshots")
 
-// onBucket returns the verb that calls do with the bucket at the first path, and with the names that follow.
-func onBucket(do func(context.Context, *files, location, []string) error) func(context.Context, *files, flags,
-	[]string) error {
+// snapshotOperation creates, renames or deletes a snapshot of a bucket.
+type snapshotOperation func(ctx context.Context, f *files, bucket location, snapshotNames []string) error
+
+// onBucket turns an operation on snapshots into a command of "ozone fs". The command's first argument must name a
+// bucket, and the remaining arguments are names of snapshots.
+func onBucket(operation snapshotOperation) commandFunc {
 	return func(ctx context.Context, f *files, _ flags, args []string) error {
-		bucket := args[0]
-		if cli.IsBareName(bucket) { // parse would take "photos" for a volume
-			bucket = "s3://" + bucket
+		bucketPath := args[0]
+		if cli.IsBareName(bucketPath) { // parse would take "photos" for a volume
+			bucketPath = "s3://" + bucketPath
 		}
-		p, err := parse(bucket)
+		loc, err := parse(bucketPath)
 		if err != nil {
 			return err
 		}
-		if p.Bucket == "" || p.Key != "" {
-			return pathError(p, errNoBucket)
+		if isBucket := loc.Bucket != "" && loc.Key == ""; !isBucket {
+			return pathError(loc, errNoBucket)
 		}
-		return asNotFound(p, do(ctx, f, p, args[1:]))
+
+		err = operation(ctx, f, loc, args[1:])
+		return asNotFound(loc, err) // report a missing bucket in Hadoop's words
 	}
 }
 
 func createSnapshot(ctx context.Context, f *files, p location, names []string) error {
-	name := strings.Join(names, "")
+	name := strings.Join(names, "") // the name is optional, so names has one element at most
 	made, err := f.store.CreateSnapshot(ctx, p.BucketRef(), name, client.PointInTime{})
 	return f.session.PrintIfOK(err, "Created snapshot %s\n", p.child(snapshotpath.Root+made.Name))
 }

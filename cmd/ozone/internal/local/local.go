@@ -83,47 +83,68 @@ func defaultDataDir(home string) string {
 	return filepath.Join(home, ".ozone", "local")
 }
 
-func runLocal(ctx context.Context, s *cli.Session, o standalone.Options, flags *pflag.FlagSet) error {
-	if o.Ephemeral && !flags.Changed("data-dir") {
-		o.DataDir = "" // the system's temporary directory
+// runLocal implements "ozone local run": it starts a whole cluster on this machine, and serves until ctx ends.
+func runLocal(ctx context.Context, s *cli.Session, opts standalone.Options, flags *pflag.FlagSet) error {
+	if opts.Ephemeral && !flags.Changed("data-dir") {
+		opts.DataDir = "" // use the system's temporary directory, instead of the default in the home directory
 	}
-	if o.DataDir == "" && !o.Ephemeral {
+	if opts.DataDir == "" && !opts.Ephemeral {
 		return cli.Usagef("--data-dir is required: there is no home directory")
 	}
-	c, err := s.Config()
+	config, err := loadConfig(s, flags)
 	if err != nil {
 		return err
 	}
-	if err := configure(c, flags); err != nil {
-		return err
-	}
-	for _, warning := range c.WithoutEffect(standalone.WhyUnused) {
-		fmt.Fprintln(s.Err, "Warning:", warning)
-	}
-	dirs, err := cli.ExpandFolders(o.DataDir)
+
+	dirs, err := cli.ExpandFolders(opts.DataDir) // such as /disk{1...4}
 	if err != nil {
 		return err
 	}
 	if len(dirs) > 1 {
-		o.DataDirs = dirs
-		o.Host.LaunchOM = OMProcess(s)
+		opts.DataDirs = dirs
+		// With several disks, the metadata server runs as a child process. If its disk fails, it can then be started
+		// again on another disk.
+		opts.Host.LaunchOM = OMProcess(s)
 	}
-	o.Conf = c
-	o.Log = daemon.NewLogger(cli.Raw(s.Err), "ozone", daemon.LogLevel(c))
-	o.Announce = s.Running
-	return daemon.Serve(ctx, "ozone", c, o.Log,
-		func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
-			o.Traces = traces
-			o.OwnsProcess = true
-			began := time.Now()
-			cluster, err := standalone.Start(ctx, o)
-			if err != nil {
-				return nil, cli.StartError(err, "--s3g-port and --om-port choose other ports, 0 picks free ones",
-					"--data-dir names another, --ephemeral uses a temporary one")
-			}
-			printReady(s.Out, cluster, o.Ephemeral, time.Since(began))
-			return service{cluster, s.Out}, nil
-		})
+
+	opts.Conf = config
+	opts.Log = daemon.NewLogger(cli.Raw(s.Err), "ozone", daemon.LogLevel(config))
+	opts.Announce = s.Running // the folders in which other commands look for the addresses of running stores
+	return serveCluster(ctx, s.Out, opts)
+}
+
+// loadConfig returns the configuration with the command's flags applied. It warns of settings that the user has made
+// but that a local cluster ignores.
+func loadConfig(s *cli.Session, flags *pflag.FlagSet) (*conf.Config, error) {
+	config, err := s.Config()
+	if err != nil {
+		return nil, err
+	}
+	if err := configure(config, flags); err != nil {
+		return nil, err
+	}
+	for _, warning := range config.WithoutEffect(standalone.WhyUnused) {
+		fmt.Fprintln(s.Err, "Warning:", warning)
+	}
+	return config, nil
+}
+
+// serveCluster starts a local cluster, tells the user when it is ready, and keeps it running until ctx ends.
+func serveCluster(ctx context.Context, out io.Writer, opts standalone.Options) error {
+	start := func(ctx context.Context, traces trace.TracerProvider) (daemon.Service, error) {
+		opts.Traces = traces
+		opts.OwnsProcess = true // so the cluster may set Go's memory limit
+		began := time.Now()
+		cluster, err := standalone.Start(ctx, opts)
+		if err != nil {
+			const portAdvice = "--s3g-port and --om-port choose other ports, 0 picks free ones"
+			const directoryAdvice = "--data-dir names another, --ephemeral uses a temporary one"
+			return nil, cli.StartError(err, portAdvice, directoryAdvice)
+		}
+		printReady(out, cluster, opts.Ephemeral, time.Since(began))
+		return service{cluster, out}, nil
+	}
+	return daemon.Serve(ctx, "ozone", opts.Conf, opts.Log, start)
 }
 
 // service is a cluster that prints when it is being closed.

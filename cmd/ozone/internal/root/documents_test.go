@@ -117,7 +117,7 @@ func literal(w *syntax.Word) string {
 
 // exists finds a command and parses its flags.
 func exists(args []string) error {
-	cmd, rest, err := newRootCommand(&cli.Session{}).Find(longFlags(args))
+	cmd, rest, err := newRootCommand(&cli.Session{}).Find(withDoubleDashFlags(args))
 	switch {
 	case err != nil || cmd.DisableFlagParsing && !cmd.Hidden:
 		return err

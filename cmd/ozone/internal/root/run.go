@@ -38,7 +38,11 @@ func run(ctx context.Context, env cli.Environment, args []string) int {
 
 // execute runs one command line with the commands of a session and returns the exit code.
 func execute(ctx context.Context, s *cli.Session, root *cobra.Command, args []string) int {
-	root.SetArgs(server.WithLeadingSwitches(root, longFlags(args)))
+	// Scripts that were written for Apache Ozone or MinIO spell some flags in ways that cobra would misread.
+	args = withDoubleDashFlags(args)              // "-nodeid" becomes "--nodeid"
+	args = server.WithLeadingSwitches(root, args) // "--quiet server" becomes "--quiet=true server"
+
+	root.SetArgs(args)
 	root.SetIn(s.In)
 	root.SetOut(s.Out)
 	root.SetErr(s.Err)
@@ -46,28 +50,27 @@ func execute(ctx context.Context, s *cli.Session, root *cobra.Command, args []st
 	return cli.Report(s.Err, cmd, err, s.Verbose)
 }
 
-// longFlags rewrites Ozone's long flags to the form with two dashes, which cobra needs. Ozone writes them with one
-// dash, as in "admin om decommission -nodeid ID", and directly after getconf also without any: "getconf confKey KEY".
-func longFlags(args []string) []string {
-	args = slices.Clone(args)
+// withDoubleDashFlags rewrites Apache Ozone's long flags to the form with two dashes, which cobra needs. Ozone writes
+// them with one dash, as in "admin om decommission -nodeid ID". Directly after getconf, it also accepts them without a
+// dash: "getconf confKey KEY".
+func withDoubleDashFlags(args []string) []string {
 	commandOfFlag := map[string]string{
-		"-confKey": "getconf", "-ozonemanagers": "getconf", "-storagecontainermanagers": "getconf",
-		"-nodeid": "admin", "-hostname": "admin", "-id": "admin",
+		"confKey": "getconf", "ozonemanagers": "getconf", "storagecontainermanagers": "getconf",
+		"nodeid": "admin", "hostname": "admin", "id": "admin",
 	}
+	rewritten := slices.Clone(args)
 	for i, arg := range args {
-		name, value, hasValue := strings.Cut(arg, "=")
+		withoutDash, hasDash := strings.CutPrefix(arg, "-")
 		followsGetconf := i > 0 && args[i-1] == "getconf"
-		if followsGetconf && !strings.HasPrefix(name, "-") {
-			name = "-" + name
-		}
-		command, known := commandOfFlag[name]
-		if !known || !slices.Contains(args[:i], command) { // in other commands, the word is not this flag
+		if !hasDash && !followsGetconf {
 			continue
 		}
-		args[i] = "-" + name // name has the other dash
-		if hasValue {
-			args[i] += "=" + value
+
+		name, _, _ := strings.Cut(withoutDash, "=")
+		command, isKnown := commandOfFlag[name]
+		if isKnown && slices.Contains(args[:i], command) { // in other commands, the word is not this flag
+			rewritten[i] = "--" + withoutDash
 		}
 	}
-	return args
+	return rewritten
 }

@@ -113,7 +113,7 @@ func importStatus(p *s3import.Progress, elapsed time.Duration) string {
 	totalBytes := p.TotalBytes.Load()
 	counted := p.Counted.Load() // whether the totals are complete
 	rate := fmt.Sprintf("%s/s", bytesText(perSecond(copiedBytes, elapsed)))
-	if p.Checking.Load() {
+	if p.InSecondPass.Load() {
 		return fmt.Sprintf("%s objects, %s, checking them", humanize.Comma(done), bytesText(doneBytes))
 	}
 	if !counted {

@@ -204,38 +204,44 @@ func workOfTarget(t client.Target) cli.WorkChoice {
 // replicates to this store needs up to ten seconds to notice that this store is back.
 const differencePatience = 15 * time.Second
 
-// awaitTarget waits until no change waits for a target, and then compares the target with its source.
-// Clients may write meanwhile, so a difference counts only if it lasts for the time patience.
-func awaitTarget(ctx context.Context, c cli.Cluster, t client.Target, trusted *x509.CertPool,
-	patience time.Duration) error {
+// awaitTarget waits until replication has nothing left to send to a target, and then verifies that the target matches
+// its source bucket. Clients may still be writing, so a difference is an error only if it outlasts gracePeriod.
+func awaitTarget(ctx context.Context, c cli.Cluster, target client.Target, trusted *x509.CertPool,
+	gracePeriod time.Duration) error {
 	const pollInterval = 100 * time.Millisecond
-	name := t.URL + "/" + t.Bucket
+	name := target.URL + "/" + target.Bucket
 	for ticks.Sleep(ctx, pollInterval) {
-		// Only the first result is needed: the target with its present counts, and with the secret for Verify.
-		const onlyFailed = true
-		current, _, err := c.ListUnsent(ctx, &t, onlyFailed, nil)
+		current, err := reloadTarget(ctx, c, target)
 		switch {
 		case err != nil:
 			return err
 		case !current.Enabled:
 			return ozerr.New(ozerr.InvalidRequest, "no enabled rule uses %s", name)
 		case current.Scanning || current.Waiting > 0:
-			continue
+			continue // there is more to send
 		case current.Failed > 0:
 			return ozerr.New(ozerr.Unavailable, `%d changes have not arrived at %s; "ozone replicate backlog" says why`,
 				current.Failed, name)
 		case current.WhyUnverified != "":
 			return ozerr.New(ozerr.Unavailable, "%s: %s", name, current.WhyUnverified)
-		default:
-			// Even with nothing to send, the gateway may report that it cannot reach the target.
-			if err := replication.CheckSender(ctx, c, current); err != nil {
-				return err
-			}
-			if err := replication.Verify(ctx, c, current, trusted, patience); err != nil {
-				return ozerr.Wrap(ozerr.Unavailable, err, "%s", name)
-			}
-			return nil
 		}
+
+		// Even with nothing to send, the gateway may report that it cannot reach the target.
+		if err := replication.CheckSender(ctx, c, current); err != nil {
+			return err
+		}
+		if err := replication.Verify(ctx, c, current, trusted, gracePeriod); err != nil {
+			return ozerr.Wrap(ozerr.Unavailable, err, "%s", name)
+		}
+		return nil
 	}
 	return ctx.Err()
+}
+
+// reloadTarget fetches the current state of a replication target, including its secret key.
+func reloadTarget(ctx context.Context, c cli.Cluster, target client.Target) (client.Target, error) {
+	// om sends that state along with any list of unsent changes. The list itself is of no interest here.
+	const onlyFailed = true
+	current, _, err := c.ListUnsent(ctx, &target, onlyFailed, nil)
+	return current, err
 }

@@ -115,22 +115,24 @@ and its objects remain. So do the access keys that the user has created, which t
 	return cmd
 }
 
-// warnOfOtherKeys warns if a user has access keys besides its name. A thief of the secret may have created them.
-func warnOfOtherKeys(ctx context.Context, s *cli.Session, c cli.Cluster, name string) error {
-	all, err := c.IAM(ctx, 0) // the changes since version 0 are all documents
+// warnOfOtherKeys lists the additional access keys of a user whose secret has just been replaced or revoked. Those keys
+// have their own secrets and keep working, and an attacker who knew the old secret may have created them.
+func warnOfOtherKeys(ctx context.Context, s *cli.Session, c cli.Cluster, user string) error {
+	const allDocuments = 0
+	iam, err := c.IAM(ctx, allDocuments)
 	if err != nil {
 		return err
 	}
-	for _, d := range all.Documents {
-		if d.Name != "user/"+name || len(d.Keys) == 0 {
+	for _, document := range iam.Documents {
+		if document.Name != "user/"+user || len(document.Keys) == 0 {
 			continue
 		}
-		fmt.Fprintf(s.Err, "Warning: %s has other access keys, which do not depend on its secret:\n", name)
-		for _, k := range d.Keys {
-			fmt.Fprintf(s.Err, "  %s, created at %s\n", k.ID, k.Created.UTC().Format(time.RFC3339))
+		fmt.Fprintf(s.Err, "Warning: %s has other access keys, which do not depend on its secret:\n", user)
+		for _, key := range document.Keys {
+			fmt.Fprintf(s.Err, "  %s, created at %s\n", key.ID, key.Created.UTC().Format(time.RFC3339))
 		}
 		fmt.Fprintf(s.Err, "Delete them in the web console, or with the user: ozone s3 user delete %s\n",
-			cli.ShellQuote(name))
+			cli.ShellQuote(user))
 	}
 	return nil
 }

@@ -80,10 +80,12 @@ func folderBuckets(dir string) (buckets []newBucket, nonEmpty []string, _ error)
 		}
 
 		isEmpty := !slices.ContainsFunc(contents, isVisible) // hidden files do not count
-		belongsToStore := strings.HasPrefix(name, "datanode-")
 		if isEmpty {
 			buckets = append(buckets, newBucket{name: name, access: "none"})
-		} else if !belongsToStore {
+			continue
+		}
+		// The store keeps its own files in folders named datanode-N, so those deserve no warning.
+		if !strings.HasPrefix(name, "datanode-") {
 			nonEmpty = append(nonEmpty, folder)
 		}
 	}
@@ -108,7 +110,7 @@ func watchFolders(ctx context.Context, c *client.Client, dir string) (stop func(
 			if done[b] {
 				continue
 			}
-			err := create(ctx, c, b)
+			err := createIfMissing(ctx, c, b)
 			done[b] = err == nil // after a failure, the next tick tries again
 		}
 	})
@@ -120,7 +122,7 @@ func watchFolders(ctx context.Context, c *client.Client, dir string) (stop func(
 // dataDir is "" for a store on several disks, which does not offer that way.
 func createAll(ctx context.Context, c *client.Client, dataDir string, buckets []newBucket) error {
 	for _, bucket := range buckets {
-		if err := create(ctx, c, bucket); err != nil {
+		if err := createIfMissing(ctx, c, bucket); err != nil {
 			return err
 		}
 		if dataDir != "" {
@@ -131,21 +133,28 @@ func createAll(ctx context.Context, c *client.Client, dataDir string, buckets []
 	return nil
 }
 
-// create creates a bucket, unless it exists. It belongs to the account, like those of the administrator.
-func create(ctx context.Context, c *client.Client, b newBucket) error {
+// createIfMissing creates a bucket with the requested rights for anonymous users. An existing bucket is left alone.
+func createIfMissing(ctx context.Context, c *client.Client, bucket newBucket) error {
+	// The bucket gets the same owner as if the administrator had created it through S3.
 	const owner = identity.Account
-	o := client.CreateBucketOptions{Volume: s3buckets.VolumeFor(owner), Bucket: b.name, Owner: owner, S3: true}
-	content, err := authz.SetPublicRights(nil, b.name, "", cli.AnonymousAccess[b.access])
+	options := client.CreateBucketOptions{
+		Volume: s3buckets.VolumeFor(owner), Bucket: bucket.name, Owner: owner, S3: true,
+	}
+
+	var emptyPolicy []byte
+	const allKeys = ""
+	policy, err := authz.SetPublicRights(emptyPolicy, bucket.name, allKeys, cli.AnonymousAccess[bucket.access])
 	if err != nil {
 		return err
 	}
-	if content != nil {
-		o.Documents = []client.Document{{Kind: client.DocumentPolicy, Content: content}}
+	if policy != nil { // a private bucket needs no policy
+		options.Documents = []client.Document{{Kind: client.DocumentPolicy, Content: policy}}
 	}
-	_, err = c.CreateBucket(client.WithCaller(ctx, owner), o)
+
+	_, err = c.CreateBucket(client.WithCaller(ctx, owner), options)
 	exists := errors.Is(err, ozerr.BucketAlreadyExists) || errors.Is(err, ozerr.BucketAlreadyOwned)
 	if err != nil && !exists {
-		return fmt.Errorf("create bucket %s: %w", b.name, err)
+		return fmt.Errorf("create bucket %s: %w", bucket.name, err)
 	}
 	return nil
 }

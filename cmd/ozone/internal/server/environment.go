@@ -92,28 +92,44 @@ func (e *environment) get(names ...string) string {
 	return value
 }
 
-// secret returns the value of the variable name, or the content of the file that the variable
-// name_FILE names: a path, or the name of a mounted secret. A file that cannot be read is an
-// error: the server must not start with other credentials than intended.
+// secret returns the value of a variable that may also be supplied in a file. The variable itself takes precedence over
+// the file. If there is neither, the result is "".
 func (e *environment) secret(name string) (string, error) {
-	path := e.get(name + "_FILE")
-	// Like MinIO's image, use a mounted secret with the usual name even if no variable points to it.
-	if file := defaultSecrets[name]; path == "" && file != "" {
-		if _, err := os.Stat(filepath.Join(e.secrets, file)); !errors.Is(err, fs.ErrNotExist) {
-			path = filepath.Join(e.secrets, file)
-		}
-	}
-	if value := e.get(name); value != "" || path == "" {
+	path := e.secretFile(name)
+	if value := e.get(name); value != "" {
 		return value, nil
 	}
+	if path == "" {
+		return "", nil
+	}
+
 	content, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) && !filepath.IsAbs(path) {
+		// A relative path may also be the name of a secret that the container engine has mounted.
 		content, err = os.ReadFile(filepath.Join(e.secrets, path))
 	}
-	if err != nil {
+	if err != nil { // do not fall back to "": the server would start with the wrong credentials
 		return "", cli.Usagef("%s_FILE: %v", name, err)
 	}
 	return strings.TrimSpace(string(content)), nil
+}
+
+// secretFile returns the path of the file that holds the value of a secret variable, or "" if there is no such file.
+func (e *environment) secretFile(variable string) string {
+	if path := e.get(variable + "_FILE"); path != "" {
+		return path
+	}
+
+	// Like MinIO's image, use a mounted secret with the usual name even if no variable points to it.
+	usualName := defaultSecrets[variable]
+	if usualName == "" {
+		return ""
+	}
+	path := filepath.Join(e.secrets, usualName)
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return ""
+	}
+	return path // any other error will surface when the file is read
 }
 
 // credentials are the access key and the secret key of the administrator.
@@ -130,37 +146,47 @@ const (
 	minSecretKey      = 8
 )
 
-// credentials returns the credentials of the first pair of variables that is set. If no pair is set, it returns the
-// default credentials.
+// credentials returns the administrator's credentials from the first pair of variables that is set. If no pair is set,
+// it returns the default credentials.
 func (e *environment) credentials() (credentials, error) {
-	found := credentials{accessKey: defaultCredential, secretKey: defaultCredential}
-	for _, pair := range [][2]string{
+	pairs := []struct{ accessKeyVar, secretKeyVar string }{
 		{"MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"},
 		{"MINIO_ACCESS_KEY", "MINIO_SECRET_KEY"},
-	} {
-		access, err := e.secret(pair[0])
-		if err != nil {
-			return found, err
-		}
-		secret, err := e.secret(pair[1])
-		switch {
-		case err != nil:
-			return found, err
-		case found.source != "": // an earlier pair has won; this one was read so as not to be reported as unsupported
-			continue
-		case access == "" && secret == "":
-			continue
-		case access == "" || secret == "":
-			return found, cli.Usagef("%s and %s must be set together", pair[0], pair[1])
-		case len(access) < minAccessKey || len(secret) < minSecretKey:
-			return found, cli.Usagef("%s needs at least %d characters, %s at least %d; "+
-				"choose the administrator's keys with MINIO_ROOT_USER and MINIO_ROOT_PASSWORD",
-				pair[0], minAccessKey, pair[1], minSecretKey)
-		}
-		found = credentials{access, secret, pair[0]}
 	}
-	return found, nil
+	chosen := credentials{accessKey: defaultCredential, secretKey: defaultCredential}
+
+	// The environment tracks which variables are read, and the server later warns that all others are unsupported.
+	// So the loop reads every pair, even after it has chosen one.
+	for _, pair := range pairs {
+		accessKey, err := e.secret(pair.accessKeyVar)
+		if err != nil {
+			return chosen, err
+		}
+		secretKey, err := e.secret(pair.secretKeyVar)
+		if err != nil {
+			return chosen, err
+		}
+		hasChosen := chosen.source != ""
+		isUnset := accessKey == "" && secretKey == ""
+		if hasChosen || isUnset {
+			continue
+		}
+
+		if accessKey == "" || secretKey == "" {
+			return chosen, cli.Usagef("%s and %s must be set together", pair.accessKeyVar, pair.secretKeyVar)
+		}
+		if len(accessKey) < minAccessKey || len(secretKey) < minSecretKey {
+			return chosen, cli.Usagef("%s needs at least %d characters, %s at least %d; "+
+				"choose the administrator's keys with MINIO_ROOT_USER and MINIO_ROOT_PASSWORD",
+				pair.accessKeyVar, minAccessKey, pair.secretKeyVar, minSecretKey)
+		}
+		chosen = credentials{accessKey: accessKey, secretKey: secretKey, source: pair.accessKeyVar}
+	}
+	return chosen, nil
 }
+
+// markSupported keeps a variable whose value is not needed from being reported as unsupported.
+func (e *environment) markSupported(name string) { e.read[name] = true }
 
 // settings returns the configuration that follows from the variables, as keys and values.
 func (e *environment) settings() (map[string]string, error) {

@@ -17,15 +17,18 @@ import (
 // adminKeyVariable holds the admin key of a cluster, unless a setting names its file.
 const adminKeyVariable = "OZONE_ADMIN_KEY"
 
-// findMachine returns this machine's part in the cluster whose disks have these URLs. S3 gets the port of the URLs.
-func findMachine(ctx context.Context, c *conf.Config, env *environment, urls []string) (*standalone.Machine, error) {
+// configureMachine works out this machine's part in a cluster. urls lists the disks of all machines, in the form
+// http://node1:9000/mnt/disk1. The port in such a URL is where the machine serves S3, so c is updated to match.
+func configureMachine(ctx context.Context, c *conf.Config, env *environment,
+	urls []string) (*standalone.Machine, error) {
 	s3Setting := "ozone.s3g.http-address"
 	hasCertificate := c.String("mini.s3g.tls.cert.file") != ""
 	if hasCertificate {
 		s3Setting = "ozone.s3g.https-address"
 	}
-	host, port, _ := net.SplitHostPort(c.String(s3Setting)) // conf has checked the address
-	topology, err := machines.Parse(urls, port)
+	host, defaultPort, _ := net.SplitHostPort(c.String(s3Setting)) // conf has checked the address
+
+	topology, err := machines.Parse(urls, defaultPort)
 	if err != nil {
 		return nil, cli.Usagef("%v", err)
 	}
@@ -33,23 +36,35 @@ func findMachine(ctx context.Context, c *conf.Config, env *environment, urls []s
 		return nil, cli.Usagef("the command line has https://, but this machine has no certificate " +
 			"(docs/guides/https.md)")
 	}
-	m := &standalone.Machine{Topology: topology}
-	if m.AdminKey, err = sharedAdminKey(c, env); err != nil {
+
+	machine := &standalone.Machine{Topology: topology}
+	if machine.AdminKey, err = sharedAdminKey(c, env); err != nil {
 		return nil, err
 	}
-	if m.Self, err = topology.FindSelf(ctx, host); err != nil {
+	if machine.Self, err = topology.FindSelf(ctx, host); err != nil {
 		return nil, cli.Usagef("%v", err)
 	}
-	m.DefaultFolders = defaultFolders(m.Self.Host)
-	switch portOfURLs := strconv.Itoa(m.Self.Port); {
-	case portOfURLs == port:
-		return m, nil
-	case c.IsSet(s3Setting):
-		return nil, cli.Usagef("the command line has port %s, but the address of S3 has port %s (%s): make them equal",
-			portOfURLs, port, c.Source(s3Setting))
-	default:
-		return m, c.Set(s3Setting, net.JoinHostPort(host, portOfURLs), "command line")
+	machine.DefaultFolders = defaultFolders(machine.Self.Host)
+
+	if err := setS3Port(c, s3Setting, strconv.Itoa(machine.Self.Port)); err != nil {
+		return nil, err
 	}
+	return machine, nil
+}
+
+// setS3Port puts a port from the command line into the setting that holds the address of S3. It returns an error if
+// the operator has explicitly configured a different port there.
+func setS3Port(c *conf.Config, setting, port string) error {
+	host, currentPort, _ := net.SplitHostPort(c.String(setting)) // conf has checked the address
+	if port == currentPort {
+		return nil
+	}
+	if c.IsSet(setting) {
+		return cli.Usagef("the command line has port %s, but the address of S3 has port %s (%s): make them equal",
+			port, currentPort, c.Source(setting))
+	}
+	const source = "command line"
+	return c.Set(setting, net.JoinHostPort(host, port), source)
 }
 
 // sharedAdminKey returns the admin key that the operator has given to all machines.

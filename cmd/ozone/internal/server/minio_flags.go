@@ -61,7 +61,7 @@ func (o *options) addHiddenFlags(flags *pflag.FlagSet) {
 	}
 }
 
-// flagWarnings returns a line for each flag that was given, and does less than on MinIO.
+// flagWarnings returns a warning for each MinIO flag on the command line that this server wholly or partly ignores.
 func flagWarnings(flags *pflag.FlagSet) (warnings []string) {
 	for _, f := range ignoredFlags() {
 		if flags.Changed(f.name) {

@@ -201,7 +201,7 @@ func (o *options) chooseFolders(ctx context.Context, s *cli.Session, c *conf.Con
 
 	isCluster := slices.ContainsFunc(dirs, func(dir string) bool { return strings.Contains(dir, "://") })
 	if isCluster {
-		if o.Machine, err = findMachine(ctx, c, env, dirs); err != nil {
+		if o.Machine, err = configureMachine(ctx, c, env, dirs); err != nil {
 			return "", err
 		}
 		return "", configureErasureCoding(c, env, o.Machine.Topology.MostShards)

@@ -24,7 +24,7 @@ func (e *environment) singleSignOn(set map[string]string) error {
 		if !ok {
 			continue
 		}
-		if err := e.identityProvider(id, set); err != nil {
+		if err := e.addIdentityProvider(id, set); err != nil {
 			return err
 		}
 	}
@@ -38,28 +38,37 @@ func (e *environment) singleSignOn(set map[string]string) error {
 	return nil
 }
 
-// identityProvider reads the variables that end with id, and adds their settings unless the provider is disabled.
-func (e *environment) identityProvider(id string, set map[string]string) error {
-	get := func(property string) string { return e.get(openIDPrefix + property + id) }
-	// These two are read only so that singleSignOn does not refuse them.
-	get("COMMENT")
-	get("REDIRECT_URI_DYNAMIC") // without REDIRECT_URI, browsers always return to the address that they came from
-	// Read the variables of a disabled provider too, because singleSignOn refuses those that were never read.
-	found := map[string]string{}
-	for _, property := range openIDSettings {
-		if value := get(property); value != "" {
-			found["mini.s3g.openid."+strings.ToLower(strings.ReplaceAll(property, "_", "."))] = value
-		}
-	}
-	switch enable := get("ENABLE"); {
+// addIdentityProvider adds the settings of one OpenID provider to settings, unless the provider is disabled. id is the
+// suffix of the provider's variables, such as "_KEYCLOAK".
+func (e *environment) addIdentityProvider(id string, settings map[string]string) error {
+	// The server refuses to start if any OpenID variable is left unread. So read even those of a disabled provider.
+	providerSettings := e.readIdentityProvider(id)
+
+	switch enable := e.get(openIDPrefix + "ENABLE" + id); {
 	case isOff(enable):
 		return nil
 	case enable != "" && !isOn(enable):
 		return cli.Usagef("%sENABLE%s must be on or off", openIDPrefix, id)
-	case set["mini.s3g.openid.config.url"] != "":
+	case settings["mini.s3g.openid.config.url"] != "":
 		return cli.Usagef("%sCONFIG_URL%s names a second identity provider, but single sign-on supports one: "+
 			"see docs/guides/single-sign-on.md", openIDPrefix, id)
 	}
-	maps.Copy(set, found)
+	maps.Copy(settings, providerSettings)
 	return nil
+}
+
+// readIdentityProvider translates the OpenID variables with the suffix id into settings. For example,
+// MINIO_IDENTITY_OPENID_CLIENT_ID becomes mini.s3g.openid.client.id.
+func (e *environment) readIdentityProvider(id string) map[string]string {
+	settings := map[string]string{}
+	for _, property := range openIDSettings {
+		if value := e.get(openIDPrefix + property + id); value != "" {
+			settings["mini.s3g.openid."+strings.ToLower(strings.ReplaceAll(property, "_", "."))] = value
+		}
+	}
+
+	// Two more variables are accepted, but need no setting.
+	e.markSupported(openIDPrefix + "COMMENT" + id)
+	e.markSupported(openIDPrefix + "REDIRECT_URI_DYNAMIC" + id) // redirects are dynamic unless REDIRECT_URI is set
+	return settings
 }

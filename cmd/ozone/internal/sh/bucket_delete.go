@@ -67,13 +67,13 @@ func checkNoLink(ctx context.Context, c cli.Cluster, uri cli.URI, bucket client.
 		return nil // links exist only in /s3v
 	}
 
-	// /s3v also shows the buckets that belong to S3 in the first place. Those need no link, except to rename them.
-	isNativeToS3, err := isVolumeOfS3(ctx, c, bucket.Volume)
+	// Not every entry of /s3v is a link. A bucket that was created through S3 appears there under its own name.
+	createdByS3, err := holdsBucketsCreatedByS3(ctx, c, bucket.Volume)
 	if err != nil {
 		return err
 	}
-	isRenamedByLink := bucket.LinkSource != ""
-	if isNativeToS3 && !isRenamedByLink {
+	hasOwnName := bucket.LinkSource == ""
+	if createdByS3 && hasOwnName {
 		return nil
 	}
 
@@ -83,8 +83,9 @@ func checkNoLink(ctx context.Context, c cli.Cluster, uri cli.URI, bucket client.
 		uri.Bucket, realPath)
 }
 
-// isVolumeOfS3 reports whether a volume is s3v, or the volume in which its owner creates buckets through S3.
-func isVolumeOfS3(ctx context.Context, c cli.Cluster, name string) (bool, error) {
+// holdsBucketsCreatedByS3 reports whether the named volume is one into which S3 puts new buckets: s3v, the volume of
+// anonymous clients, or a user's personal S3 volume.
+func holdsBucketsCreatedByS3(ctx context.Context, c cli.Cluster, name string) (bool, error) {
 	if name == cli.S3Volume || name == buckets.AnonymousVolume {
 		return true, nil
 	}

@@ -103,19 +103,21 @@ func isPlainEndpoint(endpoint string) bool {
 
 type hadoopProperty struct{ name, value string }
 
-// hadoopProperties returns the settings with which Hadoop opens the o3fs or ofs URI of a bucket through S3A, its client
-// for S3. Hadoop's ViewFS does the mapping, with a mount table that is named after the URI's authority.
-func hadoopProperties(b client.Bucket, endpoint string) []hadoopProperty {
-	scheme, location, _ := strings.Cut(fileSystemURI(b.Ref()), "://")
-	// All of o3fs://bucket.volume is the bucket, so the link is the fallback for every path. ofs:///volume/bucket has
-	// no authority, so the table "default" gets a link for that one path.
-	link := "fs.viewfs.mounttable." + location + ".linkFallback"
+// hadoopProperties returns the settings that let Hadoop open a bucket by its o3fs:// or ofs:// URI. They make ViewFS,
+// Hadoop's table of mount points, redirect the URI to S3A, Hadoop's S3 client.
+func hadoopProperties(bucket client.Bucket, endpoint string) []hadoopProperty {
+	scheme, location, _ := strings.Cut(fileSystemURI(bucket.Ref()), "://")
+	var mountPoint string
 	if scheme == "ofs" {
-		link = "fs.viewfs.mounttable.default.link." + location
+		// In ofs:///volume/bucket, the location is a path. Mount that path.
+		mountPoint = "fs.viewfs.mounttable.default.link." + location
+	} else {
+		// In o3fs://bucket.volume, the location is a host name. Mount all paths of that host.
+		mountPoint = "fs.viewfs.mounttable." + location + ".linkFallback"
 	}
 	return []hadoopProperty{
 		{"fs." + scheme + ".impl", "org.apache.hadoop.fs.viewfs.ViewFileSystemOverloadScheme"},
-		{link, "s3a://" + b.Name + "/"},
+		{mountPoint, "s3a://" + bucket.Name + "/"},
 		{"fs.s3a.endpoint", endpoint},
 		{"fs.s3a.endpoint.region", "us-east-1"}, // the store accepts signatures for any region
 		{"fs.s3a.path.style.access", "true"},

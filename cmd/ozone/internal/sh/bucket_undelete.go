@@ -33,7 +33,7 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 			u.store = c
 			deleted, err := deletedBuckets(ctx, c, a, id)
 			if err != nil {
-				return explainMissing(ctx, c, a, err)
+				return adviseIfBucketExists(ctx, c, a, err)
 			}
 			// Several deleted buckets may have had the name. --at selects the one that had it at that time.
 			b := firstDeletedAfter(deleted, u.options.At)
@@ -43,7 +43,7 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 			if u.bucket, err = c.GetBucket(ctx, a.BucketRef(), ""); err != nil {
 				return err
 			}
-			u.options.At = cmp.Or(u.options.At, b.History.Full) // by default, from before the bucket was emptied
+			u.options.At = cmp.Or(u.options.At, b.History.BeforeEmptying)
 			u.options.DeletedID = b.ID
 			u.warnOfOlderVersions(b)
 			return u.confirmAndRestore(ctx)
@@ -58,14 +58,16 @@ that were deleted earlier come back with --at, or with "ozone undo" afterwards.
 	return cmd
 }
 
-// explainMissing adds advice to the error of deletedBuckets if the bucket exists, as after an interrupted undelete.
-func explainMissing(ctx context.Context, c cli.Cluster, a cli.URI, err error) error {
-	b, getErr := c.GetBucket(ctx, a.BucketRef(), "")
-	if getErr != nil || !errors.Is(err, ozerr.BucketNotFound) {
-		return err
+// adviseIfBucketExists adds advice to searchErr, the error from looking for a deleted bucket, if a live bucket has that
+// name. An earlier undelete may have brought the bucket back, and been interrupted before it restored all keys.
+func adviseIfBucketExists(ctx context.Context, c cli.Cluster, uri cli.URI, searchErr error) error {
+	live, err := c.GetBucket(ctx, uri.BucketRef(), "")
+	exists := err == nil
+	if exists && errors.Is(searchErr, ozerr.BucketNotFound) {
+		return ozerr.Wrap(ozerr.BucketNotFound, searchErr,
+			`the bucket exists, and "ozone undo %s" finishes an interrupted undelete`, bucketPath(live))
 	}
-	return ozerr.Wrap(ozerr.BucketNotFound, err,
-		`the bucket exists, and "ozone undo %s" finishes an interrupted undelete`, bucketPath(b))
+	return searchErr
 }
 
 // warnOfOlderVersions tells the user that merging a deleted bucket into the present bucket brings back only one version
@@ -131,11 +133,10 @@ func (u *undo) printUndeleted(ctx context.Context, oldName string) error {
 // refillUndeleted restores the keys of u.bucket, which has just been undeleted and is still empty. It goes back to the
 // time of --at or, by default, to just before the bucket was emptied for its deletion.
 func (u *undo) refillUndeleted(ctx context.Context, deleted client.Bucket) error {
-	beforeEmptying := u.bucket.History.Full
-	u.options.At = cmp.Or(u.options.At, beforeEmptying)
+	u.options.At = cmp.Or(u.options.At, u.bucket.History.BeforeEmptying)
 	u.options.DeletedBy = deleted.History.DeletedBy // lets om warn of keys that another user has deleted
 	if u.options.At.IsZero() {
-		return nil // no time to go back to, so there is nothing to restore
+		return nil // there is no --at, and the history records no emptying, so there are no keys to bring back
 	}
 
 	// The bucket's settings may be newer than the restored keys, and could make those keys public.
@@ -144,6 +145,7 @@ func (u *undo) refillUndeleted(ctx context.Context, deleted client.Bucket) error
 	}
 	outcome := u.restore(ctx)
 	if err := u.report(ctx, outcome); err != nil {
+		// Some keys are still missing. The bucket exists now, so the user cannot simply repeat the undelete.
 		return ozerr.Wrap(ozerr.Internal, err, `"ozone undo" brings back the other keys`)
 	}
 	return nil

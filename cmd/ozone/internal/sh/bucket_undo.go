@@ -79,8 +79,9 @@ type undo struct {
 // isUndelete reports whether the undo is a part of "ozone sh bucket undelete".
 func (u *undo) isUndelete() bool { return u.command == "" }
 
-// isMerge reports whether the undo restores the objects of a deleted bucket into a new bucket with the same name.
-func (u *undo) isMerge() bool { return u.options.DeletedID != 0 }
+// mergesDeletedBucket reports whether the undo restores the objects of a deleted bucket into a new bucket with the same
+// name.
+func (u *undo) mergesDeletedBucket() bool { return u.options.DeletedID != 0 }
 
 // needsConsent reports whether the user sees a preview and a question before anything is changed.
 func (u *undo) needsConsent() bool { return u.asks && !u.yes }
@@ -259,6 +260,7 @@ func (u *undo) restoreInteractively(ctx context.Context) error {
 	}
 
 	if u.options.Until.IsZero() {
+		// Without --until, the undo would also revert writes made since the preview, which the user has not seen.
 		return u.restoreUpToPreview(ctx, preview)
 	}
 	return u.report(ctx, u.restore(ctx))
@@ -277,7 +279,7 @@ func (u *undo) restoreUpToPreview(ctx context.Context, preview *outcome) error {
 
 	// Keys and settings that changed again after the preview were skipped. The user expects them to be reverted, so the
 	// command must not succeed.
-	skippedKeys := done.warnings.Has(undowarning.KeepsLater)
+	skippedKeys := done.warnings.Has(undowarning.ChangedAfterPeriod)
 	skippedSettings := done.revertedSettings < preview.revertedSettings
 	if skippedKeys || skippedSettings {
 		return ozerr.New(ozerr.PreconditionFailed, "clients have made changes since the preview: if you need the "+

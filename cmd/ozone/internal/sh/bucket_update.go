@@ -79,27 +79,35 @@ func checkOwner(ctx context.Context, s *cli.Session, c cli.Cluster, owner string
 	return err
 }
 
-// confirmWindow asks for confirmation if a new undo window may be shorter than the present one, and so may erase
-// objects from the history. A negative newWindow stands for the cluster's default. Its length is unknown here, so it
-// counts as shorter, unless the bucket has the default already.
+// confirmWindow asks the user for confirmation if changing a bucket's undo window may erase objects from its history.
 func confirmWindow(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.BucketRef,
 	newWindow time.Duration) error {
-	b, err := c.GetBucket(ctx, ref, "")
+	bucket, err := c.GetBucket(ctx, ref, "")
 	if err != nil {
 		return err
 	}
-	h := b.History
-	if h == nil || h.Objects == 0 { // there is nothing to lose
+	history := bucket.History
+	isEmpty := history == nil || history.Objects == 0
+	if isEmpty || !mayShortenWindow(history, newWindow) {
 		return nil
 	}
-	mayShrink := h.Window > 0 && newWindow < h.Window
-	staysDefault := newWindow < 0 && h.DefaultWindow
-	if mayShrink && !staysDefault {
-		return cli.Confirm(s, fmt.Sprintf("up to %s (%s) in the history of %s",
-			counted(h.Objects, "soft-deleted object"),
-			humanize.IBytes(h.Bytes), bucketPath(b)))
+
+	atRisk := fmt.Sprintf("up to %s (%s) in the history of %s",
+		counted(history.Objects, "soft-deleted object"), humanize.IBytes(history.Bytes), bucketPath(bucket))
+	return cli.Confirm(s, atRisk) // prints "This deletes <atRisk>", and asks
+}
+
+// mayShortenWindow reports whether newWindow may be shorter than a bucket's current undo window. A negative newWindow
+// stands for the cluster's default.
+func mayShortenWindow(current *client.History, newWindow time.Duration) bool {
+	if current.Window <= 0 { // the window is off, and cannot get any shorter
+		return false
 	}
-	return nil
+	if newWindow < 0 {
+		// Only om knows how long the default is. Assume that it is shorter, unless the bucket already uses it.
+		return !current.DefaultWindow
+	}
+	return newWindow < current.Window
 }
 
 // setWindow sets the undo window of a bucket. It reads the bucket again to print the window, because only om knows the

@@ -146,25 +146,22 @@ or between one and now. A renamed key is a deleted and a created one.
 
   ozone sh snapshot diff vol1/bucket1 monday tuesday
   ozone sh snapshot diff vol1/bucket1 "1h ago" --prefix holiday/`,
-		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, args []string) error {
-			var pointsInTime [2]client.PointInTime // without [to], the second one stays zero, which means now
-			var err error
-			for i, text := range args {
-				if pointsInTime[i], err = parsePointInTime(text, time.Now()); err != nil {
-					return cli.Usagef("invalid point in time %q: %v", text, err)
-				}
+		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, uri cli.URI, c cli.Cluster, fromAndTo []string) error {
+			from, to, err := parseFromAndTo(fromAndTo)
+			if err != nil {
+				return err
 			}
-			list := cli.NewList(s.Out, false) // as text; with --json, an array inside of Ozone's report replaces it
-			if asJSON {
-				if list, err = cli.NewListIn(s.Out, diffJSONOf(a, args)); err != nil {
-					return err
-				}
+			list, err := newDiffList(s, uri, fromAndTo, asJSON)
+			if err != nil {
+				return err
 			}
-			show := func(d client.Difference) error {
-				sign, kind := kindOf(d)
-				return list.Add(map[string]string{"diffType": kind, "sourcePath": "./" + d.Key}, sign+"\t./"+d.Key+"\n")
+			show := func(difference client.Difference) error {
+				sign, kind := kindOf(difference)
+				jsonEntry := map[string]string{"diffType": kind, "sourcePath": "./" + difference.Key}
+				textLine := sign + "\t./" + difference.Key + "\n"
+				return list.Add(jsonEntry, textLine)
 			}
-			if err := c.Diff(ctx, a.BucketRef(), pointsInTime[0], pointsInTime[1], prefix, show); err != nil {
+			if err := c.Diff(ctx, uri.BucketRef(), from, to, prefix, show); err != nil {
 				return err
 			}
 			return list.Close()
@@ -175,6 +172,25 @@ or between one and now. A renamed key is a deleted and a created one.
 	f.BoolVar(&asJSON, "json", false, "print a JSON object")
 	f.Bool("get-report", false, "has no effect: the differences are always listed at once")
 	return cmd
+}
+
+// parseFromAndTo parses the arguments "<from> [to]". If the second one is missing, to is zero, which means now.
+func parseFromAndTo(args []string) (from, to client.PointInTime, err error) {
+	var points [2]client.PointInTime
+	for i, text := range args {
+		if points[i], err = parsePointInTime(text, time.Now()); err != nil {
+			return from, to, cli.Usagef("invalid point in time %q: %v", text, err)
+		}
+	}
+	return points[0], points[1], nil
+}
+
+// newDiffList returns a list that prints differences, either as lines of text or as an array within a JSON report.
+func newDiffList(s *cli.Session, uri cli.URI, fromAndTo []string, asJSON bool) (*cli.List, error) {
+	if asJSON {
+		return cli.NewListIn(s.Out, emptyDiffReport(uri, fromAndTo))
+	}
+	return cli.NewList(s.Out, asJSON), nil
 }
 
 // diffJSON is Ozone's report of a finished comparison.
@@ -189,17 +205,17 @@ type diffJSON struct {
 	JobStatus string `json:"jobStatus"`
 }
 
-// diffJSONOf returns Ozone's report around a list of differences. Ozone computes them in a job, which here is always
-// done. pointsInTime are the arguments <from> and, optionally, [to].
-func diffJSONOf(a cli.URI, pointsInTime []string) diffJSON {
-	d := diffJSON{JobStatus: "DONE"}
-	d.Report.Volume = a.Volume
-	d.Report.Bucket = a.Bucket
-	d.Report.From = pointsInTime[0]
-	if len(pointsInTime) > 1 {
-		d.Report.To = pointsInTime[1]
+// emptyDiffReport returns the JSON report of "snapshot diff" in Apache Ozone's format, without any differences yet.
+// fromAndTo holds the command's arguments "<from> [to]".
+func emptyDiffReport(uri cli.URI, fromAndTo []string) diffJSON {
+	diff := diffJSON{JobStatus: "DONE"} // Apache Ozone compares in a background job, whereas we answer at once
+	diff.Report.Volume = uri.Volume
+	diff.Report.Bucket = uri.Bucket
+	diff.Report.From = fromAndTo[0]
+	if len(fromAndTo) > 1 {
+		diff.Report.To = fromAndTo[1]
 	}
-	return d
+	return diff
 }
 
 // kindOf returns Ozone's sign and name for a difference.

@@ -60,7 +60,7 @@ func bucketDeletion(bucket *client.Bucket) incident {
 	deletion := client.ChangeSet{
 		Description: fmt.Sprintf("%s deleted the bucket (%s)", user, humanize.IBytes(history.Bytes)),
 		Began:       history.Deleted,
-		At:          history.Full, // the point in time to go back to: just before the bucket was emptied
+		At:          history.BeforeEmptying, // the point in time to go back to: just before the bucket was emptied
 	}
 	return incident{ChangeSet: deletion, deleted: bucket}
 }
@@ -97,7 +97,7 @@ func (u *undo) chooseAndUndo(ctx context.Context, missing error) error {
 	}
 	fmt.Fprintf(u.s.Out, "Deleted and overwritten in %s (it is now %s):\n", name, time.Now().Format("15:04 MST"))
 	u.printList(all)
-	if err := u.printUnlisted(ctx); err != nil {
+	if err := u.printGapsAndSettingChanges(ctx); err != nil {
 		return err
 	}
 	n, err := u.askForLine(len(all))
@@ -131,20 +131,22 @@ func (u *undo) askForLine(count int) (int, error) {
 	return n, nil
 }
 
-// explainEmptyList says why there is nothing to choose in the scope with this name.
+// explainEmptyList tells the user why the history offers nothing to undo for the named bucket, folder or object.
 func (u *undo) explainEmptyList(ctx context.Context, name string) error {
 	if u.options.SingleKey {
 		return ozerr.New(ozerr.KeyNotFound, "the history has no earlier content of %s%s", name, u.ofUser())
 	}
-	if err := u.checkUser(ctx); err != nil {
+	if err := u.checkUserExists(ctx); err != nil { // the cause may be a typo in --by
 		return err
 	}
 	if u.bucket.History == nil || u.bucket.History.Window == 0 {
 		return u.s.Printf("Bucket %s has no undo window. With --at, you can go back to a snapshot.\n", u.scope.Bucket)
 	}
+
 	fmt.Fprintf(u.s.Out, "The history of %s has no deleted or overwritten objects%s.\n"+
 		"To undo appends and new keys, use --at with --exact.\n", name, u.ofUser())
-	return u.printUnlisted(ctx)
+	// The user may be looking for a change that the history has lost, or for a change to the bucket's settings.
+	return u.printGapsAndSettingChanges(ctx)
 }
 
 func (u *undo) ofUser() string {
@@ -190,8 +192,8 @@ func indexOfEnclosing(incidents []incident, entry incident) int {
 	return -1
 }
 
-// printUnlisted names what the list cannot show: gaps in the history, and changes of settings.
-func (u *undo) printUnlisted(ctx context.Context) error {
+// printGapsAndSettingChanges names what the list cannot show: gaps in the history, and changes of settings.
+func (u *undo) printGapsAndSettingChanges(ctx context.Context) error {
 	h := u.bucket.History
 	if h == nil {
 		return nil
@@ -238,7 +240,7 @@ func (u *undo) undoInDeletedBucket(ctx context.Context, in incident) error {
 // mentionEarlierChanges points out that the user named in --by also made changes before --at, if there are any. It
 // describes the latest set of such changes, and prints a command that would undo them too.
 func (u *undo) mentionEarlierChanges(ctx context.Context) error {
-	if u.options.By == "" || u.isMerge() {
+	if u.options.By == "" || u.mergesDeletedBucket() {
 		return nil
 	}
 
@@ -263,23 +265,26 @@ func (u *undo) mentionEarlierChanges(ctx context.Context) error {
 	return nil
 }
 
-// suggestOtherChanges says what else could be undone, after an undo that has found nothing.
-func (u *undo) suggestOtherChanges(ctx context.Context) error {
-	const shown = 3
+// suggestLatestIncidents helps a user whose undo has found nothing, by printing the bucket's latest incidents. An
+// incident is something that can be undone: a series of changes, or the deletion of a bucket with the same name.
+func (u *undo) suggestLatestIncidents(ctx context.Context) error {
 	ref := u.bucket.Ref()
-	if u.bucket.S3 { // the name in S3 also finds deleted buckets of other volumes
+	if u.bucket.S3 {
+		// An earlier bucket with this S3 name may have been in another volume, so search by the name alone.
 		ref = client.S3Bucket(u.bucket.Name)
 	}
-	all, err := u.incidents(ctx, ref, client.UndoOptions{})
-	if err != nil || len(all) == 0 {
+	incidents, err := u.incidents(ctx, ref, client.UndoOptions{})
+	if err != nil || len(incidents) == 0 {
 		return err
 	}
+
+	const maxShown = 3
 	fmt.Fprintf(u.s.Out, "These are the latest changes; \"ozone undo %s\" lets you choose one:\n", bucketPath(u.bucket))
-	for _, in := range all[:min(shown, len(all))] {
-		if in.deleted != nil {
-			in.Description += `; see also "ozone sh bucket undelete"`
+	for _, entry := range incidents[:min(maxShown, len(incidents))] {
+		if entry.deleted != nil { // the incident concerns a deleted bucket
+			entry.Description += `; see also "ozone sh bucket undelete"`
 		}
-		fmt.Fprintf(u.s.Out, "  %-18s  %s\n", dayAndTime(in.Began, time.Now()), cli.OneLine(in.Description))
+		fmt.Fprintf(u.s.Out, "  %-18s  %s\n", dayAndTime(entry.Began, time.Now()), cli.OneLine(entry.Description))
 	}
 	return nil
 }

@@ -66,52 +66,67 @@ func (o *outcome) count(step *client.UndoStep, err error) {
 	}
 }
 
-// countDeletion adds a successful step that deletes something to the totals.
-//
-// An undo deletes a noncurrent version only if replication has copied that version from another store. Such copies are
-// counted separately. A step with Resends removes no copy: it only tells other stores of a deletion that they missed.
+// countDeletion adds one of the three kinds of deletion that an undo performs to the totals.
 func (o *outcome) countDeletion(step *client.UndoStep) {
-	removesCopy := step.Noncurrent && !step.Resends
-	if removesCopy {
+	switch {
+	case step.Resends: // has sent a deletion to the replication targets that had missed it
+		o.undone["unsent"]++
+	case step.Noncurrent: // has deleted a single version, which replication had copied here from another store
 		o.removedCopies++
-	} else {
-		o.undone[step.Change()]++
+	default: // has deleted a key, to undo its creation
+		o.undone["created"]++
 	}
 }
 
 // foundAnything reports whether there was anything to undo, regardless of whether undoing it has succeeded.
 func (o *outcome) foundAnything() bool { return o.changes()+o.raced+o.failed > 0 }
 
-// runPlan drives an undo or its preview. First it handles the bucket's settings; with preview, it changes none.
-// Then it fetches om's plan for the objects, and passes each page to f, in order. Any error is in the outcome.
-func (u *undo) runPlan(ctx context.Context, preview bool, f func(*outcome, []client.UndoStep) error) *outcome {
+// runPlan drives an undo or its preview: first the bucket's settings, then its objects. om plans the steps for the
+// objects, and handlePage carries out or prints each page of steps. An error is returned in the outcome's fatalErr.
+func (u *undo) runPlan(ctx context.Context, preview bool, handlePage pageHandler) *outcome {
 	result := &outcome{preview: preview, undone: map[string]uint64{}}
-	if result.fatalErr = u.undoSettings(ctx, result); result.fatalErr != nil {
+	if err := u.undoSettings(ctx, result); err != nil {
+		result.fatalErr = err
 		return result
 	}
-	// f works on one page in the background while om plans the next. result is touched only after running.Wait.
-	var running errgroup.Group
-	o := u.options
-	o.AcceptIncomplete = true // restores what is left, even if the history has lost versions
-	o.ByAdministrator = true  // may exceed quotas
-	for more := true; more; {
-		plan, err := u.store.PlanUndo(ctx, u.bucket.Ref(), o)
-		previousErr := running.Wait()
-		result.fatalErr = cmp.Or(previousErr, err)
-		if result.fatalErr != nil {
-			return result
-		}
-		o.After = plan.Next
-		more = len(plan.Next) > 0
-		result.began = plan.Began
-		result.warnings.Add(plan.Warnings...)
-		result.folders = plan.Folders
-		running.Go(func() error { return f(result, plan.Steps) })
+	if err := u.forEachPlanPage(ctx, result, handlePage); err != nil {
+		result.fatalErr = err
+		return result
 	}
-	if result.fatalErr = running.Wait(); result.fatalErr == nil {
-		result.staleTargets, result.fatalErr = u.findStaleTargets(ctx, result.warnings)
-	}
+
+	// If om has warned that replication targets may stay out of date, the final report needs their names.
+	result.staleTargets, result.fatalErr = u.findStaleTargets(ctx, result.warnings)
 	return result
+}
+
+// A pageHandler carries out or previews a page of steps, and counts them in result.
+type pageHandler func(result *outcome, steps []client.UndoStep) error
+
+// forEachPlanPage fetches om's plan for the undo, and passes each page to handlePage, in order. To save time, a page is
+// handled in the background while om plans the next one.
+func (u *undo) forEachPlanPage(ctx context.Context, result *outcome, handlePage pageHandler) error {
+	options := u.options
+	options.AcceptIncomplete = true // restore what is left, even if the history has lost versions
+	options.ByAdministrator = true  // the undo may exceed quotas
+
+	var handler errgroup.Group
+	for {
+		page, planErr := u.store.PlanUndo(ctx, u.bucket.Ref(), options)
+		previousPageErr := handler.Wait() // the handler writes to result, so it must finish before we do the same
+		if err := cmp.Or(previousPageErr, planErr); err != nil {
+			return err
+		}
+
+		result.began = page.Began
+		result.warnings.Add(page.Warnings...)
+		result.folders = page.Folders // the last page lists the folders of the whole plan
+		handler.Go(func() error { return handlePage(result, page.Steps) })
+
+		if len(page.Next) == 0 {
+			return handler.Wait()
+		}
+		options.After = page.Next
+	}
 }
 
 // preview lists the first changes that the undo would revert; with a negative limit, all.
@@ -191,7 +206,7 @@ func (u *undo) checkForMisspeltUser(ctx context.Context, result *outcome) error 
 	if u.exitError(result) != nil {
 		return nil // the command is going to fail anyway
 	}
-	return u.checkUser(ctx)
+	return u.checkUserExists(ctx)
 }
 
 // printOutcome prints the totals of an undo or a preview, followed by its warnings.
@@ -212,18 +227,19 @@ func (u *undo) printOutcome(result *outcome) {
 	u.printNewerObjects(result.folders)
 }
 
-// suggestFurtherUndos points the user to changes that this undo does not cover.
+// suggestFurtherUndos ends the report of an undo by pointing the user to changes that the undo does not cover.
 func (u *undo) suggestFurtherUndos(ctx context.Context, result *outcome) error {
-	// An empty result suggests that the user meant other changes, unless the undo did find objects but had to skip them
-	// because their keys are taken.
-	keysAreTaken := result.warnings.Has(undowarning.Taken)
-	if !result.foundAnything() && !keysAreTaken {
-		return u.suggestOtherChanges(ctx)
+	// If the undo has matched nothing, not even objects that it had to skip, the user probably meant something else.
+	skippedObjects := result.warnings.Has(undowarning.KeyOccupied)
+	if !result.foundAnything() && !skippedObjects {
+		return u.suggestLatestIncidents(ctx)
 	}
 
-	previewWasShownBefore := u.needsConsent() && !result.preview
-	if previewWasShownBefore {
-		return nil // the preview has already mentioned the earlier changes
+	// Otherwise, the damage may have begun before --at. An undo that asks for consent prints two reports, the preview
+	// and the final one. Only the preview needs to mention this.
+	isSecondReport := u.needsConsent() && !result.preview
+	if isSecondReport {
+		return nil
 	}
 	return u.mentionEarlierChanges(ctx)
 }
@@ -255,7 +271,7 @@ func (u *undo) exitError(result *outcome) error {
 // takenKeysError returns an error if objects of a deleted bucket were left out because the new bucket has other objects
 // under their keys. The error is printed below a warning that lists the objects, so it does not name them again.
 func (u *undo) takenKeysError(result *outcome) error {
-	if !result.warnings.Has(undowarning.Taken) {
+	if !result.warnings.Has(undowarning.KeyOccupied) {
 		return nil
 	}
 	if u.isUndelete() { // "undelete --merge" only promises to fill in the missing keys
@@ -285,25 +301,27 @@ func (u *undo) historyGapError(result *outcome) error {
 
 // unrestoredKeysError returns an error if the undo had to leave keys in a state that the user does not expect.
 func (u *undo) unrestoredKeysError(result *outcome) error {
+	// An undo skips keys that clients write while it runs. That is expected only when a deleted bucket is merged into
+	// its successor, which merely fills in the missing keys.
 	racedWithClients := result.raced > 0 && !result.preview
-	if racedWithClients && !u.isMerge() { // a merge from a deleted bucket is meant to leave new objects alone
+	if racedWithClients && !u.mergesDeletedBucket() {
 		return ozerr.New(ozerr.PreconditionFailed, "clients have written keys during the undo, such as %s: if you "+
 			"need the earlier objects, stop those clients and repeat the undo", cli.OneLine(result.firstRaced))
 	}
 
-	createdInPeriod := result.warnings.Has(undowarning.Newer)
-	if createdInPeriod && u.options.SingleKey {
+	// New objects normally just stay. But if the user has asked for that one object, the undo has achieved nothing.
+	warnings := result.warnings
+	if warnings.Has(undowarning.CreatedInPeriod) && u.options.SingleKey {
 		return ozerr.New(ozerr.KeyNotFound, "the object did not exist then: leave out --at for its last content")
 	}
 
-	changedByOtherUsers := result.warnings.Has(undowarning.ChangedSince)
-	blockedByLaterDeletion := result.warnings.Has(undowarning.Superseded)
-	if changedByOtherUsers || blockedByLaterDeletion {
+	if warnings.Has(undowarning.ChangedSinceByOthers) || warnings.Has(undowarning.BlockedByLaterDeletion) {
 		return ozerr.New(ozerr.InvalidBucketState, "not all objects are back: see the advice above")
 	}
 
-	deleteMarkersErased := result.warnings.Has(undowarning.Uncovered)
-	if deleteMarkersErased && u.options.By != "" {
+	// --by asks to revert what one user has done. If that user has exposed deleted objects by erasing their delete
+	// markers, and the objects are still visible, the undo has fallen short.
+	if warnings.Has(undowarning.DeleteMarkerErased) && u.options.By != "" {
 		return ozerr.New(ozerr.InvalidBucketState, "objects that had been deleted are visible: see the advice above")
 	}
 	return nil

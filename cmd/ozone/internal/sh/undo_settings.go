@@ -19,10 +19,10 @@ import (
 // that an attacker's policy, lifecycle rule or default retention never applies to the restored objects.
 func (u *undo) undoSettings(ctx context.Context, result *outcome) error {
 	switch {
-	case u.isMerge():
+	case u.mergesDeletedBucket():
 		// The objects of a deleted bucket go into a new bucket, which keeps its own settings. The user has to accept
 		// any differences.
-		return u.compareWithDeleted(ctx)
+		return u.confirmSettingsForMerge(ctx)
 	case u.isUndelete(), u.options.At.Emptied:
 		// The deleted bucket itself is back, with its settings. This undo only refills it with the objects that it had
 		// before it was emptied.
@@ -53,30 +53,36 @@ func (u *undo) undoSettingChanges(ctx context.Context, result *outcome) error {
 		}
 	}
 
+	if !u.withSettings {
+		for _, step := range plan.Steps {
+			step.Stays = "only --settings reverts settings" // printed as the reason why the setting stays as it is
+		}
+	}
 	u.reportSettingSteps(result, plan.Steps, dryRun)
 	u.printSettingsAdvice(result, plan)
 	return nil
 }
 
-// reportSettingSteps prints a line with the result for each changed setting, and counts the results in o.
-func (u *undo) reportSettingSteps(o *outcome, steps []*ompb.SettingsUndo_Step, dryRun bool) {
+// reportSettingSteps prints what the undo has done with each changed setting, and adds that to the totals in result.
+func (u *undo) reportSettingSteps(result *outcome, steps []*ompb.SettingsUndo_Step, dryRun bool) {
 	for _, step := range steps {
-		// Stays is the reason why a setting is not reverted, or "".
-		if !u.withSettings {
-			step.Stays = "only --settings reverts settings"
-		}
-		resultText := o.countSetting(step)
+		result.countSetting(step)
 		fmt.Fprintf(u.s.Out, "Setting %q, changed %s by %s, %s.\n", step.Setting,
 			dayAndTime(time.Unix(0, step.ChangedNs), time.Now()), cli.OneLine(strings.Join(step.Users, " and ")),
-			resultText)
-		wasTried := !dryRun && step.Stays == ""
-		isReverted := wasTried && step.Error == nil
-		if isReverted && step.Setting == bucketsetting.Rules { // the rules of replication
+			describeSettingResult(step, result.preview))
+
+		// While the wrong replication rules were in force, objects may have gone unreplicated. Reverting the rules
+		// does not send those objects.
+		wasReverted := !dryRun && isRevertible(step)
+		if wasReverted && step.Setting == bucketsetting.Rules {
 			fmt.Fprintf(u.s.Out, "To send what was written under the other rules: ozone replicate resync %s\n",
 				u.bucket.Name)
 		}
 	}
 }
+
+// isRevertible reports whether a step has neither a reason to leave its setting alone nor an error.
+func isRevertible(step *ompb.SettingsUndo_Step) bool { return step.Stays == "" && step.Error == nil }
 
 // printSettingsAdvice prints the limits of an undo of settings, and what the user can do about them.
 func (u *undo) printSettingsAdvice(o *outcome, plan *ompb.SettingsUndo) {
@@ -100,48 +106,69 @@ func (u *undo) printSettingsAdvice(o *outcome, plan *ompb.SettingsUndo) {
 const locksHint = `An undo does not revert changes of locks; "ozone admin locks list" shows who has made some.
 For a stolen key, run "ozone admin locks release ACCESS-KEY" within a day, and repeat the undo if it has failed.`
 
-// compareWithDeleted runs before a bucket gets the objects of a deleted one, and prints the settings in which the two
-// differ. An attacker may have created the present bucket, so a difference is an error unless the user accepts it.
-func (u *undo) compareWithDeleted(ctx context.Context) error {
-	const dryRun = true
-	// With options.DeletedID, UndoSettings only compares the two buckets.
-	found, err := u.store.UndoSettings(ctx, u.bucket.Ref(), u.options, dryRun)
+// confirmSettingsForMerge runs before the objects of a deleted bucket are restored into the present bucket of the same
+// name. An attacker may have created the present bucket, with settings that expose the objects. So if the settings of
+// the two buckets differ, the user has to accept that, or the result is an error.
+func (u *undo) confirmSettingsForMerge(ctx context.Context) error {
+	comparison, err := u.compareSettingsWithDeleted(ctx)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(u.s.Out, "The present bucket was created %s by %s.\n", dayAndTime(u.bucket.Created, time.Now()),
-		cli.OneLine(cmp.Or(found.CreatedBy, "-")))
-	if len(found.Differing) == 0 {
+		cli.OneLine(cmp.Or(comparison.CreatedBy, "-")))
+	if len(comparison.Differing) == 0 {
 		return nil
 	}
-	fmt.Fprintf(u.s.Out, "The deleted bucket has had other settings: %s.\n", strings.Join(found.Differing, ", "))
-	consent := "add --keep-settings"
-	if u.isUndelete() { // "undelete --merge" has no --keep-settings, so it asks
-		fmt.Fprintln(u.s.Out, "The present settings will apply to the restored objects, and may open them to others.")
-		if u.confirm() == nil {
-			return nil
-		}
-		consent = "answer 'yes'"
-	} else if u.keepSettings {
+	fmt.Fprintf(u.s.Out, "The deleted bucket has had other settings: %s.\n", strings.Join(comparison.Differing, ", "))
+
+	accepted, howToAccept := u.acceptsPresentSettings()
+	if accepted {
 		return nil
 	}
 	return ozerr.New(ozerr.InvalidBucketState, "nothing was changed: if you trust the present settings, %s; "+
 		"otherwise delete the present bucket and undelete the earlier one with --id %d, or use: %s",
-		consent, u.options.DeletedID, u.undeleteCommand())
+		howToAccept, u.options.DeletedID, u.undeleteCommand())
 }
 
-// countSetting adds the result of a step, and returns it in words.
-func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) string {
+// compareSettingsWithDeleted asks om how the settings of u.bucket differ from those of the deleted bucket
+// u.options.DeletedID. Given such an id, the request UndoSettings only compares.
+func (u *undo) compareSettingsWithDeleted(ctx context.Context) (*ompb.SettingsUndo, error) {
+	const dryRun = true
+	return u.store.UndoSettings(ctx, u.bucket.Ref(), u.options, dryRun)
+}
+
+// acceptsPresentSettings finds out whether the user agrees to restore objects under the present bucket's settings.
+// The undo command has a flag for this, whereas the undelete command asks. howToAccept is advice for an error message.
+func (u *undo) acceptsPresentSettings() (accepted bool, howToAccept string) {
+	if !u.isUndelete() {
+		return u.keepSettings, "add --keep-settings"
+	}
+	fmt.Fprintln(u.s.Out, "The present settings will apply to the restored objects, and may open them to others.")
+	return u.confirm() == nil, "answer 'yes'"
+}
+
+// countSetting adds the result of reverting one setting to the totals.
+func (o *outcome) countSetting(step *ompb.SettingsUndo_Step) {
 	o.printedSettings = true // keeps the report from saying "Nothing to undo"
-	if step.Stays != "" {
-		return "stays: " + step.Stays
+	if step.Stays != "" {    // the setting was left alone on purpose
+		return
 	}
 	if err := ozerr.FromProto(step.Error); err != nil {
 		o.settingFailure = cmp.Or(o.settingFailure, err)
-		return "cannot be reverted: " + cli.OneLine(err.Error())
+		return
 	}
 	o.revertedSettings++
-	if o.preview {
+}
+
+// describeSettingResult says what an undo does with a setting, in words that complete the sentence "The setting ...".
+func describeSettingResult(step *ompb.SettingsUndo_Step, preview bool) string {
+	if reason := step.Stays; reason != "" {
+		return "stays: " + reason
+	}
+	if err := ozerr.FromProto(step.Error); err != nil {
+		return "cannot be reverted: " + cli.OneLine(err.Error())
+	}
+	if preview {
 		return "would be reverted"
 	}
 	return "is reverted"
@@ -167,22 +194,27 @@ func (u *undo) printSettingChanges(ctx context.Context) (names []string, err err
 	return names, nil
 }
 
-// describeUndeletedSettings prints the recent changes of an undeleted bucket's settings, because an attacker may have
-// made them. It also warns that replication does not come back with the bucket.
+// describeUndeletedSettings tells the user which settings of a bucket need attention after an undelete.
 func (u *undo) describeUndeletedSettings(ctx context.Context) error {
-	// After an error, changed is empty, but the hint about locks is still printed.
-	changed, err := u.printSettingChanges(ctx)
+	// An attacker may have changed settings before deleting the bucket.
+	changed, listErr := u.printSettingChanges(ctx)
 	if slices.ContainsFunc(changed, survivesDeletion) {
 		fmt.Fprintln(u.s.Out, "Check those settings now: they apply again, and may open the objects to others.")
 	}
-	if slices.Contains(changed, bucketsetting.Targets) {
+
+	// Deleting a bucket removes its replication targets, which is recorded as a change of that setting. The targets
+	// cannot come back, because their secret keys were not saved.
+	wasReplicated := slices.Contains(changed, bucketsetting.Targets)
+	if wasReplicated {
 		fmt.Fprintf(u.s.Out, "The bucket is no longer replicated, because the history keeps no secrets. "+
 			"To replicate it again: ozone replicate add %s URL\n", u.bucket.Name)
 	}
+
+	// An attacker may also have locked objects. Say how to find and release such locks, even if the listing has failed.
 	if u.bucket.ObjectLock != nil {
 		fmt.Fprintln(u.s.Out, locksHint)
 	}
-	return err
+	return listErr
 }
 
 func survivesDeletion(setting string) bool {

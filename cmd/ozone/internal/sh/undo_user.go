@@ -12,9 +12,9 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// checkUser returns an error if --by names nobody, so that a typo does not pass for a finished undo. It may read the
-// whole bucket, and is therefore only for an undo that has found nothing.
-func (u *undo) checkUser(ctx context.Context) error {
+// checkUserExists returns an error if --by names nobody, so that a typo does not pass for a finished undo. It may read
+// the whole bucket, and is therefore only for an undo that has found nothing.
+func (u *undo) checkUserExists(ctx context.Context) error {
 	// These names need no search. "" means that --by is not given, and UserName("") is the name of anonymous callers.
 	known := []string{"", ompb.Root, ompb.UserName(""), ompb.LifecycleActor, client.Caller(ctx), u.bucket.Owner}
 	if slices.Contains(known, u.options.By) {

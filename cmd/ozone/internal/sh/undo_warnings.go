@@ -33,7 +33,7 @@ func (u *undo) printNewerObjects(folders []undowarning.Folder) {
 		}
 		fmt.Fprintf(u.s.Out, "%s.\n%s.\n", cli.OneLine(warning), cli.OneLine(folder.Consequence()))
 
-		if u.isMerge() { // --exact is not available when the objects come from a deleted bucket
+		if u.mergesDeletedBucket() { // --exact is not available when the objects come from a deleted bucket
 			fmt.Fprintf(u.s.Out, "To get the earlier objects alone, in another bucket: %s\n", u.undeleteCommand())
 			continue
 		}
@@ -56,30 +56,32 @@ func (u *undo) commandWithPreview(o client.UndoOptions) string {
 	return other.commandLine(o)
 }
 
-// advice returns what the user can do about a warning, or "". It is printed directly after the warning and its keys, to
-// which "them" refers, and so begins with a space or a newline.
+// advice returns what the user can do about a warning, or "" if there is no advice. The text is appended to the
+// warning, so it begins with a space or a newline. For example:
+//
+//	Left out as lock files: a.lock and 2 others. --all brings them back.
 func (u *undo) advice(w undowarning.Warning) string {
 	switch w.Kind {
 	case undowarning.LockFile, undowarning.JobFile:
 		return u.adviceForWorkFiles()
-	case undowarning.Shared:
+	case undowarning.ChangedBySeveralUsers:
 		return " Use --at without --by for that."
-	case undowarning.OfOthers:
+	case undowarning.ChangedUnderOtherNames:
 		return " If a thief may have used those names, preview the undo with --at and without --by."
-	case undowarning.ChangedSince, undowarning.KeepsLater:
+	case undowarning.ChangedSinceByOthers, undowarning.ChangedAfterPeriod:
 		return u.adviceForChangedKeys(w)
 	case undowarning.ShortLived:
 		return " To leave them out, name only the damaged folder, or add --exact, which also deletes new objects."
-	case undowarning.Published:
+	case undowarning.RestoredWithPublicACL:
 		return "\nTo keep them private: aws s3api put-public-access-block --bucket " + u.bucket.Name +
 			" --public-access-block-configuration " + alsoIgnoringPublicACLs(u.bucket.PublicAccessBlock)
-	case undowarning.Filled:
+	case undowarning.NotEmptied:
 		return " --exact empties them."
-	case undowarning.Uncovered:
+	case undowarning.DeleteMarkerErased:
 		return "\nTo delete them again, use --exact and --at with a time before the markers were erased."
-	case undowarning.Superseded:
+	case undowarning.BlockedByLaterDeletion:
 		return " If you need them, undo that deletion, and then repeat this undo."
-	case undowarning.Newer:
+	case undowarning.CreatedInPeriod:
 		return fmt.Sprintf(` If they are damaged, use a later --at, or "ozone undo %s/KEY".`, bucketPath(u.bucket))
 	case undowarning.Expired:
 		ofAll := u.options
@@ -120,17 +122,18 @@ func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
 	return "\nTo revert the later changes too: " + u.commandWithPreview(ofAll) + caution
 }
 
-// adviceForWorkFiles says how to bring back the lock files and temporary files that an undo leaves out. The advice is
-// appended to a warning, so it starts with a separator: a space, or a newline if it ends in a command to copy.
+// adviceForWorkFiles says how to bring back lock files and temporary files, which an undo leaves out unless it is run
+// with --all. The text is appended to a warning, so it begins with a space or a newline.
 func (u *undo) adviceForWorkFiles() string {
-	if u.isMerge() {
-		// The files are in a deleted bucket. "ozone undo" has no flag for that, but offers it in its interactive list.
+	if u.mergesDeletedBucket() {
+		// The files are in a deleted bucket, which "ozone undo" can select only from its interactive list.
 		return fmt.Sprintf(` To bring them back, choose the line of the deleted bucket in "ozone undo %s --all".`,
 			bucketPath(u.bucket))
 	}
 	if u.hasUndeletedBucket() {
-		// The bucket exists again, so the undelete cannot be repeated with --all. An ordinary undo does the job.
-		return "\nTo bring them back: " + u.commandLine(client.UndoOptions{At: u.options.At, LockFiles: true})
+		// The bucket exists again, so the undelete cannot be repeated. An ordinary undo does the job.
+		withAllFlag := client.UndoOptions{At: u.options.At, LockFiles: true} // LockFiles is the option behind --all
+		return "\nTo bring them back: " + u.commandLine(withAllFlag)
 	}
 	return " --all brings them back."
 }

@@ -14,22 +14,22 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
-// The kinds of the items of an entity, as the list calls them.
+// The kinds of settings that an entity has, as the findings call them.
 const (
-	nameItem       = "name"
-	pathItem       = "path"
-	enabledItem    = "status"
-	attachedItem   = "attached policy"
-	inlineItem     = "inline policy"
-	boundaryItem   = "permissions boundary"
-	groupItem      = "group"
-	tagItem        = "tag"
-	keyItem        = "active access key"
-	contentItem    = "content"
-	trustItem      = "trust policy"
-	sessionItem    = "longest session"
-	clientItem     = "client id"
-	thumbprintItem = "thumbprints"
+	nameSetting       = "name"
+	pathSetting       = "path"
+	enabledSetting    = "status"
+	attachedSetting   = "attached policy"
+	inlineSetting     = "inline policy"
+	boundarySetting   = "permissions boundary"
+	groupSetting      = "group"
+	tagSetting        = "tag"
+	activeKeySetting  = "active access key"
+	contentSetting    = "content"
+	trustSetting      = "trust policy"
+	sessionSetting    = "longest session"
+	clientSetting     = "client id"
+	thumbprintSetting = "thumbprints"
 )
 
 // The kinds of entities besides those of an iam.Identity.
@@ -50,12 +50,10 @@ type entity struct {
 
 // parse decodes an IAM document, such as a user, a role or a policy. It returns the zero entity if the document is
 // missing or invalid.
-func parse(doc client.IAMDocument) (parsed entity) {
-	// Decode the document as every type that it can have. Each type takes only the fields that it knows.
-	for _, part := range []any{&parsed.Identity, &parsed.policy, &parsed.provider, &parsed.mark} {
-		if json.Unmarshal(doc.Content, part) != nil {
-			return entity{}
-		}
+func parse(doc client.IAMDocument) entity {
+	parsed, ok := decodeContent(doc.Content)
+	if !ok {
+		return entity{}
 	}
 
 	kind, _, _ := strings.Cut(doc.Name, "/") // such as user/alice
@@ -64,87 +62,105 @@ func parse(doc client.IAMDocument) (parsed entity) {
 	// Track the entity by IAM's unique ID, which survives a renaming. Documents without such an ID go by their name.
 	parsed.stableID = cmp.Or(parsed.Identity.ID, doc.Name)
 
-	// People who sign in through an identity provider are not IAM users. Their documents have the general-purpose type
-	// iam.Mark, and are recognized by Actor, the name under which the person's actions are recorded.
-	if parsed.mark.Actor != "" {
+	// IAM has no separate kind of document for people who sign in through an identity provider. We recognize their
+	// documents by the content.
+	if personName := parsed.mark.Actor; personName != "" {
 		parsed.Kind = personKind
-		parsed.Name = parsed.mark.Actor
+		parsed.Name = personName
 	}
 	return parsed
+}
+
+// decodeContent decodes the JSON of an IAM document of any kind.
+//
+// IAM has four formats of documents, and an entity has a field for each. Rather than choosing a format, we decode into
+// all four fields. Each ignores the JSON keys that it does not know.
+func decodeContent(content []byte) (decoded entity, ok bool) {
+	for _, format := range []any{&decoded.Identity, &decoded.policy, &decoded.provider, &decoded.mark} {
+		if json.Unmarshal(content, format) != nil {
+			return entity{}, false
+		}
+	}
+	return decoded, true
 }
 
 // exists is false for the entity that stands for a missing document.
 func (e entity) exists() bool { return e.stableID != "" }
 
+// isRoot reports whether e is the special user in which IAM keeps the additional access keys of root.
+func (e entity) isRoot() bool { return e.OfRoot }
+
 // existsOutsideIAM reports whether e is root, or a user that was made with "ozone s3", which has an Owner. IAM's
 // operations do not create these users. IAM only adds a document for them when it has something to store.
-func (e entity) existsOutsideIAM() bool { return e.Owner != "" || e.OfRoot }
+func (e entity) existsOutsideIAM() bool { return e.Owner != "" || e.isRoot() }
 
 func (e entity) title() string { return string(e.Kind) + " " + e.Name }
 
-// item is a part of an entity that is written by itself.
-type item struct{ kind, name string }
+// settingID identifies a part of an entity that can be changed by itself, such as one tag.
+type settingID struct{ kind, name string }
 
-// items flattens an IAM entity into the settings that affect access, such as each attached policy and each tag. Every
-// value is text, so that two states of the entity can be compared item by item. "" means that an item is absent.
-func (e entity) items() map[item]string {
+// settings flattens an IAM entity into the settings that affect access, such as each attached policy and each tag.
+// Every value is text, so that two states of the entity can be compared setting by setting. "" means that a setting is
+// absent.
+func (e entity) settings() map[settingID]string {
 	thumbprints := append([]string{}, e.provider.Thumbprints...) // never nil, which JSON would encode as null
-	items := map[item]string{
-		{kind: nameItem}:       e.Name,
-		{kind: pathItem}:       e.Path,
-		{kind: thumbprintItem}: string(encode(thumbprints)),
-		{kind: boundaryItem}:   e.Boundary,
-		{kind: contentItem}:    e.policy.Document(),
+	values := map[settingID]string{
+		{kind: nameSetting}:       e.Name,
+		{kind: pathSetting}:       e.Path,
+		{kind: thumbprintSetting}: string(encode(thumbprints)),
+		{kind: boundarySetting}:   e.Boundary,
+		{kind: contentSetting}:    e.policy.Document(),
 		// This form of the trust policy refers to users by id. An attacker could give a trusted name to another user.
-		{kind: trustItem}: e.PermanentTrust(),
+		{kind: trustSetting}: e.PermanentTrust(),
 	}
 	if e.MaxSession != 0 {
-		items[item{kind: sessionItem}] = strconv.Itoa(e.MaxSession)
+		values[settingID{kind: sessionSetting}] = strconv.Itoa(e.MaxSession)
 	}
 	if !e.Disabled {
-		items[item{enabledItem, "enabled"}] = "yes"
+		values[settingID{enabledSetting, "enabled"}] = "yes"
 	}
 
-	// Each element of a collection is an item of its own.
+	// Each element of a collection is a setting of its own.
 	addNames := func(kind string, names []string) {
 		for _, name := range names {
-			items[item{kind, name}] = name
+			values[settingID{kind, name}] = name
 		}
 	}
-	addNames(attachedItem, e.Attached)
-	addNames(groupItem, e.Groups)
-	addNames(clientItem, e.provider.ClientIDs)
+	addNames(attachedSetting, e.Attached)
+	addNames(groupSetting, e.Groups)
+	addNames(clientSetting, e.provider.ClientIDs)
 	for name, policy := range e.Inline {
-		items[item{inlineItem, name}] = policy
+		values[settingID{inlineSetting, name}] = policy
 	}
 	for _, tag := range e.Tags {
-		items[item{tagItem, tag.Key}] = string(encode([]iam.Tag{tag}))
+		values[settingID{tagSetting, tag.Key}] = string(encode([]iam.Tag{tag}))
 	}
 	for _, key := range e.AccessKeys {
 		if !key.Inactive {
 			limits := e.AccessKeyDetails[key.ID]
-			items[item{keyItem, key.ID}] = limits.Policy + limits.Expires.String()
+			values[settingID{activeKeySetting, key.ID}] = limits.Policy + limits.Expires.String()
 		}
 	}
-	return items
+	return values
 }
 
-// differingItems returns the items that have different values in a and b.
-func differingItems(a, b map[item]string) []item {
+// differingSettings returns the settings that have different values in a and b.
+func differingSettings(a, b map[settingID]string) []settingID {
 	all := maps.Clone(a)
 	maps.Copy(all, b)
-	return slices.DeleteFunc(sorted(all), func(i item) bool { return a[i] == b[i] })
+	return slices.DeleteFunc(sorted(all), func(i settingID) bool { return a[i] == b[i] })
 }
 
-func sorted[V any](items map[item]V) []item {
-	return slices.SortedFunc(maps.Keys(items), func(a, b item) int {
+// sorted returns the keys of a map of settings, ordered by kind and name.
+func sorted[V any](settings map[settingID]V) []settingID {
+	return slices.SortedFunc(maps.Keys(settings), func(a, b settingID) int {
 		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name))
 	})
 }
 
 // history is what the thief has done to an entity.
 type history struct {
-	ledgers                                 map[item]blame.Ledger
+	ledgers                                 map[settingID]blame.Ledger
 	original                                entity // before the thief's first change
 	changedAfterThief                       bool   // by somebody else, after that change
 	changedByThief, createdByThief, deleted bool
@@ -156,7 +172,8 @@ type deletion struct {
 	index uint64
 }
 
-// addDeletion remembers a deleted document, because a renaming deletes one document and creates another, in any order.
+// addDeletion remembers the old content of an IAM document if change deletes that document. The deletion may turn out
+// to be half of a renaming, which deletes one document and creates another at the same raft index, in either order.
 func (t *trace) addDeletion(by *ompb.Author, change *ompb.IAMChange) {
 	if len(change.After.GetContent()) == 0 {
 		before := parse(client.IAMDocumentFrom(change.Before))
@@ -170,12 +187,15 @@ func (t *trace) noteChange(author *ompb.Author, change *ompb.IAMChange, byThief 
 	before, after := t.statesAround(author, change)
 	hist := t.historyOf(cmp.Or(after.stableID, before.stableID))
 
-	if !before.exists() {
-		before = withInitialValues(before, after)
+	if isNewDocument := !before.exists(); isNewDocument {
+		// Treat a creation as an edit of a blank entity, so that each right of the new entity shows up as a change.
+		before = blankEntityFor(after)
+		// Some users, such as root, exist before IAM stores a document for them. The thief has not created those.
 		hist.createdByThief = byThief && !after.existsOutsideIAM()
 	}
-	hist.noteAuthor(before, byThief)
-	if !after.exists() {
+	hist.noteAuthor(before, byThief) // also saves the state that the thief found, in case it must be recreated
+
+	if wasDeleted := !after.exists(); wasDeleted {
 		hist.noteDeletion(byThief)
 		return hist
 	}
@@ -184,7 +204,7 @@ func (t *trace) noteChange(author *ompb.Author, change *ompb.IAMChange, byThief 
 	if change.ByRevocation {
 		after.Trust = before.Trust
 	}
-	hist.noteItems(before, after, byThief)
+	hist.noteSettings(before, after, byThief)
 	return hist
 }
 
@@ -205,7 +225,7 @@ func (t *trace) statesAround(author *ompb.Author, change *ompb.IAMChange) (befor
 // historyOf returns the history of an entity, and starts one if there is none yet.
 func (t *trace) historyOf(stableID string) *history {
 	if t.histories[stableID] == nil {
-		t.histories[stableID] = &history{ledgers: map[item]blame.Ledger{}}
+		t.histories[stableID] = &history{ledgers: map[settingID]blame.Ledger{}}
 	}
 	return t.histories[stableID]
 }
@@ -235,25 +255,25 @@ func (h *history) noteDeletion(byThief bool) {
 	h.deleted = byThief || h.createdByThief
 }
 
-// withInitialValues prepares the baseline against which a newly created IAM entity is compared. Every difference from
-// the baseline may be reported as a change to revert, so the baseline gets the values that the entity has from the
-// start.
-func withInitialValues(baseline, created entity) entity {
-	baseline.Path = created.Path
-	baseline.Name = created.Name
-	if created.OfRoot { // root had all rights even before IAM stored a document for it
-		baseline.Attached = []string{iam.AdministratorAccess}
+// blankEntityFor returns the baseline with which a newly created IAM entity is compared. Every difference may be
+// reported as a change to revert. The name and the path are not such changes, so the baseline has them too.
+func blankEntityFor(created entity) entity {
+	var blank entity
+	blank.Path = created.Path
+	blank.Name = created.Name
+	if created.isRoot() { // root had all rights even before IAM stored a document for it
+		blank.Attached = []string{iam.AdministratorAccess}
 	}
-	return baseline
+	return blank
 }
 
-// noteItems records an edit of an IAM entity for each affected item, such as a tag or an attached policy. byThief says
-// that the edit was made with a stolen credential. Each item has a ledger, which remembers the values that such edits
-// have overwritten, so that they can be restored.
-func (h *history) noteItems(before, after entity, byThief bool) {
-	oldValues := before.items()
-	newValues := after.items()
-	for _, changed := range differingItems(oldValues, newValues) {
+// noteSettings records an edit of an IAM entity for each affected setting, such as a tag or an attached policy. byThief
+// says that the edit was made with a stolen credential. Each setting has a ledger, which remembers the values that such
+// edits have overwritten, so that they can be restored.
+func (h *history) noteSettings(before, after entity, byThief bool) {
+	oldValues := before.settings()
+	newValues := after.settings()
+	for _, changed := range differingSettings(oldValues, newValues) {
 		ledger := h.ledgers[changed]
 		ledger.Note(oldValues[changed], newValues[changed], byThief)
 		h.ledgers[changed] = ledger

@@ -24,8 +24,14 @@ type Finding struct {
 	Commands []string // lines for a shell
 }
 
+// toCheck returns a finding that the operator should look at, but that does not make the revocation fail.
 func toCheck(format string, args ...any) Finding {
 	return Finding{Class: ToCheck, Text: fmt.Sprintf(format, args...)}
+}
+
+// toResolve returns a finding that has no command, but that the operator must resolve to finish the revocation.
+func toResolve(format string, args ...any) Finding {
+	return Finding{Class: ToRevert, Text: fmt.Sprintf(format, args...)}
 }
 
 // finding returns a finding to revert, or one to check if there is no command.

@@ -33,30 +33,37 @@ type bucketSearch struct {
 	hasWrites, mayBePublic               bool
 }
 
-// InBucket returns the changes that the stolen credentials have made in a bucket and that are still in effect. After an
-// error, it returns the findings so far.
+// InBucket returns a finding for each change that the stolen credentials have made in a bucket and that is still in
+// effect. After an error, it returns the findings so far.
 //
 // deletedID is the id of a deleted bucket, or 0 if the bucket exists. If many object versions are affected, they are
 // summarized in one finding, unless everyVersion is set.
 func (p *Plan) InBucket(ctx context.Context, c *client.Client, bucket client.Bucket, deletedID uint64,
 	everyVersion bool) ([]Finding, error) {
-	// om calls these changes "openings".
-	query := &ompb.ListOpenings{
-		DeletedId: deletedID,
-		SinceNs:   p.trace.since.UnixNano(),
-		Suspects:  p.suspects,         // the stolen credentials
-		Writers:   p.suspectWriters(), // their users, because an object records only which user wrote it
-	}
 	search := newBucketSearch(bucket, everyVersion)
-	err := c.VisitOpenings(ctx, client.S3Bucket(bucket.Name), query, search.addPage)
+	err := p.visitSuspectChanges(ctx, c, bucket.Name, deletedID, search.addPage)
 	found := search.result()
 
-	// Nothing can be reverted in a deleted bucket, so only warn. "The key" in the message is the stolen access key.
+	// Nothing can be reverted in a deleted bucket, so a single warning replaces its findings.
 	if deletedID != 0 && len(found) > 0 {
 		return []Finding{toCheck("deleted bucket %s: an undelete brings back the key's settings, ACLs or tags, "+
 			"which may make objects public; see docs/guides/ransomware.md", bucket.Name)}, err
 	}
 	return withSubject("bucket "+bucket.Name, found), err
+}
+
+// visitSuspectChanges asks the metadata server for a bucket's "openings": the changes that were made with stolen
+// credentials and are still in effect. It calls visit with each page. deletedID is 0 unless the bucket is deleted.
+func (p *Plan) visitSuspectChanges(ctx context.Context, c *client.Client, bucket string, deletedID uint64,
+	visit func(*ompb.Openings)) error {
+	query := &ompb.ListOpenings{
+		DeletedId: deletedID,
+		Suspects:  p.suspects,
+		// An object does not record the credential that wrote it, so writes are matched by user name and time.
+		Writers: p.suspectWriters(),
+		SinceNs: p.trace.since.UnixNano(),
+	}
+	return c.VisitOpenings(ctx, client.S3Bucket(bucket), query, visit)
 }
 
 // newBucketSearch returns an empty collector for the findings in a bucket. everyVersion asks for one finding per
@@ -83,7 +90,7 @@ func (p *Plan) suspectWriters() []string {
 			user = suspect.AccessKey
 		}
 		// Root's additional access keys belong to a special IAM user, but their writes are recorded as root's.
-		if parse(p.present[userPrefix+user]).OfRoot {
+		if parse(p.present[userPrefix+user]).isRoot() {
 			user = ompb.Root
 		}
 		writers = append(writers, user)
@@ -181,15 +188,17 @@ func settingText(value *ompb.Setting) string {
 	return strings.TrimSpace(strings.Join(words, " "))
 }
 
-// addVersion adds the findings for one object that was touched with a stolen credential. om reports either an
-// unfinished multipart upload, or a version whose ACL or tags have been changed.
+// addVersion adds the findings for one entry in the metadata server's report of what stolen credentials have changed.
+// The entry describes an unfinished multipart upload or an object version.
 func (s *bucketSearch) addVersion(object *ompb.OpenVersion) {
+	// The server reports an upload only if it has grants, tags or locks.
 	if object.UploadId != "" {
 		abort := s.awsCommand("abort-multipart-upload", "key", object.Key, "upload-id", object.UploadId)
 		s.found = append(s.found, finding(object.Key+" has an unfinished upload with grants, tags or locks", abort))
 	}
 
-	// There may be very many versions. All are counted, but by default only the first few are listed.
+	// Acl and TagSet are set only for a version, and only if they were changed. There may be very many such versions,
+	// so we count them all, but by default list only the first few.
 	if object.Acl != nil {
 		s.aclCount++
 		s.acls = s.appendUpToLimit(s.acls, s.changedACLFinding(object))
@@ -251,31 +260,37 @@ func grantsIn(text string) string {
 	return cmp.Or(strings.Join(words, ", "), "nothing")
 }
 
-// aclFindings returns a finding for each version with a changed ACL. If there are too many, or if their commands could
-// not work, it returns one summary instead.
+// aclFindings returns the findings for the object versions whose ACLs an attacker has changed. Normally each version
+// gets a finding, with a command that restores its ACL.
 func (s *bucketSearch) aclFindings() []Finding {
 	if s.ignoresACLs && s.aclCount > 0 {
 		return []Finding{toCheck("changed ACLs of %s, which cannot be put back while ACLs are turned off",
 			english.Plural(s.aclCount, "version", ""))}
 	}
-	if s.aclCount <= len(s.acls) { // every counted version has its finding
+
+	// The search counts all such versions, but without --verbose it keeps findings only for the first few.
+	if keptAll := len(s.acls) >= s.aclCount; keptAll {
 		return s.acls
+	}
+
+	// There are too many to list. Show one example, followed by two commands that make all ACLs ineffective at once.
+	turnOffACLs := []string{
+		s.awsCommand("put-bucket-acl", "acl", "private"),
+		s.awsCommand("put-bucket-ownership-controls",
+			"ownership-controls", "Rules=[{ObjectOwnership=BucketOwnerEnforced}]"),
 	}
 	text := fmt.Sprintf("%d versions have new grants (%s, and so on); --verbose prints a command for each, "+
 		"and these turn off all ACLs of the bucket", s.aclCount, s.acls[0].Text)
-	return []Finding{finding(text,
-		s.awsCommand("put-bucket-acl", "acl", "private"),
-		s.awsCommand("put-bucket-ownership-controls",
-			"ownership-controls", "Rules=[{ObjectOwnership=BucketOwnerEnforced}]"))}
+	return []Finding{finding(text, turnOffACLs...)}
 }
 
 // tagFindings returns a finding for each version with changed tags, or one summary if there are too many.
 func (s *bucketSearch) tagFindings() []Finding {
-	if s.tagCount <= len(s.tags) { // every counted version has its finding
+	// The search counts all such versions, but without --verbose it keeps findings only for the first few.
+	if keptAll := len(s.tags) >= s.tagCount; keptAll {
 		return s.tags
 	}
-	text := fmt.Sprintf("changed tags of %d versions; --verbose prints a command for each", s.tagCount)
-	return []Finding{{Class: ToRevert, Text: text}}
+	return []Finding{toResolve("changed tags of %d versions; --verbose prints a command for each", s.tagCount)}
 }
 
 // result returns the bucket's findings in the order in which the operator must run their commands, followed by general

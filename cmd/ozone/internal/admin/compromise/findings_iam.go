@@ -13,68 +13,83 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/iam"
 )
 
-// SignIns lists the ways in which the thief of a credential may still sign in after the plan has been carried out. The
-// operator must close these by hand, and then confirms that with --locked-out (lockedOut).
+// RemainingSignIns lists the ways in which the thief of a credential may still sign in after the plan has been carried
+// out. The operator must close these by hand.
 //
-// wasUsed says that changes were found under the name that the operator reported as stolen. A name that is neither used
-// nor known to IAM is probably a typo, for which SignIns normally fails.
-func (p *Plan) SignIns(wasUsed, lockedOut bool) ([]Finding, error) {
+// wasUsed says that changes were found under the name that the operator has reported as stolen. lockoutConfirmed is the
+// flag --locked-out, with which the operator vouches for whatever the store cannot verify.
+func (p *Plan) RemainingSignIns(wasUsed, lockoutConfirmed bool) ([]Finding, error) {
 	name := p.trace.stolenName
-	user := parse(p.present[userPrefix+name])
-	canVerify := p.trace.canVerifyLockout(user)
-	isInIAM := user.exists() || p.trace.roleIsStolen
-	isKnown := canVerify || isInIAM
-	if !isKnown && !wasUsed {
-		return reportUnknownName(name, lockedOut)
+	user := parse(p.present[userPrefix+name]) // the zero entity if no user has this name
+	if !wasUsed && !p.trace.isKnownName(user) {
+		return reportUnknownName(name, lockoutConfirmed) // probably a typo
 	}
 
 	var found []Finding
-	add := func(subject, text string) {
-		found = append(found, Finding{Class: ToRevert, Text: subject + ": " + text})
+	for _, gateway := range p.trace.gatewaysWithStolenPassword {
+		found = append(found, toResolve("gateway %s: the root password is not new; change it, and restart", gateway))
 	}
-	for _, gateway := range p.trace.oldGateways { // these still accept the stolen root password
-		add("gateway "+gateway, "the root password is not new; change it, and restart")
-	}
-	if lockedOut { // we cannot check the remaining risks, so we take the operator's word
-		return found, nil
-	}
-
-	// The name was taken for a user or a key, but the operator may have meant somebody who uses single sign-on.
-	for _, person := range p.trace.namesakes {
-		add(name, fmt.Sprintf("a person has this name too; revoke %q or rule that person out, "+
-			"and add --locked-out", person.Actor))
-	}
-	if canVerify {
-		return found, nil
-	}
-	if p.trace.roleIsStolen {
-		add(name, "the thief may also have a key that can assume this role, or may have assumed "+
-			"other roles; revoke those or rule that out, and add --locked-out")
-	} else {
-		add(name, "this is no user, access key or root of a running gateway; lock it out, and add --locked-out")
+	if !lockoutConfirmed {
+		found = append(found, p.trace.unverifiableSignIns(user)...)
 	}
 	return found, nil
+}
+
+// isKnownName reports whether the store knows anything by the name that was reported as stolen. user is the IAM user
+// with that name, or the zero entity.
+func (t *trace) isKnownName(user entity) bool {
+	isAccessKey := t.keyOwners[t.stolenName] != ""
+	switch {
+	case user.exists(), isAccessKey, t.rootIsStolen, t.roleIsStolen, t.stolenPerson != nil:
+		return true
+	}
+	return false
+}
+
+// unverifiableSignIns lists the thief's possible ways to sign in that only the operator can rule out. user is the IAM
+// user with the stolen name, or the zero entity.
+func (t *trace) unverifiableSignIns(user entity) (found []Finding) {
+	// The name was taken for a user or a key, but the operator may have meant somebody who uses single sign-on.
+	for _, person := range t.namesakes {
+		found = append(found, toResolve("%s: a person has this name too; revoke %q or rule that person out, "+
+			"and add --locked-out", t.stolenName, person.Actor))
+	}
+
+	if t.canVerifyLockout(user) {
+		return found // the store can see for itself whether the stolen credential still works
+	}
+	if t.roleIsStolen {
+		return append(found, toResolve("%s: the thief may also have a key that can assume this role, or may have "+
+			"assumed other roles; revoke those or rule that out, and add --locked-out", t.stolenName))
+	}
+	// The credential is beyond our reach: an account at an identity provider, say, or root of a stopped gateway.
+	return append(found, toResolve("%s: this is no user, access key or root of a running gateway; lock it out, "+
+		"and add --locked-out", t.stolenName))
 }
 
 // canVerifyLockout reports whether the store can tell by itself that the stolen credential has stopped working. user is
 // the IAM user with the stolen name, or the zero entity.
 func (t *trace) canVerifyLockout(user entity) bool {
-	if t.isRoot { // each gateway reports when its root password was set
+	if t.rootIsStolen { // running gateways have this login name for root, and report when its password was set
 		return true
 	}
 
-	// The revocation itself disables people from an identity provider, access keys and ordinary users.
+	// The revocation itself disables people from an identity provider and access keys.
 	isAccessKey := t.keyOwners[t.stolenName] != ""
-	if t.person != nil || isAccessKey {
+	if t.stolenPerson != nil || isAccessKey {
 		return true
 	}
-	return user.exists() && !user.OfRoot
+
+	// It also disables users, except for root. If we get here with root, no running gateway uses this login name, so
+	// none can tell us about its password.
+	return user.exists() && !user.isRoot()
 }
 
-// reportUnknownName handles a supposedly stolen name of which the store has no trace. That is an error, except for an
-// external web identity, which IAM need not know, if the operator confirms having locked it out.
-func reportUnknownName(name string, lockedOut bool) ([]Finding, error) {
-	if lockedOut && isWebIdentity(name) {
+// reportUnknownName tells the operator that the store has no trace of the name that was reported as stolen.
+func reportUnknownName(name string, lockoutConfirmed bool) ([]Finding, error) {
+	// A web identity is an account at an external provider, so its name can be right although IAM does not know it. If
+	// the operator confirms that the account is locked out, a note is enough.
+	if lockoutConfirmed && isWebIdentity(name) {
 		return []Finding{toCheck("%s: nothing to revert under exactly this name", name)}, nil
 	}
 	return nil, ozerr.New(ozerr.UserNotFound, `IAM has no user, role or permanent access key %q: `+
@@ -107,7 +122,7 @@ func (p *Plan) changesByKind() map[iam.Kind][]Finding {
 	byKind := map[iam.Kind][]Finding{}
 	for _, current := range p.entities {
 		if hist := p.trace.histories[current.stableID]; hist != nil { // nil if nobody has changed the entity
-			found := withSubject(current.title(), p.findings(current, hist))
+			found := withSubject(current.title(), p.entityFindings(current, hist))
 			byKind[current.Kind] = append(byKind[current.Kind], found...)
 		}
 	}
@@ -141,7 +156,7 @@ func (t *trace) secretWarnings() (found []Finding) {
 		found = append(found, toCheck("the secrets of all users were exported, so enable none without a new secret"))
 	}
 	// Whoever has issued a secret for the stolen name since the compromise may be the thief under another name.
-	for _, issuer := range t.issuers {
+	for _, issuer := range t.issuersToCheck {
 		found = append(found, toCheck("%s got a secret from %s at %s; if that was the thief, lock that one out too",
 			t.stolenName, cmp.Or(issuer.User, issuer.AccessKey, "the admin key"),
 			time.Unix(0, issuer.DateNs).Format(time.DateTime)))
@@ -149,9 +164,9 @@ func (t *trace) secretWarnings() (found []Finding) {
 	return found
 }
 
-// findings lists what the thief of a credential has changed in one existing IAM entity, with the commands that revert
-// it. A changed name is left to renamingFindings.
-func (p *Plan) findings(current entity, hist *history) (found []Finding) {
+// entityFindings lists what the thief of a credential has changed in one existing IAM entity, with the commands that
+// revert the changes.
+func (p *Plan) entityFindings(current entity, hist *history) (found []Finding) {
 	// The plan disables the users and roles that the thief has created. Providers and policies cannot be disabled, and
 	// must be deleted. Even a detached policy still grants rights if a single sign-on token names it.
 	cannotBeDisabled := current.Kind == providerKind || current.Kind == policyKind
@@ -159,23 +174,28 @@ func (p *Plan) findings(current entity, hist *history) (found []Finding) {
 		return []Finding{finding("created", current.deletionCommands()...)}
 	}
 
-	// Each setting has a ledger of the values that the thief has overwritten.
-	values := current.items()
+	// Each edited setting, such as a tag or an attached policy, has a ledger of the values that the thief overwrote.
+	currentValues := current.settings()
 	for _, setting := range sorted(hist.ledgers) {
+		if setting.kind == nameSetting {
+			continue // renamingFindings restores names afterwards, because our commands use the current name
+		}
 		ledger := hist.ledgers[setting]
-		earlier, differs := ledger.Earlier(values[setting])
-		if !differs || setting.kind == nameItem {
+		currentValue := currentValues[setting]
+		valueBeforeThief, stillDiffers := ledger.Earlier(currentValue)
+		if !stillDiffers {
 			continue
 		}
-		text := describeChange(setting, earlier, values[setting]) + changedSinceNote(ledger.ChangedSince)
-		commands := current.restoreCommands(setting, earlier, values[setting])
+
+		text := describeChange(setting, valueBeforeThief, currentValue) + changedSinceNote(ledger.ChangedSince)
+		commands := current.restoreCommands(setting, valueBeforeThief, currentValue)
 		found = append(found, finding(text, commands...))
 	}
 	return found
 }
 
 // describeChange returns a phrase such as "new inline policy admin". An empty value means that the setting is absent.
-func describeChange(setting item, earlier, present string) string {
+func describeChange(setting settingID, earlier, present string) string {
 	verb := "changed"
 	switch {
 	case earlier == "":
@@ -212,17 +232,22 @@ func (p *Plan) deletionFinding(original entity, changedSince bool) Finding {
 
 // recreationCommands returns the commands that recreate a deleted IAM entity. A user comes back without credentials.
 func (e entity) recreationCommands() []string {
-	// The first command yields only a bare entity.
 	commands := []string{e.creationCommand()}
-	bare := entity{Identity: iam.Identity{Path: e.Path, Name: e.Name, Trust: e.PermanentTrust()}, policy: e.policy}
 
-	// Add each setting (item) that the bare entity lacks, such as a tag or an attached policy.
+	// That command sets only the essentials. Each further setting, such as a tag, needs a command of its own.
 	const currentlyAbsent = ""
-	wanted := e.items()
-	for _, setting := range differingItems(bare.items(), wanted) {
+	created := e.asNewlyCreated().settings()
+	wanted := e.settings()
+	for _, setting := range differingSettings(created, wanted) {
 		commands = append(commands, e.restoreCommands(setting, wanted[setting], currentlyAbsent)...)
 	}
 	return commands
+}
+
+// asNewlyCreated returns the part of e that creationCommand restores: the name and the path, the trust policy if e is a
+// role, and the content if e is a policy.
+func (e entity) asNewlyCreated() entity {
+	return entity{Identity: iam.Identity{Path: e.Path, Name: e.Name, Trust: e.PermanentTrust()}, policy: e.policy}
 }
 
 // creationCommand returns the AWS CLI command that creates an IAM entity, or "" if there is none for its kind.
@@ -245,30 +270,42 @@ func (e entity) creationCommand() string {
 }
 
 // restoreCommands returns the shell commands that revert an attacker's change to one setting of an IAM entity, such as
-// a tag of a user. earlier and present are the setting's values, where "" means absent. The result is nil if no command
-// reverts the change.
+// a tag of a user. earlier and present are the setting's values, where "" means absent or off. The result is nil if no
+// command reverts the change.
 //
-// Users and access keys are only ever disabled here, never enabled, because the attacker may know their secrets.
-func (e entity) restoreCommands(setting item, earlier, present string) []string {
-	wasAdded := earlier == ""
-	wasRemoved := present == ""
-
-	// Three settings need special commands. In those for mc, "store" stands for the operator's alias of this store.
-	switch {
-	case setting.kind == contentItem && !wasAdded: // the document of a policy
+// In the commands for mc, "store" stands for the operator's alias of this store.
+func (e entity) restoreCommands(setting settingID, earlier, present string) []string {
+	switch setting.kind {
+	case contentSetting: // the document of a policy
+		if earlier == "" {
+			return nil // there is no document to go back to
+		}
 		return e.restoreContentCommands(earlier)
-	case setting.kind == keyItem && !wasRemoved: // an access key counts as a setting only while it is active
+
+	case activeKeySetting:
+		if isActive := present != ""; !isActive {
+			return nil // never reactivate an access key, because the attacker may know its secret
+		}
 		return []string{"ozone mc admin user svcacct disable -- store " + cli.ShellWord(setting.name)}
-	case setting.kind == enabledItem && wasAdded: // the attacker has enabled the entity
+
+	case enabledSetting:
+		if wasEnabled := earlier != ""; wasEnabled {
+			return nil // likewise, never enable a user again
+		}
 		kind := strings.Replace(string(e.Kind), personKind, "user", 1) // mc treats a person as a user
 		return []string{"ozone mc admin " + kind + " disable -- store " + cli.ShellWord(e.Name)}
 	}
+	return e.awsCommandsToSet(setting, earlier)
+}
 
+// awsCommandsToSet returns the "aws iam" command that gives one setting of an IAM entity a value. The value "" removes
+// the setting. The result is nil if there is no such command.
+func (e entity) awsCommandsToSet(setting settingID, value string) []string {
 	var operationAndFlags []string
-	if wasAdded {
+	if value == "" {
 		operationAndFlags = removingOperation(setting)
 	} else {
-		operationAndFlags = e.settingOperation(setting, earlier)
+		operationAndFlags = e.settingOperation(setting, value)
 	}
 	if operationAndFlags == nil {
 		return nil
@@ -280,33 +317,33 @@ func (e entity) restoreCommands(setting item, earlier, present string) []string 
 // and values of its flags. It returns nil if no single operation does that.
 //
 // awsCommand later replaces KIND with the kind of the entity, so that "tag-KIND" becomes "tag-user" or "tag-role".
-func (e entity) settingOperation(setting item, value string) []string {
+func (e entity) settingOperation(setting settingID, value string) []string {
 	operations := map[string][]string{
-		attachedItem:   {"attach-KIND-policy", "policy-arn", setting.name},
-		inlineItem:     {"put-KIND-policy", "policy-name", setting.name, "policy-document", value},
-		boundaryItem:   {"put-KIND-permissions-boundary", "permissions-boundary", value},
-		groupItem:      {"add-user-to-group", "group-name", setting.name},
-		tagItem:        {"tag-KIND", "tags", value},
-		clientItem:     {"add-client-id-to-KIND", "client-id", setting.name},
-		thumbprintItem: {"update-KIND-thumbprint", "thumbprint-list", value},
-		trustItem:      {"update-assume-role-policy", "policy-document", value},
-		sessionItem:    {"update-role", "max-session-duration", value},
-		nameItem:       {"update-KIND", "new-" + string(e.Kind) + "-name", value},
-		pathItem:       {"update-KIND", "new-path", value},
+		attachedSetting:   {"attach-KIND-policy", "policy-arn", setting.name},
+		inlineSetting:     {"put-KIND-policy", "policy-name", setting.name, "policy-document", value},
+		boundarySetting:   {"put-KIND-permissions-boundary", "permissions-boundary", value},
+		groupSetting:      {"add-user-to-group", "group-name", setting.name},
+		tagSetting:        {"tag-KIND", "tags", value},
+		clientSetting:     {"add-client-id-to-KIND", "client-id", setting.name},
+		thumbprintSetting: {"update-KIND-thumbprint", "thumbprint-list", value},
+		trustSetting:      {"update-assume-role-policy", "policy-document", value},
+		sessionSetting:    {"update-role", "max-session-duration", value},
+		nameSetting:       {"update-KIND", "new-" + string(e.Kind) + "-name", value},
+		pathSetting:       {"update-KIND", "new-path", value},
 	}
 	return operations[setting.kind]
 }
 
 // removingOperation returns the "aws iam" operation that removes a setting, followed by the names and values of its
 // flags. It returns nil if there is none. entity.awsCommand later replaces KIND with a word such as "user" or "role".
-func removingOperation(i item) []string {
+func removingOperation(i settingID) []string {
 	byKind := map[string][]string{
-		attachedItem: {"detach-KIND-policy", "policy-arn", i.name},
-		inlineItem:   {"delete-KIND-policy", "policy-name", i.name},
-		boundaryItem: {"delete-KIND-permissions-boundary"},
-		groupItem:    {"remove-user-from-group", "group-name", i.name},
-		tagItem:      {"untag-KIND", "tag-keys", string(encode([]string{i.name}))},
-		clientItem:   {"remove-client-id-from-KIND", "client-id", i.name},
+		attachedSetting: {"detach-KIND-policy", "policy-arn", i.name},
+		inlineSetting:   {"delete-KIND-policy", "policy-name", i.name},
+		boundarySetting: {"delete-KIND-permissions-boundary"},
+		groupSetting:    {"remove-user-from-group", "group-name", i.name},
+		tagSetting:      {"untag-KIND", "tag-keys", string(encode([]string{i.name}))},
+		clientSetting:   {"remove-client-id-from-KIND", "client-id", i.name},
 	}
 	return byKind[i.kind]
 }
@@ -327,6 +364,7 @@ func (e entity) restoreContentCommands(document string) []string {
 	return []string{create}
 }
 
+// versionDeletionCommands returns the commands that delete all versions of a policy except for the default version.
 func (e entity) versionDeletionCommands() (commands []string) {
 	for _, v := range e.policy.Versions {
 		if v.Number != e.policy.Default {

@@ -27,7 +27,7 @@ func (p *Plan) renamingFindings(kind iam.Kind) []Finding {
 		if hist == nil { // nobody has changed the entity
 			continue
 		}
-		ledger := hist.ledgers[item{kind: nameItem}]
+		ledger := hist.ledgers[settingID{kind: nameSetting}]
 		if earlier, differs := ledger.Earlier(current.Name); differs {
 			text := current.title() + ": changed name" + changedSinceNote(ledger.ChangedSince)
 			pending = append(pending, renaming{current, earlier, text})
@@ -101,7 +101,7 @@ func (h nameHolders) temporaryName(e entity) string {
 
 // rename returns the commands that give e a name, and updates e and h as if the commands had run.
 func (h nameHolders) rename(e *entity, name string) []string {
-	commands := e.restoreCommands(item{kind: nameItem}, name, e.Name)
+	commands := e.restoreCommands(settingID{kind: nameSetting}, name, e.Name)
 	delete(h, strings.ToLower(e.Name))
 	e.Name = name
 	h.add(*e)

@@ -24,15 +24,15 @@ const documentsPerRequest = 20
 
 // Plan is what remains to be disabled. An administrator can enable all of it again.
 type Plan struct {
-	Steps     []string  // for people; none: nothing remains
-	Disabled  []string  // the credentials of the thief that are disabled already
-	KnownFrom time.Time // the history has no earlier changes
+	Steps           []string  // for people; none: nothing remains
+	AlreadyDisabled []string  // the credentials of the thief that are disabled already
+	KnownFrom       time.Time // the history has no earlier changes
 
 	trace        *trace
 	suspects     ompb.Suspects // whose changes in buckets are the thief's
 	version      uint64
 	present      map[string]client.IAMDocument
-	documents    []client.IAMDocument
+	updates      []client.IAMDocument
 	entities     []entity // as they are once the plan is carried out
 	exposedUsers []string // the users whose own secret the thief knows
 }
@@ -43,63 +43,83 @@ type Plan struct {
 // name after stolenAt counts as the thief's work. revocationStart is when the operator started "ozone admin revoke".
 func NewPlan(ctx context.Context, c *client.Client, stolenName string,
 	stolenAt, revocationStart time.Time) (*Plan, error) {
+	// IAM stores one document for each user, role, policy and so on.
 	const allDocuments = 0 // instead of only the changes after some version
 	state, err := c.IAM(ctx, allDocuments)
 	if err != nil {
 		return nil, err
 	}
-	t := newTrace(stolenName, stolenAt)
-	p := &Plan{trace: t, version: state.Version, present: map[string]client.IAMDocument{}}
+	p := &Plan{trace: newTrace(stolenName, stolenAt), version: state.Version, present: map[string]client.IAMDocument{}}
 	for _, doc := range state.Documents {
 		p.present[doc.Name] = doc
 	}
 
-	// Find out which further credentials the thief has gained.
-	rootPasswords := parse(p.present[iam.RootMark]).mark
-	if err := t.addRoot(ctx, c, rootPasswords); err != nil {
-		return nil, err
-	}
-	historyStart, err := t.follow(ctx, c, state.Documents)
-	if err != nil {
-		return nil, err
-	}
-	p.KnownFrom = historyStart
-	if err := p.addUsers(ctx, c); err != nil {
+	if err := p.findCompromisedCredentials(ctx, c, state.Documents); err != nil {
 		return nil, err
 	}
 
 	// Plan the steps that disable those credentials.
 	for _, name := range slices.Sorted(maps.Keys(p.present)) {
-		p.addDocument(p.present[name])
+		p.planLockout(p.present[name])
 	}
-	sessionCutoff := parse(p.present[iam.RoleSessionsMark]).mark
-	p.endRoleSessions(revocationStart, sessionCutoff)
+	p.endRoleSessions(revocationStart)
 
-	// Keep the suspects for the later search for the thief's changes in buckets.
-	t.allowForCachedSecrets()
-	p.suspects = t.suspectsInBuckets()
+	// A later search of the buckets needs to know which credentials the thief could use, and until when. Gateways cache
+	// secrets, so a secret remained usable for a short while after it was replaced.
+	p.trace.allowForCachedSecrets()
+	p.suspects = p.trace.suspectsInBuckets()
 	return p, nil
 }
 
-// RootPasswordReplaced returns since when the changes of root are no longer the thief's, if there is such a time.
+// findCompromisedCredentials starts from the stolen credential, and records in the plan which further credentials its
+// thief has gained. documents is the current content of IAM.
+func (p *Plan) findCompromisedCredentials(ctx context.Context, c *client.Client, documents []client.IAMDocument) error {
+	// If the root password was stolen, the replay must know until when root's changes are the thief's.
+	if err := p.trace.suspectRootIfStolen(ctx, c, p.rootPasswordRecord()); err != nil {
+		return err
+	}
+
+	historyStart, err := p.trace.replayHistory(ctx, c, documents)
+	if err != nil {
+		return err
+	}
+	p.KnownFrom = historyStart
+
+	// The replay has shown which secrets the thief knows. Find the users to whom they belong.
+	return p.addUsers(ctx, c)
+}
+
+// rootPasswordRecord returns IAM's record of when each root password was in use.
+func (p *Plan) rootPasswordRecord() iam.Mark { return parse(p.present[iam.RootMark]).mark }
+
+// RootPasswordReplaced returns the time at which the stolen root password stopped working. It returns false if the
+// stolen credential is not the root password, or if a gateway may still accept that password.
 func (p *Plan) RootPasswordReplaced() (time.Time, bool) {
 	return time.Unix(0, p.trace.rootPasswordEndNs), p.trace.rootPasswordEndNs != 0
 }
 
-// HasUsed reports whether the thief may have acted as a user with an access key, which may be "", at any time.
-func (p *Plan) HasUsed(user, accessKey string) bool { return len(p.suspectsFor(user, accessKey)) > 0 }
+// IsSuspect reports whether the thief may at some time have acted as user with accessKey. accessKey is "" for a caller
+// who has no key.
+func (p *Plan) IsSuspect(user, accessKey string) bool { return len(p.suspectsFor(user, accessKey)) > 0 }
 
-// UsedUntil returns the time at which a new root password stopped the thief from acting as user with accessKey. It
-// returns the zero time if the root password has not been replaced, or if the thief's access did not end with it.
-//
-// The result is meaningful only if HasUsed is true for the same arguments.
-func (p *Plan) UsedUntil(user, accessKey string) time.Time {
+// IsSuspectKey reports whether the thief may have had an access key itself, and not just a session that the key began.
+func (p *Plan) IsSuspectKey(accessKey string) bool {
+	const noUser = "" // so that only the key can cause a match
+	return accessKey != "" && p.IsSuspect(noUser, accessKey)
+}
+
+// SuspectUntil returns the time from which a compromised user and access key can be trusted again, or the zero time if
+// they are still under suspicion. The only event that counts here is the replacement of a stolen root password.
+func (p *Plan) SuspectUntil(user, accessKey string) time.Time {
 	replacedAt, isReplaced := p.RootPasswordReplaced()
 	if !isReplaced {
 		return time.Time{}
 	}
-	for _, suspect := range p.suspectsFor(user, accessKey) {
-		if !p.trace.endsWithRootPassword(suspect) {
+
+	// There can be several grounds for suspicion. For example, the thief may have used the root password to create an
+	// access key for root. A new password does not clear that key.
+	for _, suspicion := range p.suspectsFor(user, accessKey) {
+		if !p.trace.endsWithRootPassword(suspicion) {
 			return time.Time{}
 		}
 	}
@@ -161,22 +181,22 @@ func (p *Plan) addUser(user client.User) {
 	}
 }
 
-func (p *Plan) step(format string, args ...any) {
+func (p *Plan) addStep(format string, args ...any) {
 	p.Steps = append(p.Steps, fmt.Sprintf(format, args...))
 }
 
-// addDocument plans how to lock the thief out of one IAM entity, such as a user or a role. If the entity has to change,
-// the edited document is queued in p.documents for CarryOut to store.
-func (p *Plan) addDocument(doc client.IAMDocument) {
+// planLockout plans how to lock the thief out of one IAM entity, such as a user or a role. If the entity has to change,
+// the edited document is queued in p.updates for CarryOut to store.
+func (p *Plan) planLockout(doc client.IAMDocument) {
 	edited := parse(doc)
 	isStolenUser := p.trace.isStolenUser(doc.Name, edited)
 
 	changed := p.deactivateExposedKeys(&edited, isStolenUser)
 	if why := p.whyDisable(edited, isStolenUser); why != "" {
 		if edited.isDisabled() {
-			p.Disabled = append(p.Disabled, edited.title()) // nothing to do, but the operator is told
+			p.AlreadyDisabled = append(p.AlreadyDisabled, edited.title()) // nothing to do, but the operator is told
 		} else {
-			p.step("%s: disable, because %s", edited.title(), why)
+			p.addStep("%s: disable, because %s", edited.title(), why)
 			edited.disable()
 			changed = true
 		}
@@ -185,7 +205,7 @@ func (p *Plan) addDocument(doc client.IAMDocument) {
 	p.entities = append(p.entities, edited)
 	if changed {
 		update := client.IAMDocument{Name: doc.Name, Content: edited.content(), Keys: edited.AccessKeys}
-		p.documents = append(p.documents, update)
+		p.updates = append(p.updates, update)
 	}
 }
 
@@ -193,7 +213,7 @@ func (p *Plan) addDocument(doc client.IAMDocument) {
 func (t *trace) isStolenUser(documentName string, candidate entity) bool {
 	// Root is no ordinary user. Its entity only holds additional access keys, and the thief of its password is locked
 	// out by a new password.
-	if candidate.OfRoot {
+	if candidate.isRoot() {
 		return false
 	}
 	// Compare the id too, because the thief may have renamed the user.
@@ -215,11 +235,11 @@ func (p *Plan) deactivateExposedKeys(owner *entity, isStolenUser bool) (changed 
 		// suggests enabling them again, so an exposed key is not safe until it is off that list.
 		isOnlySuspended := slices.Contains(owner.EndedKeys, key.ID)
 		if key.Inactive && !isOnlySuspended {
-			p.Disabled = append(p.Disabled, "access key "+key.ID) // reported as "disabled already"
+			p.AlreadyDisabled = append(p.AlreadyDisabled, "access key "+key.ID)
 			continue
 		}
 
-		p.step("%s: deactivate the access key %s", owner.title(), key.ID)
+		p.addStep("%s: deactivate the access key %s", owner.title(), key.ID)
 		owner.AccessKeys[i].Inactive = true
 		owner.EndedKeys = slices.DeleteFunc(owner.EndedKeys, func(id string) bool { return id == key.ID })
 		changed = true
@@ -227,19 +247,27 @@ func (p *Plan) deactivateExposedKeys(owner *entity, isStolenUser bool) (changed 
 	return changed
 }
 
-// whyDisable returns the reason for disabling an IAM entity, or "" if the entity can stay enabled. The reason is shown
-// to the operator: "you" is the operator, and "the key" is the stolen credential.
+// whyDisable returns the reason for disabling an IAM entity, or "" if the entity can stay enabled. isStolenUser says
+// that the entity is the user whom the operator has reported as compromised.
+//
+// The reason completes a message to the operator, such as "user bob: disable, because the key has created it". In these
+// messages, "the key" is the stolen credential.
 func (p *Plan) whyDisable(candidate entity, isStolenUser bool) string {
-	changes := cmp.Or(p.trace.histories[candidate.stableID], &history{})
-	switch {
-	case p.trace.isStolenPerson(candidate):
+	// Instead of an IAM user, the operator may have reported a person who signs in through an identity provider.
+	if p.trace.isStolenPerson(candidate) {
 		return "you have named this person"
-	case candidate.OfRoot: // not a real user, only the holder of root's additional access keys
+	}
+
+	// Otherwise, only users and roles give the thief a way to sign in. Root cannot be disabled.
+	isUserOrRole := candidate.Kind == iam.User || candidate.Kind == iam.Role
+	if !isUserOrRole || candidate.isRoot() {
 		return ""
-	case candidate.Kind != iam.User && candidate.Kind != iam.Role:
-		return ""
+	}
+
+	changes := cmp.Or(p.trace.histories[candidate.stableID], &history{}) // an unchanged entity has no history
+	switch {
 	case isStolenUser:
-		return "you have named it"
+		return "you have named it" // on the command line
 	case changes.createdByThief:
 		return "the key has created it"
 	case candidate.Kind == iam.User && slices.Contains(p.exposedUsers, candidate.Name):
@@ -252,23 +280,26 @@ func (p *Plan) whyDisable(candidate entity, isStolenUser bool) string {
 
 // isStolenPerson reports whether an IAM entity is the person whose account at an identity provider was compromised.
 func (t *trace) isStolenPerson(candidate entity) bool {
-	return t.person != nil && t.person.WebIdentity == candidate.mark.WebIdentity
+	return t.stolenPerson != nil && t.stolenPerson.WebIdentity == candidate.mark.WebIdentity
 }
 
 // thiefAlteredTrust reports whether the current trust policy of a role, which says who may assume the role, differs
 // from a policy that the thief has overwritten.
 func (h *history) thiefAlteredTrust(role entity) bool {
-	overwrittenPolicies := h.ledgers[item{kind: trustItem}]
+	overwrittenPolicies := h.ledgers[settingID{kind: trustSetting}]
 	currentPolicy := role.PermanentTrust() // in the same form: with ids instead of names
 	_, differs := overwrittenPolicies.Earlier(currentPolicy)
 	return differs
 }
 
+// isDisabled reports whether an IAM entity is disabled. A role has no flag for that, and is disabled through its trust
+// policy instead.
 func (e entity) isDisabled() bool {
 	_, isRevoked := iam.RevokedTrust(e.Trust)
 	return e.Disabled || isRevoked
 }
 
+// disable disables an IAM entity. A role has no flag for that, so it gets a trust policy that lets nobody assume it.
 func (e *entity) disable() {
 	if e.Kind == iam.Role {
 		e.Trust, _ = iam.RevokedTrust(e.Trust)
@@ -290,39 +321,59 @@ func (e entity) content() []byte {
 	return encode(person)
 }
 
-// endRoleSessions adds a step that ends the sessions of all roles, if the thief may hold such a session.
+// endRoleSessions adds a step that ends the sessions of all roles, if the thief may hold such a session. Disabling a
+// role is not enough, because its existing sessions stay valid and can assume other roles.
 //
-// Disabling a role is not enough: its sessions stay valid, and can assume other roles. However, gateways refuse all
-// sessions that began before the time in the IAM document cutoff. The step moves that time forward.
-func (p *Plan) endRoleSessions(revocationStart time.Time, cutoff iam.Mark) {
-	lastChance, reason := p.trace.lastChanceOfSession(revocationStart)
-	mayHoldSession := !lastChance.IsZero() && lastChance.After(sessionsLastEnded(cutoff))
-	disablesRole := slices.ContainsFunc(p.documents, func(d client.IAMDocument) bool { return grantsSessions(d.Name) })
-	if !disablesRole && !mayHoldSession {
+// IAM stores a cutoff time, and gateways refuse every session that began before it. The step advances this cutoff.
+func (p *Plan) endRoleSessions(revocationStart time.Time) {
+	cutoff := p.sessionCutoff()
+
+	// obtainableUntil is the last time at which the thief could begin a session, or zero if that was never possible. An
+	// earlier revocation may have ended such sessions already.
+	obtainableUntil, reason := p.trace.lastChanceOfSession(revocationStart)
+	mayHoldSession := !obtainableUntil.IsZero() && obtainableUntil.After(sessionsLastEnded(cutoff))
+	if !mayHoldSession && !p.disablesRole() {
 		return
 	}
 
 	end := time.Now()
-	if lastChance.After(end) {
-		end = lastChance
+	if obtainableUntil.After(end) { // the server's clock, which dates the thief's changes, may be ahead of ours
+		end = obtainableUntil
 	}
 	// Gateways keep issuing sessions until they have read our changes. The cutoff must cover those sessions too.
 	cutoff.Time = end.Add(GatewayLag)
-	p.step("all roles: end the sessions, because the key %s", reason)
-	p.documents = append(p.documents, client.IAMDocument{Name: iam.RoleSessionsMark, Content: encode(cutoff)})
+	p.addStep("all roles: end the sessions, because the key %s", reason)
+	p.updates = append(p.updates, client.IAMDocument{Name: iam.RoleSessionsMark, Content: encode(cutoff)})
 }
 
-// sessionsLastEnded returns when endRoleSessions last wrote the document cutoff, which it dates ahead by GatewayLag.
+// sessionCutoff returns IAM's record of the time up to which all sessions of roles have been ended.
+func (p *Plan) sessionCutoff() iam.Mark { return parse(p.present[iam.RoleSessionsMark]).mark }
+
+// disablesRole reports whether the plan disables any role.
+func (p *Plan) disablesRole() bool {
+	for _, update := range p.updates {
+		if isRoleOrProvider(update.Name) { // a plan never updates a provider, and updates a role only to disable it
+			return true
+		}
+	}
+	return false
+}
+
+// sessionsLastEnded returns when a revocation last ended the sessions of all roles. That revocation has stored a cutoff
+// that lay GatewayLag in the future.
 func sessionsLastEnded(cutoff iam.Mark) time.Time { return cutoff.Time.Add(-GatewayLag) }
 
 // lastChanceOfSession returns the last time at which the thief could gain a session of a role, or the zero time if
 // that was never possible. reason completes the message "end the sessions, because the key ...".
+//
+// There are two ways to gain a session, and the one that stayed open longer counts.
 func (t *trace) lastChanceOfSession(revocationStart time.Time) (_ time.Time, reason string) {
-	// The thief of a role could use its session to begin further sessions, right until the operator stepped in.
-	if t.roleIsStolen && t.trustChanged.Before(revocationStart) {
+	// A stolen session of a role can begin further sessions, right until the operator steps in.
+	if t.roleIsStolen && t.trustTamperedUntil.Before(revocationStart) {
 		return revocationStart, "may have used one to begin others"
 	}
-	return t.trustChanged, "has changed a role or an identity provider"
+	// The other way is to tamper with the rules on who may assume a role.
+	return t.trustTamperedUntil, "has changed a role or an identity provider"
 }
 
 func encode(entity any) []byte {
@@ -330,31 +381,58 @@ func encode(entity any) []byte {
 	return content
 }
 
-// CarryOut makes the changes. A document that om refuses does not keep the others from being stored: refused has a
-// sentence for each such document. The error is ozerr.PreconditionFailed if IAM has changed meanwhile, so that the rest
-// needs a new plan. After any other error, the remaining documents are still sent.
+// CarryOut disables the compromised credentials, by storing the plan's updated users and roles in IAM.
+//
+// It disables as many as it can, so it normally goes on after a failure. refused has a message for each update that the
+// metadata server has rejected as invalid, and firstErr is the first failure of any other kind. But if IAM has changed
+// since the plan was made, CarryOut stops with ozerr.PreconditionFailed, and the caller needs a new plan.
 func (p *Plan) CarryOut(ctx context.Context, c *client.Client) (refused []string, firstErr error) {
-	batches := slices.Collect(slices.Chunk(p.documents, documentsPerRequest))
-	for len(batches) > 0 {
-		batch := batches[0]
-		batches = batches[1:]
-		version, err := c.DisableInIAM(ctx, p.version, batch)
-		switch {
-		case err == nil:
-			p.version = version
-		case errors.Is(err, ozerr.PreconditionFailed):
-			return refused, err
-		case !errors.Is(err, ozerr.InvalidArgument): // only InvalidArgument means that om has refused a document
-			firstErr = cmp.Or(firstErr, err)
-		case len(batch) > 1: // om does not say which document it has refused
-			oneByOne := slices.Collect(slices.Chunk(batch, 1))
-			batches = slices.Concat(oneByOne, batches)
-		default:
-			refused = append(refused, fmt.Sprintf("%s cannot be disabled (%v)", parse(batch[0]).title(), err))
+	var failures updateFailures
+	for batch := range slices.Chunk(p.updates, documentsPerRequest) {
+		if outdatedErr := p.storeBatch(ctx, c, batch, &failures); outdatedErr != nil {
+			return failures.refused, outdatedErr
 		}
 	}
-	return refused, firstErr
+	return failures.refused, failures.firstErr
 }
 
-// Changes returns how many users, roles and other documents the plan changes.
-func (p *Plan) Changes() int { return len(p.documents) }
+// updateFailures collects the failures after which CarryOut goes on.
+type updateFailures struct {
+	refused  []string // a message for each document that om has rejected as invalid
+	firstErr error    // the first failure of any other kind
+}
+
+// storeBatch stores some of the plan's updated IAM documents. It returns an error only if the plan is outdated, because
+// somebody else has changed IAM. All other failures are recorded in failures.
+func (p *Plan) storeBatch(ctx context.Context, c *client.Client, batch []client.IAMDocument,
+	failures *updateFailures) error {
+	newVersion, err := c.DisableInIAM(ctx, p.version, batch) // succeeds only if IAM is still at p.version
+	if err == nil {
+		p.version = newVersion
+		return nil
+	}
+	if errors.Is(err, ozerr.PreconditionFailed) {
+		return err
+	}
+	if !errors.Is(err, ozerr.InvalidArgument) {
+		failures.firstErr = cmp.Or(failures.firstErr, err)
+		return nil
+	}
+
+	// The server has rejected a document as invalid.
+	if len(batch) == 1 {
+		message := fmt.Sprintf("%s cannot be disabled (%v)", parse(batch[0]).title(), err)
+		failures.refused = append(failures.refused, message)
+		return nil
+	}
+	// The error does not say which document, so send them one by one to get the valid ones stored.
+	for single := range slices.Chunk(batch, 1) {
+		if err := p.storeBatch(ctx, c, single, failures); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// UpdateCount returns how many users, roles and other documents the plan changes.
+func (p *Plan) UpdateCount() int { return len(p.updates) }

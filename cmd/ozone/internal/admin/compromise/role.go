@@ -16,8 +16,8 @@ type webAccess struct {
 	fromRoles    bool // sessions of roles could assume the stolen role
 }
 
-// addRole examines one version of a role's document, for the case that the stolen credential is a role. It makes the
-// sessions of the stolen role suspects, and records who was allowed to assume each role.
+// addRole examines a past or present IAM document, to find out under which names a thief could act with a stolen
+// session of a role. It does nothing unless both the stolen name and the document refer to roles.
 func (t *trace) addRole(doc client.IAMDocument) {
 	if !strings.HasPrefix(t.stolenName, ompb.RolePrefix) || !strings.HasPrefix(doc.Name, ompb.RolePrefix) {
 		return
@@ -25,11 +25,14 @@ func (t *trace) addRole(doc client.IAMDocument) {
 
 	// The stolen name may include the role's path, as in role/team/app, but the name of a document has none.
 	isStolenRole := doc.Name == ompb.RolePrefix+path.Base(t.stolenName)
-	if isStolenRole && !t.roleIsStolen { // add the suspect only for the first version
+	if isStolenRole && !t.roleIsStolen { // we may see several versions of the role, but need only one suspect
 		t.roleIsStolen = true
 		t.suspects = append(t.suspects, &ompb.Suspect{User: doc.Name, FromNs: t.since.UnixNano()})
 	}
-	t.web.addTrustPolicy(parse(doc).Trust, isStolenRole)
+
+	// The sessions of web identities (users of an identity provider) are not recorded under the role's name. So we must
+	// know whether they could reach the stolen role. Any other role could have been a stepping stone.
+	t.webAccess.addTrustPolicy(parse(doc).Trust, isStolenRole)
 }
 
 // addTrustPolicy records who may assume a role according to its trust policy.
@@ -55,8 +58,8 @@ func (a *webAccess) addTrustPolicy(policy string, isStolenRole bool) {
 // addWebIdentities suspects all web identities if any could reach the stolen role, because the history records their
 // sessions under their own names, even after they have gone from one role to another.
 func (t *trace) addWebIdentities() {
-	throughOtherRole := t.web.toAnyRole && t.web.fromRoles
-	if t.web.toStolenRole || throughOtherRole {
+	throughOtherRole := t.webAccess.toAnyRole && t.webAccess.fromRoles
+	if t.webAccess.toStolenRole || throughOtherRole {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: t.since.UnixNano()})
 	}
 }
@@ -64,8 +67,8 @@ func (t *trace) addWebIdentities() {
 // suspectEditedRole is called when the thief edits an IAM document. If the document is a role's, the thief may now be
 // able to assume that role, so its sessions become suspects from the time of the edit.
 func (t *trace) suspectEditedRole(documentName string, editedNs int64) {
-	// Only the thief of a role needs this rule. Sessions that stem from a stolen access key are recorded with that key,
-	// and so are suspects anyway.
+	// The history records which access key began each session. If the stolen credential is a key, that already reveals
+	// the thief in every role. But if it is a session of a role, we have only the names of roles to go by.
 	if !t.roleIsStolen {
 		return
 	}

@@ -22,28 +22,29 @@ const (
 
 // trace follows a thief through the history of IAM.
 type trace struct {
-	stolenName   string
-	since        time.Time
-	stolenUserID string // the entity.stableID of the user with that name, which the thief may have changed
-	suspects     ompb.Suspects
-	keyOwners    map[string]string        // the users of all access keys that have existed since the compromise
-	exposedKeys  map[string]*ompb.Suspect // by access key: the thief has chosen or read its present secret
-	histories    map[string]*history      // by entity.stableID: the entities that have changed since the compromise
-	deleted      map[deletion]entity      // see addDeletion
-	issuers      []*ompb.Author           // who has given the stolen name a secret since the compromise
-	exported     bool                     // the thief has read all secrets
-	// trustChanged is the time of the thief's last change of a role or an identity provider.
-	trustChanged time.Time
+	stolenName     string
+	since          time.Time
+	stolenUserID   string // the entity.stableID of the user with that name, which the thief may have changed
+	suspects       ompb.Suspects
+	keyOwners      map[string]string        // the users of all access keys that have existed since the compromise
+	exposedKeys    map[string]*ompb.Suspect // by access key: the thief has chosen or read its present secret
+	histories      map[string]*history      // by entity.stableID: the entities that have changed since the compromise
+	deleted        map[deletion]entity      // see addDeletion
+	issuersToCheck []*ompb.Author           // who has given the stolen name a secret since the compromise
+	exported       bool                     // the thief has read all secrets
+	// trustTamperedUntil is when the thief last edited a role or an identity provider, or when such a provider was
+	// repaired. It is zero if the thief has edited neither.
+	trustTamperedUntil time.Time
 
 	roleIsStolen bool      // see addRole
-	web          webAccess // see addWebIdentities
-	person       *iam.Mark // see addPerson
-	isRoot       bool      // see addRoot
+	webAccess    webAccess // see addWebIdentities
+	stolenPerson *iam.Mark // see addPerson
+	rootIsStolen bool      // see suspectRootIfStolen
 
 	namesakes []iam.Mark // the people who have the stolen name, if a user or a key has it too
 
-	oldGateways       []string // which still have the stolen root password
-	rootPasswordEndNs int64    // since when no gateway accepts the stolen root password; 0: one may still do so
+	gatewaysWithStolenPassword []string
+	rootPasswordEndNs          int64 // since when no gateway accepts the stolen root password; 0: one may still do so
 }
 
 // newTrace returns a trace that starts with a single suspect: whoever has acted under stolenName after stolenAt.
@@ -66,12 +67,12 @@ func newTrace(stolenName string, stolenAt time.Time) *trace {
 	}
 }
 
-// follow replays the history of IAM since the compromise, and records in t what the thief has changed and gained.
-// present holds the current IAM documents. The result is the time at which the stored history begins.
+// replayHistory replays the history of IAM since the compromise, and records in t what the thief has changed and
+// gained. present holds the current IAM documents. The result is the time at which the stored history begins.
 //
 // The history is read twice. To judge a change, we must know who owned the access key that made it. But the owner's
 // document may appear only later in the history, or only in present.
-func (t *trace) follow(ctx context.Context, c *client.Client, present []client.IAMDocument) (time.Time, error) {
+func (t *trace) replayHistory(ctx context.Context, c *client.Client, present []client.IAMDocument) (time.Time, error) {
 	// The stolen name may belong to a person who signs in through an identity provider.
 	if err := t.addPerson(ctx, c, present); err != nil {
 		return time.Time{}, err
@@ -97,50 +98,59 @@ func (t *trace) follow(ctx context.Context, c *client.Client, present []client.I
 	return c.VisitIAMHistory(ctx, t.since, t.visit)
 }
 
-// addRoot checks whether the stolen name is root's login name. If so, the thief has the root password, and all changes
-// by root are suspect until every gateway has a new password. passwords is IAM's record of the root passwords.
-func (t *trace) addRoot(ctx context.Context, c *client.Client, passwords iam.Mark) error {
+// suspectRootIfStolen checks whether the stolen name is root's login name. If so, the thief has the root password, and
+// all changes by root are suspect until every gateway has a new password. passwordRecord says when each root password
+// was in use.
+func (t *trace) suspectRootIfStolen(ctx context.Context, c *client.Client, passwordRecord iam.Mark) error {
+	// Root's login name and password are part of each gateway's configuration.
 	gateways, err := c.RunningGateways(ctx)
 	if err != nil {
 		return err
 	}
-	t.isRoot = slices.ContainsFunc(gateways, func(g *ompb.AnnounceGateway) bool { return g.RootName == t.stolenName })
-	if !t.isRoot {
+	hasStolenRoot := func(gateway *ompb.AnnounceGateway) bool { return gateway.RootName == t.stolenName }
+	t.rootIsStolen = slices.ContainsFunc(gateways, hasStolenRoot)
+	if !t.rootIsStolen {
 		return nil
 	}
-	t.findEndOfRootPassword(gateways, passwords)
 
-	byLoginName := t.suspects[0] // added by newTrace
-	byLoginName.UntilNs = t.rootPasswordEndNs
+	// The suspicion has no end (0) as long as any gateway accepts the stolen password.
+	t.gatewaysWithStolenPassword = gatewaysWithPasswordOlderThan(gateways, t.since)
+	if len(t.gatewaysWithStolenPassword) == 0 {
+		t.rootPasswordEndNs = endOfOldRootPasswords(passwordRecord, gateways)
+	}
 
-	// The operator may have changed the login name along with the password, so also suspect root under any other name.
-	byAnyName := &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano(), UntilNs: t.rootPasswordEndNs}
-	t.suspects = append(t.suspects, byAnyName)
+	// Every trace starts with one suspect, the stolen name. The operator may have changed root's login name along with
+	// the password, so also suspect root under any other name, for the same period.
+	t.suspects[0].UntilNs = t.rootPasswordEndNs
+	underAnyName := &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano(), UntilNs: t.rootPasswordEndNs}
+	t.suspects = append(t.suspects, underAnyName)
 	return nil
 }
 
-// findEndOfRootPassword sets t.rootPasswordEndNs to the time at which the stolen root password stopped working, if that
-// is known. Gateways that still accept the password are listed in t.oldGateways. passwords is IAM's record of the root
-// passwords.
-func (t *trace) findEndOfRootPassword(gateways []*ompb.AnnounceGateway, passwords iam.Mark) {
+// gatewaysWithPasswordOlderThan names the gateways whose root password was already in use before the given time.
+func gatewaysWithPasswordOlderThan(gateways []*ompb.AnnounceGateway, limit time.Time) (titles []string) {
 	for _, gateway := range gateways {
 		hasRoot := gateway.RootName != ""
-		passwordPredatesCompromise := gateway.RootPasswordNs < t.since.UnixNano()
-		if hasRoot && passwordPredatesCompromise {
-			t.oldGateways = append(t.oldGateways, gateway.Title())
+		if hasRoot && gateway.RootPasswordNs < limit.UnixNano() {
+			titles = append(titles, gateway.Title())
 		}
 	}
-	if len(t.oldGateways) > 0 {
-		return
-	}
-	if !hasPasswordsOf(passwords, gateways) {
-		return // the record is not up to date yet, so its times are still about the stolen password
+	return titles
+}
+
+// endOfOldRootPasswords returns the time, in Unix nanoseconds, since which all gateways have accepted only the newest
+// root password. It returns 0 if no such time is known. record is where the gateways register their root passwords.
+func endOfOldRootPasswords(record iam.Mark, gateways []*ompb.AnnounceGateway) int64 {
+	// A gateway registers a new password shortly after it starts. Until then, the record describes the previous change.
+	if !recordIsUpToDate(record, gateways) {
+		return 0
 	}
 
-	// OthersEnded is when the last gateway switched to the newest password. It is zero while the gateways differ.
-	if !passwords.OthersEnded.IsZero() {
-		t.rootPasswordEndNs = passwords.OthersEnded.UnixNano()
+	oldPasswordsEnded := record.OthersEnded
+	if oldPasswordsEnded.IsZero() { // the gateways still have different passwords
+		return 0
 	}
+	return oldPasswordsEnded.UnixNano()
 }
 
 // endsWithRootPassword reports whether a suspect's period ends when the stolen root password stopped working.
@@ -149,36 +159,39 @@ func (t *trace) endsWithRootPassword(suspect *ompb.Suspect) bool {
 }
 
 // addPerson checks whether the stolen name belongs to a person who signs in through an identity provider. If so, it
-// sets t.person and makes that person a suspect. present holds the current IAM documents.
+// makes that person a suspect. present holds the current IAM documents.
 func (t *trace) addPerson(ctx context.Context, c *client.Client, present []client.IAMDocument) error {
-	nameInHistory, err := cli.RecordedName(ctx, c, t.stolenName)
+	// The operator may have typed a short name, such as "ann" for "ann (id.example.com)".
+	fullName, err := cli.RecordedName(ctx, c, t.stolenName)
 	if err != nil {
 		return err
 	}
 	state := iam.StateOf(present)
-	if !isWebIdentity(nameInHistory) {
+	if isPerson := isWebIdentity(fullName); !isPerson {
 		// The name is taken to mean a user or a key. Remember any people of the same name, to warn the operator.
 		t.namesakes = state.PeopleNamed(t.stolenName)
 		return nil
 	}
 
-	if t.person, err = state.FindPerson(nameInHistory); err != nil {
+	if t.stolenPerson, err = state.FindPerson(fullName); err != nil {
 		return err
 	}
-	if t.person == nil {
-		return nil
+	if t.stolenPerson == nil {
+		return nil // IAM has no record of this person, so we know only the typed name, which is a suspect already
 	}
-	// The history has two names for the person. It uses the provider's id (WebIdentity) until the store learns the
-	// person's readable name (Actor).
-	for _, name := range []string{t.person.Actor, t.person.WebIdentity} {
+
+	// A person's changes are recorded under the provider's id until the store learns a readable name. Suspect both.
+	readableName := t.stolenPerson.Actor
+	idAtProvider := t.stolenPerson.WebIdentity
+	for _, name := range []string{readableName, idAtProvider} {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: name, FromNs: t.since.UnixNano()})
 	}
 	return nil
 }
 
-// hasPasswordsOf reports whether IAM's record of the root passwords includes the current password of every gateway.
+// recordIsUpToDate reports whether IAM's record of the root passwords includes the current password of every gateway.
 // The record can lag behind, because a gateway adds its password only shortly after it has started.
-func hasPasswordsOf(record iam.Mark, gateways []*ompb.AnnounceGateway) bool {
+func recordIsUpToDate(record iam.Mark, gateways []*ompb.AnnounceGateway) bool {
 	// A gateway identifies its password by the time at which that password was first used.
 	isRecorded := map[int64]bool{}
 	for _, firstUse := range record.FirstUses {
@@ -193,7 +206,8 @@ func hasPasswordsOf(record iam.Mark, gateways []*ompb.AnnounceGateway) bool {
 	return true
 }
 
-// isWebIdentity relies on the space between provider and subject, which no other kind of name has.
+// isWebIdentity reports whether name refers to an account at an identity provider, as in "PROVIDER SUBJECT" or
+// "ann (id.example.com)". No other kind of name contains a space.
 func isWebIdentity(name string) bool { return strings.Contains(name, " ") }
 
 // addKeys adds the access keys in a user's document to t.keyOwners, which lists all keys whose secrets IAM has stored.
@@ -206,7 +220,7 @@ func (t *trace) addKeys(doc client.IAMDocument) {
 	user := parse(doc)
 
 	// A user's name is an access key too, with the password as its secret. IAM does not store root's password, though.
-	if !user.OfRoot {
+	if !user.isRoot() {
 		t.keyOwners[userName] = userName
 	}
 	for _, key := range doc.Keys {
@@ -228,15 +242,10 @@ func (t *trace) noteNewSecret(accessKey string, author *ompb.Author, byThief boo
 		return
 	}
 
-	// A new secret does not clear a credential that the operator has reported as stolen: the author may be the thief
-	// under another name, and is listed for the operator to check. For root, that suspicion ends with the stolen
-	// password.
-	isStolenKey := accessKey == t.stolenName
-	belongsToStolenUser := t.keyOwners[accessKey] == t.stolenName
-	isReportedStolen := isStolenKey || belongsToStolenUser
-	rootIsSafeAgain := t.rootPasswordEndNs != 0 && author.DateNs >= t.rootPasswordEndNs
-	if isReportedStolen && !rootIsSafeAgain {
-		t.issuers = append(t.issuers, author)
+	// A key that the operator has reported as stolen stays suspect even with a new secret, because the author could be
+	// the thief under another name. The operator is asked to check that.
+	if t.isReportedStolen(accessKey, author.DateNs) {
+		t.issuersToCheck = append(t.issuersToCheck, author)
 		return
 	}
 
@@ -245,6 +254,17 @@ func (t *trace) noteNewSecret(accessKey string, author *ompb.Author, byThief boo
 		suspect.UntilNs = author.DateNs
 		delete(t.exposedKeys, accessKey)
 	}
+}
+
+// isReportedStolen reports whether the operator's report of a stolen credential covers accessKey at the time atNs.
+func (t *trace) isReportedStolen(accessKey string, atNs int64) bool {
+	// If the report is about the root password, it covers only the time until that password was replaced. For all other
+	// reports, rootPasswordEndNs is 0.
+	if t.rootPasswordEndNs != 0 && atNs >= t.rootPasswordEndNs {
+		return false
+	}
+	// The operator can name either a single key, or a user with all the user's keys.
+	return accessKey == t.stolenName || t.keyOwners[accessKey] == t.stolenName
 }
 
 // visit adds the next change in the history of IAM to the trace. Suspicion spreads: if a suspect creates an access key,
@@ -268,6 +288,11 @@ func (t *trace) visit(author *ompb.Author, change *ompb.IAMChange) {
 	}
 
 	entityHistory := t.noteChange(author, change, byThief)
+	// Roles and identity providers decide who may begin a session. By editing them, the thief can gain sessions,
+	// perhaps until somebody repairs the edit. Track that period, so that those sessions can be ended.
+	if !isRoleOrProvider(documentName) {
+		return
+	}
 	if byThief {
 		t.noteTrustEdit(documentName, author.DateNs)
 	} else if entityHistory.changedByThief {
@@ -275,31 +300,29 @@ func (t *trace) visit(author *ompb.Author, change *ompb.IAMChange) {
 	}
 }
 
-// noteTrustEdit is called when the thief edits an IAM document. If that is a role or an identity provider, the edit may
-// let the thief begin sessions under other names, so those names become suspects.
+// noteTrustEdit records that the thief has edited a role or an identity provider. The edit may let the thief begin
+// sessions under other names, so those names become suspects.
 func (t *trace) noteTrustEdit(documentName string, editedNs int64) {
-	if !grantsSessions(documentName) {
-		return
-	}
-	if isFirstEdit := t.trustChanged.IsZero(); isFirstEdit {
+	// From the first such edit on, anybody who signs in through an identity provider could be the thief.
+	if isFirstEdit := t.trustTamperedUntil.IsZero(); isFirstEdit {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: editedNs})
 	}
 	t.suspectEditedRole(documentName, editedNs)
-	t.trustChanged = time.Unix(0, editedNs) // tells endRoleSessions that the thief may have gained a session
+	t.trustTamperedUntil = time.Unix(0, editedNs)
 }
 
-// noteRepair is called when a legitimate user edits an IAM document that the thief has changed before.
+// noteRepair records that a legitimate user has edited a role or an identity provider that the thief had changed.
 //
-// That matters only for an identity provider. Unlike a role, a provider cannot be disabled, so the thief could begin
-// sessions right until the repair. Advancing t.trustChanged makes the plan end those sessions.
+// That matters only for a provider. Unlike a role, a provider cannot be disabled, so the thief could begin sessions
+// right until the repair. The plan will end all sessions that began up to t.trustTamperedUntil.
 func (t *trace) noteRepair(documentName string, repairedNs int64) {
 	if strings.HasPrefix(documentName, providerPrefix) {
-		t.trustChanged = time.Unix(0, repairedNs)
+		t.trustTamperedUntil = time.Unix(0, repairedNs)
 	}
 }
 
-// grantsSessions reports whether the document with this name decides who may begin sessions of roles.
-func grantsSessions(name string) bool {
+// isRoleOrProvider reports whether the IAM document with this name describes a role or an identity provider.
+func isRoleOrProvider(name string) bool {
 	return strings.HasPrefix(name, ompb.RolePrefix) || strings.HasPrefix(name, providerPrefix)
 }
 

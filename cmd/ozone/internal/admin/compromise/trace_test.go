@@ -13,10 +13,10 @@ func TestMarkMustKnowThePasswordOfEachGateway(t *testing.T) {
 	recorded := &ompb.AnnounceGateway{RootName: "admin", RootPasswordNs: 2}
 	justStarted := &ompb.AnnounceGateway{RootName: "admin", RootPasswordNs: 3}
 	withoutRoot := &ompb.AnnounceGateway{}
-	if !hasPasswordsOf(mark, []*ompb.AnnounceGateway{recorded, withoutRoot}) {
+	if !recordIsUpToDate(mark, []*ompb.AnnounceGateway{recorded, withoutRoot}) {
 		t.Error("the mark is not trusted, although it has every password")
 	}
-	if hasPasswordsOf(mark, []*ompb.AnnounceGateway{recorded, justStarted}) {
+	if recordIsUpToDate(mark, []*ompb.AnnounceGateway{recorded, justStarted}) {
 		t.Error("the mark is trusted before a gateway has recorded its password")
 	}
 }

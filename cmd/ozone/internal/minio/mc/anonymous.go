@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 	"github.com/mini-ozone/mini-ozone/s3g/access/authz"
+	"github.com/mini-ozone/mini-ozone/s3g/console/api"
 )
 
 func (s *session) newAnonymousCommand() *cobra.Command {
@@ -92,41 +92,59 @@ func lacksRights(granted, wanted authz.Rights) bool {
 	return wanted.Write && !granted.Write
 }
 
-// confirmAnonymous asks the store what is public after "anonymous set WORD", and fails if other rules, such as an ACL,
-// defeat the change.
+// confirmAnonymous checks and prints the outcome of "anonymous set". word is the requested access, such as "download".
+//
+// That command edits only part of the bucket policy. ACLs and other statements can still grant or deny more, so we ask
+// the store what is really public, and fail if the user has not got the requested access.
 func (s *session) confirmAnonymous(ctx context.Context, t target, word string) error {
-	public, err := s.publicAccess(ctx, t)
+	actual, err := s.publicAccess(ctx, t)
 	if err != nil {
 		return fmt.Errorf("the policy is set, but its effect is unknown: %w", err)
 	}
 	wanted := cli.AnonymousAccess[word]
-	notes := remarks(t, public)
-	// An unwanted right to write is always an error. An unwanted right to read is one only for "private", because a
-	// folder for uploads in a bucket for downloads is common.
-	isStillWritable := public.Write && !wanted.Write
-	isNotPrivate := wanted == authz.Rights{} && public.Any()
-	tooOpen := isStillWritable || isNotPrivate
-	tooClosed := lacksRights(public.Rights, wanted)
-	switch {
-	case tooOpen && public.ByObjectACL:
-		return fmt.Errorf("the object still has a public ACL: run \"aws s3api put-object-acl --bucket %s --key KEY "+
-			"--acl private\" with the key %q", t.bucket, public.Prefix)
-	case tooOpen && public.ByACL:
-		return fmt.Errorf("anyone can still %s, and the bucket has a public ACL: choose Private in the console, or "+
-			"run \"aws s3api put-bucket-acl --bucket %s --acl private\"", describe(public.PublicAccess), t.bucket)
-	case tooOpen:
-		return fmt.Errorf("anyone can still %s: close the shorter prefix that \"mc anonymous list %s/%s\" shows, or "+
-			"edit the policy with get-json and set-json", describe(public.PublicAccess), t.alias, t.bucket)
-	case tooClosed:
+	if isTooOpen(actual.PublicAccess, wanted) {
+		return stillPublicError(t, actual)
+	}
+	if lacksRights(actual.Rights, wanted) {
 		return fmt.Errorf("the policy is saved, but the access is `%s`, not `%s`: turn off RestrictPublicBuckets in "+
 			"the bucket's public access block, or remove the Deny that get-json shows; \"set private\" withdraws "+
-			"the saved rights", accessWord(public.PublicAccess), word)
-	case public.Rights != wanted:
-		notes = fmt.Sprintf("Together with the other rules of the bucket, the access is `%s`.\n%s",
-			accessWord(public.PublicAccess), notes)
+			"the saved rights", accessWord(actual.PublicAccess), word)
 	}
-	if t.key != "" && !strings.HasSuffix(t.key, "/") {
+
+	var notes string
+	if actual.Rights != wanted { // there are further rights, but isTooOpen tolerates them
+		notes += fmt.Sprintf("Together with the other rules of the bucket, the access is `%s`.\n",
+			accessWord(actual.PublicAccess))
+	}
+	notes += remarks(t, actual)
+	if t.lacksSlash() {
 		notes += fmt.Sprintf("This applies to all names that begin with %q. A folder ends with a slash.\n", t.key)
 	}
 	return s.printf("Access permission for `%s` is set to `%s`\n%s", t, word, notes)
+}
+
+// isTooOpen reports whether anonymous users can do so much more than the user wanted that "anonymous set" should fail.
+func isTooOpen(actual authz.PublicAccess, wanted authz.Rights) bool {
+	if wantsPrivate := wanted == (authz.Rights{}); wantsPrivate {
+		return actual.Any()
+	}
+	// Extra rights to read are tolerated. It is common to make a whole bucket readable, and then to set one of its
+	// folders to "upload". That folder stays readable.
+	return actual.Write && !wanted.Write
+}
+
+// stillPublicError tells the user what keeps t public after "anonymous set", and how to close it.
+func stillPublicError(t target, public api.PublicAccess) error {
+	if public.ByObjectACL {
+		return fmt.Errorf("the object still has a public ACL: run \"aws s3api put-object-acl --bucket %s --key KEY "+
+			"--acl private\" with the key %q", t.bucket, public.Prefix)
+	}
+	allowed := describeAccess(public.PublicAccess)
+	if public.ByACL {
+		return fmt.Errorf("anyone can still %s, and the bucket has a public ACL: choose Private in the console, or "+
+			"run \"aws s3api put-bucket-acl --bucket %s --acl private\"", allowed, t.bucket)
+	}
+	// The cause is in the bucket policy, such as a grant for a parent folder.
+	return fmt.Errorf("anyone can still %s: close the shorter prefix that \"mc anonymous list %s/%s\" shows, or "+
+		"edit the policy with get-json and set-json", allowed, t.alias, t.bucket)
 }

@@ -33,31 +33,41 @@ func (s *session) listAnonymous(ctx context.Context, t target) error {
 	if err != nil {
 		return err
 	}
-	// The flag public.More makes t appear as "custom". It is set by any grant that goes beyond listing, reading or
-	// writing all of t, even by a public subfolder. But subfolders get their own lines here, so clear the flag if they
-	// are its only cause.
-	if public.More && len(public.Folders) > 0 {
-		public.More = !foldersExplainAll(ctx, t, public)
-	}
+	top := accessApartFromSubfolders(ctx, t, public) // the subfolders get their own lines
+	folders := append([]authz.PublicAccess{top}, public.Folders...)
+
 	// accessWord returns the terms of "anonymous set". This listing uses different terms for the same access.
-	names := map[string]string{"download": "readonly", "upload": "writeonly", "public": "readwrite", "custom": "custom"}
-	for _, folder := range append([]authz.PublicAccess{public.PublicAccess}, public.Folders...) {
-		if !folder.Any() {
+	terms := map[string]string{"download": "readonly", "upload": "writeonly", "public": "readwrite", "custom": "custom"}
+	for _, folder := range folders {
+		if isPrivate := !folder.Any(); isPrivate {
 			continue
 		}
 		resource := t.bucket + "/" + folder.Prefix + "*"
-		name := names[accessWord(folder)]
-		if err := s.print(document{"bucket": resource, "permission": name}, "%s => %s\n", resource, name); err != nil {
+		term := terms[accessWord(folder)]
+		if err := s.print(document{"bucket": resource, "permission": term}, "%s => %s\n", resource, term); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// foldersExplainAll reports whether all anonymous access below t can be described folder by folder, as the right to
-// list, read or write a whole folder. That is not so if an ACL or a conditional statement grants access, for example.
-// If the policy cannot be read, the answer is false.
-func foldersExplainAll(ctx context.Context, t target, public api.PublicAccess) bool {
+// accessApartFromSubfolders returns what anonymous users may do at t, not counting its public subfolders.
+//
+// Take a private bucket with the public folder docs/. The store reports no rights for the bucket as a whole, but sets
+// the flag More, which means "something else in here is public". We clear that flag if subfolders are its only cause.
+func accessApartFromSubfolders(ctx context.Context, t target, public api.PublicAccess) authz.PublicAccess {
+	access := public.PublicAccess
+	mayBeDueToSubfolders := access.More && len(public.Folders) > 0
+	if mayBeDueToSubfolders && hasOnlyFolderGrants(ctx, t, public) {
+		access.More = false
+	}
+	return access
+}
+
+// hasOnlyFolderGrants reports whether all anonymous access below t comes from plain grants in the bucket policy, each
+// of which lets anyone list, read or write a whole folder. Any other grant is called custom: one for only some keys of
+// a folder, for example. After an error, the answer is false.
+func hasOnlyFolderGrants(ctx context.Context, t target, public api.PublicAccess) bool {
 	if public.ByACL || public.ByObjectACL {
 		return false
 	}
@@ -66,19 +76,21 @@ func foldersExplainAll(ctx context.Context, t target, public api.PublicAccess) b
 		return false
 	}
 
-	// A public folder a/b/ would look like a custom grant within a/. So work from the inside out, and remove each
-	// checked folder from our copy of the policy. The folders are sorted by name, so going backward visits a/b/ first.
-	policy := []byte(content)
+	// A plain grant for a/b/ covers only some keys of a/, so a check of a/ would mistake it for a custom grant. To
+	// avoid that, check a/b/ first, and then remove its grant from our copy of the policy.
+	remainingPolicy := []byte(content)
 	noRights := authz.Rights{}
-	for _, folder := range slices.Backward(public.Folders) {
-		if mayHaveCustomGrant(policy, t.bucket, folder.Prefix) {
+	childrenBeforeParents := slices.Backward(public.Folders) // the folders are sorted by name
+	for _, folder := range childrenBeforeParents {
+		if mayHaveCustomGrant(remainingPolicy, t.bucket, folder.Prefix) {
 			return false
 		}
-		if policy, err = authz.SetPublicRights(policy, t.bucket, folder.Prefix, noRights); err != nil {
+		remainingPolicy, err = authz.SetPublicRights(remainingPolicy, t.bucket, folder.Prefix, noRights)
+		if err != nil {
 			return false
 		}
 	}
-	return !mayHaveCustomGrant(policy, t.bucket, public.Prefix)
+	return !mayHaveCustomGrant(remainingPolicy, t.bucket, public.Prefix) // finally, t itself
 }
 
 // mayHaveCustomGrant reports whether a bucket policy may give anonymous callers custom access below prefix.
@@ -95,13 +107,17 @@ func mayHaveCustomGrant(policy []byte, bucket, prefix string) bool {
 		return true // we cannot tell what the policy allows
 	}
 	access := authz.Bucket{Name: bucket, Policy: parsed}.PublicAccess(prefix, nil /* budget */)
-	return access.More
+	return hasCustomGrant(access)
 }
+
+// hasCustomGrant reports whether anonymous users may do more than the standard rights express. The standard rights are
+// to list, to read and to write everything below a prefix.
+func hasCustomGrant(access authz.PublicAccess) bool { return access.More }
 
 // accessWord returns the word of "anonymous set" that means exactly this access, or "custom".
 func accessWord(public authz.PublicAccess) string {
 	for _, word := range []string{"private", "download", "upload", "public"} {
-		if cli.AnonymousAccess[word] == public.Rights && !public.More {
+		if cli.AnonymousAccess[word] == public.Rights && !hasCustomGrant(public) {
 			return word
 		}
 	}
@@ -129,11 +145,12 @@ func remarks(t target, public api.PublicAccess) string {
 	var lines strings.Builder
 	custom := accessWord(public.PublicAccess) == "custom"
 	if needsDescription(public) {
-		fmt.Fprintf(&lines, "Anyone can %s.\n", describe(public.PublicAccess))
+		fmt.Fprintf(&lines, "Anyone can %s.\n", describeAccess(public.PublicAccess))
 	}
 	if custom {
 		for _, folder := range public.Folders {
-			fmt.Fprintf(&lines, "In `%s/%s/%s`, anyone can %s.\n", t.alias, t.bucket, folder.Prefix, describe(folder))
+			fmt.Fprintf(&lines, "In `%s/%s/%s`, anyone can %s.\n", t.alias, t.bucket, folder.Prefix,
+				describeAccess(folder))
 		}
 	}
 	if public.ByObjectACL {
@@ -147,8 +164,9 @@ func remarks(t target, public api.PublicAccess) string {
 	return lines.String()
 }
 
-// describe completes the sentence "Anyone can".
-func describe(public authz.PublicAccess) string {
+// describeAccess completes the sentence "Anyone can ...", for a path at which something is public.
+func describeAccess(public authz.PublicAccess) string {
+	// The three standard rights, which "anonymous set" grants.
 	var verbs []string
 	if public.List {
 		verbs = append(verbs, "list")
@@ -159,17 +177,22 @@ func describe(public authz.PublicAccess) string {
 	if public.Write {
 		verbs = append(verbs, "upload", "overwrite")
 	}
+	hasStandardRight := len(verbs) > 0
+
+	// Two further rights that we can name.
 	if public.Delete {
 		verbs = append(verbs, "delete")
 	}
-	if public.ListUploads && !public.List {
+	if public.ListUploads && !public.List { // "list" already says that names are visible
 		verbs = append(verbs, "see the names of unfinished uploads")
 	}
 	if len(verbs) == 0 {
 		return "make certain requests"
 	}
-	// More is whatever exceeds the Rights to list, read and write. It is mentioned only beside one of those.
-	if public.More && public.Rights != (authz.Rights{}) {
+
+	// A custom grant is anything beyond the standard rights. If a right such as "delete" stands alone, it counts as a
+	// custom grant itself, and there may be no other requests to mention.
+	if hasCustomGrant(public) && hasStandardRight {
 		verbs = append(verbs, "make certain other requests")
 	}
 	return english.WordSeries(verbs, "and")

@@ -204,7 +204,7 @@ func (b bucketFolder) hasSubfolder(ctx context.Context, name string) (bool, erro
 	child := b.target
 	child.key += name
 	const withVersions = false
-	resolved, err := child.asFolder(ctx, withVersions) // appends a slash to the key of a folder
+	resolved, err := child.withSlashIfFolder(ctx, withVersions) // appends a slash to the key of a folder
 	return strings.HasSuffix(resolved.key, "/"), err
 }
 

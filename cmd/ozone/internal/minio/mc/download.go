@@ -21,9 +21,9 @@ var errDiffers = errors.New("the download differs from the object, perhaps becau
 
 // download reads an object, and verifies its length and, if the store has one, the digest of its content.
 type download struct {
-	info   minio.ObjectInfo
-	reopen func() (io.ReadCloser, error)
-	want   []byte // the digest of the object
+	info       minio.ObjectInfo
+	reopen     func() (io.ReadCloser, error)
+	wantDigest []byte // the digest of the object
 
 	mu     sync.Mutex // net/http may still read for a failed upload when the next attempt begins
 	body   io.ReadCloser
@@ -34,39 +34,51 @@ type download struct {
 
 // download opens the object with this key. The reader verifies its length and, if the store has one, its digest.
 func (t target) download(ctx context.Context, key string) (*download, error) {
-	core := minio.Core{Client: t.Client}
 	options := minio.GetObjectOptions{VersionID: t.version}
 	// Without this header, a proxy such as Caddy asks for gzip, and decompresses an object that is stored as gzip.
 	options.Set("Accept-Encoding", "identity")
 	options.Set("X-Amz-Checksum-Mode", "ENABLED")
-	body, info, _, err := core.GetObject(ctx, t.bucket, key, options)
+	body, info, _, err := minio.Core{Client: t.Client}.GetObject(ctx, t.bucket, key, options)
 	if err != nil {
 		return nil, err
 	}
-	// Later requests must get the same object, or fail if it has been overwritten meanwhile.
-	_ = options.SetMatchETag(info.ETag) // it fails only if there is no ETag
 	d := &download{info: info, body: body}
-	d.digest, d.want = digestOf(info)
-	d.reopen = func() (io.ReadCloser, error) {
-		body, _, _, err := core.GetObject(ctx, t.bucket, key, options)
-		return body, err
-	}
-	hasLength := info.Size > 0 // otherwise the length is unknown, or the body is empty
-	if d.digest != nil && hasLength {
-		return d, nil // the digest will reveal any change of the content
-	}
+	d.digest, d.wantDigest = digestOf(info)
 
-	// We need a length that we can trust. A proxy that alters the body of a GET also adjusts its Content-Length, so ask
-	// with HEAD, whose response has no body to alter.
-	stored, err := t.StatObject(ctx, t.bucket, key, options)
-	if err != nil {
+	// Rewinding the reader takes a new request. All further requests must fail if the object has been overwritten.
+	_ = options.SetMatchETag(info.ETag) // it fails only if there is no ETag
+	d.reopen = t.opener(ctx, key, options)
+
+	// The reader always needs the length, to know when it has reached the end. A proxy that alters the content also
+	// alters the length in the response, so that length is good enough only if a digest would expose the change.
+	hasLength := info.Size > 0 // otherwise the length is unknown, or the body is empty
+	if hasLength && d.digest != nil {
+		return d, nil
+	}
+	if d.info.Size, err = t.storedSize(ctx, key, options); err != nil {
 		return nil, errors.Join(err, body.Close())
 	}
-	if stored.Size < 0 {
-		return nil, errors.Join(errors.New("the store or a proxy does not say how long the object is"), body.Close())
-	}
-	d.info.Size = stored.Size
 	return d, nil
+}
+
+// opener returns a function that requests the content of an object anew each time it is called.
+func (t target) opener(ctx context.Context, key string, options minio.GetObjectOptions) func() (io.ReadCloser, error) {
+	return func() (io.ReadCloser, error) {
+		body, _, _, err := minio.Core{Client: t.Client}.GetObject(ctx, t.bucket, key, options)
+		return body, err
+	}
+}
+
+// storedSize returns the true length of an object. It asks with HEAD, whose response has no body for a proxy to alter.
+func (t target) storedSize(ctx context.Context, key string, options minio.StatObjectOptions) (int64, error) {
+	stored, err := t.StatObject(ctx, t.bucket, key, options)
+	if err != nil {
+		return 0, err
+	}
+	if stored.Size < 0 {
+		return 0, errors.New("the store or a proxy does not say how long the object is")
+	}
+	return stored.Size, nil
 }
 
 // digestOf returns a hash function, and the digest that the whole content must have. It prefers a CRC, and otherwise
@@ -125,7 +137,7 @@ func (d *download) verify() error {
 	switch {
 	case d.offset+surplus != d.info.Size:
 		return fmt.Errorf("%w: it is not %d bytes long", errDiffers, d.info.Size)
-	case d.digest != nil && !bytes.Equal(d.digest.Sum(nil), d.want):
+	case d.digest != nil && !bytes.Equal(d.digest.Sum(nil), d.wantDigest):
 		return fmt.Errorf("%w: it has another checksum", errDiffers)
 	}
 	return err

@@ -101,48 +101,61 @@ func (q *filter) matcher(now time.Time) (func(name string, e entry) bool, error)
 	}, nil
 }
 
-// wildcards returns an expression for patterns in which * also matches slashes.
+// wildcards returns a regular expression that matches a whole name against any of the patterns. In a pattern, ? stands
+// for one character, and * for any text, including slashes.
 func wildcards(patterns ...string) *regexp.Regexp {
-	quoted := regexp.QuoteMeta(strings.Join(patterns, "\n"))
-	return regexp.MustCompile("^(" + strings.NewReplacer(`\*`, ".*", `\?`, ".", "\n", "|").Replace(quoted) + ")$")
+	const separator = "\n" // unlike "|", it passes through QuoteMeta unchanged
+	quoted := regexp.QuoteMeta(strings.Join(patterns, separator))
+	alternatives := strings.NewReplacer(`\*`, ".*", `\?`, ".", separator, "|").Replace(quoted)
+	return regexp.MustCompile("^(" + alternatives + ")$")
 }
 
 func (s *session) newFindCommand() *cobra.Command {
-	var q filter
+	var conditions filter
 	var program string
 	cmd := command("find ALIAS[/BUCKET[/PREFIX]]...", "Print the paths of objects that meet all conditions",
-		func(ctx context.Context, args []string) error {
-			wanted, err := q.matcher(time.Now())
-			if err != nil {
-				return err
-			}
-			ignored := wildcards(q.exclude...)
-			return s.eachBucketOrAll(ctx, args, func(ctx context.Context, t target) error {
-				return t.each(ctx, minio.ListObjectsOptions{Recursive: true}, func(o minio.ObjectInfo) error {
-					name := t.alias + "/" + t.bucket + "/" + o.Key
-					below := pathBelow(args, name) // as in MinIO's client, the conditions see only this part
-					switch {
-					// --ignore applies to the whole path and to the path below an argument.
-					case !wanted(below, entry{o.Size, o.LastModified}), matchesEitherPath(ignored, name, args):
-						return nil
-					case program != "":
-						return s.execute(ctx, program, name)
-					}
-					return s.print(objectDocument(name, o), "%s\n", name)
-				})
-			})
-		})
+		func(ctx context.Context, args []string) error { return s.runFind(ctx, args, &conditions, program) })
 	f := cmd.Flags()
-	f.Var((*nonEmpty)(&q.name), "name", "`pattern` of the names, such as *.jpg")
-	f.Var((*nonEmpty)(&q.path), "path", "`pattern` of the paths, such as */2026/*.jpg")
-	f.Var((*nonEmpty)(&q.regex), "regex", "regular `expression` that the paths contain")
-	f.StringSliceVar(&q.exclude, "ignore", nil, "`pattern` of paths to omit")
-	q.addAges(f)
-	f.Var((*nonEmpty)(&q.larger), "larger", "`size`, such as 10MiB")
-	f.Var((*nonEmpty)(&q.smaller), "smaller", "`size`, such as 10MiB")
+	f.Var((*nonEmpty)(&conditions.name), "name", "`pattern` of the names, such as *.jpg")
+	f.Var((*nonEmpty)(&conditions.path), "path", "`pattern` of the paths, such as */2026/*.jpg")
+	f.Var((*nonEmpty)(&conditions.regex), "regex", "regular `expression` that the paths contain")
+	f.StringSliceVar(&conditions.exclude, "ignore", nil, "`pattern` of paths to omit")
+	conditions.addAges(f)
+	f.Var((*nonEmpty)(&conditions.larger), "larger", "`size`, such as 10MiB")
+	f.Var((*nonEmpty)(&conditions.smaller), "smaller", "`size`, such as 10MiB")
 	f.StringVar(&program, "exec", "",
 		"run a `command` for each object; {} is its path, {base} its name, and {dir} its folder")
 	return cmd
+}
+
+// runFind prints the objects below startPaths that meet the conditions. If program is set (--exec), it runs that
+// program for each such object instead.
+func (s *session) runFind(ctx context.Context, startPaths []string, conditions *filter, program string) error {
+	meetsConditions, err := conditions.matcher(time.Now())
+	if err != nil {
+		return err
+	}
+	ignored := wildcards(conditions.exclude...)
+
+	visit := func(ctx context.Context, t target, object minio.ObjectInfo) error {
+		fullPath := t.alias + "/" + t.bucket + "/" + object.Key
+		// As in MinIO's client, the conditions see only the part below the start path.
+		if !meetsConditions(pathBelow(startPaths, fullPath), entry{object.Size, object.LastModified}) {
+			return nil
+		}
+		// A pattern of --ignore may also be written for the full path, which the test above has not seen.
+		if matchesEitherPath(ignored, fullPath, startPaths) {
+			return nil
+		}
+		if program != "" {
+			return s.execute(ctx, program, fullPath)
+		}
+		return s.print(objectDocument(fullPath, object), "%s\n", fullPath)
+	}
+	return s.eachBucketOrAll(ctx, startPaths, func(ctx context.Context, t target) error {
+		recursive := minio.ListObjectsOptions{Recursive: true}
+		return t.each(ctx, recursive, func(object minio.ObjectInfo) error { return visit(ctx, t, object) })
+	})
 }
 
 // pathBelow returns the part of name below the last argument that contains it: a.jpg for store/photos/a.jpg and the

@@ -47,10 +47,10 @@ func (d localFolder) String() string { return d.dir }
 func (d localFolder) path(name string) string { return filepath.Join(d.dir, filepath.FromSlash(name)) }
 
 // list calls f for each regular file below the folder. It goes on after entries that it cannot follow, such as dangling
-// links, and returns them at the end, in an error of the type skipped.
+// links, and returns them at the end, in an error of the type skippedFiles.
 func (d localFolder) list(ctx context.Context, f func(string, entry) error) error {
 	top := d.dir + "/" // with the slash, a link to a folder is followed, and a file is an error
-	unlisted := skipped{}
+	unlisted := skippedFiles{}
 	err := filepath.WalkDir(top, func(path string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) && path == top {
 			return nil // a missing folder counts as empty, because a copy into it creates it
@@ -79,10 +79,10 @@ func (d localFolder) list(ctx context.Context, f func(string, entry) error) erro
 	return err
 }
 
-// skipped is the error of a listing or a mirror that is complete except for these names. Each has its reason.
-type skipped map[string]error
+// skippedFiles is the error of a listing or a mirror that is complete except for these names. Each has its reason.
+type skippedFiles map[string]error
 
-func (s skipped) Error() string {
+func (s skippedFiles) Error() string {
 	var lines []string
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		lines = append(lines, "skipped: "+name+"; "+errorText(s[name]))
@@ -91,7 +91,7 @@ func (s skipped) Error() string {
 }
 
 // cover reports whether a name is at or below a skipped one.
-func (s skipped) cover(name string) bool {
+func (s skippedFiles) cover(name string) bool {
 	// For a/b/c, this looks up a, a/b and a/b/c.
 	for i, c := range name + "/" {
 		if c == '/' && s[name[:i]] != nil {
@@ -102,7 +102,7 @@ func (s skipped) cover(name string) bool {
 }
 
 // asError returns s as an error, or nil if nothing was skipped.
-func (s skipped) asError() error {
+func (s skippedFiles) asError() error {
 	if len(s) == 0 {
 		return nil
 	}
@@ -110,7 +110,7 @@ func (s skipped) asError() error {
 }
 
 // asErrorExcept returns an error for the names that match none of the patterns.
-func (s skipped) asErrorExcept(patterns ...string) error {
+func (s skippedFiles) asErrorExcept(patterns ...string) error {
 	excluded := wildcards(patterns...).MatchString
 	s = maps.Clone(s)
 	maps.DeleteFunc(s, func(name string, _ error) bool { return excluded(name) || excluded(name+"/") })
@@ -330,8 +330,8 @@ func (b bucketFolder) statFile(ctx context.Context, name string) (_ entry, isFil
 	if err != nil || isFolder {
 		return entry{}, false, err
 	}
-	if name == "" { // the user means a folder, but there is nothing in it
-		return entry{}, false, checkEmptySourceExists(b)
+	if name == "" { // the user means a folder, but a folder in a bucket exists only through its objects
+		return entry{}, false, b.noObjectsError()
 	}
 
 	info, err := b.StatObject(ctx, b.bucket, key, minio.StatObjectOptions{})
@@ -340,6 +340,9 @@ func (b bucketFolder) statFile(ctx context.Context, name string) (_ entry, isFil
 	}
 	return entry{info.Size, info.LastModified}, true, nil
 }
+
+// noObjectsError returns the error for a folder that does not exist, because no key begins with its prefix.
+func (b bucketFolder) noObjectsError() error { return fmt.Errorf("there are no objects in %s", b) }
 
 // hasKeyWithPrefix reports whether any key in the bucket begins with prefix.
 func (b bucketFolder) hasKeyWithPrefix(ctx context.Context, prefix string) (bool, error) {

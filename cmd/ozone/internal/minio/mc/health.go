@@ -108,32 +108,42 @@ func (s *session) newPingCommand() *cobra.Command {
 	var count int
 	var untilAlive bool
 	cmd := command("ping ALIAS", "Measure the response time of a store, once a second",
-		func(ctx context.Context, args []string) error {
-			next := time.Tick(time.Second)
-			for i := 1; ; i++ {
-				took, err := s.checkHealth(ctx, args[0], "live")
-				if err == nil {
-					d := document{"counter": i, "alias": args[0], "time": took}
-					err = s.print(d, "%d: %s time=%s\n", i, args[0], took.Round(10*time.Microsecond))
-				}
-				if untilAlive && err == nil {
-					return nil
-				}
-				if i == count { // never without --count, which is 0 then; the last request decides the exit code
-					return err
-				}
-				if err != nil {
-					_ = s.print(document{"status": "error", "counter": i, "error": err.Error()}, "%d: %s %v\n", i,
-						args[0], err)
-				}
-				select {
-				case <-next:
-				case <-ctx.Done():
-					return errors.New("stopped")
-				}
-			}
-		})
+		func(ctx context.Context, args []string) error { return s.ping(ctx, args[0], count, untilAlive) })
 	cmd.Flags().IntVarP(&count, "count", "c", 0, "`number` of requests (default: until it is stopped)")
 	cmd.Flags().BoolVarP(&untilAlive, "exit", "x", false, "stop after the first response")
 	return cmd
+}
+
+// ping sends count health checks to a store, one per second, and returns the result of the last check. A count of 0
+// means no limit. With untilAlive, it stops at the first success.
+func (s *session) ping(ctx context.Context, alias string, count int, untilAlive bool) error {
+	everySecond := time.Tick(time.Second)
+	for attempt := 1; ; attempt++ {
+		err := s.pingOnce(ctx, alias, attempt)
+		if attempt == count {
+			return err
+		}
+		if err != nil { // show the failure as best we can, and keep trying
+			fields := document{"status": "error", "counter": attempt, "error": err.Error()}
+			_ = s.print(fields, "%d: %s %v\n", attempt, alias, err)
+		} else if untilAlive {
+			return nil
+		}
+
+		select {
+		case <-everySecond:
+		case <-ctx.Done():
+			return errors.New("stopped")
+		}
+	}
+}
+
+// pingOnce checks that a store is alive, and prints its response time.
+func (s *session) pingOnce(ctx context.Context, alias string, attempt int) error {
+	took, err := s.checkHealth(ctx, alias, "live")
+	if err != nil {
+		return err
+	}
+	fields := document{"counter": attempt, "alias": alias, "time": took}
+	return s.print(fields, "%d: %s time=%s\n", attempt, alias, took.Round(10*time.Microsecond))
 }

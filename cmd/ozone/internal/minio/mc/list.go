@@ -70,7 +70,7 @@ func (s *session) list(ctx context.Context, path string, l *listing) error {
 func (s *session) listInBucket(ctx context.Context, t target, l *listing, showBucket bool) (err error) {
 	// "ls store/photos/2026" lists the folder 2026/ if it exists. For uploads the path stays a prefix, as in "rm".
 	if !l.incomplete {
-		if t, err = t.asFolder(ctx, l.versions); err != nil {
+		if t, err = t.withSlashIfFolder(ctx, l.versions); err != nil {
 			return err
 		}
 	}
@@ -261,7 +261,7 @@ func enclosingFolders(path, top string, depth int) []string {
 // printUsage prints the size and the number of the objects in t and in its subfolders, each subfolder before its
 // parent. A depth of 1 prints t alone, and -1 all levels. With versions, older versions count too.
 func (s *session) printUsage(ctx context.Context, t target, depth int, versions bool) error {
-	t, err := t.asFolder(ctx, versions)
+	t, err := t.withSlashIfFolder(ctx, versions)
 	if err != nil {
 		return err
 	}

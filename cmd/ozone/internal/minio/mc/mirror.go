@@ -75,7 +75,7 @@ func (s *session) keepMirroring(ctx context.Context, from, to folder, m *mirrori
 	for first := true; ; first = false {
 		start := time.Now()
 		if err := s.mirror(ctx, from, to, m); err != nil && ctx.Err() == nil {
-			onlySkippedFiles := errors.As(err, new(skipped))
+			onlySkippedFiles := errors.As(err, new(skippedFiles))
 			// Only the first round can end the command, and only if more than single files have failed.
 			if first && !onlySkippedFiles {
 				return err
@@ -97,7 +97,7 @@ type mirrorPass struct {
 	wanted   func(name string, e entry) bool
 
 	onlyInTarget     map[string]entry // the files of the target that have not been seen in the source so far
-	unusableInTarget skipped          // such as dangling links
+	unusableInTarget skippedFiles     // such as dangling links
 	localFiles       localFiles
 	sourceFiles      int
 	leftOutdated     int // copies that were not replaced, for lack of --overwrite
@@ -163,12 +163,19 @@ func (p *mirrorPass) visit(ctx context.Context, name string, source entry) error
 		p.leftOutdated++
 		return nil
 	}
+	return p.copyFile(ctx, name, source)
+}
+
+// copyFile copies one file from the source to the target, or only says so in a dry run.
+func (p *mirrorPass) copyFile(ctx context.Context, name string, source entry) error {
 	if p.flags.dryRun {
 		return p.session.printf("Would copy `%s/%s`.\n", p.from, name)
 	}
 
+	// Dates are compared in whole seconds. A file that has just changed could change again without getting a new date,
+	// and the next run could miss that. So let the second end before reading the file. Without --overwrite there is no
+	// need, because copies are never updated.
 	if p.flags.overwrite {
-		// Dates are compared in seconds, so the next run would miss another change within the same second.
 		awaitEndOfSecond(ctx, source.modified)
 	}
 	return p.session.copy(ctx, p.from, name, p.to, name, minio.PutObjectOptions{})
@@ -176,7 +183,7 @@ func (p *mirrorPass) visit(ctx context.Context, name string, source entry) error
 
 // pruneTarget implements --remove: it deletes the files of the target that were not seen in the source. failed has the
 // paths in the source that could not be listed or copied.
-func (p *mirrorPass) pruneTarget(ctx context.Context, failed skipped) error {
+func (p *mirrorPass) pruneTarget(ctx context.Context, failed skippedFiles) error {
 	toDelete := p.onlyInTarget
 	// The source may have unseen files below a failed path, so keep their copies.
 	maps.DeleteFunc(toDelete, func(name string, _ entry) bool { return failed.cover(name) })
@@ -185,28 +192,38 @@ func (p *mirrorPass) pruneTarget(ctx context.Context, failed skipped) error {
 	return p.session.removeExtra(ctx, p.to, toDelete, p.flags)
 }
 
-// tryEachFile calls f for each file of a folder, and goes on if f fails. It returns the failed and the skipped files.
-// It stops if ctx is done or a store is unavailable.
-func tryEachFile(ctx context.Context, from folder, f func(string, entry) error) (skipped, error) {
-	failed := skipped{}
-	err := from.list(ctx, func(name string, e entry) error {
-		err := f(name, e)
+// tryEachFile calls visit for each file below dir, and goes on after problems with single files. failed maps the names
+// of those files to their errors. The returned error means that the walk could not be finished.
+func tryEachFile(ctx context.Context, dir folder, visit func(string, entry) error) (failed skippedFiles, _ error) {
+	failed = skippedFiles{}
+	listErr := dir.list(ctx, func(name string, file entry) error {
+		err := visit(name, file)
 		if err == nil {
 			return nil
 		}
 		if ctx.Err() != nil || isUnavailable(err) {
-			return err
+			return err // all remaining files would fail too
 		}
 		failed[name] = err
 		return nil
 	})
-	// An error of the type skipped means that the listing is complete except for the names in it.
-	var unlisted skipped
-	if err != nil && !errors.As(err, &unlisted) {
-		return nil, err
+
+	// The listing has its own problems with single files, such as dangling links. They count as failed too.
+	unlisted, fatalErr := splitListError(listErr)
+	if fatalErr != nil {
+		return nil, fatalErr
 	}
 	maps.Copy(failed, unlisted)
 	return failed, nil
+}
+
+// splitListError interprets the error of folder.list. Either the listing has reached its end and only left out some
+// entries, which are returned in unlisted, or it has failed with fatalErr.
+func splitListError(err error) (unlisted skippedFiles, fatalErr error) {
+	if errors.As(err, &unlisted) {
+		return unlisted, nil
+	}
+	return nil, err
 }
 
 // isUnavailable reports whether an error means that a store is unreachable, out of service or full.
@@ -239,7 +256,7 @@ func (m *mirroring) isOutdated(copied, source entry) bool {
 func awaitEndOfSecond(ctx context.Context, changed time.Time) {
 	const fileClockLag = 20 * time.Millisecond // the kernel dates files with a coarse clock
 	rest := time.Until(changed.Truncate(time.Second).Add(time.Second + fileClockLag))
-	if rest > 0 && changed.Before(time.Now()) {
+	if rest > 0 && changed.Before(time.Now()) { // a date in the future could make us wait for very long
 		ticks.Sleep(ctx, rest)
 	}
 }
@@ -252,7 +269,7 @@ func checkEmptySourceExists(from folder) (err error) {
 		_, err = os.Stat(from.dir)
 	case bucketFolder:
 		if from.key != "" { // a bucket can be empty, but a folder in it exists only through its objects
-			err = fmt.Errorf("there are no objects in %s", from)
+			err = from.noObjectsError()
 		}
 	}
 	return err
@@ -260,16 +277,14 @@ func checkEmptySourceExists(from folder) (err error) {
 
 // listFiles returns the files below a folder by name. Entries that cannot be followed, such as dangling links, do not
 // fail the listing, and are returned in unusable.
-func listFiles(ctx context.Context, dir folder) (files map[string]entry, unusable skipped, _ error) {
+func listFiles(ctx context.Context, dir folder) (files map[string]entry, unusable skippedFiles, _ error) {
 	files = map[string]entry{}
-	err := dir.list(ctx, func(name string, file entry) error {
+	listErr := dir.list(ctx, func(name string, file entry) error {
 		files[name] = file
 		return nil
 	})
-	if errors.As(err, &unusable) { // list reports such entries at its end, as an error of the type skipped
-		return files, unusable, nil
-	}
-	return files, nil, err
+	unusable, fatalErr := splitListError(listErr)
+	return files, unusable, fatalErr
 }
 
 // excludeNestedSource keeps "mirror --remove a/b a" from deleting its own source, which lies inside the target. It
@@ -279,9 +294,9 @@ func excludeNestedSource(ctx context.Context, source, target folder, toDelete ma
 		return
 	}
 	for name := range toDelete {
-		pathIsInSource := encloses(source, target, name)
+		file := pathInFolder{dir: target, name: name}
 		// Matching paths mean nothing if the two buckets only share their name, and are in different stores.
-		if pathIsInSource && mayBeOneStore(ctx, target, source, name) {
+		if file.isWithin(source) && file.mayBeInStoreOf(ctx, source) {
 			delete(toDelete, name)
 		}
 	}
@@ -289,12 +304,23 @@ func excludeNestedSource(ctx context.Context, source, target folder, toDelete ma
 
 // isSubfolder reports whether the path of inner lies strictly below the path of outer.
 func isSubfolder(inner, outer folder) bool {
-	const folderItself = "" // instead of the name of a file in the folder
-	if !encloses(outer, inner, folderItself) {
-		return false
-	}
-	isSamePath := encloses(inner, outer, folderItself) // each encloses the other
-	return !isSamePath
+	innerPath := pathInFolder{dir: inner}
+	outerPath := pathInFolder{dir: outer}
+	return innerPath.isWithin(outer) && !outerPath.isWithin(inner) // equal paths are within each other
+}
+
+// pathInFolder is the path dir/name. Without a name, it is the path of dir itself.
+type pathInFolder struct {
+	dir  folder
+	name string
+}
+
+// isWithin reports whether p is the path of outer or lies below it. It compares only the paths, not the stores.
+func (p pathInFolder) isWithin(outer folder) bool { return encloses(outer, p.dir, p.name) }
+
+// mayBeInStoreOf reports whether the file at p may be in the same store as the folder other.
+func (p pathInFolder) mayBeInStoreOf(ctx context.Context, other folder) bool {
+	return mayBeOneStore(ctx, p.dir, other, p.name)
 }
 
 // removeExtra deletes the files that the source does not have, except excluded ones.
@@ -360,7 +386,7 @@ func (s *session) diff(ctx context.Context, first, second folder) error {
 		}
 		return nil
 	})
-	onlySkippedFiles := errors.As(err, new(skipped))
+	onlySkippedFiles := errors.As(err, new(skippedFiles))
 	if err != nil && !onlySkippedFiles {
 		return err // the first folder may have files that the listing has not reached
 	}

@@ -13,25 +13,37 @@ import (
 
 func (t target) lacksSlash() bool { return t.key != "" && !strings.HasSuffix(t.key, "/") }
 
-// asFolder adds the slash to a key that names a folder and no object, as MinIO's client does. With versions, a folder
-// of deleted objects counts too. A user who may not list the folder gets the key as it is.
-func (t target) asFolder(ctx context.Context, versions bool) (target, error) {
+// withSlashIfFolder turns a path such as photos/2026 into photos/2026/ if that folder exists, as MinIO's client does.
+// If there is also an object photos/2026, the object wins, and the path stays as it is. With versions, a folder that
+// holds only deleted objects counts too.
+func (t target) withSlashIfFolder(ctx context.Context, versions bool) (target, error) {
 	if !t.lacksSlash() {
 		return t, nil
 	}
-	below := minio.ListObjectsOptions{Prefix: t.key + "/", Recursive: true, WithVersions: versions, MaxKeys: 1}
-	// The loop runs once at most: one key below the path shows that the folder exists.
-	for first := range t.ListObjectsIter(ctx, t.bucket, below) {
-		if first.Err != nil {
-			return t, ignoreClientError(first.Err)
-		}
-		_, err := t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{})
-		if isObject := err == nil; !isObject {
-			t.key += "/"
-		}
-		return t, ignoreClientError(err) // a status such as 404 or 403 is no error here
+	isFolder, err := t.hasKeysBelow(ctx, versions)
+	if err != nil {
+		return t, ignoreClientError(err) // a user who may not list the folder gets the path as it is
 	}
-	return t, ctx.Err()
+	if !isFolder {
+		return t, nil
+	}
+
+	_, err = t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{})
+	if isObject := err == nil; isObject {
+		return t, nil
+	}
+	t.key += "/"
+	return t, ignoreClientError(err) // 404 or 403 just means that the user can see no such object
+}
+
+// hasKeysBelow reports whether any key begins with t's key and a slash. With versions, deleted objects count too.
+func (t target) hasKeysBelow(ctx context.Context, versions bool) (bool, error) {
+	options := minio.ListObjectsOptions{Prefix: t.key + "/", Recursive: true, WithVersions: versions, MaxKeys: 1}
+	// The first item, which is either an object or an error, settles the question.
+	for first := range t.ListObjectsIter(ctx, t.bucket, options) {
+		return first.Err == nil, first.Err
+	}
+	return false, ctx.Err() // a canceled listing may look empty
 }
 
 // ignoreClientError returns nil in place of an answer with a status from 400 to 499.

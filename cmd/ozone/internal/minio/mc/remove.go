@@ -17,66 +17,85 @@ type removal struct {
 	filter
 }
 
+// deletesMany reports whether a single path can stand for many objects or versions.
+func (o *removal) deletesMany() bool { return o.recursive || o.versions }
+
 func (s *session) newRemoveCommand() *cobra.Command {
-	var o removal
-	cmd := command("rm ALIAS/BUCKET/KEY...", "Delete objects", func(ctx context.Context, args []string) error {
-		deletesMany := o.recursive || o.versions
-		if deletesMany && !o.force {
-			return errors.New("--recursive and --versions need --force")
-		}
-		if s.version != "" && deletesMany {
-			return errors.New("--version-id is for one object, without --recursive and --versions")
-		}
-		if o.noncurrent && !o.versions {
-			return errors.New("--non-current needs --versions")
-		}
-		wanted, err := o.matcher(time.Now())
-		if err != nil {
-			return err
-		}
-		return s.eachBucket(ctx, args, func(ctx context.Context, t target) error {
-			switch {
-			case t.key == "" && !o.recursive:
-				return errors.New("expected the key of an object, or --recursive --force")
-			case o.incomplete:
-				return s.removeUploads(ctx, t, &o, wanted)
-			case deletesMany, o.dryRun, o.hasAges(): // these need a listing
-				return s.removeAll(ctx, t, &o, func(v minio.ObjectInfo) bool {
-					isOtherVersion := t.version != "" && v.VersionID != t.version
-					staysCurrent := o.noncurrent && v.IsLatest
-					if isOtherVersion || staysCurrent {
-						return false
-					}
-					return wanted(v.Key, entry{v.Size, v.LastModified})
-				})
-			}
-			return s.removeObject(ctx, t, &o)
-		})
-	})
+	var opts removal
+	cmd := command("rm ALIAS/BUCKET/KEY...", "Delete objects",
+		func(ctx context.Context, args []string) error { return s.runRemove(ctx, args, &opts) })
 	f := cmd.Flags()
-	f.BoolVarP(&o.recursive, "recursive", "r", false, "delete everything below the prefix")
-	f.BoolVar(&o.force, "force", false, "confirm --recursive and --versions; do not fail if there is no such object")
-	f.BoolVar(&o.versions, "versions", false, "delete all versions")
-	f.BoolVar(&o.noncurrent, "non-current", false, "with --versions: keep the current version")
-	f.BoolVarP(&o.incomplete, "incomplete", "I", false, "delete unfinished uploads")
-	f.BoolVar(&o.bypass, "bypass", false, "delete versions that are locked in governance mode, too")
-	addDryRun(f, &o.dryRun)
-	o.addAges(f)
-	f.Bool("dangerous", false, "no effect")
-	return s.withVersion(cmd)
+	f.BoolVarP(&opts.recursive, "recursive", "r", false, "delete everything below the prefix")
+	f.BoolVar(&opts.force, "force", false, "confirm --recursive and --versions; do not fail if there is no such object")
+	f.BoolVar(&opts.versions, "versions", false, "delete all versions")
+	f.BoolVar(&opts.noncurrent, "non-current", false, "with --versions: keep the current version")
+	f.BoolVarP(&opts.incomplete, "incomplete", "I", false, "delete unfinished uploads")
+	f.BoolVar(&opts.bypass, "bypass", false, "delete versions that are locked in governance mode, too")
+	addDryRun(f, &opts.dryRun)
+	opts.addAges(f)
+	f.Bool("dangerous", false, "no effect") // accepted for scripts that were written for MinIO's client
+	return s.withVersion(cmd)               // adds --version-id
 }
 
-func (s *session) removeObject(ctx context.Context, t target, o *removal) error {
-	// S3 deletes a missing object without an error, so StatObject has to find out whether it exists. Its failure is
-	// ignored with --force, and for a version, which may be a delete marker: StatObject fails for those too.
-	mustExist := !o.force && t.version == ""
-	_, err := t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{VersionID: t.version})
-	if err != nil && mustExist {
+// runRemove checks the flags of "mc rm", and then deletes what each of the paths names.
+func (s *session) runRemove(ctx context.Context, paths []string, opts *removal) error {
+	switch {
+	case opts.deletesMany() && !opts.force:
+		return errors.New("--recursive and --versions need --force")
+	case opts.deletesMany() && s.version != "":
+		return errors.New("--version-id is for one object, without --recursive and --versions")
+	case opts.noncurrent && !opts.versions:
+		return errors.New("--non-current needs --versions")
+	}
+	matchesFilter, err := opts.matcher(time.Now())
+	if err != nil {
 		return err
 	}
-	err = t.RemoveObject(ctx, t.bucket, t.key, minio.RemoveObjectOptions{VersionID: t.version,
-		GovernanceBypass: o.bypass})
-	if err != nil {
+	return s.eachBucket(ctx, paths, func(ctx context.Context, t target) error {
+		return s.removeTarget(ctx, t, opts, matchesFilter)
+	})
+}
+
+// removeTarget deletes what one argument of "mc rm" names. matchesFilter applies --older-than and --newer-than.
+func (s *session) removeTarget(ctx context.Context, t target, opts *removal,
+	matchesFilter func(string, entry) bool) error {
+	if t.key == "" && !opts.recursive {
+		return errors.New("expected the key of an object, or --recursive --force")
+	}
+	if opts.incomplete {
+		return s.removeUploads(ctx, t, opts, matchesFilter)
+	}
+
+	// Only removeAll can filter by age or do a dry run, so in those cases it handles even a single object.
+	isConditional := opts.hasAges() || opts.dryRun
+	if !opts.deletesMany() && !isConditional {
+		return s.removeObject(ctx, t, opts)
+	}
+	shouldDelete := func(object minio.ObjectInfo) bool {
+		if t.version != "" && object.VersionID != t.version {
+			return false // --version-id names another version
+		}
+		if opts.noncurrent && object.IsLatest {
+			return false
+		}
+		return matchesFilter(object.Key, entry{object.Size, object.LastModified})
+	}
+	return s.removeAll(ctx, t, opts, shouldDelete)
+}
+
+// removeObject deletes the single object or version that t names.
+func (s *session) removeObject(ctx context.Context, t target, opts *removal) error {
+	// S3 reports success for deleting an object that does not exist. To tell the user, we must look it up first.
+	if _, err := t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{VersionID: t.version}); err != nil {
+		mayBeDeleteMarker := t.version != "" // such a version exists, although the lookup fails
+		missingIsFine := opts.force
+		if !mayBeDeleteMarker && !missingIsFine {
+			return err
+		}
+	}
+
+	options := minio.RemoveObjectOptions{VersionID: t.version, GovernanceBypass: opts.bypass}
+	if err := t.RemoveObject(ctx, t.bucket, t.key, options); err != nil {
 		return err
 	}
 	return s.printRemoved(t, t.key, t.version)
@@ -95,52 +114,74 @@ func (s *session) printRemoved(t target, key, version string) error {
 	return s.printf("Removed `%s/%s/%s`%s.\n", t.alias, t.bucket, key, version)
 }
 
-// removeAll deletes the objects that are wanted, or their versions: t alone or, if o is recursive, everything below it.
-func (s *session) removeAll(ctx context.Context, t target, o *removal, wanted func(minio.ObjectInfo) bool) error {
-	if o.recursive {
-		if err := t.checkUnambiguous(ctx, o.versions); err != nil {
+// removeAll lists the objects or versions at t, and deletes those that shouldDelete accepts. With --recursive, the
+// listing includes everything below t. A failed deletion does not stop the others.
+func (s *session) removeAll(ctx context.Context, t target, opts *removal,
+	shouldDelete func(minio.ObjectInfo) bool) error {
+	// The prefix "logs" also matches logs-old/. Refuse it if the user may have meant only the folder logs/.
+	if opts.recursive {
+		if err := t.checkUnambiguous(ctx, opts.versions); err != nil {
 			return err
 		}
 	}
-	// toDelete lists the objects and yields those to delete. A dry run prints them instead, so nothing is deleted.
-	var listErr error // why the listing has ended early; an iterator cannot return an error
+
+	// minio-go takes the objects from an iterator, which cannot return an error. The iterator runs while we read
+	// results.
+	var selectErr error
 	toDelete := func(yield func(minio.ObjectInfo) bool) {
-		options := minio.ListObjectsOptions{Prefix: t.key, Recursive: true, WithVersions: o.versions || t.version != ""}
-		for v := range t.ListObjectsIter(ctx, t.bucket, options) {
-			if v.Err != nil {
-				listErr = v.Err
-				return
-			}
-			if !o.recursive && v.Key != t.key { // the key itself sorts before all others with its prefix
-				return
-			}
-			if !wanted(v) {
-				continue
-			}
-			if o.dryRun {
-				if listErr = s.printWouldRemove(t, v.Key); listErr != nil {
-					return
-				}
-			} else if !yield(v) {
-				return
-			}
-		}
+		selectErr = s.selectForRemoval(ctx, t, opts, shouldDelete, yield)
 	}
 	results, err := t.RemoveObjectsWithIter(ctx, t.bucket, toDelete,
-		minio.RemoveObjectsOptions{GovernanceBypass: o.bypass})
+		minio.RemoveObjectsOptions{GovernanceBypass: opts.bypass})
 	if err != nil {
 		return err
 	}
-	var failed []error
-	for r := range results {
-		if r.Err == nil {
-			r.Err = s.printRemoved(t, r.ObjectName, r.ObjectVersionID)
-		}
-		if r.Err != nil {
-			failed = append(failed, fmt.Errorf("%s: %w", r.ObjectName, r.Err))
+
+	var errs []error
+	for result := range results {
+		if err := s.printIfRemoved(t, result); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", result.ObjectName, err))
 		}
 	}
-	return errors.Join(append(failed, cmp.Or(listErr, ctx.Err()))...)
+	errs = append(errs, cmp.Or(selectErr, ctx.Err()))
+	return errors.Join(errs...)
+}
+
+// selectForRemoval lists the objects or versions at t, and yields those that shouldDelete accepts, until yield returns
+// false. A dry run prints them instead, so that nothing gets deleted.
+func (s *session) selectForRemoval(ctx context.Context, t target, opts *removal,
+	shouldDelete, yield func(minio.ObjectInfo) bool) error {
+	withVersions := opts.versions || t.version != "" // --versions or --version-id
+	options := minio.ListObjectsOptions{Prefix: t.key, Recursive: true, WithVersions: withVersions}
+	for object := range t.ListObjectsIter(ctx, t.bucket, options) {
+		if object.Err != nil {
+			return object.Err
+		}
+		// Without --recursive, only the exact key counts. It is listed first, so any other key means that we are done.
+		if !opts.recursive && object.Key != t.key {
+			break
+		}
+		if !shouldDelete(object) {
+			continue
+		}
+
+		if opts.dryRun {
+			if err := s.printWouldRemove(t, object.Key); err != nil {
+				return err
+			}
+		} else if !yield(object) {
+			break
+		}
+	}
+	return nil
+}
+
+// printIfRemoved reports a successful deletion to the user. For a failed deletion, it returns the error.
+func (s *session) printIfRemoved(t target, result minio.RemoveObjectResult) error {
+	if result.Err != nil {
+		return result.Err
+	}
+	return s.printRemoved(t, result.ObjectName, result.ObjectVersionID)
 }
 
 // removeUploads aborts the uploads that are wanted: those of t or, if o is recursive, all below it.

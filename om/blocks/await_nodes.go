@@ -1,0 +1,100 @@
+// An allocation waits briefly for datanodes whose heartbeats have not reached the leader yet.
+
+package blocks
+
+import (
+	"context"
+	"time"
+
+	"github.com/mini-ozone/mini-ozone/internal/ozerr"
+	"github.com/mini-ozone/mini-ozone/om/fleet"
+)
+
+// fullStripeWait is how long after the beginning of a term allocations wait for the datanodes of a full stripe, if
+// there are enough for a narrow one.
+const fullStripeWait = time.Second
+
+// awaitNodes waits, for at most Config.AllocateWait, until enough datanodes for a request have sent heartbeats.
+//
+// It fails with TooFewDatanodes if the cluster is too small for the request. Otherwise, running out of time is not an
+// error: the caller goes on, and tries to allocate on the datanodes that are there.
+func (m *Manager) awaitNodes(ctx context.Context, req allocRequest) error {
+	neededNodes := req.minReplicas
+	isNewLeader := time.Since(m.since) < m.cfg.AllocateWait
+	if isNewLeader {
+		// Missing datanodes may simply not have reported yet. So do not settle for the minimum, but wait for enough
+		// datanodes to hold all replicas, or all shards of a stripe.
+		stripeWidth := min(req.wanted.Shards(), len(m.alloc.cluster()))
+		neededNodes = max(req.factor, stripeWidth)
+	}
+
+	var timeout *time.Timer // created on demand, because most calls never wait
+	for {
+		changed := m.view.Changed() // subscribe before counting, so that no heartbeat is missed
+		if m.haveEnoughNodesReported(req, neededNodes) {
+			return nil
+		}
+		if !isNewLeader { // the datanodes have had time to register, so a cluster that is too small can fail at once
+			if err := m.checkClusterSize(req); err != nil {
+				return err
+			}
+		}
+
+		if timeout == nil {
+			timeout = time.NewTimer(m.maxWaitForNodes(req, neededNodes))
+			defer timeout.Stop()
+		}
+		select {
+		case <-changed:
+		case <-timeout.C:
+			return m.checkClusterSize(req)
+		case <-ctx.Done():
+			return ozerr.Wrap(ozerr.Timeout, ctx.Err(), "waiting for datanodes")
+		case <-m.ending:
+			return ozerr.New(ozerr.Unavailable, "the metadata server is shutting down")
+		}
+	}
+}
+
+// haveEnoughNodesReported reports whether a request that needs neededNodes datanodes can stop waiting for heartbeats.
+func (m *Manager) haveEnoughNodesReported(req allocRequest, neededNodes int) bool {
+	writableCount := m.view.Usable(req.excludedNodes, m.cfg.MinFree)
+	if writableCount >= neededNodes {
+		return true
+	}
+	// The wait is only for datanodes that om has not heard from. Datanodes that are full, or that the client has
+	// excluded, have reported too. The allocation itself deals with those.
+	return m.countHealthyNodes() >= neededNodes
+}
+
+// countHealthyNodes returns how many datanodes are in service and send heartbeats, whether or not they have space.
+func (m *Manager) countHealthyNodes() int {
+	return m.view.Usable(nil /* exclude none */, fleet.EvenIfFull)
+}
+
+// maxWaitForNodes returns how long a request may wait for neededNodes datanodes to report. A result of zero or less
+// means that the time is up already.
+func (m *Manager) maxWaitForNodes(req allocRequest, neededNodes int) time.Duration {
+	nodesForPlainReplicas := req.factor
+	waitsForFullStripe := neededNodes > nodesForPlainReplicas
+	if waitsForFullStripe && m.countHealthyNodes() >= nodesForPlainReplicas {
+		// The blocks could already be written in a narrower stripe, which merely takes more space. So wait only
+		// briefly, for datanodes that are running but have not reached the newly elected leader yet.
+		timeAsLeader := time.Since(m.since)
+		return min(m.cfg.AllocateWait, fullStripeWait-timeAsLeader)
+	}
+	return m.cfg.AllocateWait
+}
+
+// checkClusterSize returns TooFewDatanodes if the registered datanodes cannot hold even the minimum number of replicas
+// with which a write succeeds.
+func (m *Manager) checkClusterSize(req allocRequest) error {
+	registered := len(m.nodes.All())
+	isStillStarting := registered == 0
+	if isStillStarting || registered >= req.minReplicas {
+		return nil
+	}
+	// The message asks for the full replication factor: with only the minimum, all blocks would stay under-replicated.
+	return ozerr.New(ozerr.TooFewDatanodes, "replication %s needs %d datanodes, and the cluster has %d: "+
+		"add datanodes, or use replication ONE", req.replication, req.factor, registered)
+}
