@@ -300,21 +300,25 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 type changeSeries struct {
 	first               *ompb.SettingChange // nil if the series is empty
 	users               []string            // the first few authors
-	hasUnselectedChange bool                // a user has made a change that the flags --by and --until do not select
+	hasSelectedChange   bool                // the flags --by and --until select a change that was added
+	hasUnselectedChange bool                // after first, a user has made a change that those flags do not select
 }
 
 // add extends the series with the next change. isSelected says whether the request asks to revert that change.
 func (s *changeSeries) add(change *ompb.SettingChange, isSelected bool) {
-	if s.first == nil {
+	switch {
+	case s.first.GetBefore() == nil:
+		// The series is empty, or its first change has recorded no value to return to. Start from this change.
 		s.first = change
-	}
-	s.users = addName(s.users, userOf(change.By), usersOfAStep)
-
-	// An unselected change is somebody's decision, which must not be wiped out. That does not apply to the work of an
-	// earlier undo, which has only brought back an old value.
-	if !isSelected && !change.ByUndo {
+		s.users = nil
+	case !isSelected && !change.ByUndo:
+		// An unselected change is somebody's decision, which must not be wiped out. That does not apply to the work of
+		// an earlier undo, which has only brought back an old value.
 		s.hasUnselectedChange = true
 	}
+
+	s.hasSelectedChange = s.hasSelectedChange || isSelected
+	s.users = addName(s.users, userOf(change.By), usersOfAStep)
 }
 
 // changesToUndo returns the changes that reverting a setting would wipe out: the first change that the flags --by and
@@ -374,7 +378,7 @@ func (p *settingsPlan) reasonNotToRevert(undo step, changes changeSeries) string
 		return "it is suspended, and cannot be turned off entirely"
 	case undo.returnsToDefaultOfOneCopy():
 		return `the earlier default was one copy, which only "ozone sh bucket set-replication-config" brings back`
-	case !p.selects(changes.first): // it was made by another user than --by, or after --until
+	case !changes.hasSelectedChange: // all were made by other users than --by, or after --until
 		return "only an undo without --by and --until reverts it"
 	case changes.hasUnselectedChange: // the first change is to be reverted, but a later one is to be kept
 		return "it was changed again, so only an undo without --by and --until reverts it"

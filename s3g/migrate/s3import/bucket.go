@@ -42,7 +42,10 @@ func (b *bucketImport) difference(kind string) Difference {
 }
 
 // reportIfFork checks whether the destination's bucket is a fork, that is, a clone that a user has made of another
-// bucket. The import leaves forks alone, so it tells the operator why this bucket is skipped.
+// bucket. If so, it tells the operator why the bucket is skipped.
+//
+// The import must leave a fork alone. Its objects inherit the marks of imported copies, so the import would take them
+// for its own.
 func (b *bucketImport) reportIfFork(ctx context.Context) (isFork bool, _ error) {
 	header, err := b.to.Send(ctx, request{Method: http.MethodHead, Bucket: b.name})
 	if s3client.Status(err) == http.StatusNotFound {
