@@ -127,25 +127,36 @@ func readBeyondEnd(path string, tail *segment.Writer) ([]byte, error) {
 	}
 	defer file.Close()
 
-	// raft-wal tells only where an entry starts. So read from the start of the last entry, and cut that entry off.
-	var lastEntryOffset uint32
-	if last := tail.LastIndex(); last > 0 {
-		if lastEntryOffset, err = tail.OffsetForFrame(last); err != nil {
-			// OffsetForFrame fails only for an old entry that was trimmed from the log. If the last readable entry is
-			// that old, then every entry that the log should still hold is unreadable.
-			return nil, fmt.Errorf("%w: %s ends at the deleted entry %d", ErrCorruptLog, path, last)
-		}
+	end, err := endOfLastEntry(file, tail)
+	if err != nil {
+		return nil, err
 	}
 	buf := make([]byte, searchedBytes)
-	n, err := file.ReadAt(buf, int64(lastEntryOffset))
+	n, err := file.ReadAt(buf, end)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	if lastEntryOffset == 0 { // the segment has no entry
-		return buf[:n], nil
+	return buf[:n], nil
+}
+
+// endOfLastEntry returns the offset at which the last readable entry of a segment ends, or 0 if there is no entry.
+func endOfLastEntry(file *os.File, tail *segment.Writer) (int64, error) {
+	last := tail.LastIndex()
+	if last == 0 {
+		return 0, nil
 	}
-	endOfLastEntry := min(n, frameSize(buf))
-	return buf[endOfLastEntry:n], nil
+	start, err := tail.OffsetForFrame(last)
+	if err != nil {
+		// OffsetForFrame fails only for an old entry that was trimmed from the log. If the last readable entry is
+		// that old, then every entry that the log should still hold is unreadable.
+		return 0, fmt.Errorf("%w: %s ends at the deleted entry %d", ErrCorruptLog, file.Name(), last)
+	}
+	// raft-wal tells only where an entry starts. Its length is in its header.
+	header := make([]byte, frameHeader)
+	if _, err := file.ReadAt(header, int64(start)); err != nil {
+		return 0, err
+	}
+	return int64(start) + int64(frameSize(header)), nil
 }
 
 // isCompleteWrite reports whether data begins with one intact write of raft-wal: a series of frames, followed by a

@@ -155,3 +155,20 @@ func TestPartlyAllocatedSegmentIsNotTakenForTruncated(t *testing.T) {
 		}
 	}
 }
+
+func TestDamageAfterALargeEntryIsNotTakenForATornWrite(t *testing.T) {
+	dir := testenv.FastTempDir(t)
+	s, store := testLog(t, dir, 2*maxRequestBytes)
+	store(1, make([]byte, maxRequestBytes))
+	store(2, []byte("acknowledged"))
+	if err := s.close(); err != nil {
+		t.Fatal(err)
+	}
+	path, content := onlySegment(t, dir)
+	firstCommit := segmentHeader + frameSize(content[segmentHeader:])
+	secondEntry := firstCommit + frameHeader
+	clear(content[secondEntry : secondEntry+frameHeader])
+	if last, err := readableEnd(t, path, content); !errors.Is(err, ErrCorruptLog) {
+		t.Errorf("the log ends at entry %d with the error %v, want %v", last, err, ErrCorruptLog)
+	}
+}
