@@ -333,28 +333,51 @@ func standInRequest(r *request.Request, o *client.Object, replaces bool) *reques
 	return &put
 }
 
-// setACLHeaders expresses an object's ACL as the headers of a PUT, so that the conditions of policies can test it. A
-// grant that corresponds to a canned ACL, such as public-read, sets X-Amz-Acl. Other grants become X-Amz-Grant-*.
+// setACLHeaders expresses an object's ACL as the headers of a PUT, so that the conditions of policies can test it.
+// X-Amz-Acl has only one value, so it names the widest canned ACL that applies. If that leaves out a grant, a PUT by
+// hand would have to list all grants in X-Amz-Grant-*, so those headers are set too.
 func setACLHeaders(h http.Header, o *client.Object) {
-	canned := map[client.Grant]string{
-		{URI: identity.AllUsers, Permission: authz.Read}:                          "public-read",
-		{URI: identity.AllUsers, Permission: authz.Write}:                         "public-read-write",
-		{URI: identity.AuthenticatedUsers, Permission: authz.Read}:                "authenticated-read",
-		{ID: identity.CanonicalID(o.Bucket.Owner), Permission: authz.Read}:        "bucket-owner-read",
-		{ID: identity.CanonicalID(o.Bucket.Owner), Permission: authz.FullControl}: "bucket-owner-full-control",
+	// The owner's own access needs no header.
+	isForOwner := func(g client.Grant) bool { return g.ID == identity.CanonicalID(access.ObjectOwner(o)) }
+	grants := slices.DeleteFunc(slices.Clone(o.ACL.Grants), isForOwner)
+
+	canned, covered := widestCannedACL(grants, identity.CanonicalID(o.Bucket.Owner))
+	if canned != "" {
+		h.Set("X-Amz-Acl", canned)
 	}
-	for _, g := range o.ACL.Grants {
+	isLeftOut := func(g client.Grant) bool { return !slices.Contains(covered, g) }
+	if !slices.ContainsFunc(grants, isLeftOut) {
+		return
+	}
+	for _, g := range grants {
 		header := "X-Amz-Grant-" + strings.ReplaceAll(g.Permission, "_", "-")
-		switch {
-		case g.ID == identity.CanonicalID(access.ObjectOwner(o)):
-			continue // the owner's own access needs no header
-		case canned[g] != "":
-			// The header has one value, so the last such grant wins. public-read-write is stored as Read, then Write.
-			h.Set("X-Amz-Acl", canned[g])
-		case g.URI != "":
+		if g.URI != "" {
 			h.Add(header, "uri="+g.URI)
-		default:
+		} else {
 			h.Add(header, "id="+g.ID)
 		}
 	}
+}
+
+// widestCannedACL returns the most permissive canned ACL that corresponds to one of the grants, and all grants that it
+// stands for. name is "" if there is none.
+func widestCannedACL(grants []client.Grant, bucketOwnerID string) (name string, covered []client.Grant) {
+	publicWrite := client.Grant{URI: identity.AllUsers, Permission: authz.Write}
+	publicRead := client.Grant{URI: identity.AllUsers, Permission: authz.Read}
+	authenticatedRead := client.Grant{URI: identity.AuthenticatedUsers, Permission: authz.Read}
+	bucketOwnerControl := client.Grant{ID: bucketOwnerID, Permission: authz.FullControl}
+	bucketOwnerRead := client.Grant{ID: bucketOwnerID, Permission: authz.Read}
+	switch {
+	case slices.Contains(grants, publicWrite):
+		return "public-read-write", []client.Grant{publicRead, publicWrite}
+	case slices.Contains(grants, publicRead):
+		return "public-read", []client.Grant{publicRead}
+	case slices.Contains(grants, authenticatedRead):
+		return "authenticated-read", []client.Grant{authenticatedRead}
+	case slices.Contains(grants, bucketOwnerControl):
+		return "bucket-owner-full-control", []client.Grant{bucketOwnerControl}
+	case slices.Contains(grants, bucketOwnerRead):
+		return "bucket-owner-read", []client.Grant{bucketOwnerRead}
+	}
+	return "", nil
 }
