@@ -38,7 +38,7 @@ type groupOutcome int
 const (
 	usersStayOut     groupOutcome = iota // the group was not imported, and its users merely lose its rights
 	usersJoin                            // the group was imported, and allows no more than on MinIO
-	usersAreDisabled                     // they would otherwise escape one of the group's Deny statements
+	usersAreDisabled                     // they would otherwise escape the group's Deny or its disabled status
 )
 
 // policyOutcome records how the import of a policy went, for the users and groups that depend on it.

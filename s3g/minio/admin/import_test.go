@@ -592,3 +592,19 @@ func TestDisabledGroup(t *testing.T) {
 	s.admin("PUT", "set-group-status?group=former&status=enabled", "")
 	s.gets("ann", "ann-secret", "PUT /photos", 200)
 }
+
+func TestDisabledGroupThatIsNotImportedStillLocksOut(t *testing.T) {
+	users := api.NewIAM()
+	users.Policies["all"] = []byte(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::*"]}]}`)
+	users.Users["ann"] = api.User{SecretKey: "ann-secret", Status: api.Enabled}
+	users.UserPolicies["ann"] = api.Attached{Version: 1, Policies: "all"}
+	users.Groups["former"] = api.Group{Version: 1, Status: api.Disabled, Members: []string{"ann"}}
+	zipped, err := users.Zip()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := newStore(t, "root")
+	s.admin("PUT", "update-group-members", `{"group":"former"}`) // an enabled namesake, which the import leaves alone
+	s.load(zipped, "")
+	s.gets("ann", "ann-secret", "PUT /photos", 403)
+}

@@ -136,7 +136,8 @@ func (i *importer) addGroup(name string, group api.Group) error {
 	imported, err := i.reconcileGroup(&wanted)
 	if !imported {
 		i.groupOutcomes[name] = usersStayOut
-		if groupEnforcesDeny := !wanted.Disabled && i.anyPolicyDenies(i.GroupPolicies[name]); groupEnforcesDeny {
+		// A disabled group denies its users everything.
+		if groupEnforcesDeny := wanted.Disabled || i.anyPolicyDenies(i.GroupPolicies[name]); groupEnforcesDeny {
 			i.groupOutcomes[name] = usersAreDisabled
 		}
 		return err
@@ -280,7 +281,7 @@ func (i *importer) replaceRights(wanted *iam.Identity) error {
 }
 
 // groupsOf returns the groups of the export that a user can join here. lost names the user's groups that could not be
-// copied and have a Deny, which the user would escape.
+// copied and are disabled or have a Deny, which the user would escape.
 func (i *importer) groupsOf(user string) (groups, lost []string) {
 	for _, name := range slices.Sorted(maps.Keys(i.Groups)) {
 		if !slices.Contains(i.Groups[name].Members, user) {
