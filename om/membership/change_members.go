@@ -194,16 +194,20 @@ func (m *Member) transferLeadership(ctx context.Context, successorID string) err
 // handOverLimit bounds the time in which a stopping leader looks for a successor.
 const handOverLimit = 4 * time.Second
 
-// HandOver tries to pass leadership to another voter before this om stops. A failure is only attached to the log
-// message: the om stops anyway, and the others then elect a leader after the usual timeout.
+// HandOver tries to pass leadership to another voter before this om stops. A failure is only logged:
+// the om stops anyway, and the others then elect a leader after the usual timeout.
 func (m *Member) HandOver() {
 	if m.peers == nil || !m.Leads() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(m.ctx, handOverLimit)
 	defer cancel()
-	err := m.transferToBestVoter(ctx, anyVoter)
-	m.log.Info().Err(err).Msg("handed leadership over before stopping")
+	if err := m.transferToBestVoter(ctx, anyVoter); err != nil {
+		// This is no warning, because it is normal when the whole cluster stops.
+		m.log.Info().Err(err).Msg("could not hand leadership over before stopping")
+		return
+	}
+	m.log.Info().Msg("handed leadership over before stopping")
 }
 
 // transferToBestVoter offers leadership to the eligible voters, best first, until a transfer succeeds. If none does, it
