@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -70,7 +71,7 @@ func folderBuckets(dir string) (buckets []newBucket, nonEmpty []string, _ error)
 	}
 	for _, entry := range entries {
 		name := entry.Name()
-		if !entry.IsDir() || !s3buckets.ValidName(name) {
+		if !entry.IsDir() || !s3buckets.ValidName(name) || isDatanodeFolder(name) {
 			continue
 		}
 		folder := filepath.Join(dir, name)
@@ -82,14 +83,18 @@ func folderBuckets(dir string) (buckets []newBucket, nonEmpty []string, _ error)
 		isEmpty := !slices.ContainsFunc(contents, isVisible) // hidden files do not count
 		if isEmpty {
 			buckets = append(buckets, newBucket{name: name, access: "none"})
-			continue
-		}
-		// The store keeps its own files in folders named datanode-N, so those deserve no warning.
-		if !strings.HasPrefix(name, "datanode-") {
+		} else {
 			nonEmpty = append(nonEmpty, folder)
 		}
 	}
 	return buckets, nonEmpty, listErr
+}
+
+// isDatanodeFolder reports whether name has the form datanode-N. The store keeps its own files in such folders.
+func isDatanodeFolder(name string) bool {
+	number, hasPrefix := strings.CutPrefix(name, "datanode-")
+	_, err := strconv.Atoi(number)
+	return hasPrefix && err == nil
 }
 
 // isVisible is false for a file like .gitkeep, without which a repository cannot have an empty folder.

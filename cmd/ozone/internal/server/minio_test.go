@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -272,4 +273,18 @@ func TestNewFolder(t *testing.T) {
 		}
 	}
 	t.Error("the folder has not become the only bucket")
+}
+
+func TestEmptyFolderOfADatanodeIsNoBucket(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{"datanode-1/.gitkeep": {}, "datanode-logs/.gitkeep": {}}); err != nil {
+		t.Fatal(err)
+	}
+	got, _, err := folderBuckets(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := []newBucket{{name: "datanode-logs", access: "none"}}; !slices.Equal(got, want) {
+		t.Errorf("got the buckets %v, want %v", got, want)
+	}
 }
