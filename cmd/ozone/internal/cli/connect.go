@@ -119,8 +119,10 @@ func (s *Session) omAddresses(c *conf.Config, uriHost string) ([]string, error) 
 		return oms, ozerr.Wrap(ozerr.InvalidArgument, err, "configuration")
 	}
 
-	// We call a single om. The configured address is needed even with an override, for which it is the source of the
-	// default port.
+	// We call a single om. An override without a port takes that of the configured address.
+	if _, _, err := net.SplitHostPort(override); err == nil {
+		return []string{override}, nil
+	}
 	configured := c.Dial(OMAddressKey)
 	_, defaultPort, err := net.SplitHostPort(configured)
 	if err != nil {
@@ -133,11 +135,8 @@ func (s *Session) omAddresses(c *conf.Config, uriHost string) ([]string, error) 
 	return []string{configured}, nil
 }
 
-// withPort appends port to host, unless host has a port already. An IPv6 address may come with or without brackets.
+// withPort appends port to host. An IPv6 address may come with or without brackets.
 func withPort(host, port string) string {
-	if _, _, err := net.SplitHostPort(host); err == nil {
-		return host
-	}
 	return net.JoinHostPort(strings.Trim(host, "[]"), port)
 }
 
