@@ -371,16 +371,3 @@ func TestDenialsHaveAnEffect(t *testing.T) {
 	ofNothing := url.QueryEscape(`{"Statement":{"Effect":"Deny","Action":"s3:*","Resource":"arn:aws:s3:::"}}`)
 	e.status(administrator, "POST /?Action=PutUserPolicy&UserName=other&PolicyName=p&PolicyDocument="+ofNothing, "", http.StatusBadRequest)
 }
-
-func TestDenialOfDisableGroupHasAnEffect(t *testing.T) {
-	e := newEndpoint(t)
-	for _, name := range []string{"leaked", "other"} {
-		e.must("PUT "+adminPath+"add-user?accessKey="+name, e.encrypted(administrator, `{"secretKey":"`+password+`","status":"enabled"}`))
-	}
-	e.must("PUT "+adminPath+"update-group-members", `{"group":"staff","members":["other"]}`)
-	e.must("PUT "+adminPath+"add-canned-policy?name=p", `{"Version":"2012-10-17","Statement":[
-		{"Effect":"Allow","Action":["admin:*"]},{"Effect":"Deny","Action":["admin:DisableGroup"]}]}`)
-	e.must("PUT "+adminPath+"set-user-or-group-policy?userOrGroup=leaked&policyName=p", "")
-	e.status(leaked, "PUT "+adminPath+"set-group-status?group=staff&status=enabled", "", http.StatusOK)
-	e.status(leaked, "PUT "+adminPath+"set-group-status?group=staff&status=disabled", "", http.StatusForbidden)
-}

@@ -115,13 +115,10 @@ func setGroupStatus(c *call) (task, error) {
 		return nil, err
 	}
 
-	alias := "admin:EnableGroup"
-	if disabled {
-		alias = "admin:DisableGroup"
-	}
 	// The status turns all of the group's policies on or off, so the caller needs the rights to attach and detach them.
 	for _, required := range slices.Concat(c.groupPolicyNeeds(name, attaching), c.groupPolicyNeeds(name, detaching)) {
-		required.alias = alias // in a MinIO policy, this one action grants all those rights
+		// In a MinIO policy, this one action grants all those rights. MinIO itself checks it for disabling too.
+		required.alias = "admin:EnableGroup"
 		c.addNeeds(required)
 	}
 	return func() (any, error) { return nil, c.setDisabled(iam.Group, name, disabled) }, nil
