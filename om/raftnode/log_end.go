@@ -28,8 +28,9 @@ const (
 	frameHeader = 8
 	// frameValueOffset is where the length or the checksum begins in a frame's header.
 	frameValueOffset = 4
-	// searchedBytes is how far checkNoLaterWrite looks beyond the end of the log. It is enough for several writes.
-	searchedBytes = 4 << 20
+	// searchStep is how much is read at a time beyond the end of the log. A step that finds only zeros has reached the
+	// unused space, so it must be longer than the run of zeros that bad sectors are likely to leave.
+	searchStep = 4 << 20
 )
 
 // recordReached durably records, outside the log, that the log has reached an index. The entry must be committed, so
@@ -117,7 +118,7 @@ func checkNoLaterWrite(path string, baseIndex uint64, tail *segment.Writer) erro
 	return nil
 }
 
-// readBeyondEnd returns up to searchedBytes that follow the last readable entry of a segment, so that the caller can
+// readBeyondEnd returns the written bytes that follow the last readable entry of a segment, so that the caller can
 // search them for traces of later writes. The readable entries are left out, because they contain data from clients,
 // which could imitate such traces.
 func readBeyondEnd(path string, tail *segment.Writer) ([]byte, error) {
@@ -131,12 +132,27 @@ func readBeyondEnd(path string, tail *segment.Writer) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	buf := make([]byte, searchedBytes)
-	n, err := file.ReadAt(buf, end)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
+	return readUpToUnusedSpace(file, end)
+}
+
+// readUpToUnusedSpace reads a segment from an offset until the file ends or only zeros follow. A segment is allocated
+// in advance, and reading all its unused space would slow down every start. A fixed limit would not do either, because
+// a single entry can have several megabytes.
+func readUpToUnusedSpace(file *os.File, offset int64) ([]byte, error) {
+	var written []byte
+	step := make([]byte, searchStep)
+	for {
+		n, err := file.ReadAt(step, offset+int64(len(written)))
+		if err != nil && !errors.Is(err, io.EOF) {
+			return nil, err
+		}
+		usedBytes := len(bytes.TrimRight(step[:n], "\x00"))
+		if usedBytes == 0 {
+			// A few zeros are kept, because the checksum of the last write may end in zeros.
+			return append(written, step[:min(n, frameHeader)]...), nil
+		}
+		written = append(written, step[:usedBytes]...)
 	}
-	return buf[:n], nil
 }
 
 // endOfLastEntry returns the offset at which the last readable entry of a segment ends, or 0 if there is no entry.

@@ -172,3 +172,20 @@ func TestDamageAfterALargeEntryIsNotTakenForATornWrite(t *testing.T) {
 		t.Errorf("the log ends at entry %d with the error %v, want %v", last, err, ErrCorruptLog)
 	}
 }
+
+func TestDamageOfALargeEntryIsNotTakenForATornWrite(t *testing.T) {
+	dir := testenv.FastTempDir(t)
+	s, store := testLog(t, dir, 3*maxRequestBytes)
+	store(1, []byte("intact"))
+	store(2, bytes.Repeat([]byte("x"), maxRequestBytes))
+	if err := s.close(); err != nil {
+		t.Fatal(err)
+	}
+	path, content := onlySegment(t, dir)
+	firstCommit := segmentHeader + frameSize(content[segmentHeader:])
+	secondEntry := firstCommit + frameHeader
+	clear(content[secondEntry : secondEntry+frameHeader])
+	if last, err := readableEnd(t, path, content); !errors.Is(err, ErrCorruptLog) {
+		t.Errorf("the log ends at entry %d with the error %v, want %v", last, err, ErrCorruptLog)
+	}
+}
