@@ -24,6 +24,7 @@ func (w *Writer) addPoint(ctx context.Context, thisRound round, header ombackup.
 	metadata io.Reader) error {
 	point := w.nextPoint(header)
 	file := &backuppb.Point{Cluster: header.Cluster, Index: header.Index, After: header.After}
+	// If this store was restored, record which points of its predecessors it replaces.
 	file.Supersedes = w.supersededSerials(point, thisRound.Restore)
 	metadataSize, err := w.writeMetadata(ctx, point, file, metadata)
 	if err != nil {
@@ -35,14 +36,15 @@ func (w *Writer) addPoint(ctx context.Context, thisRound round, header ombackup.
 	}
 
 	file.Lost = uint64(len(lost))
+	// A store that is restored from this point uses these two fields to tell whether we may still be writing.
 	file.IntervalNs = int64(w.interval)
 	file.Stopped = w.finalRound
-	if point.IsBase() { // a full point lists all pack files
+	if point.IsBase() { // a base is a full backup, and lists all pack files
 		file.Packs = catalog.packs
 		if err := w.completeFullPoint(ctx, file, thisRound, header); err != nil {
 			return err
 		}
-	} else { // an incremental point lists only the new ones, which are at the end
+	} else { // an incremental point lists only the packs that storeBlocks has appended and counted
 		file.Packs = catalog.packs[len(catalog.packs)-w.newPacks:]
 	}
 	if err := w.commit(ctx, point, file); err != nil {
@@ -56,7 +58,7 @@ func (w *Writer) addPoint(ctx context.Context, thisRound round, header ombackup.
 	w.supersedes = file.Supersedes
 	w.trackChainSize(point, metadataSize)
 	w.advanceTo(point, file, header)
-	w.removeProgress(ctx)
+	w.removeProgress(ctx) // progress files only serve to resume an unfinished upload
 	return nil
 }
 
@@ -64,8 +66,9 @@ func (w *Writer) addPoint(ctx context.Context, thisRound round, header ombackup.
 // point uses, and the data that the point lacks because the store could not read them.
 func (w *Writer) storeBlocks(ctx context.Context, thisRound round, point Point, blocks []ombackup.BlockPage,
 	now time.Time) (_ *Catalog, lost []wanted, _ error) {
-	// Never give up on a block at the first attempt. A first attempt may discard old pack files, one of which could
-	// hold the last copy of the block. Attempts after a failure keep all packs with live blocks.
+	// Only a retry may declare an unreadable block lost. On a first attempt, storeBlocksOfFullPoint drops wasteful
+	// packs and reads their blocks from the store again. If such a read fails, the dropped pack may hold the last copy.
+	// The retry keeps that pack, and so saves the block.
 	if isFirstAttempt := !w.lastRoundFailed; isFirstAttempt {
 		thisRound.acceptLost = false
 	}
@@ -104,27 +107,29 @@ func (w *Writer) storeBlocksOfFullPoint(ctx context.Context, thisRound round, po
 }
 
 // trackChainSize accounts for the metadata of a new restore point. The increments after a full point (a base) may add
-// up to half of its size. w.excess starts that far below zero, so it turns positive when they have outgrown the limit.
+// up to half of its size. The counter starts that far below zero, so it turns positive when they outgrow the limit.
 func (w *Writer) trackChainSize(point Point, metadataSize int64) {
 	if point.IsBase() {
-		w.excess = -metadataSize / 2
+		w.incrementBytesOverLimit = -metadataSize / 2
 	} else {
-		w.excess += metadataSize
+		w.incrementBytesOverLimit += metadataSize
 	}
 }
 
-// advanceTo updates the Writer after it has written a restore point.
-func (w *Writer) advanceTo(point Point, file *backuppb.Point, header ombackup.Header) {
+// advanceTo makes a newly written restore point the Writer's last point. manifest is the content of the point's file,
+// and header describes the metadata in it.
+func (w *Writer) advanceTo(point Point, manifest *backuppb.Point, header ombackup.Header) {
 	// The next backup round continues from here.
 	w.lastPoint = point
 	w.lastPointSeenAt = time.Now()
 	w.header = header
 	w.lastIndex = header.Index
-	w.addToChain(point, file)
+	w.addToChain(point, manifest)
 
-	// The success ends any earlier trouble.
+	// Any damage that we knew of concerned the previous point.
 	w.pointDamaged = false
-	w.referencedFiles = nil // a cache that is needed only while the repository is out of space
+	// This cache serves to free space in a full repository. The write has succeeded, so there is space again.
+	w.referencedFiles = nil
 
 	// The status may call the backup "locked" only once a point has been written under S3 object lock.
 	w.locked.Store(w.hasLocks)
@@ -185,11 +190,11 @@ func (w *Writer) completeFullPoint(ctx context.Context, file *backuppb.Point, th
 
 // commit writes the file that completes a restore point, whose data files have been uploaded already.
 //
-// The point is worthless if the repository has meanwhile been swapped or rolled back. So commit verifies that the files
-// on which the point depends still exist. That takes two calls of CheckEarlierWrites, because each call covers only the
-// files that were written before the preceding call.
+// The point is worthless if the repository has been swapped or rolled back, and has lost files that the point needs. So
+// commit looks for those files, in two batches.
 func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) error {
-	if err := w.repo.CheckEarlierWrites(ctx); err != nil { // covers the previous point
+	// Look for the previous point. This call also queues the new data files for the next check.
+	if err := w.repo.CheckEarlierWrites(ctx); err != nil {
 		return err
 	}
 	if err := w.checkNumberFree(ctx, point); err != nil { // a clone of this machine may have taken the point's number
@@ -198,7 +203,8 @@ func (w *Writer) commit(ctx context.Context, point Point, file *backuppb.Point) 
 	if err := w.writeOwnPoint(ctx, point, file); err != nil {
 		return err
 	}
-	return w.repo.CheckEarlierWrites(ctx) // covers the data files of the new point
+	// Look for the data files only now, so that a rollback just before the write is noticed too.
+	return w.repo.CheckEarlierWrites(ctx)
 }
 
 // writeOwnPoint uploads the file of a restore point. An upload can report an error although the file has arrived, so
@@ -247,11 +253,12 @@ func (w *Writer) nextChain(header ombackup.Header) chain {
 // with the highest serial number.
 func (w *Writer) nextSerial(index uint64) uint64 {
 	afterOtherWriters := w.rivals.newest.serial + 1
-	if index < w.lastIndex { // the store was rolled back, but the numbers must keep growing
+	if index < w.lastIndex { // the store was rolled back, but a restore must still prefer the new point
 		return max(w.lastPoint.serial+1, afterOtherWriters)
 	}
 
-	// Advance as far as the log has. If two writers back up this store at once, the newer data get the higher number.
+	// Advance as far as the log has: 5 new entries turn serial 100 into 105, and unchanged data keep their number. So
+	// if two writers back up this store at once, the newer data get the higher number.
 	newLogEntries := index - w.lastIndex
 	return max(w.lastPoint.serial+newLogEntries, afterOtherWriters)
 }
@@ -262,7 +269,7 @@ func (w *Writer) writeMetadata(ctx context.Context, point Point, manifest *backu
 	metadata io.Reader) (int64, error) {
 	chunks := &metadataWriter{ctx: ctx, w: w, point: point, manifest: manifest}
 	compressor, err := zstd.NewWriter(chunks, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-		zstd.WithZeroFrames(true))
+		zstd.WithZeroFrames(true)) // even empty metadata yield a valid zstd frame
 	if err != nil {
 		return 0, err
 	}
@@ -276,7 +283,8 @@ func (w *Writer) writeMetadata(ctx context.Context, point Point, manifest *backu
 		manifest.MetadataEnd = chunks.buffer
 		return chunks.size, nil
 	}
-	return chunks.size, chunks.flush()
+	err = chunks.flush()
+	return chunks.size, err
 }
 
 // metadataWriter cuts a stream into files.

@@ -124,6 +124,7 @@ func (c *Catalog) pieces(container, first, last uint64) iter.Seq[storedPiece] {
 			if run.Last < first {
 				continue
 			}
+			// Each piece carries the whole list of runs, so that its reader can prefetch from the next run.
 			if !yieldFromRun(runs, i, first, last, yield) {
 				return
 			}

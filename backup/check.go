@@ -86,7 +86,7 @@ type check struct {
 	lastPoint       Point
 	lastPointSeenAt time.Time
 	packs           []*backuppb.Pack // only their names and sizes are read
-	incomplete      bool             // the last point is known to need a damaged file
+	knownDamaged    bool             // the last point is known to need a damaged file
 	lockRenewal     renewal
 
 	Checked
@@ -124,7 +124,7 @@ func (w *Writer) beginCheck() *check {
 		lastPoint:       w.lastPoint,
 		lastPointSeenAt: w.lastPointSeenAt,
 		packs:           slices.Clone(w.catalog.packs),
-		incomplete:      w.pointDamaged,
+		knownDamaged:    w.pointDamaged,
 	}
 }
 
@@ -186,7 +186,7 @@ func (c *check) verifyAndPrune(ctx context.Context) (err error) {
 	if incompleteListingErr != nil {
 		return incompleteListingErr
 	}
-	if c.incomplete || len(c.Damage) > 0 {
+	if c.knownDamaged || len(c.Damage) > 0 { // damage that the Writer had found before, or that we have found
 		return nil // do not prune, because the old points may be the only intact ones
 	}
 	remaining, pruned, err := c.prune(ctx, points, packFiles)
@@ -223,12 +223,13 @@ func (c *check) verifyChain(ctx context.Context, points []Point) (metadataFiles 
 		return newest.Metadata(), nil
 	}
 
-	// Either c.lastPoint is damaged, or a newer point was added during this check.
-	intact, err := c.loadLastPoint(ctx, points)
-	if err != nil || intact == nil {
+	// Either c.lastPoint is damaged, or a newer point was added during this check. loadLastPoint records any damage in
+	// c.Damage, and returns the part of the chain before the first damaged file.
+	intactPart, err := c.loadLastPoint(ctx, points)
+	if err != nil || intactPart == nil {
 		return nil, err
 	}
-	return intact.Metadata(), nil
+	return intactPart.Metadata(), nil
 }
 
 // loadLastPoint loads the restore point c.lastPoint with the earlier points on which it builds. A missing or damaged

@@ -129,10 +129,11 @@ func loadNamed(ctx context.Context, repo *backend.Backend, all []Point, name str
 	return loaded, nil
 }
 
-// chooseUpTo returns the last restore point at or before limit. A zero limit means no limit.
+// chooseUpTo returns the last restore point at or before limit. A zero limit means no limit. order says where each
+// restored copy of the store took over from its predecessors.
 //
-// Several points can claim to be the last, for two reasons: a clock was wrong, or a store and its restored copy have
-// both written to the backup. The user must then pick one, so the result is an AmbiguousError.
+// Several points can claim to be the last if a clock was wrong, or if a store and its restored copy have both written
+// to the backup. Unless the copy was a mere test, chooseUpTo then returns an AmbiguousError, so that the user can pick.
 func chooseUpTo(points []Point, order succession, limit time.Time) (_ Point, warnings []error, _ error) {
 	if slices.ContainsFunc(points, Point.InFuture) {
 		warnings = append(warnings, errors.New(
@@ -149,8 +150,8 @@ func chooseUpTo(points []Point, order succession, limit time.Time) (_ Point, war
 		return Point{}, nil, &AmbiguousError{"a clock was wrong, so several restore points fit that time", candidates}
 	}
 
-	// Two stores have written. If the copy was only a rehearsal of a restore, which had ended by the requested time,
-	// the user must mean the original.
+	// Two stores have written. If the original carried on after the copy had stopped, somebody was only rehearsing a
+	// restore, and the user must mean the original.
 	if ofOriginal, ofCopy, ok := findEndedRehearsal(candidates, points, limit); ok {
 		return ofOriginal, append(warnings, fmt.Errorf("this restore point is of the original store. "+
 			"A restored copy had written to the backup before, up to restore point %s", ofCopy.ShortName())), nil
@@ -165,34 +166,40 @@ func (s succession) blamesClock(candidates []Point) bool {
 	return sameLineage(candidates[0], candidates[1]) || s.supersedes(candidates[0], candidates[1])
 }
 
-// findEndedRehearsal recognizes this course of events before the time limit: a store paused, a restored copy wrote to
-// the backup alone for a while, and then the original store carried on.
+// findEndedRehearsal reports whether two stores have written to the backup only because an operator rehearsed a
+// restore. In a rehearsal, the original store pauses, a restored copy writes alone for a while, and then the original
+// carries on.
 //
-// candidates holds each store's last restore point up to limit, beginning with the most recently restored store. all
-// holds every point in the backup. If ok is true, the results are the candidates of the two stores.
+// candidates holds each store's last restore point up to limit, youngest store first. all holds every point in the
+// backup. ofOriginal and ofCopy say which candidate belongs to which store.
 func findEndedRehearsal(candidates, all []Point, limit time.Time) (ofOriginal, ofCopy Point, ok bool) {
-	// The test relies on dates, so it applies only if the user has chosen by date too.
-	if limit.IsZero() || len(candidates) != 2 {
+	// A rehearsal is recognized by dates, so the test applies only if the user has chosen by date too.
+	if limit.IsZero() {
+		return Point{}, Point{}, false
+	}
+	if len(candidates) != 2 { // a rehearsal involves just one original and one copy
 		return Point{}, Point{}, false
 	}
 	ofCopy = candidates[0]
 	ofOriginal = candidates[1]
 
-	allOfCopy := youngestLineageUpTo(all, limit)
+	allOfCopy := youngestLineageUpTo(all, limit) // all points of the younger store, which is the copy
 	originalCarriedOn := ofOriginal.Time.After(ofCopy.Time)
 	return ofOriginal, ofCopy, originalCarriedOn && wroteAlone(allOfCopy, all)
 }
 
 // candidatesUpTo returns the restore points that a user may mean by "the last point up to limit".
 //
-// A store and its restored copies can share a backup, each with its own series of points (a lineage). Every lineage has
-// its own last point. But normally the youngest store has replaced the others, so that only its point remains.
+// A store and its restored copies can share a backup, each with its own series of points (a lineage). The last point of
+// each lineage is a candidate, unless order shows that the youngest store had replaced that point by then. So normally
+// only the youngest store's own point remains.
 func candidatesUpTo(points []Point, order succession, limit time.Time) (candidates []Point) {
 	youngest := youngestLineageUpTo(points, limit)
 	if youngest == nil {
 		return nil
 	}
 	for _, lineage := range slices.Backward(lineages(points)) { // the candidates of younger stores come first
+		// This is a single point, unless the store's clock was set back and has passed limit more than once.
 		for _, point := range lastUpTo(lineage, limit) {
 			if !order.rulesOut(youngest[0], point, lineage) { // any of its points can represent the youngest store
 				candidates = append(candidates, point)
@@ -202,10 +209,10 @@ func candidatesUpTo(points []Point, order succession, limit time.Time) (candidat
 	return candidates
 }
 
-// youngestLineageUpTo returns all restore points of the most recently restored store that has a point up to limit, or
-// nil if there is no such store.
+// youngestLineageUpTo returns all restore points of the youngest lineage that had begun by the time limit, or nil if
+// none had. A lineage is the series of points that one store has written, and each restore begins a new lineage.
 func youngestLineageUpTo(points []Point, limit time.Time) []Point {
-	for _, lineage := range slices.Backward(lineages(points)) { // one lineage per store
+	for _, lineage := range slices.Backward(lineages(points)) { // youngest first
 		if len(lastUpTo(lineage, limit)) > 0 {
 			return lineage
 		}
@@ -213,19 +220,20 @@ func youngestLineageUpTo(points []Point, limit time.Time) []Point {
 	return nil
 }
 
-// rulesOut reports whether the restore point old is certainly not the last one before a requested time, because a
-// restored copy of its store had taken over by then. ofCopy is any point of that copy, and oldLineage holds all points
-// of the old store.
+// rulesOut decides between an old store and its restored copy when a user asks for the state at some time T. It reports
+// whether the copy had certainly replaced the old store by then.
+//
+// old is the old store's last restore point before T, and oldLineage holds all points of that store. ofCopy is any
+// point of the copy. The caller has checked that, by its own clock, the copy was already writing before T.
 func (s succession) rulesOut(ofCopy, old Point, oldLineage []Point) bool {
 	if !s.supersedes(ofCopy, old) { // old did not exist yet when the copy was restored
 		return false
 	}
 
-	// Only the copy's clock says that it took over before the requested time. Suppose that the user asks for 10:00, and
-	// the copy has a point dated 9:30. If the copy was restored only after the old store's next point, dated 11:00, one
-	// of the two clocks was wrong, and we cannot tell which.
-	clocksDisagree := s.supersedesAnyAfter(ofCopy, oldLineage, old)
-	return !clocksDisagree
+	// The points that follow old are dated after T. If one of them already existed when the copy was restored, the old
+	// store's clock puts the restore after T, and the copy's clock puts it before T. We cannot tell which is right.
+	restoredAfterLaterPoint := s.supersedesAnyAfter(ofCopy, oldLineage, old)
+	return !restoredAfterLaterPoint
 }
 
 // supersedesAnyAfter reports whether young supersedes any of the restore points that follow old in oldLineage. Points
@@ -237,18 +245,19 @@ func (s succession) supersedesAnyAfter(young Point, oldLineage []Point, old Poin
 	})
 }
 
-// lastUpTo returns each restore point that was the newest when the store's clock passed limit. lineage holds the points
-// of one store, in the order of writing. A zero limit selects the final point.
+// lastUpTo returns the last restore point at or before limit. lineage holds the points of one store, in the order of
+// writing. A zero limit selects the final point.
 //
-// There is normally at most one result, but a clock that is set back can pass the limit again. For example, points
-// dated 9:00, 11:00, 9:30 and 12:00 give 9:00 and 9:30 for the limit 10:00.
+// A clock that is set back can pass the limit again, and each pass yields a result. For example, points dated 9:00,
+// 11:00, 9:30 and 12:00 give 9:00 and 9:30 for the limit 10:00.
 func lastUpTo(lineage []Point, limit time.Time) (last []Point) {
 	if limit.IsZero() {
 		return lineage[len(lineage)-1:]
 	}
 	afterLimit := func(p Point) bool { return p.Time.After(limit) }
 
-	// A date in the future is certainly wrong, so it must not count as passing the limit.
+	// A date in the future is certainly wrong, so it must not count as passing the limit. But such a point stays
+	// eligible if the user has asked for an even later time.
 	points := slices.DeleteFunc(slices.Clone(lineage), func(p Point) bool { return p.InFuture() && afterLimit(p) })
 	for i, point := range points {
 		if afterLimit(point) {

@@ -87,8 +87,9 @@ func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 
 	var blockSums []byte
 	if req.WantChecksums { // asks for the checksums of the whole block, which are stored in front of each piece
+		const sumsOffset = 0
 		var err error
-		if blockSums, err = d.appendStored(ctx, nil, first, 0, first.sumsLength()); err != nil {
+		if blockSums, err = d.appendStored(ctx, nil, first, sumsOffset, first.sumsLength()); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -96,7 +97,7 @@ func (d *datanode) read(ctx context.Context, req *dnpb.ReadRequest, buf []byte) 
 	if err != nil {
 		return nil, nil, err
 	}
-	resp.Checksums = responseChecksums(blockSums, payload)
+	resp.Checksums = responseChecksums(blockSums, payload) // without blockSums, it checksums the payload
 	return resp, payload, nil
 }
 
@@ -190,11 +191,11 @@ func (d *datanode) isReadSequentially(stored storedPiece, packOffset uint64) boo
 	return cached && preceding.used.Load()
 }
 
-// precedingSegment returns the segment (the unit of download) that a scan of a container reads just before the segment
-// at packOffset. A container is stored as a list of runs, each a contiguous byte range of some pack file.
+// precedingSegment returns the segment that a sequential scan of a container downloads just before it reaches
+// packOffset in stored.pack. The result serves to guess whether prefetching will pay off.
 //
-// The very first segment of a container has no predecessor, and gets the last segment of its own run. That inaccuracy
-// is harmless, because the result only serves to guess whether prefetching will pay off.
+// Pack files are downloaded in segments of a fixed size. A container is spread over several byte ranges of pack files,
+// its runs.
 func precedingSegment(stored storedPiece, packOffset uint64) segmentID {
 	current := segmentAt(stored.pack, packOffset)
 	firstOfRun := segmentAt(stored.pack, stored.runs[stored.runIndex].Offset)
@@ -202,6 +203,8 @@ func precedingSegment(stored storedPiece, packOffset uint64) segmentID {
 		return segmentID{current.pack, current.number - 1}
 	}
 
+	// At the start of a run, the scan comes from the end of the previous run. The first run has no predecessor and
+	// stands in for it, which at worst causes a wrong guess.
 	previousRun := stored.runs[max(stored.runIndex-1, 0)]
 	lastByte := previousRun.Offset + previousRun.Size - 1
 	return segmentAt(previousRun.pack, lastByte)

@@ -118,7 +118,8 @@ func (s Store) checkHasKeysForNewObjects(ctx context.Context) error {
 }
 
 // searchForMissingKeys fails if an object needs an encryption key that the backup lacks. It tests only the objects that
-// have changed since the last successful search, whose index in om's log it keeps in s.keys.
+// have changed since the last successful search. s.keys remembers how far in om's log that search got, and for which
+// chain of restore points.
 func (s *Service) searchForMissingKeys(ctx context.Context, current chain) error {
 	began := time.Now()
 	startIndex := s.keys.checkedUpTo

@@ -54,7 +54,7 @@ func (r *referencedFiles) addPoint(ctx context.Context, repo *backend.Backend, p
 	switch {
 	case errors.Is(err, backend.ErrDamaged):
 		// The point could refer to any file of its own chain (a full backup with its increments) or of an older chain.
-		// To be safe, all files up to damagedChainStart count as referenced.
+		// Each file's name contains the start time of its chain, so this one bound protects all of those files.
 		r.damagedChainStart = max(r.damagedChainStart, point.chain.start)
 	case err != nil:
 		return err
@@ -148,7 +148,8 @@ func (w *Writer) spareReusablePacks(ctx context.Context, deletionCandidates back
 func (w *Writer) forgetPacks(files backend.Files) {
 	w.catalog = w.catalog.without(func(p *backuppb.Pack) bool { return files[p.Name] != nil })
 
-	// The count of packs since the last restore point is no longer right. A full point lists all packs, and needs none.
+	// An incremental restore point lists the last w.newPacks entries of the catalog, but we may just have removed some
+	// of them. So make the next point a full one, which lists the whole catalog.
 	w.forceFullPoint()
 	w.newPacks = 0
 

@@ -55,10 +55,11 @@ func LastPoints(ctx context.Context, repo *backend.Backend, points []Point) (las
 
 // supersededSerials returns the Supersedes field for the new restore point next.
 //
-// When a store is restored, or its metadata are recovered, it begins a new series of restore points (a lineage), which
-// replaces the older ones. The field records how far each older lineage had come by then: it maps the id of the lineage
-// to the serial number of its last point.
+// Two events make a store begin a new series of points (a lineage): a restore from the backup, and a recovery of om's
+// metadata. The field records how far each older lineage had come by then: it maps the id of the lineage to the serial
+// number of its last point.
 func (w *Writer) supersededSerials(next Point, restored *ompb.RestoreInfo) map[uint64]uint64 {
+	// restored describes the store's last restore, if any. Its Recovery is the id of the lineage that it began.
 	beganWithRestore := restored != nil && restored.Recovery == next.lineageID()
 	if beganWithRestore { // the restore has recorded where each lineage ended
 		return serialsByLineage(restored.LastPoints)
@@ -73,11 +74,12 @@ func (w *Writer) supersededSerials(next Point, restored *ompb.RestoreInfo) map[u
 	return lastSerials
 }
 
-// serialsByLineage parses the file names of restore points, and maps each point's lineage id to its serial number.
-func serialsByLineage(pointNames []string) map[uint64]uint64 {
+// serialsByLineage returns the serial number at which each lineage (the restore points of one store) ends, by the id of
+// the lineage. lastPointNames holds one file name per lineage, that of its last point.
+func serialsByLineage(lastPointNames []string) map[uint64]uint64 {
 	const unknownSize = 0
 	serials := map[uint64]uint64{}
-	for _, name := range pointNames {
+	for _, name := range lastPointNames {
 		if point, ok := parsePoint(name, unknownSize); ok {
 			serials[point.lineageID()] = point.serial
 		}
@@ -120,7 +122,8 @@ func (w *Writer) checkNotTakenOver(ctx context.Context) error {
 		return err
 	}
 
-	// The folders are named RECOVERY-START-PARENT, and a restored copy has a higher recovery number than this store.
+	// Each folder's name begins with the recovery number of the store that wrote it. That number grows with every
+	// restore, so a higher number than ours suggests a restored copy.
 	var suspects []string
 	for _, name := range folders {
 		number, _, _ := strings.Cut(name, "-")
@@ -134,7 +137,8 @@ func (w *Writer) checkNotTakenOver(ctx context.Context) error {
 		return nil
 	}
 
-	// Anybody with access to the bucket can create such a folder, so only a restore point that decrypts is proof.
+	// Anybody with access to the bucket can create such a folder, so only a restore point that decrypts is proof. The
+	// points of a real copy would sort after all of ours, so testing the newest point covers every suspect.
 	if err := w.checkOwnsNewestPoint(ctx); err != nil {
 		return err
 	}
@@ -304,7 +308,8 @@ func nextWholeSecond(d time.Duration) time.Duration {
 // checkWritersStopped fails if an earlier writer of the backup ("the original" in messages) may still be running.
 // lastPoints holds the last restore point of each writer, with the most recent writer at the end.
 //
-// silentFor is how long no point has been added. The caller measures that time, because a writer's clock may be wrong.
+// silentFor is how long the backup has shown no sign of life, such as a new point or a heartbeat file. The caller
+// measures that time, because a writer's clock may be wrong.
 func checkWritersStopped(ctx context.Context, repo *backend.Backend, lastPoints []Point,
 	silentFor time.Duration) error {
 	for i, point := range lastPoints {

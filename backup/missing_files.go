@@ -25,13 +25,13 @@ var errUnlisted = errors.New("the repository does not list a file of the newest 
 
 // confirmFiles checks after a backup round that the repository still has the files of the newest restore point, and
 // that no restored copy of this store has taken over the backup.
-//
-// A listing of the whole repository answers both questions. When a listing would cost too much, confirmFiles looks only
-// for the most recently written files, and tests for a takeover separately.
 func (w *Writer) confirmFiles(ctx context.Context) error {
+	// Looking for the most recently written files is cheap, so every round does it.
 	if err := w.repo.CheckEarlierWrites(ctx); err != nil {
 		return err
 	}
+	// A listing of the whole repository also covers the older files, and reveals a takeover. But a large repository is
+	// listed only now and then, and the rounds in between need a separate test for a takeover.
 	w.roundsSinceListing++
 	if !w.listingDue() {
 		return w.checkNotTakenOver(ctx)
@@ -79,8 +79,8 @@ func (w *Writer) listingDue() bool {
 
 // examineListing searches a listing of the whole repository for missing files and for signs of other writers.
 func (w *Writer) examineListing(ctx context.Context, files backend.Files) error {
-	// If a restored copy of this store has taken over the backup, its restore points sort after ours. File names can be
-	// forged, so they only decide whether a closer look is needed.
+	// Has a restored copy of this store taken over the backup? Then the newest restore point is that copy's. File names
+	// can be forged, so checkNotTakenOver has to confirm the suspicion.
 	points := pointsAmong(files)
 	endsWithOtherStore := len(points) > 0 && !sameLineage(points[len(points)-1], w.lastPoint)
 	if endsWithOtherStore {
@@ -89,11 +89,13 @@ func (w *Writer) examineListing(ctx context.Context, files backend.Files) error 
 		}
 	}
 
-	if err := w.checkNeededFilesListed(ctx, files); err != nil { // a file of our newest point is missing
+	// Are all files there that our newest point needs?
+	if err := w.checkNeededFilesListed(ctx, files); err != nil {
 		return err
 	}
 
-	// A clone of this machine would write points in our name. Record them, so that our next point can outrank them.
+	// Has a clone of this machine added points under our identity? Record them, so that our next point gets a higher
+	// serial number, which makes a restore prefer it.
 	return w.recordRivalPoints(ctx, points)
 }
 

@@ -140,8 +140,9 @@ func sizeHint(versionSizes []int64) int64 { return slices.Min(versionSizes) }
 // SeparateUnreadable removes from a listing of restore points the files that cannot be read or decrypted, and returns
 // their errors separately. Such a file is damaged, or was forged by somebody without the password.
 //
-// To save requests, not every file is read. Points are numbered consecutively, so a point with a unique number is
-// trusted if the next point exists. possiblyForged selects the others.
+// To save requests, it reads only the files that may be forged, and so can overlook damage in the others. The backup
+// numbers its points without gaps. So a genuine point 5 proves that the backup wrote a point 4, and a sole file with
+// that number need not be read.
 func SeparateUnreadable(ctx context.Context, repo *backend.Backend,
 	listed []Point) (remaining []Point, unreadable map[Point]error, _ error) {
 	remaining = slices.Clone(listed)
@@ -186,6 +187,8 @@ func possiblyForged(points []Point) (suspects []Point) {
 
 	for _, point := range points {
 		isUnique := filesAt[position{point.chain, point.number}] == 1
+		// The next point may be forged too. But the last point of a series is always a suspect, and the caller asks
+		// again after removing a forgery. So a series of forgeries is exposed from its end.
 		hasNext := filesAt[position{point.chain, point.number + 1}] > 0
 		if !isUnique || !hasNext {
 			suspects = append(suspects, point)
@@ -252,15 +255,14 @@ func Newest(ctx context.Context, repo *backend.Backend, points []Point) (newest 
 
 // loadNewest loads the newest intact restore point, or returns nil if there is none. points is sorted, oldest first.
 // damage says why newer points were skipped.
-//
-// A chain is a full backup with its increments, and is intact up to its first damaged file. So the result is the newest
-// point that is the last intact one of its chain.
 func loadNewest(ctx context.Context, repo *backend.Backend, points []Point,
 	level detail) (_ *Loaded, damage []error, _ error) {
 	chains := chainLoader{
 		repo: repo, points: points, level: level, ends: lastPointPerChain(points), cache: map[chain]*Loaded{},
 	}
 	for _, point := range slices.Backward(points) { // point by point, because the chains of two writers can interleave
+		// A point needs all earlier points of its chain (a full backup with its increments). Load the chain as far as
+		// it is intact, and skip the point if it lies beyond the damage. Each chain is read only once.
 		lastIntact, err := chains.lastIntactPoint(ctx, point.chain)
 		if err != nil {
 			return nil, nil, err

@@ -28,7 +28,8 @@ const tinyPacks = 16
 // pages lists all live blocks. purged says that a user has purged data since the last full restore point.
 func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) map[*backuppb.Pack]bool {
 	liveBytes := w.catalog.liveBytes(pages)
-	tinySize := w.packSize / 24 // about 1 MiB with packs of the usual size
+	const tinyPacksPerFullPack = 24 // a full pack usually has 24 MiB, so tiny means less than 1 MiB
+	tinySize := w.packSize / tinyPacksPerFullPack
 	tinyCount := 0
 	for pack := range liveBytes {
 		if pack.Size < tinySize {
@@ -45,7 +46,9 @@ func (w *Writer) retire(pages []ombackup.BlockPage, now time.Time, purged bool) 
 		case liveBytes[pack] == 0:
 			retired[pack] = true
 		case w.lastRoundFailed:
-			continue // keep the pack: it may have the only copy of a block that the store has lost
+			// The round may have failed because the store could not read a block for uploading it again. This pack
+			// could have the only copy, so keep it.
+			continue
 		case !isMostlyLive(pack, liveBytes[pack]):
 			retired[pack] = true // wastes too much space
 		case pack.Size < tinySize && tinyCount >= tinyPacks:
@@ -85,14 +88,16 @@ func (c *check) prune(ctx context.Context, points []Point,
 		return points, 0, err
 	}
 
-	firstKept, err := c.oldestNeededBase(ctx, points) // zero if the backup is so young that all points are kept
+	// Incremental points build on a full backup (a base), and can only be deleted together with it, as a chain. So the
+	// first point to keep is a base. It is the zero Point if nothing has expired yet.
+	firstKeptPoint, err := c.oldestNeededBase(ctx, points)
 	if err != nil {
 		return nil, 0, err
 	}
-	// Recent packs stay even if no point refers to them, because their point may still be in the making.
-	keepPacksFrom := c.startOfRetention(firstKept)
+	// Packs from the period that we keep stay even if no point refers to them. Their point may still be in the making.
+	keepPacksFrom := c.startOfRetention(firstKeptPoint)
 
-	if remaining, err = c.pruneChains(ctx, points, firstKept); err != nil {
+	if remaining, err = c.pruneChains(ctx, points, firstKeptPoint); err != nil {
 		return nil, 0, err
 	}
 	unneeded, err := c.unneededPacks(ctx, packFiles, remaining, keepPacksFrom)
@@ -151,30 +156,36 @@ func sparePacksSince(candidates backend.Files, start stamp) {
 }
 
 // sparePacksOfPoints takes the pack files that the restore points may use out of the candidates for deletion.
-//
-// It avoids reading every point. All packs since the oldest full point (a base) are simply spared by their date. An
-// older pack is in use only if a base has inherited it from an earlier backup, and then that base lists it.
 func (c *check) sparePacksOfPoints(ctx context.Context, candidates backend.Files, points []Point) error {
 	bases := slices.DeleteFunc(slices.Clone(points), func(p Point) bool { return !p.IsBase() })
+	// Every point builds on a full backup (a base). Without a base, no point can be restored, so none needs packs.
 	if len(bases) == 0 {
 		return nil
 	}
 	slices.SortFunc(bases, func(a, b Point) int { return cmp.Compare(a.chain.start, b.chain.start) })
 
+	// To avoid reading every point, spare all packs that were written for the oldest base or later.
 	sparePacksSince(candidates, bases[0].chain.start)
+	// An older pack is in use only if a base has reused it, and then that base lists it.
 	return c.spareInheritedPacks(ctx, candidates, bases, points)
 }
 
-// spareInheritedPacks takes the pack files that full restore points (bases) still use out of the candidates for
-// deletion. bases is sorted, oldest first, and all candidates are older than the first base.
+// spareInheritedPacks takes the old pack files that bases still use out of the candidates for deletion. A base is a
+// full restore point. It does not upload all data again, but reuses (inherits) packs of the backup before it, its
+// parent.
 //
-// Invariant: a base inherits old packs only from the backup that it continues, its parent. So once the parent's packs
-// are spared, the base has none to add, and need not be downloaded.
+// bases is sorted, oldest first, and all candidates are older than the first base. allPoints only serves to judge
+// whether an unreadable base is forged.
 func (c *check) spareInheritedPacks(ctx context.Context, candidates backend.Files, bases, allPoints []Point) error {
-	spared := map[stamp]bool{} // the bases whose packs are safe; chain.start is the id of a base
+	spared := map[stamp]bool{} // the bases whose packs are safe, by id
 	for _, base := range bases {
-		if spared[base.chain.parent] {
-			spared[base.chain.start] = true
+		id := base.chain.start // a base is identified by its start time
+		parentID := base.chain.parent
+
+		// Invariant: a base inherits packs only from its parent. If A is the parent of B, then A also lists every
+		// candidate that B lists. So once A's packs are spared, B need not be downloaded.
+		if spared[parentID] {
+			spared[id] = true
 			continue
 		}
 
@@ -188,22 +199,23 @@ func (c *check) spareInheritedPacks(ctx context.Context, candidates backend.File
 		for _, pack := range file.Packs {
 			delete(candidates, pack.Name)
 		}
-		spared[base.chain.start] = true
+		spared[id] = true
 	}
 	return nil
 }
 
-// readBaseForPruning reads a full restore point (a base) to learn which pack files must be kept. It returns nil if the
-// base is damaged or forged. It fails if the base may become readable again, because no pack can be deleted safely
-// then.
+// readBaseForPruning reads a full restore point (a base) to learn which pack files must be kept. It returns nil for a
+// base that needs no packs, because the base is damaged or was not written by the backup.
 func (c *check) readBaseForPruning(ctx context.Context, base Point, allPoints []Point) (*backuppb.Point, error) {
 	file, err := readPoint(ctx, c.repo, base.Name(), base.size, withoutBlocks)
 	switch {
 	case errors.Is(err, backend.ErrRefused): // the bucket denies access to this file
-		if c.seemsAuthentic(ctx, base, allPoints) { // access may return
+		// If readable points are related to this base, it is probably ours, and access may return. Until then we do not
+		// know which packs it needs.
+		if c.seemsAuthentic(ctx, base, allPoints) {
 			return nil, fmt.Errorf("no packs are pruned: %w", err)
 		}
-		return nil, nil // a stranger's file must not block pruning
+		return nil, nil // a file that somebody else has put into the bucket must not block pruning
 	case errors.Is(err, backend.ErrDamaged):
 		return nil, nil
 	default:
@@ -211,12 +223,12 @@ func (c *check) readBaseForPruning(ctx context.Context, base Point, allPoints []
 	}
 }
 
-// seemsAuthentic guesses whether an unreadable restore point, base, was written by the backup rather than forged by a
-// stranger. The evidence is a related point that decrypts. A forger can fake the relation, but only until that related
-// point expires.
+// seemsAuthentic guesses whether an unreadable full restore point, base, was written by the backup rather than forged.
 //
-// A chain is a full point (a base) with its increments. It is identified by its start time, and names the chain before
-// it as its parent.
+// A base and its increments form a chain. File names show the start time of a point's chain, and that of the chain
+// before it, its parent. base seems authentic if its name relates it to a point that decrypts.
+//
+// A forger can choose such a name, but gains little: a wrong guess only delays pruning until the related point expires.
 func (c *check) seemsAuthentic(ctx context.Context, base Point, points []Point) bool {
 	return slices.ContainsFunc(points, func(other Point) bool {
 		inSameChain := other.chain == base.chain
@@ -241,17 +253,20 @@ func (c *check) oldestNeededBase(ctx context.Context, points []Point) (Point, er
 		return Point{}, err
 	}
 
-	minAgeOfLastPoint := time.Since(c.lastPointSeenAt) // by the monotonic clock, so it holds even if the date jumps
+	// A clock that jumps ahead must not expire the whole backup. So expiredPoints estimates ages by counting back from
+	// the last point, whose age we take from the monotonic clock.
+	minAgeOfLastPoint := time.Since(c.lastPointSeenAt)
 	expired := expiredPoints(trusted, time.Now(), minAgeOfLastPoint, c.keep)
 	for _, point := range slices.Backward(expired) {
 		if !point.IsBase() {
 			continue
 		}
 		if time.Since(point.Time) <= c.keep {
-			continue // expiredPoints only estimates ages, so the point's own date must agree
+			continue // the estimate says that the point has expired, but its date does not
 		}
+		// Cutting at a base that began after c.lastPoint's would give up the only point that this check has verified.
 		if point.chain.start > c.lastPoint.chain.start {
-			continue // never cut off c.lastPoint, the only point that this check has verified
+			continue
 		}
 		if c.decrypts(ctx, point) { // SeparateUnreadable reads only some files, so this one may still be damaged
 			return point, nil
@@ -272,12 +287,12 @@ func expiredPoints(points []Point, now time.Time, waited, keep time.Duration) []
 	maxTrustedGap := keep / 3
 	sawLongGap := false
 
-	// The walk has gone back to the date reached, whose estimated age is age.
-	reached := now.Add(-waited)
-	age := waited
+	// Start the walk at the latest date that the last point can have.
+	cursor := now.Add(-waited)
+	age := waited // the estimated time from cursor to now
 	for i, point := range slices.Backward(points) {
-		if gap := reached.Sub(point.Time); gap > 0 { // a clock that was set back adds no age
-			reached = point.Time
+		if gap := cursor.Sub(point.Time); gap > 0 { // a clock that was set back adds no age
+			cursor = point.Time
 			switch {
 			case gap <= maxTrustedGap:
 				age += gap
@@ -300,7 +315,8 @@ func expiredPoints(points []Point, now time.Time, waited, keep time.Duration) []
 func (c *check) pruneChains(ctx context.Context, points []Point, cutoff Point) ([]Point, error) {
 	needed := map[chain]bool{c.lastPoint.chain: true}
 	for _, point := range points {
-		// If several stores have written to the backup, a recent point can sort before cutoff. So its date counts too.
+		// Points are sorted by store first, so a recent point of an older store can sort before cutoff. Keep such a
+		// point too, unless its date lies in the future, which is certainly wrong and says nothing about its age.
 		hasLaterDate := point.Time.After(cutoff.Time) && !point.InFuture()
 		if comparePoints(point, cutoff) >= 0 || hasLaterDate {
 			needed[point.chain] = true
@@ -321,6 +337,7 @@ func (c *check) pruneChains(ctx context.Context, points []Point, cutoff Point) (
 		}
 	}
 
-	wasDeleted := func(p Point) bool { return !needed[p.chain] && !locked[p.chain] }
-	return slices.DeleteFunc(points, wasDeleted), nil
+	// A locked chain stays in the result as a whole, even if its newest points are gone.
+	inDeletedChain := func(p Point) bool { return !needed[p.chain] && !locked[p.chain] }
+	return slices.DeleteFunc(points, inDeletedChain), nil
 }

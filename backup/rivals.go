@@ -46,11 +46,12 @@ func watchForRivals(existing []Point) rivals {
 // markKnown keeps a restore point, and the earlier points of its chain, from being discovered as a rival's.
 func (r *rivals) markKnown(point Point) { r.known[point.chain] = point }
 
-// cloneWarning returns an error if a clone of this store seems to be writing to the same backup. The evidence is
-// r.scheduledPoints, the number of restore points that the backup schedules of other servers have added.
+// cloneWarning returns an error if a clone of this store seems to be writing to the same backup. The evidence is the
+// number of restore points that other writers have added on a schedule. Manual backups do not count.
 func (r *rivals) cloneWarning() error {
+	// One of our own gateways may still add a few points after it has lost the lease for writing the backup.
 	if r.scheduledPoints <= maxPointsAfterLease {
-		return nil // so few points may come from our own store: from a gateway that has just lost the backup lease
+		return nil
 	}
 	if time.Since(r.scheduledSeenAt) > cloneSilence {
 		return nil // the clone has stopped
@@ -156,13 +157,13 @@ func (w *Writer) checkNumberFree(ctx context.Context, next Point) error {
 	return nil
 }
 
-// resolveBlockIDConflicts stops using the pack files in which the id of one of the store's blocks stands for different
-// data. Such files come from a clone of this store that has written to the same backup, because a clone hands out the
-// same ids.
+// resolveBlockIDConflicts stops using pack files that hold the wrong data for one of our blocks. That happens if a
+// clone of this store has written to the same backup, because the clone gives the same ids to different blocks.
 //
-// header and blocks describe the restore point that is about to be written. An error means that it must be abandoned.
+// header and blocks describe the restore point that is about to be written. The result is errOvertaken, the error for
+// interference by another writer, if that point must be abandoned.
 func (w *Writer) resolveBlockIDConflicts(header ombackup.Header, blocks []ombackup.BlockPage) error {
-	conflicting := map[string]error{}
+	conflicting := map[string]error{} // why each pack is dropped, by its name
 	for stored, block := range w.catalog.piecesOfBlocks(blocks) {
 		hasOtherCRC := stored.crc != nil && *stored.crc != block.CRC // old backups have no CRCs
 		if stored.blockLength != block.Length || hasOtherCRC {

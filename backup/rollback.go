@@ -10,12 +10,12 @@ import (
 // examinedBases limits the files that BeforeRollback reads. Each start of a store writes a base.
 const examinedBases = 10
 
-// BeforeRollback looks for a recent rollback of the store before the chosen restore point, and returns the last point
-// before the rollback. That point has changes that chosen lacks. Only the operator knows whether the rollback was
+// BeforeRollback checks whether the chosen restore point follows a recent rollback of the store. If so, it returns the
+// last point that still has the changes which were rolled back. Only the operator knows whether the rollback was
 // intended, or an old disk was started by mistake.
 //
 // A rollback shows as two consecutive points between which time advances, but the index of om's log goes back. points
-// is the result of Points, which sorts by serial number and not by time.
+// is the result of Points.
 func BeforeRollback(ctx context.Context, repo *backend.Backend, points []Point, chosen Point) (_ Point, found bool) {
 	examined := 0 // limits the downloads
 	for i := slices.Index(points, chosen); i > 0 && examined < examinedBases; i-- {
@@ -27,6 +27,7 @@ func BeforeRollback(ctx context.Context, repo *backend.Backend, points []Point, 
 		if !current.IsBase() {
 			continue // an incremental point always continues the log
 		}
+		// Points are not sorted by date, so two concurrent writers or a wrong clock can leave the dates out of order.
 		if previous.Time.After(current.Time) {
 			continue // current was made first, so a lower index would prove nothing
 		}

@@ -45,16 +45,19 @@ func (w *Writer) Round(ctx context.Context, acceptLost bool) error {
 func (w *Writer) tryRound(ctx context.Context, acceptLost bool) (err error) {
 	defer func() {
 		w.lastRoundFailed = err != nil
-		w.publishPacks() // the store may now use the uploaded files to repair lost blocks, even if the round has failed
+		// Let the store repair lost blocks from the pack files uploaded so far, even if the round has failed.
+		w.publishPacks()
 	}()
 
-	state, err := w.awaitState(ctx) // after a restore, om needs some time to learn which blocks are missing
+	// Get om's state. After a restore, this waits until om has found out whether the store lacks blocks.
+	state, err := w.awaitState(ctx)
 	if err != nil {
 		return err
 	}
 	if err := w.checkDiskNotSwapped(ctx); err != nil { // another backup disk would lack the points that we build on
 		return err
 	}
+	// Decide whether the new point must be a full backup rather than an increment.
 	if err := w.forceFullPointIfNeeded(ctx, state); err != nil {
 		return err
 	}
@@ -96,6 +99,8 @@ func (w *Writer) checkDiskNotSwapped(ctx context.Context) error {
 	if w.mustWriteFullPoint() { // that write will detect a swap
 		return nil
 	}
+	// The repository is recognized by its key files or, if both are damaged, by the file of our last point. The call
+	// also repairs damaged key files and returns their names, which do not matter here.
 	_, err := w.repo.CheckIdentityAndMendKey(ctx, w.lastPoint.Name())
 	return err
 }
@@ -242,13 +247,13 @@ func (w *Writer) baseDue(logIndex uint64) bool {
 	if baseAge >= w.keep/4 {
 		return true
 	}
-	if logIndex == w.header.Index { // nothing has changed since the last point
+	if indexOfLastPoint := w.header.Index; logIndex == indexOfLastPoint { // nothing has changed
 		return false
 	}
 	if baseAge >= day {
 		return true
 	}
-	incrementsTooLarge := w.excess > 0 // together they exceed half the size of the base
+	incrementsTooLarge := w.incrementBytesOverLimit > 0 // their limit is half the size of the base
 	return incrementsTooLarge && baseAge >= shortestChain
 }
 

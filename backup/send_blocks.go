@@ -107,12 +107,12 @@ type sending struct {
 	readError  error    // the first one
 }
 
-// sendBlocks uploads the blocks in pages that the backup lacks, and adds the new pack files to the catalog. Blocks in
-// the retired packs are uploaded again, because those packs are going out of use. The caller must not use pages
-// afterwards.
+// sendBlocks uploads the blocks that the backup lacks, bundled into pack files, and adds the new packs to the catalog.
+// pages is om's list of the blocks that point needs, which sendBlocks consumes. Blocks in the retired packs are
+// uploaded again, because those packs are going out of use.
 //
-// If the store cannot read some pieces of blocks, sendBlocks still uploads the rest. It then fails or, if r.acceptLost
-// allows that, returns the pieces as lost.
+// Blocks are read in pieces. If the store cannot read some pieces, sendBlocks still uploads the rest. It then fails or,
+// if r.acceptLost allows that, returns those pieces as lost.
 func (w *Writer) sendBlocks(ctx context.Context, r round, point Point, pages []ombackup.BlockPage,
 	retired map[*backuppb.Pack]bool) (lost []wanted, err error) {
 	upload := &sending{Writer: w, point: point, savedAt: time.Now()}
@@ -166,8 +166,8 @@ func (s *sending) acceptedLosses(ctx context.Context, acceptLost bool) ([]wanted
 	}
 
 	mayOmit := acceptLost && s.unreadable <= maxLost // more than that suggests that datanodes are only down
-	// A piece that is no longer in use was deleted during the upload. The next attempt will not need that piece, so it
-	// is better to fail now than to record a gap.
+	// s.lost lists the unreadable pieces. They are truly lost only if the store still uses them. Otherwise some were
+	// merely deleted during the upload, and the next attempt will not need them.
 	if mayOmit && s.allInUse(ctx, s.lost) {
 		return s.lost, nil
 	}

@@ -17,6 +17,8 @@ import (
 //   - the current backup, if this gateway is the one that writes it;
 //   - the restore point from which the store was recently restored.
 func (s *Service) serveMissing(ctx context.Context, state *ompb.BackupState) {
+	// The Writer is nil unless this gateway writes the backup. A later Writer may use another repository, so this call
+	// serves only the files of w.
 	w := s.writer.Load()
 	if w == nil && !s.servesRestoredPoint(state) {
 		return // this gateway has neither source
@@ -30,7 +32,7 @@ func (s *Service) serveMissing(ctx context.Context, state *ompb.BackupState) {
 	defer func() {
 		closeServer()
 		cancelDownloads()
-		s.closeSources() // waits for the downloads
+		s.closeSources() // drops the sources that the calls below open, and waits for their downloads
 	}()
 
 	if s.servesRestoredPoint(state) { // opening the point may take many attempts, so do it in the background
@@ -40,8 +42,10 @@ func (s *Service) serveMissing(ctx context.Context, state *ompb.BackupState) {
 	s.advertiseWhileMissing(ctx, w, address, state) // keeps telling om our address, and blocks until we are done
 }
 
-// advertiseWhileMissing periodically tells om that lost blocks can be fetched from address. It returns when no block is
-// missing any more, or when w is no longer the gateway's Writer. w is nil if this gateway writes no backup.
+// advertiseWhileMissing periodically tells om that missing blocks can be fetched from address. It returns when om no
+// longer reports such blocks (state.Lacking), or when w is no longer the gateway's Writer.
+//
+// w is nil if this gateway writes no backup. The gateway then serves only the point from which the store was restored.
 func (s *Service) advertiseWhileMissing(ctx context.Context, w *Writer, address string, state *ompb.BackupState) {
 	var servedPacks *[]*backuppb.Pack
 	for state.Lacking && ticks.Sleep(ctx, advertiseEvery) {

@@ -198,12 +198,13 @@ func (s *Service) servePoint(ctx context.Context, restored *ompb.RestoreInfo) er
 		return err
 	}
 
-	// Opening a large point takes a while. A starting gateway advertises the address already, and lets reads wait.
+	// Opening a large point takes a while. If this gateway is still starting, incoming reads wait for the point, so we
+	// can advertise the address already.
 	stopAdvertising := s.advertiseDuringStartup(ctx, address)
-	node, err := s.openPoint(ctx, restored)
+	node, err := s.openPoint(ctx, restored) // node serves the point's blocks as if it were a datanode
 	stopAdvertising()
 	if err != nil {
-		s.releaseWaiters() // otherwise the waiting reads would block closeServer
+		s.releaseWaiters() // ends the startup and wakes the waiting reads, which would block closeServer
 		closeServer()
 		return err
 	}

@@ -73,12 +73,14 @@ type Service struct {
 // Start starts the service in the background. The service writes backups to the repository cfg.To, and reads from the
 // repository cfg.From during a restore. An empty address turns the respective part off.
 func Start(cfg Config, store Store, log zerolog.Logger) (*Service, error) {
-	if cfg.From != "" && cfg.Password == "" { // covers cfg.To too, which FromConf makes the default of cfg.From
+	// cfg.From defaults to cfg.To (see FromConf), so it is set whenever any repository is in use.
+	if cfg.From != "" && cfg.Password == "" {
 		return nil, errors.New("a backup needs a password: set OZONE_BACKUP_PASSWORD, and keep a copy of it elsewhere")
 	}
 	s, ctx := newService(cfg, store, log)
 
-	// This runs even without cfg.From, because it must release the callers that wait for the service to be ready.
+	// Serve the backup's blocks during a restore or a repair. This goroutine runs even without cfg.From, because it
+	// must release the callers that wait for the service to be ready.
 	s.running.Go(func() { s.serveWhenNeeded(ctx) })
 	if cfg.From != "" {
 		// After a restore, "ozone backup resume" inquires whether the original store still writes to the backup.
@@ -119,8 +121,9 @@ func (s *Service) isStopping() bool { return s.untilShutdown.Err() != nil }
 func (s *Service) run(ctx context.Context) error {
 	for {
 		err := s.store.Client.RunWithLease(ctx, client.BackupJob, s.report, s.backUp)
-		if s.isStopping() {
-			return err // s.leased stays as it is, so that Shutdown can tell who has made the final backup
+		if s.isStopping() { // also true once ctx has ended
+			// Do not reset s.leased. Shutdown waits for that flag before it collects our result.
+			return err
 		}
 
 		s.leased.Store(false) // backUp has set it
@@ -143,16 +146,17 @@ func (s *Service) backUp(ctx context.Context) error {
 
 	// A shutdown must interrupt pauses and checks, but not the writing of a restore point. So pauses and checks get a
 	// context of their own, which a shutdown cancels.
-	untilShutdown, cancel := context.WithCancel(ctx)
+	interruptible, cancel := context.WithCancel(ctx)
 	defer cancel()
 	unregister := context.AfterFunc(s.untilShutdown, cancel)
 	defer unregister()
 
-	s.runScheduledRounds(ctx, untilShutdown)
+	s.runScheduledRounds(ctx, interruptible)
 	if !s.isStopping() { // the lease was lost
 		return ctx.Err()
 	}
-	return s.step(ctx, untilShutdown) // the final round
+	// Run the final round. step recognizes it by the cancelled second context, and writes the point under ctx.
+	return s.step(ctx, interruptible)
 }
 
 // runScheduledRounds runs one backup round per interval, and publishes each result in the status, until either context
@@ -209,7 +213,9 @@ func (s *Service) step(ctx, untilShutdown context.Context) error {
 	}
 
 	err = s.round(ctx, w)
-	if errors.Is(err, errOvertaken) { // another writer has added a newer point than ours, so try to get ahead again
+	// Another writer for this same store, such as a manual backup, may have added a point that a restore would prefer
+	// to ours. The backup still belongs to us, so another round can put us ahead again.
+	if errors.Is(err, errOvertaken) {
 		err = s.round(ctx, w)
 	}
 	if err != nil {
@@ -236,8 +242,9 @@ func (s *Service) noteFailure(w *Writer, began time.Time, err error) error {
 		return cmp.Or(w.rivals.cloneWarning(), err) // the warning, if there is one, names the cause
 	}
 
+	// If the background check has failed too, it probably hit the same outage. Its error must not outlast that outage.
 	s.dropTransientCheckError()
-	if backupHasLostFiles(w, err) { // then not even the previous restore point counts any more
+	if backupHasLostFiles(w, err) { // the status must stop claiming that a complete backup exists
 		s.markIncomplete()
 	}
 	if s.failingSince.IsZero() {

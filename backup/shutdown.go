@@ -61,6 +61,7 @@ func (s *Service) awaitFinalPoint(ctx context.Context) error {
 
 	err := <-s.finished // the result of our final backup round
 	pointWasMade := err == nil || errors.Is(err, errAfterFinalPoint)
+	// errAfterFinalPoint reports a problem with the encryption keys of a finished point, and has its own wording.
 	if pointWasMade {
 		return err
 	}
@@ -90,6 +91,7 @@ func (s *Service) awaitLeaseOrOtherGateway(ctx context.Context) *otherGateway {
 			}
 		}
 
+		// A single heartbeat may be left over from a dead gateway. Only several distinct values prove that it is alive.
 		if other.isStillRunning() {
 			return other
 		}

@@ -152,8 +152,8 @@ func Verify(ctx context.Context, repo *backend.Backend, points []Point,
 		return verdict, err
 	}
 
-	// An unreadable point that has the same number as a readable one cannot be ours, and is only reported as junk. Any
-	// other unreadable point stays in points, and counts as broken below.
+	// The backup writes only one file for each number in a chain of points. So an unreadable file beside a readable one
+	// with the same number is foreign, and is only reported as junk. Any other unreadable point counts as broken below.
 	readable, unreadable, err := SeparateUnreadable(ctx, repo, points)
 	if err != nil {
 		return verdict, err
@@ -161,14 +161,14 @@ func Verify(ctx context.Context, repo *backend.Backend, points []Point,
 	points, verdict.Junk = withoutForeign(points, readable, unreadable)
 
 	// In a chain, each point builds on the one before. Find out how far each chain is intact.
-	files := verifier{repo: repo, listing: packFiles, seen: map[string]bool{}, damaged: map[string]error{}}
-	files.progress = func(bytes int) {
+	checker := verifier{repo: repo, listing: packFiles, seen: map[string]bool{}, damaged: map[string]error{}}
+	checker.progress = func(bytes int) {
 		verdict.Bytes += uint64(bytes)
 		progress(bytes)
 	}
 	intactLength := map[chain]int{}
 	for _, last := range lastPointPerChain(points) {
-		if intactLength[last.chain], err = files.verifyChain(ctx, points, last); err != nil {
+		if intactLength[last.chain], err = checker.verifyChain(ctx, points, last); err != nil {
 			return verdict, err
 		}
 	}
@@ -177,14 +177,14 @@ func Verify(ctx context.Context, repo *backend.Backend, points []Point,
 		switch {
 		case unreadable[point] != nil:
 			verdict.Broken = append(verdict.Broken, point)
-			files.damaged[point.Name()] = unreadable[point]
+			checker.damaged[point.Name()] = unreadable[point]
 		case point.number < intactLength[point.chain]:
 			verdict.Intact = append(verdict.Intact, point)
 		default:
 			verdict.Broken = append(verdict.Broken, point)
 		}
 	}
-	verdict.Damage = sortedErrors(files.damaged)
+	verdict.Damage = sortedErrors(checker.damaged)
 	return verdict, nil
 }
 
@@ -202,7 +202,9 @@ type verifier struct {
 func (v *verifier) verifyChain(ctx context.Context, points []Point, last Point) (intact int, _ error) {
 	loaded, err := loadChain(ctx, v.repo, points, last, withBlocks)
 	if errors.Is(err, backend.ErrDamaged) {
-		v.damaged[last.Name()] = err // loaded still has the points before the damage, if there are any
+		// Whichever file err names, last cannot be restored. Go on with the points before the damage, which are in
+		// loaded.
+		v.damaged[last.Name()] = err
 	} else if err != nil {
 		return 0, err
 	}
@@ -216,7 +218,8 @@ func (v *verifier) verifyChain(ctx context.Context, points []Point, last Point) 
 			v.seen[file.Name] = true
 			unread = append(unread, file)
 		}
-		if !v.listing.Has(file.Name, file.Size) { // a restore treats an unlisted file as missing, even if it exists
+		// A restore relies on the listing of the repository. So a file must be listed, even if it can be read by name.
+		if !v.listing.Has(file.Name, file.Size) {
 			v.damaged[file.Name] = fmt.Errorf("%s/%s is %w", v.repo, file.Name, backend.ErrDamaged)
 		}
 	}

@@ -64,16 +64,16 @@ type Writer struct {
 	verifiedPacks  map[*backuppb.Pack]bool // packs that verifySuspectPacks need not read again
 	examinedChains map[string]bool         // folders of chains that checkNotTakenOver need not read again
 
-	lastPoint       Point           // the newest point that is known; zero if there is none
-	lastIndex       uint64          // of om's log at that point
-	baseTime        time.Time       // the time of its base
-	lastPointSeenAt time.Time       // when this Writer has written or found that point, by the monotonic clock
-	completeUpTo    time.Time       // its time when the Writer was made, unless it lacks blocks
-	header          ombackup.Header // of that point; zero: its chain cannot be continued
-	excess          int64           // bytes by which the changes in the chain exceed half of its base
-	verifiedAt      time.Time       // when the last check has succeeded
-	checkBegan      time.Time       // when it began, with whatever result
-	checkPause      time.Duration   // grows while checks or rounds fail, because each check reads many packs
+	lastPoint               Point           // the newest point that is known; zero if there is none
+	lastIndex               uint64          // of om's log at that point
+	baseTime                time.Time       // the time of its base
+	lastPointSeenAt         time.Time       // when this Writer has written or found that point, by the monotonic clock
+	completeUpTo            time.Time       // its time when the Writer was made, unless it lacks blocks
+	header                  ombackup.Header // of that point; zero: its chain cannot be continued
+	incrementBytesOverLimit int64           // bytes by which the changes in the chain exceed half of its base
+	verifiedAt              time.Time       // when the last check has succeeded
+	checkBegan              time.Time       // when it began, with whatever result
+	checkPause              time.Duration   // grows while checks or rounds fail, because each check reads many packs
 
 	checking        bool             // a check has begun, and relies on the packs that the catalog had then
 	referencedFiles *referencedFiles // nil unless the repository is full
@@ -106,6 +106,7 @@ func NewWriter(ctx context.Context, store Store, repo *backend.Backend, cfg Conf
 		examinedChains:  map[string]bool{},
 		lastPointSeenAt: time.Now(),
 	}
+	// A repository inside this store would make the store back up its own backup, over and over.
 	if err := w.refuseOwnBucket(ctx); err != nil {
 		return nil, err
 	}
@@ -120,6 +121,7 @@ func NewWriter(ctx context.Context, store Store, repo *backend.Backend, cfg Conf
 	if newest != nil {
 		w.continueFrom(newest, cfg)
 	}
+	// If this store was restored and lacks blocks, the backup is probably damaged, and must not count as complete.
 	if err := w.noticeRestoreDamage(ctx); err != nil {
 		return nil, err
 	}
@@ -130,7 +132,7 @@ func NewWriter(ctx context.Context, store Store, repo *backend.Backend, cfg Conf
 	if err := w.forgetMissingPacks(ctx, newest); err != nil {
 		return nil, err
 	}
-	w.publishPacks()
+	w.publishPacks() // lets the store repair lost blocks from these packs
 	return w, nil
 }
 
@@ -200,7 +202,8 @@ func (w *Writer) continueFrom(newest *Loaded, cfg Config) {
 // inheritSettings takes over what an earlier Writer has saved in a full backup: the identity of the bucket, the time of
 // the last verification, and the retention period.
 func (w *Writer) inheritSettings(fullBackup *backuppb.Point, cfg Config) {
-	w.keyVersion = fullBackup.KeyVersion // an S3 version id, which changes if the backup is copied to another bucket
+	// The S3 version id of the repository's key file identifies the bucket, because a copy of the file gets a new id.
+	w.keyVersion = fullBackup.KeyVersion
 	if fullBackup.VerifiedNs > 0 {
 		w.verifiedAt = time.Unix(0, fullBackup.VerifiedNs)
 	}

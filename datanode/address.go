@@ -68,5 +68,5 @@ func (s *Server) findAdvertisedHost(ctx context.Context) (string, error) {
 	}
 	address, err := rpc.Advertised(ctx, s.rpcAddr, s.cfg.OMAddresses)
 	host, _, _ := net.SplitHostPort(address)
-	return host, ozerr.Wrap(ozerr.CodeOf(err), err, "hdds.datanode.hostname is not set")
+	return host, ozerr.Wrap(ozerr.CodeOf(err), err, "hdds.datanode.hostname is not set") // nil if err is nil
 }

@@ -20,7 +20,7 @@ type rebuildProgress struct {
 	waitsFor string
 }
 
-func (p *rebuildProgress) note(leader *dnpb.HeartbeatResponse) {
+func (p *rebuildProgress) updateFromLeader(leader *dnpb.HeartbeatResponse) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.done = p.done || leader.GetRebuilt()

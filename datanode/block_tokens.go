@@ -84,13 +84,16 @@ func (g *guard) allow(ctx context.Context, token []byte, use blocktoken.Use) err
 
 // allowWrite returns nil if the token permits a write of n bytes.
 func (g *guard) allowWrite(ctx context.Context, req *dnpb.WriteRequest, n int) error {
-	if g == nil {
+	if g == nil { // block tokens are not in use
 		return nil
 	}
 	length := req.GetOffset() + uint64(n)
 	if length < req.GetOffset() { // the sum has overflowed
 		return ozerr.New(ozerr.InvalidRequest, "offset %d is out of range", req.GetOffset())
 	}
+
+	// A token limits the length of the block. A request that commits the block also states its final length, so both
+	// that length and the end of this write must be within the limit.
 	return g.allow(ctx, req.GetToken(), blocktoken.Use{Block: req.GetBlock(), Write: true,
 		Length: max(length, req.GetBlockLength())})
 }

@@ -88,17 +88,18 @@ const maxFails = 2 * maxOrders
 // maxLost is how many lost blocks one failure lists.
 const maxLost = 10_000
 
-// reportFailure reports the failure of an order with the next heartbeat. For a repair it adds which blocks are lost, or
-// that all are readable.
+// reportFailure arranges for the next heartbeat to tell om that an order has failed.
 func (l *link) reportFailure(order uint64, err error) {
 	l.mu.Lock()
 	if len(l.failedOrders) < maxFails { // dropping a failure is safe: om repeats an order until it hears the result
-		f := &dnpb.OrderFailure{Id: order, Code: string(ozerr.CodeOf(err)), Reason: oneLine(err.Error())}
+		failure := &dnpb.OrderFailure{Id: order, Code: string(ozerr.CodeOf(err)), Reason: oneLine(err.Error())}
+		// A failed repair also tells om how bad the damage is. Either some blocks are lost, or the damaged file could
+		// not be replaced although all its blocks can still be read.
 		if lost, ok := errors.AsType[*lostError](err); ok {
-			f.Lost = lost.locals[:min(len(lost.locals), maxLost)]
+			failure.Lost = lost.locals[:min(len(lost.locals), maxLost)]
 		}
-		_, f.Readable = errors.AsType[*readableError](err)
-		l.failedOrders = append(l.failedOrders, f)
+		_, failure.Readable = errors.AsType[*readableError](err)
+		l.failedOrders = append(l.failedOrders, failure)
 	}
 	l.mu.Unlock()
 	l.beatSoon()
@@ -126,6 +127,8 @@ func (l *link) run(ctx context.Context) {
 			hasWarned = true
 			l.s.log.Warn().Err(err).Msg("no answer from the metadata server that this datanode can use")
 		}
+		// If all oms are gone, they may return with other metadata. Tell the task that compares our replicas with om's
+		// block lists, which must then start over.
 		l.s.comparison.noResponse()
 		ticks.Sleep(ctx, retryDelay)
 	}
@@ -135,7 +138,8 @@ func (l *link) run(ctx context.Context) {
 // cuts the pause short.
 func (l *link) waitForNextHeartbeat(ctx context.Context, urgent bool) {
 	if urgent {
-		// om is waiting for this heartbeat, so never hold it back for more than a few milliseconds.
+		// om is waiting for this heartbeat, so pause only for a few milliseconds. Without any pause, a series of urgent
+		// heartbeats would be a busy loop.
 		const longestPause = coalesceTime
 		ticks.Wait(ctx, longestPause, l.wake)
 		return
@@ -194,10 +198,13 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 		return false, err
 	}
 
+	// The response shows which cluster and recovery om belongs to. followOrReject may accept an om that was foreign so
+	// far, or switch the datanode to om's recovery.
 	if err := l.followOrReject(ctx, response); err != nil {
 		return false, err
 	}
-	if wasForeign || hb.Recovery != l.s.followedRecovery() {
+	hasSwitchedRecovery := func() bool { return hb.Recovery != l.s.followedRecovery() }
+	if wasForeign || hasSwitchedRecovery() {
 		// We have only just begun to follow this om, so it has ignored our container reports. Send all of them again.
 		l.setForeignErr(nil)
 		l.reportedUpTo = sinceBeginning
@@ -208,8 +215,10 @@ func (l *link) sendHeartbeat(ctx context.Context) (again bool, err error) {
 	return response.GetWantFullReport(), nil
 }
 
-// applyResponse passes om's response to the heartbeat hb on to the parts of the datanode that depend on it. changesUpTo
-// and lastProbe are the last change of the store and the last health probe that hb has covered.
+// applyResponse passes om's response to the heartbeat hb on to the parts of the datanode that depend on it.
+//
+// Changes to containers and health probes each have sequence numbers. hb has reported the changes up to changesUpTo and
+// the probes up to lastProbe, so the response confirms that om knows about those.
 func (l *link) applyResponse(hb *dnpb.Heartbeat, response *dnpb.HeartbeatResponse, changesUpTo, lastProbe uint64) {
 	l.s.guard.addKeys(response.GetTokenKeys()) // for verifying the block tokens of clients
 	l.markReported(hb, changesUpTo, response)
@@ -240,11 +249,14 @@ func (l *link) followOrReject(ctx context.Context, response *dnpb.HeartbeatRespo
 // obeyLeader acts on the parts of a response that only om's leader sends, above all its orders. hb is the heartbeat
 // that the leader has answered.
 func (l *link) obeyLeader(hb *dnpb.Heartbeat, response *dnpb.HeartbeatResponse) {
+	// Record which metadata the leader has: the restore that it stems from, and its position in the Raft log.
 	leaderState := omState{recovery: response.GetRecovery(), acknowledged: response.GetAcknowledged()}
 	if !l.s.latestOM.acceptLeader(leaderState) {
 		return // the datanode has just switched to restored metadata, which this leader does not have
 	}
-	l.s.rebuild.note(response)
+
+	// The leader also says whether this datanode's data has been rebuilt, or what the rebuild is waiting for.
+	l.s.rebuild.updateFromLeader(response)
 	l.s.badBlocks.markDelivered(hb.BadBlocks, response.GetTerm())
 	// While om has stopped all deletions, quarantined blocks must not expire either.
 	l.s.store.KeepQuarantine(response.GetDeletionsStopped())
@@ -269,7 +281,10 @@ func (l *link) markReported(hb *dnpb.Heartbeat, changesUpTo uint64, response *dn
 }
 
 // newHeartbeat builds the next heartbeat. The store numbers its changes, and changesUpTo is the last change that the
-// heartbeat covers. omIsForeign says that the datanode does not follow this om, as when it belongs to another cluster.
+// heartbeat reports.
+//
+// omIsForeign says that the datanode does not follow this om, as when it belongs to another cluster. Such an om gets no
+// container reports, and the caller must disregard changesUpTo.
 func (l *link) newHeartbeat(node *commonpb.Node, omIsForeign bool) (hb *dnpb.Heartbeat, changesUpTo uint64) {
 	l.sent++
 	hb = &dnpb.Heartbeat{Node: node, Process: l.process, Sequence: l.sent, Version: l.version}
@@ -291,7 +306,9 @@ func (l *link) newHeartbeat(node *commonpb.Node, omIsForeign bool) (hb *dnpb.Hea
 		hb.FullReport = isFull
 	}
 
-	followed := l.s.latestOM.get() // lets om check that its own metadata is not out of date
+	// Describe the newest metadata that we have seen at a leader: the restore that it stems from, and its position in
+	// the Raft log. This lets om notice if its own metadata is out of date.
+	followed := l.s.latestOM.get()
 	hb.Recovery = followed.recovery
 	hb.Acknowledged = followed.acknowledged
 
@@ -321,6 +338,8 @@ func (s *Server) addDamageReport(hb *dnpb.Heartbeat) {
 
 	mayBeTruncated := len(hb.BadBlocks) == maxBadSent
 	hb.Comparing = stillComparing || mayBeTruncated
+	// The task delivers its findings to one particular leader. Name that leader's Raft term, so that a new leader does
+	// not take "finished" to mean that it has received them.
 	hb.ReportedTerm = leaderTerm
 }
 
@@ -329,9 +348,9 @@ func (s *Server) addStatus(hb *dnpb.Heartbeat) {
 	hb.ClusterId = s.joinedCluster()
 	hb.Disks = s.store.Disks()
 	hb.Copying = s.orders.copying()
-	hb.LedNs = int64(s.latestOM.sinceLeaderAnswered())
+	hb.LedNs = int64(s.latestOM.sinceLeaderAnswered()) // how long ago om last had a leader, as far as we know
 
-	// The backup of om's metadata that this datanode keeps.
+	// This datanode keeps a backup of om's metadata. OldBackupNs is the age of that backup if it is too old, or else 0.
 	hb.OldBackupNs = int64(s.backupAge.ageIfOverdue())
 	hb.Backup = s.describeBackup()
 

@@ -46,12 +46,13 @@ func peek(dir, name string) (string, error) {
 // Most id files have a copy with a checksum. An intact copy takes precedence: if the file is missing or damaged, read
 // restores it from the copy.
 func (id *identity) read(dir, name string) (string, error) {
-	content, err := vfs.ReadFile(id.fs, path.Join(dir, name), maxIDFile)
+	content, readErr := vfs.ReadFile(id.fs, path.Join(dir, name), maxIDFile)
 	text := strings.TrimSpace(strings.Trim(string(content), "\x00")) // a file that damage has zeroed counts as empty
 
 	if copyText := id.readCopy(dir, name); copyText != "" {
-		if id.suggestsDiskFailure(err, dir, name) {
-			return "", err
+		// The copy makes up for damage to one file, but must not hide that the whole disk is failing.
+		if id.suggestsDiskFailure(readErr, dir, name) {
+			return "", readErr
 		}
 		if text != copyText {
 			id.restoreFromCopy(dir, name, text, copyText)
@@ -59,16 +60,18 @@ func (id *identity) read(dir, name string) (string, error) {
 		return copyText, nil
 	}
 
+	// There is no intact copy, so the result depends on the file alone.
 	switch {
-	case isNotExist(err):
+	case isNotExist(readErr):
 		return "", nil
-	case name == dirsFile: // every start writes this file anew, so damage to the file alone does no harm
-		if id.suggestsDiskFailure(err, dir, name) {
-			return "", err
+	case name == dirsFile:
+		// Every start writes this file anew, so it may be empty or lie in a bad sector. Only a failing disk matters.
+		if id.suggestsDiskFailure(readErr, dir, name) {
+			return "", readErr
 		}
 		return text, nil
-	case err != nil:
-		return "", err
+	case readErr != nil:
+		return "", readErr
 	case text == "": // no crash can leave an empty file, so this is damage
 		return "", refused(dir, "%s is empty; %s", name, remedy)
 	default:
@@ -94,13 +97,15 @@ func (id *identity) restoreFromCopy(dir, name, damagedText, copyText string) {
 		Msg("restored a damaged file from its copy")
 }
 
+// hasBadSector reports whether an id file is known to begin in a bad sector of the disk.
 func (id *identity) hasBadSector(dir, name string) bool {
 	f, err := id.fs.Open(path.Join(dir, name))
 	if err != nil {
-		return false
+		return false // the sector cannot be tested, so it cannot be blamed
 	}
 	defer f.Close()
-	return sectors.IsBad(f, 0)
+	const startOfFile = 0
+	return sectors.IsBad(f, startOfFile)
 }
 
 // readCopy returns the content of the copy of an id file, "" if it is missing, unreadable

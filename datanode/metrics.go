@@ -136,7 +136,8 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	if c.s.store == nil { // the collector is registered, and thereby called, before the store is open
 		return
 	}
-	gauge := func(name, help string, v uint64, labels ...string) { // name and value of each label
+	// labels alternates between names and values, whereas Prometheus wants two separate lists.
+	gauge := func(name, help string, v uint64, labels ...string) {
 		var names, values []string
 		for l := range slices.Chunk(labels, 2) {
 			names = append(names, l[0])
@@ -145,13 +146,24 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(prometheus.NewDesc("ozone_datanode_"+name, help, names, nil),
 			prometheus.GaugeValue, float64(v), values...)
 	}
-	var blocks, used, logs uint64
-	states := map[dnpb.ContainerState]uint64{dnpb.ContainerState_OPEN: 0}
+	c.collectContainers(gauge)
+	c.collectDisks(gauge)
+	c.collectScrubbers(gauge)
+}
+
+// gaugeFunc emits one sample of a gauge. labels holds the name and then the value of each label.
+type gaugeFunc func(name, help string, value uint64, labels ...string)
+
+// collectContainers emits the totals of all replicas and shards on this datanode.
+func (c collector) collectContainers(gauge gaugeFunc) {
+	var blocks, blockBytes, logBytes uint64
+	states := map[dnpb.ContainerState]uint64{dnpb.ContainerState_OPEN: 0} // so that the metric always exists
 	var healthyShards, damagedShards, shardBytes uint64
-	reports, _, _ := c.s.store.Reports(0)
+	const sinceStart = 0 // asks for all containers, not only the recently changed ones
+	reports, _, _ := c.s.store.Reports(sinceStart)
 	for _, r := range reports {
 		states[r.State]++
-		if r.Shard != 0 {
+		if isShard := r.Shard != 0; isShard {
 			if r.State == dnpb.ContainerState_UNHEALTHY {
 				damagedShards++
 			} else {
@@ -160,18 +172,22 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 			shardBytes += r.DiskBytes
 		}
 		blocks += r.Blocks
-		used += r.UsedBytes
-		logs += r.FileBytes
+		blockBytes += r.UsedBytes
+		logBytes += r.FileBytes
 	}
 	for state, n := range states {
 		gauge("containers", "Containers by state.", n, "state", state.String())
 	}
 	gauge("blocks", "Live blocks.", blocks)
-	gauge("block_bytes", "Bytes of live blocks.", used)
-	gauge("log_bytes", "Bytes of container logs, dead ones included.", logs)
+	gauge("block_bytes", "Bytes of live blocks.", blockBytes)
+	gauge("log_bytes", "Bytes of container logs, dead ones included.", logBytes)
 	gauge("shards", "Shards of encoded containers by state.", healthyShards, "state", "HEALTHY")
 	gauge("shards", "Shards of encoded containers by state.", damagedShards, "state", "DAMAGED")
 	gauge("shard_bytes", "Bytes of the files of shards.", shardBytes)
+}
+
+// collectDisks emits the space and the health of each disk.
+func (c collector) collectDisks(gauge gaugeFunc) {
 	for _, d := range c.s.store.Disks() {
 		for kind, n := range map[string]uint64{"capacity": d.Capacity, "used": d.Used, "remaining": d.Remaining} {
 			gauge("disk_bytes", "Space of a data directory's disk.", n, "dir", d.Path, "kind", kind)
@@ -182,6 +198,10 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		}
 		gauge("disk_failed", "1 for a disk that is not used because it failed.", failed, "dir", d.Path)
 	}
+}
+
+// collectScrubbers emits the progress of each disk's scrubber.
+func (c collector) collectScrubbers(gauge gaugeFunc) {
 	for _, x := range c.s.scrubs {
 		st := x.State()
 		finished := uint64(0)

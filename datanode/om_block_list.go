@@ -94,30 +94,32 @@ type lostError struct {
 
 func (e *lostError) Unwrap() error { return e.error }
 
-// usedButAbsent returns those blocks of a page of om's list that objects use, and that are absent
-// here. page lists the ids above after. The page is fetched again to confirm the result, because
-// blocks may have been deleted in the meantime.
-func usedButAbsent(ctx context.Context, leader client.Submitter, id, after uint64, page *ompb.ContainerBlocks,
-	isAbsent func(*ompb.ContainerBlock) bool) (locals []uint64, err error) {
+// usedButAbsent returns the ids of the blocks that an object uses, but that this datanode lacks according to isAbsent.
+// It examines one page of om's block list. after is the cursor with which that page was fetched.
+func usedButAbsent(ctx context.Context, leader client.Submitter, containerID, after uint64,
+	page *ompb.ContainerBlocks, isAbsent func(*ompb.ContainerBlock) bool) (blockIDs []uint64, err error) {
 	absent := map[uint64]bool{}
-	for _, b := range page.GetBlocks() {
-		if !b.GetFreed() && isAbsent(b) {
-			absent[b.GetLocal()] = true
+	for _, block := range page.GetBlocks() {
+		// A freed block belongs to no object any more, so nobody misses it.
+		if !block.GetFreed() && isAbsent(block) {
+			absent[block.GetLocal()] = true
 		}
 	}
 	if len(absent) == 0 {
 		return nil, nil
 	}
-	again, err := listBlocksAtOM(ctx, leader, id, after, defaultPageSize)
+	// A block may be absent merely because it was deleted after the page was fetched. Fetch the page again, and keep
+	// only the blocks that are still in use.
+	freshPage, err := listBlocksAtOM(ctx, leader, containerID, after, defaultPageSize)
 	if err != nil {
 		return nil, err
 	}
-	for _, b := range again.GetBlocks() {
-		if absent[b.GetLocal()] && !b.GetFreed() {
-			locals = append(locals, b.GetLocal())
+	for _, block := range freshPage.GetBlocks() {
+		if absent[block.GetLocal()] && !block.GetFreed() {
+			blockIDs = append(blockIDs, block.GetLocal())
 		}
 	}
-	return locals, nil
+	return blockIDs, nil
 }
 
 // storedBlocks returns the blocks of a container with ids in (after, last].

@@ -131,7 +131,8 @@ func (s *Server) keepOMState(ctx context.Context, written omState) {
 	saveIfChanged()
 }
 
-// saveOMState writes the latest state to the first disk that works.
+// saveOMState writes the latest known state of om to the first disk that is not marked as failed. It makes a single
+// attempt, and leaves a write error to the caller. If all disks have failed, it does nothing.
 func (s *Server) saveOMState() error {
 	s.latestOM.writing.Lock()
 	defer s.latestOM.writing.Unlock()
@@ -140,7 +141,7 @@ func (s *Server) saveOMState() error {
 			return within(s.cfg.DiskCheck.Timeout, d.Path, func() error { return s.latestOM.get().write(s.id, d.Path) })
 		}
 	}
-	return nil
+	return nil // watchDisks reports the lack of disks
 }
 
 // followRecovery switches the datanode over to restored om metadata.

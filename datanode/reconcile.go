@@ -246,14 +246,18 @@ func (r *reconcile) list(ctx context.Context, after uint64, limit uint32) (*ompb
 	return listBlocksAtOM(ctx, r.leader, r.order.GetContainer(), after, limit)
 }
 
-// reconcilePage makes the replica agree with one page of om's block list, which covers the ids in (after, last].
-// With verify, the blocks that are already here are read and checked.
+// reconcilePage makes the replica agree with one page of om's block list, which covers the ids in (after, last]. With
+// verify, the blocks that are already here are read and checked.
+//
+// It repairs the blocks that om lists, then copies those that om does not list, and only then decides what may be
+// deleted.
 func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlocks, after, last uint64,
 	verify bool) error {
 	stored, err := r.storedBlocks(ctx, after, last)
 	if err != nil {
 		return err
 	}
+	// The steps below need to know whether the container is fenced, that is, whether om refuses new blocks for it.
 	r.noteContainerState(page.GetContainer())
 
 	workers, workerCtx := errgroup.WithContext(ctx)
@@ -275,6 +279,8 @@ func (r *reconcile) reconcilePage(ctx context.Context, page *ompb.ContainerBlock
 		return err
 	}
 
+	// If the container is fenced, our unlisted blocks can never be committed after all, and are scheduled for deletion.
+	// Otherwise they stay.
 	return r.disposeOfGarbage(ctx, page, ownUnlisted)
 }
 
@@ -307,14 +313,15 @@ func (r *reconcile) startListedBlocks(ctx context.Context, workers *errgroup.Gro
 		ownCopy, isStored := stored[block.Local]
 
 		if isInUse := !entry.GetFreed(); isInUse {
+			// An earlier repair may have quarantined the block, which would eventually delete it.
 			r.protectFromExpiry(block.Local)
 			hasOwnCopy := isStored && block.matches(ownCopy, r.shard)
 			workers.Go(func() error { return r.reconcileBlock(ctx, block, hasOwnCopy, verify) })
 			continue
 		}
 
-		// The block's object was deleted, so the block is normally not worth fetching. But clients may still be reading
-		// it, and after a change of encoding, the replicas that they read from will be removed.
+		// The block is unused because its object was deleted, so it is normally not worth fetching. A change of
+		// encoding is the exception: it removes the old replicas, from which clients may still be reading the block.
 		if r.changesEncoding && !isStored {
 			const hasOwnCopy = false
 			workers.Go(func() error { return r.copyUnused(ctx, block, hasOwnCopy) })
@@ -351,7 +358,8 @@ func (r *reconcile) recordFreedAsDeleted(ctx context.Context, page *ompb.Contain
 		return nil // such a repair copies even the freed blocks, for clients that are still reading them
 	}
 
-	// The repair is building a new file, and has left the freed blocks out.
+	// The repair is building a new file, and has left the freed blocks out. Their absence is not enough: only a
+	// deletion record keeps a late write or a later repair from storing them again.
 	var freed []uint64
 	for _, entry := range page.GetBlocks() {
 		if entry.GetFreed() {

@@ -34,23 +34,25 @@ type blockSource interface {
 // putter is storeBlock or storeRemains.
 type putter func(context.Context, blockSource, *store.Block) error
 
-// fetch reads a block from the sources, and stores it with put. It tries the replicas first, and then the shards.
-// withOwnCopy makes this datanode's damaged copy one of the sources.
-func (r *reconcile) fetch(ctx context.Context, w wantedBlock, withOwnCopy bool, put putter) error {
-	// Wrap passes nil on, and keeps the code of an error that has one.
-	withBlockID := func(err error) error { return ozerr.Wrap(ozerr.Unavailable, err, "block %d", w.Local) }
+// fetch reads a block from the sources, and stores it with put. It tries the replicas first, and then the erasure-coded
+// shards. withOwnCopy makes this datanode's damaged copy one of the sources.
+func (r *reconcile) fetch(ctx context.Context, block wantedBlock, withOwnCopy bool, put putter) error {
+	// withBlockID(nil) is nil. Unavailable is only the default for an error without a code of its own.
+	withBlockID := func(err error) error { return ozerr.Wrap(ozerr.Unavailable, err, "block %d", block.Local) }
 	var failure error
-	replicas, shards := r.sources(withOwnCopy)
+	replicas, holdersByScheme := r.sources(withOwnCopy)
 	if len(replicas) > 0 {
-		src := r.readReplicas(w, replicas)
+		src := r.readReplicas(block, replicas)
+		// src fills in the block's length and checksum if they are unknown. The pointer lets put see those values.
 		err := put(ctx, src, &src.block.Block)
 		if err == nil || !otherSourceMayHelp(ctx, err) {
 			return withBlockID(err)
 		}
 		failure = withBlockID(err)
 	}
-	for scheme, holders := range shards {
-		err := r.fetchPieces(ctx, w, scheme, holders, put)
+	// Shards can be combined only if they have the same erasure-coding scheme, so each scheme is a separate attempt.
+	for scheme, holders := range holdersByScheme {
+		err := r.fetchPieces(ctx, block, scheme, holders, put)
 		if err == nil || !otherSourceMayHelp(ctx, err) {
 			return withBlockID(err)
 		}
@@ -60,7 +62,7 @@ func (r *reconcile) fetch(ctx context.Context, w wantedBlock, withOwnCopy bool, 
 		}
 	}
 	if failure == nil {
-		return ozerr.New(ozerr.BlockNotFound, "no source for block %d", w.Local)
+		return ozerr.New(ozerr.BlockNotFound, "no source for block %d", block.Local)
 	}
 	return failure
 }
@@ -131,8 +133,11 @@ func (r *reconcile) setSlow(node string, slow bool) {
 }
 
 // storeBlock reads a block from src and stores it in the replica or shard under repair.
+//
+// block points to src's own description of the block. Its length and checksum may be unknown until src.Sums has fetched
+// them.
 func (r *reconcile) storeBlock(ctx context.Context, src blockSource, block *store.Block) error {
-	sums, err := src.Sums(ctx) // also fills in the length and checksum of *block, if om did not know them
+	sums, err := src.Sums(ctx) // must come before any use of block
 	if err != nil {
 		return err
 	}

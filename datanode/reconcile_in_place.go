@@ -16,8 +16,8 @@ import (
 
 // blockFindings is the result of repairDamagedInPlace. The zero value means that nothing is known about the blocks.
 type blockFindings struct {
-	lost     []uint64
-	readable bool // the log has good bytes of all blocks that om lists
+	lost        []uint64
+	allReadable bool // the log has good bytes of all blocks that om lists
 }
 
 // readableError is the failure to replace a damaged log in which no block is lost.
@@ -58,10 +58,11 @@ func (o *orders) repairOnlyCopy(ctx context.Context, order *dnpb.ReconcileContai
 		return err
 	}
 
-	// The file still has its damaged records, and so counts as unhealthy. It is now safe to run the regular repair,
-	// which copies the blocks to a new file and discards the old one.
+	// The file still has its damaged records, and so counts as unhealthy. repairLog needs no other datanode to fix
+	// that: it copies the blocks from the old file to a new one, and discards the old file.
 	if err := o.repairLog(ctx, order); err != nil {
-		return findings.attachTo(err) // lets om know whether any blocks are lost
+		// The file stays unhealthy. Add what the first step has found, so that om knows whether blocks are lost.
+		return findings.attachTo(err)
 	}
 	return nil
 }
@@ -69,8 +70,8 @@ func (o *orders) repairOnlyCopy(ctx context.Context, order *dnpb.ReconcileContai
 // repairDamagedInPlace appends good copies of the bad blocks to a damaged log file, as far as it can, and returns what
 // it has learned about the blocks. It does nothing if the log is healthy or missing.
 //
-// This makes the blocks readable, but the file keeps its damaged records, and should be replaced afterwards. An error
-// means that the caller must not do so.
+// The file keeps its damaged records, so it still has to be replaced. A nil error means that replacing it is safe, not
+// that every block was repaired.
 func (o *orders) repairDamagedInPlace(ctx context.Context, order *dnpb.ReconcileContainer) (blockFindings, error) {
 	repair, err := o.s.store.BeginInPlaceRepair(ctx, logOf(order), o.throttle)
 	if err != nil {
@@ -91,8 +92,9 @@ func (o *orders) repairDamagedInPlace(ctx context.Context, order *dnpb.Reconcile
 		// The lost blocks may still be somewhere in the damaged file, in which case it has to stay.
 		return blockFindings{lost: job.lost}, job.checkOldLogReplaceable()
 	}
-	// Any other repairErr is dropped, because replacing the log is the remedy for it.
-	return blockFindings{readable: repairErr == nil}, ctx.Err()
+	// Any other repairErr must not keep the caller from replacing the log, which is the remedy for such errors. Only a
+	// cancellation should stop the caller.
+	return blockFindings{allReadable: repairErr == nil}, ctx.Err()
 }
 
 // attachTo adds the findings to the error of a failed repair. om then learns from the error which blocks are lost, or
@@ -105,7 +107,7 @@ func (f blockFindings) attachTo(repairErr error) error {
 		return &lostError{f.lost, repairErr}
 	}
 	// A full disk leaves readable blocks readable. Any other error may come from new damage, so we promise nothing.
-	if f.readable && errors.Is(repairErr, ozerr.DiskFull) {
+	if f.allReadable && errors.Is(repairErr, ozerr.DiskFull) {
 		return &readableError{repairErr}
 	}
 	return repairErr

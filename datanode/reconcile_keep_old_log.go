@@ -22,13 +22,13 @@ const (
 // anyUnlisted stands for the ids of all blocks that om does not list. No block has this id.
 const anyUnlisted = 0
 
-// reasonToKeepOldLog is called for a block of which the repair has found no complete copy. A repair normally discards
-// the old log file at its end. The result says why that file may hold more of the block than we could get out of it.
+// reasonToKeepOldLog decides whether the old log file must be kept for the sake of a block that the repair could not
+// restore completely. A repair normally discards that file, and with it any bytes that were not extracted.
 //
 // salvaged reports that the block was found in the old log, and its intact parts were copied. salvageErr is the error
 // of that attempt, if any.
 func (r *reconcile) reasonToKeepOldLog(salvaged bool, salvageErr error) keepReason {
-	otherDatanodeHasCopy := slices.ContainsFunc(r.order.GetSources(), isDatanode)
+	containerExistsElsewhere := slices.ContainsFunc(r.order.GetSources(), isDatanode)
 	switch {
 	case r.indexFailed, errors.Is(salvageErr, ozerr.DiskFailed):
 		// The disk has failed to read the log's index or the block itself. It may succeed later.
@@ -36,8 +36,9 @@ func (r *reconcile) reasonToKeepOldLog(salvaged bool, salvageErr error) keepReas
 	case salvaged, r.repair.HasNoOldLog():
 		// There is nothing more to get.
 		return noReasonToKeep
-	case otherDatanodeHasCopy:
-		// The old log shows no trace of the block, and it is not the container's last copy.
+	case containerExistsElsewhere:
+		// The old log shows no trace of the block. The mere chance that damage hides the block justifies keeping
+		// only the last copy of a container.
 		return noReasonToKeep
 	default:
 		// A damaged record may be hiding the block, and this file is the last chance to find it.
@@ -45,19 +46,22 @@ func (r *reconcile) reasonToKeepOldLog(salvaged bool, salvageErr error) keepReas
 	}
 }
 
-// keepOldLogForUncommitted keeps the repair from discarding the old log file. It is called when that file may hold
-// blocks that we could not copy, and that their writers have yet to commit at om.
+// keepOldLogForUncommitted keeps the repair from discarding the old log file, which may hold blocks that we could not
+// read and that their writers have yet to commit at om. It does nothing if such commits have become impossible, or if
+// the file's disk has been given up.
 func (r *reconcile) keepOldLogForUncommitted() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// om accepts no commits for a fenced container. This has to be tested now and not at the end of the repair, because
-	// a writer may commit just before a later fence.
+	// om accepts no commits for a fenced container, so no object will ever need the blocks. This test cannot wait until
+	// the end of the repair: by then, om might have accepted a commit and fenced the container afterwards.
 	if r.fenced {
 		return
 	}
-	if r.repair.LeavesFailedDisk() { // the old log's disk has been given up, and the new log is on another one
+	if r.repair.LeavesFailedDisk() { // the new log is on another disk, and retrying the old disk is futile
 		return
 	}
+	// keepReasons is keyed by block id, but all blocks that om does not list share one entry. This entry makes
+	// checkOldLogReplaceable fail, so that a later repair can try to read the blocks again.
 	r.keepReasons[anyUnlisted] = unreadableNow
 }
 

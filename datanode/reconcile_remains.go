@@ -11,14 +11,15 @@ import (
 	"github.com/mini-ozone/mini-ozone/internal/crc32c"
 )
 
-// storeRemains copies a partly lost block from src into the replica or shard under repair. The lost parts are stored as
-// zeros, with checksums that do not match, so that no reader can mistake them for data.
+// storeRemains copies the remains of a partly lost block, meaning the parts that src can still read, into the replica
+// or shard under repair. The lost parts are stored as zeros with checksums that do not match, so that no reader can
+// mistake them for data.
 func (r *reconcile) storeRemains(ctx context.Context, src blockSource, block *store.Block) error {
 	originalSums, err := src.Sums(ctx)
 	if err != nil {
 		return err
 	}
-	// A block that has lost both ends is most likely lost entirely, and not worth copying.
+	// If neither end is readable, most likely nothing is. Fail with the read error rather than store only zeros.
 	if err := readEitherEnd(ctx, src, block.Length); err != nil {
 		return err
 	}
@@ -52,14 +53,20 @@ func (r *reconcile) sumsForRemains(chunk []byte, off uint64, originalSums []uint
 	return sums
 }
 
-// readEitherEnd returns nil if the first or the last unit of a block can be read.
+// readEitherEnd is a cheap test of whether anything is left of a block. Instead of reading the whole block, it samples
+// the first checksum unit and, if that unit is lost, the last one. It returns nil as soon as a read succeeds.
 func readEitherEnd(ctx context.Context, src blockSource, length uint64) error {
 	unit := make([]byte, min(format.Unit, length))
-	if err := src.ReadAt(ctx, unit, 0); !isLost(err) || length <= format.Unit {
+	err := src.ReadAt(ctx, unit, 0)
+	if !isLost(err) {
+		return err // either success, or a failure that says nothing about the block
+	}
+	if length <= format.Unit { // the lost unit was the only one
 		return err
 	}
-	last := (length - 1) / format.Unit * format.Unit
-	return src.ReadAt(ctx, unit[:length-last], last)
+
+	lastUnitStart := (length - 1) / format.Unit * format.Unit
+	return src.ReadAt(ctx, unit[:length-lastUnitStart], lastUnitStart)
 }
 
 // remainsReader reads a block with zeros in place of lost units.

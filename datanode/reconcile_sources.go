@@ -108,10 +108,11 @@ func (a *replicasReader) readFromOne(ctx context.Context, dst []byte, off uint64
 	return failure
 }
 
-// readFrom fills dst from one replica. On the first use of a replica, it fetches the replica's checksums, which must
-// agree with the block that we expect.
+// readFrom fills dst with the block's bytes at offset off, using the given replica.
 func (a *replicasReader) readFrom(ctx context.Context, replica *sourceReader, dst []byte, off uint64) error {
-	if replica.sums == nil {
+	if isFirstUse := replica.sums == nil; isFirstUse {
+		// Tell the reader which length and CRC to expect. Sums fails if the replica disagrees. Otherwise it saves the
+		// checksums in replica.sums, for ReadAt to verify the bytes with.
 		replica.block = a.block
 		if _, err := replica.Sums(ctx); err != nil {
 			return err

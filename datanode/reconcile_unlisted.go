@@ -27,8 +27,9 @@ func (r *reconcile) unlistedBlocks(ctx context.Context, after, last uint64, page
 	}
 
 	// Other datanodes may hold a block that its writer has yet to commit at om. Unless we copy it now, this replica
-	// will lack it for a long time.
+	// will be incomplete after that commit.
 	omAcceptsCommits := !r.fenced
+	// An order can limit the repair to a few named blocks. But a new log starts out empty, and so needs every block.
 	namedBlocks := r.order.GetLocals()
 	repairsWholeReplica := r.repair.WritesNewLog() || len(namedBlocks) == 0
 	if omAcceptsCommits && repairsWholeReplica {
@@ -84,7 +85,10 @@ func (r *reconcile) hasShards() bool {
 func isDatanode(source *commonpb.Node) bool { return source.GetId() != ompb.BackupNode }
 
 // listSources asks the datanodes that this repair copies from for their blocks with ids in (after, last], and calls
-// visit for each block. Some of them may fail to answer. That is an error only if the repair cannot do without them.
+// visit for each block.
+//
+// It also deals with missing answers. It returns an error if the repair cannot do without them. And if they could make
+// the repair overlook a block, it protects our old log file, which the repair would otherwise discard.
 func (r *reconcile) listSources(ctx context.Context, after, last uint64, visit func(store.Block, dnpb.Shard)) error {
 	answers := r.listEachSource(ctx, after, last, visit)
 
@@ -202,12 +206,14 @@ func (r *reconcile) copyUnused(ctx context.Context, block wantedBlock, hasOwnCop
 		if err == nil {
 			return nil
 		}
+		// Other datanodes can help only if the problem is that our copy is unreadable.
 		if ctx.Err() != nil || !isUnreadable(err) {
 			return err
 		}
 		ownDiskFailed = errors.Is(err, ozerr.DiskFailed)
 	}
 
+	// Even a damaged copy of our own remains a source, because fetch combines the intact parts of all copies.
 	err := r.fetch(ctx, block, hasOwnCopy, r.storeBlock)
 	if err == nil {
 		return nil
@@ -238,11 +244,12 @@ func (r *reconcile) maySkipUnused(fetchErr error) bool {
 		return false
 	}
 
-	// Unlike a missing or corrupt block, a block on a failing disk may still be intact. After a change of encoding, the
-	// sources are removed, and that copy with them. This is acceptable only if the block can no longer be committed.
+	// A source with a failing disk may still have the block intact. But a change of encoding ends by deleting the
+	// container from the sources, so a skipped block would be gone for good. That is acceptable only if the block can
+	// no longer be committed.
 	mayBeIntactAtSource := errors.Is(fetchErr, ozerr.DiskFailed)
 	if mayBeIntactAtSource && r.changesEncoding {
 		return r.fenced // om accepts no commits for a fenced container
 	}
-	return true
+	return true // most likely, the block was never acknowledged or has been deleted
 }

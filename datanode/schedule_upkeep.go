@@ -67,17 +67,19 @@ func (s *Server) scrub(ctx context.Context, x *scrubbing) {
 	}
 }
 
-// compact compacts containers with many dead bytes at each interval, and every second while the disk is nearly full.
+// compact reclaims the space of deleted blocks on the disk of dir, until ctx ends. A regular pass runs once in each
+// CompactInterval. In between, an extra pass runs every second while the disk is short of space.
 func (s *Server) compact(ctx context.Context, dir string) {
 	tick := min(time.Second, s.cfg.CompactInterval)
-	last := time.Now() // of the last regular compaction
+	lastRegularPass := time.Now()
 	for ticks.Sleep(ctx, ticks.UntilNext(tick)) {
-		compact := s.store.CompactIfShort
-		if time.Since(last) >= s.cfg.CompactInterval {
-			compact = s.store.Compact
-			last = time.Now()
+		runPass := s.store.CompactIfShort // does nothing while there is enough space
+		if time.Since(lastRegularPass) >= s.cfg.CompactInterval {
+			runPass = s.store.Compact
+			lastRegularPass = time.Now()
 		}
-		freed, err := compact(ctx, dir, s.cfg.Compact, s.orders.throttle)
+		freed, err := runPass(ctx, dir, s.cfg.Compact, s.orders.throttle)
+		// freed is negative if the new files take more space than the old ones, but a counter must never decrease.
 		s.metrics.compacted.Add(float64(max(freed, 0)))
 		if err != nil && ctx.Err() == nil {
 			s.log.Warn().Err(err).Str("dir", dir).Msg("compaction failed, will retry")
@@ -115,7 +117,9 @@ func (s *Server) watchDisks(ctx context.Context) {
 	for now := range ticks.Every(ctx, tick) {
 		s.store.IsolateHanging(now)
 		if err := s.enoughDisks(); err != nil {
-			s.fail(err) // the loop goes on, because a disk that is still read may begin to hang
+			// Keep watching even after this. Requests may still be using the disks, and if a disk begins to hang,
+			// IsolateHanging has to release those requests.
+			s.fail(err)
 		}
 	}
 }

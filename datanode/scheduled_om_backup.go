@@ -76,8 +76,11 @@ func (s *Server) keepBackups(ctx context.Context) {
 	}
 	s.measureBackups()
 
-	requestBase := make(chan struct{})   // unbuffered: requests are dropped while keepBases is busy
-	baseCopied := make(chan struct{}, 1) // wakes the loop below, to add the changes made during the copy
+	// signal never blocks, so a request is dropped while keepBases is busy. If a base is still needed in the next
+	// round, the loop below asks again.
+	requestBase := make(chan struct{})
+	// A finished base starts the next round early, to catch up with the changes made during the copy.
+	baseCopied := make(chan struct{}, 1)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.keepBases(ctx, interval, requestBase, baseCopied) })
@@ -85,11 +88,12 @@ func (s *Server) keepBackups(ctx context.Context) {
 	for ticks.Wait(ctx, interval, baseCopied) {
 		isBaseDue, err := s.copyChanges(ctx)
 		if errors.Is(err, ombackup.ErrNeedsBase) {
-			// There is no base to add changes to. keepBases will copy one, and record the result of this round.
+			// There is no base to add changes to. Whether the backup succeeds now depends on keepBases, so noting the
+			// outcome is left to that goroutine.
 			signal(requestBase)
 			continue
 		}
-		if isBaseDue {
+		if isBaseDue { // the current base is usable, but should be renewed
 			signal(requestBase)
 		}
 		s.noteBackup(ctx, interval, err)
@@ -110,7 +114,8 @@ func (s *Server) effectiveBackupInterval() time.Duration {
 // finds the backup damaged or missing. It announces each new base on copied, and returns when ctx ends.
 func (s *Server) keepBases(ctx context.Context, backupInterval time.Duration, requests <-chan struct{},
 	copied chan<- struct{}) {
-	// The first verification comes early. Otherwise a datanode that restarts often would never get to it.
+	// Verifications are a day apart (backupVerifyInterval), so a datanode that restarts daily would never get to one.
+	// The first verification therefore waits only for one round of backups.
 	verifyAfter := backupInterval
 	for ctx.Err() == nil {
 		var needsBase bool
@@ -178,11 +183,14 @@ func (s *Server) scrubBackup(ctx context.Context, req *dnpb.ScrubBackupRequest) 
 // errNoBackup means that this datanode has had no backup since its start.
 var errNoBackup = errors.New("there is no backup")
 
-// verifyBackup reads all files of the newest backup of om's metadata, and returns an error that describes any damage.
-// It returns errNoBackup if no backup has been made yet.
+// verifyBackup reads all files of the newest backup of om's metadata. An error tells the caller to copy a new backup:
+// it either describes damage, or is errNoBackup. The result is nil if the backup is intact, or if this datanode keeps
+// no backups.
 func (s *Server) verifyBackup() error {
 	dir := s.backupsDir()
-	if dir == "" || s.cfg.OMBackup == 0 { // no disk has space for backups, or they are switched off
+	noDiskHasSpace := dir == ""
+	isSwitchedOff := s.cfg.OMBackup == 0 // the interval between backups
+	if noDiskHasSpace || isSwitchedOff {
 		return nil
 	}
 
@@ -321,12 +329,14 @@ func (s *Server) copyBase(ctx context.Context) (string, error) {
 	if err := ombackup.Prune(dir, keptBackups); err != nil {
 		return "", err
 	}
-	oms, acknowledged := s.backupSources(ctx)
-	path, h, err := s.fetchBackup(ctx, oms, &ompb.GetBackup{AtLeast: acknowledged}, dir)
+	// A follower may lag behind, so demand an export that reaches the raft index that the leader has acknowledged.
+	oms, leaderIndex := s.backupSources(ctx)
+	path, header, err := s.fetchBackup(ctx, oms, &ompb.GetBackup{AtLeast: leaderIndex}, dir)
 	if err != nil {
 		return "", err
 	}
-	base := ombackup.File{Path: path, Header: h}
+	// A backup is a chain of files: the export (its base), followed by changes. So far, the base is also the last file.
+	base := ombackup.File{Path: path, Header: header}
 	s.lastBackup.Store(&ombackup.Chain{Base: base, Last: base})
 	return path, ombackup.Prune(dir, keptBackups)
 }

@@ -18,22 +18,25 @@ type Separate struct {
 	parts daemon.Closers
 }
 
-// OpenSeparate starts a datanode that sends heartbeats to every om of cfg.OMAddresses. It sets cfg.Cluster, cfg.Leader
-// and cfg.Nodes itself.
+// OpenSeparate starts a datanode that runs separately from om, and so needs its own connections to the oms of
+// cfg.OMAddresses and to other datanodes. It sets cfg.Cluster, cfg.Leader and cfg.Nodes to those connections.
 func OpenSeparate(cfg Config, log zerolog.Logger) (*Separate, error) {
 	network := rpc.ClientOptions{Key: cfg.AdminKey, Dial: cfg.Network.Dial}
-	leader, err := omclient.New(cfg.OMAddresses, omclient.Options{Majority: true, RPC: network, Log: log})
+	// A single address may lead to an om of another cluster. With Majority, the client waits until most oms agree.
+	oms, err := omclient.New(cfg.OMAddresses, omclient.Options{Majority: true, RPC: network, Log: log})
 	if err != nil {
 		return nil, err
 	}
 	nodes := dnclient.NewPool(dnclient.Options{RPC: network})
-	s := &Separate{Reporter: daemon.ReporterFunc(leader.Submit), parts: daemon.Closers{nodes.Close, leader.Close}}
-	cfg.Cluster = leader
-	cfg.Leader = leader
+	s := &Separate{Reporter: daemon.ReporterFunc(oms.Submit), parts: daemon.Closers{nodes.Close, oms.Close}}
+	// The server sees om through several narrow interfaces, all of which the one client implements.
+	cfg.Cluster = oms
+	cfg.Leader = oms
 	cfg.Nodes = nodes
-	if s.Server, err = Open(cfg, OMsOf(leader), log); err != nil {
+	if s.Server, err = Open(cfg, OMsOf(oms), log); err != nil {
 		return nil, errors.Join(err, s.parts.Close())
 	}
+	// The parts are closed in reverse order, so the server stops before the connections that it uses.
 	s.parts = append(s.parts, s.Server.Close)
 	return s, nil
 }

@@ -20,7 +20,7 @@ import (
 //
 // Invariant: a datanode obeys the oms of one raftnode.Identity. It changes to another one only when an operator asks
 // that om to adopt it, and only to a later recovery of the same cluster. An om serves clients only while the datanodes
-// follow it (see checkDatanodesFollow). So metadata that was merely started can neither delete data nor answer
+// follow it (see checkMetadataConfirmed). So metadata that was merely started can neither delete data nor answer
 // requests. A restore of the whole store adopts none, see restoredStore.
 //
 // The request is deliberately not stored. Otherwise a copy that has adopted datanodes in a drill would adopt the real
@@ -78,28 +78,30 @@ func (s *Server) adoptDatanodes(ctx context.Context, leader *leaderState,
 	return &ompb.Response{Result: &ompb.Response_Adoption{Adoption: result}}, nil
 }
 
-// inviteAndWait lets the candidates switch to this om with their next heartbeat, and reports which have done so within
-// adoptionLimit. Registered datanodes that do not follow this om afterwards are listed as Absent.
-func (s *Server) inviteAndWait(ctx context.Context, t *leaderState, candidates []*dnpb.Heartbeat) *ompb.Adoption {
+// inviteAndWait lets the candidates switch to this om with their next heartbeat, and waits up to adoptionLimit. The
+// result lists each candidate as Adopted or Failed. Independently, Absent lists every registered datanode that does not
+// follow this om afterwards, whether it was a candidate or not.
+func (s *Server) inviteAndWait(ctx context.Context, leader *leaderState, candidates []*dnpb.Heartbeat) *ompb.Adoption {
 	s.foreign.invite(candidates)
 	defer s.foreign.invite(nil) // withdraws the invitation
 	result := &ompb.Adoption{}
 	waiting, cancel := context.WithTimeout(ctx, adoptionLimit)
 	defer cancel()
 	for _, hb := range candidates {
-		for !t.hasAccepted(hb.Node.Id) {
+		for !leader.hasAccepted(hb.Node.Id) {
 			if !ticks.Sleep(waiting, 50*time.Millisecond) {
 				break
 			}
 		}
-		if t.hasAccepted(hb.Node.Id) {
+		if leader.hasAccepted(hb.Node.Id) {
 			result.Adopted = append(result.Adopted, describeNode(hb.Node))
 		} else {
 			result.Failed = append(result.Failed, describeNode(hb.Node))
 		}
 	}
-	for _, n := range t.nodes.All() {
-		if n.Node.Id != ompb.BackupNode && !t.hasAccepted(n.Node.Id) {
+	for _, n := range leader.nodes.All() {
+		// During a restore, the backup is registered like a datanode, but it is no server that could be absent.
+		if n.Node.Id != ompb.BackupNode && !leader.hasAccepted(n.Node.Id) {
 			result.Absent = append(result.Absent, describeNode(n.Node))
 		}
 	}
@@ -136,6 +138,7 @@ func (s *Server) checkNoOtherLeader(hb *dnpb.Heartbeat) error {
 func (s *Server) checkNoNewerBackup(candidates []*dnpb.Heartbeat) error {
 	var withNewerBackup []*dnpb.Heartbeat
 	for _, hb := range candidates {
+		// A backup's age is given by the last recovery that it has seen, and then by its index in the raft log.
 		if hb.Backup != nil && s.node.RecoveryLacks(hb.Backup.Recovery, hb.Backup.Index) {
 			withNewerBackup = append(withNewerBackup, hb)
 		}
@@ -150,6 +153,7 @@ func (s *Server) checkNoNewerBackup(candidates []*dnpb.Heartbeat) error {
 	backupTime := time.Unix(0, newest.Backup.TimeNs).UTC().Format(time.RFC3339)
 	advice := "Stop the metadata servers, and restore that folder instead"
 	if s.hasOwnDatanode.Load() {
+		// om serves requests as soon as one datanode follows it. Restoring the backup now would lose recent writes.
 		advice = "This metadata is in use already, so copy that folder if you may need it"
 	}
 	return ozerr.New(ozerr.InvalidRequest, "datanode %s has a metadata backup of %s in %s, with changes that this "+

@@ -26,13 +26,15 @@ const (
 // backgroundTasks returns all background work of the leader, except the delivery of events.
 //
 // Tasks with the same Lane take turns, and different lanes run in parallel. A task runs at the interval Every (by
-// default at every tick), and also whenever Due returns true. Long exempts a task from the usual deadline.
+// default at every tick), and also whenever Due returns true. Long exempts a task from the usual deadline. Oldest tells
+// how far a task is behind.
 func (s *Server) backgroundTasks() []*tasks.Task {
 	countMissing := func(ctx context.Context, leader *leaderState) error { return leader.repair.WatchMissing(ctx) }
 	// checkStore itself decides whether a scheduled check is due, so it is polled at least once a minute.
-	checkPollInterval := min(time.Minute, cmp.Or(s.cfg.CheckInterval, never))
+	checkInterval := cmp.Or(s.cfg.CheckInterval, never) // 0 turns scheduled checks off
+	checkPollInterval := min(time.Minute, checkInterval)
 
-	otherTasks := []*tasks.Task{
+	housekeeping := []*tasks.Task{
 		{
 			Name: "count missing objects", Lane: "missing objects", Batch: s.asLeader(countMissing),
 			Every: time.Second, Long: true,
@@ -53,7 +55,7 @@ func (s *Server) backgroundTasks() []*tasks.Task {
 			Every: s.cfg.Blocks.DeleteInterval,
 		},
 	}
-	return slices.Concat(s.datanodeTasks(), otherTasks, s.expiryTasks())
+	return slices.Concat(s.datanodeTasks(), housekeeping, s.expiryTasks())
 }
 
 // datanodeTasks returns the background tasks that keep the datanodes and their containers usable. The tasks share a

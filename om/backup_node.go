@@ -101,20 +101,26 @@ func (s *Server) pollBackupState(ctx context.Context, leader *leaderState,
 	return out, leader.recoverMissingBlocks(out, req.Address)
 }
 
-// newBackupState starts the response to req with what the leader has in memory. The caller holds leader.backup.mu.
+// newBackupState begins the response to a request for the state of the backup. It fills in the fields that the leader
+// has in memory. The caller holds leader.backup.mu.
 func (s *Server) newBackupState(leader *leaderState, req *ompb.GetBackupState) *ompb.BackupState {
 	// During a restore, the backup is registered as a pseudo datanode, whose containers are copied to the real ones.
 	pseudoNode := leader.nodes.Get(ompb.BackupNode)
+	// A trial restore must copy nothing, so it puts the pseudo datanode into maintenance instead. State accepts nil.
+	isTrialRestore := pseudoNode.State() == ompb.InMaintenance
+
 	out := &ompb.BackupState{
 		Cluster:   leader.identity.Cluster,
 		Recovery:  leader.identity.Recovery,
 		Restoring: pseudoNode != nil,
-		Trial:     pseudoNode.State() == ompb.InMaintenance, // a trial restore reads the backup, but copies nothing
-		KeptNs:    int64(s.cfg.Blocks.DeleteGrace),          // how long the blocks of deleted objects stay readable
+		Trial:     isTrialRestore,
+		KeptNs:    int64(s.cfg.Blocks.DeleteGrace), // how long the blocks of deleted objects stay readable
 	}
 
-	// These polls also carry a question to the gateways, and their answer back. om is only the mailbox.
-	out.Inquiry = leader.backup.noteInquiry(req.Inquiry)
+	// After a restore, a caller may ask whether the original store still writes to the same backup. Only gateways can
+	// find out, and they send this request regularly. So om stores any question or answer that a request brings, and
+	// includes the latest in every response.
+	out.Inquiry = leader.backup.relayInquiry(req.Inquiry)
 
 	if req.WantSecretKey { // a restored store needs this key to decrypt the S3 secrets of its users
 		out.SecretKey = s.rawSecretKeys
@@ -209,10 +215,10 @@ func (s *Server) describeBackup(leader *leaderState) safety.Server {
 	return backup
 }
 
-// noteInquiry stores q if it is a new question or the answer to the current question, and returns the
+// relayInquiry stores q if it is a new question or the answer to the current question, and returns the
 // current inquiry. q may be nil. An inquiry asks the gateways of a restored store whether the original store still
 // writes to the backup; om only passes it on.
-func (b *backupNode) noteInquiry(q *ompb.OriginalInquiry) *ompb.OriginalInquiry {
+func (b *backupNode) relayInquiry(q *ompb.OriginalInquiry) *ompb.OriginalInquiry {
 	if q == nil {
 		return b.inquiry
 	}
@@ -225,21 +231,24 @@ func (b *backupNode) noteInquiry(q *ompb.OriginalInquiry) *ompb.OriginalInquiry 
 	return b.inquiry
 }
 
-// recoverMissingBlocks fetches lost blocks from the backup, with the help of the gateway whose poll out answers.
+// recoverMissingBlocks arranges for lost blocks to be fetched from the backup. It is called while om answers a
+// gateway's periodic request for the state of the backup.
 //
-// A gateway serves the backup only on demand, which om signals by setting out.Lacking. The gateway's later polls then
-// carry the gatewayAddress from which the blocks can be fetched.
-func (t *leaderState) recoverMissingBlocks(out *ompb.BackupState, gatewayAddress string) error {
+// om can read the backup only through a gateway, so the recovery takes two rounds. First, om sets response.Lacking to
+// ask the gateway to serve the backup. The gateway's later requests then carry a gatewayAddress, and the fetching can
+// begin.
+func (t *leaderState) recoverMissingBlocks(response *ompb.BackupState, gatewayAddress string) error {
+	// Find out whether containers are still being checked for lost blocks, and whether those checks need the backup.
 	mayFindMoreLosses, repairReadsBackup, err := t.repair.Checking()
 	if err != nil {
 		return err
 	}
 	// After a restore, tell the caller if it is too early to say that every block has come back.
-	wasRestored := out.Restore != nil
-	out.Checking = wasRestored && mayFindMoreLosses
+	wasRestored := response.Restore != nil
+	response.Checking = wasRestored && mayFindMoreLosses
 
 	hasMissingBlocks := t.repair.LacksBlocks()
-	out.Lacking = hasMissingBlocks || repairReadsBackup // the gateway must keep serving until such a repair ends
+	response.Lacking = hasMissingBlocks || repairReadsBackup // the gateway must keep serving until such a repair ends
 	if !hasMissingBlocks || gatewayAddress == "" {
 		return nil
 	}

@@ -25,19 +25,20 @@ func (s *Server) withReplication(ctx context.Context, req *ompb.Request) (*ompb.
 	return req, s.completeReplication(ctx, &c.Replication, &c.Scheme)
 }
 
-// completeReplication sets the default replication and the standard name of the scheme. It refuses a scheme
-// with more shards than there are datanodes.
+// completeReplication validates and completes the two redundancy settings of a bucket, in place. *scheme names the
+// erasure code, and is rewritten in its standard spelling. *replication says how many copies are kept of data that are
+// not erasure-coded, and gets a default if it is empty. A scheme with more shards than there are datanodes is refused.
 func (s *Server) completeReplication(ctx context.Context, replication, scheme *string) (err error) {
 	if *scheme, err = ompb.SchemeName(*scheme); err != nil {
 		return ozerr.New(ozerr.InvalidArgument, "%v", err)
 	}
 	factor := s.cfg.Blocks.Replication
-	if code, ok := ompb.ParseScheme(*scheme); ok {
-		t, err := s.leader(ctx)
+	if code, isExplicitCode := ompb.ParseScheme(*scheme); isExplicitCode { // such as rs-4-2, unlike "auto" or "none"
+		leader, err := s.leader(ctx)
 		if err != nil {
 			return err
 		}
-		if n := len(t.nodes.All()); n < code.Shards() {
+		if n := len(leader.nodes.All()); n < code.Shards() {
 			return ozerr.New(ozerr.TooFewDatanodes, "%s needs %d datanodes or disks, and the cluster has %d: "+
 				"add some, or use a smaller scheme or auto", code, code.Shards(), n)
 		}

@@ -282,7 +282,8 @@ func knownRack(n *commonpb.Node) string {
 // leastReplicas returns how many datanodes a write with the default replication needs.
 func (s *Server) leastReplicas() int {
 	factor := s.cfg.Blocks.Replication
-	if s.view.Copies(factor) != factor {
+	copiesKept := s.view.Copies(factor)
+	if isTwoDiskMirror := copiesKept != factor; isTwoDiskMirror {
 		// Only a mirror of two disks keeps fewer copies than configured. It accepts writes as long as one disk works.
 		return 1
 	}
@@ -295,8 +296,10 @@ func (s *Server) uploadService(leader *leaderState, datanodes []safety.Server) s
 	minNodesAfterFailures := s.leastReplicas()
 	nodesPerNormalUpload := leader.blocks.NodesPerWrite()
 
-	// Full datanodes are listed apart, because only failures allow an upload to make do with the minimum.
-	var writable, full []safety.Copy // a Copy merely names a server here
+	// An upload may write fewer copies than normal if datanodes are down, but not if they are merely full. So package
+	// safety needs to know which datanodes are full.
+	// A safety.Copy stands for a datanode here. For a full datanode, only the name matters.
+	var writable, full []safety.Copy
 	for _, datanode := range datanodes {
 		thisNode := []string{datanode.ID}
 		if s.view.AllUsable(thisNode, s.cfg.Blocks.MinFree) {

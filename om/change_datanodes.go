@@ -30,22 +30,25 @@ func (s *Server) checkNodeChange(req *ompb.Request) error {
 }
 
 // proposeNodeState changes the operational state of a node for an administrator.
-func (s *Server) proposeNodeState(ctx context.Context, req *ompb.Request) (resp *ompb.Response, err error) {
-	t, err := s.leader(ctx)
+func (s *Server) proposeNodeState(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	leader, err := s.leader(ctx)
 	if err != nil {
 		return nil, err
 	}
-	err = t.nodes.ChangeStates(func() error {
-		resp, err = s.node.Propose(ctx, req)
+
+	var resp *ompb.Response
+	// ChangeStates holds a lock, so that concurrent changes reach the table and leader.nodes in the same order.
+	err = leader.nodes.ChangeStates(func() (proposeErr error) {
+		resp, proposeErr = s.node.Propose(ctx, req)
 		// The leader's registry is updated from the table, even after an error: the change may be in the log anyway.
 		_ = s.node.View(func(tx *table.Txn) error { // fails only when om shuts down
-			if n := table.Nodes.Get(tx, []byte(req.GetSetNodeState().Node)); n != nil {
-				t.nodes.Put(n)
+			if node := table.Nodes.Get(tx, []byte(req.GetSetNodeState().Node)); node != nil {
+				leader.nodes.Put(node)
 			}
 			return nil
 		})
-		return err
+		return proposeErr
 	})
-	t.repair.RunSoon()
+	leader.repair.RunSoon()
 	return resp, err
 }

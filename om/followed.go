@@ -23,12 +23,13 @@ type following struct {
 	hasWaitedForDatanodes  bool   // running datanodes have had the time to report
 }
 
-// decide determines whether an om may serve clients. refusal is "" if it may, and otherwise tells the operator why
-// not. row names the case, so that the operator can look it up in docs/reference/identity.md.
+// decide determines whether an om may serve clients. refusal is "" if it may, and otherwise tells the operator why not.
+// caseName is the label under which docs/reference/identity.md explains the outcome.
 //
 // After a disaster recovery, several versions of a cluster's metadata can exist. Each datanode follows (obeys) exactly
 // one version. An om must not serve a version that the datanodes may have abandoned, or never accepted.
-func (f following) decide() (row, refusal string) {
+func (f following) decide() (caseName, refusal string) {
+	// A store that was restored from a backup must not compete with the original store, if that is still running.
 	if f.mustYieldToOriginal() {
 		return "original-alive", f.conflictWithOriginal
 	}
@@ -48,13 +49,13 @@ func (f following) mustYieldToOriginal() bool {
 }
 
 // decideWithoutOwnDatanodes determines whether an om may serve clients although no datanode follows (obeys) its
-// metadata yet. refusal is "" if it may. row names the case in docs/reference/identity.md.
-func (f following) decideWithoutOwnDatanodes() (row, refusal string) {
+// metadata yet. refusal is "" if it may. caseName labels the outcome in docs/reference/identity.md.
+func (f following) decideWithoutOwnDatanodes() (caseName, refusal string) {
 	isDisputed := f.foreignDatanode != ""   // that datanode follows another version of this cluster's metadata
 	needsOperator := !f.adoptsAutomatically // this om takes over datanodes only on command
 
-	// A store whose data and metadata both come from a backup starts without datanodes, and may serve like that. But
-	// the original store may still be alive, so its datanodes first get the time to show up.
+	// If the whole store comes from a backup, it is normal to have no datanodes yet. Only a dispute stands in the way,
+	// so the datanodes of the original store first get the time to report.
 	if f.isRestoredWithoutNodes && !isDisputed {
 		if needsOperator && !f.hasWaitedForDatanodes {
 			return "listening", f.om + " has just started, and listens for the original store"
@@ -62,7 +63,8 @@ func (f following) decideWithoutOwnDatanodes() (row, refusal string) {
 		return "restored", ""
 	}
 
-	// Any other metadata from a disaster recovery may be a mere test copy, so it waits for the operator's command.
+	// If only the metadata was recovered, or a restored store is disputed, this om may be a mere test copy. The
+	// operator has to say that it is the real one.
 	if f.isRecovered && needsOperator {
 		return "not-adopted", "the metadata of " + f.om + " was recovered or restored, and no datanode follows it: " +
 			"start the datanodes; if they are running, and this metadata is to replace any other, run: " +
@@ -75,20 +77,22 @@ func (f following) decideWithoutOwnDatanodes() (row, refusal string) {
 	return "undisputed", "" // no datanode has reported yet
 }
 
-// checkDatanodesFollow returns an error if this om must not serve clients, because its metadata may not be the version
+// checkMetadataConfirmed returns an error if this om must not serve clients: its metadata may not be the version
 // that the datanodes follow (obey). Several versions can exist after a disaster recovery.
-func (s *Server) checkDatanodesFollow() error {
+func (s *Server) checkMetadataConfirmed() error {
 	if exitReason := s.superseded.Load(); exitReason != nil { // a later recovery has replaced this om's metadata
 		return *exitReason
 	}
 
 	// Normally a datanode vouches for the metadata. If all datanodes are lost, an operator can do so instead.
 	isFollowed := s.hasOwnDatanode.Load() || s.servesWithoutDatanodes.Load()
-	if isFollowed && !s.foreign.isNotEmpty.Load() {
+	if isFollowed && !s.foreign.hasNodes.Load() {
 		return nil // the usual case: no datanode follows any other metadata
 	}
 
-	docsRow, refusal := s.gatherFollowing(isFollowed).decide()
+	// Nobody vouches for the metadata, or a datanode disputes it. The answer depends on where the metadata came from.
+	facts := s.gatherFollowing(isFollowed)
+	docsRow, refusal := facts.decide()
 	if refusal == "" {
 		return nil
 	}
@@ -96,11 +100,14 @@ func (s *Server) checkDatanodesFollow() error {
 	return ozerr.New(ozerr.NotLeader, "%s (docs/reference/identity.md, row %s)", refusal, docsRow)
 }
 
-// gatherFollowing collects the facts from which following.decide determines whether this om may serve clients. The type
-// following explains each fact.
+// gatherFollowing collects the facts that decide whether this om may serve clients.
+//
+// After a disaster, several versions of the metadata can exist, and each datanode follows (obeys) one of them.
+// isFollowed says that a datanode follows this om's version, or that an operator has waived that requirement.
 func (s *Server) gatherFollowing(isFollowed bool) following {
 	// These datanodes belong to this cluster, but follow another version of its metadata.
 	foreign := s.foreign.ofCluster(s.node.Identity().Cluster)
+	// Every rebuilding of the metadata is a recovery. A restore is a recovery that also takes the data from a backup.
 	restored := s.lookUpRestore()
 	facts := following{
 		om:                     s.cfg.ID,

@@ -15,10 +15,10 @@ import (
 // foreignNodes are the datanodes that send heartbeats to this om but follow other metadata: that of another cluster, or
 // of another recovery of this one. The methods take no lock while there are none.
 type foreignNodes struct {
-	mu         sync.Mutex
-	byID       map[string]foreignNode
-	invited    []*dnpb.Heartbeat // of the datanodes that an operator is adopting now
-	isNotEmpty atomic.Bool       // byID has entries
+	mu       sync.Mutex
+	byID     map[string]foreignNode
+	invited  []*dnpb.Heartbeat // of the datanodes that an operator is adopting now
+	hasNodes atomic.Bool       // byID has entries
 }
 
 type foreignNode struct {
@@ -55,7 +55,7 @@ func (f *foreignNodes) add(hb *dnpb.Heartbeat) (isNew, isInvited bool) {
 		Node: hb.Node, ClusterId: hb.ClusterId, Recovery: hb.Recovery, LedNs: hb.LedNs, Backup: hb.Backup,
 	}
 	f.byID[id] = foreignNode{Heartbeat: withoutReports, at: time.Now()}
-	f.isNotEmpty.Store(true)
+	f.hasNodes.Store(true)
 
 	isInvited = slices.ContainsFunc(f.invited, func(invited *dnpb.Heartbeat) bool { return invited.Node.Id == id })
 	return !isKnown, isInvited
@@ -63,7 +63,7 @@ func (f *foreignNodes) add(hb *dnpb.Heartbeat) (isNew, isInvited bool) {
 
 // remove forgets a datanode that follows this om now.
 func (f *foreignNodes) remove(id string) {
-	if f.isNotEmpty.Load() {
+	if f.hasNodes.Load() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		delete(f.byID, id)
@@ -79,13 +79,13 @@ func (f *foreignNodes) invite(nodes []*dnpb.Heartbeat) {
 
 // list returns the datanodes that have reported recently, sorted by host.
 func (f *foreignNodes) list() []foreignNode {
-	if !f.isNotEmpty.Load() {
+	if !f.hasNodes.Load() {
 		return nil
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	maps.DeleteFunc(f.byID, func(_ string, n foreignNode) bool { return time.Since(n.at) > foreignAge })
-	f.isNotEmpty.Store(len(f.byID) > 0)
+	f.hasNodes.Store(len(f.byID) > 0)
 	return slices.SortedFunc(maps.Values(f.byID), func(a, b foreignNode) int {
 		return cmp.Or(cmp.Compare(a.Node.Host, b.Node.Host), cmp.Compare(a.Node.Id, b.Node.Id))
 	})

@@ -48,9 +48,9 @@ func (s *Server) sampleUseByOtherPrograms() {
 
 // sampleDatanodeDisks samples the disks of the nodes, and works out how much of them other programs use.
 //
-// Another program may fill a disk only briefly. om must not react by evicting past versions, which cannot be undone. So
-// in adjusted, a copy of nodes, the space that other programs have taken recently still counts as free. lastingShare
-// is the fraction of the total capacity that other programs have held for longer.
+// Evicting past versions is irreversible, so om must not evict just because another program fills a disk briefly.
+// adjusted is therefore a copy of nodes whose free space (Remaining) includes what other programs have taken recently.
+// lastingShare is the fraction of the total capacity that other programs have held for longer.
 func (s *Server) sampleDatanodeDisks(nodes []fleet.Status) (adjusted []fleet.Status, lastingShare float64) {
 	allNodes := s.view.Nodes() // any of these may share a disk with one of the nodes
 	adjusted = slices.Clone(nodes)
@@ -67,6 +67,7 @@ func (s *Server) sampleDatanodeDisks(nodes []fleet.Status) (adjusted []fleet.Sta
 		availableToStore += adjustedFree + usedByStore + reserveOf(node)
 	}
 
+	// Other programs' files cannot be measured directly. They take whatever the store cannot account for.
 	heldByOthers := capacity - min(capacity, availableToStore)
 	return adjusted, float64(heldByOthers) / float64(max(capacity, 1))
 }
@@ -74,18 +75,21 @@ func (s *Server) sampleDatanodeDisks(nodes []fleet.Status) (adjusted []fleet.Sta
 // sampleDatanodeDisk records the current state of one datanode's disk. adjustedFree is the space that would be free if
 // other programs gave back what they have taken recently.
 func (s *Server) sampleDatanodeDisk(node fleet.Status, allNodes []fleet.Status) (adjustedFree, usedByStore uint64) {
+	// Several datanodes may share the disk. The files of all of them count as the store's own.
 	sample := diskUseOf(node, allNodes)
+	// The first sample of a disk has no predecessor to be compared with, so supply a guess.
 	sample.Presumed = presumedEarlierSpace(node)
 	// om's files may be on the same disk, and their growth must not be blamed on another program.
 	sample.Metadata = s.foreignUse.metadataSample().Own
 
+	// Note stores the sample, and compares it with earlier ones to see how much other programs have taken.
 	takenRecently := s.foreignUse.Note(time.Now(), node.ID, sample)
 	return sample.Free + takenRecently, sample.Own
 }
 
-// takeDiskBaseline records the state of a datanode's disk if the datanode has no blocks yet. Without this early
+// takeDiskBaselineIfEmpty records the state of a datanode's disk if the datanode has no blocks yet. Without this early
 // sample, the files that other programs have had on the disk all along would later count as new.
-func (s *Server) takeDiskBaseline(id string) {
+func (s *Server) takeDiskBaselineIfEmpty(id string) {
 	if n := s.view.Status(id); usedBy(n) == 0 {
 		s.sampleDatanodeDisks([]fleet.Status{n})
 	}

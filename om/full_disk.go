@@ -125,15 +125,15 @@ func (d *space) lastMeasurement() (capacity, free uint64, low bool) {
 	return d.capacity, d.free, d.low
 }
 
-// freeBeyondReserve returns by how many bytes the free space exceeds the reserve, and whether the disk is low on space.
-// expectedBack is added to the free space first. It is for bytes that another program has probably taken only briefly.
-func (d *space) freeBeyondReserve(expectedBack uint64) (bytes uint64, low bool) {
+// freeBeyondReserve returns by how many bytes the free space would exceed the reserve if extraFree more bytes were
+// free. isLowNow reports whether the disk is really low on space, regardless of extraFree.
+func (d *space) freeBeyondReserve(extraFree uint64) (bytes uint64, isLowNow bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.capacity == 0 { // the disk has not been measured yet, so impose no limit
 		return math.MaxUint64, false
 	}
-	free := d.free + expectedBack
+	free := d.free + extraFree
 	return free - min(free, d.reserve()), d.low
 }
 
@@ -231,11 +231,13 @@ func (s *Server) handOverIfDiskFull() {
 // checkSpace returns an error if om's disk is too full for a request. om keeps a reserve of free space. Once the disk
 // is down to that reserve, om refuses requests that make the metadata grow.
 func (s *Server) checkSpace(req *ompb.Request) error {
+	// A request that rewrites many object versions, such as a bulk undo, can use up the reserve between two periodic
+	// measurements. So measure afresh.
 	if rewritesVersions(req) {
-		s.measureSpace() // such requests can use up a small reserve between two periodic measurements
+		s.measureSpace()
 	}
 	if !s.space.isLow() {
-		// Only the fork of a bucket, which copies all its keys, can still be too large.
+		// Only the fork of a bucket, which copies all its keys, can still be too large. Other requests pass this check.
 		return s.checkSpaceForFork(req.GetForkBucket())
 	}
 	if _, leads := s.node.Leading(); !leads {
@@ -292,7 +294,8 @@ func countsAsGrowth(tx *table.Txn, req *ompb.Request, isCritical bool) bool {
 		return growsTables && !changesOnlyRights
 	}
 
-	if growsTables || changesOnlyRights { // on a critically full disk, access rights are no longer exempt
+	// The disk is critically full. Every change counts now, even a change of access rights that adds no rows.
+	if growsTables || changesOnlyRights {
 		return true
 	}
 	// Dropping past versions stays allowed, because that is how an administrator frees space.
@@ -334,18 +337,18 @@ func restoresOrProtectsObjects(req *ompb.Request) bool {
 const forkRowBytes = 2048
 
 // checkSpaceForFork returns an error if om's disk has no space for the keys that the fork of a bucket will copy. fork
-// may be nil.
+// is nil for any other kind of request, which always passes.
 func (s *Server) checkSpaceForFork(fork *ompb.ForkBucket) error {
 	if fork == nil {
 		return nil
 	}
+	// Earlier forks of the bucket may still be copying, so the estimate includes their rows too.
 	rowsToCopy, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.RowsOfForks(tx, fork.Source) })
 	if err != nil {
 		return err
 	}
 
-	const expectedBack = 0 // count only the space that is free right now
-	freeBytes, _ := s.space.freeBeyondReserve(expectedBack)
+	freeBytes, _ := s.space.freeBeyondReserve(0 /* extraFree */) // the caller has checked that the disk is not low
 	if rowsToCopy > freeBytes/forkRowBytes {
 		return ozerr.New(ozerr.DiskFull, "the metadata disk has no space for the keys of another fork of this bucket")
 	}

@@ -61,9 +61,9 @@ func (s *Server) dispatchHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dn
 		}
 	}
 
-	// om tracks how much of each disk other programs use, and takes its baseline while a datanode has no blocks yet.
-	// The disk's figures are known only once the heartbeat has been processed below.
-	defer s.takeDiskBaseline(hb.Node.Id)
+	// The disk of an empty datanode shows how much space other programs use. This step is deferred because the disk's
+	// figures are known only once the heartbeat has been processed.
+	defer s.takeDiskBaselineIfEmpty(hb.Node.Id)
 	if _, leads := s.node.Leading(); !leads {
 		return s.followerHeartbeat(hb, own)
 	}
@@ -75,10 +75,11 @@ func (s *Server) dispatchHeartbeat(ctx context.Context, hb *dnpb.Heartbeat) (*dn
 // A new datanode binds itself to the first om that answers. So after a disaster recovery, an om accepts new datanodes
 // only once an existing datanode has confirmed that this om has the right metadata.
 func (s *Server) checkMayJoin(nodeID string) error {
-	unconfirmedErr := s.checkDatanodesFollow()
+	unconfirmedErr := s.checkMetadataConfirmed()
 	if unconfirmedErr == nil {
 		return nil
 	}
+	// There is one exception, in a store that was restored from a backup and so began without datanodes.
 	if s.hasJoinedRestoredStore(nodeID) {
 		// The datanode only looks new: it has joined before, but stopped before it could save the cluster id. If it is
 		// the only datanode, refusing it would leave this om waiting for a confirmation forever.
@@ -143,10 +144,11 @@ func (s *Server) processReports(leader *leaderState, hb *dnpb.Heartbeat) (wantFu
 	for _, block := range hb.BadBlocks {
 		s.handleBadBlock(leader, nodeID, block)
 	}
-	// For each new leader, a datanode compares its containers with om's lists to find missing blocks. The leader knows
-	// all damage on the datanode only when that comparison has finished.
+	// The leader knows all damage on a datanode only when two things have happened in this term: the datanode has
+	// compared its blocks with om's lists, and the leader has received the full list of the datanode's containers.
 	hasFinishedComparing := hb.ReportedTerm == leader.term && !hb.Comparing
-	leader.repair.ReportCompared(nodeID, hasFinishedComparing && !wantFullReport)
+	knowsAllContainers := !wantFullReport
+	leader.repair.ReportCompared(nodeID, hasFinishedComparing && knowsAllContainers)
 	return wantFullReport
 }
 
@@ -173,14 +175,15 @@ func (s *Server) markAsOwnDatanode(hb *dnpb.Heartbeat) {
 // highest raft index that any leader has told the datanode. Each datanode has to pass the check once per term.
 func (s *Server) checkMetadataNotOutdated(ctx context.Context, leader *leaderState, hb *dnpb.Heartbeat) error {
 	// An outdated om exits, and a stray datanode must not be able to cause that. So only registered datanodes are
-	// trusted, unless there are none.
+	// trusted. But metadata without any datanodes may have been rolled back to before they registered.
 	isTrusted := leader.nodes.Has(hb.Node.Id) || leader.nodes.Empty()
 
 	switch {
 	case leader.hasAccepted(hb.Node.Id):
 		return nil // checked earlier in this term
 	case !isTrusted:
-		if err := s.refuseDatanodeOfClone(hb); err != nil {
+		// If this datanode has seen newer metadata, refuse it instead of exiting. Otherwise it is just a newcomer.
+		if err := s.checkNotFromClone(hb); err != nil {
 			return err
 		}
 	case hb.Acknowledged > leader.startIndex:
@@ -191,11 +194,12 @@ func (s *Server) checkMetadataNotOutdated(ctx context.Context, leader *leaderSta
 	return nil
 }
 
-// refuseDatanodeOfClone returns an error if an unregistered datanode has been told a raft index that this cluster has
+// checkNotFromClone returns an error if an unregistered datanode has been told a raft index that this cluster has
 // not reached. Such an index must come from a clone of the cluster.
-func (s *Server) refuseDatanodeOfClone(hb *dnpb.Heartbeat) error {
-	if hb.Acknowledged <= s.node.Applied() {
-		return nil // the index may come from this very leader, if the datanode has changed its id since
+func (s *Server) checkNotFromClone(hb *dnpb.Heartbeat) error {
+	highestIndexTold := hb.Acknowledged
+	if highestIndexTold <= s.node.Applied() {
+		return nil // this cluster may have told the index itself, when the datanode had another id
 	}
 	s.foreign.add(hb) // so that the status lists the datanode
 	return ozerr.New(ozerr.Unavailable, "this datanode has worked for a copy of this cluster, with newer "+
@@ -252,13 +256,14 @@ func (s *Server) followerHeartbeat(hb *dnpb.Heartbeat, own raftnode.Identity) (*
 
 	response := &dnpb.HeartbeatResponse{ClusterId: own.Cluster, Recovery: own.Recovery}
 	if registered {
+		// The datanode confirms this om's metadata, which om needs before it may serve clients.
 		s.markAsOwnDatanode(hb)
 		response.WantFullReport = s.view.Heartbeat(hb)
 	} else {
 		// Containers cannot be placed on an unregistered datanode, so keep it out of s.view, and have it report again.
 		response.WantFullReport = true
-		// This om may merely be too far behind to know the datanode. So it still notes the datanode's clock, and the
-		// latest log index that the datanode has seen.
+		// The heartbeat's time and raft index help this om to tell whether its own clock or log is behind. Record them,
+		// as markAsOwnDatanode does above: a lagging log may be the very reason why the datanode is unknown here.
 		s.member.Heard(hb)
 	}
 	response.TokenKeys, err = s.tokenKeys.Valid()

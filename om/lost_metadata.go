@@ -21,7 +21,7 @@ func (s *Server) checkMetadata(req *ompb.Request) error {
 
 	// The metadata may be an outdated version until a datanode has confirmed it. Listing the datanodes is allowed
 	// meanwhile, since the list says nothing about objects.
-	unconfirmedErr := cmp.Or(s.checkDatanodesFollow(), s.checkAnyDatanodeReported())
+	unconfirmedErr := cmp.Or(s.checkMetadataConfirmed(), s.checkAnyDatanodeReported())
 	if unconfirmedErr != nil && req.GetListNodes() == nil {
 		return unconfirmedErr
 	}
@@ -30,10 +30,11 @@ func (s *Server) checkMetadata(req *ompb.Request) error {
 	return s.checkMetadataNotLost()
 }
 
-// checkAnyDatanodeReported returns an error until the first datanode has reported, however long that takes, because
-// only datanodes know whether the metadata is outdated. The code is NotLeader, after which clients retry any request.
+// checkAnyDatanodeReported returns an error if no datanode has reported yet, because only datanodes know whether the
+// metadata is outdated. The code is NotLeader, after which clients retry any request.
 func (s *Server) checkAnyDatanodeReported() error {
-	expectsNoDatanode := s.servesWithoutDatanodes.Load() || s.cfg.DatanodeWait == 0
+	isCheckDisabled := s.cfg.DatanodeWait == 0 // any other value enables the check, which never times out
+	expectsNoDatanode := s.servesWithoutDatanodes.Load() || isCheckDisabled
 	if s.hasHeardDatanode.Load() || expectsNoDatanode {
 		return nil
 	}
@@ -49,6 +50,8 @@ func (s *Server) checkMetadataNotLost() error {
 	if nodesOfOtherClusters <= 0 {
 		return nil
 	}
+	// A few misconfigured datanodes must not stop a real cluster. So the cluster counts as unused only if those
+	// datanodes outnumber its own.
 	isUnused, err := raftnode.Read(s.node, func(tx *table.Txn) bool { return looksUnused(tx, nodesOfOtherClusters) })
 	if err != nil {
 		return err
@@ -65,14 +68,14 @@ func (s *Server) checkMetadataNotLost() error {
 
 // looksUnused reports whether this cluster looks like an empty one that om has created after losing its metadata.
 //
-// nodesOfOtherClusters datanodes send heartbeats here with another cluster id. Either they are the real cluster, or
-// they are merely misconfigured. Misconfigured datanodes must not stop a cluster that is in use.
+// That takes two signs. The cluster's own datanodes are outnumbered by those that report here with another cluster id.
+// And the cluster stores nothing, because it has no datanodes or no buckets.
 func looksUnused(tx *table.Txn, nodesOfOtherClusters int) bool {
 	ownNodes := 0
 	for range table.Nodes.Scan(tx, nil, nil) {
 		ownNodes++
 		if ownNodes >= nodesOfOtherClusters {
-			return false // had the metadata been lost, most datanodes would have the other cluster id
+			return false // not outnumbered, so the other datanodes are probably just misconfigured
 		}
 	}
 	if ownNodes == 0 {

@@ -206,11 +206,13 @@ func (s *Server) loadManagers(leader *leaderState) error {
 	})
 }
 
-// skipPossiblyUsedIDs advances the id counters past all ids that this cluster may ever have given out.
+// skipPossiblyUsedIDs raises the id counters to the number of the raft term, so that no id is given out twice.
 //
 // While all oms are stopped, their disks may be rolled back, and the counters with them. The forgotten ids may still be
-// in use on datanodes. A safe value to continue from is the time in microseconds, which grows faster than any counter.
-// The raft term supplies that value, because the oms set their term to the time whenever they have all been stopped.
+// in use on datanodes.
+//
+// After such a stop, the oms set their raft term to the current time in microseconds. No counter grows that fast, so
+// the term is higher than any forgotten id.
 func (s *Server) skipPossiblyUsedIDs(ctx context.Context, term uint64) error {
 	// SkipIDs raises all counters together, so it is enough to look at one of them.
 	nextID, err := raftnode.Read(s.node, func(tx *table.Txn) uint64 { return state.NextID(tx, "container") })

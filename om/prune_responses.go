@@ -46,14 +46,15 @@ func idleCutoff(termStart raftnode.TermStart, now time.Time, retention time.Dura
 // nowIgnoringJumps estimates the present as the start of this leader's term, plus the time that has really passed
 // since.
 //
-// The result is for comparison with time stamps of the given age. The clocks of two leaders may disagree, so the
-// estimate uses the clock of the leader that made those stamps.
-func nowIgnoringJumps(termStart raftnode.TermStart, stampAge time.Duration) time.Time {
+// The caller wants to find the requests that are older than retention. A request is stamped by the leader of its time,
+// and the clocks of two leaders may disagree. So the start of the term is read from the clock of whichever om was
+// leading one retention period ago.
+func nowIgnoringJumps(termStart raftnode.TermStart, retention time.Duration) time.Time {
 	startByOwnClock := termStart.At
 	startByPreviousLeader := termStart.Stamped // the last time stamp that the previous leader has logged
 	termAge := time.Since(startByOwnClock)     // by the monotonic clock, which does not jump
 
-	if stampedByPreviousLeader := stampAge > termAge; stampedByPreviousLeader {
+	if termAge < retention { // any request that is old enough is from before this term
 		return startByPreviousLeader.Add(termAge)
 	}
 	return startByOwnClock.Add(termAge)

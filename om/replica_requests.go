@@ -11,16 +11,18 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// replication answers requests for the replication manager.
-func (s *Server) replication(ctx context.Context, t *leaderState, req *ompb.Request) (_ *ompb.Response, err error) {
-	report := t.repair.Status() // of the last round; the answer to the requests that make no report of their own
+// answerReplication answers an administrator's request to the replication manager. Every answer includes a report.
+func (s *Server) answerReplication(ctx context.Context, leader *leaderState,
+	req *ompb.Request) (_ *ompb.Response, err error) {
+	// Only GetReplication makes its own report. The other requests get the report of the last repair round.
+	report := leader.repair.Status()
 	switch op := req.Op.(type) {
 	case *ompb.Request_GetReplication:
-		report, err = t.repair.Report(op.GetReplication)
+		report, err = leader.repair.Report(op.GetReplication)
 	case *ompb.Request_ControlReplication:
-		err = t.repair.Control(op.ControlReplication)
+		err = leader.repair.Control(op.ControlReplication)
 	case *ompb.Request_CloseContainerNow:
-		err = s.closeNow(ctx, t, op.CloseContainerNow.Container)
+		err = s.closeNow(ctx, leader, op.CloseContainerNow.Container)
 	}
 	if err != nil {
 		return nil, err
@@ -51,11 +53,13 @@ func (s *Server) reportBadReplica(ctx context.Context, leader *leaderState, req 
 		Str("reason", req.Reason).Msg("client reported a bad replica")
 	s.metrics.badReplicas.Inc()
 
-	if isFailedWrite := req.CloseContainer; !isFailedWrite {
+	isFailedRead := !req.CloseContainer // only writers ask to close the container
+	if isFailedRead {
 		leader.repair.ReportBadBlock(req.NodeId, req.Block)
 		return nil
 	}
-	// The repair comes after the closing. But the replica lacks a block either way, so report it even if closing fails.
+	// ReportFailedWrite wakes the repair, which needs the container closed, so it runs last. The replica lacks a block
+	// either way, so it runs even if closing fails.
 	defer leader.repair.ReportFailedWrite(container)
 	return s.ensureNotOpen(ctx, leader, container)
 }

@@ -28,9 +28,11 @@ type restoredStore struct {
 func (s *Server) lookUpRestore() restoredStore {
 	restored, _ := raftnode.Read(s.node, func(tx *table.Txn) restoredStore {
 		info := table.Restore.Get(tx, nil)
+		// A restore registers the backup itself as a pseudo datanode, which does not count here.
 		return restoredStore{RestoreInfo: info, hasNoDatanodesYet: !hasRealDatanode(tx) && info != nil}
 	})
-	// Each restore or recovery gives the metadata a new recovery id, so the current id may differ from the restore's.
+	// The recovery id changes whenever the metadata is rebuilt after a disaster, whether by a restore or otherwise. It
+	// tells callers whether that has happened again since the restore.
 	restored.currentRecovery = s.node.Identity().Recovery
 	return restored
 }
@@ -46,14 +48,16 @@ func hasRealDatanode(tx *table.Txn) bool {
 	return false
 }
 
-// hasJoinedRestoredStore reports whether this om's metadata comes directly from the restore of a whole store, and the
-// datanode has joined since. A restore drops all datanodes, so any registered datanode must have joined afterwards.
+// hasJoinedRestoredStore reports whether this store was restored from a backup, and the datanode has joined the current
+// version of its metadata.
 func (s *Server) hasJoinedRestoredStore(nodeID string) bool {
 	restored := s.lookUpRestore()
 	registered, err := s.isRegistered(nodeID)
 	if err != nil || !registered {
 		return false
 	}
+	// A restore drops all datanodes, so a registered datanode has joined afterwards. That proves nothing if another
+	// disaster recovery has made a newer version of the metadata since, because that version inherits the datanodes.
 	return restored.isLatestRecovery()
 }
 
@@ -70,9 +74,11 @@ func (r restoredStore) belongsToOriginal(hb *dnpb.Heartbeat) bool {
 	if r.RestoreInfo == nil { // never restored
 		return false
 	}
-	// Each disaster recovery gives the metadata a higher recovery id. This store has had the ids from that of its
-	// restore up to the current one, so a datanode with any other id has got it from the original.
-	return hb.Recovery < r.Recovery || hb.Recovery > r.currentRecovery
+	// Each disaster recovery gives the metadata a higher recovery id, which its datanodes take over. An id that this
+	// store has never had must come from the original.
+	firstOwnID := r.Recovery // assigned by the restore
+	lastOwnID := r.currentRecovery
+	return hb.Recovery < firstOwnID || hb.Recovery > lastOwnID
 }
 
 // conflictWithOriginal checks whether the original store, from whose backup this store was restored, may still be

@@ -24,12 +24,14 @@ func (s *Server) answerRevert(ctx context.Context, req *ompb.Request) (*ompb.Res
 	return &ompb.Response{Result: &ompb.Response_ReleasedLocks{ReleasedLocks: released}}, err
 }
 
-// changesSetting reports whether a request changes the settings of a bucket, or is a user's change of IAM.
+// changesSetting reports whether a request counts against its user's budget for changes of settings. That applies to
+// the settings of buckets, and to IAM.
 func changesSetting(req *ompb.Request) bool {
 	switch {
 	case req.GetSetBucket() != nil, req.GetChangeTargets() != nil, req.GetSetQuota() != nil:
 		return true
 	case req.GetChangeIam() != nil:
+		// The budget is that of the user who has signed the request at a gateway. Other changes of IAM are free.
 		return req.HasSigner()
 	}
 	return false
@@ -44,8 +46,9 @@ func (s *Server) chargeSettings(req *ompb.Request) error {
 	if _, leads := s.node.Leading(); !leads {
 		return nil // the proposal will fail with NotLeader and the leader's address
 	}
-	isDiskFull := s.space.isLow()
-	err := s.settings.Charge(req, time.Now(), isDiskFull)
+	// The history of settings takes space on om's disk, so a change costs more while that space is scarce.
+	isLowOnSpace := s.space.isLow()
+	err := s.settings.Charge(req, time.Now(), isLowOnSpace)
 	if err != nil && s.takesRightsAway(req) {
 		return nil
 	}

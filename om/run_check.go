@@ -156,10 +156,10 @@ func (s *Server) checkRecord() (*ompb.CheckRecord, error) {
 
 // runCheck runs one check, and records its result. step is called regularly with the progress, between 0 and 1, and can
 // end the check with an error.
-func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckStore,
+func (s *Server) runCheck(ctx context.Context, leader *leaderState, req *ompb.CheckStore,
 	step func(done float64) error) (*ompb.CheckReport, error) {
 	began := time.Now()
-	store := s.newCheckedStore(t)
+	store := s.newCheckedStore(leader)
 	defer store.close()
 	before, err := s.checkRecord()
 	if err != nil {
@@ -168,7 +168,7 @@ func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckSt
 	report, err := check.Run(ctx, store, check.Options{
 		ReadData: req.ReadData, Last: before.GetLast(),
 		Step: func(done float64) error {
-			if s.currentTerm() != t {
+			if s.currentTerm() != leader {
 				return ozerr.New(ozerr.NotLeader, "leadership changed during the check")
 			}
 			return errors.Join(step(done), ctx.Err())
@@ -180,12 +180,13 @@ func (s *Server) runCheck(ctx context.Context, t *leaderState, req *ompb.CheckSt
 	report.StartedNs = began.UnixNano()
 	report.FinishedNs = time.Now().UnixNano()
 	report.Progress = 1
-	// Errors in the metadata stop the deletion of blocks, which could otherwise destroy needed data. An operator can
-	// overrule that, either in this request or by having accepted the same errors before.
+	// check.Run sets DeletionsStopped if the metadata has errors, because deleting blocks could then destroy needed
+	// data. An operator can overrule that, either in this request or by having accepted the same errors before.
 	if req.ResumeDeletions || isAccepted(before.GetLast(), report, req) {
 		report.DeletionsStopped = false
 	}
-	t.lastCheck.Store(shorten(report))
+	// The caller gets all findings. The leader keeps only the first few, as the record in the metadata does.
+	leader.lastCheck.Store(shorten(report))
 	s.recordCheck(ctx, report)
 	return report, nil
 }

@@ -82,8 +82,10 @@ func (s *Server) wholeStoreBackupPart(ctx context.Context, req *ompb.GetBackup) 
 const needsFullBackup = "none"
 
 // incrementalBackup returns the entries of the raft log that follow the caller's previous backup of the metadata. That
-// backup ends at the index req.Have, in the term req.Term.
+// backup ends at the index req.Have, in the term req.Term. If it cannot be continued, the result is an empty part with
+// the special id needsFullBackup.
 func (s *Server) incrementalBackup(req *ompb.GetBackup) (*ompb.BackupPart, error) {
+	// changesErr is handled further down, because it does not matter if a full backup is needed anyway.
 	changes, lastIndex, lastTerm, changesErr := s.node.Changes(req.Node, req.Have, req.Term)
 
 	// A disaster recovery gives the metadata a new identity, and a backup cannot be continued across it. Read the

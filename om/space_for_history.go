@@ -18,8 +18,10 @@ func (s *Server) newHistory() *history.Service {
 // freeSpace measures the space on om's disk and on the datanodes. These figures decide whether past versions have to be
 // evicted. The result's Capacity is 0 if the space on the datanodes is unknown.
 func (s *Server) freeSpace() (result history.Space) {
-	takenByOtherPrograms := s.sampleMetadataDisk()
-	result.Metadata, result.MetadataFull = s.space.freeBeyondReserve(takenByOtherPrograms)
+	// Space that other programs have only just taken may soon come back, whereas an eviction is final. So that space
+	// still counts as free.
+	recentlyTakenByOthers := s.sampleMetadataDisk()
+	result.Metadata, result.MetadataFull = s.space.freeBeyondReserve(recentlyTakenByOthers)
 	leader := s.currentTerm()
 	if leader == nil {
 		return result
@@ -60,13 +62,15 @@ func (s *Server) addDatanodeSpace(result *history.Space, leader *leaderState, no
 	result.Free = current.Free
 	result.Margin = current.Margin // what full disks must get back before they accept uploads again
 
+	// Other programs share the disks. What they have held for long is kept apart from what they may soon give back.
 	heldByOthers, recentlyTakenByOthers := s.spaceOfOtherPrograms(leader, nodes, current)
 	result.Foreign = heldByOthers
 	result.Taken = recentlyTakenByOthers
 
 	// Recent writes are inferred from how the free space has fallen since earlier measurements. That includes the
 	// writes of other programs, so subtract those to get the store's own.
-	writtenByAll := leader.blocks.RecentlyWritten(current.Usable)
+	freeAndCapacity := current.Usable
+	writtenByAll := leader.blocks.RecentlyWritten(freeAndCapacity)
 	if writtenByAll > recentlyTakenByOthers {
 		result.Written = writtenByAll - recentlyTakenByOthers
 	}
@@ -88,10 +92,11 @@ func (s *Server) spaceOfOtherPrograms(leader *leaderState, nodes []fleet.Status,
 	return heldForLong, takenRecently
 }
 
-// expectedSpace returns an upper bound on the bytes that may become free soon. A writer that cannot get blocks uses it
-// to decide whether to wait or to fail. arrivalIndex is the raft index at which the writer began to wait.
+// expectedSpace estimates how many bytes may become free soon. A writer that cannot get blocks uses the estimate to
+// decide whether to wait or to fail. arrivalIndex is the raft index at which the writer began to wait.
 //
 // Space becomes free in two background steps: om evicts past versions, and the datanodes then delete their blocks.
+// Normally only the bytes that have passed the first step count.
 func (s *Server) expectedSpace(leader *leaderState, arrivalIndex uint64) uint64 {
 	if leader.lastCheck.Load().GetDeletionsStopped() {
 		return 0 // a check has found errors in the metadata, so no blocks are being deleted
@@ -108,7 +113,8 @@ func (s *Server) expectedSpace(leader *leaderState, arrivalIndex uint64) uint64 
 		return 0
 	}
 	if measured.Free == 0 && !isEvictionDone {
-		// With no space left at all, the eviction will free what it can. Nobody knows yet how much that is.
+		// With no space left at all, the eviction will free what it can. Nobody knows yet how much that is, so keep the
+		// writer waiting with the highest possible figure.
 		return measured.Capacity
 	}
 	return measured.AwaitingDeletion

@@ -272,9 +272,10 @@ func (s *Server) describeForeignNodes(leader *leaderState, facts *status.Facts) 
 	restored := s.lookUpRestore()
 	for _, node := range s.foreign.list() {
 		name := describeNode(node.Node)
+		// Each recovery of the metadata raises the recovery id.
 		isFromBeforeRecovery := node.ClusterId == own.Cluster && node.Recovery < own.Recovery
-		// A store that was restored from a backup never adopts datanodes of the original store, because it would delete
-		// the blocks that were written after the backup.
+		// If the data was restored from a backup too, this store is a separate copy. It must not adopt the original
+		// store's datanodes, because it would delete the blocks that they received after the backup.
 		isAdoptable := isFromBeforeRecovery && !restored.belongsToOriginal(node.Heartbeat)
 		if isAdoptable {
 			facts.Unadopted = append(facts.Unadopted, name)
@@ -282,7 +283,7 @@ func (s *Server) describeForeignNodes(leader *leaderState, facts *status.Facts) 
 			facts.Foreign = append(facts.Foreign, fmt.Sprintf("%s: %v", name, identityOf(node.Heartbeat)))
 		}
 	}
-	facts.NotServingErr = s.checkDatanodesFollow() // such datanodes may keep this om from serving clients
+	facts.NotServingErr = s.checkMetadataConfirmed() // such datanodes may keep this om from serving clients
 }
 
 // describeOMs adds to facts the state of each om, as a probe has just found it.

@@ -86,8 +86,9 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 	case *ompb.Request_GetGroup:
 		return s.answerGetGroup(op.GetGroup)
 	case *ompb.Request_GetBackup:
-		// Do not back up metadata that the datanodes may have abandoned. The result would pass for the newest backup.
-		if err := s.checkDatanodesFollow(); err != nil {
+		// After a disaster recovery, the datanodes may have moved on to another version of the metadata. A backup of
+		// this om's obsolete version would then pass for the newest backup.
+		if err := s.checkMetadataConfirmed(); err != nil {
 			return nil, err
 		}
 		return s.getBackup(ctx, op.GetBackup)
@@ -97,7 +98,8 @@ func (s *Server) dispatch(ctx context.Context, req *ompb.Request) (*ompb.Respons
 		return s.changeGroup(ctx, op.ChangeGroup)
 	}
 
-	// Metadata that does not match the data on the datanodes would tell clients that existing objects are gone.
+	// Clients need a stricter check than backups, which also detects lost metadata. With the wrong metadata, om would
+	// tell them that existing objects are gone.
 	if err := s.checkMetadata(req); err != nil {
 		return nil, err
 	}
@@ -120,12 +122,14 @@ func (s *Server) answerGetGroup(req *ompb.GetGroup) (resp *ompb.Response, err er
 	info.Damage = damage
 	// After a recovery of the metadata, the datanodes keep obeying the old oms until this om takes them over (adopts
 	// them). Unadopted tells the operator that this step is still missing.
-	info.Unadopted = info.Recovery != 0 && s.checkDatanodesFollow() != nil
+	info.Unadopted = info.Recovery != 0 && s.checkMetadataConfirmed() != nil
 	return resp, nil
 }
 
 // answerClient answers a request that is not about the group of oms.
 func (s *Server) answerClient(ctx context.Context, req *ompb.Request) (*ompb.Response, error) {
+	// A few operations have a handler of their own. A few others have a field that clients must not set; if they pass
+	// that check, they go on like any other request.
 	switch op := req.Op.(type) {
 	case *ompb.Request_GetSecret:
 		return s.secrets.Answer(ctx, req)
@@ -152,6 +156,8 @@ func (s *Server) answerClient(ctx context.Context, req *ompb.Request) (*ompb.Res
 			return nil, ozerr.New(ozerr.PermissionDenied, "only the metadata server itself sets sealed secrets")
 		}
 	}
+	// Route by the kind of operation. Ordinary reads and changes are counted as a sign of load, so that a running
+	// consistency check can slow down for them.
 	switch req.Operation().GetKind() {
 	case ompb.Operation_INTERNAL:
 		return nil, ozerr.New(ozerr.PermissionDenied, "only the metadata server itself may send this request")
@@ -189,7 +195,7 @@ func (s *Server) answerAsLeader(ctx context.Context, req *ompb.Request) (*ompb.R
 	case *ompb.Request_ReportBadReplica:
 		return &ompb.Response{}, s.reportBadReplica(ctx, leader, op.ReportBadReplica)
 	case *ompb.Request_GetReplication, *ompb.Request_ControlReplication, *ompb.Request_CloseContainerNow:
-		return s.replication(ctx, leader, req)
+		return s.answerReplication(ctx, leader, req)
 	case *ompb.Request_ListMissingObjects:
 		return leader.repair.MissingObjects(ctx, op.ListMissingObjects)
 	case *ompb.Request_GetStatus:

@@ -95,6 +95,7 @@ func Start(t testing.TB, options ...Option) *Cluster {
 		t.Log(warning)
 	}
 	if o.Conf.IsSet("mini.log.level") {
+		// The level matters only if the option Log has replaced the silent default logger.
 		o.Log = o.Log.Level(daemon.LogLevel(o.Conf))
 	}
 	c, err := standalone.Start(t.Context(), o)

@@ -100,7 +100,8 @@ func (g *gateway) takeConnectionShare(r *request.Request) (leave func(), err err
 // The signature cannot be verified without the body, so the caller is still anonymous. While its body arrives, the
 // request therefore counts towards the share of the connections that anonymous callers may occupy.
 func (g *gateway) readIAMBody(w http.ResponseWriter, r *request.Request) ([]byte, error) {
-	// Only a request with a short body is counted here. All others were counted before their handler was called.
+	// gateway.perform has already counted a request with a long body. It leaves short requests to this function,
+	// because they get a second chance if the share is used up.
 	if isShortIAMRequest(r) {
 		release, err := g.takeConnectionShare(r)
 		if err == nil {
@@ -119,11 +120,12 @@ func (g *gateway) reserveIAMResponseMemory(r *request.Request, action string) er
 	if !iam.Lists(action) { // only listings have large responses
 		return nil
 	}
-	// The reservation for a long body is enough for a listing. Keep that reservation: Admit would release it first, and
-	// the body would stay in memory unaccounted for during the wait.
+	// A request holds one reservation at a time. If the reservation for its body is as large as an ordinary listing
+	// needs, make do with it. Replacing it would leave the body in memory unaccounted for while Admit waits.
 	if bodyMemory(r) >= frontend.ListingMemory {
 		return nil
 	}
+	// IAM's listings can contain whole documents. ReportMemory is the estimate for responses of that kind.
 	return g.admission.Admit(r.Context(), r.Writer, frontend.Demand{Bytes: g.admission.ReportMemory()})
 }
 

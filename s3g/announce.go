@@ -47,6 +47,8 @@ func (s *Server) sendAnnouncement(ctx context.Context, announcement client.Annou
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
+	// Report two kinds of trouble with master keys: keys that requests could not use, and a key file that has changed
+	// so that a restart would lose a key.
 	announcement.FailingKeys = s.gateway.encryption.MissingKeys()
 	announcement.KeyFileChanged = s.gateway.encryption.FileLacksKeys()
 	announcement.RootName, announcement.RootPasswordChanged = s.gateway.access.IAM.RootPasswordChange()

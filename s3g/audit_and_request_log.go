@@ -33,7 +33,7 @@ func (g *gateway) audit(outcome *request.Outcome) {
 	}
 	r := outcome.Request
 	// Operations such as CORS preflights are recorded only if they have led to a permission check.
-	if outcome.Verdict == nil && g.auditedOnlyIfDecided[r.Op] {
+	if outcome.Verdict == nil && g.auditedOnlyIfAccessChecked[r.Op] {
 		return
 	}
 
@@ -52,7 +52,7 @@ func (g *gateway) audit(outcome *request.Outcome) {
 	}
 
 	log := g.auditLog
-	if g.auditsAtAnyLevel(&record) {
+	if g.shouldOverrideLogLevel(&record) {
 		log = log.Level(zerolog.InfoLevel)
 	}
 	record.write(log.Info())
@@ -101,9 +101,10 @@ func (a *auditRecord) write(event *zerolog.Event) {
 		Str("remote", r.Remote()).Str("request_id", r.ID).Msg("audit")
 }
 
-// auditsAtAnyLevel reports whether a record is important enough to be written even if the log level hides the audit
-// log. That is the case for administrative operations and, up to a rate limit, for the denied requests of users.
-func (g *gateway) auditsAtAnyLevel(record *auditRecord) bool {
+// shouldOverrideLogLevel reports whether the caller should override the log level to make sure that a record is
+// written. Administrative operations get the override. Denied requests of users get it only if the level would hide
+// them, and only up to a rate limit.
+func (g *gateway) shouldOverrideLogLevel(record *auditRecord) bool {
 	if record.isRefusedWithoutCredentials() { // internet scanners would fill the log with these
 		return false
 	}
@@ -195,8 +196,8 @@ func (g *gateway) noteUse(o *request.Outcome) {
 	}
 }
 
-// logRequest writes a line of the access log. With AccessLog, or at debug level, it logs every
-// request, otherwise only server errors, whose repetitions the logger counts.
+// logRequest logs a finished request. A failure of the store is logged as a warning. Other requests are logged at info
+// level if the access log is enabled, and otherwise at debug level.
 func (g *gateway) logRequest(o *request.Outcome) {
 	r := o.Request
 	w := o.Response

@@ -136,8 +136,8 @@ func FromConf(settings *conf.Config) (cfg Config, err error) {
 
 	// The status warns about running without authentication (open mode), unless the operator has accepted that.
 	cfg.OpenModeAccepted = settings.AcceptsOpenMode()
-	// In open mode or with the default password, any web page could use the store. The default CORS rules then apply
-	// only to local pages.
+	// Without authentication, or with the well-known default password, any website could use the store through a
+	// visitor's browser. So allow cross-origin requests only from local pages, unless the operator has listed origins.
 	cfg.LocalPagesOnly = cfg.admitsAnybody() && !settings.IsSet("mini.s3g.cors.origins")
 
 	for i, domain := range cfg.Domains {

@@ -51,18 +51,18 @@ type gateway struct {
 	metrics    *metrics
 	optionalServices
 
-	routes               []route
-	routeOf              map[string]*route // by operation
-	subresources         map[string]bool
-	auditedOnlyIfDecided map[string]bool // operations that the audit log records only if there was a decision
-	router               *router
-	endpoints            []request.Endpoint
-	afterResponse        []func(*request.Outcome) // called after each response
-	admission            *frontend.Admission
-	health               *health
-	console              *console.Console
-	denialLogLimit       *frontend.FailureLog // requests of users
-	strangerLogLimit     *frontend.FailureLog // unauthenticated requests
+	routes                     []route
+	routeOf                    map[string]*route // by operation
+	subresources               map[string]bool
+	auditedOnlyIfAccessChecked map[string]bool // operations that the audit log records only if there was a decision
+	router                     *router
+	endpoints                  []request.Endpoint
+	afterResponse              []func(*request.Outcome) // called after each response
+	admission                  *frontend.Admission
+	health                     *health
+	console                    *console.Console
+	denialLogLimit             *frontend.FailureLog // requests of users
+	strangerLogLimit           *frontend.FailureLog // unauthenticated requests
 
 	proxyWarning sync.Once
 }
@@ -113,7 +113,7 @@ func newGateway(cfg Config, base storage.Store, metrics *metrics, log zerolog.Lo
 func (g *gateway) buildRouteTable() {
 	g.routes = g.allRoutes()
 	g.routeOf = map[string]*route{}
-	g.auditedOnlyIfDecided = map[string]bool{} // filled by setUpAuthentication
+	g.auditedOnlyIfAccessChecked = map[string]bool{} // filled by setUpAuthentication
 	for i := range g.routes {
 		route := &g.routes[i]
 		g.metrics.add(route.op)
@@ -138,23 +138,25 @@ func (g *gateway) setUpAuthentication(route *route) {
 	if route.identify == nil {
 		// An ordinary route verifies the S3 signature, and all its requests are audited.
 		route.identify = g.access.Authenticate
-		g.auditedOnlyIfDecided[route.op] = false
+		g.auditedOnlyIfAccessChecked[route.op] = false
 	} else {
 		// The route is public, or identifies callers in its own way. A request is audited only if it gets as far as a
 		// decision about permissions.
-		g.auditedOnlyIfDecided[route.op] = true
+		g.auditedOnlyIfAccessChecked[route.op] = true
 	}
 }
 
 // ServeHTTP responds to an S3 request, or to a request for the web console.
 func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	b := g.admission.NewBody(w, r)
+	// Any request can come with a body, even one for the console or a health check. Many clients read the response only
+	// after they have sent that body, so Finish drains what the handler has left unread.
+	body := g.admission.NewBody(w, r)
 	if page := g.consolePage(r); page != nil {
 		page.ServeHTTP(w, r)
 	} else if !g.serveHealth(w, r) {
-		g.serveRequest(w, r, b)
+		g.serveRequest(w, r, body)
 	}
-	b.Finish()
+	body.Finish()
 }
 
 // serveRequest serves one API request, and surrounds it with what all requests need: an id, a trace, an error response,
@@ -245,8 +247,9 @@ func (g *gateway) perform(w http.ResponseWriter, r *request.Request, route *rout
 		return err
 	}
 
-	// The limits are per user, but the user of an IAM request is unknown until the body has been read. If that body is
-	// short, the handler reads it first, and then applies the limits itself.
+	// The limits are per user, but an IAM request is anonymous until its body has been read. A short body needs no
+	// memory reservation, so serveIAM reads it first, and then applies the real user's limits. A long body does need a
+	// reservation, and is charged here to the anonymous callers.
 	if !isShortIAMRequest(r) {
 		release, err := g.takeConnectionShare(r)
 		if err != nil {
@@ -292,11 +295,11 @@ func (g *gateway) checkImplemented(r *request.Request, route *route) error {
 // authorizeWithRechecks authorizes r, and installs two hooks that check the caller's rights again if the body is slow.
 // Without them, a client could hold a request open until long after its rights were revoked.
 func (g *gateway) authorizeWithRechecks(r *request.Request, route *route, resource *request.Resource) error {
-	// The hooks repeat only the checks that the request has passed so far, and this shared variable tells them how far
-	// it has got. They can already run during authorize, which reads some bodies before it decides.
+	// The hooks must repeat only the checks that the request has already passed. They can run before the operation is
+	// allowed, because authorize reads some bodies in order to decide. So they read this variable on every call.
 	operationAllowed := false
 	if g.cfg.Secure {
-		// Revoked is polled while the body arrives. It works on copies, so as not to disturb the running handler.
+		// Revoked is called from time to time while the body arrives. It gets copies, so as not to disturb the handler.
 		r.Revoked = func(r *request.Request) error { return g.access.Revoked(*r, *resource, operationAllowed) }
 		// Confirm runs at the end of the body, and brings r and resource up to date.
 		r.Confirm = func(r *request.Request) error { return g.access.Confirm(r, resource, operationAllowed) }
@@ -305,7 +308,8 @@ func (g *gateway) authorizeWithRechecks(r *request.Request, route *route, resour
 	if err := g.authorize(r, route, resource); err != nil {
 		return err
 	}
-	if route.authorizedByGateway() { // for other routes, authorize has checked nothing that could be repeated
+	// From now on the hooks recheck the permission for the operation too, provided that authorize has checked it.
+	if route.authorizedByGateway() {
 		operationAllowed = true
 	}
 	return nil
@@ -344,7 +348,7 @@ func (g *gateway) finish(o *request.Outcome) {
 		if p != http.ErrAbortHandler { //nolint:errorlint // the value net/http compares
 			g.log.Error().Str("request_id", r.ID).Str("op", r.Operation()).Interface("panic", p).
 				Bytes("stack", debug.Stack()).Msg("panic in a request handler")
-			g.sendError(w, r, s3err.InternalError)
+			g.sendError(w, r, s3err.InternalError) // if the response has begun, this only records the failure
 		}
 	}
 	o.Took = time.Since(r.Start)

@@ -64,14 +64,16 @@ func (g *gateway) serveIAM(w http.ResponseWriter, r *request.Request, _ *request
 	if err != nil {
 		return err
 	}
-	r.Writer.KeepMemory(2 * int64(len(body))) // the body and its parsed form stay in memory until the response ends
+	// The body and its parsed form stay in memory until the response ends. KeepMemory reserves nothing. It only says
+	// how much of the request's reservation must not be released before then.
+	r.Writer.KeepMemory(2 * int64(len(body)))
 
 	// If authentication fails, the request goes on as anonymous until respondToIAM reports the error.
 	bodyHash := sha256.Sum256(body)
 	authErr := g.access.AuthenticateQuery(r, hex.EncodeToString(bodyHash[:]))
 
-	// Connections and memory are limited per user. For a request with a short body, both limits were postponed until
-	// after authentication, so that a real user does not queue behind anonymous callers.
+	// Connections and memory are limited per user. gateway.perform skips both limits for a short body, so that a real
+	// user does not queue behind anonymous callers. Apply them now that the user is known.
 	if isShortIAMRequest(r) {
 		release, err := g.takeConnectionShare(r)
 		if err != nil {

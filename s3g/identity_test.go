@@ -88,7 +88,7 @@ func (w *world) administrator(t *testing.T) conformance.Signer {
 	if _, err := dir.CreateUser(t.Context(), iam.Identity{Name: "admin"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := dir.AttachPolicies(t.Context(), iam.User, "admin", administratorAccess); err != nil {
+	if err := dir.SetAttachedPolicies(t.Context(), iam.User, "admin", administratorAccess); err != nil {
 		t.Fatal(err)
 	}
 	return conformance.Signer{AccessKey: "admin", Secret: w.cluster.Secret(t, "admin")}
@@ -549,7 +549,7 @@ func BenchmarkIdentities(b *testing.B) {
 	if _, err := dir.CreateUser(b.Context(), iam.Identity{Name: "member"}); err != nil {
 		b.Fatal(err)
 	}
-	if err := dir.AttachPolicies(b.Context(), iam.User, "member", "arn:aws:iam::aws:policy/IAMFullAccess", "arn:aws:iam::aws:policy/AmazonS3FullAccess"); err != nil {
+	if err := dir.SetAttachedPolicies(b.Context(), iam.User, "member", "arn:aws:iam::aws:policy/IAMFullAccess", "arn:aws:iam::aws:policy/AmazonS3FullAccess"); err != nil {
 		b.Fatal(err)
 	}
 	body := strings.Repeat("x", 4096)

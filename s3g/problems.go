@@ -57,7 +57,8 @@ func (s *Server) name() string {
 	return net.JoinHostPort(cmp.Or(s.cfg.Hostname, host), port)
 }
 
-// ip tells apart gateways with the same name. It is "" if the gateway listens on all addresses, or on 127.0.0.1.
+// ip returns the IP address on which the gateway listens, which serves to tell apart gateways with the same name. It
+// returns "" for the wildcard address and for 127.0.0.1, which any gateway might use.
 func (s *Server) ip() string {
 	host, _, _ := net.SplitHostPort(cmp.Or(s.HTTPSAddr(), s.HTTPAddr()))
 	ip := net.ParseIP(host)
@@ -152,8 +153,10 @@ func (s *Server) expiringKeys(ctx context.Context, now time.Time) []problems.Fou
 	defer cancel()
 	const anyVersion = 0 // a state that is a few seconds old will do
 	state, err := s.gateway.access.IAM.Directory().State(ctx, anyVersion)
-	if err != nil { // om does not respond, and would not take the report
-		return s.lastExpiringKeys // the previous result
+	if err != nil {
+		// om does not respond. Repeat the result that reportProblems saved last time, so that the outage does not look
+		// like a change of the problem.
+		return s.lastExpiringKeys
 	}
 	p := problems.Found{Kind: problems.AccessKeysExpiring}
 	for _, k := range state.ExpiringAccessKeys(now) {

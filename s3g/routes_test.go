@@ -176,7 +176,7 @@ func TestRoutesHaveActions(t *testing.T) {
 		case r.public != (r.op == "CORSPreflight" || r.subresource == "ozone-signin"): // the latter gives no rights
 			t.Errorf("%s is public: %t", r.op, r.public)
 		case r.public:
-		case g.auditedOnlyIfDecided[r.op] && r.handlerAuthorizes == "" && r.op != "GetMetrics":
+		case g.auditedOnlyIfAccessChecked[r.op] && r.handlerAuthorizes == "" && r.op != "GetMetrics":
 			t.Errorf("%s skips authentication, and its handler does not decide", r.op)
 		case r.action == "s3:ListAllMyBuckets", strings.HasPrefix(r.action, "admin:"): // only identity policies can name these
 		case !authz.Action(r.action):

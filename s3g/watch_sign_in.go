@@ -28,7 +28,11 @@ func (s *Server) watchSignIn(ctx context.Context) {
 			err := s.gateway.access.IAM.RecordSecrets(ctx)
 			secretsRecorded = err == nil // a failure is retried in the next round
 		}
+		// The previous result lets the probe warn only once for each outage.
 		signOnFailing = s.probeSignOn(ctx, signOnFailing)
+
+		// Gateways compare root passwords by the time of their last change, and it takes RecordSecrets to detect a
+		// change. Once the passwords agree, they are compared again only if IAM sees another password in use.
 		if secretsRecorded && s.shouldCompareRootPasswords(ctx, passwordsAgree) {
 			passwordsAgree = s.compareRootPasswords(ctx)
 		}

@@ -118,7 +118,10 @@ func (c *Cluster) chooseLayout() (err error) {
 	return err
 }
 
+// start starts the store (om and the datanodes), runs the optional Prepare hook, and finally opens the S3 gateway to
+// clients.
 func (c *Cluster) start(ctx context.Context) error {
+	// Secure mode refuses a binary that was built without our patch of badger, om's database.
 	if err := om.CheckBuild(c.Secure()); err != nil {
 		return err
 	}

@@ -72,8 +72,8 @@ func (c *Cluster) closeDatanode(d *datanode.Server) error {
 // datanodeName returns the name of datanode number i, counted from 1.
 func datanodeName(i int) string { return fmt.Sprintf("datanode-%d", i) }
 
-// countDatanodes returns the number of datanodes to start in dir: at least want, and all existing ones.
-func (c *Cluster) countDatanodes(dir string, want int) (int, error) {
+// numDatanodesToStart returns the number of datanodes to start in dir: at least want, and all existing ones.
+func (c *Cluster) numDatanodesToStart(dir string, want int) (int, error) {
 	n := 0
 	for ; n < maxDatanodes; n++ {
 		if _, err := os.Stat(filepath.Join(dir, datanodeName(n+1))); errors.Is(err, os.ErrNotExist) {

@@ -104,6 +104,9 @@ func (s *diskStore) gatewayConfig() (gateway.Config, error) {
 	if err != nil {
 		return cfg, err
 	}
+	// The operator may have moved the master keys from their key file into the settings. The disks then still hold
+	// backups of that file, next to the data that the keys protect. Only cfg shows which keys have moved, so delete the
+	// backups here.
 	if err := s.set.DropMasterKeyCopies(context.Background(), cfg.ClusterKeys); err != nil {
 		s.c.opts.Log.Warn().Err(err).Msg("could not delete the copy of a master key; the next start tries again")
 	}
@@ -158,13 +161,15 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// reconcileDatanodes stops the datanodes of disks that are gone, and starts the datanodes of new disks. A
-// datanode starts only after its predecessor at the same path has stopped.
+// reconcileDatanodes brings the running datanodes in line with the disks. It notifies the datanodes of disks that have
+// gone out of use, and starts datanodes on the disks that have none.
 func (s *diskStore) reconcileDatanodes() {
 	for path, r := range s.running {
 		if r.disk.Ended() != nil {
-			r.diskFailed() // stops the datanodes, unless the disk is only read-only
+			r.diskFailed() // the datanodes stop or, if the disk can still be read, serve only reads
 		}
+		// The entry stays until the datanodes have closed. Until then, it keeps the loop below from starting new ones
+		// at the same path.
 		if isClosed(r.closed) {
 			delete(s.running, path)
 		}
@@ -183,10 +188,11 @@ func (s *diskStore) reconcileDatanodes() {
 // startOn starts the datanodes of a disk in the background, and registers them in s.running. readOnly says that the
 // disk is already known to refuse writes.
 func (s *diskStore) startOn(disk *disks.Disk, readOnly bool) {
-	logName := s.datanodeNameFor(disk.Path)
+	datanodeName := s.datanodeNameFor(disk.Path) // for the log
 
-	// A datanode gets separate signals for "stop" and "your disk has failed". They differ for a disk that has only
-	// turned read-only: superviseDatanode then keeps the datanode serving reads until the stop.
+	// A failed disk may still be readable, so a datanode winds down in two stages, each with its context. It works
+	// normally until the disk fails. After that it serves reads, if it can, until it is stopped. A stop ends both
+	// stages.
 	untilStopped, stop := context.WithCancel(context.Background())
 	untilDiskFails, signalDiskFailure := context.WithCancel(untilStopped)
 	servers := &diskServers{
@@ -198,7 +204,7 @@ func (s *diskStore) startOn(disk *disks.Disk, readOnly bool) {
 		closed:     make(chan struct{}),
 	}
 	s.running[disk.Path] = servers
-	go s.runDatanodes(untilStopped, untilDiskFails, servers, logName) // stopDatanodes waits for servers.closed
+	go s.runDatanodes(untilStopped, untilDiskFails, servers, datanodeName) // stopDatanodes waits for servers.closed
 }
 
 // datanodeNameFor returns the name that the datanode at a path has in logs and metrics, such as "datanode-3". Paths are
@@ -235,7 +241,7 @@ func (s *diskStore) runDatanodes(untilStopped, untilDiskFails context.Context, s
 // disk has one datanode, unless its folder used to be a whole store with several.
 func (s *diskStore) openEachDatanode(servers *diskServers, logName string, onOpened func(*datanode.Server)) error {
 	const atLeast = 1
-	count, err := s.c.countDatanodes(servers.disk.Path, atLeast)
+	count, err := s.c.numDatanodesToStart(servers.disk.Path, atLeast)
 	if err != nil {
 		return err
 	}
@@ -259,8 +265,9 @@ func (s *diskStore) superviseDatanode(untilStopped, untilDiskFails context.Conte
 	case <-untilDiskFails.Done():
 	}
 
-	// A disk that has only turned read-only can still deliver its data. For any other disk, this returns at once.
-	s.serveReads(untilStopped, disk, node)
+	// A disk that has only turned read-only can still deliver its data, so put off closing its datanode. After a stop,
+	// or any other kind of failure, this call returns at once.
+	s.serveWhileReadOnly(untilStopped, disk, node)
 
 	err := s.c.closeDatanode(node)
 	if err != nil && disk.Ended() == nil { // on a disk that has failed, an error is to be expected
@@ -309,19 +316,21 @@ func (s *diskStore) stopDatanodes() error {
 	return nil
 }
 
-// recordNodes writes the ids of the datanodes to the labels, so that they are known when a disk is lost.
+// recordNodes saves the cluster's id and the ids of each disk's datanodes in the labels, the files on every disk that
+// describe the store. When a disk is lost, the other disks then still tell which datanodes it had.
 func (s *diskStore) recordNodes(ctx context.Context) error {
-	cluster, err := s.leader.Cluster(ctx)
+	clusterID, err := s.leader.Cluster(ctx)
 	if err != nil {
 		return err
 	}
 	nodes := map[string][]string{}
 	for _, r := range s.running {
-		if isClosed(r.started) && r.nodes != nil {
+		startupIsOver := isClosed(r.started)
+		if startupIsOver && r.nodes != nil { // nodes is nil if the startup has failed
 			nodes[r.disk.ID()] = r.nodes
 		}
 	}
-	return s.set.SetNodes(ctx, cluster, nodes)
+	return s.set.SetNodes(ctx, clusterID, nodes)
 }
 
 // troubles returns a line for each disk or folder that is not used, except those that were removed on purpose.

@@ -105,8 +105,8 @@ func nameDisks(work *ompb.Work, status disks.Status) {
 	}
 }
 
-// reason returns a few words for the operator on why a disk cannot be used.
-func reason(trouble error) string {
+// briefReason returns a few words for the operator on why a disk cannot be used.
+func briefReason(trouble error) string {
 	// ErrInUse blames another process for holding the folder's lock. But the holder may be this very server, which
 	// cannot release its earlier lock while the disk hangs.
 	if errors.Is(trouble, dirlock.ErrInUse) {
@@ -124,18 +124,19 @@ func describeDisk(d disks.Info, nodes []client.NodeInfo) *ompb.StoreDisk {
 	disk := &ompb.StoreDisk{Id: d.ID, Path: d.Path, State: client.DiskOK, Journal: d.Journal,
 		CapacityBytes: d.Capacity, FreeBytes: d.Free}
 	switch {
-	case d.ID == "":
+	case d.ID == "": // the folder is not part of the store, and Trouble always says why
 		disk.State = client.DiskUnused
 		disk.Reason = d.Trouble.Error()
 	case d.Trouble != nil:
 		disk.State = client.DiskLost
-		disk.Reason = reason(d.Trouble)
+		disk.Reason = briefReason(d.Trouble)
 	case isLeaving(d, nodes):
 		disk.State = client.DiskLeaving
 	}
 	// The datanodes of one disk each have their own data, but share the free space. So only the used bytes add up.
 	for _, n := range nodesOf(d, nodes) {
-		if d.Trouble == nil && n.Capacity > 0 {
+		hasReportedSpace := n.Capacity > 0
+		if d.Trouble == nil && hasReportedSpace {
 			disk.UsedBytes += n.Used
 			disk.FreeBytes = n.Remaining
 		}
@@ -185,7 +186,7 @@ func diskLinesByState(status disks.Status, descriptions []*ompb.StoreDisk) map[s
 		info := status.Disks[i]
 		var line string
 		switch {
-		case disk.Reason == "": // the disk works
+		case disk.Reason == "": // the disk works, but a report may still name it, for example as leaving
 			line = disk.Path
 		case sharesPath(info, status.Disks):
 			// The report will advise "ozone admin disk replace OLD NEW". OLD is normally a path, but this path is

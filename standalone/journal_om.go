@@ -99,10 +99,12 @@ func (p *journalOM) keepRunning(ctx context.Context, started chan<- error) {
 	})
 
 	err := p.runWithRestarts(ctx, onReady, hasBeenReady.Load)
-	if errors.Is(err, ErrMetadataRefused) { // this can also happen after the startup, so stop the whole server
+	if errors.Is(err, ErrMetadataRefused) {
+		// om refuses metadata that is older than the data on the disks. This can also happen after the startup, when
+		// nobody reads started, so stop the whole server.
 		err = errMetadataTooOld(err)
 		p.c.fail(err)
-		if ctx.Err() != nil {
+		if ctx.Err() != nil { // a refusal is the only error that runWithRestarts returns even after ctx has ended
 			return
 		}
 	}
@@ -216,7 +218,8 @@ func (p *journalOM) settings(tables tablesLocation) (*conf.Config, error) {
 // connect lets a newly launched om process read and write the journal over links, the sockets that it shares with this
 // process. When that om reports that it is ready, connect routes the clients' requests to it, and calls onReady.
 //
-// After disconnect has returned, the om gets no more requests, and cannot write to the journal.
+// tables is the folder of that om's database. After disconnect has returned, the om gets no more requests, and cannot
+// write to the journal.
 func (p *journalOM) connect(links []net.Conn, tables tablesLocation, onReady func()) (disconnect func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	handleReady := func(rpcAddress, webAddress string) error {
@@ -240,7 +243,8 @@ func (p *journalOM) connect(links []net.Conn, tables tablesLocation, onReady fun
 	return func() {
 		cancel()
 		serving.Wait()
-		p.switchTo("", "", tables) // no addresses until the next om is ready
+		const noAddress = "" // requests have nowhere to go until the next om is ready
+		p.switchTo(noAddress, noAddress, tables)
 	}
 }
 

@@ -49,7 +49,8 @@ func showFormerDisksAsLeaving(rows []*ompb.StoreDisk, status disks.Status, nodes
 		}
 	}
 
-	// Add a row for each needed disk whose path is not in the table.
+	// A needed disk that is no longer mounted has no row yet, so add one with its old path. This goes by the path
+	// alone, so a disk that has moved is listed under both paths.
 	for _, former := range stillNeeded {
 		if !slices.ContainsFunc(rows, func(row *ompb.StoreDisk) bool { return row.Path == former.Path }) {
 			rows = append(rows, &ompb.StoreDisk{Path: former.Path, State: client.DiskLeaving, Reason: notRebuilt})

@@ -122,12 +122,12 @@ func (m *clusterMember) obtainRole(ctx context.Context, decision machines.Decisi
 // startServers starts the om and the datanodes. None of them waits for the other machines.
 func (m *clusterMember) startServers() {
 	c := m.c
-	c.background(m.set.Run)
-	if m.om.id != "" {
+	c.background(m.set.Run)                // notices disks that fail, return or are replaced
+	if hostsOM := m.om.id != ""; hostsOM { // only three machines of a cluster do
 		c.background(m.om.keepRunning)
 	}
 	m.reconcileDatanodes()
-	c.onClose(m.leave)
+	c.onClose(m.drainAndStopDatanodes)
 }
 
 // startGateway starts this machine's gateway, which serves S3 and also runs the backup service.

@@ -118,12 +118,14 @@ func (m *clusterMember) mayRetire(n client.NodeInfo) bool {
 // isForeignWithOurHostName reports whether a datanode is in service under the host name of this machine, but was never
 // on its disks.
 func (m *clusterMember) isForeignWithOurHostName(n client.NodeInfo) bool {
-	_, runs := m.c.nodes.byID.Load(n.ID)
+	_, runsInThisProcess := m.c.nodes.byID.Load(n.ID)
 	servesUnderOwnName := n.Host == m.Self.Host && n.OpState == string(ompb.InService)
-	if runs || !servesUnderOwnName {
+	if runsInThisProcess || !servesUnderOwnName {
 		return false
 	}
-	return !m.owns(n) && !m.wasRemoved(n)
+	// A datanode that does not run here is still ours if it is recorded for one of our disks, present or removed.
+	isOurs := m.owns(n) || m.wasRemoved(n)
+	return !isOurs
 }
 
 func (m *clusterMember) owns(n client.NodeInfo) bool {

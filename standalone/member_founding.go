@@ -52,6 +52,7 @@ func (m *clusterMember) bootstrapFromOneFolder(ctx context.Context, seed *Cluste
 	seed.opts.DataDir = dir
 	// The user's settings are meant for the cluster, and may ask for three replicas. The seed has too few datanodes for
 	// that, and would refuse to start.
+	// Set always overrides the user's value: SourceDefault only says where the new value comes from.
 	if err := seed.opts.Conf.Set(replicationKey, "1", conf.SourceDefault); err != nil {
 		return nil, err
 	}
@@ -96,7 +97,7 @@ func (m *clusterMember) bootstrapFromDisks(ctx context.Context, seed *Cluster,
 // configureSeedOnDisks sets up seed to run the existing store whose disks are at allFolders, and returns that store,
 // not yet started. seed is the temporary single server from which a new cluster is created.
 func (m *clusterMember) configureSeedOnDisks(seed *Cluster, allFolders []string) (*severalDisks, error) {
-	// DataDirs is read twice. First newSeveralDisks checks that there are enough disks, so it must see all folders.
+	// newSeveralDisks checks that DataDirs has enough disks, so for this call DataDirs lists them all.
 	seed.opts.DataDirs = allFolders
 	seed.opts.TablesDir = m.c.opts.TablesDir
 	store, err := newSeveralDisks(seed)
@@ -105,8 +106,9 @@ func (m *clusterMember) configureSeedOnDisks(seed *Cluster, allFolders []string)
 	}
 	seed.layout = store
 
-	// Later, when the store starts, it takes DataDirs for the command line. So leave out the disks that came from
-	// "ozone admin disk add". The store finds those by itself, but stops doing so once a command line has named them.
+	// Before the store starts, narrow DataDirs to the folders on the real command line. The other disks came from
+	// "ozone admin disk add", and the store remembers their paths. If it saw such a path in DataDirs, it would forget
+	// the path, and rely on every future command line to name it.
 	isAddedDisk := func(dir string) bool { return !slices.Contains(m.folders(), dir) }
 	seed.opts.DataDirs = slices.DeleteFunc(slices.Clone(seed.opts.DataDirs), isAddedDisk)
 	return store, nil

@@ -53,11 +53,12 @@ func (p *memberOM) keepRunning(ctx context.Context) {
 	p.userFolder = p.machine.c.metadataFolder(p.machine.set)
 	p.machine.c.awaitMetadataFolder(ctx)
 
-	var moveTo *disks.Disk // set if the last om was stopped in order to move; chooseDisk then returns this disk
+	var moveTo *disks.Disk // the destination, if the last om was stopped in order to move
 	failuresInARow := 0
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := errNoDisk
+		// If moveTo is set, chooseDisk always returns it. So run replaces moveTo, and each move is tried only once.
 		if disk := p.chooseDisk(ctx, moveTo); disk != nil {
 			moveTo, err = p.run(ctx, disk)
 		}
@@ -186,14 +187,15 @@ func (p *memberOM) cleanUpAndPlanMove(ctx context.Context, run *omRun) (moveTo *
 	}
 
 	if !p.machine.allOMsKeepUp(ctx) {
-		// Our own om may be the one that lags, stuck in an empty directory. If so, send it back to its previous disk.
+		// Give up no copy now. The only move allowed is back to a disk with newer metadata, in case our own om has
+		// failed to catch up after an earlier move.
 		return p.fallbackDisk(ctx, run.disk, run.startedAt)
 	}
 
 	if err := p.deleteOutdatedMetadata(ctx, run.disk, usable); err != nil && ctx.Err() == nil {
 		p.log.Warn().Err(err).Msg("could not delete outdated metadata")
 	}
-	run.cleanedDisks = usable
+	run.cleanedDisks = usable // even after a failure: leftovers wait for the next move or change of disks
 
 	if needsMove && p.mayMoveNow(ctx, desired) {
 		return desired
@@ -210,6 +212,7 @@ func (p *memberOM) fallbackDisk(ctx context.Context, currentDisk *disks.Disk, om
 	if newest == nil || newest == currentDisk {
 		return nil
 	}
+	// A leader would have brought the om up to date within joinWait. After that time, assume that there is no leader.
 	if mayStillCatchUp := time.Since(omStartedAt) <= joinWait; mayStillCatchUp {
 		return nil
 	}
@@ -262,7 +265,10 @@ func (p *memberOM) desiredDisk(ctx context.Context, current *disks.Disk) *disks.
 	return current
 }
 
-// diskWithNewestMetadata returns the disk whose directory has joined the group last, or nil if no disk has metadata.
+// diskWithNewestMetadata returns the disk with this om's most recent metadata, or nil if no disk has metadata.
+//
+// Each time the om moves, it joins the oms' raft group afresh from a new directory, and stops updating the old one.
+// Every directory records the time of that join, so the latest time marks the newest metadata.
 func (p *memberOM) diskWithNewestMetadata(ctx context.Context) (last *disks.Disk) {
 	var latest time.Time
 	for _, d := range p.usable(ctx) {

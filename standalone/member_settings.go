@@ -12,12 +12,15 @@ import (
 // setDefaults derives the default addresses and host names of this machine's servers from the command line.
 func (m *clusterMember) setDefaults() error {
 	c := m.c
-	c.ip = "127.0.0.1" // for anyPortAddress: other machines never connect to a randomly chosen port
+	// c.ip is where servers with a random port listen, such as the gateway's admin pages below. Other machines never
+	// connect to those, so loopback is enough.
+	c.ip = "127.0.0.1"
 	if err := m.checkAddressSettings(); err != nil {
 		return err
 	}
 
-	// The command line gives the port of S3. Listener takes an offset from that port, such as machines.BackupPort.
+	// The command line gives only the port of S3, and the other ports follow it. Despite their names, OMPagesPort and
+	// BackupPort are offsets from that port, which Listener turns into addresses.
 	const s3PortOffset = 0
 	return c.opts.Conf.SetDefaults(map[string]string{
 		"ozone.om.http-address":           m.Self.Listener(machines.OMPagesPort),

@@ -47,8 +47,8 @@ func (m *clusterMember) beginFinishing() error {
 	return nil
 }
 
-// leave runs after the gateway has stopped, and before om stops.
-func (m *clusterMember) leave() error {
+// drainAndStopDatanodes runs after the gateway has stopped, and before om stops.
+func (m *clusterMember) drainAndStopDatanodes() error {
 	err := m.c.client.Close()
 	m.letOthersFinish()
 	m.drainDatanodes()

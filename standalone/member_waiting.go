@@ -57,13 +57,15 @@ func (m *clusterMember) startManagingDisks(ctx context.Context, nameChecked bool
 			return err
 		}
 	}
-	// If this host has run with other disks in the meantime, our datanodes were decommissioned as dead. Undo that.
+	// If this machine once started without its disks mounted, it created new datanodes and decommissioned the real ones
+	// as dead. Put those back into service.
 	if err := m.retryUntilOK(ctx, m.reclaimDatanodes); err != nil {
 		return err
 	}
 
 	// In each round of the watch, every machine lists all datanodes of the cluster. So larger clusters look less often.
-	interval := watchInterval * time.Duration(1+len(m.Topology)/5)
+	const machinesPerExtraInterval = 5
+	interval := watchInterval * time.Duration(1+len(m.Topology)/machinesPerExtraInterval)
 	m.diskStore.watchDisks(m, interval) // m supplies the callbacks that are specific to a cluster
 	m.started.Store(true)               // "ozone admin disk" is answered from now on
 	return nil
@@ -202,6 +204,8 @@ func (m *clusterMember) allOMsKeepUp(ctx context.Context) bool {
 	oms := m.askOMs(ctx)
 	lags := func(om *ompb.GroupInfo) bool {
 		isUpToDate := om.CaughtUp || om.Leader == om.Id
+		// All answers must be from the same raft term. An om that has missed an election has an outdated view of the
+		// group.
 		seesWholeGroup := voters(om) >= machines.OMs && om.Term == oms[0].Term
 		return !isUpToDate || !seesWholeGroup
 	}

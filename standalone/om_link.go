@@ -156,7 +156,7 @@ func openLinkedOM(cfg om.Config, links []net.Conn, log zerolog.Logger) (*om.Serv
 	cfg.Raft.Journal = linkedJournal{log: appendLink, base: snapshotLink}
 	cfg.DiskSet = diskStateLink.diskSet
 
-	cfg.Placement.Mirror = true // with only two disks, two replicas are enough
+	cfg.Placement.Mirror = true // permits two replicas whenever the store has only two disks
 	cfg.Raft.TrailingLogs = 1   // raft's own log is in memory, and no follower needs it
 	// This om has no peers, so short election timeouts would only cause needless wake-ups.
 	cfg.Raft.ElectionTiming = raftnode.ElectionTiming{HeartbeatTimeout: 8 * time.Second,

@@ -36,8 +36,8 @@ func (o *omOutput) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// forward copies one line of om's output to the server's log. In case om exits, it also remembers what may explain the
-// exit: the first line of a panic in o.panic, and the latest message in o.last.
+// forward copies one line of om's output to the server's log. If the line begins a panic, forward also saves it in
+// o.panic, to explain om's exit later.
 func (o *omOutput) forward(line string) {
 	text := strings.TrimSpace(line)
 	if o.panic != "" { // only stack traces follow a panic

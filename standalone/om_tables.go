@@ -44,16 +44,20 @@ func (p *journalOM) chooseLocation(ctx context.Context, previous tablesLocation,
 	if previous.disk == nil {
 		return p.chooseLocationAtStartup(ctx, failures)
 	}
-	if failures == 1 && p.diskWorks(ctx, previous.disk) { // a single failure does not justify a rebuild
+	// This is a restart, so failures is at least 1. A single failure does not justify a rebuild.
+	if failures == 1 && p.diskWorks(ctx, previous.disk) {
 		return previous, nil
 	}
 
-	p.dropOldTables(previous) // a failed rebuild may have left a folder behind
-	return p.chooseLocationForRebuild(p.userChosenFolder(ctx, failures), previous)
+	// Delete what failed rebuilds have left behind. The last complete tables are kept.
+	p.dropOldTables(previous)
+	userFolder := p.userChosenFolder(ctx, failures) // nil if there is none, or om has failed too often to try it again
+	return p.chooseLocationForRebuild(userFolder, previous)
 }
 
 // chooseLocationAtStartup returns the location of om's tables from the server's last run, or else a location in which
-// to rebuild them. failures counts the failed attempts to start om.
+// to rebuild them. failures counts the failed attempts to start om: after too many, a folder that the user has chosen
+// for the tables is given up in favor of the data disks.
 func (p *journalOM) chooseLocationAtStartup(ctx context.Context, failures int) (tablesLocation, error) {
 	candidates := p.set.InUse()
 	userFolder := p.userChosenFolder(ctx, failures)
@@ -122,13 +126,14 @@ func (p *journalOM) findTablesOfLastRun(ctx context.Context, candidates []*disks
 	return tablesLocation{}, false
 }
 
-// checkDisk returns an error if a disk cannot be written to, unless it is only full.
+// checkDisk tests a disk with a small write, and marks the disk as failed if the write fails. It also returns an error
+// if the disk hangs or is already out of use.
 func checkDisk(ctx context.Context, set *disks.Set, d *disks.Disk) error {
 	return set.Do(ctx, d, func() error {
 		if err := d.Ended(); err != nil {
 			return err
 		}
-		err := checkWritable(d.Path, atomicfile.Sync)
+		err := checkWritable(d.Path, atomicfile.Sync) // a disk that is merely full passes
 		if err != nil {
 			d.Fail(err)
 		}
@@ -171,7 +176,7 @@ func (p *journalOM) watchDisk(ctx context.Context, tables tablesLocation) error 
 }
 
 // checkTablesMayStay returns an error if om's tables must leave their disk, because the disk has failed, hangs or is
-// full. It is called every few seconds, and accesses the disk for at most one purpose in each call.
+// full. It is called every few seconds, so a call that makes a test write leaves the check for space to a later call.
 func (p *journalOM) checkTablesMayStay(ctx context.Context, tables tablesLocation) error {
 	whyOutOfUse := tables.disk.Ended() // nil unless the store has already given up on the disk
 	needsTestWrite := p.needsTestWrite(tables.disk)
@@ -203,8 +208,9 @@ func (p *journalOM) needsTestWrite(disk *disks.Disk) bool {
 		return true
 	}
 
-	// This process does not see om's disk accesses, so it may believe that a busy disk is asleep. It would then allow
-	// the disk extra time to spin up, and notice a hang late. A test marks the disk as awake.
+	// A disk that om has just written to is spinning, so a test does no harm. The test is useful if p.set, which cannot
+	// see om's writes, believes that the disk has spun down. It corrects that belief, under which a hang would be
+	// mistaken for a slow spin-up.
 	return hasWrittenSinceLastCall && p.set.Asleep(disk)
 }
 
@@ -237,13 +243,15 @@ func (c *Cluster) omReserve(capacity uint64) uint64 {
 
 // shouldMoveForSpace reports whether om's tables should move because their disk is full and another has enough space.
 func (p *journalOM) shouldMoveForSpace(ctx context.Context, tables tablesLocation) bool {
-	target := p.set.MostFreeSpace(tables.disk.Path) // prefers any other disk
+	diskToAvoid := tables.disk.Path
+	target := p.set.MostFreeSpace(diskToAvoid)
 	if target == nil {
 		return false
 	}
 	if _, whyReadOnly := p.set.Limits(); whyReadOnly != nil {
 		return false // a move restarts om, which cannot start while its journal is read-only
 	}
+	// A disk's headroom is its free space minus the reserve that om needs in order to accept writes.
 	isFull := p.headroom(tables.disk) < 0
 	if !isFull || p.headroom(target) <= 0 {
 		return false

@@ -52,11 +52,13 @@ func (c *Cluster) replicateVolume(ctx context.Context, volume string) error {
 }
 
 // replicateBucket gives a bucket with a single replica the store's default redundancy, unless a user has asked for a
-// single replica. A bucket has two settings for redundancy: Replication is the number of replicas of new data, and
-// Scheme is the erasure coding to which om converts the data later.
+// single replica.
+//
+// Two settings have to change. Replication protects new objects. Existing objects gain redundancy only when om converts
+// them in the background, to the erasure coding that Scheme names.
 func (c *Cluster) replicateBucket(ctx context.Context, bucket client.Bucket) error {
-	// When a user asks for a number of replicas, the command also sets the scheme to "none". A bucket that got its
-	// single replica by default does not have that value.
+	// An empty Scheme is merely unset. SchemeNone is an explicit "no erasure coding", which is stored whenever a user
+	// asks for a number of replicas.
 	isUsersChoice := bucket.Scheme == client.SchemeNone
 	if bucket.Replication != client.One || isUsersChoice {
 		return nil

@@ -100,14 +100,16 @@ func (f *oneFolder) startGateway() error {
 	if err != nil {
 		return err
 	}
-	f.markSSEKeyNeeded() // if the key that encrypts objects gets lost, later starts must not silently create another
+	// Encrypted data is unreadable without its key. Keep later starts from silently replacing a lost key for objects
+	// (SSE), and warn the operator if the key for the users' S3 secrets disappears.
+	f.markSSEKeyNeeded()
 	f.watchSecretKey()
 	if err := c.openGateway(cfg, c.localPeers()); err != nil {
 		return err
 	}
 
-	// The gateway is the last server to start, so every key file has now been loaded successfully. Any earlier, a bad
-	// file could have overwritten its good spare copy.
+	// A damaged key file must not overwrite its good spare copy. So update the copies only now that the gateway, the
+	// last server to start, has accepted its keys. A throwaway store needs no spare copies.
 	if !c.opts.Ephemeral {
 		f.updateKeyCopies(cfg.ClusterKeys)
 	}

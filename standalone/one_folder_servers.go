@@ -69,18 +69,21 @@ func (f *oneFolder) stopOM() error {
 	return f.om.Close()
 }
 
+// startDatanodes starts the configured number of datanodes in the store's folder. If an earlier run had more, it starts
+// those too, because they hold data.
 func (f *oneFolder) startDatanodes() error {
 	c := f.c
-	n, err := c.countDatanodes(c.DataDir(), c.opts.Datanodes)
+	n, err := c.numDatanodesToStart(c.DataDir(), c.opts.Datanodes)
 	if err != nil {
 		return err
 	}
-	own := map[string]string{"hdds.heartbeat.interval": "1s"} // frequent, because om is in the same process
+	settings := map[string]string{"hdds.heartbeat.interval": "1s"} // frequent, because om is in the same process
 	if c.opts.Ephemeral {
-		own["mini.datanode.om.backup.interval"] = "0s"
+		const never = "0s" // a throwaway store needs no backups of om's metadata
+		settings["mini.datanode.om.backup.interval"] = never
 	}
 	for i := 1; i <= n; i++ {
-		cfg, err := c.datanodeConfig(c.DataDir(), i, own)
+		cfg, err := c.datanodeConfig(c.DataDir(), i, settings)
 		if err != nil {
 			return err
 		}

@@ -15,9 +15,9 @@ import (
 // datanode reports the disk as failed, so om gives it no new blocks and rebuilds its data elsewhere.
 // The datanode serves as one of the sources for that rebuild.
 
-// serveReads lets the datanode of a failed disk serve reads while the disk is merely read-only. It
+// serveWhileReadOnly lets the datanode of a failed disk serve reads while the disk is merely read-only. It
 // returns when that is no longer so, or when ctx is done.
-func (s *diskStore) serveReads(ctx context.Context, disk *disks.Disk, d *datanode.Server) {
+func (s *diskStore) serveWhileReadOnly(ctx context.Context, disk *disks.Disk, d *datanode.Server) {
 	// The first probe is brief, so that the datanode of a hanging disk stops soon. Later probes wait longer, so that
 	// one slow answer does not end the reads.
 	if ctx.Err() != nil || !s.set.IsReadOnly(ctx, disk) {

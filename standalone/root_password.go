@@ -47,8 +47,10 @@ func (m *clusterMember) checkPasswordNotReplaced(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The password is old if the cluster has switched from it to a newer one, and has not switched back since.
-	isOldPassword := history.HasSuccessor && history.DiffersFromLastStart
+	// A password that was once replaced by a newer one is not necessarily old, because the operator may have gone back
+	// to it. In that case, the gateway that started most recently has used this password too.
+	isUsedByLatestGateway := !history.DiffersFromLastStart
+	isOldPassword := history.HasSuccessor && !isUsedByLatestGateway
 	if !isOldPassword {
 		return nil
 	}

@@ -39,7 +39,9 @@ func newSeveralDisks(c *Cluster) (_ *severalDisks, err error) {
 		diskStore:    diskStore{c: c, adaptToCluster: keepConfig},
 		problemWatch: problems.NewWatch(c.opts.Log),
 	}
-	const maxReplication = 3 // the factor is either 1 or 3; on only two disks, om treats 3 as a mirror
+	// Three replicas become both the default and the upper limit. That setting also works on two disks, where om keeps
+	// one replica on each.
+	const maxReplication = 3
 	return s, c.setLocalDefaults(maxReplication)
 }
 
@@ -166,12 +168,15 @@ func (s *severalDisks) startOM(ctx context.Context) error {
 	return nil
 }
 
-// connectToOM gives the other parts of this process access to om's child process. commandAddress is where this process
-// takes the requests of "ozone" commands.
+// connectToOM tells the gateway, the datanodes and the disk management how to reach om, which runs in a child process.
+//
+// This process acts as a proxy for om, because only this process knows the state of the disks. So "ozone" commands are
+// directed to its own listener, commandAddress, rather than to the child.
 func (s *severalDisks) connectToOM(commandAddress string, adminKey []byte) {
 	child := s.om
 
-	// The gateway and the datanodes go through s.Submit, which refuses unsafe writes. Only heartbeats bypass it.
+	// Requests pass through s.Submit, which refuses writes while the disks cannot keep enough copies of the metadata.
+	// The datanodes' heartbeats, om's web pages and its metrics use the child directly.
 	s.c.om = metadata{
 		Submitter:  s,
 		heartbeats: datanode.OMsOf(child.client),
@@ -198,7 +203,8 @@ func (s *severalDisks) readAdminKey() ([]byte, error) {
 // openClient creates the client through which the gateway uses om and the datanodes.
 func (s *severalDisks) openClient() {
 	cfg := client.DefaultConfig()
-	// om is our child process, so after a restart it need not wait for the leases of an earlier gateway to expire.
+	// A restarted om normally waits until the leases that it has granted to gateways expire. Here om is a child of the
+	// gateway's process, so the gateway of an earlier run is certainly gone, and om can skip the wait for it.
 	cfg.OwnsOM = true
 	// Requests to om do not time out while a disk is slow but making progress.
 	cfg.OMProgress = s.set.SlowProgress

@@ -55,6 +55,8 @@ type secretKeyWatch struct {
 	files    map[string]*secretKeyFile // by folder
 }
 
+// problems returns a problem for the operator if no folder has the key in use for encrypting the users' S3 secrets. The
+// key then exists only in memory, and a restart would lose it. While any folder has a copy, the result is nil.
 func (w *secretKeyWatch) problems(ctx context.Context, folders []string) []problems.Found {
 	for _, dir := range folders {
 		if w.hasKey(ctx, dir) {

@@ -281,7 +281,7 @@ func (be *Backend) readSegments(ctx context.Context, name, versionID string,
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
-		if int64(len(sealed)) != length { // missing or truncated
+		if int64(len(sealed)) != length { // a missing or truncated file ends as ErrDamaged below
 			continue
 		}
 		if data, ok := unseal(fileCipher(key, name), sealed, first, plainFileSize); ok {

@@ -129,9 +129,13 @@ func (b *s3Bucket) address(key string) string {
 	return b.s3.EndpointURL().String() + "/" + b.bucket + "/" + key
 }
 
+// put uploads a file, and returns its S3 version id. Unless lockUntil is zero, an object lock keeps everybody from
+// deleting the version before that time.
 func (b *s3Bucket) put(ctx context.Context, name string, data []byte, lockUntil time.Time) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	// Send a single request. S3 demands a checksum such as Content-MD5 for uploads under object lock, which makes a
+	// second hash of the content unnecessary.
 	o := minio.PutObjectOptions{DisableMultipart: true, SendContentMd5: true, DisableContentSha256: true}
 	if !lockUntil.IsZero() {
 		o.Mode = minio.Compliance
@@ -316,7 +320,7 @@ func (b *s3Bucket) strengthenGovernanceLock(ctx context.Context, v version, unti
 		return nil
 	}
 
-	// Our key cannot bypass the lock, so GOVERNANCE mode is protection enough.
+	// We take any failure to mean that our key lacks the privilege. Then GOVERNANCE mode is protection enough.
 	if lastsLongEnough {
 		return nil
 	}

@@ -216,6 +216,8 @@ func (be *Backend) badKeyFiles(ctx context.Context) (bad []string, bothMissing b
 		if len(bad) == 0 { // it does not matter whether other versions were unreadable
 			return nil, false, nil
 		}
+		// Unreadable versions have entries in contents too, so the search ends despite read errors. Such an error
+		// matters now, because it may have hidden the matching version. explain passes nil through.
 		if hasAllVersions(contents, maxVersions) {
 			return bad, len(contents) == 0, be.explain("read", keyFile, readErr)
 		}
@@ -237,7 +239,7 @@ func (be *Backend) VerifyKeyFiles(ctx context.Context) error {
 // file from a disk that is not mounted (ErrNotThere) or has been swapped (ErrSwapped). The repository is recognized by
 // its two identical key files.
 func (be *Backend) checkSameRepository(ctx context.Context) error {
-	bad, bothMissing, err := be.badKeyFiles(ctx)
+	badKeyFiles, bothMissing, err := be.badKeyFiles(ctx)
 	if err != nil {
 		return err
 	}
@@ -245,8 +247,9 @@ func (be *Backend) checkSameRepository(ctx context.Context) error {
 		return be.notThere()
 	}
 
-	if neitherIsOurs := len(bad) == 2; neitherIsOurs {
-		// Either the password has been changed, or this is another backup. Find out which error to report.
+	if neitherIsOurs := len(badKeyFiles) == 2; neitherIsOurs {
+		// The check has failed either way. A changed password also rewrites both key files, and gets its own error.
+		// Otherwise this is another backup.
 		if err := be.checkPasswordUnchanged(ctx); err != nil {
 			return err
 		}
@@ -257,10 +260,12 @@ func (be *Backend) checkSameRepository(ctx context.Context) error {
 	return be.Probe(ctx)
 }
 
-// CheckIdentityAndMendKey fails if the repository is no longer the one that was opened. Otherwise it repairs the
-// repository's two identical key files: it rewrites those that are missing or damaged, and returns their names.
+// CheckIdentityAndMendKey fails if the repository is no longer the one that was opened. Otherwise it rewrites the key
+// files that are missing or damaged, and returns their names.
 //
-// knownFile is the name of any encrypted file that the backup should have.
+// The two identical key files hold the backup's encryption key, sealed with the password. They also identify the
+// repository, so a repair must first tell damaged files from those of another backup. knownFile helps with that: it
+// names any encrypted file that our backup should have.
 func (be *Backend) CheckIdentityAndMendKey(ctx context.Context, knownFile string) (mended []string, err error) {
 	bad, _, err := be.badKeyFiles(ctx)
 	if err != nil {

@@ -34,16 +34,17 @@ func (f Files) Has(name string, size uint64) bool { return slices.Contains(f[nam
 // List returns the files below a folder, such as "packs/". If an attacker may have kept files out of the listing, it
 // returns the visible files together with ErrHidden.
 func (be *Backend) List(ctx context.Context, folder string) (Files, error) {
-	// Leave out the slash, because checkNothingHidden needs to see any object that is named like the folder itself.
+	// MinIO omits the files below "packs/" while an object named "packs" exists. List without the slash, so that
+	// checkNothingHidden gets to see such an object.
 	entries, err := be.files.list(ctx, strings.TrimSuffix(folder, "/"))
 	if err != nil {
 		return nil, be.explain("list", folder, err)
 	}
 	files := filesBelow(folder, entries)
 
-	// The caller takes unlisted files for lost, so make sure that we have listed the right repository. An empty listing
-	// may mean that the repository is gone. A disk may have been swapped for one with other files.
-	if len(files) == 0 || be.OnDisk() {
+	// The caller takes unlisted files for lost, so make sure that we have listed the right repository.
+	mayBeGone := len(files) == 0
+	if mayBeGone || be.OnDisk() { // a disk may have been swapped for one with other files
 		if err := be.checkSameRepository(ctx); err != nil {
 			return nil, err
 		}
@@ -51,10 +52,12 @@ func (be *Backend) List(ctx context.Context, folder string) (Files, error) {
 	return files, be.checkNothingHidden(ctx, folder, entries)
 }
 
-// filesBelow picks the backup's files in a folder from a raw listing, and returns their sizes before encryption.
+// filesBelow picks the backup's files in a folder from a raw listing. For each file, it returns the unencrypted size of
+// every S3 version.
 func filesBelow(folder string, entries []version) Files {
 	files := Files{}
 	for _, entry := range entries {
+		// The backup never gives a file the name of a folder, so such an object is somebody else's.
 		isFileInFolder := strings.HasPrefix(entry.name, folder) && !isNamedLikeFolder(entry.name, folder)
 		if isFileInFolder && !entry.void { // void: a delete marker, or an untrusted version
 			files[entry.name] = append(files[entry.name], plainSize(entry.size))
@@ -66,14 +69,15 @@ func filesBelow(folder string, entries []version) Files {
 // checkNothingHidden returns ErrHidden if entries, the raw listing of a folder, may be incomplete.
 //
 // MinIO does not list the files below "a/" while there is an object or a delete marker named "a". An attacker can hide
-// files that way. We search the listing itself for such an object, because the attacker could remove the object before
-// a second request.
+// files that way.
 func (be *Backend) checkNothingHidden(ctx context.Context, folder string, entries []version) error {
 	isVulnerable := be.AtMinIO() || be.OnDisk() // the files on a disk may have been copied from MinIO
 	if !isVulnerable {
 		return nil
 	}
 
+	// Search the listing that we have. A separate request could come after the attacker has removed the object again.
+	// The direction only decides which of several such objects the error names.
 	for _, entry := range slices.Backward(entries) {
 		if isNamedLikeFolder(entry.name, folder) {
 			return hiddenBy(be.String() + "/" + entry.name)

@@ -44,13 +44,15 @@ func (be *Backend) Forget(files Files) {
 	be.written.sinceCheck = nil
 }
 
-// CheckEarlierWrites fails with ErrSwapped if the repository was emptied, rolled back or replaced. It verifies that the
-// last batch of files from before the previous call still exists. The files written since form the next call's batch.
+// CheckEarlierWrites looks for files that we have written, and fails with ErrSwapped if one is gone. The repository has
+// then been emptied, rolled back or replaced.
 //
-// If a bucket turns out to have been emptied, CheckEarlierWrites also puts the key files back, so that the backup can
-// start over.
+// Each call checks one batch of files, and queues the newest files for the next call. So in the sequence "write A,
+// check, write B, check", the second check looks for A.
 func (be *Backend) CheckEarlierWrites(ctx context.Context) error {
 	err := be.Probe(ctx) // looks for the files of the current batch
+	// An emptied bucket needs its key files back, so that the backup can start over. An empty folder is left alone,
+	// because it may be the mount point of a missing disk.
 	if errors.Is(err, ErrSwapped) && !be.OnDisk() {
 		if writeErr := be.rewriteKeysIfEmptied(ctx); writeErr != nil {
 			return writeErr

@@ -20,26 +20,28 @@ type Separate struct {
 	parts daemon.Closers
 }
 
-// OpenSeparate starts a gateway for the oms at some addresses, each of the form host:port.
+// OpenSeparate starts a gateway whose metadata servers (oms) run in separate processes. oms holds their addresses, each
+// of the form host:port.
 func OpenSeparate(cfg Config, oms []string, log zerolog.Logger) (*Separate, error) {
 	network := rpc.ClientOptions{Key: cfg.AdminKey, Dial: cfg.Network.Dial}
-	leader, err := omclient.New(oms, omclient.Options{Majority: true, RPC: network, Log: log})
+	// Let a majority of the oms say which cluster this is, because a single address may lead to another store.
+	omClient, err := omclient.New(oms, omclient.Options{Majority: true, RPC: network, Log: log})
 	if err != nil {
 		return nil, err
 	}
 	nodes := dnclient.NewPool(dnclient.Options{RPC: network})
 	transfers := client.DefaultConfig()
 	transfers.Memory = cfg.Memory
-	store := client.New(leader, nodes, transfers)
+	store := client.New(omClient, nodes, transfers)
 	s := &Separate{
-		Reporter: daemon.ReporterFunc(leader.Submit),
-		parts:    daemon.Closers{leader.Close, nodes.Close, store.Close},
+		Reporter: daemon.ReporterFunc(omClient.Submit),
+		parts:    daemon.Closers{omClient.Close, nodes.Close, store.Close},
 	}
-	peers := Peers{Client: store, OMs: ombackup.AsSources(leader.OMs()), OMAddresses: oms}
+	peers := Peers{Client: store, OMs: ombackup.AsSources(omClient.OMs()), OMAddresses: oms}
 	if s.Service, err = Start(cfg, peers, log); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	s.parts = append(s.parts, s.Service.Close)
+	s.parts = append(s.parts, s.Service.Close) // parts close in reverse order, so the service stops first
 	return s, nil
 }
 

@@ -30,14 +30,15 @@ type edit struct {
 // emptyExcluded does one step of emptying the buckets that the backup has left out, because it lacks their blocks.
 // Until they are empty, it returns raftnode.ErrEditAgain, which asks for another call.
 func (e *edit) emptyExcluded(tx *table.Txn) error {
-	if e.emptying == nil {
-		excluded := state.ExcludedBuckets(tx, e.point.Files[0].ExcludedBuckets)
-		for _, b := range excluded {
+	if e.emptying == nil { // the first call finds the buckets, and lists them for the operator in e.Excluded
+		fullBackup := e.point.Files[0] // the increments after it do not record the exclusions
+		buckets := state.ExcludedBuckets(tx, fullBackup.ExcludedBuckets)
+		for _, b := range buckets {
 			e.Excluded = append(e.Excluded, state.NameInBackup(b))
 		}
 		slices.Sort(e.Excluded)
-		e.Excluded = slices.Compact(e.Excluded)
-		e.emptying = excluded.Emptying()
+		e.Excluded = slices.Compact(e.Excluded) // a deleted bucket may have the same name as another bucket
+		e.emptying = buckets.Emptying()
 	}
 	if e.emptying.Done() {
 		return nil
@@ -55,7 +56,9 @@ func (e *edit) apply(tx *table.Txn) {
 	for _, id := range originalNodes {
 		table.Nodes.Delete(tx, id)
 	}
-	forgetTokenKeys(tx) // while they exist, om would not accept the new store's admin key
+	// The restored store gets a new admin key. om refuses to change that key while it has older keys for signing
+	// tokens.
+	forgetTokenKeys(tx)
 	e.registerBackupAsNode(tx)
 
 	// The next two steps adapt the redundancy. They need to know whether the original could keep three copies at all.
@@ -93,8 +96,8 @@ func (e *edit) registerBackupAsNode(tx *table.Txn) {
 	})
 }
 
-// adaptBuckets adapts the redundancy settings of all buckets to the disks of the new store. It lists in e.Changed the
-// buckets for whose setting there are too few disks.
+// adaptBuckets adapts the redundancy settings of all buckets to the disks of the new store. If a bucket's setting needs
+// more disks than there are, the bucket is listed in e.RedundancyChanged.
 func (e *edit) adaptBuckets(tx *table.Txn) {
 	for _, name := range keysOf(table.Buckets.Iter(tx, nil)) {
 		bucket := table.Buckets.Get(tx, name)
@@ -111,7 +114,8 @@ func (e *edit) adaptBuckets(tx *table.Txn) {
 func (e *edit) adaptContainers(tx *table.Txn) {
 	for _, id := range keysOf(table.Containers.Iter(tx, nil)) {
 		container := table.Containers.Get(tx, id)
-		makeBackupOnlyReplica(container) // the new disks are still empty, and om will fill them from this replica
+		// The backup poses as a datanode that has every container. om will fill the new, empty disks from there.
+		replaceReplicasWithBackup(container)
 		e.adaptContainerRedundancy(container)
 		e.recountBlocks(tx, container) // the original's figures may include deleted blocks, which are not restored
 		e.addToResult(container)
@@ -206,8 +210,8 @@ func (e *edit) resetForcedSingleCopy(replication string) string {
 	return replication
 }
 
-// makeBackupOnlyReplica closes a container, and makes the virtual datanode that stands for the backup its only replica.
-func makeBackupOnlyReplica(container *ompb.ContainerInfo) {
+// replaceReplicasWithBackup closes a container, and makes the backup's virtual datanode its only replica.
+func replaceReplicasWithBackup(container *ompb.ContainerInfo) {
 	container.State = dnpb.ContainerState_CLOSED
 	container.Nodes = []string{ompb.BackupNode}
 	container.Encoding = nil // the backup holds whole blocks, not erasure-coded shards
@@ -247,7 +251,7 @@ func (e *edit) recountBlocks(tx *table.Txn, container *ompb.ContainerInfo) {
 // addToResult adds a container to the summary that the operator sees after the restore.
 func (e *edit) addToResult(container *ompb.ContainerInfo) {
 	e.Bytes += container.UsedBytes
-	if container.Blocks == 0 {
+	if container.Blocks == 0 { // an empty container needs neither redundancy nor space
 		return
 	}
 
@@ -271,6 +275,8 @@ func (e *edit) schemeOf(container *ompb.ContainerInfo) ompb.Scheme {
 		// The new disks are not registered yet, so each is represented by an empty candidate.
 		return fleet.AutoScheme(make([]fleet.Candidate, e.diskCount()))
 	}
+	// The container's own scheme applies if it has one. Otherwise assume a store with default settings, which chooses a
+	// scheme by the number of its disks.
 	const defaultReplication, defaultScheme = "", ompb.SchemeAuto
 	scheme := ompb.ResolveScheme(defaultReplication, container.Scheme, defaultScheme, chooseForDisks)
 
@@ -279,7 +285,8 @@ func (e *edit) schemeOf(container *ompb.ContainerInfo) ompb.Scheme {
 		scheme = scheme.Copies()
 	}
 
-	// Both ResolveScheme and Copies return the zero Scheme for ordinary three-way replication.
+	// ResolveScheme and Copies return the zero Scheme for ordinary replication. Our caller computes space from the
+	// shard counts, so spell them out: three copies, but at most one per disk.
 	if scheme.Shards() == 0 {
 		copies := min(e.diskCount(), 3)
 		return ompb.Scheme{Data: 1, Parity: copies - 1}

@@ -142,11 +142,14 @@ func (c *container) writeAll(recs []record, offs []int64) error {
 	return err
 }
 
-// undoAppend removes what a failed append wrote. After a full disk the container is usable
-// again; after any other error it accepts no more writes.
+// undoAppend handles an append that has failed with err, and returns the error for the writer. end is the length of the
+// log before the append.
+//
+// Only an append to a full disk can be undone: the partial write is cut off, and the container stays usable. After any
+// other error, or if the truncation fails, the container accepts no more writes.
 func (c *container) undoAppend(end int64, err error) error {
 	if isFull(err) {
-		if terr := c.file.Truncate(end); terr == nil {
+		if truncateErr := c.file.Truncate(end); truncateErr == nil {
 			return ozerr.Wrap(ozerr.DiskFull, err, "writing to container %d", c.id)
 		}
 	}

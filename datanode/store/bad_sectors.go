@@ -25,8 +25,8 @@ func WithZerosForBadSectors(f vfs.File) vfs.File { return zeroingFile{f, sectors
 // renewLastSector makes appends possible again when the log ends in a bad sector, and reports whether that has worked.
 // Even a damaged log needs appends, to record deletions.
 //
-// A disk replaces a bad sector when the sector is overwritten as a whole. Every byte of the log reads the same before
-// and after. The caller holds appendLock.
+// A disk replaces a bad sector when the sector is overwritten as a whole, so we read the sector and write it back. The
+// caller holds appendLock.
 func (c *container) renewLastSector(end int64, cause error) bool {
 	c.mu.RLock()
 	hasUnsyncedBytes := c.durable != end
@@ -40,7 +40,8 @@ func (c *container) renewLastSector(end int64, cause error) bool {
 	}
 	c.markDamaged(cause)
 
-	// c.file returns zeros for a bad sector instead of an error. So this read fails only if the disk itself does.
+	// c.file returns zeros for a bad sector instead of an error, so writing those zeros back changes nothing for
+	// readers. This read fails only if the whole disk does.
 	sectorStart := end - end%sectors.Size
 	sector := make([]byte, sectors.Size)
 	if _, err := c.file.ReadAt(sector[:end-sectorStart], sectorStart); err != nil && err != io.EOF {

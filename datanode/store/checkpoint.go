@@ -21,13 +21,14 @@ func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) e
 		return err
 	}
 	c.mu.RLock()
-	cp := checkpoint{FileHeader: format.FileHeader{Container: c.id, Salt: c.salt}, covered: c.durable, state: state}
+	header := checkpoint{FileHeader: format.FileHeader{Container: c.id, Salt: c.salt}, covered: c.durable, state: state}
 	previous := c.index.stored
 	rowCount := c.index.length()
 	c.mu.RUnlock()
 
 	content := make([]byte, checkpointHeaderSize, checkpointHeaderSize+rowSize*rowCount) // the header is filled in last
-	for r, err := range c.allRows(0) {
+	const fromFirstBlock = 0
+	for r, err := range c.allRows(fromFirstBlock) {
 		if err != nil {
 			return err
 		}
@@ -35,14 +36,14 @@ func (c *container) checkpoint(ctx context.Context, state dnpb.ContainerState) e
 	}
 
 	if previous == nil { // this is the first checkpoint, so no lookup can be reading the file
-		return c.writeCheckpoint(cp, content)
+		return c.writeCheckpoint(header, content)
 	}
-	// The loop above may have found the previous checkpoint unreadable, and rebuilt its rows from the log. If the log
-	// has turned out to be damaged too, rows may be missing, and a new checkpoint would hide that.
+	// allRows reads from the previous checkpoint. If that file is unreadable, allRows sets hasFailed and rebuilds the
+	// rows from the log. If the log is damaged too, rows may be missing, and a new checkpoint would hide that.
 	if previous.hasFailed.Load() && !c.healthy() {
 		return ozerr.New(ozerr.DiskFailed, "container %d has become unhealthy", c.id)
 	}
-	return c.replaceCheckpoint(previous, cp, content) // like writeCheckpoint, but safe for concurrent lookups
+	return c.replaceCheckpoint(previous, header, content) // like writeCheckpoint, but safe for concurrent lookups
 }
 
 // replaceCheckpoint writes a new checkpoint file over the previous one.
@@ -168,8 +169,11 @@ func (c *container) readCheckpoint(visit pageVisitor) (checkpoint, error) {
 	if err != nil {
 		return checkpoint{}, err
 	}
-	cp, err := scanCheckpoint(f, size, visit)
-	return cp, c.noteBadSector(f, err)
+	header, err := scanCheckpoint(f, size, visit)
+	if err != nil {
+		return header, c.noteBadSector(f, err) // adds sectors.ErrBad if a bad sector was the cause
+	}
+	return header, nil
 }
 
 // noteBadSector adds sectors.ErrBad to the error of a read of the checkpoint f, if a bad sector was the cause.

@@ -35,11 +35,12 @@ func (d *disk) hasClients() bool {
 	return last != nil && time.Since(*last) <= clientsWithin
 }
 
-// yieldToClients is called before each step of a rebuild, a conversion, a compaction or a scrub. If the disk has
-// clients, it waits for the turn of background work, which is less than a second away.
+// yieldToClients pauses background work, such as a repair or a scrub, to leave the disk to clients. While the disk has
+// clients, a step of such work may begin only in the first part of each second, which lasts backgroundTurn. A call that
+// comes later sleeps until the next second.
 //
-// The turn begins with each second of the clock. So any number of tasks share one budget, and a rebuild that needs
-// several disks finds their turns at the same time. If the clocks of their machines differ, it is only slower.
+// Using the wall clock makes all background tasks pause together, however many there are. It also lets a rebuild find
+// all the disks that it needs available at once. Clock skew between machines only slows the rebuild down.
 func (d *disk) yieldToClients(ctx context.Context) error {
 	intoSecond := time.Duration(time.Now().Nanosecond())
 	if !d.hasClients() || intoSecond < backgroundTurn {

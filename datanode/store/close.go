@@ -195,7 +195,8 @@ func (c *container) release(cause error) error {
 	return c.file.Close()
 }
 
-// stopWrites makes all later writes fail with cause. The caller holds appendLock.
+// stopWrites takes the log out of service for the given cause, so that all later writes fail. The caller holds
+// appendLock.
 func (c *container) stopWrites(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -206,7 +207,8 @@ func (c *container) stopWrites(cause error) {
 	for _, p := range c.pending {
 		c.freeRun(p, len(p.run))
 	}
-	// The first error stays, except that errReplaced must reach the callers, who then turn to the new log.
+	// writeErr is what writers are told. If the log had already failed, they keep getting that original error. Only
+	// errReplaced overrides it, because errReplaced sends the writers on to the new log.
 	if c.writeErr == nil || errors.Is(cause, errReplaced) {
 		c.writeErr = cause
 	}

@@ -102,11 +102,12 @@ func (c *container) hasManyDeletedRows(rule Compaction) bool {
 	return float64(bytes) >= rule.Ratio*float64(c.liveSize())
 }
 
-// noteFences asks om which containers on a disk are fenced, and records the answers for the compactions that follow.
-// A container is fenced once om accepts no more blocks for it.
+// noteFences asks om which containers on a disk are fenced, meaning that om accepts no more blocks for them, and
+// records the answers in the containers.
 //
-// Until then, a repair copies every block that it finds on other replicas, so the index must remember deleted blocks to
-// keep them from coming back. After the fence, a repair copies only what om lists, and a compaction may forget them.
+// A compaction can free more in a fenced container. The index normally keeps a row for each deleted block, so that no
+// repair copies the block back from another replica. After the fence, repairs copy only what om lists, so those rows
+// can be dropped.
 func (s *Set) noteFences(ctx context.Context, dir string, rule Compaction) {
 	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
@@ -132,7 +133,11 @@ func (c *container) isCompactionCandidate(rule Compaction) bool {
 	if !c.state.isClosed() { // only closed containers are compacted
 		return false
 	}
-	return isWorthItNow || c.hasManyDeletedRows(rule)
+	if isWorthItNow {
+		return true
+	}
+	isWorthItOnceFenced := c.hasManyDeletedRows(rule)
+	return isWorthItOnceFenced
 }
 
 // liveSize estimates how large the log would be after a compaction. c.mu is held.
@@ -213,13 +218,19 @@ func (s *Set) dueForCompaction(dir string, rule Compaction, onlyIfShort bool) (d
 	return due
 }
 
-// compactAll compacts the containers one at a time, and goes on after a failure. The end of ctx is no error.
+// compactAll compacts the containers one at a time, and returns the bytes freed. It carries on after a failure. If ctx
+// ends, it stops without treating that as an error.
 func (s *Set) compactAll(ctx context.Context, containers []*container,
 	throttle func(context.Context, int) error) (freed int64, err error) {
 	var errs []error
 	for _, c := range containers {
-		if current, _ := s.findIncludingUnfinished(c.name); current != c || c.disk.isolationErr() != nil {
-			continue // it was removed or replaced during the compaction of the others
+		// Compactions take long, so the list may be out of date. Check that c is still the log registered under its
+		// name, in whatever state. A failed lookup returns nil.
+		if current, _ := s.findIncludingUnfinished(c.name); current != c {
+			continue // removed or replaced
+		}
+		if c.disk.isolationErr() != nil {
+			continue // the disk has failed or hangs
 		}
 		start := time.Now()
 		var n int64
@@ -264,9 +275,10 @@ func (s *Set) compact(ctx context.Context, old *container,
 		return 0, err
 	}
 
-	// Each disk keeps a reserve of free space that ordinary writes cannot use. The copy may borrow from it until the
-	// compaction ends, because removing the old log gives the space back.
+	// Each disk keeps a reserve of free space that ordinary writes cannot use. The copy may borrow from the reserve,
+	// because removing the old log gives the space back.
 	compacted.borrowLimit = math.MaxInt64
+	// Each write to the copy adds to disk.borrowed. When we return, only one of the logs is left, so the debt is paid.
 	defer old.disk.borrowed.Store(0)
 
 	err = s.copyAndInstall(ctx, compacted, old, throttle)

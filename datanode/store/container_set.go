@@ -200,7 +200,9 @@ func (s *Set) Close(ctx context.Context) error {
 		if err := d.hangErr(); err != nil {
 			return err
 		}
+		// d.do runs stopAll in a goroutine, so that we can give up if the disk begins to hang.
 		err := d.do(ctx, func() error { return stopAll(ctx, d, all) })
+		// Goroutines of earlier requests may still be using the disk, whether or not stopAll has succeeded.
 		return cmp.Or(err, d.waitIdle(ctx))
 	})
 }

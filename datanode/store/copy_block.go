@@ -42,11 +42,14 @@ const (
 	crcUnknown = false
 )
 
-// importBlock copies a block into this log from another log or datanode. The copy replaces any block with the same id,
-// but only after the next sync. With hasCRC, the bytes must match block.CRC. A block that was deleted here stays
-// deleted, which is not an error.
+// importBlock copies a block into this log, getting its bytes from read. With hasCRC, the bytes must match block.CRC. A
+// block that was deleted here stays deleted, which is not an error.
+//
+// importBlock does not wait for a sync. Until the log is synced, readers still see any earlier block with the same id.
 func (c *container) importBlock(ctx context.Context, block Block, hasCRC bool, read reader) error {
-	job := blockImport{to: c, block: block, hasCRC: hasCRC, read: read, written: &pending{local: block.Local}}
+	progress := &pending{local: block.Local} // tracks the chunks written so far
+	job := blockImport{to: c, block: block, hasCRC: hasCRC, read: read, written: progress}
+	// Copy in runs of a few megabytes, between which other copies get to use the disk.
 	for !job.isComplete && !job.isDeleted {
 		if err := job.copyNextRun(ctx); err != nil {
 			return err
@@ -67,10 +70,10 @@ type blockImport struct {
 	isDeleted  bool     // the destination has deleted the block, so the copy was abandoned
 }
 
-// copyNextRun copies the next runBytes of the block, or as much as is left, chunk by chunk. If the copy fails or the
-// block turns out to be deleted, everything written so far is discarded.
+// copyNextRun copies the next run of the block: a series of chunks, up to runBytes in all, that should lie next to each
+// other on the disk. If the copy fails or the block turns out to be deleted, everything written so far is discarded.
 func (b *blockImport) copyNextRun(ctx context.Context) error {
-	// Copies of large blocks take turns at the disk. Otherwise their chunks would be interleaved, which costs seeks.
+	// Keep other large copies off the disk for the length of this run. Interleaved chunks would cost seeks.
 	disk := b.to.disk
 	hasSeveralChunks := b.block.Length > copyStep
 	if hasSeveralChunks {
@@ -80,7 +83,7 @@ func (b *blockImport) copyNextRun(ctx context.Context) error {
 
 	runEnd := b.written.length + runBytes
 	for !b.isComplete && b.written.length < runEnd {
-		// importStep limits the number of chunks in flight to this disk, including those of small blocks.
+		// Small blocks take no turns, so many chunks may still be headed for this disk. importStep caps their number.
 		err := disk.importStep(ctx, func() error { return b.copyNextChunk(ctx) })
 		if err != nil || b.isDeleted {
 			b.to.discardPending(b.written)
@@ -239,13 +242,16 @@ func (c *container) readVerified(m format.Manifest, off uint64, data []byte) err
 	return nil
 }
 
-// readRemains reads whole units of a damaged block without checking them. If the file ends too early, the missing bytes
-// read as zeros. But if even the first unit is cut short, the block counts as lost, and that is an error.
+// readRemains fills data with the bytes of a damaged block from offset off on, without verifying them. It salvages what
+// a truncated file still has: missing bytes read as zeros.
 func (c *container) readRemains(m format.Manifest, off uint64, data []byte) error {
 	clear(data)
 	for unit := range slices.Chunk(data, format.Unit) {
 		err := readPieces(c.file, m.Pieces, off, unit)
-		lacksOnlyEnd := off > 0 && errors.Is(err, io.ErrUnexpectedEOF)
+		// Readers can use only whole checksum units. If the file ends before even the block's first unit is
+		// complete, there is nothing to salvage.
+		isFirstUnitOfBlock := off == 0
+		lacksOnlyEnd := !isFirstUnitOfBlock && errors.Is(err, io.ErrUnexpectedEOF)
 		if err != nil && !lacksOnlyEnd {
 			return c.readError(err)
 		}

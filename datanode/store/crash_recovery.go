@@ -68,8 +68,9 @@ func (s *Set) loadTombstone(id LogID, disk *disk, has foundFiles) error {
 // foundFiles lists which files of a container exist on a disk.
 type foundFiles struct{ log, idx, bad, gone, quar, spare bool }
 
-// scanDisk lists the containers of a disk and removes temporary files of interrupted
-// operations.
+// scanDisk reports which files each container has on a disk. Unless the disk is read-only, it also removes the
+// temporary files of interrupted operations. An entry in the result does not imply a log: a container that had only
+// temporary files appears with no flag set.
 func scanDisk(d *disk) (map[LogID]foundFiles, error) {
 	if !d.ReadOnly {
 		if err := vfs.MkdirSynced(d.FS, d.containersDir()); err != nil {
@@ -88,24 +89,24 @@ func scanDisk(d *disk) (map[LogID]foundFiles, error) {
 		if !ok {
 			continue // not a file of a container
 		}
-		f := all[id]
+		found := all[id]
 		switch suffix {
 		case "log":
-			f.log = true
-		case "idx":
-			f.idx = true
-		case "bad":
-			f.bad = true
-		case "gone":
-			f.gone = true
-		case "quar":
-			f.quar = true
-		case "aside":
-			f.spare = true
-		case "log.tmp", "idx.tmp", "bad.tmp", "quar.tmp", "new", "new.tmp":
+			found.log = true
+		case "idx": // the checkpoint of the index
+			found.idx = true
+		case "bad": // marks the log as unhealthy
+			found.bad = true
+		case "gone": // marks the container as removed
+			found.gone = true
+		case "quar": // lists the quarantined blocks
+			found.quar = true
+		case "aside": // a spare log, set aside because another disk had the container too
+			found.spare = true
+		case "log.tmp", "idx.tmp", "bad.tmp", "quar.tmp", "new", "new.tmp": // "new" is an unfinished rewrite
 			temporary = append(temporary, name)
 		}
-		all[id] = f
+		all[id] = found
 	}
 	if d.ReadOnly {
 		return all, nil
@@ -118,8 +119,9 @@ func scanDisk(d *disk) (map[LogID]foundFiles, error) {
 	return all, d.FS.SyncDir(d.containersDir())
 }
 
-// openContainer reads a container's files. An unreadable container is returned as an
-// unhealthy one.
+// openContainer opens a container's log at startup, and loads its state. It returns an error only if the log cannot be
+// opened, or the process runs out of file descriptors. If loading fails for any other reason, the container is returned
+// as unhealthy.
 func (s *Set) openContainer(id LogID, d *disk, has foundFiles) (*container, error) {
 	open := d.FS.OpenWrite
 	if d.ReadOnly {
@@ -137,7 +139,8 @@ func (s *Set) openContainer(id LogID, d *disk, has foundFiles) (*container, erro
 	if err != nil {
 		_ = c.fail(err) // the container keeps the error, and becomes unhealthy
 	}
-	c.saveReplayedRows() // moves a large index from memory into a checkpoint
+	// Move a large index from memory into a checkpoint. This does nothing if the container has just failed.
+	c.saveReplayedRows()
 	c.markForReport()
 	c.measureSize()
 	return c, nil
@@ -172,9 +175,10 @@ func (c *container) load(has foundFiles) error {
 		return c.leaveUnread(err)
 	}
 
+	// Replay the log's records. scan tells where the valid records end, and which ranges of the file are damaged.
 	scan, checkpointEnd, err := c.loadIndex(has.idx)
 	if err != nil {
-		return err
+		return err // loadIndex has already called leaveUnread where necessary
 	}
 	scan = c.addHeaderAndTailDamage(scan, headerWasRebuilt)
 
@@ -183,7 +187,8 @@ func (c *container) load(has foundFiles) error {
 			return c.leaveUnread(err)
 		}
 	}
-	return c.finishLoad(scan, checkpointEnd, has.bad)
+	wasMarkedUnhealthy := has.bad // by an earlier run
+	return c.finishLoad(scan, checkpointEnd, wasMarkedUnhealthy)
 }
 
 // loadIndex builds the index at startup. It begins with the checkpoint, which covers the log up to checkpointEnd, and
@@ -192,10 +197,10 @@ func (c *container) load(has foundFiles) error {
 // If a read error leaves the index incomplete, leaveUnread makes all lookups fail, so that no block is wrongly reported
 // as absent.
 func (c *container) loadIndex(hasCheckpoint bool) (scan format.Result, checkpointEnd int64, err error) {
-	c.checkpointed = format.FileHeaderSize // a usable checkpoint advances this offset
+	c.checkpointed = format.FileHeaderSize // without a checkpoint, the replay begins right after the header
 	var checkpointErr error
 	if hasCheckpoint {
-		checkpointErr = c.restoreFromCheckpoint()
+		checkpointErr = c.restoreFromCheckpoint() // on success, advances c.checkpointed
 	}
 	if lacksDescriptors(checkpointErr) { // too many open files: the container is not at fault, and the start is aborted
 		return scan, 0, checkpointErr
@@ -210,11 +215,11 @@ func (c *container) loadIndex(hasCheckpoint bool) (scan format.Result, checkpoin
 		return scan, 0, c.leaveUnread(err)
 	}
 
-	// If the log has lost records, only the checkpoint knows their blocks. So do not give those blocks up while the
-	// checkpoint may become readable again.
+	// If the log has lost records, only the checkpoint knows their blocks. If the checkpoint has merely hit an I/O
+	// error, the next start may be able to read it. Until then, our incomplete index must not be used.
 	logHasLostRecords := len(scan.Corrupt) > 0 || scan.End < scan.Size
-	checkpointMayRecover := checkpointErr != nil && !isDamage(checkpointErr)
-	if logHasLostRecords && checkpointMayRecover {
+	checkpointErrIsTransient := checkpointErr != nil && !isDamage(checkpointErr)
+	if logHasLostRecords && checkpointErrIsTransient {
 		return scan, 0, c.leaveUnread(checkpointErr)
 	}
 	return scan, checkpointEnd, nil
@@ -257,8 +262,9 @@ func (c *container) restoreOffsets(scan format.Result) {
 	c.end = scan.End
 	c.writebackEnd = scan.End
 
-	// The files record how much of the log has been synced. If the log has lost its tail, that may be more than is
-	// left.
+	// c.marked is the offset up to which the files themselves state that the log was synced. The scan reports this
+	// offset as Checked, because it had to check payloads only from there on. If the log has lost its tail, the offset
+	// can lie beyond the end.
 	recordedAsSynced := scan.Checked
 	c.marked = min(recordedAsSynced, scan.End)
 }
@@ -266,11 +272,14 @@ func (c *container) restoreOffsets(scan format.Result) {
 // keepAsDamaged marks a log as unhealthy because the scan at startup has found damage. checkpointEnd is the length that
 // the log had at its last checkpoint.
 func (c *container) keepAsDamaged(scan format.Result, checkpointEnd int64) {
-	c.durable = scan.End // nothing is ever cut off a damaged log, so all of it counts as synced
+	// Recovery normally drops half-written records after the last sync. A damaged log is kept whole instead, so treat
+	// all of it as durable.
+	c.durable = scan.End
 	c.markDamaged(fmt.Errorf("%w: damage at %v of %d bytes", format.ErrInvalid, scan.Corrupt, scan.Size))
 
 	// A damaged log still accepts deletions and repairs. If the damage is a missing tail, those appends could make the
-	// file long enough to look intact at the next start.
+	// file long enough to look intact at the next start. The marker file that markDamaged writes prevents this mistake,
+	// but writing the marker may have failed.
 	hasLostTail := scan.Size < checkpointEnd
 	if hasLostTail {
 		c.forbidAppendsUnlessDamageIsOnRecord()
@@ -281,7 +290,10 @@ func (c *container) keepAsDamaged(scan format.Result, checkpointEnd int64) {
 // start of the damage. It relies on applyBadFile, which forbids all appends if it cannot read that file.
 func (c *container) forbidAppendsUnlessDamageIsOnRecord() { c.applyBadFile() }
 
-// addHeaderAndTailDamage adds two kinds of damage to the result of a log scan, which the scan cannot see for itself.
+// addHeaderAndTailDamage makes a log count as damaged in two cases that the scan of its records cannot detect: a lost
+// header, and an invalid tail that may have held acknowledged data.
+//
+// Any one finding is enough to keep the log from being truncated. So the tail matters only if nothing else is damaged.
 func (c *container) addHeaderAndTailDamage(scan format.Result, headerWasRebuilt bool) format.Result {
 	if headerWasRebuilt { // only in memory: the header in the file is still bad
 		return withDamage(scan, format.Gap{Off: 0, End: format.FileHeaderSize})

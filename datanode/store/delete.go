@@ -86,8 +86,11 @@ func (s *Set) deleteFromLog(ctx context.Context, id LogID, blockIDs []uint64) er
 	}
 }
 
-// removeIfEmpty removes a closed, healthy container that has no blocks, not even in quarantine.
+// removeIfEmpty removes a container if it is closed, healthy, and has no blocks. Quarantined blocks, which are kept for
+// a grace period before their deletion, count as blocks too.
 func (s *Set) removeIfEmpty(ctx context.Context, c *container) error {
+	// Between the check and the removal, nobody may create or remove a log of this container (lockID), or append a
+	// block to this log (lockAppend).
 	release, err := s.lockID(ctx, c.id)
 	if err != nil {
 		return err
@@ -99,7 +102,7 @@ func (s *Set) removeIfEmpty(ctx context.Context, c *container) error {
 	defer c.unlockAppend()
 	c.mu.RLock()
 	isEmpty := c.index.blocks == 0 && len(c.index.quarantined) == 0
-	mayRemove := isEmpty && c.state.isClosedReplica()
+	mayRemove := isEmpty && c.state.isClosedReplica() // an unhealthy log does not count as closed
 	c.mu.RUnlock()
 	if !mayRemove {
 		return nil

@@ -32,7 +32,8 @@ func (d *disk) awaitRead(ctx context.Context, req *dnpb.ReadRequest, size int) (
 func readClass(req *dnpb.ReadRequest, size int) fairqueue.Class {
 	class := fairqueue.Class{Small: size < format.Unit}
 
-	// Prefetches are large, and must not hold up ordinary reads. The flag Slow gives them a class of their own.
+	// Prefetches are large, and must not hold up ordinary reads, so the flag Slow gives them a class of their own. The
+	// request does not mark a prefetch. We recognize one by its size, which is always runBytes.
 	const prefetchSize = runBytes
 	class.Slow = size == prefetchSize
 

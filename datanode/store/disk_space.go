@@ -76,7 +76,8 @@ func (d *disk) lastSpace() (capacity, free uint64) {
 // use when the disk is nearly full.
 func (c *container) workOf(block *pending, in *incoming) diskspace.Work {
 	// A log that will replace an old one on the same disk may borrow from the reserve, because removing the old log
-	// pays the space back. The class for borrowing is called Compaction, although repairs can borrow too.
+	// pays the space back. borrowLimit is the size to which the new log may grow in this way. The class for borrowing
+	// is called Compaction, although repairs can borrow too.
 	mayBorrow := c.isNewLog() && c.logEnd() < c.borrowLimit
 	if mayBorrow {
 		return diskspace.Compaction
@@ -88,8 +89,8 @@ func (c *container) workOf(block *pending, in *incoming) diskspace.Work {
 		return diskspace.UrgentRepair
 	}
 
-	// The last of several writes to an erasure-coded block gets extra space, because other datanodes may already have
-	// committed their shards of the block.
+	// Refusing the last write to an erasure-coded block would waste the earlier writes, and other datanodes may already
+	// have committed their shards. So that write gets extra space.
 	isErasureCoded := c.name.Shard != 0
 	isLastOfSeveralWrites := in.commit && block.length > 0
 	if isErasureCoded && isLastOfSeveralWrites {

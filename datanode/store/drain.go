@@ -56,20 +56,20 @@ func (s *Set) noteDrainProgress() {
 
 // admit returns an error if a write request must be turned away. While the datanode is draining for a planned stop, it
 // admits only requests that finish a partly written block.
-//
-// The request may be a probe: an empty request with which an idle writer asks whether it may keep its block open. The
-// result of admit is then the answer to that question.
 func (s *Set) admit(req *dnpb.WriteRequest) error {
 	commitsEarlierBytes := req.GetCommit() && req.GetOffset() > 0
 	finishesBlock := commitsEarlierBytes || req.GetTruncate() // a truncation implies a commit
 	if s.draining.Load() && !finishesBlock {
-		// If the writer has a block here, it will react to the error with a commit. Make Drain wait for that commit.
+		// If the writer has a block here, it will react to the error with a commit. Drain waits only for writers that
+		// were recently active, so record this writer as active.
 		if c, err := s.find(logFor(req)); err == nil {
 			c.noteWriter(req.GetBlock().GetLocal())
 		}
 		return errDraining
 	}
 
+	// A probe is an empty request with which an idle writer asks whether it may keep its block open. The datanode is
+	// not draining, so the answer depends on the container.
 	if req.GetProbe() {
 		return s.answerWriterProbe(req)
 	}
@@ -89,14 +89,15 @@ func (s *Set) answerWriterProbe(req *dnpb.WriteRequest) error {
 	return nil
 }
 
-// noteWriter notes that the writer of an unfinished block is alive, although it stores nothing. It reports whether the
-// container is open.
-func (c *container) noteWriter(local uint64) (open bool) {
+// noteWriter records a sign of life from the writer of an unfinished block, for a request that writes no data. It
+// reports whether the container is open.
+func (c *container) noteWriter(blockID uint64) (open bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.pending[local] != nil {
-		c.writerHeard = c.opt.Now()
-		*c.pending[local].touched = c.writerHeard
+	if c.pending[blockID] != nil {
+		c.writerHeard = c.opt.Now() // makes Drain wait for this container
+		// Keep the block from being dropped as abandoned. All copies of a pending block share this timestamp.
+		*c.pending[blockID].touched = c.writerHeard
 	}
 	return c.state.isOpen()
 }

@@ -124,18 +124,21 @@ func (x *index) replace(r row) (old row, replaced bool) {
 	return old, true
 }
 
-// quarantine sets which blocks do not count as live, and since when. Ids without a live row
-// are ignored.
-func (x *index) quarantine(since map[uint64]int64) {
-	// The old list is undone first, because the new one replaces it.
-	for local := range x.quarantined {
-		if r, ok := x.get(local); ok && !r.deleted() {
+// quarantine replaces the set of quarantined blocks. startTimes maps each block's id to the Unix time at which its
+// quarantine began. Unknown and deleted blocks are ignored.
+//
+// A block is quarantined if om does not know it, or if it is only a partial copy. Such a block stays in the index, but
+// is left out of the totals that are reported to om.
+func (x *index) quarantine(startTimes map[uint64]int64) {
+	// Release the blocks of the previous set first.
+	for blockID := range x.quarantined {
+		if r, ok := x.get(blockID); ok && !r.deleted() {
 			x.addToTotals(r)
 		}
 	}
 	x.quarantined = nil
-	for local, t := range since {
-		r, ok := x.get(local)
+	for blockID, startTime := range startTimes {
+		r, ok := x.get(blockID)
 		if !ok || r.deleted() {
 			continue
 		}
@@ -143,7 +146,7 @@ func (x *index) quarantine(since map[uint64]int64) {
 		if x.quarantined == nil {
 			x.quarantined = map[uint64]int64{}
 		}
-		x.quarantined[local] = t
+		x.quarantined[blockID] = startTime
 	}
 }
 

@@ -102,18 +102,21 @@ func (c *container) isGone(local uint64) bool {
 	return errors.Is(err, ozerr.BlockNotFound)
 }
 
-// pinRows copies the stored rows of blocks into memory, where they can be changed until the next checkpoint. It may
-// read the disk. The caller holds appendLock.
-func (c *container) pinRows(locals ...uint64) error {
+// pinRows loads the index rows of the given blocks from the checkpoint file into memory, where they can be changed
+// until the next checkpoint. Unknown blocks are skipped.
+//
+// The caller holds appendLock, which keeps other writers away while the file is read.
+func (c *container) pinRows(blockIDs ...uint64) error {
 	var rows []row
-	for _, local := range c.notInMemory(locals) {
-		r, known, err := c.rowOf(local, fromDisk)
+	for _, blockID := range c.notInMemory(blockIDs) {
+		r, known, err := c.rowOf(blockID, fromDisk)
 		if err != nil {
 			return err
 		} else if known {
 			rows = append(rows, r)
 		}
 	}
+	// Lookups need c.mu, so take it only now that the slow disk reads are over.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(rows) > 0 {

@@ -193,16 +193,19 @@ var (
 	errCheckpointRestored = errors.New("its index file was missing or damaged, and is written again")
 )
 
-// restoreHeader replaces a damaged copy of the log's header with the other one, and then returns errHeaderRestored.
+// restoreHeader repairs the log's header, which is stored twice, by overwriting a damaged copy with the intact one.
+//
+// It is part of an inspection, which reports each defect as an error, even a repaired defect. So the result is
+// errHeaderRestored after a repair, and nil if there was nothing to do.
 func (c *container) restoreHeader() error {
-	b := make([]byte, format.FileHeaderSize)
-	if err := format.ReadFull(c.file, b, 0); err != nil {
+	bothCopies := make([]byte, format.FileHeaderSize)
+	if err := format.ReadFull(c.file, bothCopies, 0); err != nil {
 		return err
 	}
-	good, offset := format.DamagedHeaderCopy(b)
-	if good == nil {
+	intactCopy, damagedOffset := format.DamagedHeaderCopy(bothCopies)
+	if intactCopy == nil {
 		return nil
 	}
-	_, err := c.file.WriteAt(good, offset)
+	_, err := c.file.WriteAt(intactCopy, damagedOffset)
 	return cmp.Or(err, errHeaderRestored)
 }

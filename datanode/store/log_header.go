@@ -46,18 +46,22 @@ func (c *container) recoverHeader() (format.FileHeader, error) {
 	return format.FileHeader{Salt: salt}, err
 }
 
-// recoverSalt finds the salt of a log whose header is lost. No record can be verified without the salt. The
-// checkpoint's copy is tried first, because it survives the loss of many sectors. Otherwise the salt is computed from
-// the first record.
+// recoverSalt finds the salt of a log whose header is lost. The salt seeds the checksums, so no record can be verified
+// without it.
+//
+// The checkpoint's copy is tried first, because the checkpoint is a separate file. The fallback computes the salt from
+// the log's first record, which may have been destroyed along with the header.
 func (c *container) recoverSalt() (uint64, error) {
 	salt, checkpointErr := c.saltOfCheckpoint()
 	if checkpointErr == nil {
 		return salt, nil
 	}
 	salt, logErr := format.RecoverSalt(c.file)
-	// If the checkpoint was only unreadable, a later start may find the salt there, so the error must not say that it
-	// is lost.
-	if isDamage(logErr) && !isDamage(checkpointErr) {
+	// An error that means permanent damage makes the caller give up on the log. Avoid that as long as a later start
+	// might read the salt from the checkpoint.
+	isLostInLog := isDamage(logErr)
+	checkpointErrIsTransient := !isDamage(checkpointErr)
+	if isLostInLog && checkpointErrIsTransient {
 		return 0, checkpointErr
 	}
 	return salt, logErr
@@ -69,8 +73,8 @@ func (c *container) saltOfCheckpoint() (uint64, error) {
 	var rows []row
 	saved, err := c.readCheckpoint(func(page []byte) { rows = parseRows(rows, page) })
 	if errors.Is(err, sectors.ErrBad) {
-		// A checkpoint may be just one sector long, and then a passing outage of the disk looks like a bad sector. Do
-		// not wrap err, or the caller would take it for permanent damage and give up on the log.
+		// Hide ErrBad by using %v, or the caller would assume permanent damage and give up on the log. The diagnosis is
+		// unreliable here: in a file of just one sector, a brief outage of the disk looks the same as a bad sector.
 		return 0, fmt.Errorf("the salt of the checkpoint cannot be read: %v", err)
 	}
 	if err != nil {
@@ -86,7 +90,9 @@ func (c *container) saltOfCheckpoint() (uint64, error) {
 			return saved.Salt, nil
 		}
 		if isDiskError(err) {
-			return saved.Salt, err // give up, because each further read could take seconds
+			// Give up, because each further read could take seconds. The salt is unconfirmed, and the caller ignores
+			// it.
+			return saved.Salt, err
 		}
 	}
 	return 0, fmt.Errorf("%w: no record has the salt of the checkpoint", format.ErrInvalid)

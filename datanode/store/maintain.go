@@ -27,11 +27,14 @@ func (s *Set) Maintain(ctx context.Context, now time.Time) error {
 	})
 }
 
-// maintainDisk maintains the containers of one disk.
+// maintainDisk does the periodic housekeeping of one disk. It detects deleted log files, lets each container do its own
+// upkeep, removes containers that have closed empty, and deletes blocks whose quarantine has expired. all holds the
+// containers of all disks.
 func (s *Set) maintainDisk(ctx context.Context, d *disk, all []*container, now time.Time) error {
 	var errs []error
-	// If a sync or the periodic lookup has found that another program has deleted one log, all logs are examined.
-	if d.lostLog.Swap(false) || d.findsLostLog(all, now) {
+	// Another program may delete log files while we have them open. Once one log is known to be gone, check them all.
+	syncFoundLostLog := d.lostLog.Swap(false)
+	if syncFoundLostLog || d.findsLostLog(all, now) {
 		errs = append(errs, s.markLostLogs(ctx, d))
 	}
 	for _, c := range all {

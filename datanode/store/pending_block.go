@@ -23,7 +23,9 @@ func (in *incoming) replacesEndOf(block *pending) bool {
 		return false // each checksum covers format.Unit bytes, and we cannot keep a part of a checksum
 	}
 
-	startsInsideBlock := in.offset > 0 && in.offset < block.length
+	keepsSomeBytes := in.offset > 0 // otherwise the request would replace the whole block, not its end
+	dropsSomeBytes := in.offset < block.length
+	startsInsideBlock := keepsSomeBytes && dropsSomeBytes
 	finishesBlock := in.offset+uint64(len(in.data)) == in.blockLength
 	return startsInsideBlock && finishesBlock
 }
@@ -57,16 +59,16 @@ func (p *pending) checkNext(in *incoming) (hasNewData bool, err error) {
 	return true, nil
 }
 
-// onlyCommits reports whether the request commits the block without adding data. Every request without data is meant as
-// a commit, but its offset must also be the current end of the block.
+// onlyCommits reports whether the request is a well-formed commit of bytes that the block already has.
 func (in *incoming) onlyCommits(block *pending) bool {
 	if len(in.data) > 0 {
 		return false
 	}
+	// A request without data can only be a commit, so just its offset remains to be checked.
 	if in.truncate {
 		return true // the protocol ignores the offset of a commit that shortens the block
 	}
-	return in.offset == block.length
+	return in.offset == block.length // otherwise the writer disagrees with us about how much it has sent
 }
 
 // repeatsLastChunkOf reports whether the request brings the block's latest chunk again, as it does when a client
@@ -80,6 +82,7 @@ func (in *incoming) repeatsLastChunkOf(block *pending) bool {
 }
 
 // checkChunkOffset returns an error unless the request's chunk can be appended directly to the bytes that p has so far.
+// The caller has already ruled out a retry of the previous chunk, so any overlap with those bytes counts as a conflict.
 func (p *pending) checkChunkOffset(in *incoming) error {
 	switch {
 	case in.offset < p.length:
@@ -159,13 +162,13 @@ func (c *container) truncateSums(block *pending, in *incoming) ([]uint32, error)
 	return append(sums, crc32c.Sum(lastUnit[:bytesInLastUnit])), nil
 }
 
-// readPendingUnit returns the checksum unit that begins at byte unitStart of an unfinished block.
-//
-// block already includes the chunk of the current request, although that chunk may not be in the log yet. Chunks begin
-// at unit boundaries, so the unit comes either entirely from the request or entirely from the log.
+// readPendingUnit returns the checksum unit that begins at byte unitStart of an unfinished block. Chunks begin at unit
+// boundaries, so the unit comes either entirely from the current request or entirely from the log.
 func (c *container) readPendingUnit(block *pending, in *incoming, unitStart uint64) ([]byte, error) {
 	unit := make([]byte, min(format.Unit, block.length-unitStart))
 
+	// If the request has brought the block's last chunk, block.length already counts that chunk, but the log may not
+	// have its bytes yet. A request that only commits brings no chunk.
 	lastChunkStart := block.lastOff
 	requestHasLastChunk := len(in.data) > 0 && lastChunkStart+uint64(len(in.data)) == block.length
 	if requestHasLastChunk && unitStart >= lastChunkStart {

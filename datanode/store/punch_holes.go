@@ -39,8 +39,8 @@ type deadRange struct {
 	minCheckpoint int64
 }
 
-// dropPending abandons a block that is being written, and gives up the memory and the disk space of its chunks. block
-// may be nil. The caller holds c.mu.
+// dropPending forgets a block that has not reached the index yet, because the block was deleted or its writer has gone
+// silent. block may be nil. The caller holds c.mu.
 func (c *container) dropPending(block *pending) {
 	if block == nil {
 		return
@@ -48,10 +48,13 @@ func (c *container) dropPending(block *pending) {
 	delete(c.pending, block.local)
 	c.freeRun(block, len(block.run)) // the chunks that are still buffered in memory
 
+	// A block stays pending until its commit record is synced. If that record exists, the caller frees the disk space
+	// as for any other deleted block.
 	if block.commit != nil {
-		return // the caller frees the disk space of a committed block
+		return
 	}
-	// The chunks that have reached the log are freed later, once a checkpoint covers everything written so far.
+	// The chunks in the log are freed by punching holes, but only once a checkpoint covers them. A restart replays
+	// everything after the checkpoint, and would mistake a hole there for a torn write.
 	if len(block.pieces) > 0 {
 		c.dead = append(c.dead, deadRange{pieces: block.pieces, minCheckpoint: c.end})
 	}

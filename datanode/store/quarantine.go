@@ -20,20 +20,23 @@ const (
 
 var quarantinePreamble = format.Preamble{Of: "a list of blocks in quarantine", Magic: "mOzQuar\n", Version: 1}
 
-// writeQuarantine replaces the .quar file of a container, or removes it if since is empty.
-func writeQuarantine(d *disk, id LogID, since map[uint64]int64) error {
-	if len(since) == 0 {
+// writeQuarantine saves a container's list of quarantined blocks in its .quar file. startTimes maps each block's id to
+// the Unix time at which its quarantine began. An empty list removes the file.
+func writeQuarantine(d *disk, id LogID, startTimes map[uint64]int64) error {
+	if len(startTimes) == 0 {
 		return removeFiles(d, id, ".quar")
 	}
 	le := binary.LittleEndian
-	b := make([]byte, quarantineHeader, quarantineHeader+quarantineRow*len(since))
-	// The file has a preamble of 16 bytes, the container's id, and then the id and the Unix time of each block.
-	le.PutUint64(b[16:], id.Container)
-	for _, local := range slices.Sorted(maps.Keys(since)) {
-		b = le.AppendUint64(b, local)
-		b = le.AppendUint64(b, uint64(since[local]))
+	content := make([]byte, quarantineHeader, quarantineHeader+quarantineRow*len(startTimes))
+	// The header consists of a preamble and the container's id. One row for each block follows.
+	const preambleSize = 16
+	le.PutUint64(content[preambleSize:], id.Container)
+	for _, blockID := range slices.Sorted(maps.Keys(startTimes)) {
+		content = le.AppendUint64(content, blockID)
+		content = le.AppendUint64(content, uint64(startTimes[blockID]))
 	}
-	return vfs.WriteFile(d.FS, fileName(d, id, ".quar"), quarantinePreamble.Put(b))
+	// Put fills in the preamble, now that the rest of the content is known.
+	return vfs.WriteFile(d.FS, fileName(d, id, ".quar"), quarantinePreamble.Put(content))
 }
 
 // readQuarantine returns the blocks in a .quar file with their Unix times. The package comment specifies its bytes.

@@ -49,11 +49,12 @@ const (
 	withoutWaiting = false
 )
 
-// read makes one attempt at a request on behalf of Read. The first attempt has mayWait false, and fails with
-// errMustWait unless it can be served from memory. Read then makes a second attempt, with mayWait and a time limit.
-func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWait bool) (Response, error) {
-	// A background read pauses for clients only in the first attempt, where the pause does not use up the time limit.
-	isFirstAttempt := !mayWait
+// read makes one attempt at a request on behalf of Read. The first attempt may not wait for the disk, and fails with
+// errMustWait unless the bytes are in memory. Read then makes a second attempt, with mayWaitForDisk and a time limit.
+func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWaitForDisk bool) (Response, error) {
+	// prioritizeClients delays background reads on purpose. That delay belongs in the first attempt, where it does not
+	// use up the time limit.
+	isFirstAttempt := !mayWaitForDisk
 	for {
 		c, err := s.findResponding(logFor(req))
 		if err != nil {
@@ -62,7 +63,7 @@ func (s *Set) read(ctx context.Context, req *dnpb.ReadRequest, mem []byte, mayWa
 		if err := c.prioritizeClients(ctx, req, isFirstAttempt); err != nil {
 			return Response{}, err
 		}
-		response, err := c.read(ctx, req, mem, mayWait)
+		response, err := c.read(ctx, req, mem, mayWaitForDisk)
 		if errors.Is(err, errReplaced) {
 			continue // a repair or a compaction has replaced the log, so read from the new one
 		}
@@ -113,6 +114,7 @@ func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, callerMem [
 		return Response{}, err
 	}
 
+	// Try the page cache first. The manifest describes the block, and supplies the checksums for the response.
 	manifest, err := c.readBlock(pageCacheOnly{c.file}, block, from, buf.bytes[:size])
 	if err == vfs.ErrNotCached {
 		// A read from a hanging disk can outlive this call, so it must not write to the caller's memory.
@@ -129,7 +131,8 @@ func (c *container) read(ctx context.Context, req *dnpb.ReadRequest, callerMem [
 	}
 
 	response := newResponse(req, manifest, from, to, buf)
-	// A caller that throttles itself needs to know whether there are clients to pause for.
+	// A throttled read comes from a background check, which pauses between its reads while clients use the disk. Tell
+	// the check whether that is the case.
 	response.DiskHasClients = req.GetThrottled() && c.disk.hasClients()
 	return response, nil
 }

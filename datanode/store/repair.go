@@ -92,21 +92,22 @@ func (s *Set) beginRepair(ctx context.Context, old *container,
 // old log will give the space back.
 func (s *Set) startReplacement(ctx context.Context, old *container) (*container, error) {
 	old.mu.RLock()
-	oldSize := max(old.allocated, old.liveSize())
-	// An unwritable log cannot record deletions, so its size may include many blocks that we will not copy.
-	isSizeReliable := old.state.isWritable()
+	oldSize := max(old.allocated, old.liveSize()) // an upper estimate of what there is to copy
+	recordsDeletions := old.state.isWritable()
 	old.mu.RUnlock()
 
 	target, err := s.pickDisk()
 	if errors.Is(err, ozerr.DiskFull) && old.disk.isolationErr() == nil {
-		target = old.disk // all disks are full, but this one still works, and here we can borrow
+		// All disks are full. The old log's disk has not been isolated as faulty, so stay on it and borrow.
+		target = old.disk
 	} else if err != nil {
 		return nil, err
 	}
 	mayBorrow := target == old.disk
 
-	// Fail early if we know that the copy will not fit, even with the borrowed space.
-	if mayBorrow && isSizeReliable {
+	// Fail early if the old log's live blocks will not fit, even with the borrowed space. Skip this check for a log
+	// that cannot record deletions: many of its blocks may only seem live, and will not be copied.
+	if mayBorrow && recordsDeletions {
 		if err := old.checkSpaceForRewrite(); err != nil {
 			return nil, err
 		}
@@ -327,14 +328,15 @@ func (r *Repair) Delete(ctx context.Context, locals []uint64) error {
 
 // Quarantine starts the grace period after which a block that om does not know is deleted. If the period is already
 // running, it is not restarted.
-func (r *Repair) Quarantine(local uint64) {
+func (r *Repair) Quarantine(blockID uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	since, isQuarantined := r.quarantine[local]
-	// The salvaged remains of a damaged block are quarantined too, but with a special timestamp that never expires.
+	since, isQuarantined := r.quarantine[blockID]
+	// remainsTimestamp marks the salvaged parts of a damaged block, which are kept indefinitely for the object that
+	// uses the block. om no longer knows this block, so such parts now get an ordinary grace period too.
 	isPeriodRunning := isQuarantined && since != remainsTimestamp
 	if !isPeriodRunning {
-		r.quarantine[local] = r.s.opt.Now().Unix()
+		r.quarantine[blockID] = r.s.opt.Now().Unix()
 	}
 }
 
@@ -412,8 +414,9 @@ func (r *Repair) discardNewLog() {
 
 // release gives up what the repair holds, so that the next repair or compaction can begin.
 func (r *Repair) release() {
-	// While the old and the new log shared a disk, the new log could borrow from the disk's reserved space. Only one of
-	// the two remains now, so the loan is over.
+	// A repair that copies a log (r.old) to a new file (r.target) on the same disk may borrow from the disk's reserved
+	// space. One of the two files is gone by now, so restore the full reserve. Borrowed bytes are counted only per
+	// disk, not per repair.
 	mayHaveBorrowed := r.WritesNewLog() && r.target.borrowLimit > 0
 	if mayHaveBorrowed {
 		r.target.disk.borrowed.Store(0)

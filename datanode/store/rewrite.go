@@ -188,13 +188,15 @@ func (c *container) copyDeletions(ctx context.Context, old *container) error {
 	if err != nil {
 		return err
 	}
+	// deletionsToKeep leaves out the blocks that nothing can bring back any more.
 	removedBlocks, err := c.recordDeletions(c.deletionsToKeep(deletions))
 	if err != nil {
 		return err
 	}
 
-	// removedBlocks had already been copied to c when they were deleted from old. Queue their disk space to be freed
-	// after the next checkpoint.
+	// removedBlocks had already been copied to c when they were deleted from old. Queue them in c.dead, so that holes
+	// are punched in their place. That must wait until a checkpoint covers the log up to its present end, or a restart
+	// would mistake the holes for torn writes.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, block := range removedBlocks {
@@ -212,10 +214,11 @@ func (c *container) deletionsToKeep(deletions []row) (blockIDs []uint64) {
 		return localsOf(deletions)
 	}
 
-	// om has fenced the container: clients cannot add blocks, and repairs copy only the blocks that om lists. So a
-	// deletion matters only if its block has already been copied to c.
+	// om has fenced the container: clients cannot add blocks, and repairs copy only the blocks that om lists. So no
+	// deleted block can arrive from outside. But a block that was deleted during the compaction may already have been
+	// copied to c, and has to be deleted there too.
 	for _, deletion := range deletions {
-		if mayHaveBlock := !c.isGone(deletion.local); mayHaveBlock {
+		if mayHaveBeenCopied := !c.isGone(deletion.local); mayHaveBeenCopied {
 			blockIDs = append(blockIDs, deletion.local)
 		}
 	}
@@ -229,8 +232,10 @@ func (c *container) deletedRows(ctx context.Context, target *disk) ([]row, error
 	if err == nil {
 		return rows, nil
 	}
+	// The index is unreadable. Normally we fail, so that a later attempt can read it. Retrying is futile only if c
+	// failed to load at startup, or if c's disk has failed and the container is moving to a different target.
 	if ctx.Err() != nil || !c.isReplaceableWithoutIndex(target) {
-		return nil, err // a later attempt may be able to read the index
+		return nil, err
 	}
 
 	// The index file will stay unreadable, so make do with the recent deletions, which are in memory. At worst, a

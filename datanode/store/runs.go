@@ -94,10 +94,11 @@ func (c *container) freeRun(p *pending, n int) {
 	p.run = slices.Delete(p.run, 0, n)
 }
 
-// rangesToPrefetch translates a section of a block into ranges of the log file. The section begins at byte sectionStart
-// of the block, and is runBytes long. pieces are the file ranges that make up the whole block, in the block's order.
+// rangesToPrefetch returns the ranges of the log file to read ahead for the section of a block that begins at byte
+// sectionStart. pieces are the file ranges that make up the block, in the block's order. Every piece that overlaps the
+// section is included in full.
 func rangesToPrefetch(pieces []format.Piece, sectionStart int64) (ranges []format.Piece) {
-	sectionEnd := sectionStart + runBytes
+	sectionEnd := sectionStart + runBytes // the fixed size of a prefetch
 	startInBlock := int64(0)
 	for _, piece := range pieces {
 		endInBlock := startInBlock + int64(piece.Length)
@@ -110,14 +111,15 @@ func rangesToPrefetch(pieces []format.Piece, sectionStart int64) (ranges []forma
 	return ranges
 }
 
-// appendOrExtend adds next to a list of file ranges. If only a small gap, such as a record header, separates next from
-// the last range, it extends the last range to cover both.
+// appendOrExtend adds next to a list of file ranges, none of which it overlaps. If next follows the last range after
+// only a small gap, such as a record header, the last range is extended to cover both.
 func appendOrExtend(ranges []format.Piece, next format.Piece) []format.Piece {
 	const gapLimit = format.Unit
 	if len(ranges) > 0 {
 		last := &ranges[len(ranges)-1]
 		gap := next.Off - (last.Off + int64(last.Length))
-		if next.Off > last.Off && gap < gapLimit {
+		followsLast := next.Off > last.Off // a range earlier in the file has a negative gap, however far away it is
+		if followsLast && gap < gapLimit {
 			last.Length = uint32(next.Off-last.Off) + next.Length
 			return ranges
 		}

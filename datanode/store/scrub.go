@@ -241,9 +241,9 @@ func (x *Scrubber) verifyContainer(ctx context.Context, c *container, verifiedUp
 	return x.verifyLog(ctx, c, blocks, verifiedUpTo)
 }
 
-// verifyLog verifies the given blocks in one sequential walk through the log of c, and then the log's metadata. The
-// walk skips the payloads of blocks up to the offset verifiedUpTo.
-func (x *Scrubber) verifyLog(ctx context.Context, c *container, blocks []row, verifiedUpTo int64) error {
+// verifyLog verifies the given blocks in one sequential walk through the log of c, and then the log's metadata. Blocks
+// up to the file offset resumeAfter have been verified earlier, so their payloads are skipped.
+func (x *Scrubber) verifyLog(ctx context.Context, c *container, blocks []row, resumeAfter int64) error {
 	inFileOrder := func(a, b row) int { return cmp.Compare(a.location, b.location) }
 	slices.SortFunc(blocks, inFileOrder)
 
@@ -253,16 +253,18 @@ func (x *Scrubber) verifyLog(ctx context.Context, c *container, blocks []row, ve
 	// We want to verify the disk, not the page cache. Dropping the cache is best effort.
 	_ = c.file.DropCache(0, durableEnd)
 
-	logWalk := x.newWalk(c, verifiedUpTo)
+	logWalk := x.newWalk(c, resumeAfter)
 	if logIsGone, err := x.verifyBlocks(ctx, logWalk, blocks); err != nil || logIsGone {
 		return err
 	}
 	// The records that follow the last block, such as deletions, must be readable too.
-	if err := logWalk.advanceThrough(ctx, durableEnd-1); err != nil {
+	lastDurableByte := durableEnd - 1
+	if err := logWalk.advanceThrough(ctx, lastDurableByte); err != nil {
 		return err
 	}
 
 	_ = c.file.DropCache(0, durableEnd) // no client needs the pages that we have just read
+	// If the walk has hit a bad record, verifyMetadata also checks whether a restart could still replay the log.
 	return x.verifyMetadata(ctx, c, logWalk.hitBadRecord)
 }
 
@@ -393,6 +395,7 @@ func (x *Scrubber) verifyMetadata(ctx context.Context, c *container, hitBadRecor
 	if ctx.Err() != nil {
 		return ozerr.Wrap(ozerr.Canceled, ctx.Err(), "verifying container %d", c.id)
 	}
+	// A compaction or a removal may have closed the file descriptor under us. Such a failure is no sign of damage.
 	if logErr != nil && !c.wasClosedDuringRead(logErr) {
 		c.markDamaged(logErr)
 		return nil

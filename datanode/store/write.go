@@ -13,7 +13,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// Write implements client.Blocks.
+// Write stores a chunk of a block, commits the block, or does both. It implements client.Blocks.
 func (s *Set) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) error {
 	s.writes.Add(1) // before admit, so that Drain waits for every request that it has not refused
 	defer s.writes.Add(-1)
@@ -21,11 +21,13 @@ func (s *Set) Write(ctx context.Context, req *dnpb.WriteRequest, data []byte) er
 	if err := s.admit(req); err != nil || req.GetProbe() {
 		return err
 	}
-	defer s.noteDrainProgress()
+	defer s.noteDrainProgress() // shows a graceful shutdown (Drain) that writers are still finishing their blocks
 	in, err := parseWrite(req, data)
 	if err != nil {
 		return err
 	}
+	// The client wants an answer within ProgressMs, to tell a slow disk from a hanging one. If the disk is only slow,
+	// callWithLimit answers ozerr.InProgress at that time, and the client repeats the request.
 	return s.callWithLimit(ctx, logFor(req), req.GetProgressMs(), func(ctx context.Context) error {
 		return s.write(ctx, req, in)
 	})
@@ -135,9 +137,9 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (syncEnd int6
 		return 0, in.compareCommitted(status.indexRow)
 	case hasBegun && block.commit != nil: // a repeated commit waits for the sync of the first one
 		return block.commit.end, in.compareCommitted(block.commit.row)
-	case !status.container.isWritable():
+	case !status.container.isWritable(): // the log has failed, or is out of service
 		return 0, status.writeErr
-	case !status.container.acceptsChunk(hasBegun):
+	case !status.container.acceptsChunk(hasBegun): // a closing container accepts only blocks that have begun
 		return 0, ozerr.New(ozerr.ContainerClosed, "container %d is %s", c.id, status.container.toProto())
 	}
 	if !hasBegun {
@@ -147,7 +149,7 @@ func (c *container) appendChunk(ctx context.Context, in *incoming) (syncEnd int6
 	// The chunk may be held back in memory, so that it reaches the log together with the block's next chunks.
 	in.isBuffered = c.shouldBuffer(block, in)
 	updated, changed, err := c.appendBlock(ctx, block, in)
-	if err != nil || !changed {
+	if err != nil || !changed { // a retry of the previous chunk succeeds without changing anything
 		return 0, err
 	}
 	c.setPending(updated, c.opt.Now())
@@ -207,8 +209,9 @@ func (c *container) appendBlock(ctx context.Context, block *pending,
 		return nil, false, err
 	}
 
-	// A writer that has to end an erasure-coded block early replaces the last bytes that it has sent with the block's
-	// trailer. Once we have cut those bytes off, the request is an ordinary append.
+	// An erasure-coded block ends with a trailer. If a writer has to end the block at an earlier stripe, the trailer
+	// belongs where we have already stored data. Cut that data off, and the request becomes an ordinary append. Such a
+	// request always commits, and commitBlock arranges for the space of cutOff to be freed.
 	var cutOff []format.Piece
 	if in.replacesEndOf(block) {
 		block, cutOff = block.cutAt(in.offset)
@@ -245,15 +248,17 @@ func (c *container) prepareAppend(ctx context.Context, block *pending, in *incom
 		return err
 	}
 
-	// Earlier chunks of the block (its run) may still be buffered in memory. Unless this chunk is buffered as well,
-	// they have to reach the log first.
+	// Chunks must reach the log in order. If this chunk goes straight to the log, first flush the block's earlier
+	// chunks that are still buffered in memory.
 	if !in.isBuffered {
 		if err := c.writeRun(block); err != nil {
 			return err
 		}
 	}
 
-	err := c.disk.takeSpace(int64(len(in.data))+format.RecordHeaderSize, c.workOf(block, in))
+	recordSize := int64(len(in.data)) + format.RecordHeaderSize
+	priority := c.workOf(block, in) // decides how much of a nearly full disk the write may use
+	err := c.disk.takeSpace(recordSize, priority)
 	if len(in.data) == 0 && errors.Is(err, ozerr.DiskFull) {
 		return nil // the request only commits bytes that are stored already, which even a full disk allows
 	}
@@ -264,11 +269,13 @@ func (c *container) prepareAppend(ctx context.Context, block *pending, in *incom
 func (c *container) storeChunk(block *pending, in *incoming) error {
 	chunk := in.dataRecord()
 	if in.isBuffered {
-		// Buffer the chunk in memory. writeRun will append it together with the block's next chunks.
+		// block.run collects chunks in memory. They are later appended together, so that they are adjacent on the disk.
 		block.run = append(block.run, c.disk.copyForRun(chunk))
 		return nil
 	}
 
+	// Note where the chunk will land, before the append moves the end of the log. If the append fails, the caller
+	// discards this copy of block.
 	block.pieces = append(block.pieces, c.nextPayloadRange(chunk))
 	_, _, err := c.appendWithFailpoints(chunk)
 	return err
@@ -283,7 +290,7 @@ func (c *container) commitBlock(block *pending, in *incoming, hasNewData bool, o
 		return err
 	}
 
-	bringsFirstChunk := hasNewData && in.offset == 0
+	bringsFirstChunk := hasNewData && in.offset == 0 // a resent chunk does not count as new data
 	bringsWholeBlock := bringsFirstChunk && in.blockLength == uint64(len(in.data))
 	var records []record
 	if bringsWholeBlock {
@@ -295,8 +302,8 @@ func (c *container) commitBlock(block *pending, in *incoming, hasNewData bool, o
 			records = append(records, lastChunk)
 			block.pieces = append(block.pieces, c.nextPayloadRange(lastChunk))
 		}
-		// The commit record lists the ranges of the log that make up the block. A writer may commit fewer bytes than it
-		// has sent. The unused ranges go to block.excess, so that their disk space is freed later.
+		// The commit record lists the ranges of the log that make up the block. block.excess gets the ranges to free
+		// later: any bytes sent beyond the committed length, and the overwritten chunks.
 		manifest.Pieces, block.excess = splitPieces(block.pieces, in.blockLength)
 		block.excess = append(block.excess, overwritten...)
 		records = append(records, record{Record: format.NewCommit(in.local, manifest)})

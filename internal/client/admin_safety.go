@@ -84,10 +84,13 @@ func (c *Client) checkStopWithKeys(ctx context.Context, names []string,
 	if err != nil {
 		return nil, err
 	}
-	if !answer.GetOk() || len(answer.StoppingGateways) == 0 {
+	// om lists the stopping gateways only if one of them might hold a key that no other gateway has.
+	mayLoseKeys := len(answer.GetStoppingGateways()) > 0
+	if !answer.GetOk() || !mayLoseKeys {
 		return answer, nil
 	}
 
+	// The test of the keys is valid only for the gateways that were running when the test began.
 	if !slices.Equal(answer.RemainingGateways, earlier.RemainingGateways) {
 		reason := "A gateway has started or stopped while the encryption keys were tried."
 		answer.Reasons = append(answer.Reasons, reason)

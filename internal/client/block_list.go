@@ -91,8 +91,10 @@ func (c *blockCursor) blockAt(ctx context.Context, pos, end uint64) (locatedBloc
 	return locatedBlock{c.blocks[0], c.start, c.locations[c.blocks[0].GetId().GetContainer()]}, nil
 }
 
-// fetchPage asks om for the first blocks of a range. A read that has begun outlasts a restart of om: it asks again
-// for as long as its blocks are sure to be kept.
+// fetchPage asks om for the next page of the blocks that hold the object's bytes [from, to).
+//
+// If om is unreachable, the first page fails at once. Later pages are retried, so that a download in progress survives
+// a restart of om.
 func (c *blockCursor) fetchPage(ctx context.Context, from, to uint64) (*ompb.BlockPage, error) {
 	op := &ompb.GetLayoutBlocks{Layout: c.layout, From: from, To: to, Resume: c.resume}
 	firstAttempt := time.Now()
@@ -103,6 +105,8 @@ func (c *blockCursor) fetchPage(ctx context.Context, from, to uint64) (*ompb.Blo
 		if !omIsAway || !hasBegun {
 			return resp.GetBlockPage(), err
 		}
+		// The object may have been deleted meanwhile, and om keeps the blocks of a deleted object only for c.keptFor.
+		// Give up once the outage has lasted that long.
 		if time.Since(firstAttempt) >= c.keptFor || !ticks.Sleep(ctx, minKeepPause) {
 			return resp.GetBlockPage(), err
 		}

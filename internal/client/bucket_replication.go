@@ -54,7 +54,9 @@ func (t *Target) Covers(key string, o *Object) bool {
 	if rule == nil {
 		return false
 	}
-	coversAge := rule.Existing || o.Generation > rule.Since
+	// Generation and Since are positions in om's log: where the version was written, and where the rule took effect.
+	isNewerThanRule := o.Generation > rule.Since
+	coversAge := rule.Existing || isNewerThanRule
 	coversKind := !o.DeleteMarker || rule.DeleteMarkers
 	return coversAge && coversKind
 }

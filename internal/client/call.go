@@ -85,7 +85,7 @@ func (k *call) run(callerCtx context.Context, send func(context.Context) error) 
 	k.startWatchdog(cancel)
 	defer func() {
 		success := err == nil
-		k.end(success, nil /* silenceErr */)
+		k.end(success, nil /* unresponsiveErr */) // also releases k.windowShare
 	}()
 
 	if err = k.sendUntilFinal(ctx, send); err == nil {
@@ -162,8 +162,8 @@ func (k *call) checkSilence(limit time.Duration, cancel context.CancelCauseFunc)
 }
 
 // end stops the call's watchdog timer, records its outcome, and releases its share of the bytes in flight to the
-// datanode. silenceErr is nil unless the call was given up because the datanode stopped responding.
-func (k *call) end(success bool, silenceErr error) {
+// datanode. unresponsiveErr is nil unless the call was given up because the datanode stopped responding.
+func (k *call) end(success bool, unresponsiveErr error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.ended {
@@ -172,7 +172,7 @@ func (k *call) end(success bool, silenceErr error) {
 
 	k.ended = true
 	k.timer.Stop()
-	k.peer.end(k, silenceErr) // an error also fails the calls that are queued for this datanode
+	k.peer.end(k, unresponsiveErr) // an error also fails the calls that are queued for this datanode
 	k.measured.End(k.bytes, success)
 	k.windowShare.Release()
 }

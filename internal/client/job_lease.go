@@ -166,8 +166,8 @@ func (l *jobLease) ask(ctx context.Context, op *ompb.LeaseJob) (time.Duration, e
 	op.Report = jobReportTo(l.report())
 	op.Job = l.job
 	op.Holder = l.holder
-	// A restarted om normally waits for old leases to expire. If om runs in our process, it need not wait for ours,
-	// because our predecessor ended together with the previous om.
+	// After a restart, om waits for old leases to expire, because their holders may still be working. A holder that
+	// runs in om's own process cannot have survived the restart, so tell om if this is such a holder.
 	op.OwnProcess = l.c.cfg.OwnsOM
 
 	sentAt := time.Now()
@@ -210,14 +210,18 @@ func jobReportTo(report JobReport) *ompb.JobReport {
 	return message
 }
 
-func jobStatusFrom(j *ompb.JobStatus) JobStatus {
-	r := j.GetReport()
-	out := JobStatus{Job: j.Job, Running: j.Running, Late: j.Late, JobReport: JobReport{
-		Title: r.GetTitle(), Text: r.GetText(), LateAfter: time.Duration(r.GetLateAfterNs()),
-		Waiting: r.GetWaiting(), Failed: r.GetFailed(), Error: r.GetError(), Heartbeat: r.GetHeartbeat(),
+// jobStatusFrom converts the status of a background job from its wire format.
+func jobStatusFrom(status *ompb.JobStatus) JobStatus {
+	report := status.GetReport()
+	out := JobStatus{Job: status.Job, Running: status.Running, Late: status.Late, JobReport: JobReport{
+		Title: report.GetTitle(), Text: report.GetText(), LateAfter: time.Duration(report.GetLateAfterNs()),
+		Waiting: report.GetWaiting(), Failed: report.GetFailed(), Error: report.GetError(),
+		Heartbeat: report.GetHeartbeat(),
 	}}
-	if r != nil && r.AgeNs != nil {
-		out.Complete = time.Now().Add(-time.Duration(r.GetAgeNs()))
+	if report != nil && report.AgeNs != nil {
+		// The job has dealt with everything that is older than AgeNs. Turn that age into the time up to which the job's
+		// work is complete.
+		out.Complete = time.Now().Add(-time.Duration(report.GetAgeNs()))
 	}
 	return out
 }

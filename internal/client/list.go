@@ -28,24 +28,26 @@ type Listing struct {
 	Next           string // After of the next page
 }
 
-// ListObjects returns a page of a bucket's keys. For a past state, and for a fork that is being copied, om can return
-// short or empty pages before the end. ListObjects skips the empty ones, but only for the duration o.EmptyAfter if
-// that is set.
-func (c *Client) ListObjects(ctx context.Context, ref BucketRef, o ListOptions) (Listing, error) {
+// ListObjects returns a page of a bucket's keys.
+//
+// om can return empty pages in the middle of a listing, for a past state or for a fork that is being copied.
+// ListObjects skips such pages. If opts.EmptyAfter is set and that much time has passed, ListObjects stops skipping,
+// and returns an empty page from which the caller can continue.
+func (c *Client) ListObjects(ctx context.Context, ref BucketRef, opts ListOptions) (Listing, error) {
 	for start := time.Now(); ; {
-		page, err := c.listObjects(ctx, ref, o)
+		page, err := c.listObjects(ctx, ref, opts)
 		if err != nil {
 			return Listing{}, err
 		}
 		isEmpty := len(page.Objects)+len(page.CommonPrefixes) == 0
-		continues := page.Truncated && page.Next > o.After
+		continues := page.Truncated && page.Next > opts.After // a position that does not advance would loop forever
 		if !isEmpty || !continues {
 			return page, nil
 		}
-		if o.EmptyAfter > 0 && time.Since(start) >= o.EmptyAfter {
+		if opts.EmptyAfter > 0 && time.Since(start) >= opts.EmptyAfter {
 			return page, nil
 		}
-		o.After = page.Next
+		opts.After = page.Next
 	}
 }
 

@@ -135,7 +135,9 @@ func (c *Client) CreateUpload(ctx context.Context, ref KeyRef, o UploadOptions) 
 		VersionId:         o.VersionID,
 		Initiator:         o.Initiator,
 	}
-	if !CombinesChecksum(o.ChecksumAlgorithm) { // om only remembers the name, for the gateway that completes
+	// Normally om computes the object's checksum from the checksums of the parts. If om does not know the algorithm,
+	// the gateway that completes the upload must do so instead. om then merely stores the algorithm's name.
+	if !CombinesChecksum(o.ChecksumAlgorithm) {
 		op.GatewayChecksum = o.ChecksumAlgorithm
 		op.ChecksumAlgorithm = ""
 		op.ChecksumType = ""

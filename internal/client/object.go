@@ -145,7 +145,11 @@ func (c *Client) lookUp(ctx context.Context, op *ompb.GetKey) (Object, error) {
 // parts.
 func (c *Client) StatObject(ctx context.Context, ref KeyRef, expectedOwner string) (Object, error) {
 	op := &ompb.GetKey{
-		Ref: bucketRefTo(ref.BucketRef), Key: ref.Key, ExpectedOwner: expectedOwner, Brief: true, Paged: true,
+		Ref:           bucketRefTo(ref.BucketRef),
+		Key:           ref.Key,
+		ExpectedOwner: expectedOwner,
+		Brief:         true, // leaves parts and blocks out of the response
+		Paged:         true, // spares om from even loading long lists of them
 	}
 	resp, err := c.submit(ctx, ompb.New(op))
 	o := objectFrom(resp.GetKey())

@@ -75,17 +75,18 @@ type Object struct {
 // StoredSize returns how many bytes ReadObject can read. This is more than Size if the object is
 // encrypted. Each part is encrypted separately.
 func (o *Object) StoredSize() int64 {
-	if l := o.blocks.layout; l != nil {
-		return int64(l.StoredSize)
+	if layout := o.blocks.layout; layout != nil {
+		// The object has so many parts or blocks that om has sent only a summary, which includes the total.
+		return int64(layout.StoredSize)
 	}
 	if o.Parts.Len() == 0 || o.Encryption == nil {
-		return o.Encryption.StoredSize(o.Size)
+		return o.Encryption.StoredSize(o.Size) // a nil Encryption returns the size unchanged
 	}
-	var n int64
-	for _, p := range o.Parts.parts {
-		n += o.Encryption.StoredSize(p.Size)
+	var total int64
+	for _, part := range o.Parts.parts {
+		total += o.Encryption.StoredSize(part.Size)
 	}
-	return n
+	return total
 }
 
 // Condition is a condition for a write, for a delete, or for the source of a copy. om's state

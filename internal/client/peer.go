@@ -49,8 +49,8 @@ type peer struct {
 	lastAnswer      time.Time     // the last answer, or the end of the last idle time
 	maySpinUp       bool          // there has been no answer since a long idle time
 	latency         time.Duration // of the slower recent calls
-	untilSilent     context.Context
-	failQueuedCalls context.CancelCauseFunc // cancels untilSilent, which the calls in queue watch
+	responsiveCtx   context.Context
+	failQueuedCalls context.CancelCauseFunc // cancels responsiveCtx, which the calls in queue watch
 }
 
 // peerOf returns the state that is shared by all reads from a datanode, or by all writes to it, depending on dir. The
@@ -69,7 +69,9 @@ func (c *Client) peerOf(node *commonpb.Node, dir direction) *peer {
 		// every disk was in use when the store started.
 		lastAnswer: c.started,
 	}
-	created.untilSilent, created.failQueuedCalls = context.WithCancelCause(context.Background())
+	// Calls watch this context while they wait in the queue. If the datanode stops responding, canceling the context
+	// fails them all at once.
+	created.responsiveCtx, created.failQueuedCalls = context.WithCancelCause(context.Background())
 	created.node.Store(node)
 
 	stored, _ := c.peers.LoadOrStore(key, created) // a concurrent call may have been first
@@ -86,21 +88,22 @@ func (p *peer) awaitWindow(ctx context.Context, size int) (*fairqueue.Grant, err
 		return nil, nil
 	}
 
-	// Stop waiting as soon as the datanode is found unresponsive.
+	// responsiveCtx is canceled when the datanode is found unresponsive. Make that end the wait too.
 	p.mu.Lock()
-	untilSilent := p.untilSilent
+	responsiveCtx := p.responsiveCtx
 	p.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stopWatching := context.AfterFunc(untilSilent, func() { cancel(context.Cause(untilSilent)) })
+	stopWatching := context.AfterFunc(responsiveCtx, func() { cancel(context.Cause(responsiveCtx)) })
 	defer stopWatching()
 
+	// Bulk transfers move whole checksum units. Anything shorter gets a separate queue, so as not to wait behind them.
 	mayOvertakeLargeCalls := size < checksumUnit
 	class := fairqueue.Class{User: QueueUser(ctx), Small: mayOvertakeLargeCalls}
 	grant, err := p.queue.Acquire(ctx, class, int64(size))
-	if untilSilent.Err() != nil {
+	if responsiveCtx.Err() != nil {
 		grant.Release() // in case Acquire succeeded anyway
-		return nil, context.Cause(untilSilent)
+		return nil, context.Cause(responsiveCtx)
 	}
 	if err != nil {
 		return nil, ozerr.Ended(ctx, "waiting for a busy datanode")
@@ -108,19 +111,22 @@ func (p *peer) awaitWindow(ctx context.Context, size int) (*fairqueue.Grant, err
 	return grant, nil
 }
 
-// begin starts the clock of a call, and reports whether the disk may have to spin up first.
-func (p *peer) begin(k *call) (spinUp bool) {
+// begin registers a call as running, and starts its timeout. It reports whether the datanode has been idle for so long
+// that its disk may have to spin up first.
+func (p *peer) begin(started *call) (spinUp bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	if len(p.running) == 0 { // an idle time ends, which must not count as silence
+	if len(p.running) == 0 {
 		p.maySpinUp = now.Sub(p.lastAnswer) > spinDownAfter
+		// The time since lastAnswer is taken as a sign that the datanode is stuck. But an idle datanode had nothing to
+		// answer, so start counting from now.
 		p.lastAnswer = now
 	}
-	p.node.Store(k.node)
-	k.begun = now
-	k.lastProgress = now
-	p.running[k] = struct{}{}
+	p.node.Store(started.node) // the datanode's address may have changed since the last call
+	started.begun = now
+	started.lastProgress = now
+	p.running[started] = struct{}{}
 	return p.maySpinUp
 }
 
@@ -182,17 +188,17 @@ func (p *peer) resize(by int) {
 	p.queue.Resize(p.window)
 }
 
-// end removes a call from the set of running calls. silenceErr is non-nil if the call was given up because the datanode
-// stopped responding. The calls that are still queued for that datanode then fail with the same error, rather than each
-// waiting for a timeout of its own.
-func (p *peer) end(ended *call, silenceErr error) {
+// end removes a call from the set of running calls. unresponsiveErr is non-nil if the call was given up because the
+// datanode stopped responding. The calls that are still queued for that datanode then fail with the same error, rather
+// than each waiting for a timeout of its own.
+func (p *peer) end(ended *call, unresponsiveErr error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.running, ended)
-	if silenceErr != nil {
-		p.failQueuedCalls(silenceErr) // cancels p.untilSilent
+	if unresponsiveErr != nil {
+		p.failQueuedCalls(unresponsiveErr) // cancels p.responsiveCtx
 		// Future calls may try the datanode again, so they need a fresh context.
-		p.untilSilent, p.failQueuedCalls = context.WithCancelCause(context.Background())
+		p.responsiveCtx, p.failQueuedCalls = context.WithCancelCause(context.Background())
 	}
 }
 

@@ -43,7 +43,8 @@ func (c *Client) ReadObject(ctx context.Context, object Object, offset, length i
 
 // newObjectReader returns a reader of length bytes, starting at offset, of the object that consists of blocks.
 func (c *Client) newObjectReader(ctx context.Context, blocks blockList, offset, length int64) *objectReader {
-	blocks.c = c // the list's requests to om go through this client, whichever client looked the object up
+	// The list makes its own requests to om. Send them through c, even if another client has looked up the object.
+	blocks.c = c
 	r := &objectReader{
 		c:      c,
 		size:   length,
@@ -235,13 +236,16 @@ func (r *objectReader) lend() (data []byte, release func(), err error) {
 		return nil, nil, err
 	}
 
+	// The object is fetched in pieces. r.pending[0] is now the current piece, and r.unread is what is left of it.
 	if r.pending[0].holdsScarceMemory() {
-		// Other transfers may need this memory, and it could not be reclaimed while it is lent. Lend a short copy.
+		// The piece uses memory for which other transfers have to queue, so a slow connection must not tie it up. Lend
+		// a copy of a few bytes instead.
 		buffer := r.c.chunks.get(sliceSize)
 		n := r.copyTo(buffer.mem)
 		return buffer.mem[:n], buffer.release, nil
 	}
 
+	// Lend the whole rest of the piece. The reader moves on, and leaves it to the caller to free the piece.
 	data = r.unread
 	finishedPiece := r.consume(len(data)) // not nil, because all its bytes are consumed
 	return data, finishedPiece.free, nil

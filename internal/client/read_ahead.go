@@ -61,7 +61,7 @@ func (r *objectReader) fetchFirst() (err error) {
 	first := r.pending[0]
 	if !r.backgroundStarted { // the download is just beginning
 		isOnlyPiece := !r.hasMorePieces()
-		if isOnlyPiece && first.payloadSize() <= SmallBody {
+		if isOnlyPiece && first.widenedSize() <= SmallBody {
 			// Fast path: such a small download needs neither a memory reservation nor goroutines.
 			idleFetcher := &r.fetchers[0]
 			first.chunk, err = idleFetcher.fetchRenewing(r.ctx, first.piece)
@@ -182,14 +182,14 @@ func (r *objectReader) startFetch(pending *pendingPiece) {
 		}
 		pending.chunk, pending.fetchErr = r.fetchers[fetcherIndex].fetchRenewing(r.ctx, pending.piece)
 		// The reservation may include scratch space for erasure decoding. From now on, only the result takes memory.
-		pending.memory.ShrinkTo(chunkMemory(pending.payloadSize()))
+		pending.memory.ShrinkTo(chunkMemory(pending.widenedSize()))
 	})
 }
 
 // memoryToFetch estimates the memory needed to fetch a piece: a buffer for the result and, if the block is
 // erasure-coded, scratch buffers for the bytes that arrive from the shards.
 func (c *Client) memoryToFetch(wanted piece) int64 {
-	buffer := chunkMemory(wanted.payloadSize())
+	buffer := chunkMemory(wanted.widenedSize())
 	if !wanted.encoded() {
 		return buffer
 	}

@@ -191,7 +191,7 @@ func (c *Client) startRead(ctx context.Context, node *commonpb.Node, wanted piec
 		}
 	}
 
-	readCall := c.newCall(node, reading, wanted.payloadSize())
+	readCall := c.newCall(node, reading, wanted.widenedSize())
 	readCall.start(ctx, read, onDone)
 	return readCall
 }
@@ -229,24 +229,27 @@ func (c *Client) readVerified(ctx context.Context, node *commonpb.Node, wanted p
 		Token:         wanted.block.GetToken(),
 		ProgressMs:    c.progressMs(),
 	}
-	buffer := c.chunks.get(wanted.payloadSize())
+	buffer := c.chunks.get(wanted.widenedSize())
+	// Clip keeps the read from spilling into the buffer's spare capacity.
 	resp, payload, err := c.nodes.Node(node).Read(ctx, req, slices.Clip(buffer.mem))
 	if err != nil {
 		buffer.release()
 		return response{err: err}
 	}
-	data, checksums, err := wanted.verify(resp, payload, known)
+	// The payload consists of whole checksum units. verify cuts the wanted bytes out of it.
+	wantedBytes, checksums, err := wanted.verify(resp, payload, known)
 	if err != nil {
 		buffer.release()
 		return response{err: err}
 	}
 
-	// Read allocates its own memory if the payload does not fit. The pooled buffer is then not needed.
+	// Read allocates its own memory if the payload does not fit, and the pooled buffer is then not needed. The payload
+	// is not empty, because it contains the wanted bytes.
 	if isInBuffer := &payload[0] == &buffer.mem[0]; !isInBuffer {
 		buffer.release()
 		buffer = unpooledChunk(payload)
 	}
-	buffer.data = data
+	buffer.data = wantedBytes
 	return response{chunk: buffer, checksums: checksums}
 }
 

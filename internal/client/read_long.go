@@ -51,8 +51,10 @@ func hasMoved(old, now *ompb.Replicas) bool {
 	return reordered || !proto.Equal(now.Encoding, old.GetEncoding())
 }
 
-// locateContainer asks om which datanodes store a container now. If the container is erasure-coded, the datanodes are
-// in the order of its shards. The result is nil if om does not answer.
+// locateContainer asks om which datanodes store a container now. The result is nil if om does not answer.
+//
+// The result is a best effort. The datanodes of an erasure-coded container are in the order of its shards, unless the
+// container moves during the call.
 func (c *Client) locateContainer(ctx context.Context, containerID uint64) *ompb.Replicas {
 	ctx, cancel := context.WithTimeout(ctx, movedTimeout)
 	defer cancel()
@@ -173,6 +175,10 @@ const blocksPerKeep = 10_000
 // keep tells om periodically, until ctx ends, that the blocks of the list are being read. After each request, om keeps
 // them for the duration l.keptFor, even if their object is deleted.
 func (l *blockList) keep(ctx context.Context) {
+	if l.keptFor <= 0 {
+		return // om grants no grace period, so there is none to extend
+	}
+
 	pause := max(l.keptFor/3, minKeepPause) // so that the blocks outlast a failed request
 	send := func(op *ompb.KeepBlocks) {
 		timed, cancel := context.WithTimeout(ctx, pause)
@@ -181,9 +187,11 @@ func (l *blockList) keep(ctx context.Context) {
 	}
 	// The first request comes early, because om deletes freed blocks within seconds while space is short.
 	wait := min(pause, firstKeep)
-	for l.keptFor > 0 && ticks.Sleep(ctx, wait) {
+	for ticks.Sleep(ctx, wait) {
 		wait = pause
-		if l.layout != nil { // a long list is stored in om, and its layout stands for all its blocks
+		// A long list has a layout, which is a handle to the list in om. A short list has the blocks themselves
+		// instead.
+		if l.layout != nil {
 			send(&ompb.KeepBlocks{Layout: l.layout})
 		}
 		for page := range slices.Chunk(l.blocks, blocksPerKeep) {

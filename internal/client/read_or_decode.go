@@ -167,12 +167,14 @@ func (c *Client) bestFirst(request shardRange) []Holder {
 
 func (s *shardRead) isWanted(h Holder) bool { return s.Want == anyShard || s.Want == h.Number }
 
-// collect reads shards, and returns the wanted one. It returns nil if it first gets enough others to decode that shard.
-func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
+// collect reads shards until one of two things happens. If the wanted shard arrives, collect returns it. If enough
+// other shards arrive first, collect returns nil without an error, and the caller must decode the wanted shard from
+// s.received.
+func (s *shardRead) collect(ctx context.Context) (wantedShard *chunk, err error) {
 	hedge := time.NewTimer(s.c.cfg.HedgeAfter)
 	defer hedge.Stop()
 	for !s.canDecode() {
-		// Ask further holders, at the start and whenever a read has failed or is late.
+		// Start more reads until those under way should suffice. Reads that have failed or are overdue do not count.
 		for !s.expectsEnough() && s.asked < len(s.Holders) {
 			s.askNext(ctx)
 			hedge.Reset(s.c.cfg.HedgeAfter)
@@ -181,10 +183,10 @@ func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 			return nil, s.tooFew()
 		}
 		select {
-		case a := <-s.answers:
-			hasWantedShard := s.take(a)
+		case answer := <-s.answers:
+			hasWantedShard := s.take(answer)
 			if hasWantedShard {
-				return a.chunk, nil
+				return answer.chunk, nil
 			}
 		case <-hedge.C:
 			untilNextCheck := s.markLate()
@@ -193,7 +195,7 @@ func (s *shardRead) collect(ctx context.Context) (own *chunk, err error) {
 			return nil, ozerr.Ended(ctx, "reading")
 		}
 	}
-	return nil, nil
+	return nil, nil // enough shards to decode
 }
 
 // markLate marks the running reads that have become overdue, so that collect asks other datanodes as well. It returns
@@ -246,7 +248,8 @@ func (s *shardRead) expectsEnough() bool {
 	return len(expectedShards) >= neededToReconstruct
 }
 
-// askNext starts a background read from the next datanode in s.Holders. The result goes to s.answers.
+// askNext moves on to the next datanode in s.Holders. If that datanode's shard is still missing, askNext starts reading
+// it in the background. Every read that is started sends one result to s.answers.
 func (s *shardRead) askNext(ctx context.Context) {
 	index := s.asked
 	holder := s.Holders[index]
@@ -254,7 +257,7 @@ func (s *shardRead) askNext(ctx context.Context) {
 	if s.received[holder.Number] != nil {
 		return // another datanode has already delivered the same shard
 	}
-	s.running[index] = readOnTime
+	s.running[index] = readOnTime // until markLate finds the read overdue
 	s.calls[index] = s.c.newCall(holder.Node, reading, s.BufferSize)
 
 	begun := time.Now()
@@ -292,20 +295,22 @@ func (s *shardRead) blame(holder Holder, err error) {
 }
 
 // take records an answer, and reports whether it has the wanted shard.
-func (s *shardRead) take(a shardAnswer) bool {
-	h := s.Holders[a.index]
-	delete(s.running, a.index)
-	if a.err == nil {
-		s.c.health.nodeWorks(h.Node.GetId())
-		s.received[h.Number] = a.chunk
-		if a.took >= s.c.cfg.HedgeAfter {
-			s.usedLateAnswer = true // the datanodes that are still overdue will then not be singled out as slow
+func (s *shardRead) take(answer shardAnswer) bool {
+	holder := s.Holders[answer.index]
+	delete(s.running, answer.index)
+	if answer.err == nil {
+		s.c.health.nodeWorks(holder.Node.GetId())
+		s.received[holder.Number] = answer.chunk
+		if answer.took >= s.c.cfg.HedgeAfter {
+			// Even a successful read was late, so lateness is normal right now. Remember that, so that the datanodes
+			// that have yet to answer are not marked as slow.
+			s.usedLateAnswer = true
 		}
-		return s.isWanted(h)
+		return s.isWanted(holder)
 	}
 	// Keep the most hopeful error, so that the caller gives up only if every failure is final.
-	if s.failure == nil || retryChance(a.err) > retryChance(s.failure) {
-		s.failure = readError(h.Node, a.err)
+	if s.failure == nil || retryChance(answer.err) > retryChance(s.failure) {
+		s.failure = readError(holder.Node, answer.err)
 	}
 	return false
 }

@@ -64,7 +64,7 @@ func (f *fetcher) readStripes(ctx context.Context, wanted piece) (response, erro
 
 	// Only whole checksum units can be verified. So widen the range to unit boundaries, and trim the result.
 	excessAtStart := wanted.from % checksumUnit
-	widenedLength := wanted.payloadSize()
+	widenedLength := wanted.widenedSize()
 	result, err := f.stripes.read(ctx, blockRange{off: wanted.from - excessAtStart, n: widenedLength})
 	if err != nil {
 		return response{}, err
@@ -157,13 +157,14 @@ func (r *StripeReader) readCells(ctx context.Context, holders []Holder, want blo
 	isInOneCell := uint64(want.n) <= leftInCell
 	isAligned := shardOffset%checksumUnit == 0 && want.n%checksumUnit == 0
 	if isInOneCell && isAligned {
-		// Fast path: return the receive buffer itself, without a copy. This requires alignment, because datanodes
-		// round a range up to whole checksum units, and the caller has not reserved memory for a larger buffer.
+		// Fast path: return the receive buffer itself, without a copy. For an unaligned range, that buffer would be
+		// larger than the want.n bytes that the caller has budgeted, because datanodes send whole checksum units.
 		return r.readCell(ctx, holders, shard, shardOffset, want.n)
 	}
 
+	// Assemble the range in a buffer of exactly want.n bytes: the caller's if there is one, or else a pooled buffer.
 	joined := &chunk{mem: want.scratch}
-	if want.scratch == nil { // the caller has supplied no buffer
+	if want.scratch == nil {
 		joined = r.c.chunks.get(want.n)
 	}
 	joined.data = joined.mem
@@ -372,18 +373,22 @@ func (r *StripeReader) fetchFooter(ctx context.Context, holder Holder) ([]byte, 
 	return footer, nil
 }
 
-// readFooter returns the footer of a piece of this length. It fails if the block length in the footer
-// is inconsistent with the length of the piece.
-func (r *StripeReader) readFooter(ctx context.Context, h Holder, length uint64) ([]byte, error) {
+// readFooter reads the footer at the end of a piece, which is the part of an erasure-coded block that one datanode
+// stores. The footer records the length and the checksum of the whole block. readFooter fails if a block of that length
+// would not have pieces of pieceLength bytes.
+func (r *StripeReader) readFooter(ctx context.Context, holder Holder, pieceLength uint64) ([]byte, error) {
+	footerOffset := pieceLength - stripe.Footer
 	received := new(chunk)
-	if err := r.readPiece(ctx, h, length, length-stripe.Footer, stripe.Footer, received); err != nil {
+	if err := r.readPiece(ctx, holder, pieceLength, footerOffset, stripe.Footer, received); err != nil {
 		return nil, err
 	}
 	footer := received.data
-	block, _ := stripe.ParseFooter(footer)
-	// The first test rejects a huge length, with which PieceLength could overflow.
-	if block > length*uint64(r.scheme.Data) || stripe.PieceLength(r.scheme, block) != length {
-		return nil, ozerr.New(ozerr.ChecksumMismatch, "a piece of %d bytes is not of a block of %d", length, block)
+
+	blockLength, _ := stripe.ParseFooter(footer)                 // only the length can be checked here
+	isTooLong := blockLength > pieceLength*uint64(r.scheme.Data) // tested first, because PieceLength could overflow
+	if isTooLong || stripe.PieceLength(r.scheme, blockLength) != pieceLength {
+		return nil, ozerr.New(ozerr.ChecksumMismatch, "a piece of %d bytes is not of a block of %d",
+			pieceLength, blockLength)
 	}
 	return footer, nil
 }

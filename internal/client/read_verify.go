@@ -112,8 +112,8 @@ func (p *piece) verifiedChecksums(resp *dnpb.ReadResponse) (*blockChecksums, err
 	return &blockChecksums{unit: unit, sums: sums}, nil
 }
 
-// payloadSize returns how many bytes a datanode sends in response to a read of the piece.
-func (p *piece) payloadSize() int { return responseSize(p.from, p.to, p.block.GetBlockLength()) }
+// widenedSize returns how many bytes a datanode sends in response to a read of the piece.
+func (p *piece) widenedSize() int { return responseSize(p.from, p.to, p.block.GetBlockLength()) }
 
 // responseSize returns how many bytes a datanode sends when it is asked for the range [from, to) of storedLength bytes.
 // The datanode widens the range to whole checksum units, so that the client can verify it.

@@ -31,14 +31,15 @@ func (r *recent[K]) add(k K, d time.Duration) {
 	r.set(k, d)
 }
 
-// claim is like add for a new key. It returns false if k is remembered already.
-func (r *recent[K]) claim(k K, d time.Duration) bool {
+// claim remembers key for the given period, and returns true. If key is still remembered from before, claim changes
+// nothing and returns false. So only one caller in each period succeeds.
+func (r *recent[K]) claim(key K, period time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Now().Before(r.until[k]) {
+	if time.Now().Before(r.until[key]) {
 		return false
 	}
-	r.set(k, d)
+	r.set(key, period)
 	return true
 }
 

@@ -16,7 +16,8 @@ import (
 //
 // Two variants of the request are pure queries, which restore nothing:
 //   - If opts.At is zero, the result's Users lists who has changed which settings.
-//   - If opts.DeletedID names a deleted bucket, the result's Differing lists the settings in which the buckets differ.
+//   - If opts.DeletedID names a deleted bucket, the result's Differing lists the settings in which that bucket
+//     differs from the bucket ref.
 //
 // om checks no access policy for this request, so gateways must not offer it to their clients.
 func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, opts UndoOptions,
@@ -37,8 +38,8 @@ func (c *Client) UndoSettings(ctx context.Context, ref BucketRef, opts UndoOptio
 // An undo of objects does not restore settings, so its user may want to know about them.
 func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, opts UndoOptions) ([]string, error) {
 	if opts.At.Emptied {
-		// The undo refills a bucket that was emptied and then deleted. opts.At only marks when the emptying began, and
-		// an attacker may have changed settings before that. Clear it, to get the changes of all time.
+		// opts.At only marks when somebody began to empty the bucket. An attacker may have changed settings before
+		// that, so do not limit the query to that time.
 		opts.At = PointInTime{}
 	}
 	report, err := c.UndoSettings(ctx, ref, opts, true /* dryRun */)
@@ -47,7 +48,7 @@ func (c *Client) ChangedSettings(ctx context.Context, ref BucketRef, opts UndoOp
 	}
 
 	// om answers in one of three lists, depending on the options:
-	//   - Differing, if the objects come from a deleted bucket: the settings in which the two buckets differ.
+	//   - Differing, if opts.DeletedID is set: the settings in which that deleted bucket differs from ref.
 	//   - Steps, if opts.At is set: the settings that had another value then.
 	//   - Users, otherwise: the settings that each user has ever changed.
 	names := report.GetDiffering()

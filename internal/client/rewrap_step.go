@@ -36,11 +36,16 @@ var ErrUnusableKey = errors.New("the gateway cannot use the encryption key")
 // safe for concurrent use.
 type Rewrapper func(context.Context, DataKey) (DataKey, error)
 
-// RewrapStep rewraps and stores data keys for some seconds.
+// RewrapStep does one batch of a rewrap, which re-encrypts the objects' data keys with the current encryption key. It
+// starts at the position from, and works page by page for about rewrapStepTime. The result's Next is the position for
+// the next step, or nil if all data keys are done.
 func (c *Client) RewrapStep(ctx context.Context, from RewrapPosition, rewrap Rewrapper) RewrapProgress {
-	progress := &ompb.RewrapProgress{Next: from, Current: map[string]bool{}}
-	for until := time.Now().Add(rewrapStepTime); progress.Next != nil && time.Now().Before(until); {
-		if err := c.rewrapPage(ctx, progress, until, rewrap); err != nil {
+	progress := &ompb.RewrapProgress{
+		Next:    from,
+		Current: map[string]bool{}, // collects the encryption keys that turn out to need no rewrap
+	}
+	for deadline := time.Now().Add(rewrapStepTime); progress.Next != nil && time.Now().Before(deadline); {
+		if err := c.rewrapPage(ctx, progress, deadline, rewrap); err != nil {
 			progress.Error = err.Error()
 			break
 		}

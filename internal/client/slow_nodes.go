@@ -18,14 +18,16 @@ func (c *Client) Outliers() *outlier.Watch { return c.health.outliers }
 // watchedNodes implements outlier.Nodes.
 type watchedNodes struct{ c *Client }
 
-// find returns the datanode with an id, at the address that calls have last used.
+// find returns a connection to the datanode with the given id. It takes the address from the latest write to that
+// datanode or, if there has been no write, from the latest read.
 func (p watchedNodes) find(id string) Blocks {
-	for _, d := range []direction{writing, reading} {
-		if known, ok := p.c.peers.Load(peerKey{id, d}); ok {
+	for _, dir := range []direction{writing, reading} {
+		if known, ok := p.c.peers.Load(peerKey{id, dir}); ok {
 			return p.c.nodes.Node(known.(*peer).node.Load())
 		}
 	}
-	return p.c.nodes.Node(&commonpb.Node{Id: id}) // a datanode in this process needs no address
+	// No address is known. The id alone is enough only for a datanode that runs in this process.
+	return p.c.nodes.Node(&commonpb.Node{Id: id})
 }
 
 func (p watchedNodes) IsRemote(id string) bool {

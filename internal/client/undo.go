@@ -186,14 +186,15 @@ type UndoStep struct {
 	byAdministrator   bool
 }
 
-// Change names the event that the step undoes: "created", "overwritten", "deleted" or "unsent".
+// Change says what has happened to the object to make the step necessary: it was "created", "overwritten" or "deleted",
+// or its deletion is still "unsent" to a replication target.
 func (s *UndoStep) Change() string {
 	switch {
 	case s.Resends: // the step only tells replication targets about a deletion that they have missed
 		return "unsent"
 	case s.Deletes: // deleting a key undoes its creation
 		return "created"
-	case s.Noncurrent: // the step brings back an older version, and leaves the current version alone
+	case s.Noncurrent: // an older version of the key was deleted, and the step brings it back
 		return "deleted"
 	case s.Replaces: // the step replaces the current version
 		return "overwritten"
@@ -231,15 +232,15 @@ func (c *Client) PlanUndo(ctx context.Context, ref BucketRef, opts UndoOptions) 
 		return UndoPlan{}, err
 	}
 
-	token.Page = page.GetNext()
+	token.Page = page.GetNext()                                 // om's own continuation token, which ours wraps
 	token.Incomplete = token.Incomplete || page.GetIncomplete() // whether any page has found gaps in the history
 	if hasMorePages := len(token.Page) > 0; hasMorePages {
 		plan.Next, err = json.Marshal(token)
 		return plan, err
 	}
 
-	// An undo that deletes all newer objects needs no warning. But with gaps in the history, an old object can look
-	// new, so even such an undo keeps the objects that seem newer.
+	// This is the last page, so the list of folders is complete. Count the newer objects in them, unless the undo is
+	// sure to delete all newer objects.
 	if opts.mayLeaveNewerObjects(token.Incomplete) {
 		plan.Folders, err = c.describeFolders(ctx, request, plan.Began.Index, token.Folders)
 	}
@@ -277,8 +278,9 @@ func undoStepFrom(planned *ompb.UndoStep, byAdministrator bool) UndoStep {
 	version := keyFrom(planned.GetVersion())
 	version.Key = restore.GetKey() // om names the key in the instruction, not necessarily in the version
 
-	// A step that deletes normally removes the whole key. om can narrow it to one version, a copy from another store,
-	// by naming that version in CopyOrder. UndoStep marks such a narrowed deletion as Noncurrent.
+	// A deletion normally removes the whole key. But om can also remove a single version that was replicated from
+	// another store. CopyOrder then identifies that version by its sort position among the key's versions. UndoStep has
+	// no separate flag for this case, and uses Noncurrent for any step that concerns just one version.
 	removesSingleVersion := restore.GetCopyOrder() != nil
 
 	return UndoStep{

@@ -45,9 +45,11 @@ func parseUndoToken(o UndoOptions) (token undoToken, err error) {
 	return token, nil
 }
 
-// addFolder makes sure that t.Folders covers a restored key. t.Folders is the short list of folders for which the user
-// is told how many newer objects the undo leaves there. prefix selects the keys of the undo, which must be added in
-// sorted order.
+// addFolder adds the folder of a restored key to t.Folders, the folders that are later searched for newer objects. Keys
+// must be added in sorted order.
+//
+// prefix is the key prefix of the whole undo. Whenever listing single folders makes no sense, the list collapses into
+// that one prefix.
 func (t *undoToken) addFolder(prefix, key string) {
 	if isCovered := len(t.Folders) == 1 && t.Folders[0] == prefix; isCovered {
 		return // the prefix covers every key of the undo
@@ -74,11 +76,9 @@ func (t *undoToken) addFolder(prefix, key string) {
 	t.Folders = append(t.Folders, folder)
 }
 
-// mergeIntoLastFolder tries to make the last entry of t.Folders cover folder too, and reports whether it now does.
-// Folders arrive in sorted order, so no earlier entry can be a closer relative.
-//
-// Two folders are merged if they have a common parent below the undo's prefix. With an empty prefix, sales/jan/ and
-// sales/feb/ become sales/, whereas sales/ and stock/ stay apart.
+// mergeIntoLastFolder tries to widen the last entry of t.Folders to cover folder too, and reports whether it has
+// succeeded. Merging keeps the list short: sales/jan/ and sales/feb/ become sales/. Folders arrive in sorted order, so
+// the last entry is the closest relative.
 func (t *undoToken) mergeIntoLastFolder(prefix, folder string) bool {
 	if len(t.Folders) == 0 {
 		return false
@@ -89,7 +89,9 @@ func (t *undoToken) mergeIntoLastFolder(prefix, folder string) bool {
 	}
 
 	commonParent := ompb.CommonFolder(t.Folders[last], folder)
-	if isBelowPrefix := len(commonParent) > len(folderOf(prefix)); !isBelowPrefix {
+	undoRoot := folderOf(prefix)
+	if len(commonParent) <= len(undoRoot) {
+		// All keys of the undo share this parent, so it does not make the two folders related.
 		return false
 	}
 	t.Folders[last] = commonParent
@@ -116,12 +118,12 @@ func (o UndoOptions) mayLeaveNewerObjects(isIncomplete bool) bool {
 	return !o.SingleKey && !revertsEverything
 }
 
-// describeFolders counts the newer objects that an undo leaves in each of the restored folders. Such a mix of old and
-// new files corrupts a dataset whose files belong together, such as a Parquet table. planRequest is the request that
-// planned the undo, and planIndex is the raft index at which the planning began.
+// describeFolders counts the "newer" objects in each restored folder: objects that were written after the time to which
+// the undo returns, and that the undo does not delete. A mix of old and new files corrupts a dataset such as a Parquet
+// table. planRequest is the request that planned the undo, at the raft index planIndex.
 //
-// A dataset may span several folders. So the folders above the restored folders are examined too, up to the undo's
-// prefix. Such an enclosing folder is reported if it has newer objects besides those in its examined subfolders.
+// A dataset may span several folders, so the enclosing folders are counted too, up to the undo's prefix. They are
+// reported only if they add to the counts of their subfolders.
 func (c *Client) describeFolders(ctx context.Context, planRequest *ompb.PlanUndo, planIndex uint64,
 	restored []string) ([]undowarning.Folder, error) {
 	prefix := planRequest.Prefix
@@ -138,10 +140,10 @@ func (c *Client) describeFolders(ctx context.Context, planRequest *ompb.PlanUndo
 		isRestored := slices.Contains(restored, name)
 		folder.Enclosing = !isRestored
 
-		hasFurtherObjects := folder.Newer > newerInSubfolders[name]
+		addsToCount := folder.Newer > newerInSubfolders[name]
 		// A count that has run out of pages may have missed objects. Say so only once, for the outermost folder.
-		mayHaveFurtherObjects := folder.Unfinished && name == prefix
-		deservesWarning := hasFurtherObjects || mayHaveFurtherObjects
+		mayAddToCount := folder.Unfinished && name == prefix
+		deservesWarning := addsToCount || mayAddToCount
 		if isRestored || deservesWarning {
 			reported = append(reported, folder)
 		}
@@ -150,8 +152,8 @@ func (c *Client) describeFolders(ctx context.Context, planRequest *ompb.PlanUndo
 	return reported, nil
 }
 
-// withEnclosingFolders returns the restored folders, and then the folders around them up to the undo's prefix. Each
-// folder comes after its subfolders.
+// withEnclosingFolders returns the restored folders, followed by all their ancestors up to the undo's prefix. No
+// restored folder may contain another, which addFolder ensures. Each folder then appears once, after its subfolders.
 func withEnclosingFolders(restored []string, prefix string) []string {
 	var enclosing []string
 	for _, name := range restored {
@@ -161,7 +163,7 @@ func withEnclosingFolders(restored []string, prefix string) []string {
 		}
 	}
 	slices.Sort(enclosing)
-	slices.Reverse(enclosing)
+	slices.Reverse(enclosing) // puts a/b/ before a/
 	return slices.Concat(restored, slices.Compact(enclosing))
 }
 
@@ -185,11 +187,12 @@ type newerCounter struct {
 // count counts the objects in a folder that are newer than the restored state, and that the undo will not remove. All
 // calls share a budget of pages. If the budget runs out, the result is a lower bound, and is marked as Unfinished.
 func (n *newerCounter) count(ctx context.Context, folderName string) (undowarning.Folder, error) {
-	// Repeat the request that planned the undo, for this folder only and from the first page. Setting CountNewer to
-	// the raft index of the original plan makes om return counts instead of steps.
+	// Repeat the request that planned the undo, for this folder only and from the first page.
 	request := proto.CloneOf(n.planRequest)
 	request.Prefix = folderName
 	request.After = nil
+	// CountNewer does two things. Any nonzero value asks om for counts instead of steps, and the value itself tells om
+	// at which raft index the undo was planned.
 	request.CountNewer = n.planIndex
 
 	folder := undowarning.Folder{Name: folderName}

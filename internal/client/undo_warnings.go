@@ -45,9 +45,11 @@ func (c *Client) unfinishedUploads(ctx context.Context, ref BucketRef, o UndoOpt
 				continue
 			}
 			ofUser := o.By == "" || o.By == ompb.UserName(upload.CreatedBy)
+			// The undo reverts the changes after the raft index AtIndex, up to and including UntilIndex.
 			inPeriod := plan.GetAtIndex() < upload.CreatedIndex && upload.CreatedIndex <= plan.GetUntilIndex()
 			if ofUser && inPeriod {
 				name := upload.Key + " by " + ompb.UserName(upload.CreatedBy)
+				// Add merges warnings of the same kind: it sums the counts, and keeps the first name as an example.
 				found.Add(undowarning.Warning{Kind: undowarning.Uploads, Count: 1, First: name})
 			}
 		}

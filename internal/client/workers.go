@@ -21,10 +21,12 @@ func (c *Client) work(call func()) {
 	}
 }
 
-// nextCall waits for another call. It returns nil if enough goroutines wait, or if the client is closed.
+// nextCall parks a worker goroutine that has finished a call, and returns the next call for it to run. A nil result
+// tells the worker to exit, because maxIdle workers are parked already, or because the client is closed.
 func (c *Client) nextCall() func() {
+	idleWorkers := c.idle.Add(1)
 	defer c.idle.Add(-1)
-	if c.idle.Add(1) > maxIdle {
+	if idleWorkers > maxIdle {
 		return nil
 	}
 	select {

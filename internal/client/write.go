@@ -138,7 +138,8 @@ func (w *writer) streamChunk(source *bodySource, quota *reservation) error {
 		return nil // the commit follows, at which om checks the quotas itself
 	}
 
-	unchargedBytes := source.delivered - quota.uncommitted
+	alreadyCharged := quota.uncommitted
+	unchargedBytes := source.delivered - alreadyCharged
 	err = quota.grow(w.ctx, unchargedBytes)
 	failpoint.Hit("client/mid-body")
 	return err
@@ -178,7 +179,7 @@ type openBlock struct {
 	commitSent bool
 
 	sums      []uint32 // with stripes: of the units of the block
-	pieceCRCs []uint32 // and the checksum of each piece so far, by shard
+	shardCRCs []uint32 // and the checksum of each piece so far, by shard
 }
 
 // add takes over a chunk and writes it, into more than one block if necessary.
@@ -252,11 +253,12 @@ func (c *Client) initialReplicas(granted *lease) []*commonpb.Node {
 		return granted.replicas // an erasure-coded block must start with all its shards; see checkAcks
 	}
 
-	// A datanode that is merely full is not skipped. The cluster may have no space for the missing replica either, so
-	// it is better that the write fails than that the block stays short of a replica.
+	// Skipping a datanode relies on om finding space for the missing replica later. If the datanode has failed because
+	// it is full, there may be no such space. So keep full datanodes, even at the risk of a failed write.
 	isBroken := func(node *commonpb.Node) bool { return c.health.hasFailed(node) && !c.health.full.has(node.GetId()) }
 	working := slices.DeleteFunc(slices.Clone(granted.replicas), isBroken)
-	if len(working) < granted.min {
+	if len(working) < granted.minAcks {
+		// The write cannot succeed with so few. Its only chance is that a failed datanode has recovered.
 		return granted.replicas
 	}
 	return working
@@ -335,11 +337,13 @@ func (w *writer) send(block *openBlock, requests outgoing,
 
 	isFirstWrite := block.off == 0
 	if isFirstWrite && anyContainerClosed(failures) {
-		// Rather than do without a replica, start over in another container. All bytes are still at hand.
+		// The container that om assigned has been closed on some datanode. The block has no earlier bytes, so it can
+		// start over in another container rather than do without that replica.
 		return acked, failures, errLeaseClosed
 	}
 	if !isFirstWrite && anyNodeStopping(failures) {
-		// A datanode that is shutting down still accepts a commit, so ending the block now keeps all its replicas.
+		// A datanode that is shutting down refuses more data, but still accepts a commit. Ending the block now saves
+		// that replica of the earlier writes. On the first write, there would be nothing to save.
 		return acked, failures, errNodeStopping
 	}
 	return acked, failures, checkAcks(block, len(acked), failures)

@@ -71,14 +71,15 @@ func (s *bodySource) readSmall() (*chunk, error) {
 	}
 	size += sizeSlack // encryption makes a body slightly longer than announced
 	buffer := s.c.chunks.get(min(size, s.c.cfg.ChunkSize))
-	length, err := s.fill(buffer, 0 /* offset */)
+	length, err := s.fill(buffer, 0 /* offset */) // reads until the buffer is full, or sets s.ended at EOF
 	buffer.data = buffer.mem[:length]
 	buffer.last = s.ended
 	if s.ended || err != nil {
 		return buffer, err
 	}
 
-	// The body is large after all. Keep the bytes for the first streamed chunk, and stop trusting the announced size.
+	// The body is large after all, so stop trusting the announced size. The bytes read so far will begin the first
+	// streamed chunk. They still live in the buffer, which is therefore left to the garbage collector, not released.
 	const unknownSize = 0
 	s.lookahead = buffer.data
 	s.expected = unknownSize
@@ -153,9 +154,10 @@ func (s *bodySource) start(ctx context.Context) (stop func()) {
 // requestChunk asks the reading goroutine for the next size bytes of the body, and returns the channel on which the
 // chunk will arrive. If readAhead has already requested the next chunk, size is ignored.
 func (s *bodySource) requestChunk(size int) <-chan readResult {
-	// readAhead holds one grant of extra memory for each chunk that it has requested.
+	// An upload has memory of its own for the chunk that it needs now. For each chunk that was requested ahead of need,
+	// it has borrowed extra memory, which is recorded in s.readAheadGrants.
 	if alreadyRequested := len(s.readAheadGrants) > 0; alreadyRequested {
-		// The oldest of those chunks now becomes the current chunk, which the upload's own reservation covers.
+		// The oldest of those chunks is now the needed chunk, so its borrowed memory can be returned.
 		s.readAheadGrants[0].Release()
 		s.readAheadGrants = s.readAheadGrants[1:]
 	} else {
@@ -228,11 +230,12 @@ func (s *bodySource) readChunk(size int) (*chunk, error) {
 	length, err := s.fill(next, alreadyRead)
 	next.data = next.mem[:length]
 
-	// Even a full chunk may be the last. To find out, try to read one more byte, which becomes the new s.lookahead.
+	// Even a full chunk may be the last. To find out, peek replaces s.lookahead with the next byte of the body, or
+	// empties it if there is none.
 	if err == nil {
 		err = s.peek()
 	}
-	next.last = len(s.lookahead) == 0
+	next.last = len(s.lookahead) == 0 // meaningless after an error
 	return next, err
 }
 

@@ -57,7 +57,7 @@ func (w *writer) writeWithFailover() (int, error) {
 			// needs longer.
 			omIsFreeingSpace := errors.Is(err, ozerr.Timeout) && errors.Is(retries.lastErr, ozerr.DiskFull)
 			if omIsFreeingSpace && w.ctx.Err() == nil {
-				retries.attempts++
+				retries.attempts++ // nothing was written, so counting the attempt is all there is to do
 				continue
 			}
 			return 0, err
@@ -68,14 +68,15 @@ func (w *writer) writeWithFailover() (int, error) {
 
 		length, commit := w.nextWrite(w.cur)
 		failedReplicas, writeErr := w.write(w.cur, length, commit)
-		if writeErr == nil {
+		if writeErr == nil { // enough replicas have the bytes, though some may have failed
 			return length, w.completeWrite(commit, failedReplicas)
 		}
 		if w.ctx.Err() != nil {
 			return 0, ozerr.Ended(w.ctx, "writing")
 		}
 
-		// The bytes can move to a new block only if the failed write can be rolled back in the open block.
+		// Some datanodes may have stored the bytes despite the failure. The bytes can move to a new block only if
+		// enough datanodes can drop them again. prepareRetry acts on that, and counts the attempt.
 		canRollBack := w.cur.canRollBack(commit, failedReplicas)
 		if err := w.prepareRetry(&retries, writeErr, canRollBack); err != nil {
 			return 0, err
@@ -124,7 +125,7 @@ func (b *openBlock) canRollBack(wasCommit bool, notAccepted int) bool {
 		return true // every replica can cut off uncommitted bytes
 	}
 	// A commit is final, so only the replicas that did not accept it can still go back. They must form a quorum.
-	return notAccepted >= b.min
+	return notAccepted >= b.minAcks
 }
 
 // prepareRetry counts a failed write in retries, and gets the writer ready for the next attempt. Normally it ends the
@@ -143,7 +144,7 @@ func (w *writer) prepareRetry(retries *failedWrites, writeErr error, canRollBack
 		return nil
 	}
 
-	hasTriedAnotherBlock := retries.attempts > 0
+	hasTriedAnotherBlock := retries.attempts > 0 // an earlier failure has already moved the upload to this block
 	switch {
 	case isDiskFull && hasTriedAnotherBlock:
 		retries.backOffAfterDiskFull(w.ctx) // moving on at once has not helped, so let om free some space first
@@ -153,7 +154,7 @@ func (w *writer) prepareRetry(retries *failedWrites, writeErr error, canRollBack
 		retries.attempts++
 	}
 
-	// If the write cannot be rolled back, the block is lost. endBlockEarly then returns the error that ends the upload.
+	// canRollBack needs no test here. If the failed bytes cannot be dropped, endBlockEarly fails, and ends the upload.
 	return w.endBlockEarly()
 }
 
@@ -190,6 +191,8 @@ func (w *writer) endBlockEarly() error {
 		if w.ctx.Err() != nil {
 			return ozerr.Ended(w.ctx, "writing")
 		}
+		// This upload is lost, but the user can send it again, and may then get other disks. So report Unavailable,
+		// which invites a retry, even if the cause is a full disk.
 		cause := makeDiskFullRetryable(err)
 		return ozerr.Wrap(ozerr.Unavailable, cause, "commit block %d/%d", block.id.GetContainer(), block.id.GetLocal())
 	}
@@ -252,7 +255,7 @@ func anyNodeStopping(lost []replicaError) bool {
 // checkAcks returns nil if a write to block counts as stored, given how many datanodes have acknowledged it and why the
 // others have failed. The error is ozerr.DiskFull if full disks are the only obstacle, and otherwise ozerr.Unavailable.
 func checkAcks(block *openBlock, acked int, failures []replicaError) error {
-	quorum := block.min
+	quorum := block.minAcks
 	if block.striped() && block.off == 0 {
 		// Do not begin an erasure-coded block with a shard missing. It is safer to start over on fewer datanodes: a
 		// complete 3+2 block survives two failures, whereas a 4+2 block that lacks a shard survives only one.
@@ -297,29 +300,33 @@ const (
 
 // blame handles the failure of a replica. The next writes avoid the container, and possibly the
 // node, and om gets a report.
-func (c *Client) blame(ctx context.Context, id *commonpb.BlockID, f replicaError) {
+func (c *Client) blame(ctx context.Context, id *commonpb.BlockID, failure replicaError) {
 	if ctx.Err() != nil { // the caller gave up; the datanode is not to blame
 		return
 	}
 	c.health.closed.add(id.GetContainer(), rememberClosedFor)
-	switch ozerr.CodeOf(f.err) {
+	switch ozerr.CodeOf(failure.err) {
 	case ozerr.ContainerClosed, ozerr.BlockTokenRefused:
-		return // this is normal: containers close, and clocks differ
+		// Neither is a fault. Containers close routinely, and a token can look expired to a datanode whose clock
+		// differs from ours.
+		return
 	case ozerr.BlockConflict, ozerr.BlockNotFound, ozerr.ContainerNotFound, ozerr.InvalidRequest, ozerr.InvalidArgument:
-		// The node works, but this replica has lost its uncommitted bytes.
+		// The datanode has answered, but the write does not fit what it has of the block: the replica has lost its
+		// uncommitted bytes. Report the replica, but go on using the datanode.
 	case ozerr.DiskFull:
-		c.health.nodeFull(f.node.GetId())
+		c.health.nodeFull(failure.node.GetId())
 	default:
-		c.health.nodeFailed(f.node.GetId())
+		c.health.nodeFailed(failure.node.GetId())
 		c.leases.avoidFailedNodes()
 	}
-	key := replicaKey{container: id.GetContainer(), node: f.node.GetId()}
+	key := replicaKey{container: id.GetContainer(), node: failure.node.GetId()}
 	c.report(key, &ompb.ReportBadReplica{
-		Block: id, NodeId: f.node.GetId(), Reason: f.err.Error(), CloseContainer: true,
+		Block: id, NodeId: failure.node.GetId(), Reason: failure.err.Error(), CloseContainer: true,
 	})
 }
 
-// report reports a bad replica to om, in the background and once for each fault.
+// report tells om about a bad replica, in the background and as a best effort. The same replica is reported at most
+// once within Config.AvoidFor.
 func (c *Client) report(key replicaKey, op *ompb.ReportBadReplica) {
 	if !c.health.reported.claim(key, c.cfg.AvoidFor) {
 		return
@@ -333,7 +340,8 @@ func (c *Client) report(key replicaKey, op *ompb.ReportBadReplica) {
 		defer func() { <-c.reports }()
 		ctx, cancel := context.WithTimeout(c.ctx, reportTimeout)
 		defer cancel()
-		// An error does not matter, because nothing acknowledged depends on this report; see ensureRepair.
+		// A lost report endangers no data. Before an upload succeeds with a missing replica, ensureRepair tells om
+		// again, and waits for the answer.
 		_, _ = c.submit(ctx, ompb.New(op))
 	})
 }

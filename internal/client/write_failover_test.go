@@ -11,8 +11,8 @@ import (
 
 // A write may lack a replica or shard that has failed, but none whose disk is full.
 func TestWhichMissingAcknowledgementsAreTolerated(t *testing.T) {
-	replicated := &openBlock{lease: lease{min: 2}, replicas: make([]*commonpb.Node, 3)}
-	striped := lease{min: 4, scheme: Scheme{Data: 3, Parity: 2}}
+	replicated := &openBlock{lease: lease{minAcks: 2}, replicas: make([]*commonpb.Node, 3)}
+	striped := lease{minAcks: 4, scheme: Scheme{Data: 3, Parity: 2}}
 	firstStripe := &openBlock{lease: striped, replicas: make([]*commonpb.Node, 5)}
 	laterStripe := &openBlock{lease: striped, replicas: firstStripe.replicas, off: 1}
 	full := []replicaError{{err: ozerr.New(ozerr.DiskFull, "the disk is full")}}

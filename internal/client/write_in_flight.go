@@ -52,7 +52,9 @@ func (r *reservation) grow(ctx context.Context, n int64) (err error) {
 	r.uncommitted += n
 	uncommittedOfAllUploads := r.c.inFlight.total.Add(n)
 	if uncommittedOfAllUploads <= uncheckedBytes {
-		return nil // too few bytes to be worth asking om for the quotas
+		// Too few bytes are in flight to be worth asking om for the quotas. These n bytes are not charged later either,
+		// so the limit can be exceeded by up to uncheckedBytes.
+		return nil
 	}
 
 	if r.quotas == nil {
@@ -71,8 +73,8 @@ func (r *reservation) chargeQuotas(n int64) (err error) {
 	for scope, quota := range r.quotas {
 		bytesInScope := r.c.inFlight.charge(scope, n) // including those of other uploads
 
-		// Only a fraction of the bytes counts, to allow for the overhead of encryption, and for a retry that runs
-		// beside a broken upload.
+		// Allow inFlightPerQuota times the quota, because an object that fits can have more bytes in flight than its
+		// size. Encryption adds some, and a user may send the object again before the failed attempt has ended.
 		countedBytes := uint64(bytesInScope) / inFlightPerQuota
 		if countedBytes > quota {
 			err = ozerr.New(ozerr.QuotaExceeded, "the uploads in progress exceed a quota of %d bytes", quota)

@@ -23,9 +23,9 @@ type lease struct {
 	id       *commonpb.BlockID
 	replicas []*commonpb.Node
 	scheme   Scheme // unless it is zero, replicas[i] gets piece i
-	min      int    // the write fails with fewer acknowledgements
+	minAcks  int    // the write fails with fewer acknowledgements
 	size     uint64 // most bytes in the block
-	expires  time.Time
+	startBy  time.Time
 	token    []byte    // sent with every write; secure mode only
 	commitBy time.Time // the block must be complete before this time; zero: no limit
 	// mayUseFailedNodes allows replicas on nodes that failed recently: om had no leases without them.
@@ -130,7 +130,7 @@ func (p *leasePool) pop(kind blockKind) (lease, *leaseFetch) {
 
 // usable reports whether a lease, which may have been in the pool for a while, is still good for starting a block.
 func (p *leasePool) usable(candidate lease, now time.Time) bool {
-	expired := !now.Before(candidate.expires)
+	expired := !now.Before(candidate.startBy)
 	if expired || p.c.health.closed.has(candidate.id.GetContainer()) {
 		return false
 	}
@@ -156,11 +156,11 @@ func (p *leasePool) forget() {
 	}
 }
 
-// avoidFailedNodes withdraws the permission to use failed datanodes from all leases in the pool. It is called whenever
-// a write to a datanode fails.
+// avoidFailedNodes makes the pool stop handing out leases that include a failed datanode. It is called whenever a write
+// to a datanode fails.
 //
-// A lease gets that permission when om offers nothing better in time, for example during an election. om may have
-// better leases by now. Without the permission, the pool drops the leases on failed datanodes, and asks om again.
+// The pool accepts such leases as a last resort, for example during an election, and marks them with mayUseFailedNodes.
+// om may have better leases by now. Clearing the mark makes the pool drop the bad leases and ask om again.
 func (p *leasePool) avoidFailedNodes() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -277,13 +277,13 @@ func (p *leasePool) request(ctx context.Context, op *ompb.AllocateBlocks, mayUse
 			id:                  granted.GetId(),
 			replicas:            replicas,
 			scheme:              ompb.SchemeOf(granted.GetEncoding()),
-			min:                 min(minAcks, len(replicas)),
+			minAcks:             min(minAcks, len(replicas)),
 			size:                blockSize,
 			token:               granted.GetToken(),
-			expires:             startBy,
+			startBy:             startBy,
 			commitBy:            commitBy,
 			mayUseFailedNodes:   mayUseFailedNodes,
-			slowNodesConsidered: op.SlowNodes,
+			slowNodesConsidered: op.SlowNodes, // om already knew these to be slow when it chose the replicas
 		}
 		hasEnoughNodes := len(replicas) > 0 && len(replicas) >= candidate.scheme.Shards()
 		wellFormed := hasEnoughNodes && blockSize > 0

@@ -31,7 +31,7 @@ func TestLeasesOnAFailedNodeAreDroppedWhenItFailsAgain(t *testing.T) {
 	stopped := w.nodes[0].node
 	c.leases.queues[blockKind{}] = &leaseQueue{batch: firstBatch, ready: []lease{{
 		id: &commonpb.BlockID{Container: 100}, replicas: []*commonpb.Node{stopped},
-		expires: time.Now().Add(time.Hour), mayUseFailedNodes: true,
+		startBy: time.Now().Add(time.Hour), mayUseFailedNodes: true,
 	}}}
 	failure := replicaError{node: stopped, err: ozerr.New(ozerr.Unavailable, "connection refused")}
 	c.blame(t.Context(), &commonpb.BlockID{Container: 101}, failure)

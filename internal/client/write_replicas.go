@@ -30,7 +30,7 @@ type outgoing struct {
 }
 
 // replicate sends one write to all nodes in parallel, and waits for each node that makes progress, however slowly. It
-// returns the nodes that acknowledged the write and those that failed, and releases what out holds.
+// returns the nodes that acknowledged the write and those that failed. It takes ownership of the memory in out.
 func (c *Client) replicate(ctx context.Context, nodes []*commonpb.Node,
 	out outgoing) (acked []*commonpb.Node, failed []replicaError) {
 	defer out.memory.Release()
@@ -48,7 +48,9 @@ func (c *Client) replicate(ctx context.Context, nodes []*commonpb.Node,
 			acked = append(acked, nodes[i])
 		}
 	}
-	if len(failed) == 0 { // a failed call may still be reading the chunks
+	// Recycle the buffers only if all calls have succeeded. A failed call may still be reading them, so in that case
+	// they are left to the garbage collector.
+	if len(failed) == 0 {
 		for _, ch := range out.chunks {
 			ch.release()
 		}

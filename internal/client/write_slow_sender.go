@@ -65,14 +65,17 @@ func (w *writer) awaitMemoryForUnit(source *bodySource, unitSize, chunkSize int)
 		return nil
 	}
 
-	// The previous write is done, so give its memory back.
+	// Hold as little as possible while queuing. First give back the memory of the previous write, which is done.
 	w.memory.forOneWrite.Release()
-	// Of the memory that the upload reserved before it proved slow, keep only the buffers of the body's own reader.
+	// The upload may also still have the large reservation with which it began, before it proved slow. Keep only the
+	// part that pays for the buffers of the body's own reader.
 	w.memory.reserved.ShrinkTo(source.overhead())
 
+	// With replication, each unit is written as soon as it is read. With erasure coding, units are collected until they
+	// fill a stripe, which for a slow upload has chunkSize bytes.
 	writeSize := unitSize
 	if w.cur != nil && w.cur.striped() {
-		writeSize = chunkSize // a striped block takes only whole stripes, which for a slow upload are one chunk long
+		writeSize = chunkSize
 	}
 	class := fairqueue.Class{User: w.class.User, Small: true, Slow: true}
 	if w.memory.forOneWrite, err = w.c.uploads.Acquire(w.ctx, class, chunkMemory(writeSize)); err != nil {

@@ -70,13 +70,14 @@ func (w *writer) appendUnitSums(sums []uint32, n int) []uint32 {
 	return sums
 }
 
-// cellRequests returns one request for each shard, for a write of dataLength bytes to an erasure-coded block. The bytes
-// are already encoded: cells[i] is what shard i must append. cellRequests also advances block.pieceCRCs, which has the
-// running checksum of each shard.
+// cellRequests returns one request for each shard, for a write of dataLength bytes to an erasure-coded block. cells[i]
+// holds the encoded bytes that shard i must append. A request only describes its cell; the bytes are sent alongside.
+// cellRequests also advances block.shardCRCs, the running checksum of each shard.
 func (w *writer) cellRequests(block *openBlock, cells [][]byte, dataLength int, commit bool) []*dnpb.WriteRequest {
-	// The caller still needs the old checksums if the write fails, so work on a copy.
+	// The caller keeps the old slice of checksums, to put it back if the write fails. So replace the slice rather than
+	// change its elements.
 	shardCRCs := make([]uint32, len(cells))
-	copy(shardCRCs, block.pieceCRCs)
+	copy(shardCRCs, block.shardCRCs)
 
 	// The only write without data is the commit that ends a block early. Some shards may then hold extra bytes from a
 	// failed write, which they must cut off.
@@ -90,7 +91,7 @@ func (w *writer) cellRequests(block *openBlock, cells [][]byte, dataLength int, 
 		requests[i].Shard = uint32(block.scheme.Shard(i))
 		requests[i].Truncate = endsBlockEarly
 	}
-	block.pieceCRCs = shardCRCs
+	block.shardCRCs = shardCRCs
 	return requests
 }
 
@@ -108,25 +109,26 @@ func (b *openBlock) cellCRC(i int, cell []byte, isLastStripe bool) uint32 {
 	return crc32c.Whole(b.sums[firstUnit:firstUnit+unitsPerCell], stripe.Unit, stripe.Cell)
 }
 
-// encodeStripe erasure-codes the first n buffered bytes into one cell for each datanode: the data cells, then the
-// parity cells. trailer is appended to every cell, and is nil unless this write commits the block. out owns the memory
-// of the cells until they have been sent.
-func (w *writer) encodeStripe(scheme Scheme, n int, trailer []byte) (out outgoing, cells [][]byte, err error) {
-	if trailer == nil && w.buffersAreDataCells(scheme, n) { // the buffers can be sent as they are
+// encodeStripe erasure-codes the first dataLength bytes of the buffers in w.waiting. It returns one cell for each
+// datanode: the data cells, then the parity cells. trailer is appended to every cell, and is nil unless this write
+// commits the block. out owns the memory of the cells until they have been sent.
+func (w *writer) encodeStripe(scheme Scheme, dataLength int,
+	trailer []byte) (out outgoing, cells [][]byte, err error) {
+	if trailer == nil && w.buffersAreDataCells(scheme, dataLength) { // the buffers can be sent as they are
 		return w.encodeInPlace(scheme)
 	}
 
-	// A write without data only commits the block. It must not wait for memory, because a datanode that is shutting
-	// down allows only a few seconds for that commit.
-	cellSize := int(stripe.CellsLength(scheme, uint64(n))) + len(trailer)
-	if n > 0 {
+	cellSize := int(stripe.CellsLength(scheme, uint64(dataLength))) + len(trailer)
+	// Wait until the memory budget allows for the cells. A write without data, which only commits the block, bypasses
+	// the budget, because a datanode that is shutting down allows just a few seconds for that commit.
+	if dataLength > 0 {
 		if out.memory, err = w.awaitMemoryForCells(scheme.Shards(), cellSize); err != nil {
 			return outgoing{}, nil, err
 		}
 	}
-	cells = w.appendNewCells(cells, &out, scheme.Shards(), cellSize)
+	cells = w.appendNewCells(cells, &out, scheme.Shards(), cellSize) // allocates the cells, and records them in out
 
-	if err := stripe.Cut(scheme, w.waiting, n, trailer, cells); err != nil {
+	if err := stripe.Cut(scheme, w.waiting, dataLength, trailer, cells); err != nil {
 		out.memory.Release()
 		return outgoing{}, nil, ozerr.Wrap(ozerr.Internal, err, "computing the parity of %v", scheme)
 	}

@@ -35,8 +35,8 @@ func (u *unused) add(blocks []*commonpb.Block) bool {
 	return start
 }
 
-// take returns the blocks that were added since the last call. If there are none, the goroutine
-// must end.
+// take removes and returns all queued blocks. It is called by the background goroutine that reports unused blocks to
+// om. If the queue is empty, take records that goroutine as stopped, and the goroutine must exit.
 func (u *unused) take() []*commonpb.Block {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -66,19 +66,20 @@ const (
 	Purge
 )
 
-// StopsAt returns the level that the work must not pass.
+// StopsAt returns the level of fullness at which this kind of work must stop writing to a disk. The more important the
+// work, the fuller the disk may get. The table begins with the work that stops first.
 func (w Work) StopsAt() Level {
 	return [...]Level{
 		Balancing:         BackfillFull,
-		GrowingConversion: BackfillFull,
+		GrowingConversion: BackfillFull, // to a redundancy scheme that takes more space
 		Repair:            BackfillFull,
 		Upload:            Full,
-		SavingConversion:  Full,
-		NeededConversion:  Full,
-		FittingRepair:     Full,
+		SavingConversion:  Full, // to a scheme that takes less space
+		NeededConversion:  Full, // has begun, is urgent, or is part of a repair
+		FittingRepair:     Full, // all pending repairs are known to fit
 		BegunUpload:       Reserve,
-		TightRepair:       UrgentFull,
-		UrgentRepair:      UrgentFull,
+		TightRepair:       UrgentFull, // the repairs fit only with a part of the reserve
+		UrgentRepair:      UrgentFull, // one more failure would lose data
 		EndOfUpload:       UrgentFull,
 		Compaction:        DatanodeFull,
 		Metadata:          MetadataFull,
@@ -138,13 +139,16 @@ func (d Disk) Threshold(level Level) uint64 {
 }
 
 // datanodeFullThreshold returns the amount of free space, in bytes, at which a datanode stops writing data altogether.
-// The rest is kept for the datanode's own checkpoints, and for om, which may share the disk.
+// With the default settings on a large disk, that is 576 MiB.
 func (d Disk) datanodeFullThreshold() uint64 {
+	// The datanode's reserve is the space that uploads must leave free. Its last quarter is for the datanode's own
+	// checkpoints.
 	forCheckpoints := d.Threshold(Reserve) / 4
+	// om may share the disk, and needs this much free space to accept all requests.
 	forOM := d.MetadataResumesAt()
-	mustStayFree := max(forOM, forCheckpoints)
+	mustStayFree := max(forOM, forCheckpoints) // both draw on the same free bytes
 
-	// Urgent repairs may write until only Threshold(UrgentFull) bytes are free, so no more than that can be kept.
+	// Keep the levels in order: the datanode must not stop altogether while urgent repairs are still allowed to write.
 	return min(mustStayFree, d.Threshold(UrgentFull))
 }
 
@@ -185,13 +189,18 @@ type Datanode struct {
 // Available returns how many more bytes the work may write to the datanode. It is negative beyond the work's level.
 func (n Datanode) Available(w Work) int64 { return n.AvailableBefore(w.StopsAt()) }
 
-// AvailableBefore returns how many more bytes the datanode takes until it reaches a level of fullness.
+// AvailableBefore returns how many more bytes can be written to the datanode until its disk reaches the given level of
+// fullness. The result is negative if the disk is already past that level.
 func (n Datanode) AvailableBefore(level Level) int64 {
-	// om does not know how large the datanode's reserve is, and has to guess. Urgent work may use a quarter of the
-	// reserve, so this guess limits such work to UploadMargin bytes of it.
-	guess := Settings{DatanodeReserve: 4 * n.UploadMargin, UploadMargin: n.UploadMargin}
-	disk := Disk{Settings: guess, Capacity: n.Capacity, Used: n.Used}
+	// The levels depend on the datanode's reserve, the space that it keeps free of uploads. Heartbeats do not include
+	// the size of the reserve, so assume one. For the levels up to Reserve, the assumed size cancels out below. It only
+	// decides how far urgent work may go into the reserve.
+	urgentAllowance := n.UploadMargin     // as much as running uploads may still write to a full disk
+	assumedReserve := 4 * urgentAllowance // Threshold gives urgent work a quarter of the reserve
+	settings := Settings{DatanodeReserve: assumedReserve, UploadMargin: n.UploadMargin}
+	disk := Disk{Settings: settings, Capacity: n.Capacity, Used: n.Used}
 
-	free := n.Remaining + disk.Threshold(Reserve) // a datanode reports its free space without the reserve
+	// Thresholds refer to all free bytes of the disk, whereas n.Remaining leaves out the reserve.
+	free := n.Remaining + disk.Threshold(Reserve)
 	return int64(free) - int64(disk.Threshold(level))
 }

@@ -40,12 +40,12 @@ const Background = "\x00background"
 //   - The last sixteenth of the capacity is for small requests.
 //   - Every request fits eventually, because none counts as more than a third of the capacity.
 type Queue struct {
-	mu           sync.Mutex
-	capacity     int64
-	used         int64
-	keptByPaused int64                 // the part of used that paused grants keep, see Grant.Yield
-	classes      map[Class]*classQueue // of the classes that hold something or wait
-	turns        []*classQueue         // those with waiters, in the order of their next turn
+	mu             sync.Mutex
+	capacity       int64
+	used           int64
+	keptByPaused   int64                 // the part of used that paused grants keep, see Grant.Yield
+	classes        map[Class]*classQueue // of the classes that hold something or wait
+	waitingClasses []*classQueue         // those with waiters, in the order of their next turn
 
 	waiting   int
 	refused   uint64
@@ -158,9 +158,12 @@ func (q *Queue) leave(cq *classQueue, w *waiter) {
 	defer q.mu.Unlock()
 	if i := slices.Index(cq.waiters, w); i >= 0 {
 		q.remove(cq, i)
-		q.release(cq, 0) // forgets an idle class, and serves those that waited behind w
+		// w holds no capacity. But release also serves the waiters that w was blocking, and drops the class if it is
+		// idle.
+		q.release(cq, 0)
 		return
 	}
+	// w has been served. This receive cannot block, because a waiter is removed and sent its grant under the same lock.
 	grant := <-w.granted
 	q.release(cq, grant.n)
 }
@@ -174,8 +177,9 @@ func (q *Queue) patienceLeft(class *classQueue) time.Duration {
 	timeout := Patience
 	hasPausedWork := slices.ContainsFunc(class.waiters, func(w *waiter) bool { return w.paused })
 	if hasPausedWork {
-		// The requests ahead are taking turns, and so need longer to finish. Allow for that.
-		const slowdown = 1 + turnsPerPause // each turn of work is followed by a pause
+		// Long requests of this class are sharing the capacity by pausing for each other (see Grant.Yield). Each works
+		// for one time slice, and then sits out turnsPerPause slices. Stretch the timeout by the same factor.
+		const slowdown = 1 + turnsPerPause
 		timeout *= slowdown
 	}
 	return time.Until(class.lastAdmitted.Add(timeout))

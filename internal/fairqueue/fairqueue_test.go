@@ -109,8 +109,8 @@ func TestRandomUseStaysWithinTheCapacityAndLeaksNothing(t *testing.T) {
 			t.Errorf("used units: got %d, want 0", s.Used)
 		case s.Waiting != 0:
 			t.Errorf("waiters: got %d, want 0", s.Waiting)
-		case len(q.classes)+len(q.turns) != 0:
-			t.Errorf("got %d classes and %d turns, want none", len(q.classes), len(q.turns))
+		case len(q.classes)+len(q.waitingClasses) != 0:
+			t.Errorf("got %d classes and %d turns, want none", len(q.classes), len(q.waitingClasses))
 		}
 	})
 }

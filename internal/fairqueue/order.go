@@ -54,7 +54,7 @@ func (q *Queue) serveFirstWaiter(class *classQueue) {
 
 	// The class goes to the back, so that equal classes take turns.
 	q.removeFromTurns(class)
-	q.turns = append(q.turns, class)
+	q.waitingClasses = append(q.waitingClasses, class)
 	q.remove(class, 0)
 }
 
@@ -65,9 +65,9 @@ const (
 )
 
 // next returns the waiting class that holds the fewest units, among those whose first waiter would stay within the
-// share of the class. It returns nil if there is none. Of equal classes, the first in q.turns wins.
+// share of the class. It returns nil if there is none. Of equal classes, the first in q.waitingClasses wins.
 func (q *Queue) next(onlySmall bool) (best *classQueue) {
-	for _, cq := range q.turns {
+	for _, cq := range q.waitingClasses {
 		if onlySmall && !cq.Small {
 			continue
 		}
@@ -90,7 +90,7 @@ func (q *Queue) grant(cq *classQueue, n int64) *Grant {
 func (q *Queue) insert(cq *classQueue, i int, w *waiter) {
 	cq.waiters = slices.Insert(cq.waiters, i, w)
 	if len(cq.waiters) == 1 { // with its first waiter, the class begins to take turns
-		q.turns = append(q.turns, cq)
+		q.waitingClasses = append(q.waitingClasses, cq)
 	}
 	q.waiting++
 	if q.waiting == 1 {
@@ -111,7 +111,7 @@ func (q *Queue) remove(cq *classQueue, i int) {
 }
 
 func (q *Queue) removeFromTurns(cq *classQueue) {
-	q.turns = slices.DeleteFunc(q.turns, func(other *classQueue) bool { return other == cq })
+	q.waitingClasses = slices.DeleteFunc(q.waitingClasses, func(other *classQueue) bool { return other == cq })
 }
 
 // release frees n units, and serves the waiters that fit now. cq is the class that has held the units, or nil if they

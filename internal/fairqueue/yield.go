@@ -41,11 +41,12 @@ func (q *Queue) pause(grant *Grant, keep int64) *waiter {
 
 	class := grant.class
 	freed := grant.n - keep
+	// Queue up to get the freed capacity back, though not necessarily at the very end of the queue.
 	paused := &waiter{n: freed, paused: true, granted: make(chan *Grant, 1)}
 	q.insert(class, class.positionAfterYield(grant.n), paused)
 
-	// A class that holds too much is not served. If the kept capacity counted for the class, its paused requests could
-	// block their own return. So account for that capacity separately.
+	// The queue stops serving a class while class.held is too high. If the kept capacity stayed in class.held, paused
+	// requests could thus block their own return. Move it to a separate counter until the request resumes.
 	class.held -= keep
 	q.keptByPaused += keep
 
@@ -60,23 +61,25 @@ func (q *Queue) shouldPause(grant *Grant, keep int64) bool {
 	if q.waiting == 0 || keep >= grant.n { // nobody to lend to, or nothing to lend
 		return false
 	}
-	slowClientWaits := slices.ContainsFunc(q.turns, func(class *classQueue) bool { return class.Slow })
+	slowClientWaits := slices.ContainsFunc(q.waitingClasses, func(class *classQueue) bool { return class.Slow })
 	if slowClientWaits { // that client could hold on to the capacity for as long as it likes
 		return false
 	}
 
-	// If paused requests kept too much, none of them could ever resume. Half of the capacity is safe, because the queue
-	// never charges a request more than a third.
+	// Paused requests must leave enough capacity for one of them to resume, or they would deadlock. Half is enough,
+	// because no request needs more than a third.
 	return q.keptByPaused+keep <= q.capacity/2
 }
 
-// resume refills a paused grant with the units that it kept during the pause and the units that it has just regained.
+// resume restores the grant of a request that has paused to let others run. kept is the capacity that the request held
+// on to during the pause. regained is the capacity that it gave up, and has just been granted again.
 func (q *Queue) resume(grant *Grant, kept, regained int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	grant.n = kept + regained
 
-	// Charge the kept units to the class again. The regained units were charged when they were granted.
+	// During the pause, the kept capacity did not count against the class's share, where it could have blocked the
+	// request's return. Count it again. The regained capacity was counted when it was granted.
 	q.keptByPaused -= kept
 	grant.class.held += kept
 }
@@ -90,10 +93,12 @@ func (q *Queue) releaseKept(kept int64) {
 }
 
 // positionAfterYield returns the index in cq.waiters at which a running request rejoins the queue when it pauses for
-// others. At the back of a long queue, the request would stall for too long. So the position is chosen to make it sit
-// out about turnsPerPause turns. grantSize is how much capacity the request holds.
+// others. grantSize is how much capacity the request holds.
+//
+// At the back of a long queue, the request would stall for too long. So it waits for only turnsPerPause turns, where a
+// turn is one batch of requests that run at the same time.
 func (cq *classQueue) positionAfterYield(grantSize int64) int {
-	// Estimate how many requests run at the same time, assuming that all have the same size.
+	// The running requests together hold cq.held. Estimate their number by assuming that all are as large as this one.
 	requestsPerTurn := int(cq.held / grantSize)
 	waitersAhead := min(turnsPerPause*requestsPerTurn, len(cq.waiters))
 

@@ -15,6 +15,7 @@ func (t *trial) pollRewrap(running []*ompb.AnnounceGateway) *ompb.KeyTrialResult
 	failure := func(reason string) *ompb.KeyTrialResult {
 		return &ompb.KeyTrialResult{Rewrap: &ompb.RewrapProgress{Error: reason}}
 	}
+	// Check this first, so that an unsafe rewrap is stopped even if its current step has succeeded.
 	if reason := whyRewrapIsUnsafe(running); reason != "" {
 		return failure(reason)
 	}
@@ -25,8 +26,8 @@ func (t *trial) pollRewrap(running []*ompb.AnnounceGateway) *ompb.KeyTrialResult
 		return failure("no gateway has answered, and only gateways have the encryption keys")
 	}
 
-	// Choose the gateway anew at each poll, so that another takes over if it has stopped. Exchange sends it the step,
-	// and stores its report in t.rewrapProgress.
+	// Choose the gateway anew at each poll, so that another takes over if it has stopped. The chosen gateway picks up
+	// the step when it next contacts om, and its report later appears in t.rewrapProgress.
 	if len(running) > 0 {
 		t.worker = idOf(running[0])
 	}

@@ -39,8 +39,9 @@ type Process struct {
 // Limit keeps Go's memory limit at p.Share until ctx ends. If the process needs more, the limit rises with the demand,
 // because Go would otherwise collect garbage all the time. GOMEMLIMIT in the environment takes precedence.
 //
-// If the budget proves too small, Limit calls report with a warning, and again whenever the shortage grows. It also
-// returns free memory to the system when the process becomes idle.
+// p.Share is this process's part of the configured memory budget. If the demand stays above it, Limit calls report with
+// a warning, and again whenever the shortage grows. Limit also returns free memory to the system when the process
+// becomes idle.
 func (p *Process) Limit(ctx context.Context, report func(line string)) {
 	previousLimit := debug.SetMemoryLimit(-1) // a negative value only reads the limit
 	defer debug.SetMemoryLimit(previousLimit)
@@ -55,6 +56,8 @@ func (p *Process) Limit(ctx context.Context, report func(line string)) {
 		if os.Getenv("GOMEMLIMIT") == "" {
 			debug.SetMemoryLimit(max(int64(p.Share), demand))
 		}
+
+		// After a lasting shortage, observe sets p.needed to a budget that would be large enough.
 		p.observe(time.Now(), demand)
 		if p.needed.Load() > reported {
 			reported = p.needed.Load()

@@ -91,12 +91,12 @@ func (w *Watch) publishAndRetest() {
 // traffic, the disks should be left to spin down. slowKind is the kind of calls at which the node was slow. w.mu is
 // held.
 func (w *Watch) disksAreInUse(slowKind Kind) bool {
-	for recentCalls := range w.meters { // has entries only for recent traffic
-		if recentCalls.Kind == Writes {
+	for meterKey := range w.meters { // a meter exists only for calls that were made recently
+		if meterKey.Kind == Writes {
 			return true // writes always reach the disks, whereas reads may be served from a cache
 		}
-		if recentCalls.Kind == slowKind {
-			return true // these are the calls that would gain from knowing that the node has recovered
+		if meterKey.Kind == slowKind {
+			return true // such calls avoid the slow node, and could use it again if it passes the test
 		}
 	}
 	return false

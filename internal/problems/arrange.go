@@ -52,10 +52,13 @@ func cataloguePosition(p *ompb.Problem) int {
 	return position
 }
 
-// find returns the problem of a kind, or nil.
+// find returns the first problem of the given kind, or nil if there is none.
 func find(all []*ompb.Problem, kind Kind) *ompb.Problem {
+	if kind == "" { // for example, the Cause of a problem that has no known cause
+		return nil
+	}
 	for _, p := range all {
-		if kind != "" && Kind(p.Kind) == kind {
+		if Kind(p.Kind) == kind {
 			return p
 		}
 	}
@@ -130,7 +133,8 @@ func addItems(to, from *ompb.Problem) {
 			to.Count++
 		}
 	}
-	to.Hosts = append(to.Hosts, from.Hosts...)
+	to.Hosts = append(to.Hosts, from.Hosts...) // used to match problems with their causes, so duplicates do no harm
+	// Some titles begin with a number, as in "2 disks lost". For those, the catalogue's Counts has the counted noun.
 	if entry, _ := Kind(to.Kind).lookUp(); entry.Counts != "" {
 		to.Title = entry.title(to.Count)
 	}

@@ -37,13 +37,11 @@ func (s *statusLog) logWork(now time.Time, present []*ompb.Work, safety string) 
 }
 
 // logEndedWork logs the end of background work that has disappeared from the status, and stops tracking that work.
-// safety is passed on to the log line.
-//
-// present is the work that the status still lists. The caller must have passed each element to noteWorkPresent, which
-// stores that very pointer in the field latest, and clears absentSince.
+// present is the work that the status still lists. safety says how safe the data are now, for the log line.
 func (s *statusLog) logEndedWork(now time.Time, present []*ompb.Work, safety string) {
 	var ongoing []*workEpisode
 	for _, tracked := range s.work {
+		// Comparing pointers is enough, because the caller has just pointed latest at the matching element of present.
 		if isStillListed := slices.Contains(present, tracked.latest); isStillListed {
 			ongoing = append(ongoing, tracked)
 			continue

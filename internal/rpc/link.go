@@ -214,7 +214,9 @@ func (l *link) take(spare []outgoing) (batch []outgoing, ok bool) {
 		l.mu.Unlock()
 		select {
 		case <-l.wake:
-			runtime.Gosched() // callers that are about to send share the write
+			// The first frame has arrived. Let other goroutines queue their frames too, so that one write sends them
+			// all.
+			runtime.Gosched()
 		case <-l.broken:
 			return nil, false
 		}

@@ -175,7 +175,8 @@ func (r *dialRace) attempt(ctx context.Context, addr string, skippedServers int)
 	tryToWin := func() { r.winner.CompareAndSwap(nil, dialer) }
 	hasWon := func() bool { return r.winner.Load() == dialer }
 
-	// Control runs after a successful look-up, just before connecting.
+	// The race is about the look-up, but DialContext looks up and connects in one call. Its Control hook runs between
+	// the two steps, so the winner is decided there, and the losers never connect.
 	dialer.Control = func(string, string, syscall.RawConn) error {
 		tryToWin()
 		if !hasWon() {
@@ -185,8 +186,8 @@ func (r *dialRace) attempt(ctx context.Context, addr string, skippedServers int)
 	}
 	conn, err := dialer.DialContext(ctx, r.network, addr)
 
-	// A failed look-up never reaches Control, and normally just drops out of the race. But if it could ask all name
-	// servers, the failure is final, and becomes the result.
+	// An attempt whose look-up has failed has not run the hook, and normally just drops out. The exception is the
+	// attempt that could ask all name servers. Its failure is final, so it claims the win in order to report its error.
 	if skippedServers == 0 {
 		tryToWin()
 	}

@@ -59,16 +59,18 @@ func (a *allocator) explainOneMachine(req allocRequest) error {
 	return ozerr.New(ozerr.Unavailable, "a block must be on two machines or more, and only one has working datanodes")
 }
 
-// isOnTooFewMachines reports whether a new container on the candidate datanodes would survive the loss of more machines
-// than the given container does. bestTolerance is the most lost machines that replicas on the candidates could survive.
+// isOnTooFewMachines reports whether a new container on the candidate datanodes would have a higher tolerance than the
+// given container. The tolerance is the number of machines that can be lost without losing data. No container on the
+// candidates can exceed toleranceLimit.
 func (a *allocator) isOnTooFewMachines(container *ompb.ContainerInfo, candidates []fleet.Candidate,
-	bestTolerance int) bool {
+	toleranceLimit int) bool {
 	nodesNeededToRead := max(container.Stripes().Data, 1) // the data shards, or one replica
 	spareNodes := len(container.Nodes) - nodesNeededToRead
 	locations := domainsOf(a.nodes.Find(container.Nodes))
 	currentTolerance := fleet.ToleranceOf(locations, spareNodes).Machines
 
-	if currentTolerance >= bestTolerance {
+	// Try two cheap upper bounds before working out a new placement.
+	if currentTolerance >= toleranceLimit {
 		return false
 	}
 	if currentTolerance >= spareNodes {
@@ -88,9 +90,10 @@ func (a *allocator) requestForReplacement(container *ompb.ContainerInfo) allocRe
 		wholeCopies: container.Stripes().Data <= 1, // its blocks are not split into several data shards
 	}
 
-	// Resolve the name of the erasure coding scheme, such as "auto", and narrow the result to what fits on the
-	// datanodes now. If they are too full for any scheme, the error comes with plain replication, which will do here.
+	// Resolve the name of the erasure coding scheme, such as "auto", to numbers of shards, such as 6+3.
 	req.wanted = a.wantedScheme(req)
+	// Narrow that to what fits on the datanodes now, such as 4+3. If they are too full for any scheme, feasibleScheme
+	// fails and returns plain replication. Nothing will be written, so that result is good enough.
 	req.layout, _ = a.feasibleScheme(req)
 	return req
 }

@@ -117,18 +117,19 @@ func (a *allocator) parse(msg *ompb.AllocateBlocks) (allocRequest, error) {
 			maxLeases)
 	}
 
-	factor, err := fleet.ReplicationFactor(msg.Replication, a.cfg.Replication)
+	requestedReplicas, err := fleet.ReplicationFactor(msg.Replication, a.cfg.Replication)
 	if err != nil {
 		return req, err
 	}
-	req.replication = fleet.ReplicationName(factor)
-	req.factor, req.minReplicas = a.replicaCounts(req, factor)
+	req.replication = fleet.ReplicationName(requestedReplicas)
+	// How many replicas to aim for in this cluster, and how few are enough for a write to succeed.
+	req.factor, req.minReplicas = a.replicaCounts(req, requestedReplicas)
 
-	// The request may name an erasure coding scheme. If so, it may also fix that scheme, so that the blocks keep it
-	// whatever their bucket is set to.
+	// The request may name an erasure coding scheme.
 	if req.scheme, err = ompb.SchemeName(msg.Scheme); err != nil {
 		return req, ozerr.New(ozerr.InvalidArgument, "%v", err)
 	}
+	// A named scheme can be made permanent, so that the blocks keep it whatever their bucket is set to.
 	req.fixedScheme = msg.FixedScheme && req.scheme != ""
 	return req, nil
 }
@@ -158,6 +159,7 @@ func (a *allocator) nodesToExclude(msg *ompb.AllocateBlocks) (excluded, restarte
 			excluded = append(excluded, id)
 		}
 	}
+	// If the client could not reach a datanode at all, the whole host may be down. Avoid its other datanodes too.
 	return a.excludeUnreachableHosts(excluded, msg.UnreachableNodes), restarted
 }
 
@@ -205,13 +207,13 @@ func (a *allocator) lease(ctx context.Context, req allocRequest) (*ompb.BlockLea
 }
 
 // tryLease makes one attempt to lease blocks. It creates containers if too few suitable ones are open.
-func (a *allocator) tryLease(ctx context.Context, original allocRequest) (_ *ompb.BlockLeases, err error) {
-	if original.layout, err = a.feasibleScheme(original); err != nil {
+func (a *allocator) tryLease(ctx context.Context, req allocRequest) (_ *ompb.BlockLeases, err error) {
+	if req.layout, err = a.feasibleScheme(req); err != nil {
 		return nil, err
 	}
-	// Slow datanodes affect only where the blocks go, and not how many containers should be open.
-	wantedContainers := a.wantedOpenCount(original)
-	req := a.avoidSlow(original)
+	// Count before avoiding the slow datanodes. They affect where the blocks go, but not how many containers are open.
+	wantedContainers := a.wantedOpenCount(req)
+	req = a.avoidSlow(req)
 
 	if isErasureCoded := req.layout.Shards() > 0; isErasureCoded {
 		// Require one shard more than a read needs, so that an acknowledged block survives the loss of a shard.
@@ -283,8 +285,9 @@ func (a *allocator) isRetryAfterFailure(req allocRequest) bool {
 // encodedContainersToCover returns how many erasure-coded containers it takes to put a shard on each of the disks.
 func encodedContainersToCover(disks int, req allocRequest) int {
 	disksPerContainer := req.layout.Shards()
-	splitsBlocks := req.layout.Data > 1 // otherwise every shard is a whole copy
-	if splitsBlocks && req.count >= busyWriter {
+	splitsBlocks := req.layout.Data > 1      // otherwise every shard is a whole copy
+	isLargeUpload := req.count >= busyWriter // the client asks for many blocks at once
+	if splitsBlocks && isLargeUpload {
 		// A large upload should later be read from all disks. Reads use only data shards, so count only those.
 		disksPerContainer = req.layout.Data
 	}

@@ -19,11 +19,12 @@ const fullStripeWait = time.Second
 // It fails with TooFewDatanodes if the cluster is too small for the request. Otherwise, running out of time is not an
 // error: the caller goes on, and tries to allocate on the datanodes that are there.
 func (m *Manager) awaitNodes(ctx context.Context, req allocRequest) error {
+	// Normally, wait only for the fewest replicas with which a write succeeds.
 	neededNodes := req.minReplicas
-	isNewLeader := time.Since(m.since) < m.cfg.AllocateWait
+	isNewLeader := time.Since(m.leaderSince) < m.cfg.AllocateWait
 	if isNewLeader {
-		// Missing datanodes may simply not have reported yet. So do not settle for the minimum, but wait for enough
-		// datanodes to hold all replicas, or all shards of a stripe.
+		// Missing datanodes may simply not have reported yet. So wait for one datanode per replica (req.factor), or per
+		// shard of the wanted erasure coding scheme. A small cluster will never have one for every shard.
 		stripeWidth := min(req.wanted.Shards(), len(m.alloc.cluster()))
 		neededNodes = max(req.factor, stripeWidth)
 	}
@@ -60,7 +61,7 @@ func (m *Manager) awaitNodes(ctx context.Context, req allocRequest) error {
 func (m *Manager) haveEnoughNodesReported(req allocRequest, neededNodes int) bool {
 	writableCount := m.view.Usable(req.excludedNodes, m.cfg.MinFree)
 	if writableCount >= neededNodes {
-		return true
+		return true // the usual case; the more lenient test below would pass too
 	}
 	// The wait is only for datanodes that om has not heard from. Datanodes that are full, or that the client has
 	// excluded, have reported too. The allocation itself deals with those.
@@ -78,9 +79,9 @@ func (m *Manager) maxWaitForNodes(req allocRequest, neededNodes int) time.Durati
 	nodesForPlainReplicas := req.factor
 	waitsForFullStripe := neededNodes > nodesForPlainReplicas
 	if waitsForFullStripe && m.countHealthyNodes() >= nodesForPlainReplicas {
-		// The blocks could already be written in a narrower stripe, which merely takes more space. So wait only
-		// briefly, for datanodes that are running but have not reached the newly elected leader yet.
-		timeAsLeader := time.Since(m.since)
+		// The blocks could already be written safely, at worst as plain replicas. A full erasure coding stripe would
+		// merely save space. So wait only briefly, for running datanodes that have not found the new leader yet.
+		timeAsLeader := time.Since(m.leaderSince)
 		return min(m.cfg.AllocateWait, fullStripeWait-timeAsLeader)
 	}
 	return m.cfg.AllocateWait

@@ -19,12 +19,12 @@ import (
 
 // Manager manages open containers and freed blocks during one term of the leader.
 type Manager struct {
-	cfg    Config
-	node   *raftnode.Node
-	view   *fleet.View
-	nodes  *fleet.Registry
-	since  time.Time // start of the term
-	ending <-chan struct{}
+	cfg         Config
+	node        *raftnode.Node
+	view        *fleet.View
+	nodes       *fleet.Registry
+	leaderSince time.Time // start of the term
+	ending      <-chan struct{}
 
 	alloc  *allocator
 	closer *closer
@@ -38,8 +38,10 @@ type Manager struct {
 // New returns a Manager without containers; Load adds them. ending is closed when om stops.
 func New(cfg Config, node *raftnode.Node, view *fleet.View, nodes *fleet.Registry, orders *fleet.Orders,
 	ending <-chan struct{}) *Manager {
-	m := &Manager{cfg: cfg, node: node, view: view, nodes: nodes, since: time.Now(), ending: ending}
-	m.alloc = newAllocator(&m.cfg, view, nodes, ids.New("block", 100_000, node.Change), node.Change)
+	const idsPerReservation = 100_000 // block ids are reserved in bulk, because each reservation is a raft entry
+
+	m := &Manager{cfg: cfg, node: node, view: view, nodes: nodes, leaderSince: time.Now(), ending: ending}
+	m.alloc = newAllocator(&m.cfg, view, nodes, ids.New("block", idsPerReservation, node.Change), node.Change)
 	m.closer = newCloser(view, nodes, orders, node.Change)
 	m.gc = newCollector(&m.cfg, view, nodes, orders, node.Change)
 	return m

@@ -107,6 +107,7 @@ func (c *closer) stillOpen(container *closingContainer) []string {
 	if c.hasLivingHolder(container.info.Id) {
 		return nil
 	}
+	// Not a single replica is known to be closed, so the container's final contents are unknown.
 	return openOnDead
 }
 

@@ -54,9 +54,14 @@ type TokenConfig struct {
 	TokenKeyExpiry   time.Duration `conf:"hdds.secret.key.expiry.duration"`
 }
 
-// Validate checks the relation of the lifetimes.
+// Validate checks that the keys that sign block tokens live neither too briefly nor too long.
 func (c *TokenConfig) Validate() error {
-	if c.TokenKeyExpiry < c.TokenKeyRotation+c.Expiry || c.TokenKeyExpiry > 60*c.TokenKeyRotation {
+	// A key signs tokens for one rotation period, and must stay valid until the last of these tokens has expired.
+	minKeyLifetime := c.TokenKeyRotation + c.Expiry
+	// Each rotation adds a key, and the metadata holds at most 64 of them.
+	maxKeyLifetime := 60 * c.TokenKeyRotation
+
+	if c.TokenKeyExpiry < minKeyLifetime || c.TokenKeyExpiry > maxKeyLifetime {
 		return errors.New("om: hdds.secret.key.expiry.duration must not be below the sum of " +
 			"hdds.secret.key.rotate.duration and " +
 			"hdds.block.token.expiry.time, nor above 60 times the first of them")

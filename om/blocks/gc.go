@@ -103,11 +103,12 @@ func (g *collector) step(ctx context.Context, now time.Time, view func(func(*tab
 func (g *collector) queueNextDeletions(now time.Time, view func(func(*table.Txn) error) error) error {
 	freeSlots := g.backlogSlotsLeft()
 	isBacklogFull := freeSlots <= 0
-	g.behind = isBacklogFull // a collector that is behind starts its next round early
+	// A collector that is behind starts its next round early. g.collect also sets the flag, if it hits its limit.
+	g.behind = isBacklogFull
 	if isBacklogFull {
 		// Give up on the deletions that may never be confirmed, or they would block all others.
 		g.skipDeadNodes()
-		g.skipUnhealthyLogs()
+		g.skipUnhealthyReplicas()
 		return nil
 	}
 
@@ -191,6 +192,8 @@ type deletionBatch struct {
 // addOrPostpone adds a freed block to the batch, together with the datanodes that must delete it. If the block is still
 // needed, it goes to g.postponed instead.
 func (g *collector) addOrPostpone(tx *table.Txn, batch *deletionBatch, row *ompb.DeletedBlock, now time.Time) {
+	// Readers of a large object hold on to the object as a whole, and other readers to single blocks. A hold on a block
+	// has a time limit, which is extended by maxClockError in case this om's clock is fast.
 	isBeingRead := batch.ofObjectsBeingRead[idOf(row.Id)] || g.readers.has(row, now, g.maxClockError)
 	// noteIfInUse is a safety net: after a bug or damage, an object may still reference a freed block.
 	if isBeingRead || g.contradictions.noteIfInUse(tx, row) {
@@ -222,8 +225,9 @@ func (g *collector) hasGraceEnded(row *ompb.DeletedBlock, appliedIndex uint64, n
 	// The clock may be fast. Go by the earliest that the true time can be, so that no block is deleted too soon.
 	earliestNowNs := now.Add(-g.maxClockError).UnixNano()
 
-	if isDatedInFuture := row.DeletedNs > earliestNowNs; isDatedInFuture {
-		// The date cannot be trusted, so count from when this leader first saw the row.
+	if mayBeInFuture := row.DeletedNs > earliestNowNs; mayBeInFuture {
+		// The row is either very fresh, or was dated by a wrong clock. In both cases it is safe to count from when this
+		// leader first saw it. All rows up to appliedIndex share that timer, so that their waits do not add up.
 		firstSeen := g.noteMisdatedRow(row, appliedIndex, now)
 		return now.Sub(firstSeen) >= g.grace()
 	}

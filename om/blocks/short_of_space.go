@@ -89,12 +89,13 @@ func (m *Manager) awaitSpace(ctx context.Context, expected func() uint64,
 		if !errors.Is(err, ozerr.DiskFull) {
 			return leases, err
 		}
-		// om needs some seconds to notice full disks and to evict history. Until then, expected is too low, so the
-		// writer waits in any case. fullSince is the time of the first failure of any writer.
+		// All writers share one timer, which the first of them to fail starts.
 		m.fullSince.CompareAndSwap(nil, new(time.Now()))
 		since := m.fullSince.Load() // nil if another writer has just found space
-		isNoticed := since != nil && time.Since(*since) >= spaceNoticed
-		if isNoticed && !m.IsFreeing(expected()) {
+		// om needs some seconds to notice full disks and to evict past versions. Only after that time does a low
+		// estimate mean that waiting is pointless.
+		isEstimateReliable := since != nil && time.Since(*since) >= spaceNoticed
+		if isEstimateReliable && !m.IsFreeing(expected()) {
 			return nil, err
 		}
 		if !ticks.Sleep(ctx, 100*time.Millisecond) {

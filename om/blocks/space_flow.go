@@ -62,15 +62,13 @@ func (f *flow) noteCollected(cursor []byte, scannedBytes uint64, deleting []*pen
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	// The size of the queue is added up lazily, so f.queued covers only its middle part:
-	//
-	//	already collected | counted in f.queued | not counted yet
-	//	                  ^ cursor              ^ f.firstUncounted
+	// f.queued is the size of the rows from the collector's cursor up to the key f.firstUncounted. Later rows are added
+	// when somebody asks for the estimate.
 	if string(cursor) < f.firstUncounted {
 		f.queued -= min(f.queued, scannedBytes)
 	} else {
-		// The collector has caught up, so the middle part is empty. Subtracting could leave a remainder, because a
-		// consistency check may have removed rows that were counted.
+		// The collector has passed all counted rows. Reset the sum instead of subtracting: it may include rows that a
+		// consistency check has removed, and that the collector therefore never saw.
 		f.queued = 0
 		f.firstUncounted = string(cursor)
 	}
@@ -150,8 +148,9 @@ func (m *Manager) RecentlyWritten(space diskspace.Usable) uint64 {
 	flow.mu.Lock()
 	defer flow.mu.Unlock()
 
-	// The write meter rises by one for each byte written. addSample keeps its readings for reclaimTime.
+	// The write meter is the bytes deleted so far minus the free bytes. A write raises it, and a deletion cancels out.
 	current := flow.readWriteMeter(space.Free)
+	// Samples are kept for reclaimTime, or until the capacity changes: a lost disk must not look like a large upload.
 	flow.addSample(sample{at: time.Now(), capacity: space.Capacity, writeMeter: current})
 
 	// The meter can also fall, for example when another program frees disk space. So measure the rise from its lowest

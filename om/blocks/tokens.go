@@ -125,17 +125,18 @@ func (t *Tokens) SignBlocks(blocks []*commonpb.Block, user string) {
 // them again, so each signed order is a clone that replaces the original in the slice.
 func (t *Tokens) SignOrders(orders []*dnpb.Order) {
 	if t.keys == nil {
-		return
+		return // this store does not use block tokens
 	}
-	for i, o := range orders {
-		r := o.GetReconcileContainer()
-		if r == nil {
+	for i, order := range orders {
+		reconcile := order.GetReconcileContainer()
+		if reconcile == nil {
 			continue
 		}
-		signed := proto.CloneOf(o)
+		signed := proto.CloneOf(order)
 		minter := t.signer.Load().minter
 		expiry := t.keys.clock().Date.Add(orderTokenLife)
-		signed.GetReconcileContainer().Token = minter.Read(&commonpb.BlockID{Container: r.Container}, "om", expiry)
+		readToken := minter.Read(&commonpb.BlockID{Container: reconcile.Container}, "om", expiry)
+		signed.GetReconcileContainer().Token = readToken
 		orders[i] = signed
 	}
 }

@@ -44,9 +44,9 @@ func (g *collector) splitByHealth(node string, blocks []*pendingDelete) (healthy
 	return healthy, unhealthy
 }
 
-// skipUnhealthyLogs stops waiting for deletions in unhealthy replicas and shards, which may never be confirmed.
+// skipUnhealthyReplicas stops waiting for deletions in unhealthy replicas and shards, which may never be confirmed.
 // The leftover blocks are quarantined later, when the replica or shard is repaired.
-func (g *collector) skipUnhealthyLogs() {
+func (g *collector) skipUnhealthyReplicas() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 

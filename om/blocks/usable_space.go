@@ -25,6 +25,7 @@ func (m *Manager) Usable(nodes []fleet.Status, redundancy *ompb.ReplicationConfi
 // policyOf translates the redundancy setting of a bucket into the placement policy for its large objects. A nil setting
 // stands for the store's default.
 func (m *Manager) policyOf(redundancy *ompb.ReplicationConfig) fleet.Policy {
+	// A setting has two parts: the replication (ONE or THREE), and an optional erasure coding scheme.
 	replication := cmp.Or(redundancy.GetReplication(), fleet.ReplicationName(m.cfg.Replication))
 	scheme := m.alloc.wantedScheme(allocRequest{replication: replication, scheme: redundancy.GetScheme()})
 	isErasureCoded := scheme.Shards() != 0

@@ -12,23 +12,23 @@ import (
 
 // containersToClose returns the sorted ids of the open containers that should take no more blocks.
 func (a *allocator) containersToClose(now time.Time) []uint64 {
-	// What the cluster could offer a new container right now.
-	usableNodes := a.view.Usable(nil, a.cfg.MinFree)
-	candidates := a.view.Candidates(nil, a.cfg.MinFree)
+	// What the cluster could offer a new container right now: how many datanodes, and on which machines.
+	writableCount := a.view.Usable(nil /* exclude none */, a.cfg.MinFree)
+	candidates := a.view.Candidates(nil /* exclude none */, a.cfg.MinFree)
 	maxLosableMachines := fleet.ReplicaTolerance(fleet.Domains(candidates)).Machines
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
 	var ids []uint64
-	cache := parityCache{}
+	cache := parityCache{} // lets lacksParity work out the wanted parity only once per redundancy setting
 	for id, container := range a.open {
 		info := container.info
 		factor, err := fleet.ReplicationFactor(info.Replication, a.cfg.Replication)
 		if err != nil {
 			continue // not expected: the replication was validated before the container was created
 		}
-		lacksReplicas := len(info.Nodes) < min(factor, usableNodes)
+		lacksReplicas := len(info.Nodes) < min(factor, writableCount)
 
 		switch {
 		case a.isFull(container), a.isOld(container, now), a.needsCompaction(container):
@@ -36,7 +36,7 @@ func (a *allocator) containersToClose(now time.Time) []uint64 {
 		case a.isOnTooFewMachines(info, candidates, maxLosableMachines),
 			lacksReplicas,
 			a.view.AnyBarred(info.Nodes), // an administrator is taking one of the datanodes out of service
-			a.lacksParity(info, usableNodes, cache):
+			a.lacksParity(info, writableCount, cache):
 			// The container has to be moved, copied or re-encoded, which is done only to closed containers.
 			ids = append(ids, id)
 		}
@@ -50,8 +50,8 @@ type parityCache map[redundancySetting]int
 
 type redundancySetting struct{ replication, scheme string }
 
-// lacksParity reports whether a new container with the same redundancy setting would get more parity shards than the
-// given container has.
+// lacksParity reports whether a container's redundancy setting calls for more parity shards than the container has, and
+// enough datanodes are usable to provide them. It considers only settings that are safer than three replicas.
 func (a *allocator) lacksParity(container *ompb.ContainerInfo, usableNodes int, cache parityCache) bool {
 	setting := redundancySetting{container.Replication, container.Scheme}
 	wantedParity, isCached := cache[setting]
@@ -61,7 +61,10 @@ func (a *allocator) lacksParity(container *ompb.ContainerInfo, usableNodes int, 
 	}
 
 	const parityOfThreeReplicas = 2 // three replicas survive two losses, just as two parity shards do
-	currentParity := max(container.Stripes().Parity, parityOfThreeReplicas)
+	if wantedParity <= parityOfThreeReplicas {
+		return false
+	}
+	currentParity := container.Stripes().Parity
 	neededNodes := wantedParity + 1 // one for each parity shard, and at least one for the data
 	return wantedParity > currentParity && usableNodes >= neededNodes
 }
@@ -134,6 +137,7 @@ func (a *allocator) needsCompaction(container *openContainer) bool {
 	for i, nodeID := range info.Nodes {
 		replica, _ := a.view.Report(nodeID, info.Id, info.Stripes().Shard(i)) // nil if not reported yet
 		node := a.view.Status(nodeID)
+		// Close as a precaution if the log is getting too large to compact on a full disk, or if compacting pays now.
 		if couldTrapDeadBytes(replica) || a.isWorthCompacting(replica, node) {
 			return true
 		}
@@ -143,10 +147,11 @@ func (a *allocator) needsCompaction(container *openContainer) bool {
 
 // couldTrapDeadBytes reports whether deletions could leave a replica with much dead space that cannot be reclaimed.
 //
-// A compaction copies the replica's log file, so a full disk cannot compact a large log. A large log must therefore
-// stop growing while its dead bytes are still limited, even in the worst case.
+// Dead space is reclaimed by a compaction, which copies the replica's log file. A full disk has space for the copy only
+// if the log is small.
 func couldTrapDeadBytes(replica *dnpb.ContainerReport) bool {
-	if replica.GetUsedBytes() < diskspace.CompactableLog() {
+	maxCompactableSize := diskspace.CompactableLog()
+	if replica.GetUsedBytes() < maxCompactableSize {
 		return false
 	}
 	// In the worst case, every block is deleted. A deletion frees the block's whole disk pages at once. Only the

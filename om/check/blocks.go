@@ -37,8 +37,8 @@ func (p *pass) checkBlock(row, value []byte) error {
 	}
 	p.countBlockInUse(block)
 
-	// If three objects use the block, they enter this row as expected three times. Entering it as found once per
-	// reference therefore balances the ledger only if the reference count is right.
+	// Each object that uses the block adds 1 to the ledger's "expected" side. The stored reference count goes on the
+	// "found" side, so a wrong count shows up as a mismatch.
 	timesFound := int64(block.references)
 	p.ledger.addFound(blockTable, row, block.content(), timesFound)
 	return nil
@@ -89,20 +89,21 @@ func (p *pass) checkContainerRow(row, value []byte) error {
 	if err := proto.Unmarshal(value, &c); err != nil || len(row) != idSize {
 		return cmp.Or(err, errMalformed)
 	}
+	const noObject = "" // these findings have no affected object to name
 	id := number(row)
 	p.highestIDs.container = max(p.highestIDs.container, id) // where the later comparison with the datanodes stops
 	if c.Id != id || id >= nextID(p.rows, "container") {
-		p.invalid("", "container %d has an id that the metadata server has not given to it", id)
+		p.invalid(noObject, "container %d has an id that the metadata server has not given to it", id)
 	}
 	distinctNodes := slices.Compact(slices.Sorted(slices.Values(c.Nodes)))
 	if len(distinctNodes) != len(c.Nodes) {
-		p.invalid("", "container %d names a datanode twice", id)
+		p.invalid(noObject, "container %d names a datanode twice", id)
 	}
 	if c.Encoding == nil {
 		return nil
 	}
 	if e := c.Encoding; e.Data == 0 || int(e.Data+e.Parity) != len(c.Nodes) {
-		p.invalid("", "container %d has %d datanodes for %d+%d shards", id, len(c.Nodes), e.Data, e.Parity)
+		p.invalid(noObject, "container %d has %d datanodes for %d+%d shards", id, len(c.Nodes), e.Data, e.Parity)
 	}
 	return nil
 }
@@ -134,8 +135,8 @@ type blockSummary struct {
 	correction         *ompb.BlockMend
 }
 
-// summarizeBlock gathers what the tables say about one block. Each tally describes one row about the block: how often
-// other rows call for it, and how often it was found.
+// summarizeBlock gathers what the tables say about one block. There is a tally for each row about the block that exists
+// or should exist.
 //
 // The summary includes a draft of the request that would correct the rows. The caller sends that request only if
 // objects still use the block.
@@ -146,10 +147,10 @@ func summarizeBlock(id blockID, tallies []*rowTally) blockSummary {
 		case referenceTable:
 			summary.addReference(tally)
 		case blockTable:
-			summary.addLengthAndChecksum(tally)
+			summary.addContentVariant(tally)
 		case deletedTable:
 			// A block in use must not be deleted, so the correction takes it out of the deletion queue.
-			queueEntries := tally.sourceRows
+			queueEntries := tally.sourceRows // for this table, the keys of the block's entries in the queue
 			summary.correction.Queued = queueEntries
 		}
 	}
@@ -157,8 +158,8 @@ func summarizeBlock(id blockID, tallies []*rowTally) blockSummary {
 	return summary
 }
 
-// addReference adds a reference row to the summary. Such a row points from the block back to an object. The tally says
-// whether that object uses the block (expected), and whether the row exists (found).
+// addReference adds a reference row to the summary. Such a row points from the block back to an object. tally.expected
+// counts that object's uses of the block. tally.found is 1 if the row exists, and else 0.
 func (s *blockSummary) addReference(tally *rowTally) {
 	s.usingObjects += tally.expected
 	s.referenceRows += tally.found
@@ -170,6 +171,7 @@ func (s *blockSummary) addReference(tally *rowTally) {
 	}
 	s.objectNames = append(s.objectNames, tally.objectName)
 	isMissing := tally.found == 0
+	// Even an existing row may have to be written again, because that makes om recompute the block's reference count.
 	s.planRewrite(reference, isMissing)
 }
 
@@ -184,11 +186,12 @@ func (s *blockSummary) planRewrite(reference []byte, isMissing bool) {
 	}
 }
 
-// addLengthAndChecksum adds one claim about the block's length and checksum to the summary.
+// addContentVariant adds one variant of the block's description (its length and checksum) to the summary.
 //
-// The block's own row stores these two values, and so does every object that uses the block. In damaged metadata they
-// may disagree, and then there is a tally for each variant.
-func (s *blockSummary) addLengthAndChecksum(variant *rowTally) {
+// The block's own row describes the block, and so does every object that uses it. Normally all agree, and there is only
+// one variant. variant.expected is the number of objects that have this variant. variant.found is the reference count
+// in the block's row if the row has this variant, and else 0.
+func (s *blockSummary) addContentVariant(variant *rowTally) {
 	objectsWithVariant := variant.expected
 	if objectsWithVariant > 0 {
 		s.contentVariants++
@@ -196,7 +199,7 @@ func (s *blockSummary) addLengthAndChecksum(variant *rowTally) {
 		s.rowMatchesNoObject = true // the variant can only come from the block's own row
 	}
 
-	// The scan has entered the block's own row as found once for each reference that it counts. Other variants add 0.
+	// Only one variant is that of the block's row, so the sum is the row's reference count.
 	s.storedRefCount += variant.found
 }
 

@@ -84,25 +84,27 @@ func (p *pass) checkBucket(row, value []byte) error {
 	if err := proto.Unmarshal(value, &info); err != nil {
 		return err
 	}
-	name := func() string { return p.names.bucket(info.Id) }
+	bucketName := func() string { return p.names.bucket(info.Id) }
 	if wantRow := info.Volume + "\x00" + info.Name; string(row) != wantRow {
-		p.invalid(name(), "a bucket is in the row %q", row)
+		p.invalid(bucketName(), "a bucket is in the row %q", row)
 	}
 
 	if info.S3 {
 		// The index of S3 names must point to the bucket. A missing entry can be rebuilt from this row.
 		indexKey := rowKey(s3NameTable, []byte(info.S3Name()))
-		p.expectRow(indexKey, info.S3Target(), name, row)
+		wantValue := info.S3Target()
+		p.expectRow(indexKey, wantValue, bucketName, row /* to rebuild from */)
 	}
 
 	volumeKey := rowKey(volumeTable, []byte(info.Volume))
 	p.addToCounter(volumeKey, amount{objects: 1}) // the "objects" of a volume are its buckets
+	// An expect call pairs rows one to one. A volume has any number of buckets, so it is looked up directly.
 	if p.rows.StoredRow(volumeKey) == nil {
-		p.reportMissingRow(name(), "the volume of a bucket does not exist")
+		p.reportMissingRow(bucketName(), "the volume of a bucket does not exist")
 	}
 
-	p.expectSourcePin(&info, name) // if the bucket is a fork, its source must still keep (pin) the forked versions
-	p.expectDocuments(&info)       // such as the bucket's policy
+	p.expectSourcePin(&info, bucketName) // the source of a fork must still keep (pin) the forked versions
+	p.expectDocuments(&info)             // such as the bucket's policy
 	return nil
 }
 
@@ -152,7 +154,8 @@ func (p *pass) checkHistory(row, value []byte) error {
 		p.reportMissingRow(bucketName, "the bucket of a history does not exist")
 	}
 
-	// A pin is a raft index whose versions must be kept. Each pin must belong to a snapshot or a fork.
+	// A pin is a raft index whose versions must be kept. Snapshots and forks enter their pins in the ledger as
+	// expected, so a pin that belongs to neither is left over after the scan, and reported.
 	for _, pin := range history.Pins {
 		p.ledger.addFoundWithName(historyTable, historyKey, numberBytes(pin), func() string { return bucketName })
 	}
@@ -230,8 +233,9 @@ func (p *pass) noteUsageCounters(key, value []byte) error {
 	err := proto.Unmarshal(value, &usage)
 	p.recorded[string(key)] = amount{objects: int64(usage.Objects), bytes: int64(usage.Bytes)}
 
-	// The size of the metadata is compared and corrected separately, so it gets an entry of its own.
-	keyInTable := key[1:]
+	// The size of the metadata is stored in the same row, but is compared and corrected separately. So it goes into
+	// p.recorded under a made-up key.
+	keyInTable := key[1:] // without the byte that names the table
 	p.recorded[string(metadataCounter(keyInTable))] = amount{bytes: int64(usage.MetadataBytes)}
 	return err
 }

@@ -143,23 +143,27 @@ func FoundDamage(report *ompb.CheckReport, container uint64) bool {
 // maxRounds bounds how often the rows are mended and checked again.
 const maxRounds = 5
 
-// checkAndMend checks the metadata. After corrections it checks again: a finding is mended only if it is gone.
-func checkAndMend(ctx context.Context, store Store, step func(float64) error) (m *metadata, mended []*ompb.Finding,
-	err error) {
+// checkAndMend checks the metadata, corrects what it can, and checks again, for at most maxRounds checks. It returns
+// the result of the last check, and the earlier findings that have disappeared.
+func checkAndMend(ctx context.Context, store Store,
+	reportProgress func(float64) error) (m *metadata, mended []*ompb.Finding, err error) {
 	for round := 1; ; round++ {
 		err := store.View(ctx, func(rows Rows) (err error) {
-			m, err = checkMetadata(rows, step)
+			m, err = checkMetadata(rows, reportProgress)
 			return err
 		})
 		if err != nil {
 			return nil, nil, err
 		}
+		// The check has proposed corrections. Send them in requests of limited size.
 		requests := splitMend(m.mend)
 		if len(requests) == 0 || round == maxRounds {
 			break
 		}
 		for _, request := range requests {
 			if err := store.Mend(ctx, request); err != nil {
+				// The findings are still worth reporting, so this is only a warning. The report claims nothing as
+				// mended.
 				m.add(ompb.Finding_WARNING, KindUnchecked, "the rows could not be mended: %v", err)
 				return m, nil, nil
 			}

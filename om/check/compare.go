@@ -111,7 +111,8 @@ func (d *data) compareBlock(ctx context.Context, page *page, replicas []*replica
 	d.done++ // counts the block for the progress report
 
 	var flaws []flaw
-	if block.local >= page.firstUnissuedID { // the block has an id that was never allocated
+	// om issues block ids in ascending order. If its counter has not passed this id, om could issue the id again.
+	if block.local >= page.firstUnissuedID {
 		flaws = append(flaws, errorFlaw(KindInvalidRow, "the metadata server has not given out the ids of blocks"))
 	}
 

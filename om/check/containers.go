@@ -68,9 +68,11 @@ func (d *data) checkContainers(ctx context.Context) error {
 	}
 }
 
-// nextContainer returns the first id after the given one that a container or a block has.
+// nextContainer returns the lowest container id above after. It also looks at the rows of blocks, so that blocks are
+// checked even if their container has lost its row.
 func nextContainer(rows Rows, after uint64) (id uint64, found bool) {
 	for _, table := range []byte{containerTable, blockTable} {
+		// Seek to the first well-formed row. In both tables, a key begins with the table's byte and the container id.
 		for key := range rows.StoredRows([]byte{table}, rowKey(table, numberBytes(after+1))) {
 			if len(key) <= idSize || number(key[1:]) <= after {
 				continue // a malformed row
@@ -247,6 +249,7 @@ func (d *data) findUnknownContainers(ctx context.Context) error {
 		return nil
 	})
 
+	// om may have removed an empty container between the two lookups above, so consult the datanodes' reports again.
 	for _, id := range d.stillOnDatanodes(unknown) {
 		d.add(severity, KindUnknownContainer,
 			"datanodes have container %d, which the metadata server does not know; it is kept", id)
@@ -257,7 +260,7 @@ func (d *data) findUnknownContainers(ctx context.Context) error {
 	if !allNodesHaveReported && d.options.Last.GetDeletionsStopped() {
 		d.repeatUnknownContainers()
 	}
-	return viewErr
+	return viewErr // only now, so that the earlier findings are carried over in any case
 }
 
 // stillOnDatanodes returns those of the seemingly unknown containers that datanodes still report.

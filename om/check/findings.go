@@ -66,7 +66,9 @@ func (f *findings) add(severity ompb.Finding_Severity, kind, format string, args
 	f.count[severity]++
 	if f.count[severity] > maxFindings {
 		f.omitted++
-		finding.MoreObjects = true // so that no names are collected for it
+		// Nobody will see this finding. Mark its list of affected objects as cut off already, so that no time is spent
+		// on collecting their names.
+		finding.MoreObjects = true
 	} else {
 		f.list = append(f.list, finding)
 	}

@@ -105,8 +105,8 @@ func (l *ledger) addExpected(table byte, key, value []byte, objectName func() st
 	}
 }
 
-// addFound records that the scan has found a row. In consistent metadata, other rows call for this row through
-// addExpected, exactly as many times as given here.
+// addFound records that the scan has found a row. It cancels out the given number of addExpected calls for the same
+// row. Whatever has not cancelled out after the scan is an inconsistency.
 func (l *ledger) addFound(table byte, key, value []byte, times int64) {
 	if l.isFirstPass() {
 		// The first pass only detects mismatches. addExpected adds the row's hash to a sum, and this call subtracts it,
@@ -126,26 +126,28 @@ func (l *ledger) addFoundOnce(table byte, key, value []byte) {
 	l.addFound(table, key, value, 1)
 }
 
-// addFoundWithName is like addFoundOnce, but also supplies the name of the object or bucket to which the row belongs.
-// The report shows that name if no other row expects this one.
+// addFoundWithName records that the scan has found a row that belongs to the named object or bucket.
+//
+// The ledger matches the rows that exist against the rows that the rest of the metadata says should exist. If this row
+// turns out to be a stray, the report shows objectName.
 func (l *ledger) addFoundWithName(table byte, key, value []byte, objectName func() string) {
 	l.addFoundOnce(table, key, value)
 	if l.isFirstPass() {
-		return // details are collected in a second pass, and only for the rows that may be at fault
+		return // the first scan only detects mismatches; a second scan keeps a tally for each suspect row
 	}
 	if tally := l.tallyOf(table, key, value); tally != nil {
 		tally.objectName = objectName()
 	}
 }
 
-// addFoundDeletion records that the scan has found a block in the deletion queue. queueRow is the key of the queue
-// entry, which a correction must remove if the block turns out to be in use.
+// addFoundDeletion records that the scan has found a block in the deletion queue, under the key queueRow.
 func (l *ledger) addFoundDeletion(id blockID, queueRow []byte) {
 	l.addFoundOnce(deletedTable, id.bytes(), nil /* value */)
 	if l.isFirstPass() {
-		return // details are collected in a second pass, and only for the rows that may be at fault
+		return // the first scan only detects mismatches; a second scan keeps a tally for each suspect row
 	}
 	if tally := l.tallyOf(deletedTable, id.bytes(), nil /* value */); tally != nil {
+		// Remember the key, so that the entry can be removed from the queue if the block turns out to be in use.
 		tally.sourceRows = append(tally.sourceRows, slices.Clone(queueRow))
 	}
 }

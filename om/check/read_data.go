@@ -99,6 +99,7 @@ func (d *data) readInLockstep(ctx context.Context, block block, encoding *common
 	}
 	bytesPerNode := block.length
 	if encoding != nil {
+		// A shard consists of its share of the block, followed by a trailer with checksums.
 		bytesPerNode = trailerOffset(block, encoding) + trailerLength(block)
 	}
 	dataShards := uint64(max(encoding.GetData(), 1))
@@ -111,6 +112,7 @@ func (d *data) readInLockstep(ctx context.Context, block block, encoding *common
 			}
 			d.readChunk(ctx, reading, req, d.buffers[i])
 		}
+		// shardCheck already has access to the chunks that were just read, and needs only their position.
 		shardCheck.addStripe(offset)
 
 		// Progress is measured in bytes of the block itself, without parity or further replicas.

@@ -75,15 +75,18 @@ func (r *Retry) TryBegin(last *ompb.CheckReport, now time.Time, isSettled func()
 		*r = Retry{} // forget any earlier retry, so that a new one is allowed once the store has settled
 		return false
 	}
-	// The first report after a retry is the result of that retry. Remember its finishing time, to tell it from the
-	// reports of later scheduled or requested checks.
-	if r.hasRetried && r.retryFinishedNs == 0 {
-		r.retryFinishedNs = last.FinishedNs
-	}
-	if last.FinishedNs == r.retryFinishedNs {
-		// The retry has failed too, and the store has been settled ever since. Another retry would find the same.
+	// Do not retry a failed retry: the store has been settled all along, so the result would be the same. Reports are
+	// told apart by their finishing time.
+	isFirstCallAfterRetry := r.hasRetried && r.retryFinishedNs == 0
+	if isFirstCallAfterRetry {
+		r.retryFinishedNs = last.FinishedNs // last is the retry's own report
 		return false
 	}
+	if last.FinishedNs == r.retryFinishedNs {
+		// No other check has run since the retry.
+		return false
+	}
+	// Give om the time to begin the repairs for which the failed check has asked.
 	if age := now.Sub(time.Unix(0, last.FinishedNs)); age < retryDelay(last, leastRetry) {
 		return false
 	}

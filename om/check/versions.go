@@ -326,7 +326,7 @@ func (p *pass) checkUpload(row, value []byte) error {
 func (p *pass) checkPart(key, value []byte, encryption *ompb.Encryption, objectName func() string) *ompb.PartInfo {
 	p.versions++ // the report counts a part as a version
 
-	// Claim the part for its upload. After the scan, all parts that no upload has claimed are reported as stray.
+	// Record that an upload accounts for this row. After the scan, parts that nothing expects are reported as stray.
 	p.expectRowExists(key, objectName)
 
 	part := &ompb.PartInfo{}

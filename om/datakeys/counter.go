@@ -74,17 +74,17 @@ func (c *Counter) Poll(requestID string) (_ Count, isFresh bool) {
 	return c.lastCount, c.lastFinished >= request.needsRun
 }
 
-// Last returns what is known about how many objects need each encryption key, without counting them again.
-//
-// During a key rotation the objects are counted regularly, and Last returns the latest result. At other times that
-// result may be long out of date, so Last lists only the keys that are no longer used.
+// Last returns the number of objects that need each encryption key, for those keys whose number is known without
+// counting again.
 func (c *Counter) Last(tx *table.Txn, gateways []*ompb.AnnounceGateway) Count {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if mayBeRotating(tx, gateways) {
+		// During a key rotation the objects are counted regularly, so all numbers are recent.
 		return c.lastCount
 	}
 
+	// The last count may be long out of date. Only a zero stays true, provided that no gateway encrypts with the key.
 	var unused []*ompb.KeyUse
 	for _, key := range recordedKeys(tx) {
 		if key.UnusedSinceNs != 0 && !encryptsNewObjects(gateways, key) {
@@ -110,7 +110,10 @@ func (c *Counter) Lacking(tx *table.Txn, gateways []*ompb.AnnounceGateway) (line
 		if hasCounted && key.Total() == 0 {
 			continue // no object needs the key
 		}
-		lacking := gatewaysWithout(gateways, key) // empty for a key that is recorded as unused
+		if key.UnusedSinceNs != 0 {
+			continue // the recorded list has no counts, and marks unneeded keys in this way
+		}
+		lacking := gatewaysWithout(gateways, key)
 		if len(lacking) > 0 {
 			lines = append(lines,
 				fmt.Sprintf("key %s on %s (checksum %s)", key.KeyId, strings.Join(lacking, ", "), key.KeyChecksum))
@@ -119,26 +122,26 @@ func (c *Counter) Lacking(tx *table.Txn, gateways []*ompb.AnnounceGateway) (line
 	return lines
 }
 
-// mayBeRotating reports whether an operator may be replacing an encryption key. There are three signs: a gateway can
-// use several keys, a gateway has a new key, or a gateway lacks a key that is in use.
+// mayBeRotating reports whether an operator may be replacing an encryption key. It compares the keys that the gateways
+// announce with the record, in the metadata, of which keys objects use.
 func mayBeRotating(tx *table.Txn, gateways []*ompb.AnnounceGateway) bool {
 	recorded := recordedKeys(tx)
 	for _, gateway := range gateways {
 		if gateway.HasVault {
 			return true // gateways do not announce the keys that are in Vault, so a rotation can never be ruled out
 		}
-		if len(gateway.EncryptionKeys) > 1 {
+		if len(gateway.EncryptionKeys) > 1 { // probably an old key and its successor
 			return true
 		}
 		for _, fingerprint := range gateway.EncryptionKeys {
 			// Until an upgrade from an old release is finalized, no keys can be recorded, and all would look new.
-			if canRecord(tx) && !isInUse(recorded, fingerprint) {
+			if canRecord(tx) && !isInUse(recorded, fingerprint) { // a new key, which no object uses yet
 				return true
 			}
 		}
 	}
 	for _, key := range recorded {
-		if len(gatewaysWithout(gateways, key)) > 0 {
+		if len(gatewaysWithout(gateways, key)) > 0 { // a gateway has dropped a key that objects still use
 			return true
 		}
 	}
@@ -162,6 +165,7 @@ func (c *Counter) CountIfDue(ctx context.Context, node *raftnode.Node, gateways 
 	if err != nil {
 		return err
 	}
+	// A count is due on request, when the gateways' keys have changed, and regularly during a key rotation.
 	if !c.beginIfDue(rotating, keyringsOf(gateways)) {
 		return nil
 	}
@@ -208,6 +212,7 @@ func (c *Counter) finishRun(result Count, pause time.Duration, runErr error) {
 	c.nextCountAt = time.Now().Add(pause)
 	if runErr == nil {
 		c.lastCount = result
+		// Runs are numbered, and Poll waits for this number to reach the run that its caller needs.
 		c.lastFinished = c.lastStarted
 	}
 }

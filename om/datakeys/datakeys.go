@@ -41,15 +41,19 @@ func versionSource(versions table.KeyTable) source {
 	return source{since: versions.IterSince, dataKey: keyOfVersion}
 }
 
-// Page returns a page of the data keys of uploads, versions and past versions. An empty position is the beginning. A
-// page stays within one table. After the last table comes an empty page without Next.
+// Page returns a page of the data keys of uploads, versions and past versions. A page stays within one table. After the
+// last table comes an empty page without Next.
+//
+// from.Table and from.Row say where to start; their zero values are the beginning. from also carries two options.
+// WrittenAfter skips older rows, and is passed on in Next. WantPositions adds to each key its position, and must be set
+// anew for each page.
 func Page(tx *table.Txn, from *ompb.DataKeyPosition) *ompb.DataKeyPage {
 	page := &ompb.DataKeyPage{Index: tx.Index()}
-	all := sources()
-	if from.Table >= uint32(len(all)) {
+	tables := sources()
+	if from.Table >= uint32(len(tables)) {
 		return page
 	}
-	rows := all[from.Table].since(tx, from.WrittenAfter)
+	rows := tables[from.Table].since(tx, from.WrittenAfter)
 	defer rows.Close()
 	more := rows.Seek(from.Row)
 	size := 0
@@ -57,7 +61,7 @@ func Page(tx *table.Txn, from *ompb.DataKeyPosition) *ompb.DataKeyPage {
 		if !more || size >= pageBytes {
 			break
 		}
-		if key := all[from.Table].dataKey(rows); key != nil {
+		if key := tables[from.Table].dataKey(rows); key != nil {
 			if from.WantPositions {
 				key.Position = &ompb.DataKeyPosition{Table: from.Table, Row: slices.Clone(rows.Key())}
 			}

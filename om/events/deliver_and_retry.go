@@ -63,7 +63,7 @@ func (s *sender) run(ctx context.Context, node *raftnode.Node) {
 	}
 }
 
-// deliver sends all waiting events.
+// deliver sends all waiting events to the target in order, and removes the delivered events from the metadata.
 func (s *sender) deliver(ctx context.Context, node *raftnode.Node) error {
 	for {
 		events, err := s.next(ctx, node)
@@ -74,19 +74,21 @@ func (s *sender) deliver(ctx context.Context, node *raftnode.Node) error {
 		for i, e := range events {
 			records[i] = NewRecord(e, s.cfg.Region)
 		}
-		taken, failure := s.sendAll(ctx, records)
-		if taken > 0 {
+		// The target may accept the first records and then fail. Record that progress before returning the error.
+		delivered, sendErr := s.sendAll(ctx, records)
+		if delivered > 0 {
 			s.backoff.Reset()
-			s.metrics.delivered.WithLabelValues(s.name).Add(float64(taken))
-			if err := forget(ctx, node, events[:taken]); err != nil {
+			s.metrics.delivered.WithLabelValues(s.name).Add(float64(delivered))
+			if err := forget(ctx, node, events[:delivered]); err != nil {
 				return err
 			}
-			last := events[taken-1]
+			// Let s.next continue after this event, instead of scanning over the rows that were just removed.
+			last := events[delivered-1]
 			s.index = last.Index
 			s.ordinal = last.Ordinal
 		}
-		if failure != nil {
-			return failure
+		if sendErr != nil {
+			return sendErr
 		}
 	}
 }

@@ -58,6 +58,8 @@ func (t *amqpTarget) publish(ctx context.Context, messages []payload) error {
 	return within(ctx, t.socket, func() error { return t.send(ctx, messages) })
 }
 
+// connect dials the server and opens an AMQP session, unless the target has a socket already. After an error, the
+// target must be closed before the next attempt, because the socket may remain set.
 func (t *amqpTarget) connect(ctx context.Context) (err error) {
 	if t.socket != nil {
 		return nil
@@ -65,6 +67,7 @@ func (t *amqpTarget) connect(ctx context.Context) (err error) {
 	if t.socket, err = t.dial(ctx); err != nil {
 		return err
 	}
+	// The handshake in t.open takes no context, so within interrupts it by closing the socket if ctx ends.
 	return within(ctx, t.socket, t.open)
 }
 

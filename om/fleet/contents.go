@@ -13,30 +13,32 @@ type Contents struct {
 func (v *View) Contents() (sum Contents) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	blocks := map[uint64]uint64{} // bytes by container, counted once however many copies there are
+	bytesByContainer := map[uint64]uint64{} // counted once however many copies there are
 	living := map[string]bool{}
-	add := func(r *dnpb.ContainerReport, dataShards uint32) {
-		sum.LiveBytes += spaceOf(r) - r.DeadBytes
-		sum.DeadBytes += r.DeadBytes
-		blocks[r.Id] = max(blocks[r.Id], r.UsedBytes*uint64(dataShards))
+	add := func(report *dnpb.ContainerReport, dataShards uint32) {
+		// The space on the disks, to which every replica and shard contributes.
+		sum.LiveBytes += spaceOf(report) - report.DeadBytes
+		sum.DeadBytes += report.DeadBytes
+		// The size of the blocks without redundancy. With four data shards, each shard holds a quarter of that.
+		bytesByContainer[report.Id] = max(bytesByContainer[report.Id], report.UsedBytes*uint64(dataShards))
 	}
-	for id, n := range v.nodes {
+	for id, node := range v.nodes {
 		if v.healthOf(id) != Dead {
 			living[id] = true
-			sum.MetadataBytes += n.heartbeat.MetadataBytes
-			for _, r := range n.containers {
-				add(r, 1)
+			sum.MetadataBytes += node.heartbeat.MetadataBytes
+			for _, report := range node.containers {
+				add(report, 1 /* dataShards */)
 			}
 		}
 	}
 	for _, shards := range v.shards {
-		for _, sh := range shards {
-			if living[sh.Node] {
-				add(sh.Report, sh.Encoding.GetData())
+		for _, shard := range shards {
+			if living[shard.Node] {
+				add(shard.Report, shard.Encoding.GetData())
 			}
 		}
 	}
-	for _, bytes := range blocks {
+	for _, bytes := range bytesByContainer {
 		sum.BlockBytes += bytes
 	}
 	return sum

@@ -59,12 +59,13 @@ func (i *Processes) Admit(heartbeat *dnpb.Heartbeat, connClosed <-chan struct{})
 	now := i.now()
 	admitted := i.nodes[id]
 
+	// While the admitted process is running, any other process is refused.
 	isOtherProcess := admitted != nil && admitted.number != heartbeat.Process
 	if isOtherProcess && admitted.running(now, i.stale) {
 		return admitted.refuseRival(heartbeat)
 	}
-	// A sender that was earlier caught running beside the admitted process is a clone. It must not take over while the
-	// original is merely rebooting.
+	// The admitted process may also be down for a mere reboot. So a sender that was once caught running beside it stays
+	// banned for a while longer.
 	if admitted != nil && admitted.bansClone(heartbeat.Node.Address, now) {
 		return ozerr.New(ozerr.Unavailable, "datanode %s at %s has run beside its twin at %s, "+
 			"and takes over only if that twin stays away for %s", id, admitted.cloneAddress, admitted.address, cloneBan)

@@ -24,25 +24,25 @@ func DomainOf(n *commonpb.Node) FailureDomain {
 	return FailureDomain{DefaultRack, machine}
 }
 
-// Exposure says how much of a container the loss of a single failure domain would destroy, if its replicas are in
-// these failure domains. The best value is 0: no two replicas share a machine, and not all are in one rack.
+// Exposure scores how badly a container's replicas are concentrated, given the rack and machine of each replica. Lower
+// is better. The score is 0 if no two replicas share a machine, and not all are in one rack.
 func Exposure(replicas []FailureDomain) int {
-	shared := 0 // the most replicas that share a machine with any one replica
+	maxNeighbours := 0 // the most replicas that share a machine with any one replica
 	oneRack := len(replicas) > 1
-	for _, p := range replicas {
+	for _, replica := range replicas {
 		onMachine := 0
-		for _, q := range replicas {
-			if q == p {
+		for _, other := range replicas {
+			if other == replica { // same rack and same machine
 				onMachine++
 			}
 		}
-		shared = max(shared, onMachine-1) // without p itself
-		oneRack = oneRack && p.Rack == replicas[0].Rack
+		maxNeighbours = max(maxNeighbours, onMachine-1) // without replica itself
+		oneRack = oneRack && replica.Rack == replicas[0].Rack
 	}
 	if oneRack {
-		shared += len(replicas) // worse than any sharing of machines in several racks
+		return maxNeighbours + len(replicas) // worse than any sharing of machines in several racks
 	}
-	return shared
+	return maxNeighbours
 }
 
 // Safer reports whether replicas would have a lower exposure if one of them moved to the failure domain p.

@@ -44,11 +44,12 @@ func (p Policy) Layout(nodes Datanodes) (_ ompb.Scheme, ok bool) {
 
 	widest := Widest(nodes.Writable, p.Scheme, tolerance)
 	switch {
-	case widest == ompb.Scheme{Data: 1, Parity: 2}: // the same as three replicas
+	case widest == ompb.Scheme{Data: 1, Parity: 2}: // three full copies, which is exactly what plain replication stores
 		return replication, true
 	case widest.Data > 0:
 		return widest, true
 	}
+	// No scheme can be spread over enough machines and racks. Drop that requirement, and store full copies.
 	return p.fallbackLayout(nodes)
 }
 
@@ -114,8 +115,8 @@ func (p Policy) Place(layout ompb.Scheme, nodes Datanodes, intn func(int) int) [
 		return nil
 	}
 
-	// The policy may require so many acknowledgements for a write that the block survives the loss of a machine. With
-	// fewer datanodes than that, no write to the container could ever succeed.
+	// Each write must also be acknowledged by a minimum number of datanodes. That number can be higher, if blocks have
+	// to survive the loss of a machine. With fewer datanodes, no write to the container could succeed.
 	if len(chosen) < p.LeastAcks(layout, Domains(chosen)) {
 		return nil
 	}

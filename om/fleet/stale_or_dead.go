@@ -79,6 +79,7 @@ const addressKept = 10 * time.Minute
 func (v *View) Dialable(node *commonpb.Node) *commonpb.Node {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	// BackupNode is not a machine that could have died. It stands for the backup from which a store is being restored.
 	if v.silentFor(node.Id) < v.cfg.DeadAfter+addressKept || node.Id == ompb.BackupNode {
 		return node
 	}

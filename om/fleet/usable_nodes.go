@@ -55,10 +55,11 @@ func AllFailed(disks []*dnpb.Disk) bool {
 
 // takesUploads reports whether the node has not reached the level Full. margin is diskspace.Settings.UploadMargin.
 func (n *node) takesUploads(margin uint64) bool {
-	return isBeforeFull(n.heartbeat.Capacity, n.heartbeat.Remaining, margin)
+	return hasSpaceForUploads(n.heartbeat.Capacity, n.heartbeat.Remaining, margin)
 }
 
-func isBeforeFull(capacity, remaining, margin uint64) bool {
+// hasSpaceForUploads reports whether a disk still has the free space that uploads must leave untouched.
+func hasSpaceForUploads(capacity, remaining, margin uint64) bool {
 	space := diskspace.Datanode{Capacity: capacity, Remaining: remaining, UploadMargin: margin}
 	return space.Available(diskspace.Upload) >= 0
 }
@@ -74,7 +75,7 @@ func (v *View) UsableDisks(margin uint64) (disks int) {
 		}
 		devices := map[uint64]bool{} // directories on one file system count as one disk
 		for _, disk := range datanode.heartbeat.Disks {
-			if !disk.Failed && isBeforeFull(disk.Capacity, disk.Remaining, margin) {
+			if !disk.Failed && hasSpaceForUploads(disk.Capacity, disk.Remaining, margin) {
 				devices[disk.Device] = true
 			}
 		}

@@ -16,7 +16,7 @@ import (
 type Filling struct {
 	ObjectBytes uint64 // without their copies and parity
 	OnDisks     uint64 // with their copies and parity
-	Left        uint64 // free space that placement cannot use
+	UnusedBytes uint64 // free space that placement cannot use
 }
 
 // stepsPerDisk returns in how many steps Fill fills the average disk. Among many disks the rounding errors cancel out,
@@ -41,7 +41,8 @@ func (p Policy) Fill(cluster, working []Candidate) Filling {
 		free += datanode.Remaining
 		capacity += datanode.Capacity
 	}
-	// A step writes this fraction of a disk's capacity, so that all steps together fill the free space.
+	// The simulation advances in steps: it chooses datanodes, and writes stepFraction of a disk's capacity to each. If
+	// the disks are 40% free and are to be filled in 20 steps each, a step writes 2%.
 	freeFraction := float64(free) / float64(max(capacity, 1))
 	stepFraction := freeFraction / float64(stepsPerDisk(len(working)))
 
@@ -50,7 +51,7 @@ func (p Policy) Fill(cluster, working []Candidate) Filling {
 		nodes:        Datanodes{Cluster: cluster, Working: len(working), Writable: slices.Clone(working)},
 		stepFraction: stepFraction,
 		random:       rand.New(rand.NewPCG(1, 1)), // a fixed seed, so that the same disks always give the same result
-		result:       Filling{Left: free},
+		result:       Filling{UnusedBytes: free},
 	}
 	simulation.run()
 	return simulation.result
@@ -81,7 +82,6 @@ func (s *fillSimulation) run() {
 // writeUntilNodeIsFull writes simulated containers with one layout, and adds their sizes to s.result. It returns true
 // once a datanode has become full, and false if a container cannot be placed.
 func (s *fillSimulation) writeUntilNodeIsFull(layout ompb.Scheme) bool {
-	writable := s.nodes.Writable
 	dataShards := uint64(max(layout.Data, 1)) // replication counts as one data shard
 	for {
 		chosen := s.policy.Place(layout, s.nodes, s.random.IntN)
@@ -92,13 +92,14 @@ func (s *fillSimulation) writeUntilNodeIsFull(layout ompb.Scheme) bool {
 		bytesPerNode := s.bytesPerStep(chosen)
 		s.result.ObjectBytes += bytesPerNode * dataShards
 		s.result.OnDisks += bytesPerNode * uint64(len(chosen))
-		s.result.Left -= bytesPerNode * uint64(len(chosen))
+		s.result.UnusedBytes -= bytesPerNode * uint64(len(chosen))
 
 		anyIsFull := false
 		for _, datanode := range chosen {
-			i := slices.Index(writable, datanode)
-			writable[i].Remaining -= bytesPerNode
-			anyIsFull = anyIsFull || writable[i].Remaining == 0
+			// chosen holds copies, so update the original. bytesPerStep never exceeds a datanode's free space.
+			i := slices.Index(s.nodes.Writable, datanode)
+			s.nodes.Writable[i].Remaining -= bytesPerNode
+			anyIsFull = anyIsFull || s.nodes.Writable[i].Remaining == 0
 		}
 		if anyIsFull {
 			return true
@@ -163,15 +164,18 @@ func (e *Estimator) Usable(policy Policy, topology []Candidate, nodes []Status, 
 	var result Usable
 	result.Capacity = fitsIfEmpty.ObjectBytes
 	result.Free = fitsNow.ObjectBytes
-	result.OnDisks = fitsNow.OnDisks
-	result.Stranded = fitsNow.Left
+	result.OnDisks = fitsNow.OnDisks      // the same objects, with their replicas and parity
+	result.Stranded = fitsNow.UnusedBytes // free, but unusable because the disks or machines are unequal
+	// Completely full disks must regain their margins before uploads resume. Express that in bytes of objects too.
 	result.Margin = fitsInMargins.ObjectBytes
 	return result
 }
 
-// spaceToSimulate returns the input for three simulations of uploads. Each list has all datanodes with a working disk.
-// The lists differ in the space that a datanode offers: its whole capacity, the free space that uploads may use, or the
-// margin that uploads must leave free.
+// spaceToSimulate returns the input for three simulations of uploads, each of which converts raw disk space into bytes
+// of objects. Every list has all datanodes with a working disk, but they offer different amounts of space:
+//   - wholeDisks: their capacity, to find the size of the store.
+//   - freeSpace: what uploads may still use.
+//   - marginSpace: what uploads must leave free, to find how much must be deleted from completely full disks.
 func spaceToSimulate(nodes []Status, margin uint64) (wholeDisks, freeSpace, marginSpace []Candidate) {
 	for _, datanode := range nodes {
 		if datanode.Capacity == 0 || AllFailed(datanode.Disks) {
@@ -186,7 +190,8 @@ func spaceToSimulate(nodes []Status, margin uint64) (wholeDisks, freeSpace, marg
 				Capacity:  datanode.Capacity / sharers,
 			}
 		}
-		openToUploads := datanode.Space(margin).Available(diskspace.Upload) // negative if part of the margin is used
+		// With 3 GB remaining and 5 GB to be kept free, openToUploads is -2 GB, and keptFree is still 5 GB.
+		openToUploads := datanode.Space(margin).Available(diskspace.Upload)
 		keptFree := int64(datanode.Remaining) - openToUploads
 		wholeDisks = append(wholeDisks, offering(int64(datanode.Capacity)))
 		freeSpace = append(freeSpace, offering(openToUploads))
@@ -237,7 +242,9 @@ func Neighbours(n Status, nodes []Status) (others []Status) {
 	return others
 }
 
+// shareFileSystem reports whether two datanodes have working disks on the same file system.
 func shareFileSystem(a, b Status) bool {
+	// Device numbers are comparable only under the same running kernel, which the boot id identifies.
 	if a.BootID == "" || a.BootID != b.BootID {
 		return false
 	}

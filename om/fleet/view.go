@@ -132,7 +132,8 @@ func (v *View) Heartbeat(hb *dnpb.Heartbeat) (wantFull bool) {
 		v.nodes[id] = datanode
 	}
 
-	// A silent datanode is judged more leniently, so that om cannot ignore a running datanode forever.
+	// A heartbeat from a datanode's previous process normally counts as outdated. But om may have mixed up which
+	// process is the newer. So isOutdated accepts the "previous" process if the other has fallen silent.
 	wasSilent := datanode.heartbeat == nil || v.healthOf(id) != Healthy
 	if datanode.isOutdated(hb, wasSilent) {
 		return !datanode.hasFullReport
@@ -179,6 +180,7 @@ func (v *View) applyContainerReports(nodeID string, hb *dnpb.Heartbeat) {
 
 // keepOnly forgets all replicas and shards of a node except the given ones. The caller holds mu.
 func (v *View) keepOnly(nodeID string, replicas []*dnpb.ContainerReport, shards []Shard) {
+	// One set serves for both kinds: a key without a shard id stands for a whole replica of the container.
 	kept := make(map[heldShard]bool, len(replicas)+len(shards))
 	for _, r := range replicas {
 		kept[heldShard{container: r.Id}] = true
@@ -386,12 +388,13 @@ func (v *View) Nodes() []Status {
 	return out
 }
 
-// Space returns the size and the free space of the disks of nodes, without dead ones. Nodes can share a disk.
+// Space returns the total size and free space of the disks of all nodes that are not dead. A disk that several nodes
+// share counts once.
 func Space(nodes []Status) (capacity, free uint64) {
 	var disks dnpb.Space
 	for _, n := range nodes {
 		if n.Health != Dead {
-			disks.Add(n.BootID, n.Disks)
+			disks.Add(n.BootID, n.Disks) // the boot id tells which nodes run on the same machine
 		}
 	}
 	return disks.Capacity, disks.Remaining

@@ -24,8 +24,8 @@ type evictionGoal struct {
 	freed          uint64 // bytes, so far
 }
 
-// measure returns the size of some past versions in the unit of the goal: either their number or their bytes.
-func (g *evictionGoal) measure(versions, bytes uint64) uint64 {
+// inOwnUnit returns the size of some past versions in the unit of the goal: either their number or their bytes.
+func (g *evictionGoal) inOwnUnit(versions, bytes uint64) uint64 {
 	if g.countsVersions {
 		return versions
 	}
@@ -40,9 +40,10 @@ func (g *evictionGoal) credit(dropped *ompb.Dropped) {
 	g.freed += dropped.GetFreedBytes()
 	if g.isForLackOfSpace() {
 		// Blocks that other objects still use are not freed, and so do not help a full disk.
-		g.left = subOrZero(g.left, g.measure(dropped.GetObjects(), dropped.GetFreedBytes()))
+		progress := g.inOwnUnit(dropped.GetObjects(), dropped.GetFreedBytes()) // a goal is in versions or in bytes
+		g.left = subOrZero(g.left, progress)
 	} else {
-		// A budget is always in bytes, and counts the full size of each version.
+		// The history has outgrown its size limit. Each version counts in full against that limit, shared or not.
 		g.left = subOrZero(g.left, dropped.GetBytes())
 	}
 }
@@ -77,10 +78,10 @@ func (s *Service) evictionProgressOf(b bucket) *evictionProgress {
 }
 
 // evictUnprotected works towards the goal by evicting those past versions of a bucket that an undo is least likely to
-// need, in three steps. None of them touches what is needed to return the bucket to its state of a day ago.
+// need. It tries three kinds of versions, the least valuable first.
 //
-// stop tells the caller to evict no more in this round, because the goal is met or a whole page of work is done. If it
-// is false, the bucket has nothing more to give.
+// stop tells the caller to evict no more in this round, because the goal is met or a whole page of work is done. If
+// stop is false, the bucket has no such versions left.
 func (s *Service) evictUnprotected(ctx context.Context, round roundState, bkt bucket,
 	goal *evictionGoal) (stop bool, err error) {
 	// First, the versions that were deleted or overwritten soon after they were written.
@@ -102,8 +103,7 @@ func (s *Service) evictUnprotected(ctx context.Context, round roundState, bkt bu
 
 	// Third, the versions that were written and removed within the last day, however long they lived.
 	if !s.clock.Good() {
-		// There is no telling where the last day begins. The steps above were safe: the first takes only short-lived
-		// versions, and the cutoff of the second already allows for a bad clock.
+		// A wrong clock could make old, valuable versions look as if they were written today.
 		return false, nil
 	}
 	return s.evictRecent(ctx, round, bkt, evictionFilter{maxLife: anyLifetime}, goal)
@@ -123,11 +123,11 @@ func (s *Service) evictRecent(ctx context.Context, round roundState, bkt bucket,
 		return false, nil
 	}
 
-	// The bucket's removals are stored in rows that are sorted by raft index. Skip those that are too old, and those
-	// that earlier calls have examined.
-	cursors := s.evictionProgressOf(bkt).resume
+	// The row keys of removals sort by raft index. Start at the day's first removal, or where the previous call has
+	// stopped if that is later.
+	progress := s.evictionProgressOf(bkt)
 	firstRecentKey := table.RemovalKey(bkt.id, bkt.firstRecentRemovalIndex, 0)
-	startKey := []byte(max(string(cursors[filter]), string(firstRecentKey)))
+	startKey := []byte(max(string(progress.resume[filter]), string(firstRecentKey)))
 
 	// An eviction costs a raft entry, so first see whether there is anything to examine.
 	hasWork, err := s.hasRemovalInRange(bkt.id, startKey, round.appliedIndex)
@@ -140,9 +140,9 @@ func (s *Service) evictRecent(ctx context.Context, round roundState, bkt bucket,
 	}
 
 	if len(dropped.Next) > 0 {
-		cursors[filter] = dropped.Next
+		progress.resume[filter] = dropped.Next
 	} else { // all removals so far are examined, so continue with future ones
-		cursors[filter] = table.RemovalKey(bkt.id, round.appliedIndex+1, 0)
+		progress.resume[filter] = table.RemovalKey(bkt.id, round.appliedIndex+1, 0)
 	}
 	return stop, nil
 }
@@ -161,7 +161,8 @@ func (s *Service) hasRemovalInRange(bucketID uint64, startKey []byte, lastIndex 
 // request returns the request that evicts the past versions of a bucket that match the filter.
 func (f evictionFilter) request(round roundState, bkt bucket, startKey []byte) *ompb.ExpireHistory {
 	return &ompb.ExpireHistory{
-		// The range of removals to examine.
+		// Examine the removals from startKey up to the present. The start is a row key rather than a raft index,
+		// because the previous page may have ended among the removals of one raft entry.
 		From:    startKey,
 		ToIndex: round.appliedIndex,
 
@@ -171,11 +172,8 @@ func (f evictionFilter) request(round roundState, bkt bucket, startKey []byte) *
 	}
 }
 
-// firstEvictableWrite returns the raft index that limits the eviction of recently removed versions: only versions that
-// were written at or after this index may go.
-//
-// Suppose that ransomware has been overwriting a bucket again and again since noon. An undo needs the "originals", the
-// versions written before noon. Those written since are expendable.
+// firstEvictableWrite returns the raft index from which writes are expendable. When recently removed versions are
+// evicted, those written before this index are spared.
 func firstEvictableWrite(round roundState, bkt bucket, filter evictionFilter) uint64 {
 	if bkt.isYoungExpiringFork {
 		// The bucket is a temporary copy, made within the last day. Its versions look old only because they have the
@@ -186,15 +184,18 @@ func firstEvictableWrite(round roundState, bkt bucket, filter evictionFilter) ui
 	// Versions that were written more than a day ago are always spared.
 	firstWriteOfLastDay := round.lastOldWriteIndex + 1
 	if filter.alsoYoungOriginals {
-		return firstWriteOfLastDay // as a last resort, even this morning's originals may go
+		return firstWriteOfLastDay // the last resort: spare nothing else
 	}
 
-	// Normally all originals are spared: whatever was written before the day's first removal (noon, in the example).
+	// The day's first deletion or overwrite may have been the start of an attack. An undo would restore the versions
+	// that were written before it, so spare those too.
 	return max(firstWriteOfLastDay, bkt.firstRecentRemovalIndex)
 }
 
 // evictPage evicts one page of the past versions that the request selects in a bucket, and credits them to the goal.
-// stop tells the caller to evict no more in this round, because the goal is met or the page is full.
+//
+// stop tells the caller to evict no more in this round. Either the goal is met, or the request has further pages, which
+// should go before the caller turns to more valuable versions.
 func (s *Service) evictPage(ctx context.Context, bkt bucket, request *ompb.ExpireHistory,
 	goal *evictionGoal) (dropped *ompb.Dropped, stop bool, err error) {
 	request.BucketId = bkt.id
@@ -203,7 +204,7 @@ func (s *Service) evictPage(ctx context.Context, bkt bucket, request *ompb.Expir
 	} else {
 		request.MaxBytes = goal.left
 	}
-	metricLabel := "budget"
+	metricLabel := "budget" // the history has outgrown its size limit
 	if goal.isForLackOfSpace() {
 		metricLabel = "space"
 	}
@@ -214,7 +215,8 @@ func (s *Service) evictPage(ctx context.Context, bkt bucket, request *ompb.Expir
 	s.evictionProgressOf(bkt).freedBytes += dropped.GetFreedBytes()
 
 	// Warn the operator if a lack of space has cost versions that were not due to expire yet.
-	evictedEarly := dropped.GetObjects() > 0 && request.ToIndex > bkt.windowStartIndex
+	reachesIntoUndoWindow := request.ToIndex > bkt.windowStartIndex
+	evictedEarly := dropped.GetObjects() > 0 && reachesIntoUndoWindow
 	if goal.isForLackOfSpace() && evictedEarly {
 		s.noteShortage(goal.shortageOn)
 	}

@@ -68,8 +68,9 @@ func (f *ForeignUse) Note(now time.Time, disk string, use DiskUse) (recentlyTake
 	}
 
 	if f.disks[disk] == nil {
-		// Other programs are noticed when the space available to the store falls below an earlier peak. They may have
-		// filled the disk just before om started, so take the first peak from om's previous run, or from an estimate.
+		// The result is how far the space available to the store has fallen from its recent peak. The first sample of a
+		// disk has no peak to compare with, yet another program may have filled the disk just before om started. So
+		// begin with the figure that om's previous run has saved, or else with the caller's estimate.
 		availableBefore, isKnown := f.saved[disk]
 		if !isKnown {
 			availableBefore = use.Presumed
@@ -107,13 +108,13 @@ func (d *watchedDisk) updatePeaks(current peak) {
 // maxOverheadBetween returns a generous estimate of the disk space that the store has used up between two samples
 // without reporting it in DiskUse.Own, the size of its files.
 func maxOverheadBetween(before, after DiskUse) uint64 {
-	// A real write both increases Own and reduces the free space. If only Own has grown, then a datanode has merely
-	// reported existing files late.
+	// Find how much the store has written. Own also grows when a datanode reports existing files late, so count growth
+	// only as far as the free space has shrunk with it.
 	growth := subOrZero(after.Own, before.Own)
 	lostFreeSpace := subOrZero(before.Free, after.Free)
 	written := min(growth, lostFreeSpace)
 
-	// Indexes and the file system's records grow with the data. Their size is unknown, so allow as much again.
+	// Indexes and the file system's records grow with the data. Assume one byte of them for each byte written.
 	overhead := written
 
 	// om's metadata may be on the same disk. A size of 0 means unknown.

@@ -31,8 +31,9 @@ func (s *Service) isExpiredFork(b bucket) bool {
 	return b.Deleted == nil && !mustStay
 }
 
-// deleteFork deletes a page of an expired fork's contents, or the fork itself once it is empty, and reports
-// whether more can be deleted right away. These are ordinary deletions, so they can be undone.
+// deleteFork takes one step in deleting an expired fork: it deletes a page of versions, or else aborts an upload, or
+// finally deletes the empty bucket. It reports whether another step should follow right away. These are ordinary
+// deletions, so they can be undone.
 func (s *Service) deleteFork(ctx context.Context, b bucket) (bool, error) {
 	var req *ompb.Request
 	err := s.node.View(func(tx *table.Txn) error {
@@ -42,7 +43,7 @@ func (s *Service) deleteFork(ctx context.Context, b bucket) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if req == nil {
+	if req == nil { // the fork is gone, or object lock protects it
 		return false, nil
 	}
 	req.Actor = ompb.LifecycleActor
@@ -53,6 +54,7 @@ func (s *Service) deleteFork(ctx context.Context, b bucket) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	// Go on after an aborted upload or a deleted version. Otherwise the bucket is gone, or every deletion has failed.
 	deleted := func(r *ompb.DeleteResult) bool { return r.Error == nil }
 	madeProgress := req.GetAbortUpload() != nil || slices.ContainsFunc(resp.GetDeletes().GetResults(), deleted)
 	return madeProgress, nil

@@ -91,15 +91,16 @@ func New(cfg Config, log zerolog.Logger, node Log, clock Clock, freeSpace func()
 	}
 }
 
-// Batch runs a round of the background work if one is due, and reports whether there is more to do at once. The leader
-// calls it at a fixed interval.
+// Batch is the leader's periodic entry point for maintaining the buckets' histories (expiry, eviction, snapshots and
+// forks). It calls Round if a round is due, and reports whether there is more to do at once.
 //
-// A round reads the history of every bucket. A store with thousands of buckets therefore skips some intervals between
+// A round reads the history of every bucket. A store with thousands of buckets therefore skips some calls between
 // rounds, unless it is about to run out of space.
 func (s *Service) Batch(ctx context.Context) (more bool, err error) {
 	if s.intervalsToSkip > 0 && !s.freeSpace().isAboutToRunOut() {
 		s.intervalsToSkip--
-		// Keeping the stored undo window in line with om's setting is cheap, and need not wait for the next round.
+		// A round begins by copying om's setting for the undo window into the metadata. That step is cheap, so it is
+		// not skipped.
 		return false, s.Configure(ctx)
 	}
 
@@ -186,8 +187,8 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 	moreToEvict, err := s.evictIfNeeded(ctx, round)
 	outcome.add(moreToEvict, err)
 	if err == nil && !moreToEvict {
-		// Writers that find the disks full wait for eviction to free space. Eviction has now finished, so those that
-		// arrived up to this raft index can stop waiting for it.
+		// A full store must not refuse an upload while eviction might still free space. Publish that the history up to
+		// this raft index has nothing more to evict.
 		s.examinedUpTo.Store(round.appliedIndex)
 	}
 
@@ -198,7 +199,7 @@ func (s *Service) Round(ctx context.Context) (more bool, err error) {
 
 	// Drop the points in time (rows that map times to raft indexes) that are too old for any undo. Like all expiry,
 	// this waits while the store is paused after a restore from a backup.
-	areAnyTooOld := round.pointsInTimeCutoffNs != 0
+	areAnyTooOld := round.pointsInTimeCutoffNs != 0 // beginRound sets a cutoff only if there is something to drop
 	if areAnyTooOld && !round.pausedAfterRestore {
 		const mayHaveMore = true // only the next round can tell
 		outcome.add(mayHaveMore, s.expirePointsInTime(ctx, round.pointsInTimeCutoffNs))
@@ -250,14 +251,15 @@ func (s *Service) maintainBucket(ctx context.Context, round roundState, bkt buck
 		outcome.add(s.runPages(ctx, bkt, s.expireDue))
 	}
 	if bkt.Copying {
-		outcome.add(s.runPages(ctx, bkt, s.copyFork))
+		outcome.add(s.runPages(ctx, bkt, s.copyFork)) // copyFork itself checks for space before each page
 	}
 
-	// The remaining work also needs space on om's disk. Even deleting a fork does: its objects become past versions.
+	// The remaining work is triggered by time, and needs space on om's disk. Even deleting a fork takes space, because
+	// its objects become past versions.
 	if isPaused || round.space.MetadataFull {
 		return
 	}
-	if s.isExpiredFork(bkt) {
+	if s.isExpiredFork(bkt) { // never true while the clock is bad
 		outcome.add(s.runPages(ctx, bkt, s.deleteFork))
 	}
 	if bkt.hasTimedSnapshots() && s.clock.Good() {
@@ -268,6 +270,7 @@ func (s *Service) maintainBucket(ctx context.Context, round roundState, bkt buck
 // updateBucketStatistics updates the metrics and the in-memory state that depend on the list of buckets with a history.
 // buckets must be sorted by id.
 func (s *Service) updateBucketStatistics(buckets []bucket) {
+	// Total the sizes of the histories. OwnBytes leaves out the data that past versions share with other objects.
 	totalBytes := s.metrics.setTotals(buckets, s.OwnBytes)
 	if len(buckets) >= minBucketsToCacheTotal { // too many for PastBytes to add up at each call
 		s.cachedPastBytes.Store(new(uint64(totalBytes)))
@@ -308,10 +311,11 @@ func (s *Service) readRoundState(tx *table.Txn) roundState {
 	cutoffs := s.expiryCutoffs(tx)
 	round := roundState{appliedIndex: tx.Index()}
 
-	// The clock is uncertain, so "a day ago" is translated twice, each time erring on the side of keeping data.
-	// Eviction may drop what was removed more than a day ago, so that index uses the earliest possible time.
+	// Eviction may drop versions that were removed more than a day ago. If the time is uncertain, indexAtAge picks the
+	// earlier index, so that fewer versions are dropped.
 	round.dayAgoIndex = cutoffs.indexAtAge(oneDay)
-	// Of the rest, eviction must spare what was written more than a day ago, so that index uses the latest.
+	// Eviction must keep recently removed versions that were written more than a day ago. Here the later index is the
+	// cautious choice, since it keeps more versions.
 	latestDayAgoNs := s.clock.Now().Latest.Add(-oneDay).UnixNano()
 	round.lastOldWriteIndex = state.IndexAt(tx, latestDayAgoNs)
 
@@ -326,7 +330,7 @@ func (s *Service) readRoundState(tx *table.Txn) roundState {
 		bkt.windowStartIndex = cutoffs.indexAtAge(window)
 		if hasPastVersions := history.Objects > 0; hasPastVersions {
 			bkt.findRemovals(tx, round.dayAgoIndex)
-			s.readBucketSettings(tx, &bkt, latestDayAgoNs)
+			s.readBucketSettings(tx, &bkt, latestDayAgoNs) // also notes whether the bucket is a fork made since then
 		}
 		round.buckets = append(round.buckets, bkt)
 	}
@@ -357,8 +361,9 @@ func (s *Service) readBucketSettings(tx *table.Txn, bkt *bucket, dayAgoNs int64)
 	bkt.path = state.BucketPath(info)
 	bkt.quota = state.SpaceQuota(tx, info)
 
-	// Test runs create and discard expiring forks all the time. During the first day of such a fork, all its history
-	// may be evicted. That cannot be reversed, so the fork's age must come from a reliable clock.
+	// A fork with an expiry date is a throwaway copy of a bucket, typically made for a test. Its history has little
+	// value, so all of it may be evicted during the fork's first day. Eviction cannot be reversed, so the fork's age
+	// must come from a reliable clock.
 	if isExpiringFork := bkt.ExpiresNs != 0; isExpiringFork {
 		bkt.isYoungExpiringFork = info.CreatedNs > dayAgoNs && s.clock.Good()
 	}
@@ -367,8 +372,7 @@ func (s *Service) readBucketSettings(tx *table.Txn, bkt *bucket, dayAgoNs int64)
 // runPages calls doPage as often as one round allows for a bucket, and reports whether more work remains.
 func (s *Service) runPages(ctx context.Context, bkt bucket,
 	doPage func(context.Context, bucket) (more bool, err error)) (more bool, err error) {
-	// Normally a round runs at every interval and does one page. A store with thousands of buckets skips intervals
-	// between its rounds, and makes up for each with an extra page.
+	// Do one page for this round, and one for each round that is skipped because the store has very many buckets.
 	for range 1 + s.skipsPerRound {
 		if more, err = doPage(ctx, bkt); !more || err != nil {
 			break

@@ -73,12 +73,15 @@ func (s *Service) detectMassChanges(ctx context.Context, round roundState) (more
 			}
 			detector := cmp.Or(s.detectors[bkt.id], newDetector())
 			detectors[bkt.id] = detector
-			detector.readRemovals(tx, bkt, round.lastOldWriteIndex, now)
+			dayAgoIndex := round.lastOldWriteIndex
+			detector.readRemovals(tx, bkt, dayAgoIndex, now)
 			more = more || detector.hasUnreadPages()
 
 			bucketWarnings, newRoutines := detector.massChanges(tx, bkt, now)
 			warnings = append(warnings, bucketWarnings...)
-			if detector.needsSave && canStoreRoutines(tx) { // save at most once for each page of removals
+			// readRemovals sets needsSave when it has read something new. During an upgrade, saving must wait
+			// until all oms know the request.
+			if detector.needsSave && canStoreRoutines(tx) {
 				routinesToSave = append(routinesToSave, newRoutines.saveRequests(bkt.id)...)
 				detector.needsSave = false
 			}
@@ -126,19 +129,21 @@ func (s *Service) shouldWatch(bkt bucket) bool {
 // deletions and overwrites. The counts treat objects older than a day separately, and dayAgoIndex is the raft index of
 // that time.
 func (d *detector) readRemovals(tx *table.Txn, bkt bucket, dayAgoIndex uint64, now time.Time) {
-	historyHasChanged := d.objects != bkt.Objects || d.bytes != bkt.Bytes
+	history := bkt.BucketHistory
+	historyHasChanged := d.objects != history.Objects || d.bytes != history.Bytes
 	if historyHasChanged || d.hasUnreadPages() {
 		d.readPage(tx, bkt.id, dayAgoIndex, now)
-		d.objects = bkt.Objects
-		d.bytes = bkt.Bytes
-		d.needsSave = true // the page may reveal large changes, which are to be recorded in the metadata
+		d.objects = history.Objects
+		d.bytes = history.Bytes
+		d.needsSave = true // tells the caller to store what it learns from the new counts
 	}
 	if d.hasUnreadPages() {
 		return
 	}
 
-	// An object that is overwritten right after being renamed leaves no record in the history. Now that all records are
-	// read, a renamed object that is unaccounted for must have been lost in that way.
+	// The history omits versions that are overwritten within a second of being written. So an object that is renamed
+	// and at once overwritten is lost without a record. Find such losses by checking that the recently renamed objects
+	// still exist. This must follow the last page, or a recorded loss could be counted twice.
 	for _, lost := range d.watchedRenames.sweep(tx, bkt.id, now) {
 		d.countLoss(lost.removal, lost.index, lost.original, dayAgoIndex)
 	}
@@ -155,22 +160,24 @@ func (d *detector) readPage(tx *table.Txn, bucketID, dayAgoIndex uint64, now tim
 		if removal.Overwritten {
 			return true
 		}
+		// A rename loses nothing. The call also remembers the renamed object, to check later that it still exists.
 		isRename := d.watchIfRename(tx, bucketID, removal, index, pastRow, now)
 		return !isRename
 	}
 	onLoss := func(removal *ompb.Removal, index uint64, pastRow []byte) {
-		// countLoss ignores new objects. A rename makes an old object look new, so go by the version before the rename.
+		// countLoss treats newly written objects as temporary files. A rename makes an old object look new, so go by
+		// the version before the rename.
 		original := state.BeforeRenames(tx, bucketID, table.Past.Get(tx, pastRow))
 		d.countLoss(removal, index, original, dayAgoIndex)
 	}
 	state.FindChangeSets(tx, bucketID, &d.ChangeSetList, losesData, onLoss)
 }
 
-// watchIfRename reports whether the deletion at a raft index was part of a rename, and if so puts the object on a watch
-// list. S3 clients rename an object by copying it and deleting the original. pastRow is the row key of the original.
+// watchIfRename reports whether the deletion at a raft index was part of a rename, which S3 clients perform by copying
+// an object and deleting the original. pastRow is the row key of the original.
 //
-// A rename loses no data, but could hide an attack: if the copy is overwritten within a second, the history keeps no
-// record of that. So for a short time, the detector checks that each original on the list still has a copy.
+// A rename is also added to d.watchedRenames, so that the detector checks later that the copy still exists. The history
+// alone might not show the loss of the copy, because it omits versions that are overwritten within a second.
 func (d *detector) watchIfRename(tx *table.Txn, bucketID uint64, deletion *ompb.Removal, index uint64,
 	pastRow []byte, now time.Time) (isRename bool) {
 	original := table.Past.Get(tx, pastRow)
@@ -257,12 +264,14 @@ type changeReview struct {
 	warnedUsers    map[string]bool
 }
 
-// assess reports a change if it has removed much of the bucket, and its user has done nothing like it before. advice is
-// appended to the warning. The change is also remembered as a precedent, so that a regular job is reported only once.
+// assess reports a change if it has removed much of the bucket and has no precedent. advice is appended to the warning.
+//
+// A precedent is an earlier change by the same user, of more than half the size. r.routines holds the precedents, and
+// assess adds this change to them, so that a regular job is reported only once.
 func (r *changeReview) assess(change *ompb.ChangeSet, advice string) {
 	if !r.isMassChange(change) {
-		// Nobody is told about this change, so it becomes a precedent only after a delay. Otherwise an attacker could
-		// work up to deleting everything within minutes, with each step as the precedent for a larger one.
+		// Nobody is warned of this change, so it becomes a precedent only after a delay. Otherwise an attacker could
+		// nearly double the size at each step, and delete everything within minutes without a warning.
 		r.routines = r.routines.withPrecedent(change, routineDelay)
 		return
 	}
@@ -290,8 +299,8 @@ func (r *changeReview) isRecent(change *ompb.ChangeSet) bool { return change.Las
 // done nothing like it before. The total is also remembered as a precedent for future days.
 func (r *changeReview) assessDailyTotal(tx *table.Txn, total *ompb.ChangeSet) {
 	isUnusual := r.isMassChange(total) && !r.routines.hasPrecedentFor(total)
-	shouldWarn := isUnusual && r.isRecent(total)
-	if shouldWarn && !r.warnedUsers[total.User] { // the total would only repeat a warning about a part of it
+	shouldWarn := isUnusual && r.isRecent(total)  // a warning ends an hour after the user's last removal
+	if shouldWarn && !r.warnedUsers[total.User] { // one warning about a user is enough
 		const advice = " within a day (undo that with --at and --by)"
 		r.warnings = append(r.warnings, r.bucketPath+": "+total.Describe()+advice)
 	}

@@ -84,9 +84,8 @@ func (f freshRenames) add(r rename, now time.Time) {
 	}
 }
 
-// sweep checks that the recently renamed objects in f still exist, and forgets the renames that are no longer recent.
-// It returns the renames whose object has vanished, the oldest first. The caller must remove those from f when it
-// counts them, or the next sweep may return them again.
+// sweep returns the renames in f whose object has vanished since, the oldest first. It also drops the renames that are
+// too old to be watched any longer. Being returned does not remove a rename from f: detector.countLoss does that.
 func (f freshRenames) sweep(tx *table.Txn, bucketID uint64, now time.Time) (lost []rename) {
 	for serial, watched := range f {
 		// A rename copies an object and deletes the original, so the data survives only as long as a copy does.

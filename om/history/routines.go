@@ -21,9 +21,8 @@ const (
 // routines are the large changes that the users of a bucket have made before.
 type routines []*ompb.Routine
 
-// hasPrecedentFor reports whether a mass deletion or overwrite is normal for its user, and so needs no warning. rs
-// holds the records of earlier large changes. A precedent is a change by the same user, of more than half the size,
-// whose record was in effect when the new change began.
+// hasPrecedentFor reports whether a mass deletion or overwrite is normal for its user, and so needs no warning. That is
+// the case if rs records an earlier change by the same user, of more than half the size.
 func (rs routines) hasPrecedentFor(change *ompb.ChangeSet) bool {
 	for _, earlier := range rs {
 		if earlier.User != change.User {
@@ -36,6 +35,7 @@ func (rs routines) hasPrecedentFor(change *ompb.ChangeSet) bool {
 			continue // the record may count these very deletions, and a change must not be its own precedent
 		}
 
+		// A record is valid for routineLifetime, starting at FromNs. The new change must have begun in that period.
 		age := time.Duration(change.FirstNs - earlier.FromNs)
 		isInEffect := age > 0 && age < routineLifetime
 		if isInEffect && earlier.Objects > change.Objects()/2 {

@@ -23,20 +23,25 @@ func (s *Service) schedule(ctx context.Context, b bucket) error {
 	if err != nil {
 		return err
 	}
-	now := s.clock.Now().Date.UTC()
+	now := s.clock.Now().Date.UTC() // the best estimate of the time is good enough for names
 	hourlyErr := s.rotate(ctx, b, all, "hourly", now.Format("20060102-15"), int(b.Schedule.GetHourly()))
 	dailyErr := s.rotate(ctx, b, all, "daily", now.Format("20060102"), int(b.Schedule.GetDaily()))
-	expired := slices.DeleteFunc(all, func(snapshot *ompb.SnapshotInfo) bool {
-		return snapshot.ExpiresNs == 0 || snapshot.ExpiresNs > s.clock.Now().Earliest.UnixNano()
-	})
+	// Expiry goes by the earliest possible time, so that an uncertain clock deletes nothing too soon.
+	var expired []*ompb.SnapshotInfo
+	for _, snapshot := range all {
+		if snapshot.ExpiresNs != 0 && snapshot.ExpiresNs <= s.clock.Now().Earliest.UnixNano() {
+			expired = append(expired, snapshot)
+		}
+	}
 	deleteErr := s.deleteSnapshots(ctx, b, expired)
 	return errors.Join(hourlyErr, dailyErr, deleteErr)
 }
 
 // rotate takes one scheduled snapshot unless it exists, such as "daily-20260131" for the kind "daily" and the period
 // "20260131". Then it deletes the oldest snapshots of that kind, until only keep are left.
+// all must list the bucket's snapshots, the oldest first.
 func (s *Service) rotate(ctx context.Context, b bucket, all []*ompb.SnapshotInfo, kind, period string, keep int) error {
-	if keep == 0 {
+	if keep == 0 { // this kind is not scheduled, and any existing snapshots of it stay
 		return nil
 	}
 	name := kind + "-" + period

@@ -26,12 +26,14 @@ func (s *seriesTracker) add(removal *ompb.Removal, addedIndex, removedIndex uint
 	if startsNewSeries {
 		series = &ompb.ChangeSet{User: user, FirstIndex: removedIndex, FirstNs: removal.TimeNs}
 		s.latest[user] = series
-	} else if addedIndex >= series.FirstIndex {
-		return // the object came and went during the series, and such temporary files must not add up to an alarm
+	}
+	wasAddedDuringSeries := !startsNewSeries && addedIndex >= series.FirstIndex
+	if wasAddedDuringSeries {
+		return // a program's temporary files must not add up to an alarm
 	}
 
 	series.LastIndex = max(series.LastIndex, removedIndex)
-	countRemoval(series, removal)
+	countRemoval(series, removal) // also advances series.LastNs
 
 	// Only large series are examined for mass changes. The count grows by one, so each series is listed exactly once.
 	if series.Objects() == leastNotableChange {

@@ -42,7 +42,10 @@ func (r Space) WaitsForOthers() bool { return r.Taken > 0 && r.Taken >= r.KeptFr
 func (r Space) isAboutToRunOut() bool { return r.Capacity > 0 && r.Free <= r.Written }
 
 // evictIfNeeded evicts past versions before their time, for the first of three reasons that applies: the datanodes are
-// short of space, om's own disk is short of space, or a budget is exceeded. It reports whether more work may remain.
+// short of space, om's own disk is short of space, or a history exceeds its size limit (budget). It reports whether
+// more work may remain.
+//
+// When space is short, worthEvicting spares the buckets whose history is negligible compared to the capacity.
 func (s *Service) evictIfNeeded(ctx context.Context, round roundState) (more bool, err error) {
 	// The usable space that om reports includes what eviction could free, so keep that estimate up to date.
 	s.evictable.Store(s.estimateEvictable(round))
@@ -118,7 +121,7 @@ func sizeInVersions(bkt bucket) uint64 { return bkt.Objects }
 // follows at once and measures the space again. false means that nothing more may be evicted.
 func (s *Service) evictForSpace(ctx context.Context, round roundState, goal *evictionGoal,
 	largestFirst []bucket) (runAgain bool, err error) {
-	// If the goal is in bytes, the largest history need not have the most to give: snapshots may protect much of it.
+	// If the goal is in bytes, the largest history need not free the most: snapshots may still need much of it.
 	mostEvictableFirst := largestFirst
 	if !goal.countsVersions {
 		if mostEvictableFirst, err = s.sortByUnprotectedBytes(largestFirst); err != nil {
@@ -138,8 +141,8 @@ func (s *Service) evictForSpace(ctx context.Context, round roundState, goal *evi
 		return stop, err
 	}
 
-	// Stage 3: versions that an undo would restore (originals), if they were uploaded within the last day. The sorting
-	// above did not count them, so go by the size of the whole history.
+	// Stage 3: versions that an undo would restore. This is a real loss, accepted only to keep uploads going, and only
+	// for data less than a day old. The sorting above did not count these versions, so go by the whole history.
 	if stop, err := s.evictYoungOriginals(ctx, round, largestFirst, goal); stop || err != nil {
 		return stop, err
 	}
@@ -148,12 +151,13 @@ func (s *Service) evictForSpace(ctx context.Context, round roundState, goal *evi
 	return false, nil
 }
 
-// evictReplacedByUndo evicts the versions that an undo has replaced in the last day. After a ransomware attack is
-// undone, these are the encrypted objects, which may fill the disks. stop is true once the goal is met or a page of
-// work is done.
+// evictReplacedByUndo evicts versions that were removed in the last day, including those that an undo has replaced,
+// which are normally spared. After a ransomware attack is undone, these are the encrypted objects, which may fill the
+// disks. stop is true once the goal is met or a page of work is done.
 func (s *Service) evictReplacedByUndo(ctx context.Context, round roundState, buckets []bucket,
 	goal *evictionGoal) (stop bool, err error) {
 	for _, bkt := range buckets {
+		// Each eviction takes time, so check the clock anew for each bucket.
 		if !s.clock.Good() {
 			break // with a wrong idea of "the last day", the data from before the attack could be evicted
 		}
@@ -168,22 +172,23 @@ func (s *Service) evictReplacedByUndo(ctx context.Context, round roundState, buc
 // noteUnmetGoal updates the status after eviction has run out of past versions that it may drop. If space is still
 // short, the status suggests that an administrator purge the remaining history of the buckets by hand.
 func (s *Service) noteUnmetGoal(space Space, goal *evictionGoal, buckets []bucket) {
-	isMetadataDiskShort := goal.countsVersions // only that disk's space is measured in versions
+	isMetadataDiskShort := goal.countsVersions // there, each version takes one row whatever its size
 	if isMetadataDiskShort {
 		s.suggestPurging(buckets)
 		return
 	}
 
-	// If the datanodes stay completely full, withdraw any earlier estimate that eviction could free some space.
+	// om adds s.evictable, a mere estimate, to the free space that it reports. If nothing is free and nothing is about
+	// to be freed, the estimate has proved wrong, and would make a full store look writable.
 	aboutToBeFreed := space.AwaitingDeletion + goal.freed
 	if space.Free+aboutToBeFreed == 0 {
 		s.evictable.Store(0)
 	}
 
-	// While clients are writing, the goal includes extra headroom on top of the space that is normally kept free.
-	// Missing only that headroom is no reason to purge anything.
-	soonFree := space.expectedFree() // includes pending deletions, and the temporary files of other programs
-	if soonFree >= space.KeptFree() {
+	// A purge cannot be reversed, so suggest it only for a lasting shortage. Space that is being freed, or that another
+	// program has only just taken, is expected back. Compare with the normal reserve rather than the goal, which
+	// includes extra headroom while clients are writing.
+	if space.expectedFree() >= space.KeptFree() {
 		s.clearPurgeSuggestions()
 	} else {
 		s.suggestPurging(buckets)
@@ -193,11 +198,11 @@ func (s *Service) noteUnmetGoal(space Space, goal *evictionGoal, buckets []bucke
 // clearPurgeSuggestions withdraws the status's suggestion to purge the history of some buckets.
 func (s *Service) clearPurgeSuggestions() { s.purgeSuggestions.Store(nil) }
 
-// evictYoungOriginals is the last resort when disks are running full. It evicts even the versions that an undo would
-// restore (originals), provided that they are less than a day old. For example, if a bucket was wiped at noon, it gives
-// up the objects that were uploaded this morning, but never those from last week.
+// evictYoungOriginals is the last resort when disks are running full. It evicts even "originals", the past versions
+// that are needed to bring a bucket back after a wipe, provided that they are less than a day old. If a bucket was
+// wiped at noon, it gives up the objects that were uploaded this morning, but never those from last week.
 //
-// stop tells the caller to evict no more in this round, because the goal is met or a whole page of work is done.
+// It may lower the goal first. stop is true if an eviction has then met the goal, or has done a whole page of work.
 func (s *Service) evictYoungOriginals(ctx context.Context, round roundState, buckets []bucket,
 	goal *evictionGoal) (stop bool, err error) {
 	areDatanodesShort := !goal.countsVersions // a goal in versions is for om's own disk
@@ -206,7 +211,7 @@ func (s *Service) evictYoungOriginals(ctx context.Context, round roundState, buc
 		buckets, goal.left = s.planLastResort(round.space, buckets, *goal)
 	}
 	if goal.left == 0 {
-		return false, nil
+		return false, nil // the shortage is not severe enough for the last resort
 	}
 	canTellAges := round.lastOldWriteIndex != 0 && s.clock.Good() // 0: the raft index of a day ago is unknown
 	if !canTellAges {
@@ -214,7 +219,7 @@ func (s *Service) evictYoungOriginals(ctx context.Context, round roundState, buc
 	}
 
 	for _, bkt := range buckets {
-		// Lift both optional protections, and take the most short-lived versions first.
+		// Take the most short-lived versions first. The filter admits every kind of version that may ever be evicted.
 		for _, maxLife := range []time.Duration{time.Minute, time.Hour, anyLifetime} {
 			filter := evictionFilter{maxLife: maxLife, alsoReplacedByUndo: true, alsoYoungOriginals: true}
 			if stop, err = s.evictRecent(ctx, round, bkt, filter, goal); stop || err != nil {
@@ -226,15 +231,16 @@ func (s *Service) evictYoungOriginals(ctx context.Context, round roundState, buc
 }
 
 // planLastResort decides from which buckets the last stage of eviction may take past versions, and how many bytes. That
-// stage destroys data that an undo would need. So it normally takes only what uploads need in order to continue, even
-// if the goal asks for more.
+// stage destroys data that an undo would need. So it normally takes only the shortfall: the bytes that uploads lack in
+// order to continue.
 func (s *Service) planLastResort(space Space, buckets []bucket, goal evictionGoal) (evictFrom []bucket, bytes uint64) {
 	minFreeForUploads := space.KeptFreeOfOriginals()
-	soonFree := space.expectedFree() + goal.freed
+	soonFree := space.expectedFree() + goal.freed // includes what the earlier stages have just evicted
 	shortfall := subOrZero(minFreeForUploads, soonFree)
 
-	// Evicted bytes take seconds to become free. If only the minimum is evicted each time, a fast writer uses it up and
-	// has to wait again and again. The full goal avoids that, but is worth the loss only in buckets that are caches.
+	// If enough will be free soon but nothing is free now, writers are outrunning the datanodes' deletions. Evicting
+	// only the shortfall would stall them again and again. Evicting all that the goal still asks for avoids the stalls,
+	// but is worth the loss only in buckets that clients use as caches and rewrite constantly.
 	areWritersAwaitingDeletions := shortfall == 0 && space.Free == 0
 	if areWritersAwaitingDeletions {
 		return s.likelyCaches(space, buckets), goal.left
@@ -243,7 +249,10 @@ func (s *Service) planLastResort(space Space, buckets []bucket, goal evictionGoa
 }
 
 // likelyCaches returns the buckets that appear to be used as caches, because eviction has already taken a whole store's
-// worth of data from them. Ransomware that overwrites each object once or twice stays below that threshold.
+// worth of data from them.
+//
+// The history of a cache is evicted more freely, so a bucket under attack must not be mistaken for one. Hence the high
+// threshold, which ransomware does not reach by overwriting each object once or twice.
 func (s *Service) likelyCaches(space Space, buckets []bucket) (caches []bucket) {
 	for _, bkt := range buckets {
 		if s.evictionProgressOf(bkt).freedBytes >= space.TurnoverOfCache() {

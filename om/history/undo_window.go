@@ -23,12 +23,13 @@ type expiryCutoffs struct {
 	known       map[time.Duration]uint64 // results of indexAtAge
 }
 
-// expiryCutoffs returns a calculator for what has left the undo windows by now.
+// expiryCutoffs returns a helper that converts the length of an undo window into the raft index at which the window now
+// begins. History up to that index has expired.
 func (s *Service) expiryCutoffs(tx *table.Txn) expiryCutoffs {
 	return expiryCutoffs{
 		tx: tx,
-		// A window of length 0 keeps nothing. So everything up to the current index has left it, whatever the clock
-		// says.
+		// known caches the index for each length. A window of length 0 keeps nothing, so it begins at the current
+		// index, whatever the clock says.
 		known:       map[time.Duration]uint64{0: tx.Index()},
 		now:         s.clock.Now().Earliest, // if the time is uncertain, expire late rather than early
 		isClockGood: s.clock.Good(),
@@ -79,9 +80,9 @@ func (s *Service) expire(ctx context.Context, reason string, r *ompb.ExpireHisto
 // settingsPage is the number of changes of settings that one request drops.
 const settingsPage = 10_000
 
-// expirePointsInTime drops the records that only an undo to a time before beforeNs would need. First come the past
-// changes of settings, one page per call. The last call also drops the points in time, which map times to raft indexes.
-// The protocol calls those points "moments".
+// expirePointsInTime drops two kinds of rows that only an undo to a time before beforeNs would need: past changes of
+// settings, and points in time, which map times to raft indexes. It drops at most one page of settings. Round calls it
+// again for as long as old points in time exist.
 func (s *Service) expirePointsInTime(ctx context.Context, beforeNs int64) error {
 	var settingRows [][]byte
 	var moreSettings bool
@@ -94,8 +95,8 @@ func (s *Service) expirePointsInTime(ctx context.Context, beforeNs int64) error 
 	}
 
 	request := &ompb.ExpireMoments{SettingChanges: settingRows}
-	// Setting BeforeNs drops the old points in time. Their presence is what triggers the next call, so they must stay
-	// for as long as more pages of settings remain.
+	// The request drops points in time only if BeforeNs is set. Keep them until the last page of settings, or Round
+	// would not come back for the remaining pages.
 	if !moreSettings {
 		request.BeforeNs = beforeNs
 	}

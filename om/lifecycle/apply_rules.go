@@ -20,10 +20,10 @@ import (
 // machine refuses it if the version has changed.
 type expirer struct {
 	*Service
-	node *raftnode.Node
-	days expiration.Calendar
-	id   uint64
-	ref  *ompb.BucketRef
+	node     *raftnode.Node
+	calendar expiration.Calendar
+	id       uint64
+	ref      *ompb.BucketRef
 
 	bucket    *ompb.BucketInfo // as read with the last page
 	index     uint64           // log index of the rules
@@ -77,13 +77,14 @@ func (x *expirer) load(tx *table.Txn) error {
 	return errors.Join(tx.Err(), err)
 }
 
-// forEachPage calls find for each page of a listing, and then change, which carries out what find has
-// found. find reports whether there are more pages.
+// forEachPage works through a listing of the bucket. For each page, it calls find to collect what is due at the given
+// time, and then change to act on that. find reports whether there are more pages.
 func (x *expirer) forEachPage(ctx context.Context, find func(*table.Txn, time.Time) (more bool),
 	change func(context.Context) error) error {
 	for more := true; more; {
 		begun := time.Now()
 		err := x.node.View(func(tx *table.Txn) error {
+			// Reload the bucket. This fails if the bucket was deleted or its rules have changed since the last page.
 			if err := x.load(tx); err != nil {
 				return err
 			}
@@ -96,6 +97,7 @@ func (x *expirer) forEachPage(ctx context.Context, find func(*table.Txn, time.Ti
 		if err := change(ctx); err != nil {
 			return err
 		}
+		// Rest for about as long as the page took, to leave om time for its clients.
 		if err := x.pause(ctx, time.Since(begun)); err != nil {
 			return err
 		}
@@ -139,7 +141,7 @@ func (x *expirer) findVersions(tx *table.Txn, list *ompb.ListVersions, now time.
 }
 
 // collectIfDue adds a listed version to x.deletions if a lifecycle rule has expired it by now.
-func (x *expirer) collectIfDue(tx *table.Txn, listed *found, now time.Time) {
+func (x *expirer) collectIfDue(tx *table.Txn, listed *listedVersion, now time.Time) {
 	isDue := func(verdict expiration.Verdict) bool {
 		return verdict.Action != expiration.Keep && !verdict.Due.After(now)
 	}
@@ -147,7 +149,7 @@ func (x *expirer) collectIfDue(tx *table.Txn, listed *found, now time.Time) {
 	// Listings lack tags, and fetching them costs another read. So first assume that every tag filter matches. If the
 	// version is not due even then, its tags do not matter.
 	version := listed.withUnknownTags()
-	verdict := expiration.Judge(x.config, &version, x.days)
+	verdict := expiration.Judge(x.config, &version, x.calendar)
 	if !isDue(verdict) {
 		return
 	}
@@ -155,7 +157,7 @@ func (x *expirer) collectIfDue(tx *table.Txn, listed *found, now time.Time) {
 	if expiration.AsksTags(x.config, &version) {
 		version.Tags = x.readTags(tx, listed.info)
 		version.TagsUnknown = false
-		verdict = expiration.Judge(x.config, &version, x.days)
+		verdict = expiration.Judge(x.config, &version, x.calendar)
 		if !isDue(verdict) {
 			return
 		}
@@ -164,7 +166,7 @@ func (x *expirer) collectIfDue(tx *table.Txn, listed *found, now time.Time) {
 }
 
 // withUnknownTags returns the properties of a listed version on which lifecycle rules depend, except for its tags.
-func (f *found) withUnknownTags() expiration.Version {
+func (f *listedVersion) withUnknownTags() expiration.Version {
 	return expiration.Version{
 		Key:             f.info.Key,
 		Size:            f.info.Size,
@@ -273,15 +275,17 @@ func outcome(r *ompb.DeleteResult, code ozerr.Code) string {
 	return "changed"
 }
 
-// abortUploads aborts the uploads to which a rule applies.
+// abortUploads aborts the incomplete multipart uploads that are older than the bucket's lifecycle rules allow.
 func (x *expirer) abortUploads(ctx context.Context) error {
 	list := &ompb.ListUploads{Ref: x.ref, Limit: pageSize}
-	var due []*ompb.AbortUpload
+	var due []*ompb.AbortUpload // the overdue uploads of the current page
+
+	// find fills due, and advances list to the next page.
 	find := func(tx *table.Txn, now time.Time) (more bool) {
 		page := state.Read(tx, ompb.New(list)).GetUploads()
 		due = nil
 		for _, u := range page.GetUploads() {
-			when, _ := expiration.AbortDue(x.config, u.Key, time.Unix(0, u.InitiatedNs), x.days)
+			when, _ := expiration.AbortDue(x.config, u.Key, time.Unix(0, u.InitiatedNs), x.calendar)
 			hasRule := !when.IsZero()
 			if hasRule && !when.After(now) {
 				due = append(due, &ompb.AbortUpload{Ref: x.ref, Key: u.Key, UploadId: u.UploadId})
@@ -295,7 +299,7 @@ func (x *expirer) abortUploads(ctx context.Context) error {
 		for _, u := range due {
 			_, err := x.node.Change(ctx,
 				&ompb.Request{User: x.bucket.Owner, Op: &ompb.Request_AbortUpload{AbortUpload: u}})
-			if err != nil && !errors.Is(err, ozerr.NoSuchUpload) { // a client may have ended the upload meanwhile
+			if err != nil && !errors.Is(err, ozerr.NoSuchUpload) { // if a client has ended it, count it as done
 				return err
 			}
 			x.aborted++

@@ -107,6 +107,6 @@ func (s *Service) Round(ctx context.Context, node *raftnode.Node) error {
 }
 
 func (s *Service) expirer(node *raftnode.Node, b *ompb.BucketInfo) *expirer {
-	return &expirer{Service: s, node: node, days: expiration.Calendar{Day: s.cfg.Day},
+	return &expirer{Service: s, node: node, calendar: expiration.Calendar{Day: s.cfg.Day},
 		id: b.Id, ref: &ompb.BucketRef{Volume: b.Volume, Bucket: b.Name}}
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// found is a version with what follows from its neighbours in the listing.
-type found struct {
+// listedVersion is a version with what follows from its neighbours in the listing.
+type listedVersion struct {
 	info            *ompb.KeyInfo
 	isOnlyVersion   bool      // its key has no other version
 	noncurrentSince time.Time // when it became noncurrent
@@ -16,12 +16,12 @@ type found struct {
 
 // versionRun turns a listing of versions, the newest of a key first, into found versions. It
 // keeps the last version until the next one shows whether it was the only one of its key.
-type versionRun struct{ heldBack *found }
+type versionRun struct{ heldBack *listedVersion }
 
 // next takes the next version of a listing, or nil at its end. It returns the version from the previous call, with the
 // facts that lifecycle rules need about it, or nil on the first call. The result lags by one call, because only the
 // following entry shows whether a key has further versions.
-func (w *versionRun) next(version *ompb.KeyInfo) *found {
+func (w *versionRun) next(version *ompb.KeyInfo) *listedVersion {
 	previous := w.heldBack
 	continuesKey := false
 	if previous != nil {
@@ -36,23 +36,24 @@ func (w *versionRun) next(version *ompb.KeyInfo) *found {
 		// The versions of a key are listed newest first, so the previous entry is what has replaced this version.
 		w.heldBack = noncurrentVersion(version, previous)
 	default:
-		w.heldBack = &found{info: version}
+		w.heldBack = &listedVersion{info: version}
 	}
 	return previous
 }
 
 // noncurrentVersion works out since when a version has been noncurrent, and how many noncurrent versions of its key are
 // newer. Lifecycle rules can depend on both. successor is the next newer version of the same key.
-func noncurrentVersion(version *ompb.KeyInfo, successor *found) *found {
-	// The version became noncurrent when its successor arrived. A single timestamp can be too early for that: a renamed
-	// version keeps its date, and a copy from another store brings its own date and sort order (OrderNs). Take the
-	// latest, so that nothing expires early.
+func noncurrentVersion(version *ompb.KeyInfo, successor *listedVersion) *listedVersion {
+	// The version became noncurrent when its successor arrived. Each of the successor's timestamps may predate that: a
+	// rename keeps ModifiedNs, and a copy from another store brings its own ModifiedNs and OrderNs. Take the latest, so
+	// that nothing expires early.
 	arrivedNs := max(successor.info.OrderNs, successor.info.ModifiedNs, successor.info.WrittenNs)
 	sinceNs := max(arrivedNs, version.ModifiedNs) // a version cannot be noncurrent before its own date
 
+	// The count serves rules that retain the newest N noncurrent versions. A delete marker has no data to retain.
 	newerNoncurrent := successor.newer
 	if !successor.info.Latest && !successor.info.DeleteMarker {
 		newerNoncurrent++
 	}
-	return &found{info: version, noncurrentSince: time.Unix(0, sinceNs), newer: newerNoncurrent}
+	return &listedVersion{info: version, noncurrentSince: time.Unix(0, sinceNs), newer: newerNoncurrent}
 }

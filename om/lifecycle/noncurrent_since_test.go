@@ -14,7 +14,7 @@ import (
 func TestVersionRun(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		var list []*ompb.KeyInfo
-		var want []found
+		var want []listedVersion
 		for k := range rapid.IntRange(0, 5).Draw(rt, "keys") {
 			n := rapid.IntRange(1, 6).Draw(rt, "versions")
 			newer := 0
@@ -23,7 +23,7 @@ func TestVersionRun(t *testing.T) {
 					Key: fmt.Sprint(k), ModifiedNs: int64(1000*k + 100 - i), Latest: i == 0,
 					DeleteMarker: rapid.Bool().Draw(rt, "marker"),
 				}
-				f := found{info: v, isOnlyVersion: n == 1}
+				f := listedVersion{info: v, isOnlyVersion: n == 1}
 				if i > 0 {
 					f.noncurrentSince, f.newer = time.Unix(0, v.ModifiedNs+1), newer
 					if !v.DeleteMarker {
@@ -34,7 +34,7 @@ func TestVersionRun(t *testing.T) {
 			}
 		}
 		var w versionRun
-		var got []found
+		var got []listedVersion
 		for i, v := range append(list, nil) {
 			f := w.next(v)
 			if (f == nil) != (i == 0) {

@@ -50,6 +50,7 @@ func (m *Member) decideBootstrap() (bootstrap bool, err error) {
 			}
 			whyWait = fmt.Sprintf("the leader %s did not add this metadata server to the group: %v", leader, err)
 		case mustWait:
+			// Waiting is futile if the peers' leader is another process with this om's id.
 			if err := m.checkNoDuplicateLeads(responses); err != nil {
 				return false, err
 			}

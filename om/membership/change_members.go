@@ -61,6 +61,7 @@ func (m *Member) Info() (*ompb.Response, error) {
 	}
 
 	info := m.describeIdentity(clusterID)
+	// Add the index and checksums from which the other oms can tell whether their metadata is outdated or differs.
 	if err := m.addCrossChecks(info); err != nil {
 		return nil, err
 	}
@@ -71,7 +72,8 @@ func (m *Member) Info() (*ompb.Response, error) {
 	info.Leader = group.Leader
 	info.Term = group.Term
 	info.Applied = group.Applied
-	if m.peers != nil && group.Leader != "" { // otherwise there is nobody to catch up with
+	if m.peers != nil && group.Leader != "" { // CaughtUp is only meaningful with peers and a leader
+		// The om must be close to the leader, and have all changes that peers and datanodes know to be acknowledged.
 		info.CaughtUp = m.node.CheckCaughtUp() == nil && m.CheckUpToDate() == nil
 	}
 	for _, role := range group.Members {

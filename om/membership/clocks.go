@@ -24,19 +24,20 @@ type Clocks struct {
 	bootID string
 	latest atomic.Pointer[truetime.Status]
 
-	mu    sync.Mutex
-	peers map[string]string // problems of their clocks, by id
+	mu            sync.Mutex
+	problemByPeer map[string]string // problems of their clocks, by id
 }
 
+// open initializes c. It uses the machine's wall clock and boot id, unless cfg overrides them.
 func (c *Clocks) open(cfg *Config) {
 	c.wall = cfg.WallClock
-	c.peers = map[string]string{}
+	c.problemByPeer = map[string]string{}
 	if c.wall == nil {
 		c.wall = time.Now
 	}
 	c.bootID = cmp.Or(cfg.BootID, bootid.Read())
 	c.Clock = truetime.New(truetime.Config{MaxOffset: cfg.MaxClockOffset, Peers: len(cfg.Peers) > 1, Wall: c.wall})
-	c.check()
+	c.check() // stores a first status, so that c.latest is never nil
 }
 
 // check compares the clocks and returns the status and the one before.
@@ -80,7 +81,7 @@ func (c *Clocks) peer(info *ompb.GroupInfo) {
 	c.Peer(info.Id, info.TimeNs, c.elsewhere(info.BootId))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.peers[info.Id] = info.Clock
+	c.problemByPeer[info.Id] = info.Clock
 }
 
 // Trouble describes the problem of this om's clock, "" if there is none.
@@ -99,7 +100,7 @@ func (m *Member) ClockTrouble(id string) string {
 	}
 	m.Clocks.mu.Lock()
 	defer m.Clocks.mu.Unlock()
-	return m.Clocks.peers[id]
+	return m.Clocks.problemByPeer[id]
 }
 
 // DatanodeOffset returns how far the clock of a datanode is ahead of the date, negative if it is behind,
@@ -169,8 +170,9 @@ func (m *Member) compareWithPeers() {
 
 // logClock logs how the health of this om's clock has changed between the previous check and the current one.
 func (m *Member) logClock(current, previous truetime.Status) {
+	// If om starts at a date long after its last change, either it was down for that long, or its clock is wrong.
 	if current.HasLongUnconfirmedDowntime() && !previous.HasLongUnconfirmedDowntime() {
-		m.warnOfGapSinceLastChange(current)
+		m.warnOfLongDowntime(current)
 	}
 
 	// A starting om is not Good until a peer has told it the time. That phase is normal, so neither its
@@ -185,11 +187,11 @@ func (m *Member) logClock(current, previous truetime.Status) {
 	}
 }
 
-// warnOfGapSinceLastChange tells the operator that om has started with a date that is days after its last change.
+// warnOfLongDowntime tells the operator that om has started with a date that is days after its last change.
 //
 // If that date is wrong, objects would expire too early. So om waits for an hour, in which the clock can be corrected,
 // and then accepts one more day of the gap per hour. After a gap of 40 days, expiry is back on schedule in 41 hours.
-func (m *Member) warnOfGapSinceLastChange(status truetime.Status) {
+func (m *Member) warnOfLongDowntime(status truetime.Status) {
 	m.log.Warn().Stringer("clock", status).
 		Msg("the machine was off for long, or its clock is wrong: check the date; without another machine that " +
 			"confirms it, nothing more expires for an hour, and then each hour confirms a day")
@@ -205,8 +207,8 @@ func (m *Member) logBadClock(status truetime.Status) {
 		return
 	}
 
-	// All known clocks have jumped together. om accepts the new time only if it persists: a jump of two hours into the
-	// future is accepted after two hours.
+	// No other clock disagrees, so the only remaining cause is a sudden jump of the time. om accepts the new time only
+	// if it persists: a jump of two hours into the future is accepted after two hours.
 	m.log.Error().Stringer("clock", status).
 		Msg("the clock of this metadata server has jumped: nothing is deleted by date until it is back, " +
 			"or the jump has lasted for as long as it is large; " +

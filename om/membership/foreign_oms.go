@@ -44,8 +44,8 @@ func (m *Member) identity() raftnode.Identity {
 func (m *Member) dismissForeign(responses map[string]peerResponse) {
 	own := m.identity()
 	if own.Cluster == "" {
-		// This om is empty and has no identity yet, so it uses the identity of the oms that it is going to join.
-		// It must not join a restored om that no datanode has adopted yet, because that may be a mere test copy.
+		// This om is empty and has no identity yet, so it uses the identity of the oms that it is going to join. First
+		// rule out restored oms that no datanode follows yet ("unadopted"): they may be part of a recovery drill.
 		dismissUnadopted(responses)
 		own = identityToJoin(responses)
 	}
@@ -123,7 +123,8 @@ func (m *Member) checkSender(id, theirs string) error {
 }
 
 // meetPeers asks the other oms about themselves while this om restarts, and reports whether any of them knows a leader.
-// It returns an error if the responses show that this om's metadata belongs to another cluster than theirs.
+// It returns an error if the oms of another cluster outnumber those of this om's cluster, because this om is then
+// probably the one with the wrong metadata.
 func (m *Member) meetPeers() (groupHasLeader bool, err error) {
 	responses := m.askPeers(m.ctx)
 	for _, response := range responses {

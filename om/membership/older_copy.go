@@ -28,9 +28,9 @@ const (
 // starting om votes only after its peers or datanodes have reported the last acknowledged index, and
 // only for candidates whose log reaches it. Once its own log does, raft's rules suffice.
 type progress struct {
-	mu        sync.Mutex
-	datanodes map[string]heard  // by id: the latest index that the leader sent to the datanode
-	oms       map[string]uint64 // by id: the same of a peer and its datanodes
+	mu          sync.Mutex
+	datanodes   map[string]heard  // by id: the latest index that the leader sent to the datanode
+	indexByPeer map[string]uint64 // by id: the same of a peer and its datanodes
 
 	hasEnoughReports     atomic.Bool // enough oms or datanodes have reported
 	directoryReplaced    atomic.Bool // this om must not vote, because it has used a newer directory
@@ -85,22 +85,24 @@ func (p *progress) fromDatanodes() (index uint64) {
 func (p *progress) notePeer(info *ompb.GroupInfo) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.oms == nil {
-		p.oms = map[string]uint64{}
+	if p.indexByPeer == nil {
+		p.indexByPeer = map[string]uint64{}
 	}
-	// The peer has two sources: its own state, and the datanodes, which hear the index directly from the leader.
+	// The peer reports how far it has applied the log itself, and the highest index that datanodes have told it. The
+	// cluster has reached both, so the higher one counts.
 	fromDatanodes := info.Acknowledged
-	p.oms[info.Id] = max(info.Applied, fromDatanodes)
+	p.indexByPeer[info.Id] = max(info.Applied, fromDatanodes)
 
-	// An index from a datanode makes further reports unnecessary. The peer's own index does not, because the peer may
-	// be outdated too.
+	// The peer may be as outdated as this om, so its own index settles nothing. Datanodes hear the index from the
+	// leader and do not depend on any om's disk, so one report from them is enough.
 	if fromDatanodes > 0 {
 		p.hasEnoughReports.Store(true)
 	}
 }
 
-// acknowledged returns the index that a candidate's log must reach to get this om's vote. This is the highest index
-// that anyone has reported as acknowledged. While mayVote is false, the om must not vote for any candidate.
+// acknowledged returns the raft index of the last change that clients were told had succeeded, as far as peers and
+// datanodes have reported it. This om votes only for candidates whose log reaches that index. While mayVote is false,
+// it must not vote at all.
 func (p *progress) acknowledged() (index uint64, mayVote bool) {
 	if p.caughtUp.Load() { // this om has every acknowledged change, so raft's own comparison of logs is enough
 		return 0, true
@@ -111,7 +113,7 @@ func (p *progress) acknowledged() (index uint64, mayVote bool) {
 	for _, report := range p.datanodes { // datanodes remember the index that a leader last sent them
 		index = max(index, report.index)
 	}
-	for _, peerIndex := range p.oms {
+	for _, peerIndex := range p.indexByPeer {
 		index = max(index, peerIndex)
 	}
 
@@ -119,7 +121,7 @@ func (p *progress) acknowledged() (index uint64, mayVote bool) {
 		return index, false // the true index may be higher
 	}
 	if p.awaitsDirectoryCheck.Load() || p.directoryReplaced.Load() {
-		return index, false // this om may be running on an old disk, which lacks entries that it has acknowledged
+		return index, false // this om may have started from an old disk, and forgotten entries that it had stored
 	}
 	return index, true
 }
@@ -134,7 +136,8 @@ func (m *Member) learnProgress() {
 	witnesses := map[string]*ompb.GroupInfo{} // filled by collectReports
 	for m.ctx.Err() == nil {
 		haveAllAnswered := m.collectReports(witnesses)
-		m.checkOwnDirectory(witnesses) // blocks both stages if the peers know that this om has started from an old disk
+		// If this om has started from an old disk, this call sets a flag in m.progress that overrides both stages.
+		m.checkOwnDirectory(witnesses)
 
 		// Stage 1: vote, but only for candidates that have all the reported changes. A peer that is down must not delay
 		// this forever.
@@ -168,16 +171,18 @@ func (m *Member) collectReports(witnesses map[string]*ompb.GroupInfo) (haveAllAn
 		}
 		answered++
 		m.progress.notePeer(response.info)
-		if recordsKeptBy(response.info)[m.cfg.ID] != 0 {
+		directoryByOM := recordsKeptBy(response.info)
+		if remembersThisOM := directoryByOM[m.cfg.ID] != 0; remembersThisOM {
 			witnesses[id] = response.info
 		}
 	}
 	return answered == len(m.cfg.Peers)
 }
 
-// checkOwnDirectory finds out whether this om is running on an old metadata directory that it had replaced, and stores
-// the result in m.progress, which then withholds the om's vote. witnesses holds the responses of the peers that
-// remember which directory this om used last.
+// checkOwnDirectory withholds this om's vote, through m.progress, while the om runs on an outdated metadata directory.
+//
+// An om whose disk is missing may carry on with a new directory. If the disk returns, the om may start from the old
+// directory again. Only witnesses can tell: the peers that remember which directory this om used last.
 func (m *Member) checkOwnDirectory(witnesses map[string]*ompb.GroupInfo) {
 	isOutdated := false
 	if wasReplaced(m.cfg.ID, m.knownDirectories(), witnesses) {

@@ -94,16 +94,21 @@ func (m *Member) directoriesToRecord(responses map[string]peerResponse,
 	recorded map[string]directoryID) map[string]directoryID {
 	isLearner := map[string]bool{}
 	for _, role := range m.node.Roles() {
-		// Without a leader, this om's view of the roles may be outdated.
+		// Believe that a peer is a learner only while there is a leader. Otherwise the roles may be outdated.
 		isLearner[role.ID] = !role.Voter && hasLeader(m.node)
 	}
 
 	directories := map[string]directoryID{}
 	for id, response := range responses {
-		dirID := currentDirectoryID(response.info)
-		if response.err != nil || dirID <= 0 { // the peer is silent, or its directory has no id yet
+		if response.err != nil {
 			continue
 		}
+		dirID := currentDirectoryID(response.info)
+		if dirID <= 0 { // the id is the Unix time at which the directory joined, and that time is unknown
+			continue
+		}
+		// A joining peer need not be up to date: it either has no record to overwrite, or must catch up before it
+		// votes.
 		isJoining := recorded[id] == 0 || isLearner[id]
 		isUpToDate := response.info.CaughtUp || response.info.Leader == id
 		if isJoining || isUpToDate {
@@ -186,6 +191,7 @@ func (m *Member) checkRecorded(ctx context.Context) error {
 	responses := m.askPeers(ctx)
 	m.noteDirectories(responses)
 
+	// Records map the id of each om to the id of its directory. 0 means no record.
 	ownRecords := m.knownDirectories()
 	ownDirectory := ownRecords[m.cfg.ID]
 	for _, peer := range m.node.Roles() {

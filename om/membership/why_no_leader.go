@@ -78,8 +78,9 @@ func (m *Member) checkMetadataNotLost() error {
 	return nil
 }
 
-// explainMissingMajority returns why too few voters can take part in an election, or "" if there are enough. The text
-// continues the sentence "the metadata servers have no leader: ".
+// explainMissingMajority returns what keeps the voters from holding an election, or "" if it finds nothing. A voter
+// that refuses this om's connection is always reported. Silent or empty voters are reported only if the rest are no
+// majority. The text continues the sentence "the metadata servers have no leader: ".
 func explainMissingMajority(oms []Standing) string {
 	var silent, empty []string
 	voters := 0
@@ -99,7 +100,7 @@ func explainMissingMajority(oms []Standing) string {
 			empty = append(empty, om.ID)
 		}
 	}
-	if voters == 0 {
+	if voters == 0 { // every group has a voter, so this om has not received the list of voters yet
 		return "this metadata server has just joined and has not heard from a leader since; " +
 			"/readyz of the other metadata servers says why"
 	}

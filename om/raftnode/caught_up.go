@@ -17,7 +17,9 @@ type leaderCommits struct {
 	first, highest atomic.Uint64 // 0: none yet
 }
 
-// note takes the commit index from a request of a leader. Only one goroutine may call it.
+// note records the commit index in a leader's request. A follower judges by two such indexes whether it has caught up:
+// the first tells what was committed when the follower started, and the highest where the leader is now. Only one
+// goroutine may call note.
 func (c *leaderCommits) note(rpc raft.RPC) {
 	var index uint64
 	switch req := rpc.Command.(type) {
@@ -25,7 +27,7 @@ func (c *leaderCommits) note(rpc raft.RPC) {
 		index = req.LeaderCommitIndex    // 0 in heartbeats
 		c.first.CompareAndSwap(0, index) // keeps the first index that is not 0
 	case *raft.InstallSnapshotRequest:
-		index = req.LastLogIndex
+		index = req.LastLogIndex // the leader may have committed far more, so this will not do for c.first
 	}
 	c.highest.Store(max(c.highest.Load(), index))
 }
@@ -57,8 +59,8 @@ func (n *Node) checkCloseToLeader() error {
 		return errors.New("this metadata server is waiting for the metadata of the leader")
 	}
 
-	// n.Applied skips raft's internal entries, so in an idle group it might never reach commitAtStart. Ask raft
-	// instead.
+	// This test is exact, so it needs raft's index. n.Applied skips raft's internal entries, and in an idle group might
+	// never reach commitAtStart. For the distance to the leader, those few entries do not matter.
 	hasEarlierEntries := n.raft.AppliedIndex() >= commitAtStart
 	if hasEarlierEntries && n.Applied()+promoteLag >= leaderCommit {
 		return nil

@@ -29,12 +29,16 @@ var ErrDamaged = errors.New("the state of this metadata server is damaged")
 func markAsDamage(err error) error {
 	var errno syscall.Errno
 	switch {
-	case err == nil, errors.Is(err, ErrDamaged), errors.Is(err, table.ErrLocked), errors.Is(err, dirlock.ErrInUse),
-		errors.Is(err, errTooOld), errors.Is(err, errRetired):
+	case err == nil, errors.Is(err, ErrDamaged):
 		return err
-	// Errors of the operating system come from the environment, except ENOENT: a missing file is damage.
-	case errors.As(err, &errno) && errno != syscall.ENOENT, isEnvironmentError(err):
-		return err
+	case errors.Is(err, table.ErrLocked), errors.Is(err, dirlock.ErrInUse):
+		return err // another process uses the directory
+	case errors.Is(err, errTooOld), errors.Is(err, errRetired):
+		return err // the state needs a newer or an older version of om
+	case errors.As(err, &errno) && errno != syscall.ENOENT:
+		return err // of all system errors, only a missing file means damage
+	case isEnvironmentError(err):
+		return err // a system error that a library has reduced to text
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
@@ -120,6 +124,7 @@ func QuarantineState(dir string, why error, now time.Time) (_ string, err error)
 		return "", err
 	}
 	defer func() { err = errors.Join(err, lock.Release()) }()
+	// The move frees nothing, so a full disk could not hold the new state that is to replace the damaged one.
 	if err := checkFreeSpace(dir); err != nil {
 		return "", err
 	}

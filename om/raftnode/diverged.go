@@ -102,7 +102,8 @@ func (n *Node) checkNotMarkedUnusable() error {
 func (t *peerTransport) rejectOtherHistory(rpc raft.RPC) bool {
 	difference := t.node.compareLogs(rpc.Command)
 	if difference == "" {
-		// This is not yet proof of a common history, because a snapshot may offer nothing to compare.
+		// The request carries either log entries or a snapshot. A snapshot can be so far ahead that there was nothing
+		// to compare, so it needs a further check.
 		return t.rejectUnverifiedSnapshot(rpc)
 	}
 	rejectRequest(rpc, fmt.Errorf("%w (%s)", ErrDiverged, difference))
@@ -137,8 +138,7 @@ func rejectRequest(rpc raft.RPC, err error) {
 }
 
 // rejectUnverifiedSnapshot keeps a snapshot from overwriting this node's state if the sender might belong to another
-// copy of the store, such as a clone for a test. It reports whether it has answered the request. A rightful leader
-// sends the snapshot again later, and succeeds once a majority has confirmed it.
+// copy of the store, such as a clone for a test. It reports whether it has answered the request.
 func (t *peerTransport) rejectUnverifiedSnapshot(rpc raft.RPC) bool {
 	req, isSnapshot := rpc.Command.(*raft.InstallSnapshotRequest)
 	if !isSnapshot {
@@ -153,6 +153,8 @@ func (t *peerTransport) rejectUnverifiedSnapshot(rpc raft.RPC) bool {
 		return false
 	}
 
+	// The sender is too far ahead for the logs to be compared, and no majority has accepted its log yet. A rightful
+	// leader will gain that majority, and then succeed with its next attempt.
 	rejectRequest(rpc, errors.New("the snapshot may be from another copy of the store"))
 	t.node.log.Error().Msgf("%s is far ahead of %s, and may be from another copy of the store. Nothing was changed. "+
 		"If %[1]s is from a test, stop it. Otherwise start the other metadata servers, or if they are lost, "+
@@ -166,7 +168,8 @@ func isVerifiable(req *raft.InstallSnapshotRequest, lastApplied uint64) bool {
 	if sendingLeader(req).hasCommitted {
 		return true // a majority has accepted the leader's log
 	}
-	// Otherwise the two histories must be compared, which takes the leader's term for the receiver's last entry.
+	// Otherwise the two logs must be compared at lastApplied. That is possible only if the request says which term the
+	// leader's log has at that index.
 	const unknownTerm = 0
 	return leaderTermAt(req, lastApplied) != unknownTerm
 }
@@ -184,16 +187,16 @@ type remoteLeader struct {
 	hasCommitted bool // it has committed an entry since it started
 }
 
-// sendingLeader describes the leader that has sent entries or a snapshot. For other requests, it returns the zero
-// value.
+// sendingLeader returns the id of the leader that has sent entries or a snapshot, and whether that leader has committed
+// anything since it started. A commit shows that a majority accepts the leader's log. For other requests, the result is
+// the zero value.
 func sendingLeader(request any) remoteLeader {
 	switch req := request.(type) {
 	case *raft.AppendEntriesRequest:
 		return remoteLeader{id: req.ID, hasCommitted: req.LeaderCommitIndex > 0}
 	case *raft.InstallSnapshotRequest:
 		// This request has no commit index. Instead, the leader attaches the flag Unconfirmed until its first commit.
-		attachment := originOf(req)
-		return remoteLeader{id: req.ID, hasCommitted: !attachment.Unconfirmed}
+		return remoteLeader{id: req.ID, hasCommitted: !originOf(req).Unconfirmed}
 	}
 	return remoteLeader{}
 }

@@ -6,9 +6,11 @@ import (
 	"github.com/mini-ozone/mini-ozone/om/table"
 )
 
-// FindDuplicate returns the address of another node with the id and the cluster of this one, "" if it finds none. If
-// all machines were copied and got new addresses, the log still contains those of the originals. A cloned node would
-// contact the original group at those addresses, and take the place of the node that it was cloned from.
+// FindDuplicate returns the address of another running node with this node's id and cluster, or "" if it finds none.
+//
+// This detects that the node runs on a cloned machine. A clone has a new address, but its copy of the raft
+// configuration still lists the original machines. It would contact them, and displace the node that it was cloned
+// from. So FindDuplicate checks who answers at the address that the configuration lists for this node.
 func (n *Node) FindDuplicate() (address string) {
 	var members raft.Configuration
 	err := n.fsm.view(func(tx *table.Txn) error {

@@ -32,7 +32,7 @@ func (n *Node) rejectElection(rpc raft.RPC) bool {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID)}
 	switch req := rpc.Command.(type) {
 	case *raft.RequestPreVoteRequest:
-		// admitPreVote also turns rivals away while this node is a candidate whose voters are writing to slow disks.
+		// Refuse a candidate that lacks changes, or that would disrupt this node's own election on slow disks.
 		if !n.electable(req.LastLogIndex) || !n.admitPreVote(req) {
 			rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: req.Term, Granted: false}, nil)
 			return true
@@ -48,7 +48,7 @@ func (n *Node) rejectElection(rpc raft.RPC) bool {
 				errors.New("this metadata server lacks acknowledged changes and cannot lead"))
 			return true
 		}
-		n.prepareToTakeOver()
+		n.prepareToTakeOver() // raft starts an election as soon as it gets the accepted request
 	}
 	return false
 }
@@ -57,17 +57,17 @@ func (n *Node) rejectElection(rpc raft.RPC) bool {
 // election skips the pre-vote, during which these preparations are normally made.
 func (n *Node) prepareToTakeOver() {
 	// A candidate does not wait for peers that have missed its pre-vote. The list of those is from an earlier election.
-	n.campaign.silent.Clear()
+	n.campaign.missedPreVote.Clear()
 	// On slow disks, the election must not time out while the votes are being written.
 	n.suspendElectionTimeout()
 }
 
-// overlookFormerLeader edits an incoming request for a vote, so that raft does not refuse it for the sake of a leader
-// that has stepped down. Terms and logs are still compared as usual.
+// overlookFormerLeader works around a deadlock in hashicorp/raft, which refuses to vote while it knows a leader.
 //
-// raft refuses to vote while it knows a leader. After a transfer of leadership, a late message can make a candidate
-// believe in the former leader again, and unlike a follower, a candidate never forgets a silent leader. If this
-// happened to two candidates, they would refuse each other forever.
+// After a transfer of leadership, a late message can make a candidate believe in the former leader again. Only
+// followers forget a silent leader, so two such candidates would refuse each other forever.
+//
+// The remedy is to edit the incoming request so that raft exempts it from that rule. Terms and logs are still compared.
 func (n *Node) overlookFormerLeader(rpc raft.RPC) {
 	formerLeader, _ := n.raft.LeaderWithID()
 	if formerLeader == "" || n.raft.State() != raft.Candidate {

@@ -69,13 +69,13 @@ func openFSM(dir string, opts table.Options, release ompb.Release) (*fsm, error)
 		return nil, fmt.Errorf("open table %s: %w", dir, err)
 	}
 
-	// For a fast start, opts may leave the verification of a large table to a scrub that follows the start. The fsm
-	// also opens tables later, when it receives snapshots. No such scrub follows then, so those must be verified at
-	// once.
+	// Only at startup may the verification of a large table be left to a later scrub. Tables that arrive in snapshots
+	// must be verified at once.
 	const neverPostpone = 0
 	snapshotOpts := opts
 	snapshotOpts.VerifyLaterAbove = neverPostpone
 
+	// saveIdentity is a hook that does nothing until a Node installs its own.
 	f := &fsm{dir: dir, opts: snapshotOpts, release: release, db: db, saveIdentity: func() {}}
 	return f, f.loadFromTable()
 }

@@ -123,6 +123,8 @@ func (n *Node) reconfigure(ctx context.Context, change func(raft.Configuration, 
 		return ozerr.Ended(ctx, "waiting for another change of the group")
 	}
 	defer n.changing.Unlock()
+
+	// Only the leader may change the group, and a newly elected leader must first be ready to serve.
 	if _, err := n.awaitTerm(ctx); err != nil {
 		return err
 	}

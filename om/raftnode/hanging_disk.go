@@ -63,11 +63,12 @@ func (n *Node) measureStall(watch *stallWatch, lastDiskProgress func() time.Time
 // if there is none. It also notes any slow write that has completed, as a sign that the disk is slow but alive.
 func (n *Node) timeCurrentWrite(watch *stallWatch) time.Duration {
 	wasSlowAtLastCheck := watch.elapsed >= n.cfg.StallSilence
-	monotonicNow := n.logs.age()
-	writeID := n.logs.writing.Load()
+	monotonicNow := n.logs.age()     // the age of the log store serves as a clock that never jumps
+	writeID := n.logs.writing.Load() // differs for each write, and is 0 between writes
 	writingFor := watch.advance(monotonicNow, writeID)
 
-	if wasSlowAtLastCheck && writingFor == 0 {
+	hasCompleted := writingFor == 0 // the stopwatch resets when the write that it was timing is over
+	if wasSlowAtLastCheck && hasCompleted {
 		n.noteSlowProgress(time.Now())
 	}
 	// Votes go to a separate file, which times its own writes.

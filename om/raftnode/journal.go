@@ -126,8 +126,9 @@ func (n *Node) openJournal() (stored storedState, err error) {
 		return stored, err
 	}
 
-	// After an upgrade, make sure that this version could rebuild the table from the journal. The table works now, so a
-	// failure does not prevent the start.
+	// The replay has skipped the entries from baseIndex to appliedBeforeReplay, which an earlier version of om may have
+	// applied. Make sure that they would not block a rebuild if the table were lost. The table works now, so a failure
+	// does not prevent the start.
 	if err := n.keepJournalReplayable(baseIndex, appliedBeforeReplay); err != nil {
 		n.log.Error().Err(err).Msg("could not check the journal of an earlier version, will retry at the next start")
 	}

@@ -207,9 +207,9 @@ const (
 	slowTransferLimit = 10 * time.Second
 )
 
-// Transfer hands leadership to the voter with this id, or to the most up-to-date follower if id is "". It returns
-// within seconds, once the successor was asked to start an election. Pending requests are answered before that, and new
-// ones get NotLeader.
+// Transfer hands leadership to the voter with this id, or to the most up-to-date follower if id is "". It waits a
+// limited time for raft to report the outcome. The successor may not have won its election yet when Transfer returns.
+// Pending requests are answered before the handover, and new ones get NotLeader.
 func (n *Node) Transfer(ctx context.Context, id string) error {
 	if n.raft.State() != raft.Leader {
 		return n.notLeader()
@@ -221,15 +221,16 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 		return ozerr.New(ozerr.InvalidArgument, "%s is the only voter: no other metadata server can lead", n.cfg.ID)
 	}
 
-	// raft relies on the election timeout to abort a transfer that fails. If this node has only just been elected, that
-	// timeout may still be suspended, so end the suspension now.
+	// raft aborts a failed transfer after one election timeout. But a candidate with slow disks suspends that timeout,
+	// and this node may have only just won. On a leader, this call restores the normal timeout.
 	n.updateTimeoutSuspension()
 
 	began := time.Now()
 	limit := transferLimit
-	hasSlowFollower := isRecent(n.campaign.lateWrite.Load())
+	hasSlowFollower := isRecent(n.campaign.lastSlowFollowerAt.Load())
 	if n.hasSlowDisks() || hasSlowFollower {
-		// The successor must write to its disk before it can take over. Allow a longer, but still bounded, time.
+		// The successor must write to its disk before it can take over. Extend both deadlines: limit for the wait
+		// below, and raft's own through prolongTransfer.
 		limit = slowTransferLimit
 		restore := n.prolongTransfer()
 		defer restore()

@@ -88,7 +88,10 @@ func (n *Node) entriesAfterBackup(backupIndex, backupTerm, limitIndex uint64) ([
 }
 
 // readEntriesForBackup reads the log entries from first to last for a backup. It stops early at a gap in the log, or
-// when the entries exceed maxChanges bytes. The backup has the first entry already, so its size does not count.
+// when the entries exceed maxChanges bytes.
+//
+// first is the entry with which the backup ends so far. The caller needs that entry only to check that this log
+// continues the backup, so its size does not count.
 func (n *Node) readEntriesForBackup(first, last uint64) (logs []*raft.Log, err error) {
 	const headerBytes = 4 * binary.MaxVarintLen64 // of an entry in a record, at most; see encodeRecord
 	size := 0
@@ -98,7 +101,7 @@ func (n *Node) readEntriesForBackup(first, last uint64) (logs []*raft.Log, err e
 			return logs, err
 		}
 		for _, l := range batch {
-			if len(logs) > 0 { // the first entry is only compared, and not sent
+			if isFirstEntry := len(logs) == 0; !isFirstEntry {
 				size += headerBytes + len(l.Data)
 			}
 			if l.Index > last || size > maxChanges {
@@ -138,7 +141,9 @@ func UnpackInSteps(dir string, backup io.Reader, step func(*table.Txn) error) (i
 	// The buffer must be at least as large as the one that Import wants. Otherwise Import would add its own, read
 	// beyond the export, and swallow the first changes.
 	const bufferBytes = 1 << 20
-	in := bufio.NewReaderSize(&spaceGuard{Reader: backup, dir: filepath.Dir(dir)}, bufferBytes)
+	// The guard fails reads before the disk is full. It watches the parent, because dir may not exist yet.
+	guarded := &spaceGuard{Reader: backup, dir: filepath.Dir(dir)}
+	in := bufio.NewReaderSize(guarded, bufferBytes)
 	if index, term, err = table.Import(dir, in, table.Options{}); err != nil {
 		return 0, 0, err
 	}
@@ -146,7 +151,8 @@ func UnpackInSteps(dir string, backup io.Reader, step func(*table.Txn) error) (i
 		return index, term, nil
 	}
 
-	stateMachine, err := openFSM(dir, table.Options{}, ompb.Release{})
+	var thisRelease ompb.Release // the zero value stands for the running version
+	stateMachine, err := openFSM(dir, table.Options{}, thisRelease)
 	if err != nil {
 		if stateMachine == nil {
 			return 0, 0, err
@@ -192,6 +198,7 @@ func (f *fsm) replayChanges(in *bufio.Reader, index uint64) (uint64, error) {
 	// exhausting the memory. The damage itself is reported below, when the bytes run out or fail to decode.
 	record := make([]byte, min(size, maxChanges))
 	if _, err := io.ReadFull(in, record); err != nil {
+		// Only a bare io.EOF means the regular end, so wrapping it here makes it a failure.
 		return 0, fmt.Errorf("the changes after entry %d are incomplete: %w", index, err)
 	}
 	logs, err := decodeRecord(record)

@@ -46,11 +46,11 @@ func (s *logStore) recordReached(index uint64) error {
 // reached returns the highest index that recordReached has recorded, or 0.
 func (s *logStore) reached() (uint64, error) { return s.votes.GetUint64([]byte(reachedKey)) }
 
-// checkNoEntriesCutOff returns ErrCorruptLog if entries may have been cut off the last segment. size is the size that
+// checkSegmentLength returns ErrCorruptLog if entries may have been cut off the last segment. size is the size that
 // the file should have. short reports whether the file is smaller. That is no error if only unused space is missing.
 //
 // Invariant: a segment is allocated in its full size before its first write. So a torn write never shortens the file.
-func checkNoEntriesCutOff(path string, size uint32) (short bool, err error) {
+func checkSegmentLength(path string, size uint32) (short bool, err error) {
 	if info, err := os.Stat(path); err != nil || info.Size() >= int64(size) {
 		return false, err
 	}
@@ -75,14 +75,15 @@ func checkNoEntriesCutOff(path string, size uint32) (short bool, err error) {
 	return true, fmt.Errorf("%w: %s was truncated to %d of its %d bytes", ErrCorruptLog, path, len(content), size)
 }
 
-// completeAllocation extends the log's last segment to its full, preallocated size if the file lacks only unused space,
-// for example because a crash interrupted the allocation. If entries may have been cut off, it returns ErrCorruptLog.
+// completeAllocation extends the log's last segment to its full, preallocated size. The file can be too short because a
+// crash has interrupted the allocation, which is harmless. If entries may have been cut off instead, the result is
+// ErrCorruptLog.
 func completeAllocation(path string, fullSize uint32) error {
-	lacksUnusedSpace, err := checkNoEntriesCutOff(path, fullSize)
+	isTooShort, err := checkSegmentLength(path, fullSize)
 	if err != nil {
 		return err
 	}
-	if !lacksUnusedSpace {
+	if !isTooShort {
 		return nil
 	}
 	if err := os.Truncate(path, int64(fullSize)); err != nil {

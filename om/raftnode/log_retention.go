@@ -83,7 +83,7 @@ func (n *Node) trimLog() error {
 	// The entries after the checkpoint must stay too, because a restart replays them.
 	firstKept := min(stored.checkpoint, stored.last-trailing) + 1
 
-	// A node with a Journal never has followers, and its raft log is only a copy in memory.
+	// Keep what lagging followers still need. A Journal is the log storage of an om that runs alone.
 	mayHaveFollowers := n.cfg.Journal == nil
 	if mayHaveFollowers {
 		neededByFollowers, err := n.firstIndexToKeep()
@@ -97,8 +97,9 @@ func (n *Node) trimLog() error {
 	}
 
 	if mayHaveFollowers {
-		// A follower that gets a snapshot compares its own history with the terms of the deleted entries. A failure to
-		// record them does not stop the deletion, because a full disk needs the space.
+		// Save the terms of the entries before deleting them. They are sent with snapshots, so that a follower can
+		// check that its log has not diverged from the leader's. Delete even if this fails: a full disk needs the
+		// space.
 		if err := n.recordTerms(stored.first, firstKept-1); err != nil {
 			n.log.Warn().Err(err).Msg("could not record the terms of deleted log entries")
 		}

@@ -60,6 +60,9 @@ type decoding func() ([]*ompb.Request, error)
 // readAhead starts a goroutine that decodes requests and loads their rows into the cache of tx, so that applying them
 // will not have to wait for the disk. The returned function waits for that goroutine, and returns the requests. It may
 // be called more than once.
+//
+// level is the feature level in force. release, the running version of om, may know fields of a higher level. Decoding
+// drops those fields, because older oms ignore them.
 func readAhead(tx *table.Txn, release ompb.Release, level uint32, bodies [][]byte) decoding {
 	var requests []*ompb.Request
 	var err error

@@ -12,15 +12,19 @@ import (
 // only double the work.
 const rehearsedCost = 16
 
-// rehearse applies a large or internal request in the caller's goroutine, and throws away what it writes. Then the rows
-// that it needs are in memory. Otherwise the goroutine that applies the log would wait for the disk once for each row,
-// and all requests would wait with it. The response is nil if there was no rehearsal.
+// rehearse warms the cache for a large or internal request, by applying the request in the caller's goroutine and
+// discarding the writes. Otherwise the goroutine that applies the log would wait for the disk once for each row, and
+// hold up all other requests.
+//
+// The response only shows how the trial run went, and can be ignored. It is nil if there was no trial run.
 func (n *Node) rehearse(req *ompb.Request) (resp *ompb.Response) {
 	kind := req.Operation().GetKind()
 	isLargeChange := kind == ompb.Operation_CHANGE && cost(req) >= rehearsedCost
 	if kind != ompb.Operation_INTERNAL && !isLargeChange {
 		return nil
 	}
+	// Apply expects a timestamp and random bytes, which a request gets only when it is proposed. Placeholders will do,
+	// because nothing is stored.
 	req = proto.CloneOf(req)
 	req.TimeNs = n.cfg.Clock().Date.UnixNano()
 	req.Entropy = make([]byte, entropyBytes)

@@ -113,17 +113,17 @@ func newWarning(text string) *ompb.Finding {
 // scrubTableAndLog verifies the content of the table and the log, and then checks that a restart could open their
 // files. It returns findings for the damage that the node survives, and an error for any other failure.
 func (n *Node) scrubTableAndLog() ([]*ompb.Finding, error) {
-	repairsSoFar := n.trackRepairs()
+	listNewRepairs := n.trackRepairs() // merely reading the files repairs some kinds of damage
 
 	failure := n.scrub(shortRestFactor) // uses at most half of the disk's time
-	switch {
-	case n.isFatalDamage(failure):
-		return nil, failure // the process is exiting already
-	case failure == nil:
+	if n.isFatalDamage(failure) {
+		return nil, failure // n.scrub has already begun to shut the process down
+	}
+	if failure == nil { // the content is intact, so go on to the second check
 		failure = n.verifyStart()
 	}
 
-	findings := repairsSoFar()
+	findings := listNewRepairs()
 	if failure != nil {
 		warning, err := n.handleScrubFailure(failure)
 		if err != nil {
@@ -150,8 +150,8 @@ func (n *Node) trackRepairs() func() []*ompb.Finding {
 	}
 }
 
-// handleScrubFailure decides what follows from a failed verification of the node's files. It returns a warning if the
-// node has to keep running with damage, and an error in all other cases.
+// handleScrubFailure handles a failed verification of the node's files. If the files are damaged but are the only copy
+// of the state, it returns a warning. Otherwise it returns an error, and for ErrDamaged also terminates the process.
 func (n *Node) handleScrubFailure(failure error) (warning *ompb.Finding, err error) {
 	failure = n.blameBadSector(failure) // an I/O error becomes ErrDamaged if a bad sector has caused it
 
@@ -161,8 +161,8 @@ func (n *Node) handleScrubFailure(failure error) (warning *ompb.Finding, err err
 		// Keep running: nothing could replace the state, and a backup is possible only while the process runs.
 		return newWarning("the next start may fail: " + failure.Error()), nil
 	case errors.Is(failure, ErrDamaged):
-		// Exit, so that the next start replaces the state with a good copy. ErrCorruptLog needs no such case, because
-		// the scrub exits as soon as it finds that error.
+		// Another copy exists, with which the next start can replace the state. (If the log is corrupt and another copy
+		// exists, n.scrub has already called Fatal.)
 		n.cfg.Fatal(failure)
 	}
 	return nil, failure
@@ -201,10 +201,10 @@ func (n *Node) scrubLog(throttle func() (goOn bool)) error {
 		return err
 	}
 
-	// Entries before the checkpoint are dispensable: when the log store reads a corrupt one, it trims the log instead
-	// of failing. So move the checkpoint forward, and read the log again.
-	if n.Checkpoint() != nil {
-		return err
+	// A corrupt entry is harmless once a checkpoint covers it: verify then trims the entry from the log instead of
+	// failing. So write a new checkpoint, and try again.
+	if checkpointErr := n.Checkpoint(); checkpointErr != nil {
+		return err // the corrupt entry is still needed, which is the more serious problem
 	}
 	return n.logs.verify(throttle)
 }

@@ -77,6 +77,8 @@ func (s *segmentFiles) Create(dir, name string, size uint64) (types.WritableFile
 // createSparse creates a segment on a disk that has no space for all of it. Each write then allocates its own space.
 func (s *segmentFiles) createSparse(dir, name string, size uint64) (types.WritableFile, error) {
 	path := filepath.Join(dir, name)
+	// Even an empty file may not fit. Retry then frees the ballast, which is space set aside for a full disk, and tries
+	// again.
 	err := ballast.Retry(path, func() error {
 		if err := os.WriteFile(path, nil, 0o644); err != nil {
 			return err
@@ -145,14 +147,15 @@ func (f *segmentFile) Sync() error {
 		return nil
 	}
 
-	// The path may now lead into another raft log, whose files must not be overwritten.
+	// If the whole directory was replaced, it may belong to another raft log, whose files must not be overwritten. The
+	// check recognizes the directory by the log's metadata file, and also reports whether that file exists.
 	hasMetaDB, err := f.files.checkDirNotReplaced(filepath.Dir(f.path))
 	if err != nil {
 		return err
 	}
 	if !hasMetaDB {
-		// The log's metadata is gone too, so there is no telling whose directory this is. The scrub or the next start
-		// reports the damage.
+		// There is no telling whose directory this is, so do not write to it. The running node can still use its open
+		// files. Reporting the damage is left to the scrub or the next start.
 		return nil
 	}
 	f.files.log.Warn().Str("file", f.path).Msg("a file of the raft log was deleted or replaced, and is written again")

@@ -52,7 +52,7 @@ type contacts struct {
 
 type contact struct {
 	sender
-	choice int // index of the address in use, see addresses
+	addressIndex int // index of the address in use, see addresses
 }
 
 // get returns the contact of a raft member. The caller holds mu.
@@ -66,8 +66,8 @@ func (c *contacts) get(id raft.ServerID) *contact {
 	return c.byID[id]
 }
 
-// acceptSender records the sender of a message. It returns an error if the sender has another Identity. A node whose
-// cluster has no name yet matches every other.
+// acceptSender checks that a raft message comes from this node's own cluster, and remembers the addresses at which the
+// sender can be reached. The check is skipped while either node has yet to learn its cluster's name.
 func (n *Node) acceptSender(h raft.RPCHeader) error {
 	from := decodeSender(h.Addr)
 	own := n.Identity()
@@ -76,13 +76,13 @@ func (n *Node) acceptSender(h raft.RPCHeader) error {
 		return fmt.Errorf("%s belongs to cluster %v, and %s to cluster %v", n.cfg.ID, own, h.ID, from.Identity)
 	}
 	if len(h.ID) == 0 || from.raft == "" {
-		return nil
+		return nil // the header lacks the sender's id or raft address, so there is nothing to remember
 	}
 	n.contacts.mu.Lock()
 	defer n.contacts.mu.Unlock()
 	if c := n.contacts.get(raft.ServerID(h.ID)); c.sender != from {
 		c.sender = from
-		c.choice = 0 // try the new address first
+		c.addressIndex = 0 // try the new address first
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func (n *Node) address(id raft.ServerID, logged raft.ServerAddress) raft.ServerA
 	defer n.contacts.mu.Unlock()
 	c := n.contacts.get(id)
 	known := n.addresses(c, id, logged)
-	return known[c.choice%len(known)]
+	return known[c.addressIndex%len(known)]
 }
 
 // addresses returns where a raft member may be, the most likely first: the address that it advertises, the
@@ -117,9 +117,9 @@ func (n *Node) tryNextAddress(id raft.ServerID, addressInLog, failedAddress raft
 	defer n.contacts.mu.Unlock()
 	peer := n.contacts.get(id)
 	candidates := n.addresses(peer, id, addressInLog)
-	inUse := candidates[peer.choice%len(candidates)]
+	inUse := candidates[peer.addressIndex%len(candidates)]
 	if inUse == failedAddress { // otherwise a concurrent call has already switched
-		peer.choice++
+		peer.addressIndex++
 	}
 }
 

@@ -26,12 +26,12 @@ const (
 // for election. The node with the higher id has either suspended its timeout, and refuses in admitPreVote, or it gives
 // way in decideToStand.
 type campaign struct {
-	silent              sync.Map     // ids of the peers that missed the last pre-vote, and are not waited for
+	missedPreVote       sync.Map     // ids of the peers that missed the last pre-vote, and are not waited for
 	pendingVoteRequests atomic.Int32 // running requests for the votes of the other members
 	timeoutSuspended    atomic.Bool
-	transfers           atomic.Int32              // running transfers of this node's leadership on slow disks
+	leadershipTransfers atomic.Int32              // running transfers of this node's leadership on slow disks
 	lastLateVoteAt      atomic.Pointer[time.Time] // when a vote last took longer than an election timeout
-	lateWrite           atomic.Pointer[time.Time] // when a follower was last slow to store entries
+	lastSlowFollowerAt  atomic.Pointer[time.Time] // when a follower was last slow to store entries
 
 	mu           sync.Mutex // also held while raft's timeouts are changed
 	lastActiveAt time.Time  // when the election was last seen to be under way
@@ -51,7 +51,7 @@ func isRecent(slow *time.Time) bool { return slow != nil && time.Since(*slow) <=
 func (n *Node) noteFollowerWrite(began time.Time) {
 	if time.Since(began) > n.cfg.ElectionTimeout/4 {
 		now := time.Now()
-		n.campaign.lateWrite.Store(&now)
+		n.campaign.lastSlowFollowerAt.Store(&now)
 	}
 }
 
@@ -61,10 +61,12 @@ func (n *Node) admitPreVote(req *raft.RequestPreVoteRequest) bool {
 	n.campaign.mu.Lock()
 	defer n.campaign.mu.Unlock()
 	if n.isInSlowElection() {
-		return false // a new election would void the votes that are being written for this node
+		// This node is a candidate, and waits for slow disks to store its votes. A new election would void them.
+		return false
 	}
 
-	// This node may be collecting pre-votes too. If so, decideToStand will make it give way to this rival.
+	// If two equally good candidates collect pre-votes at once, the one with the higher id has to give way. If that
+	// would be this node, record the rival's request for decideToStand to find.
 	if n.losesTieAgainst(req) {
 		n.campaign.rivalAskedAt = time.Now()
 	}
@@ -93,14 +95,17 @@ func (n *Node) suspendElectionTimeout() {
 }
 
 // suspendElectionTimeoutLocked suspends the election timeout if disks are slow, so that the election does not start
-// over while votes are being written. updateTimeoutSuspension ends the suspension when campaignGrace has passed since
-// the last call. The caller holds campaign.mu.
+// over while votes are being written. The suspension expires after campaignGrace, unless another call renews it. The
+// caller holds campaign.mu.
 func (n *Node) suspendElectionTimeoutLocked() {
-	if !n.canResetTimers() || !n.hasSlowDisks() {
+	if !n.canResetTimers() {
+		return // with this configuration, raft cannot be made to notice a new timeout
+	}
+	if !n.hasSlowDisks() {
 		return
 	}
-	n.campaign.lastActiveAt = time.Now()
-	if n.raft.State() == raft.Leader { // the election is already won
+	n.campaign.lastActiveAt = time.Now() // campaignGrace counts from here
+	if n.raft.State() == raft.Leader {   // the election is already won
 		return
 	}
 	if wasSuspended := n.campaign.timeoutSuspended.Swap(true); !wasSuspended {
@@ -125,7 +130,7 @@ func (n *Node) decideToStand(askedAt time.Time) (stands bool) {
 	}
 	n.campaign.mu.Unlock()
 
-	n.letRaftNoticeSuspension()
+	n.letRaftNoticeSuspension() // pauses briefly if the timeout is suspended, and otherwise does nothing
 	return !givesWay
 }
 
@@ -175,12 +180,15 @@ func (n *Node) updateTimeoutSuspension() {
 	}
 }
 
-// electionTimeout returns the timeout that applies now.
+// electionTimeout returns the election timeout that raft should use now. Slow disks can make it longer than configured.
 func (n *Node) electionTimeout() time.Duration {
 	if n.campaign.timeoutSuspended.Load() {
+		// Votes for this node are still being written, and raft would discard those that arrive after the timeout.
 		return diskprogress.LongestWait
 	}
-	if n.campaign.transfers.Load() > 0 {
+	if n.campaign.leadershipTransfers.Load() > 0 {
+		// This node is handing its leadership over. raft abandons a transfer after one election timeout, which is too
+		// soon for a successor with a slow disk.
 		return max(slowTransferLimit, n.cfg.ElectionTimeout)
 	}
 	return n.cfg.ElectionTimeout
@@ -197,21 +205,22 @@ func (n *Node) prolongTransfer() (restore func()) {
 	count := func(change int32) {
 		n.campaign.mu.Lock()
 		defer n.campaign.mu.Unlock()
-		n.campaign.transfers.Add(change)
+		n.campaign.leadershipTransfers.Add(change)
 		n.resetTimers()
 	}
 	count(1)
 	return func() { count(-1) }
 }
 
-// keepElectionOpenDuring calls ask, which requests the vote of a raft member, and keeps the election open until the
-// answer arrives. The voter must sync its vote before it answers, which takes long on a slow disk.
+// keepElectionOpenDuring calls ask, which requests the vote of a raft member. The voter must sync its vote before it
+// answers, which takes long on a slow disk. So the request is counted as pending, which keeps the election from timing
+// out, and is retried if necessary.
 func (n *Node) keepElectionOpenDuring(id raft.ServerID, ask func() error) error {
-	if _, missedPreVote := n.campaign.silent.Load(id); missedPreVote {
+	if _, missedPreVote := n.campaign.missedPreVote.Load(id); missedPreVote {
 		return ask() // the voter is probably down, and must not prolong the election
 	}
 
-	// On slow disks, updateTimeoutSuspension suspends the election timeout for as long as any request is pending.
+	// updateTimeoutSuspension polls this counter. On slow disks, it suspends the timeout while the count is positive.
 	n.campaign.pendingVoteRequests.Add(1)
 	defer n.campaign.pendingVoteRequests.Add(-1)
 	return n.askForVoteWithRetries(ask)

@@ -28,24 +28,27 @@ const (
 // checkpointLoop writes a checkpoint whenever one is due, until the node stops. A checkpoint makes the table durable
 // and shortens the log, which limits the replay after a crash. Two small periodic chores run on the same tick.
 func (n *Node) checkpointLoop() {
-	atCheckpoint := activity{at: time.Now()}
+	lastCheckpoint := activity{at: time.Now()}
 	dropSpoolAt := time.Now().Add(spoolKept)
 	var retryAt time.Time
 	retries := ticks.Backoff{First: checkpointTick, Longest: longestCheckpointRetry}
 	for range ticks.Every(n.ctx, checkpointTick) {
-		current := n.activity()
+		current := n.activity() // the time, and the counters of entries, requests and bytes
+
+		// First chore: now and then, delete the export of the table that is kept for lagging followers (the spool).
 		if current.at.After(dropSpoolAt) {
 			dropSpoolAt = current.at.Add(spoolKept)
 			n.dropSnapshotSpool()
 		}
+		// Second chore: note how far the log reaches, so that the next start can tell if the log has lost its end.
 		n.recordLogProgress(current.applied)
 
-		if current.at.Before(retryAt) || !n.isCheckpointDue(atCheckpoint, current) {
+		if current.at.Before(retryAt) || !n.isCheckpointDue(lastCheckpoint, current) {
 			continue
 		}
 		switch err := n.Checkpoint(); {
 		case err == nil:
-			atCheckpoint = current
+			lastCheckpoint = current
 			retries.Reset()
 			ballast.Keep(n.cfg.Dir) // sets space aside again for a time when the disk is full
 		case n.cfg.Journal != nil && n.fsm.db.Failed():
@@ -91,9 +94,12 @@ func (n *Node) activity() activity {
 // isCheckpointDue reports whether enough entries, requests, bytes or time have accumulated since the last checkpoint.
 // last and now are the counters at that checkpoint and at present.
 func (n *Node) isCheckpointDue(last, now activity) bool {
-	// Count from the stored checkpoint, which includes entries from before a restart. The checkpoint can be ahead of
-	// the table, because some entries do not concern the table.
-	entries := now.applied - min(n.snaps.index(), now.applied)
+	// last.applied starts at zero after a restart, so take the index from the stored checkpoint instead.
+	checkpointIndex := n.snaps.index()
+	var entries uint64
+	if now.applied > checkpointIndex { // applied can be lower, because it skips raft's internal entries
+		entries = now.applied - checkpointIndex
+	}
 	requests := now.requests - last.requests
 	switch {
 	case entries == 0:

@@ -40,10 +40,12 @@ type lazySnapshot struct {
 	meta  raft.SnapshotMeta // after the installation, raft continues behind this index
 }
 
-// export fills the snapshot with the current table, and describes it in raft's request.
+// export gives the snapshot its content, and updates raft's request to match. The content comes from the spool, which
+// is an export of the metadata table that is kept for reuse.
 func (s *lazySnapshot) export(req *raft.InstallSnapshotRequest) error {
 	s.store.spooling.Lock()
 	defer s.store.spooling.Unlock()
+	// Export the table anew, unless the existing spool is recent enough for a follower to catch up from.
 	if err := s.store.refreshSpool(); err != nil {
 		return err
 	}
@@ -124,9 +126,12 @@ type spaceLimitedWriter struct {
 	written int
 }
 
+// Write appends to an export of the table. It fails if less than minFree bytes are left on the disk, so that a large
+// export cannot fill the disk. A small export is attempted regardless of the free space.
 func (w *spaceLimitedWriter) Write(p []byte) (int, error) {
+	const smallExport = minFree / 4 // takes only a fraction of the reserve
 	w.written += len(p)
-	if w.written > minFree/4 { // small exports get a chance on any disk
+	if w.written > smallExport {
 		if free, err := freeBytes(w.file.Name()); err != nil || free < minFree {
 			return 0, cmp.Or(err, errors.New("the disk has no space for a copy of the table"))
 		}

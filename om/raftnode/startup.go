@@ -114,13 +114,17 @@ func (n *Node) tryOpenStores() (stored storedState, err error) {
 		return stored, err
 	}
 	if n.cfg.Journal != nil {
+		// This node keeps its entries in a journal instead of raft's log files. openJournal has its own checks.
 		return n.openJournal()
 	}
 	if err := n.openLogAndTable(); err != nil {
 		return stored, markAsDamage(err)
 	}
 
-	if err := n.snaps.recoverAtStart(n.fsm.applied.get(), n.fsm.db.Newest()); err != nil {
+	// Compare the table and the log with the checkpoint, which n.snaps holds.
+	tableIndex := n.fsm.applied.get()   // the table is complete up to this entry
+	newestRowIndex := n.fsm.db.Newest() // the last entry that has written a row
+	if err := n.snaps.recoverAtStart(tableIndex, newestRowIndex); err != nil {
 		return stored, markAsDamage(err)
 	}
 	err = recoverFaults(func() (err error) { // reading a damaged log can panic

@@ -106,20 +106,25 @@ func (s *snapshots) recoverAtStart(tableIndex, newestRowIndex uint64) error {
 		return err
 	}
 
-	// An interrupted installation may have left behind the log that the snapshot replaces.
+	// An interrupted installation may have left behind the entries that the snapshot replaces. Only entries that still
+	// exist can be deleted, hence lastLogIndex and not logEnd.
 	return s.dropReplacedLog(saved.Meta, lastLogIndex)
 }
 
 // checkLogEndNotLost returns ErrCorruptLog if there is evidence that the log once went on beyond logEnd. The lost
-// entries may have been acknowledged, so such a node must not vote.
+// entries may have been acknowledged, so such a node must not vote. newestRowIndex is the last entry that has written a
+// row to the metadata table.
 func (s *snapshots) checkLogEndNotLost(logEnd, newestRowIndex uint64, saved checkpoint) error {
 	applied, err := s.highestEverApplied(newestRowIndex)
 	if err != nil {
 		return err
 	}
+	// The log must reach every entry that was applied or checkpointed. minLogEnd makes an exception for entries that
+	// may have arrived in a snapshot, and so were never in the log.
 	if logEnd < minLogEnd(applied, saved) {
+		lastKnownEntry := max(applied, saved.Meta.Index)
 		return fmt.Errorf("%w: the end of the log was lost: the log ends at entry %d, but entry %d was already applied",
-			ErrCorruptLog, logEnd, max(applied, saved.Meta.Index))
+			ErrCorruptLog, logEnd, lastKnownEntry)
 	}
 	return nil
 }

@@ -161,24 +161,25 @@ const originMark = " origin="
 // addOrigin attaches a description of this leader's history to a snapshot that it is about to send.
 //
 // Raft installs a snapshot unchecked, even if it contradicts entries that the receiver has already applied. So that the
-// receiver can detect this, the attachment gives the terms of the entries that the snapshot covers, and says whether
-// this leader has committed anything since it started.
+// receiver can detect this, the attachment gives the terms of the entries that the snapshot covers.
 func (n *Node) addOrigin(req *raft.InstallSnapshotRequest) error {
 	origin := snapshotOrigin{
-		Trimmed:     n.knownTerms(req.LastLogIndex), // despite its name, also for entries that are still in the log
+		Trimmed: n.knownTerms(req.LastLogIndex), // despite its name, also for entries that are still in the log
+		// A commit proves that a majority shares this leader's history. Without one, a contradiction may be the
+		// leader's fault instead of the receiver's.
 		Unconfirmed: n.raft.CommitIndex() == 0,
 	}
 	text, err := json.Marshal(origin)
 
 	// The request has no field for an attachment, so the text is appended to the sender's address.
 	req.Addr = bytes.Join([][]byte{req.Addr, text}, []byte(originMark))
-	return err
+	return err // always nil in practice, because origin holds only numbers and a flag
 }
 
 // knownTerms returns the terms of this node's committed entries up to lastIndex, as far as it can determine them.
 func (n *Node) knownTerms(lastIndex uint64) termSpans {
-	// Reading the log fails if the log is empty or has just been trimmed. The result may have gaps, so such an error
-	// only means falling back on the terms that were recorded for the trimmed entries.
+	// Reading the log fails if the log is empty or has just been trimmed. Callers accept an incomplete answer, so
+	// ignore the errors, and fall back on the terms that were saved when entries were trimmed.
 	firstInLog, _ := n.logs.FirstIndex()
 	if spans, _ := n.termsUpTo(firstInLog, lastIndex); spans != nil {
 		return spans

@@ -138,7 +138,7 @@ func endOfSegment(dir string, info types.SegmentInfo) (uint64, error) {
 func endOfTailSegment(dir string, info types.SegmentInfo) (uint64, error) {
 	// raft-wal would mistake a truncated file for a torn write and report no error, so test for truncation first.
 	path := filepath.Join(dir, segment.FileName(info))
-	if _, err := checkNoEntriesCutOff(path, info.SizeLimit); err != nil {
+	if _, err := checkSegmentLength(path, info.SizeLimit); err != nil {
 		return 0, err
 	}
 

@@ -125,7 +125,8 @@ func recoverVotes(path string, file io.ReaderAt) (ballot, error) {
 		newest = second
 	}
 
-	// Comparing the Writes counters would not do: after a failed write, the next write uses the same number again.
+	// Bring both copies up to date if they differ in any byte. They can differ even with equal Writes counters, because
+	// the write after a failed one reuses its number.
 	if !bytes.Equal(firstBytes, secondBytes) {
 		return newest, replaceVotes(path, newest)
 	}
@@ -221,7 +222,7 @@ func (v *votes) scrub() (repaired bool, err error) {
 	want := append(encoded, encoded...) // the file holds the ballot twice
 
 	stored, _ := uncached.ReadFile(v.path) // a missing or unreadable file fails the comparison, and is rewritten too
-	if bytes.HasPrefix(stored, want) {
+	if bytes.HasPrefix(stored, want) {     // a start never reads beyond the two copies
 		return false, nil
 	}
 	return true, v.rewriteFile()

@@ -87,7 +87,7 @@ func (a *assessment) noteBacklog(survey *survey, container *evaluation.Container
 	}
 
 	lostNodes, leavingNodes := lostAndLeaving(container)
-	hasLostCopies := len(lostNodes) > 0 || isUnreadable(verdict)
+	hasLostCopies := len(lostNodes) > 0 || isUnreadable(verdict) // as opposed to copies that only have to move
 	needsRemoval := len(leavingNodes) > 0
 	if needsRemoval {
 		add(ompb.WorkRemoval, container.RebuildBytes()*uint64(len(leavingNodes)), leavingNodes)
@@ -95,13 +95,14 @@ func (a *assessment) noteBacklog(survey *survey, container *evaluation.Container
 
 	switch {
 	case needsRemoval && !hasLostCopies:
-		// The container is short only of the copies on the leaving datanodes. Do not count those again as a rebuild.
+		// The removal accounts for every copy that the container is short of, so the container joins no second backlog.
 	case hasTooFewCopies(verdict):
 		copiesToWrite := max(len(lostNodes), 1) // the replica set can be too small without having lost a node
 		add(ompb.WorkRebuild, container.RebuildBytes()*uint64(copiesToWrite), lostNodes)
 	case isConversionDue(container, verdict):
 		bytes, _ := container.Size()
 		add(ompb.WorkConversion, bytes, nil)
+		// Containers are converted all the time, so the status hides this backlog until it has an unusual entry.
 		a.showConversionsUnlessRoutine(survey, container.Info)
 	}
 }

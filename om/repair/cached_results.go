@@ -93,8 +93,9 @@ func newResultCache(survey *survey) *resultCache {
 	}
 }
 
-// assessAllInto assesses every container in the metadata, and records the outcomes in both result and cache. It also
-// notes the containers that exist only on datanodes. collectMovable collects those that the balancer may move.
+// assessAllInto assesses every container in the metadata, and records the outcomes in both result and cache. If
+// collectMovable is set, result also gets the candidates for the balancer. Finally, containers that exist only on
+// datanodes are noted in result.
 func (s *survey) assessAllInto(result *assessment, cache *resultCache, collectMovable bool) error {
 	// List the datanodes' containers first. Otherwise one that is created during the scan would seem to have no row.
 	onDatanodes := setOf(s.view.Held())
@@ -107,22 +108,25 @@ func (s *survey) assessAllInto(result *assessment, cache *resultCache, collectMo
 	return nil
 }
 
-// assessOutdatedInto assesses only the containers that have no valid result in the cache, and records the outcomes in
-// both result and cache. outdated is the set of those containers. It is extended by those whose results are too old.
-func (s *survey) assessOutdatedInto(result *assessment, cache *resultCache, outdated map[uint64]bool) error {
+// assessOutdatedInto fills in this round's assessment without scanning all containers. It assesses the containers in
+// outdated afresh, and updates their cache entries. The figures for all other containers come from the cache.
+// Containers whose cache entries have expired are first added to outdated.
+func (s *survey) assessOutdatedInto(thisRound *assessment, cache *resultCache, outdated map[uint64]bool) error {
 	cache.addExpiredTo(outdated, s.at)
 	cache.invalidate(outdated)
-	s.takeCachedResults(result, cache)
+	s.takeCachedResults(thisRound, cache)
 
-	cache.uncached = map[uint64]bool{} // these containers are all in outdated, so assessing them rebuilds the set
-	const collectMovable = false
-	assess := s.assessor(result, cache, collectMovable)
+	// The containers that the last round could not cache are part of outdated. Start a new set for this round.
+	cache.uncached = map[uint64]bool{}
+
+	const collectMovable = false // only the balancer needs movable containers, and it always gets a full scan
+	assess := s.assessor(thisRound, cache, collectMovable)
 	if err := s.loadEachContainer(outdated, assess); err != nil {
 		return err
 	}
 
 	// Some of the ids come from the reports of datanodes, and may have no row in the metadata.
-	s.noteContainersWithoutRow(result, cache, outdated)
+	s.noteContainersWithoutRow(thisRound, cache, outdated)
 	return nil
 }
 
@@ -137,7 +141,7 @@ func (s *survey) takeCachedResults(result *assessment, cache *resultCache) {
 // metadata. All candidates that do have a row must have been assessed before.
 func (s *survey) noteContainersWithoutRow(result *assessment, cache *resultCache, candidates map[uint64]bool) {
 	for id := range candidates {
-		hasRow := cache.hasSeen(id) // the assessment has shown the cache every row that it found
+		hasRow := cache.hasSeen(id) // assessing a row always leaves its id in the cache
 		if !hasRow && s.view.IsHeld(id) {
 			cache.reassessNextRound(id) // this finding is not cached, so each round has to make it anew
 			result.noteWithoutRow(s, id)
@@ -312,7 +316,8 @@ func (s *survey) dueBucketLookups(cache *resultCache) (containers []uint64) {
 func (cache *resultCache) note(survey *survey, container *evaluation.Container, verdict evaluation.Verdict,
 	counts *contribution) {
 	id := container.Info.Id
-	// The assessment has set uncacheable if it relied on something that the cache does not watch, such as free space.
+	// survey.uncacheable is reset for each container. It says that this container's verdict relies on something that
+	// can change without the cache noticing, such as free space.
 	if survey.uncacheable || !needsNothing(container, verdict) {
 		cache.reassessNextRound(id)
 		return
@@ -326,11 +331,11 @@ func (cache *resultCache) note(survey *survey, container *evaluation.Container, 
 		copiesToRead:      copiesToRead,
 		copiesWanted:      copiesWanted,
 	}
-	cache.sum.count(counts, +1)
+	cache.sum.count(counts, +1) // invalidate subtracts the counts again when it drops the entry
 
 	if container.Info.Encoding != nil {
-		// LeastExposure rates the best spread of shards over machines and racks that the cluster allows. The verdict
-		// depends on that value, so remember it in order to notice a change.
+		// The shards were judged against the best spread over machines and racks that the cluster allows. Remember that
+		// benchmark, because the cached verdict is void if the benchmark changes.
 		cache.leastExposures[container.Scheme()] = container.LeastExposure
 	}
 }

@@ -18,13 +18,14 @@ import (
 // carryOut gives the orders and makes the metadata changes that a plan calls for. It also updates the records of bad
 // blocks, of pending checks and of the balancer. balancer is nil if none is running.
 func (s *survey) carryOut(ctx context.Context, plan *plan, balancer *balancer) error {
+	// Reports that cannot lead to a repair would otherwise stay queued, and come up again in every round.
 	s.dropUnusableBadBlockReports(plan)
 
 	// Mark the containers as busy, so that their cached results are no longer trusted.
 	s.addToLoad(plan.Steps)
 	err := s.doSteps(ctx, plan.Steps)
 
-	// Some steps may have succeeded even if there was an error.
+	// The steps included the orders for checks. Record which of those were sent, even if another step has failed.
 	for _, planned := range plan.Checks {
 		s.recordCheckOrders(planned)
 	}
@@ -66,18 +67,19 @@ func (s *survey) doSteps(ctx context.Context, steps []*planner.Step) error {
 	return errors.Join(errs...)
 }
 
-// recordCheckOrders notes which datanodes have got their order for a check, in which each compares its copy of a
-// container with om's list of blocks. The check stays pending, over several rounds if necessary, until all have.
+// recordCheckOrders records the progress of a container's check. A check asks each datanode to compare its copy with
+// om's list of blocks. It stays pending, over several rounds if necessary, until that request has been sent to every
+// datanode.
 func (s *survey) recordCheckOrders(planned planner.CheckSteps) {
-	allOrdered := !planned.More // More: the planner has left some datanodes for a later round
+	allSent := !planned.More // More: the planner has left some datanodes for a later round
 	for _, step := range planned.Steps {
-		isOrdered := s.running.has(replicaOf(step)) // false if the step failed or was skipped
-		planned.Check.Ordered[step.Node] = isOrdered
-		if !isOrdered {
-			allOrdered = false
+		wasSent := s.running.has(replicaOf(step)) // false if the step failed or was skipped
+		planned.Check.Ordered[step.Node] = wasSent
+		if !wasSent {
+			allSent = false
 		}
 	}
-	if allOrdered {
+	if allSent {
 		s.damage.endCheck(planned.Container, planned.Check)
 	}
 }

@@ -44,35 +44,36 @@ func (m *Manager) delaysMaintenance(c evaluation.Container, v evaluation.Verdict
 
 // advanceNodeStates completes decommissioning and maintenance of nodes, and forgets nodes that have been
 // dead and empty for Config.ForgetAfter.
-func (m *Manager) advanceNodeStates(ctx context.Context, s *survey, a *assessment) error {
+func (m *Manager) advanceNodeStates(ctx context.Context, survey *survey, assessed *assessment) error {
 	var errs []error
 	for _, n := range m.nodes.All() {
 		id := n.Node.Id
 		var next ompb.NodeState
-		expired := n.UntilNs > 0 && s.earliest.UnixNano() >= n.UntilNs // the time for the maintenance is over
-		if s.datanodes[id].State != n.State() {
+		// The clock may be ahead. Go by the earliest that the true time can be, so as not to end a maintenance early.
+		isMaintenanceOver := n.UntilNs > 0 && survey.earliest.UnixNano() >= n.UntilNs
+		if survey.datanodes[id].State != n.State() {
 			continue // its state changed during this round; the next one handles it
 		}
 		switch n.State() {
 		case ompb.Decommissioning:
-			if a.containersByNode[id] == 0 { // no container is left on the node
+			if assessed.containersByNode[id] == 0 { // no container is left on the node
 				next = ompb.Decommissioned
 			}
 		case ompb.EnteringMaintenance:
-			if expired {
+			if isMaintenanceOver {
 				next = ompb.InService
-			} else if a.waiting[id] == 0 { // all its containers have enough copies elsewhere
+			} else if assessed.waiting[id] == 0 { // all its containers have enough copies elsewhere
 				next = ompb.InMaintenance
 			}
 		case ompb.InMaintenance:
-			if expired {
+			if isMaintenanceOver {
 				next = ompb.InService
 			}
 		}
 		if next != "" {
 			errs = append(errs, m.AdvanceNode(ctx, n, next))
 		}
-		if m.forgettable(n, s, a) {
+		if m.forgettable(n, survey, assessed) {
 			errs = append(errs, m.forget(ctx, id))
 		}
 	}
@@ -134,5 +135,5 @@ func (m *Manager) NodeForgotten(id string) {
 	m.nodes.Remove(id)
 	m.view.Forget(id)
 	m.running.forgetNode(id)
-	m.forgotten(id)
+	m.onNodeForgotten(id)
 }

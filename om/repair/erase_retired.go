@@ -27,15 +27,18 @@ func (a *assessment) noteWithoutRow(s *survey, container uint64) {
 // has forgotten, and which a returning datanode has brought back. A datanode asks om once more before it obeys.
 func (s *survey) eraseRetired(ctx context.Context, containers []uint64) error {
 	if s.stopped.Load() {
-		return nil
+		return nil // an administrator has stopped all repairs
 	}
-	var results []error // one for each order, nil after a success
+
+	var errs []error
+	ordersLeft := maxErased // any further copies wait for a later round
 	erase := func(container uint64, action evaluation.Action) {
 		n := s.datanode(action.Node)
-		takesOrder := n.Works() && !s.load.IsTaken(container, n.ID)
-		if takesOrder && len(results) < maxErased {
+		takesOrder := n.Works() && !s.load.IsTaken(container, n.ID) // taken: the copy is busy with other work
+		if takesOrder && ordersLeft > 0 {
+			ordersLeft--
 			err := s.orderDeletion(ctx, s.at, &planner.Step{Action: action, Container: container})
-			results = append(results, err)
+			errs = append(errs, err)
 		}
 	}
 	for _, id := range containers {
@@ -47,5 +50,5 @@ func (s *survey) eraseRetired(ctx context.Context, containers []uint64) error {
 				evaluation.Action{Kind: evaluation.Discard, Node: sh.Node, Encoding: sh.Encoding, Shard: sh.Number})
 		}
 	}
-	return errors.Join(results...)
+	return errors.Join(errs...)
 }

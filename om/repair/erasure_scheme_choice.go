@@ -24,8 +24,9 @@ type schemes struct {
 	commonScheme  wantedScheme
 }
 
-// permanentDatanodes returns the datanodes that are expected to stay in the cluster. Redundancy schemes are chosen to
-// fit these datanodes. The list includes those that are merely down, so that an outage does not change any scheme.
+// permanentDatanodes returns the datanodes that are expected to stay in the cluster, for which redundancy schemes are
+// chosen. It leaves out those that an administrator is removing or has removed, and dead ones that om has given up on.
+// Any other datanode counts even while it is down, so that an outage does not change a scheme.
 func (s *survey) permanentDatanodes() (permanent []fleet.Candidate) {
 	lastRound := s.lastAssessment.Load()
 	hasLastRound := !lastRound.assessedAt.IsZero()
@@ -38,7 +39,7 @@ func (s *survey) permanentDatanodes() (permanent []fleet.Candidate) {
 
 		// Give up on a dead datanode once all its data have been rebuilt elsewhere. The outage of a whole machine is an
 		// exception: it is no reason to convert the entire store to a scheme for fewer machines.
-		hasDiedAlone := node.Health == fleet.Dead && !machinesDown[node.Domain]
+		hasDiedAlone := node.Health == fleet.Dead && !machinesDown[node.Domain] // Domain identifies the machine
 		holdsNoNeededData := hasLastRound && lastRound.neededByNode[node.ID] == 0
 		if hasDiedAlone && holdsNoNeededData {
 			continue
@@ -51,14 +52,15 @@ func (s *survey) permanentDatanodes() (permanent []fleet.Candidate) {
 // uploadPolicy returns how new objects are stored in a bucket with the default settings. The planner uses the policy to
 // estimate how much space its repairs would leave for uploads.
 func (s *survey) uploadPolicy() fleet.Policy {
-	// Such a bucket names no scheme, so it gets the cluster's default, which in turn may be "auto".
+	// Such a bucket names no scheme. It gets defaultScheme, or autoScheme if the cluster's default is "auto".
 	defaultSetting := schemeSetting{replication: fleet.ReplicationName(s.cfg.Replication)}
 	wanted := defaultSetting.resolve(s.defaultScheme, s.autoScheme)
 	return fleet.Policy{
 		Scheme:         wanted.scheme,
 		Replicas:       s.view.Copies(s.cfg.Replication),
 		AcrossMachines: s.cfg.AcrossMachines,
-		// With the real minimum, an outage that stops uploads would look like a lack of space, and hold repairs back.
+		// The estimate should measure only space, not whether enough datanodes are up. With the real minimum, it would
+		// find no space for uploads during an outage, and the planner would hold repairs back.
 		MinReplicas: 1,
 	}
 }
@@ -72,8 +74,9 @@ func (s *survey) surveySchemes(permanent []fleet.Candidate) {
 	s.resolveBucketSettings() // needs the default and the automatic scheme from above
 }
 
-// resolveBucketSettings turns the setting of each bucket, such as "auto", into a concrete redundancy scheme. If all
-// buckets want the same, that scheme becomes s.commonScheme. Otherwise s.schemesDiffer is set.
+// resolveBucketSettings turns the setting of each bucket, such as "auto", into a concrete redundancy scheme. It is part
+// of setting up a new survey. It stores the first bucket's scheme in s.commonScheme, and sets s.schemesDiffer if that
+// scheme turns out not to suit all buckets.
 func (s *survey) resolveBucketSettings() {
 	s.bucketSettings = s.bucketCache.settings()
 	s.resolved = map[schemeSetting]wantedScheme{} // s.resolve caches its results here
@@ -151,18 +154,20 @@ func (s *survey) goal(container *evaluation.Container) evaluation.Goal {
 	}
 	if scheme != container.Scheme() {
 		goal.Scheme = scheme
-		goal.Fits = s.cluster.Fits(container, scheme)
+		goal.Fits = s.cluster.Fits(container, scheme) // only a conversion needs datanodes for new copies
 	}
 	return goal
 }
 
 // isTooYoungToConvert reports whether a container was closed too recently to be converted to another redundancy scheme.
 func (s *survey) isTooYoungToConvert(info *ompb.ContainerInfo) bool {
-	if info.InBackup() { // a restore can write the container in its final scheme right away
+	if info.InBackup() {
+		// The container exists only in the backup. It has to be copied to datanodes anyway, so it may as well be
+		// written in its final scheme.
 		return false
 	}
-	// The age deliberately has no safety margin for a wrong clock. Converting too early loses nothing, whereas
-	// converting late can hold up a repair or the removal of a disk.
+	// The age has no safety margin for a wrong clock, because converting early loses nothing. Converting late does
+	// harm: without a spare datanode, a conversion is the only way to make up for a lost or removed disk.
 	closedAt := time.Unix(0, info.ModifiedNs)
 	age := s.at.Sub(closedAt)
 	return age < s.cfg.EncodeAfter

@@ -57,8 +57,11 @@ func (r *running) acceptOrRetry(key replicaKey, task *task, failure *dnpb.OrderF
 	task.lost = failure.GetLost()
 	task.reason = failure.GetReason()
 	r.endAsFailed(key, task, r.now())
-	if !foundNoSource(failure) {
-		// If the task was to check whether blocks are lost, it has failed without answering that question.
+
+	// The task may have been part of an urgent check, which asks whether blocks are lost on all datanodes. "No source"
+	// answers that question. After any other failure, the question has to be asked again.
+	isInconclusive := !foundNoSource(failure)
+	if isInconclusive {
 		r.repeatUrgentCheck(key, task)
 	}
 }
@@ -86,8 +89,8 @@ func (r *running) recordPossibleGaps(task *task, failure *dnpb.OrderFailure) {
 		r.partial[task.target()] = true
 	}
 
-	// A shard's piece of a block is computed from the other shards. If they could not supply the block, the piece is
-	// certainly absent, which overrules any earlier proof that the shard was complete.
+	// The repair of a shard looks for a source only if the shard lacks its own piece of a block. So "no source" shows
+	// that the shard still has a gap, even if it was once verified as complete.
 	isShard := task.Encoding != nil
 	if isShard && foundNoSource(failure) {
 		delete(r.verified, task.target())
@@ -100,9 +103,11 @@ func (r *running) repeatUrgentCheck(key replicaKey, task *task) {
 	if !task.isUrgentCheck() {
 		return
 	}
+	// If the container is already in the index of missing blocks, the question has been answered.
 	isLossKnown := r.missing.has(key.container)
 	if !isLossKnown && r.failures[key].count < hopelessAfter {
-		r.damage.scheduleChecks([]uint64{key.container}, urgentCheck, task.Check.Backup)
+		backupSource := task.Check.Backup // if the failed check could fetch from the backup, so can the new one
+		r.damage.scheduleChecks([]uint64{key.container}, urgentCheck, backupSource)
 	}
 }
 

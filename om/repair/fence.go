@@ -11,8 +11,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// maxFenced limits how many containers one round fences, and also how many it forgets.
-const maxFenced = 1000
+// maxChoresPerKind limits how many containers one round fences, and also how many it forgets.
+const maxChoresPerKind = 1000
 
 // fenceDue reports whether a container has been closed for Config.FenceAfter. Preserved containers
 // are never fenced, so their unknown blocks are kept.
@@ -34,16 +34,18 @@ func (s *survey) unchangedFor(info *ompb.ContainerInfo) time.Duration {
 // A dead datanode that is being decommissioned is not expected to return.
 const rebootGrace = 15 * time.Minute
 
-// deadMemberAwaitsFence reports whether an empty container should be fenced now, without the usual wait, so that a dead
-// datanode can be dropped from its replica set.
+// deadMemberAwaitsFence reports whether a container should be fenced early, so that a dead datanode can be dropped from
+// its replica set.
 //
-// Fencing makes om refuse further commits in the container. Until then the dead datanode has to stay, because it might
-// hold a block that a slow writer is about to commit.
+// To fence a container is to refuse any further commit of a block in it. That normally happens a day after the
+// container was closed. Until then a dead datanode stays in the replica set, because it may hold a block that a slow
+// writer has yet to commit. For a container without blocks, the day is cut to minutes or seconds.
 func (s *survey) deadMemberAwaitsFence(info *ompb.ContainerInfo, verdict evaluation.Verdict) bool {
-	if info.Fenced || info.Preserved { // a preserved container is never fenced
-		return false
+	if info.Fenced || info.Preserved {
+		return false // fenced already, or exempt from fencing in order to keep its blocks after a recovery of om
 	}
-	// If no living datanode has a block, the early fence costs little: nobody could read what a writer commits.
+	// An early fence can fail the slow writer's upload. That is acceptable only if no living datanode has a block,
+	// because the uploaded object would then be unreadable anyway.
 	isKnownEmpty := verdict.Health == evaluation.Empty && s.allReported
 	if !isKnownEmpty {
 		return false
@@ -83,17 +85,17 @@ func (s *survey) deadAmong(ids []string) (dead []evaluation.Node) {
 	return dead
 }
 
-// conversionNeedsFence reports whether a container that has lost shards should be fenced now, instead of a day or so
-// after it was closed. Fencing makes om refuse further commits in the container.
+// conversionNeedsFence reports whether a container that has lost shards should be fenced early, so that a conversion to
+// another scheme can restore its redundancy. Fencing makes om refuse further commits in the container.
 //
-// With several shards lost, a conversion to another scheme could overlook a block that a slow writer has yet to commit.
-// So the conversion waits for the fence. An early fence can fail that writer's upload, and is therefore a last resort.
+// A block that a slow writer has yet to commit may have too few pieces left to be converted. The fence rules out such a
+// commit. That fails the writer's upload, so an early fence is a last resort.
 func (s *survey) conversionNeedsFence(container *evaluation.Container, verdict evaluation.Verdict) bool {
 	if !verdict.NeedsFence {
 		return false // no conversion is waiting for the fence
 	}
 	if !s.cluster.LacksSpare(container, verdict) {
-		return false // spare datanodes can take the lost shards, so the conversion is not urgent
+		return false // the lost shards can be rebuilt on spare datanodes, without any conversion
 	}
 	for _, shard := range container.Shards {
 		node := shard.Node

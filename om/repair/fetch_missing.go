@@ -10,27 +10,29 @@ import (
 
 // TriedBlocks remembers the missing blocks that were looked for in the backup. The zero value has none.
 type TriedBlocks struct {
-	blocks     map[uint64]*missingBlocks // by container
-	version    uint64                    // of the missingIndex
-	containers uint64                    // without any replica, or with too few shards
-	isComplete bool                      // the last search has ended without an error
+	blocks             map[uint64]*missingBlocks // by container
+	version            uint64                    // of the missingIndex
+	lostContainerCount uint64                    // without any replica, or with too few shards
+	isComplete         bool                      // the last search has ended without an error
 }
 
-// add adds the missing blocks of a container, and reports whether any is new.
+// add marks the missing blocks of a container as tried, which means looked for in the backup. It reports whether any of
+// them had not been tried before.
 func (s *TriedBlocks) add(container uint64, missing *missingBlocks) bool {
-	old := cmp.Or(s.blocks[container], &missingBlocks{})
-	locals := slices.Concat(old.locals, missing.locals)
+	// Form the union of two sets. Each set lists block ids (locals), or stands for the whole container (all).
+	tried := cmp.Or(s.blocks[container], &missingBlocks{})
+	locals := slices.Concat(tried.locals, missing.locals)
 	slices.Sort(locals)
-	both := &missingBlocks{all: old.all || missing.all, locals: slices.Compact(locals)}
-	s.blocks[container] = both
-	return both.all != old.all || len(both.locals) > len(old.locals)
+	union := &missingBlocks{all: tried.all || missing.all, locals: slices.Compact(locals)}
+	s.blocks[container] = union
+	return union.all != tried.all || len(union.locals) > len(tried.locals)
 }
 
 // FetchMissing schedules a repair of each container that has newly missing blocks, with the backup as an additional
 // source. The call is cheap while nothing changes.
 //
-// history remembers from call to call which blocks have been looked for, so that each is tried only once. To try again,
-// the caller resets history. A search that fails is repeated by the next call.
+// history remembers from call to call which blocks have been requested, so that each is tried only once. To try again,
+// the caller resets history.
 func (m *Manager) FetchMissing(backup *commonpb.Node, history *TriedBlocks) error {
 	// Two figures show a new loss: the version of the index of missing blocks, and the number of lost containers.
 	version := m.missing.version()
@@ -38,7 +40,7 @@ func (m *Manager) FetchMissing(backup *commonpb.Node, history *TriedBlocks) erro
 	if isFirstCall := history.blocks == nil; isFirstCall {
 		history.blocks = map[uint64]*missingBlocks{}
 	}
-	isUnchanged := version == history.version && lostContainers == history.containers
+	isUnchanged := version == history.version && lostContainers == history.lostContainerCount
 	if isUnchanged && history.isComplete {
 		return nil // nothing was lost since the last call
 	}
@@ -51,8 +53,8 @@ func (m *Manager) FetchMissing(backup *commonpb.Node, history *TriedBlocks) erro
 		}
 	}
 	history.version = version
-	history.containers = lostContainers
-	history.isComplete = err == nil
+	history.lostContainerCount = lostContainers
+	history.isComplete = err == nil // if findMissing has failed, the next call runs it again
 	m.RunSoon()
 	return err
 }

@@ -43,7 +43,10 @@ func (m *Manager) survey(now time.Time, stateOverrides map[string]ompb.NodeState
 		load:       m.running.load(),
 		unrepaired: m.running.unrepaired(),
 	}
-	replicas := m.view.Copies(3) // three, or two in a store that mirrors two disks
+	const usualReplicas = 3
+	replicas := m.view.Copies(usualReplicas) // lowered to two in a store that mirrors two disks
+
+	// Besides listing the datanodes for the planner, this fills s.datanodes and s.statuses for the steps below.
 	datanodes := s.surveyDatanodes(stateOverrides)
 
 	// Schemes are chosen for the datanodes that are expected to stay, even if some of them are down right now.
@@ -158,16 +161,16 @@ func cancelEmptyConversion(container *evaluation.Container, hasBlocksInMetadata 
 	if container.Goal.Scheme == container.Scheme() {
 		return // no conversion is wanted
 	}
-	// Datanodes may hold blocks that are not in the metadata yet, because a slow writer has still to commit them.
-	mustCopyUncommittedBlocks := !container.IgnoresUnlistedBlocks()
-	if mustCopyUncommittedBlocks || hasBlocksInMetadata() {
-		return
+
+	// A conversion normally also copies blocks that the metadata does not list, because a slow writer may yet commit
+	// them. Only if those can be ignored does the metadata tell whether there is anything to copy.
+	if container.IgnoresUnlistedBlocks() && !hasBlocksInMetadata() {
+		container.Goal.Scheme = container.Scheme()
 	}
-	container.Goal.Scheme = container.Scheme()
 }
 
 // describeReplicated completes the description of a container that is not erasure-coded. It adds the replicas, those of
-// the replica set first. It also sets HasListedBlocks, which says that the metadata has blocks of the container in use.
+// the replica set first, and sets HasListedBlocks.
 func (s *survey) describeReplicated(container *evaluation.Container, hasBlocksInMetadata func() bool) {
 	info := container.Info
 	for _, node := range info.Nodes {
@@ -179,25 +182,30 @@ func (s *survey) describeReplicated(container *evaluation.Container, hasBlocksIn
 		}
 	}
 
-	// The flag only serves to avoid repairing empty containers. If there is nothing to repair, save the lookup.
-	container.HasListedBlocks = replicasLookFine(container) || hasBlocksInMetadata()
+	// A container is presumed to have blocks in use. The metadata lookup is worthwhile only if something looks wrong,
+	// because an empty container then need not be repaired.
+	container.HasListedBlocks = true
+	if !replicasLookFine(container) {
+		container.HasListedBlocks = hasBlocksInMetadata()
+	}
 }
 
-// replicasLookFine reports whether a replicated container evidently needs neither a new replica nor a cleanup: it has a
-// full set of closed replicas on datanodes in service, and it is not empty.
+// replicasLookFine reports whether a replicated container has a full set of closed replicas on datanodes in service,
+// and does not appear to be empty.
 func replicasLookFine(container *evaluation.Container) bool {
 	if len(container.Info.Nodes) < container.Factor {
 		return false
 	}
 	for _, replica := range container.Replicas {
 		if !replica.Member {
-			continue // the state of a surplus replica does not matter
+			continue // a surplus replica need not be closed or in service
 		}
 		isAway := replica.Node.Health == fleet.Dead || replica.Node.State != ompb.InService
 		if isAway || replica.Report.GetState() != dnpb.ContainerState_CLOSED {
 			return false
 		}
 	}
+	// A block on any living datanode, inside the replica set or not, shows that the container is not empty.
 	return slices.ContainsFunc(container.Replicas, func(replica evaluation.Replica) bool {
 		return replica.Node.Health != fleet.Dead && replica.Report.GetBlocks() > 0
 	})
@@ -218,9 +226,12 @@ func (s *survey) describeEncoded(container *evaluation.Container, hasBlocksInMet
 	// container scores worse than the cluster would allow.
 	container.LeastExposure = s.cluster.LeastExposure(container.Scheme())
 
-	// HasListedBlocks says that the metadata has blocks of the container in use. The flag only serves to avoid
-	// repairing empty containers. If there is nothing to repair, save the lookup.
-	container.HasListedBlocks = shardsLookFine(container) || hasBlocksInMetadata()
+	// A container is presumed to have blocks in use. The metadata lookup is worthwhile only if something looks wrong,
+	// because an empty container then need not be repaired.
+	container.HasListedBlocks = true
+	if !shardsLookFine(container) {
+		container.HasListedBlocks = hasBlocksInMetadata()
+	}
 }
 
 // shardsLookFine reports whether an encoded container evidently needs neither a rebuild nor a cleanup: all its shards
@@ -252,7 +263,8 @@ func (s *survey) addShards(container *evaluation.Container) {
 		i := reported.Number
 		isOnExpectedNode := i < len(container.Shards) && info.Nodes[i] == reported.Node
 		if isOnExpectedNode && container.Shards[i].ID() == reported.ID() { // the ID includes the encoding
-			// Number and encoding are set already. The embedded Replica has the part that depends on the report.
+			// Complete the placeholder from above. A Shard keeps its report and condition in an embedded Replica. Its
+			// other fields, number and encoding, are right already.
 			container.Shards[i].Replica = s.describeShard(info.Id, reported, inReplicaSet).Replica
 		} else if _, registered := s.datanodes[reported.Node]; registered {
 			container.Strays = append(container.Strays, s.describeShard(info.Id, reported, outsideReplicaSet))

@@ -78,8 +78,8 @@ func (s *survey) newCopyCounter(fresh map[string]bool, leastAcks int) *copyCount
 
 	counter.badBlocks = s.running.badBlocks()
 
-	// A failed write is forgotten only after an assessment has taken it into account. Reading the assessment second
-	// ensures that none slips through between the two reads.
+	// Each round of the repair loop moves the failed writes from s.damage into its result, lastAssessment. Read the
+	// source before the destination, so that a write that moves in between is still seen.
 	counter.failedWrites = s.damage.failedWrites()
 	counter.lastRound = s.lastAssessment.Load()
 	return counter
@@ -119,12 +119,13 @@ type cachedGroups struct {
 }
 
 // cachedCopies lists the copies of the containers that the repair loop has found complete, and that have not changed
-// since. All other containers are returned as cache misses, which the caller must look up in the metadata.
+// since. All other containers are returned as cache misses, which the caller must look up in the metadata. If there is
+// no telling which containers have changed, the whole result is marked as unusable.
 func (n *copyCounter) cachedCopies() (cachedGroups, error) {
 	n.assessing.Lock()
 	defer n.assessing.Unlock()
-	misses, isKnown, err := n.changedOrDamagedContainers()
-	if err != nil || !isKnown {
+	misses, areChangesKnown, err := n.changedOrDamagedContainers()
+	if err != nil || !areChangesKnown {
 		return cachedGroups{isUsable: false}, err
 	}
 
@@ -135,13 +136,13 @@ func (n *copyCounter) cachedCopies() (cachedGroups, error) {
 			misses[id] = true
 			continue
 		}
-		// A container on a silent datanode will be reported as short of copies. That is a false alarm if none of its
-		// blocks is in use any more, which only a lookup can tell. To bound the time that the lookups take, containers
-		// beyond maxLookups are assumed to be in use. That errs on the safe side.
+		// A silent datanode raises an alarm for its containers, which is false for those that are no longer in use.
+		// Only a lookup can tell. Lookups are slow, so beyond maxLookups accept the risk of a false alarm.
 		if slices.ContainsFunc(cached.nodes, isSilent) && len(misses) < maxLookups {
 			misses[id] = true
 			continue
 		}
+		// "Good" describes only the content of a copy. Whether its datanode is reachable is judged separately.
 		groups = append(groups, safety.Group{
 			Copies: safety.GoodCopies(cached.nodes), Need: cached.copiesToRead, Wanted: cached.copiesWanted,
 		})
@@ -150,17 +151,18 @@ func (n *copyCounter) cachedCopies() (cachedGroups, error) {
 }
 
 // changedOrDamagedContainers returns the containers whose cached results cannot be trusted. isKnown is false if there
-// is no cache, or no way to tell what has changed. The caller holds the lock assessing.
+// is no cache, or no way to tell what has changed. The caller must have locked n.assessing.
 func (n *copyCounter) changedOrDamagedContainers() (containers map[uint64]bool, isKnown bool, err error) {
 	changedReports := n.view.Touched()
+	// The second result, a raft index, matters only to callers that update the cache.
 	containers, _, err = n.outdatedResults(n.resultCache, changedReports)
-	if err != nil || containers == nil {
+	if err != nil || containers == nil { // a nil set means that any container may have changed
 		return nil, false, err
 	}
 	for replica := range n.badBlocks {
 		containers[replica.container] = true
 	}
-	for id := range n.incomplete {
+	for id := range n.incomplete { // a datanode has found that its copy lacks blocks
 		containers[id] = true
 	}
 	return containers, true, nil
@@ -184,12 +186,13 @@ func neededAndWanted(c *evaluation.Container) (need, wanted int) {
 func (n *copyCounter) copiesOf(c *evaluation.Container) (g safety.Group) {
 	g.Need, g.Wanted = neededAndWanted(c)
 	members := c.Members()
-	complete := n.completeContents(c, members)
+	complete := n.completeContents(c, members) // the fingerprints by which a complete copy is recognized
 	for _, r := range members {
 		g.Copies = append(g.Copies, safety.Copy{Server: r.Node.ID, Condition: n.condition(c, r, complete)})
 	}
-	// Clients read only from members of the replica set, so other holders count as Gone. They are listed
-	// all the same, because they may be the last source for a repair.
+	// Clients never read from copies outside the replica set: surplus replicas, and surplus shards (strays). Such
+	// copies add no redundancy, so they are rated as if they were gone. They are still listed, because they may be the
+	// last source for a repair.
 	for _, r := range c.Replicas {
 		if !r.Member {
 			g.Copies = append(g.Copies, safety.Copy{Server: r.Node.ID, Condition: safety.Gone})
@@ -258,6 +261,7 @@ func (n *copyCounter) completeContents(container *evaluation.Container,
 // every acknowledged block, and is returned.
 func (n *copyCounter) contentsProvenByAgreement(container *evaluation.Container,
 	replicaSet []evaluation.Replica) (proven []contentID) {
+	// The second count leaves out copies with known damage, which may have lost a block that they once received.
 	copiesWith, intactCopiesWith := n.countCopiesByContent(container, replicaSet)
 	for content, copies := range copiesWith {
 		isUnanimous := copies == len(replicaSet)
@@ -310,14 +314,15 @@ func (n *copyCounter) hasLostNothing(container *evaluation.Container, replica ev
 // maxCopiesMissedByWrite returns how many of a container's replicas or shards an acknowledged write may have failed to
 // reach.
 func (n *copyCounter) maxCopiesMissedByWrite(container *evaluation.Container) int {
-	// A write reaches all copies unless something goes wrong. There are two signs of trouble: a failed write, and a
-	// container that keeps looking suspect. A brief difference between copies is normal while they write or delete.
+	// A write reaches all copies unless something goes wrong. One sign of trouble is a failed write, whether carried
+	// over from the last round or newly reported.
 	writeMayHaveFailed := n.lastRound.isUnconfirmed(container.Info) || n.failedWrites[container.Info.Id]
+	// The other sign is a problem, such as differing copies, that has lasted too long to be just a late report.
 	if !writeMayHaveFailed && !container.SuspicionHasLasted {
 		return 0
 	}
 
-	const fullReplication = 3 // leastAcks is defined as a number out of three replicas
+	const fullReplication = 3 // a write succeeds once leastAcks of this many replicas have acknowledged it
 	optionalCopies := fullReplication - n.leastAcks
 	if container.Info.Encoding != nil {
 		optionalCopies = container.Scheme().Parity - 1 // a write requires Data+1 of the Data+Parity shards

@@ -297,8 +297,8 @@ func (s *survey) possibleHolders(info *ompb.ContainerInfo) (ids []string) {
 			mayHoldCopy = isInReplicaSet || slices.Contains(reportedHolders, id)
 		case isInReplicaSet:
 			hasFailedDisk := slices.ContainsFunc(s.statuses[id].Disks, (*dnpb.Disk).GetFailed)
-			// An outstanding report matters only for shards. While even one replica may still be reported, a container
-			// does not count as missing in the first place.
+			// Unreported replicas need no such test: a replicated container is never declared missing before all its
+			// living datanodes have reported.
 			hasUnreportedShard := info.Encoding != nil && !node.HasReported
 			mayHoldCopy = hasFailedDisk || hasUnreportedShard
 		}

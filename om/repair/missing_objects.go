@@ -104,8 +104,11 @@ func referencesToBlock(references *state.References, container, block uint64,
 // allBlocks is the block id that References.Of takes as a wildcard for all blocks of a container.
 const allBlocks = 0
 
-// blocksToVisit returns the missing blocks of a container that the next page of a listing has to look at. The previous
-// page has ended at the row key afterRow. If the whole container is missing, the result is a single wildcard.
+// blocksToVisit returns those missing blocks of a container that are left for the next page of the list of missing
+// objects. If the whole container is missing, the result is the wildcard allBlocks.
+//
+// The list is read from the table of references, which maps each block to the objects that use it. afterRow is the key
+// in that table at which the previous page ended.
 func (m *missingBlocks) blocksToVisit(container uint64, afterRow []byte) (blocks []uint64) {
 	if m.all {
 		return []uint64{allBlocks}
@@ -118,7 +121,8 @@ func (m *missingBlocks) blocksToVisit(container uint64, afterRow []byte) (blocks
 	return blocks
 }
 
-// mayHaveReferencesAfter reports whether the table of references may have rows for a block behind the given row key.
+// mayHaveReferencesAfter reports whether a scan of the table of references that resumes after the key row can still
+// find the given block. That table maps each block to the objects that use it.
 func mayHaveReferencesAfter(container, block uint64, row []byte) bool {
 	if block == allBlocks {
 		return true // the wildcard is not limited to the rows of one block
@@ -168,14 +172,15 @@ type missingCount struct {
 	containers uint64          // without any replica, or with too few shards
 }
 
-// WatchMissing keeps the count of unreadable objects up to date for the metrics, and logs the names of new ones.
+// WatchMissing recounts the unreadable objects for the metrics if their number may have changed, and logs the names of
+// new ones. It is meant to be called periodically.
 //
 // Counting can take minutes in a large store, so it runs apart from the repair loop. Only one call may run at a time.
 func (m *Manager) WatchMissing(ctx context.Context) error {
 	last := m.missing.lastCount
-	version := m.missing.version()
+	revision := m.missing.version() // changes whenever the set of missing blocks does
 	lostContainers := m.Status().ByHealth[string(evaluation.Missing)]
-	areLossesUnchanged := version == last.version && lostContainers == last.containers
+	areLossesUnchanged := revision == last.version && lostContainers == last.containers
 	// Even with the same losses, the count changes when users delete the affected objects.
 	hadMissingObjects := m.MissingObjectCount() > 0
 	isRecountDue := hadMissingObjects && m.now().Sub(last.at) >= missingInterval
@@ -194,7 +199,7 @@ func (m *Manager) WatchMissing(ctx context.Context) error {
 	}
 
 	names := missingObjectNames(objects)
-	m.missing.lastCount = missingCount{at: m.now(), version: version, objects: names, containers: lostContainers}
+	m.missing.lastCount = missingCount{at: m.now(), version: revision, objects: names, containers: lostContainers}
 	m.missing.past.Store(int64(len(pastVersionsAndParts)))
 	m.missing.objects.Store(int64(len(names)))
 	return nil

@@ -40,15 +40,15 @@ func (m *Manager) RebuildWaitsFor(node string) string {
 }
 
 // whyAssessmentIsOutdated explains why an assessment of the containers may not yet show what a restarted datanode has
-// lost, or returns "" if it does. comparedAt is when that datanode finished reporting its losses.
-func (m *Manager) whyAssessmentIsOutdated(assessed *assessment, comparedAt time.Time) string {
+// lost, or returns "" if it does. lossesReportedAt is when that datanode finished reporting its losses.
+func (m *Manager) whyAssessmentIsOutdated(assessed *assessment, lossesReportedAt time.Time) string {
 	// A datanode that starts with empty disks gets a new id, while om goes on counting the copies under its old id for
 	// a while. om cannot know which id that was, so every datanode with copies has to show that it is still alive.
-	if silent := m.findSilentHolder(assessed, comparedAt); silent != nil {
+	if silent := m.findSilentHolder(assessed, lossesReportedAt); silent != nil {
 		return fmt.Sprintf("datanode %s (%s) has to report, or its data have to be rebuilt", silent.Host, silent.Id)
 	}
-	hadAllReports := assessed.LeaderReady
-	if !hadAllReports || !assessed.assessedAt.After(comparedAt) {
+	hadAllReports := assessed.LeaderReady // a leader is ready once all datanodes have reported to it
+	if !hadAllReports || !assessed.assessedAt.After(lossesReportedAt) {
 		return "the metadata server has not assessed the containers since this datanode started"
 	}
 	return ""
@@ -102,11 +102,13 @@ func (a *assessment) noteRebuildable(counter *copyCounter, container *evaluation
 // has to wait for a rebuild.
 func (a *assessment) hasAllCopies(counter *copyCounter, container *evaluation.Container,
 	verdict evaluation.Verdict) bool {
-	// A copy on a datanode in maintenance is not rebuilt while enough others exist. Waiting for it would be pointless,
-	// so it counts as good, whatever its content and even if the datanode is off.
+	// A copy counts if it passes two tests: its content is complete, and its datanode is alive. A copy on a datanode in
+	// maintenance is excused from both while enough others exist, because no rebuild will replace it.
 	isExcused := func(node string) bool {
 		return counter.datanode(node).State == ompb.InMaintenance && verdict.Health != evaluation.UnderReplicated
 	}
+
+	// Rate the contents.
 	group := counter.copiesOf(container)
 	for i, held := range group.Copies {
 		if isExcused(held.Server) {
@@ -114,13 +116,16 @@ func (a *assessment) hasAllCopies(counter *copyCounter, container *evaluation.Co
 		}
 	}
 
-	// copiesOf has judged only the contents. Complete asks separately whether each copy's datanode is still there.
+	// Rate the datanodes.
 	conditionOfDatanode := func(node string) safety.Condition {
 		if counter.datanode(node).Health == fleet.Dead && !isExcused(node) {
 			return safety.Gone
 		}
 		return safety.Good
 	}
+
+	// Both ratings must normally be Good. But copies that are still being written cannot be proven complete, so they
+	// are trusted unless there is a sign of trouble.
 	worstAccepted := safety.Good
 	if a.acceptsUnconfirmedCopies(container, verdict) {
 		worstAccepted = safety.Unconfirmed

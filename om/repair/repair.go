@@ -43,7 +43,7 @@ type Manager struct {
 	now             func() time.Time
 	replicasChanged func(container uint64, added, removed []string)
 	closeContainer  func(context.Context, uint64) error // begins to close an open container
-	forgotten       func(node string)                   // called after a node was removed
+	onNodeForgotten func(node string)                   // called after a node was removed
 
 	running        *running
 	damage         *damage
@@ -76,16 +76,22 @@ type Manager struct {
 func New(cfg Config, log zerolog.Logger, node *raftnode.Node, view *fleet.View, nodes *fleet.Registry,
 	orders *fleet.Orders, closeContainer func(context.Context, uint64) error,
 	replicasChanged func(container uint64, added, removed []string)) *Manager {
-	m := newManager(&cfg, log, view, nodes, orders, node.Change, nil)
+	var noLoaderYet containers // the loader is a method of m, and so has to be set below
+	m := newManager(&cfg, log, view, nodes, orders, node.Change, noLoaderYet)
 	m.node = node
 	m.closeContainer = closeContainer
 	m.replicasChanged = replicasChanged
+
+	// The metadata is read through these fields, so that tests can run a Manager without a raft node.
 	m.loadContainers = m.loadAll
 	m.loadContainer = m.loadOne
 	m.catalog = tables{node}
 	return m
 }
 
+// newManager builds the part of a Manager that needs no raft node, and that tests can therefore use alone. propose
+// changes the metadata, and load scans its containers. The callbacks replicasChanged and closeContainer do nothing
+// until New replaces them.
 func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.Registry, orders *fleet.Orders,
 	propose func(context.Context, *ompb.Request) (*ompb.Response, error), load containers) *Manager {
 	m := &Manager{
@@ -98,7 +104,7 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 		now:             time.Now,
 		replicasChanged: func(uint64, []string, []string) {},
 		closeContainer:  func(context.Context, uint64) error { return nil },
-		forgotten:       orders.Forget,
+		onNodeForgotten: orders.Forget,
 		damage:          newDamage(),
 		missing:         &missingIndex{blocks: map[uint64][]uint64{}, unsaved: map[uint64]bool{}},
 		bucketCache:     &bucketCache{containers: map[uint64]containerBuckets{}},
@@ -110,7 +116,7 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 		view:         view,
 		nodes:        nodes,
 		orders:       orders,
-		now:          func() time.Time { return m.now() },
+		now:          func() time.Time { return m.now() }, // follows m.now if a test replaces the clock
 		damage:       m.damage,
 		missing:      m.missing,
 		requestRound: m.RunSoon,
@@ -118,7 +124,7 @@ func newManager(cfg *Config, log zerolog.Logger, view *fleet.View, nodes *fleet.
 		failures:     map[replicaKey]failure{},
 		partial:      map[heldKey]bool{},
 		verified:     map[heldKey]contentID{},
-		fruitless:    map[uint64]bool{},
+		fruitless:    map[uint64]bool{}, // containers in which a copy or rebuild has found no block
 	}
 	m.lastAssessment.Store(&assessment{tally: &tally{ReplicationReport: &ompb.ReplicationReport{}}})
 	return m
@@ -163,7 +169,7 @@ func (m *Manager) assessAndRepair(ctx context.Context, now time.Time) []error {
 		return []error{err}
 	}
 	survey := m.surveyAt(now)
-	survey.startBalancerIfDue()
+	survey.startBalancerIfDue() // does nothing while the repairs are stopped
 	isStopped := m.stopped.Load()
 	balancer := m.balancing() // nil if none is running
 
@@ -174,7 +180,8 @@ func (m *Manager) assessAndRepair(ctx context.Context, now time.Time) []error {
 	}
 	m.publishAssessment(assessed)
 
-	// While an administrator has stopped the repairs, only checks and the repair of bad blocks continue.
+	// If an administrator has stopped the repairs, hide the balancer and the containers' actions from the planner.
+	// Checks and the repair of bad blocks continue, because makePlan does not take them from Actions.
 	if isStopped {
 		balancer = nil
 		for i := range assessed.work {

@@ -111,10 +111,10 @@ func (t *tally) add(survey *survey, container *evaluation.Container, verdict eva
 		damagedCopies:     countDamagedCopies(container),
 		nodes:             survey.nodesOccupiedBy(container, verdict),
 	}
-	const sign = +1
-	t.count(counts, sign)
+	t.count(counts, +1) // +1 adds to the totals, -1 would subtract
 
-	// The remaining figures are zero for any container that can be cached, so the contribution leaves them out.
+	// Pending work and poor health go straight into the tally. They need not be part of the contribution, because a
+	// container that has either is never cached.
 	t.addEncodingWork(survey, container, verdict)
 	hasHealth := verdict.Health != "" // an open container normally has none
 	if hasHealth && verdict.Health != evaluation.Healthy {
@@ -129,8 +129,8 @@ func (s *survey) nodesOccupiedBy(container *evaluation.Container, verdict evalua
 	isEmptyAndEncoded := verdict.Health == evaluation.Empty && container.Info.Encoding != nil
 	nodes := make([]string, 0, len(container.Info.Nodes))
 	for i, id := range container.Info.Nodes {
-		// An encoded container can keep its full replica set long after it has become empty. A datanode that is being
-		// decommissioned need not wait for that, provided that its own shard has no block.
+		// An encoded container can keep its replica set long after om has freed its last block, which should not delay
+		// a decommissioning. MayLeave checks that the shard on the leaving datanode has no uncommitted block either.
 		if isEmptyAndEncoded && container.Shards[i].MayLeave() {
 			continue
 		}
@@ -241,9 +241,9 @@ func (m *Manager) Replaced(node string) bool {
 	return last.GetLeaderReady() && isDeadAndUnneeded
 }
 
-// CompleteStatus is like Status, but assesses the containers afresh if the last round's report would mislead. That is
-// the case if some datanodes had not reported yet, or if the wanted redundancy has changed since, as when the cluster
-// has grown.
+// CompleteStatus returns the replication report. Normally that is the report that the last round of the repair loop has
+// stored, as with Status. But the containers are assessed afresh if that round ran before all datanodes had reported,
+// or if the wanted redundancy has changed since.
 func (m *Manager) CompleteStatus() (*ompb.ReplicationReport, error) {
 	// Reload the redundancy settings of the buckets, so that the comparison below sees any change.
 	if err := m.bucketCache.readBuckets(m.catalog); err != nil {
@@ -253,7 +253,7 @@ func (m *Manager) CompleteStatus() (*ompb.ReplicationReport, error) {
 	clusterThen := lastRound.basis
 	clusterNow := m.surveyNow()
 
-	hadAllReports := lastRound.LeaderReady
+	hadAllReports := lastRound.LeaderReady // a leader is ready once all datanodes have reported to it
 	if hadAllReports && clusterNow.sameGoals(clusterThen) {
 		return m.Status(), nil
 	}
@@ -261,7 +261,7 @@ func (m *Manager) CompleteStatus() (*ompb.ReplicationReport, error) {
 		return m.Status(), nil // until all datanodes have reported, a new assessment would be no better
 	}
 
-	// Report answers this call but stores nothing. It takes a round to update the report for later calls.
+	// Report makes a fresh assessment, but does not store it. Request a round too, for the benefit of later calls.
 	m.RunSoon()
 	return m.Report(&ompb.GetReplication{})
 }

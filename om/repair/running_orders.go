@@ -201,13 +201,15 @@ func (r *running) order(ctx context.Context, now time.Time, step *planner.Step, 
 	return nil
 }
 
-// registerTask records a task as running. It returns false if the replica has another running task.
+// registerTask records a task as running, and takes the bad blocks that it repairs off the queue. It returns false if
+// another task is running for key, that is, for the same container and datanode. In either case, a copy that the task
+// would delete no longer counts as verified.
 func (r *running) registerTask(key replicaKey, task *task) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	// om stops relying on a copy as soon as it wants the copy deleted, because even a deletion that fails may have
-	// removed data. If the task is refused below, this caution costs no more than verifying the copy again.
+	// Do not wait for the outcome, because even a failed deletion may remove data. At worst, an intact copy is verified
+	// again. Unlike key, target also says which shard is meant.
 	if task.Kind == evaluation.Delete || task.Kind == evaluation.Discard {
 		delete(r.verified, task.target())
 	}

@@ -108,7 +108,7 @@ func (s *survey) newAssessment() *assessment {
 func (s *survey) assessor(result *assessment, cache *resultCache,
 	collectMovable bool) func(info *ompb.ContainerInfo, hasBlocksInMetadata func() bool) {
 	lastRound := s.lastAssessment.Load()
-	copyCounter := s.newCautiousCopyCounter()
+	copyCounter := s.newCautiousCopyCounter() // assumes that a write may have reached only one replica
 
 	return func(info *ompb.ContainerInfo, hasBlocksInMetadata func() bool) {
 		container, verdict := s.evaluateAndCount(result, lastRound, cache, info, hasBlocksInMetadata)
@@ -123,7 +123,7 @@ func (s *survey) assessor(result *assessment, cache *resultCache,
 		if collectMovable {
 			result.movable.Add(container, verdict)
 		}
-		result.noteHousekeeping(s, container, verdict)
+		result.noteHousekeeping(s, container, verdict) // chores such as removing an empty container's row
 
 		// Update the figures that tell operators how much work is left.
 		result.noteRebuildable(copyCounter, container, verdict)
@@ -153,9 +153,13 @@ func (a *assessment) queueForPlanner(survey *survey, container *evaluation.Conta
 // outcome to the cache, which declines if any step of the evaluation has called preventCaching.
 func (s *survey) evaluateAndCount(result, lastRound *assessment, cache *resultCache, info *ompb.ContainerInfo,
 	hasBlocksInMetadata func() bool) (*evaluation.Container, evaluation.Verdict) {
-	s.uncacheable = false // undoes the previous container's preventCaching
+	// Each container starts out cacheable. preventCaching sets this flag, and cache.note reads it.
+	s.uncacheable = false
+
+	// describe looks up the blocks only if it has to. The cache does not watch blocks, so a verdict that depends on the
+	// lookup must not be cached.
 	lookUpBlocks := func() bool {
-		s.preventCaching() // the cache would not notice if the answer changed
+		s.preventCaching()
 		return hasBlocksInMetadata()
 	}
 	container := s.describe(info, lookUpBlocks)
@@ -201,6 +205,7 @@ func concernsPlanner(container *evaluation.Container, verdict evaluation.Verdict
 	case verdict.Suspect: // something looks wrong, and will be repaired unless a late report clears it up
 		return true
 	default:
+		// Waits says what holds up a conversion. ForDatanodes means that too few datanodes have space for it.
 		conversionWaitsForSpace := verdict.Waits == evaluation.ForDatanodes
 		return conversionWaitsForSpace
 	}
@@ -223,9 +228,9 @@ func (a *assessment) noteProblemStartTimes(last *assessment, container uint64, v
 	}
 }
 
-// noteHousekeeping puts a container on the lists for the chores that a round does after the repairs.
+// noteHousekeeping queues a container for whichever of three independent chores it needs: fencing it, removing it from
+// the metadata, and looking up its buckets. doHousekeeping does these chores after the round's repairs.
 func (a *assessment) noteHousekeeping(survey *survey, container *evaluation.Container, verdict evaluation.Verdict) {
-	const maxPerRound = maxFenced
 	id := container.Info.Id
 
 	// A fence makes om refuse further commits in the container. It is due some time after the container was closed, or
@@ -233,12 +238,12 @@ func (a *assessment) noteHousekeeping(survey *survey, container *evaluation.Cont
 	needsFence := survey.fenceDue(container.Info) ||
 		survey.deadMemberAwaitsFence(container.Info, verdict) ||
 		survey.conversionNeedsFence(container, verdict)
-	if needsFence && len(a.toFence) < maxPerRound {
+	if needsFence && len(a.toFence) < maxChoresPerKind {
 		a.toFence = append(a.toFence, id)
 	}
 
 	// A container of which nothing is left is removed from the metadata.
-	if len(a.toForget) < maxPerRound && survey.isGoneForGood(container, verdict) {
+	if len(a.toForget) < maxChoresPerKind && survey.isGoneForGood(container, verdict) {
 		a.toForget = append(a.toForget, id)
 	}
 
@@ -287,8 +292,11 @@ func (s *survey) canFetchBlocksNow(container *evaluation.Container, verdict eval
 	return canReadFromBackup && container.Info.State != dnpb.ContainerState_OPEN
 }
 
-// scheduleRoutineCheck begins, continues or postpones the periodic check of a closed container, in which the datanodes
-// compare their copies with om's list of blocks. If the check runs in this round, the container is added to a.toCheck.
+// scheduleRoutineCheck decides whether a closed container is checked in this round, and if so adds it to a.toCheck. In
+// a check, the datanodes compare their copies with om's list of blocks.
+//
+// A check becomes due periodically, and can be postponed from round to round. Once it has begun, it is pending until
+// all datanodes have been told to compare.
 func (a *assessment) scheduleRoutineCheck(survey *survey, container *evaluation.Container, verdict evaluation.Verdict,
 	lastRound *assessment) {
 	id := container.Info.Id
@@ -333,13 +341,14 @@ func (s *survey) mustPostponeCheck(container *evaluation.Container, verdict eval
 
 // repairDependsOnCheck reports whether a container cannot regain its redundancy until it has been checked against om's
 // list of blocks.
+//
+// If no spare datanode can take a lost shard, the only repair is a conversion to another scheme. But a container with
+// lost blocks cannot be converted until a check finds that no object needs those blocks any more.
 func (s *survey) repairDependsOnCheck(container *evaluation.Container, verdict evaluation.Verdict) bool {
-	// A container with lost blocks cannot be converted to another scheme. Only a check lifts that ban, by finding that
-	// no object needs those blocks any more.
-	conversionDependsOnCheck := container.HasLostBlocks && verdict.Waits == evaluation.ForRepair
+	// ForRepair means that a conversion is wanted, but that the container's condition prevents it.
+	lostBlocksPreventConversion := container.HasLostBlocks && verdict.Waits == evaluation.ForRepair
 
-	// If no spare datanode can take a lost shard, that conversion is the only possible repair.
-	return conversionDependsOnCheck && s.cluster.LacksSpare(container, verdict)
+	return lostBlocksPreventConversion && s.cluster.LacksSpare(container, verdict)
 }
 
 // intervalBegins reports whether a new interval of a container begins between two times.

@@ -28,8 +28,10 @@ func (m *Manager) Control(c *ompb.ControlReplication) error {
 	return nil
 }
 
-func (m *Manager) startBalancer(o *ompb.Balancer) error {
-	b, err := newBalancer(m.cfg, o)
+// startBalancer starts the balancer with the given options, or with the defaults if options is nil. It fails if the
+// options are invalid, or if the balancer is running already.
+func (m *Manager) startBalancer(options *ompb.Balancer) error {
+	b, err := newBalancer(m.cfg, options)
 	if err != nil {
 		return err
 	}
@@ -39,7 +41,7 @@ func (m *Manager) startBalancer(o *ompb.Balancer) error {
 		return ozerr.New(ozerr.InvalidRequest, "the container balancer is running")
 	}
 	m.bal = b
-	m.balancerHeld.Store(false)
+	m.balancerHeld.Store(false) // allows routine starts again, if an administrator's stop had suspended them
 	return nil
 }
 
@@ -67,9 +69,9 @@ const balanceAgain = 5 * time.Minute
 // several.
 func (s *survey) startBalancerIfDue() {
 	capacity := s.cluster.Capacity()
-	anyNearlyFull := s.cluster.AnyBackfillFull()
+	anyNearlyFull := s.cluster.AnyBackfillFull() // BackfillFull is a high-water mark of disk usage
 	if !anyNearlyFull && !s.balancesRoutinely(capacity) {
-		return
+		return // space is not short, and Config.AlwaysBalance is off or suspended
 	}
 	capacityChanged := capacity != s.balancedCapacity // since the last automatic start
 	if !capacityChanged && s.at.Sub(s.balancedAt) < balanceAgain {
@@ -89,7 +91,8 @@ func (s *survey) startBalancerIfDue() {
 		return
 	}
 
-	// The error means that the balancer is running already. It may be pausing between two iterations.
+	// With the default options (nil), the start fails only if the balancer is running already. That balancer may be
+	// pausing between two iterations, so wake it if the matter is urgent.
 	cannotWait := anyNearlyFull || capacityChanged
 	if balancer := s.balancing(); balancer != nil && cannotWait {
 		balancer.endPause()

@@ -69,8 +69,9 @@ func (r *running) finishFullRepair(key replicaKey, task *task, reported reported
 		return
 	}
 
-	// Blocks that om took for lost have turned out to be present. But unless the repair has read them, they may still
-	// be damaged. Queue them as bad blocks, so that another task reads them.
+	// A full repair succeeds only if the copy ends up with every block, including any that om has recorded as lost. But
+	// unless the repair has read those blocks, they may be present and yet damaged. Queue them as bad blocks, so that
+	// another task reads them.
 	if !rereadsBlocks(&task.Step) {
 		presumedLost := r.missing.of(key.container)
 		r.damage.queueBadBlocks(key, presumedLost)
@@ -107,21 +108,23 @@ func (r *running) stillMissing(key replicaKey, task *task) []uint64 {
 	if len(missing) == 0 || r.successProvesBlocksExist(key, task) {
 		return nil
 	}
-	// This success says nothing about the blocks, so go by what the repairs on the other datanodes have found.
+	// The task has repaired a shard that had no known gaps, which can succeed without reading any block. Only a shard
+	// with gaps needs to read the blocks, so a block stays missing if the repair of such a shard has failed on it.
 	return r.blocksThatRepairsFailedOn(key.container, missing)
 }
 
-// successProvesBlocksExist reports whether a task can only have succeeded if the blocks that it covers are available.
-// The caller holds mu.
+// successProvesBlocksExist reports whether om takes the success of a task as evidence that blocks recorded as missing
+// can be read again. The caller holds mu.
 func (r *running) successProvesBlocksExist(key replicaKey, task *task) bool {
 	isShardRepair := task.Kind == evaluation.Repair && task.Encoding != nil
 	if !isShardRepair {
 		return true // a replica holds whole blocks, and a new shard is computed from whole blocks
 	}
 
-	// A shard holds only a piece of each block, and its repair reads a block only if that piece is absent. So the
-	// success proves something only if the shard had gaps to fill.
-	hasFailedBefore := r.failures[key].count > 0 // a sign of gaps: without any, there is nothing to fetch and fail on
+	// A shard holds one piece of each block. If the shard has all its pieces, its repair has nothing to do, and
+	// succeeds even if the other pieces of a block are lost. If the shard had gaps, the repair had to read whole blocks
+	// from the other shards to fill them, and would have failed on a lost block.
+	hasFailedBefore := r.failures[key].count > 0 // suggests that an earlier repair met a gap that it could not fill
 	wasKnownToHaveGaps := r.partial[task.target()]
 	return hasFailedBefore || wasKnownToHaveGaps
 }

@@ -18,11 +18,12 @@ const searchTime = 10 * time.Second
 // an administrator may revert the lock changes of the last day with ReleaseLocks.
 func mayBeLocked(version *ompb.KeyInfo, nowNs int64) bool {
 	isLocked := func(v *ompb.KeyInfo) bool { return v.LegalHold || v.Retention.GetUntilNs() > nowNs }
-	oneDayAgoNs := nowNs - state.Guarded.Nanoseconds()
+	const oneDay = state.Guarded
+	oneDayAgoNs := nowNs - oneDay.Nanoseconds()
 
 	for i, change := range version.LockChanges {
 		isRevertible := change.By.TimeNs >= oneDayAgoNs
-		earlierChanges := version.LockChanges[:i]
+		earlierChanges := version.LockChanges[:i] // what is left if this change and all later ones are reverted
 		if isRevertible && isLocked(locksAfter(earlierChanges)) {
 			return true
 		}
@@ -59,8 +60,10 @@ func (s *Service) checkNothingLocked(ref *ompb.BucketRef) error {
 // turned object lock off. The user sees them next to the name of the setting.
 const objectLockStaysOn = "it stays on without a default, "
 
-// checkPageUnlocked returns an error if a version in one page of a bucket is locked, or may become locked again. After
-// the last page it also checks the unfinished uploads. next is the token of the next page, or nil after the last one.
+// checkPageUnlocked searches one page of a bucket's versions for a reason why object lock must stay on, and returns
+// that reason as an error. A recently lifted lock counts too, because an administrator can still bring it back.
+//
+// After the last page it also checks the unfinished uploads. next is the token of the next page, or nil at the end.
 func checkPageUnlocked(tx *table.Txn, bucket uint64, token []byte, nowNs int64) (next []byte, err error) {
 	// Deleted versions in the bucket's history count too, because an undo restores them with their locks.
 	var locked *ompb.KeyInfo

@@ -25,21 +25,21 @@ const (
 
 // releasePlanner plans a page of ReleaseLocks.
 type releasePlanner struct {
-	request  *ompb.ReleaseLocks
-	now      time.Time // the latest possible time
-	defaults []defaultChange
-	result   *ompb.ReleasedLocks
-	replace  *ompb.ReplaceLocks
-	bytes    int // of replace
+	request       *ompb.ReleaseLocks
+	now           time.Time // the latest possible time
+	defaults      []defaultChange
+	result        *ompb.ReleasedLocks
+	proposal      *ompb.ReplaceLocks
+	proposalBytes int
 }
 
 // defaultChange is a change of the default retention.
 type defaultChange struct {
 	by         *ompb.Author
 	hadDefault bool // before the change
-	// attackStart is nil unless the attacker has made this change. Then it is the earliest of the attacker's
-	// consecutive changes, and attackStart.Before is the default that should have applied.
-	attackStart *ompb.SettingChange
+	// firstHostileChange is nil unless the attacker has made this change. Then it is the earliest of the attacker's
+	// consecutive changes, and its field Before is the default that should have applied.
+	firstHostileChange *ompb.SettingChange
 }
 
 func (s *Service) checkMayRelease() error {
@@ -59,7 +59,7 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 	result := &ompb.ReleasedLocks{UntilNs: op.UntilNs}
 	replacements := &ompb.ReplaceLocks{}
 	now := s.Now().Latest // the upper bound of the uncertain clock, so that an older lock never passes as recent
-	planner := &releasePlanner{request: op, now: now, result: result, replace: replacements}
+	planner := &releasePlanner{request: op, now: now, result: result, proposal: replacements}
 
 	// A store may forbid releases. Counting is allowed even then.
 	if err := s.checkMayRelease(); err != nil && !planner.onlyCounts() {
@@ -69,7 +69,7 @@ func (s *Service) ReleaseLocks(ctx context.Context, req *ompb.Request) (*ompb.Re
 
 	// planPage fills in result and replacements.
 	var err error
-	if op.DeletedId != 0 {
+	if isBucketDeleted := op.DeletedId != 0; isBucketDeleted {
 		err = s.inDeletedBucket(op.DeletedId, planner.planPage)
 	} else {
 		err = s.inBucket(op.Ref, planner.planPage)
@@ -101,9 +101,10 @@ func (s *Service) auditRelease(req *ompb.Request, decision string, versions []*o
 // isRecent reports whether a change was made at a time that the release covers: within the last day, and within the
 // period that the request names.
 func (r *releasePlanner) isRecent(by *ompb.Author) bool {
-	// The clock is uncertain, so a change records both bounds of its time.
+	// The clock is uncertain, so a change records two times. The limit of one day applies to the earliest possible
+	// time, so that an older lock never passes as recent. The request's period refers to the date that users see.
 	earliestNs := by.TimeNs
-	latestNs := by.DateNs
+	dateNs := by.DateNs
 
 	if earliestNs > r.now.UnixNano() {
 		return false // a time in the future comes from a wrong clock, so the age of the change is unknown
@@ -111,8 +112,8 @@ func (r *releasePlanner) isRecent(by *ompb.Author) bool {
 	if oneDayAgo := r.now.Add(-state.Guarded); earliestNs < oneDayAgo.UnixNano() {
 		return false
 	}
-	isBeforeEnd := r.request.UntilNs == 0 || latestNs < r.request.UntilNs // 0: the period has no end
-	return latestNs >= r.request.SinceNs && isBeforeEnd
+	isBeforeEnd := r.request.UntilNs == 0 || dateNs < r.request.UntilNs // 0: the period has no end
+	return dateNs >= r.request.SinceNs && isBeforeEnd
 }
 
 func (r *releasePlanner) onlyCounts() bool { return r.request.AccessKey == "" && r.request.User == "" }
@@ -129,7 +130,7 @@ func (r *releasePlanner) selects(by *ompb.Author) bool {
 }
 
 // planPage searches one page of a bucket's versions for the object locks that the request wants reverted. It collects
-// the necessary changes in r.replace, and the counts for the response in r.result.
+// the necessary changes in r.proposal, and the counts for the response in r.result.
 func (r *releasePlanner) planPage(tx *table.Txn, bucket *ompb.BucketInfo) error {
 	if bucket.ObjectLock != nil {
 		// A version may have got its lock from the bucket's default retention, so find out who has changed the default.
@@ -146,8 +147,9 @@ func (r *releasePlanner) planPage(tx *table.Txn, bucket *ompb.BucketInfo) error 
 		} else {
 			r.addVersion(version, pastRow)
 		}
-		entries := max(len(r.replace.Versions), len(r.result.Counts))
-		isPageFull := entries >= maxReleased || r.bytes >= maxBytes
+		// Neither the raft entry with the changes nor the response may grow too large.
+		entries := max(len(r.proposal.Versions), len(r.result.Counts))
+		isPageFull := entries >= maxReleased || r.proposalBytes >= maxBytes
 		return !isPageFull
 	})
 	return nil
@@ -160,15 +162,19 @@ func (r *releasePlanner) planPage(tx *table.Txn, bucket *ompb.BucketInfo) error 
 // attacker revert to the value from before the first of them, which is 1 day.
 func (r *releasePlanner) readDefaults(tx *table.Txn, bucket *ompb.BucketInfo) {
 	var firstOfRun *ompb.SettingChange // of consecutive changes by the attacker; nil outside such a run
-	for _, change := range changesOf(tx, bucket.Id, bucketsetting.ObjectLock, 0) {
+	for _, change := range changesOf(tx, bucket.Id, bucketsetting.ObjectLock, 0 /* the whole history */) {
+		// An undo has only brought back an old value, so it is no attack, whoever has run it.
 		isByAttacker := !change.ByUndo && r.selects(change.By)
 		if !isByAttacker {
 			firstOfRun = nil
 		} else if firstOfRun == nil {
 			firstOfRun = change
 		}
+		// isNoOp needs this to tell a default that was removed from one that never existed.
 		hadDefault := change.Before.GetProperty().GetObjectLock().GetMode() != ""
-		r.defaults = append(r.defaults, defaultChange{by: change.By, hadDefault: hadDefault, attackStart: firstOfRun})
+		r.defaults = append(r.defaults, defaultChange{
+			by: change.By, hadDefault: hadDefault, firstHostileChange: firstOfRun,
+		})
 	}
 
 	// Only the locks of versions get reverted, so tell the client if the bucket still has the attacker's default.
@@ -201,10 +207,10 @@ func sameLockChanges(a, b []*ompb.LockChange) bool {
 // addReplacement adds a version to the ReplaceLocks request that is being built, with its new list of lock changes.
 // pastRow is the version's row in the bucket's history, or nil for a live version.
 func (r *releasePlanner) addReplacement(version *ompb.KeyInfo, pastRow []byte, newChanges []*ompb.LockChange) {
-	// A request that names a bucket is about live versions, and any other is about past ones. visitPage never mixes the
-	// two kinds in one page.
+	// ReplaceLocks looks for live versions if its bucket, Ref, is set, and for past versions otherwise. One Ref is
+	// enough for the whole page, because visitPage never mixes the two kinds.
 	if isLive := pastRow == nil; isLive {
-		r.replace.Ref = r.request.Ref
+		r.proposal.Ref = r.request.Ref
 	}
 
 	replacement := &ompb.ReplaceLocks_Version{
@@ -214,8 +220,8 @@ func (r *releasePlanner) addReplacement(version *ompb.KeyInfo, pastRow []byte, n
 		Found:     version.LockChanges, // the request fails if the version no longer has this list
 		Left:      newChanges,          // the list that the version is left with
 	}
-	r.replace.Versions = append(r.replace.Versions, replacement)
-	r.bytes += proto.Size(replacement)
+	r.proposal.Versions = append(r.proposal.Versions, replacement)
+	r.proposalBytes += proto.Size(replacement)
 }
 
 // withoutNoOps returns a copy of a list of lock changes, without those that have made no difference.
@@ -223,20 +229,22 @@ func (r *releasePlanner) withoutNoOps(changes []*ompb.LockChange) []*ompb.LockCh
 	return slices.DeleteFunc(slices.Clone(changes), r.isNoOp)
 }
 
-// isNoOp reports whether a lock change has made no difference to its version. It then only records that the bucket had
-// no default retention when the version was written.
+// isNoOp reports whether an entry in a version's list of lock changes is mere bookkeeping.
+//
+// An upload to a bucket without a default retention leaves an entry that locks nothing. Such an entry matters only if
+// somebody had removed the bucket's default, because the version has then missed a protection.
 func (r *releasePlanner) isNoOp(change *ompb.LockChange) bool {
-	if !foundNoDefault(change) {
-		return false
+	if isUnlockedUpload(change) {
+		lastChangeOfDefault := r.defaultChangeBehind(change)
+		wasDefaultRemoved := lastChangeOfDefault.hadDefault
+		return !wasDefaultRemoved
 	}
-	// If somebody had removed the default, the version has missed a protection, and that is a difference.
-	wasDefaultRemoved := r.defaultChangeBehind(change).hadDefault
-	return !wasDefaultRemoved
+	return false
 }
 
-// foundNoDefault reports whether a lock change records that a new version got no retention, because its bucket had no
+// isUnlockedUpload reports whether a lock change records that a new version got no retention, because its bucket had no
 // default retention.
-func foundNoDefault(change *ompb.LockChange) bool {
+func isUnlockedUpload(change *ompb.LockChange) bool {
 	return appliesBucketDefault(change) && change.Retention == nil
 }
 
@@ -265,7 +273,9 @@ func (r *releasePlanner) remainingChanges(version *ompb.KeyInfo) (remaining []*o
 			continue
 		}
 		if isAfterAttack && r.isRedundantDefault(change, remaining) {
-			continue // the bucket's default was applied only because the attacker had lifted the version's retention
+			// The attacker lifted the version's retention, and a later undo filled the gap with the bucket's default.
+			// Now that the original retention comes back, the default must not override it.
+			continue
 		}
 		// Even an honest user's upload may have got its lock from a default retention that the attacker has set.
 		remaining = append(remaining, r.withLegitimateDefault(change, version))
@@ -294,17 +304,18 @@ func appliesBucketDefault(change *ompb.LockChange) bool { return len(change.Defa
 // alone. For example, if the attacker has raised the default from 1 day to 100 years, a version that was uploaded
 // afterwards gets a lock of 1 day.
 func (r *releasePlanner) withLegitimateDefault(lock *ompb.LockChange, version *ompb.KeyInfo) *ompb.LockChange {
-	attackStart := r.defaultChangeBehind(lock).attackStart
-	if attackStart == nil {
+	firstHostileChange := r.defaultChangeBehind(lock).firstHostileChange
+	if firstHostileChange == nil {
 		return lock // the lock does not come from a default of the attacker
 	}
 
-	legitimateDefault := attackStart.Before.GetProperty().GetObjectLock()
+	legitimateDefault := firstHostileChange.Before.GetProperty().GetObjectLock()
 	return &ompb.LockChange{
 		By:        lock.By,
 		Retention: legitimateDefault.RetentionFrom(version.ModifiedNs),
-		// DefaultAt says when the default was read. Backdate it, so that the lock is no longer traced to the attacker.
-		DefaultAt: attackStart.By.Position,
+		// A lock is attributed to the last change of the default strictly before the log position DefaultAt. With this
+		// position, that is the legitimate change.
+		DefaultAt: firstHostileChange.By.Position,
 	}
 }
 
@@ -328,7 +339,7 @@ func (r *releasePlanner) authorsOf(version *ompb.KeyInfo) (authors []*ompb.Autho
 	investigatesAttack := r.request.SinceNs != 0 // the request says when the attack began
 	for _, change := range version.LockChanges {
 		// An upload to a bucket without a default retention leaves an entry too, but its author has locked nothing.
-		if !foundNoDefault(change) {
+		if !isUnlockedUpload(change) {
 			authors = append(authors, change.By)
 		}
 
@@ -351,13 +362,14 @@ func (r *releasePlanner) authorOfDefault(change *ompb.LockChange) *ompb.Author {
 	return r.defaultChangeBehind(change).by
 }
 
-// countByAuthor adds a version to the response's tally of each access key that has recently changed its locks.
+// countByAuthor finds the access keys that have recently changed a version's locks, and counts the version once for
+// each key in the response. pastRow is the version's row in the bucket's history, or nil for a live version.
 func (r *releasePlanner) countByAuthor(version *ompb.KeyInfo, pastRow []byte) {
 	type identity struct{ user, accessKey string }
 	counted := map[identity]bool{}
 	for _, author := range r.authorsOf(version) {
 		if !r.isRecent(author) {
-			continue // a release would not revert this change
+			continue // the change is outside the period that can be reverted
 		}
 		who := identity{userOf(author), author.AccessKey}
 		if counted[who] {
@@ -365,7 +377,7 @@ func (r *releasePlanner) countByAuthor(version *ompb.KeyInfo, pastRow []byte) {
 		}
 		counted[who] = true
 
-		count := countOf(version, pastRow) // one live version, or one past version if it has a row in the history
+		count := countOf(version, pastRow)
 		count.User = who.user
 		count.AccessKey = who.accessKey
 		r.result.Add(count)

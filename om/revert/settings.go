@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	maxUsers     = 100 // in a response
-	usersOfAStep = 5
+	maxUsers        = 100 // in a response
+	maxUsersPerStep = 5
 )
 
 // settingsPlan is what an undo does to the settings of a bucket.
@@ -33,21 +33,21 @@ type settingsPlan struct {
 // step gives one setting an earlier value.
 type step struct {
 	*ompb.SettingsUndo_Step
-	current, earlier *ompb.Setting
+	current, toRestore *ompb.Setting
 }
 
 // isSkipped reports whether the step is not carried out, and only tells the user why the setting stays as it is.
 func (s step) isSkipped() bool { return s.Stays != "" }
 
 func (s step) suspendsVersioning() bool {
-	return s.Setting == bucketsetting.Versioning && s.earlier.GetProperty().GetVersioning() != "Enabled"
+	return s.Setting == bucketsetting.Versioning && s.toRestore.GetProperty().GetVersioning() != "Enabled"
 }
 
 // returnsToDefaultOfOneCopy reports whether the step would take a bucket back to a single copy that nobody had chosen.
 // Such a bucket was created while one copy was the default, and got its redundancy when the store grew.
 func (s step) returnsToDefaultOfOneCopy() bool {
 	current := s.current.GetProperty().GetReplicationConfig()
-	earlier := s.earlier.GetProperty().GetReplicationConfig()
+	earlier := s.toRestore.GetProperty().GetReplicationConfig()
 	wasChosen := earlier.GetScheme() == ompb.SchemeNone // how an explicit choice of one copy is stored
 	hadOneCopyByDefault := earlier.GetReplication() == ompb.ReplicationOne && !wasChosen
 	return hadOneCopyByDefault && current.GetReplication() != ompb.ReplicationOne
@@ -59,8 +59,8 @@ func (s step) returnsToDefaultOfOneCopy() bool {
 // It returns the steps that replace s in the plan.
 func (s step) stepsThatKeepAccessBlocked() []step {
 	present := s.current.GetProperty().GetPublicAccessBlock()
-	earlier := cmp.Or(s.earlier.GetProperty().GetPublicAccessBlock(), &ompb.PublicAccessBlock{})
-	union := unionOfBlocks(present, earlier)
+	earlier := cmp.Or(s.toRestore.GetProperty().GetPublicAccessBlock(), &ompb.PublicAccessBlock{})
+	union := unionOfBlocks(present, earlier) // the earlier block, plus every switch that is on now
 	if turnsNothingOff := proto.Equal(union, earlier); turnsNothingOff {
 		return []step{s}
 	}
@@ -72,8 +72,9 @@ func (s step) stepsThatKeepAccessBlocked() []step {
 		return []step{notice}
 	}
 
+	// The undo would turn some switches on and others off. Make it restore the union, which only turns switches on.
 	property := &ompb.SetBucket{Change: &ompb.SetBucket_PublicAccessBlock{PublicAccessBlock: union}}
-	s.earlier = &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
+	s.toRestore = &ompb.Setting{Value: &ompb.Setting_Property{Property: property}}
 	return []step{s, notice}
 }
 
@@ -126,7 +127,7 @@ func (s *Service) carryOutPlan(ctx context.Context, req *ompb.Request, plan *set
 		}
 
 		// An old policy may refer to a former name of the bucket, and would then protect nothing.
-		err := checkPolicyName(plan.bucket, step.earlier)
+		err := checkPolicyName(plan.bucket, step.toRestore)
 		if err == nil && !plan.request.DryRun {
 			err = s.carryOut(ctx, req, step)
 			auditRecord(s.Log, req, "UndoSettings", plan.request.Ref).Str("setting", step.Setting).Err(err).Msg("audit")
@@ -154,7 +155,7 @@ func (p *settingsPlan) planOneSetting(tx *table.Txn, bucket *ompb.BucketInfo) er
 	p.planned = []step{{
 		SettingsUndo_Step: &ompb.SettingsUndo_Step{Setting: name},
 		current:           state.Setting(tx, bucket, name),
-		earlier:           earlier,
+		toRestore:         earlier,
 	}}
 	return nil
 }
@@ -183,9 +184,9 @@ func (p *settingsPlan) addDifferences(tx *table.Txn, bucket *ompb.BucketInfo) er
 func (p *settingsPlan) addUsers(tx *table.Txn, b *ompb.BucketInfo) error {
 	users := map[string]*ompb.SettingsUndo_User{}
 	for _, name := range bucketsetting.Names() {
-		for _, change := range changesOf(tx, b.Id, name, 0) {
+		for _, change := range changesOf(tx, b.Id, name, 0 /* the whole history */) {
 			if change.ByUndo {
-				continue
+				continue // an undo has only brought back an old value
 			}
 			change.By.User = userOf(change.By) // gives an anonymous author a name
 			u := users[change.By.User]
@@ -200,6 +201,7 @@ func (p *settingsPlan) addUsers(tx *table.Txn, b *ompb.BucketInfo) error {
 			u.Settings = slices.Compact(append(u.Settings, name))
 		}
 	}
+	// Position is the raft index, refined to order the changes within one raft entry.
 	p.Users = slices.SortedFunc(maps.Values(users), func(a, b *ompb.SettingsUndo_User) int {
 		return bytes.Compare(a.First.Position, b.First.Position)
 	})
@@ -218,7 +220,7 @@ func (p *settingsPlan) planAllSettings(tx *table.Txn, bucket *ompb.BucketInfo) e
 	var last []step
 	for _, name := range bucketsetting.Names() {
 		undo := p.stepFor(tx, name)
-		if undo.earlier == nil || proto.Equal(undo.current, undo.earlier) {
+		if undo.toRestore == nil || proto.Equal(undo.current, undo.toRestore) {
 			continue // the setting has not changed, or has changed back
 		}
 		switch {
@@ -282,7 +284,7 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 	if changes.first == nil {
 		return undo
 	}
-	undo.earlier = changes.first.Before
+	undo.toRestore = changes.first.Before
 	undo.ChangedNs = changes.first.By.DateNs
 	undo.Users = changes.users
 
@@ -290,7 +292,7 @@ func (p *settingsPlan) stepFor(tx *table.Txn, name string) step {
 		undo.Stays = reason
 		return undo
 	}
-	if !p.request.Exact { // only the flag --exact may turn off these protections
+	if !p.request.Exact { // only the flag --exact may turn off object lock or versioning
 		return p.keepLockAndVersioningOn(undo)
 	}
 	return undo
@@ -304,7 +306,8 @@ type changeSeries struct {
 	hasUnselectedChange bool                // after first, a user has made a change that those flags do not select
 }
 
-// add extends the series with the next change. isSelected says whether the request asks to revert that change.
+// add includes one more change in this summary of a setting's consecutive changes. Changes must be added oldest first.
+// isSelected says whether the undo request asks to revert the change.
 func (s *changeSeries) add(change *ompb.SettingChange, isSelected bool) {
 	switch {
 	case s.first.GetBefore() == nil:
@@ -318,7 +321,7 @@ func (s *changeSeries) add(change *ompb.SettingChange, isSelected bool) {
 	}
 
 	s.hasSelectedChange = s.hasSelectedChange || isSelected
-	s.users = addName(s.users, userOf(change.By), usersOfAStep)
+	s.users = addName(s.users, userOf(change.By), maxUsersPerStep)
 }
 
 // changesToUndo returns the changes that reverting a setting would wipe out: the first change that the flags --by and
@@ -351,15 +354,16 @@ func (p *settingsPlan) selects(change *ompb.SettingChange) bool {
 	return matchesUser && change.By.Index() <= p.until
 }
 
-// keepLockAndVersioningOn restricts the undo of a setting, so that it turns off neither object lock nor versioning.
+// keepLockAndVersioningOn restricts the undo of a setting, so that it turns off neither object lock nor versioning. It
+// is called unless the user has passed the flag --exact.
 func (p *settingsPlan) keepLockAndVersioningOn(undo step) step {
-	turnsOffLock := undo.earlier.GetProperty().GetNoObjectLock()
+	turnsOffLock := undo.toRestore.GetProperty().GetNoObjectLock()
 	hasDefaultRetention := p.bucket.ObjectLock.GetMode() != ""
 
 	switch {
 	case turnsOffLock && hasDefaultRetention:
 		// Come as close as possible: object lock stays on, but new objects are no longer locked by default.
-		undo.earlier = &ompb.Setting{Value: &ompb.Setting_Property{Property: lockWithoutDefaultRetention()}}
+		undo.toRestore = &ompb.Setting{Value: &ompb.Setting_Property{Property: lockWithoutDefaultRetention()}}
 	case turnsOffLock || undo.suspendsVersioning():
 		undo.Stays = "only --exact turns it off" // the step is skipped, and the user sees this reason
 	}
@@ -370,19 +374,20 @@ func (p *settingsPlan) keepLockAndVersioningOn(undo step) step {
 // user sees the text next to the setting's name.
 func (p *settingsPlan) reasonNotToRevert(undo step, changes changeSeries) string {
 	atNs := p.request.At.GetTimeNs() // 0 if the request names a snapshot or a raft index
-	areACLsOff := undo.current.GetProperty().GetObjectOwnership() == "BucketOwnerEnforced"
+	// This value of the ownership setting disables ACLs. For any other setting, the getter returns "".
+	turnsACLsOn := undo.current.GetProperty().GetObjectOwnership() == "BucketOwnerEnforced"
 	switch {
 	case atNs != 0 && atNs < p.bucket.CreatedNs:
 		return "the bucket did not exist at that point in time"
-	case undo.suspendsVersioning() && p.bucket.Versioning == "Suspended":
+	case undo.suspendsVersioning() && p.bucket.Versioning == "Suspended": // S3 has no way back to "never enabled"
 		return "it is suspended, and cannot be turned off entirely"
-	case undo.returnsToDefaultOfOneCopy():
+	case undo.returnsToDefaultOfOneCopy(): // the bucket would lose its redundancy, which nobody has asked for
 		return `the earlier default was one copy, which only "ozone sh bucket set-replication-config" brings back`
 	case !changes.hasSelectedChange: // all were made by other users than --by, or after --until
 		return "only an undo without --by and --until reverts it"
 	case changes.hasUnselectedChange: // the first change is to be reverted, but a later one is to be kept
 		return "it was changed again, so only an undo without --by and --until reverts it"
-	case areACLsOff: // old ACLs could make objects public
+	case turnsACLsOn: // old ACLs could make objects public
 		return `an undo does not turn ACLs on again; "aws s3api put-bucket-ownership-controls" does that`
 	}
 	return ""

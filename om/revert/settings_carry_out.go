@@ -19,7 +19,7 @@ import (
 // that sets it, so in most cases only the bucket has to be filled in.
 func (s *Service) carryOut(ctx context.Context, req *ompb.Request, step step) error {
 	ref := req.GetUndoSettings().Ref
-	switch to := step.earlier.Value.(type) {
+	switch to := step.toRestore.Value.(type) {
 	case *ompb.Setting_Quota:
 		to.Quota.Of = &ompb.UsageScope{Scope: &ompb.UsageScope_Bucket{Bucket: ref}}
 		return s.proposeFor(ctx, req, to.Quota)
@@ -29,12 +29,13 @@ func (s *Service) carryOut(ctx context.Context, req *ompb.Request, step step) er
 		return s.restoreTargets(ctx, req, step.current.GetTargets().Targets, to.Targets.Targets)
 	}
 
-	setBucket := step.earlier.GetProperty()
+	// All other settings are properties of the bucket, and are stored as SetBucket requests.
+	setBucket := step.toRestore.GetProperty()
 	setBucket.Ref = ref
 	if step.suspendsVersioning() { // versioning cannot return to "never enabled"
 		setBucket.Change = &ompb.SetBucket_Versioning{Versioning: "Suspended"}
 	}
-	if setBucket.GetNoObjectLock() {
+	if setBucket.GetNoObjectLock() { // allowed only after a search has found no locked version
 		return s.turnOffObjectLock(ctx, req, setBucket)
 	}
 	return s.proposeFor(ctx, req, setBucket)

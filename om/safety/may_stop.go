@@ -133,10 +133,9 @@ func (x *index) leavesOneMachine(s Service, stopped []int) bool {
 
 // needWithout returns how many usable servers a service would require after some servers have stopped.
 //
-// The number varies only for uploads, where it follows the block allocator (leastNodes). An upload normally writes to
-// service.Wanted datanodes. If fewer are running, it settles for those, down to a minimum of service.Need. But lack of
-// space is no excuse: with three replicas wanted and three datanodes running, it requires all three, even if one is
-// full.
+// The number varies only for uploads. An upload normally writes to service.Wanted datanodes. If fewer are running, it
+// settles for those, down to a minimum of service.Need. A full datanode still counts as running: with three replicas
+// wanted and three datanodes running, an upload requires all three, and fails if one is full.
 func (x *index) needWithout(service Service, stopped []int) int {
 	runningWithSpace := x.goodCopiesWithout(service.Group, stopped)
 
@@ -148,7 +147,7 @@ func (x *index) needWithout(service Service, stopped []int) int {
 	}
 
 	running := runningWithSpace + runningButFull
-	return max(service.Need, min(service.Wanted, running))
+	return max(service.Need, min(service.Wanted, running)) // must agree with leastNodes in the block allocator
 }
 
 // fallsShortWithout reports whether stopping some servers takes a copy away from a group, and leaves it fewer good

@@ -47,22 +47,24 @@ func (x *index) backupLostWith(stopped []int) (lost []int) {
 		if server.Kind != Backup {
 			continue
 		}
-		if isDiskStopped[x.diskOf[i]] || mayBeOnAnyDisk(server) {
+		if isDiskStopped[x.diskOf[i]] || hasUnknownLocation(server) {
 			lost = append(lost, i)
 		}
 	}
 	return lost
 }
 
-// mayBeOnAnyDisk reports whether om does not know where a backup is stored. om learns that only from the gateway that
-// serves the backup.
-func mayBeOnAnyDisk(backup Server) bool {
-	if hasKnownFolder := backup.Disks != nil; hasKnownFolder {
-		return false
+// hasUnknownLocation reports whether om has yet to learn where a backup is stored. Only the gateway that serves the
+// backup can tell. The census lists a backup as a Server, whose condition is Good while a gateway serves it.
+func hasUnknownLocation(backup Server) bool {
+	switch {
+	case backup.Disks != nil:
+		return false // the gateway has named a folder
+	case backup.Condition == Good:
+		return false // the gateway has named no folder, so the backup is in a bucket
+	default:
+		return true
 	}
-	// If a gateway serves the backup and names no folder, the backup is in a bucket.
-	isServed := backup.Condition == Good
-	return !isServed
 }
 
 func (x *index) where(matches func(Server) bool) (servers []int) {

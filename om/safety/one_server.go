@@ -40,8 +40,10 @@ type representedDisk struct {
 }
 
 // treatOMAsStateless records that the loss of the store's only om causes an outage, but destroys nothing, because om's
-// tables can be rebuilt from the journal. It must be called while c.Metadata still lists om as the holder.
+// tables can be rebuilt from the journal.
 func (c *Census) treatOMAsStateless() {
+	// c.Metadata is the group of servers that hold the metadata. At this point that is just om. The caller replaces it
+	// with the journal's disks afterwards.
 	onlyOM := c.Metadata
 	c.Services = append(c.Services, Service{Group: onlyOM, Outage: "This store has only one server."})
 
@@ -83,8 +85,10 @@ func diskQuorum(disks []representedDisk) Service {
 	}
 }
 
-// addDisk enters a disk into the census, which lists only servers. It relabels the disk's datanodes as that disk, and
-// returns the id of the server by which to refer to the disk.
+// addDisk enters a disk into the census, and returns the id of the server that represents the disk.
+//
+// A census lists only servers, but the operator of a single-machine store thinks in disks. So the datanode that runs on
+// the disk stands in for it, and appears in reports under the disk's name.
 func (c *Census) addDisk(disk MemberDisk) (serverID string) {
 	// The disk's datanode may not have started yet, or om may have forgotten it. A placeholder then takes its role.
 	placeholder := Server{ID: disk.ID, Kind: Datanode, Condition: Unconfirmed}

@@ -126,9 +126,8 @@ func (s *Service) plainSecret(ctx context.Context, name string, alsoInactive boo
 	}}}, nil
 }
 
-// SealAccessKeys returns a ChangeIAM request in which the secrets of new access keys are encrypted. In
-// open mode they are removed: gateways accept any secret then. The additional data of the
-// encryption is the id of the access key.
+// SealAccessKeys returns a copy of a ChangeIAM request in which the secrets of new access keys are encrypted. Each
+// secret is bound to the id of its access key, and cannot be decrypted under another id.
 func (s *Service) SealAccessKeys(req *ompb.Request) (*ompb.Request, error) {
 	req = proto.CloneOf(req)
 	for _, d := range req.GetChangeIam().Documents {
@@ -137,11 +136,12 @@ func (s *Service) SealAccessKeys(req *ompb.Request) (*ompb.Request, error) {
 				return nil, ozerr.New(ozerr.PermissionDenied, "only the metadata server itself sets sealed secrets")
 			}
 			if k.Secret == "" {
-				continue
+				continue // the request sets no new secret for this key
 			}
 			if err := checkSecret(k.Secret); err != nil {
 				return nil, err
 			}
+			// A store in open mode has no cipher. Its gateways accept any secret, so the secret is simply dropped.
 			if s.Sealer.aead != nil {
 				k.SealedSecret = s.Sealer.Seal(k.Id, k.Secret)
 			}

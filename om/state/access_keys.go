@@ -19,7 +19,7 @@ type AccessKey struct {
 // an access key in a user's document. An inactive key is found only if alsoInactive is set.
 func FindAccessKey(tx *table.Txn, id string, alsoInactive bool) AccessKey {
 	if u := table.Users.Get(tx, []byte(id)); u != nil {
-		version := table.IAM.Get(tx, []byte(userDocument+id)).GetVersion()
+		version := table.IAM.Get(tx, []byte(userDocumentPrefix+id)).GetVersion()
 		return AccessKey{User: id, Sealed: u.SealedSecret, Version: version}
 	}
 	d, k := iamAccessKey(tx, id)
@@ -29,7 +29,7 @@ func FindAccessKey(tx *table.Txn, id string, alsoInactive bool) AccessKey {
 	if k.Inactive && !alsoInactive {
 		return AccessKey{}
 	}
-	return AccessKey{User: strings.TrimPrefix(d.Name, userDocument), Sealed: k.SealedSecret, Version: d.Version}
+	return AccessKey{User: strings.TrimPrefix(d.Name, userDocumentPrefix), Sealed: k.SealedSecret, Version: d.Version}
 }
 
 // Secrets returns the encrypted secrets of all access keys, by their ids.
@@ -40,7 +40,7 @@ func Secrets(tx *table.Txn) iter.Seq2[string, []byte] {
 				return
 			}
 		}
-		for _, d := range table.IAM.Scan(tx, []byte(userDocument), nil) {
+		for _, d := range table.IAM.Scan(tx, []byte(userDocumentPrefix), nil) {
 			for _, k := range d.Keys {
 				if len(k.SealedSecret) > 0 && !yield(k.Id, k.SealedSecret) {
 					return
@@ -52,7 +52,7 @@ func Secrets(tx *table.Txn) iter.Seq2[string, []byte] {
 
 // iamAccessKey returns the access key with that id and the document that contains it, nil if there is none.
 func iamAccessKey(tx *table.Txn, id string) (*ompb.IAMDocument, *ompb.AccessKey) {
-	name, ok := table.UserNames.Get(tx, []byte(byAccessKey+id))
+	name, ok := table.UserNames.Get(tx, []byte(accessKeyPrefix+id))
 	if !ok {
 		return nil, nil
 	}

@@ -93,7 +93,7 @@ func checkAppend(b *ompb.BucketInfo, k *ompb.KeyInfo, r *ompb.CommitKey) error {
 	case r.Size == 0:
 		return ozerr.New(ozerr.InvalidRequest, "Request body cannot be empty when 'write offset' is specified.")
 	case k == nil:
-		return nil
+		return nil // the append creates the object, and the remaining cases concern only an existing one
 	case size+r.Size < size || size+r.Size > maxCipherSize: // the first test catches an overflow
 		return ozerr.New(ozerr.InvalidRequest, "the key would have too many bytes")
 	case setsMetadata, setsLock, r.Acl != nil:
@@ -197,10 +197,10 @@ func withoutAppends(object *ompb.KeyInfo, asOf uint64) *ompb.KeyInfo {
 func restoreAttributesBeforeAppend(object *ompb.KeyInfo, before *ompb.BeforeAppend) {
 	object.ModifiedNs = before.ModifiedNs
 	object.Etag = before.Etag
-	object.Origin = before.Origin
+	object.Origin = before.Origin // the id of the content
 
-	// Generation is the raft index of the object's last write. If the object was renamed or restored after the append,
-	// that step remains its last write. AddedIndex is the raft index of that step.
+	// Generation, the raft index of the last write, goes back too. But it must not go back beyond AddedIndex, at which
+	// the object arrived under its key: the object may have been renamed or restored after the append.
 	object.Generation = max(before.Generation, object.AddedIndex)
 
 	// Appends caches a running hash that includes the appended parts. The next append computes it anew.

@@ -31,8 +31,8 @@ func (c *call) latestNow() int64   { return cmp.Or(c.req.LatestNs, c.req.TimeNs)
 func (c *call) actor() string { return cmp.Or(c.req.Actor, c.req.User) }
 
 // Apply executes one request from the raft entry at index, and returns the response for its sender. An entry is a
-// batch, so Apply may be called several times with the same index. Keys in responses to changes have no blocks and
-// parts.
+// batch, so Apply may be called several times with the same index. If the response describes an object, it leaves out
+// the object's lists of blocks and parts.
 //
 // Errors of the request are in the response. Errors of the storage are in tx.Err: the transaction then cannot commit,
 // and this om must stop.

@@ -52,7 +52,7 @@ func (m *machine) empty(excluded Excluded) {
 
 func TestExcludedBucketIsEmptiedPageByPage(t *testing.T) {
 	m := testMachine(t)
-	for i := range uint64(dropPage + 1) {
+	for i := range uint64(dropPageSize + 1) {
 		m.must(commit("bkt", fmt.Sprint(i), nil, block(i+1, 1)))
 	}
 	tx, end := m.view()

@@ -79,6 +79,8 @@ func (c *call) putBucket(b *ompb.BucketInfo) {
 	table.Buckets.Put(c.tx, table.BucketKey(b.Volume, b.Name), b)
 }
 
+// createBucket creates a bucket. r.S3 says that the request has come through the S3 API. A bucket that is created in
+// another way becomes visible to S3 clients too, provided that its name is available there.
 func (c *call) createBucket(r *ompb.CreateBucket) (*ompb.Response, error) {
 	if err := c.checkCreateBucket(r); err != nil {
 		return nil, err
@@ -110,7 +112,7 @@ func (c *call) createBucket(r *ompb.CreateBucket) (*ompb.Response, error) {
 		c.putDocument(b, d)
 	}
 	c.addBucket(v, b)
-	c.noteCreator(b)
+	c.recordCreatingAccessKey(b) // in case the key turns out to be stolen
 	return bucketResponse(b), nil
 }
 

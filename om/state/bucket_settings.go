@@ -25,6 +25,7 @@ func (c *call) setBucket(b *ompb.BucketInfo, r *ompb.SetBucket) (*ompb.Response,
 func (c *call) changeBucket(b *ompb.BucketInfo, r *ompb.SetBucket) error {
 	switch change := r.Change.(type) {
 	case *ompb.SetBucket_Versioning:
+		// While a fork (a clone of a bucket) is still being copied, om relies on each key having a single version.
 		if err := checkForkComplete(b); err != nil {
 			return err
 		}

@@ -33,8 +33,9 @@ func (c *call) snapshot(b *ompb.BucketInfo, name string) (*ompb.SnapshotInfo, er
 func (c *call) checkSnapshotName(b *ompb.BucketInfo, name string) error {
 	const alphanumeric = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 	validLength := name != "" && len(name) <= maxSnapshotName
-	startsAlphanumeric := strings.IndexAny(name, alphanumeric) == 0
-	validCharacters := startsAlphanumeric && strings.Trim(name, alphanumeric+"._-") == ""
+	isForbidden := func(char rune) bool { return !strings.ContainsRune(alphanumeric+"._-", char) }
+	startsAlphanumeric := name != "" && strings.Contains(alphanumeric, name[:1])
+	validCharacters := startsAlphanumeric && !strings.ContainsFunc(name, isForbidden)
 	if !validLength || !validCharacters {
 		return ozerr.New(ozerr.InvalidArgument,
 			`invalid snapshot name %.80q: use up to 63 letters and digits, and ".", "_" or "-" after the first`, name)
@@ -56,7 +57,8 @@ func (c *call) createSnapshot(b *ompb.BucketInfo, r *ompb.CreateSnapshot) (*ompb
 		return nil, err
 	}
 	s.Index = index
-	// Objects in ".snapshot/NAME/" would hide the snapshot. A scheduled snapshot is taken anyway: its name is reserved.
+	// Clients browse the snapshot under ".snapshot/NAME/", so real objects in that folder would hide it. A scheduled
+	// snapshot is exempt, because the folders with such names are reserved for the schedule.
 	if err := c.checkFolderEmpty(b, s.Name); err != nil && s.Schedule == "" {
 		return nil, err
 	}
@@ -112,7 +114,7 @@ func (c *call) deleteSnapshot(bucket *ompb.BucketInfo, r *ompb.DeleteSnapshot) (
 }
 
 // scheduleSnapshotDeletion gives a snapshot an expiry, at which the leader deletes it. The grace period is the bucket's
-// undo window, but at least a day (Guarded). Deleting the snapshot again does not postpone the expiry.
+// undo window, but at least a day. Deleting the snapshot again does not postpone the expiry.
 func (c *call) scheduleSnapshotDeletion(bucket *ompb.BucketInfo, snapshot *ompb.SnapshotInfo) (*ompb.Response, error) {
 	isFirstDeletion := snapshot.ExpiresNs == 0
 	if isFirstDeletion && c.recordsAuthors() { // a cluster records authors only once all its servers are upgraded
@@ -120,8 +122,13 @@ func (c *call) scheduleSnapshotDeletion(bucket *ompb.BucketInfo, snapshot *ompb.
 	}
 
 	undoWindow := Window(c.clusterHistory(), c.history(bucket))
-	gracePeriod := max(undoWindow, Guarded)
-	expiresNs := cmp.Or(snapshot.ExpiresNs, c.latestNow()+int64(gracePeriod))
+	const oneDay = Guarded
+	gracePeriod := max(undoWindow, oneDay)
+	expiresNs := snapshot.ExpiresNs
+	if isFirstDeletion {
+		// Start from the upper bound of the uncertain clock, so that the grace period is never too short.
+		expiresNs = c.latestNow() + int64(gracePeriod)
+	}
 	return c.putSnapshot(bucket, snapshot, expiresNs)
 }
 

@@ -64,12 +64,14 @@ func (c *call) change(bucket *ompb.BucketInfo, why cause, edits ...edit) error {
 	return nil
 }
 
-// prepareEdit does every part of an edit that can fail, so that commitEdit cannot. It checks locks and conflicts, and
-// reserves the edit's share of the block updates that one raft entry may make. Clients see no change yet.
+// prepareEdit does every part of an edit that can fail, so that commitEdit cannot. Clients see no change yet.
+//
+// It checks object locks and conflicts with existing versions. Also, one raft entry may update the references of only
+// a limited number of blocks, so prepareEdit reserves the edit's share of that limit.
 func (c *call) prepareEdit(bucket *ompb.BucketInfo, why cause, edit *edit) error {
 	key := edit.key()
-	// A fork is a clone of a bucket whose objects are copied lazily. Clients of the fork already see the object that is
-	// being copied, so there is nothing to check.
+	// A fork is a clone of a bucket whose objects are copied lazily. If this edit is itself such a lazy copy, there is
+	// nothing to check, because clients of the fork already see the object.
 	if why.copiesToFork {
 		return c.reserveBlockUpdatesForKey(key, len(edit.new.Blocks))
 	}
@@ -77,7 +79,7 @@ func (c *call) prepareEdit(bucket *ompb.BucketInfo, why cause, edit *edit) error
 	if err := cmp.Or(checkKey(key), c.checkLocks(why, edit)); err != nil {
 		return err
 	}
-	// If the bucket is a fork that has not copied this key yet, copy it now, so that there is a row to edit.
+	// Any other edit in a fork needs a row to work on, so make the lazy copy of the key now if it is still pending.
 	if err := c.inherit(bucket, key); err != nil {
 		return err
 	}
@@ -134,8 +136,8 @@ func (c *call) checkNoCollision(bucket *ompb.BucketInfo, edit *edit) error {
 			versionName(existing))
 	}
 
-	// A brand-new version has no serial number yet, and will get a unique order. A version that an undo restores brings
-	// both along.
+	// A brand-new version will get a unique order later. But a version that an undo restores keeps its old order,
+	// which may be taken. Only a restored version has a serial number at this point.
 	if isRestored := edit.new.Serial != 0; isRestored {
 		if existing := c.findByOrder(bucket, edit.key(), orderOf(edit.new)); existing != nil {
 			return collision(existing)
@@ -156,7 +158,7 @@ func (c *call) checkNoCollision(bucket *ompb.BucketInfo, edit *edit) error {
 
 // countBlockUpdates estimates how many blocks gain or lose a reference through an edit.
 func (c *call) countBlockUpdates(bucket *ompb.BucketInfo, edit *edit) int {
-	if edit.inPlace() {
+	if edit.inPlace() { // the version stays, and gets either new attributes or appended blocks
 		if c.snapshotsLoseTags(bucket, edit) {
 			// The edit changes the tags of a version that a snapshot shows. The snapshot gets a copy of the version
 			// with the old tags, and that copy refers to every block.
@@ -195,7 +197,8 @@ func (c *call) commitEdit(bucket *ompb.BucketInfo, why cause, edit *edit) {
 	}
 	c.countUsage(bucket, edit.growth())
 
-	// A change from another store is not replicated further, but queueEdit keeps a count of such skipped changes.
+	// Queue the edit for replication to other stores. An edit that has itself come from another store is never
+	// forwarded. queueEdit must see it all the same, to count the versions that each target is missing as a result.
 	if why.replicates || why.isFromOtherStore() {
 		wasNewest := edit.old.SameVersion(newest)
 		c.queueEdit(bucket, why, edit, wasNewest)
@@ -243,7 +246,7 @@ func (c *call) assignServerFields(bucket *ompb.BucketInfo, why cause, edit *edit
 
 	// Record who has written the version and who has locked it, so that this user's changes can be undone.
 	c.markCurrent(why, version)
-	version.AddedBy = "" // defaults to the user that markCurrent has just recorded
+	version.AddedBy = "" // empty means "the same user that markCurrent has just recorded"
 	c.recordInitialLocks(bucket, version, edit.uploadCreator)
 
 	// Give the version a serial number, a position among the versions of its key, and an id that is made of both.
@@ -271,7 +274,7 @@ func (c *call) assignIdentityAndAge(version *ompb.KeyInfo) {
 	}
 	if version.WrittenIndex == 0 { // the age decides how long the bucket's history protects the content
 		version.WrittenIndex = c.index
-		version.WrittenNs = c.latestNow()
+		version.WrittenNs = c.latestNow() // the upper bound of the uncertain clock
 	}
 }
 

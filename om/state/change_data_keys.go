@@ -14,26 +14,29 @@ import (
 // MaxReplacements is the largest number of data keys or secrets that one request replaces.
 const MaxReplacements = 256
 
-// replaceDataKeys stores data keys that were wrapped again with another encryption key. It skips rows that are gone, or
-// that no longer have the old wrapped key.
+// replaceDataKeys stores data keys that were wrapped again with another encryption key. Each replacement names the row
+// of an upload or of a version. If that row is gone, or no longer has the old wrapped key, replaceDataKey returns false
+// and the row is skipped.
 func (c *call) replaceDataKeys(r *ompb.ReplaceDataKeys) (*ompb.Response, error) {
 	if err := checkReplacements(r.Replacements); err != nil {
 		return nil, err
 	}
-	versions := []table.KeyTable{ompb.InKeys: table.Keys, ompb.InVersions: table.Versions, ompb.InPast: table.Past}
-	for _, key := range r.Replacements {
-		row := key.Position.Row
-		if key.Position.Table == ompb.InUploads {
-			u := table.Uploads.Get(c.tx, row)
-			if replaceDataKey(u.GetEncryption(), key) {
-				table.Uploads.Put(c.tx, row, u)
+	tableByID := []table.KeyTable{ompb.InKeys: table.Keys, ompb.InVersions: table.Versions, ompb.InPast: table.Past}
+	for _, replacement := range r.Replacements {
+		row := replacement.Position.Row
+		if replacement.Position.Table == ompb.InUploads {
+			upload := table.Uploads.Get(c.tx, row)
+			if replaceDataKey(upload.GetEncryption(), replacement) {
+				table.Uploads.Put(c.tx, row, upload)
 			}
 			continue
 		}
-		rows := versions[key.Position.Table]
-		v := rows.Brief(c.tx, row)
-		if replaceDataKey(v.GetEncryption(), key) {
-			rows.Change(c.tx, row, v)
+
+		// Brief and Change are like Get and Put, but leave a version's long lists of blocks and parts alone.
+		versionTable := tableByID[replacement.Position.Table]
+		version := versionTable.Brief(c.tx, row)
+		if replaceDataKey(version.GetEncryption(), replacement) {
+			versionTable.Change(c.tx, row, version)
 		}
 	}
 	return nil, nil

@@ -25,8 +25,9 @@ func (c *call) writeVersions(bucket *ompb.BucketInfo, why cause, edit *edit, new
 		c.removeVersion(bucket, why, edit.old, edit.new)
 	}
 
-	// The newest version of a key is stored differently from the others, so the rest depends on which is now on top.
-	newestWasRemoved := edit.old.SameVersion(newest)
+	// The newest version of a key has a special role. An object is stored as the key's current version, and a delete
+	// marker is listed in an index. If another version gets on top, the former newest version must give up that role.
+	newestWasRemoved := edit.old.SameVersion(newest) // false if either is nil
 	switch {
 	case edit.addsVersionAbove(newest): // as in an ordinary PUT
 		c.unindexNewestMarker(bucket, newest)
@@ -137,7 +138,7 @@ func (c *call) moveToCurrentTable(bucket *ompb.BucketInfo, why cause, version *o
 	table.Versions.Move(c.tx, versionRow(bucket, version.Key, orderOf(version)), table.Keys, currentRow)
 
 	// Record in the row who has made the version current and when. The caller's copy is only partly decoded, so writing
-	// that back would lose fields.
+	// that back would lose fields. Brief reads every field of the row that Change rewrites.
 	stored := table.Keys.Brief(c.tx, currentRow)
 	if stored == nil { // a storage error, which fails the transaction
 		return
@@ -200,12 +201,12 @@ func (c *call) writeInPlace(bucket *ompb.BucketInfo, edit *edit) {
 func (c *call) writeAppend(bucket *ompb.BucketInfo, edit *edit) {
 	versionTable, row := rowOf(bucket, edit.old)
 
-	// The content changes. Conditional requests detect that by the Generation, and undos by the Origin, so both get new
-	// values.
+	// The content changes, so two fields need new values. Generation is what conditional requests compare. Origin is
+	// the id by which an undo recognizes the content. It starts as the version's serial number, hence the sequence.
 	edit.new.Generation = c.index
 	edit.new.Origin = c.nextIDs("version", 1)
 
-	c.addReference(referenceOf(bucket, edit.new), edit.appended.Blocks)
+	c.addReference(referenceOf(bucket, edit.new), edit.appended.Blocks) // keeps the new blocks from being freed
 	versionTable.Extend(c.tx, c.index, row, edit.new, edit.appended)
 }
 
@@ -218,8 +219,8 @@ func (c *call) writeAttributes(bucket *ompb.BucketInfo, edit *edit) {
 		edit.new.RelabelledIndex = c.index
 	}
 
-	// A snapshot must keep showing the old tags. So the history gets a copy with the old tags, which covers the time up
-	// to now, and the version itself covers the time from now on.
+	// A snapshot must keep showing the old tags. So record the change like an overwrite: a copy with the old tags
+	// enters the history as removed now, and the retagged version counts as current from now on.
 	if c.snapshotsLoseTags(bucket, edit) {
 		c.addPastCopy(bucket, edit.key(), &ompb.Removal{CurrentSince: edit.old.CurrentSince, Retagged: true})
 		edit.new.CurrentSince = c.index

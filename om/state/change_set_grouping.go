@@ -39,8 +39,10 @@ func addToSeries(list *ompb.ChangeSetList, rm removal) {
 	trackBurst(list, series, change)
 }
 
-// continueOrStartSeries returns the user's open series of removals, or a new, empty series if the user has none. Either
-// way the series ends up last in list.Open, which keeps that list sorted from least to most recently active.
+// continueOrStartSeries returns the series to which a user's next removal belongs. A series groups the deletions and
+// overwrites that one user makes without a long pause, and its field Whole holds the user's name and the totals.
+//
+// If the user has no series in list.Open, the result is a new series, whose Whole the caller must set.
 func continueOrStartSeries(list *ompb.ChangeSetList, user string) *ompb.Series {
 	series := &ompb.Series{}
 	belongsToUser := func(open *ompb.Series) bool { return open.Whole.User == user }
@@ -52,6 +54,8 @@ func continueOrStartSeries(list *ompb.ChangeSetList, user string) *ompb.Series {
 		endSeries(list, list.Open[0])
 		list.Open = list.Open[1:]
 	}
+
+	// Putting the series last keeps list.Open sorted from least to most recently active.
 	list.Open = append(list.Open, series)
 	return series
 }
@@ -67,38 +71,39 @@ func endIdleSeries(list *ompb.ChangeSetList, nowNs int64) {
 	})
 }
 
-// trackBurst detects bursts, stretches of very rapid removals, within one user's series of removals. It is called with
-// each change of the series in turn.
-//
-// Only later changes reveal whether a change belongs to a burst, so the undecided ones are held in series.Waiting.
+// trackBurst is called with each deletion or overwrite in one user's series of changes, and looks for bursts. A burst
+// begins when the user makes burstThreshold such changes within a second. It ends once the user has not been that fast
+// for burstPause.
 func trackBurst(list *ompb.ChangeSetList, series *ompb.Series, change *ompb.ChangeSet) {
 	burstIsOngoing := series.Burst != nil && change.FirstNs-series.Burst.LastNs <= int64(burstPause)
 	if !burstIsOngoing {
-		flushBurst(list, series) // lists the previous burst, if there was one
-		startBurstIfRapid(series, change)
+		flushBurst(list, series)          // lists the previous burst, if there was one
+		startBurstIfRapid(series, change) // otherwise keeps the change as a possible start of the next burst
 		return
 	}
 
-	// Each time the user reaches the rate again, the burst grows to include all changes up to this one.
+	// The user may have slowed down for good, so the change waits outside the burst. If the user is fast enough again,
+	// all waiting changes join the burst.
 	series.Waiting = append(series.Waiting, change)
 	if _, isRapid := measureRate(series, change); isRapid {
 		moveWaitingToBurst(series)
 	}
 }
 
-// startBurstIfRapid starts a burst in a user's series of removals, if change completes a run of burstThreshold removals
-// within one second. Until that happens, series.Waiting collects the candidates: the changes of the last second.
+// startBurstIfRapid starts a burst if the user has now made burstThreshold deletions, or as many overwrites, within one
+// second. change describes the latest deletion or overwrite, and series tracks the user's earlier ones.
 func startBurstIfRapid(series *ompb.Series, change *ompb.ChangeSet) {
+	// A burst is recognized only up to a second after its start, so keep the last second's changes in series.Waiting.
 	secondAgoNs := change.FirstNs - int64(time.Second)
 	dropWaitingBefore(series, secondAgoNs)
 	series.Waiting = append(series.Waiting, change)
 
-	runStartNs, isRapid := measureRate(series, change)
+	burstStartNs, isRapid := measureRate(series, change)
 	if !isRapid {
 		return
 	}
-	// The run may have taken less than the full second. Candidates from before the run are not part of the burst.
-	dropWaitingBefore(series, runStartNs)
+	// The burst may have begun less than a second ago. Changes from before its start do not belong to it.
+	dropWaitingBefore(series, burstStartNs)
 	moveWaitingToBurst(series)
 }
 
@@ -156,13 +161,15 @@ func flushBurst(list *ompb.ChangeSetList, series *ompb.Series) {
 	series.Burst = nil
 }
 
-// endSeries adds the entries for a finished series, one user's uninterrupted run of removals, to the list. One entry,
-// series.Whole, sums up the entire series. A burst of very rapid removals within it gets an entry of its own.
+// endSeries adds a finished series, one user's uninterrupted run of removals, to the list. series.Whole is the entry
+// that sums up the series. series.Burst, if set, is an entry for its latest stretch of very rapid removals, which has
+// not been listed yet.
 func endSeries(list *ompb.ChangeSetList, series *ompb.Series) {
 	if burstSpansSeries(series) {
 		// The two entries would be nearly identical, so list only the series, and label it as a burst.
 		series.Whole.IsBurst = true
 	} else {
+		// List the series as an ordinary entry, and its burst, if any, separately.
 		series.Whole.IsBurst = false
 		flushBurst(list, series)
 	}
@@ -181,16 +188,18 @@ func burstSpansSeries(series *ompb.Series) bool {
 	return beforeBurst < time.Second && afterBurst < time.Second
 }
 
-// addChangeSet inserts a change set into the list, which is sorted by the first raft index. Of two that begin together,
-// the larger comes first, so a series precedes its bursts.
-func addChangeSet(list *ompb.ChangeSetList, a *ompb.ChangeSet) {
-	if a.Objects() == 0 {
+// addChangeSet inserts a change set, the summary of a group of deletions and overwrites, into the sorted list. If the
+// list then exceeds maxChangeSets, a small entry is dropped.
+func addChangeSet(list *ompb.ChangeSetList, set *ompb.ChangeSet) {
+	if set.Objects() == 0 { // only delete markers were removed, so there is no loss to show
 		return
 	}
-	i, _ := slices.BinarySearchFunc(list.ChangeSets, a, func(a, b *ompb.ChangeSet) int {
+
+	// Sort by start. One change set can be part of another that starts with it, so on a tie the larger comes first.
+	i, _ := slices.BinarySearchFunc(list.ChangeSets, set, func(a, b *ompb.ChangeSet) int {
 		return cmp.Or(cmp.Compare(a.FirstIndex, b.FirstIndex), cmp.Compare(b.Objects(), a.Objects()))
 	})
-	list.ChangeSets = slices.Insert(list.ChangeSets, i, a)
+	list.ChangeSets = slices.Insert(list.ChangeSets, i, set)
 	forgetSmallChangeSets(list, maxChangeSets)
 }
 
@@ -203,8 +212,9 @@ func (r removal) asChangeSet() *ompb.ChangeSet {
 
 	switch {
 	case r.Unlisted:
-		// An unlisted removal, such as that of a delete marker, counts as no lost object. It only widens the time range
-		// of the larger change set, so that undoing that range restores the marker too.
+		// The removed version is not one that users are shown as lost. Here that means a delete marker. Both counts
+		// stay 0, but the removal still extends the period of the larger change set, so that undoing that period
+		// restores the marker too.
 	case r.Overwritten:
 		set.Overwritten = 1
 	default:

@@ -51,13 +51,12 @@ func (c *call) listChangeSets(r *ompb.ListChangeSets) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_ChangeSets{ChangeSets: list}}, nil
 }
 
-// FindChangeSets reads the next page of a bucket's removals (deletions and overwrites), and groups them into change
-// sets: removals that one user made in quick succession. list holds the state of the search, both the results so far
-// and the cursor. Start with an empty list, and call again while list.More is set.
+// FindChangeSets reads the next page of a bucket's deletions and overwrites, and groups them into change sets: removals
+// that one user made in quick succession. Start with an empty list, and call again with the same list while list.More
+// is set.
 //
-// Both callbacks are optional. A removal is skipped if filter returns false. onLostObject is called for each removal
-// that a change set counts as a deleted or overwritten object. Their arguments are the removal, its raft index, and the
-// row key of the removed version in table.Past.
+// filter selects the removals to consider. onLostObject is called for each removal that is counted as a lost object.
+// Either may be nil. Both get the removal's raft index and the removed version's key in table.Past.
 func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 	filter func(r *ompb.Removal, index uint64, pastRow []byte) bool,
 	onLostObject func(r *ompb.Removal, index uint64, pastRow []byte)) {
@@ -69,7 +68,8 @@ func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 
 	examined := 0
 	var previousIndex uint64
-	for row, record := range table.Removals.Scan(tx, table.U64(bucket), slices.Clone(list.Next)) {
+	startRow := slices.Clone(list.Next) // a copy, because the loop overwrites list.Next in place
+	for row, record := range table.Removals.Scan(tx, table.U64(bucket), startRow) {
 		rm := removalFromRow(bucket, row, record)
 		index := rm.removed.index
 		if examined >= maxExamined && index != previousIndex { // a page ends only between two raft entries
@@ -85,7 +85,9 @@ func FindChangeSets(tx *table.Txn, bucket uint64, list *ompb.ChangeSetList,
 				onLostObject(record, index, rm.row())
 			}
 		}
-		rowCopy := append(list.Next[:0], row...) // reuses the buffer
+
+		// Advance the cursor beyond this row, reusing the cursor's buffer.
+		rowCopy := append(list.Next[:0], row...)
 		list.Next = rowKeyAfter(rowCopy)
 	}
 
@@ -107,21 +109,23 @@ func groupRemoval(tx *table.Txn, list *ompb.ChangeSetList, rm removal) (isCounte
 	return false
 }
 
-// ChangeSets returns the latest and the largest change sets that FindChangeSets has found so far, oldest first. It does
-// not modify list, so the caller can continue the search afterwards.
+// ChangeSets returns the results that FindChangeSets has collected in list so far, oldest first. Each result sums up
+// removals that one user made in quick succession. list is not modified, so the search can continue.
 func ChangeSets(list *ompb.ChangeSetList) []*ompb.ChangeSet {
 	finished := proto.CloneOf(list)
 	// An open series is a change set that further removals could still extend. Report it as it stands.
 	for _, series := range finished.Open {
 		endSeries(finished, series)
 	}
+
+	// forgetSmallChangeSets always spares the latest entries, which leaves the rest of the limit to the largest.
 	forgetSmallChangeSets(finished, ompb.LatestChangeSets+ompb.LargestChangeSets)
 	return finished.ChangeSets
 }
 
-// losesObject reports whether a removal counts as a deleted or overwritten object in the change sets.
+// losesObject reports whether a removal should be shown to users as a lost object, which they may want to restore.
 func (r removal) losesObject(tx *table.Txn) bool {
-	if r.Unlisted { // a delete marker, or a version that an administrator's undo has replaced
+	if r.isMarkerOrUndoneByAdmin() { // a marker has no content, and an undo is a repair rather than a loss
 		return false
 	}
 	if r.Retagged { // the object is still there, with other tags
@@ -133,14 +137,16 @@ func (r removal) losesObject(tx *table.Txn) bool {
 
 // erasesMarker reports whether this removal is a client's deletion of a delete marker by its version id.
 func (r removal) erasesMarker(tx *table.Txn) bool {
+	// Erased means that a version has left a versioned bucket, instead of becoming noncurrent. That happens either
+	// because a write replaces the version, or because it is deleted by its id.
 	deletedByID := r.Erased && !r.Overwritten
 	madeByClient := !r.ByUndo && r.User != ompb.LifecycleActor
 	if !deletedByID || !madeByClient {
 		return false
 	}
 
-	// Every removal of a delete marker has the Unlisted flag. Testing the flag first usually saves reading the version.
-	mayBeMarker := r.Unlisted
+	// Only the stored version shows for certain that it is a marker. Most removals can be ruled out without that read.
+	mayBeMarker := r.isMarkerOrUndoneByAdmin()
 	return mayBeMarker && table.Past.Head(tx, r.row()).GetDeleteMarker()
 }
 

@@ -6,24 +6,25 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/commonpb"
 )
 
-// checkBlocks checks that an object of this size may consist of these blocks. They must be
-// complete new blocks in existing containers that are not fenced. With share, which is for
-// UploadPartCopy, blocks and slices of blocks that already have a reference are allowed too.
-func (c *call) checkBlocks(bs []*commonpb.Block, size uint64, share bool) error {
-	if err := checkPieces(bs, size); err != nil {
+// checkBlocks checks that a request may commit these blocks as an object or part of the given size. Normally each block
+// must be newly written and used in full. With mayReuse, which is for UploadPartCopy, the request may also refer to
+// blocks of other objects, or to ranges of such blocks.
+func (c *call) checkBlocks(blocks []*commonpb.Block, size uint64, mayReuse bool) error {
+	if err := checkPieces(blocks, size); err != nil {
 		return err
 	}
-	for _, b := range bs {
-		id := idOf(b)
-		container := table.Containers.Shared(c.tx, table.U64(id.container))
+	for _, block := range blocks {
+		id := idOf(block)
+		container := table.Containers.Shared(c.tx, table.U64(id.container)) // read-only
 		if container == nil {
 			return noContainer(id.container)
 		}
 		row, committed := c.blockRow(id)
-		whole := b.Offset == 0 && b.Length == b.BlockLength
+		whole := block.Offset == 0 && block.Length == block.BlockLength
 		isNew := !committed && whole
 		switch {
 		case isNew && container.Fenced:
+			// Once a container is fenced, datanodes may delete its uncommitted blocks as garbage.
 			return ozerr.New(ozerr.ContainerClosed,
 				"container %d is closed for commits: the object was written too long ago", id.container)
 		case isNew:
@@ -31,14 +32,18 @@ func (c *call) checkBlocks(bs []*commonpb.Block, size uint64, share bool) error 
 		case !committed:
 			return ozerr.New(ozerr.InvalidRequest, "block %d/%d: range of a block that is not committed",
 				id.container, id.local)
+		}
+
+		// The block was committed before, so the request is trying to reuse it.
+		switch {
 		case row.refs == 0:
 			return ozerr.New(ozerr.InvalidRequest, "block %d/%d was deleted", id.container, id.local)
-		case !share:
+		case !mayReuse:
 			return ozerr.New(ozerr.InvalidRequest, "block %d/%d already belongs to another object",
 				id.container, id.local)
-		case row.length != b.BlockLength:
+		case row.length != block.BlockLength:
 			return ozerr.New(ozerr.InvalidRequest, "block %d/%d has %d bytes, not %d",
-				id.container, id.local, row.length, b.BlockLength)
+				id.container, id.local, row.length, block.BlockLength)
 		}
 	}
 	return nil

@@ -36,8 +36,9 @@ func BlocksSince(tx *table.Txn, index uint64) iter.Seq2[uint64, *ompb.ContainerB
 		newCounts := table.Blocks.WrittenSince(tx, index)
 		newReferences := table.References.WrittenSince(tx, index)
 		for block := range joinUses(tx, newCounts, newReferences) {
-			if !block.hasRow {
-				// The block is only in newReferences, so any count that it has was written before index.
+			if hasNewCount := block.hasRow; !hasNewCount {
+				// The block has a new reference, but its count has not been written since index. Fetch that older
+				// count, which tells whether the block was in use back then.
 				block.readRow(tx)
 				wasAlreadyInUse := block.Count() > 0
 				if wasAlreadyInUse {

@@ -165,8 +165,11 @@ func (c *call) forgetContainers(r *ompb.ForgetContainers) (*ompb.Response, error
 	return nil, nil
 }
 
+// setBadBlocks replaces the list of damaged blocks in one datanode's replica or shard of a container. r.Locals has the
+// ids of these blocks within the container, and is empty if none is damaged any more.
 func (c *call) setBadBlocks(r *ompb.SetBadBlocks) (*ompb.Response, error) {
-	if row := append(table.U64(r.Container), r.Node...); len(r.Locals) == 0 {
+	row := append(table.U64(r.Container), r.Node...)
+	if len(r.Locals) == 0 {
 		table.BadBlocks.Delete(c.tx, row)
 	} else {
 		table.BadBlocks.Put(c.tx, row, r)
@@ -174,6 +177,8 @@ func (c *call) setBadBlocks(r *ompb.SetBadBlocks) (*ompb.Response, error) {
 	return nil, nil
 }
 
+// setMissingBlocks replaces the list of a container's blocks of which no copy can be found. r.Locals has the ids of
+// these blocks within the container, and is empty if none is missing any more.
 func (c *call) setMissingBlocks(r *ompb.SetMissingBlocks) (*ompb.Response, error) {
 	if len(r.Locals) == 0 {
 		table.Missing.Delete(c.tx, table.U64(r.Container))

@@ -11,8 +11,8 @@ import (
 
 // deleteKeys deletes a batch of keys or versions in order, and returns a separate result for each.
 //
-// One raft entry may change only MaxBlockUpdates block references. The deletion that would exceed this limit fails with
-// Unavailable. The rest of the batch gets the same error without being attempted, and the client can send it again.
+// All requests in a raft entry share a limit on the block references that they change. The deletion that hits this
+// limit fails with Unavailable. So does the rest of the batch, which the client can send again.
 func (c *call) deleteKeys(bucket *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Response, error) {
 	if len(r.Keys) > 1000 { // S3's limit
 		return nil, ozerr.New(ozerr.InvalidArgument, "%d keys to delete exceed the limit of 1000", len(r.Keys))
@@ -20,12 +20,13 @@ func (c *call) deleteKeys(bucket *ompb.BucketInfo, r *ompb.DeleteKeys) (*ompb.Re
 
 	out := &ompb.DeleteResults{}
 	for i, target := range r.Keys {
-		c.beginNextItem() // an entry's first item is exempt from the limit, so the batch must not count as one item
+		c.beginNextItem() // apply the limit to each deletion separately
 		result := &ompb.DeleteResult{}
 		err := c.deleteKeyOrVersion(bucket, target, r.Lifecycle, result)
 		limitIsReached := errors.Is(err, ozerr.Unavailable)
 		if limitIsReached && i == 0 {
-			return nil, err // nothing was deleted, so the request fails as a whole
+			// Earlier requests in the entry have used up the limit. Nothing was deleted, so fail as a whole.
+			return nil, err
 		}
 		result.Error = errorResponse(err)
 		out.Results = append(out.Results, result)
@@ -92,8 +93,8 @@ func (c *call) addDeleteMarker(bucket *ompb.BucketInfo, target *ompb.KeyToDelete
 	result *ompb.DeleteResult) error {
 	why := c.cause()
 	marker := c.newMarker(target.Key)
-	// When a lifecycle rule expires a version that was imported from another store, the marker inherits the Imported
-	// flag. The flag allows a later run of the import to remove the marker.
+	// An import from another store may remove only markers that are flagged as Imported, which protects the changes of
+	// local clients. The expiry of an imported version is no client's change, so its marker inherits the flag.
 	marker.Imported = why == byLifecycle && current.GetImported()
 
 	_, err := c.writeVersion(bucket, write{

@@ -64,17 +64,15 @@ func (e *Emptying) Step(tx *table.Txn, now time.Time) error {
 	return cmp.Or(tx.Err(), err)
 }
 
-// removeRows removes as many of the rows as fit into the transaction, and sets s.from to where the sweep continues.
-//
-// A transaction may change only a limited number of block references, beyond which s.remove returns Unavailable. Its
-// first item of work is exempt, so that even a huge object can be removed.
+// removeRows removes as many of the rows as fit into the transaction, and sets s.from to where the sweep continues. A
+// transaction may change only a limited number of block references, beyond which s.remove returns Unavailable.
 func (s *sweep) removeRows(c *call, rows [][]byte) error {
 	for i, row := range rows {
-		c.beginNextItem() // without this, all rows together would count as the exempt first item
+		c.beginNextItem() // apply the limit to each row separately
 		if err := s.remove(c, s.bucket, row); err != nil {
 			s.from = row // to be tried again
 			transactionIsFull := errors.Is(err, ozerr.Unavailable)
-			madeProgress := i > 0
+			madeProgress := i > 0 // without progress, the caller would retry forever
 			if transactionIsFull && madeProgress {
 				return nil
 			}
@@ -85,12 +83,12 @@ func (s *sweep) removeRows(c *call, rows [][]byte) error {
 	return nil
 }
 
-// nextRows returns the keys of the next rows to remove, at most dropPage of them. A sweep clears one bucket out of one
-// table, and is finished when the result is empty.
+// nextRows returns the keys of the next rows to remove, at most dropPageSize of them. A sweep clears one bucket out of
+// one table, and is finished when the result is empty.
 func (s *sweep) nextRows(tx *table.Txn) (rows [][]byte) {
 	it := s.openIterator(tx, table.U64(s.bucket.Id))
 	defer it.Close()
-	for ok := it.Seek(s.from); ok && len(rows) < dropPage; ok = it.Next() {
+	for ok := it.Seek(s.from); ok && len(rows) < dropPageSize; ok = it.Next() {
 		rows = append(rows, bytes.Clone(it.Key()))
 	}
 	return rows
@@ -110,10 +108,12 @@ func (c *call) discardCurrent(b *ompb.BucketInfo, row []byte) error {
 	return c.discard(b, asLatest(table.Keys.Get(c.tx, row)))
 }
 
-// discard removes a version whose data was left out of the backup, regardless of its locks.
+// discard removes a version whose data was left out of the backup, regardless of its locks. It does nothing if version
+// is nil.
 func (c *call) discard(bucket *ompb.BucketInfo, version *ompb.KeyInfo) error {
-	// A noncurrent version leaves its row if the removal of a delete marker makes it current. It is then discarded
-	// later, with the other current versions.
+	// The caller lists a page of rows first and reads each row later, so it can find a row gone and pass nil. That
+	// happens when discarding a delete marker moves the version below it to the table of current versions. That table
+	// is emptied afterwards, so the version is not missed.
 	if version == nil {
 		return nil
 	}

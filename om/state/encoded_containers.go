@@ -12,6 +12,7 @@ import (
 // setContainerShards records that a container is now stored on r.Nodes. With r.Encoding, each of these nodes holds one
 // erasure-coded shard. Without it, each holds a full replica. The sender must have finished writing the data.
 func (c *call) setContainerShards(container *ompb.ContainerInfo, r *ompb.SetContainerShards) (*ompb.Response, error) {
+	// Shards are computed from the container's content, so encoding has to wait until that content is final.
 	mayStillGrow := stage(container.State) < stage(dnpb.ContainerState_QUASI_CLOSED)
 	if mayStillGrow && r.Encoding != nil {
 		return nil, ozerr.New(ozerr.InvalidRequest, "container %d may get further blocks", r.Container)
@@ -25,8 +26,8 @@ func (c *call) setContainerShards(container *ompb.ContainerInfo, r *ompb.SetCont
 
 	container.Encoding = r.Encoding
 	container.Nodes = r.Nodes
-	// Shards ignore the replication factor. But a container that is converted to replicas always gets three of them,
-	// even if it was created with one, so the protocol defines that this request sets the factor to three.
+	// A container that is converted back to replicas always gets three. Setting the factor for shards too is harmless,
+	// because they ignore it.
 	container.Replication = ompb.ReplicationThree
 	c.putContainer(container)
 	return containerResponse(container), nil

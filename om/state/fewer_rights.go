@@ -121,9 +121,9 @@ func (c *call) reducesBucketAccess(bucket *ompb.BucketInfo, set *ompb.SetBucket)
 // deletesDocumentOrShortensPolicy reports whether storing newContent would delete one of the bucket's configuration
 // documents, or shorten its policy. Empty content stands for a deletion.
 //
-// om does not evaluate documents, so this serves as its estimate of "reduces access", which exempts a request from
-// limits. The estimate misses an added Deny (see docs/limits.md). In return, an attacker cannot repeat an exempt
-// request forever, because each one removes something.
+// om cannot evaluate documents, so it assumes that these two changes reduce access, and accepts them even when its disk
+// is full. That cannot be abused, because a document can shrink only so often. Adding a Deny also reduces access, but
+// is not recognized (see docs/limits.md).
 func (c *call) deletesDocumentOrShortensPolicy(bucket *ompb.BucketInfo, kind string, newContent []byte) bool {
 	old := table.Documents.Get(c.tx, table.DocumentKey(bucket.Id, kind))
 	if len(newContent) == 0 {
@@ -197,14 +197,14 @@ func (r accessRank) compare(other accessRank) int {
 	)
 }
 
-// storedRank estimates how much access the IAM document with this name gives at present. The estimate is crude: a
-// document ranks higher if it has more access keys or, failing that, if it names more policies, actions and resources.
+// storedRank estimates how much access the stored IAM document with this name gives. The caller compares the result
+// with the rank of a new document, to tell whether a change reduces access.
 func storedRank(tx *table.Txn, name string) accessRank {
 	rank := rankOf(table.IAM.Get(tx, []byte(name)))
 	isUserWithoutDocument := rank.status == documentMissing && userOfDocument(tx, name) != nil
 	if isUserWithoutDocument {
-		// Such a user has the default rights, and a first document should count as restricting them. So rank the
-		// default rights as if they named everything.
+		// Such a user has the default rights, and a first document should count as restricting them. A document ranks
+		// higher the more JSON strings (policies, actions and resources) it has, so use the largest possible count.
 		return accessRank{status: documentEnabled, jsonStrings: math.MaxInt}
 	}
 	return rank

@@ -97,33 +97,40 @@ func (c *call) isOnlyInSource(b *ompb.BucketInfo, key string) bool {
 	return key > b.Fork.CopiedTo && !table.Inherited.Has(c.tx, table.ObjectKey(b.Id, key))
 }
 
-// forked converts a version of the source bucket for the fork b. It returns nil if v is nil or the fork's filter
-// excludes v. The serial and the generation are kept, so conditions work the same before and after the key is copied.
-func forked(b *ompb.BucketInfo, v *ompb.KeyInfo) *ompb.KeyInfo {
-	owners := b.Fork.Filter.GetOwners()
-	isFilteredOut := len(owners) > 0 && !slices.Contains(owners, v.GetOwner())
-	if v == nil || isFilteredOut {
+// forked modifies a version that was read from a fork's source bucket, so that it looks as it should in the fork, and
+// returns it. The result is nil if version is nil or the fork's filter excludes it.
+//
+// The fields that conditional requests compare, Serial and Generation, stay as they are. A condition thus has the same
+// outcome whether the fork still reads the key from its source or already has its own copy.
+func forked(bucket *ompb.BucketInfo, version *ompb.KeyInfo) *ompb.KeyInfo {
+	if version == nil {
 		return nil
 	}
-	// In the fork, v is a private null version without locks, as if the fork's owner had written it at the creation.
-	v.Owner = b.Owner
-	v.Writer = ""
-	v.AddedBy = ""
-	v.ByUndo = false
-	v.Acl = nil
-	v.VersionId = ""
-	v.AddedIndex = b.Fork.CreatedIndex
-	v.CurrentSince = b.Fork.CreatedIndex
-	v.FormerId = ""
-	v.SetLocks(nil)
-	if v.Meta != nil && b.Fork.Filter.GetNoTags() {
-		v.Meta.Tags = nil
-		v.LabelChanges = nil
+	owners := bucket.Fork.Filter.GetOwners()
+	isFilteredOut := len(owners) > 0 && !slices.Contains(owners, version.GetOwner())
+	if isFilteredOut {
+		return nil
 	}
-	for _, change := range v.LabelChanges { // a fork gets no ACLs, not even former ones
+	// Make it look as if the fork's owner had written the object when the fork was created: private, without a version
+	// id, and without locks.
+	version.Owner = bucket.Owner
+	version.Writer = ""
+	version.AddedBy = ""
+	version.ByUndo = false
+	version.Acl = nil
+	version.VersionId = ""
+	version.AddedIndex = bucket.Fork.CreatedIndex
+	version.CurrentSince = bucket.Fork.CreatedIndex
+	version.FormerId = ""
+	version.SetLocks(nil)
+	if version.Meta != nil && bucket.Fork.Filter.GetNoTags() {
+		version.Meta.Tags = nil
+		version.LabelChanges = nil
+	}
+	for _, change := range version.LabelChanges { // a fork gets no ACLs, not even former ones
 		change.Before = &ompb.Labels{Tags: change.Before.GetTags()}
 	}
-	return v
+	return version
 }
 
 // inherit makes sure that a forked bucket has its own copy of a key that is about to be changed. A fork gets its keys
@@ -184,9 +191,6 @@ func (c *call) copyFork(r *ompb.CopyFork) (*ompb.Response, error) {
 
 // copyPage copies up to limit keys into a forked bucket, as they were in the source at the time of the fork. It
 // advances bucket.Fork.CopiedTo, and reports whether it has reached the end of the source.
-//
-// The page ends early if the raft entry uses up its budget of changed block references. Only the entry's first item of
-// work may exceed that budget.
 func (c *call) copyPage(bucket *ompb.BucketInfo, limit int) (wasLastPage bool) {
 	fork := bucket.Fork
 	source := c.walkKeysAt(&ompb.BucketInfo{Id: fork.SourceId}, fork.SourceIndex, "" /* prefix */, withBlocks)
@@ -198,13 +202,16 @@ func (c *call) copyPage(bucket *ompb.BucketInfo, limit int) (wasLastPage bool) {
 		if key == "" {
 			return true
 		}
-		c.beginNextItem() // without this, the whole page would count as that first item
+
+		// A raft entry may change only MaxBlockUpdates block references. Have that checked for each key separately.
+		c.beginNextItem()
 
 		// Skip a key that did not exist at the time of the fork, or that was copied early because a client changed it.
 		version := source.take(key)
 		if version != nil && c.isOnlyInSource(bucket, key) {
 			if err := c.copyToFork(bucket, version); err != nil {
-				// The budget is the only check that a copy to a fork has to pass. The next page retries the key.
+				// The only possible error is that MaxBlockUpdates is reached. End the page early. CopiedTo has not
+				// advanced, so the next page starts with this key.
 				return false
 			}
 		}

@@ -18,11 +18,11 @@ const (
 	maxIAMChanges   = 100       // documents in one request
 	maxAccessKeys   = 1000      // of a user; AWS's API allows fewer
 	maxIAMDeletions = 200       // deletions in the head row
-	iamPage         = 512 << 10 // bytes of documents in a response
+	iamPageBytes    = 512 << 10 // bytes of documents in a response
 )
 
-// userDocument is the start of the names of users' documents.
-const userDocument = "user/"
+// userDocumentPrefix is the start of the names of users' documents.
+const userDocumentPrefix = "user/"
 
 // changeIAM stores and deletes IAM documents, provided that IAM is still at the version that the sender has read. A
 // document without content stands for a deletion.
@@ -78,7 +78,8 @@ func ChangesOnlyRights(tx *table.Txn, req *ompb.Request) bool {
 // increase a user's number of access keys.
 func addsEntityOrAccessKey(tx *table.Txn, document *ompb.IAMDocument) bool {
 	old := table.IAM.Get(tx, []byte(document.GetName()))
-	// A user can exist without a document. The first document of such a user creates no new entity.
+	// Users have a table of their own, and need not have a document. So also look there for the user that the
+	// document's name ("user/alice") refers to.
 	user := userOfDocument(tx, document.GetName())
 	entityExists := old != nil || user != nil
 
@@ -105,7 +106,7 @@ func (c *call) checkIAM(documents []*ompb.IAMDocument) error {
 	changed := map[string]bool{}
 	for _, d := range documents {
 		kind, name, ok := strings.Cut(d.GetName(), "/")
-		isOfUser := kind+"/" == userDocument
+		isOfUser := kind+"/" == userDocumentPrefix
 		mayHaveKeys := isOfUser && len(d.GetContent()) > 0
 		switch {
 		case !ok, kind == "", name == "", len(d.Name) > maxIAMName, !validText(d.Name):
@@ -147,26 +148,30 @@ func (c *call) checkAccessKeys(documents []*ompb.IAMDocument, documentNames map[
 // accessKeyStaysTaken reports whether the id of an access key is in use outside the IAM documents that a request
 // replaces. Those documents do not count, because a key may move between them, as when a user is renamed.
 func (c *call) accessKeyStaysTaken(id string, replacedNames map[string]bool) bool {
-	holderName, _ := table.UserNames.Get(c.tx, []byte(byAccessKey+id)) // of the user's document; empty if there is none
+	holderName, _ := table.UserNames.Get(c.tx, []byte(accessKeyPrefix+id)) // of the document with the key, or empty
 	isInOtherDocument := len(holderName) > 0 && !replacedNames[string(holderName)]
 	isUserName := table.Users.Has(c.tx, []byte(id)) // a user's name serves as an access key too
 	return isUserName || isInOtherDocument
 }
 
-// putIAM stores a document, its access keys and, for a new user, the row of the user.
-func (c *call) putIAM(head *ompb.IAMHead, d *ompb.IAMDocument) {
-	previous := table.IAM.Get(c.tx, []byte(d.Name))
-	for _, k := range previous.GetKeys() {
-		table.UserNames.Delete(c.tx, []byte(byAccessKey+k.Id))
+// putIAM stores an IAM document, and creates its user if it describes a user who does not exist yet. head holds the
+// version number of IAM as a whole, which the caller has already raised for this change.
+func (c *call) putIAM(head *ompb.IAMHead, document *ompb.IAMDocument) {
+	// table.UserNames is an index that leads from an access key to its document. Replace this document's entries.
+	previous := table.IAM.Get(c.tx, []byte(document.Name))
+	for _, key := range previous.GetKeys() {
+		table.UserNames.Delete(c.tx, []byte(accessKeyPrefix+key.Id))
 	}
-	for _, k := range d.Keys {
-		table.UserNames.Put(c.tx, []byte(byAccessKey+k.Id), []byte(d.Name))
+	for _, key := range document.Keys {
+		table.UserNames.Put(c.tx, []byte(accessKeyPrefix+key.Id), []byte(document.Name))
 	}
-	if name, ok := strings.CutPrefix(d.Name, userDocument); ok && !table.Users.Has(c.tx, []byte(name)) {
+	if name, ok := strings.CutPrefix(document.Name, userDocumentPrefix); ok && !table.Users.Has(c.tx, []byte(name)) {
 		table.Users.Put(c.tx, []byte(name), c.newUser(name))
 	}
-	d.Version = head.Version
-	table.IAM.Put(c.tx, []byte(d.Name), d)
+
+	// Gateways fetch the documents whose version is newer than their own copy of IAM.
+	document.Version = head.Version
+	table.IAM.Put(c.tx, []byte(document.Name), document)
 }
 
 // deleteIAM removes an IAM document and its access keys. It also lists the deletion in head, from which gateways learn
@@ -177,7 +182,7 @@ func (c *call) deleteIAM(head *ompb.IAMHead, name string) {
 		return
 	}
 	for _, key := range document.Keys {
-		table.UserNames.Delete(c.tx, []byte(byAccessKey+key.Id))
+		table.UserNames.Delete(c.tx, []byte(accessKeyPrefix+key.Id))
 	}
 	table.IAM.Delete(c.tx, []byte(name))
 
@@ -192,7 +197,7 @@ func (c *call) deleteIAM(head *ompb.IAMHead, name string) {
 
 // userOfDocument returns the user whose document has that name, nil if there is none.
 func userOfDocument(tx *table.Txn, name string) *ompb.UserInfo {
-	user, ok := strings.CutPrefix(name, userDocument)
+	user, ok := strings.CutPrefix(name, userDocumentPrefix)
 	if !ok {
 		return nil
 	}
@@ -220,27 +225,30 @@ func (c *call) getIAM(r *ompb.GetIAM) (*ompb.Response, error) {
 	return &ompb.Response{Result: &ompb.Response_Iam{Iam: response}}, nil
 }
 
-// addIAMPage adds the deletions and a page of the changed documents after the version r.After to the response. A
-// Complete response gets a page of all documents instead. Secrets are left out.
+// addIAMPage fills response with one page of the updates for a gateway's copy of the IAM documents. Normally these are
+// the documents that were deleted or changed since the version of that copy. If the gateway has to replace its copy
+// (response.Complete), the pages cover all documents. Secrets are left out.
 func (c *call) addIAMPage(response *ompb.IAMState, head *ompb.IAMHead, r *ompb.GetIAM) {
-	for _, d := range head.Deletions {
-		if !response.Complete && d.Version > r.After {
-			response.Deleted = append(response.Deleted, d.Name)
+	gatewayVersion := r.After
+	onlyChanges := !response.Complete
+	for _, deletion := range head.Deletions {
+		if onlyChanges && deletion.Version > gatewayVersion {
+			response.Deleted = append(response.Deleted, deletion.Name)
 		}
 	}
 	size := 0
-	for _, d := range table.IAM.Scan(c.tx, nil, []byte(r.From)) {
-		if !response.Complete && d.Version <= r.After {
+	for _, document := range table.IAM.Scan(c.tx, nil, []byte(r.From)) {
+		if onlyChanges && document.Version <= gatewayVersion {
 			continue
 		}
-		size += proto.Size(d)
-		if size > iamPage && len(response.Documents) > 0 {
-			response.Next = d.Name
+		size += proto.Size(document)
+		if size > iamPageBytes && len(response.Documents) > 0 {
+			response.Next = document.Name // comes back as r.From in the request for the next page
 			break
 		}
-		for _, k := range d.Keys {
-			k.SealedSecret = nil
+		for _, key := range document.Keys {
+			key.SealedSecret = nil
 		}
-		response.Documents = append(response.Documents, d)
+		response.Documents = append(response.Documents, document)
 	}
 }

@@ -42,12 +42,13 @@ func (c *call) recordInIAMHistory(documents ...*ompb.IAMDocument) {
 // belongsInIAMHistory reports whether the request's change of an IAM document is worth recording. old may be nil.
 func (c *call) belongsInIAMHistory(old, updated *ompb.IAMDocument) bool {
 	// The history exists to show what was done with an access key, and what was revoked afterwards.
-	if c.req.HasSigner() || c.isIAMRevocation() {
+	usesAccessKey := c.req.HasSigner()
+	if usesAccessKey || c.isIAMRevocation() {
 		return true
 	}
 
-	// Other requests are mostly a gateway's own bookkeeping. They matter when access keys come or go, because the
-	// history must be able to tell which user a key belonged to.
+	// Other requests are mostly a gateway's own bookkeeping. Record only those that delete the document or change its
+	// number of access keys, so that the history can tell which user a key belonged to.
 	isDeletion := len(updated.Content) == 0
 	changesKeyCount := len(updated.Keys) != len(old.GetKeys())
 	return isDeletion || changesKeyCount
@@ -88,7 +89,7 @@ func (c *call) listIAMChanges(r *ompb.ListIAMChanges) (*ompb.Response, error) {
 	page := &ompb.IAMHistory{KnownFromNs: c.clusterHistory().OldestNs}
 	scannedBytes := 0
 	for row, change := range table.SettingChanges.Scan(c.tx, iamHistoryRows(), r.From) {
-		if scannedBytes > iamPage {
+		if scannedBytes > iamPageBytes {
 			page.Next = bytes.Clone(row)
 			break
 		}

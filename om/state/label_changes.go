@@ -20,10 +20,12 @@ const (
 
 func labelsOf(v *ompb.KeyInfo) *ompb.Labels { return &ompb.Labels{Acl: v.Acl, Tags: v.Meta.GetTags()} }
 
-// noteLabels records, in the new version of an edit, who has set the version's labels (its ACL and its tags).
+// noteLabels records who has set the labels (the ACL and the tags) of change.new, the version that is about to be
+// stored. There is something to record in two cases: the labels of an existing version change, or a new upload comes
+// with labels.
 func (c *call) noteLabels(why cause, change *edit) {
 	version := change.new
-	if version == nil {
+	if version == nil { // a deletion
 		return
 	}
 	if why.copiesToFork { // the copy of a version in a cloned bucket already has the records of its source
@@ -55,7 +57,8 @@ func (c *call) addLabelChange(version *ompb.KeyInfo, before *ompb.Labels, onBeha
 	if proto.Equal(before, labelsOf(version)) {
 		return
 	}
-	// The admin key is trusted. Its changes matter only when they follow a recorded change, which they may revert.
+	// The holder of the admin key is never a suspect, and normally needs no record. But if the version already has
+	// records, the administrator may be repairing an attacker's change, and the records must show that repair.
 	if c.isSentWithAdminKey() && len(version.LabelChanges) == 0 {
 		return
 	}

@@ -46,15 +46,15 @@ func (c *call) load(versions table.KeyTable, row []byte, asOf uint64) *ompb.KeyI
 // large version's blocks and parts page by page. Data that was appended after the raft index asOf is left out.
 func (c *call) measureLayout(version *ompb.KeyInfo, asOf uint64) {
 	grewLater := version.Generation > asOf    // Generation is the raft index of the last write or append
-	isVisible := version.CurrentSince <= asOf // otherwise the reader discards the version, so cutting it is pointless
+	isVisible := version.CurrentSince <= asOf // a version that became current later has no content at asOf
 	if grewLater && isVisible {
 		c.truncateAndSumLayout(version, asOf)
 	} else {
 		c.sumLayout(version)
 	}
 
-	// After a restore from a backup, om may issue the same handle for another object. Block ids are never reused, so
-	// the first block lets checkLayout detect a stale handle.
+	// Restoring om from a backup rewinds its state, so a handle that a client still holds may be issued again for
+	// another object. Block ids are never reused, so the first block lets checkLayout tell the two objects apart.
 	version.Layout.FirstBlock = c.firstBlock(version.Layout)
 }
 
@@ -75,10 +75,13 @@ func (c *call) partsInLayout(version *ompb.KeyInfo) iter.Seq[table.StoredPart] {
 	return table.LayoutParts(c.tx, version.Layout, hasAppends)
 }
 
-// truncateAndSumLayout cuts a large version back, in memory, to its content at the raft index asOf. It writes the
-// number of remaining parts and their stored size to version.Layout, where these totals must still be zero.
+// truncateAndSumLayout makes a large version describe the object as it was at the raft index asOf, before later
+// appends. It changes only the version in memory. version.Layout must be freshly read, with no totals yet.
 func (c *call) truncateAndSumLayout(version *ompb.KeyInfo, asOf uint64) {
+	// Rewind version.Size and the other attributes.
 	remainingParts := c.cutAppendedParts(version, asOf)
+
+	// Add up the remaining parts in version.Layout, which yields the stored size at asOf.
 	for _, part := range remainingParts {
 		countPartInLayout(version, part.Number, part.Size)
 	}
@@ -86,11 +89,11 @@ func (c *call) truncateAndSumLayout(version *ompb.KeyInfo, asOf uint64) {
 		version.Layout.StoredSize = storedSize(version.Encryption, version.Size)
 	}
 
-	// The estimate of the version's metadata has an amount for each part and each block. cutAppendedParts has
-	// subtracted only the parts.
-	cutBlocks := c.countBlocksBeyondSize(version.Layout)
-	cutMetadata := uint64(listBytes(version.Key, cutBlocks, 0 /* parts */))
-	version.MetadataBytes -= min(version.MetadataBytes, cutMetadata)
+	// MetadataBytes, the estimated size of the version's metadata, must shrink too. cutAppendedParts has deducted the
+	// appended parts, but not their blocks. Those are the blocks that lie beyond the stored size just computed.
+	appendedBlocks := c.countBlocksBeyondSize(version.Layout)
+	metadataOfBlocks := uint64(listBytes(version.Key, appendedBlocks, 0 /* parts */))
+	version.MetadataBytes -= min(version.MetadataBytes, metadataOfBlocks)
 }
 
 // cutAppendedParts resets the size, ETag and other attributes of a large version to what they were at the raft index
@@ -161,23 +164,23 @@ func (c *call) getLayoutBlocks(r *ompb.GetLayoutBlocks) (*ompb.Response, error) 
 		return nil, err
 	}
 
-	currentRow := r.Resume.GetRow()
-	rowStart := r.Resume.GetOffset() // the offset of the first block in currentRow
-	pageStart := rowStart            // the offset of the first block that is returned
-	blockStart := rowStart
+	resumeRow := r.Resume.GetRow()
+	resumeOffset := r.Resume.GetOffset() // the offset of the first block in resumeRow
+	pageStart := resumeOffset            // the offset of the first block that is returned
+	blockStart := resumeOffset
 	var blocks []*commonpb.Block
-	for row, block := range table.LayoutBlocks(c.tx, r.Layout, currentRow) {
+	for row, block := range table.LayoutBlocks(c.tx, r.Layout, resumeRow) {
 		if blockStart >= r.To || len(blocks) == blocksPerPage {
 			break
 		}
-		if row != currentRow {
-			currentRow = row
-			rowStart = blockStart
+		if row != resumeRow { // the first block of another row, where the next request can resume
+			resumeRow = row
+			resumeOffset = blockStart
 		}
 
 		blockEnd := blockStart + block.Length()
 		if isBeforeRange := blockEnd <= r.From; isBeforeRange {
-			pageStart = blockEnd
+			pageStart = blockEnd // skip the block
 		} else {
 			blocks = append(blocks, block.Decode(c.tx))
 		}
@@ -186,7 +189,7 @@ func (c *call) getLayoutBlocks(r *ompb.GetLayoutBlocks) (*ompb.Response, error) 
 
 	page := &ompb.BlockPage{
 		Blocks: blocks, Offset: pageStart, Locations: c.locations(blocks),
-		Resume: &ompb.LayoutRow{Row: currentRow, Offset: rowStart},
+		Resume: &ompb.LayoutRow{Row: resumeRow, Offset: resumeOffset},
 	}
 	return &ompb.Response{Result: &ompb.Response_BlockPage{BlockPage: page}}, nil
 }

@@ -70,6 +70,7 @@ func checkDigests(etag string, checksums []*ompb.Checksum) error {
 	for _, checksum := range checksums {
 		hasOverlongName := len(checksum.Algorithm) > maxAlgorithm || len(checksum.Type) > maxAlgorithm
 		if hasOverlongName || len(checksum.Value) > maxDigest {
+			// Both cases share this message, although it describes only the value.
 			return ozerr.New(ozerr.InvalidArgument, "checksum of %d bytes exceeds the limit of %d",
 				len(checksum.Value), maxDigest)
 		}

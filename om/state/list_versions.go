@@ -163,13 +163,16 @@ func (w *versionWalk) startInKey(key, id string) error {
 	return nil
 }
 
-// newestWasListed reports whether a listing that has reached the position lastListed has passed the key's newest
-// version. Versions are listed newest first, so it has, unless all the listed versions were deleted in the meantime.
+// newestWasListed reports whether the earlier pages of a listing have covered the version that is now the key's newest.
+// lastListed is the sort position of the last version on those pages.
 func (w *versionWalk) newestWasListed(key string, lastListed order) bool {
 	newest := w.c.newest(w.bucket, key)
 	if newest == nil {
 		return false
 	}
+
+	// Versions are listed newest first, so the answer is normally yes. But suppose that v3 and v2 were listed, and then
+	// deleted. The newest version is now v1, which is older than lastListed and has yet to be listed.
 	isStillToList := orderOf(newest).older(lastListed)
 	return !isStillToList
 }

@@ -31,22 +31,25 @@ func (c *call) recordCheck(r *ompb.RecordCheck) (*ompb.Response, error) {
 	return nil, nil
 }
 
-// mend corrects the derived rows that a check of the store has found to be wrong.
+// mend repairs the inconsistencies that a check of the store has found. It touches only data that can be recomputed
+// from other rows: block references, indexes and counters.
 func (c *call) mend(r *ompb.Mend) (*ompb.Response, error) {
-	holders := &References{c: c, buckets: AllBuckets(c.tx)}
-	for _, m := range r.Blocks {
-		c.mendBlock(holders, m)
+	resolver := &References{c: c, buckets: AllBuckets(c.tx)}
+	for _, correction := range r.Blocks {
+		c.mendBlock(resolver, correction)
 	}
-	for _, m := range r.Versions {
-		c.mendVersion(holders.buckets, m.Row)
+	for _, correction := range r.Versions {
+		c.mendVersion(resolver.buckets, correction.Row)
 	}
+
+	// These buckets lacked their entry in the index of S3 names. Skip any that is no longer an S3 bucket, or is gone.
 	for _, row := range r.S3Buckets {
-		if b := table.Buckets.Get(c.tx, row); b.GetS3() {
-			table.S3Names.Put(c.tx, []byte(b.S3Name()), b.S3Target())
+		if bucket := table.Buckets.Get(c.tx, row); bucket.GetS3() {
+			table.S3Names.Put(c.tx, []byte(bucket.S3Name()), bucket.S3Target())
 		}
 	}
-	for _, m := range r.Counters {
-		c.mendCounter(m)
+	for _, correction := range r.Counters {
+		c.mendCounter(correction)
 	}
 	return nil, nil
 }

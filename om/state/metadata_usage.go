@@ -92,7 +92,8 @@ func (c *call) exemptMetadata(bucket *ompb.BucketInfo, change *edit) amount {
 	}
 
 	// Removing grants or tags makes a version larger, because it keeps a record of its previous ACL and tags.
-	if c.reducesVersionAccess(change.old) {
+	removesGrantsOrTags := c.reducesVersionAccess(change.old) // compares the old ACL and tags with those in c.req
+	if removesGrantsOrTags {
 		if FeatureLevel(c.tx) < restrictionsExemptLevel {
 			return amount{} // earlier releases lacked this exemption, and their log entries must replay unchanged
 		}

@@ -55,29 +55,27 @@ func (c *call) checkProtection(b *ompb.BucketInfo, acl *ompb.ACL, retention *omp
 	return cmp.Or(checkRetention(retention, c.earliestNow()), checkACL(acl))
 }
 
-// applyLockChange sets the retention or the legal hold of a version as change says, and adds change to the version's
-// list of lock changes. For one day, that record allows an administrator to revert a lock that an attacker has set.
+// applyLockChange sets the retention or the legal hold of a version as change says, and records the change in the
+// version. For one day, that record allows an administrator to revert a lock that an attacker has set.
 //
-// It fills in change.By with the sender of the request, or with onBehalfOf if that is not nil.
+// It fills in change.By, normally with the sender of the request. But the locks of a multipart object were chosen by
+// whoever created the upload, and the caller passes that author as onBehalfOf.
 func (c *call) applyLockChange(version *ompb.KeyInfo, onBehalfOf *ompb.Author, change *ompb.LockChange) {
 	change.By = c.newAuthor() // the sender and the current time
 	if onBehalfOf != nil {
-		// Take over the identity, but not the time. Otherwise completing a day-old upload would create a lock that is
-		// already too old to revert.
+		// Keep the current time. The upload may be over a day old, and with its time the lock could never be reverted.
 		change.By.User = onBehalfOf.User
 		change.By.AccessKey = onBehalfOf.AccessKey
 	}
 
 	revertibleSinceNs := c.oneDayAgoNs()
-	version.AddLockChange(change, revertibleSinceNs)
+	version.AddLockChange(change, revertibleSinceNs) // also updates version.Retention and version.LegalHold
 }
 
-// recordInitialLocks records who has set the retention and the legal hold of a new version, so that an attacker's locks
-// can be reverted later. A nil author stands for the sender of the request.
-//
-// Every lock must be backed by an entry in version.LockChanges, but a new version arrives with its locks set directly.
-// So these locks are taken off, and then applied again as recorded changes.
+// recordInitialLocks records in version.LockChanges who has set the retention and the legal hold of a new version, so
+// that an attacker's locks can be reverted later. A nil author stands for the sender of the request.
 func (c *call) recordInitialLocks(bucket *ompb.BucketInfo, version *ompb.KeyInfo, author *ompb.Author) {
+	// The caller has set the locks directly. Take off those that lack a record, and set them again with a record.
 	wantedRetention := version.Retention
 	wantedHold := version.LegalHold
 	hadRecords := len(version.LockChanges) > 0 // only if an undo has copied them from an older version
@@ -91,7 +89,9 @@ func (c *call) recordInitialLocks(bucket *ompb.BucketInfo, version *ompb.KeyInfo
 		return
 	}
 
-	// Even "no retention" gets a record, because it may be due to an attacker who has removed the bucket's default.
+	// The retention needed no change. Either copied records already account for it, or the version has no records and
+	// no retention. The latter is worth recording too, because the cause may be an attacker who has removed the
+	// bucket's default retention.
 	canBeLocked := bucket.ObjectLock != nil && !version.DeleteMarker
 	if canBeLocked && !hadRecords {
 		c.applyInitialRetention(bucket, version, author, nil /* retention */)
@@ -113,14 +113,14 @@ func isSameRetention(a, b *ompb.Retention) bool { return a == b || proto.Equal(a
 func (c *call) applyInitialRetention(bucket *ompb.BucketInfo, version *ompb.KeyInfo, author *ompb.Author,
 	retention *ompb.Retention) {
 	record := &ompb.LockChange{Retention: retention}
-	c.applyLockChange(version, author, record)
+	c.applyLockChange(version, author, record) // fills in record.By, and stores the pointer in version.LockChanges
 
+	// A missing retention is not the client's choice: it results from the bucket having no default.
 	isChosenByClient := retention != nil && !c.isDefaultRetention(bucket, version, retention)
 	if isChosenByClient {
 		return
 	}
-	// Note at which position in the raft log the default was applied. This has to come last, because applyLockChange
-	// assigns the position. The version holds a pointer to the record, and so sees the update.
+	// Mark the stored record as coming from the default that was in effect at this position in the raft log.
 	record.DefaultAt = record.By.Position
 }
 
@@ -131,14 +131,14 @@ func (c *call) isDefaultRetention(b *ompb.BucketInfo, v *ompb.KeyInfo, r *ompb.R
 		proto.Equal(r, b.ObjectLock.RetentionFrom(v.ModifiedNs))
 }
 
-// replaceLocks releases the object locks that an attacker has set. The locks of a version follow from its list of lock
-// changes, so they are released by replacing that list. For each version, package revert has planned which changes are
-// left once the attacker's are taken out. If any list has changed since the planning, nothing is replaced.
+// replaceLocks releases the object locks that an attacker has set. The locks of a version are computed from its list of
+// lock changes, so the request brings a new list for each version, without the attacker's changes. If any version's
+// list has changed since the sender read it, nothing is replaced.
 func (c *call) replaceLocks(r *ompb.ReplaceLocks) (*ompb.Response, error) {
 	if r.Ref == nil { // a request without a bucket is about soft-deleted versions
 		return nil, c.replacePastLocks(r.Versions)
 	}
-	bucket, err := c.sharedBucket(r.Ref, "" /* expectedOwner */)
+	bucket, err := c.sharedBucket(r.Ref, "" /* expectedOwner */) // cached, and so read-only
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,8 @@ func (c *call) replaceLocks(r *ompb.ReplaceLocks) (*ompb.Response, error) {
 			return nil, ozerr.New(ozerr.PreconditionFailed, "key %q has changed meanwhile: try again", plan.Key)
 		}
 		released := proto.CloneOf(old)
-		released.SetLocks(plan.Left)
+		trustedChanges := plan.Left
+		released.SetLocks(trustedChanges)
 		edits = append(edits, edit{old: old, new: released})
 	}
 	return nil, c.change(bucket, byRelease, edits...)

@@ -159,10 +159,14 @@ func (r *References) uploadRowOf(uploadID []byte) []byte {
 func BucketsOf(tx *table.Txn, container uint64) (buckets []uint64, rows int) {
 	for row := range table.References.Scan(tx, table.U64(container), nil) {
 		rows++
-		if name := reference(row[blockIDSize:]); name[0] != partReferenceKind {
-			id := binary.BigEndian.Uint64(name[1:])
-			if i, found := slices.BinarySearch(buckets, id); !found {
-				buckets = slices.Insert(buckets, i, id)
+
+		// The row key is a block id followed by a reference. The reference begins with one byte for its kind. Except
+		// for a part, the bucket id comes next.
+		ref := reference(row[blockIDSize:])
+		if kind := ref[0]; kind != partReferenceKind {
+			bucketID := binary.BigEndian.Uint64(ref[1:])
+			if i, found := slices.BinarySearch(buckets, bucketID); !found {
+				buckets = slices.Insert(buckets, i, bucketID)
 			}
 		}
 	}

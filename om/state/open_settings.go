@@ -15,10 +15,10 @@ import (
 // creation is the name under which the history of settings has the creator of a bucket.
 const creation = "creation"
 
-// noteCreator records which access key has created a bucket, in case that key turns out to be stolen. The record is
-// stored like a change of a setting named "creation". There is none if no access key has signed the request, or if the
-// cluster has yet to finalize its upgrade from an earlier release.
-func (c *call) noteCreator(b *ompb.BucketInfo) {
+// recordCreatingAccessKey records which access key has created a bucket, in case that key turns out to be stolen. The
+// record is stored like a change of a setting named "creation". There is none if no access key has signed the request,
+// or if the cluster has yet to finalize its upgrade from an earlier release.
+func (c *call) recordCreatingAccessKey(b *ompb.BucketInfo) {
 	if c.req.HasSigner() && c.recordsAuthors() {
 		by := c.newAuthor()
 		row := append(table.VersionsKey(b.Id, creation), by.Position...)
@@ -57,8 +57,8 @@ func (c *call) searchBucketItself(bucket *ompb.BucketInfo, suspects ompb.Suspect
 	}
 	page.DeletedSnapshots = c.snapshotsDeletedBy(bucket, suspects)
 
-	// The operator gets a warning if the attacker has been active in a bucket that strangers can read, no matter who
-	// has made the bucket public.
+	// The client warns if the attacker has been active in a bucket that strangers can read, no matter who made the
+	// bucket public. Give it both facts. HasWrites stands for any activity, not only for writing objects.
 	page.HasWrites = createdBySuspect || anySettingChanged
 	page.HasPublicAcl = undoplan.IsPublicACL(bucket.Acl)
 	return page
@@ -83,17 +83,18 @@ func (c *call) snapshotsDeletedBy(bucket *ompb.BucketInfo, suspects ompb.Suspect
 // otherwise nil. everChanged is true even if the change has been reverted.
 func (c *call) suspectChangeOfSetting(bucket *ompb.BucketInfo, name string,
 	suspects ompb.Suspects) (stillInEffect *ompb.OpenSetting, everChanged bool) {
-	// Replay the setting's history into a ledger, which remembers the values that the attacker has overwritten and
-	// nobody has restored. It knows these values only by their hashes.
-	transitions, presentValue := c.settingTransitions(bucket, name, suspects)
-	ledger, everChanged := blameTransitions(transitions)
-	hashBeforeAttack, differsFromPresent := ledger.Earlier(fingerprint(presentValue))
-	if !differsFromPresent {
+	// Replay the setting's changes to find out which values the attacker has overwritten.
+	changes, presentValue := c.settingTransitions(bucket, name, suspects)
+	ledger, everChanged := blameTransitions(changes)
+
+	// Ask for the oldest overwritten value that nobody has restored. The ledger identifies values by their hashes.
+	hashBeforeAttack, needsRestoring := ledger.Earlier(fingerprint(presentValue))
+	if !needsRestoring {
 		return nil, everChanged
 	}
 
 	// The value itself is stored with the change that overwrote it.
-	changeIndex := indexOfLastChangeFrom(transitions, hashBeforeAttack)
+	changeIndex := indexOfLastChangeFrom(changes, hashBeforeAttack)
 	return &ompb.OpenSetting{
 		Name:         name,
 		Present:      presentValue,
@@ -151,12 +152,13 @@ func (c *call) settingTransitions(bucket *ompb.BucketInfo, name string,
 // transitionAtCreation describes the creation of a bucket as a change of one setting, from unset to its first value.
 // The caller fills in that first value. suspects are an attacker's stolen credentials.
 func (c *call) transitionAtCreation(bucket *ompb.BucketInfo, name string, suspects ompb.Suspects) settingTransition {
-	unsetValue := SettingBefore(c.tx, bucket, name, atBucketCreation)
+	blankBucket := &ompb.BucketInfo{}
+	unsetValue := Setting(c.tx, blankBucket, name)
 	// The request that creates a bucket can bring an ACL and tags, so an attacker needs no later change to set these.
 	isChosenByCreator := name == bucketsetting.ACL || name == "tagging"
 	return settingTransition{
 		from:      fingerprint(unsetValue),
-		index:     atBucketCreation,
+		index:     atBucketCreation, // a sentinel instead of a real raft index
 		bySuspect: isChosenByCreator && c.isCreatedBy(bucket, suspects),
 	}
 }
@@ -173,8 +175,10 @@ func blameTransitions(transitions []settingTransition) (ledger blame.Ledger, any
 		ledger.Note(transition.from, transition.to, bySuspect)
 		anyBySuspect = anyBySuspect || bySuspect
 
-		_, differsFromBeforeAttack := ledger.Earlier(transition.to)
-		carriesAttack[transition.to] = differsFromBeforeAttack
+		// A later undo may return to the new value, so remember whether that would revive the attack. It would if the
+		// ledger still has an earlier value to restore at this point.
+		_, hasValueToRestore := ledger.Earlier(transition.to)
+		carriesAttack[transition.to] = hasValueToRestore
 	}
 	return ledger, anyBySuspect
 }

@@ -42,7 +42,8 @@ func (c *call) mayBeSuspect() bool { return c.req.HasSigner() || c.req.User == "
 // credentials (r.Suspects) and is still in effect, such as a public ACL. The first page covers the bucket's settings.
 // Later pages cover the unfinished uploads, and then the versions.
 func (c *call) listOpenings(r *ompb.ListOpenings) (*ompb.Response, error) {
-	// A client of release 1.0.0 would misread the response. All later clients set this flag.
+	// ComparesBytes serves only as a version handshake: clients and servers after release 1.0.0 always set it. A client
+	// of 1.0.0 would misread the response.
 	if isOldClient := !r.ComparesBytes; isOldClient {
 		return nil, ozerr.New(ozerr.NotSupported, "this command is of an earlier version: use that of the server")
 	}
@@ -108,6 +109,8 @@ func (c *call) searchUploads(bucket *ompb.BucketInfo, suspects ompb.Suspects, to
 		}
 
 		page.HasWrites = true // even an upload that is not listed shows that the attacker has written to the bucket
+
+		// Tags matter as an ACL does, because a policy can grant access to the objects with a certain tag.
 		hasACLOrTags := aclText(upload.Owner, upload.Acl) != "" || len(upload.Meta.GetTags()) > 0
 		hasLocks := upload.LegalHold || upload.Retention != nil
 		if hasACLOrTags || hasLocks {
@@ -116,12 +119,13 @@ func (c *call) searchUploads(bucket *ompb.BucketInfo, suspects ompb.Suspects, to
 		}
 	}
 
-	page.Next = startOfTable(keysTable) // the search continues with the current versions
+	// The uploads are one stage in the search of a bucket. Point the client to the next stage, the current versions.
+	page.Next = startOfTable(keysTable)
 	return page
 }
 
-// searchVersions returns a page of the versions whose ACL or tags an attacker has changed. The page also says whether
-// the attacker may have written or removed any of the searched versions.
+// searchVersions returns a page of the versions whose ACL or tags were changed by an attacker, whose stolen credentials
+// are r.Suspects. It sets HasWrites if the attacker may have written or removed any searched version.
 //
 // Successive pages go through three tables: the current, the noncurrent and the past (soft-deleted) versions. The page
 // token therefore consists of the number of a table and a row in that table.
@@ -144,8 +148,8 @@ func (c *call) searchVersions(bucket *ompb.BucketInfo, r *ompb.ListOpenings) *om
 			return page
 		}
 		version := versions.Brief(c.tx, it.Key()) // without long lists of blocks and parts
-		if version == nil {                       // a storage error, which fails the whole request
-			continue
+		if version == nil {
+			continue // a storage error; the transaction remembers it, and fails the request at the end
 		}
 
 		page.HasWrites = page.HasWrites || mayHaveWritten(r, version, sinceIndex)
@@ -161,10 +165,11 @@ func (c *call) searchVersions(bucket *ompb.BucketInfo, r *ompb.ListOpenings) *om
 	return page
 }
 
-// reportIfChangedBySuspect adds a version to the page if its ACL or its tags still carry a change that was made with an
-// attacker's credentials (suspects).
+// reportIfChangedBySuspect adds the findings about one version to a page of the report on an attack. It reports the
+// version if a change of its ACL or tags, made with the stolen credentials in suspects, is still in effect. It also
+// flags the page if the version is public.
 func reportIfChangedBySuspect(page *ompb.Openings, version *ompb.KeyInfo, suspects ompb.Suspects, isPast bool) {
-	// Note a public ACL whoever has set it, because it may let strangers read what the attacker has written.
+	// It does not matter who made the version public: either way, strangers may read what the attacker has written.
 	page.HasPublicAcl = page.HasPublicAcl || undoplan.IsPublicACL(version.Acl)
 
 	changed := suspectACLAndTags(version, suspects)
@@ -231,13 +236,16 @@ func suspectACLAndTags(version *ompb.KeyInfo, suspects ompb.Suspects) *ompb.Open
 // suspectChangeOfACL returns a version's ACL as it is now, and as it was before an attacker changed it with the stolen
 // credentials in suspects. It returns nil if no such change is in effect.
 func suspectChangeOfACL(version *ompb.KeyInfo, suspects ompb.Suspects) *ompb.ChangedValue {
-	var ledger blame.Ledger // tracks the values that the attacker has overwritten and nobody has restored
+	// Feed all changes, oldest first, to a ledger, which works out the ACL to restore: the oldest ACL that the attacker
+	// has overwritten and nobody has put back.
+	var ledger blame.Ledger
 	for i, change := range version.LabelChanges {
 		before := aclText(version.Owner, change.Before.GetAcl())
 		after := aclText(version.Owner, labelsAfterChange(version, i).GetAcl())
 
-		// A merged record stands for several changes, and the ACLs between them are lost. Assume the worst, that the
-		// version was private just before the attacker's change, and start over from there.
+		// A merged record stands for several changes, and the ACLs between them are lost. The owner may have made the
+		// version private just before the attacker's change, so private is the only safe ACL to restore. Clear the
+		// ledger, which would otherwise prefer an older ACL.
 		if change.Merged && isSuspectChange(change, suspects) {
 			const privateACL = ""
 			before = privateACL
@@ -278,8 +286,9 @@ func replayLabelChange(ledger *blame.Ledger, change *ompb.LabelChange, suspects 
 	}
 	ledger.Note(before, after, isSuspectChange(change, suspects))
 
-	// One record can combine several changes, say the attacker's and then the owner's. The call above has blamed all of
-	// it on the attacker. Add an empty change, which only tells the ledger that a trusted user wrote last.
+	// One record can combine several changes, say the attacker's and then the owner's. The call above has blamed the
+	// whole record on the attacker, so report the owner's change separately. The value between the two changes is lost,
+	// but the ledger needs only the result of a trusted change, so after is passed twice.
 	if lastAuthorIsTrusted := !suspects.Include(lastAuthor(change)); lastAuthorIsTrusted {
 		ledger.Note(after, after, false /* bySuspect */)
 	}

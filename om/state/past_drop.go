@@ -11,8 +11,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// dropPage is the number of past versions that one request drops or skips.
-const dropPage = 1000
+// dropPageSize is the number of past versions that one request drops or skips.
+const dropPageSize = 1000
 
 // removal is a past version with the row of its removal.
 type removal struct {
@@ -58,9 +58,9 @@ func (c *call) expireHistory(r *ompb.ExpireHistory) (*ompb.Response, error) {
 // from the stored cursor history.SweptTo. If there is more to do, it tells the sender so by setting result.Next.
 func (c *call) expirePage(history *ompb.BucketHistory, r *ompb.ExpireHistory, result *ompb.Dropped) {
 	// Read one more than a page, to find out whether another page follows.
-	candidates := slices.Collect(removals(c.tx, r.BucketId, history.SweptTo, r.ToIndex, dropPage+1))
+	candidates := slices.Collect(removals(c.tx, r.BucketId, history.SweptTo, r.ToIndex, dropPageSize+1))
 	for i, candidate := range candidates {
-		if i == dropPage || hasDroppedEnough(r, result) {
+		if i == dropPageSize || hasDroppedEnough(r, result) {
 			result.Next = candidate.removalRow()
 			return
 		}
@@ -76,8 +76,10 @@ func (c *call) expirePage(history *ompb.BucketHistory, r *ompb.ExpireHistory, re
 // if the raft entry can take no more changes, so that the version has to wait for the next request.
 func (c *call) expireVersion(history *ompb.BucketHistory, r *ompb.ExpireHistory, candidate removal,
 	result *ompb.Dropped) (fitsRaftEntry bool) {
+	// The filters need the version itself only to test when it was written. Ordinary expiry does not ask for that,
+	// since it goes by the time of deletion, so the version is not read.
 	isInSnapshotOrFork := candidate.pinned(history)
-	if isInSnapshotOrFork || isExcludedByFilters(r, candidate, nil /* version: only needed to filter by age */) {
+	if isInSnapshotOrFork || isExcludedByFilters(r, candidate, nil /* version */) {
 		result.Kept++
 		return true
 	}
@@ -95,10 +97,10 @@ func (c *call) expireVersion(history *ompb.BucketHistory, r *ompb.ExpireHistory,
 // back as r.From.
 func (c *call) thinPage(history *ompb.BucketHistory, r *ompb.ExpireHistory, result *ompb.Dropped) {
 	// Read one more than a page, to find out where the next page starts.
-	candidates := slices.Collect(removals(c.tx, r.BucketId, r.From, r.ToIndex, dropPage+1))
+	candidates := slices.Collect(removals(c.tx, r.BucketId, r.From, r.ToIndex, dropPageSize+1))
 	for i, candidate := range candidates {
 		version := table.Past.Head(c.tx, candidate.row())
-		if i == dropPage || hasDroppedEnough(r, result) {
+		if i == dropPageSize || hasDroppedEnough(r, result) {
 			result.Next = candidate.removalRow()
 			return
 		}
@@ -109,29 +111,30 @@ func (c *call) thinPage(history *ompb.BucketHistory, r *ompb.ExpireHistory, resu
 	}
 }
 
-// thinVersion drops one past (soft-deleted) version early to free space, and counts it in result. Old data is
-// protected: only what was written since the raft index r.WrittenFrom may go. rm is the record of the version's
-// deletion. The result is false if the raft entry can take no more changes.
-func (c *call) thinVersion(history *ompb.BucketHistory, r *ompb.ExpireHistory, rm removal, version *ompb.KeyInfo,
-	result *ompb.Dropped) (fitsRaftEntry bool) {
-	if rm.pinned(history) { // a snapshot or a fork needs the version
-		result.Kept++
+// thinVersion drops one past (soft-deleted) version early to free space, unless the version is protected. It counts the
+// outcome in totals. It returns false if the raft entry is full, so that the version has to wait for the next request.
+func (c *call) thinVersion(history *ompb.BucketHistory, r *ompb.ExpireHistory, deletion removal,
+	version *ompb.KeyInfo, totals *ompb.Dropped) (fitsRaftEntry bool) {
+	if deletion.pinned(history) { // a snapshot or a fork needs the version
+		totals.Kept++
 		return true
 	}
-	if isExcludedByFilters(r, rm, version) {
-		result.Kept++
+
+	// Above all, the request's filters protect old data, written before the raft index r.WrittenFrom.
+	if isExcludedByFilters(r, deletion, version) {
+		totals.Kept++
 		// An old version stays, but it may end with new data that was appended to it.
-		if mayDropAppends(r, rm, version) {
-			c.dropAppends(history, rm, r.WrittenFrom, result)
+		if mayDropAppends(r, deletion, version) {
+			c.dropAppends(history, deletion, r.WrittenFrom, totals) // does nothing if the raft entry is full
 		}
 		return true
 	}
 
-	if !c.dropPastVersion(history, rm.pastVersion, result) {
+	if !c.dropPastVersion(history, deletion.pastVersion, totals) {
 		return false
 	}
-	noteThinned(history, rm, version.GetWrittenIndex()) // which points in time now lack a version
-	c.noteLossForUndo(history, rm, version)             // which kinds of undo must warn about the loss
+	noteThinned(history, deletion, version.GetWrittenIndex()) // which points in time now lack a version
+	c.noteLossForUndo(history, deletion, version)             // which kinds of undo must warn about the loss
 	return true
 }
 
@@ -142,29 +145,33 @@ func hasDroppedEnough(r *ompb.ExpireHistory, out *ompb.Dropped) bool {
 }
 
 // isExcludedByFilters reports whether one of the filters in r protects a past (soft-deleted) version from being
-// dropped. rm records when and how the version was deleted. version may be nil if r does not filter by age.
-func isExcludedByFilters(r *ompb.ExpireHistory, rm removal, version *ompb.KeyInfo) bool {
+// dropped. version may be nil if neither r.WrittenFrom nor r.MaxLifeNs is set.
+func isExcludedByFilters(r *ompb.ExpireHistory, deletion removal, version *ompb.KeyInfo) bool {
 	if isOldData := version.GetWrittenIndex() < r.WrittenFrom; isOldData {
 		return true
 	}
-	lifetimeNs := rm.TimeNs - version.GetWrittenNs()
+	lifetimeNs := deletion.TimeNs - version.GetWrittenNs()
 	if r.MaxLifeNs > 0 && lifetimeNs >= r.MaxLifeNs { // r asks only for short-lived versions
 		return true
 	}
 
-	// KeepUndone protects what an administrator's undo has replaced, so that the undo can be reversed. Such versions
-	// have the flag Unlisted. So do delete markers, which are kept along with them.
-	return r.KeepUndone && rm.Unlisted
+	// KeepUndone protects what an administrator's undo has replaced, so that the undo can be reversed. The record of a
+	// deletion does not tell such versions from delete markers, so markers are kept too.
+	return r.KeepUndone && deletion.isMarkerOrUndoneByAdmin()
 }
 
-// mayDropAppends reports whether a request to free space may cut recent appends off a soft-deleted version that is
-// itself protected by its age. That is a last resort, after earlier passes have dropped the short-lived versions.
-func mayDropAppends(r *ompb.ExpireHistory, rm removal, version *ompb.KeyInfo) bool {
-	if rm.Unlisted { // what an administrator's undo has replaced stays whole, so that the undo can be reversed
+// mayDropAppends reports whether a request to free space may cut recently appended data off a soft-deleted version that
+// is too old to be dropped as a whole.
+func mayDropAppends(r *ompb.ExpireHistory, deletion removal, version *ompb.KeyInfo) bool {
+	// What an administrator's undo has replaced stays whole, so that the undo can be reversed.
+	if deletion.isMarkerOrUndoneByAdmin() {
 		return false
 	}
 	isProtectedByAge := version.GetWrittenIndex() < r.WrittenFrom
-	isLastPass := r.MaxLifeNs == 0 // no longer limited to short-lived versions
+
+	// The leader frees space in passes. The early passes set MaxLifeNs, to drop only short-lived versions. Cutting
+	// appends is a last resort, and waits for the pass without that limit.
+	isLastPass := r.MaxLifeNs == 0
 	return isProtectedByAge && isLastPass
 }
 
@@ -173,13 +180,14 @@ func mayDropAppends(r *ompb.ExpireHistory, rm removal, version *ompb.KeyInfo) bo
 //
 // When space is short, the history gives up recently written versions but protects old ones. If that protection covered
 // appends, a writer could fill the store by appending to old objects and then deleting them.
-func (c *call) dropAppends(history *ompb.BucketHistory, rm removal, fromIndex uint64, result *ompb.Dropped) {
-	lastWriteIndex := table.Past.Head(c.tx, rm.row()).GetGeneration()
+func (c *call) dropAppends(history *ompb.BucketHistory, deletion removal, fromIndex uint64, result *ompb.Dropped) {
+	lastWriteIndex := table.Past.Head(c.tx, deletion.row()).GetGeneration() // every append updates the generation
 	if lastWriteIndex < fromIndex {
 		return
 	}
-	whole := table.Past.Get(c.tx, rm.row())
-	truncated := withoutAppends(proto.CloneOf(whole), fromIndex-1)
+	whole := table.Past.Get(c.tx, deletion.row())
+	lastKeptIndex := fromIndex - 1
+	truncated := withoutAppends(proto.CloneOf(whole), lastKeptIndex)
 	droppedBytes := whole.Size - truncated.Size
 	if droppedBytes == 0 {
 		return
@@ -188,14 +196,14 @@ func (c *call) dropAppends(history *ompb.BucketHistory, rm removal, fromIndex ui
 		return
 	}
 
-	c.storeTruncated(rm.pastVersion, whole, truncated)
+	c.storeTruncated(deletion.pastVersion, whole, truncated)
 	history.Bytes -= droppedBytes
 	result.Bytes += droppedBytes
-	result.FreedBytes = c.freed // a running total for the whole request
+	result.FreedBytes = c.freed // the request's total so far; unlike Bytes, without blocks that are still shared
 
 	// Record the loss, so that a later undo can warn that its result is incomplete.
-	noteThinned(history, rm, fromIndex)
-	noteLossOfOthersData(history, rm) // any user may have appended the data, not only the one who deleted it
+	noteThinned(history, deletion, fromIndex)
+	noteLossOfOthersData(history, deletion) // any user may have appended the data, not only the one who deleted it
 }
 
 // storeTruncated replaces a past (soft-deleted) version with a shortened copy, and releases the blocks that are cut
@@ -231,11 +239,12 @@ func (c *call) deletePastRow(row []byte) {
 	c.freeLayout(layout)
 }
 
-// noteThinned records that a soft-deleted version was dropped early to free space. The version existed from the raft
-// index writtenIndex until its removal rm, so the bucket can no longer be shown completely for that period.
+// noteThinned records that a soft-deleted version was dropped early to free space ("thinned"). The bucket can no longer
+// be shown completely for the period from the raft index writtenIndex until the version's deletion.
 //
-// The history tracks all such losses as a single gap, which noteThinned widens to include the period.
-func noteThinned(history *ompb.BucketHistory, rm removal, writtenIndex uint64) {
+// The history tracks all such losses as a single gap, the raft indexes [ThinnedFrom, ThinnedIndex). noteThinned widens
+// that gap to include the period.
+func noteThinned(history *ompb.BucketHistory, deletion removal, writtenIndex uint64) {
 	gapStart := history.ThinnedFrom
 	gapEnd := history.ThinnedIndex
 	historyStart := history.OldestIndex
@@ -244,31 +253,31 @@ func noteThinned(history *ompb.BucketHistory, rm removal, writtenIndex uint64) {
 	if gapHasExpired || writtenIndex < gapStart {
 		history.ThinnedFrom = writtenIndex
 	}
-	if rm.removed.index > gapEnd {
-		history.ThinnedIndex = rm.removed.index
-		history.ThinnedNs = nextSecond(rm.TimeNs) // the end of the gap as a time; the history counts in whole seconds
+	if deletion.removed.index > gapEnd {
+		history.ThinnedIndex = deletion.removed.index
+		history.ThinnedNs = nextSecond(deletion.TimeNs) // the end of the gap as a time, in whole seconds
 	}
 }
 
-// noteLossForUndo records which kinds of undo would have needed a soft-deleted version that was just dropped to free
-// space. rm describes the deletion or overwrite that had put the version into the history.
+// noteLossForUndo is called when a soft-deleted version has been dropped to free space ("thinned"), so that its
+// deletion can no longer be undone.
 //
-// For each kind, the history keeps the raft index of the latest deletion that can no longer be undone. An undo that
-// goes back further warns that its result may be incomplete.
-func (c *call) noteLossForUndo(history *ompb.BucketHistory, rm removal, version *ompb.KeyInfo) {
-	deletionIndex := rm.removed.index
+// Not every undo would have needed the version. So the history has a Thinned field for each of three kinds of undo,
+// with the raft index of the latest deletion that this kind has lost. An undo that goes back further warns the user.
+func (c *call) noteLossForUndo(history *ompb.BucketHistory, deletion removal, version *ompb.KeyInfo) {
+	deletionIndex := deletion.removed.index
 
 	// An undo of one user's changes needs the versions that others wrote and this user removed. The user's own versions
 	// are among the changes to be undone.
-	if version.Author() != rm.User {
-		noteLossOfOthersData(history, rm)
+	if version.Author() != deletion.User {
+		noteLossOfOthersData(history, deletion)
 	}
-	// An undo in a versioned bucket needs the versions that were erased, rather than just made noncurrent.
-	if rm.Erased {
+	// An undo in a versioned bucket needs the history's copy only if the bucket has kept no noncurrent version.
+	if deletion.Erased {
 		history.ThinnedErased = max(history.ThinnedErased, deletionIndex)
 	}
 	// An undo with --exact needs the deletions that a replication target has missed, in order to send them.
-	if c.targetMayHaveMissed(history, rm, version) {
+	if c.targetMayHaveMissed(history, deletion, version) {
 		history.ThinnedUnsent = max(history.ThinnedUnsent, deletionIndex)
 	}
 }
@@ -291,9 +300,11 @@ func (c *call) targetMayHaveMissed(history *ompb.BucketHistory, rm removal, vers
 	if !hasReplicationRules {
 		return true // there is no telling which targets should have been told
 	}
-	targetsTold := rm.SentTo
-	targetsToTell := c.targetsOfRemoval(bucket, version)
-	return targetsTold < targetsToTell
+
+	// The record says only how many targets were told. Compare that with how many the present rules would tell.
+	notifiedCount := rm.SentTo
+	requiredCount := c.targetsOfRemoval(bucket, version)
+	return notifiedCount < requiredCount
 }
 
 // removals yields up to limit of a bucket's deletions and overwrites, oldest first. It starts at fromRow, a cursor into

@@ -58,12 +58,13 @@ func (c *call) moveToPast(bucket *ompb.BucketInfo, why cause, version, replaceme
 		return false
 	}
 
+	// The history gets two rows: the record of who removed the version and when, and the version itself.
 	liveTable, liveRow := rowOf(bucket, version)
 	past := c.addRemoval(bucket, version, record)
 	liveTable.Move(c.tx, liveRow, table.Past, past.row())
 	if !isCurrent(version) {
-		// Reads of the past assume that a version was current from CurrentSince until its removal. This one was not, so
-		// make that period empty.
+		// Reads of the past show a version for the period from CurrentSince until its removal, which is now. A
+		// noncurrent version must not show up in such reads, so give the moved row an empty period.
 		version.CurrentSince = c.index
 		table.Past.Change(c.tx, past.row(), version)
 	}
@@ -76,7 +77,8 @@ func (c *call) moveToPast(bucket *ompb.BucketInfo, why cause, version, replaceme
 func (c *call) describeSoftDeletion(bucket *ompb.BucketInfo, why cause,
 	version, replacement *ompb.KeyInfo) *ompb.Removal {
 	record := c.describeRemoval(bucket, why, version, replacement)
-	// Only a versioned bucket has both kinds of record, and needs this flag to tell them apart.
+	// In a versioned bucket, the history also records versions that merely become noncurrent. Erased tells an undo that
+	// this version is really gone from the bucket. Without versioning that is always so, and the flag is unused.
 	record.Erased = bucket.Versioning != ""
 	if !isCurrent(version) {
 		// The record says that the version was current from CurrentSince until now. It was not, so make that period
@@ -129,10 +131,14 @@ func (c *call) updatePastCopies(bucket *ompb.BucketInfo, version *ompb.KeyInfo) 
 		past := table.Past.DecodeHead(it)
 		removedAt := decodeTrailingPosition(it.Key())
 		if past.SameVersion(version) {
-			keepTags := pinned(history, past.CurrentSince, removedAt.index) // a snapshot must go on showing its tags
+			// Tags are the exception if a snapshot or a fork shows the copy. They are part of what a snapshot
+			// preserves, whereas the ACL and the locks are not.
+			keepTags := pinned(history, past.CurrentSince, removedAt.index)
 			c.updatePastCopy(it.Key(), version, keepTags)
 		}
-		if noLaterCopyExists(version, past, removedAt) { // saves reading the rest of a long history
+
+		// Stop once the scan has reached the last period in which the version was current. No copy was made after that.
+		if noLaterCopyExists(version, past, removedAt) {
 			return
 		}
 	}
@@ -159,14 +165,15 @@ func hasAlwaysBeenCurrent(version *ompb.KeyInfo) bool {
 	return isCurrent(version) && version.CurrentSince == version.AddedIndex
 }
 
-// updatePastCopy brings the history's copy of a version up to date with the version's locks and its labels, that is,
-// its ACL and (unless keepTags is set) its tags. row is the copy's key in table.Past.
+// updatePastCopy gives the history's copy of a version the version's present locks, ACL and, unless keepTags is set,
+// tags. Otherwise an undo that restores the copy would bring back access that has since been revoked. row is the copy's
+// key in table.Past.
 func (c *call) updatePastCopy(row []byte, version *ompb.KeyInfo, keepTags bool) {
 	pastCopy := table.Past.Brief(c.tx, row) // reads the attributes, without long lists of blocks
 
 	oldLabels := labelsOf(pastCopy)
 	if !keepTags {
-		pastCopy.Meta = version.Meta // contains the tags
+		pastCopy.Meta = version.Meta // the tags are the only part of Meta that can have changed
 	}
 	pastCopy.Acl = version.Acl
 
@@ -191,8 +198,9 @@ func (c *call) describeRemoval(bucket *ompb.BucketInfo, why cause, version, repl
 		Unlisted: version.DeleteMarker || !why.inChangeSets,
 	}
 
-	// Record how many replication targets are told of the removal, so that an undo can later catch up any that were
-	// not. A lifecycle expiration must never be replicated, so it is recorded as if all targets had been told.
+	// SentTo is the number of replication targets that are told of the removal. If an undo later finds this number too
+	// low, it sends the removal again. A lifecycle expiration must never be sent, so it gets the full number too,
+	// although no target is told.
 	if why.replicates || why.expires {
 		record.SentTo = c.targetsOfRemoval(bucket, version)
 	}
@@ -204,11 +212,11 @@ func (c *call) describeRemoval(bucket *ompb.BucketInfo, why cause, version, repl
 func (c *call) offerToHistory(bucket *ompb.BucketInfo, why cause, version *ompb.KeyInfo,
 	record *ompb.Removal) (keep bool) {
 	history := c.history(bucket)
-	// The transaction holds on to the pointer and encodes it when it commits, so the changes below are stored too.
+	// Mark the history as modified. It is encoded only at commit, so this also covers the changes below.
 	c.putHistory(bucket.Id, history)
 
 	// A user may be emptying the bucket in order to delete it. To bring the bucket back, om must know when that began.
-	// Only deletions that users are offered to undo (in change sets) count.
+	// inChangeSets rules out deletions that are no loss to the user, such as those of an administrator's undo.
 	if isDeletion := !record.Overwritten; isDeletion && why.inChangeSets {
 		c.noteEmptying(history)
 	}
@@ -221,14 +229,18 @@ func (c *call) offerToHistory(bucket *ompb.BucketInfo, why cause, version *ompb.
 		noteLostStates(history, c.index, c.latestNow())
 		return false
 	}
+
+	// No date can refer to a version that has existed only for an instant, so omitting it leaves no gap to record.
 	return !c.isTooShortLivedToKeep(why, version, record)
 }
 
 // isTooShortLivedToKeep reports whether a version that is being removed, as record describes, has existed so briefly
 // that the history can do without it.
 func (c *call) isTooShortLivedToKeep(why cause, version *ompb.KeyInfo, record *ompb.Removal) bool {
-	if leavesVersionedBucket := record.Erased; leavesVersionedBucket {
-		return false // in such a bucket, an undo must be able to put back every single version
+	// Erased is set when a bucket with versioning loses a version, instead of keeping it as noncurrent. An undo must be
+	// able to put back every such version, however short its life.
+	if record.Erased {
+		return false
 	}
 	if record.Overwritten && c.isRapidRewrite(why, version) {
 		return true // a key that one user rewrites constantly leaves only one version per second
@@ -273,14 +285,14 @@ func (c *call) resendRemoval(bucket *ompb.BucketInfo, past pastVersion) {
 	}
 
 	// Some targets mirror only the newest version of each key, and are told of no other removals. Assume that this
-	// version was the newest, so that no target is left out.
+	// version was the newest, so that no target is left out. A wrong guess is harmless: the sender only brings such a
+	// target up to date with the key's present state.
 	const wasNewest = true
 	for _, target := range c.replicatedTo(bucket) {
 		c.queueRemoved(bucket, target, version, wasNewest)
 	}
 
-	// queueRemoved has skipped the targets whose rules do not ask for this deletion. Record that all the others have
-	// been told, so that repeating the undo does not send the deletion again.
+	// Update the number of targets that have been told, so that repeating the undo does not send the deletion again.
 	record.SentTo = c.targetsOfRemoval(bucket, version)
 	table.Removals.Put(c.tx, past.removalRow(), record)
 }

@@ -18,9 +18,10 @@ func (c *call) purgeHistory(r *ompb.PurgeHistory) (*ompb.Response, error) {
 		return nil, err
 	}
 	history := c.history(bucket)
-	// r.Snapshots extends the purge to the versions that are kept for snapshots and forks. An unfinished fork has yet
-	// to copy those versions.
-	if copyingForks(history) > 0 && r.Snapshots {
+	// A purge that includes snapshots also erases the versions that are kept for forks. It must wait until the forks
+	// have copied those versions.
+	includesSnapshots := r.Snapshots
+	if copyingForks(history) > 0 && includesSnapshots {
 		return nil, ozerr.New(ozerr.InvalidBucketState, "a fork of bucket %s is being copied: try again later",
 			bucket.Name)
 	}
@@ -51,19 +52,19 @@ func (c *call) purgePage(bucket *ompb.BucketInfo, history *ompb.BucketHistory,
 	result = &ompb.Dropped{}
 	snapshots := Snapshots(c.tx, bucket.Id)
 	for i, version := range c.pastVersions(bucket, r.Prefix, r.After) {
-		rm, blocks := c.readPastVersion(version)
-		if i == dropPage { // pastVersions also returns the first version of the next page
+		deletion, blocks := c.readPastVersion(version)
+		if i == dropPageSize { // pastVersions also returns the first version of the next page
 			result.Next = version.row()
 			break
 		}
 
-		snapshotsWithVersion := rm.shownBy(snapshots)
+		snapshotsWithVersion := deletion.shownBy(snapshots)
 		if slices.ContainsFunc(snapshotsWithVersion, c.isLocked) { // not even a purge may change a locked snapshot
 			result.Locked++
 			continue
 		}
 		// Unlocked snapshots and forks keep their versions too, unless the request says to purge snapshots.
-		if isInSnapshotOrFork := rm.pinned(history); isInSnapshotOrFork && !r.Snapshots {
+		if isInSnapshotOrFork := deletion.pinned(history); isInSnapshotOrFork && !r.Snapshots {
 			result.Kept++
 			continue
 		}
@@ -72,8 +73,10 @@ func (c *call) purgePage(bucket *ompb.BucketInfo, history *ompb.BucketHistory,
 			result.Next = version.row()
 			break
 		}
+
+		// Record the loss, so that nobody takes these snapshots, or the bucket's earlier states, to be complete.
 		c.markIncomplete(bucket, snapshotsWithVersion)
-		notePurged(history, rm, r.Prefix)
+		notePurged(history, deletion, r.Prefix)
 		if len(blocks) > 0 {
 			firstBlocks = append(firstBlocks, blocks[0].Id)
 		}
@@ -88,16 +91,16 @@ func (c *call) readPastVersion(version pastVersion) (removal, []*commonpb.Block)
 	return removal{pastVersion: version, Removal: record}, blocks
 }
 
-// notePurged records that a purge of the keys under prefix has erased a soft-deleted version. The bucket's states from
-// before rm, the deletion of that version, are now incomplete.
-func notePurged(history *ompb.BucketHistory, rm removal, prefix string) {
+// notePurged records that a purge of the keys under prefix has erased a soft-deleted version. A view of the bucket from
+// before the version's deletion may now lack an object.
+func notePurged(history *ompb.BucketHistory, deletion removal, prefix string) {
 	if prefix == "" {
-		// The whole history is being purged, so om refuses to read those states from now on.
-		noteLostStates(history, rm.removed.index, rm.GetTimeNs())
+		// All keys are being purged, so refuse to show the bucket at any time before the deletion.
+		noteLostStates(history, deletion.removed.index, deletion.GetTimeNs())
 		return
 	}
-	// The states stay readable for the sake of the other keys. PurgedIndex lets an undo warn that some may be missing.
-	history.PurgedIndex = max(history.PurgedIndex, rm.removed.index)
+	// Keys outside the prefix still have their history, so earlier times stay readable. An undo only warns.
+	history.PurgedIndex = max(history.PurgedIndex, deletion.removed.index)
 }
 
 // shownBy returns the snapshots that show the removed version: those from the time when it was current. snapshots must
@@ -135,7 +138,7 @@ func (c *call) forksOf(b *ompb.BucketInfo) []string {
 func (c *call) pastVersions(b *ompb.BucketInfo, prefix string, from []byte) (found []pastVersion) {
 	it := table.Past.Iter(c.tx, table.NamePrefix(b.Id, prefix))
 	defer it.Close()
-	for ok := it.Seek(from); ok && len(found) <= dropPage; ok = it.Next() {
+	for ok := it.Seek(from); ok && len(found) <= dropPageSize; ok = it.Next() {
 		found = append(found, pastVersion{b.Id, table.Past.Name(it), decodeTrailingPosition(it.Key())})
 	}
 	return found

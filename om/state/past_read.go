@@ -49,6 +49,8 @@ func (c *call) versionAt(bucket *ompb.BucketInfo, key string, atIndex uint64) *o
 // storedAt returns the version that was current for a key at the raft index atIndex, including its blocks and parts, or
 // nil if there was none. Unlike versionAt, it reads only the bucket's own rows, even if the bucket is a fork.
 func (c *call) storedAt(bucket uint64, key string, atIndex uint64) *ompb.KeyInfo {
+	// Try the current version first. load uses atIndex only to cut off data that was appended later, and does not check
+	// that the version existed then.
 	current := c.load(table.Keys, table.ObjectKey(bucket, key), atIndex)
 	if current != nil && current.CurrentSince <= atIndex {
 		return current
@@ -215,11 +217,14 @@ func (w *keyWalk) findInHistory(key string) *ompb.KeyInfo {
 		if version := w.decodeIfVisible(table.Past, w.past); version != nil {
 			return version
 		}
-		if becameCurrentAfter(w.past, w.at) { // the search has passed w.at, so the remaining rows are too new as well
+
+		// The row does not match, for one of two reasons. Either its version became current only after w.at. Then the
+		// remaining rows are too new as well.
+		if becameCurrentAfter(w.past, w.at) {
 			return nil
 		}
-		// The history also has rows for deletions of noncurrent versions. Such a row says nothing about which version
-		// was current, so skip it.
+		// Or the row records the deletion of a noncurrent version. Such a row is visible at no time, and the version
+		// that was current may still follow.
 		w.pastValid = w.past.Next()
 	}
 	return nil
@@ -252,7 +257,7 @@ func (w *keyWalk) decodeIfVisible(rows table.KeyTable, it *table.Iter) (v *ompb.
 	if v.CurrentSince > w.at {
 		return nil
 	}
-	if v.Generation > w.at { // something was appended later
+	if lastWriteIndex := v.Generation; lastWriteIndex > w.at { // something was appended later
 		// Cutting off appends needs the blocks and parts, even if the caller does not want them.
 		v = withoutAppends(rows.Decode(it), w.at)
 		if w.detail != withBlocks {
@@ -299,8 +304,8 @@ func (w *keyWalk) listPage(r *ompb.ListKeys) *ompb.KeyList {
 		switch {
 		case version == nil: // the key did not exist at w.at
 			skipped++
-			// Never stop at a key such as "dir/". The next page would assume that the folder "dir/" had been listed,
-			// and would skip it.
+			// Never stop at a key that equals its folder, such as "dir/". listingStart takes that cursor to mean that
+			// the folder has been listed, and skips all of it. After "dir/x", it simply continues with the next key.
 			if skipped >= maxExamined && key != folder {
 				list.Truncated = true
 				list.Next = key

@@ -33,9 +33,13 @@ func ProtectedBytes(tx *table.Txn, bucket uint64, history *ompb.BucketHistory, f
 		switch {
 		case past.pinned(history): // a snapshot or a fork needs the version
 			total += version.GetSize()
-		case past.isMarkerOrUndoneByAdmin(): // kept so that the undo can be reversed; a delete marker adds no bytes
+		case past.isMarkerOrUndoneByAdmin():
+			// What an administrator's undo has replaced is kept, so that the undo can be reversed. Delete markers
+			// carry the same flag, but their size is 0.
 			total += version.GetSize()
-		default: // what the bucket held a day ago is kept, so that the last day can still be undone
+		default:
+			// The last day must remain undoable, so count the size that the version had before that day's first
+			// removal. The size is 0 if the version was not in the bucket then.
 			total += sizeJustBefore(tx, past, version, firstRecent)
 		}
 	}

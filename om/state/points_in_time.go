@@ -27,11 +27,11 @@ func nextSecond(ns int64) int64 { return (seconds(ns) + 1) * int64(time.Second) 
 // notePointInTime records the raft index of the first change in each second. Reads of the past use these records to
 // translate a time into a raft index.
 //
-// Only the first request of a raft entry needs to call it. That request is timestamped after the whole batch has
-// arrived, so its time is valid for the others too.
+// One call per raft entry is enough. An entry holds a batch of requests, which share its index, and all of them had
+// arrived by the time in the first request.
 func (c *call) notePointInTime() {
 	cluster := c.clusterHistory()
-	second := seconds(c.latestNow())
+	second := seconds(c.latestNow())  // the upper bound of the uncertain clock
 	if second == cluster.LastSecond { // already recorded
 		return
 	}
@@ -79,19 +79,23 @@ func (c *call) firstChangeSince(second int64) (index uint64, found bool) {
 // resolve translates a point in time (a date, a snapshot or a raft index) into a raft index. It fails unless the
 // history still has what it takes to show the bucket as it was then.
 func (c *call) resolve(bucket *ompb.BucketInfo, point *ompb.At) (uint64, error) {
-	index, incomplete, resolveErr := c.resolveAllowingIncomplete(bucket, point)
+	index, lacksVersions, resolveErr := c.resolveAllowingIncomplete(bucket, point)
+
+	// resolveErr takes precedence, since index means nothing after that error.
 	if err := cmp.Or(resolveErr, c.checkInWindow(bucket, point, index)); err != nil {
 		return 0, err
 	}
-	if requested := point.GetIndex(); requested > index { // index has been capped at the newest raft index
+
+	// A raft index that does not exist yet was resolved to the newest index, which is lower than the requested one.
+	if requested := point.GetIndex(); requested > index {
 		return 0, ozerr.New(ozerr.InvalidRequest, "@%d is in the future", requested)
 	}
 
 	if point.GetSnapshot() != "" {
-		// A snapshot is incomplete only if somebody has deliberately erased objects from it. The rest stays readable.
+		// A snapshot lacks versions only if somebody has deliberately erased them. The rest stays readable.
 		return index, nil
 	}
-	if incomplete {
+	if lacksVersions {
 		// The point in time is recent enough, but versions were evicted early ("thinned") to free space. ThinnedNs is
 		// the end of the resulting gap in the history.
 		completeSince := formatNS(c.history(bucket).ThinnedNs)
@@ -217,7 +221,8 @@ func HasPointInTimeBefore(tx *table.Txn, ns int64) bool {
 func pointsInTimeBefore(tx *table.Txn, ns int64, limit int) [][]byte {
 	rowOfSecond := func(second int64) []byte { return table.U64(uint64(max(second, 0))) } // row keys are unsigned
 
-	// Continue where the previous expiry has stopped.
+	// Rows are deleted as they expire, oldest first, so start the scan at the last deleted row. OldestNs is the end of
+	// that row's second, hence the -1.
 	lastExpiredSecond := seconds(table.ClusterHistory.Get(tx, nil).GetOldestNs()) - 1
 	rows := table.PointsInTime.Scan(tx, nil /* prefix */, rowOfSecond(lastExpiredSecond))
 	return rowsBefore(rows, rowOfSecond(seconds(ns)), limit)

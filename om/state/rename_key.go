@@ -82,13 +82,13 @@ func (c *call) renamedVersion(bucket *ompb.BucketInfo, source *ompb.KeyInfo, new
 	renamed := asNewVersion(proto.CloneOf(source))
 	renamed.Key = newKey
 
-	// An undo takes two versions with equal Origin for the same upload. A rename counts as a new upload, so clear the
-	// number. The version gets a fresh one when it is stored.
+	// Origin identifies the upload that a version stems from, and lets an undo recognize content that it has restored.
+	// A rename counts as a new upload. With 0, the version gets a fresh Origin when it is stored.
 	renamed.Origin = 0
 
 	// Like any new upload, the version starts with the bucket's default retention. The source keeps its own locks.
 	renamed.SetLocks(nil)
-	renamed.Retention = bucket.ObjectLock.RetentionFrom(c.latestNow())
+	renamed.Retention = bucket.ObjectLock.RetentionFrom(c.latestNow()) // the clock's upper bound: never too short
 	return renamed
 }
 

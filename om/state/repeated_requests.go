@@ -58,18 +58,22 @@ func (c *call) responseWithoutExecuting() (*ompb.Response, bool) {
 	return resp, resp != nil
 }
 
-// keepResponse stores the response until the client acknowledges it, and removes those it has
-// acknowledged. UNAVAILABLE is not stored, because the repetition must be executed.
+// keepResponse stores the response to a request, so that a retry gets the same answer without being executed again. It
+// also deletes the earlier responses that the client has confirmed receiving.
 func (c *call) keepResponse(resp *ompb.Response) {
 	client := c.req.ClientId
 	seq := c.req.Sequence
+
+	// Without a client id, a retry cannot be recognized. Unavailable means that the request was not executed, so its
+	// retry has to run rather than get a stored error.
 	if client == "" || resp.GetError().GetCode() == string(ozerr.Unavailable) {
 		return
 	}
 	table.Results.Put(c.tx, table.ResultKey(client, seq), resp)
 	s := c.session(client)
-	s.lastNs = max(s.lastNs, c.now())
-	// s.low is the lowest sequence number whose response may still be stored. The min protects the new response.
+	s.lastNs = max(s.lastNs, c.now()) // keeps the session from being pruned as idle
+	// Delete from s.low, where the previous cleanup stopped, up to what the client has acknowledged. Stop short of the
+	// response just stored, even if the client claims to have it.
 	s.low = c.forgetResults(client, s.low, min(c.req.AckedBelow, seq))
 	c.putSession(client, s)
 }

@@ -94,6 +94,7 @@ func (c *call) queueWritten(bucket *ompb.BucketInfo, target *ompb.ReplicationTar
 		return
 	}
 
+	// A newly stored version need not be the newest of its key: an undo can put an old version back.
 	isNewest := c.newest(bucket, version.Key).SameVersion(version)
 	if !isNewest && !getsAllVersions(target) { // such a target holds only the newest version of each key
 		return
@@ -101,11 +102,13 @@ func (c *call) queueWritten(bucket *ompb.BucketInfo, target *ompb.ReplicationTar
 
 	entry := &ompb.Unsent{Written: true}
 	if version.DeleteMarker && !getsAllVersions(target) {
-		// The target cannot store a delete marker, so have the sender delete the target's object instead.
+		// The target cannot store a delete marker. With both flags set, the sender mirrors the key as it is by then: it
+		// uploads the current object, or deletes the target's object if there is none.
 		entry.Removed = true
 	}
 	if !isNewest {
-		// The target sorts versions by date, so this one must arrive with an earlier date than the newest.
+		// The target sorts versions by date, while the order here need not follow the dates. If necessary, backdate the
+		// version so that it does not become the newest there.
 		entry.DateNs = c.dateOverride(bucket, version)
 	}
 	c.queueVersion(target, version, entry)
@@ -126,9 +129,10 @@ func (c *call) queueChanged(bucket *ompb.BucketInfo, target *ompb.ReplicationTar
 		return
 	}
 
-	// The sender uploads the whole version if the target turns out to lack it. For that case, supply a date that keeps
-	// an old version from becoming the newest one there.
-	c.queueVersion(target, version, &ompb.Unsent{DateNs: c.dateOverride(bucket, version)})
+	// If the target turns out to lack the version, the sender uploads all of it. The target sorts versions by date, so
+	// a noncurrent version may have to be backdated, or it would become the newest there.
+	queueEntry := &ompb.Unsent{DateNs: c.dateOverride(bucket, version)}
+	c.queueVersion(target, version, queueEntry)
 }
 
 // queueRemoved queues the removal of a version for a replication target, if the target's rules ask for it. wasNewest
@@ -153,12 +157,15 @@ func unsentRemoval(bucket *ompb.BucketInfo, target *ompb.ReplicationTarget, vers
 
 	switch {
 	case isVersioned && !getsAllVersions(target):
+		// The target is a mirror: it holds only the current object of each key. The removal may have uncovered an older
+		// version, which the target then needs instead.
 		return unsentRemovalForMirror(rule, version, wasNewest)
 	case getsAllVersions(target) && sendsVersionDeletions:
+		// The target has its own copy of this very version, and deletes that copy.
 		return &ompb.Unsent{Removed: true}
 	case !isVersioned && sendsKeyDeletions: // the key had only this version, so the key itself was deleted
 		return &ompb.Unsent{Removed: true}
-	default:
+	default: // the rule does not ask for this kind of deletion
 		return nil
 	}
 }
@@ -181,14 +188,13 @@ func unsentRemovalForMirror(rule *ompb.ReplicationRule, version *ompb.KeyInfo, w
 	}
 }
 
-// targetsOfRemoval returns the number of replication targets whose rules ask for the removal of a version to be sent.
+// targetsOfRemoval counts the replication targets whose rules ask for the removal of a version to be sent. The history
+// stores this count with the removal. A higher count at a later time reveals that a target has missed the removal.
 func (c *call) targetsOfRemoval(bucket *ompb.BucketInfo, version *ompb.KeyInfo) (count uint32) {
-	// Some targets are told only about the removal of a key's newest version. Treat the version as the newest, so that
-	// the count includes them.
+	// The two counts must be comparable, so they must not depend on whether the version was the newest of its key.
 	const wasNewest = true
 	for _, target := range c.replicatedTo(bucket) {
-		wouldBeQueued := unsentRemoval(bucket, target, version, wasNewest) != nil
-		if wouldBeQueued {
+		if queueEntry := unsentRemoval(bucket, target, version, wasNewest); queueEntry != nil {
 			count++
 		}
 	}
@@ -223,15 +229,16 @@ func (c *call) dateOverride(b *ompb.BucketInfo, v *ompb.KeyInfo) int64 {
 
 // queueVersion appends an entry about a version to a replication target's queue of unsent changes. The caller has set
 // the fields that describe the change, and queueVersion fills in the rest.
-//
-// target must come from c.targets in this transaction. If it were a copy, the update of its counters would be lost.
 func (c *call) queueVersion(target *ompb.ReplicationTarget, version *ompb.KeyInfo, entry *ompb.Unsent) {
-	entry.Position = table.PositionKey(c.index, c.tx.Ordinal(c.index)) // the queue has the order of the raft log
+	// The queue is sorted by raft index. Ordinal is a counter that orders the changes within one raft entry.
+	entry.Position = table.PositionKey(c.index, c.tx.Ordinal(c.index))
 	entry.Key = version.Key
 	entry.VersionId = queuedVersionID(target, version)
 	entry.TimeNs = c.now()
 
-	c.putUnsent(target, entry) // also increments target.Waiting
+	// putUnsent increments target.Waiting. The new count is saved from the transaction's cached list of targets, so
+	// target must be an element of that list (see c.targets), not a copy.
+	c.putUnsent(target, entry)
 	c.saveModifiedTargets(target.BucketId)
 }
 
@@ -261,12 +268,12 @@ func (c *call) queueExisting(target *ompb.ReplicationTarget) {
 		version := versions.take()
 		isNewest := version.Key != target.Scan.Key
 
-		// The target sorts versions by date. If a version is not dated before its successor, which the scan has just
-		// visited, it must be sent with an earlier date.
-		var dateOverride int64 // 0: the version's own date will do
+		// The target sorts versions by date, so each version must arrive with an earlier date than the newer version
+		// visited just before. dateBefore returns such a date, or 0 if the version's own date is early enough.
+		var dateOverride int64
 		if !isNewest {
-			successorDate := target.Scan.DateNs
-			dateOverride = dateBefore(version, successorDate)
+			dateOfNewerVersion := target.Scan.DateNs
+			dateOverride = dateBefore(version, dateOfNewerVersion)
 		}
 		dateAtTarget := cmp.Or(dateOverride, version.ModifiedNs)
 		advanceScan(target.Scan, version, dateAtTarget)
@@ -288,8 +295,10 @@ func advanceScan(scan *ompb.ScanPosition, version *ompb.KeyInfo, dateAtTarget in
 // queueScanned decides whether a replication target should get a version that the scan of existing versions has found.
 // If so, it adds entry to the target's queue. isNewest says whether the version is the newest of its key.
 func (c *call) queueScanned(target *ompb.ReplicationTarget, version *ompb.KeyInfo, entry *ompb.Unsent, isNewest bool) {
+	// Skip the version if no rule matches its key and tags, or if the rule does not need the scan to queue it, for
+	// example because the version was queued when it was written.
 	rule := ruleForVersion(target, version)
-	if rule == nil || !isLeftToScan(rule, version) {
+	if rule == nil || !reliesOnScan(rule, version) {
 		return
 	}
 
@@ -299,13 +308,15 @@ func (c *call) queueScanned(target *ompb.ReplicationTarget, version *ompb.KeyInf
 		target.LeftOut++
 		return
 	}
+
+	// Not every target takes noncurrent versions and delete markers.
 	if acceptsFromScan(target, rule, version, isNewest) {
 		c.queueVersion(target, version, entry)
 	}
 }
 
-// isLeftToScan reports whether a replication rule relies on the running scan of existing versions to queue a version.
-func isLeftToScan(rule *ompb.ReplicationRule, version *ompb.KeyInfo) bool {
+// reliesOnScan reports whether a replication rule relies on the running scan of existing versions to queue a version.
+func reliesOnScan(rule *ompb.ReplicationRule, version *ompb.KeyInfo) bool {
 	if !rule.Scanning { // all rules of a target share one scan, and this rule has not asked for it
 		return false
 	}

@@ -73,10 +73,13 @@ func targetWithID(all *ompb.ReplicationTargets, id uint64) *ompb.ReplicationTarg
 // changeTargets makes one change to the replication of a bucket: it sets the rules, or adds, changes, removes or
 // resyncs a target. The response describes the affected target, if there is one.
 func (c *call) changeTargets(bucket *ompb.BucketInfo, r *ompb.ChangeTargets) (*ompb.Response, error) {
+	// The deferred call records only settings that differ from now, and so nothing after an error.
 	recordChangesForUndo := c.watchSettings(bucket, bucketsetting.Rules, bucketsetting.Targets)
 	defer recordChangesForUndo()
 
 	targets := proto.CloneOf(c.targets(bucket.Id)) // work on a copy, so that an error changes nothing
+
+	// Replication sees only the bucket's own rows, so it would miss the keys that a fork has yet to copy.
 	if err := checkForkComplete(bucket); err != nil {
 		return nil, err
 	}
@@ -166,16 +169,18 @@ func (c *call) addTarget(b *ompb.BucketInfo, all *ompb.ReplicationTargets,
 	return t, c.setAddress(t, a)
 }
 
-// setAddress changes the address of a replication target. After an error, the caller must discard the target.
+// setAddress changes the address of a replication target. It takes ownership of address, and may modify it. After an
+// error, the caller must discard the target.
 func (c *call) setAddress(target *ompb.ReplicationTarget, address *ompb.TargetAddress) error {
-	// A target gets either all versions (Versions) or only current objects. Its rules and its queue depend on that
-	// mode, so a target that is in use keeps its mode.
+	// In the request, address.Versions says whether the destination can store versions. Once stored, the flag decides
+	// whether the target is sent all versions or only current objects. Existing rules and queue entries depend on that
+	// decision, so a target that is in use keeps its old flag.
 	if inUse := len(target.Rules) > 0 || target.Waiting > 0; inUse {
-		if !getsAllVersions(target) {
-			address.Versions = false // any store can take current objects, even if it could take versions too
-		} else if !address.Versions {
+		needsVersions := getsAllVersions(target)
+		if needsVersions && !address.Versions {
 			return ozerr.New(ozerr.InvalidRequest, "the target must remain a Mini Ozone or MinIO with versioning")
 		}
+		address.Versions = needsVersions
 	}
 	err := checkShort(address.Url, address.Bucket, address.Region, address.Path,
 		address.AccessKey, address.Secret, string(address.SealedSecret))

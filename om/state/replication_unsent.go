@@ -17,8 +17,8 @@ const (
 	maxBacklogForScan = 10_000 // a scan pauses while this many untried entries are queued
 )
 
-// unsentRows returns the prefix of the waiting or the failed rows of a target in table.Unsent.
-func unsentRows(t *ompb.ReplicationTarget, failed bool) []byte {
+// unsentPrefix returns the prefix of the waiting or the failed rows of a target in table.Unsent.
+func unsentPrefix(t *ompb.ReplicationTarget, failed bool) []byte {
 	if failed {
 		return slices.Concat(table.U64(t.BucketId), table.U64(t.Id), []byte{1})
 	}
@@ -78,7 +78,7 @@ func (c *call) countUnsent(target *ompb.ReplicationTarget, entry *ompb.Unsent, d
 // putUnsent adds an entry to a replication target's queue. Entries that have failed are kept apart from untried ones.
 func (c *call) putUnsent(target *ompb.ReplicationTarget, entry *ompb.Unsent) {
 	hasFailed := entry.Error != ""
-	table.Unsent.Put(c.tx, append(unsentRows(target, hasFailed), entry.Position...), entry)
+	table.Unsent.Put(c.tx, append(unsentPrefix(target, hasFailed), entry.Position...), entry)
 	c.countUnsent(target, entry, 1)
 }
 
@@ -86,7 +86,7 @@ func (c *call) putUnsent(target *ompb.ReplicationTarget, entry *ompb.Unsent) {
 // both are tried.
 func (c *call) takeUnsent(t *ompb.ReplicationTarget, position []byte) *ompb.Unsent {
 	for _, failed := range []bool{false, true} {
-		name := append(unsentRows(t, failed), position...)
+		name := append(unsentPrefix(t, failed), position...)
 		if row := table.Unsent.Get(c.tx, name); row != nil {
 			table.Unsent.Delete(c.tx, name)
 			c.countUnsent(t, row, -1)
@@ -141,28 +141,35 @@ func (c *call) recordSendResult(target *ompb.ReplicationTarget, result *ompb.Fin
 	target.SentBytes += result.Bytes
 }
 
-// listUnsent returns a replication target with one page of its queue. The list is empty if the target no longer exists.
+// listUnsent returns a replication target with one page of its queue: the entries that could not be sent if r.Failed is
+// set, and otherwise those not tried yet. The list is empty if the target no longer exists.
 func (c *call) listUnsent(r *ompb.ListUnsent) (*ompb.Response, error) {
 	target := targetWithID(c.targets(r.BucketId), r.Target)
 	list := &ompb.UnsentList{Target: proto.CloneOf(target)}
 	if target != nil {
-		after := r.After[:min(len(r.After), positionSize)] // comes from the client, and may be too long
+		// The client's cursor becomes part of a row key, so bound its length. All positions have positionSize bytes, so
+		// further bytes make no difference to which entries follow the cursor.
+		after := r.After[:min(len(r.After), positionSize)]
 		list.Rows = c.firstUnsent(target, r.Failed, after, pageSize(r.Limit))
 	}
 	return &ompb.Response{Result: &ompb.Response_Unsent{Unsent: list}}, nil
 }
 
-// firstUnsent returns the first waiting or failed rows after a position.
-func (c *call) firstUnsent(t *ompb.ReplicationTarget, failed bool, after []byte, limit int) []*ompb.Unsent {
-	count := t.Waiting - t.Failed // Waiting includes the failed rows
+// firstUnsent returns up to limit entries of a replication target's queue that follow the position after. failed
+// selects the entries that could not be sent, instead of those not tried yet.
+func (c *call) firstUnsent(target *ompb.ReplicationTarget, failed bool, after []byte, limit int) []*ompb.Unsent {
+	count := target.Waiting - target.Failed // Waiting includes the failed rows
 	if failed {
-		count = t.Failed
+		count = target.Failed
 	}
-	if count == 0 { // saves a walk over removed rows
+
+	// Even an empty queue can be slow to scan, because the database has to skip the tombstones of deleted entries.
+	if count == 0 {
 		return nil
 	}
-	prefix := unsentRows(t, failed)
-	rows, _ := firstRows(table.Unsent.Scan(c.tx, prefix, slices.Concat(prefix, after, []byte{0})), limit)
+	prefix := unsentPrefix(target, failed)
+	start := slices.Concat(prefix, after, []byte{0})                    // the 0 excludes the position after itself
+	rows, _ := firstRows(table.Unsent.Scan(c.tx, prefix, start), limit) // callers need not know whether more follow
 	return rows
 }
 

@@ -38,20 +38,23 @@ func (c *call) watchSettings(b *ompb.BucketInfo, names ...string) (record func()
 		for i, name := range names {
 			if !proto.Equal(before[i], Setting(c.tx, b, name)) {
 				change := &ompb.SettingChange{By: c.newAuthor(), Before: before[i], ByUndo: c.req.UndoesSetting}
+
+				// The row key has the same form as for the versions of an object: bucket, name, and then the change's
+				// position in the raft log. The changes of one setting are thus stored together, oldest first.
 				table.SettingChanges.Put(c.tx, append(table.VersionsKey(b.Id, name), change.By.Position...), change)
 			}
 		}
 	}
 }
 
-// newAuthor returns the record of who makes a change in this request, and when. Each call yields a new position in the
-// raft log.
+// newAuthor returns the record of who makes a change in this request, and when. Its Position is unique: the raft index,
+// followed by a counter that advances with each call.
 func (c *call) newAuthor() *ompb.Author {
 	return &ompb.Author{
 		User:      c.actor(),
 		AccessKey: c.req.AccessKey,
 		Position:  table.PositionKey(c.index, c.tx.Ordinal(c.index)),
-		// The clock is uncertain, so record both bounds of the time.
+		// The clock is uncertain. The true time is no earlier than TimeNs, and no later than DateNs.
 		TimeNs: c.earliestNow(),
 		DateNs: c.latestNow(),
 	}
@@ -59,20 +62,24 @@ func (c *call) newAuthor() *ompb.Author {
 
 // unchangedDefault returns the default retention of b, provided that b had the same default at a raft index. Otherwise
 // it returns nil.
-func (c *call) unchangedDefault(b *ompb.BucketInfo, index uint64) *ompb.ObjectLock {
-	if b.ObjectLock.GetMode() == "" {
+func (c *call) unchangedDefault(bucket *ompb.BucketInfo, index uint64) *ompb.ObjectLock {
+	if bucket.ObjectLock.GetMode() == "" {
 		return nil
 	}
-	it := table.SettingChanges.Iter(c.tx, table.VersionsKey(b.Id, bucketsetting.ObjectLock))
+
+	// The changes of a setting are keyed like the past versions of an object, with the setting's name as object key.
+	it := table.SettingChanges.Iter(c.tx, table.VersionsKey(bucket.Id, bucketsetting.ObjectLock))
 	defer it.Close()
-	// The first change after the index has recorded the value at the index.
-	if it.Seek(table.PastKey(b.Id, bucketsetting.ObjectLock, index+1, 0)) {
-		earlier := table.SettingChanges.Decode(it).Before.GetProperty().GetObjectLock()
-		if !proto.Equal(earlier, b.ObjectLock) {
+	// Each change stores the value that it replaced, so the first change after index has the value at index. If there
+	// is no such change, the setting is still the same.
+	if it.Seek(table.PastKey(bucket.Id, bucketsetting.ObjectLock, index+1, 0 /* ordinal */)) {
+		revertRequest := table.SettingChanges.Decode(it).Before.GetProperty() // would set the old value again
+		earlier := revertRequest.GetObjectLock()
+		if !proto.Equal(earlier, bucket.ObjectLock) {
 			return nil
 		}
 	}
-	return b.ObjectLock
+	return bucket.ObjectLock
 }
 
 // settingAsRequest captures the present value of a bucket's setting, in the form of the request that would set it back
@@ -103,6 +110,8 @@ func settingAsRequest(bucket *ompb.BucketInfo, setting string, stored *ompb.Buck
 	case bucketsetting.Ownership:
 		request.Change = &ompb.SetBucket_ObjectOwnership{ObjectOwnership: bucket.ObjectOwnership}
 	case bucketsetting.Encryption:
+		// The same request also sets whether customer-provided keys (SSE-C) are blocked. A bucket can block them
+		// without having a default encryption, so the flag must be captured in that case too.
 		noEncryption := &ompb.DefaultEncryption{BlockCustomerKeys: bucket.BlocksCustomerKeys}
 		request.Change = &ompb.SetBucket_Encryption{Encryption: cmp.Or(bucket.Encryption, noEncryption)}
 	case bucketsetting.Redundancy:

@@ -13,9 +13,11 @@ import (
 // snapshotRoot is the folder in which clients see the snapshots of a bucket (package internal/client/snapshotpath).
 const snapshotRoot = ".snapshot/"
 
-// checkFolderEmpty fails if stored objects would hide the named snapshot, or the list of snapshots if name is "".
+// checkFolderEmpty fails if the bucket has objects in the virtual folder through which clients read the named snapshot.
+// Real objects take precedence there, and would hide the snapshot. The name "" stands for the parent folder, which
+// lists all snapshots.
 func (c *call) checkFolderEmpty(b *ompb.BucketInfo, name string) error {
-	folder := strings.TrimSuffix(snapshotRoot+name, "/") + "/"
+	folder := strings.TrimSuffix(snapshotRoot+name, "/") + "/" // one final slash, even if name is ""
 	list, err := c.listVersions(b, &ompb.ListVersions{Prefix: folder, Limit: 1})
 	if len(list.GetVersions().GetVersions()) > 0 {
 		return ozerr.New(ozerr.InvalidArgument, "the bucket has objects in %s; choose another name", folder)
@@ -79,13 +81,15 @@ func (c *call) lockSnapshot(b *ompb.BucketInfo, r *ompb.LockSnapshot) (*ompb.Res
 	switch {
 	case err != nil:
 		return nil, err
-	case r.UntilNs <= c.earliestNow():
+	case r.UntilNs <= c.earliestNow(): // in the past, even allowing for a wrong clock
 		return nil, ozerr.New(ozerr.InvalidArgument, "a lock must end in the future")
 	case r.UntilNs < s.LockedUntilNs:
 		return nil, lockedError(s)
 	}
 	s.LockedUntilNs = r.UntilNs
-	s.Schedule = "" // a locked snapshot stays: it leaves the rotation, and loses its expiry
+	// Nothing may delete the snapshot automatically. So detach it from its schedule, which prunes old snapshots, and
+	// clear its expiry time.
+	s.Schedule = ""
 	const noExpiry = 0
 	return c.putSnapshot(b, s, noExpiry)
 }
@@ -97,8 +101,8 @@ func (c *call) putSnapshot(b *ompb.BucketInfo, s *ompb.SnapshotInfo, expires int
 	return snapshotResponse(s), nil
 }
 
-// setExpiry sets the expiry time of s, and updates the bucket's count of expiring snapshots. A deleted snapshot stays
-// until its expiry, so the time 0, which means "never", also cancels a deletion.
+// setExpiry sets when a snapshot expires, in Unix nanoseconds, and updates the bucket's count of expiring snapshots.
+// The time 0 means never.
 func (c *call) setExpiry(b *ompb.BucketInfo, s *ompb.SnapshotInfo, ns int64) {
 	h := c.history(b)
 	if s.ExpiresNs != 0 {
@@ -108,6 +112,7 @@ func (c *call) setExpiry(b *ompb.BucketInfo, s *ompb.SnapshotInfo, ns int64) {
 	if ns != 0 {
 		h.ExpiringSnapshots++
 	} else {
+		// Deleting a snapshot only marks it and sets an expiry. Without the expiry, the deletion is cancelled.
 		s.DeletedBy = nil
 	}
 	c.putHistory(b.Id, h)

@@ -144,8 +144,12 @@ func (c *call) undeleteBucket(r *ompb.UndeleteBucket) (*ompb.Response, error) {
 	return bucketResponse(bucket), nil
 }
 
-// addBucketAgain puts a deleted bucket back into its volume, with the same checks of the name as for a new bucket.
+// addBucketAgain puts a deleted bucket back into its volume, provided that its names are still free.
+//
+// Every bucket has a name in its volume. If bucket.S3 is set, it also has a name in the global namespace of S3: either
+// the same name, or an alias.
 func (c *call) addBucketAgain(bucket *ompb.BucketInfo) error {
+	// Reuse the checks for a new bucket. Here, S3 claims the same name in S3, so an alias needs a check of its own.
 	create := &ompb.CreateBucket{Volume: bucket.Volume, Bucket: bucket.Name, S3: usesOwnNameInS3(bucket)}
 	if err := c.checkCreateBucket(create); err != nil {
 		return err

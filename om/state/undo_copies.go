@@ -57,8 +57,9 @@ func (c *call) removeCopy(bucket *ompb.BucketInfo, step *ompb.KeyToRestore) erro
 		return ozerr.New(ozerr.InvalidRequest, "an undo removes only versions that are copies from another store")
 	}
 
-	// The planner marks all these steps as Noncurrent, except when the copy is the delete marker that hides its key.
-	// Simply removing that marker would uncover an older version, so replace it with a marker of our own.
+	// The planner clears Noncurrent if the copy is a delete marker whose key must stay deleted. Removing that marker
+	// would reveal an older version, so replace it with a marker of our own. But if the key has got a newer version
+	// since the planning, nothing is revealed, and a new marker would hide that version.
 	keyMustStayDeleted := !step.Noncurrent
 	if keyMustStayDeleted && c.isNewest(bucket, version) {
 		return c.change(bucket, c.cause(),

@@ -15,7 +15,8 @@ import (
 func (u *undoPage) assessHistory() {
 	history := u.c.history(u.source)
 	u.SourceVersioned = u.source.Versioning != ""
-	u.DeletedBy = cmp.Or(history.DeletedBy, u.r.DeletedBy) // once a bucket is undeleted, only the client remembers
+	// Undeleting a bucket clears the record of who deleted it, so the client repeats that user in its request.
+	u.DeletedBy = cmp.Or(history.DeletedBy, u.r.DeletedBy)
 
 	// When space is short, versions are evicted early, which the history calls thinning.
 	u.EvictedUpTo = history.ThinnedIndex
@@ -23,7 +24,8 @@ func (u *undoPage) assessHistory() {
 		u.Incomplete = true // makes the planner cautious about deleting keys
 	}
 
-	// The planner tells old versions from new ones by whether they existed at this index.
+	// The planner treats a key as new if it had no version at this index. So the index must not lie in the expired part
+	// of the history, where old keys would seem to be missing too.
 	u.BaselineIndex = clampToHistory(history, u.FromIndex)
 }
 
@@ -41,13 +43,15 @@ func clampToHistory(history *ompb.BucketHistory, index uint64) uint64 {
 // Suppose that Bob overwrites Alice's object, and the history then loses her version. It now looks as if Bob had
 // created the key, so undoing his write could delete the key.
 func (u *undoPage) mayMistakeOldKeysForNew(history *ompb.BucketHistory) bool {
-	// Her version may have been evicted to free space. An undo of only Bob's changes needs it, however recently she
-	// wrote it.
+	// Her version may have been evicted to free space. An undo for all users needs only the versions at the restore
+	// point, whose eviction resolveRestorePoint has already detected. An undo of only Bob's changes also needs what
+	// Alice wrote after that point.
 	undoesOneUser := u.NamedUser != ""
 	if undoesOneUser && hasEvictedOthersData(history, u.FromIndex) {
 		return true
 	}
-	// Or it may have been purged on request. That misleads only "undo --exact", which deletes new keys.
+	// Or her version may have been purged on request, and is not meant to return. The remaining danger is that the key
+	// is deleted as new, which only "undo --exact" does.
 	return u.r.Exact && u.goesBackBeforePurge(history)
 }
 
@@ -68,13 +72,13 @@ func (u *undoPage) goesBackBeforePurge(history *ompb.BucketHistory) bool {
 func (u *undoPage) warnOfGapsInHistory() {
 	history := u.c.history(u.source)
 
-	// The worst loss is that of old objects: those that the bucket had at the time to which the undo goes back.
-	// u.Incomplete says whether any may have expired or been evicted. The user must also hear of deliberate purges.
-	lacksOldObjects := u.Incomplete
-	u.plan.Incomplete = lacksOldObjects || u.goesBackBeforePurge(history)
+	// The worst loss is that of old objects: those that the bucket had at the time to which the undo goes back. They
+	// may have expired, been evicted, or been purged on request. The user gets one flag for all three.
+	knownToBeIncomplete := u.Incomplete // what the planner was told, which need not include purges
+	u.plan.Incomplete = knownToBeIncomplete || u.goesBackBeforePurge(history)
 
-	// The loss of objects that were written later is minor, and is mentioned only if the old objects are all there.
-	if u.lacksNewObjects() && !lacksOldObjects {
+	// The loss of objects that were written later is minor by comparison, and needs no second warning.
+	if u.lacksNewObjects() && !knownToBeIncomplete {
 		u.warnings.Add(undowarning.Warning{Kind: undowarning.LostNewObjects})
 	}
 

@@ -147,8 +147,8 @@ func (u *undoPage) resolveRestorePoint() (index uint64, incomplete bool, err err
 		return 0, false, err
 	}
 	if u.r.Exact {
-		// An exact undo also deletes the keys that were created since, so the history must at least reach back that
-		// far.
+		// An exact undo can tolerate single missing versions, but not a restore point from before the history begins.
+		// It deletes the keys that were created since that point, and could not tell which those are.
 		if err := u.c.checkInWindow(u.source, u.r.At, index); err != nil {
 			return 0, false, ozerr.Wrap(ozerr.HistoryExpired, err,
 				"an exact undo cannot tell which keys are new; without --exact, the undo brings back what is left")
@@ -187,15 +187,17 @@ func (u *undoPage) addKeys(resumeKey string, resumeCursor undoplan.Cursor) {
 // hasEnded reports whether endBefore has ended the page, by setting the token for the next one.
 func (u *undoPage) hasEnded() bool { return u.plan.Next != nil }
 
-// planKey adds to the page what the request wants to know about one key. Normally these are the key's undo steps, from
-// the cursor on.
+// planKey adds the undo steps of one key to this page of the plan. If an earlier page had some of the key's steps,
+// cursor says where to continue.
 func (u *undoPage) planKey(key undoplan.Key, cursor undoplan.Cursor) {
-	if u.onlyCountsNewer() { // the client wants no steps, but the number of newer objects that the undo leaves alone
+	if u.onlyCountsNewer() {
+		// The client wants no steps. It asks how many objects from after the restore point would remain.
 		u.countKey(key)
 		return
 	}
 
-	// A key that has lost no version has nothing to restore. But "undo --exact" may still have to delete it.
+	// There is something to restore only if a version was deleted or overwritten after the restore point. But "undo
+	// --exact" must look at every key, because it also deletes new keys.
 	hasLostVersions := len(key.Removed) > 0
 	if hasLostVersions || u.r.Exact {
 		u.addKey(key, cursor)
@@ -258,7 +260,10 @@ func (w *undoKeyWalk) nextName() string {
 // A key can have millions of stored versions, so the result's Stored reads them lazily. The walk arrives at the
 // following key only once the caller has consumed that sequence.
 func (w *undoKeyWalk) take(name string) undoplan.Key {
+	// examined limits the work for one page. The key counts once, and so does each version that is read.
 	w.examined++
+
+	// w.live iterates over the versions that the bucket stores now, as opposed to those in its history.
 	storedVersions := func(yield func(*ompb.KeyInfo) bool) {
 		for w.live.key() == name {
 			if !yield(w.live.take()) {
@@ -336,10 +341,11 @@ func (u *undoPage) addKey(key undoplan.Key, firstStep undoplan.Cursor) {
 // completeStep fills in the fields of an undo step that the planner leaves to its caller. cursor identifies the step,
 // and current is the current version of the step's key, or nil.
 func (u *undoPage) completeStep(step *ompb.UndoStep, cursor undoplan.Cursor, current *ompb.KeyInfo) {
-	// Two kinds of steps take a version out of the bucket, which RestoreKeys may refuse. A dry run should show that.
+	// An undo must be reversible, so RestoreKeys refuses to remove a version that the history would not keep. A dry run
+	// should show that, so predict the refusal for the two kinds of steps that remove a version.
 	switch {
 	case isRemovalOfCopy(cursor): // the step removes step.Version, which was copied from another store
-		step.Restore.CopyOrder = orderOf(step.Version).bytes() // tells RestoreKeys which version that is
+		step.Restore.CopyOrder = orderOf(step.Version).bytes() // the unique sort key of the version to remove
 		step.Refusal = u.predictRefusal(step.Version)
 	case !u.Versioned: // the step overwrites or deletes the current version
 		step.Refusal = u.predictRefusal(current)

@@ -40,10 +40,12 @@ func (c *call) restoreKeys(bucket *ompb.BucketInfo, r *ompb.RestoreKeys) (*ompb.
 func (c *call) runUndoSteps(bucket *ompb.BucketInfo, steps []*ompb.KeyToRestore) ([]*commonpb.Error, error) {
 	var outcomes []*commonpb.Error
 	for i, step := range steps {
-		c.beginNextItem() // an entry's first item is exempt from the limit; that must be one step, not the whole batch
+		c.beginNextItem() // check each step against the limit as if it were a request of its own
 		err := c.restore(bucket, step)
 		if errors.Is(err, ozerr.Unavailable) {
-			if i == 0 { // nothing has been done, so the request as a whole can be retried
+			if i == 0 {
+				// Other requests in this raft entry have used up the limit. This request has done nothing yet, so it
+				// can be retried as a whole.
 				return nil, err
 			}
 			for range steps[i:] {
@@ -139,8 +141,8 @@ func (c *call) undoCreation(bucket *ompb.BucketInfo, key string, current *ompb.K
 	if bucket.Versioning == "" {
 		return c.change(bucket, c.cause(), edit{old: current, event: notification.RemovedDelete})
 	}
-	// In a bucket that has had versioning, an undo never removes an object that a client has written there. So hide the
-	// object behind a delete marker, even if versioning is now suspended.
+	// Clients rely on a versioned bucket to keep what they have written. So only hide the object behind a delete
+	// marker. The marker gets an id of its own even if versioning is now suspended, so that it replaces no version.
 	return c.change(bucket, c.cause(), edit{new: c.newMarker(key), needsNewID: true, event: notification.RemovedMarker})
 }
 
@@ -175,10 +177,13 @@ func isPossibleStep(bucket *ompb.BucketInfo, step *ompb.KeyToRestore, version *o
 func (c *call) editsToMakeCurrent(bucket *ompb.BucketInfo, original *ompb.KeyInfo, step *ompb.KeyToRestore) []edit {
 	// The key should not show data that was appended later. The original keeps that data, so that nothing is lost.
 	content := truncateToRestorePoint(proto.CloneOf(original), step)
+	// A replication target may still have versions that were deleted here. A new version must be dated after the newest
+	// of them to become current there. The time is 0 if there are none.
 	staleAtTargetNs := c.newestLeftAtTargets(bucket, original.Key)
 
-	belongsToOtherBucket := step.DeletedId != 0
-	if belongsToOtherBucket || step.OnlyContent {
+	// A version from another, deleted bucket has no old position in this bucket.
+	isFromDeletedBucket := step.DeletedId != 0
+	if isFromDeletedBucket || step.OnlyContent {
 		return []edit{c.editToCopyOnTop(bucket, content, staleAtTargetNs)}
 	}
 
@@ -216,13 +221,16 @@ func (c *call) puttingBackSuffices(bucket *ompb.BucketInfo,
 		return hidingMarker, true
 	}
 
+	// Otherwise the original itself must end up on top. If no other version remains, nil sorts as the oldest.
 	becomesCurrent := orderOf(newestRemaining).older(orderOf(original))
 	hasWantedContent := original.SameObject(wantedContent) // false if the undo must cut off appended data
 	return hidingMarker, becomesCurrent && hasWantedContent
 }
 
-// lookBelowHidingMarker checks whether the newest version of a key is a delete marker that sorts above the given
-// version. It returns that marker, or nil, and the version that would be the newest without the marker, or nil.
+// lookBelowHidingMarker finds the delete marker, if any, that is on top of a key and would hide the given version.
+//
+// If there is such a marker, newestRemaining is the version just below it. Otherwise marker is nil, and newestRemaining
+// is simply the key's newest version. In both cases, newestRemaining is nil if there is no such version.
 func (c *call) lookBelowHidingMarker(bucket *ompb.BucketInfo,
 	version *ompb.KeyInfo) (marker, newestRemaining *ompb.KeyInfo) {
 	newest := c.newest(bucket, version.Key)
@@ -255,7 +263,10 @@ func (c *call) newestLeftAtTargets(bucket *ompb.BucketInfo, key string) (newestN
 // editsToPutBack returns the edit that reinserts a version from the history at its old position among the versions of
 // its key. The same edit removes the delete marker markerToRemove, unless that is nil. If there is nothing to do, the
 // result is empty.
+//
+// If the version's id has been taken, editsToPutBack changes the id in the caller's version.
 func (c *call) editsToPutBack(bucket *ompb.BucketInfo, version, markerToRemove *ompb.KeyInfo) []edit {
+	// The version may be merely hidden, or restored already. Look it up by its sort key, because its id can change.
 	isInBucket := c.findByOrder(bucket, version.Key, orderOf(version)) != nil
 	if isInBucket {
 		if markerToRemove == nil {
@@ -291,7 +302,7 @@ func (c *call) putBackBelowLaterWrites(bucket *ompb.BucketInfo, returning *ompb.
 	edits := c.editsToPutBack(bucket, returning, nil /* markerToRemove */)
 
 	// The edits have not been applied yet, so this is the version that is on top before the reinsertion.
-	newest := c.newestWithBlocks(bucket, key)
+	newest := c.newestFullyDecoded(bucket, key)
 	if newest == nil || !wouldHideLaterWrite(returning, newest) {
 		return edits
 	}
@@ -299,11 +310,12 @@ func (c *call) putBackBelowLaterWrites(bucket *ompb.BucketInfo, returning *ompb.
 	if newest.DeleteMarker {
 		return append(edits, edit{new: c.newMarker(key), needsNewID: true, event: notification.RemovedMarker})
 	}
-	return append(edits, c.editToCopyOnTop(bucket, newest, 0 /* afterNs */))
+	const noMinimumDate = 0 // the copy only has to be the newest version in this bucket
+	return append(edits, c.editToCopyOnTop(bucket, newest, noMinimumDate))
 }
 
-// newestWithBlocks returns the newest version or delete marker of a key, fully decoded, or nil if the key has none.
-func (c *call) newestWithBlocks(bucket *ompb.BucketInfo, key string) *ompb.KeyInfo {
+// newestFullyDecoded returns the newest version or delete marker of a key, fully decoded, or nil if the key has none.
+func (c *call) newestFullyDecoded(bucket *ompb.BucketInfo, key string) *ompb.KeyInfo {
 	partlyDecoded := c.newest(bucket, key)
 	sortOrder := orderOf(partlyDecoded) // for nil, this is the zero order, which no version has
 	return c.findByOrder(bucket, key, sortOrder)
@@ -369,8 +381,8 @@ func (c *call) checkHistoryWouldKeep(bucket *ompb.BucketInfo, version *ompb.KeyI
 		return nil
 	}
 
-	// Otherwise only a snapshot can preserve the version. To contain all of it, the snapshot must have been taken after
-	// the version became current, and after the last append to it.
+	// Otherwise only a snapshot can preserve the version, and snapshots contain only current versions. The snapshot
+	// must have been taken after the version became current, and after the last append to it.
 	lastWriteIndex := version.Generation // each append sets Generation to its raft index
 	unchangedSince := max(version.CurrentSince, lastWriteIndex)
 	isInSnapshot := isCurrent(version) && pinned(history, unchangedSince, removalIndex)

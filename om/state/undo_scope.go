@@ -32,6 +32,7 @@ func (c *call) findUndoScope(r *ompb.FindUndoScope) (*ompb.Response, error) {
 // has to go back: BeforeLastLoss is the raft index just before user last deleted or overwrote the key, or 0 if that
 // never happened. An empty user stands for anybody.
 func (c *call) findKeyScope(bucket *ompb.BucketInfo, name, user string) *ompb.UndoScope {
+	// This is a search by prefix. If the key exists, it sorts first among the keys that begin with its name.
 	isStored := c.firstStoredKey(bucket, name) == name
 	key := c.keyWithItsPast(bucket, name)
 	return &ompb.UndoScope{

@@ -178,14 +178,15 @@ func (c *call) checkCommitPart(upload *upload, r *ompb.CommitPart) error {
 		return err
 	}
 
-	// A part made by UploadPartCopy (r.Shared) reuses the blocks of its source object, or slices of them.
+	// A part may consist of slices of another object's blocks, unless the upload is encrypted.
 	mayShareBlocks := encryption == nil // a slice of encrypted bytes could not be decrypted
 	if err := c.checkBlocks(r.Blocks, storedSize(encryption, r.Size), mayShareBlocks); err != nil {
 		return err
 	}
 
-	// The source may have been deleted in the meantime. checkBlocks does not always notice: om eventually forgets a
-	// deleted block, which then looks like a newly written one. So make sure that the shared blocks are still in use.
+	// A part made by UploadPartCopy (r.Shared) reuses the blocks of a source object, which may have been deleted in the
+	// meantime. checkBlocks does not always notice: om eventually forgets a deleted block, which then looks like a
+	// newly written one. So make sure that the shared blocks are still in use.
 	isUnused := func(block *commonpb.Block) bool { return !BlockReferenced(c.tx, block.Id) }
 	if r.Shared && slices.ContainsFunc(r.Blocks, isUnused) {
 		return ozerr.New(ozerr.InvalidRequest, "the source of the part was deleted")

@@ -91,7 +91,8 @@ func usageResponse(u *ompb.Usage) *ompb.Response {
 	return &ompb.Response{Result: &ompb.Response_Usage{Usage: proto.CloneOf(u)}}
 }
 
-// usageIn returns the row key and the content of the row that a request names.
+// usageIn returns the usage counters of a bucket, volume or user, and the key of the row that stores them. It fails if
+// the bucket or volume does not exist, or if the user's name is too long. The other results must then be ignored.
 func (c *call) usageIn(s *ompb.UsageScope) ([]byte, *ompb.Usage, error) {
 	switch s := s.GetScope().(type) {
 	case *ompb.UsageScope_Bucket:

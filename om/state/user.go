@@ -21,9 +21,9 @@ const (
 
 // First bytes of the names in table.UserNames.
 const (
-	byCanonicalID = "i"
-	byEmail       = "m"
-	byAccessKey   = "k"
+	canonicalIDPrefix = "i"
+	emailPrefix       = "m"
+	accessKeyPrefix   = "k"
 )
 
 // userResponse returns u without the sealed secret, which only om needs.
@@ -100,7 +100,7 @@ func (c *call) checkUserConflicts(r *ompb.SetUser, existing *ompb.UserInfo) erro
 		return noUser(r.Name)
 	case exists && r.Create:
 		return ozerr.New(ozerr.UserAlreadyExists, "user %s already exists", r.Name)
-	case !exists && table.UserNames.Has(c.tx, []byte(byAccessKey+r.Name)): // a user's name doubles as an access key
+	case !exists && table.UserNames.Has(c.tx, []byte(accessKeyPrefix+r.Name)): // a user's name doubles as an access key
 		return ozerr.New(ozerr.UserAlreadyExists, "%s is an access key of another user", r.Name)
 	case r.IfNoSecret && hasSecret:
 		return ozerr.New(ozerr.SecretAlreadyShown,
@@ -119,7 +119,7 @@ func (c *call) newUser(name string) *ompb.UserInfo {
 	u := &ompb.UserInfo{
 		Name: name, CanonicalId: identity.CanonicalID(name), DisplayName: name, CreatedNs: c.now(), ModifiedNs: c.now(),
 	}
-	table.UserNames.Put(c.tx, []byte(byCanonicalID+u.CanonicalId), []byte(name))
+	table.UserNames.Put(c.tx, []byte(canonicalIDPrefix+u.CanonicalId), []byte(name))
 	return u
 }
 
@@ -187,7 +187,7 @@ func validEmail(s string) bool {
 }
 
 // emailRow returns the name of the row for an address. Case is ignored.
-func emailRow(email string) []byte { return []byte(byEmail + strings.ToLower(email)) }
+func emailRow(email string) []byte { return []byte(emailPrefix + strings.ToLower(email)) }
 
 // checkEmail checks that no other user has the address.
 func (c *call) checkEmail(name, email string) error {
@@ -219,7 +219,7 @@ func (c *call) deleteUser(r *ompb.DeleteUser) (*ompb.Response, error) {
 	// so raising the version makes them fail.
 	iamHead := c.raiseIAMVersion() // the row with that version, which also lists the deleted documents
 
-	documentName := userDocument + user.Name
+	documentName := userDocumentPrefix + user.Name
 	if table.IAM.Has(c.tx, []byte(documentName)) {
 		deletion := &ompb.IAMDocument{Name: documentName} // a document without content stands for its deletion
 		c.recordInIAMHistory(deletion)
@@ -232,7 +232,7 @@ func (c *call) deleteUser(r *ompb.DeleteUser) (*ompb.Response, error) {
 // removeUser removes the rows of a user.
 func (c *call) removeUser(u *ompb.UserInfo) {
 	table.Users.Delete(c.tx, []byte(u.Name))
-	table.UserNames.Delete(c.tx, []byte(byCanonicalID+u.CanonicalId))
+	table.UserNames.Delete(c.tx, []byte(canonicalIDPrefix+u.CanonicalId))
 	if u.Email != "" {
 		table.UserNames.Delete(c.tx, emailRow(u.Email))
 	}
@@ -245,7 +245,7 @@ func (c *call) findUser(r *ompb.FindUser) (*ompb.Response, error) {
 	case r.Name != "":
 		name = []byte(r.Name)
 	case r.CanonicalId != "":
-		name, _ = table.UserNames.Get(c.tx, []byte(byCanonicalID+r.CanonicalId))
+		name, _ = table.UserNames.Get(c.tx, []byte(canonicalIDPrefix+r.CanonicalId))
 	default:
 		name, _ = table.UserNames.Get(c.tx, emailRow(r.Email))
 	}

@@ -65,8 +65,8 @@ func (c *call) writeVersion(bucket *ompb.BucketInfo, w write) (*ompb.Response, e
 	return c.changeKey(bucket, c.causeOfWrite(w), addition)
 }
 
-// causeOfWrite returns whether a write counts as a client's own or as a copy from another store. The difference is that
-// copies are not forwarded to the bucket's replication targets.
+// causeOfWrite returns the cause under which a write is recorded. The cause decides about replication: a client's write
+// is forwarded to the bucket's targets, whereas a version received from another store is not.
 func (c *call) causeOfWrite(w write) cause {
 	why := c.cause()
 	if why.isFromOtherStore() && w.original.modifiedNs == 0 {
@@ -111,11 +111,10 @@ func (c *call) editToAddNewest(b *ompb.BucketInfo, v *ompb.KeyInfo, event string
 	return edit{old: c.find(b, v.Key, nullVersion), new: v, event: event}
 }
 
-// adaptEditToCopy adapts the edit for an ordinary write to a version that was copied from another store.
+// adaptEditToCopy lets a version that was copied from another store keep its original id and date, w.original.
 //
-// An ordinary write becomes the newest version of its key, and gets a new id. A copy is instead sorted in by its
-// original date, which the caller has already set in the version, and keeps its original id. If w brings neither, the
-// edit is returned unchanged. An unacceptable id or date is an error.
+// addition is the edit for an ordinary write, which would give the version a new id and make it the newest of its key.
+// The result is that edit, adjusted for whichever of the two w.original has. An unacceptable id or date is an error.
 func (c *call) adaptEditToCopy(bucket *ompb.BucketInfo, addition edit, w write) (edit, error) {
 	id := w.original.id
 	date := w.original.modifiedNs
@@ -149,8 +148,8 @@ func (c *call) adaptEditToCopy(bucket *ompb.BucketInfo, addition edit, w write) 
 func (c *call) checkMayKeepID(bucket *ompb.BucketInfo, w write, replaced *ompb.KeyInfo) error {
 	id := w.original.id
 
-	// Without a date, the copy counts as a client's own write (see causeOfWrite), and such writes are replicated. At
-	// the targets, it would then overwrite the version that has the same id.
+	// A copy that has its original date is not forwarded to replication targets, but an undated copy is (see
+	// causeOfWrite). If an undated copy kept its id, it would overwrite the version with that id at the targets.
 	hasIDButNoDate := id != nullVersion && w.original.modifiedNs == 0
 	if hasIDButNoDate && c.replicatesVersions(bucket) {
 		return ozerr.New(ozerr.InvalidRequest, "in a replicated bucket, a copy with an id needs a date too")
@@ -176,8 +175,9 @@ func checkForeignID(b *ompb.BucketInfo, id string) error {
 	if id == "" || id == nullVersion {
 		return nil
 	}
-	_, own := parseVersionID(id)
-	isForeign := isVersionID(id) && !own
+	_, hasOurFormat := parseVersionID(id)
+	isForeign := isVersionID(id) && !hasOurFormat
+	// An id is ambiguous if a MinIO replication target would mistake it for another id, and replace the wrong version.
 	if !isForeign || versionid.Ambiguous(id) {
 		return ozerr.New(ozerr.InvalidArgument, "%.80q is not a version id of another store", id)
 	}
@@ -193,12 +193,14 @@ func (c *call) newMarker(key string) *ompb.KeyInfo {
 	return &ompb.KeyInfo{Key: key, DeleteMarker: true, Owner: c.req.User, CreatedNs: c.now(), ModifiedNs: c.now()}
 }
 
-// asNewVersion turns a stored version into a new one with the same content and age, and returns it. The new version
-// counts as written by a client, so no import may delete it.
+// asNewVersion strips a stored version of its identity and origin, so that it can be written as a new version with the
+// same content and timestamps. It changes and returns v.
 func asNewVersion(v *ompb.KeyInfo) *ompb.KeyInfo {
 	v.Serial = 0
 	v.VersionId = ""
-	v.FormerId = ""
+	v.FormerId = "" // the id that the version had before an undo gave it a new one
+
+	// An import that mirrors another store may delete the versions that came from there. This version must stay.
 	v.Imported = false
 	v.Replicated = false
 	return v

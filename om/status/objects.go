@@ -92,7 +92,7 @@ func massChanges(f *Facts) *ompb.Problem {
 
 // uploadProblem reports why uploads fail, wait, or get too few copies. It returns nil if uploads work normally.
 func uploadProblem(facts *Facts) *ompb.Problem {
-	writable, full, fullDisks := facts.countWritableDatanodes()
+	writable, full, fullDisks := facts.countWritableDatanodes() // two counts, and a list of disks for the message
 	detail := fmt.Sprintf("Each object should get %s, and %s can accept data.",
 		english.Plural(facts.Replicas, "copy", "copies"), plural(writable, facts.holder()))
 
@@ -127,6 +127,8 @@ func uploadProblem(facts *Facts) *ompb.Problem {
 // describes the disks of the full ones.
 func (f *Facts) countWritableDatanodes() (writable, full int, fullDisks []string) {
 	for _, node := range f.working() {
+		// Remaining is the free space above the datanode's reserve, and stops at 0 however full the disk gets. Uploads
+		// have a limit of their own, and Available turns negative only once that limit is exceeded.
 		hasSpace := node.Remaining > 0 && node.Space(f.MinFree).Available(diskspace.Upload) >= 0
 		if hasSpace {
 			writable++

@@ -24,7 +24,8 @@ func (f *Facts) diskSpace() (capacity, free uint64) {
 	return fleet.Space(slices.DeleteFunc(slices.Clone(f.Datanodes), isOutOfService))
 }
 
-// fullAt returns when uploads will fail at the present rate, in Unix nanoseconds; 0: not within ten years.
+// fullAt predicts when uploads will begin to fail at the present rate of growth, in Unix nanoseconds. It returns 0 if
+// there is nothing to predict: the store is not growing, is full already, or has space for ten years or more.
 func (f *Facts) fullAt() int64 {
 	if f.Growth <= 0 {
 		return 0

@@ -71,8 +71,8 @@ func (s Space) diskBytesPerByte() float64 {
 	diskBytes := s.Datanodes.LiveBytes   // all stored blocks, with their replicas and parity
 	blockBytes := s.Datanodes.BlockBytes // the same blocks, each counted once
 
-	// Copies of an object share their blocks, so the sizes that om has recorded can add up to more than blockBytes.
-	// Divide by that sum then. Otherwise the objects would seem to take more disk space than is in use.
+	// Copies of an object share their blocks. A 1 GB object and its copy are recorded as 2 GB, but with three replicas
+	// take only 3 GB on disk. Callers multiply recorded sizes by the result, so it must then be 1.5, and not 3.
 	recordedBytes := s.total(everything)
 	contentBytes := max(blockBytes, recordedBytes)
 
@@ -206,7 +206,7 @@ func (f *Facts) moreDisks() string {
 	inService := slices.DeleteFunc(slices.Clone(f.Datanodes), isOutOfService)
 
 	switch {
-	case len(inService) == 1:
+	case len(inService) == 1: // a store with a single datanode counts as one disk, however it is deployed
 		return "Enlarge the one disk, or add three or more disks: fewer may only get further copies."
 	case len(inService) == 2 && f.IsMultiDiskServer: // in a cluster, two datanodes need not mean two disks
 		return "Replace both disks with larger ones, or add two or more disks: one would only get a third copy."

@@ -44,13 +44,14 @@ func (m *Meter) Measure(now time.Time, all []*ompb.Work) {
 		}
 		latest := reading{now, w.Done}
 		s := m.series[w.Key()]
-		// s.advanced is the reading at which the work last made progress. Less than that means that it has started
+		// Begin a new series of readings if the work is new, or if its counter has gone down because it has started
 		// over.
 		if isNew := s == nil || w.Done < s.advanced.done; isNew {
 			s = &series{readings: []reading{latest}, advanced: latest}
 		}
 		s.add(latest)
 		active[w.Key()] = s
+		// s.advanced is the reading at which the work last made progress.
 		first := s.readings[0]
 		if idle := now.Sub(s.advanced.at); idle >= rateWindow {
 			w.StalledNs = int64(idle)

@@ -44,8 +44,8 @@ func badgerOptions(dir string, o Options) badger.Options {
 		options.NumLevelZeroTables = 1
 	}
 	return options.
-		WithSyncWrites(false).
-		WithDetectConflicts(false).
+		WithSyncWrites(false).      // Barrier syncs, and later commits are replayed from the raft log
+		WithDetectConflicts(false). // there is only one writer
 		WithNumVersionsToKeep(1).
 		WithCompression(badgeropts.None).
 		WithBlockCacheSize(0).
@@ -54,7 +54,7 @@ func badgerOptions(dir string, o Options) badger.Options {
 		WithNumMemtables(2).
 		WithNumCompactors(2).
 		WithValueLogFileSize(16 << 20).
-		WithValueThreshold(min(1<<20, size*15/100)). // badger limits a transaction to 15 % of a memtable
+		WithValueThreshold(min(1<<20, size*15/100)). // an inline value must fit a transaction: 15 % of a memtable
 		WithChecksumVerificationMode(badgeropts.OnBlockRead).
 		WithMetricsEnabled(false).
 		WithReadOnly(o.ReadOnly).

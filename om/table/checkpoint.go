@@ -156,9 +156,9 @@ func isLog(name string) bool {
 	return strings.HasSuffix(name, ".mem") || strings.HasSuffix(name, ".vlog")
 }
 
-// lockAttemptConflicts takes badger's lock on the directory f, without waiting. It reports whether somebody else
+// tryLockDir takes badger's lock on the directory f, without waiting. It reports whether somebody else
 // holds the lock.
-func lockAttemptConflicts(f *os.File) (heldByOther bool) {
+func tryLockDir(f *os.File) (heldByOther bool) {
 	err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	return errors.Is(err, unix.EWOULDBLOCK)
 }

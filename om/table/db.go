@@ -141,7 +141,7 @@ func (db *DB) finishOpen(onFailure func(error)) error {
 func openError(dir string, err error) error {
 	if f, lockErr := os.Open(dir); lockErr == nil { // badger locks the directory itself
 		defer f.Close()
-		if heldByOther := lockAttemptConflicts(f); heldByOther {
+		if heldByOther := tryLockDir(f); heldByOther {
 			return fmt.Errorf("%w: %s", ErrLocked, dir)
 		}
 	}

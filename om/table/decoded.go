@@ -64,12 +64,12 @@ func (d Decoded[M, P]) Delete(t *Txn, key []byte) { d.Put(t, key, nil) }
 
 // Scan works like Rows.Scan, and returns copies.
 func (d Decoded[M, P]) Scan(t *Txn, prefix, from []byte) iter.Seq2[[]byte, P] {
-	t.writeDecoded()
+	t.encodeChangedRows()
 	return d.rows.Scan(t, prefix, from)
 }
 
-// writeDecoded adds the changed rows to the writes of the transaction.
-func (t *Txn) writeDecoded() {
+// encodeChangedRows adds the changed rows to the writes of the transaction.
+func (t *Txn) encodeChangedRows() {
 	for name, row := range t.decoded {
 		if !row.changed {
 			continue

@@ -19,7 +19,7 @@ func removeEmptyLogs(dir string) error {
 		return err
 	}
 	defer f.Close() // also releases the lock
-	if heldByOther := lockAttemptConflicts(f); heldByOther {
+	if heldByOther := tryLockDir(f); heldByOther {
 		return ErrLocked
 	}
 	entries, err := f.ReadDir(-1)

@@ -181,7 +181,8 @@ func buildTables(w *badger.StreamWriter, export *exportReader, raftIndex uint64)
 	}
 	damageErr := cmp.Or(export.readTrailer(rowCount), verifier.check())
 
-	// Write the last batch. That is harmless even for a damaged export: after any error, Import removes the directory.
+	// Finish the writer in the same way whether or not the export is damaged, and report all errors together. No
+	// damaged rows survive: after any error, Import removes the directory.
 	writeErr := w.Write(batch)
 	flushErr := w.Flush()
 	return errors.Join(damageErr, writeErr, flushErr)

@@ -38,10 +38,12 @@ type retryingOptions interface {
 
 // withFullDiskHandling returns options with which badger opens and works on a full disk.
 func (db *DB) withFullDiskHandling(options badger.Options) badger.Options {
-	// Each start on a full disk leaves a small log behind, and badger opens only if all logs fit into its queue.
+	// Each start on a full disk leaves a small write-ahead log (*.mem) behind. badger loads each log into a memtable of
+	// its own, and opens only if NumMemtables allows for all of them.
 	logs, _ := fs.Glob(os.DirFS(db.dir), "*.mem") // fails only for a bad pattern
 	options.NumMemtables = max(options.NumMemtables, len(logs))
-	// Only our patch of badger can repeat a failed write.
+	// Only our patch of badger can repeat a failed write. This package must also compile with the original badger (see
+	// docs/badger.md), so look for the option at run time.
 	patched, ok := any(options).(retryingOptions)
 	if !ok {
 		return options

@@ -105,6 +105,7 @@ func (g *gaps) record(from, to string, scanIndex uint64) {
 func (g *gaps) confirmExisting(from, to string, scanIndex uint64) bool {
 	for i := range g.list {
 		known := &g.list[i]
+		// Only the start of the gap has to lie in the range. An end beyond the range is cut off below.
 		beginsInScannedRange := from <= known.from && known.from < to
 		if known.isConfirmed() || !beginsInScannedRange {
 			continue

@@ -123,6 +123,8 @@ func (d durableManifest) isConsistentWith(manifest []byte) bool {
 		return false
 	}
 
+	// Appending never alters the header of the first change, so a different header indicates a rewrite. Damage to the
+	// header looks the same here. But the header holds the change's checksum, which badger verifies when it reads it.
 	wasRewritten := !bytes.Equal(manifest[manifestHeaderSize:firstChangeHeaderEnd], d.firstChangeHeader)
 	if wasRewritten {
 		return true // the recorded length and checksum no longer apply
@@ -145,13 +147,14 @@ func (db *DB) repairManifest() error {
 
 // syncFiles makes badger's write-ahead logs and its MANIFEST, the list of table files, durable.
 //
-// It also maintains the note, a small file with the MANIFEST's length and checksum. With a note, Open can check cheaply
-// that no file was lost. Without a note, Open has to verify all rows.
+// It also maintains the note, a small file with the MANIFEST's length and checksum. If the note exists, Open may rely
+// on two cheap checks for lost data: the MANIFEST must match the note, and the last commit must be present. Without a
+// note, Open has to verify all rows.
 func (db *DB) syncFiles() error {
 	notePath := filepath.Join(db.dir, noteName)
 
-	// badger has several logs while it flushes a memtable. The cheap check only notices the loss of the newest log,
-	// which holds the last commit. So remove the note to force the full check.
+	// badger has several logs while it flushes a memtable. The last commit is in the newest log, so the cheap checks
+	// would miss the loss of an older log. Remove the note to force the full check.
 	if mayHaveMultipleLogs(db.dir) {
 		db.note = nil
 		removeErr := os.RemoveAll(notePath)

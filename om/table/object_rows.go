@@ -152,7 +152,7 @@ func decodeRow(v []byte, info *ompb.KeyInfo) (bodyRef, error) {
 // is part of the names of body rows.
 func (k KeyTable) Put(t *Txn, index uint64, row []byte, info *ompb.KeyInfo) {
 	k.Delete(t, row)
-	k.put(t, row, info, putBody(t, index, info))
+	k.put(t, row, info, putBodyIfLarge(t, index, info))
 }
 
 // Change stores a changed version in its row. Blocks and parts in body rows stay as they are.
@@ -160,11 +160,12 @@ func (k KeyTable) Change(t *Txn, row []byte, info *ompb.KeyInfo) {
 	k.put(t, row, info, k.body(t, row))
 }
 
-// Extend stores the changed version info in its row, and appends the blocks and parts of added to it.
+// Extend appends added.Blocks and added.Parts to the object version that is stored under row. It also replaces the
+// version's metadata with info.
 //
-// Short lists of blocks and parts are stored in the version's own row, which is rewritten from info. So info must come
-// from Get or Brief, which return these lists. Long lists are in separate rows, the body rows. Extend rewrites at most
-// the last of those, so an append to a large object costs no more than an append to a small one.
+// Short lists of blocks and parts are stored in the version's own row, which is rewritten from info. So info must
+// include these lists, as the results of KeyTable.Get and KeyTable.Brief do. Long lists are in separate "body rows".
+// Extend rewrites at most the last of those, so its cost does not grow with the object.
 func (k KeyTable) Extend(t *Txn, raftIndex uint64, row []byte, info, added *ompb.KeyInfo) {
 	body := k.body(t, row)
 	if body.rowCount > 0 {
@@ -173,7 +174,7 @@ func (k KeyTable) Extend(t *Txn, raftIndex uint64, row []byte, info, added *ompb
 		info.Blocks = append(info.Blocks, added.Blocks...)
 		info.Parts = append(info.Parts, added.Parts...)
 		// If the lists have now become too long, they move to new body rows, whose keys contain raftIndex.
-		body = putBody(t, raftIndex, info)
+		body = putBodyIfLarge(t, raftIndex, info)
 	}
 	k.put(t, row, info, body)
 }
@@ -209,26 +210,27 @@ func (k KeyTable) body(t *Txn, row []byte) (b bodyRef) {
 	return b
 }
 
-// put writes a row. b identifies its body rows, if it has any.
-func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, b bodyRef) {
-	if t.pieces == nil { // the two messages are reused for all rows of the transaction
-		t.pieces = new([2]ompb.KeyInfo)
+// put writes the main row of an object version. A large object keeps its lists of blocks and parts in separate "body
+// rows". The caller has written those already, and body refers to them.
+func (k KeyTable) put(t *Txn, row []byte, info *ompb.KeyInfo, body bodyRef) {
+	if t.scratchInfos == nil { // the two messages are reused for all rows of the transaction
+		t.scratchInfos = new([2]ompb.KeyInfo)
 	}
-	head := &t.pieces[0]
-	rest := &t.pieces[1]
+	head := &t.scratchInfos[0]
+	rest := &t.scratchInfos[1]
 	// head gets the fields that listings decode, and rest gets all others.
 	splitFields(info, head, rest)
 	// The blocks and parts are in body rows, and are not stored twice.
-	if b.rowCount > 0 {
+	if body.rowCount > 0 {
 		rest.Blocks = nil
 		rest.Parts = nil
 	}
-	v, err := joinKeyRow(head, b, rest)
+	encoded, err := joinKeyRow(head, body, rest)
 	if err != nil {
 		t.Fail(err)
 		return
 	}
-	t.put(k.rows.key(row), v)
+	t.put(k.rows.key(row), encoded)
 }
 
 // splitFields sets head to the fields that listings decode, and rest to all others that are stored. So a new field is
@@ -313,8 +315,8 @@ func joinKeyRow(head *ompb.KeyInfo, body bodyRef, rest *ompb.KeyInfo) ([]byte, e
 	return deterministic.MarshalAppend(value, rest)
 }
 
-// putBody writes the body rows of a version, if its blocks and parts do not fit into the key row.
-func putBody(t *Txn, index uint64, info *ompb.KeyInfo) bodyRef {
+// putBodyIfLarge writes the body rows of a version, if its blocks and parts do not fit into the key row.
+func putBodyIfLarge(t *Txn, index uint64, info *ompb.KeyInfo) bodyRef {
 	if len(info.Blocks)+len(info.Parts) <= InlinePieces {
 		return bodyRef{}
 	}

@@ -44,8 +44,9 @@ const maxRecentResults = 10_000
 // sumAfterWrites returns the Sum (the count and the checksum) of all rows after the transaction has committed. For each
 // written row, it subtracts the Sum of the old value, and adds the Sum of the new value.
 //
-// The old value is usually in memory, because the request has read it. Rows of the table Results are the exception:
-// they are soon deleted without being read. To save that read, their Sums are cached when they are written.
+// It also updates the cache db.resultSums, which the caller must clear if it abandons the commit. Most old values are
+// in memory, because the request has read them. But rows of the table Results are soon deleted without being read, and
+// caching their Sums saves that read.
 func (t *Txn) sumAfterWrites() Sum {
 	before := *t // a copy without the writes, which therefore reads the old values
 	before.writes = nil

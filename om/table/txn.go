@@ -31,12 +31,12 @@ type Txn struct {
 	lastWrite *pendingWrite // the commit at index, if badger did not have all its rows when the transaction began
 	// reads has the rows that Update has read from badger, because the requests of a batch often read the same ones.
 	// nil value: no such row. Body rows are left out, because they are large and read only once.
-	reads   map[string][]byte
-	decoded map[decodedName]decodedRow // of Update: the rows of Decoded tables that were read or changed
-	pieces  *[2]ompb.KeyInfo           // KeyTable.put uses them for one row after the other
-	size    int
-	err     error
-	done    bool
+	reads        map[string][]byte
+	decoded      map[decodedName]decodedRow // of Update: the rows of Decoded tables that were read or changed
+	scratchInfos *[2]ompb.KeyInfo           // KeyTable.put uses them for one row after the other
+	size         int
+	err          error
+	done         bool
 
 	entry   entryCounters
 	changes []*ompb.EventInfo
@@ -169,7 +169,7 @@ func (t *Txn) Commit(index, term uint64) error {
 // checksum that the whole database will have after the commit.
 func (t *Txn) prepareCommit() (Sum, error) {
 	// Rows that change often have been kept as decoded messages so far. They must be encoded to count in the checksum.
-	t.writeDecoded()
+	t.encodeChangedRows()
 	checksum := t.sumAfterWrites()
 
 	// badger must have all rows of the previous commit before it gets the next one.

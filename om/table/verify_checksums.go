@@ -113,11 +113,11 @@ func (db *DB) Unverified() bool { return db.verifyPostponed }
 // verifyRows detects lost rows during Open: it reads all rows, and compares them with the checksum that the last commit
 // has recorded. It skips a read-only database, and if possible a large one.
 func (db *DB) verifyRows() error {
-	// Reading all rows of a large database would delay the start. A cheaper check for lost files will do: Open has
-	// already compared badger's list of files with a saved checksum, provided that the file with this checksum exists.
+	// Reading all rows of a large database would delay the start, so a cheaper check for lost files will do. The note
+	// is a file with the checksum of badger's list of files. If the note exists, Open has already checked that list.
 	_, err := os.Stat(filepath.Join(db.dir, noteName))
 	fileListWasChecked := err == nil
-	isLarge := db.verifyPostponed
+	isLarge := db.verifyPostponed // Open postpones the verification of tables only for a large database
 	canSkip := isLarge && fileListWasChecked
 	if db.readOnly || canSkip {
 		return nil
@@ -134,9 +134,12 @@ func (db *DB) verifyRows() error {
 	return os.RemoveAll(filepath.Join(db.dir, suspectName))
 }
 
-// verifyTables verifies the tables in dir before badger opens it, unless that can be left for later. It ignores files
-// that are not in the manifest, because they are incomplete or were replaced.
-func verifyTables(dir string, o Options) (unverified bool, err error) {
+// verifyTables verifies the checksums of the table files in dir before badger opens them. It ignores files that are not
+// in the manifest, because they are incomplete or were replaced.
+//
+// For a large database, that would delay the start. If it is safe, verifyTables then verifies nothing and returns
+// postponed, and the caller must verify the tables later.
+func verifyTables(dir string, o Options) (postponed bool, err error) {
 	manifest, err := readManifest(dir, o)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -149,10 +152,12 @@ func verifyTables(dir string, o Options) (unverified bool, err error) {
 			size += info.Size()
 		}
 	}
+	// A database that fails leaves a marker file behind, which stays until the next successful verification.
 	_, err = os.Stat(filepath.Join(dir, suspectName))
-	suspect := !errors.Is(err, fs.ErrNotExist) // the database has failed, and was not verified since
+	suspect := !errors.Is(err, fs.ErrNotExist)
 	isLarge := o.VerifyLaterAbove > 0 && size > o.VerifyLaterAbove
-	canWait := Patched() && !suspect // only the patched badger reports the damage that it meets meanwhile
+	// Unverified tables are safe to use only with our patch of badger. The original skips damaged blocks silently.
+	canWait := Patched() && !suspect
 	if isLarge && canWait {
 		return true, nil
 	}

@@ -92,7 +92,8 @@ func storeRows(db *badger.DB, rows map[string][]byte, index uint64) error {
 		return setOrDelete(tx, key, value)
 	}
 
-	// The row with the applied raft position goes last, because Open takes it as proof that the commit is complete.
+	// Open also checks that the disk has not lost the end of the checkpoint's own commit. It does so by reading the row
+	// with the applied raft position, so that row must be the last of every commit.
 	lastKey := string(appliedRowKey)
 	for key, value := range rows {
 		if key == lastKey {

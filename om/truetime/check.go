@@ -8,7 +8,7 @@ import (
 // Check compares the clocks of all servers, publishes the result for Clock.Now, and returns what is wrong with them. It
 // must be called about once a second.
 func (c *Clock) Check() Status {
-	own, elapsed := c.ownClock()
+	own, elapsed := c.ownClock() // elapsed is the monotonic time since the start
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -22,17 +22,26 @@ func (c *Clock) Check() Status {
 	majority := majorityRange(updated.others, own)
 	estimate := majority.clamp(own)
 
-	// Even the majority can be wrong. If all clocks jump at once, the new time is believed only after a wait.
+	// Even the majority can be wrong. If all clocks jump at once, updated.lastAgreed moves to the new time only after a
+	// wait. Until then, the jump is pending.
 	pendingJump := c.followMajority(&updated, majority, elapsed)
 
-	// The time may also have been wrong ever since the boot. So expiration at first follows a clock that runs on from
-	// the last time in the raft log, and that gradually catches up with the estimate.
+	// The date may also have been wrong ever since the boot, which could make objects expire early. Until the date is
+	// trusted, they expire by the "log clock", which runs on from the last timestamp in the raft log.
 	updated.logClock = c.advanceLogClock(updated.logClock, estimate, elapsed)
 	c.lastComparison.Store(&updated)
 
-	status := Status{Others: len(updated.others), AwaitsPeer: updated.awaitsPeer, Jump: pendingJump}
-	if isCatchingUp := updated.logClock != bootClockTrusted; isCatchingUp {
-		status.UnconfirmedDowntime = estimate.aheadOf(updated.logClock)
+	return c.statusOf(&updated, own, estimate, pendingJump)
+}
+
+// statusOf summarizes a comparison of the clocks for the operator. own is this machine's clock, estimate is the best
+// guess of the true time, and pendingJump is the size of a jump of all clocks that is not believed yet.
+func (c *Clock) statusOf(clocks *comparison, own, estimate wallClock, pendingJump time.Duration) Status {
+	status := Status{Others: len(clocks.others), AwaitsPeer: clocks.awaitsPeer, Jump: pendingJump}
+	if clocks.logClock != noLogClock {
+		// The machine has booted with a date well past the end of the raft log. It may have been off for that long, but
+		// this part of the gap could still be an error of its clock.
+		status.UnconfirmedDowntime = estimate.aheadOf(clocks.logClock)
 	}
 	if c.differ(own, estimate) {
 		status.Offset = own.aheadOf(estimate)
@@ -66,10 +75,12 @@ func (c *Clock) sortedOtherClocks() []wallClock {
 // If the majority suddenly moves away from the reference, the clocks have jumped together, perhaps to a wrong time. The
 // reference then follows only after a wait. During that wait the result is the size of the jump, and otherwise 0.
 func (c *Clock) followMajority(clocks *comparison, majority clockRange, elapsed time.Duration) time.Duration {
+	// Find the smallest move that brings the reference into the range that the majority supports. Usually it is zero.
 	agreedNow := majority.clamp(clocks.lastAgreed)
 	jump := agreedNow.aheadOf(clocks.lastAgreed)
 
-	// During startup, the majority also moves because more and more servers report their clocks.
+	// During startup, the majority also moves because more and more servers report their clocks. But if none has
+	// reported yet, a move can only be a jump of our own clock.
 	isCollectingClocks := clocks.starting && len(clocks.others) > 0
 	isRealJump := !isCollectingClocks && jump.Abs() > c.cfg.MaxOffset
 	if isRealJump {
@@ -87,31 +98,32 @@ func (c *Clock) followMajority(clocks *comparison, majority clockRange, elapsed 
 }
 
 // advanceLogClock moves logClock towards estimate, our best guess of the true time. It returns the new log clock, or
-// bootClockTrusted if none is needed any more. elapsed is the monotonic time since the start. The caller holds c.mu.
+// noLogClock if none is needed any more. elapsed is the monotonic time since the start. The caller holds c.mu.
 //
 // Suppose the raft log ends on May 1, and the machine boots with the date June 10. Either it was off for 40 days, or
 // its clock is wrong. To be safe, expiration follows the log clock, which runs on from May 1.
 func (c *Clock) advanceLogClock(logClock, estimate wallClock, elapsed time.Duration) wallClock {
 	previousCheck := c.checkedAt
 	c.checkedAt = elapsed
-	if logClock == bootClockTrusted {
-		return bootClockTrusted
+	if logClock == noLogClock {
+		return noLogClock
 	}
 
 	confirmed, contradicted := c.compareWithOtherMachines(estimate)
 	if confirmed {
-		return bootClockTrusted
+		return noLogClock
 	}
 
-	// With no other machine to ask, first give a time server or an administrator the quiet period to correct the date.
-	// After that, catch up by catchUpRate hours per hour.
+	// If other machines contradict the estimate, do not move towards it. If there are none to ask, wait for
+	// quietPeriod, so that a time server or an administrator can correct the date. Then gain catchUpRate hours per
+	// hour.
 	catchUpFrom := max(previousCheck, quietPeriod)
 	if !contradicted && elapsed > catchUpFrom {
 		logClock = logClock.add(catchUpRate * (elapsed - catchUpFrom))
 	}
 
 	if hasCaughtUp := logClock >= estimate; hasCaughtUp {
-		return bootClockTrusted
+		return noLogClock
 	}
 	return logClock
 }

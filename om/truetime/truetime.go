@@ -73,15 +73,15 @@ type Clock struct {
 // comparison holds the input of Now. It is never changed, only replaced.
 type comparison struct {
 	others     []wallClock // of the other servers, sorted
-	logClock   wallClock   // runs on from the last time in the raft log (see RecordPastTime), or is bootClockTrusted
+	logClock   wallClock   // runs on from the last time in the raft log (see RecordPastTime), or is noLogClock
 	lastAgreed wallClock   // what the clocks agreed on before an unexplained jump
 	starting   bool        // not all clocks have been heard yet
 	awaitsPeer bool        // no peer has answered yet
 }
 
-// bootClockTrusted is the value of comparison.logClock when there is no reason to suspect the clock with which the
+// noLogClock is the value of comparison.logClock when there is no reason to suspect the clock with which the
 // machine has booted. It is later than any real clock.
-const bootClockTrusted = math.MaxInt64
+const noLogClock = math.MaxInt64
 
 // noJump is the value of Clock.jumpSeenAt while no jump of the clocks is waiting to be accepted.
 const noJump = -1
@@ -115,10 +115,10 @@ func New(cfg Config) *Clock {
 // whether there are other oms, whose clocks are still to be heard.
 func initialComparison(own wallClock, hasPeers bool) *comparison {
 	return &comparison{
-		logClock:   bootClockTrusted, // until RecordPastTime has compared the clock with the raft log
-		lastAgreed: own,              // there is no other clock yet that could disagree
-		starting:   true,
-		awaitsPeer: hasPeers,
+		logClock:   noLogClock, // until RecordPastTime has compared the clock with the raft log
+		lastAgreed: own,        // there is no other clock yet that could disagree
+		starting:   true,       // ends when all servers have had time to report
+		awaitsPeer: hasPeers,   // ends when the first other om answers
 	}
 }
 
@@ -152,9 +152,10 @@ func (c *Clock) Now() Reading {
 	return reading
 }
 
-// lowerBound returns the earliest clock that could be right. best is the clock that is most likely right.
+// lowerBound returns a clock that is not ahead of the true time. It starts from best, the best estimate, and goes back
+// for each way in which that estimate could be too late. A smaller wallClock shows an earlier time.
 func (c *Clock) lowerBound(clocks *comparison, best wallClock, majority clockRange) wallClock {
-	// We assume that most clocks are right, and most clocks contradict anything before majority.earliest.
+	// The true time may be anywhere in the range that the majority of the servers' clocks supports.
 	earliest := min(best, majority.earliest)
 
 	// Until all clocks have been heard, even the slowest one may turn out to be in the majority.
@@ -167,7 +168,7 @@ func (c *Clock) lowerBound(clocks *comparison, best wallClock, majority clockRan
 
 	// The machine may have booted with a clock that is far ahead. Until that is ruled out, the true time may be as
 	// early as logClock, which runs on from the last time in the raft log.
-	if clocks.logClock != bootClockTrusted {
+	if clocks.logClock != noLogClock {
 		earliest = min(earliest, clocks.logClock)
 	}
 
@@ -177,9 +178,10 @@ func (c *Clock) lowerBound(clocks *comparison, best wallClock, majority clockRan
 	return earliest
 }
 
-// upperBound returns the latest clock that could be right. best is the clock that is most likely right.
+// upperBound returns a clock that is not behind the true time. It starts from best, the best estimate, and goes forward
+// for each way in which that estimate could be too early. A larger wallClock shows a later time.
 func (c *Clock) upperBound(clocks *comparison, best wallClock, majority clockRange) wallClock {
-	// We assume that most clocks are right, and most clocks contradict anything after majority.latest.
+	// The true time may be anywhere in the range that the majority of the servers' clocks supports.
 	latest := max(best, majority.latest)
 
 	// If all clocks have jumped back together, what they agreed on before the jump may be right.
@@ -218,7 +220,7 @@ func (c *Clock) RecordPastTime(unixNano int64) {
 
 	// A newer log entry proves that more time has passed. Set the log clock forward, if it is still in use.
 	previous := c.lastComparison.Load().logClock
-	if previous != bootClockTrusted && logClock > previous {
+	if previous != noLogClock && logClock > previous {
 		c.setLogClock(logClock)
 	}
 }
@@ -286,10 +288,11 @@ func (c *Clock) Offset(id string) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clock := c.others[id]
-	if clock == nil {
+	if clock == nil { // never heard, or dropped by forgetSilentClocks
 		return 0
 	}
 
+	// Extrapolate the server's report to the present, using the monotonic time.
 	serverNow := clock.bestSample().timeAt(elapsed)
 	if offset := serverNow.Sub(now); offset.Abs() > c.cfg.MaxOffset {
 		return offset

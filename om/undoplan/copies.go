@@ -19,17 +19,18 @@ type storedVersions struct {
 
 // summarizeVersions divides the key's versions into the copies that the undo removes, and the versions that stay.
 //
-// A copy is a version that was imported or replicated from another store. Its date and id can be forged. So an undo
-// with --exact removes the copies that have arrived in its time range. For other undos, the summary is empty.
+// A copy is a version that was imported or replicated from another store. Its sender chooses its date and id, so a
+// recent copy can pose as an old version. To reproduce the earlier state, "undo --exact" removes the copies that
+// arrived in its time range, whatever date they claim. For other undos, the summary is empty.
 func (p *planner) summarizeVersions() (summary storedVersions) {
 	if p.Purpose != MakeExact {
 		return summary
 	}
 
 	for version := range p.Stored { // newest first
-		order := sortKeyOf(version) // the sort key, which identifies the version
-		if p.undoesArrivalOf(version) && p.IsCopy(order) {
-			summary.copies = append(summary.copies, order)
+		sortKey := sortKeyOf(version) // unique among the key's versions
+		if p.undoesArrivalOf(version) && p.IsCopy(sortKey) {
+			summary.copies = append(summary.copies, sortKey)
 			continue
 		}
 		if summary.survivor == nil {
@@ -50,7 +51,7 @@ func (p *planner) undoesArrivalOf(version *ompb.KeyInfo) bool {
 	if !p.Versioned {
 		return false
 	}
-	arrivalIndex := version.Generation
+	arrivalIndex := version.Generation // the raft index at which this store wrote the version
 	arrivedInRange := p.FromIndex < arrivalIndex && arrivalIndex <= p.lastUndoneIndex()
 	if !arrivedInRange {
 		return false
@@ -60,8 +61,8 @@ func (p *planner) undoesArrivalOf(version *ompb.KeyInfo) bool {
 	if p.isNamedUser(version.Author()) {
 		return true
 	}
-	// An undo for all users removes everybody's uploads, but only if the history is complete. Otherwise there may be no
-	// older version left to take over.
+	// An undo for all users removes everybody's uploads, unless the history has gaps. The key's earlier versions may
+	// then be lost, and this version may be all that is left of the object.
 	return p.NamedUser == "" && !p.Incomplete
 }
 
@@ -75,13 +76,13 @@ func (p *planner) isIDTakenByCopy(v *ompb.KeyInfo) bool {
 	return !holder.SameVersion(v) && slices.Contains(p.stored.copies, sortKeyOf(holder))
 }
 
-// regainsID reports whether the undo gives a version from the history its original version id back. That is needed
-// after this sequence:
+// needsOriginalIDBack reports whether the undo gives a version from the history its original version id back.
+// That is needed after this sequence:
 //
 //  1. The version is deleted.
 //  2. A copy that is imported from another store takes its id.
 //  3. An earlier undo restores the version, and has to assign a new id.
-func (p *planner) regainsID(deleted *ompb.KeyInfo) bool {
+func (p *planner) needsOriginalIDBack(deleted *ompb.KeyInfo) bool {
 	if p.Purpose != MakeExact {
 		return false // only an undo with --exact reverts what imported copies have done
 	}
@@ -98,41 +99,48 @@ func (p *planner) regainsID(deleted *ompb.KeyInfo) bool {
 	return p.isIDFree(originalID) || p.isIDTakenByCopy(deleted)
 }
 
-// shouldUncoverInstead reports whether to skip a step that sets the key's current version, and to rely on the removal
-// of imported copies to uncover the right version.
+// shouldUncoverInstead reports whether to skip step, which sets the key's current version, because later steps achieve
+// the same more safely. Those steps remove unwanted copies (versions imported from another store), and the version
+// below the copies then becomes current by itself.
 //
-// This matters if the newest copy claims a date in the future, say 2099. Versions sort by date, so the step would have
+// The step is harmful if the newest copy claims a future date, say 2099. Versions sort by date, so the step would have
 // to add a version with an even later date. That version would hide every legitimate import until 2099.
 func (p *planner) shouldUncoverInstead(step *ompb.UndoStep) bool {
 	if len(p.stored.copies) == 0 {
 		return false
 	}
 	if p.TargetKeepsVersions() {
-		return false // a replication target is not told about removals, so only the step's new version corrects it
+		// A replication target keeps the versions that we remove. Only the step's new version can hide the copy there.
+		return false
 	}
 	if !p.removesPostdatedCopy(p.Newest()) {
-		return false // the step is harmless
+		return false // there is no future date for the step to exceed
 	}
 	return p.removingCopiesSuffices(step)
 }
 
-// removingCopiesSuffices reports whether the key reaches the right state without the given step, merely because the
-// undo removes the versions that were imported from another store.
+// removingCopiesSuffices reports whether step, which sets the key's current version, is redundant.
+//
+// An exact undo also removes the copies that other stores have sent during its time range. The newest remaining version
+// then becomes current. The step is redundant if that version is what the key should show.
 func (p *planner) removingCopiesSuffices(step *ompb.UndoStep) bool {
-	uncovered := p.stored.survivor // the newest version once the copies are gone
-	if uncovered == nil {
-		return step.Restore.Delete
+	wantsKeyDeleted := step.Restore.Delete
+	newestRemaining := p.stored.survivor
+	if newestRemaining == nil {
+		return wantsKeyDeleted // the key has only copies, and disappears with them
 	}
 
-	if writeIndex := uncovered.Generation; writeIndex >= p.firstUndoneIndex {
+	if writeIndex := newestRemaining.Generation; writeIndex >= p.firstUndoneIndex {
 		// The version was written after the unwanted changes began. It is either one of them, or legitimate work by
 		// another user, which should stay.
-		return !p.undoesChangesOf(uncovered.Author())
+		return !p.undoesChangesOf(newestRemaining.Author())
 	}
-	if step.Restore.Delete {
-		return uncovered.DeleteMarker
+
+	// The version predates the unwanted changes. It must match what the step would have produced.
+	if wantsKeyDeleted {
+		return newestRemaining.DeleteMarker
 	}
-	return uncovered.SameObject(step.Version)
+	return newestRemaining.SameObject(step.Version)
 }
 
 // removesPostdatedCopy reports whether a version is one of the imported copies that the undo removes, and claims a date
@@ -145,8 +153,11 @@ func (p *planner) removesPostdatedCopy(version *ompb.KeyInfo) bool {
 	return claimedDate > version.WrittenNs
 }
 
-// removeCopies yields the steps that delete the unwanted copies, oldest first, beginning at a page cursor. A copy is a
-// version that was imported from another store. currentStep is the step that sets the key's current version, or nil.
+// removeCopies yields the steps that delete the versions which other stores have sent during the undo's time range,
+// oldest first. These copies are not part of the state that an exact undo reproduces.
+//
+// currentStep is the step that sets the key's current version, or nil. A long plan is split into pages, and from is the
+// step at which this page begins.
 func (p *planner) removeCopies(currentStep *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
 	return func(yield func(Cursor, *ompb.UndoStep) bool) {
 		cursorIsPastCopies := from.Erased != (Position{}) // the steps for erased versions come after the copies
@@ -180,9 +191,11 @@ func (p *planner) removeCopies(currentStep *ompb.UndoStep, from Cursor) iter.Seq
 // removeCopyStep returns the step that removes a version that was imported from another store. With keepKeyDeleted, a
 // new delete marker replaces the version.
 func (p *planner) removeCopyStep(version *ompb.KeyInfo, keepKeyDeleted bool) *ompb.UndoStep {
+	// Every step is encoded as a KeyToRestore, even a removal. Delete alone leaves a delete marker behind, as in S3.
+	// Delete together with Noncurrent leaves none.
+	omitMarker := !keepKeyDeleted
 	step := &ompb.UndoStep{
-		// As in S3, a plain deletion adds a delete marker. Noncurrent suppresses that marker.
-		Restore: &ompb.KeyToRestore{Key: p.Name, Delete: true, Noncurrent: !keepKeyDeleted},
+		Restore: &ompb.KeyToRestore{Key: p.Name, Delete: true, Noncurrent: omitMarker},
 		Version: version,
 	}
 	describeUndoneChange(step, version.WrittenNs, version.Author())

@@ -48,23 +48,22 @@ func (p *planner) wouldChange() bool {
 // bringBack returns the step that restores the version that the key had at p.restoreIndex, or nil if no step is needed.
 // It never deletes the key.
 func (p *planner) bringBack() *ompb.UndoStep {
-	// Some clients write a file in two steps, first empty and then with content. Do not return to the empty file.
+	// Some clients write a file in two requests, first empty and then with content. If the restore point lies between
+	// the two, move it past the second, for this step and for the rest of the key's plan.
 	p.restoreIndex = p.advanceToFilledFile(p.restoreIndex)
 
 	wanted := p.currentAt(p.restoreIndex)
 	if wanted.Version == nil {
+		// The key was created later. If it has also been deleted since, there is still an upload to recover.
 		return p.bringBackNewKey()
 	}
-	if !wanted.Version.SameVersion(p.Current) {
-		return p.restoreIfDifferent(wanted, p.restoreIndex)
-	}
 
-	// The right version is current here. But a replication target may still show a newer version that this bucket has
-	// since deleted. Writing the right version again makes it replicate.
-	if p.replicationTargetIsStale(p.restoreIndex) {
-		return p.restoreIfDifferent(wanted, p.restoreIndex)
+	// If the wanted version is still current, leave it alone, including any appends. The exception is a replication
+	// target that shows a newer version, since deleted here. Writing the wanted version again corrects that target.
+	if wanted.Version.SameVersion(p.Current) && !p.replicationTargetIsStale(p.restoreIndex) {
+		return nil
 	}
-	return nil // anything that was appended to the version stays
+	return p.restoreIfDifferent(wanted, p.restoreIndex)
 }
 
 // bringBackNewKey handles a key that was created by the undone changes, in an undo that deletes nothing. If the key has
@@ -87,8 +86,8 @@ func (p *planner) warnIfNewKeyWasOverwritten() {
 	}
 }
 
-// advanceToFilledFile adjusts the raft index to which the key returns, so that the undo does not empty a file that was
-// just being written.
+// advanceToFilledFile takes the raft index of the state that the undo restores, and moves it forward if the undo would
+// otherwise empty a file that was just being written.
 //
 // FUSE clients such as goofys store an empty object when a file is opened, and its content when the file is closed. If
 // restoreIndex lies between these two writes, the result is the index of the second.
@@ -132,8 +131,8 @@ func (p *planner) revertSeeminglyNewKey() *ompb.UndoStep {
 		return nil
 	}
 
-	// An undo for one user never goes back past another user's write. So it is the named user who has created the key
-	// after p.restoreIndex, by either an upload or a rename. A renamed object keeps its old WrittenIndex.
+	// The restore point was chosen so that only the named user has written the key since. That user has created the key
+	// by either an upload or a rename. WrittenIndex tells which, because a rename does not update it.
 	if wasUploaded := p.Current.WrittenIndex > p.restoreIndex; wasUploaded {
 		return p.deleteStep()
 	}
@@ -172,7 +171,7 @@ func (p *planner) cutAppendsOfUser() *ompb.UndoStep {
 // since been undeleted or created anew, and objects that clients have written to it are never overwritten.
 func (p *planner) restoreKeyOfDeletedBucket() *ompb.UndoStep {
 	if p.Purpose == RestoreBucketLatest && p.Current == nil {
-		return p.restoreLastUpload()
+		return p.restoreLastUpload() // no point in time was chosen, so a missing key gets its last object
 	}
 	// Returning to a chosen point in time works like an ordinary undo. It may replace the result of an earlier restore,
 	// so that the operator can try again with another point in time.
@@ -180,6 +179,7 @@ func (p *planner) restoreKeyOfDeletedBucket() *ompb.UndoStep {
 		return p.bringBack()
 	}
 
+	// The key has an object that must not be replaced.
 	p.warnIfKeyIsTaken()
 	return nil
 }
@@ -203,7 +203,7 @@ func (p *planner) restoreLastUpload() *ompb.UndoStep {
 // warnIfKeyIsTaken warns if an object of a deleted bucket cannot be restored into a new bucket, because the new bucket
 // has an object of its own under the same key. The key must exist.
 func (p *planner) warnIfKeyIsTaken() {
-	if !p.restoresFromOtherBucket() {
+	if !p.restoresFromDeletedBucket() {
 		return // the bucket itself was undeleted, so there is no second bucket
 	}
 	if p.isResultOfBucketRestore(p.Current) {
@@ -220,8 +220,10 @@ func (p *planner) isResultOfBucketRestore(object *ompb.KeyInfo) bool {
 		object.SameObject(p.lastUpload(afterAllChanges).Version)
 }
 
-// isMissingOrRestored reports whether the key has no object, or only one that was restored from the history of the
-// deleted bucket. In both cases, writing the key destroys no client's work.
+// isMissingOrRestored reports whether the key has no object, or only an object that is also in its history.
+//
+// It is used when the objects of a deleted bucket are restored. An object that matches the history stems from an
+// earlier attempt at that restore, so replacing it destroys no client's work.
 func (p *planner) isMissingOrRestored() bool {
 	if p.Current == nil {
 		return true
@@ -238,13 +240,14 @@ func (p *planner) isMissingOrRestored() bool {
 // untilIndex are ignored. The result is empty if the key should stay deleted.
 func (p *planner) lastUpload(untilIndex uint64) Record {
 	for record := range p.historyLatestFirst {
-		if record.wasNeverCurrent() || record.RemovedAt.Index > untilIndex {
+		if record.isNoncurrentDeletion() || record.RemovedAt.Index > untilIndex {
 			continue
 		}
 		if p.shouldStayDeleted(record.Removal) {
-			return Record{}
+			return Record{} // the deletion stands, so no older object may revive the key either
 		}
-		// A client that deletes v3, v2 and v1 by id makes v2 and v1 briefly current. The last upload is still v3.
+		// Suppose we are undoing the deletion of v3, v2 and v1, in that order. That has made v2 and v1 briefly current.
+		// Skip them, because the last upload is still v3.
 		if p.wasUncoveredByUndoneChange(record.Version) {
 			continue
 		}
@@ -269,14 +272,16 @@ func (p *planner) shouldStayDeleted(removal *ompb.Removal) bool {
 	if !p.undoesChangesOf(removal.GetUser()) {
 		return true
 	}
-	// The restore of a deleted bucket brings keys back no matter how the bucket was emptied.
-	if p.Purpose != BringBack {
+	// The remaining rule is only for an ordinary undo. The restore of a deleted bucket, in contrast, recovers keys no
+	// matter how the bucket was emptied.
+	if isOrdinaryUndo := p.Purpose == BringBack; !isOrdinaryUndo {
 		return false
 	}
 
-	// An ordinary undo repairs unintended losses. If an administrator has removed an unwanted upload with an earlier
-	// undo, that was intended. Only an administrator's undo marks its removals of objects as unlisted.
-	return removal.GetByUndo() && removal.GetUnlisted()
+	// If an administrator has removed an unwanted upload with an earlier undo, the upload should not return. An
+	// administrator's undo can be told from other undos by the flag Unlisted on its removals.
+	removedByAdminsUndo := removal.GetByUndo() && removal.GetUnlisted()
+	return removedByAdminsUndo
 }
 
 // restoreIfDifferent returns the step that restores wanted.Version, without any bytes that were appended after the raft
@@ -335,6 +340,7 @@ func (p *planner) cutAppends(step *ompb.UndoStep, source Record, asOf uint64) {
 		describeUndoneChange(step, source.Version.ModifiedNs, appender)
 	}
 
+	// AtIndex requests the truncation, and step.Version previews its result. Without later appends, nothing is cut.
 	step.Restore.AtIndex = asOf
-	step.Version = p.Truncated(source.RemovedAt, asOf)
+	step.Version = p.Truncated(source.RemovedAt, asOf) // the history identifies a version by its removal
 }

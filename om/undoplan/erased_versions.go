@@ -6,19 +6,23 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// putBackErased yields the steps for versions that were erased (deleted permanently), beginning at a page cursor. A
-// step either puts the version back among the key's versions, or resends its removal to replication targets that have
-// missed it. currentStep is the preceding step that sets the key's current version, or nil.
+// putBackErased yields the steps that deal with erased versions, which have left the bucket and survive only in its
+// history. If the deletion is to be undone, the step puts the version back. If the deletion stands but replication
+// targets have missed it, the step sends it to them.
+//
+// currentStep is the preceding step that sets the key's current version, or nil. from is where this page of the plan
+// begins.
 func (p *planner) putBackErased(currentStep *ompb.UndoStep, from Cursor) iter.Seq2[Cursor, *ompb.UndoStep] {
 	return func(yield func(Cursor, *ompb.UndoStep) bool) {
-		// The history can have several records of one version, but the version must be restored only once.
+		// A version that was erased several times has several records in the history. Give it only one step on this
+		// page.
 		restored := map[uint64]bool{} // by Serial, which identifies a version
 		if currentStep != nil && p.restoresOriginal(currentStep) {
 			// currentStep brings back the version itself, rather than copying its content into a new version.
 			restored[currentStep.Version.Serial] = true
 		}
 
-		for _, position := range p.removedFrom(from.Erased) {
+		for _, position := range p.removalsSince(from.Erased) {
 			record := p.recordAt(position)
 			shouldRestore := p.mustPutBack(record)
 
@@ -60,16 +64,20 @@ func (p *planner) resendStep(record Record) *ompb.UndoStep {
 	return step
 }
 
-// restoresOriginal reports whether the step that sets the current version brings back the original version, with its id
-// and its position among the versions, and not merely its content.
+// restoresOriginal reports whether currentStep, which sets the key's current version, brings that version back
+// completely: with its original id and its position among the versions. If not, an erased version still needs a step of
+// its own from putBackErased.
 func (p *planner) restoresOriginal(currentStep *ompb.UndoStep) bool {
 	switch {
 	case p.isIDTakenByCopy(currentStep.Version):
-		return false // an imported version has the id, and is only removed by a later step
+		// A copy from another store still occupies the id when currentStep runs, so only the content can return.
+		return false
 	case p.shouldUncoverInstead(currentStep):
-		return false // the step will be skipped
-	case p.regainsID(currentStep.Version):
-		return false // the version is back under another id, which a later step corrects
+		// currentStep is left out of the plan, so it restores nothing.
+		return false
+	case p.needsOriginalIDBack(currentStep.Version):
+		// An earlier undo has restored the version under a new id, and currentStep does not change that id.
+		return false
 	}
 	return true
 }
@@ -77,11 +85,11 @@ func (p *planner) restoresOriginal(currentStep *ompb.UndoStep) bool {
 // fallback returns what to do if currentStep fails, or nil if nothing needs to be done then.
 //
 // currentStep makes a version current again, and fails if a client has written the key in the meantime. If that version
-// was deleted permanently, it should still come back. The fallback restores it as a noncurrent version, below the
-// client's write.
+// was erased (deleted by its id) and survives only in the history, it should still return to the bucket. The fallback
+// restores it as a noncurrent version, below the client's write.
 func (p *planner) fallback(currentStep *ompb.UndoStep) *ompb.KeyToRestore {
 	if !p.mayNeedStepsForVersions(currentStep) {
-		return nil // for example, the bucket has no versioning
+		return nil // this undo restores no noncurrent versions, for example because the bucket has no versioning
 	}
 	erasure, found := p.findErasureToUndo(currentStep.Version)
 	if !found {
@@ -118,22 +126,26 @@ func (p *planner) withLongestRecord(step *ompb.UndoStep) *ompb.UndoStep {
 	step.Restore.RemovedIndex = longest.Index
 	step.Restore.RemovedOrdinal = longest.Ordinal
 
-	// The key should still show the shorter content. If AtIndex is set, the restore adds a new current version on top
-	// of the long one, without the appends after that raft index.
+	// The 15 bytes are now preserved, but the user has asked to see the 10. AtIndex achieves both: the restore adds a
+	// current version on top, without the appends after that raft index. Keep a cutoff that the step already has.
 	if step.Restore.AtIndex == 0 {
-		lastWantedWrite := step.Version.Generation
+		lastWantedWrite := step.Version.Generation // the raft index of the last write to the short version
 		step.Restore.AtIndex = lastWantedWrite
 	}
 	return step
 }
 
-// mayHaveLongerRecord reports whether it is worth searching the history for a record of a step's version that includes
-// more appended bytes.
+// mayHaveLongerRecord is a cheap test of whether the caller must search the history for a longer form of the version
+// that a step restores.
+//
+// A version that was deleted, restored, appended to and deleted again is in the history twice. Restoring the shorter
+// record would lose the appended bytes.
 func (p *planner) mayHaveLongerRecord(step *ompb.UndoStep) bool {
 	if !p.SourceVersioned {
 		return false // without versioning, a bucket cannot keep the longer content besides the wanted one
 	}
-	// Appends are possible only before versioning is enabled, so only an object without a version id can have any.
+	// Versioning rules out appends. So the version can have grown only if it is an object from before versioning was
+	// enabled. Such an object has no version id.
 	if step.Version.GetVersionId() != "" || step.Version.GetDeleteMarker() {
 		return false
 	}
@@ -143,6 +155,8 @@ func (p *planner) mayHaveLongerRecord(step *ompb.UndoStep) bool {
 
 // findLongerRecord returns the position of the history's record in which a version has the most bytes. found is false
 // if no record has more than version.Size.
+//
+// A version has records of different sizes if it was deleted, restored, appended to and deleted again.
 func (k *Key) findLongerRecord(version *ompb.KeyInfo) (longest Position, found bool) {
 	maxSize := version.Size
 	for record := range k.historyOldestFirst {
@@ -158,20 +172,21 @@ func (k *Key) findLongerRecord(version *ompb.KeyInfo) (longest Position, found b
 func (p *planner) mustPutBack(record Record) bool {
 	version := record.Version
 	if !p.wasLostToUndoneChanges(record) {
-		return false
+		return false // the removal is not among the changes that this undo reverts
 	}
 
-	// The version must not change what the key shows by landing on top of the list.
+	// A version returns to its old position, which may be the top of the list. There, a delete marker could hide an
+	// object that must stay visible, and an outdated object could become current in a key that should not change.
 	wouldHideObject := p.isMarkerAboveProtectedObject(version)
 	wouldShowStaleContent := p.isAboveCeiling(version)
 	if wouldHideObject || wouldShowStaleContent {
 		return false
 	}
 
-	// An earlier undo may have restored the version already, perhaps under a new version id. All that is left to do
-	// then is to return the original id.
+	// An earlier undo may have restored the version already. It then needs another step only if it got a new version
+	// id, and can now have its original id back.
 	if p.findRestored(version) != nil {
-		return p.regainsID(version)
+		return p.needsOriginalIDBack(version)
 	}
 	return true
 }
@@ -192,8 +207,8 @@ func (p *planner) isErasureToUndo(record Record) bool {
 	return erasedInRange && p.undoesChangesOf(record.Removal.User)
 }
 
-// findFirstErasureIndex returns the raft index at which the undone changes first erased an object that the undo wants
-// back. To erase is to delete by version id. The result is afterAllChanges if no such object was erased.
+// findFirstErasureIndex looks at the objects that were erased (deleted by version id) and that this undo should
+// restore. It returns the raft index of the earliest such erasure, or afterAllChanges if there is none.
 func (p *planner) findFirstErasureIndex() uint64 {
 	for record := range p.historyOldestFirst {
 		erasesObject := p.isErasureToUndo(record) && !record.Version.DeleteMarker
@@ -204,9 +219,12 @@ func (p *planner) findFirstErasureIndex() uint64 {
 	return afterAllChanges
 }
 
-// isLeftoverMarker reports whether a record is about the cleanup of a delete marker that had nothing left to hide,
-// because the undone changes had erased the objects below it. Those objects must not return without the marker, no
-// matter who has cleaned it up, or when.
+// isLeftoverMarker reports whether a record is about a delete marker that was cleaned up because it had nothing left to
+// hide.
+//
+// Suppose a deleted key consists of an object and a marker above it. An attacker erases the object (deletes it by
+// version id), and somebody else later cleans up the lone marker. If the undo restored only the object, the deleted key
+// would reappear. So the marker must return too, no matter who has cleaned it up, or when.
 func (p *planner) isLeftoverMarker(record Record) bool {
 	erasesMarker := record.Version.DeleteMarker && record.Removal.GetErased()
 	if !erasesMarker || record.Removal.ByUndo { // an undo removes markers to restore objects, not to clean up
@@ -215,13 +233,14 @@ func (p *planner) isLeftoverMarker(record Record) bool {
 	if record.RemovedAt.Index < p.firstErasureIndex() {
 		return false // the marker was gone before the first object was erased
 	}
+	// If erasing the marker has made an object visible, the marker was still hiding something, and was no leftover.
 	uncovered := p.currentAt(record.RemovedAt.Index).Version
 	return uncovered == nil
 }
 
 // belongsToRestoredState reports whether a version is part of the state to which the undo returns the key.
 func (p *planner) belongsToRestoredState(version *ompb.KeyInfo) bool {
-	if predatesUndoneChanges := version.AddedIndex <= p.BaselineIndex; predatesUndoneChanges {
+	if predatesTimeRange := version.AddedIndex <= p.BaselineIndex; predatesTimeRange {
 		return true
 	}
 
@@ -232,10 +251,11 @@ func (p *planner) belongsToRestoredState(version *ompb.KeyInfo) bool {
 	}
 
 	if p.undoesChangesOf(version.Author()) {
-		return false
+		return false // adding the version is itself an unwanted change
 	}
-	// The undo is limited to one user, and somebody else has added the version. The key returns to just before that
-	// user's first change of the current version, if there is such a change.
+	// Say that the undo reverts only eve's changes, and bob has added the version. The key returns to just before eve
+	// changed its current version, at firstUndoneIndex. So bob's version counts if it came earlier, or if eve has made
+	// no such change.
 	hasNoSuchChange := p.firstUndoneIndex == 0
 	return hasNoSuchChange || version.AddedIndex < p.firstUndoneIndex
 }
@@ -254,8 +274,9 @@ func (p *planner) isAboveCeiling(v *ompb.KeyInfo) bool {
 	return p.ceiling != nil && p.ceiling.olderThan(sortKeyOf(v))
 }
 
-// findCeiling returns the sort key above which no erased version may be restored, or nil if no limit is needed. It is
-// for a key whose visible content the undo must not change.
+// findCeiling keeps restored versions from becoming current in a key whose content the undo must not change. It returns
+// the sort position of the newest version that may safely be current, the "ceiling". No newer version may be restored.
+// The result is nil if all versions can be restored safely.
 //
 // Suppose v1 was erased within the undo's time range, and its successor v2 afterwards. Restoring v1 alone would put it
 // on top of the key's versions, and the key would show outdated content.
@@ -267,13 +288,15 @@ func (p *planner) findCeiling() *Order {
 		return nil // there are no erased versions
 	}
 
-	// A version is harmful if it would change the visible content from the top of the list, and otherwise harmless.
-	newestHarmless := sortKeyOf(p.Newest()) // the present top
+	// After the undo, the newest version will be current. Call a version harmful if clients would then see a different
+	// object than now, and otherwise harmless. Find the newest version of each kind.
+	newestHarmless := sortKeyOf(p.Newest()) // what clients see now
 	var newestHarmful *Order
 	for record := range p.historyOldestFirst {
 		sortKey := sortKeyOf(record.Version)
-		if !newestHarmless.olderThan(sortKey) || !p.mustPutBack(record) {
-			continue // the version would be covered, or is not restored anyway
+		couldBecomeCurrent := newestHarmless.olderThan(sortKey) && p.mustPutBack(record)
+		if !couldBecomeCurrent {
+			continue
 		}
 		if !p.wouldChangeVisibleContent(record.Version) {
 			newestHarmless = sortKey
@@ -290,10 +313,10 @@ func (p *planner) findCeiling() *Order {
 }
 
 // wouldChangeVisibleContent reports whether restoring a version would make the key show an object that it does not show
-// now. The version must have a later date than all existing versions, so that it would normally become current.
+// now. The caller has checked that the version's date is later than that of all existing versions.
 func (p *planner) wouldChangeVisibleContent(version *ompb.KeyInfo) bool {
 	if version.DeleteMarker || version.SameObject(p.Current) {
-		return false
+		return false // a marker shows no object at all, and the current object is visible already
 	}
 
 	// Dates can be wrong, whereas serial numbers give the true order of the writes. A restore never lets a version hide
@@ -316,8 +339,9 @@ func (p *planner) findProtectedObject() *ompb.KeyInfo {
 		return p.Current
 	}
 
-	// An ordinary undo reverts deletions, but not creations. So if the undone changes have created the key and deleted
-	// it again, its last upload is about to come back, and needs the same protection.
+	// What remains is an object that this undo is about to make visible. An object that was current at the restore
+	// point needs no protection, because the markers of that time lie below it. But a key that had no object then gets
+	// its last upload back, which is not part of that state, and so must be protected explicitly.
 	revertsDeletion := p.Purpose == BringBack && p.hasChangeToUndo()
 	if !revertsDeletion {
 		return nil
@@ -338,24 +362,26 @@ func (p *planner) mustResendRemoval(record Record) bool {
 		return false
 	}
 
-	// A store that has sent us a version may legitimately delete it again. Trust such a deletion, unless it was made by
-	// a user whose changes are being undone.
+	// If another store sent us the version and later deleted it, the targets were left out by design. Treat that as an
+	// attack only if the deleting user is among those whose changes are being undone.
 	cameFromOtherStore := record.Version.Replicated
 	if cameFromOtherStore && !p.undoesChangesOf(record.Removal.GetUser()) {
 		return false
 	}
 
-	targetsNotified := record.Removal.GetSentTo()
-	return targetsNotified < p.TargetsOfRemoval(record.Version)
+	numTargetsNotified := record.Removal.GetSentTo()
+	numTargetsToNotify := p.TargetsOfRemoval(record.Version)
+	return numTargetsNotified < numTargetsToNotify
 }
 
-// isPermanentDeletion reports whether a record in the history stands for a deletion that took a version out of the
-// bucket. The history also records overwrites and changes of tags.
+// isPermanentDeletion reports whether a removal is a permanent deletion in the sense of S3: clients can no longer read
+// the version, although the history may still hold it.
 func (p *planner) isPermanentDeletion(removal *ompb.Removal) bool {
 	if removal.GetErased() { // deleted by its version id
 		return true
 	}
-	// With versioning, a plain deletion only hides the version behind a delete marker.
+	// Any other record stands for an overwrite, a change of tags, or a plain deletion without a version id. A plain
+	// deletion is permanent only without versioning. With versioning, it just hides the version behind a delete marker.
 	isPlainDeletion := !removal.GetOverwritten() && !removal.GetRetagged()
 	return isPlainDeletion && !p.Versioned
 }

@@ -22,7 +22,8 @@ type event struct {
 // events yields the writes, appends and removals of the key after p.FromIndex, the latest first.
 //
 // The history stores no events, only a record for each version that was once current. So events walks back through
-// these records, and works out what has led from each version to the next.
+// these records, and works out what has led from each version to the next. The planner is given only the records after
+// p.FromIndex, and writesTo omits earlier writes.
 func (p *planner) events(yield func(event) bool) {
 	later := Record{Version: p.Current}
 	for earlier := range p.formerCurrentVersions {
@@ -34,7 +35,7 @@ func (p *planner) events(yield func(event) bool) {
 		later = earlier
 	}
 
-	// The loop has ended with the removal of the oldest version. The writes to that version remain.
+	// The oldest version has no predecessor, so the loop has not yet reported how that version was written.
 	oldest := later
 	for _, change := range p.writesTo(oldest, Record{} /* no predecessor */) {
 		if !yield(change) {
@@ -47,11 +48,13 @@ func (p *planner) events(yield func(event) bool) {
 func (k *Key) formerCurrentVersions(yield func(Record) bool) {
 	var lastSkipped Record
 	for record := range k.historyLatestFirst {
-		if record.wasNeverCurrent() {
+		if record.isNoncurrentDeletion() {
 			lastSkipped = record
 			continue
 		}
-		// One removal can be spread over two records, of which the loop has skipped the later one.
+		// If one raft entry changes a version's tags and then deletes the version, it leaves two records. The second
+		// has the real deletion, but looks like that of a noncurrent version, so the loop has just skipped it. The call
+		// below combines such a pair, and ignores lastSkipped if it is unrelated to record.
 		if !yield(mergeRetagWithRemoval(record, lastSkipped)) {
 			return
 		}
@@ -75,13 +78,14 @@ func (p *planner) eventsBetween(earlier, later Record) []event {
 	removal := earlier.Removal
 	removalIndex := earlier.RemovedAt.Index
 
-	events := p.writesTo(later, earlier)
-	// An anonymous write looks like a write by the version's owner. Only the removal that it has caused tells them
-	// apart.
+	events := p.writesTo(later, earlier /* predecessor */)
+	// A version cannot record that its writer was anonymous, so writesTo names the owner instead. The removal of the
+	// earlier version does record the real user.
 	correctAnonymousWriter(events, removal, removalIndex)
 
 	if removal.GetRetagged() {
-		return events // the record only preserves old tags, and nothing was removed
+		// A change of tags is stored like a removal, to preserve the old tags. The version itself has stayed.
+		return events
 	}
 	return append(events, event{
 		kind: removed, index: removalIndex, actor: removal.GetUser(), byUndo: removal.GetByUndo(), record: earlier,
@@ -90,8 +94,9 @@ func (p *planner) eventsBetween(earlier, later Record) []event {
 
 // correctAnonymousWriter fixes the actor of the event in which an anonymous request has made a version current.
 //
-// The anonymous user has an empty name, but an empty writer in a version means "the owner". So the event wrongly names
-// the owner. The same request has also removed the previous version, and that removal names the real user.
+// A version that names no writer is attributed to its owner. The anonymous user has no name, so an anonymous write is
+// wrongly attributed to the owner too. But the same request has also removed the previous version, and the record of a
+// removal has no such default.
 func correctAnonymousWriter(events []event, removal *ompb.Removal, removalIndex uint64) {
 	const anonymous = ""
 	// Two kinds of removal make another version current: an overwrite, and a deletion by version id, which uncovers the
@@ -125,9 +130,11 @@ func (p *planner) writesTo(record, predecessor Record) (events []event) {
 		events = append(events, event{kind: appended, index: index, actor: user, record: record})
 	}
 
-	// Suppose eve imports a version with an old date, so that it is not current, and bob's undo later restores it as
-	// the current version. An undo of eve's changes must find that version, so she gets an event as well as bob.
-	if p.isNewImport(version) && wasPutBackByUndo(version) {
+	// Suppose eve imports a version with an old date, so that it does not become current and causes no event. The
+	// version is erased, and bob's undo restores it as the current version. An undo of eve's changes must find this
+	// version, so add an event in her name. The event describes the write by bob's undo, hence byUndo.
+	importedAfterFromIndex := p.isNewImport(version)
+	if importedAfterFromIndex && wasPutBackByUndo(version) {
 		events = append(events, madeCurrentBy(version.Author(), true /* byUndo */))
 	}
 
@@ -159,12 +166,15 @@ func (p *planner) countsAsWriteOfUndo(version *ompb.KeyInfo) bool {
 		return false
 	}
 
-	// Unlike an upload, an import can arrive below the current version. It first becomes visible when the versions
-	// above it are removed. Even if an undo has removed them, the content is still the importer's work.
+	// An undo has made the version current, but there is one exception. Suppose that, after the restore point, bob
+	// imports a version from another store. Its old date puts it below the current version. An undo then removes the
+	// versions above it. What the key now shows is bob's work, which an undo of eve's changes must keep.
 	importedByOtherUser := p.isNewImport(version) && !p.isNamedUser(version.Author())
 	becameCurrentLater := version.AddedIndex < version.CurrentSince
-	isOtherUsersWork := importedByOtherUser && becameCurrentLater
-	return !isOtherUsersWork
+	if importedByOtherUser && becameCurrentLater {
+		return false
+	}
+	return true
 }
 
 // firstAppendToUndo returns the raft index and the user of the first append to record.Version that the undo should
@@ -181,13 +191,15 @@ func (p *planner) findFirstChangeToUndo() uint64 {
 		return p.firstChangeOfAnyUser()
 	}
 
-	// The key should return to the version that the named user found, which is the result of the preceding change.
+	// Revert only the series of changes that the named user has made since somebody else last changed the key. The key
+	// then returns to the result of that preceding change.
 	seriesStart, preceding := p.findLatestSeriesOfUser()
 	if seriesStart == 0 {
 		return 0
 	}
 	if p.isReplacementEvicted(preceding, seriesStart) {
-		// The history has lost that version. Undo the preceding change too, to reach a version that survives.
+		// The preceding change replaced an object, but the history has since lost the replacement, so the key cannot
+		// return to it. Undo the preceding change too, to reach a version that survives.
 		p.Incomplete = true
 		return preceding.index
 	}
@@ -204,8 +216,9 @@ func (p *planner) findRestoreIndex() uint64 {
 	return p.BaselineIndex
 }
 
-// firstChangeOfAnyUser returns the raft index of the key's first creation, removal or append after p.FromIndex. It
-// returns 0 if the key has not changed.
+// firstChangeOfAnyUser returns the raft index at which a version of the key was first created or removed after
+// p.FromIndex. Failing that, it returns the index of the first append, or 0 if the key has not changed. It is for an
+// undo that reverts the changes of all users.
 func (p *planner) firstChangeOfAnyUser() uint64 {
 	oldestRecord := p.currentAtOrAfter(p.FromIndex)
 	version := oldestRecord.Version
@@ -213,8 +226,8 @@ func (p *planner) firstChangeOfAnyUser() uint64 {
 		return 0 // the key has had no object since then
 	}
 
-	// The history is complete from p.BaselineIndex on, which normally equals p.FromIndex. Only from there does the lack
-	// of an earlier version prove that the key is new.
+	// p.BaselineIndex is p.FromIndex, moved forward if the history of that time has expired. A version that became
+	// current by then counts as having been there from the start, because its predecessors may be lost.
 	if wasCreated := version.CurrentSince > p.BaselineIndex; wasCreated {
 		return version.CurrentSince
 	}
@@ -243,7 +256,7 @@ func (p *planner) findLatestSeriesOfUser() (startIndex uint64, preceding event) 
 		case change.index > p.UntilIndex:
 			// The change is outside the undo's time range.
 		case p.isNamedUser(change.actor):
-			// Take the minimum, because appends can be reported out of order.
+			// Take the minimum: events are grouped by version, so the named user's own appends can be out of order.
 			if startIndex == 0 || change.index < startIndex {
 				startIndex = change.index
 			}

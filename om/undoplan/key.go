@@ -76,9 +76,9 @@ type Record struct {
 	Removal   *ompb.Removal // nil: the period has not ended
 }
 
-// wasNeverCurrent reports whether the record covers no time in which its version was current. That is the case for the
-// deletion of a noncurrent version, whose CurrentSince is set to the raft index of the deletion.
-func (r Record) wasNeverCurrent() bool { return r.Version.CurrentSince >= r.RemovedAt.Index }
+// isNoncurrentDeletion reports whether the record is about the deletion of a version that was not current. The history
+// marks such a record by setting CurrentSince to the raft index of the deletion.
+func (r Record) isNoncurrentDeletion() bool { return r.Version.CurrentSince >= r.RemovedAt.Index }
 
 // recordAt reads the history's record of the version that was removed at a position in the raft log.
 func (k *Key) recordAt(removedAt Position) Record { return k.Details.Period(removedAt) }
@@ -110,8 +110,8 @@ func (k *Key) findRestored(removed *ompb.KeyInfo) *ompb.KeyInfo {
 // isIDFree reports whether none of the key's versions has the given id.
 func (k *Key) isIDFree(versionID string) bool { return k.WithID(versionID) == nil }
 
-// removedFrom returns the positions of the removals from a position on.
-func (k *Key) removedFrom(first Position) []Position {
+// removalsSince returns the positions of the removals from a position on.
+func (k *Key) removalsSince(first Position) []Position {
 	i, _ := slices.BinarySearchFunc(k.Removed, first, Position.compare)
 	return k.Removed[i:]
 }
@@ -120,11 +120,12 @@ func (k *Key) removedFrom(first Position) []Position {
 // became current. The result also says when and how that version was removed. It is empty if the key has had no version
 // since the index.
 func (k *Key) currentAtOrAfter(index uint64) Record {
-	// The wanted version is the first current version that was removed after the index.
-	for _, position := range k.removedFrom(Position{Index: index + 1}) {
+	// Versions are current one after another. So the wanted version is the first to stop being current after the index.
+	// If none has stopped, it is the version that is still current.
+	for _, position := range k.removalsSince(Position{Index: index + 1}) {
 		record := k.recordAt(position)
-		if record.wasNeverCurrent() {
-			continue // this record is about the deletion of a noncurrent version
+		if record.isNoncurrentDeletion() {
+			continue // deleting an old version does not change which version is current
 		}
 		return record
 	}
@@ -182,12 +183,13 @@ func (k *Key) appendAfter(record Record, index uint64, byUser string) (appendInd
 // appendsTo yields the raft index and the user of each append to record.Version, the oldest first.
 func (k *Key) appendsTo(record Record) iter.Seq2[uint64, string] {
 	return func(yield func(uint64, string) bool) {
-		// Each append adds a part to the object, and describes itself in that part's field Before.
-		for _, part := range k.Parts(record.RemovedAt) { // the history stores a version under its removal
-			if part.Before == nil {
+		// The position of the removal identifies the version. The zero position stands for the current version.
+		for _, part := range k.Parts(record.RemovedAt) {
+			appendInfo := part.Before // each append adds one part, and notes here when and by whom
+			if appendInfo == nil {
 				continue // a part of the original upload
 			}
-			if !yield(part.Before.Index, part.Before.User) {
+			if !yield(appendInfo.Index, appendInfo.User) {
 				return
 			}
 		}

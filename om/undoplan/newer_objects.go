@@ -6,15 +6,22 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/ompb"
 )
 
-// keepsNewer reports whether the key ends up with an object that it did not have before the undone changes. The user is
-// told when such newer objects are mixed with restored ones. step sets the key's current version, and may be nil.
+// keepsNewer reports whether, after the undo, the key shows an object that was written after the undo's point in time.
+// The user is told when such newer objects end up among the restored ones.
+//
+// step is the planned change of the key's current version, or nil if that version stays.
 func (p *planner) keepsNewer(step *ompb.UndoStep) bool {
-	// Judge the outcome, so that the answer is the same before and after the undo has run.
+	if step.GetRestore().GetDelete() {
+		return false // the undo deletes the key
+	}
+
+	// Even a restored object can be newer: an undo to Monday brings back an object that was created on Tuesday and
+	// deleted on Wednesday.
 	afterUndo := p.Current
 	if step != nil {
-		afterUndo = step.Version // can be newer too, if the key was both created and deleted by the undone changes
+		afterUndo = step.Version
 	}
-	if afterUndo == nil || step.GetRestore().GetDelete() {
+	if afterUndo == nil {
 		return false
 	}
 
@@ -33,7 +40,8 @@ func (p *planner) existedBeforeRange(object *ompb.KeyInfo) bool {
 		return true // even if it has grown since, because an append makes no new object
 	}
 
-	// An undo may have copied the original into a new version, without its later appends.
+	// The object is a different version, but it may be a copy of the original that an undo has made. Such a copy can
+	// lack the original's later appends. So work out what a restore would produce, and compare the contents.
 	asRestored := p.restoreStep(original, p.BaselineIndex).Version
 	return object.SameObject(asRestored)
 }

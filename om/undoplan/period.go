@@ -31,31 +31,34 @@ func (p *planner) endOfLastWrite() uint64 {
 	if end == afterAllChanges {
 		return end
 	}
-	record := p.currentAtOrAfter(end)
-	if record.Version == nil {
+	// Only the version at the end of the range can belong to an unfinished write.
+	atEnd := p.currentAtOrAfter(end)
+	if atEnd.Version == nil {
 		return end
 	}
-	writtenAt := record.Version.CurrentSince
+	writtenAt := atEnd.Version.CurrentSince
 
-	// The history omits the intermediate versions of a burst of overwrites. If the range ends within a burst, the
-	// lookup has therefore found the burst's final version, which was written after the end.
-	if p.continuesRapidOverwrites(record.Version) {
+	// Case 1: the range ends within a burst of overwrites. The history omits the intermediate versions of a burst, so
+	// atEnd is the burst's final version. Include the write of that version.
+	if p.continuesRapidOverwrites(atEnd.Version) {
 		end = max(end, writtenAt)
 	}
 
-	// A FUSE client may have created an empty file within the range, and overwritten it with the content afterwards.
+	// Case 2: atEnd is the empty object that a FUSE client stores when it opens a new file. On close, the client has
+	// overwritten that object with the content. Include the overwrite, which is recorded as the removal of atEnd.
 	writtenInRange := p.FromIndex < writtenAt && writtenAt <= end
-	if writtenInRange && record.isUnfilledNewFile() {
-		end = record.RemovedAt.Index
+	if writtenInRange && atEnd.isUnfilledNewFile() {
+		end = atEnd.RemovedAt.Index
 	}
 	return end
 }
 
-// continuesRapidOverwrites reports whether a version is the result of a burst of overwrites that a client began within
-// the undo's time range. The history omits versions that are overwritten within a second, so only the timestamps can
-// link the first overwrite of a burst to its final version.
+// continuesRapidOverwrites reports whether the last removal in the undo's time range is an overwrite by a client, and
+// version was written within a second of that overwrite, before or after. The two then count as one burst of writes.
+//
+// Only the timestamps can show this, because the history omits versions that are overwritten within a second.
 func (p *planner) continuesRapidOverwrites(version *ompb.KeyInfo) bool {
-	removal := p.lastRemovalUpTo(p.UntilIndex)
+	removal := p.lastRemovalUpTo(p.UntilIndex) // the planner is given no removals from before the range
 	isOverwriteByClient := removal.GetOverwritten() && !removal.GetByUndo()
 	if !isOverwriteByClient {
 		return false
@@ -100,12 +103,11 @@ func BeforeLastLoss(key Key, user string) uint64 {
 		}
 		beforeLoss = record.RemovedAt.Index - 1
 
-		// A client that deletes v3, v2 and v1 by id makes v2 and v1 briefly current. The object to get back is v3, so
-		// keep going until the first deletion of such a series.
-		if key.continuesSeriesOfErasures(record) {
-			continue
+		// Deleting a key's versions by id, one after another, counts as a single loss. If this deletion continues such
+		// a series, go further back in time to the start of the series.
+		if !key.continuesSeriesOfErasures(record) {
+			break
 		}
-		return beforeLoss
 	}
 	return beforeLoss
 }
@@ -114,15 +116,15 @@ func BeforeLastLoss(key Key, user string) uint64 {
 // the key showed. The user "" stands for all users.
 func (k *Key) isLossCausedBy(record Record, user string) bool {
 	switch {
-	case record.wasNeverCurrent():
+	case record.isNoncurrentDeletion():
 		return false
 	case record.isUnfilledNewFile(): // a client has created an empty file, and then stored its content
 		return false
 	case record.Removal.GetRetagged(): // only the tags have changed
 		return false
 	case record.Removal.GetByUndo() && k.Current != nil:
-		// An undo has replaced unwanted content. Repeating the undo must not bring that content back. But if the key
-		// is gone now, there is no restored object to protect, and the removal counts like any other.
+		// If an undo's overwrite counted as a loss, running the undo twice would replace the restored object with the
+		// unwanted one again. That danger exists only while the key has an object.
 		return false
 	}
 	return user == anyUser || user == ompb.UserName(record.Removal.GetUser())

@@ -85,8 +85,8 @@ func Plan(undo Undo, key Key, from Cursor) Decision {
 
 	currentStep := p.stepForCurrent()
 	if currentStep == nil {
-		// The key keeps its current version. Permanently deleted versions may still be restored, but only up to a
-		// ceiling, so that none of them lands on top and changes what the key shows.
+		// The key is meant to keep its current version. Restoring a permanently deleted version could defeat that, by
+		// landing on top. Only in that case does findCeiling return a limit, which blocks the restore of that version.
 		p.ceiling = p.findCeiling()
 		if p.ceiling != nil {
 			p.warn(undowarning.BlockedByLaterDeletion)
@@ -123,10 +123,11 @@ func newPlanner(undo Undo, key Key) *planner {
 	p.firstUndoneIndex = p.findFirstChangeToUndo()
 	p.restoreIndex = p.findRestoreIndex()
 
-	// These two decide which delete markers are restored. A marker must not hide an object that has to stay visible,
-	// but must return together with the erased objects that it used to hide.
+	// An ordinary undo deletes nothing. Find the object that a restored delete marker therefore must not hide.
 	p.protectedObject = p.findProtectedObject()
-	p.firstErasureIndex = sync.OnceValue(p.findFirstErasureIndex) // reads the key's whole history, so only on demand
+	// When permanently deleted objects come back, their delete markers must come back too. That requires knowing when
+	// the deletions began. The search reads the key's whole history, so it runs only on demand.
+	p.firstErasureIndex = sync.OnceValue(p.findFirstErasureIndex)
 	return p
 }
 
@@ -141,11 +142,12 @@ func (p *planner) allSteps(currentStep *ompb.UndoStep, from Cursor) iter.Seq2[Cu
 		isPending := currentStep != nil && from == (Cursor{})
 		// The step can be unnecessary, because removing the copies may uncover the right version.
 		if isPending && !p.shouldUncoverInstead(currentStep) {
-			if !yield(Cursor{}, p.finishCurrentStep(currentStep)) {
+			if !yield(Cursor{}, p.withSafeguards(currentStep)) {
 				return
 			}
 		}
 
+		// Parts 2 and 3 work on individual versions, so most keys in a bucket without versioning can skip them.
 		if !p.mayNeedStepsForVersions(currentStep) {
 			return
 		}
@@ -162,13 +164,14 @@ func (p *planner) allSteps(currentStep *ompb.UndoStep, from Cursor) iter.Seq2[Cu
 	}
 }
 
-// finishCurrentStep adds the details that are needed to execute the step that sets the key's current version.
-func (p *planner) finishCurrentStep(step *ompb.UndoStep) *ompb.UndoStep {
-	// If a client writes the key while the undo is running, the step must fail instead of overwriting the new object.
-	// The version may then still be restored as a noncurrent one.
-	step.Otherwise = p.fallback(step)
+// withSafeguards protects the step that sets the key's current version against three hazards: a concurrent write, a
+// version id that is taken, and the loss of appended bytes. It changes and returns the step.
+func (p *planner) withSafeguards(step *ompb.UndoStep) *ompb.UndoStep {
+	// The step must fail if a client has written the key since the undo began. An object's generation is the raft index
+	// of its last write, so such an object never matches a generation of at most BeganIndex.
+	step.Otherwise = p.fallback(step) // runs if the step fails, and restores the version as a noncurrent one
 	step.Replaces = p.Current != nil
-	step.Restore.IfGeneration = min(p.Current.GetGeneration(), p.BeganIndex) // a later write never matches
+	step.Restore.IfGeneration = min(p.Current.GetGeneration(), p.BeganIndex)
 
 	// A version cannot return while a copy from another store occupies its version id. Restore only its content for
 	// now. Later steps remove the copy, and bring back the version itself.
@@ -176,14 +179,15 @@ func (p *planner) finishCurrentStep(step *ompb.UndoStep) *ompb.UndoStep {
 		step.Restore.OnlyContent = true
 	}
 
-	// The history may have recorded the version both before and after an append. No appended bytes must get lost.
+	// A version that was deleted, restored, appended to and deleted again is in the history twice. Restore it from the
+	// record that has the most bytes.
 	return p.withLongestRecord(step)
 }
 
 // mayNeedStepsForVersions reports whether the undo has to examine the key's individual versions, in addition to setting
 // its current version. currentStep is the step that does the latter, or nil.
 func (p *planner) mayNeedStepsForVersions(currentStep *ompb.UndoStep) bool {
-	if p.restoresFromOtherBucket() { // only current versions are carried over from a deleted bucket
+	if p.restoresFromDeletedBucket() { // only current versions are carried over from a deleted bucket
 		return false
 	}
 	if p.Versioned {
@@ -196,9 +200,9 @@ func (p *planner) mayNeedStepsForVersions(currentStep *ompb.UndoStep) bool {
 	return staysDeleted
 }
 
-// restoresFromOtherBucket reports whether the undo takes its objects from the history of a deleted bucket, rather than
-// from the history of the bucket that it changes.
-func (u *Undo) restoresFromOtherBucket() bool { return u.DeletedBucketID != 0 }
+// restoresFromDeletedBucket reports whether the undo takes its objects from the history of a deleted bucket, rather
+// than from the history of the bucket that it changes.
+func (u *Undo) restoresFromDeletedBucket() bool { return u.DeletedBucketID != 0 }
 
 // isBucketRestore reports whether the undo brings back the objects of a bucket that was deleted.
 func (u *Undo) isBucketRestore() bool {

@@ -14,7 +14,7 @@ func (p *planner) addWarnings(currentStep *ompb.UndoStep) {
 	if p.NamedUser != "" { // only one user's changes are undone
 		p.warnOfOtherUsers()
 	}
-	if p.restoresShortLived(currentStep) {
+	if p.restoresShortLived(currentStep) { // created and deleted since the point in time, so perhaps a temporary file
 		p.warn(undowarning.ShortLived)
 	}
 	// A deleted object may end up visible only because its delete marker was erased.
@@ -22,7 +22,7 @@ func (p *planner) addWarnings(currentStep *ompb.UndoStep) {
 		p.warn(undowarning.DeleteMarkerErased)
 	}
 	p.warnOfExpiration()
-	p.warnOfChangedLabels(currentStep)
+	p.warnOfChangedTagsOrACL(currentStep)
 }
 
 // restoresShortLived reports whether a step, which may be nil, brings back an object that was both created and deleted
@@ -43,18 +43,21 @@ func (p *planner) warnOfExpiration() {
 	if p.undoesChangesOf(ompb.LifecycleActor) {
 		return // expired objects come back
 	}
-	if p.restoresFromOtherBucket() {
-		return // the check below compares a bucket with its own history
+	if p.restoresFromDeletedBucket() {
+		return // the history is that of a deleted bucket, so it does not tell what has expired in this bucket
 	}
 	if p.lostObjectToLifecycle() {
 		p.warn(undowarning.Expired)
 	}
 }
 
-// warnOfChangedLabels warns if a version was relabelled, meaning that its tags or its ACL were changed after the undo's
-// point in time. An undo does not revert such changes. step sets the key's current version, and may be nil.
-func (p *planner) warnOfChangedLabels(step *ompb.UndoStep) {
-	// Look both at the version that the step handles, and at the stored versions that the undo keeps.
+// warnOfChangedTagsOrACL warns if a version was "relabelled": its tags or its ACL have changed since the undo's point
+// in time. An undo does not revert such changes.
+//
+// step is nil if the key keeps its current version. Otherwise it either restores step.Version, or deletes it.
+func (p *planner) warnOfChangedTagsOrACL(step *ompb.UndoStep) {
+	// The versions that stay in the bucket have been checked already, with the result in p.stored.keepsRelabelled. That
+	// leaves the version of the step.
 	stepHasRelabelled := step != nil && p.isRelabelled(step.Version)
 	if stepHasRelabelled || p.stored.keepsRelabelled {
 		p.warn(undowarning.Relabelled)
@@ -72,9 +75,10 @@ func (p *planner) warnOfChangedLabels(step *ompb.UndoStep) {
 func (p *planner) warnOfOtherUsers() {
 	// With --exact and no end time, the operator expects that no trace of alice remains. Other undos keep newer objects
 	// anyway, so a remaining change is no surprise there.
-	expectsNoTrace := p.Purpose == MakeExact && p.UntilIndex == afterAllChanges
+	hasEndTime := p.UntilIndex != afterAllChanges
+	expectsNoTrace := p.Purpose == MakeExact && !hasEndTime
 	switch {
-	case !p.restoresFromOtherBucket() && p.leavesRemovalUnreverted(p.FromIndex):
+	case !p.restoresFromDeletedBucket() && p.leavesRemovalUnreverted(p.FromIndex):
 		// alice deleted an object, and then bob wrote the key. The deleted object is not restored. (The restore of a
 		// deleted bucket has its own warning for an occupied key.)
 		p.warn(undowarning.ChangedSinceByOthers)
@@ -92,7 +96,7 @@ func (p *planner) endsUncovered(current *ompb.UndoStep) bool {
 	if current == nil {
 		return p.staysUncovered()
 	}
-	return p.restoresUncovered(current)
+	return p.revivesDeletedObject(current)
 }
 
 // IsPublicACL reports whether an ACL, which may be nil, grants something to everybody or to all signed callers.
@@ -105,18 +109,20 @@ func IsPublicACL(acl *ompb.ACL) bool {
 	return false
 }
 
-// restoresUncovered reports whether a step, in an undo of one user's changes, revives an object that had already been
-// deleted before that user came along.
+// revivesDeletedObject reports whether a step, in an undo of one user's changes, brings back an object that was already
+// deleted before those changes. For example:
 //
-// This happens if the user erases all versions of a deleted key by id. Erasing the delete marker makes the object below
-// it current. Erasing that object then looks like the loss of live data.
-func (p *planner) restoresUncovered(step *ompb.UndoStep) bool {
+//  1. bob deletes a key, which hides its object behind a delete marker.
+//  2. alice erases the marker (deletes it by version id), so the object is current again.
+//  3. alice erases the object too. To an undo of her changes, this looks like the loss of live data.
+func (p *planner) revivesDeletedObject(step *ompb.UndoStep) bool {
 	restoresFromHistory := step.Restore.RemovedIndex != 0
 	if !restoresFromHistory || p.NamedUser == "" {
 		return false
 	}
 	record := p.recordAt(Position{step.Restore.RemovedIndex, step.Restore.RemovedOrdinal})
-	return p.isErasureToUndo(record) && p.userErasedMarkerAbove(record.Version)
+	userErasedObject := p.isErasureToUndo(record)
+	return userErasedObject && p.userErasedMarkerAbove(record.Version)
 }
 
 // userErasedMarkerAbove reports whether an object became current because p.NamedUser erased the delete marker that had
@@ -132,14 +138,15 @@ func (p *planner) userErasedMarkerAbove(object *ompb.KeyInfo) bool {
 
 // staysUncovered reports whether an object that was once deleted remains visible after the undo.
 //
-// A client can revive a deleted object by erasing its delete marker. To revert that, the undo would have to put the
-// marker back. But an ordinary undo promises to delete nothing, so it protects the object and leaves the marker out.
+// A client can revive a deleted object by erasing its delete marker, that is, by deleting the marker by version id. An
+// ordinary undo does not put that marker back, because it promises never to hide a visible ("protected") object.
 func (p *planner) staysUncovered() bool {
 	for record := range p.historyOldestFirst {
 		// If an earlier undo has erased the marker, the object is meant to be visible.
 		if !p.isErasureToUndo(record) || record.Removal.ByUndo {
 			continue
 		}
+		// Look for a marker that the undo would restore, if the marker did not hide the visible object.
 		if p.belongsToRestoredState(record.Version) && p.isMarkerAboveProtectedObject(record.Version) {
 			return true
 		}
@@ -171,17 +178,18 @@ func (p *planner) leavesRemovalUnreverted(afterIndex uint64) bool {
 		return false
 	}
 
-	// This undo does not reach back to the removal, so the object is lost unless a previous undo has restored it.
+	// This undo does not reach back to the removal. The object is therefore lost, unless a previous undo (the "repair")
+	// has restored it, and no later undo has reverted that repair.
 	repair, laterUndos, found := p.findRepair(removal, history.undoWrites)
 	if !found || isRepairReverted(repair, laterUndos) {
 		return true
 	}
 
-	// The object did come back. If the key has needed no undo since, the matter is settled. Otherwise there may have
-	// been a second attack, so ask the same question about the time after the repair.
+	// The first removal has been repaired. If the key has needed no undo since, the matter is settled.
 	if len(laterUndos) == 0 {
 		return false
 	}
+	// Somebody has had to restore the key again, so the user may have removed another object after the repair.
 	return p.leavesRemovalUnreverted(repair.index)
 }
 
@@ -222,12 +230,12 @@ func (p *planner) findRepair(removal event, undoWrites []event) (repair event, l
 	return event{}, nil, false
 }
 
-// isRepairReverted reports whether a repair, an undo that restored a lost object, was itself undone. Each of laterUndos
-// has made some other object current.
+// isRepairReverted reports whether the restore of a lost object was later taken back. repair is the write with which an
+// undo restored the object. laterUndos are the writes of subsequent undos, each of which restored another object.
 func isRepairReverted(repair event, laterUndos []event) bool {
 	for _, undo := range laterUndos {
-		// An object that was uploaded after the repair is new work, and restoring it concerns a separate incident.
-		// Restoring an object from before the repair turns the key back to its unrepaired state.
+		// Suppose the repair replaced the bad v2 with v1. An undo that brings back v2, which predates the repair,
+		// reverts the repair. An undo that brings back v3, uploaded after the repair, merely recovers newer work.
 		if uploadIndex := undo.record.Version.WrittenIndex; uploadIndex < repair.index {
 			return true
 		}
@@ -253,12 +261,12 @@ func (p *planner) isRemovalToUndo(change event) bool {
 	return !change.record.isUnfilledNewFile()
 }
 
-// wasChangedByBoth reports whether the key was changed both by p.NamedUser and by another user. The undo then keeps the
-// other user's change, which an attacker can exploit with a second identity.
+// wasChangedByBoth reports whether both p.NamedUser and another user have changed the key within the undo's time range.
+// Undoing the changes of p.NamedUser is then not enough to get the original object back.
 //
 // Creating the key does not count as a change: if bob creates it and alice deletes it, the result is false.
 func (p *planner) wasChangedByBoth() bool {
-	byNamedUser := p.firstUndoneIndex != 0 // the planner has already found a change of this user to undo
+	byNamedUser := p.firstUndoneIndex != 0 // any change that is undone counts, even one that the loop skips
 	byOtherUser := false
 	for change := range p.events { // back in time
 		if change.index > p.UntilIndex || change.resultsFromUndo() {
@@ -273,8 +281,8 @@ func (p *planner) wasChangedByBoth() bool {
 			byOtherUser = true
 		}
 
-		// Reaching a removal proves that the key already existed, so none of the changes seen so far was its creation.
-		// Every overwrite includes such a removal.
+		// A write alone may be the creation of the key, so do not answer yet. If the write was an overwrite, the loop
+		// comes to the removal of the previous object next, and answers there.
 		keyExistedBefore := change.kind == removed
 		byBoth := byNamedUser && byOtherUser
 		if byBoth && keyExistedBefore {

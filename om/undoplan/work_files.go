@@ -99,8 +99,8 @@ func (p *planner) removedWorkFile(removal *ompb.Removal, version *ompb.KeyInfo) 
 // workFileWarning returns a warning if a step must be dropped because it would bring back a work file. It returns "" if
 // the step is nil or may go ahead.
 //
-// A work file is a program's temporary object, such as a lock. Restoring one can block the program or corrupt its
-// data, even if the file did exist at the undo's point in time, as restic's lock does during a prune.
+// A work file is a program's temporary object. A restored lock file, such as restic's, blocks its program. The restored
+// output of an unfinished job is worse, because it corrupts the program's data.
 func (p *planner) workFileWarning(step *ompb.UndoStep) undowarning.Kind {
 	const noWarning = ""
 	if p.WorkFiles { // the operator has asked for work files too
@@ -111,14 +111,14 @@ func (p *planner) workFileWarning(step *ompb.UndoStep) undowarning.Kind {
 	if removal == nil { // the step brings nothing back
 		return noWarning
 	}
-	kind, leaveDeleted := p.removedWorkFile(removal, step.Version)
-	if !leaveDeleted {
+	kind, isHarmful := p.removedWorkFile(removal, step.Version)
+	if !isHarmful {
 		return noWarning
 	}
 
-	// A file that was overwritten and still exists does not come back. It only gets its earlier content.
+	// There are two exceptions. First, a file that still exists does not come back, but only gets its earlier content.
 	onlyRevertsContent := p.Current != nil && removal.GetOverwritten()
-	// An exact undo reproduces the earlier state even with its locks, and omits only files that corrupt data.
+	// Second, an exact undo must reproduce the earlier state. It accepts a blocked program, though not corrupt data.
 	neededForExactUndo := p.Purpose == MakeExact && !kind.corruptsData
 	if onlyRevertsContent || neededForExactUndo {
 		return noWarning
@@ -126,15 +126,16 @@ func (p *planner) workFileWarning(step *ompb.UndoStep) undowarning.Kind {
 	return kind.warning
 }
 
-// removalRevertedBy returns the record of the deletion or overwrite that a step reverts. It returns nil if the step is
-// nil, or restores nothing from the history.
+// removalRevertedBy returns the deletion or overwrite that a step reverts. step is the step that sets the key's current
+// version. The result is nil if the step is nil, or restores nothing from the history.
 func (p *planner) removalRevertedBy(step *ompb.UndoStep) *ompb.Removal {
 	removedIndex := step.GetRestore().GetRemovedIndex() // the raft index of the removal, or 0
 	if removedIndex == 0 {
 		return nil
 	}
 
-	// The record is kept with the removed version, which was still current one index earlier.
+	// Such a step restores a version that was current until its removal. So look up the version that was current just
+	// before the removal.
 	beforeRemoval := removedIndex - 1
 	return p.currentAtOrAfter(beforeRemoval).Removal
 }

@@ -11,7 +11,10 @@ type fileSystem struct {
 	device  uint64
 }
 
-// Add adds a datanode's disks, except for failed ones. The machine is its Heartbeat.boot_id.
+// Add adds the capacity and the free space of a datanode's working disks. Several disks, even of different datanodes,
+// can share a file system, which is counted only once.
+//
+// machine identifies the datanode's host. Pass the boot id from the heartbeat, or "" if it is unknown.
 func (s *Space) Add(machine string, disks []*Disk) {
 	for _, d := range disks {
 		fs := fileSystem{machine, d.GetDevice()}

@@ -40,8 +40,8 @@ func (a *ChangeSet) Describe() string {
 		alsoOverwrote = " and overwrote " + humanize.Comma(int64(a.Overwritten))
 	}
 
-	// Prefix is the key of a single change, or the common folder of several changes. A set with one object can still
-	// have several changes, because removed delete markers are not counted as objects.
+	// For a single object, Prefix is normally the object's key. But if delete markers were removed as well, Prefix is
+	// only the common folder of all changes. A folder can be recognized by its empty file name.
 	_, fileName := path.Split(a.Prefix)
 	prefixIsKey := a.Objects() == 1 && fileName != ""
 	if prefixIsKey {

@@ -39,8 +39,7 @@ func (v *KeyInfo) SetLocks(changes []*LockChange) {
 // AddLockChange changes one of v's two locks, the retention or the legal hold, by appending to v's log of lock changes.
 // A change is skipped if it only repeats the last change of that lock, by the same access key.
 //
-// The log exists so that changes can be reverted. Changes from before revertibleSinceNs no longer can be, so
-// AddLockChange also prunes the log.
+// The log serves to revert the changes made since revertibleSinceNs. Entries that are not needed for that are pruned.
 func (v *KeyInfo) AddLockChange(change *LockChange, revertibleSinceNs int64) {
 	var previous *LockChange // the last change of the same lock
 	for _, old := range v.LockChanges {
@@ -49,6 +48,7 @@ func (v *KeyInfo) AddLockChange(change *LockChange, revertibleSinceNs int64) {
 		}
 	}
 
+	// Pruning always keeps the last change of each lock, so previous stays in the log.
 	changes := pruneLockChanges(v.LockChanges, revertibleSinceNs)
 	if previous == nil || !isRepetition(previous, change) {
 		changes = append(changes, change)

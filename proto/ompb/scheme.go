@@ -116,8 +116,9 @@ func ResolveScheme(replication, name, defaultName string, chooseAuto func() Sche
 		return scheme
 	}
 
-	// The default overrides the automatic choice if it survives more failures. The choice may be three replicas, which
-	// have no parity shards, but survive two failures.
+	// The automatic choice must not be less safe than the cluster's default. A scheme survives one failure for each
+	// parity shard. chooseAuto returns either a scheme with at least two parity shards, or the zero Scheme, which
+	// stands for three replicas.
 	const failuresSurvivedByReplicas = 2
 	chosen := chooseAuto()
 	failuresSurvived := max(chosen.Parity, failuresSurvivedByReplicas)

@@ -35,11 +35,12 @@ func (s *Suspect) matchesAuthor(author *Author) bool {
 		return strings.HasPrefix(author.User, RolePrefix) && path.Base(s.User) == path.Base(author.User)
 	}
 	if s.User == Root {
-		// The root credentials always have an access key, unlike an operator whose login name happens to be "root".
+		// An operator's login name can be "root" too. Only the store's root user comes with an access key.
 		return author.User == Root && author.AccessKey != ""
 	}
 
-	// For other users the access key decides, because the sessions of one key act under many names.
+	// For other users, compare access keys rather than names. Whoever holds a key can create temporary sessions with
+	// it, and their changes are recorded with that key but under other names.
 	if s.AccessKey != "" || author.AccessKey != "" {
 		return s.AccessKey == author.AccessKey
 	}

@@ -80,7 +80,7 @@ func New(cfg Security, store storage.Store, guessBrake *guessing.Brake) (*Contro
 		// IAM empties the cache of credentials after a change, so that the change applies at once at this gateway.
 		Changed: a.credentials.Known.Purge,
 		// IAM evicts a single cached credential if it seems to be stale.
-		EvictCredential: a.credentials.Outdated,
+		EvictCredential: a.credentials.EvictUnlessFresh,
 	}
 	var err error
 	a.IAM, err = iam.New(store, iamConfig, a.credentials.Get)

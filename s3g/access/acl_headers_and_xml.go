@@ -229,7 +229,10 @@ func (a *Control) dropsPublicACL(r *request.Request, on *request.Resource, b cli
 	if r.Header.Get(cannedHeader) == "" || !authz.PublicGrants(grantsOf(acl)) {
 		return false
 	}
-	return a.AllowNew(r.Unrecorded(), on, Need{Action: "s3:PutObjectAcl", aclShares: true}) != nil
+	// Ask whether the caller may set an ACL that shares the object with others. A denial does not fail the request, so
+	// Unrecorded keeps it out of the audit log.
+	denial := a.AllowNew(r.Unrecorded(), on, Need{Action: "s3:PutObjectAcl", aclShares: true})
+	return denial != nil
 }
 
 const bucketOwnerFullControl = "bucket-owner-full-control"

@@ -68,8 +68,8 @@ func (a *Control) identifySigner(r *request.Request) error {
 	return a.Identify(r, SecurityToken(r), func(secret string) error { return a.verifySignature(r, secret) })
 }
 
-// Identify finds the caller, calls verify with the caller's secret, and on success records the caller in r. If verify
-// fails with a cached secret, it tries again with the present one. token is that of temporary credentials, or "".
+// Identify finds the caller, calls verify with the caller's secret, and on success records the caller in r. token is
+// the session token of temporary credentials, or "".
 func (a *Control) Identify(r *request.Request, token string, verify func(secret string) error) error {
 	for {
 		caller, secret, err := a.findCaller(r, token)
@@ -77,8 +77,10 @@ func (a *Control) Identify(r *request.Request, token string, verify func(secret 
 			return err
 		}
 		err = verify(secret)
-		if err != nil && a.credentials.Outdated(request.Text(r.Auth.AccessKey)) {
-			continue // Outdated has dropped the cached secret, so findCaller asks om
+		if err != nil && a.credentials.EvictUnlessFresh(request.Text(r.Auth.AccessKey)) {
+			// The secret may have changed since it was cached, so try again with the secret from om. This does not loop
+			// forever, because a freshly fetched secret is not evicted.
+			continue
 		}
 		if token == "" { // the secret of a session is random, and needs no protection from guessing
 			// Judge delays the answer if this client has sent many wrong signatures.

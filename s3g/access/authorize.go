@@ -122,6 +122,8 @@ func (a *Control) allowUpload(r *request.Request, resource *request.Resource) er
 	if caller == "" || caller != upload.Owner {
 		return r.Deny("another user initiated the upload")
 	}
+	// One owner can stand for several IAM users or sessions with different rights, unlike the anonymous callers above.
+	// So check that this caller may also set the tags, ACL and locks with which the upload was created.
 	return a.allowUploadProperties(r, resource, &upload)
 }
 
@@ -131,10 +133,11 @@ func (a *Control) allowUpload(r *request.Request, resource *request.Resource) er
 // These properties were authorized for the upload's initiator. But an upload of an IAM user belongs to the whole
 // account, so another IAM user, with fewer rights, can continue it.
 func (a *Control) allowUploadProperties(r *request.Request, resource *request.Resource, upload *client.Upload) error {
-	// A user outside IAM records no initiator, because nobody else can continue that user's uploads.
+	// Initiator is empty if the owner is a user outside IAM. Only that same user can continue the upload.
 	isInitiator := upload.Initiator == "" || upload.Initiator == r.Initiator()
 
-	// The initiator needs no second check, except with limited credentials, such as a session with its own policy.
+	// The initiator was checked when the upload began. But if the initiator now uses limited credentials, such as a
+	// session with its own policy, those may have fewer rights than the credentials that were checked.
 	if isInitiator && !r.Limited() {
 		return nil
 	}

@@ -21,6 +21,8 @@ func (a *Control) allowBucketList(r *request.Request, resource *request.Resource
 	// log, because its denial is not final.
 	hasIAMPolicies := r.Principal() != nil
 	if hasIAMPolicies && a.Allow(r.Unrecorded(), resource, r.Action, r.KeyRef()) != nil {
+		// The full list is denied. Look for one bucket that the caller has access to. The result is the authorization
+		// question that succeeded for that bucket, or nil.
 		question, err := a.findVisibleBucket(r)
 		if err != nil {
 			return err

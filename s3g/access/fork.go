@@ -61,9 +61,11 @@ func limitForkToReadable(options *client.ForkOptions, bucketOwner, caller string
 	hasUnreadableTags := func(owner string) bool { return !allowed("s3:GetObjectTagging", owner) }
 	options.NoTags = options.NoTags || slices.ContainsFunc(readableOwners, hasUnreadableTags)
 
-	// Unless the caller may read everything, the fork takes only the objects of the readable owners.
+	// options.Owners can only list the owners to include, and cannot express "anybody else". So the fork is filtered by
+	// owner only if the objects of other users are unreadable.
 	if !mayReadAnybodys {
-		countAsBucketOwner := []string{"", identity.Anonymous, identity.Account} // writers who are no individual user
+		// Objects that no individual user has written count as those of the bucket's owner.
+		countAsBucketOwner := []string{"", identity.Anonymous, identity.Account}
 		options.Owners = slices.Concat(readableOwners, countAsBucketOwner)
 	}
 }

@@ -69,7 +69,7 @@ func (k *ConditionKeys) headerValuesOnMinIO(name string) []string {
 
 	// Only in PutObjectRetention does MinIO read the lock from the body, and compute the remaining days.
 	if r.Op == "PutObjectRetention" {
-		return k.newLockValues(name)
+		return k.requestedLockValues(name)
 	}
 	if name == "s3:object-lock-remaining-retention-days" {
 		return nil
@@ -135,19 +135,22 @@ func (k *ConditionKeys) realTags(name string) map[string]string {
 	return k.tagsOfOperation()
 }
 
-// tagValuesOnMinIO returns the values of a key about tags. MinIO compares the names of tags with their case, after it
-// has cleaned them like paths.
+// tagValuesOnMinIO returns the values that MinIO would derive from tags for the condition key with the given name. For
+// "s3:existingobjecttag/Team" or "s3:requestobjecttag/Team", that is the value of the tag "Team", whose case matters.
+// For "s3:requestobjecttagkeys", it is the names of all tags.
 func tagValuesOnMinIO(tags map[string]string, name string) (values []string) {
 	kind, tag, namesOneTag := strings.Cut(name, "/")
 	if !namesOneTag { // s3:RequestObjectTagKeys
 		return slices.Sorted(maps.Keys(tags))
 	}
+	// MinIO puts a prefix before each tag name, and cleans the result like a path. The prefix needs MinIO's exact
+	// spelling, because a tag name can refer to it: "../RequestObjectTag/a" can count as "a".
 	prefix := "RequestObjectTag/"
 	if kind == "s3:existingobjecttag" {
 		prefix = "ExistingObjectTag/"
 	}
 	for k, v := range tags {
-		// MinIO cleans the name together with its prefix, and keeps a final slash: the tag "a//b/" counts as "a/b/".
+		// Unlike path.Clean, MinIO keeps a final slash: the tag "a//b/" counts as "a/b/".
 		cleaned := path.Clean(prefix + k)
 		if strings.HasSuffix(k, "/") {
 			cleaned += "/"

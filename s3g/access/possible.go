@@ -19,7 +19,7 @@ func (a *Control) WithPolicy(ctx context.Context, b client.Bucket) (bucket authz
 // Possible returns those of the actions that the caller may be able to perform on at least one resource. Actions on
 // objects are considered for the keys below prefix in the bucket. The result informs people, and authorizes nothing.
 func (a *Control) Possible(r *request.Request, bucket authz.Bucket, prefix string, actions []string) []string {
-	const anyName = authz.AnyKey // a placeholder at the end of a resource
+	const anyName = authz.AnyKey // makes MayBeAllowed ask whether the action is allowed for at least one name
 
 	possible := []string{}
 	for _, action := range actions {
@@ -29,8 +29,10 @@ func (a *Control) Possible(r *request.Request, bucket authz.Bucket, prefix strin
 		}
 
 		// The resource depends on the kind of action.
-		switch service, _, _ := strings.Cut(action, ":"); {
+		service, _, _ := strings.Cut(action, ":")
+		switch {
 		case service == "admin":
+			// Some of MinIO's admin actions, such as setting a quota, can be granted for a single bucket.
 			question.ARN = "arn:aws:s3:::" + bucket.Name
 		case service == "iam":
 			question.ARN = "arn:aws:iam::" + anyName

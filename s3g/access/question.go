@@ -37,6 +37,8 @@ func (a *Control) question(r *request.Request, resource *request.Resource, need 
 		// Access to a specific version is a separate action, such as s3:GetObjectVersion instead of s3:GetObject.
 		question.Action = authz.WithVersion(need.Action)
 	}
+	// For a few operations, policies written for MinIO use other actions. For example, s3:ListBucket also allows
+	// listing versions. That must not extend to the extra permissions that a request needs, such as reading tags.
 	isMainAction := need.Action == r.Action
 	addMinIOExceptions(question, r.Op, isMainAction)
 	return question
@@ -54,8 +56,8 @@ func (a *Control) conditionKeys(r *request.Request, resource *request.Resource, 
 		keys.ref.VersionID = request.VersionName(need.Object.VersionID)
 	}
 
-	// An empty object stands in for a missing one. With nil, conditions on the object's tags could fall back to the
-	// tags in the request.
+	// Without an object, policies written for MinIO may take the tags in the request for the object's tags. A caller
+	// must not supply the tags of a missing object in that way, so an empty object stands in for it.
 	if need.Object == nil && authz.NeedsObject(need.Action) {
 		keys.object = new(client.Object)
 	}
@@ -85,7 +87,8 @@ func addMinIOExceptions(question *authz.Question, operation string, isMainAction
 			question.SecondMinIOAction = "s3:ListBucket"
 		}
 	case "GetObjectAttributes":
-		// Elsewhere MinIO is content with s3:GetObject for reading a version. Here it requires exactly what AWS does.
+		// If MinIOAction stayed empty, authz would translate s3:GetObjectVersion to s3:GetObject. Prevent that, because
+		// for this operation MinIO requires the same action as AWS.
 		question.MinIOAction = question.Action
 	case "ListObjectAnnotations":
 		// MinIO lacks this operation, so it counts as a read of the object.

@@ -137,7 +137,9 @@ func operationsWithKey(name string) []string {
 	case strings.HasPrefix(name, "s3:object-lock-"):
 		return append(writes, "PutObjectRetention", "PutObjectLegalHold")
 	case name == "s3:x-amz-copy-source", name == "s3:x-amz-content-sha256":
-		return nil // unrestricted, unlike the other x-amz- headers below
+		// These need no restriction. amzHeaderValues reports a copy source only for a real copy, and the payload hash
+		// is part of the signature in every operation.
+		return nil
 	case strings.HasPrefix(name, "s3:x-amz-server-side-encryption"):
 		return append(writes, "UploadPart", "UploadPartCopy", "CompleteMultipartUpload")
 	case strings.HasPrefix(name, "s3:x-amz-"):
@@ -173,7 +175,7 @@ func (k *ConditionKeys) s3Values(name string) []string {
 		return valueIf("*", slices.Contains(request.Etags(r.Header["If-None-Match"]), "*"))
 	case "s3:object-lock-mode", "s3:object-lock-legal-hold", "s3:object-lock-retain-until-date",
 		"s3:object-lock-remaining-retention-days":
-		return k.newLockValues(name)
+		return k.requestedLockValues(name)
 	case "s3:requestobjecttagkeys":
 		return slices.Sorted(maps.Keys(k.newTags()))
 	case "s3:locationconstraint": // the region in the body of CreateBucket
@@ -196,13 +198,15 @@ func (k *ConditionKeys) amzHeaderValues(name string) []string {
 	headerName := withoutService(name)
 	switch {
 	case headerName == "x-amz-copy-source":
+		// Only a copy acts on this header. Other requests must not meet a condition just by sending it.
 		source, err := r.Source()
 		return valueIf(source.Bucket+"/"+source.Key, err == nil && r.Target.Copy)
 	case headerName == "x-amz-content-sha256" && r.Auth.PayloadHash != "":
 		// A presigned URL implies a value without having the header.
 		return []string{r.Auth.PayloadHash}
 	case strings.HasPrefix(headerName, "x-amz-server-side-encryption") && k.upload != nil:
-		// Clients send the encryption headers only with CreateMultipartUpload, so a part gets them from its upload.
+		// k.upload is set if the request continues a multipart upload. Clients send the encryption headers only when
+		// they create the upload, so rebuild the headers from the upload's settings.
 		upload, err := k.upload()
 		if err != nil || upload.Encryption == nil {
 			return nil
@@ -272,13 +276,14 @@ func joinedHeaderLines(h http.Header, name string) []string {
 	return valueIf(v, v != "")
 }
 
-// newLockValues returns the condition keys about the lock that the request gives an object, in its
-// document or its headers.
-func (k *ConditionKeys) newLockValues(name string) []string {
+// requestedLockValues returns the values of one s3:object-lock-* condition key. They describe the lock that the request
+// wants to put on an object.
+func (k *ConditionKeys) requestedLockValues(name string) []string {
 	h := k.R.Header
 	mode := h.Get(request.LockModeHeader)
 	until := h.Get(request.LockUntilHeader)
 	hold := h.Get(request.LegalHoldHeader)
+	// A lock that the handler has supplied, for example from the XML body of PutObjectRetention, overrides the headers.
 	if k.newProperties != nil && k.newProperties.Lock != nil {
 		mode, until, hold = lockValues(k.newProperties.Lock)
 	}

@@ -146,7 +146,8 @@ func (l *Log) Run(ctx context.Context) {
 // Flush delivers all lines. It is called when the gateway shuts down.
 func (l *Log) Flush(ctx context.Context) { l.deliver(ctx, true) }
 
-// deliver tries to store each batch of log lines that is due. With flush, it stores all batches, due or not.
+// deliver makes one attempt to store each batch of log lines whose next attempt is due. With flush, it stores all
+// batches immediately.
 func (l *Log) deliver(ctx context.Context, flush bool) {
 	for id, pending := range l.due(flush) {
 		if ctx.Err() != nil {
@@ -157,10 +158,11 @@ func (l *Log) deliver(ctx context.Context, flush bool) {
 		case err != nil:
 			l.log.Warn().Err(err).Str("bucket", id.bucket).Msg("could not store the access log of a bucket, will retry")
 			l.retryOrGiveUp(id)
-		case doneBytes == 0: // store has found the batch too young and too small for a log object
+		case doneBytes == 0:
+			// The first attempt is due at once, but only checks that the bucket has logging enabled.
 			l.keepCollecting(id)
 		default:
-			l.mu.Lock()
+			l.mu.Lock() // unlike the two methods above, dropLines does not take the lock itself
 			l.dropLines(id, doneBytes, time.Now())
 			l.mu.Unlock()
 		}
@@ -181,10 +183,10 @@ func (l *Log) due(all bool) map[batchID]batch {
 	return due
 }
 
-// store writes a batch of lines as one log object. It returns how many bytes the caller can drop from the batch.
+// store writes a batch of lines as one log object, provided that the batch is full, or old enough, or flush is set.
 //
-// A new batch gets here at once, so that no lines pile up for a bucket without a log. If the bucket does have a log,
-// store returns 0 until the batch is old enough or full, or flush is set.
+// It returns how many bytes the caller can drop from the batch: all of them if they were written or the bucket has no
+// log, and 0 if the batch should collect more lines. The count is meaningless if there is an error.
 func (l *Log) store(ctx context.Context, id batchID, b batch, flush bool) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, putTimeout)
 	defer cancel()

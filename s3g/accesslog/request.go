@@ -115,13 +115,13 @@ func signatureFields(k sigv4.Kind) (version, location string) {
 // requester returns the Requester field of an access log: the ARN for a user or role of IAM, the canonical id for any
 // other user, and "" for an anonymous request.
 func requester(r *request.Request) string {
-	// Users and roles of IAM can be recognized by the fact that the account owns what they create.
+	// Users and roles of IAM act on behalf of the account, whereas any other user is an owner in its own right.
 	isIAMIdentity := r.Caller != nil && r.Caller.Owner == identity.Account
 	if isIAMIdentity {
 		return r.Caller.ARN
 	}
 
-	userName := client.Caller(r.Context())
+	userName := client.Caller(r.Context()) // the name under which the request acts in the store
 	if userName == "" {
 		return ""
 	}

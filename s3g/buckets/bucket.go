@@ -219,11 +219,12 @@ func addressLike(name string) bool {
 	return strings.Count(name, ".") == 3 && request.Digits(strings.ReplaceAll(name, ".", ""))
 }
 
-// HeadBucket handles HEAD of a bucket. The response always contains the region. goofys first sends an
-// unsigned request. If the response has no region, goofys treats the bucket as public and does not
-// use its credentials.
+// HeadBucket handles HEAD of a bucket. It confirms that the bucket exists, and reports its region and whether it is a
+// fork.
 func (s *Service) HeadBucket(w http.ResponseWriter, r *request.Request, b client.Bucket) error {
 	h := w.Header()
+	// The FUSE client goofys stops using its credentials if this header is missing. Package access adds the header to
+	// denials too.
 	h["X-Amz-Bucket-Region"] = []string{s.access.RegionOf(b)}
 	h["X-Amz-Access-Point-Alias"] = []string{"false"}
 	if b.History != nil && b.History.ForkedFrom != "" { // the source is not named: the caller may have no access

@@ -132,11 +132,12 @@ func NewUsers[V any](ask func(context.Context, string) (V, error), now func() ti
 	return &Users[V]{ask: ask, now: now, Known: memory.NewCache[string, known[V]](usersBytes)}
 }
 
-// Get returns the value for name from the cache or from om.
+// Get returns the value for name from the cache or, if the entry is missing or has expired, from om. Concurrent calls
+// for one name share a lookup. The value must not be used if there is an error.
 func (u *Users[V]) Get(ctx context.Context, name string) (V, error) {
-	k, ok := u.Known.Get(name)
-	if ok && u.now().Before(k.until) {
-		return k.value, k.err
+	cached, ok := u.Known.Get(name)
+	if ok && u.now().Before(cached.until) {
+		return cached.value, cached.err
 	}
 	response := u.group.DoChan(name, func() (any, error) {
 		// The lookup continues if the request that started it ends, because others wait for it.
@@ -144,18 +145,18 @@ func (u *Users[V]) Get(ctx context.Context, name string) (V, error) {
 		return u.refresh(context.WithoutCancel(ctx), name)
 	})
 	select {
-	case a := <-response:
-		v, _ := a.Val.(V)
-		return v, a.Err
+	case result := <-response:
+		value, _ := result.Val.(V)
+		return value, result.Err
 	case <-ctx.Done():
-		return k.value, ozerr.Wrap(ozerr.Canceled, ctx.Err(), "look a user up")
+		return cached.value, ozerr.Wrap(ozerr.Canceled, ctx.Err(), "look a user up")
 	}
 }
 
-// Outdated tells the cache that its value for name may be stale, for example because a signature did not match the
-// cached secret. It evicts the value unless the value is very fresh, and reports whether it did. After an eviction, it
-// is worth calling Get again.
-func (u *Users[V]) Outdated(name string) bool {
+// EvictUnlessFresh evicts the value for name unless it was fetched very recently, and reports whether it did. Call it
+// if the value may be stale, for example because a signature did not match the cached secret. After an eviction, it is
+// worth calling Get again.
+func (u *Users[V]) EvictUnlessFresh(name string) bool {
 	entry, ok := u.Known.Get(name)
 	if !ok || entry.err != nil { // there is no value to evict
 		return false
@@ -169,17 +170,18 @@ func (u *Users[V]) Outdated(name string) bool {
 	return u.Known.Remove(name)
 }
 
-// refresh looks up the value for name in om. The time to live starts before the request.
+// refresh asks om for the value for name, and caches the answer, even if the answer is that there is no such user.
+// Other errors are not cached. An entry's time to live counts from before the call to om.
 func (u *Users[V]) refresh(ctx context.Context, name string) (V, error) {
 	name = strings.Clone(name) // so that the cache does not keep the header of the request in memory
-	bytes := 2 * len(name)     // the value or the error repeats the name
+	entrySize := 2 * len(name) // the name is stored as the key, and again in the value or the error
 	asked := u.now()
 	v, err := u.ask(ctx, name)
 	switch {
 	case err == nil:
-		u.Known.Add(name, known[V]{value: v, until: asked.Add(foundTTL)}, bytes)
+		u.Known.Add(name, known[V]{value: v, until: asked.Add(foundTTL)}, entrySize)
 	case errors.Is(err, ozerr.UserNotFound):
-		u.Known.Add(name, known[V]{err: err, until: asked.Add(missingTTL)}, bytes)
+		u.Known.Add(name, known[V]{err: err, until: asked.Add(missingTTL)}, entrySize)
 	}
 	return v, err
 }

@@ -124,7 +124,7 @@ func TestUsersOutdated(t *testing.T) {
 		want     string
 	}{{0, false, "one"}, {0, false, "one"}, {missingTTL, true, "two"}, {missingTTL - 1, false, "two"}} {
 		a.now = a.now.Add(step.after)
-		if got := l.Outdated("alice"); got != step.outdated {
+		if got := l.EvictUnlessFresh("alice"); got != step.outdated {
 			t.Errorf("step %d: outdated %v", i, got)
 		}
 		if got, err := l.Get(t.Context(), "alice"); got != step.want || err != nil {

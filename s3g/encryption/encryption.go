@@ -88,18 +88,20 @@ func (k *Service) WriteEncrypter(r *request.Request, on *request.Resource) (*Enc
 	return k.NewEncrypter(r.Context(), spec)
 }
 
-// NewEncrypter creates and wraps a data key; it returns nil if spec is empty.
+// NewEncrypter returns an Encrypter with a new data key. Its metadata holds that key, wrapped (encrypted) as
+// spec demands. The result is nil if spec asks for no encryption, and must not be used after an error.
 func (k *Service) NewEncrypter(ctx context.Context, spec Spec) (*Encrypter, error) {
 	if spec.Empty() {
 		return nil, nil
 	}
-	s := &Encrypter{key: sse.NewDataKey()}
+	encrypter := &Encrypter{key: sse.NewDataKey()}
 	var err error
-	s.meta, err = k.Wrap(ctx, s.key, spec)
-	s.meta.Chunk = sse.Chunk
-	s.meta.Overhead = sse.Overhead
-	s.meta.Salt = sse.NewSalt()
-	return s, err
+	encrypter.meta, err = k.Wrap(ctx, encrypter.key, spec)
+	// Readers need these parameters, besides the key, to decrypt the content.
+	encrypter.meta.Chunk = sse.Chunk
+	encrypter.meta.Overhead = sse.Overhead
+	encrypter.meta.Salt = sse.NewSalt()
+	return encrypter, err
 }
 
 // Wrap returns the wrapped data key, with the other properties to store with the object.
@@ -166,19 +168,27 @@ func kmsError(err error) error {
 	return s3err.ServiceUnavailable.Wrap(err)
 }
 
-// PartEncrypter returns the encryption of a part of up, or nil if the upload is not encrypted.
-func (k *Service) PartEncrypter(r *request.Request, up *client.Upload) (*Encrypter, error) {
+// PartEncrypter returns the Encrypter for one part of a multipart upload, or nil if the upload is not
+// encrypted.
+func (k *Service) PartEncrypter(r *request.Request, upload *client.Upload) (*Encrypter, error) {
 	// The bucket got a default encryption after the upload began. om would refuse the part too, but only after its
 	// plain text is on the disks.
-	if up.Encryption == nil && up.Bucket.Encryption != nil {
+	if upload.Encryption == nil && upload.Bucket.Encryption != nil {
 		return nil, ozerr.New(ozerr.InvalidRequest, "bucket %q now encrypts by default: begin a new upload",
-			up.Bucket.Name)
+			upload.Bucket.Name)
 	}
-	customer, err := k.uploadKey(r, up)
-	if err != nil || up.Encryption == nil {
+
+	// This also applies to an unencrypted upload, for which uploadKey rejects a request with an SSE-C key.
+	customerKey, err := k.uploadKey(r, upload)
+	if err != nil {
 		return nil, err
 	}
-	return k.AppendEncrypter(r.Context(), up.Encryption, customer)
+	if upload.Encryption == nil {
+		return nil, nil
+	}
+
+	// Like bytes that are appended to an object, a part uses the existing data key with a new salt.
+	return k.AppendEncrypter(r.Context(), upload.Encryption, customerKey)
 }
 
 // AppendEncrypter returns the encryption for additional bytes of an object or upload. It uses the
@@ -275,6 +285,7 @@ func (k *Service) unwrap(ctx context.Context, meta *client.Encryption, customer 
 		const noKeyID = ""
 		key, err := sse.Unwrap(customer.key, meta.Kind, noKeyID, meta.WrappedKey)
 		if err != nil {
+			// Unwrapping is the test of the customer's key, so a failure is taken to mean a wrong key.
 			return key, s3err.AccessDenied.Wrap(err)
 		}
 		return key, nil
@@ -294,6 +305,7 @@ func (k *Service) unwrap(ctx context.Context, meta *client.Encryption, customer 
 		}
 	}
 
+	// None of the cases above had a key for this object.
 	err := errors.New("no key for objects encrypted with " + meta.Kind + " is configured")
 	return sse.DataKey{}, s3err.InternalError.Wrap(err)
 }

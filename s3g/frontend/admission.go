@@ -73,20 +73,20 @@ type Demand struct {
 	Streaming bool // the request will call Writer.KeepMemory
 }
 
-// Admit reserves the memory d for the request of w, and waits until that is available. It first releases any earlier
-// reservation of the request. When the response begins, the reservation shrinks to the size of the response. Admit
-// returns SlowDown if the queue for memory is overloaded.
-func (a *Admission) Admit(ctx context.Context, w *Writer, d Demand) (err error) {
+// Admit waits until the memory that a request demands is available, and reserves it in place of any earlier
+// reservation. w holds the reservation, and shrinks it to the size of the response once that begins. Admit
+// returns SlowDown if too many requests are waiting.
+func (a *Admission) Admit(ctx context.Context, w *Writer, demand Demand) (err error) {
 	w.ReleaseMemory()
-	// The queue tells requests apart by their user, and by how much memory they hold for how long. A request that still
-	// receives its body depends on the speed of the client.
+	// Each class has its own queue. So a user's quick, small requests do not wait behind those that hold memory for
+	// long: uploads that depend on the client's speed (Slow), and downloads (Streaming).
 	class := fairqueue.Class{
 		User:      client.QueueUser(ctx),
-		Small:     d.Bytes <= client.SmallBody && !d.Receiving,
-		Slow:      d.Receiving,
-		Streaming: d.Streaming,
+		Small:     demand.Bytes <= client.SmallBody && !demand.Receiving,
+		Slow:      demand.Receiving,
+		Streaming: demand.Streaming,
 	}
-	w.memory, err = a.memory.Admit(ctx, class, a.baseCharge+d.Bytes)
+	w.memory, err = a.memory.Admit(ctx, class, a.baseCharge+demand.Bytes)
 	if errors.Is(err, fairqueue.ErrBusy) {
 		return s3err.SlowDown.Wrap(err)
 	}

@@ -142,8 +142,9 @@ func (b *Body) Read(p []byte) (int, error) {
 		b.lastCheck = time.Now()
 	}
 
-	// Clients that announce a body and then stay silent must not tie up the gateway's memory. So the request holds no
-	// memory reservation while it waits for the start of its body.
+	// Memory was reserved for the request when it was admitted. A client that announces a body and then stays
+	// silent must not tie that memory up. So the first Read releases the reservation, and the Read that completes
+	// the start of the body takes it again.
 	b.releaseMemoryOnce()
 	n, err := b.readWithDeadline(p)
 	b.total += int64(n)
@@ -178,7 +179,8 @@ func (b *Body) reserveMemoryOnce() error {
 	return reserve(stillReceiving)
 }
 
-// readWithDeadline reads under the rolling deadline, and lifts the deadline when the body ends.
+// readWithDeadline reads once from the client, and fails if the client stalls or sends too slowly. It sets
+// b.ended at the end of the body.
 func (b *Body) readWithDeadline(p []byte) (int, error) {
 	start := time.Now()
 	b.extendDeadline(start)
@@ -189,8 +191,10 @@ func (b *Body) readWithDeadline(p []byte) (int, error) {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return n, s3err.RequestTimeout.Wrap(err)
 	}
+
+	// The body is complete, or the read has failed. Lift the deadline, because storing the object may outlast it.
 	b.ended = err == io.EOF
-	_ = b.control.SetReadDeadline(time.Time{}) // storing the object may take longer
+	_ = b.control.SetReadDeadline(time.Time{})
 	return n, err
 }
 

@@ -21,11 +21,14 @@ const (
 
 var errTooManyHeaders = errors.New("too many headers")
 
-// read reads and scans the next bytes of a request. It fails for good once the head has too many lines.
+// read reads the next bytes of a request from the connection, and counts the header lines among them. Once
+// there are too many, this call and all later ones fail.
 func (f *framing) read(from io.Reader, p []byte) (int, error) {
 	if f.hasTooManyLines() {
 		return 0, errTooManyHeaders
 	}
+
+	// net/http may read ahead into the next request, whose lines would escape the count. Short reads limit that.
 	n, err := f.readFewLines(from, p)
 	f.scan(p[:n])
 	if f.hasTooManyLines() {

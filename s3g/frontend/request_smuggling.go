@@ -62,17 +62,19 @@ func (f *framing) scan(p []byte) {
 	}
 }
 
-// endLine processes one line of a request's head. It counts the line, and notes the headers Transfer-Encoding and
-// Content-Length. line has only the first bytes of the line, at most as many as "transfer-encoding:".
+// endLine counts one line of a request's head (the request line and the headers), and notes whether it is a
+// Transfer-Encoding or a Content-Length header. line is truncated to the length of "transfer-encoding:".
 func (f *framing) endLine(line []byte) {
 	switch {
 	case len(line) == 0 || line[0] == '\r':
-		// An empty line ends the head, but net/http also accepts empty lines before the request line.
+		// An empty line ends the head only after the request line. net/http skips empty lines before that.
 		f.headEnded = f.sawRequestLine
 		return
 	case bytes.EqualFold(line, []byte(transferEncoding)):
+		// The truncation has left exactly the header's name.
 		f.hasEncoding = true
 	case len(line) >= len(contentLength) && bytes.EqualFold(line[:len(contentLength)], []byte(contentLength)):
+		// This name is shorter, so the start of the value may follow it.
 		f.hasLength = true
 	}
 	f.sawRequestLine = true

@@ -22,11 +22,12 @@ type Service struct {
 	DefaultOwnership string
 }
 
-// Locate translates a read below .snapshot/ into a read of the past. For example, .snapshot/monday/a.txt becomes the
-// key a.txt, and r.Folder names the snapshot monday. The sources of copies and the prefixes of listings are recognised
-// too. Locate runs before the authorization, so that policies and logs see the real key and the point in time.
-// Websites and archives are not translated, so they never show the past.
+// Locate translates an S3 request that reads below .snapshot/ into a read of the past. For example,
+// .snapshot/monday/a.txt becomes the key a.txt, and r.Folder names the snapshot monday.
+//
+// Locate runs before the authorization, so that policies and logs see the real key and the point in time.
 func (s *Service) Locate(r *request.Request) (err error) {
+	// There is no case for websites and archives, so they never show the past.
 	switch {
 	case r.Target.Copy:
 		src, parseErr := request.CopySource(r.Header)
@@ -35,7 +36,7 @@ func (s *Service) Locate(r *request.Request) (err error) {
 		}
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		return nil // Store refuses writes to the past
-	case r.Target.Level == request.Object && r.Op != "ListParts":
+	case r.Target.Level == request.Object && r.Op != "ListParts": // ListParts reads an upload, not an object
 		r.Folder, err = snapshotpath.Of(r.Context(), s.Store, r.BucketRef(), r.Key)
 		// A path such as .snapshot/monday/ names no object in the snapshot, so it stays an ordinary key.
 		if r.Key == r.Folder.Prefix {

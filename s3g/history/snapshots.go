@@ -95,16 +95,17 @@ func describeHistory(bucket client.Bucket, snapshots []client.Snapshot, now time
 // SetBucketHistory handles PUT ?ozone-history, which sets the undo window and the schedule of snapshots. In secure
 // mode, ProtectHistory makes om refuse to shorten either: a stolen access key must not be enough to erase the past.
 func (s *Service) SetBucketHistory(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
-	to := settings{WindowSeconds: -1} // a document without a window selects the default of the cluster
-	if err := request.ReadJSON(r, &to); err != nil {
+	requested := settings{WindowSeconds: -1} // a document without a window selects the default of the cluster
+	if err := request.ReadJSON(r, &requested); err != nil {
 		return err
 	}
-	window := time.Duration(to.WindowSeconds) * time.Second
-	// SetBucket changes only one setting at a time. If om refused the schedule, the new window would stay.
-	if err := s.checkSchedule(r, on, snapshotschedule.Counts(to.SnapshotSchedule)); err != nil {
+	window := time.Duration(requested.WindowSeconds) * time.Second
+	// The window and the schedule are stored by two separate calls. Check the schedule first, so that a refused
+	// request does not leave the window changed.
+	if err := s.checkSchedule(r, on, snapshotschedule.Counts(requested.SnapshotSchedule)); err != nil {
 		return err
 	}
-	for _, change := range []client.BucketChange{{UndoWindow: &window}, {Schedule: &to.SnapshotSchedule}} {
+	for _, change := range []client.BucketChange{{UndoWindow: &window}, {Schedule: &requested.SnapshotSchedule}} {
 		change.ProtectHistory = s.Access.Secure
 		if _, err := s.Store.SetBucket(r.Context(), r.BucketRef(), change, r.ExpectedOwner(on)); err != nil {
 			return err
@@ -113,11 +114,14 @@ func (s *Service) SetBucketHistory(w http.ResponseWriter, r *request.Request, on
 	return request.WriteEmpty(w)
 }
 
-// checkSchedule returns the error with which om would refuse a new schedule for the bucket.
+// checkSchedule predicts whether om will refuse a new snapshot schedule, so that the caller can fail before it
+// changes other settings. newLimits says how many hourly and daily snapshots to keep.
 func (s *Service) checkSchedule(r *request.Request, on *request.Resource, newLimits snapshotschedule.Counts) error {
 	if err := snapshotschedule.CheckSize(newLimits); err != nil {
 		return err
 	}
+
+	// What follows keeps a stolen access key from erasing history. om is asked to enforce that only in secure mode.
 	if !s.Access.Secure {
 		return nil
 	}
@@ -129,13 +133,16 @@ func (s *Service) checkSchedule(r *request.Request, on *request.Resource, newLim
 	if err != nil {
 		return err
 	}
+
+	// Refuse limits that stop the schedule, or delete snapshots sooner. That depends on the old limits, and on how
+	// many snapshots of each kind exist.
 	var existing snapshotschedule.Counts
 	for _, snapshot := range snapshots {
 		existing.Add(snapshot.Schedule)
 	}
 	oldLimits := snapshotschedule.Counts(cmp.Or(bucket.History, &client.History{}).Schedule)
-	path := "/" + bucketname.PathVolume(bucket.Volume, bucket.S3) + "/" + bucket.Name
-	return snapshotschedule.CheckKeepsHistory(path, newLimits, oldLimits, existing)
+	pathForMessage := "/" + bucketname.PathVolume(bucket.Volume, bucket.S3) + "/" + bucket.Name
+	return snapshotschedule.CheckKeepsHistory(pathForMessage, newLimits, oldLimits, existing)
 }
 
 var errNoName = s3err.InvalidRequest.With("The request must name a snapshot.")

@@ -228,6 +228,7 @@ func (s *Service) readAndAuthorizeUndo(r *request.Request,
 // parseUndoOptions reads the options of an undo from the query parameters of r.
 func parseUndoOptions(r *request.Request) (client.UndoOptions, error) {
 	undoTo := client.ParsePointInTime(r.Query.Get("ozone-undo"))
+	// An undo proceeds in pages. The first page has an empty token, which decodes without an error.
 	pageToken, err := base64.RawURLEncoding.DecodeString(r.Query.Get("after"))
 	if err != nil || undoTo.IsZero() {
 		return client.UndoOptions{}, s3err.InvalidRequest.With(

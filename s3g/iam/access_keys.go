@@ -48,9 +48,11 @@ func createAccessKey(c *call) (fields, error) {
 	c.AddAuditName("AccessKeyId", key.ID)
 	var user string
 	err = c.change(User, func(tx *Tx, u *Identity) error {
+		// A key with details corresponds to a MinIO access key, of which a user may have any number. A plain key
+		// corresponds to an AWS key, and counts towards AWS's limit.
 		if details != (AccessKeyDetails{}) {
 			u.AccessKeyDetails[key.ID] = details
-		} else if u.countPlainKeys() >= maxKeys { // AWS's limit; MinIO has none for keys with details
+		} else if u.countPlainKeys() >= maxKeys {
 			return limitExceeded("AccessKeysPerUser", maxKeys)
 		}
 		key.Created = tx.Now
@@ -261,14 +263,16 @@ func (c *call) changeKey(f func(u *Identity, n int) error) error {
 	})
 }
 
+// updateAccessKey activates or deactivates the access key that the request names.
 func updateAccessKey(c *call) (fields, error) {
 	status := c.Form.Get("Status")
 	if status != active && status != inactive {
 		return nil, invalid("Status must be Active or Inactive.")
 	}
-	return nil, c.changeKey(func(u *Identity, n int) error {
-		u.AccessKeys[n].Inactive = status == inactive
-		return u.CheckActivation(&u.AccessKeys[n])
+	return nil, c.changeKey(func(user *Identity, keyIndex int) error {
+		user.AccessKeys[keyIndex].Inactive = status == inactive
+		// If this leaves a disabled user with an active key, the error discards the change.
+		return user.CheckActivation(&user.AccessKeys[keyIndex])
 	})
 }
 
@@ -285,17 +289,22 @@ func (i *Identity) CheckActivation(key *client.AccessKey) error {
 	return invalid("The access key belongs to the disabled user %s. Enable that user first.", i.Name)
 }
 
-func deleteAccessKey(c *call, u *Identity) (fields, error) {
-	nameKey, hasNameKey, err := c.nameKey(u)
+// deleteAccessKey deletes the user's access key that the parameter AccessKeyId names.
+func deleteAccessKey(c *call, user *Identity) (fields, error) {
+	// A user can also sign with its name and password. The API shows that pair as one more key, the name key.
+	nameKey, hasNameKey, err := c.nameKey(user)
 	if err != nil {
 		return nil, err
 	}
-	// The key that is the user's own name is not in the document: om keeps its secret in the row of the user.
+
+	// Deleting the name key means revoking the password, which is in om's table of users.
 	if hasNameKey && c.Form.Get("AccessKeyId") == nameKey.ID {
-		return nil, c.dir.changeUserRow(c.ctx, func() error { return c.dir.store.RevokeSecret(c.ctx, u.Name) })
+		return nil, c.dir.changeUserRow(c.ctx, func() error { return c.dir.store.RevokeSecret(c.ctx, user.Name) })
 	}
-	return nil, c.changeKey(func(u *Identity, n int) error {
-		u.AccessKeys = slices.Delete(u.AccessKeys, n, n+1)
+
+	// All other keys are in the user's IAM record, where changeKey looks AccessKeyId up.
+	return nil, c.changeKey(func(edited *Identity, keyIndex int) error {
+		edited.AccessKeys = slices.Delete(edited.AccessKeys, keyIndex, keyIndex+1)
 		return nil
 	})
 }

@@ -26,9 +26,9 @@ func (tx *Tx) Attach(i *Identity, arn string) error {
 	return nil
 }
 
-// AttachPolicies replaces the managed policies of a user, group or role. It also works for users
+// SetAttachedPolicies replaces the managed policies of a user, group or role. It also works for users
 // that were created with "ozone s3".
-func (d *Directory) AttachPolicies(ctx context.Context, kind Kind, name string, arns ...string) error {
+func (d *Directory) SetAttachedPolicies(ctx context.Context, kind Kind, name string, arns ...string) error {
 	return d.Change(ctx, kind, name, func(tx *Tx, i *Identity) error {
 		i.Attached = nil
 		for _, arn := range arns {

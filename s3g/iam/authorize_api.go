@@ -62,13 +62,17 @@ func (c *call) question(action, resource string) *authz.Question {
 	}
 }
 
-// ownKeys reports whether an action concerns only the caller and its access keys.
+// ownKeys reports whether the caller is a user who acts on its own record or credentials, which needs no
+// policy.
 func (c *call) ownKeys(action string) bool {
+	// The test below takes a missing UserName to mean the caller. That convention holds only in the IAM API, not in
+	// MinIO's admin API, and only for actions such as GetUser and CreateAccessKey.
 	if !c.viaIAMAPI || !aboutCaller(action) {
 		return false
 	}
 	name := c.Form.Get("UserName")
 	meansCaller := name == "" || name == c.Caller.User
+	// User is empty for root and for the sessions of roles.
 	return c.Caller.User != "" && meansCaller
 }
 
@@ -122,7 +126,7 @@ func (c *call) resource(action string) string {
 	case "iam:SimulatePrincipalPolicy":
 		return cmp.Or(c.Form.Get("PolicySourceArn"), wholeAccount)
 	case "iam:CreatePolicy":
-		return c.newPolicyARN()
+		return c.namedPolicyARN()
 	}
 
 	// For all other actions, the name tells the kind of resource. Users, groups and roles come first, because
@@ -135,7 +139,8 @@ func (c *call) resource(action string) string {
 		return cmp.Or(c.Form.Get("OpenIDConnectProviderArn"), wholeAccount)
 	}
 	if strings.Contains(action, "Policy") {
-		return cmp.Or(c.Form.Get("PolicyArn"), c.newPolicyARN())
+		// The IAM API names an existing policy by PolicyArn. MinIO's admin API has only its PolicyName.
+		return cmp.Or(c.Form.Get("PolicyArn"), c.namedPolicyARN())
 	}
 	return wholeAccount
 }
@@ -179,10 +184,12 @@ func (c *call) identityARN(kind Kind, createsIdentity bool) string {
 	return arnPrefix + string(kind) + path + name
 }
 
-// newPolicyARN returns the ARN of the managed policy that the request creates.
-func (c *call) newPolicyARN() string {
+// namedPolicyARN returns the ARN for the parameter PolicyName, as the resource for the permission check. The
+// policy does not have to exist yet.
+func (c *call) namedPolicyARN() string {
 	name := c.Form.Get("PolicyName")
 	if name == "" {
+		// The request names no policy, so check the permission for the account as a whole.
 		return arnPrefix + "*"
 	}
 	// If the policy exists, its real path counts, and not one that the caller supplies.

@@ -62,13 +62,15 @@ var root = sync.OnceValue(func() *Caller {
 	}
 })
 
-func conditionKeys(arn, id, kind string, tags []Tag) map[string][]string {
+// conditionKeys returns the keys with which the conditions of policies can test who the caller is.
+func conditionKeys(arn, id, principalType string, tags []Tag) map[string][]string {
 	keys := map[string][]string{
-		"aws:principalarn": {arn}, "aws:userid": {id}, "aws:principaltype": {kind},
-		"aws:principalaccount": {identity.AccountID}, "aws:username": nil,
+		"aws:principalarn": {arn}, "aws:userid": {id}, "aws:principaltype": {principalType},
+		"aws:principalaccount": {identity.AccountID},
+		"aws:username":         nil, // filled in later for users; a role has no user name
 	}
-	for _, t := range tags {
-		keys["aws:principaltag/"+strings.ToLower(t.Key)] = []string{t.Value}
+	for _, tag := range tags {
+		keys["aws:principaltag/"+strings.ToLower(tag.Key)] = []string{tag.Value}
 	}
 	return keys
 }
@@ -91,7 +93,8 @@ func (s *State) callerForKey(credential client.Credential, accessKey string, now
 	user := s.Identity(User, credential.User)
 	signsWithUserName := accessKey == credential.User // a user's name is an access key too
 
-	// IAM does not store a user that was created with the command "ozone s3" until it first changes that user.
+	// The command "ozone s3" creates users without an IAM record. For such a user, om reports the record's version
+	// as 0, which distinguishes it from a user whose record has since been deleted.
 	neverStoredInIAM := user == nil && credential.IAMVersion == 0
 	if neverStoredInIAM && signsWithUserName {
 		return callerWithoutPolicies(credential.User)
@@ -275,7 +278,8 @@ func (s *State) caller(who *Identity) *Caller {
 // boundary, and the names ("entities") by which a bucket policy or a trust policy can refer to it.
 func (s *State) principalOf(who *Identity) *authz.Principal {
 	principal := &authz.Principal{
-		Name:     who.ID, // unlike the name, the id never passes to a later user
+		// The id serves as the principal's name, because a user's name can pass to a later user.
+		Name:     who.ID,
 		Policies: s.policiesOf(who),
 	}
 	if who.Boundary != "" {
@@ -284,15 +288,16 @@ func (s *State) principalOf(who *Identity) *authz.Principal {
 		principal.Limits = []authz.Limit{limit}
 	}
 
-	// A policy can refer to an identity by its present name, or by an id that never changes.
+	// A policy can refer to an identity by its present name, or by a permanent id. The latter is who.ID, except for
+	// users from the command "ozone s3", who are identified by name.
 	byID := who.permanentID()
 	if who.Kind == User {
 		hasAccountARN := who.countsAsAccount() // some users can also be named as arn:aws:iam::NAME:root
 		principal.Entities = authz.UserEntities(who.Path, who.Name, hasAccountARN)
 		principal.Entities = append(principal.Entities, byID)
 	} else {
-		// A role acts only through sessions. Each session fills Entities with its own names, and has the role as its
-		// parent.
+		// A role never sends requests itself; its sessions do. So Entities is left for the session's names. The role's
+		// names go into Parents, which makes a policy that names the role apply to all its sessions.
 		byRoleName := entityOf(who.ARN())
 		principal.Parents = []authz.Entity{byRoleName, byID}
 	}

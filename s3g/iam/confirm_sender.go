@@ -68,15 +68,17 @@ func (c *call) reauthenticate(ctx context.Context) (*Caller, error) {
 	// A session may expire while its request runs. Passing the zero time skips the check of the expiry.
 	caller, secret, err := c.authenticate(ctx, c.storedCredential, c.AccessKey, c.Token, time.Time{})
 
-	// Invalid credentials yield an S3 error or UserNotFound. Any other error from om means that the lookup has failed,
-	// which says nothing about the credentials.
+	// A failure of om says nothing about the credentials, and must not be reported as a revocation. UserNotFound is
+	// not such a failure: it is om's answer that the access key is gone.
 	_, isFromOM := errors.AsType[*ozerr.Error](err)
-	if isFromOM && !errors.Is(err, ozerr.UserNotFound) {
+	lookupFailed := isFromOM && !errors.Is(err, ozerr.UserNotFound)
+	if lookupFailed {
 		return nil, err
 	}
 
-	sameSecret := err == nil && secret == c.Secret
-	if !sameSecret || caller.ID != c.Caller.ID {
+	// Any remaining error means invalid credentials. The key may also have a new secret, or a new owner.
+	stillValid := err == nil && secret == c.Secret
+	if !stillValid || caller.ID != c.Caller.ID {
 		return nil, accessDenied("The credentials of the request have been revoked.")
 	}
 	return caller, nil
@@ -99,18 +101,20 @@ func (s *Service) storedCredential(ctx context.Context, accessKey string) (clien
 	return c, err
 }
 
-// changeUserRow rechecks the sender's rights, and then calls change. It is for user data that om stores outside the
-// IAM documents, such as a secret.
+// changeUserRow calls change, which writes to om's table of users, for example to replace a secret. It first
+// makes sure that the sender of the request in ctx has not lost its rights since it was authorized.
 func (d *Directory) changeUserRow(ctx context.Context, change func() error) error {
-	// newest is called only to refresh the cached state, so that confirmSender sees the current rights.
+	// Refresh the cached IAM state, from which confirmSender reads the rights.
 	if _, err := d.newest(ctx); err != nil {
 		return err
 	}
 	if err := confirmSender(ctx); err != nil {
 		return err
 	}
-	// Even after an error, om may have stored the change, so both deferred calls are unconditional.
+
+	// Cached secrets may be stale afterwards, even if change fails: om may have stored the change anyway.
 	defer d.dropCachedCredentials()
+
 	// The change may replace the sender's own secret, which must not make the rest of this request fail.
 	defer skipFurtherSenderChecks(ctx)
 	return change()

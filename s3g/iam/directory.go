@@ -110,8 +110,8 @@ func (d *Directory) refreshOrFallBack(ctx context.Context, query stateQuery) *St
 	return state
 }
 
-// refreshOrFail refreshes the state for a request that cannot use the cached state. If the request has to wait for
-// another request's refresh, it shares the outcome of that refresh.
+// refreshOrFail refreshes the state for a request that needs a newer one than the cache has. If another request
+// is already refreshing, both share the outcome. A state that is returned with an error is the stale one.
 func (d *Directory) refreshOrFail(ctx context.Context, query stateQuery) (*State, error) {
 	d.refreshing.Lock()
 	defer d.refreshing.Unlock()
@@ -119,8 +119,9 @@ func (d *Directory) refreshOrFail(ctx context.Context, query stateQuery) (*State
 	if state := d.refreshedMeanwhile(query); state != nil {
 		return state, nil
 	}
-	// Each failure is stored under a new pointer, so a different pointer means that a refresh has failed during the
-	// wait. Trying again would make the waiting requests time out one after another.
+
+	// If a refresh has failed during the wait for the lock, do not try again: the waiting requests would time out
+	// one after another. d.failure is never cleared, and gets a new pointer with each failure.
 	if failure := d.failure.Load(); failure != query.earlierFailure {
 		return query.cached, *failure
 	}
@@ -165,11 +166,13 @@ func (d *Directory) refresh(ctx context.Context) (*State, error) {
 	return next, err
 }
 
-// readAfter returns old with the changes since then, or old and an error.
+// readAfter asks om what has changed since the state old, and returns the updated state. If om cannot be read,
+// it returns old along with the error.
 func (d *Directory) readAfter(ctx context.Context, old *State) (*State, error) {
-	asked := d.now()
+	askedAt := d.now()
 	changes, err := d.store.IAM(ctx, old.version)
-	// After a recovery of om, its versions no longer continue the old ones, so everything is read again.
+	// After a recovery, om's version numbers do not continue the old ones, so a list of changes is meaningless. Ask
+	// for everything since version 0, unless the response already holds all documents (Complete).
 	recovered := err == nil && changes.Recovery != old.recovery
 	if recovered && !changes.Complete {
 		changes, err = d.store.IAM(ctx, 0)
@@ -178,7 +181,7 @@ func (d *Directory) readAfter(ctx context.Context, old *State) (*State, error) {
 		return old, err
 	}
 	next := old.with(changes)
-	next.readAt = asked
+	next.readAt = askedAt
 	return next, nil
 }
 

@@ -27,14 +27,15 @@ const (
 func (i *Identity) chargedSize() int {
 	charged := *i
 
-	// Disabling is free. A role is charged as if it were revoked already, because a revocation encodes the trust policy
-	// anew, and the added escapes can make it longer.
+	// A user is locked out by this flag.
 	charged.Disabled = false
+	// A role is locked out by rewriting its trust policy, which can add JSON escapes. Always measure the rewritten
+	// form, so that the size is the same before and after.
 	if i.Kind == Role {
 		charged.Trust, _ = RevokedTrust(i.Trust)
 	}
 
-	// The gateway sets these two fields by itself whenever it stores the user that holds root's access keys.
+	// The gateway adds this flag and a hash of the root password to the user that holds root's access keys.
 	charged.OfRoot = false
 	charged.RootProof = ""
 

@@ -253,8 +253,7 @@ func (c *call) allIdentities(kind Kind) ([]*Identity, error) {
 	return c.state.All(kind), nil
 }
 
-// updateIdentity returns the operation that renames a user or a group, or changes its path. The caller
-// needs the right to it under both ARNs.
+// updateIdentity returns the operation that renames a user or a group, or changes its path.
 func updateIdentity(kind Kind) operation {
 	return func(c *call) (fields, error) {
 		return nil, c.dir.Update(c.ctx, func(tx *Tx) error {
@@ -262,23 +261,27 @@ func updateIdentity(kind Kind) operation {
 			if err != nil {
 				return err
 			}
-			i := old.editableCopy()
-			if err := c.readNewName(i); err != nil {
+			updated := old.editableCopy()
+			if err := c.readNewName(updated); err != nil {
 				return err
 			}
-			if err := c.authorize(c.Action, i.ARN()); err != nil {
+
+			// The request was authorized for the old ARN before it got here. It needs the new ARN too.
+			if err := c.authorize(c.Action, updated.ARN()); err != nil {
 				return err
 			}
-			if i.Name == old.Name {
-				tx.PutIdentity(i)
+			if updated.Name == old.Name {
+				tx.PutIdentity(updated)
 				return nil
 			}
+
+			// rename detects clashes within IAM. But users, unlike groups, can also exist in om alone.
 			if kind == User {
-				if err := c.dir.checkNameUnused(c.ctx, i.Name); err != nil {
+				if err := c.dir.checkNameUnused(c.ctx, updated.Name); err != nil {
 					return err
 				}
 			}
-			return tx.rename(old, i)
+			return tx.rename(old, updated)
 		})
 	}
 }
@@ -311,30 +314,33 @@ func (c *call) readNewName(target *Identity) (err error) {
 	return err
 }
 
-// rename stores i, which has a new name, in place of old.
-func (tx *Tx) rename(old, i *Identity) error {
+// rename replaces the identity old with renamed, unless the new name is taken. For a group, it also updates the
+// users in the group.
+func (tx *Tx) rename(old, renamed *Identity) error {
+	// Owner is set only for users from the command "ozone s3", whose buckets record the user's name as their owner.
 	if old.Owner != "" {
 		return fail(http.StatusBadRequest, "InvalidInput",
 			"The user %s owns its buckets by name and cannot be renamed.", old.Name)
 	}
 	// The name of a user can serve as an access key, so it must differ from all keys.
-	if i.Kind == User && tx.keys[i.Name] != nil {
-		return alreadyExists("Access key", i.Name)
+	if renamed.Kind == User && tx.keys[renamed.Name] != nil {
+		return alreadyExists("Access key", renamed.Name)
 	}
 	for _, other := range tx.identities {
-		hasNewName := other.Kind == i.Kind && strings.EqualFold(other.Name, i.Name)
+		hasNewName := other.Kind == renamed.Kind && strings.EqualFold(other.Name, renamed.Name)
 		if hasNewName && other != old {
-			return alreadyExists(string(i.Kind), i.Name)
+			return alreadyExists(string(renamed.Kind), renamed.Name)
 		}
-		// Users list their groups by name.
-		if n := slices.Index(other.Groups, old.Name); i.Kind == Group && n >= 0 {
+
+		// If other is a user in the renamed group, its list of groups still has the old name.
+		if n := slices.Index(other.Groups, old.Name); renamed.Kind == Group && n >= 0 {
 			user := other.editableCopy()
-			user.Groups[n] = i.Name
+			user.Groups[n] = renamed.Name
 			tx.PutIdentity(user)
 		}
 	}
 	tx.delete(string(old.Kind) + "/" + old.Name)
-	tx.PutIdentity(i)
+	tx.PutIdentity(renamed)
 	return nil
 }
 

@@ -21,37 +21,39 @@ func providerName(address string) string {
 	return strings.TrimSuffix(strings.ToLower(host)+"/"+path, "/")
 }
 
+// createProvider registers an OpenID Connect identity provider.
 func createProvider(c *call) (fields, error) {
 	address := c.Form.Get("Url")
-	if _, ok := webPath(address); !ok || len(address) > maxProviderURL {
+	// webPath serves only to validate the URL. It also accepts http://, although the message asks for https://.
+	if _, isWebURL := webPath(address); !isWebURL || len(address) > maxProviderURL {
 		return nil, fail(http.StatusBadRequest, "InvalidInput",
 			"The URL of an identity provider begins with https:// and has no query.")
 	}
-	p := &Provider{
+	provider := &Provider{
 		Name: providerName(address), URL: address, Tags: c.tags(),
 		ClientIDs: c.values("ClientIDList"), Thumbprints: c.values("ThumbprintList"),
 	}
-	if len(p.ClientIDs) > maxClientIDs {
+	if len(provider.ClientIDs) > maxClientIDs {
 		return nil, limitExceeded("ClientIdsPerOpenIdConnectProvider", maxClientIDs)
 	}
-	if err := checkTags(p.Tags); err != nil {
+	if err := checkTags(provider.Tags); err != nil {
 		return nil, err
 	}
 	err := c.dir.Update(c.ctx, func(tx *Tx) error {
 		switch {
-		case tx.providers[p.Name] != nil:
+		case tx.providers[provider.Name] != nil:
 			return fail(http.StatusConflict, "EntityAlreadyExists", "Provider with url %s already exists.", address)
 		case len(tx.providers) == maxProviders:
 			return limitExceeded("OpenIdConnectProvidersPerAccount", maxProviders)
 		}
-		p.Created = tx.Now
-		tx.PutProvider(p)
+		provider.Created = tx.Now
+		tx.PutProvider(provider)
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	return fields{{"OpenIDConnectProviderArn", p.ARN()}, {"Tags", tagList(p.Tags)}}, nil
+	return fields{{"OpenIDConnectProviderArn", provider.ARN()}, {"Tags", tagList(provider.Tags)}}, nil
 }
 
 // values returns a list parameter without the empty values that clients send for an empty list.

@@ -105,8 +105,10 @@ func (tx *Tx) putUses(lastUseByKey map[string]time.Time) {
 		if user == nil || !usedAt.After(user.LastUsed[accessKey]) {
 			continue
 		}
-		// A gateway with a different root password deactivates root's access keys, but only in its own memory. Storing
-		// their user would deactivate them at all gateways.
+
+		// Root's access keys are tied to the root password under which they were stored. If this gateway has another
+		// password, its in-memory copy of user has the keys deactivated. Writing that copy back would deactivate them
+		// at all gateways.
 		if deactivatedLocally := tx.root.passwordChangedSince(user); deactivatedLocally {
 			continue
 		}

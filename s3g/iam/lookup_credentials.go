@@ -88,17 +88,19 @@ func (t *token) permanentKey() string {
 	return cmp.Or(t.Parent, t.FirstKey)
 }
 
-// sessionOwner returns the user or the role whose rights a session has. It fails if the access key that began the
-// session is no longer valid. If the session has ended for another reason, it returns nil without an error.
+// sessionOwner returns the user, person or role whose rights a session has. It returns nil, nil if the session
+// has been ended, which the caller reports as an invalid token. Errors from checking the access key that began
+// the session are passed on as they are.
 func (s *Service) sessionOwner(ctx context.Context, find FindCredential, session *token) (*Caller, error) {
-	// There is no such key if the session began with a sign-in at an identity provider.
+	// A session that was begun with an access key is valid only as long as that key. Sessions from an identity
+	// provider have no such key.
 	if permanentKey := session.permanentKey(); permanentKey != "" {
 		user, err := s.authenticateSessionStarter(ctx, find, permanentKey, session)
 		if err != nil {
 			return nil, err
 		}
 		if session.Kind != roleSession {
-			return user, nil
+			return user, nil // a user's own session
 		}
 		// The key is valid, but the session has the rights of the role, and not those of the user.
 	}
@@ -115,6 +117,7 @@ func (s *Service) sessionOwner(ctx context.Context, find FindCredential, session
 		return state.signOnCaller(session), nil
 	}
 
+	// Only the sessions of roles remain.
 	role := state.Identity(Role, session.Name)
 	allRevokedAt := state.marks[RoleSessionsMark].Time // when an administrator last ended the sessions of all roles
 	if role == nil || session.Issued <= allRevokedAt.Unix() {

@@ -49,15 +49,17 @@ func policySize(policy string) (n int) {
 	return n
 }
 
-// document returns the policy document of the request, after checking it.
-func (c *call) document(parameter string, limit int, parse func([]byte) (*authz.Policy, error)) (string, error) {
+// document validates the policy in a parameter of the request, and returns it exactly as the client sent it,
+// including any white space around it.
+func (c *call) document(parameter string, maxSize int, parse func([]byte) (*authz.Policy, error)) (string, error) {
 	document := c.Form.Get(parameter)
-	if policySize(document) > limit {
-		return "", limitExceeded("PolicySize", limit)
+	if policySize(document) > maxSize {
+		return "", limitExceeded("PolicySize", maxSize)
 	}
-	p, err := parse([]byte(strings.TrimSpace(document)))
+	policy, err := parse([]byte(strings.TrimSpace(document)))
 	if err == nil {
-		err = cmp.Or(p.CheckSids(), p.CheckDenials())
+		// Also refuse bad statement ids, and a Deny that can never apply and so only pretends to protect.
+		err = cmp.Or(policy.CheckSids(), policy.CheckDenials())
 	}
 	return document, err
 }
@@ -76,15 +78,20 @@ func (d *Directory) PutPolicy(ctx context.Context, name, document string) error 
 	})
 }
 
-// SetPolicyDocument is Directory.PutPolicy for a caller that has checked the name and the document.
+// SetPolicyDocument makes document the only version of the named managed policy, and creates the policy if
+// necessary. The caller must have validated the name and the document.
 func (tx *Tx) SetPolicyDocument(name, document string) {
-	p := &Policy{Name: name, Path: "/", ID: newID(idPrefixes[policyKind], idLength), Created: tx.Now, Next: 1}
-	if old := tx.policies[name]; old != nil {
-		p = old.editableCopy()
+	policy := &Policy{
+		Name: name, Path: "/", ID: newID(idPrefixes[policyKind], idLength), Created: tx.Now,
+		Next: 1, // the number of the first version
 	}
-	p.Versions = nil // the document replaces all versions, and becomes the default
-	p.add(document, tx, true)
-	tx.PutPolicy(p)
+	if old := tx.policies[name]; old != nil {
+		policy = old.editableCopy()
+	}
+	policy.Versions = nil
+	const asDefault = true
+	policy.add(document, tx, asDefault)
+	tx.PutPolicy(policy)
 }
 
 // DeletePolicy deletes a managed policy with all its versions, which must not be in use.

@@ -84,13 +84,17 @@ func (s *Service) RecordSecrets(ctx context.Context) error {
 	return s.dir.Update(ctx, func(tx *Tx) error {
 		s.recordClientSecret(tx)
 		s.recordRootPassword(tx)
+		// Root's additional access keys carry their own hash of the password, which data from older releases lacks.
 		s.addMissingRootProof(tx)
 		return nil
 	})
 }
 
-// recordClientSecret stores a hash of the client secret of single sign-on, if that secret has changed.
+// recordClientSecret stores a hash (the "proof") of this gateway's client secret for single sign-on, if that
+// secret is newer than the recorded one.
 func (s *Service) recordClientSecret(tx *Tx) {
+	// The newest secret is either this gateway's or the recorded one. In the latter case, there is nothing to
+	// store.
 	newestHash, changedAt := s.newestClientSecret(tx.State)
 	recordedHash := tx.marks[signOnMark].Proof
 	usesSignOn := s.cfg.SingleSignOn.ConfigURL != ""
@@ -105,13 +109,14 @@ func (s *Service) recordClientSecret(tx *Tx) {
 // hash in that user's RootProof. The release candidate did not store this hash.
 func (s *Service) addMissingRootProof(tx *Tx) {
 	user := tx.Identity(User, s.cfg.RootAccessKey)
-	if user == nil || !user.OfRoot {
+	holdsRootKeys := user != nil && user.OfRoot
+	if !holdsRootKeys {
 		return
 	}
 
-	// PutIdentity sets RootProof from this gateway's password. An existing hash is left alone, because a single start
-	// with a mistyped password would otherwise deactivate the keys permanently.
+	// Never replace a hash: a single start with a mistyped password would deactivate the keys permanently.
 	if user.RootProof == "" {
+		// No edit is needed, because PutIdentity itself fills in RootProof from this gateway's password.
 		tx.PutIdentity(user.editableCopy())
 	}
 }
@@ -124,7 +129,9 @@ func (s *Service) recordRootPassword(tx *Tx) {
 	}
 
 	history, existed := tx.editablePasswordHistory(s.now())
-	var firstUse time.Time // the zero time marks the store's original password
+	// The history says when each password replaced its predecessor. The store's very first password replaced none,
+	// and gets the zero time.
+	var firstUse time.Time
 	if existed {
 		firstUse = s.now()
 	}
@@ -137,13 +144,18 @@ func (s *Service) recordRootPassword(tx *Tx) {
 	if _, usedBefore := history.FirstUses[ownHash]; !usedBefore {
 		history.FirstUses[ownHash] = firstUse
 	}
-	// Assume that all gateways have the password. If some do not, RecordRootAgreement corrects this later.
+
+	// Record the password as the one that all gateways use. If some still use another, RecordRootAgreement corrects
+	// the record later.
 	history.setAgreedPassword(ownHash, s.now())
 	tx.putMark(RootMark, history)
 }
 
-// editablePasswordHistory returns a copy of the store's history of root passwords. If there is none yet, it returns an
-// empty history with the creation time now.
+// editablePasswordHistory returns a copy of the store's history of root passwords, or an empty history created
+// at now if there is none yet.
+//
+// The history is one of the store-wide records called marks. Its FirstUses maps the hash of each password to
+// the time when the password was introduced.
 func (s *State) editablePasswordHistory(now time.Time) (history Mark, existed bool) {
 	stored, existed := s.marks[RootMark]
 	if !existed {

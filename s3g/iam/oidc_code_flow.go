@@ -65,14 +65,17 @@ func (p *Provider) client() (id, title string) {
 	return p.ClientIDs[0], cmp.Or(p.Tags[i].Value, p.Name)
 }
 
-// SignInPages returns the pages of the identity providers for people. It omits those that do not respond.
+// SignInPages lists the identity providers at which people can sign in to the console, each with the address of
+// its login page. A provider that does not respond is left out, so that the others remain usable.
 func (s *Service) SignInPages(ctx context.Context) ([]SignInPage, error) {
 	state, err := s.dir.State(ctx, anyVersion)
 	if err != nil {
 		return nil, err
 	}
+
+	// The provider in the gateway's settings comes first, followed by those registered through the IAM API.
 	var providers []*Provider
-	if p, _ := s.signOnProvider(ctx); p != nil {
+	if p, _ := s.signOnProvider(ctx); p != nil { // nil if it is not configured or does not respond
 		providers = append(providers, p)
 	}
 	for _, name := range slices.Sorted(maps.Keys(state.providers)) {
@@ -80,9 +83,9 @@ func (s *Service) SignInPages(ctx context.Context) ([]SignInPage, error) {
 	}
 	pages := []SignInPage{}
 	for _, p := range providers {
-		id, title := p.client()
-		if id == "" {
-			continue
+		clientID, title := p.client()
+		if clientID == "" {
+			continue // this provider is not set up for the console
 		}
 		provider, err := s.oidc.discover(ctx, p)
 		if err != nil || !strings.HasPrefix(provider.Endpoint().AuthURL, "http") {
@@ -93,7 +96,8 @@ func (s *Service) SignInPages(ctx context.Context) ([]SignInPage, error) {
 		}
 		_ = provider.Claims(&doc) // it may not list its scopes
 		page := SignInPage{
-			Provider: p.Name, Title: title, URL: provider.Endpoint().AuthURL, ClientID: id, Scope: scope(doc.Scopes),
+			Provider: p.Name, Title: title, URL: provider.Endpoint().AuthURL, ClientID: clientID,
+			Scope: scope(doc.Scopes),
 		}
 		if p.signOn != nil {
 			p.signOn.applyTo(&page)

@@ -98,6 +98,9 @@ func (v *verifier) verify(ctx context.Context, p *Provider, token string) (map[s
 	if err != nil {
 		return nil, nil, invalidToken("The signature of the web identity token could not be verified.")
 	}
+
+	// Go's JSON decoder ignores case, so a claim such as "SUB" could have replaced the real subject in id.
+	// imitatesStandardClaim detects such claims.
 	claims := map[string]any{}
 	if err := id.Claims(&claims); err != nil || imitatesStandardClaim(claims) {
 		return nil, nil, invalidToken("The claims of the web identity token are malformed.")

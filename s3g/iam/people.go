@@ -236,10 +236,9 @@ func (s *State) uniqueDisplayName(name, webIdentity string) string {
 	return name + " (" + webIdentity + ")" // "ann (id.example.com 1234)"
 }
 
-// isDisplayNameTaken reports whether histories and logs already show some person under the given name, which is stored
-// as the person's Actor.
+// isDisplayNameTaken reports whether histories and logs already show some person under the given name.
 func (s *State) isDisplayNameTaken(name string) bool {
-	// s.marks holds the records of all people, along with a few other records whose Person is empty.
+	// Each person has a record in s.marks, with the display name in Actor. In all other records, Actor is empty.
 	for _, record := range s.marks {
 		if record.Actor == name {
 			return true

@@ -81,11 +81,12 @@ func (d *Directory) PolicyWithCurrentNames(ctx context.Context, text []byte, bou
 	return d.withPresentNames(ctx, text, bound, authz.MaxPolicy-len(text))
 }
 
-// withPresentNames updates the principals in a stored policy for display. If alice has been renamed to ann, the result
-// has ann's ARN. If alice has been deleted, it has her unique id.
+// withPresentNames updates the principals in a stored policy before a client reads it. If alice has been
+// renamed to ann, the result has ann's ARN. If alice has been deleted, it has her unique id. bindings maps each
+// name in the policy to the id that it stood for: "user/alice" to "id/AIDA…".
 //
-// bindings says whom each principal meant when the policy was stored, such as "id/AIDA…" for "user/alice". maxGrowth is
-// the number of bytes that the policy has left until its size limit.
+// The client must be able to store the result again without exceeding the size limit, so the policy grows by at
+// most maxGrowth bytes.
 func (d *Directory) withPresentNames(
 	ctx context.Context, policy []byte, bindings map[string]string, maxGrowth int,
 ) ([]byte, error) {
@@ -96,7 +97,8 @@ func (d *Directory) withPresentNames(
 	if err != nil {
 		return nil, err
 	}
-	// Unique ids are the fallback and must always fit, so new ARNs get only the remaining bytes.
+
+	// A principal whose new ARN does not fit is shown by its unique id. So set aside the bytes for the ids first.
 	bytesForARNs := maxGrowth - GrowthByUniqueIDs(policy, bindings)
 	renamer := principalRenamer{dir: d, state: state, bindings: bindings, bytesLeft: bytesForARNs}
 	return authz.RenamePrincipals(policy, func(principalType, storedName string) (string, error) {

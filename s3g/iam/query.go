@@ -155,7 +155,9 @@ func (c *call) normalizeNameCase() {
 		if stored == nil {
 			continue
 		}
-		// c.state may lack users that were created with the command "ozone s3". An exact match among those wins.
+
+		// The command "ozone s3" creates users that only om knows. If "ALICE" is one of them, the request does not mean
+		// "alice". For groups and roles, isExistingUser is always false.
 		if c.isExistingUser(parameter, name) {
 			continue
 		}

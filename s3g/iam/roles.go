@@ -49,7 +49,7 @@ func (c *call) readTrustPolicy(parameter string) (text string, principalIDs map[
 		return text, nil, err
 	}
 
-	// In open mode, callers can use any name without being stored, so there are no ids to look up.
+	// With security turned off (open mode), callers may use names that belong to no user, and thus have no id.
 	if !c.Open {
 		policy := parseOrDenyAll(text, authz.ParseTrust) // c.document validates, but returns only the text
 		if principalIDs, err = c.dir.Principals(c.ctx, policy); err != nil {
@@ -57,8 +57,8 @@ func (c *call) readTrustPolicy(parameter string) (text string, principalIDs map[
 		}
 	}
 
-	// Once a principal is deleted, the policy shows its id, which can be longer than its name. That text must also fit,
-	// so that clients can store it again.
+	// When a client reads the policy, deleted principals appear as ids, which can be longer than their names. Allow
+	// for that growth now, so that the client can always write back what it has read.
 	if policySize(text)+GrowthByUniqueIDs([]byte(text), principalIDs) > maxTrust {
 		return text, principalIDs, limitExceeded("PolicySize", maxTrust)
 	}

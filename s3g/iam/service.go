@@ -40,7 +40,8 @@ type Config struct {
 // FindCredential returns the user and the secret of an access key, or ozerr.UserNotFound.
 type FindCredential func(ctx context.Context, accessKey string) (client.Credential, error)
 
-// New returns a service.
+// New returns the IAM and STS service of a gateway. It keeps its users, roles and policies in store, and looks
+// up the secrets of access keys with credential.
 func New(store Store, cfg Config, credential FindCredential) (*Service, error) {
 	// Without a shared key, sessions are valid only at this gateway.
 	if len(cfg.SessionKey) == 0 {
@@ -51,6 +52,7 @@ func New(store Store, cfg Config, credential FindCredential) (*Service, error) {
 		cfg.EvictCredential = func(string) bool { return false }
 	}
 	dir := NewDirectory(store, cfg.Now)
+	// cfg.Changed tells the gateway that IAM has changed, so that the gateway drops its cached credentials.
 	if cfg.Changed != nil {
 		dir.dropCachedCredentials = cfg.Changed
 	}
@@ -60,6 +62,7 @@ func New(store Store, cfg Config, credential FindCredential) (*Service, error) {
 	}
 	oidc := newVerifier(cfg.Now, authorities.Transport(cfg.Authorities))
 	s := &Service{cfg: cfg, dir: dir, credential: credential, sealer: sealer, oidc: oidc, now: cfg.Now}
+	// The start time is compared with the issue times of identity tokens, which have only whole seconds.
 	s.started = cfg.Now().Truncate(time.Second)
 	// Each later state inherits the root credentials from this first, empty one.
 	dir.state.Load().root = &rootCredentials{name: cfg.RootAccessKey, password: cfg.RootSecretKey}

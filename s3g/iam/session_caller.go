@@ -66,7 +66,8 @@ func (c *Caller) becomeRoleSession(session *token) {
 		c.ConditionKeys["aws:federatedprovider"] = []string{session.Provider}
 	}
 
-	// If this session begins another one, that one must not outlast the access key with which the role was assumed.
+	// A chain of sessions must not outlast the access key that began it. Pass the key's expiry on: any session that
+	// c requests is cut off at c.accessKey.Expires.
 	c.accessKey.Expires = session.KeyExpires
 }
 
@@ -82,13 +83,15 @@ func (c *Caller) becomeFederatedUser(session *token) {
 	delete(c.ConditionKeys, "aws:username")
 }
 
-// becomeSession gives c the id and the ARN of a session. The user or role behind the session becomes a parent. A policy
-// that names a parent applies to the session too, but does not override the session's limits.
+// becomeSession changes c from a user or a role into a session with the given id and ARN.
 func (c *Caller) becomeSession(id, arn string) {
 	c.ID = id
 	c.ARN = arn
-	c.User = ""
+	c.User = "" // the session does not count as the user itself
 	c.ConditionKeys["aws:userid"] = []string{id}
+	// Entities are the names by which policies refer to the caller. The names of the user or role move to Parents.
+	// What a policy grants to those names still reaches the session, but only within the session's own policies and
+	// permissions boundary.
 	c.Principal.Parents = append(slices.Clone(c.Principal.Parents), c.Principal.Entities...)
 	c.Principal.Entities = []authz.Entity{entityOf(arn), {Kind: authz.ID, Name: id}}
 	c.Principal.Name = arn

@@ -139,7 +139,7 @@ func TestDenyOfAssumeRoleWithoutRole(t *testing.T) {
 func TestSessionsExpireWithTheirAccessKey(t *testing.T) {
 	m, _ := guardedStore(t)
 	s := newService(t, m, Config{}, nil)
-	if err := s.Directory().AttachPolicies(t.Context(), User, "junior", AdministratorAccess); err != nil {
+	if err := s.Directory().SetAttachedPolicies(t.Context(), User, "junior", AdministratorAccess); err != nil {
 		t.Fatal(err)
 	}
 	end := time.Now().Add(10 * time.Minute).UTC().Truncate(time.Second)
@@ -159,7 +159,7 @@ func TestChainsOfRolesExpireWithTheirAccessKey(t *testing.T) {
 	m, _ := guardedStore(t)
 	s := newService(t, m, Config{}, nil)
 	for _, kind := range []Kind{User, Role} {
-		if err := s.Directory().AttachPolicies(t.Context(), kind, "junior", AdministratorAccess); err != nil {
+		if err := s.Directory().SetAttachedPolicies(t.Context(), kind, "junior", AdministratorAccess); err != nil {
 			t.Fatal(err)
 		}
 	}

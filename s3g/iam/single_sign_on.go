@@ -113,14 +113,17 @@ func (s *Service) signOnProof() []byte {
 	return s.sealer.proof(settings)
 }
 
-// signOnPolicies returns the ARNs of the caller's policies, or an error if there are none.
+// signOnPolicies returns the ARNs of the policies for a person who signs in, or an error if there are none. If
+// the operator has configured RolePolicies, everyone gets those. Otherwise a claim in the person's identity
+// token names the policies.
 func (c *call) signOnPolicies(settings *SingleSignOn) (arns []string, err error) {
 	if len(settings.RolePolicies) == 0 {
 		return c.state.claimedPolicies(c.web.claims, settings.Claim)
 	}
 	for _, name := range settings.RolePolicies {
 		p := c.state.attachablePolicy(name)
-		if p == nil { // it might have been the one with a Deny
+		if p == nil {
+			// Skipping the missing policy could grant too much, because it might have contained a Deny.
 			return nil, accessDenied("The role policy %s of single sign-on does not exist.", name)
 		}
 		arns = append(arns, p.ARN())
@@ -166,8 +169,10 @@ func (s *State) checkNoDenyMissed(claims map[string]any, claim string, grantedAR
 		if !policy.parsed.HasDeny() || !claimMayMean(name) {
 			continue
 		}
-		// The ARN alone does not prove that the person has this policy. An imported policy named "team/interns" cannot
-		// be attached, yet has the same ARN as a policy "interns" with the path "/team/".
+
+		// Two policies can share an ARN: "interns" with the path "/team/", and an imported one named "team/interns".
+		// The ARN always resolves to the first. attachablePolicy returns nil for the second, which is therefore never
+		// granted.
 		isGranted := s.attachablePolicy(name) != nil && slices.Contains(grantedARNs, policy.ARN())
 		if !isGranted {
 			return accessDenied("The claim %q may mean the policy %q, which has a Deny, "+
@@ -232,12 +237,14 @@ func (p *Policy) claimable() bool {
 	return !p.aws || ofMinIO
 }
 
-// beginSignOn issues temporary credentials to a person whose identity token from the provider of single sign-on has
-// been verified. By default, the session lasts until that token expires.
+// beginSignOn issues temporary credentials through single sign-on. The person's identity token, in c.web, has
+// already been verified. By default, the session lasts until that token expires.
 func (c *call) beginSignOn(provider *Provider) (fields, error) {
 	idToken := c.web.id
 	secondsLeft := int(idToken.Expiry.Unix() - c.now().Unix())
-	if secondsLeft <= 0 { // the verification has allowed AWS's grace period, but single sign-on follows MinIO
+	// The verification accepts a token shortly after its expiry, as AWS does. Single sign-on imitates MinIO, which
+	// does not.
+	if secondsLeft <= 0 {
 		return nil, expiredToken(idToken.Expiry)
 	}
 	if err := c.checkSignOnRequest(); err != nil {
@@ -302,16 +309,18 @@ func (c *call) newSignOnSession(policyARNs []string) *token {
 func jwtKeys(claims map[string]any) map[string][]string {
 	// As on MinIO, only the groups can be a list. All other claims must be strings.
 	keys := map[string][]string{"jwt:groups": claimValues(claims["groups"])}
-	keysFromMiscasedClaims := addStringClaims(keys, claims) // such as jwt:email from a claim "Email"
+	// addStringClaims fills keys. Like MinIO, it ignores case, and takes a claim "Email" for jwt:email. But that is
+	// not the standard claim and could hold anything, so it returns such keys as untrusted.
+	untrusted := addStringClaims(keys, claims)
 
-	// Miscased claims cannot be trusted, and neither can contact details that the provider has not verified. An
-	// internal key lists them for the policy evaluation, which lets them trigger a Deny, but not an Allow.
-	untrusted := keysFromMiscasedClaims
+	// Contact details are untrusted too if the provider has not verified them.
 	for _, name := range []string{"email", "phone_number"} {
 		if isUnverified(claims, name) {
 			untrusted = append(untrusted, "jwt:"+name)
 		}
 	}
+
+	// The policy evaluation lets the keys in this list trigger a Deny, but not an Allow.
 	if len(untrusted) > 0 {
 		keys[authz.UnverifiedClaims] = untrusted
 	}

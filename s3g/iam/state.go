@@ -31,12 +31,14 @@ type State struct {
 	grantees    func() map[string]*Identity // users of IAM by the canonical id in ACLs
 }
 
+// newState returns a state without any identities, policies or providers.
 func newState() *State {
-	none := func() map[string]*Identity { return nil }
+	// Two indexes are functions, so that they can be built on first use. Here there is nothing to index.
+	emptyIndex := func() map[string]*Identity { return nil }
 	return &State{
 		identities: map[string]*Identity{}, policies: map[string]*Policy{}, providers: map[string]*Provider{},
 		keys: map[string]*Identity{}, marks: map[string]Mark{}, callers: new(sync.Map),
-		byLowerName: none, grantees: none,
+		byLowerName: emptyIndex, grantees: emptyIndex,
 	}
 }
 

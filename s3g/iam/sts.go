@@ -307,11 +307,12 @@ func (c *call) assumeSelf() (fields, error) {
 	return c.issueCredentials(session, defaultSession, selfSessionMax)
 }
 
-// beginRoleSession issues temporary credentials for the role question.ARN, if the role trusts the caller. It fills in
-// the rest of the token session. The session lasts at most maxSeconds.
+// beginRoleSession issues temporary credentials for the role question.ARN, if the role trusts the caller. They
+// last at most maxSeconds. session is the partly filled content of their session token, and is completed here.
 func (c *call) beginRoleSession(question *authz.Question, maxSeconds int, session *token) (fields, error) {
 	role := c.state.role(question.ARN)
 	if role == nil {
+		// enforce records this denial for the audit log, and always turns it into an error.
 		return nil, c.enforce(question, authz.Decision{Reason: "the role does not exist"})
 	}
 	session.Tags = c.tags()

@@ -11,14 +11,19 @@ import (
 
 // assumeRoleWithWebIdentity begins a session for a user of an identity provider. The request is not signed.
 func assumeRoleWithWebIdentity(c *call) (fields, error) {
-	raw := strings.TrimSpace(c.Form.Get("WebIdentityToken")) // boto sends the file with its newline
-	provider, err := c.providerOf(raw)
+	idToken := strings.TrimSpace(c.Form.Get("WebIdentityToken")) // boto sends the file with its newline
+	provider, err := c.providerOf(idToken)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.authenticateWebIdentity(provider, raw); err != nil {
+
+	// Verify the token. This sets c.Caller, and leaves the token's content in c.web.
+	if err := c.authenticateWebIdentity(provider, idToken); err != nil {
 		return nil, err
 	}
+
+	// Users of a provider that is registered in IAM assume a role, as on AWS. Users of the single sign-on provider
+	// in the gateway's settings get policies without a role, as on MinIO.
 	begin := c.assumeWebRole
 	if provider.signOn != nil {
 		begin = c.beginSignOn
@@ -31,15 +36,18 @@ func assumeRoleWithWebIdentity(c *call) (fields, error) {
 		field{"Audience", strings.Join(c.web.id.Audience, ",")}, field{"Provider", provider.ARN()}), nil
 }
 
-// assumeWebRole begins a session of a role. Clients of MinIO name no role. They get the one that the user can assume.
-func (c *call) assumeWebRole(p *Provider) (fields, error) {
+// assumeWebRole begins a session of a role for a user whom the identity provider has authenticated.
+func (c *call) assumeWebRole(provider *Provider) (fields, error) {
+	// Clients of MinIO name no role. If the user can assume exactly one, chooseRole writes it into c.Form.
+	// Otherwise it fails.
 	if c.Form.Get("RoleArn") == "" {
-		if err := c.chooseRole(p); err != nil {
+		if err := c.chooseRole(provider); err != nil {
 			return nil, err
 		}
 	}
-	t := &token{Provider: p.ARN(), WebIdentity: c.Caller.WebIdentity}
-	return c.beginRoleSession(c.webQuestion(p, c.roleARN()), maxRoleSession, t)
+	session := &token{Provider: provider.ARN(), WebIdentity: c.Caller.WebIdentity}
+	trustQuestion := c.webQuestion(provider, c.roleARN()) // does the role trust this user of the provider?
+	return c.beginRoleSession(trustQuestion, maxRoleSession, session)
 }
 
 // webIdentity is the verified token of an identity provider that a request has.

@@ -95,7 +95,7 @@ func (s *Service) extendObject(header http.Header, r *request.Request, on *reque
 }
 
 // appendOptions validates and authorizes a request to append to an existing object, before its body is read. It returns
-// the options for storing the new bytes.
+// the options for storing the new bytes. The request must have a write offset, which is what makes it an append.
 func (s *Service) appendOptions(r *request.Request, on *request.Resource,
 	existing *client.Object) (client.PutOptions, error) {
 	options, err := s.putOptions(r, on)
@@ -112,8 +112,8 @@ func (s *Service) appendOptions(r *request.Request, on *request.Resource,
 		return options, s3err.InvalidWriteOffset
 	}
 
-	// The new bytes get the same redundancy as the old ones. The exception is an object with a single replica, because
-	// the bucket may require more than that.
+	// The new bytes get the same redundancy as the old ones. But a single replica is no redundancy at all, and may be
+	// less than the bucket requires, so that setting is not inherited.
 	options.Storage = s.Classes.config(existing.Meta.StorageClass)
 	if existing.Replication != client.One {
 		options.Storage.Replication = existing.Replication

@@ -90,6 +90,8 @@ func objectChecksums(h http.Header, kind string) ([]client.Checksum, error) {
 // checksum that the client expects. om does not know the algorithms that S3 added later. For those, the gateway does
 // both steps, and hands om the result in options.Computed.
 func prepareCompositeChecksum(options *client.CompleteOptions, upload *client.Upload, parts []client.Part) error {
+	// Whatever the upload's algorithm, om must not be handed a checksum that it cannot verify. A checksum that om can
+	// verify stays in options, and expected is then nil.
 	expected, err := takeChecksumUnknownToOM(options, upload)
 	if err != nil {
 		return err
@@ -169,10 +171,9 @@ func setXMLChecksums(to *s3xml.Checksums, from []client.Checksum) {
 	}
 }
 
-// checkPartAlgorithm refuses a part whose checksum algorithm differs from that of its upload. Uploads
-// that were created without an algorithm have CRC64NVME. Their parts may have any checksum, and
-// also get a CRC64NVME.
+// checkPartAlgorithm refuses a part whose checksum algorithm differs from the one that was chosen for its upload.
 func checkPartAlgorithm(upload, part string) error {
+	// If the client chose no algorithm, the upload's is either still empty or has been filled in with the default.
 	acceptsAny := upload == "" || upload == request.DefaultChecksum
 	if acceptsAny || part == upload {
 		return nil

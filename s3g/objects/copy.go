@@ -157,9 +157,7 @@ func directive(h http.Header, name, complaint string) (bool, error) {
 // copyAttempts is how often copy tries if the source is overwritten at the same time.
 const copyAttempts = 8
 
-// copy copies src to the key that r addresses. If possible, the copy shares the blocks of the
-// source (see sharable); if they are encrypted, the data key is wrapped again. Otherwise the
-// gateway reads and writes the bytes.
+// copy looks up src, checks that the caller may read it, and copies it to the key that r addresses.
 func (s *Service) copy(r *request.Request, on *request.Resource, src client.KeyRef,
 	o client.CopyOptions) (client.Object, error) {
 	spec, err := s.Encryption.WriterEncryption(r, on)
@@ -169,8 +167,9 @@ func (s *Service) copy(r *request.Request, on *request.Resource, src client.KeyR
 	// If the source is overwritten between the authorization and the copy, both are repeated.
 	for range copyAttempts {
 		from, err := s.Store.GetObject(r.Context(), src, o.SourceExpectedOwner)
-		// This comes before the check of err, because not every caller may learn that the source is missing.
-		if denied := s.Access.AllowSource(r, on, src, &from, err, !o.ReplaceTags); denied != nil {
+		// AllowSource sees the lookup's error first, because not every caller may learn that the source is missing.
+		copiesTags := !o.ReplaceTags
+		if denied := s.Access.AllowSource(r, on, src, &from, err, copiesTags); denied != nil {
 			return from, denied
 		}
 		if err != nil {
@@ -200,7 +199,7 @@ func (s *Service) copyVersion(r *request.Request, on *request.Resource, sourceRe
 		options.ReplaceTags = true
 		options.Meta.Tags = source.Meta.Tags
 	}
-	// As on AWS, a copy never inherits the website redirect of its source, but takes it from the request.
+	// A copy may inherit source.Meta, except for the website redirect. As on AWS, that always comes from the request.
 	replaceRedirect(&options, source.Meta)
 
 	customerKey, err := s.Encryption.ReaderKey(r, request.SourcePrefix, source)
@@ -238,8 +237,9 @@ func (s *Service) copyBySharing(r *request.Request, sourceRef client.KeyRef, sou
 		return client.Object{}, err
 	}
 	if options.Encryption != nil && source.Bucket.Versioning != "" {
-		// This data key could not decrypt the blocks of any other version. The condition above does not rule those out,
-		// because imported versions can have the same generation, so name the version by its id too.
+		// Imported versions can have the same generation, so the condition above may let om pick another version. A
+		// plain copy would still be readable then, but this data key fits only the blocks of source. So name the
+		// version by its id too.
 		sourceRef.VersionID = request.VersionName(source.VersionID)
 	}
 
@@ -298,8 +298,11 @@ func sharable(from *client.Object, spec encryption.Spec) bool {
 	if sourceIsPlain {
 		return true
 	}
-	// With SSE-S3, clients verify that the ETag of an object without parts is the MD5 of its bytes. Sources with SSE-C
-	// or SSE-KMS have random ETags.
+	// Both are encrypted. Their keys may differ, because the blocks keep their data key, which is merely wrapped again.
+	//
+	// The remaining obstacle is that a sharing copy inherits the source's ETag. With SSE-S3 (AlgorithmAES), clients
+	// expect the ETag of an object without parts to be its MD5. A source with SSE-C or SSE-KMS has a random ETag
+	// instead.
 	needsMD5 := spec.Algorithm == request.AlgorithmAES && from.Parts.Len() == 0
 	return !needsMD5 || from.Encryption.Kind == sse.KindS3
 }

@@ -23,7 +23,8 @@ func (s *Service) hasUntrustedETag(r *request.Request, from *client.Object) (boo
 		if err != nil {
 			return false, err
 		}
-		// If the ETags of the parts were imported too, an ETag that is computed from them proves nothing.
+		// An append to an imported object turns that object into the first part, along with its imported ETag. An ETag
+		// that is computed from such a part proves nothing.
 		return etag != from.ETag || parts[0].ForeignETag, nil
 	}
 	digests, err := s.digestSource(r, from, nil, "") // no customer key, and no checksum besides the MD5

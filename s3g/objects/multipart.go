@@ -104,11 +104,12 @@ func (s *Service) CompleteMultipartUpload(w http.ResponseWriter, r *request.Requ
 // compute it from the parts.
 func (s *Service) prepareObjectChecksum(r *request.Request, resource *request.Resource, upload *client.Upload,
 	parts []client.Part, options *client.CompleteOptions) error {
-	// The client may have chosen an algorithm that om does not know.
+	// Case 1: the client chose an algorithm that om does not know, so the gateway combines the checksums of the parts.
 	if err := prepareCompositeChecksum(options, upload, parts); err != nil {
 		return err
 	}
-	// Or it may have chosen none. The object gets the default checksum all the same.
+	// Case 2: the client chose no algorithm, so the object gets the default checksum. An upload that was not found has
+	// an empty algorithm too, but is left to om: the request may be the retry of a successful completion.
 	if uploadExists(upload) && upload.ChecksumAlgorithm == "" {
 		return s.addDefaultChecksum(r.Context(), r.UploadRef(resource), options, parts)
 	}

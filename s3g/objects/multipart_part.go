@@ -48,8 +48,8 @@ func (s *Service) UploadPart(w http.ResponseWriter, r *request.Request, on *requ
 	}
 	up = withDefaultChecksum(up)
 
-	// The object's checksum will be built from those of its parts. So compute a checksum with the upload's algorithm,
-	// whichever checksum the client sends.
+	// The object's checksum will be built from those of its parts, so always compute one with the upload's algorithm.
+	// The client may send no checksum or, if the upload has the default algorithm, a checksum of another kind.
 	body, err := r.OpenBody(payload.Options{MaxSize: request.MaxPart, Algorithm: up.ChecksumAlgorithm, Always: true})
 	if err != nil {
 		return err

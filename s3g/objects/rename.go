@@ -74,11 +74,14 @@ func (s *Service) tryRename(r *request.Request, on *request.Resource, src client
 	if opts.Token != "" {
 		return s.confirmEarlierRename(r, on, src, opts)
 	}
-	// Otherwise let om report the missing source, provided that the caller may learn of it.
+	// Otherwise the rename must fail. Given lookupErr, AllowSource checks only whether the caller may learn that the
+	// source is missing.
 	if err := s.Access.AllowSource(r, on, src, &source, lookupErr, renameKeepsTags); err != nil {
 		return err
 	}
-	opts.SourceCondition.IfGeneration = storage.NoGeneration // matches no object, in case one appears now
+	// Leave the choice of the error to om, as in open mode. If an object has appeared meanwhile, it has not been
+	// authorized: NoGeneration matches no object, so the result is then errSourceChanged.
+	opts.SourceCondition.IfGeneration = storage.NoGeneration
 	return s.renameInStore(r, src, opts)
 }
 
@@ -93,7 +96,8 @@ func (s *Service) confirmEarlierRename(r *request.Request, on *request.Resource,
 		return nil
 	}
 
-	// om's error would reveal that the source is missing. Check that the caller may learn that.
+	// om's error would reveal that the source is missing, which not every caller may learn. AllowSource decides that
+	// from the outcome of a lookup, so pass it the outcome for a missing key: no object, and KeyNotFound.
 	missing := &client.Object{Generation: storage.NoGeneration}
 	if err := s.Access.AllowSource(r, on, src, missing, ozerr.KeyNotFound, renameKeepsTags); err != nil {
 		return err

@@ -46,8 +46,8 @@ type chunkReader struct {
 	signature string
 	done      bool
 
-	trailers  map[string]string // by lower-case name, without the signature
-	canonical []byte            // the trailer lines as they are signed
+	trailers         map[string]string // by lower-case name, without the signature
+	canonicalTrailer []byte            // the trailer lines as they are signed
 }
 
 func newChunkReader(r io.Reader, c *claims, v Verifier) *chunkReader {
@@ -231,10 +231,10 @@ func (cr *chunkReader) addTrailer(name, value string) {
 		cr.trailers = make(map[string]string, 1)
 	}
 	cr.trailers[name] = value
-	cr.canonical = append(cr.canonical, name...)
-	cr.canonical = append(cr.canonical, ':')
-	cr.canonical = append(cr.canonical, value...)
-	cr.canonical = append(cr.canonical, '\n')
+	cr.canonicalTrailer = append(cr.canonicalTrailer, name...)
+	cr.canonicalTrailer = append(cr.canonicalTrailer, ':')
+	cr.canonicalTrailer = append(cr.canonicalTrailer, value...)
+	cr.canonicalTrailer = append(cr.canonicalTrailer, '\n')
 }
 
 // verifyTrailer checks the signature of the trailer, and that it contains exactly what the
@@ -250,13 +250,15 @@ func (cr *chunkReader) verifyTrailer(signature string) error {
 	if len(cr.trailers) != announced {
 		return s3err.MalformedTrailerError
 	}
+	// There is no signature to check if we have no secret key (in open mode, or for an anonymous caller), or if the
+	// client has declared the body unsigned.
 	if cr.verifier == nil || !cr.claims.signed {
 		return nil
 	}
 	if signature == "" {
 		return s3err.MalformedTrailerError
 	}
-	sum := sha256.Sum256(cr.canonical)
+	sum := sha256.Sum256(cr.canonicalTrailer)
 	return cr.verifier.Trailer(sum[:], signature)
 }
 

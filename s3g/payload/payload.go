@@ -165,10 +165,10 @@ func (b *Body) Algorithm() string {
 // and verified, otherwise an *s3err.Error. A caller that copies until io.EOF therefore never
 // accepts an invalid body.
 func (b *Body) Read(p []byte) (int, error) {
-	n, err := b.ReadShared(p, nil)
+	n, err := b.ReadShared(p, nil /* pin */) // without a pin, p is not used after the call
 	if err == io.EOF {
 		b.verify()
-		err = b.err
+		err = b.err // still io.EOF if the body is valid, and otherwise the reason why it is not
 	}
 	return n, err
 }
@@ -180,7 +180,8 @@ type PinFunc = func() (unpin func())
 // ReadShared is like Read, but does not wait for the background goroutines that hash a large body. So io.EOF only means
 // that all bytes have arrived. The caller must learn from Digests that they are valid before it makes them visible.
 //
-// The goroutines read p after the call has returned, and hold on to it with pin. If pin is nil, they get a copy.
+// The goroutines may still read p after the call has returned. pin is called for each of them, and must keep p from
+// being reused until that goroutine unpins it. If pin is nil, they hash a copy, and p is free at once.
 func (b *Body) ReadShared(p []byte, pin PinFunc) (int, error) {
 	if b.err != nil { // the body has already ended or failed
 		return 0, b.err
@@ -191,7 +192,8 @@ func (b *Body) ReadShared(p []byte, pin PinFunc) (int, error) {
 
 	n, readErr := b.src.Read(p)
 	if pin != nil && readErr == nil {
-		// p goes straight to the hashing goroutines. Keep reading, because a few bytes are not worth waking them.
+		// A pinned buffer is handed to the goroutines as it is, however few bytes it holds. Read more into p first, so
+		// that waking them is worth the cost.
 		n, readErr = b.fillPiece(p, n)
 	}
 	if n > 0 {
@@ -296,7 +298,8 @@ func (b *Body) Close() error {
 		b.chunks.release()
 	}
 	b.src = nil
-	// The hashes are gone, so a body that has not been verified yet must not count as valid later.
+	// ReadShared can reach io.EOF and leave the verification to a later call of Digests. Without the hashes, that is no
+	// longer possible. So make later calls fail, unless the body has already been verified or has failed.
 	endedUnverified := b.err == io.EOF && !b.verified
 	if b.err == nil || endedUnverified {
 		b.err = os.ErrClosed

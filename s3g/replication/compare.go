@@ -53,6 +53,7 @@ func (v *version) mismatchError(remote s3client.Version) error {
 // checkMetadataNames returns an error if the target has turned the underscores in a name of metadata into dashes, as
 // Ceph does. Writing the same object again would not help then.
 func (v *version) checkMetadataNames(remote s3client.Version) error {
+	// User metadata is among the "fixed" headers, which cannot change once a version is written.
 	for _, name := range v.FixedDifferences(remote) {
 		dashed := strings.ReplaceAll(name, "_", "-")
 		if remote.Fixed.Values(name) == nil && remote.Fixed.Values(dashed) != nil {
@@ -103,12 +104,14 @@ func (v *version) sameMetadata(remote s3client.Version) bool {
 	})
 }
 
-// compareContent returns nil if the target's object equals our version in content and metadata. Otherwise it returns
-// errNewer, because callers use it for objects that may be newer than ours. It downloads and hashes both. ETags cannot
-// decide this, because they also differ with encryption or with other part sizes.
+// compareContent checks whether remote, a possibly newer object at the target, is in fact a copy of our version. It
+// returns nil if content and metadata are equal, and the conflict errNewer if they differ.
+//
+// It downloads and hashes both objects. ETags cannot decide, because they also depend on encryption and part sizes.
 func (v *version) compareContent(ctx context.Context, remote s3client.Version) error {
 	if !v.sameSizeAndEncryption(remote) || !v.sameMetadata(remote) {
-		// If the target has renamed metadata, that is the more helpful error.
+		// Some targets change metadata names, from "a_b" to "a-b". If this target has, report that instead of a
+		// conflict.
 		return cmp.Or(v.checkMetadataNames(remote), error(errNewer))
 	} else if v.Size == 0 {
 		return nil

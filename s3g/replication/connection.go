@@ -25,7 +25,7 @@ const (
 // sender sends changes to one target, during one lease.
 type sender struct {
 	*Service
-	lease          context.Context
+	leaseCtx       context.Context
 	target         atomic.Pointer[client.Target]
 	targetClient   *s3client.Client // nil until om has told the secret
 	largeBodySlots chan struct{}
@@ -98,8 +98,8 @@ func (s *sender) connectTo(target *client.Target) (err error) {
 	if err != nil {
 		return err
 	}
-	s.targetClient.Replicates = true   // tells the target not to replicate our writes any further
-	s.targetClient.Guard = s.lease.Err // no request is sent once this gateway has lost its lease on the target
+	s.targetClient.Replicates = true      // tells the target not to replicate our writes any further
+	s.targetClient.Guard = s.leaseCtx.Err // no request is sent once this gateway has lost its lease on the target
 	return nil
 }
 
@@ -115,7 +115,7 @@ func (s *sender) sendWithRetries(ctx context.Context, change client.Unsent) (sen
 	for attempt := 1; ; {
 		began := time.Now()
 		sentBytes, err = s.send(ctx, change)
-		if !s.mayBeTemporary(ctx, err) {
+		if !s.mayRetry(ctx, err) {
 			return sentBytes, err
 		}
 
@@ -129,8 +129,9 @@ func (s *sender) sendWithRetries(ctx context.Context, change client.Unsent) (sen
 	}
 }
 
-// mayBeTemporary reports whether sendErr is a failure that this sender might overcome by trying again.
-func (s *sender) mayBeTemporary(ctx context.Context, sendErr error) bool {
+// mayRetry reports whether a send that returned sendErr is a candidate for another attempt. Every failure is,
+// unless it is a refusal, or this sender has been stopped or has lost its lease on the target.
+func (s *sender) mayRetry(ctx context.Context, sendErr error) bool {
 	if sendErr == nil {
 		return false
 	}
@@ -138,7 +139,7 @@ func (s *sender) mayBeTemporary(ctx context.Context, sendErr error) bool {
 	if _, isRefusal := errors.AsType[refusal](sendErr); isRefusal {
 		return false
 	}
-	isStopping := ctx.Err() != nil || s.lease.Err() != nil
+	isStopping := ctx.Err() != nil || s.leaseCtx.Err() != nil
 	return !isStopping
 }
 
@@ -195,6 +196,8 @@ func (s *sender) probeAndRecord(ctx context.Context, requestErr error) (isUp boo
 	probeBegan := time.Now()
 	err := s.probe(ctx, http.MethodHead, nil)
 	if err == nil {
+		// The target answered at some unknown time during the probe. To err on the side of an outage, a success counts
+		// from the probe's start, and a failure (below) until its end.
 		s.lastSeenUp = probeBegan
 		s.targetTrouble.set(nil)
 		return true
@@ -229,6 +232,8 @@ func (s *sender) checkForOutage(ctx context.Context) {
 	if s3client.Status(err) != 0 {
 		err = s.probe(ctx, http.MethodGet, url.Values{"max-keys": {"1"}})
 	}
+	// waitOutOutage probes for itself, and uses err only to describe the outage. So err may be nil, if the GET has
+	// worked.
 	s.waitOutOutage(ctx, began, err)
 }
 

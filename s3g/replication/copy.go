@@ -115,7 +115,8 @@ func (v *version) uploadMultipart(ctx context.Context, parts []client.Part) erro
 
 // checksumFor picks a stored checksum to send with the copy, or returns none. parts is empty for a single PUT.
 func (v *version) checksumFor(parts []client.Part) s3client.Checksum {
-	// A version is sent with an id only to MinIO or Mini Ozone. Any other S3 store might reject a checksum.
+	// Only MinIO and Mini Ozone are known to accept checksums. They are also the only targets that are sent version
+	// ids, so without an id the target may be any S3 store.
 	if mayBeAnyS3Store := v.ID == ""; mayBeAnyS3Store {
 		return s3client.Checksum{}
 	}
@@ -133,6 +134,8 @@ func canCarryChecksum(parts []client.Part, sum s3client.Checksum) bool {
 	if len(parts) == 0 { // a single PUT can only have a checksum of the whole content
 		return !sum.Composite
 	}
+	// In a multipart upload, the target derives the object's checksum, composite or not, from those of the parts. So it
+	// must support the algorithm for parts, and every part must have such a checksum.
 	minioKnowsIt := slices.Contains([]string{"CRC32", "CRC32C", "SHA1", "SHA256"}, sum.Algorithm)
 	lacksIt := func(p client.Part) bool { return checksumOf(p, sum.Algorithm).Value == "" }
 	return minioKnowsIt && !slices.ContainsFunc(parts, lacksIt)
@@ -201,7 +204,7 @@ func (v *version) read(ctx context.Context, offset, n int64, use func(io.Reader)
 		cancel()
 		return err
 	}
-	b := &body{lease: v.lease, content: content}
+	b := &body{lease: v.leaseCtx, content: content}
 	defer b.end(cancel) // interrupts a Read that is in progress, and closes content
 	// Unreadable content fails here, before a request to the target begins.
 	if err := content.Ready(); err != nil {

@@ -176,7 +176,7 @@ func (s Operations) Resync(w http.ResponseWriter, r *request.Request, _ client.B
 	begins := r.Method == http.MethodPut
 	// A resync needs exactly one target. A request for the status without an ARN is about all targets.
 	if arn := r.Query.Get("arn"); arn != "" || begins {
-		t, err := Find(targets, arn)
+		t, err := Find(targets, arn) // fails for an empty ARN
 		if err != nil {
 			return err
 		}
@@ -186,12 +186,12 @@ func (s Operations) Resync(w http.ResponseWriter, r *request.Request, _ client.B
 		if err := s.Store.ResyncTarget(r.Context(), r.BucketRef(), targets[0].ID); err != nil {
 			return err
 		}
-		targets[0].Scanning = true
+		targets[0].Scanning = true // the listing predates the resync, which the response must show as ongoing
 	}
 	var out minio.ResyncTargetsInfo
 	for _, t := range targets {
 		state := resyncState(t)
-		if state == "" {
+		if state == "" { // the target has had no resync, or its result is outdated
 			continue
 		}
 		out.Targets = append(out.Targets, minio.ResyncTarget{Arn: ARN(t), ResetID: r.Query.Get("reset-id"),

@@ -14,7 +14,7 @@ import (
 const (
 	maxRequests   = 128  // connections to one target
 	maxInProgress = 5000 // changes in memory, after which no more are fetched
-	page          = 1000 // changes in one request to om
+	pageSize      = 1000 // changes in one request to om
 
 	busyPause  = 100 * time.Millisecond // between two questions to om
 	idlePause  = 500 * time.Millisecond
@@ -69,7 +69,7 @@ var errTargetChanged = errors.New("the target has changed")
 // run replicates to the target until the target's settings change, or this gateway loses its lease: the exclusive right
 // to send to that target. leaseCtx ends when the lease does.
 func (q *queue) run(leaseCtx context.Context) error {
-	q.lease = leaseCtx
+	q.leaseCtx = leaseCtx
 	q.slots = make(chan struct{}, q.Memory.Replications())
 	q.byKey = map[string]*keyChanges{}
 
@@ -123,6 +123,7 @@ func (q *queue) step(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 
+	// Without capacity this fetches no changes, but still refreshes the target's settings.
 	fetched, err := q.fetchWaiting(ctx, hasCapacity)
 	if err != nil {
 		return false, err
@@ -130,7 +131,7 @@ func (q *queue) step(ctx context.Context) (more bool, err error) {
 	retried, err := q.retryFailed(ctx)
 
 	moreToReport := hasMoreResults || advanceScan
-	moreToFetch := fetched == page || retried == page // a full page may not be the last
+	moreToFetch := fetched == pageSize || retried == pageSize // a full page may not be the last
 	return moreToReport || moreToFetch, err
 }
 
@@ -184,7 +185,7 @@ func (q *queue) retryFailed(ctx context.Context) (int, error) {
 		q.nextRetry = time.Now().Add(retryEvery) // so that a new failure waits a whole interval for its retry
 		return 0, nil
 	}
-	// The pause does not apply to a disabled target, whose changes are merely discarded.
+	// A disabled target needs no pause: the workers discard its changes instead of sending them.
 	if target.Enabled && time.Now().Before(q.nextRetry) {
 		return 0, nil
 	}
@@ -198,7 +199,7 @@ func (q *queue) retryFailed(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	q.dispatch(ctx, changes, &q.failedCursor) // advances the cursor
-	if wasLastPage := len(changes) < page; wasLastPage {
+	if wasLastPage := len(changes) < pageSize; wasLastPage {
 		q.failedCursor.position = nil
 		q.nextRetry = time.Now().Add(retryEvery)
 	}
@@ -220,6 +221,7 @@ func (q *queue) fetch(ctx context.Context, wantFailed bool, position []byte) ([]
 	if err := q.updateTarget(&target); err != nil { // connects if necessary
 		return nil, err
 	}
+	// A disabled target is not watched. Enabling it makes updateTarget fail, so that a new queue starts and gets here.
 	if !wasConnected && target.Enabled {
 		q.workers.Go(func() { q.watchTarget(ctx) })
 	}
@@ -257,7 +259,7 @@ func (q *queue) sendKey(ctx context.Context, key string) {
 		sent, err := q.sendWithRetries(ctx, merge(rows))
 		<-q.slots
 		// An interrupted change gets no result. It stays in om for the next holder of the lease.
-		if ctx.Err() != nil || q.lease.Err() != nil {
+		if ctx.Err() != nil || q.leaseCtx.Err() != nil {
 			return
 		}
 		more = q.recordResult(rows, sent, err)
@@ -301,8 +303,8 @@ func (q *queue) recordResult(changes []client.Unsent, sentBytes int64, sendErr e
 
 	changes[0].Bytes = uint64(sentBytes) // the content was sent once, so only one change accounts for it
 	for _, change := range changes {
-		// The change came from om's list of waiting changes or of failed ones. The cursor into that list counts it as
-		// in progress until the result is reported.
+		// Remember which cursor fetched the change, so that reportResults can lower that cursor's count of changes in
+		// progress. cursorOf tells by the old change.Error, so it must run before that field is overwritten.
 		listCursor := q.cursorOf(change)
 		change.Error = describe(sendErr) // "" after a success
 		q.results = append(q.results, sendResult{change: change, fetchedBy: listCursor})
@@ -328,10 +330,11 @@ func (q *queue) cursorOf(fetched client.Unsent) *cursor {
 // reportResults tells om the outcome of up to a page of changes, so that om drops them from its backlog or marks them
 // as failed. more means that another full page of results is ready.
 //
-// Each report also advances om's scan for existing objects. With advanceScan, even an empty report is sent.
+// om may be scanning the bucket to queue the objects that already exist, as in a resync. That scan moves one batch
+// further with each report. With advanceScan, a report is therefore sent even if there are no results.
 func (q *queue) reportResults(ctx context.Context, advanceScan bool) (more bool, err error) {
 	q.mu.Lock()
-	batch := q.results[:min(len(q.results), page)] // stays valid without the lock, because the workers only append
+	batch := q.results[:min(len(q.results), pageSize)] // stays valid without the lock, because the workers only append
 	q.mu.Unlock()
 	if len(batch) == 0 && !advanceScan {
 		return false, nil
@@ -339,7 +342,7 @@ func (q *queue) reportResults(ctx context.Context, advanceScan bool) (more bool,
 
 	attempted := make([]client.Unsent, len(batch))
 	for i, result := range batch {
-		attempted[i] = result.change
+		attempted[i] = result.change // its fields Error and Bytes hold the outcome
 	}
 	if err := q.Store.FinishUnsent(ctx, q.target.Load(), attempted); err != nil {
 		return false, err // the batch stays in q.results for the next call
@@ -352,5 +355,5 @@ func (q *queue) reportResults(ctx context.Context, advanceScan bool) (more bool,
 		result.fetchedBy.inProgress--
 	}
 	q.results = q.results[len(batch):]
-	return len(q.results) >= page, nil
+	return len(q.results) >= pageSize, nil
 }

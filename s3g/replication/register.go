@@ -158,7 +158,8 @@ func tryUpload(ctx context.Context, store Store, c *s3client.Client, source clie
 	return nil
 }
 
-// checkProtections verifies that a bucket accepts objects that are locked and encrypted like those of the source.
+// checkProtections verifies that the target's bucket, reached through c, accepts objects that are locked and encrypted
+// like those of the source.
 func checkProtections(ctx context.Context, c *s3client.Client, source client.Bucket, bucket string) error {
 	// Beginning and aborting an upload tests the options, and leaves no object behind.
 	try := func(o minio.PutObjectOptions) error {
@@ -176,6 +177,7 @@ func checkProtections(ctx context.Context, c *s3client.Client, source client.Buc
 		}
 	}
 	if source.Encryption != nil {
+		// minio-go sends an encryption header in UserMetadata as it is, without the prefix for metadata.
 		header := map[string]string{s3client.EncryptionHeader: source.Encryption.Algorithm}
 		if err := try(minio.PutObjectOptions{UserMetadata: header}); err != nil {
 			return fmt.Errorf("the source has default encryption, so the target must be able to encrypt with %s (%s)",

@@ -50,7 +50,8 @@ func (s *sender) send(ctx context.Context, change client.Unsent) (sent int64, er
 	}
 
 	outgoing, matchesRule := s.prepareVersion(target, change, stored)
-	// A target without versions cannot hold a delete marker, so its object is removed instead.
+	// The version is now one of three things: gone, a delete marker, or an object. The target gets a removal, a marker
+	// or a copy accordingly. But a target without versions cannot hold a marker, and gets a removal instead.
 	canCopyMarker := stored.DeleteMarker && target.Versions
 	switch {
 	case isGoneOrMarker && !canCopyMarker:

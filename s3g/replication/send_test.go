@@ -155,7 +155,7 @@ func (s *scene) connectThrough(t *testing.T, store storage.Store, link http.Roun
 	target, _, err := om.ListUnsent(t.Context(), &client.Target{}, false, nil)
 	to := &sender{Service: &Service{Store: store, Transport: link,
 		Encryption: encryption.New(encryption.MasterKeys{}, store, nil)}}
-	to.lease, s.endLease = context.WithCancel(t.Context())
+	to.leaseCtx, s.endLease = context.WithCancel(t.Context())
 	if err := errors.Join(err, to.updateTarget(&target)); err != nil {
 		t.Fatal(err)
 	}

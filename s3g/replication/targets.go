@@ -245,7 +245,7 @@ func Backlog(ctx context.Context, store Store, t client.Target, waiting bool) it
 						return false
 					}
 				}
-				if len(rows) < page {
+				if len(rows) < pageSize {
 					return true
 				}
 			}

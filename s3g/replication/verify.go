@@ -77,7 +77,7 @@ func Verify(ctx context.Context, source Source, target client.Target, trusted *x
 
 // walkSource looks for versions that the target lacks.
 func (v *verifier) walkSource(ctx context.Context) error {
-	next := client.VersionListOptions{Prefix: v.target.Prefix(), Limit: page}
+	next := client.VersionListOptions{Prefix: v.target.Prefix(), Limit: pageSize}
 	for {
 		list, err := v.source.ListVersions(ctx, v.target.Source, next)
 		if err != nil {

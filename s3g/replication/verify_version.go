@@ -75,14 +75,15 @@ func (v *verifier) checkCopyOfMarker(ctx context.Context, ref client.KeyRef, mar
 	if found && !remote.Marker {
 		return errNeedsResync
 	}
-	// Markers that lifecycle rules add are never replicated, so only those may be missing.
+	// A missing copy is fine if a lifecycle rule added the marker, because such markers are never replicated.
 	if !found && !v.mayBeLifecycleMarker(ref.Key, &marker) {
 		return errNeedsResync
 	}
 
-	// Having the marker is not enough for a target with versions, where another version could lie on top of it.
+	// At a target with versions, another version could lie on top of the marker. So if the key still reads as deleted
+	// at the source, check that it does at the target too.
 	if v.target.Versions {
-		return v.checkKeyIsDeleted(ctx, ref) // passes if the key has been written again at the source
+		return v.checkKeyIsDeleted(ctx, ref)
 	}
 	return nil
 }
@@ -92,7 +93,9 @@ func (v *verifier) mayBeLifecycleMarker(key string, o *client.Object) bool {
 	if !o.DeleteMarker || o.Imported {
 		return false
 	}
-	hidden := s3client.Version{Key: key, Tagged: true} // stands for any object that the marker may hide
+	// We do not know the object that the marker hides, so assume one that is likely to expire. Its zero date makes it
+	// old enough for any rule, and Tagged without Tags means that it may have any tags.
+	hidden := s3client.Version{Key: key, Tagged: true}
 	// Lifecycle rules add a marker when they expire the current version.
 	const asCurrentVersion = true
 	return v.mayHaveExpired(hidden, asCurrentVersion)
@@ -103,7 +106,7 @@ func (v *verifier) mayBeLifecycleMarker(key string, o *client.Object) bool {
 func (v *verifier) checkAttributes(ctx context.Context, ours, remote s3client.Version) (err error) {
 	if len(ours.Tags) > 0 || remote.Tagged {
 		if remote.Tags, err = v.targetClient.ReadTags(ctx, remote); err != nil {
-			return unanswered(err)
+			return targetLookupError(err)
 		}
 	}
 	retention := ours.Retention.At(time.Now())                                // zero if it has ended, or is about to
@@ -119,7 +122,8 @@ func (v *verifier) checkAttributes(ctx context.Context, ours, remote s3client.Ve
 	return nil
 }
 
-// checkIsCurrent verifies that a request without a version id gets the version ref at the target.
+// checkIsCurrent verifies that ref.VersionID is the current version of its key at the target. It asks for the key
+// without a version id, and returns errOtherCurrent if it gets another version or none.
 func (v *verifier) checkIsCurrent(ctx context.Context, ref client.KeyRef) error {
 	key := s3client.Version{Bucket: v.target.Bucket, Key: ref.Key}
 	h, err := v.targetClient.Send(ctx, key.Request(http.MethodHead, ""))
@@ -127,19 +131,20 @@ func (v *verifier) checkIsCurrent(ctx context.Context, ref client.KeyRef) error 
 		return errOtherCurrent
 	}
 	if err != nil {
-		return unanswered(err)
+		return targetLookupError(err)
 	}
 	currentID := cmp.Or(h.Get("X-Amz-Version-Id"), "null")
+	// The same id can be written as 32 hex digits or as a UUID with dashes.
 	if versionid.Dashed(currentID) != versionid.Dashed(ref.VersionID) {
 		return errOtherCurrent
 	}
 	return nil
 }
 
-// checkKeyIsDeleted verifies that a key that a delete marker hides at the source shows no object at the target either.
+// checkKeyIsDeleted verifies that a delete marker has the same effect in both stores: if its key reads as deleted at
+// the source, the key must read as deleted at the target too.
 //
-// Deletions by lifecycle rules are not replicated, so the target may still show an object that has expired at the
-// source.
+// The exception is an object that may have expired at the source, because lifecycle deletions are not replicated.
 func (v *verifier) checkKeyIsDeleted(ctx context.Context, marker client.KeyRef) error {
 	// om does not say whether a marker is the newest version, so look up the key without a version id.
 	sourceKey := client.KeyRef{BucketRef: marker.BucketRef, Key: marker.Key}
@@ -157,7 +162,7 @@ func (v *verifier) checkKeyIsDeleted(ctx context.Context, marker client.KeyRef) 
 		return nil
 	}
 	if err != nil {
-		return unanswered(err)
+		return targetLookupError(err)
 	}
 
 	stillVisible, err := v.withTags(ctx, targetKey.DescribedBy(header)) // lifecycle rules can filter by tags
@@ -195,15 +200,18 @@ func (v *verifier) checkSurplus(ctx context.Context, ref client.KeyRef) error {
 		return err
 	}
 
-	// The caller has ruled out an expiration as far as the listing can tell. But a listing lacks the tags, by which
-	// lifecycle rules can filter. So test again with the tags, except for a delete marker, which has none.
+	// Only an expiration can excuse the version now. The caller has tested for that, but without the version's tags,
+	// which listings omit and lifecycle rules can filter by. A delete marker has no tags, so the caller's test stands.
+	// An object is tested again with its tags.
 	if remote.Marker {
 		return errSurplus
 	}
 	if remote, err = v.withTags(ctx, remote); err != nil {
 		return err
 	}
-	isCurrentVersion := !v.target.Versions // a target without versions has only current objects
+	// With versioning, a lifecycle rule removes a version only once it is noncurrent. A target without versions has
+	// only current objects.
+	isCurrentVersion := !v.target.Versions
 	if v.mayHaveExpired(remote, isCurrentVersion) {
 		return nil
 	}
@@ -218,7 +226,7 @@ func (v *verifier) withTags(ctx context.Context, object s3client.Version) (s3cli
 	}
 	tags, err := v.targetClient.ReadTags(ctx, object)
 	if err != nil {
-		return object, unanswered(err)
+		return object, targetLookupError(err)
 	}
 	object.Tags = tags
 	return object, nil
@@ -249,11 +257,12 @@ func (v *verifier) isPastEarliestExpiry(remote s3client.Version, asCurrent bool)
 		Latest:       asCurrent,
 
 		// The other versions of the key are unknown, so assume whatever leads to the earliest expiry.
-		Only:            asCurrent,     // a current version has no older ones behind it
-		NoncurrentSince: remote.Date,   // a noncurrent version was superseded at once,
-		Newer:           math.MaxInt32, // and by more versions than any rule retains
+		Only:            asCurrent,     // if current, it is the key's only version
+		NoncurrentSince: remote.Date,   // if noncurrent, it was superseded as soon as it was written
+		Newer:           math.MaxInt32, // the number of newer versions exceeds what any rule retains
 	}
-	verdict := expiration.Judge(v.lifecycle, candidate, expiration.Calendar{})
+	var realDays expiration.Calendar // the zero value has days of 24 hours
+	verdict := expiration.Judge(v.lifecycle, candidate, realDays)
 	return verdict.Action != expiration.Keep && verdict.Due.Before(time.Now())
 }
 
@@ -271,11 +280,12 @@ func (v *verifier) atTarget(ctx context.Context, ref client.KeyRef) (_ s3client.
 	name := s3client.Version{Bucket: v.target.Bucket, Key: ref.Key, ID: versionid.Dashed(ref.VersionID)}
 	remote, err := v.targetClient.Head(ctx, name)
 	if err != nil && s3client.Status(err) != http.StatusNotFound {
-		return remote, false, unanswered(err)
+		return remote, false, targetLookupError(err)
 	}
 	return remote, err == nil, nil
 }
 
-func unanswered(err error) error {
+// targetLookupError wraps the error of a request that should have shown what the target has.
+func targetLookupError(err error) error {
 	return fmt.Errorf("the target does not say what it has: %s", s3client.Describe(err))
 }

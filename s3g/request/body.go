@@ -70,11 +70,12 @@ func ReadDigested(r *Request, v any) error {
 // OpenBody returns a reader that decodes and verifies the body of the request. In secure mode, the reader also checks
 // the signatures of the chunks and the trailer, and fails if the caller loses its rights during the upload.
 func (r *Request) OpenBody(opts payload.Options) (*payload.Body, error) {
+	// r.Confirm and r.Revoked are hooks that repeat the authorization of a request. Only secure mode installs them.
 	if isSecureMode := r.Confirm != nil; isSecureMode {
 		// An access key can be revoked while a slow body arrives. Poll for that during the transfer, and authorize the
 		// request once more before the complete body is accepted.
 		r.Incoming.SetCheck(func() error { return r.Revoked(r) })
-		opts.Confirm = r.reauthorizeAfterBody
+		opts.Confirm = r.reauthorizeAfterBody // the reader calls this at the end of a valid body
 	}
 
 	if r.Secret == "" { // open mode or an anonymous caller: there are no signatures to verify

@@ -64,11 +64,12 @@ func (r *Request) Initiator() string {
 		return ""
 	}
 
-	// A caller's ID is "<holder>" or "<holder>:<session name>", where the holder is normally the id of a user or role.
-	// The session name is dropped, so that all sessions of a role count as one initiator.
+	// All sessions of a role count as one initiator. A session's ID is "<role id>:<session name>", so use only the part
+	// before the colon, which Holder returns. For a user, that is the whole ID.
 	holder := r.Caller.Holder()
 	if holder == identity.AccountID {
-		// Root and all federated sessions have the account number as their holder. Only their full IDs differ.
+		// The IDs of root and of all federated sessions begin with the account's number, so only the full ID tells them
+		// apart.
 		return r.Caller.ID
 	}
 	return holder
@@ -82,11 +83,11 @@ func (r *Request) Initiator() string {
 func (r *Request) OwnerHeader(header string) string {
 	value := r.Header.Get(header)
 	if value != identity.AccountID {
-		return Text(value)
+		return Text(value) // as valid UTF-8, the form in which om stores names
 	}
 	if r.Caller == nil {
-		// Nobody is authenticated, as in open mode. There, each access key counts as an owner, and one person may have
-		// created buckets with several keys.
+		// Without an authenticated caller, "my own" names no particular owner, so accept any. In open mode, each access
+		// key counts as an owner, and one person may have created buckets with several keys.
 		return ""
 	}
 	return r.Caller.Owner

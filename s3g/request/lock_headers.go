@@ -44,6 +44,7 @@ func HeaderLock(r *Request, p *client.Protection) error {
 		if p.Retention, err = headerRetention(mode, until, r.Start); err != nil {
 			return err
 		}
+		// The date may be later than om can store. Such a date is refused or, in an import, moved back to the limit.
 		if err := FitRetention(r, strings.ToLower(LockUntilHeader), p.Retention); err != nil {
 			return err
 		}

@@ -179,7 +179,8 @@ func headerTime(header http.Header, name string) (_ time.Time, ok bool) {
 		return time.Time{}, false
 	}
 	date, err := http.ParseTime(value)
-	// Some clients send January 1 of the year 1. That is Go's zero time, which would be mistaken for "no condition".
+	// Callers put the date into a client.Condition, where Go's zero time means "no condition". Some clients send
+	// exactly that date, January 1 of the year 1, so replace it with 1970.
 	return epochIfZero(date), err == nil
 }
 

@@ -136,6 +136,8 @@ func addResourceFields(r *Request, e *s3err.Error) *s3err.Error {
 func WriteError(w http.ResponseWriter, r *Request, err error) {
 	e := Translate(r, err)
 	h := w.Header()
+	// The handler may already have set the headers of an object. A 304 keeps them, except for the two that describe a
+	// body. A real error drops them all.
 	h.Del("Content-Encoding")
 	if e.Status == http.StatusNotModified {
 		h.Del("Content-Length")
@@ -162,12 +164,14 @@ func WriteError(w http.ResponseWriter, r *Request, err error) {
 		w.WriteHeader(e.Status)
 		return
 	}
-	e = quoteBriefly(e)
+	e = withShortenedValues(e)
 	var doc []byte
 	if r.Endpoint != nil && r.Endpoint.Document != nil {
+		// An endpoint other than S3, such as a bucket's website, can have its own format for errors.
 		doc = r.Endpoint.Document(h, e, shorten(r.URL.Path), r.ID)
 	} else {
-		doc = s3xml.Error(e, shorten(r.URL.Path), r.ID, r.ID)
+		hostID := r.ID // S3's errors have a second id, for which we repeat the request's
+		doc = s3xml.Error(e, shorten(r.URL.Path), r.ID, hostID)
 	}
 	h["Content-Length"] = []string{strconv.Itoa(len(doc))}
 	w.WriteHeader(e.Status)
@@ -178,8 +182,8 @@ func WriteError(w http.ResponseWriter, r *Request, err error) {
 // can be very long.
 const maxQuote = 4 << 10
 
-// quoteBriefly shortens the values in e that come from the request.
-func quoteBriefly(e *s3err.Error) *s3err.Error {
+// withShortenedValues shortens the values in e that come from the request.
+func withShortenedValues(e *s3err.Error) *s3err.Error {
 	out := e.With(shorten(e.Message))
 	out.Fields = slices.Clone(e.Fields)
 	for i := range out.Fields {
@@ -195,6 +199,7 @@ func shorten(s string) string {
 	return strings.ToValidUTF8(s[:maxQuote], "") + "..."
 }
 
+// keptOnError reports whether a response header that is already set also belongs in an error response.
 func keptOnError(name string) bool {
 	switch name {
 	case "Server", "X-Amz-Request-Id", "X-Amz-Id-2", "Date", "Connection", "Allow", "Vary":

@@ -55,12 +55,13 @@ func (b Body) addTo(r *Request) {
 // changeRequest returns a request that changes a version, or one of its documents, such as "tagging".
 func (s *Client) changeRequest(v Version, method, document string) Request {
 	r := v.Request(method, document)
-	// The store must not replicate the change any further. ReplicationHeader says so to MinIO, and ReplicaHeader to a
-	// store of ours.
+	// If this client writes replicas, mark the change as one, so that the receiving store does not replicate it again.
+	// MinIO looks for ReplicationHeader, and Mini Ozone for ReplicaHeader.
 	if s.Replicates {
 		r.Header.Set(api.ReplicationHeader, "true")
 		r.Header.Set(api.ReplicaHeader, "true")
-		// Only stores that receive version ids get this header, because others may refuse it.
+		// Other S3 stores may refuse this header. A version id shows that it is safe, because only MinIO and Mini Ozone
+		// are sent ids.
 		if v.ID != "" {
 			r.Header.Set("X-Amz-Replication-Status", "REPLICA")
 		}

@@ -114,13 +114,16 @@ func (g *guard) Token() (xml.Token, error) {
 		switch t := t.(type) {
 		case xml.StartElement:
 			next, err := g.start(t)
+			// An unsupported element is harmless if it only turns its feature off, as in
+			// <ExcludeFolders>false</ExcludeFolders>. Read on to find out. If it does not, decoding ends with err, so
+			// the consumed tokens are not missed.
 			if errors.Is(err, s3err.NotImplemented) && g.consumeFalse() {
-				continue // such as <ExcludeFolders>false</ExcludeFolders>, which asks for nothing
+				continue
 			}
 			return next, err
 		case xml.EndElement:
 			g.path = g.path[:len(g.path)-1]
-			t.Name.Space = Namespace
+			t.Name.Space = Namespace // must match the start tag, to which g.start has given this namespace
 			return t, nil
 		case xml.CharData:
 			if g.acceptsText() {
@@ -134,6 +137,7 @@ func (g *guard) Token() (xml.Token, error) {
 			if len(bytes.TrimSpace(t)) > 0 {
 				return nil, errors.New("text in place of an element")
 			}
+		case xml.Comment: // skipped
 		case xml.ProcInst:
 			if g.sawRoot || !strings.EqualFold(t.Target, "xml") {
 				return nil, errors.New("processing instruction")
@@ -204,7 +208,7 @@ func (g *guard) start(t xml.StartElement) (_ xml.Token, err error) {
 		return nil, err
 	}
 	// An empty element takes a few bytes in the document, but a whole struct in memory.
-	g.budget -= s.size
+	g.budget -= s.decodedBytes
 	if g.budget < 0 {
 		return nil, errors.New("too many empty elements")
 	}

@@ -35,7 +35,7 @@ type schema struct {
 	text           bool
 	allowsAnything bool
 	once           bool // its field is not a list, so a second element would replace the first
-	size           int  // bytes of the value that holds the element
+	decodedBytes   int  // bytes of the value that holds the element
 }
 
 // schemas caches a *schema for the reflect.Type of each document.
@@ -52,14 +52,18 @@ func documentSchema(t reflect.Type) *schema {
 // schemaOf returns the schema of the elements that a field of type t holds. A struct without fields is open, which
 // means that it accepts any content, because only its presence counts.
 func schemaOf(t reflect.Type) *schema {
-	once := t.Kind() != reflect.Slice // only the element of a list may be repeated
+	// The field's own type decides whether the XML element may be repeated: only a slice can hold several.
+	once := t.Kind() != reflect.Slice
+
+	// The element's content depends on the type behind any pointers and slices.
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
 	}
 	if t.Kind() != reflect.Struct || t == reflect.TypeFor[time.Time]() {
-		return &schema{text: true, once: once, size: int(t.Size())}
+		return &schema{text: true, once: once, decodedBytes: int(t.Size())}
 	}
-	s := &schema{children: map[string]*schema{}, allowsAnything: t.NumField() == 0, once: once, size: int(t.Size())}
+	s := &schema{children: map[string]*schema{}, allowsAnything: t.NumField() == 0, once: once,
+		decodedBytes: int(t.Size())}
 	s.addFields(t)
 	return s
 }

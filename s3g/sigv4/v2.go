@@ -139,8 +139,10 @@ func (a Auth) stringToSignV2(r *http.Request, path string, keepEmpty bool) strin
 }
 
 // withQueryHeaders returns the headers that a presigned URL of version 2 signs. These are the real headers of r, plus
-// parameters such as x-amz-acl=private. A real header takes precedence. "X-AMZ-ACL" counts too, so nobody can add such
-// a parameter without invalidating the signature.
+// query parameters that stand for headers, such as x-amz-acl=private. A real header takes precedence.
+//
+// Names are matched case-insensitively. Otherwise somebody could add "X-AMZ-ACL" to a URL without invalidating its
+// signature.
 func withQueryHeaders(r *http.Request) http.Header {
 	h := r.Header.Clone()
 	for pair := range strings.SplitSeq(r.URL.RawQuery, "&") {
@@ -148,7 +150,7 @@ func withQueryHeaders(r *http.Request) http.Header {
 		name, err1 := url.QueryUnescape(name)
 		value, err2 := url.QueryUnescape(value)
 		if err1 != nil || err2 != nil {
-			continue
+			continue // as url.ParseQuery does with a malformed pair
 		}
 		key := http.CanonicalHeaderKey(name)
 		if IsHeaderParam(QueryV2, name) && r.Header[key] == nil {

@@ -26,7 +26,11 @@ func (a Auth) Verify(r *http.Request, secret string) error {
 	return s3err.AccessDenied
 }
 
-// verifyV4 tries each form of the request that clients are known to sign. The error shows the usual form.
+// verifyV4 checks a signature of version 4.
+//
+// Clients disagree on details of the canonical request, the text that they sign: on how to escape the path, and on how
+// to normalize values (their dialect). verifyV4 accepts any known combination. If none matches, the error shows the
+// first one tried, which is the usual one.
 func (a Auth) verifyV4(r *http.Request, secret string) error {
 	if a.Asymmetric {
 		return s3err.NotImplemented.With("SigV4A signatures are not supported. Please use AWS4-HMAC-SHA256.")
@@ -34,7 +38,8 @@ func (a Auth) verifyV4(r *http.Request, secret string) error {
 	if err := a.checkSigned(r); err != nil {
 		return err
 	}
-	if repeats(a.SignedHeaders) { // its value could make the canonical request huge
+	// Each mention of a header copies the header's value into the canonical request, which repeats could make huge.
+	if repeats(a.SignedHeaders) {
 		return s3err.AccessDenied.With("SignedHeaders has the name of a header more than once.")
 	}
 	given, err := hex.DecodeString(a.Signature)
@@ -65,7 +70,7 @@ func (a Auth) verifyV4(r *http.Request, secret string) error {
 	if a.signs("accept-encoding") && !slices.Equal(r.Header["Accept-Encoding"], []string{"identity"}) {
 		signed := r.Clone(r.Context())
 		signed.Header.Set("Accept-Encoding", "identity")
-		if a.verifyV4(signed, secret) == nil {
+		if a.verifyV4(signed, secret) == nil { // recurses only once, because the value is now "identity"
 			return nil
 		}
 	}

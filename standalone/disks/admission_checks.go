@@ -25,7 +25,9 @@ func (s *Set) checkAutomaticJoin(disk *Disk, replacedID string, whyNotMember err
 	switch {
 	case wasReplaced: // its data may be needed: the replacement may have been a mistake, or may not be filled yet
 		return s.checkAddable(disk)
-	case current.isErasedAfterRemoval(disk): // empty, but the operator may want to give it away
+	case current.isErasedAfterRemoval(disk):
+		// The operator has removed this disk and wiped it. Adopting it like any other empty disk would undo the
+		// removal.
 		return errVacated
 	case looksEmpty:
 		return s.checkFitAsNewDisk(disk, current.Members)
@@ -47,9 +49,8 @@ func (s state) isErasedAfterRemoval(disk *Disk) bool {
 	return disk.isBlankAndUnmarked() && s.wasDiskRemovedAt(disk.Path)
 }
 
-// approveReturn decides whether a disk that has reappeared may resume its membership under the id in its label. The
-// result is nil if the disk is a member, is not a duplicate of a disk in use, and has not run as a separate store.
-// In that case, the store also takes note of the version numbers that the disk has seen.
+// approveReturn decides whether a disk that has reappeared may resume its membership under the id in its label file.
+// The result is nil if the disk is a member, is not a duplicate of a disk in use, and has not run as a separate store.
 func (s *Set) approveReturn(ctx context.Context, disk *Disk) error {
 	if err := s.writing.LockContext(ctx); err != nil {
 		return err
@@ -67,8 +68,8 @@ func (s *Set) approveReturn(ctx context.Context, disk *Disk) error {
 		return errDiverged
 	}
 
-	// An interrupted update of the labels may have reserved a version number on this disk only. No number may be used
-	// twice.
+	// Each update of the labels has a unique sequence number, which is first reserved on the disks. An interrupted
+	// update may have reached only this disk, so make sure that future updates skip the number reserved there.
 	s.consensus.noteReserved(disk.label)
 	return nil
 }
@@ -90,7 +91,7 @@ func (s *Set) checkLabel(found label) error {
 		return errDiverged
 	case s.hasUnissuedGeneration(found): // the label has had more updates than this store has ever made
 		return errDiverged
-	case current.hasRunSinceGivenUp(found):
+	case current.hasRunSinceGivenUp(found): // the operator declared the disk lost, yet its label changed afterwards
 		return errDiverged
 	}
 	return nil
@@ -157,8 +158,9 @@ func (s state) checkSameHistory(disk *Disk) error {
 		return errDiverged
 	}
 
-	// The comparisons above can miss a separate run if "ozone admin disk recover" was used on only one of the two
-	// sides. Recovery is the time of the last use of that command.
+	// "ozone admin disk recover" continues a store without its missing disks, and begins a new sequence of states,
+	// which the field Recovery identifies. The checks above cannot compare states of different sequences. Such a disk
+	// is safe only if it once belonged to this store, and its label has not changed since it left the store.
 	hasLabel := disk.label.Generation > 0
 	if hasLabel && disk.label.Recovery != s.Recovery {
 		return s.checkUnusedSinceLeaving(disk)

@@ -62,6 +62,7 @@ func startsWithZeroedSector(content []byte) bool { return bytes.HasPrefix(conten
 // hasMissedKeyChange is called for a disk whose named key file differs from the store's key. It reports whether the
 // file is certainly outdated, because the key was changed while the disk was absent.
 func hasMissedKeyChange(disk *Disk, allDisks []*Disk, name string) bool {
+	// A file that is merely outdated still has the content that it had when the store last used this disk.
 	if !isKeyFileUntouched(disk, name) {
 		return false // the difference comes from an edit or from damage
 	}
@@ -69,13 +70,16 @@ func hasMissedKeyChange(disk *Disk, allDisks []*Disk, name string) bool {
 	if !disk.label.hasJoinedCluster() {
 		return true
 	}
-	// A machine of a cluster can start with any one disk. It may have run with this disk alone and got a new key then,
-	// unknown to the other disks. So we need proof that this disk has the older key.
+	// A machine of a cluster can start with any one disk. It may have got a new key while it ran on this disk alone, in
+	// which case the other disks are the outdated ones. So require evidence of the opposite: another disk once shared
+	// this disk's key, and has since moved on from it.
 	return hasFormerPeerChangedKey(disk, allDisks, name)
 }
 
-// hasFormerPeerChangedKey reports whether a disk that was in use together with the given disk now has different content
-// in the named key file. Disks that are in use together have the same keys, so the peer's content must be the newer.
+// hasFormerPeerChangedKey reports whether the named key file has changed on any of the disk's peers, the disks with
+// which it was last in use. At that time they all had the same key, so any difference on a peer has arisen later.
+//
+// Only checksums are compared, so a peer's file that was damaged or removed counts as changed too.
 func hasFormerPeerChangedKey(disk *Disk, allDisks []*Disk, name string) bool {
 	// The label describes the store as it was when this disk was last in use.
 	peerIDs := disk.label.InUse
@@ -93,7 +97,9 @@ func hasFormerPeerChangedKey(disk *Disk, allDisks []*Disk, name string) bool {
 // chooseKey decides which content of the named key file is right, given the copies on the disks. newestSum is the
 // checksum of the current key, the one with which the store last ran.
 //
-// hasCandidate reports whether any copy could be right. It is also true with the error for conflicting copies.
+// hasCandidate reports whether any copy could be right, and so tells two kinds of error apart. If it is true, copies
+// conflict, and the operator must choose. If it is false, the key is lost here, but a machine of a cluster can still
+// get the key from the other machines.
 func chooseKey(name, newestSum string, disks []*Disk) (key []byte, hasCandidate bool, err error) {
 	copies := classifyKeyCopies(name, newestSum, disks)
 	switch {
@@ -106,6 +112,7 @@ func chooseKey(name, newestSum string, disks []*Disk) (key []byte, hasCandidate 
 		key, err = copies.chooseReplacement()
 		return key, true, err
 	case len(copies.unusable) > 0:
+		// The only copies left are known to be wrong: they have missed a key change, or begin with a zeroed sector.
 		return nil, false, ozerr.New(ozerr.InvalidRequest, "every copy of a key is damaged or outdated: %s. Mount a "+
 			"disk that has the key, or replace these files with your copy of the key; then start again",
 			copies.paths(copies.unusable))
@@ -118,7 +125,8 @@ func chooseKey(name, newestSum string, disks []*Disk) (key []byte, hasCandidate 
 //
 // It chooses among c.unrecognised, the disks whose file has content unknown to the store. There must be at least one.
 func (c keyCopies) chooseReplacement() ([]byte, error) {
-	// Unknown content comes from an edit or from damage. Prefer the edited files.
+	// Unknown content comes from an edit or from damage. Prefer the files that look edited: those that hold a
+	// well-formed key, or have the same content on two disks.
 	candidates := c.editedByOperator(nil /* no old key is left to compare with */)
 	if len(candidates) == 0 {
 		// All files look damaged. Use them anyway, so that the server that needs the key says what is wrong with it.
@@ -133,9 +141,10 @@ func (c keyCopies) chooseReplacement() ([]byte, error) {
 	return newKey, nil
 }
 
-// checkNoPartialChange returns an error if an operator has changed or removed the current key on only some disks.
-func (c keyCopies) checkNoPartialChange(current []byte) error {
-	if changed := c.editedByOperator(current); len(changed) > 0 {
+// checkNoPartialChange returns an error if an operator has changed or removed a key file on only some disks. It is
+// called only if at least one disk, listed in c.current, still has currentKey. So any change that it finds is partial.
+func (c keyCopies) checkNoPartialChange(currentKey []byte) error {
+	if changed := c.editedByOperator(currentKey); len(changed) > 0 {
 		return ozerr.New(ozerr.InvalidRequest, "a key is new in %s, but still the old one in %s. Nothing was changed. "+
 			"Copy the file that you want over the others, then start again", c.paths(changed), c.paths(c.current))
 	}

@@ -87,11 +87,13 @@ func (s *Set) draftFirstLabels(disks []*Disk) {
 	first := state{Store: chooseStoreID(disks), Cluster: existingClusterID(disks)}
 	for _, disk := range disks {
 		// The states of a store are numbered, and no number may be used twice. An interrupted attempt to create the
-		// store may have reserved a number in the disk's old label, so keep that reservation.
+		// store may have reserved a number in the disk's old label, so this run must continue above that number.
 		oldLabel := disk.label
 		s.consensus.noteReserved(oldLabel)
 
 		id := newID()
+		// The new label keeps the reservation for later runs. Of the state, it needs only the store's id for now: the
+		// commit fills in the rest.
 		disk.label = label{Disk: id, Reserved: oldLabel.Reserved, state: state{Store: first.Store}}
 		first.Members = append(first.Members, s.refreshedMember(disk, Member{ID: id}))
 	}
@@ -208,10 +210,10 @@ func checkOnlyOM(dir string) error {
 	return err
 }
 
-// firstBase writes the initial base of a journal, before any label says which disks hold the journal.
-type firstBase struct{ Journal }
+// initialBaseWriter writes the initial base of a journal, before any label says which disks hold the journal.
+type initialBaseWriter struct{ Journal }
 
-func (b firstBase) AddBasePart(index uint64, n int, part []byte, last bool) error {
+func (b initialBaseWriter) AddBasePart(index uint64, n int, part []byte, last bool) error {
 	return b.set.addBasePart(b.ctx, index, n, part, last)
 }
 
@@ -241,12 +243,15 @@ func (s *Set) importSnapshot(ctx context.Context, journalDisks []*Disk, omDir st
 	for _, disk := range journalDisks {
 		s.journal.upToDate[disk] = true
 	}
-	baseWriter := firstBase{s.Journal(ctx)}
+	// The ordinary Journal relies on the disks' labels to say which disks hold it. There are no labels yet, so use a
+	// writer that does without them.
+	baseWriter := initialBaseWriter{s.Journal(ctx)}
 	if err := raftnode.MoveToJournal(ctx, omDir, baseWriter); err != nil {
 		return err
 	}
 
-	// Begin the first log file right after the base. No disk has that file yet, so none is up to date any more.
+	// The log continues right after the snapshot, in a file that exists only in memory so far. Mark all disks as out of
+	// date, so that the caller's commit, which first updates such disks, creates the file on each of them.
 	s.journal.lastIndex = s.journal.base()
 	s.journal.tail = logName(s.journal.lastIndex + 1)
 	clear(s.journal.upToDate)

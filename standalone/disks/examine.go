@@ -89,7 +89,8 @@ func (c *contents) isHarmlessEntry(name string) bool {
 	case NewFile:
 		return c.markedNew // only an empty file of that name is the operator's marker
 	}
-	// A server that was running when its disk was unmounted may have recreated its directory below the mount point.
+	// A server that was running when its disk was unmounted may have recreated its directory below the mount point. So
+	// these names alone do not indicate data. A real datanode is detected separately, by its id (see blank).
 	isDatanodeDir := name == firstDatanodeDir
 	isOMTablesDir := strings.HasPrefix(name, TablesPrefix)
 	return isDatanodeDir || isOMTablesDir
@@ -127,7 +128,7 @@ func (c *contents) checkNames() error {
 func (d *Disk) examine(opts *Options) (err error) {
 	// Later changes of the folder are detected by comparison with this stat. Take it first, so that none is missed.
 	d.rememberFolderStat()
-	defer func() { d.finishExamination(err) }()
+	defer func() { d.finishExamination(err) }() // marks d as examined, and as failed if err is set
 
 	if err := dataformat.CheckDir(d.Path); err != nil {
 		return err
@@ -144,8 +145,10 @@ func (d *Disk) examine(opts *Options) (err error) {
 	d.mount, d.device = mountOf(d.resolved)
 	d.mountErr = CheckMounted(d.Path, opts.Fstab) // matters only if the folder is empty
 
+	// Load the label, the key files and the datanode's ids, as far as they exist. Even a folder without a store may
+	// have key files. But such a folder may be the wrong one, so not even a lock file is written to it.
 	if !hasStoreData {
-		return d.read() // the folder may be the wrong one, so not even a lock file is written to it
+		return d.read()
 	}
 	return d.lockAndRead()
 }

@@ -85,14 +85,16 @@ func (s *Set) searchPatterns() []string {
 // disk id, of the disks that meet two conditions: the disk came from "ozone admin disk add", and its store has also
 // used a folder that is on this server's command line.
 //
-// The pattern is the Path of a temporary Disk, which lets the caller give up a search that hangs.
+// The pattern is passed as the Path of a placeholder Disk. A search can hang on a dead mount, so the caller runs it
+// like any operation on a Disk: in the background, with a timeout.
 func (s *Set) findLabels(pattern *Disk) (map[string]string, error) {
 	paths := map[string]string{}
 	isOnCommandLine := func(m Member) bool { return slices.Contains(s.opts.Paths, m.Path) }
+	const labelFileSize = 2 * labelBytes // the file holds two copies of the label
 	dirs, globErr := filepath.Glob(pattern.Path)
 	for _, dir := range dirs {
 		path := filepath.Join(dir, labelFile)
-		if info, err := os.Stat(path); err != nil || info.Size() != 2*labelBytes {
+		if info, err := os.Stat(path); err != nil || info.Size() != labelFileSize {
 			continue // no label, or an unrelated file with that name
 		}
 		content, _ := sectors.ReadFile(path) // an unreadable label does not parse

@@ -25,12 +25,15 @@ func (s *Set) findNearby(ctx context.Context) (found []string) {
 	return slices.Compact(found)
 }
 
-// storesAround returns the folders with a store at or near one of the locations that findNearby searches. The error is
-// always nil, and exists for the sake of probePaths.
+// storesAround looks for existing stores at or near location.Path, and returns their folders. The path is either an
+// empty folder from the command line, or a default data directory.
+//
+// The signature is that of a disk operation, so that the search can run with a timeout. location only carries the path,
+// and the error is always nil.
 func (s *Set) storesAround(location *Disk) ([]string, error) {
 	var candidates []string
 	if isOnCommandLine := slices.Contains(s.opts.Paths, location.Path); isOnCommandLine {
-		// The caller knows that this folder itself is empty, but the operator may have meant one close to it.
+		// The operator has named an empty folder, but may have meant one close to it.
 		candidates = foldersAround(location.Path)
 	} else {
 		// This is where a packaged server keeps its data by default, so only the exact path is of interest.
@@ -69,11 +72,13 @@ func hasStore(dir string) bool {
 	return !folder.blank()
 }
 
-// checkNoneNearby refuses to create an empty store if the command line seems to have missed an existing one.
+// checkNoneNearby refuses to create an empty store if the command line seems to have missed an existing one. There are
+// two signs of that: a store close to the named folders, or a record that this service has run on other folders.
 func (s *Set) checkNoneNearby(ctx context.Context) error {
 	found := s.findNearby(ctx)
 	if len(found) == 0 {
-		return cmp.Or(ctx.Err(), s.checkNotForgotten())
+		// A cancelled search finds nothing either, and must not pass for an all-clear.
+		return cmp.Or(ctx.Err(), s.checkNoEarlierRunElsewhere())
 	}
 	return ozerr.New(ozerr.InvalidRequest, "there is a store in %s, but the command line names only folders without "+
 		"one. Nothing was changed. To keep its objects, name exactly its folders. To begin an empty store beside it, "+
@@ -96,8 +101,8 @@ func (s *Set) forgottenFolders() []string {
 	return s.opts.FormerFolders
 }
 
-// checkNotForgotten refuses to create an empty store if the service has run on other folders.
-func (s *Set) checkNotForgotten() error {
+// checkNoEarlierRunElsewhere refuses to create an empty store if the service has run on other folders.
+func (s *Set) checkNoEarlierRunElsewhere() error {
 	former := s.forgottenFolders()
 	if len(former) == 0 {
 		return nil

@@ -96,8 +96,10 @@ func (f identityFacts) mixedFolderRows() []identityRow {
 func (f identityFacts) unsafeCopyRows() []identityRow {
 	return []identityRow{
 		{
+			// One folder looks like a copy, because its original may still be at its old path. Another folder is where
+			// it has always been, and so belongs to the original store.
 			name:    "store-and-copy",
-			applies: f.originalMayExist() && f.hasUnmovedDisk, // some folders look copied, and others do not
+			applies: f.originalMayExist() && f.hasUnmovedDisk,
 			refusal: "the command line mixes the folders of a store with " +
 				"those of its copy. Nothing was changed. Name the folders of only one of the two. Only if the named " +
 				"folders replace their counterparts for good, first unmount or rename " +
@@ -112,6 +114,7 @@ func (f identityFacts) unsafeCopyRows() []identityRow {
 				"its old folders instead",
 		},
 		{
+			// What looks moved may be a copy, and the disks that are not on the command line may be the original's.
 			name:    "unnamed-disks",
 			applies: f.moved != "" && f.unnamedDisks != "",
 			refusal: f.moved + ", and its store also has disks that the command line does not name: " +
@@ -130,8 +133,9 @@ func (f identityFacts) mayShareMetadataDirWithOriginal() bool {
 	if f.originalMayExist() {
 		return true
 	}
-	// A copy can find its original only at its first start. Afterwards, just a marker file says that it is a copy. Any
-	// metadata in a folder that the copy has not used before may then be the original's.
+	// The check above looks for the original at the paths recorded on the disks. A copy overwrites those paths at its
+	// first start, and leaves a marker file instead. If such a copy is later given a different --metadata-dir, the
+	// metadata in there may be the original's.
 	return f.isMarkedAsCopy && f.isNewMetadataDir
 }
 
@@ -140,6 +144,7 @@ func (f identityFacts) mayShareMetadataDirWithOriginal() bool {
 func (f identityFacts) splitHistoryRows() []identityRow {
 	return []identityRow{
 		{
+			// The culprit is known: another server has provably written to this disk.
 			name:    "diverged",
 			applies: f.divergedDisk != "",
 			refusal: f.divergedDisk + ": " + errDiverged.Error() + ". Nothing was changed. Start " +
@@ -147,6 +152,7 @@ func (f identityFacts) splitHistoryRows() []identityRow {
 				"need none of their data",
 		},
 		{
+			// Two groups of disks disagree about the store's past, and it is unknown which group is right.
 			name:    "two-times",
 			applies: f.twoHistories != "",
 			refusal: f.twoHistories + " are from different times or copies of the store. " +

@@ -29,10 +29,11 @@ func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, unexaminedPa
 		return facts // the remaining facts concern only an existing store on several disks
 	}
 
-	// The histories of the disks are judged by majority, which has to wait until all disks have been opened. A store
-	// that has moved opens no further disks, because it distrusts the paths on its list.
-	hasMoved := facts.moved != ""
-	if len(unexaminedPaths) == 0 || hasMoved {
+	// Check whether some disks come from a snapshot or a clone of the store. That is judged by majority, so it has to
+	// wait until no more disks will be opened.
+	mayOpenListedPaths := facts.moved == "" // what looks moved may be a copy, which lists its original's disks
+	willOpenMoreDisks := len(unexaminedPaths) > 0 && mayOpenListedPaths
+	if !willOpenMoreDisks {
 		s.gatherHistoryFacts(&facts, labelled)
 	}
 	facts.singleFolderStore = s.findSingleFolderStore() // such a folder does not belong among labelled disks
@@ -43,22 +44,26 @@ func (s *Set) gatherIdentity(ctx context.Context, labelled []*Disk, unexaminedPa
 // gatherMoveFacts adds to facts whether any of the disks has moved to a new path, and whether any has stayed. Both can
 // be true if the command line mixes folders of a store with folders of its copy.
 func (s *Set) gatherMoveFacts(facts *identityFacts, labelled []*Disk) {
+	// Each disk has a label file with a state of the store, which includes the paths of all disks.
+	newestState := s.consensus.state
 	for _, disk := range labelled {
-		if oldPath := s.movedFrom(disk, s.consensus.state); oldPath != "" {
+		if oldPath := s.movedFrom(disk, newestState); oldPath != "" {
 			facts.moved = disk.Path + " was at " + oldPath + " before"
 			break // one example is enough
 		}
 	}
 
-	// The newest state, used above, may have been written by the copy, and then makes the original's disks look moved.
-	// So to find a disk that has stayed, ask the state in that disk's own label.
+	// Whether a disk has stayed is judged by its own label. Suppose that /a and /b were copied to /x and /y, the copy
+	// has run, and the command line now names /a and /y. The newest state, from /y, claims that /a was at /x.
 	hasStayed := func(disk *Disk) bool { return s.movedFrom(disk, disk.label.state) == "" }
 	facts.hasUnmovedDisk = slices.ContainsFunc(labelled, hasStayed)
 }
 
-// gatherCopyFacts looks at the store's old paths, to tell a copied store from a moved one, and adds the findings to
-// facts. facts.moved must be filled in already. unexaminedPaths are the recorded paths of the store's disks that the
-// command line does not name.
+// gatherCopyFacts adds to facts the evidence that tells a copied store from a moved one. facts.moved must be filled in
+// already.
+//
+// It looks at the former paths of the folders on the command line, and at unexaminedPaths, where the store has recorded
+// further disks. Disks of the store that the command line should have named go into facts.unnamedDisks.
 func (s *Set) gatherCopyFacts(ctx context.Context, facts *identityFacts, labelled []*Disk, unexaminedPaths []string) {
 	atFormerPaths := s.classifyPaths(ctx, s.formerPaths(labelled))
 	facts.originals = atFormerPaths.duplicates // a disk that is still at its former path too was copied from there
@@ -73,10 +78,11 @@ func (s *Set) gatherCopyFacts(ctx context.Context, facts *identityFacts, labelle
 	}
 }
 
-// gatherMetadataDirFacts adds the facts that keep a copy of a store from using the same --metadata-dir as its original.
-// TablesDir is the value of that option.
+// gatherMetadataDirFacts records in facts whether --metadata-dir has changed, whether the store is a known copy, and
+// whether a possible copy would find metadata in that directory. From these facts, identityFacts.decide later concludes
+// whether a copy is about to use the metadata of its original.
 func (s *Set) gatherMetadataDirFacts(ctx context.Context, facts *identityFacts, labelled []*Disk) {
-	dir := s.opts.TablesDir
+	dir := s.opts.TablesDir // the value of --metadata-dir
 	dirOfLastRun := s.consensus.state.TablesDir
 	facts.isNewMetadataDir = dir != dirOfLastRun
 	facts.isMarkedAsCopy = slices.ContainsFunc(labelled, func(disk *Disk) bool { return disk.isCopy })
@@ -113,6 +119,7 @@ func describeDuplicateDisk(folders []*Disk) string {
 
 // describeMixedMachines names two folders that belong to different machines of one cluster, or returns "".
 func describeMixedMachines(folders []*Disk) string {
+	// Only the disks of a cluster have a Role in their label. It names the cluster and the machine's host.
 	inCluster := slices.DeleteFunc(slices.Clone(folders), func(disk *Disk) bool { return disk.label.Role == nil })
 	if len(inCluster) == 0 {
 		return ""
@@ -120,11 +127,11 @@ func describeMixedMachines(folders []*Disk) string {
 
 	first := inCluster[0] // if the machines are mixed, some disk differs from this one
 	for _, disk := range inCluster[1:] {
-		// In a cluster, the disks of each machine form a set with its own Store id. Within a set, a different host name
-		// only means that a disk was absent when the machine was renamed.
-		if disk.label.Store == first.label.Store {
+		// In a cluster, each machine has its own Store id. Unlike the host name, that id survives renaming the machine.
+		if isSameMachine := disk.label.Store == first.label.Store; isSameMachine {
 			continue
 		}
+		// The message makes sense only for two hosts of one cluster. describeMixedStores reports any other mixture.
 		isSameCluster := disk.label.Role.Cluster == first.label.Role.Cluster
 		if isSameCluster && disk.label.Role.Host != first.label.Role.Host {
 			return fmt.Sprintf("%s is a disk of %s, but %s is a disk of %s",
@@ -141,13 +148,14 @@ func describeMixedStores(folders []*Disk) string {
 	byCluster := map[string][]string{}
 	// Two ids can show the difference: that of the store in a label, and that of the cluster in a datanode's files.
 	for _, d := range folders {
-		if d.label.Generation > 0 {
+		if hasLabel := d.label.Generation > 0; hasLabel {
 			byStore[d.label.Store] = append(byStore[d.label.Store], d.Path)
 		}
 		if d.cluster != "" {
 			byCluster[d.cluster] = append(byCluster[d.cluster], d.Path)
 		}
 	}
+	// A difference in either id is enough. The order only decides which folders the message names.
 	for _, groups := range []map[string][]string{byCluster, byStore} {
 		all := slices.SortedFunc(maps.Values(groups), func(a, b []string) int { return len(a) - len(b) })
 		if len(all) > 1 {
@@ -187,9 +195,11 @@ func (s *Set) formerPaths(labelled []*Disk) []string {
 	return slices.Compact(paths)
 }
 
-// formerPathsInLabels returns the paths from which the server's folders were moved or copied, according to any of the
-// labels. Each label records the paths of all disks. All labels are consulted, because some may have been rewritten by
-// a copy of the store, and no longer have the paths of the original.
+// formerPathsInLabels returns the paths from which the server's folders were moved or copied. labels are the files, one
+// on each disk, that record the paths of all disks of the store.
+//
+// The labels may disagree, so all are consulted. For example, once a copy of /a and /b has run at /x and /y, its labels
+// list only /x and /y. If the server is then given /a and /y, only the label on /a shows that /y came from /b.
 func (s *Set) formerPathsInLabels(labels []label) (paths []string) {
 	for _, folder := range s.usableFolders() {
 		for _, recorded := range labels {

@@ -68,8 +68,10 @@ func Survey(ctx context.Context, opts Options) (Findings, error) {
 	return found, ctx.Err()
 }
 
-// findings summarises what this machine's disks contain, for the other machines of the cluster. labelled are the disks
-// with a label, the file in which an earlier run has recorded the machine's disks and its role.
+// findings summarises what this machine's disks contain. The machines of a cluster exchange these summaries at startup,
+// to decide which of them are new and whether their data belongs together.
+//
+// labelled are the disks that have a label file from an earlier run.
 func (s *Set) findings(labelled []*Disk) Findings {
 	disks := s.usableFolders()
 
@@ -81,7 +83,7 @@ func (s *Set) findings(labelled []*Disk) Findings {
 	withData := slices.DeleteFunc(slices.Clone(disks), (*Disk).blank)
 	found.WithData = pathsOf(withData)
 	found.Cluster = cmp.Or(recorded.Cluster, existingClusterID(withData))
-	found.RunsAlone = s.findSingleFolderStore()
+	found.RunsAlone = s.findSingleFolderStore()                             // a folder that is a store by itself
 	found.SSEKey, _, _ = chooseKey(SSEKey, recorded.Keys[SSEKey], withData) // Open deals with a damaged key
 
 	// Two signs that an empty machine is really new, and has not just failed to mount its disks: the operator has said
@@ -161,7 +163,9 @@ func CheckNotInCluster(dir string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if l, _ := parseLabel(file); l.Role != nil {
+	// A machine records its Role in the label when it joins a cluster. A missing or damaged label parses as empty.
+	found, _ := parseLabel(file)
+	if found.Role != nil {
 		return errInCluster(dir)
 	}
 	return nil

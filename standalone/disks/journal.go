@@ -31,9 +31,9 @@ func (s *Set) Journal(ctx context.Context) Journal { return Journal{s, ctx} }
 // retryPause is the time between two attempts to write the journal while too few disks work.
 const retryPause = 500 * time.Millisecond
 
-// entriesOfAStart is how many entries a new om may write into the ballast of a full disk. It serves no reads without
+// startupEntries is how many entries a new om may write into the ballast of a full disk. It serves no reads without
 // its first entries. Later entries wait for space.
-const entriesOfAStart = 64
+const startupEntries = 64
 
 // withSyncedCopies runs f with the journal locked, at a time when all its copies on the disks are up to date. So f sees
 // only durable entries. If the result is nil, whatever f has written is durable too.
@@ -111,14 +111,14 @@ func (s *Set) onCopies(ctx context.Context, copies []*Disk, f func(*Disk) error)
 // Bounds returns the index of the journal's base (its newest snapshot), and the index of its last entry. It first waits
 // until all copies are in sync, so that om never builds on an entry that could still be lost.
 //
-// om calls Bounds once, when it starts, so the call also tells the journal that a new om has started.
+// Bounds has a side effect: it allows the next few entries to use the disks' emergency reserve of space. om calls
+// Bounds once, when it starts, and must then append those entries before it can serve even reads.
 func (j Journal) Bounds() (base, last uint64, err error) {
 	err = j.withSyncedCopies(func(files *journal) error {
 		base = files.base()
 		last = files.lastIndex
-		// A new om must append a few entries before it can serve even reads. On a full disk, the entries up to this
-		// index may use the emergency reserve.
-		files.lastStartupIndex = last + entriesOfAStart
+		// Entries up to this index may use the reserve, so that om can start on full disks.
+		files.lastStartupIndex = last + startupEntries
 		return nil
 	})
 	return base, last, err
@@ -174,7 +174,7 @@ func (s *Set) appendToCopies(ctx context.Context, lastIndex uint64, record []byt
 	mayUseReserve := lastIndex <= files.lastStartupIndex
 
 	copies := s.copies()
-	timers := s.beginAppends(copies) // the times reveal a disk that is much slower than the others
+	timers := s.startAppendTimers(copies) // the times reveal a disk that is much slower than the others
 	s.onCopies(ctx, copies, func(disk *Disk) error {
 		err := disk.appendOrFail(name, encoded, offset, mayUseReserve)
 		timers[disk].End(len(encoded), err == nil)

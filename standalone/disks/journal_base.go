@@ -50,8 +50,9 @@ func (s *Set) addBasePart(ctx context.Context, index uint64, n int, part []byte,
 	return nil
 }
 
-// prepareForBase checks that a new base (a snapshot of om's tables) at index can be written: it must be newer than the
-// current base, and fit on the disks.
+// prepareForBase readies the journal for a new base, a snapshot of om's tables as of the log entry at index. It fails
+// if the base would not be newer than the current one, or would not fit on the disks. In the latter case, it also
+// begins to free space for om's next attempt.
 func (s *Set) prepareForBase(index uint64) error {
 	if current := s.journal.base(); index <= current {
 		return fmt.Errorf("there is a base at entry %d already", current)
@@ -61,7 +62,8 @@ func (s *Set) prepareForBase(index uint64) error {
 		return nil
 	}
 
-	// The base before the current one is only a fallback. Give it up, so that om's next attempt may find space.
+	// The base before the current one is only a fallback, so give it up. Its files are deleted in the background, which
+	// is too late for this attempt.
 	s.journal.dropFallbackBase()
 	s.deleteObsoleteFiles(s.copies())
 	return errNoSpaceForBase
@@ -75,7 +77,8 @@ func (s *Set) discardUnneededFiles() {
 }
 
 // finishBase cleans up after a new base, a snapshot of om's tables as of the log entry at index, has been written in
-// full. It clears the requests that this base fulfils, and deletes the files that it supersedes.
+// full. The journal asks om for a base when it is damaged, or when its log has grown long. finishBase resets both
+// triggers, and deletes the files that the base supersedes.
 func (s *Set) finishBase(index uint64) {
 	// The previous base and its log are normally kept as a fallback. They are given up if they are damaged, or if the
 	// next base will need their space.
@@ -90,7 +93,7 @@ func (s *Set) finishBase(index uint64) {
 		s.damagedAt.Store(0)
 	}
 
-	s.journal.logBytesAtRequest = 0 // no request for a base is outstanding any more
+	s.journal.logBytesAtRequest = 0 // the log's growth is measured from zero again
 	s.discardUnneededFiles()
 }
 

@@ -171,7 +171,8 @@ func (s *Set) copyFinishedFiles(ctx context.Context, target *Disk) error {
 // copyTail writes the newest log file, the tail, from memory to disks that have all other files of the journal. Each
 // disk on which the write succeeds is marked as up to date. The caller holds s.writing.
 func (s *Set) copyTail(ctx context.Context, disks []*Disk) {
-	// A write that hangs outlives the lock, so it must not refer to s.journal.
+	// collectFromAll stops waiting for a disk that hangs, but cannot cancel the write. That write may resume after the
+	// caller has released s.writing, so give it copies of the data rather than access to s.journal.
 	name := s.journal.tail
 	content := padded(s.journal.tailContent) // a copy, filled with zeros to the full size of a log file
 	write := func(disk *Disk) (struct{}, error) { return struct{}{}, disk.storeTail(name, content) }
@@ -179,6 +180,7 @@ func (s *Set) copyTail(ctx context.Context, disks []*Disk) {
 	for _, result := range collectFromAll(ctx, s.opts.timeouts, disks, write) {
 		s.journal.upToDate[result.Disk] = result.err == nil
 		if result.err == nil {
+			// The disk may still have files that the journal has dropped while the disk was out of date.
 			s.deleteObsoleteFiles([]*Disk{result.Disk})
 		}
 	}

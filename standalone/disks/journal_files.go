@@ -195,8 +195,10 @@ func (j *journal) forgetBrokenBases() {
 	}
 }
 
-// hasAllPartsBefore reports whether the journal has all the numbered files of a snapshot, from part 0 up to the part
-// with the valid file name lastPartName.
+// hasAllPartsBefore reports whether a snapshot is complete, given the name of its last file. A snapshot is stored in
+// files numbered from 0, the parts, and the name of the last part ends in lastPartSuffix.
+//
+// The caller must have checked that lastPartName is a well-formed name of that kind.
 func (j *journal) hasAllPartsBefore(lastPartName string) bool {
 	snapshotIndex, _ := indexOf(lastPartName)
 	for part := 0; ; part++ {

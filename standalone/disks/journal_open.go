@@ -71,7 +71,7 @@ func (s *Set) findJournalFiles(ctx context.Context, copies []*Disk) (sizes map[s
 		}
 		// Either the shorter copy is truncated, or the longer one ends in garbage. If the true size cannot be found,
 		// the file is damaged, which is reported when it is loaded.
-		nextName := names[i+1]
+		nextName := names[i+1] // names contain a log index, so this shows with which entry the file must end
 		if size, ok := s.trueSize(ctx, copies, name, nextName); ok {
 			sizes[name] = size
 		}
@@ -87,10 +87,13 @@ func (s *Set) trueSize(ctx context.Context, copies []*Disk, name, nextName strin
 	return int64(len(intact.content)), intact.complete(name, nextName)
 }
 
-// listCopies returns the largest size that each journal file has in any copy, and the files whose sizes differ.
+// listCopies lists the journal's files on the given disks. sizes has the largest size of each file on any disk, and
+// unequal marks the files whose size differs between disks.
 func (s *Set) listCopies(ctx context.Context, copies []*Disk) (sizes map[string]int64, unequal map[string]bool) {
 	sizes = map[string]int64{}
 	unequal = map[string]bool{}
+	// Any disk may have a file that the others lack, so wait for slow disks too (unhurried). A disk whose listing fails
+	// contributes nothing, and the other copies stand in for it.
 	for _, listing := range each(ctx, s.opts.timeouts, unhurried, copies, (*Disk).listJournal) {
 		for name, size := range listing.value {
 			if _, isOfJournal := indexOf(name); !isOfJournal {

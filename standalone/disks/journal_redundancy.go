@@ -61,12 +61,14 @@ func (s *Set) replaceCopies(ctx context.Context, next state, intact []*Disk) ([]
 func (s *Set) requiredCopies(proposed state) int {
 	// Count the existing copies that are meant to stay, except those on failed disks. A full disk counts as working.
 	stayingIDs := common(proposed.Journal, s.consensus.state.Journal)
-	required := len(s.working(stayingIDs))
+	survivingCopies := len(s.working(stayingIDs))
 
-	// Surplus copies need no replacement.
-	required = min(required, wantedCopies(len(proposed.Members), s.opts.Parity))
+	// Keep that many copies, but no more than a store of this size has when all its disks work.
+	copiesWhenHealthy := wantedCopies(len(proposed.Members), s.opts.Parity)
+	required := min(survivingCopies, copiesWhenHealthy)
 
-	// The journal may have been short of copies already. It must still survive as many further losses as the objects.
+	// The journal may have been short of copies already, so apply a floor: copiesWhenHealthy, less one for each failed
+	// disk. The journal then survives as many further losses as the objects.
 	return max(required, s.fewestCopies(proposed))
 }
 
@@ -74,8 +76,8 @@ func (s *Set) requiredCopies(proposed state) int {
 // layout lists the store's disks. copies are the disks that have the journal already, and the result adds the disks
 // with new copies. The caller holds s.writing, so all writes to the store wait meanwhile.
 func (s *Set) copyToSpares(ctx context.Context, layout state, copies []*Disk, required int) []*Disk {
-	// Try for a second copy even if only one is required. Otherwise a brief stall of the other disks would leave all
-	// metadata on a single disk.
+	// The caller requires one copy less for each disk that does not answer, even if that disk has only stalled briefly.
+	// So required can drop to 1. Try for a second copy anyway, rather than leave all metadata on a single disk.
 	desired := max(required, 2)
 
 	spares := slices.DeleteFunc(s.spares(layout), func(disk *Disk) bool { return !s.journal.fitsOn(disk) })
@@ -96,9 +98,12 @@ func (s *Set) copyToSpares(ctx context.Context, layout state, copies []*Disk, re
 // copyToSpare puts a complete copy of the journal on a spare disk, and reports whether it has succeeded. The caller
 // holds s.writing, so all writes to the store wait meanwhile.
 func (s *Set) copyToSpare(ctx context.Context, target *Disk) bool {
-	s.journal.dropFallbackBase() // shortens the wait, because the journal's older snapshot need not be copied
+	// The journal keeps its previous snapshot as a fallback. Give that up, so that there is less to copy.
+	s.journal.dropFallbackBase()
 
-	// Whatever the disk has left of an earlier copy is not trusted to be up to date, and is erased if that is safe.
+	// Leftovers of an earlier copy are normally erased first. The exception is a copy that a half-finished commit may
+	// have recorded on some disks already. After a crash, the server would expect to find that copy, so it is kept, and
+	// completeCopies adds what it lacks.
 	isSafeToErase := !s.restartMayRelyOn(target)
 	delete(s.journal.upToDate, target)
 	if isSafeToErase {

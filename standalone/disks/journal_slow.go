@@ -24,9 +24,12 @@ func (s *Set) nodesOf(d *Disk) []string {
 	return nil
 }
 
-// beginAppends begins to measure an append on each of the disks, except those that may have to spin up first. The times
-// show whether a disk is far slower than the others. The outlier watch knows a disk by its first datanode.
-func (s *Set) beginAppends(disks []*Disk) map[*Disk]outlier.Call {
+// startAppendTimers starts a timer for an append that the caller is about to make on each of the disks. The times go to
+// s.outliers, which compares them to detect a disk that is far slower than the others.
+//
+// A sleeping disk gets no timer, because spinning up would make it look slow. Nor does a disk without a datanode,
+// because s.outliers identifies a disk by the id of its first datanode.
+func (s *Set) startAppendTimers(disks []*Disk) map[*Disk]outlier.Call {
 	w := s.outliers.Load()
 	calls := map[*Disk]outlier.Call{}
 	for _, d := range disks {
@@ -47,7 +50,8 @@ func (s *Set) isSlow(d *Disk) bool {
 // quick returns the disks that are not slow.
 func (s *Set) quick(disks []*Disk) []*Disk { return slices.DeleteFunc(slices.Clone(disks), s.isSlow) }
 
-// withoutSlow leaves out slow disks, as long as more than keep disks remain.
+// withoutSlow returns the disks without the slow ones. It never reduces their number below keep, so some slow disks may
+// remain.
 func (s *Set) withoutSlow(disks []*Disk, keep int) (kept []*Disk) {
 	surplus := len(disks) - keep
 	for _, d := range disks {
@@ -71,16 +75,17 @@ func (s *Set) quickSpares(now state) []*Disk {
 // journal off a slow disk, that very disk would hold up the appends. So the disk is skipped, provided that enough other
 // disks record the state. The caller holds s.writing.
 func (s *Set) slowDiskToSkip(proposed state) *Disk {
-	journalDisks := s.working(s.consensus.state.Journal)
-	for _, disk := range journalDisks {
+	// Look for a slow disk that has the journal now, but no longer has it in the proposed state.
+	currentJournalDisks := s.working(s.consensus.state.Journal)
+	for _, disk := range currentJournalDisks {
 		if !slices.Contains(proposed.InUse, disk.ID()) {
 			continue // the commit does not write to this disk anyway
 		}
 		keepsJournal := slices.Contains(proposed.Journal, disk.ID())
-		if !s.isSlow(disk) || keepsJournal {
-			continue
-		}
-		if proposed.canCommitWithoutOneDisk() {
+		if s.isSlow(disk) && !keepsJournal {
+			if !proposed.canCommitWithoutOneDisk() {
+				return nil // the commit needs every disk, even this slow one
+			}
 			return disk
 		}
 	}

@@ -62,8 +62,9 @@ type copyJob struct {
 	eraseErr  error            // from erasing an old journal on the target; accessed only on the target's queue
 }
 
-// beginCopy plans the next copy of the journal, and begins to erase any old journal on the chosen disk. It returns nil
-// if no copy is needed or possible now. leavingID is the id of a disk whose copy does not count, or "".
+// beginCopy plans a background copy of the journal to another disk, and begins to erase any old journal there. It
+// returns nil if no copy is needed or possible now. leavingID names a disk that is to give up its copy, which therefore
+// needs a replacement. It is "" if there is no such disk.
 func (s *Set) beginCopy(ctx context.Context, leavingID string) (*copyJob, error) {
 	if err := s.writing.LockContext(ctx); err != nil {
 		return nil, err
@@ -78,8 +79,8 @@ func (s *Set) beginCopy(ctx context.Context, leavingID string) (*copyJob, error)
 	sources := s.withoutSlow(s.copies(), minSources)
 	job := &copyJob{target: target, sources: sources, fileSizes: maps.Clone(s.journal.finishedSizes)}
 
-	// Once the lock is released, replaceCopies may put an urgent copy on the same disk. Queue the erasure now, so that
-	// it cannot run after that copy and destroy it.
+	// Queue the erasure while the lock is still held. Afterwards, a commit that is short of copies may write the
+	// journal to this same disk. A disk works off its queue in order, so the erasure cannot destroy that new copy.
 	target.enqueue(func() { job.eraseErr = target.eraseJournal() })
 	return job, nil
 }
@@ -129,21 +130,22 @@ func (s *Set) prepareNextCopy(leavingID string) (target *Disk) {
 	lacksSpace := false
 	candidates := s.candidatesForCopy(remaining) // empty if the journal has enough copies
 	if len(candidates) > 0 {
-		target = s.chooseCopyTarget(candidates)
+		target = s.prepareCopyTarget(candidates)
 		lacksSpace = target == nil
 	}
 	s.publishJournalSpace(remaining, lacksSpace)
 	return target
 }
 
-// chooseCopyTarget picks the candidate with the most free space to receive a new copy of the journal. It returns nil if
-// not even the essential files fit on that disk. The caller holds s.writing.
-func (s *Set) chooseCopyTarget(candidates []*Disk) *Disk {
+// prepareCopyTarget picks the candidate with the most free space to receive a new copy of the journal, and prepares the
+// journal for that copy. It returns nil if the current snapshot and its log do not fit on that disk. The caller holds
+// s.writing.
+func (s *Set) prepareCopyTarget(candidates []*Disk) *Disk {
 	target := mostFreeSpace(candidates)
 	if !s.journal.fitsOn(target) {
 		return nil
 	}
-	s.journal.shrinkToFit(target)      // gives up the inessential files if necessary
+	s.journal.shrinkToFit(target)      // drops the previous snapshot, a mere fallback, unless that fits too
 	delete(s.journal.upToDate, target) // any earlier copy on the disk is about to be erased
 	return target
 }
@@ -245,12 +247,13 @@ func (s *Set) restoreDeletedFiles(ctx context.Context) {
 	}
 	defer s.writing.Unlock()
 	if s.journal.lastChecked == s.journal.lastIndex {
-		return // nothing was appended since the last check, so let the disks sleep
+		return // a check would wake the disks of an idle store, so it is put off until after the next append
 	}
 	if !s.areCopiesSynced() {
 		return // a repair of the copies is pending anyway
 	}
 
+	// So far, all copies are believed to be in sync. Mark those that lack files as out of sync, and then repair them.
 	if checkedAll := s.markIncompleteCopies(ctx); checkedAll {
 		s.journal.lastChecked = s.journal.lastIndex
 	}

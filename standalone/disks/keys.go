@@ -107,11 +107,11 @@ func (s *Set) keyMayHaveChangedWhileAbsent(disk *Disk, name string) bool {
 	if sumAtLastUse == "" {
 		return false // the disk had no such key that could have been changed
 	}
-	if checksum(disk.keys[name]) != sumAtLastUse {
+	if sumNow := checksum(disk.keys[name]); sumNow != sumAtLastUse {
 		return true
 	}
-	// The file matches the label. But if the server has run on this disk without the other disks, that run may have
-	// recorded a new key, of which the others know nothing.
+	// A match proves nothing if the server has meanwhile run on this disk without the others. Had the operator changed
+	// the key for that run, the server would have updated the checksum in the label too.
 	return s.hasRunSeparately(disk)
 }
 
@@ -240,7 +240,8 @@ func isKeyBackupNeeded(name string, keysInUse, backup []byte) bool {
 	case AdminKey:
 		return false // this key only grants access, so no stored data depends on an old one
 	default:
-		// Stored data may be encrypted with a key that survives only in the backup.
+		// Other keys, such as SecretKey for the users' S3 secrets, may have encrypted stored data. So the backup is
+		// needed if it has a key that keysInUse lacks.
 		areAllStillInUse := keyfile.Keeps(keysInUse, backup)
 		return !areAllStillInUse
 	}

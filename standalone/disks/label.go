@@ -143,12 +143,13 @@ func (s *state) retire(id, successorID string) {
 // newestVersionExpectedOn returns an upper bound for the version of the state that this store has written to a leaving
 // disk. If the disk comes back with a higher version, it has run as a separate store in the meantime.
 func (s *state) newestVersionExpectedOn(leaving *Member) version {
-	if givenUpAt := leaving.Lost; givenUpAt != nil {
-		return *givenUpAt // the store has not written to the disk since the operator gave it up
+	if versionWhenDeclaredLost := leaving.Lost; versionWhenDeclaredLost != nil {
+		return *versionWhenDeclaredLost // the store has not written to the disk since then
 	}
 
-	// On its own, the leaving disk lacks a quorum. It can become a separate store only by "ozone admin disk recover",
-	// which raises the version's major part, Recovery. So the minor part, Generation, needs no limit.
+	// Versions are ordered by Recovery first, and then by Generation. The leaving disk cannot run on its own without
+	// "ozone admin disk recover", which raises Recovery. So any version with the current Recovery comes from this
+	// store, however high its Generation.
 	return version{Recovery: s.Recovery, Generation: math.MaxUint64}
 }
 

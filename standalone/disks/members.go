@@ -215,11 +215,13 @@ func (s *Set) join(ctx context.Context, disk *Disk, replacedID string) error {
 	}
 
 	err := s.updateState(ctx, func(next *state) {
+		// Former lists the disks that have left the store. If the joining disk is among them, it is now back.
 		next.Former = slices.DeleteFunc(next.Former, func(former Former) bool { return former.ID == formerID })
 		if replaced := next.member(replacedID); replaced != nil {
 			next.removeReplaced(*replaced, disk)
 		}
-		next.Members = append(next.Members, s.refreshedMember(disk, joining))
+		withCurrentPath := s.refreshedMember(disk, joining)
+		next.Members = append(next.Members, withCurrentPath)
 	})
 	if err != nil {
 		return err
@@ -277,12 +279,13 @@ func (s *Set) Add(ctx context.Context, path string, force bool) error {
 		if isInUse := existing.ID() != "" && existing.Ended() == nil; isInUse {
 			return nil
 		}
-		// The unused Disk may still hold the folder's lock. end queues the release of that lock. If the release hangs,
-		// the examination below reports the problem.
+		// An earlier attempt to use the folder may still hold its lock file. Close that Disk, and wait until it has
+		// released the lock in the background. If the wait fails, the examination below reports the problem.
 		existing.end(errors.New("it is being examined again"), retryLater)
 		_ = awaitQueuedWork(ctx, s.opts.timeouts, existing)
 	}
 
+	// Read the folder afresh. pause is the delay before a retry, should the disk fail.
 	disk := &Disk{Path: path, fs: s.opts.Files, pause: shortestPause}
 	examine := func(disk *Disk) error { return disk.examine(&s.opts) }
 	if err := s.runWithTimeout(ctx, disk, examine); err != nil {
@@ -300,16 +303,18 @@ func (s *Set) Add(ctx context.Context, path string, force bool) error {
 }
 
 // addExamined does the work of Add once the contents of the disk have been read. A disk that is still a member of the
-// store resumes under its old id. Other disks are passed on to addAsNew, together with force.
+// store resumes under its old id. Any other disk is added as new, in which case force waives the checks that the folder
+// is empty and on a disk of its own.
 func (s *Set) addExamined(ctx context.Context, disk *Disk, force bool) error {
 	err := s.approveReturn(ctx, disk)
 	if errors.Is(err, errDiverged) || errors.Is(err, errClone) { // a new id would not make such data safe
 		return ozerr.New(ozerr.InvalidRequest, "%s cannot be used: %v", disk.Path, err)
 	}
-	if err != nil { // the disk is not a member, but may become one
+	if err != nil { // unless ctx has ended, the disk is blank, foreign or removed; addAsNew checks whether it may join
 		return s.addAsNew(ctx, disk, force)
 	}
 
+	// Once registered, the disk is part of the Set even if preparing it fails. So reconcile in either case.
 	s.register(disk)
 	oldID := disk.label.Disk
 	prepareErr := s.giveKeysAndID(ctx, disk, oldID) // also updates the key files on the disk

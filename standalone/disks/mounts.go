@@ -70,10 +70,10 @@ func checkOnOwnDisk(folder *Disk, inUse []*Disk, members []Member) error {
 	}
 
 	// Sharing a file system with another folder is acceptable only if the whole store does so, as in a test.
-	isOnSameDevice := func(other *Disk) bool { return other.device == folder.device }
-	if slices.ContainsFunc(inUse, isOnSameDevice) {
+	sharesFileSystem := func(other *Disk) bool { return other.device == folder.device }
+	if slices.ContainsFunc(inUse, sharesFileSystem) {
 		isMountedElsewhere := func(member Member) bool { return member.Mount != "" && member.Mount != folder.mount }
-		if slices.ContainsFunc(members, isMountedElsewhere) {
+		if storeSpansFileSystems := slices.ContainsFunc(members, isMountedElsewhere); storeSpansFileSystems {
 			return errNoOwnDisk
 		}
 		return nil
@@ -84,7 +84,7 @@ func checkOnOwnDisk(folder *Disk, inUse []*Disk, members []Member) error {
 
 	// The file system must be mounted at the folder itself, or where the store has had a disk before. Any other file
 	// system may merely contain the mount point of the real disk.
-	isMountPoint := folder.mount == folder.resolved
+	isMountPoint := folder.mount == folder.resolved // resolved is the folder's path without symbolic links
 	isOnKnownMount := slices.ContainsFunc(members, func(member Member) bool { return member.Mount == folder.mount })
 	if isMountPoint || isOnKnownMount {
 		return nil

@@ -30,12 +30,14 @@ func (s *state) stampAsSuccessorOf(previous state) {
 
 // hasForkedFrom reports whether the label found on a disk was written by a clone of the store whose state is s.
 //
-// Each update of a store's state gets the next version number and a random stamp, and both are written to the labels.
-// A store never uses a version twice, even after a crash. So if the label has one of this store's versions with a
-// different stamp, a clone has written the label.
+// Each update of a store's state gets the next version number and a random stamp, and both are written to the labels. A
+// clone counts through the same version numbers, but draws other stamps. So a known version with a different stamp
+// gives the clone away, provided that the store itself never uses a version twice.
 func (s state) hasForkedFrom(found label) bool {
 	if s.hasJoinedCluster() {
-		return false // a machine of a cluster may start with any one of its disks, so it can repeat a version
+		// A machine of a cluster may start with any one of its disks, and then reuse a version that only the others
+		// know.
+		return false
 	}
 	if found.Stamp == "" {
 		return false // earlier releases wrote no stamps
@@ -63,6 +65,7 @@ func (s state) isBehind(found label) bool {
 // An operator may run a clone of the store, for example from snapshots of its disks. If disks of the clone are later
 // mixed with the real ones, the clone's journal could overwrite the real journal, and with it the store's metadata.
 func (s *Set) gatherHistoryFacts(facts *identityFacts, labelled []*Disk) {
+	// First look for a single disk whose label proves that another server has written to it.
 	var memberDisks []*Disk
 	for _, disk := range labelled {
 		err := s.checkLabel(disk.label)
@@ -76,6 +79,8 @@ func (s *Set) gatherHistoryFacts(facts *identityFacts, labelled []*Disk) {
 		memberDisks = append(memberDisks, disk)
 	}
 
+	// Without such proof, the disks may still contradict each other. That endangers only the journal. A machine of a
+	// cluster has none, because Raft replicates its metadata among the machines instead.
 	if hasJournal := !s.consensus.state.hasJoinedCluster(); hasJournal {
 		facts.twoHistories = s.describeConflictingHistories(memberDisks)
 	}
@@ -120,15 +125,17 @@ const (
 	historyCloned                      // either the disk or the state comes from a clone of the store
 )
 
-// compareWithNewestState determines whether a disk's label fits the newest state of the store that any disk has.
+// compareWithNewestState compares a disk's label with the newest state of the store that any disk has. The disk either
+// took part in writing that state (historyAgrees), was known to be away (historyAbsent), or should know the state but
+// does not (historyOutdated). historyCloned means that the disk or the state comes from a clone of the store.
 func (s *Set) compareWithNewestState(disk *Disk) diskHistory {
 	newest := s.consensus.state
 	if newest.hasForkedFrom(disk.label) {
 		return historyCloned
 	}
 
-	// States are numbered by Generation. The server records that number in the field Reserved of the disks in use,
-	// before it writes the state itself. So even after a crash, that field shows whether a disk took part.
+	// A state is written in two rounds: first its number goes into label.Reserved on all disks in use, and then the
+	// state itself follows. A crash can cut the second round short, so the first round is the one to check.
 	if tookPart := disk.label.Reserved >= newest.Generation; tookPart {
 		return historyAgrees
 	}
@@ -144,12 +151,16 @@ func (s *Set) compareWithNewestState(disk *Disk) diskHistory {
 	return historyOutdated
 }
 
-// hasUnissuedGeneration reports whether the label found on a disk has a higher generation number than this store has
-// ever given to a state, even in a failed update. Another server must have written such a label.
+// hasUnissuedGeneration reports whether the label found on a disk is too new to have been written by this store.
+//
+// The store numbers the updates of its disks' labels, including failed updates, with a counter called the generation.
+// If the store has counted to 7 and the label says 9, another server must have written the label.
 func (s *Set) hasUnissuedGeneration(found label) bool {
 	current := s.consensus.state
 	if current.hasJoinedCluster() {
-		return false // a machine of a cluster may start with any one disk, so it may not know all its own numbers
+		// A machine of a cluster needs only one disk to start. It may itself have counted to 9 on this disk, and later
+		// have restarted from another disk that still says 7.
+		return false
 	}
 	isComparable := found.Recovery == current.Recovery // each recovery of the store begins a new sequence of states
 	return isComparable && found.Generation > s.consensus.highestGeneration

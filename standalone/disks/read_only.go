@@ -23,16 +23,17 @@ func (s *Set) IsStillReadOnly(ctx context.Context, disk *Disk) bool {
 // probeReadOnly tries to open a file on the disk for writing. It reports whether that is refused, within the timeouts,
 // because the file system is read-only.
 func probeReadOnly(ctx context.Context, disk *Disk, timeouts diskTimeouts) bool {
+	// Go through disk.Files, which refuses access if another disk has since been mounted at the same path.
 	openForWriting := func(*Disk) (struct{}, error) {
-		file, err := disk.Files().OpenWrite(filepath.Join(disk.Path, labelFile)) // fails if the disk was swapped
+		file, err := disk.Files().OpenWrite(filepath.Join(disk.Path, labelFile))
 		if err != nil {
 			return struct{}{}, err
 		}
 		return struct{}{}, file.Close()
 	}
 
-	// Earlier calls may be stuck in the disk's own queue. So probePaths runs this call on a temporary Disk, which
-	// serves only to enforce the timeout.
+	// Each Disk runs its calls one at a time, and this disk may be stuck in an earlier call. probePaths gets around
+	// that with a fresh placeholder Disk. The callback ignores the placeholder, which only provides the timeout.
 	results := probePaths(ctx, timeouts, []string{disk.Path}, openForWriting)
 	return errors.Is(results[0].err, syscall.EROFS)
 }
@@ -40,12 +41,14 @@ func probeReadOnly(ctx context.Context, disk *Disk, timeouts diskTimeouts) bool 
 // briefProbeTimeout is enough for a call that the kernel can answer without accessing the disk.
 const briefProbeTimeout = noticeable
 
-// FoundReadOnly returns the folders that were taken out of use because they are read-only. Each maps to the
-// id of its first datanode, or to "". FoundReadOnly does no I/O.
+// FoundReadOnly returns the disks that were taken out of use because their file system is read-only. It does no I/O.
+//
+// Each disk maps to the id of the datanode that was found on it, or to "" if none was found. If a disk holds several
+// datanodes, the id is that of the first.
 func (s *Set) FoundReadOnly() map[*Disk]string {
 	found := map[*Disk]string{}
 	for _, d := range s.all() {
-		if errors.Is(d.Ended(), syscall.EROFS) {
+		if whyOutOfUse := d.Ended(); errors.Is(whyOutOfUse, syscall.EROFS) {
 			found[d] = d.node
 		}
 	}

@@ -55,8 +55,8 @@ func (s *Set) prepareSurvivingDisks(ctx context.Context, labelled []*Disk) ([]*D
 		return nil, err
 	}
 
-	// The operator may be recovering a copy of the store. As at a normal start, note that before any label is
-	// rewritten.
+	// The folders may be a copy of a store, which must never open the disks of its original. Only the old paths in the
+	// labels reveal a copy, and the recovery is about to overwrite them. So record the finding now.
 	if err := s.recordMoveOrCopy(ctx); err != nil {
 		return nil, err
 	}

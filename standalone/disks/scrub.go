@@ -124,7 +124,10 @@ func (s *Set) scrubKeys(ctx context.Context) (repairs []outcome[string]) {
 }
 
 // scrubKeyFile compares the named key file on all disks with the key in use, and repairs the copies that are clearly
-// damaged. It returns one outcome for each differing copy, with an error if that copy was not repaired.
+// damaged.
+//
+// The result has one entry for each differing copy, for the scrub's report. Its value is the file's name. Its err is
+// nil after a repair, and otherwise tells the operator what went wrong or what to do.
 func (s *Set) scrubKeyFile(ctx context.Context, name string, keyInUse []byte) (repairs []outcome[string]) {
 	reads := s.readEverywhere(ctx, name)
 	var differing []outcome[[]byte]
@@ -150,6 +153,8 @@ func (s *Set) scrubKeyFile(ctx context.Context, name string, keyInUse []byte) (r
 		if mostDiffer || isOtherKey(name, read.value, keyInUse) {
 			repair.err = s.saveKeyAndAdvise(ctx, read.Disk, name)
 		} else {
+			// If the old content was readable, replaceKey saves it under another name first, so that no key is ever
+			// lost.
 			wasRead := read.err == nil
 			overwrite := func() error { return s.replaceKey(read.Disk, name, read.value, wasRead) }
 			repair.err = s.Do(ctx, read.Disk, overwrite)
@@ -164,6 +169,7 @@ func (s *Set) scrubKeyFile(ctx context.Context, name string, keyInUse []byte) (r
 func commonContent(reads []outcome[[]byte]) (content []byte, allAgree bool) {
 	content = reads[0].value
 	for _, read := range reads {
+		// Unlike a comparison of the bytes, checksum ignores surrounding white space, such as a final newline.
 		if read.err != nil || checksum(read.value) != checksum(content) {
 			return nil, false
 		}

@@ -184,8 +184,11 @@ func (s *Set) updateStateLocked(ctx context.Context, edit func(*state)) error {
 	}
 }
 
-// finishPendingChange commits the current state, without any edit, until no change is under way any more. A change is
-// under way at startup, after a failed commit, and between the two commits that add or remove a disk.
+// finishPendingChange completes any unfinished update of the store's state, so that a new update can begin.
+//
+// At startup and after a failed commit, the disks may hold different states. Committing the current state again makes
+// them agree. Adding or removing a disk takes two commits, and if the second is still due, draft returns the state for
+// that commit. So the loop ends after at most two successful commits.
 func (s *Set) finishPendingChange(ctx context.Context) error {
 	for !s.consensus.settled() {
 		// An attempt that does not commit leaves the change pending, so the loop repeats it.
@@ -259,9 +262,10 @@ func (s *Set) replaceLostCopies(ctx context.Context, proposed state, disks *comm
 		return err
 	}
 
-	// Leave out the disks that have failed during the copying. If one of them has the journal, the copies may be too
-	// few again, and errNoAnswer makes the commit start over.
+	// Copying takes time, and disks may have failed meanwhile. The commit must not write to those.
 	disks.working = slices.DeleteFunc(disks.working, func(disk *Disk) bool { return disk.Trouble() != nil })
+	// If a failed disk held the journal, the copies may be too few again. Report that disk as unresponsive, to which
+	// the commit reacts by starting over.
 	survivingCopies := common(idsOf(disks.withJournal), idsOf(disks.working))
 	if len(survivingCopies) < len(disks.withJournal) {
 		return errNoAnswer

@@ -121,8 +121,10 @@ func (t *stallTimer) startShortTimeoutOnce() {
 	}
 }
 
-// hasExpired reports whether a disk with a pending call has gone without progress for too long. The long timeout always
-// applies. The short timeout applies once it has been started, but not to a disk that may first have to spin up.
+// hasExpired reports whether to stop waiting for a disk that makes no progress on a call sent to several disks.
+//
+// The long timeout always applies. A caller that can do without some disks also starts the short timeout, as soon as
+// the first disk has succeeded. A sleeping disk is exempt from the short timeout, because it needs time to spin up.
 func (t *stallTimer) hasExpired(disk *Disk, call pendingCall) bool {
 	if disk.pollStalled(t.longStart, t.timeouts.long) {
 		return true
@@ -139,8 +141,8 @@ func (d *Disk) noteAnswer() {
 	d.lastAnswer = time.Now()
 }
 
-// pollStalled reports whether a call that began at waitStart has seen no progress of the disk for at least timeout. A
-// slow disk that keeps working is not stalled, until the wait exceeds diskprogress.LongestWait.
+// pollStalled reports whether a call that began at waitStart has seen no progress of the disk for at least timeout. If
+// there was progress during the wait, pollStalled also publishes its time in d.slowProgress.
 func (d *Disk) pollStalled(waitStart time.Time, timeout time.Duration) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -149,6 +151,8 @@ func (d *Disk) pollStalled(waitStart time.Time, timeout time.Duration) bool {
 	if lastProgress.After(waitStart) {
 		d.slowProgress = lastProgress // tells clients that the disk is merely slow, so that they keep waiting
 	}
+	// Silence is normally the shorter of the two durations. Beyond diskprogress.LongestWait it is the whole wait, so
+	// that a disk that crawls along cannot hold up a call forever.
 	stalledFor := diskprogress.Silence(time.Since(waitStart), time.Since(lastProgress))
 	return stalledFor >= timeout
 }

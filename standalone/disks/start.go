@@ -118,7 +118,8 @@ func examineAll(ctx context.Context, opts Options) (s *Set, labelled []*Disk, er
 	}
 
 	if len(labelled) == 0 {
-		// The store looks new. But it may be an old store of which only added disks survive, so search for those.
+		// No folder has a label, so the store looks new. But it may be an old store of which only disks survive that
+		// were added at run time. Nothing here records their paths, so search the machine's mount points for them.
 		return s, nil, s.checkNoneAdded(ctx)
 	}
 	return s, labelled, nil
@@ -168,13 +169,15 @@ func (s *Set) recordMoveOrCopy(ctx context.Context) error {
 		return nil
 	}
 
-	// Even a store that seems to have moved may be a copy, whose recorded paths lead to the disks of its original.
+	// Even a store that seems to have moved may be a copy, whose recorded paths lead to the disks of its original. This
+	// call edits the store's state, so the next commit makes the restriction permanent.
 	s.stopOpeningRecordedPaths()
 	if !verdict.isCopy() {
 		return nil
 	}
 
-	// Mark the folders of a proven copy with a file that has the paths of the original.
+	// Mark the folders of a proven copy with a file that names the original. Later starts look for this file, for
+	// example to keep the copy out of the original's --metadata-dir.
 	disksWithData := slices.DeleteFunc(s.usableFolders(), (*Disk).blank)
 	return onAll(ctx, s.opts.timeouts, disksWithData, func(disk *Disk) error {
 		content := fmt.Appendln(nil, s.identity.originals)
@@ -270,8 +273,9 @@ func (s *Set) resume(ctx context.Context, labelled []*Disk) error {
 	}
 
 	if s.isInCluster() {
-		// A machine of a cluster has no journal to open. This call commits its role, and is safe to repeat at each
-		// start.
+		// The journal replicates om's metadata across the disks of a single server. A cluster uses Raft among its
+		// machines instead, so there is no journal to open. Just record in the labels that the machine is part of the
+		// cluster, which is safe to repeat at each start.
 		err = s.finishJoiningCluster(ctx)
 	} else {
 		err = s.resumeJournal(ctx)
@@ -301,8 +305,9 @@ func (s *Set) identifyMemberDisks(labelled []*Disk) (memberDisks []*Disk, err er
 // distrustJournalIfRolledBack removes a disk from s.Journal, the list of disks with a complete journal, if the label
 // found on the disk shows that an older image of it was put back.
 func (s *state) distrustJournalIfRolledBack(found label) {
-	// Before s was written, every disk on that list stored the number s.Generation in the field Reserved of its label.
-	// So not even a crash explains a lower number.
+	// A state is written in two rounds. First, each disk in use notes the state's number, Generation, in its label as
+	// Reserved. Only then does any disk get the state itself. Since s exists, all disks in s.Journal have completed the
+	// first round. So a lower number cannot come from a crash, only from a rollback.
 	if found.Reserved < s.Generation {
 		isThisDisk := func(id string) bool { return id == found.Disk }
 		s.Journal = slices.DeleteFunc(slices.Clone(s.Journal), isThisDisk)

@@ -66,7 +66,7 @@ func (s *Set) Status() Status {
 		ToleratedLosses: toleratedLosses,
 		Disks:           s.describeDisks(current),
 		// The operator should add these disks to the command line, so that a start finds them after other disks fail.
-		HardToFind: disksAStartCouldMiss(current.Members, toleratedLosses),
+		HardToFind: hardToFindDisks(current.Members, toleratedLosses),
 	}
 }
 
@@ -95,10 +95,13 @@ func (s *Set) memberInfo(member Member, current state) Info {
 	return Info{Member: member, Journal: slices.Contains(current.Journal, member.ID), Capacity: capacity, Free: free}
 }
 
-// disksAStartCouldMiss returns the added disks that a start may not find after the given number of disk losses.
-// Added disks are not on the command line. A start learns their paths from the label of any other disk. Without
-// a label, it searches only the mount points and the folders directly below them.
-func disksAStartCouldMiss(members []Member, losses int) (paths []string) {
+// hardToFindDisks returns the paths of the disks that a restarting server might not find, if the given number of
+// other disks were lost.
+//
+// Disks from "ozone admin disk add" are not on the command line. Every disk records the paths of all others in its
+// label file, so finding one disk is enough. Failing that, the server searches only the mount points and the folders
+// directly below them.
+func hardToFindDisks(members []Member, losses int) (paths []string) {
 	for _, m := range members {
 		isFoundBySearch := m.Path == m.Mount || filepath.Dir(m.Path) == m.Mount
 		if m.Added && !isFoundBySearch {
@@ -123,13 +126,9 @@ func describeUnused(folder *Disk, reason error, current state) Info {
 	if holdsRemovedDisk || isReadOnly {
 		info.FoundNode = folder.node
 	}
-	if holdsRemovedDisk {
-		return info
-	}
-
-	// Once the operator has unplugged or erased a removed disk, errors at its path are to be expected. Report the path
-	// as vacated, rather than as faulty.
-	if current.wasDiskRemovedAt(folder.Path) {
+	// The operator may have removed a disk from the store, and then unplugged or erased it. Any error at its path, even
+	// a read-only file system, is then to be expected. Report the path as vacated, rather than as faulty.
+	if !holdsRemovedDisk && current.wasDiskRemovedAt(folder.Path) {
 		info.Trouble = errVacated
 	}
 	return info
@@ -175,13 +174,14 @@ func (s *Set) whyMissing(member Member) error {
 
 	// The folder is readable, so tell the operator what it contains.
 	isAdmitted := folder.ID() != "" // the store gives a folder an id when it takes the folder into use
-	holdsRightDisk := folder.labelledAs == member.ID
+	idInLabelFile := folder.labelledAs
+	holdsRightDisk := idInLabelFile == member.ID
 	switch {
 	case holdsRightDisk && !isAdmitted:
 		return errNotAdmittedYet
 	case s.holdsMemberOtherThan(folder, member.ID):
 		return errors.New("the folder has another disk of the store")
-	case isAdmitted: // for example, a replacement that is just joining
+	case isAdmitted: // in use, but not as the missing disk: for example, as a replacement that is just joining
 		return errLabelNotFound
 	}
 	return describeUnrecognised(folder)
@@ -195,7 +195,8 @@ func describeUnrecognised(folder *Disk) error {
 	if hasDatanode := folder.node != ""; !hasDatanode {
 		return cmp.Or(folder.checkEmpty(), errors.New("the folder is empty")) // checkEmpty names any foreign file
 	}
-	// A datanode that has joined a cluster may hold objects. Its disk may be one that the expected disk has replaced.
+	// A datanode that has joined a cluster may hold objects, so warn against erasing it. This is either the expected
+	// disk with a damaged label, or its predecessor, plugged in again.
 	if folder.cluster != "" {
 		return errors.New("the folder has an earlier disk, or its label is damaged; keep it, its data may be needed")
 	}

@@ -58,9 +58,9 @@ func (a *consensus) noteReserved(l label) { a.highestGeneration = max(a.highestG
 // no other change is under way (see settled).
 func (a *consensus) draft() state {
 	next := a.state.clone()
-	// A change of membership takes two commits. The first also needs a quorum of the old disks, which Before lists.
-	// Once that commit has succeeded, the old disks have no more say.
-	if !a.uncommitted {
+	// Adding or removing a disk takes two commits. The first lists the old disks in Before, so that they have to agree
+	// too. The second clears Before, and may be drafted only once the first is safely on the disks.
+	if isCurrentStateCommitted := !a.uncommitted; isCurrentStateCommitted {
 		next.Before = nil
 	}
 	return next
@@ -90,10 +90,11 @@ func (a *consensus) propose(proposed *state) bool {
 		return false
 	}
 
-	// Even a proposal that is never committed may reach some disks. So it uses up a number, and the disks that it
-	// leaves out no longer count as having been in use ever since the last commit.
+	// Even a proposal that is never committed may reach some disks, so its number is used up for good.
 	a.highestGeneration++
 	proposed.Generation = a.highestGeneration
+	// Track which disks have been part of every proposal since the last commit. If exactly half of the voters fail
+	// later, the rest may continue only if they are all among these disks (see winsTie).
 	a.inUseSinceCommit = common(a.inUseSinceCommit, proposed.InUse)
 
 	a.uncommitted = true // no write is acknowledged until the commit
@@ -154,8 +155,9 @@ func (a *consensus) winsTie(voters, present []string) bool {
 		return a.wasLastInUseAlone(voters, present)
 	}
 
-	// The other half could win only with labels that leave this half out. The running server has written no such labels
-	// if it has used all present disks without a break since it last committed the labels.
+	// The server is running, and A is the half that is left. If an update since the last commit has left A out, the
+	// label of B may now say "only B is in use", and B could start alone. So A wins only if it was part of that commit
+	// and of every update attempted since.
 	continuouslyInUse := common(present, a.inUseSinceCommit)
 	return len(continuouslyInUse) == len(present)
 }
@@ -180,8 +182,9 @@ func (s state) canCommitWithoutOneDisk() bool {
 		return false // this would also need a majority of the old voters, which is not checked here
 	}
 
-	// A crash leaves the skipped disk outdated, and the server restarts only if up-to-date disks outnumber outdated
-	// ones. A store of three disks that then lost an up-to-date disk would be stuck at one against one.
+	// The store must be able to restart after a crash and the loss of one disk. A restart needs more disks with the new
+	// state than with the old one. Of three disks, one skipped and one lost would leave one against one. Of four disks,
+	// they leave two against one.
 	const minVoters = 4
 	voters := s.voters()
 	if len(voters) < minVoters {

@@ -36,7 +36,7 @@ func contradiction(own Greeting, reply answer) string {
 	case hasConflictingCredentials(own, other):
 		return fmt.Sprintf("%s and %s have different root credentials: set the same MINIO_ROOT_USER and "+
 			"MINIO_ROOT_PASSWORD on every machine", own.Host, other.Host)
-	case successorOf(own, other) != "":
+	case successorOf(own, other) != "": // the other machine says that this machine's om now runs on another host
 		return fmt.Sprintf("%s was replaced by %s: keep its server off, or empty its folders to add it anew",
 			own.Host, successorOf(own, other))
 	case !shareMasterKeys(own, other):

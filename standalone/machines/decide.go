@@ -102,7 +102,8 @@ func decideAsMember(own Greeting, others answerGroups) (Decision, error) {
 	clusterMembers := append([]Greeting{own}, others.members...)
 	role, err := own.Role.forMachine(own, clusterMembers, others.newcomers)
 	if err != nil {
-		// The new host of an om is unknown. It may just not have started yet, so wait instead of failing.
+		// The only possible error is that no new host was found for an om. That host may just not have started yet, so
+		// wait instead of failing.
 		return Decision{waitsFor: err.Error()}, nil
 	}
 	return Decision{Role: role, Keys: keysOf(others.members)}, nil
@@ -121,11 +122,14 @@ func checkDisksAreOwn(own Greeting) error {
 	return nil
 }
 
-// checkSettingsNotOutvoted refuses to start a cluster member whose settings or data conflict with those of most
-// machines that run an om. If another cluster member agrees with this one, it is unclear who is wrong, so it may start.
+// checkSettingsNotOutvoted refuses to start this machine, a cluster member, if its settings or data conflict with those
+// of most machines that run an om. If any cluster member agrees with this machine, it is unclear who is wrong, so the
+// machine may start.
+//
+// others has the other machines, grouped by how their answers compare with this machine's settings.
 func checkSettingsNotOutvoted(others answerGroups) error {
 	const majorityOfOMs = OMs/2 + 1
-	conflictingOMs := len(others.conflicts) // for a cluster member, groupAnswers keeps no other conflicts
+	conflictingOMs := len(others.conflicts) // conflicts with machines that run no om were filtered out before
 	anyClusterMemberAgrees := len(others.members) > 0
 	if conflictingOMs >= majorityOfOMs && !anyClusterMemberAgrees {
 		return refusal(others.conflicts[0])
@@ -142,7 +146,7 @@ func decideAsNewcomer(own Greeting, clusterMembers []Greeting) (Decision, error)
 			return Decision{waitsFor: differentStores(first, other)}, nil
 		}
 		// This machine may look new only because its disks are not mounted. Suspect that if it has empty folders on the
-		// system disk, while another machine has dedicated disks.
+		// system disk, while another machine has dedicated disks. The operator can overrule this with a marker file.
 		mayLackMounts := other.HasOwnDisks && !own.HasOwnDisks
 		if mayLackMounts && own.isEmptyAndUnmarked() {
 			return Decision{}, refusal(fmt.Sprintf("%s has empty folders on its system disk, unlike %s. Mount all "+
@@ -156,7 +160,8 @@ func decideAsNewcomer(own Greeting, clusterMembers []Greeting) (Decision, error)
 		return Decision{waitsFor: cmp.Or(disputeOverKeys(clusterMembers), first.Host+" is starting")}, nil
 	}
 
-	// If an om has lost its machine, choosing a replacement is up to the cluster members. So offer no candidates.
+	// Finally, take over a cluster member's Role, which lists the hosts that run the oms. If one of those hosts is
+	// gone, forMachine could pick a replacement from a list of candidates. That choice is not up to a new machine.
 	var noCandidates []Greeting
 	role, err := first.Role.forMachine(own, clusterMembers, noCandidates)
 	if err != nil {

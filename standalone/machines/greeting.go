@@ -160,7 +160,8 @@ func (g *Greeter) SetFinishing(finishing bool) {
 	g.Publish(own)
 }
 
-// AwaitFinished returns when no other machine says that it is finishing, or when ctx ends.
+// AwaitFinished waits until the other machines that are shutting down have finished their last requests, for which they
+// may need this machine's servers. Such machines set Finishing in their greeting. The wait also ends with ctx.
 func (g *Greeter) AwaitFinished(ctx context.Context) {
 	isFinishing := func(a answer) bool { return a.Finishing }
 	for slices.ContainsFunc(g.askAll(ctx, *g.own.Load()), isFinishing) {

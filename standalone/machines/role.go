@@ -63,16 +63,19 @@ func (r *Role) Settings(topology Topology) map[string]string {
 	return settings
 }
 
-// forMachine derives this machine's Role from r, which may be outdated or come from another machine. own is this
-// machine's greeting. clusterMembers and newcomers are the greetings of the machines inside and outside the cluster.
+// forMachine returns a copy of r for this machine, with an up-to-date list of the hosts that run the oms. r itself may
+// be outdated or come from another machine, and is not modified.
 //
-// A Role lists the host of each om. If such a host is no longer in the topology, forMachine looks for the om's new
-// host, and fails if it cannot find one.
+// A Greeting is what a machine reports about itself at startup. own is this machine's. clusterMembers and newcomers are
+// those of the machines inside and outside the cluster.
+//
+// If an om's host is no longer on the command line (own.Topology), forMachine looks for the om's new host, and fails if
+// it cannot find one.
 func (r *Role) forMachine(own Greeting, clusterMembers, newcomers []Greeting) (*Role, error) {
 	role := &Role{Cluster: r.Cluster, Host: own.Host, OMs: slices.Clone(r.OMs)}
 
 	// If a host was renamed, or has been replaced already, a cluster member may know the new name.
-	var withoutHost []*OM
+	var withoutHost []*OM // these point into role.OMs, so setting their Host updates the result
 	for i := range role.OMs {
 		om := &role.OMs[i]
 		if own.Topology.Find(om.Host) != nil {
@@ -148,7 +151,8 @@ func successorOf(own, other Greeting) string {
 	omID := own.Role.OMOn(own.Host)
 	reportedHost := other.hostOfOM(omID) // "" if this machine has no om
 
-	// A host outside the topology does not count. It may be an outdated name that the other machine still remembers.
+	// Only a host on this machine's command line (the topology) counts. That rules out "", and any outdated name that
+	// the other machine still remembers.
 	isInTopology := own.Topology.Find(reportedHost) != nil
 	if reportedHost != own.Host && isInTopology {
 		return reportedHost

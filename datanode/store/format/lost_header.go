@@ -44,10 +44,11 @@ func (h FileHeader) NewLog() []byte {
 
 // ReadHeaderCopy reads the backup copy of a log's file header, for when the header itself is lost. The copy is stored
 // in the log's first record. It lacks the container and the shard, which the file's name provides. The error wraps
-// ErrInvalid if the log has no valid copy.
+// ErrInvalid if the log has no valid copy. With any error, the returned header is meaningless.
 func ReadHeaderCopy(f io.ReaderAt) (FileHeader, error) {
 	const firstRecordAt = FileHeaderSize
 	encoded := make([]byte, RecordHeaderSize)
+	// If the file is too short, the rest of encoded stays zero, and ParseRecord decides whether the record is valid.
 	if _, err := f.ReadAt(encoded, firstRecordAt); err != nil && err != io.EOF {
 		return FileHeader{}, err
 	}
@@ -82,9 +83,6 @@ func RecoverSalt(f io.ReaderAt) (uint64, error) {
 
 // solveForSalt returns a salt with which the record header at the given offset has a valid checksum. Salts have 64
 // bits, but the checksum has only 32, so there is always a solution that fits into 32 bits.
-//
-// The checksum is CRC(salt, offset, fields). A CRC is linear, so XORing it with CRC(0, offset, fields) cancels out the
-// offset and the fields. What remains is the salt, scrambled by one reversible CRC step for each bit of the input.
 func solveForSalt(header []byte, offset int64) uint32 {
 	const (
 		// A header consists of the magic, the checksum, and the fields.
@@ -96,9 +94,13 @@ func solveForSalt(header []byte, offset int64) uint32 {
 		offsetBits = 64
 		inputBits  = saltBits + offsetBits + 8*fieldsSize
 	)
+	// The XOR of two CRCs depends only on the XOR of their inputs. Here the inputs are (salt, offset, fields) and (0,
+	// offset, fields), so the result is the raw CRC of the salt followed by zeros.
 	storedChecksum := binary.LittleEndian.Uint32(header[magicSize:])
 	checksumWithZeroSalt := headerCRC(header, 0, offset)
 	scrambledSalt := storedChecksum ^ checksumWithZeroSalt
+	// That CRC is what a register holding the salt becomes after one shift step for each input bit. Every step is
+	// reversible, so running the steps backwards yields the salt.
 	return undoCRCSteps(scrambledSalt, inputBits)
 }
 

@@ -172,38 +172,49 @@ func headerCRC(b []byte, salt uint64, off int64) uint32 {
 	return crc32c.Update(crc32c.Sum(saltAndOffset[:]), b[8:RecordHeaderSize])
 }
 
-// tableLen verifies the record header at the start of b, and returns the length of the table that follows it. It looks
-// only at the header, so that user data which imitates a record cannot slow down a search for records.
+// tableLen verifies the record header at the start of b, and returns the length of the record's table: the
+// variable-length metadata that follows the header. salt is the log's checksum seed, and off is the record's offset.
+//
+// The header has a checksum of its own, so a false header is rejected without reading the table that it claims to have.
+// That keeps a search for records fast even in user data that imitates records.
 func tableLen(b []byte, salt uint64, off int64) (int, error) {
+	const (
+		checksumPosition = 4
+		tableLenPosition = 12
+	)
 	le := binary.LittleEndian
 	if len(b) < RecordHeaderSize || le.Uint32(b) != recordMagic {
 		return 0, fmt.Errorf("%w: no record header", ErrInvalid)
 	}
-	if storedCRC := le.Uint32(b[4:]); storedCRC != headerCRC(b, salt, off) {
+	if storedCRC := le.Uint32(b[checksumPosition:]); storedCRC != headerCRC(b, salt, off) {
 		return 0, fmt.Errorf("%w: checksum of the record at %d", ErrInvalid, off)
 	}
-	n := le.Uint32(b[12:])
-	if n > MaxTable {
-		return 0, fmt.Errorf("%w: table of %d bytes", ErrInvalid, n)
+	length := le.Uint32(b[tableLenPosition:])
+	if length > MaxTable {
+		return 0, fmt.Errorf("%w: table of %d bytes", ErrInvalid, length)
 	}
-	return int(n), nil
+	return int(length), nil
 }
 
-// ParseRecord parses a header and its table. off is their offset in the log. The returned Table
-// is a slice of b.
+// ParseRecord verifies and decodes the record at the start of b: a fixed-size header, followed by variable-length
+// metadata called the table. The returned Table is a slice of b.
+//
+// The header's checksum also covers salt, a random value of each log, and off, the record's offset in the log.
 func ParseRecord(b []byte, salt uint64, off int64) (Record, error) {
-	n, err := tableLen(b, salt, off)
+	tableSize, err := tableLen(b, salt, off)
 	if err != nil {
 		return Record{}, err
 	}
-	if len(b) < RecordHeaderSize+n {
+	if len(b) < RecordHeaderSize+tableSize {
 		return Record{}, fmt.Errorf("%w: table cut short", ErrInvalid)
 	}
-	b = b[:RecordHeaderSize+n]
+	b = b[:RecordHeaderSize+tableSize]
 	le := binary.LittleEndian
-	if le.Uint32(b[60:]) != crc32c.Sum(b[RecordHeaderSize:]) {
+	const tableChecksumPosition = 60
+	if le.Uint32(b[tableChecksumPosition:]) != crc32c.Sum(b[RecordHeaderSize:]) {
 		return Record{}, fmt.Errorf("%w: checksum of the table at %d", ErrInvalid, off)
 	}
+	// doc.go specifies the positions of the header's fields.
 	r := Record{
 		Type:        Type(b[8]),
 		Local:       le.Uint64(b[16:]),

@@ -113,15 +113,17 @@ func (s *scanner) step(off int64) (next int64, err error) {
 	}
 	s.validEnd = record.End(off)
 
-	// Each record states how much of the log was synced when it was written. It can vouch only for earlier bytes.
-	vouchedFor := min(int64(record.Durable), off)
-	s.durable = max(s.durable, vouchedFor)
+	// Each record states how much of the log had been synced when it was written, which cannot include the record
+	// itself. s.durable is the highest such offset so far.
+	syncedUpTo := min(int64(record.Durable), off)
+	s.durable = max(s.durable, syncedUpTo)
 
-	// This record may itself be torn, so it waits in s.tail until a later record vouches for it, or finish verifies it.
-	record.Table = append([]byte(nil), record.Table...) // copied, because the next read reuses the buffer
+	// A crash may have left this record half written. So queue it in s.tail instead of passing it to the visitor. The
+	// table needs a copy, because the next read reuses the buffer.
+	record.Table = append([]byte(nil), record.Table...)
 	s.tail = append(s.tail, Found{off, record})
 
-	// Earlier records in s.tail may now be known to be durable.
+	// Queued records below s.durable were written completely, and can go to the visitor now.
 	return s.validEnd, s.visitDurable()
 }
 
@@ -143,6 +145,8 @@ func (s *scanner) visitDurable() error {
 // The scan has held back the last records, the tail, because a crash may have left them half written. finish decides
 // where the tail must be cut off, and passes the records before that cut to the visitor.
 func (s *scanner) finish(scanStart int64) (Result, error) {
+	// A gap is a range without valid records. In the synced part of the log, a gap is corruption. In the tail, it is an
+	// interrupted write, so the cut comes at the first such gap or earlier.
 	corrupt, firstGapInTail := s.classifyGaps()
 	result := s.resultBeforeCut(scanStart, corrupt)
 
@@ -151,7 +155,8 @@ func (s *scanner) finish(scanStart int64) (Result, error) {
 		return result, err
 	}
 	if s.foundBadSector() && cut < s.size {
-		// What looks half written may be acknowledged data in the bad sector. Report it instead of cutting it off.
+		// A bad sector reads as zeros, just like an interrupted write, and we do not know where the sector was. The
+		// bytes after the cut may thus be acknowledged data. Report them as corrupt instead of cutting them off.
 		result.Corrupt = append(result.Corrupt, Gap{cut, s.size})
 		cut = s.size
 	}
@@ -163,7 +168,8 @@ func (s *scanner) finish(scanStart int64) (Result, error) {
 	return result, nil
 }
 
-// resultBeforeCut describes the log as the scan has found it, before any half-written records are cut off.
+// resultBeforeCut describes the log as the scan has found it, before any half-written records are cut off. The result
+// offers two offsets for the next append: End if the caller truncates the log, and UncutEnd if it does not.
 func (s *scanner) resultBeforeCut(scanStart int64, corrupt []Gap) Result {
 	endOfValidRecords := max(scanStart, s.validEnd) // validEnd is 0 if the scan has found no record
 
@@ -171,7 +177,13 @@ func (s *scanner) resultBeforeCut(scanStart int64, corrupt []Gap) Result {
 	// scan would skip those bytes, so nothing may be appended there unless the record is cut off.
 	endOfEverything := AlignUp(max(s.size, s.claimedEnd))
 
-	return Result{Size: s.size, Checked: s.durable, Corrupt: corrupt, End: endOfValidRecords, UncutEnd: endOfEverything}
+	return Result{
+		Size:     s.size,
+		Checked:  s.durable, // payloads are checked from here on, because all earlier bytes were synced
+		Corrupt:  corrupt,
+		End:      endOfValidRecords,
+		UncutEnd: endOfEverything,
+	}
 }
 
 // visitTailBefore calls the visitor for the records in s.tail that begin before the offset cut.
@@ -221,7 +233,7 @@ func (s *scanner) foundBadSector() bool {
 // an incomplete payload. Only the records in s.tail need checking, because all others are known to be durable.
 func (s *scanner) findCut(limit int64) (int64, error) {
 	cut := limit
-	deletedAt := s.deletionsInTail()
+	deletedAt := s.deletionsInTail() // block id -> offset of the record that deletes the block
 	var erased []Found
 	for _, record := range s.tail {
 		if record.Off >= limit {
@@ -235,15 +247,15 @@ func (s *scanner) findCut(limit int64) (int64, error) {
 			continue
 		}
 		// Deleting a block erases its bytes, so a bad payload is to be expected if a later record deletes the block.
-		if deletedAt[record.Local] > record.Off {
+		if blockID := record.Local; deletedAt[blockID] > record.Off {
 			erased = append(erased, record)
 			continue
 		}
 		cut = record.Off
 		break
 	}
-	// The cut may remove the very deletion that explained an erased payload. That block would then be back, but without
-	// its bytes, so the cut has to move further back and remove the block too.
+	// Suppose the tail is: block A (erased), block B (half written), deletion of A. Cutting at B also drops the
+	// deletion, which would revive A without its bytes. In that case the cut has to move back to A.
 	return cutBeforeRevivedBlocks(cut, erased, deletedAt), nil
 }
 
@@ -339,10 +351,12 @@ func (s *scanner) view(off int64, n int) ([]byte, error) {
 	return b[:min(n, len(b))], nil
 }
 
+// fill loads s.buf with the n bytes at offset off of the log, or with fewer if the file ends sooner.
 func (s *scanner) fill(off int64, n int) error {
 	n = int(min(int64(n), s.size-off))
 	if cap(s.buf) < n {
-		s.buf = make([]byte, n, max(n, 4096))
+		const minCapacity = 4096 // so that small reads of varying sizes can share one allocation
+		s.buf = make([]byte, n, max(n, minCapacity))
 	}
 	s.buf = s.buf[:n]
 	s.bufAt = off

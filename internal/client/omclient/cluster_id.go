@@ -115,8 +115,9 @@ func (ch *choice) outranks(next *choice) bool {
 	return ch.hasMajority && nextIsWeak
 }
 
-// choose makes next the cluster that the client belongs to, unless the present choice outranks it. If the cluster
-// changes, choose replaces all connections, because each has been checked against the old cluster.
+// choose makes next the cluster that the client belongs to, unless the present choice is better founded: it is final,
+// or a majority of the oms backs it but not next. If the cluster changes, choose replaces all connections, because each
+// has been checked against the old cluster.
 func (c *Client) choose(next *choice) {
 	var old *choice
 	for {
@@ -125,7 +126,8 @@ func (c *Client) choose(next *choice) {
 			return
 		}
 		if old != nil && old.cluster == next.cluster {
-			next.chosenAt = old.chosenAt // confirming a cluster must not restart its probation period
+			// A choice becomes final once it has stood for long enough. Confirming it must not restart that clock.
+			next.chosenAt = old.chosenAt
 		}
 		if c.choice.CompareAndSwap(old, next) {
 			break
@@ -137,7 +139,7 @@ func (c *Client) choose(next *choice) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, o := range c.all {
-		if !c.closed {
+		if !c.closed { // a closed client must not open new connections
 			fresh := o.connect()
 			stale := o.rpc.Swap(fresh)
 			_ = stale.Close() // always nil
@@ -197,7 +199,8 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 	responses := make(chan response, len(c.configured))
 	for _, o := range c.configured {
 		asking.Go(func() {
-			om := rpc.NewClient(o.addr, c.opts.RPC) // closed at once, because the response is rarely needed again
+			// Use a temporary connection, because this question is rarely asked twice.
+			om := rpc.NewClient(o.addr, c.opts.RPC)
 			info, err := askGroup(ctx, om.Call)
 			responses <- response{info, err}
 			_ = om.Close() // always nil
@@ -206,16 +209,16 @@ func (c *Client) askCluster(ctx context.Context) (*choice, error) {
 	var all []*ompb.GroupInfo
 	var failed []error
 	for range c.configured {
-		a := <-responses
-		if a.err != nil {
-			failed = append(failed, a.err)
+		answer := <-responses
+		if answer.err != nil {
+			failed = append(failed, answer.err)
 			continue
 		}
 		if len(all) == 0 { // the first response starts the time limit for the others
 			timer := time.AfterFunc(c.opts.SuspectAfter, cancel)
-			defer timer.Stop()
+			defer timer.Stop() // reached at most once; the timer must run until the function returns
 		}
-		all = append(all, a.info)
+		all = append(all, answer.info)
 		if id, oms := ompb.MainCluster(all); id != "" && oms > len(c.configured)/2 {
 			return &choice{cluster: id, hasMajority: true, chosenAt: time.Now(), askedAt: time.Now()}, nil
 		}

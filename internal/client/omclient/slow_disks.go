@@ -43,7 +43,8 @@ func (c *Client) attemptContext(ctx context.Context, target *OM) (context.Contex
 	deadline := time.Now().Add(c.opts.AttemptTimeout)
 	pollInterval := c.progressInterval()
 
-	// The context lives from one poll of the disks to the next. Each poll renews it, but never beyond the deadline.
+	// renew is called whenever the context is about to expire, and returns the new expiry. Short extensions thus serve
+	// to poll the disks. The context ends when a poll at the deadline finds no reason to move the deadline.
 	renew := func(ctx context.Context) (expiry time.Time) {
 		if c.isSlowDiskWorking(ctx, target) {
 			deadline = time.Now().Add(c.opts.AttemptTimeout)
@@ -73,8 +74,8 @@ func (c *Client) isSlowDiskWorking(ctx context.Context, target *OM) bool {
 	return time.Since(lastProgress) < c.opts.Budget
 }
 
-// refreshDiskProgress asks leader and its followers when a slow disk of theirs last made progress. It returns the
-// latest such time, and records it for SlowProgress. The zero time means that no progress is known.
+// refreshDiskProgress returns when a slow disk of leader or of its followers last made progress, or the zero time if no
+// progress is known. If it has to ask the oms, it also records their answer for SlowProgress.
 func (c *Client) refreshDiskProgress(ctx context.Context, leader *OM) time.Time {
 	if c.opts.Progress != nil { // this process writes om's log itself, so there is no need to ask
 		return c.opts.Progress()

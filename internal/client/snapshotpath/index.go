@@ -27,13 +27,15 @@ func IsIndex(ctx context.Context, store Store, bucket client.BucketRef, opts cli
 		return true, nil
 	}
 	if startsAfterFolderName(opts) {
-		// The client tries to read one folder by listing .snapshot/ from that folder's name on. An ordinary listing
-		// would make the folder look empty. Index answers with an error instead, which tells the client what to do.
+		// Some clients read the folder .snapshot/x/ by listing all keys of .snapshot/ that sort after the name x. That
+		// is not supported, and an ordinary listing would make the folder look empty. Send the request to Index, which
+		// rejects it with a helpful message.
 		return true, nil
 	}
 
-	// The listing asks for the keys of all snapshots, as DuckDB does for the pattern .snapshot/*/x. If there are no
-	// snapshots, treat it as an ordinary listing, so that the caller needs no permission to read snapshots.
+	// The listing asks for the keys of all snapshots, as DuckDB does for the pattern .snapshot/*/x. A user needs the
+	// permission to read snapshots for anything that Index answers. If the bucket has no snapshots, spare the user that
+	// check: an ordinary listing gives the same empty result.
 	snapshots, err := store.ListSnapshots(ctx, bucket)
 	return len(snapshots) > 0, err
 }
@@ -51,10 +53,11 @@ func startsAfterFolderName(opts client.ListOptions) bool {
 // Index returns one page of the listing of the virtual folder .snapshot/ (Root). With the delimiter "/", it lists a
 // subfolder for each snapshot of the bucket. Without a delimiter, it lists the keys in all of those subfolders.
 //
-// The error is ozerr.InvalidRequest for any other delimiter, and for the one kind of recursive listing whose result
-// would mislead the client (see startsAfterFolderName).
+// Any other kind of listing fails with ozerr.InvalidRequest.
 func Index(ctx context.Context, store Store, bucket client.BucketRef, opts client.ListOptions) (client.Listing, error) {
 	wantsFolders := opts.Delimiter == "/"
+	// A client that starts the listing at a folder's name wants the keys in that folder. But only named snapshots are
+	// listed here, so a folder that is named by a timestamp would wrongly look empty. Refuse such a listing.
 	wantsKeys := opts.Delimiter == "" && !startsAfterFolderName(opts)
 	if !wantsFolders && !wantsKeys {
 		return client.Listing{}, ozerr.New(ozerr.InvalidRequest,
@@ -135,14 +138,15 @@ func listSnapshotKeys(ctx context.Context, store Store, bucket client.BucketRef,
 	return page, nil
 }
 
-// isPageFull reports whether a page of a listing that has count keys should end before the next snapshot.
+// isPageFull reports whether a page with count keys is complete. A recursive listing of .snapshot/ fills its page from
+// one snapshot after another, and calls isPageFull before each.
 func isPageFull(count, limit int) bool {
 	if limit == 0 {
 		// The caller has set no limit. Stop after the first snapshot with keys, so that the page is no larger than a
 		// single response of om.
 		return count > 0
 	}
-	return count == limit
+	return count == limit // never more, because each snapshot is asked only for as many keys as still fit
 }
 
 // joinPages concatenates the objects of two consecutive pages. All other fields, such as where the listing continues,

@@ -34,7 +34,12 @@ func (a algorithm) supportsComposite() bool { return a.hash != nil }
 
 func (a algorithm) supportsFullObject() bool { return a.poly != 0 }
 
-// algorithmOf returns how to combine the checksums of an algorithm.
+// algorithmOf returns how the checksums of an upload's parts are combined for the named algorithm, or false if the
+// algorithm is unknown.
+//
+// S3 has two methods. A composite checksum is a hash of the parts' checksums, and needs the field hash. A full-object
+// checksum joins CRCs arithmetically, and needs their polynomial, poly. S3 allows only the first method for SHA, and
+// only the second for CRC64NVME.
 func algorithmOf(name string) (algorithm, bool) {
 	switch name {
 	case "CRC32":

@@ -39,8 +39,9 @@ func CheckKeepsHistory(bucketPath string, newLimits, oldLimits, existing Counts)
 	return nil
 }
 
-// keepsFewer reports whether a new limit for one kind of snapshots makes the schedule take no more of them, or delete
-// some sooner. A limit of 0 turns the schedule off, so that it neither takes nor deletes any.
+// keepsFewer reports whether changing a schedule's limit for one kind of snapshots weakens the protection: the schedule
+// stops taking such snapshots, or will delete some that exist. existing is their present number. A limit of 0 turns the
+// schedule off, so that it neither takes nor deletes any.
 func keepsFewer(newLimit, oldLimit, existing uint32) bool {
 	switch {
 	case newLimit == oldLimit:
@@ -52,7 +53,7 @@ func keepsFewer(newLimit, oldLimit, existing uint32) bool {
 		// or later, however high the new limit is.
 		return existing > 0
 	default:
-		// There may be more snapshots than the old limit allows, and the new limit must cover those too.
+		// Even a raised limit can be too low: going from 3 to 5 does not cover 8 existing snapshots.
 		return newLimit < max(oldLimit, existing)
 	}
 }

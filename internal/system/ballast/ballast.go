@@ -82,10 +82,12 @@ func IsFull(err error) bool {
 		(strings.Contains(err.Error(), syscall.ENOSPC.Error()) || strings.Contains(err.Error(), syscall.EDQUOT.Error()))
 }
 
-// Retry calls write, which writes the file at path, and repeats the call while the disk is full and ballast is left.
+// Retry calls write, which writes the file at path. If the disk is full, Retry frees some space by shrinking the
+// ballast, a file that exists only to set space aside, and calls write again. It gives up when no ballast is left.
 func Retry(path string, write func() error) error {
 	for failures := 0; ; failures++ {
 		err := write()
+		// How much space the write needs is unknown, so Release frees more with each failure.
 		if !IsFull(err) || !Release(path, failures) {
 			return err
 		}

@@ -112,7 +112,7 @@ func (c *Container) Exposure(domains []fleet.FailureDomain) int {
 	return fleet.Exposure(domains)
 }
 
-// Members returns the replicas or the shards of which the container consists.
+// Members returns the replicas or shards in the container's replica set, leaving out surplus copies.
 func (c *Container) Members() []Replica {
 	list := make([]Replica, 0, len(c.Replicas)+len(c.Shards))
 	for _, r := range c.Replicas {
@@ -120,7 +120,7 @@ func (c *Container) Members() []Replica {
 			list = append(list, r)
 		}
 	}
-	for _, sh := range c.Shards {
+	for _, sh := range c.Shards { // needs no filter, because surplus shards are kept apart in c.Strays
 		list = append(list, sh.Replica)
 	}
 	return list

@@ -38,19 +38,20 @@ const (
 	ForTurn      Wait = "turn"      // the conversion is queued or running, and only needs time
 )
 
-// Size returns the bytes and the number of the container's blocks, according to its members.
+// Size returns the total size and the number of the container's blocks. Some copies may be incomplete, so it goes by
+// the largest figures that are reported in the replica set.
 func (c *Container) Size() (bytes, blocks uint64) {
-	add := func(r *dnpb.ContainerReport) {
+	keepLargest := func(r *dnpb.ContainerReport) {
 		bytes = max(bytes, r.GetUsedBytes())
 		blocks = max(blocks, r.GetBlocks())
 	}
 	for _, r := range c.Replicas {
 		if r.Member {
-			add(r.Report)
+			keepLargest(r.Report)
 		}
 	}
 	for _, sh := range c.Shards {
-		add(sh.Report)
+		keepLargest(sh.Report)
 	}
 	// With 4 data shards, each shard holds a quarter of every block.
 	return bytes * uint64(max(c.Scheme().Data, 1)), blocks
@@ -102,7 +103,8 @@ func (ev *evaluator) evaluateConversion() {
 			ev.Verdict.Waits = ForClose
 		}
 	case ev.Health == Empty && ev.hasAction(Switch):
-		// An earlier step has decided that this empty container gives up its shards. They are deleted in a later round.
+		// The cleanup of empty containers, which runs first, is switching this container from shards to replicas. The
+		// shards can be deleted only after that switch, in a later round.
 	case ev.Health == Empty:
 		ev.deleteLeftovers() // there is nothing to convert, only old copies to clean up
 	default:
@@ -113,15 +115,16 @@ func (ev *evaluator) evaluateConversion() {
 // advanceConversion adds the actions that bring a closed container with blocks closer to the wanted redundancy. It
 // returns what the conversion to another scheme waits for, or "" if the container needs no conversion.
 func (ev *evaluator) advanceConversion() Wait {
-	// A Switch makes other copies the replica set, as at the end of a conversion. All else waits until that is done.
+	// Once the new copies are ready, a Switch action replaces the replica set with them. Nothing else may happen to the
+	// container in the same round.
 	ev.orderSwitchIfDue()
 	if ev.hasAction(Switch) {
-		return ev.waitIfConversionIsExpected()
+		return ev.deferredConversionStatus()
 	}
 	if ev.Goal.Unknown {
 		// om has yet to look up which scheme the container's buckets want. Delete nothing until then, because a copy
 		// that looks like a leftover may turn out to have that scheme.
-		return ev.waitIfConversionIsExpected()
+		return ev.deferredConversionStatus()
 	}
 
 	ev.deleteLeftovers()
@@ -132,9 +135,9 @@ func (ev *evaluator) advanceConversion() Wait {
 	return ""
 }
 
-// waitIfConversionIsExpected returns the status of a container whose conversion cannot advance in this round: ForTurn,
+// deferredConversionStatus returns the status of a container whose conversion cannot advance in this round: ForTurn,
 // which shows it as queued, or "" if no conversion is expected.
-func (ev *evaluator) waitIfConversionIsExpected() Wait {
+func (ev *evaluator) deferredConversionStatus() Wait {
 	// While its wanted scheme is unknown, a container that still has replicas is presumed to await erasure coding.
 	mayNeedEncoding := ev.Goal.Unknown && ev.Info.Encoding == nil
 	if ev.needsConversion() || mayNeedEncoding {
@@ -162,8 +165,8 @@ func (ev *evaluator) hasAction(k Kind) bool {
 	return slices.ContainsFunc(ev.Actions, func(a Action) bool { return a.Kind == k })
 }
 
-// beginConversion orders the replicas or shards of the wanted scheme, if that is possible now. It returns the status of
-// the conversion.
+// beginConversion orders the replicas or shards of the wanted scheme, if that is possible now. It returns what the
+// conversion is waiting for, which is shown to operators.
 func (ev *evaluator) beginConversion() Wait {
 	const queuedOrRunning = ForTurn // the status does not tell the two apart
 	switch {
@@ -171,8 +174,10 @@ func (ev *evaluator) beginConversion() Wait {
 		ev.Goal.Converting,     // the orders are running already
 		ev.Goal.RecentlyClosed: // the container was closed too recently
 		return queuedOrRunning
-	case !ev.convertible(ev.Info.Fenced): // the container is in too poor a condition
-		ev.NeedsFence = ev.wouldFenceAllowConversion() // if so, the caller may bring the fence forward
+	case !ev.convertible(ev.Info.Fenced):
+		// The container is too damaged to convert. More lost shards are tolerated once it is fenced, which means that
+		// om refuses further commits in it. If that would be enough, ask the caller to fence the container early.
+		ev.NeedsFence = ev.wouldFenceAllowConversion()
 		return ForRepair
 	case !ev.hasTargets():
 		return ForDatanodes
@@ -210,8 +215,10 @@ func (ev *evaluator) convertible(fenced bool) bool {
 	case ev.HasLostBlocks:
 		return false
 	case ev.Info.InBackup():
-		return ev.canFetch()
+		return ev.canFetch() // the only copy is in the backup, which must be available as the source
 	case ev.Info.Encoding != nil:
+		// Unlike replicas, shards may be converted while some are lost. How many depends on the fence, because a block
+		// that is still to be committed may not have reached all shards.
 		return ev.hasEnoughShardsToConvert(fenced)
 	default:
 		return ev.isHealthyAndIdle()
@@ -226,14 +233,15 @@ func (ev *evaluator) convertible(fenced bool) bool {
 func (ev *evaluator) hasEnoughShardsToConvert(fenced bool) bool {
 	dataShards := ev.Scheme().Data
 	if fenced {
-		// A shard that is reported as damaged can still be a source. Its disk may merely have become read-only.
+		// om knows every block that has to be converted, so none can be dropped unnoticed. Any readable shard is then
+		// worth trying, even if it is reported as damaged: its disk may merely have become read-only.
 		isSource := func(sh Shard) bool { return sh.readable() && sh.Node.Health == fleet.Healthy }
 		return count(ev.Shards, isSource) >= dataShards
 	}
 
-	// A slow writer may still commit a block that has just one piece to spare. With 6+3, for example, a write needs 7
-	// of the 9 shards, and a read needs 6. If two shards are lost, both may be among those 7, so at most one may be
-	// lost.
+	// A slow writer may still commit a block that om does not know yet. If that block were unreadable, the conversion
+	// would drop it unnoticed, so rely only on intact shards. The block may have reached just one shard more than a
+	// read needs (7 with the scheme 6+3), so at most one shard may be lost.
 	intactShards := count(ev.Shards, Shard.Sound)
 	lostShards := len(ev.Shards) - intactShards
 	return intactShards >= dataShards && lostShards <= 1

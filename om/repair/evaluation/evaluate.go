@@ -233,12 +233,13 @@ func (ev *evaluator) repairable(r Replica) bool {
 // evaluateOpen evaluates a container that is open or closing. Only closed containers can be repaired, so the only
 // remedy for a lost replica is to close the container.
 func (ev *evaluator) evaluateOpen() {
-	if ev.HasListedBlocks && ev.allCopiesAreOnDeadNodes() {
+	hasCommittedData := ev.HasListedBlocks
+	if hasCommittedData && ev.allCopiesAreOnDeadNodes() {
 		ev.Verdict.Health = Missing
 	}
 
 	loss := ev.lossWhileOpen()
-	if loss == confirmedLoss && ev.HasListedBlocks {
+	if loss == confirmedLoss && hasCommittedData {
 		ev.Verdict.LostWhileOpen = true // tells the status that stored data lack redundancy
 	}
 
@@ -246,7 +247,9 @@ func (ev *evaluator) evaluateOpen() {
 	if loss == noLoss || isClosingAlready {
 		return
 	}
-	ev.noteProblem() // a suspected loss counts as confirmed once it has been noted for long enough
+	// A suspected loss may be just a late report. The caller times how long a problem stays noted, and if the problem
+	// lasts, lossWhileOpen returns confirmedLoss in a later round.
+	ev.noteProblem()
 	if loss == confirmedLoss {
 		ev.addAction(Action{Kind: Close})
 	}
@@ -311,7 +314,8 @@ func (ev *evaluator) evaluateEmpty() {
 	}
 }
 
-// cleanUpReplicaOfEmpty closes a replica of an empty container, or rids it of the blocks that were never committed.
+// cleanUpReplicaOfEmpty closes a replica of an empty container, or rids it of the blocks that were never committed. The
+// datanode's report may merely be late, so either order is given only after the problem has lasted a while.
 func (ev *evaluator) cleanUpReplicaOfEmpty(replica Replica) {
 	if replica.is(unclosed) {
 		ev.orderIfProblemPersists(Close, replica)
@@ -319,7 +323,7 @@ func (ev *evaluator) cleanUpReplicaOfEmpty(replica Replica) {
 	}
 	stillHasBlocks := replica.isReachable() && replica.Report.Blocks > 0
 	if !stillHasBlocks || !replica.Node.inService() {
-		return
+		return // nothing to clean up, or the datanode is about to leave or to be switched off for maintenance
 	}
 
 	// A Repair makes the datanode compare the replica with om's list of blocks, and quarantine the unlisted ones.
@@ -350,15 +354,18 @@ func (ev *evaluator) shrinkReplicaSetOfEmpty() {
 	}
 }
 
-// isRemovableWhenEmpty reports whether a node should be removed from the replica set of an empty container. A living
-// node is removed if it is being decommissioned. A dead node may hold a block that a slow writer has yet to commit, so
-// it normally stays until om has fenced the container against further commits.
+// isRemovableWhenEmpty reports whether a node should be removed from the replica set of an empty container.
 func (ev *evaluator) isRemovableWhenEmpty(member Replica) bool {
-	switch {
-	case member.is(unreported):
+	if member.is(unreported) {
 		return false // the node's first report may still show blocks
-	case !member.is(dead):
-		return member.Node.leaving()
+	}
+	if !member.is(dead) {
+		return member.Node.leaving() // a living node stays unless it is being decommissioned
+	}
+
+	// The node is dead, but may hold a block that a slow writer has yet to commit. So it normally stays until the
+	// container is fenced, which means that om refuses further commits in it.
+	switch {
 	case ev.Info.Fenced:
 		return !member.Node.inMaintenance() // a node that is off for maintenance is expected back
 	case ev.Info.Preserved:

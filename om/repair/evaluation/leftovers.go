@@ -38,16 +38,16 @@ func (ev *evaluator) deleteLeftovers() {
 // says whether the container is being converted to the scheme ev.Wanted.
 func (ev *evaluator) mayDiscard(stray Shard, isConverting bool) bool {
 	if ev.Health == Empty && stray.Report.Quarantined > 0 {
-		// As a safety net, a datanode quarantines blocks that om does not know. An empty container keeps no other copy,
-		// so deleting its shards would cut that quarantine short. The datanode removes the shard itself afterwards.
+		// om lists no block in the container, but the datanode keeps unlisted blocks for a while, in case om is wrong.
+		// These shards are the last copy of such blocks. The datanode removes the shard when the quarantine ends.
 		return false
 	}
 	hasNewScheme := isConverting && stray.hasEncoding(ev.Wanted.Encoding())
 	if hasNewScheme || ev.replacesLeavingMember(stray) {
 		return false // the shard is going to join the replica set
 	}
-	if !stray.readable() {
-		return false // its node is dead, and could not carry out the order
+	if isOnLivingNode := stray.readable(); !isOnLivingNode {
+		return false // a dead node could not carry out the order
 	}
 	return stray.Node.inService() // nothing is deleted from a node that is out of service
 }
@@ -94,8 +94,9 @@ func (ev *evaluator) isProvenComplete() bool {
 
 // isEmptyForGood reports whether no client will ever again need a block of a container that has none in use now.
 func (ev *evaluator) isEmptyForGood() bool {
-	// Clients may go on reading the blocks of deleted objects for a while. dropEncoding waits for that to end before it
-	// removes an empty container's encoding. So a container that is still encoded may still have readers.
+	// Clients may go on reading the shards of deleted objects for a while. Once that is over, dropEncoding clears the
+	// encoding. So the encoding tells whether shards may still have readers. Replicas do not matter here: the caller
+	// deletes none from a container without an encoding.
 	mayHaveReaders := ev.Info.Encoding != nil
 	// A slow writer may commit a new block until om has fenced the container against further commits.
 	mayHaveWriters := !ev.Info.Fenced

@@ -57,8 +57,8 @@ func (c *Container) countDistinctShards(f func(Shard) bool) int {
 	return len(numbers)
 }
 
-// TakesShard reports whether a datanode can write its own shard again.
-func (sh Shard) TakesShard() bool { return sh.Node.Health == fleet.Healthy && !sh.Node.leaving() }
+// NodeCanRewrite reports whether a datanode can write its own shard again.
+func (sh Shard) NodeCanRewrite() bool { return sh.Node.Health == fleet.Healthy && !sh.Node.leaving() }
 
 // MinShardsInService returns how many shards must be on nodes in service while others are in maintenance. These shards
 // tolerate as many losses as MaintenanceMinimum replicas would. The number is capped so that one member can always
@@ -105,12 +105,12 @@ func (sh Shard) isLostOrDamaged() bool {
 // shard is presumed to be intact.
 func (ev *evaluator) healthOfShards() Health {
 	neededForRead := ev.Scheme().Data
-	mayExist := func(sh Shard) bool { return sh.readable() || sh.mayBeIntact() } // includes damaged shards
+	isIntactOrDamaged := func(sh Shard) bool { return sh.readable() || sh.mayBeIntact() }
 	switch {
-	case ev.countDistinctShards(mayExist) < neededForRead:
-		return Missing
+	case ev.countDistinctShards(isIntactOrDamaged) < neededForRead:
+		return Missing // too few shards exist at all
 	case ev.countDistinctShards(Shard.mayBeIntact) < neededForRead:
-		return Unhealthy
+		return Unhealthy // enough shards exist, but a read has to rely on damaged ones
 	case len(ev.shardsToRebuild()) > 0:
 		return UnderReplicated
 	default:
@@ -128,7 +128,7 @@ func (ev *evaluator) repairShards() {
 	// Decide when the shards have to be compared with om's list of blocks.
 	var compare whenToCompare
 	if ev.contentsDiffer() {
-		compare.afterEachChange = true // only the list can tell which of the shards are complete
+		compare.ifContentChanged = true // only the list can tell which of the shards are complete
 	}
 	if copiesOutsideReplicaSet := len(ev.Strays) + len(ev.nonMembers); copiesOutsideReplicaSet > 0 {
 		compare.atLeastOnce = true // those copies are deleted only after the shards have proved complete
@@ -206,15 +206,15 @@ func (ev *evaluator) shardsToRebuild() []Shard {
 // rebuild adds the action that writes a shard again, unless it is too early to tell or the rebuild is running already.
 func (ev *evaluator) rebuild(shard Shard) {
 	if shard.is(lacking) {
-		// The node is alive but does not report the shard. The report may only be late, so wait until the problem
-		// has lasted for a while.
+		// The node has listed what it holds, and the shard is not on the list. The list may just be out of date, so
+		// wait until the problem has lasted for a while.
 		ev.noteProblem()
 		if !ev.SuspicionHasLasted {
 			return
 		}
 	}
 	if shard.is(unreported) {
-		return // the node has not sent its first report yet
+		return // the node has not yet listed what it holds, so nothing is known about the shard
 	}
 	if !slices.Contains(ev.Rebuilding, shard.Number) {
 		ev.addAction(ev.rebuildAction(shard))
@@ -233,8 +233,9 @@ func (ev *evaluator) rebuildAction(shard Shard) Action {
 		}
 	}
 
-	// The second choice is the shard's own node, which leaves the replica set unchanged.
-	isLostOnGoodNode := !shard.mayBeIntact() && shard.TakesShard()
+	// The second choice is the shard's own node, which leaves the replica set unchanged. That helps only a lost or
+	// damaged shard. An intact shard is rebuilt precisely to get it off its node.
+	isLostOnGoodNode := !shard.mayBeIntact() && shard.NodeCanRewrite()
 	isLikelyToSucceed := !shard.RepairFailed && shard.Node.Free >= ev.RebuildBytes()
 	if isLostOnGoodNode && isLikelyToSucceed {
 		return Action{Kind: Rebuild, Shard: shard.Number, Node: shard.Node.ID}
@@ -259,6 +260,7 @@ func (ev *evaluator) mayHaveBlocks(shard Shard) bool {
 	case shard.is(unreported):
 		return true // the node's first report may still show blocks
 	case ev.isWrittenOff(shard):
+		// An exception to the next case: by decommissioning the dead node, the administrator has given up its blocks.
 		return false
 	case shard.isAnyOf(dead, unclosed, damaged):
 		// Such a shard may hold a new block that no report shows. That matters as long as the block can be committed.
@@ -285,7 +287,7 @@ func (ev *evaluator) dropEncoding() {
 	// yet. So the encoding stays as long as the shards could serve any block.
 	neededForRead := ev.Scheme().Data
 	if count(ev.Shards, ev.mayHaveBlocks) >= neededForRead {
-		ev.drainShards()
+		ev.purgeUncommittedBlocks() // so that a later round finds the shards empty
 		return
 	}
 
@@ -293,23 +295,24 @@ func (ev *evaluator) dropEncoding() {
 	ev.addAction(Action{Kind: Switch, Nodes: []string{ev.nodeToKeepWhenEmpty()}})
 }
 
-// drainShards adds the actions that rid the shards of an empty container of blocks that were never committed.
-func (ev *evaluator) drainShards() {
+// purgeUncommittedBlocks orders the datanodes of an empty container to remove blocks that were never committed.
+func (ev *evaluator) purgeUncommittedBlocks() {
 	ev.closeShards()
 
 	// A datanode removes such blocks when it compares its shard with om's list of blocks, but only if om has fenced
-	// the container against further commits. Before that, only the comparisons that every container gets are ordered.
+	// the container against further commits. Until then, extra comparisons would remove nothing.
 	var compare whenToCompare
 	if ev.Info.Fenced {
-		compare.afterEachChange = true
+		compare.ifContentChanged = true
 	}
 	ev.orderComparisons(compare)
 }
 
-// nodeToKeepWhenEmpty chooses the one node that stays in the replica set of an empty container.
+// nodeToKeepWhenEmpty chooses the one node that stays in the replica set of an empty container. The node is only a
+// placeholder, because a replica set must not be empty. None of its data are needed.
 //
-// It prefers a living node, which can be taken out again at any time. A dead node might hold an uncommitted block, so
-// om would have to keep it until the container stops accepting commits.
+// A living node is preferred, because om can replace it at any time. A dead node cannot confirm that it holds no
+// blocks, so it would be stuck in the replica set until the container stops accepting commits.
 func (ev *evaluator) nodeToKeepWhenEmpty() string {
 	for _, shard := range ev.Shards {
 		if !shard.is(dead) {

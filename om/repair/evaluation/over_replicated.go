@@ -34,6 +34,8 @@ func (ev *evaluator) trimAndSpread() {
 		ev.Health = MisReplicated
 		ev.addAction(Action{Kind: Copy, Safer: true})
 	}
+	// Nodes that have left the replica set still have their replicas on disk. Keep those while the container is
+	// damaged, because they may hold the last good copy of a block.
 	if !ev.mayNeedSurplus() {
 		ev.deleteNonMembers()
 	}

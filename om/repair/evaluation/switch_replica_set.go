@@ -76,8 +76,11 @@ func (ev *evaluator) switchToOtherEncoding() (_ Action, found bool) {
 	return Action{}, false
 }
 
-// alternativeEncodings returns the other encodings in which datanodes hold an intact shard of a damaged container, as
-// far as a switch to them could be an improvement. An encoding may appear more than once.
+// alternativeEncodings returns the encodings that might rescue a damaged container. An encoding may appear more than
+// once.
+//
+// A conversion, say from 2+2 to 4+2, can leave shards of the other encoding on the datanodes. If those shards are
+// intact, the container may be better off with them than with its present replica set.
 func (ev *evaluator) alternativeEncodings() (encodings []*commonpb.Encoding) {
 	hasLostOnlySomeBlocks := ev.HasLostBlocks && ev.Health != Missing // Missing: the whole container is lost
 	for _, stray := range ev.Strays {                                 // the shards outside the replica set
@@ -111,7 +114,10 @@ func (ev *evaluator) completeReplicaNodes() (nodes []string) {
 	return nodes
 }
 
-// seemsComplete reports whether a whole replica of an encoded container appears to hold all the container's blocks.
+// seemsComplete reports whether a replica appears to hold all the blocks of its container.
+//
+// The container has been converted to erasure coding, so its replica set now consists of shards. The replicas from
+// before the conversion, including this one, are in ev.nonMembers.
 func (ev *evaluator) seemsComplete(replica Replica) bool {
 	if replica.Report.Blocks == 0 {
 		return false

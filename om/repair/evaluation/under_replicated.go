@@ -209,7 +209,7 @@ func (ev *evaluator) gainsFromRepair(replica Replica) bool {
 func (ev *evaluator) repairDiffering() {
 	var compare whenToCompare
 	if ev.needsVerification() {
-		compare.afterEachChange = true
+		compare.ifContentChanged = true
 	}
 	if hasLeftoverShards := len(ev.Strays) > 0; hasLeftoverShards {
 		compare.atLeastOnce = true // the shards are deleted only after the replicas have proved complete
@@ -224,7 +224,7 @@ func (ev *evaluator) needsVerification() bool {
 		return true
 	}
 	// Nothing confirms a lone replica, so verify it before any other copy is given up in its favour.
-	return ev.onlyOnePresent && ev.loneReplicaSupersedesOthers()
+	return ev.onlyOnePresent && ev.hasCopiesToGiveUp()
 }
 
 // surplusMayHaveUniqueBlocks reports whether a replica outside the replica set is due for deletion, but might hold the
@@ -236,14 +236,16 @@ func (ev *evaluator) surplusMayHaveUniqueBlocks() bool {
 	return slices.ContainsFunc(ev.nonMembers, func(surplus Replica) bool { return !ev.isDispensable(surplus) })
 }
 
-// loneReplicaSupersedesOthers reports whether other copies are to be given up in favour of the only usable replica in
-// the replica set.
-func (ev *evaluator) loneReplicaSupersedesOthers() bool {
-	if len(ev.Strays) > 0 {
-		return true // a conversion has left shards behind
+// hasCopiesToGiveUp reports whether a container has old shards or replicas that om intends to get rid of.
+func (ev *evaluator) hasCopiesToGiveUp() bool {
+	// The container is replicated, so shards are no part of its replica set, however few replicas it has.
+	if hasLeftoverShards := len(ev.Strays) > 0; hasLeftoverShards {
+		return true
 	}
 
-	// For example, a container with a replication factor of one has moved, and its old node still has a replica.
+	// The caller has found just one usable replica in the replica set. Any other replica is surplus only if the
+	// replication factor is met. For example, a container with a factor of one has moved, and its old node still has a
+	// replica.
 	meetsFactor := ev.presumedIntact >= ev.Factor
 	knownReplicas := len(ev.members) + len(ev.nonMembers) // usable or not, inside or outside the replica set
 	return meetsFactor && knownReplicas > 1
@@ -251,15 +253,16 @@ func (ev *evaluator) loneReplicaSupersedesOthers() bool {
 
 // whenToCompare says how often each replica or shard has to be compared with om's list of blocks.
 type whenToCompare struct {
-	atLeastOnce     bool // any earlier comparison is enough
-	afterEachChange bool // a comparison counts only as long as the content stays the same
+	atLeastOnce      bool // any earlier comparison is enough
+	ifContentChanged bool // a comparison counts only as long as the content stays the same
 }
 
-// orderComparisons orders the nodes of the replica set to compare their copies with om's list of blocks, as far as that
-// is due. The order is a Repair, because the node also fetches whatever it finds missing.
+// orderComparisons orders nodes of the replica set to compare their copies with om's list of blocks. The parameter when
+// selects the copies that are due. The order is a Repair, because the node also fetches whatever it finds missing.
 func (ev *evaluator) orderComparisons(when whenToCompare) {
 	if ev.AllMayLackBlocks() {
-		when.afterEachChange = true // equal contents prove nothing if all copies may lack the same blocks
+		// Normally, copies with equal contents confirm each other. These copies may all lack the same blocks.
+		when.ifContentChanged = true
 	}
 	for _, held := range ev.members {
 		if held.is(present) && when.isDue(held) {
@@ -270,11 +273,12 @@ func (ev *evaluator) orderComparisons(when whenToCompare) {
 
 // isDue reports whether a replica or shard has to be compared with om's list of blocks now.
 func (when whenToCompare) isDue(held Replica) bool {
-	if when.atLeastOnce && !held.Compared {
+	wasEverCompared := held.Compared
+	if when.atLeastOnce && !wasEverCompared {
 		return true
 	}
 	isUnchangedSinceComparison := held.Verified
-	if when.afterEachChange && !isUnchangedSinceComparison {
+	if when.ifContentChanged && !isUnchangedSinceComparison {
 		return true
 	}
 	// Only a fully CLOSED copy can be relied on, so a QUASI_CLOSED one is compared in any case.

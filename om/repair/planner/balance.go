@@ -12,8 +12,8 @@ import (
 	"github.com/mini-ozone/mini-ozone/proto/dnpb"
 )
 
-// offersKept bounds the containers that a round considers for moving from one datanode.
-const offersKept = 64
+// maxCandidatesPerNode bounds the containers that a round considers for moving from one datanode.
+const maxCandidatesPerNode = 64
 
 // Balance asks for the moves of the balancer.
 type Balance struct {
@@ -40,9 +40,10 @@ func NewOffers() *Offers {
 	return &Offers{byNode: map[string][]*evaluation.Container{}, bytesToDelete: map[string]uint64{}}
 }
 
-// Add records a container as movable if it is closed, healthy and idle. It also counts the bytes of the container's
-// surplus replicas and shards, which stay on disk for the grace period but must not count as used space.
+// Add tells the balancer about a container. If the container is closed, healthy and idle, it becomes a candidate for a
+// move away from each of its datanodes.
 func (o *Offers) Add(c *evaluation.Container, v evaluation.Verdict) {
+	// Copies outside the replica set will soon be deleted, so they must not make their datanodes look full.
 	for _, old := range allCopies(c) {
 		if !old.Member {
 			o.bytesToDelete[old.Node.ID] += bytesOnDisk(old.Replica)
@@ -57,7 +58,7 @@ func (o *Offers) Add(c *evaluation.Container, v evaluation.Verdict) {
 		return
 	}
 	for _, member := range c.Members() {
-		if id := member.Node.ID; len(o.byNode[id]) < offersKept && !member.Busy {
+		if id := member.Node.ID; len(o.byNode[id]) < maxCandidatesPerNode && !member.Busy {
 			o.byNode[id] = append(o.byNode[id], c)
 		}
 	}
@@ -114,9 +115,9 @@ func (u utilization) isUneven(threshold float64) bool {
 	return false
 }
 
-// fullest returns the fullest datanode that is fuller than the mean and has a container that may move, or "". offers
-// lists the movable containers by datanode.
-func (u utilization) fullest(offers map[string][]*evaluation.Container) (fullest string) {
+// fullestWithOffer returns the fullest datanode that is fuller than the mean and has a container that may move, or "".
+// offers lists the movable containers by datanode.
+func (u utilization) fullestWithOffer(offers map[string][]*evaluation.Container) (fullest string) {
 	most := u.mean
 	for id, list := range offers {
 		share := u.share[id]
@@ -156,7 +157,7 @@ func (p *plan) balance(request *Balance) {
 // turn, which matters because an upload needs space on several.
 func (p *plan) planMoves(request *Balance, usage utilization) (anyPostponed bool) {
 	movable := maps.Clone(request.Offers.byNode) // each datanode's containers that have not been tried yet
-	for from := usage.fullest(movable); from != ""; from = usage.fullest(movable) {
+	for from := usage.fullestWithOffer(movable); from != ""; from = usage.fullestWithOffer(movable) {
 		container := movable[from][0]
 		movable[from] = movable[from][1:]
 
@@ -167,7 +168,7 @@ func (p *plan) planMoves(request *Balance, usage utilization) (anyPostponed bool
 			continue
 		}
 		if isPlanned := p.move(container, from, to); !isPlanned {
-			anyPostponed = true
+			anyPostponed = true // the container or the datanodes are busy, so a later round may succeed
 			continue
 		}
 		usage.shift(from, to, bytes)
@@ -214,7 +215,8 @@ func (p *plan) receiver(usage utilization, container *evaluation.Container, give
 			continue
 		}
 		shareAfter := usage.share[node.ID] + float64(bytes)/usage.size[node.ID]
-		exceedsDiskLimit := p.levelNeededFor(node, bytes) > diskspace.Balancing.StopsAt()
+		fillLevelAfter := p.levelNeededFor(node, bytes)
+		exceedsDiskLimit := fillLevelAfter > diskspace.Balancing.StopsAt() // the rest of the disk is kept for uploads
 		if shareAfter > maxShare || exceedsDiskLimit {
 			continue
 		}

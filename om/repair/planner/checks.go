@@ -157,6 +157,7 @@ func (p *plan) fetchFromBackup(container *evaluation.Container, check *Check) (d
 		step.Check = check
 		step.Sources = append(step.Sources, Source{Node: check.Backup})
 	}
+	// Stop further commits first. A slow writer could otherwise commit a block that the restored copies lack.
 	fenceBeforeRestore(container, newSteps)
 
 	// recreateLostCopies may have left out a copy because the datanode for it was busy.
@@ -165,8 +166,8 @@ func (p *plan) fetchFromBackup(container *evaluation.Container, check *Check) (d
 
 // shouldFetchFromBackup reports whether a container has to be restored from the backup, and safely can be.
 func shouldFetchFromBackup(container *evaluation.Container) bool {
-	// A restore is safe only once the container is fenced against further commits; see fenceBeforeRestore. But om never
-	// fences a container that it preserves after a recovery of its metadata.
+	// A restore begins by fencing the container against further commits, unless it is fenced already. That first step
+	// is forbidden for a preserved container, which may hold blocks that om lost track of in a recovery.
 	if !container.Info.Fenced && container.Info.Preserved {
 		return false
 	}

@@ -40,7 +40,8 @@ func (p *plan) convert(container *evaluation.Container, actions []evaluation.Act
 	newScheme := ompb.SchemeOf(actions[0].Encoding) // the same in all actions
 	limit := p.fillLimitOfConversion(reason, container, newScheme)
 
-	steps := p.conversionSteps(container, actions, reason, limit.levelUnder(p.Forecast))
+	maxFillLevel := limit.maxLevelGiven(p.Forecast)
+	steps := p.conversionSteps(container, actions, reason, maxFillLevel)
 	hasBusyTarget := slices.ContainsFunc(steps, func(s *Step) bool { return !p.mayConvert(s.Node, s.Container) })
 	if hasBusyTarget {
 		return
@@ -61,7 +62,7 @@ func (p *plan) conversionSteps(container *evaluation.Container, actions []evalua
 		maxLevel = beyondAllLevels
 	}
 	scheme := ompb.SchemeOf(actions[0].Encoding)
-	const lowestLevel = diskspace.BackfillFull
+	const lowestLevel = diskspace.BackfillFull // a disk below this threshold still has ample space for uploads
 	for level := lowestLevel; level <= maxLevel; level++ {
 		targets := p.conversionTargets(container, scheme, level, reason)
 		var steps []*Step
@@ -136,7 +137,10 @@ func (p *plan) encodingSteps(container *evaluation.Container, action evaluation.
 
 	// Clients normally read only the data shards, which have the lowest numbers. To spread those reads over all
 	// datanodes, each container starts handing out its shards at a different position in chosen.
-	next := int(container.Info.Id % uint64(max(len(chosen), 1)))
+	next := 0
+	if len(chosen) > 0 { // chosen has one node for each "" in action.Nodes
+		next = int(container.Info.Id % uint64(len(chosen)))
+	}
 	for i, holder := range action.Nodes {
 		write := evaluation.Action{Kind: evaluation.Rebuild, Node: holder, Encoding: action.Encoding, Shard: i}
 		if isShardWritten(container, write) {
@@ -167,7 +171,10 @@ func (p *plan) chooseShardNodes(scheme ompb.Scheme, holders []string,
 	needed := len(holders) - len(occupied)
 	targets = slices.DeleteFunc(targets, func(n fleet.Candidate) bool { return slices.Contains(holders, n.ID) })
 
-	chosen = fleet.Spread(targets, needed, occupied, scheme.Parity, pickFirst) // not random: plans are reproducible
+	tolerableLosses := scheme.Parity
+	chosen = fleet.Spread(targets, needed, occupied, tolerableLosses, pickFirst) // not random: plans are reproducible
+
+	// Spread may have found too few nodes. allows checks their number as well as their failure domains.
 	return chosen, p.layout(scheme).allows(append(occupied, fleet.Domains(chosen)...))
 }
 

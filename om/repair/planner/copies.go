@@ -40,7 +40,7 @@ func (p *plan) rebuild(container *evaluation.Container, action evaluation.Action
 
 	// No other datanode can take the shard. The last resort is to rebuild it on its present datanode.
 	shard := container.Shards[action.Shard]
-	if shard.Sound() || !shard.TakesShard() {
+	if shard.Sound() || !shard.NodeCanRewrite() {
 		return // the shard is intact and was only to be moved, or its datanode cannot write it
 	}
 	action.Node = shard.Node.ID
@@ -103,6 +103,7 @@ func (p *plan) writeElsewhere(container *evaluation.Container, action evaluation
 		return false
 	}
 
+	// There is no step if the datanodes are too busy in this round, or if there is no source to read from.
 	if step := p.newCopy(container, action); step != nil {
 		p.addWrite(step, reason, fillLimitOfCopy(reason, step.Node))
 	}
@@ -137,6 +138,7 @@ func (p *plan) newCopy(container *evaluation.Container, action evaluation.Action
 		}
 	}
 
+	// A target with an old copy can do without sources: the step then just verifies that copy.
 	if !hasSomethingToRead(step, targetHasCopy) || !p.mayOrder(step) {
 		return nil
 	}
@@ -149,22 +151,29 @@ func hasSomethingToRead(step *Step, targetHasCopy bool) bool {
 		return true
 	}
 	if targetHasCopy {
-		// The target holds the only copy, as when a datanode has returned under a new id. The step just verifies it.
+		// The only copy is on the target already, so the step just verifies it. This happens when a datanode returns
+		// with its old disk but a new id, and has to join the replica set again.
 		return true
 	}
-	// A shard may still be rebuilt from the backup, which fetchFromBackup adds to the sources later.
+	// For a shard, the sources are not final yet: fetchFromBackup plans its steps first, and adds the backup to them
+	// afterwards. So such a step must not be rejected here.
 	writesShard := step.Kind != evaluation.Copy
 	return writesShard
 }
 
-// repairAgain plans another repair of a replica whose repairs have failed.
-func (p *plan) repairAgain(c *evaluation.Container, node string) {
-	hasFailed := slices.ContainsFunc(c.Replicas, func(r evaluation.Replica) bool {
-		mayRetry := r.RepairFailed && r.Node.Works()
-		return r.Node.ID == node && mayRetry
+// repairAgain retries the failed repair of a node's replica, provided that the node still works and that there is
+// another copy to read from.
+func (p *plan) repairAgain(container *evaluation.Container, node string) {
+	mayRetry := slices.ContainsFunc(container.Replicas, func(replica evaluation.Replica) bool {
+		failedOnWorkingNode := replica.RepairFailed && replica.Node.Works()
+		return replica.Node.ID == node && failedOnWorkingNode
 	})
-	if hasFailed && len(p.sources(c, repairOf(c, node))) > 0 {
-		p.repairAllBlocks(c, node)
+	if !mayRetry {
+		return
+	}
+	repair := repairOf(container, node)
+	if hasSource := len(p.sources(container, repair)) > 0; hasSource {
+		p.repairAllBlocks(container, node)
 	}
 }
 
@@ -223,7 +232,8 @@ func (p *plan) sources(container *evaluation.Container, action evaluation.Action
 		case held.Report == nil:
 			// The node should have a copy, but has not reported one.
 		case allMustAnswer && isHandedOver(container, held):
-			// The node is decommissioned and may be switched off at any time. Its successor has the same shard.
+			// The node is decommissioned and may be switched off at any time, which would fail the whole action.
+			// Leaving it out loses nothing, because its successor has the same shard.
 		case isTargetOf(action, held):
 			// This is the copy that the action writes.
 		default:
@@ -245,7 +255,7 @@ func isHandedOver(c *evaluation.Container, old evaluation.Shard) bool {
 // rank is lower for a better source. Each drawback outweighs all that come before it: more orders that read from the
 // datanode, a log that is not closed, a damaged log, a stale datanode, and the backup.
 func (p *plan) rank(r evaluation.Replica) int {
-	rank := min(p.load.from[r.Node.ID], 1000)
+	rank := min(p.load.transfersFrom[r.Node.ID], 1000)
 	if r.Report.GetState() != dnpb.ContainerState_CLOSED {
 		rank += 2000
 	}

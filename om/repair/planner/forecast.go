@@ -66,8 +66,10 @@ func (p *plan) addWrite(step *Step, reason writeReason, limit fillLimit) {
 	p.add(step)
 }
 
-// recordTrialWrite records how full a simulated step would make its datanode. Call it before adding the step to the
-// plan, or the step's bytes count twice.
+// recordTrialWrite records how full a simulated step would make its datanode. The level that the step needs later
+// decides whether the work fits. If it does not fit, the two byte counts tell how much space is missing.
+//
+// Call it before adding the step to the plan, or the step's bytes count twice.
 func (p *plan) recordTrialWrite(step *Step, reason writeReason, limit fillLimit) {
 	node := p.Datanodes[step.Node]
 	// The result is negative if the datanode stays below the fill level.
@@ -80,21 +82,22 @@ func (p *plan) recordTrialWrite(step *Step, reason writeReason, limit fillLimit)
 		limit:            limit,
 		levelNeeded:      p.levelNeededFor(node, step.Bytes),
 		bytesBeyondFull:  bytesBeyond(diskspace.Full),
-		bytesBeyondLimit: bytesBeyond(limit.levelUnder(p.Forecast)),
+		bytesBeyondLimit: bytesBeyond(limit.maxLevelGiven(p.Forecast)),
 	})
 }
 
 // allowedLevel returns how full the write may make its datanode under a forecast.
 func (w trialWrite) allowedLevel(forecast Forecast) diskspace.Level {
-	return w.limit.levelUnder(forecast)
+	return w.limit.maxLevelGiven(forecast)
 }
 
 // countAsFreed makes the rest of a trial treat the space of a replica or shard as free.
 func (p *plan) countAsFreed(held evaluation.Replica) { p.freed[held.Node.ID] += bytesOnDisk(held) }
 
 // TryRepairs forecasts whether the disks have space for all the repairs and datanode removals that the findings call
-// for, and if not, how many bytes each datanode lacks. To find out, it makes a trial: a plan that does all this work at
-// once, ignores the limits on orders and on space, and is never carried out.
+// for, and if not, how many bytes each datanode lacks.
+//
+// It simulates all this work at once in a trial plan, which may overfill disks. Then it looks at how full they got.
 func (c *Cluster) TryRepairs(findings []Finding) Forecast {
 	trial := c.newTrial()
 	trial.simulatePendingDeletions(findings) // first, because the repairs can use the space that they free
@@ -186,12 +189,14 @@ func (c *Cluster) conversionWaitsForSpace(verdict evaluation.Verdict) bool {
 	return verdict.Waits == evaluation.ForDatanodes && c.layout(verdict.Wanted).hasEnoughNodes
 }
 
-// simulateConversion adds a container's conversion to a trial plan, although the datanodes lack the space for it.
+// simulateConversion simulates rewriting a container in its wanted redundancy scheme, although the datanodes lack the
+// space for that.
 func (p *plan) simulateConversion(container evaluation.Container) {
 	// Evaluate asks for a conversion only if the new scheme fits on the disks, so pretend that it does.
 	container.Goal.Fits = true
 	p.convert(&container, evaluation.Evaluate(container).Actions)
 
+	// convert may have declined. If it has planned any steps, they now show in p.load.
 	if isPlanned := p.load.Converts(container.Info.Id); isPlanned {
 		// The present replicas or shards are deleted after the conversion.
 		for _, member := range container.Members() {
@@ -203,14 +208,15 @@ func (p *plan) simulateConversion(container evaluation.Container) {
 // judgeTrial decides whether the repairs and datanode removals that p has simulated fit on the disks. They fit if they
 // can all be finished, and leave enough space for uploads.
 func (p *plan) judgeTrial() Forecast {
-	// Background work may always fill a disk up to BackfillFull. Only the space beyond that is kept for uploads.
+	// As a disk fills, it passes two thresholds: optional background work stops at BackfillFull, and uploads stop at
+	// Full. Work that stays below the first threshold does not compete with uploads, and always fits.
 	takesUploadSpace := func(write trialWrite) bool { return write.levelNeeded > diskspace.BackfillFull }
 	if !slices.ContainsFunc(p.writes, takesUploadSpace) {
 		return Forecast{RepairsFit: true, RemovalsFit: true, MayUseReserve: map[string]bool{}}
 	}
 
 	spaceBefore, spaceAfter := p.spaceForUploads()
-	// A disk's reserve is available only where using it takes nothing more away from uploads.
+	// Repairs may go beyond Full, into the disk's emergency reserve, on datanodes that would take no uploads anyway.
 	forecast := Forecast{MayUseReserve: p.nodesAllowedBeyondFull(spaceBefore)}
 
 	switch {
@@ -235,12 +241,13 @@ func (p *plan) spaceForUploads() (before, after uint64) {
 	return before, after
 }
 
-// canFinishAllWrites reports whether every simulated write finds space if repairs and removals get their most generous
-// limits. mayUseReserve has the datanodes on which those limits include a part of the disk's reserve.
+// canFinishAllWrites reports whether all simulated writes find space in the best case, in which repairs may fill every
+// disk as far as uploads may. On the datanodes in mayUseReserve, they may also use the disk's emergency reserve.
 func (p *plan) canFinishAllWrites(mayUseReserve map[string]bool) bool {
-	generous := generousForecast(mayUseReserve)
+	// How full a write may make its disk depends on the forecast, so assume the most favourable forecast.
+	bestCase := generousForecast(mayUseReserve)
 	for _, write := range p.writes {
-		if write.levelNeeded > write.allowedLevel(generous) {
+		if overfillsDisk := write.levelNeeded > write.allowedLevel(bestCase); overfillsDisk {
 			return false
 		}
 	}
@@ -257,7 +264,7 @@ func generousForecast(mayUseReserve map[string]bool) Forecast {
 // uploads. p is a simulated plan that contains all repairs.
 //
 // Passing that level costs nothing extra if uploads have stopped already, or if the datanode ends up beyond the level
-// in any case. Uploads count on every other datanode, so those must not become full even temporarily.
+// in any case. The remaining datanodes are still needed for uploads, and must not become full even temporarily.
 func (p *plan) nodesAllowedBeyondFull(spaceForUploadsNow uint64) map[string]bool {
 	uploadsHaveStopped := spaceForUploadsNow == 0
 	allowed := map[string]bool{}
@@ -323,18 +330,19 @@ func (p *plan) simulateRepair(finding *Finding) {
 		p.planAction(container, action)
 	}
 
-	// A conversion to another redundancy scheme writes all copies anew, so it may have to serve as the repair.
+	// The container may also be due for conversion to another redundancy scheme, which writes all copies anew. That is
+	// normally optional work, and left out. But if a copy has to be replaced, the conversion may be what replaces it.
 	if p.load.mustReplaceCopy(container) {
-		// A container that was closed only recently is not converted yet, but will soon need the space.
+		// Conversions wait until a container has been closed for a while. Ignore that: the space will be needed soon.
 		p.convert(container, actionsIgnoringAge(finding))
 	}
 
-	p.freeObsoleteCopies(finding)
+	p.creditObsoleteCopies(finding)
 }
 
-// freeObsoleteCopies counts as free space the copies of a container that will be deleted once its running and planned
-// writes have finished.
-func (p *plan) freeObsoleteCopies(finding *Finding) {
+// creditObsoleteCopies credits a simulated plan with the space that comes back after a container's repair, when
+// the copies that the repair has made obsolete are deleted.
+func (p *plan) creditObsoleteCopies(finding *Finding) {
 	container := &finding.Container
 	if !p.getsNewCopies(container.Info.Id) {
 		return
@@ -353,7 +361,7 @@ func (p *plan) freeObsoleteCopies(finding *Finding) {
 	// The leftovers of earlier moves and conversions, which are kept only until the container is complete again.
 	for _, old := range p.leftovers(finding) {
 		if isDeletedWithoutRepair(finding.Verdict, old) {
-			continue // simulatePendingDeletions has counted it already
+			continue // such copies were credited at the start of the simulation, and must not count twice
 		}
 		p.countAsFreed(old.Replica)
 	}

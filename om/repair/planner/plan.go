@@ -113,7 +113,8 @@ func (p *plan) repairContainer(finding *Finding) {
 	}
 }
 
-// mustPostpone reports whether one of the finding's actions has to wait, instead of being planned with the repairs.
+// mustPostpone reports whether an action for the finding's container has to be left out of the planner's first pass,
+// which restores lost redundancy.
 func (f *Finding) mustPostpone(action evaluation.Action) bool {
 	switch {
 	case isConversion(&f.Container, action):
@@ -215,10 +216,10 @@ func (p *plan) withinLimits(target, source string, share float64) bool {
 	sumOfNodeLimits := float64(p.OrdersPerNode * len(p.targets))
 	clusterLimit := p.ClusterLimitFraction * sumOfNodeLimits
 	limitForKind := max(1, int(math.Ceil(clusterLimit*share)))
-	if p.load.heavy >= limitForKind { // heavy counts the copies, rebuilds and repairs
+	if p.load.transfers >= limitForKind { // copies, rebuilds and repairs all count
 		return false
 	}
 
-	isSourceFree := source == noSource || p.load.from[source] < p.OrdersPerNode
-	return isSourceFree && p.load.to[target] < p.OrdersPerNode
+	isSourceFree := source == noSource || p.load.transfersFrom[source] < p.OrdersPerNode
+	return isSourceFree && p.load.transfersTo[target] < p.OrdersPerNode
 }

@@ -124,7 +124,7 @@ func (c *Cluster) Fits(container *evaluation.Container, newScheme ompb.Scheme) b
 func (c *Cluster) spaceForOptionalConversion(container *evaluation.Container, newScheme ompb.Scheme) int64 {
 	limit := c.fillLimitOfConversion(forImprovement, container, newScheme)
 	// A forecast only raises the limits of repairs and removals, so none is needed here.
-	maxLevel := limit.levelUnder(Forecast{})
+	maxLevel := limit.maxLevelGiven(Forecast{})
 	return c.largestShard(newScheme, maxLevel)
 }
 
@@ -143,7 +143,8 @@ func (c *Cluster) ChooseScheme(container *evaluation.Container, wanted ompb.Sche
 		wanted = wanted.Copies()
 	}
 
-	// Widening the stripes, as from 2+2 to 4+2, saves space but adds no safety.
+	// Two kinds of conversion save space but add no safety: widening the stripes, as from 2+2 to 4+2, and encoding
+	// replicas that are just as safe. A widening that is already under way does not count, because it must be finished.
 	widens := c.wouldBeginWidening(container, wanted)
 	onlySavesSpace := widens || replacesEquallySafeReplicas(current, wanted)
 	hasLittleData := blocks > 0 && bytes < minBytes

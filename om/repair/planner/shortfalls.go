@@ -13,8 +13,9 @@ func (p *plan) addShortfalls(forecast *Forecast) {
 	forecast.Waiting = map[uint64]bool{}
 	missing := map[string]int64{}
 	for _, write := range p.writes {
-		// A level is a degree of fullness of a disk. Higher is fuller.
-		maxLevel := p.reachableLevel(write, *forecast)
+		// A write has to wait if it would make its disk fuller than permitted. That limit depends on whether the
+		// repairs fit as a whole, which the caller has already entered in forecast.
+		maxLevel := p.maxFillLevel(write, *forecast)
 		if write.levelNeeded <= maxLevel {
 			continue
 		}
@@ -25,9 +26,11 @@ func (p *plan) addShortfalls(forecast *Forecast) {
 	forecast.Shortfalls = p.shortfalls(missing)
 }
 
-// reachableLevel returns how far a write can really fill its datanode. That is as far as the forecast allows, unless
-// the write would rely on a reserve of disk space that may no longer exist.
-func (p *plan) reachableLevel(write trialWrite, forecast Forecast) diskspace.Level {
+// maxFillLevel returns how full a simulated write may make its datanode's disk.
+//
+// The last part of each disk is an emergency reserve, which the forecast opens to some repairs. That permission is
+// worthless if the reserve is used up, so the result then stops short of the reserve.
+func (p *plan) maxFillLevel(write trialWrite, forecast Forecast) diskspace.Level {
 	allowed := write.allowedLevel(forecast)
 
 	// A datanode reports only the free space outside its reserve. When that is 0, the reserve may be used up as well.
@@ -41,8 +44,8 @@ func (p *plan) reachableLevel(write trialWrite, forecast Forecast) diskspace.Lev
 // missingBytes estimates how much space the operator has to add to a datanode, so that a simulated write can go ahead.
 // presentLimit is how full the write may make the datanode while space is short.
 func (p *plan) missingBytes(write trialWrite, presentLimit diskspace.Level) int64 {
-	// What counts is the limit after the space has been added. The removal of a datanode can then be finished, which
-	// entitles it to fill the other disks until they are Full.
+	// Adding space can itself raise the limit. Writes that empty a decommissioned datanode have a low limit while its
+	// data do not all fit elsewhere. Once the data fit, these writes may go up to Full, so estimate with that limit.
 	futureLimit := presentLimit
 	if write.why == forRemoval {
 		futureLimit = diskspace.Full
@@ -60,7 +63,8 @@ func (p *plan) missingBytes(write trialWrite, presentLimit diskspace.Level) int6
 // space to spare. The datanode has to meet two requirements, and the one that it misses by more decides.
 func (p *plan) excessBytes(write trialWrite, limit diskspace.Level) int64 {
 	// First, it must be within the limit at the end, after all writes and deletions.
-	excessAtEnd := -p.bytesLeftBefore(p.Datanodes[write.node], limit)
+	bytesLeftAtEnd := p.bytesLeftBefore(p.Datanodes[write.node], limit) // p contains the whole simulation by now
+	excessAtEnd := -bytesLeftAtEnd
 
 	// Second, it must not be more than Full right after this write, when some of the deletions are still to come.
 	if write.levelNeeded > diskspace.Full {
@@ -87,7 +91,7 @@ func (c *Cluster) LacksSpare(container *evaluation.Container, verdict evaluation
 	needed := 0
 	for _, action := range verdict.Actions {
 		if isConversion(container, action) {
-			return false
+			return false // a conversion is about to start
 		}
 		needsNewNode := action.Kind == evaluation.Rebuild && action.Node == ""
 		isOptional := action.Safer // the move only improves the spread over machines and racks
@@ -95,7 +99,7 @@ func (c *Cluster) LacksSpare(container *evaluation.Container, verdict evaluation
 			needed++
 		}
 	}
-	// Arriving counts whole replicas that are being written. An encoded container gets those only in a conversion.
+	// A conversion may also be running already. One from shards to replicas shows in the replicas that are arriving.
 	isBeingConverted := container.Goal.Converting || container.Arriving > 0
 	if needed == 0 || isBeingConverted {
 		return false

@@ -27,7 +27,7 @@ func (p *plan) bytesLeftBefore(node Datanode, level diskspace.Level) int64 {
 	return node.Space.AvailableBefore(level) - int64(incoming) + int64(p.freed[node.ID])
 }
 
-// levelNeededFor returns the lowest fill level below which a datanode has space for a write of the given size.
+// levelNeededFor returns how full a write of the given size would make a datanode, rounded up to the next level.
 //
 // Levels are the thresholds that a disk reaches as it fills. Those for background work range from BackfillFull, where
 // optional work stops, to UrgentFull, where even urgent repairs stop.
@@ -58,8 +58,8 @@ func deletesOldCopiesSoon(verdict evaluation.Verdict) bool {
 		return true // the copies in the previous scheme become obsolete
 	}
 
-	// The verdict asks for no deletion yet. But if the container needs no repair or conversion, its old copies only
-	// wait for short steps, such as a comparison of the replica set with om's list of blocks.
+	// Old copies are kept until the replica set has proved complete. That proof comes quickly, unless data have to be
+	// written first, for a repair or for a conversion to another redundancy scheme.
 	needsNoRepair := verdict.Health == evaluation.Healthy || verdict.Health == evaluation.OverReplicated
 	return needsNoRepair && !hasPendingConversion(verdict)
 }
@@ -175,8 +175,8 @@ type fillLimit struct {
 	kindOfWork func(Forecast) diskspace.Work
 }
 
-// levelUnder returns the level of fullness that the write must not pass, given a forecast.
-func (l fillLimit) levelUnder(forecast Forecast) diskspace.Level {
+// maxLevelGiven returns the level of fullness that the write must not pass, given a forecast.
+func (l fillLimit) maxLevelGiven(forecast Forecast) diskspace.Level {
 	return l.kindOfWork(forecast).StopsAt()
 }
 
@@ -206,10 +206,10 @@ func (f Forecast) copyWork(why writeReason, node string) diskspace.Work {
 	// An ordinary repair, or the removal of a datanode, may take space from uploads only if the forecast shows that all
 	// such work fits on the disks.
 	if !f.fits(why) {
-		return diskspace.Repair // stops as early as Balancing
+		return diskspace.Repair // leaves ample space for uploads
 	}
 	if f.MayUseReserve[node] {
-		return diskspace.TightRepair // goes as far as UrgentRepair
+		return diskspace.TightRepair // may use a part of the disk's reserve
 	}
 	return diskspace.FittingRepair // stops where uploads stop
 }
@@ -217,25 +217,25 @@ func (f Forecast) copyWork(why writeReason, node string) diskspace.Work {
 // conversionWork classifies the conversion of a container to another redundancy scheme. The class decides how far the
 // conversion may fill the disks. replicas is the number of new replicas, if the new scheme has no erasure coding.
 //
-// A conversion writes all copies anew. So it also serves as the repair of a container that has lost a copy, or whose
-// datanode is being removed. why says whether that is the case.
-func (f Forecast) conversionWork(why writeReason, container *evaluation.Container, to ompb.Scheme,
+// A conversion writes all copies anew, so its reason may also be to repair the container.
+func (f Forecast) conversionWork(reason writeReason, container *evaluation.Container, to ompb.Scheme,
 	replicas int) diskspace.Work {
-	// These conversions may fill a disk as far as uploads may.
-	isAffordableRepair := f.fits(why) // the forecast has found space for all repairs of this kind
+	isAffordableRepair := f.fits(reason) // the forecast has found space for all repairs of this kind
 	switch {
-	case why == forUrgentRepair, container.Begun(to), isAffordableRepair:
+	case reason == forUrgentRepair, container.Begun(to), isAffordableRepair:
+		// The conversion has to be finished, so it may fill a disk as far as uploads may.
 		return diskspace.NeededConversion
 	case overhead(to, replicas) <= overhead(container.Scheme(), container.Factor):
-		return diskspace.SavingConversion // the space comes back when the old copies are deleted
-	}
-
-	// The others make the container larger, and must leave ample space for uploads. Both classes have that same low
-	// limit.
-	if why == forImprovement {
+		// The conversion may go equally far, because the space comes back when the old copies are deleted.
+		return diskspace.SavingConversion
+	case reason == forImprovement:
+		// An optional conversion that makes the container larger must leave ample space for uploads.
 		return diskspace.GrowingConversion
+	default:
+		// This is a repair, but the disks cannot hold all repairs. Filling them would end uploads and gain little, so
+		// this class also leaves ample space.
+		return diskspace.Repair
 	}
-	return diskspace.Repair
 }
 
 // overhead returns the bytes on disk for each byte of data. The zero scheme stands for the given number of replicas.

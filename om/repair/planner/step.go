@@ -54,10 +54,10 @@ type replica struct {
 type Load struct {
 	Busy map[uint64]bool // containers with an order, or with a failure that is remembered
 
-	taken    map[replica]bool  // replicas with an order, or that have to wait after a failure
-	to, from map[string]int    // heavy orders, by datanode
-	heavy    int               // in the whole cluster
-	incoming map[string]uint64 // bytes that orders are going to write, by datanode
+	taken                      map[replica]bool  // replicas with an order, or that have to wait after a failure
+	transfersTo, transfersFrom map[string]int    // copies, rebuilds and repairs, by datanode
+	transfers                  int               // in the whole cluster
+	incoming                   map[string]uint64 // bytes that orders are going to write, by datanode
 
 	copies      map[uint64][]*Step // by container
 	rebuilds    map[uint64][]*Step // by container, without those of conversions
@@ -70,7 +70,7 @@ type Load struct {
 func NewLoad() *Load {
 	return &Load{
 		Busy: map[uint64]bool{}, taken: map[replica]bool{},
-		to: map[string]int{}, from: map[string]int{}, incoming: map[string]uint64{},
+		transfersTo: map[string]int{}, transfersFrom: map[string]int{}, incoming: map[string]uint64{},
 		copies: map[uint64][]*Step{}, rebuilds: map[uint64][]*Step{},
 		converting: map[string]bool{}, conversions: map[uint64]bool{},
 	}
@@ -80,8 +80,9 @@ func NewLoad() *Load {
 func (l *Load) clone() *Load {
 	return &Load{
 		Busy: maps.Clone(l.Busy), taken: maps.Clone(l.taken),
-		to: maps.Clone(l.to), from: maps.Clone(l.from), heavy: l.heavy, incoming: maps.Clone(l.incoming),
-		copies: maps.Clone(l.copies), rebuilds: maps.Clone(l.rebuilds), moves: l.moves,
+		transfersTo: maps.Clone(l.transfersTo), transfersFrom: maps.Clone(l.transfersFrom), transfers: l.transfers,
+		incoming: maps.Clone(l.incoming),
+		copies:   maps.Clone(l.copies), rebuilds: maps.Clone(l.rebuilds), moves: l.moves,
 		converting: maps.Clone(l.converting), conversions: maps.Clone(l.conversions),
 	}
 }
@@ -94,9 +95,9 @@ func (l *Load) Add(s *Step) {
 	l.taken[replica{s.Container, s.Node}] = true
 	l.Busy[s.Container] = true
 	if s.CopiesData() { // a copy, rebuild or repair, which counts towards the limits on orders
-		l.heavy++
-		l.to[s.Node]++
-		l.from[s.FirstSource()]++
+		l.transfers++
+		l.transfersTo[s.Node]++
+		l.transfersFrom[s.FirstSource()]++
 	}
 	if s.Adds() { // a new replica or shard, which needs space
 		l.incoming[s.Node] += s.Bytes

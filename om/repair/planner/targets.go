@@ -115,7 +115,8 @@ func (p *plan) rateSpace(node Datanode, bytes uint64, why writeReason) (rated op
 		levelNeeded: p.levelNeededFor(node, bytes),
 		free:        p.bytesLeftBefore(node, diskspace.Full) - int64(bytes),
 	}
-	levelAllowed := fillLimitOfCopy(why, node.ID).levelUnder(p.Forecast)
+	// Levels are thresholds of disk usage. The more pressing the write, the higher the level that it may reach.
+	levelAllowed := fillLimitOfCopy(why, node.ID).maxLevelGiven(p.Forecast)
 	if rated.levelNeeded > levelAllowed {
 		rated.spacePenalty = 1 // ranks it behind all datanodes that have space
 		return rated, false
@@ -169,8 +170,10 @@ func oneIf(condition bool) int {
 	return 0
 }
 
-// isSafer reports whether a new copy in the failure domain target would protect a container better against the loss of
-// a machine or rack. exposureAfter rates that risk with the new copy; lower is safer.
+// isSafer reports whether a new copy would protect a container better against the loss of a machine or rack.
+//
+// A new replica is judged by its failure domain, target, and by the domains of the otherCopies. A new shard replaces a
+// known shard, so the caller has already rated the resulting risk as exposureAfter; lower is safer.
 func isSafer(container *evaluation.Container, otherCopies []fleet.FailureDomain, target fleet.FailureDomain,
 	exposureAfter int) bool {
 	if container.Info.Encoding == nil {
@@ -207,14 +210,17 @@ func (p *plan) domainsBesides(container *evaluation.Container, excludedNode stri
 
 // mayHold reports whether the planner may choose a datanode for a new copy of a container, free space aside.
 func (p *plan) mayHold(container *evaluation.Container, node Datanode) bool {
-	hasCopyOrOrder := isMember(container, node.ID) || p.load.IsTaken(container.Info.Id, node.ID)
-	if node.Failed || hasCopyOrOrder {
+	isInReplicaSetOrBusy := isMember(container, node.ID) || p.load.IsTaken(container.Info.Id, node.ID)
+	if node.Failed || isInReplicaSetOrBusy {
 		return false
 	}
-	if container.Info.Encoding != nil {
-		return true // a shard can be stored next to an old replica
+
+	// A datanode outside the replica set may still have a leftover replica on its disk, from an earlier move.
+	if writesShard := container.Info.Encoding != nil; writesShard {
+		return true // a shard can be stored next to a leftover replica
 	}
-	// If the datanode had an old replica that was fit for reuse, Evaluate would have named the datanode itself.
+	// A new replica would have to build on the leftover. But Evaluate picks the reusable leftovers before the planner
+	// gets to choose, so a leftover that turns up here is unfit.
 	return !hasReplica(container, node.ID)
 }
 

@@ -53,7 +53,8 @@ func (g *Grant) gives(caller, permission string) bool {
 	case identity.AuthenticatedUsers:
 		return caller != ""
 	}
-	return g.URI == caller // identity.LogDelivery, the only other group
+	// The only other group is identity.LogDelivery. The writer of access logs uses that URI as its caller name.
+	return g.URI == caller
 }
 
 // PublicGrants reports whether one of the grants is public.

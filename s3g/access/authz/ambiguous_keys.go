@@ -46,10 +46,11 @@ func (s *statement) findAmbiguousKeys() {
 	}
 }
 
-// addAmbiguousVariables records in s.ambiguousKeys the ${variables} of the patterns whose value can be uncertain.
+// addAmbiguousVariables adds to s.ambiguousKeys those ${variables} in the patterns that can have more than one
+// plausible value. matchesRequest later evaluates the statement with each of those values, and takes the safest result.
 //
-// That is true of an identity provider's claims, which may be unverified. It is also true of tags: a variable expands
-// to a single value, but the tag name "team" matches both of the tags "team" and "Team".
+// There are two kinds. A claim of an identity provider, such as an unverified email address, can be either believed or
+// ignored. And a variable for the tag "team" can stand for either of the tags "team" and "Team".
 func (s *statement) addAmbiguousVariables(patterns []pattern) {
 	for _, pattern := range patterns {
 		for _, variable := range pattern.vars {
@@ -104,8 +105,11 @@ func tagReadings(values []string) []reading {
 	return readings
 }
 
-// claimReadings returns the alternative ways to read k, a claim in the token of an identity provider. asGiven is the
-// claim's value in the token. The result is nil if that value can be taken as it is.
+// claimReadings returns the possible readings of k, a claim in the token of an identity provider. A reading is a list
+// of values that the claim may be taken to have. An Allow must match with every reading, and a Deny with only one.
+//
+// asGiven is the claim as the token states it. The result is nil if there is no other reading. Besides the claims,
+// token offers two derived lists, under the special keys UnverifiedClaims and GroupsInText.
 func (k ambiguousKey) claimReadings(asGiven reading, token ConditionKeys) []reading {
 	if len(asGiven) != 1 { // the cases below concern only a claim that is a single string
 		return nil

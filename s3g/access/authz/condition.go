@@ -341,8 +341,8 @@ func parseARN(text string) (parsedARN, bool) {
 	return parsedARN{parts[1], parts[2], parts[3], parts[4], parts[5]}, true
 }
 
-// matchARN compares the six parts of two ARNs separately: a * matches no colon before the last
-// part.
+// matchARN reports whether an ARN from a request matches an ARN pattern from a policy. The six fields of
+// arn:partition:service:region:account:resource are matched one by one, so a wildcard cannot span several fields.
 func matchARN(policy, request string) bool {
 	patterns := strings.SplitN(policy, ":", arnFields)
 	fields := strings.SplitN(request, ":", arnFields)

@@ -110,8 +110,8 @@ func (q *Question) Decide() Decision {
 		return q.decidePast()
 	}
 
-	// The bucket policy has no say in these two rights, or anyone who may edit the policy could take them. Its Deny
-	// statements still apply to the reads and writes that follow, which are authorized separately.
+	// Ignore the bucket policy for these two actions. Otherwise anyone who may edit that policy could grant themselves
+	// access to the history. The reads and writes that follow are authorized separately, with the policy.
 	if q.Action == ReadHistory || q.Action == Undo {
 		q.Bucket.Policy = nil
 	}
@@ -120,8 +120,8 @@ func (q *Question) Decide() Decision {
 		return decision
 	}
 
-	// For some operations MinIO accepts either of two actions, such as s3:ListBucket or s3:HeadBucket. A policy that
-	// was written for MinIO may allow only the second action, so try again with that name.
+	// For some operations MinIO accepts either of two actions, such as s3:ListBucket or s3:HeadBucket, so try the
+	// second one. Only MinIO's name for the action changes: a Deny in a policy written for AWS also stops the retry.
 	retry := *q
 	retry.MinIOAction = q.SecondMinIOAction
 	if second := retry.withinBudget(retry.applyRules); second.Allowed {
@@ -176,7 +176,8 @@ func (q *Question) findPermission(bucketAllow *statement, match principalMatch) 
 
 	decision, allowedByBucketPolicy := q.byResource(bucketAllow)
 	if allowedByBucketPolicy {
-		// A bucket policy that names the caller itself is exempt from some of the limits.
+		// Which limits apply depends on match: a grant to the caller itself bypasses limits that a grant to its role
+		// does not. Permissions from any other source, below, are subject to all limits.
 		return q.Principal.applyLimits(q, match, decision)
 	}
 
@@ -266,12 +267,14 @@ func (q *Question) needsConsent() bool {
 	if !q.tagsOrSharesObject() {
 		return false
 	}
-	if q.inOwnOrAccountBucket() { // there is no other user to ask
+	if q.inOwnOrAccountBucket() { // the caller acts as the bucket's owner, so there is nobody else to ask
 		return false
 	}
 
 	if q.Object.New {
-		// A bucket ACL that lets everyone write already invites anonymous uploads, as from the forms of web pages.
+		// An owner whose bucket ACL lets everyone write has invited anonymous uploads, as from the forms of web pages.
+		// That counts as consent for those uploads only. A named user would own the new object, and still needs
+		// consent.
 		isInvitedAnonymous := q.Caller == "" && q.Bucket.everyoneMayWrite()
 		return !isInvitedAnonymous
 	}

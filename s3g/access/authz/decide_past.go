@@ -142,8 +142,8 @@ func (q Question) aboutVersions() *Question {
 		q.Action = "s3:GetObjectVersion"
 	}
 
-	// Policies that were written for MinIO are searched for the same Deny. By default they would be asked about
-	// s3:GetObject again, which is what MinIO checks for versions too.
+	// For policies written for MinIO, s3:GetObjectVersion is normally translated back to s3:GetObject, which would undo
+	// the change above. An explicit MinIOAction turns that translation off.
 	q.MinIOAction = q.Action
 
 	// These were computed from the old action and key.

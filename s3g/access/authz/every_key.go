@@ -55,11 +55,14 @@ func (s *statement) matchesResource(q *Question, pattern, resource string) bool 
 		return q.match(pattern, resource)
 	}
 
+	// A resource stands for many names if it ends in the placeholder AnyKey. If the placeholder is the bucket name,
+	// MinIO's rules have appended a slash, which must go first.
 	resource = q.trimSlashOfAnyBucket(resource)
 	if folder, isFolder := strings.CutSuffix(resource, AnyKey); isFolder { // such as "bucket/photos/*"
 		return s.matchesFolder(q, pattern, folder)
 	}
-	return q.match(pattern, resource) // the action is on the bucket itself, as a listing is
+	// Some actions concern many keys, but have a single resource. A listing, for example, is authorized on the bucket.
+	return q.match(pattern, resource)
 }
 
 // trimSlashOfAnyBucket corrects the resource of the question "may the caller create some bucket?". It returns the
@@ -90,10 +93,10 @@ func (s *statement) matchesFolder(q *Question, pattern, folder string) bool {
 // isAboutManyKeys reports whether q asks about all keys of a bucket, or about any key in a folder, instead of one key.
 func (q *Question) isAboutManyKeys() bool { return q.EveryKey || q.someRequest }
 
-// mustMatchWholeFolder reports whether a resource pattern of the statement counts only if it matches every key in the
-// folder that q asks about. Otherwise it is enough that the pattern may match one key.
+// mustMatchWholeFolder chooses how the statement's resource patterns are matched when q asks about a folder. It returns
+// true if a pattern has to match every key in the folder, and false if one key is enough.
 func (s *statement) mustMatchWholeFolder(q *Question) bool {
-	// A match gives access in an Allow, and takes access away in a Deny. NotResource reverses this.
+	// It is good for the caller if a key matches the Resource of an Allow, or the NotResource of a Deny.
 	matchGivesAccess := s.allow
 	if s.notResource {
 		matchGivesAccess = !s.allow
@@ -107,7 +110,10 @@ func (s *statement) mustMatchWholeFolder(q *Question) bool {
 	return !matchGivesAccess
 }
 
-// mayMatchBelow reports whether an expanded pattern may match a name that begins with folder.
+// mayMatchBelow reports whether the pattern p may match a name that begins with folder. It judges only by the literal
+// text before the first wildcard.
+//
+// The ${variables} in p must already be replaced, and its wildcards encoded as the marker bytes star and questionMark.
 func mayMatchBelow(p, folder string) bool {
 	start, _, _ := strings.Cut(p, star)
 	start, _, _ = strings.Cut(start, questionMark)

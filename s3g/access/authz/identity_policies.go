@@ -45,19 +45,22 @@ func (p *Principal) denial(q *Question) (string, *statement) {
 	if p == nil {
 		return "", nil
 	}
-	if policyName, denial := denies(p.Policies, q); denial != nil {
+	if policyName, denial := findDenyIn(p.Policies, q); denial != nil {
 		return policyName, denial
 	}
 	for _, limit := range p.Limits {
-		if policyName, denial := denies(limit.Policies, q); denial != nil {
+		if policyName, denial := findDenyIn(limit.Policies, q); denial != nil {
 			return policyName, denial
 		}
 	}
 	return "", nil
 }
 
-func denies(policies []Attached, q *Question) (string, *statement) {
+// findDenyIn returns the first Deny in the policies that applies to q, and the name of its policy. The statement is nil
+// if there is no such Deny.
+func findDenyIn(policies []Attached, q *Question) (policyName string, denial *statement) {
 	for i := range policies {
+		// find prefers a Deny to any Allow. Its second result only serves to rank Allows.
 		if s, _ := policies[i].find(q); s != nil && !s.allow {
 			return policies[i].Name, s
 		}

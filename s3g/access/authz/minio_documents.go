@@ -44,10 +44,12 @@ type set []string
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (s *set) UnmarshalJSON(text []byte) error {
-	n, err := parseJSON(text)
-	values, ok := n.scalars()
-	valid := ok || n.kind == jsonNull // null is the empty set
-	if err != nil || !valid {
+	parsed, err := parseJSON(text)
+	if err != nil {
+		return fmt.Errorf("%s is not a list of texts", text)
+	}
+	values, ok := parsed.scalars()
+	if !ok && parsed.kind != jsonNull { // null is the empty set
 		return fmt.Errorf("%s is not a list of texts", text)
 	}
 	*s = slices.Compact(slices.Sorted(slices.Values(values)))

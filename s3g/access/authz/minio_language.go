@@ -16,8 +16,8 @@ import (
 // stays with it wherever the policy is stored, copied or edited.
 const MinIOVersion = "2012-10-17-MinIO"
 
-// ofVersions maps actions on versions to those that MinIO asks for instead.
-var ofVersions = map[string]string{
+// unversionedActions maps actions on versions to those that MinIO asks for instead.
+var unversionedActions = map[string]string{
 	"s3:GetObjectVersion": "s3:GetObject", "s3:DeleteObjectVersion": "s3:DeleteObject",
 	"s3:GetObjectVersionTagging": "s3:GetObjectTagging", "s3:PutObjectVersionTagging": "s3:PutObjectTagging",
 	"s3:DeleteObjectVersionTagging": "s3:DeleteObjectTagging",
@@ -54,12 +54,13 @@ func (q *Question) actionAndKeyOnMinIO() (action, key string) {
 	if q.MinIOAction != "" {
 		return q.MinIOAction, q.Key
 	}
-	// A feature that MinIO lacks, such as ACLs, takes the action on the bucket that gives the same power.
+	// If MinIO lacks the action, require an equally powerful action on the bucket. For example, s3:PutObjectAcl can
+	// publish data, so it becomes s3:PutBucketPolicy.
 	if substitute := minioSubstitutes[q.Action]; substitute != "" {
 		return substitute, ""
 	}
 	// MinIO does not distinguish versions: s3:GetObjectVersion becomes s3:GetObject.
-	return cmp.Or(ofVersions[q.Action], q.Action), q.Key
+	return cmp.Or(unversionedActions[q.Action], q.Action), q.Key
 }
 
 // appliesOnMinIO reports whether a statement that was written for MinIO covers the action and the resource of q.
@@ -122,12 +123,13 @@ func (s *statement) appliesByAWSName(q *Question) bool {
 	return minioLacksAction && slices.Contains(s.actions, strings.ToLower(q.Action))
 }
 
-// deniesByAWSName reports whether a Deny that was written for MinIO applies because of q.Action, which is AWS's name
-// for the action. As a rule, a Deny holds for every action that it lists, even if MinIO would ignore that action.
+// deniesByAWSName reports whether a Deny that was written for MinIO covers q.Action, which is AWS's name for the
+// action. This is an additional check: coversS3ActionOnMinIO has already tried MinIO's name.
 func (s *statement) deniesByAWSName(q *Question) bool {
 	if s.notAction {
-		// The author of "deny everything except …" had no reason to exempt actions that MinIO ignores, so those are not
-		// denied. But MinIO does honor a Deny of s3:DeleteObjectVersion, so that action needs an exemption.
+		// The exceptions in "deny everything except …" use MinIO's names, so MinIO's name alone decides. For example,
+		// an exception for s3:GetObject must also let s3:GetObjectVersion through. Only for s3:DeleteObjectVersion does
+		// MinIO itself look for a Deny under AWS's name too.
 		if q.Action != "s3:DeleteObjectVersion" {
 			return false
 		}
@@ -159,7 +161,9 @@ func (s *statement) coversPath(q *Question, bucket, key string) bool {
 	path := s.pathOnMinIO(bucket, key)
 	matchesPath := func(pattern string) bool { return s.matchesResource(q, pattern, path) }
 
-	standsForManyKeys := q.isAboutManyKeys() && strings.HasSuffix(key, AnyKey) // such as "photos/*"
+	// In a question about many keys, a key that ends in the placeholder AnyKey stands for a whole folder. A folder has
+	// no single path that a pattern could equal, so only the ordinary matching applies.
+	standsForManyKeys := q.isAboutManyKeys() && strings.HasSuffix(key, AnyKey)
 	if standsForManyKeys {
 		return s.covers(q, matchesPath)
 	}
@@ -201,8 +205,8 @@ func (s *statement) coversNonS3ActionOnMinIO(q *Question) bool {
 	if includedByName && s.coversResource(q) {
 		return true
 	}
-	// An Allow never grants what its NotAction excludes. A Deny gets no such exit, because it must deny at least as
-	// much as on MinIO, which knows only the admin action.
+	// "Allow everything except iam:CreateUser" must not grant that action by way of admin:CreateUser. In contrast,
+	// "deny everything except iam:CreateUser" does deny admin:CreateUser on MinIO, so a Deny goes on to the loop.
 	if excludedByName && s.allow {
 		return false
 	}
@@ -250,7 +254,8 @@ func (s *statement) substitutesForUnknownAction(action, service string) []string
 // coversAdminAction reports whether a statement that was written for MinIO covers an administrative action, such as
 // admin:CreateUser, on the resource of q.
 func (s *statement) coversAdminAction(q *Question, action string) bool {
-	// A statement that lists the action as "admin:…" has special rules for its resources.
+	// The statement names the action explicitly, as in "admin:CreateUser" or "admin:*". Under NotAction, that excludes
+	// the action. Under Action, the author clearly means administration, so the resources are checked more leniently.
 	if s.listsWithPrefix(q, "admin:", action) {
 		isExcluded := s.notAction
 		return !isExcluded && s.coversAdminResource(q)
@@ -278,7 +283,8 @@ func (s *statement) coversAdminResource(q *Question) bool {
 		return s.coversResource(q)
 	}
 
-	// Otherwise the statement names buckets at most, although few admin actions concern a bucket.
+	// Any resources that the statement has are S3 resources. Most admin actions have no bucket to compare them with, so
+	// the answer depends on the kind of statement.
 	if !s.allow {
 		return true // as on MinIO, naming buckets does not weaken a Deny
 	}
@@ -361,6 +367,9 @@ func (c *condition) adaptNegationToMinIO(operator string) {
 
 // adaptKeyToMinIO makes the condition see the value that its key would have on MinIO, where that differs from AWS.
 // keyAsWritten is c.key in its original case.
+//
+// Where a caller could manipulate MinIO's value, the condition tests the actual value too. An Allow must then hold for
+// both values, while either is enough for a Deny.
 func (c *condition) adaptKeyToMinIO(keyAsWritten string) {
 	switch baseKey := withoutTagName(c.key); baseKey {
 	case "aws:userid", "aws:username":
@@ -379,7 +388,7 @@ func (c *condition) adaptKeyToMinIO(keyAsWritten string) {
 	case existingTag, "s3:requestobjecttag/", "s3:requestobjecttagkeys":
 		_, tagName, _ := strings.Cut(keyAsWritten, "/") // MinIO's tag names are case-sensitive
 		c.useMinIOValue(baseKey + tagName)
-		// MinIO often takes the tags in the request for those of the object, which would let a caller fake them.
+		// MinIO often reads the tags from the request instead of the object, so a caller could fake them.
 		c.alsoTestActualValue(RealTagsPrefix + baseKey + tagName)
 
 	case "aws:groups", "s3:versionid", "s3:object-lock-mode", "s3:object-lock-legal-hold",
@@ -429,7 +438,9 @@ func (c *condition) holdsOnMinIO(q *Question, inAllow bool) bool {
 	if c.realKey == "" { // this key needs no second lookup
 		return holdsForKey(c.minioKey)
 	}
-	if q.writesObject() && withoutTagName(c.key) == existingTag { // a new object has no existing tags to check
+	// A condition on s3:ExistingObjectTag has no actual value when the object is only being written. That leaves
+	// MinIO's value. (c.key is the key that the policy names.)
+	if q.writesObject() && withoutTagName(c.key) == existingTag {
 		return holdsForKey(c.minioKey)
 	}
 

@@ -106,7 +106,9 @@ func (k listingKeys) Values(name string) []string {
 	switch {
 	case !describesOperation: // the caller and the connection stay the same
 		return k.ofRequest.Values(name)
-	case key == "s3:objectcreationoperation": // only the upload of a part has "false"
+	case key == "s3:objectcreationoperation":
+		// Despite its name, this key is "true" in every request except the upload of a part. A real listing would
+		// therefore have "true" as well.
 		return []string{"true"}
 	default: // a listing has no tags, version id or object headers
 		return nil

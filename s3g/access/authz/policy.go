@@ -53,6 +53,8 @@ func (s *statement) matches(q *Question) (bool, principalMatch) {
 	if match == noMatch {
 		return false, noMatch
 	}
+	// Some condition keys have several plausible values. matchesRequest tries them by recursing over a shrinking list
+	// of keys, which starts out as the full list.
 	return effective.matchesRequest(q, effective.ambiguousKeys), match
 }
 
@@ -242,7 +244,8 @@ func (p *Policy) find(q *Question) (*statement, principalMatch) {
 		if stmt.allow && bestRank == directMatch { // only a Deny can still change the result
 			continue
 		}
-		// Questions about the history of a bucket ignore what is allowed to the public.
+		// Making a bucket public must not publish its history, so questions about the history skip the Allows for
+		// everybody. A Deny never counts as public.
 		if q.ignorePublicPolicy && stmt.public() {
 			continue
 		}

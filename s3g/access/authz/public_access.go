@@ -23,7 +23,7 @@ func (r Rights) include(action string) bool {
 		return r.Read
 	case slices.Contains(writeActions, action):
 		return r.Write
-	case action == listUploads:
+	case action == listUploads: // a kind of listing, but also how a writer finds its unfinished multipart uploads
 		return r.List || r.Write
 	}
 	return r.List && strings.HasPrefix(action, listBucket) // the prefix also matches s3:ListBucketVersions

@@ -142,7 +142,9 @@ func (s *minioStatement) removePrefixes(bucketARN string, shouldRemove func(patt
 		remaining := slices.DeleteFunc(condition["s3:prefix"], shouldRemove)
 		condition["s3:prefix"] = remaining
 		if len(remaining) == 0 {
-			s.Resource = nil // nothing is left to allow, so let removeResources drop all actions
+			// No folder may be listed any more, so empty the statement. Its actions go in the call below, because
+			// removeResources also removes every action that has no resource left.
+			s.Resource = nil
 		}
 	}
 
@@ -195,7 +197,8 @@ func (p *editedPolicy) removeBucketActions(bucketARN string, revokesWholeBucket 
 		if isOnlyAboutBucket {
 			stmt.Action = slices.DeleteFunc(stmt.Action, isObsolete)
 		} else if revokesWholeBucket {
-			// The statement also covers folders that stay public, so it loses only the bucket as a resource.
+			// Revoking the grant for the whole bucket does not revoke separate grants for folders. This statement holds
+			// such a grant, so it loses only the bucket as a resource.
 			stmt.removeResources(func(resource string) bool { return resource == bucketARN })
 		}
 	}
@@ -277,7 +280,7 @@ func (s *minioStatement) tryExtend(resource string, condition conditionElement) 
 	listsOtherFolders := existing != nil && len(s.Condition) == 1 // a second operator could exclude the new folder
 	if condition != nil && listsOtherFolders {
 		added := condition["StringEquals"]
-		existing["s3:prefix"] = slices.Concat(existing["s3:prefix"], added["s3:prefix"])
+		s.Condition["StringEquals"]["s3:prefix"] = slices.Concat(existing["s3:prefix"], added["s3:prefix"])
 		return true
 	}
 	return false

@@ -6,10 +6,12 @@ import (
 )
 
 // MayBeAllowed reports whether some request for the action may be allowed, for a key that begins with prefix. The
-// answer describes rights to people, and never authorizes a request. For s3:CreateBucket, the bucket can be AnyKey.
+// answer describes rights to people, and never authorizes a request. To ask whether the caller may create any bucket at
+// all, use the placeholder AnyKey as the bucket's name.
 //
 // Invariant: the answer is false only if every such request is denied, apart from the ACLs of single objects.
 func (q Question) MayBeAllowed(prefix string) bool {
+	// Make Decide optimistic: an Allow counts if it might apply, and a Deny only if it applies to every request.
 	q.askAboutSomeRequest(prefix)
 	if slices.Contains(objectActions, q.Action) {
 		q.Key = prefix + AnyKey

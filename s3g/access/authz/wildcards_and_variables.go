@@ -40,16 +40,18 @@ const withWildcards = true
 // language.
 func newPattern(source string, wild, variables bool) pattern {
 	p := pattern{source: source}
+	// text collects the text since the last variable. Each variable stores the text that precedes it, and p.end stores
+	// the remainder. So "home/${user}/docs" becomes one variable with before = "home/", and p.end = "/docs".
 	text := strings.Builder{}
 	write := func(s string) {
 		if wild {
-			s = wildcards.Replace(s)
+			s = wildcards.Replace(s) // turns * and ? into marker bytes, to tell them from the literal characters
 		}
 		text.WriteString(s)
 	}
 	for {
-		before, rest, _ := strings.Cut(source, "${")
-		name, rest, closed := strings.Cut(rest, "}")
+		before, afterOpening, _ := strings.Cut(source, "${")
+		name, rest, closed := strings.Cut(afterOpening, "}")
 		if !variables || !closed {
 			write(source)
 			p.end = text.String()

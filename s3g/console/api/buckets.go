@@ -111,7 +111,8 @@ func (c *Service) GetBucketUsage(w http.ResponseWriter, r *request.Request, on *
 	return request.WriteJSON(w, b.Usage)
 }
 
-// SetBucketQuota handles PUT ?ozone-quota. Owners may not change it, because it limits them.
+// SetBucketQuota handles PUT ?ozone-quota, which limits the bytes and the number of objects in a bucket. The
+// router has already checked the permission admin:SetBucketQuota; owning the bucket is not enough.
 func (c *Service) SetBucketQuota(w http.ResponseWriter, r *request.Request, on *request.Resource) error {
 	var limit struct{ QuotaBytes, QuotaObjects uint64 }
 	if err := request.ReadJSON(r, &limit); err != nil {

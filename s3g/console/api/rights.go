@@ -65,10 +65,11 @@ func hasPublicBucketACL(bucket authz.Bucket, budget *authz.Budget) bool {
 	return withoutPolicy.PublicAccess(wholeBucket, budget).Any()
 }
 
-// describeObjectACLs adds to response whether objects can be public through their own ACLs.
+// describeObjectACLs adds two facts to response: whether objects in the bucket could be public through their
+// own ACLs, and whether the object whose key is exactly prefix actually is.
 func (c *Service) describeObjectACLs(r *request.Request, bucket authz.Bucket, prefix string,
 	response *PublicAccess) error {
-	// The objects of a folder are not examined. The response only warns that public ACLs would take effect.
+	// This is only a warning that public ACLs would take effect. The objects below prefix are not examined.
 	response.ObjectACLs = bucket.HonorsPublicACLs()
 
 	// If the prefix is the key of a single object, its ACL gives a definite answer.
@@ -78,7 +79,8 @@ func (c *Service) describeObjectACLs(r *request.Request, bucket authz.Bucket, pr
 	}
 	if isPublicObject {
 		response.ByObjectACL = true
-		response.More = true // more is public than response.Rights lists
+		// response.Rights does not cover the object's ACL, so flag that more is public than it lists.
+		response.More = true
 	}
 	return nil
 }
@@ -100,8 +102,8 @@ func (c *Service) namesPublicObject(r *request.Request, b authz.Bucket, prefix s
 // proposePolicy returns an edited copy of the bucket policy that gives everyone certain rights below prefix. The rights
 // are listed in the parameter "propose". Nothing is stored.
 func (c *Service) proposePolicy(r *request.Request, prefix string) (string, error) {
-	// A folder whose name has a wildcard cannot be written into a policy. SetPublicRights checks this too, but first
-	// drops a final *, as MinIO's client does. In the console, that * is a part of the folder's name.
+	// A policy would read a wildcard in the folder's name as a pattern. This check cannot be left to
+	// SetPublicRights, which follows MinIO's client and would take the name "logs*" for "logs".
 	if authz.IsPattern(prefix) {
 		return "", s3err.InvalidRequest.With(authz.PatternRefusal)
 	}

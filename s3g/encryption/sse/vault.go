@@ -113,6 +113,8 @@ func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string,
 		if result.Ciphertext, err = v.encrypt(ctx, result.KeyID, encryptionContext, key); err != nil {
 			return result, err
 		}
+
+		// The key is evidently valid. If Vault refuses it from now on, NeedsOperator will not blame the client.
 		v.noteKeyHasWorked(name)
 
 		if result.KeyChecksum, err = v.checksum(ctx, result.KeyID); err != nil {
@@ -121,6 +123,8 @@ func (v *Vault) Wrap(ctx context.Context, keyID, encryptionContext string,
 		if result.KeyChecksum == checksumBefore {
 			return result, nil
 		}
+
+		// The key was rotated, or this is its first use. Encrypt again, now that the checksum is known.
 		checksumBefore = result.KeyChecksum
 		v.checksums.Store(name, result.KeyChecksum)
 	}
@@ -142,17 +146,19 @@ func (v *Vault) lastChecksum(name string) string {
 // v.checksums. If Vault later refuses such a key, the problem is reported to the operator (see NeedsOperator).
 func (v *Vault) noteKeyHasWorked(name string) { v.checksums.LoadOrStore(name, unknownChecksum) }
 
-// NeedsOperator reports whether an error of Wrap is a problem for the operator, and not the mistake of a client.
-// Clients may name keys that do not exist or are forbidden. But the default key must exist, and a refusal of that key,
-// or of one that has worked before, points to the gateway's Vault token.
+// NeedsOperator reports whether an error of Wrap is a problem for the operator, and not the mistake of a
+// client. keyID is the KeyID in Wrap's result, where the default key is already filled in.
 func (v *Vault) NeedsOperator(keyID string, err error) bool {
 	name := VaultKeyName(keyID)
+	// Wrap leaves an entry in v.checksums for every key with which Vault has encrypted.
 	_, hasWorked := v.checksums.Load(name)
 	isDefault := name != "" && name == VaultKeyName(v.cfg.Key)
 	switch {
 	case errors.Is(err, ErrKMSKey):
+		// The key does not exist. Clients can name any key, but the default key is the operator's choice.
 		return isDefault
 	case errors.Is(err, ErrKMSDenied):
+		// Clients can name forbidden keys too. But a refusal of a known good key points to the gateway's token.
 		return isDefault || hasWorked
 	}
 	return err != nil

@@ -95,16 +95,19 @@ func (v *Vault) renewToken(ctx context.Context, state *tokenState) error {
 	return nil
 }
 
-// Expiring describes what will soon end the access to Vault: its token, or its certificate.
+// Expiring returns warnings for the operator if the gateway is about to lose access to Vault, because its token
+// or Vault's certificate expires soon, or because the token cannot be renewed.
 func (v *Vault) Expiring(now time.Time) (warnings []string) {
 	const layout = "2006-01-02 15:04 UTC"
 	token := cmp.Or(v.token.Load(), &tokenState{})
-	tokenEnds := endsSoon(now, token.ends, token.lifetime)
-	if tokenEnds {
+	tokenExpiresSoon := endsSoon(now, token.ends, token.lifetime)
+	if tokenExpiresSoon {
 		warnings = append(warnings, "the token in "+v.cfg.TokenFile+" expires at "+token.ends.UTC().Format(layout))
 	}
-	// Other failures of a renewal may pass before they matter.
-	serious := tokenEnds || errors.Is(token.err, ErrKMSDenied)
+
+	// token.err is the error of the last renewal. It may be temporary, so it deserves a warning only if time is
+	// running out, or if Vault has explicitly refused.
+	serious := tokenExpiresSoon || errors.Is(token.err, ErrKMSDenied)
 	if token.err != nil && serious {
 		warnings = append(warnings, "the token cannot be renewed: "+strings.TrimPrefix(token.err.Error(), "sse: "))
 	}

@@ -41,7 +41,9 @@ func (s Handlers) changeImported(w http.ResponseWriter, r *request.Request, on *
 	if err != nil {
 		return err
 	}
-	// Like any copy, it is authorized as the write of a new object. An import needs one more permission.
+
+	// So far, the request has been authorized only as an ordinary CopyObject. Changing a version in place on behalf
+	// of another store takes an additional permission.
 	if err := s.Access.AllowNew(r, on, access.Need{Action: "s3:ReplicateTags"}); err != nil {
 		return err
 	}

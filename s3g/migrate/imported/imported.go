@@ -52,15 +52,16 @@ type originalKey struct{}
 // importAction is the additional permission that an import needs, such as s3:ReplicateObject.
 func (s Handlers) WithImport(importAction string, next request.Handler) request.Handler {
 	return func(w http.ResponseWriter, r *request.Request, on *request.Resource) (err error) {
-		overrides := new(original) // none, for an ordinary request
+		overrides := new(original) // the original's id, date and ETag; empty for an ordinary request
 		if IsImport(r.Header) {
 			if overrides, err = s.beginImport(r, on, importAction); err != nil {
 				return err
 			}
 		}
 
-		// An imported version replaces any version with the same id, which not every caller may do. Ordinary requests
-		// are checked too, because they can complete a multipart upload that an import has begun.
+		// An imported version replaces any version with the same id, which not every caller may do. An ordinary request
+		// has no id of its own, but may complete a multipart upload that an import has begun. mayReplaceVersion then
+		// takes the id from the upload.
 		mayReplace, err := s.mayReplaceVersion(r, on, overrides.version)
 		if err != nil {
 			return err

@@ -134,7 +134,8 @@ func (b *bucketImport) prepareDestination(ctx context.Context) (err error) {
 		return nil
 	}
 	if b.Restore {
-		// Whatever the destination has is newer than a backup, so a restore fills only a bucket that it has created.
+		// The source is a backup that is being restored. An existing bucket may hold newer data, so a restore fills
+		// only a bucket that it has created itself.
 		return b.refuseExisting()
 	}
 	return b.enableVersioningAndLock(ctx)
@@ -180,7 +181,7 @@ func (b *bucketImport) enableVersioningAndLock(ctx context.Context) error {
 // prepareVersioning gives the destination's bucket the source's versioning status. A status that the destination
 // already has is kept, unless an object lock requires versioning to be enabled.
 func (b *bucketImport) prepareVersioning(ctx context.Context) error {
-	config, err := b.to.setting(ctx, b.name, "versioning")
+	destinationConfig, err := b.to.setting(ctx, b.name, "versioning")
 	if err != nil {
 		return err
 	}
@@ -188,15 +189,16 @@ func (b *bucketImport) prepareVersioning(ctx context.Context) error {
 		return nil
 	}
 
-	lockNeedsVersioning := b.sourceHasLock && versioningStatus(config) != minio.Enabled
-	if config == nil || lockNeedsVersioning {
-		config = versioningDocument(b.versioning)
-		if err := b.to.set(ctx, b.name, "versioning", config); err != nil {
+	lockNeedsVersioning := b.sourceHasLock && versioningStatus(destinationConfig) != minio.Enabled
+	if destinationConfig == nil || lockNeedsVersioning {
+		// b.versioning is the source's status. With object lock, S3 allows only Enabled.
+		destinationConfig = versioningDocument(b.versioning)
+		if err := b.to.set(ctx, b.name, "versioning", destinationConfig); err != nil {
 			return err
 		}
 	}
 	// Remember a suspension, because it has to be lifted while versions are copied.
-	b.destinationSuspended = versioningStatus(config) == minio.Suspended
+	b.destinationSuspended = versioningStatus(destinationConfig) == minio.Suspended
 	return nil
 }
 
@@ -218,10 +220,12 @@ func (b *bucketImport) prepareObjectLock(ctx context.Context) error {
 
 func hasDefaultRetention(lock []byte) bool { return bytes.Contains(lock, []byte("<Rule>")) }
 
-// reconcile finds the differences between the two stores in a prepared bucket, and fixes or reports them. The objects
-// come first. Then follow settings such as lifecycle rules, which must not act on objects that are still arriving.
+// reconcile fixes or reports the differences between the two stores in one bucket. It runs after
+// prepareDestination.
 func (b *bucketImport) reconcile(ctx context.Context) error {
+	// Copies would lose their version ids while versioning is suspended, so any suspension is lifted for this step.
 	err := b.withVersioningResumed(ctx, func() error {
+		// The bucket can still be missing, for example in a dry run.
 		if b.existsAtDestination && b.copiesObjects() {
 			return b.reconcileObjects(ctx)
 		}
@@ -230,6 +234,8 @@ func (b *bucketImport) reconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// Settings such as lifecycle rules are fixed or reported last, so that they do not act on arriving objects.
 	_, afterObjects := bucketsetting.Imported()
 	return b.compareSettings(ctx, afterObjects)
 }
@@ -265,7 +271,7 @@ func (b *bucketImport) compareListedKeys(ctx context.Context) error {
 	g.SetLimit(b.Threads)
 	onlyAtDestination := func(key string) {
 		const mustBeAtSource = false
-		g.Go(func() error { return b.lookUpAndCompare(ctx, key, mustBeAtSource) })
+		g.Go(func() error { return b.lookUpAndReconcile(ctx, key, mustBeAtSource) })
 	}
 	listedAtSource := func(o object, here []version) {
 		g.Go(func() error { return b.reconcileObject(ctx, o.key, o.versions, here) })
@@ -280,23 +286,24 @@ func (b *bucketImport) compareKeysInFile(ctx context.Context) error {
 	g.SetLimit(b.Threads)
 	err := b.eachKey(ctx, func(key string) {
 		const mustBeAtSource = true
-		g.Go(func() error { return b.lookUpAndCompare(ctx, key, mustBeAtSource) })
+		g.Go(func() error { return b.lookUpAndReconcile(ctx, key, mustBeAtSource) })
 	})
 	return cmp.Or(g.Wait(), err)
 }
 
-// lookUpAndCompare asks both stores for the versions of one key, and compares them.
-func (b *bucketImport) lookUpAndCompare(ctx context.Context, key string, mustBeAtSource bool) error {
-	source, here, err := b.find(ctx, key)
-	missing := mustBeAtSource && source == nil
+// lookUpAndReconcile asks both stores for the versions of one key, and fixes or reports the differences. If the
+// lookup fails, the key is reported as unchecked.
+func (b *bucketImport) lookUpAndReconcile(ctx context.Context, key string, mustBeAtSource bool) error {
+	atSource, atDestination, err := b.find(ctx, key)
+	missing := mustBeAtSource && atSource == nil
 	if err == nil && missing {
 		err = errors.New("the source does not have this key")
 	}
 	if err != nil {
-		o := objectImport{bucketImport: b, key: key}
-		return b.reportOrStop(ctx, o.difference(Unchecked, version{}), err)
+		object := objectImport{bucketImport: b, key: key} // only to name the object in the report
+		return b.reportOrStop(ctx, object.difference(Unchecked, version{}), err)
 	}
-	return b.reconcileObject(ctx, key, source, here)
+	return b.reconcileObject(ctx, key, atSource, atDestination)
 }
 
 // eachListed walks the bucket's listings in both stores side by side. It calls listedAtSource for each object of the

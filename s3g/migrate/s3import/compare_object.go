@@ -134,10 +134,11 @@ func (o *objectImport) reconcile(ctx context.Context) error {
 // version at the source with its copy by id, and then handles the versions that only the destination has.
 func (o *objectImport) reconcileVersioned(ctx context.Context) error {
 	unpaired := indexByID(o.atDestination)
-	// Versions from the same second can have matching dates and still be in the wrong order at the destination. Find
-	// those seconds, so that reconcileVersion copies their versions again.
+	// Dates are compared in whole seconds, so two copies from the same second can match their originals and yet be
+	// swapped. Find those seconds, so that reconcileVersion copies their versions again.
 	misorderedSeconds := o.findMisorderedSeconds(unpaired)
 
+	// The newest version goes first, so that clients never see an older one as the current version.
 	for _, original := range inCopyOrder(o.atSource) {
 		copyID := destinationID(original.ID)
 		var err error
@@ -180,13 +181,15 @@ func (o *objectImport) reconcileUnversioned(ctx context.Context) error {
 	var newest *version // nil if the destination lacks the object
 	if last := len(o.atDestination) - 1; last >= 0 {
 		newest = &o.atDestination[last]
+		// The older versions may include copies from earlier imports, of content that the source has since replaced.
 		if err := o.handleObsoleteCopies(ctx, o.atDestination[:last]); err != nil {
 			return err
 		}
 	}
 
 	if len(o.atSource) == 0 && newest != nil {
-		// If the newest version is a client's delete marker, both stores agree that the object does not exist.
+		// handleOnlyAtDestination finds out whether an import or a client wrote the version. A client's delete marker
+		// is not worth reporting, because both stores then agree that the object does not exist.
 		reportClientWrite := !newest.Marker
 		return o.handleOnlyAtDestination(ctx, *newest, reportClientWrite)
 	}
@@ -197,7 +200,8 @@ func (o *objectImport) reconcileUnversioned(ctx context.Context) error {
 		if newest == nil {
 			err = o.handleMissingVersion(ctx, original)
 		} else {
-			err = o.reconcileVersion(ctx, original, *newest, false /* misordered */)
+			const misordered = false // a single version cannot be out of order
+			err = o.reconcileVersion(ctx, original, *newest, misordered)
 		}
 		if err != nil {
 			return err
@@ -269,7 +273,8 @@ func destinationID(sourceID string) string {
 	case uuidLength:
 		return sourceID
 	case plainLength:
-		// Dashed formats Mini Ozone's hexadecimal ids as UUIDs. It leaves the others, which are not hexadecimal, alone.
+		// Mini Ozone reserves ids of 32 hexadecimal digits for the versions that it creates. A copy must use the
+		// equivalent spelling as a UUID. Dashed leaves the ids of other stores alone, as they are not hexadecimal.
 		return versionid.Dashed(sourceID)
 	}
 	// The destination cannot use this id. Derive a UUID from it, so that every import arrives at the same one.
@@ -288,6 +293,8 @@ func (o *objectImport) handleOnlyAtDestination(ctx context.Context, listed versi
 	if err != nil {
 		return err
 	}
+
+	// An import marks all its copies as replicas.
 	if writtenByClient := !metadata.Replica; writtenByClient {
 		if !reportClientWrite {
 			return nil
@@ -300,7 +307,8 @@ func (o *objectImport) handleOnlyAtDestination(ctx context.Context, listed versi
 		return err
 	}
 	return o.fixOrReport(ctx, o.difference(Extra, listed), func() error {
-		// The removal is conditional on the ETag. Use the listed one, in case the version has been replaced since.
+		// remove deletes the version only if it has this ETag. Taking the ETag from the listing protects a version that
+		// has been written since then.
 		metadata.ETag = listed.ETag
 		return o.patience.retry(ctx, func() error { return o.remove(ctx, metadata) })
 	})
@@ -333,21 +341,22 @@ func (o *objectImport) sourceHasUnlistedOriginal(ctx context.Context, unmatchedC
 	return false, err
 }
 
-// remove deletes a copy from the destination. It names the version id, because the destination may keep versions even
-// if the source does not. With Overwrite, it overrides a legal hold or a governance retention, as someone must have
-// done to delete the original.
-func (o *objectImport) remove(ctx context.Context, v version) error {
-	// A client may replace the version with the id "null" meanwhile, even by one with the same ETag, and a delete
-	// marker has no ETag at all. So the deletion depends on the date too.
-	h := http.Header{"If-Match": {quoted(v.ETag)}}
-	h.Set("X-Amz-If-Match-Last-Modified-Time", v.Date.Format(http.TimeFormat))
-	if o.Overwrite && v.Retention.Mode == governance {
-		h.Set("X-Amz-Bypass-Governance-Retention", "true")
+// remove permanently deletes one imported version from the destination. It returns errChanged if the version
+// has been replaced meanwhile. With Overwrite, it overrides a legal hold or a governance retention, as someone
+// must have done to delete the original.
+func (o *objectImport) remove(ctx context.Context, target version) error {
+	// The version id does not rule out deleting a client's new write, because all unversioned writes share the id
+	// "null". So require the same ETag. Require the same date too, because identical content has the same ETag, and
+	// delete markers have none.
+	header := http.Header{"If-Match": {quoted(target.ETag)}}
+	header.Set("X-Amz-If-Match-Last-Modified-Time", target.Date.Format(http.TimeFormat))
+	if o.Overwrite && target.Retention.Mode == governance {
+		header.Set("X-Amz-Bypass-Governance-Retention", "true")
 	}
-	if o.Overwrite && v.Held() {
-		if err := o.to.SetLegalHold(ctx, v, "OFF"); err != nil {
+	if o.Overwrite && target.Held() {
+		if err := o.to.SetLegalHold(ctx, target, "OFF"); err != nil {
 			return err
 		}
 	}
-	return mapToErrChanged(o.to.Remove(ctx, v, h))
+	return mapToErrChanged(o.to.Remove(ctx, target, header))
 }

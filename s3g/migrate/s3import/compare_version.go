@@ -47,32 +47,33 @@ type versionDiff struct {
 	writtenByClient bool           // the version comes from a client, and not from an import or a replication
 }
 
-// diffVersions finds out how the content and the metadata of a version at the source differ from those of its
-// counterpart at the destination. Both arguments come from listings, so the metadata has to be read first.
+// diffVersions finds out how a version at the source differs from its counterpart at the destination. It also
+// tells whether a client wrote the counterpart, because an import replaces only its own copies. Both arguments
+// come from listings, so their metadata has to be read first.
 func (o *objectImport) diffVersions(ctx context.Context, original, counterpart version) (versionDiff, error) {
 	sameContent := original.SameContent(counterpart)
 
 	// There is no metadata to compare if the version must be copied again anyway, or is a delete marker. The only
 	// question left is who has written the counterpart. Imports and replication mark their versions as replicas.
 	if !sameContent || original.Marker {
-		have, err := o.headAtDestination(ctx, counterpart)
+		counterpartMeta, err := o.headAtDestination(ctx, counterpart)
 		if err != nil {
 			return versionDiff{}, err
 		}
-		diff := versionDiff{writtenByClient: !have.Replica}
+		diff := versionDiff{writtenByClient: !counterpartMeta.Replica}
 		if !sameContent {
 			diff.needNewCopy = []string{"content"}
 		}
 		return diff, nil
 	}
 
-	want, have, err := o.readMetadataOfBoth(ctx, original, counterpart)
+	originalMeta, counterpartMeta, err := o.readMetadataOfBoth(ctx, original, counterpart)
 	if err != nil {
 		return versionDiff{}, err
 	}
-	diff := versionDiff{writtenByClient: !have.Replica}
-	diff.needNewCopy = want.FixedDifferences(have) // immutable metadata, such as Content-Type
-	diff.updatable, diff.updates = o.compareChangeable(ctx, want, have)
+	diff := versionDiff{writtenByClient: !counterpartMeta.Replica}
+	diff.needNewCopy = originalMeta.FixedDifferences(counterpartMeta) // immutable metadata, such as Content-Type
+	diff.updatable, diff.updates = o.compareChangeable(ctx, originalMeta, counterpartMeta)
 	return diff, nil
 }
 
@@ -139,8 +140,9 @@ func (o *objectImport) compareChangeable(ctx context.Context,
 		add("legal hold", func() error { return o.to.SetLegalHold(ctx, destination, cmp.Or(source.LegalHold, "OFF")) })
 	}
 
-	// Compare only the retentions that are in force now. One that has expired, or is about to, counts as none.
+	// The source's retention may end later than the destination can represent, and is then shortened.
 	storable := o.storableRetention(source)
+	// At drops a retention that has expired or ends within a minute, since the destination might refuse to set it.
 	now := time.Now()
 	wanted := storable.At(now)
 	actual := destination.Retention.At(now)

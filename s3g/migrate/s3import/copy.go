@@ -74,7 +74,10 @@ func (b *bucketImport) needsPlaceholders() bool {
 	return b.destinationHasDefaultRetention && b.sourceVersioned
 }
 
-// liftPlaceholder removes the retention of a copy if it is the placeholder.
+// liftPlaceholder removes the placeholder retention from the copy v, and leaves any real retention alone.
+//
+// A version that is written without a retention gets the bucket's default retention. To avoid that, the copy of
+// an unlocked original is written with a placeholder: a removable retention that is recognized by its date.
 func (o *objectImport) liftPlaceholder(ctx context.Context, v version) error {
 	v, err := o.to.head(ctx, v)
 	if err != nil || !v.Retention.Until.Equal(placeholderRetention().Until) {
@@ -84,9 +87,10 @@ func (o *objectImport) liftPlaceholder(ctx context.Context, v version) error {
 	return o.to.SetRetention(ctx, v, s3client.Retention{}, bypassGovernance)
 }
 
-// describeCopy returns the metadata with which a copy is to be written. It starts with source, the metadata in the
-// source's response to a GET or HEAD, and adds the original's tags and the id, date and ETag from job.
+// describeCopy returns the metadata with which a copy is to be written. source is what a GET or HEAD of the
+// original has returned. The copy's id, date and ETag come from job.
 func (b *bucketImport) describeCopy(ctx context.Context, job versionCopy, source version) (version, error) {
+	// Fetch what such a response lacks, such as the tags.
 	if err := b.completeMetadata(ctx, b.from, &source); err != nil {
 		return version{}, err
 	}
@@ -94,7 +98,7 @@ func (b *bucketImport) describeCopy(ctx context.Context, job versionCopy, source
 	// A version that is written without a retention gets the bucket's default retention, which may be impossible to
 	// remove. So if the original has no retention, the copy is written with a removable placeholder, which
 	// liftPlaceholder takes off afterwards.
-	writeTime := time.Now().Add(time.Second) // a retention that ends sooner may be over when the write arrives
+	writeTime := time.Now().Add(time.Second) // roughly when the write will reach the destination
 	hasRetention := source.Retention.At(writeTime).Mode != ""
 	if !hasRetention && b.needsPlaceholders() {
 		source.Retention = placeholderRetention()

@@ -85,10 +85,14 @@ func accepted(patterns []string, d Difference) bool {
 func (im *importer) mayFix(d Difference) bool {
 	switch d.Kind {
 	case Outdated:
-		return !im.Restore // in a restore, whatever the destination has is newer
+		// The source seems to have replaced the version since it was copied. But a backup that is being restored must
+		// never replace what the destination has.
+		return !im.Restore
 	case Different:
+		// Either store may have made the change, so the operator has to decide.
 		return im.Overwrite
 	case Extra:
+		// Only the destination has it. It stays if the operator has accepted this difference with Options.Accept.
 		return im.Delete && !d.Accepted
 	}
 	return true

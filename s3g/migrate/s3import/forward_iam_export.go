@@ -93,9 +93,14 @@ func (im *importer) sendUsers(ctx context.Context, zipped []byte) error {
 	if err != nil {
 		return err
 	}
-	if sendAgain { // a removal may have freed a name that the export needs
+
+	// The destination has refused some entities, and handleIAMDifferences has removed extra ones that may have
+	// blocked their names. Each repetition requires another removal, so the recursion ends.
+	if sendAgain {
 		return im.sendUsers(ctx, zipped)
 	}
+
+	// Tell the operator if the import's own key for the source now works at the destination too.
 	return im.noteSourceUser(ctx, result.Added.Users)
 }
 
@@ -120,6 +125,7 @@ func (im *importer) handleIAMDifferences(ctx context.Context, found []api.Differ
 			}
 		} else if entry.Refusal != "" {
 			refusedAny = true
+			// This only saves the reason. fixOrReport reports the difference with it in the checking pass.
 			im.recordFailure(d, entry.Refusal)
 		}
 		if err := im.fixOrReport(ctx, d, fix); err != nil {

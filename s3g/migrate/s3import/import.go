@@ -151,7 +151,8 @@ func (im *importer) runPasses(reconcile func() error) error {
 	}
 
 	im.checking = true
-	im.progress.InSecondPass.Store(im.isSecondPass()) // for the progress display
+	// Update the progress display. In a dry run, the check is the only pass, so isSecondPass is false.
+	im.progress.InSecondPass.Store(im.isSecondPass())
 	if err := reconcile(); err != nil {
 		return err
 	}

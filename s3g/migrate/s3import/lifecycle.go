@@ -28,26 +28,28 @@ func keepsTooMany(action string) bool {
 	return xml.Unmarshal([]byte("<a>"+action+"</a>"), &a) == nil && a.NewerNoncurrentVersions > 100
 }
 
-// usableRules returns the lifecycle configuration without the actions that this store does not apply, such as
-// transitions, and describes these. The result is nil if no rule is left.
+// usableRules strips from a lifecycle configuration all elements that this store does not support, such as
+// transitions. unusable describes them for the operator. usable is nil if no rule is left.
 func usableRules(doc []byte) (usable []byte, unusable []string, err error) {
-	var c struct {
+	var config struct {
 		Rules []lifecycleRule `xml:"Rule"`
 	}
-	if err := xml.Unmarshal(doc, &c); err != nil {
+	if err := xml.Unmarshal(doc, &config); err != nil {
 		return nil, nil, err
 	}
 	var rules strings.Builder
-	for _, r := range c.Rules {
+	for _, rule := range config.Rules {
 		hasAction := false
 		var kept strings.Builder
-		for _, e := range r.Elements {
-			name := e.XMLName.Local
-			content := e.Content
+		for _, element := range rule.Elements {
+			name := element.XMLName.Local
+			content := element.Content
 			isAction, known := ruleElements[name]
+			// Even a known action is dropped if its raw XML has MinIO's option to expire all versions, or keeps more
+			// than AWS's limit of 100 noncurrent versions.
 			unsupportedOption := strings.Contains(content, "<ExpiredObjectAllVersions>true") || keepsTooMany(content)
 			if !known || unsupportedOption {
-				unusable = append(unusable, fmt.Sprintf("%s of the lifecycle rule %q", name, r.ID))
+				unusable = append(unusable, fmt.Sprintf("%s of the lifecycle rule %q", name, rule.ID))
 				continue
 			}
 			hasAction = hasAction || isAction
@@ -55,7 +57,7 @@ func usableRules(doc []byte) (usable []byte, unusable []string, err error) {
 		}
 		if hasAction { // a rule without an action is not valid
 			rules.WriteString("<Rule><ID>")
-			if err := xml.EscapeText(&rules, []byte(r.ID)); err != nil {
+			if err := xml.EscapeText(&rules, []byte(rule.ID)); err != nil {
 				return nil, nil, err
 			}
 			rules.WriteString("</ID>" + kept.String() + "</Rule>")

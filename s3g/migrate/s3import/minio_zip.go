@@ -17,12 +17,14 @@ import (
 // exported are files that MinIO has exported, by name: BUCKET/FILE.
 type exported map[string][]byte
 
-// SettingOf returns the name of the setting in a file of an export, "" for a file without one.
+// SettingOf returns the bucket setting that a file in a MinIO export holds, such as "lifecycle" for
+// lifecycle.xml. It returns "" if the file holds no setting.
 func SettingOf(file string) string {
 	switch file {
 	case "bucket-encryption.xml":
 		return "encryption"
-	case "bucket-targets.json": // of replication
+	case "bucket-targets.json":
+		// This file lists the remote stores to which MinIO replicates. S3 has no bucket setting for those.
 		return ""
 	}
 	name, _, _ := strings.Cut(file, ".")
@@ -50,8 +52,10 @@ func RunFromExport(ctx context.Context, zipped []byte, o Options, p *Progress) e
 	return RunFromUnzipped(ctx, zipped, files, o, p)
 }
 
-// RunFromUnzipped imports a zip file that MinIO has exported, for a caller that has already unpacked it. files is the
-// content of zipped, by file name. An export holds either users or the settings of buckets.
+// RunFromUnzipped imports a zip file that MinIO has exported, and then reports the differences that remain.
+//
+// An export holds either users or bucket settings. Users are imported by forwarding the archive, zipped, to the
+// destination. Settings are read from files, which is the same archive unpacked, by file name.
 func RunFromUnzipped(ctx context.Context, zipped []byte, files map[string][]byte, options Options,
 	progress *Progress) error {
 	im, err := newImporter(options, progress)
@@ -75,6 +79,7 @@ func RunFromUnzipped(ctx context.Context, zipped []byte, files map[string][]byte
 	if folders["iam-assets"] {
 		return im.runPasses(func() error {
 			err := im.sendUsers(ctx, zipped)
+			// A failure goes into the report, and is returned only if it is fatal for the whole import.
 			return im.reportOrStop(ctx, Difference{Subject: "users"}, err)
 		})
 	}

@@ -49,16 +49,17 @@ var usualSizes = []int64{8, 5, 16, 10, 15, 64, 50, 32, 100, 128, 25, 20, 256, 50
 // source does not return them: the part size of a well-known client, or else equal parts.
 func guessPartLayout(total int64, count int) partLayout {
 	// Both divisions round up.
-	p := partLayout{count: count, size: max(1, (total+int64(count)-1)/int64(count)), total: total}
+	layout := partLayout{count: count, size: max(1, (total+int64(count)-1)/int64(count)), total: total}
 	for _, mebibytes := range usualSizes {
 		size := mebibytes << 20
 		partsNeeded := (total + size - 1) / size
+		// A single part is simply the whole object, and says nothing about the client's part size.
 		if count > 1 && partsNeeded == int64(count) {
-			p.size = size
+			layout.size = size
 			break
 		}
 	}
-	return p
+	return layout
 }
 
 // partCount returns the number of parts in an ETag, or 1 if it has none.
@@ -225,7 +226,8 @@ func missingPart(err error) bool {
 func joinedETag(parts []minio.CompletePart) string {
 	h := md5.New()
 	for _, p := range parts {
-		raw, _ := hex.DecodeString(p.ETag) // other ETags never match
+		// If a part's ETag is not an MD5, the result just differs from the original's ETag, which the caller handles.
+		raw, _ := hex.DecodeString(p.ETag)
 		h.Write(raw)
 	}
 	return fmt.Sprintf("%x-%d", h.Sum(nil), len(parts))

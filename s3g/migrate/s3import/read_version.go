@@ -35,8 +35,11 @@ func (b *bucketImport) completeMetadata(ctx context.Context, origin *store, meta
 	return nil
 }
 
-// checkLocksVisible makes sure that a lock which v does not show is really absent in s. If the access key may not read
-// locks, stores silently omit their headers. Only an explicit request for the lock is refused, so it sends one.
+// checkLocksVisible returns an error if a version may have a retention or a legal hold that the import cannot
+// see.
+//
+// If the access key may not read locks, a store silently omits them from the version's metadata. So each lock
+// that seems absent is requested explicitly, which the store answers with 403 if the permission is missing.
 func (b *bucketImport) checkLocksVisible(ctx context.Context, s *store, v version) error {
 	if !b.sourceHasLock {
 		return nil
@@ -48,10 +51,12 @@ func (b *bucketImport) checkLocksVisible(ctx context.Context, s *store, v versio
 		_, err := s.Send(ctx, v.Request(http.MethodGet, name))
 		status := s3client.Status(err)
 		if status == http.StatusForbidden {
-			e := minio.ToErrorResponse(err)
-			e.Message = "The key for " + s.URL + " needs s3:GetObjectRetention and s3:GetObjectLegalHold."
-			return e
+			refusal := minio.ToErrorResponse(err)
+			refusal.Message = "The key for " + s.URL + " needs s3:GetObjectRetention and s3:GetObjectLegalHold."
+			return refusal
 		}
+
+		// S3 answers 404 if the version has no such lock, and 400 if the bucket has no object lock at all.
 		noLock := status == http.StatusNotFound || status == http.StatusBadRequest
 		if err != nil && !noLock {
 			return err

@@ -33,7 +33,9 @@ func (im *importer) detectMinIO(ctx context.Context) error {
 	if !errors.Is(err, api.ErrNoAPI) {
 		return im.storeError(im.from, err)
 	}
-	// A proxy may block the admin API. But every MinIO shows the same owner in its list of buckets.
+
+	// The API seems absent, but the source may be a MinIO behind a proxy that blocks it. Such a source still
+	// counts, because it has users and quotas. Every MinIO shows the same owner in its list of buckets.
 	list, err := im.rawBucketList(ctx)
 	im.sourceHasAdminAPI = bytes.Contains(list, []byte(minioOwner))
 	if err != nil {
@@ -42,21 +44,23 @@ func (im *importer) detectMinIO(ctx context.Context) error {
 	return nil
 }
 
-// rawBucketList returns the body of the source's response to ListBuckets, even that of a refusal (4xx). It sends the
-// request itself, because minio-go drops the owner from the list.
+// rawBucketList returns the XML of the source's response to ListBuckets, in which the caller looks for MinIO's
+// owner id. It sends the request itself, because minio-go drops the owner.
 func (im *importer) rawBucketList(ctx context.Context) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, im.from.URL+"/", nil)
 	if err != nil {
 		return nil, err
 	}
 	r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
-	endpoint := im.From
+	endpoint := im.From // the options from which the client im.from was made
 	region := cmp.Or(endpoint.Region, "us-east-1")
 	signed := signer.SignV4(*r, endpoint.AccessKey, endpoint.SecretKey, endpoint.SessionToken, region)
 	resp, err := im.from.HTTP.Do(signed)
 	if err != nil {
 		return nil, err
 	}
+
+	// A refusal (4xx) is not an error: the key may lack the right to list buckets. The caller then finds no owner.
 	if resp.StatusCode >= http.StatusInternalServerError {
 		return nil, s3client.ResponseError(resp) // closes the body
 	}

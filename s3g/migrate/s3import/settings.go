@@ -32,7 +32,9 @@ func (b *bucketImport) compareSettings(ctx context.Context, names []string) erro
 		if name == "quota" && !b.sourceHasAdminAPI { // only MinIO's admin API has quotas
 			continue
 		}
-		// MinIO has no such setting. The destination's block is no difference, because the import itself has set it.
+
+		// MinIO lacks this setting, and always ignores public ACLs. The import sets a block at the destination to get
+		// the same behavior, so comparing the two would show a false difference.
 		if name == "publicAccessBlock" && b.sourceIsMinIO {
 			continue
 		}
@@ -172,6 +174,7 @@ func (b *bucketImport) usableSetting(ctx context.Context, name string) (doc []by
 			return usablePolicy(doc)
 		}
 	case "replication":
+		// Replication rules refer to targets that are registered at the source, and those are not imported.
 		return nil, []string{"setting replication"}, nil
 	case "versioning":
 		if bytes.Contains(doc, []byte("<ExcludedPrefixes>")) || bytes.Contains(doc, []byte("<ExcludeFolders>true")) {

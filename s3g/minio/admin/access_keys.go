@@ -29,15 +29,15 @@ func (c *call) self() string {
 
 // keyPolicy returns the policy of a key as it is stored, after checking it.
 func keyPolicy(document json.RawMessage) (string, error) {
-	if noPolicy(document) {
+	if isBlankPolicy(document) {
 		return "", nil
 	}
 	return authz.FromMinIO(document)
 }
 
-// noPolicy reports whether a JSON document stands for "no policy". Such a document is absent, null, or an object whose
-// fields are all empty, such as {"Version":"","Statement":null}.
-func noPolicy(document json.RawMessage) bool {
+// isBlankPolicy reports whether a JSON document stands for "no policy". Such a document is absent, null, or an object
+// whose fields are all empty, such as {"Version":"","Statement":null}.
+func isBlankPolicy(document json.RawMessage) bool {
 	if len(document) == 0 {
 		return true
 	}
@@ -185,7 +185,7 @@ func updateKey(c *call) (task, error) {
 	c.addAdminNeedsIfRoot(keyOwnerName(owner))
 
 	return func() (any, error) {
-		// Decrypting is slow, so it is done before changeKey, where it would hold up other changes to IAM.
+		// Decrypt first. It is slow, and other changes to IAM have to wait while changeKey runs.
 		var update keyUpdate
 		if err := c.readEncrypted(&update); err != nil {
 			return nil, err
@@ -202,15 +202,18 @@ type keyUpdate struct {
 	NewExpiration           *time.Time
 }
 
-// apply changes the access key of u with the index n.
-func (in *keyUpdate) apply(u *iam.Identity, n int) error {
-	k := &u.AccessKeys[n]
-	details := u.AccessKeyDetails[k.ID]
-	k.Secret = in.NewSecretKey // "" keeps the stored secret
+// apply makes the requested changes to one of the user's access keys. Fields that the request omits keep their
+// values.
+func (in *keyUpdate) apply(user *iam.Identity, keyIndex int) error {
+	key := &user.AccessKeys[keyIndex]
+	details := user.AccessKeyDetails[key.ID]
+	// om stores secrets separately, and keeps the old secret when a key is saved with an empty one.
+	key.Secret = in.NewSecretKey
 	if in.NewStatus != "" {
 		// "disabled" is a status of users, but some clients send it for keys too.
-		k.Inactive = in.NewStatus == api.Off || in.NewStatus == api.Disabled
-		if err := u.CheckActivation(k); err != nil {
+		key.Inactive = in.NewStatus == api.Off || in.NewStatus == api.Disabled
+		// The keys of a disabled user cannot be activated.
+		if err := user.CheckActivation(key); err != nil {
 			return err
 		}
 	}
@@ -226,7 +229,7 @@ func (in *keyUpdate) apply(u *iam.Identity, n int) error {
 		}
 		details.Policy = policy
 	}
-	u.AccessKeyDetails[k.ID] = details
+	user.AccessKeyDetails[key.ID] = details
 	return nil
 }
 
@@ -255,12 +258,14 @@ func shownKey(u *iam.Identity, k client.AccessKey) key {
 	return shown
 }
 
-// keyInfo returns the task that describes the access key in the URL. The task runs after the authorization, so only an
-// authorized caller learns that the key does not exist.
+// keyInfo parses a request to describe the access key in the URL. The returned task runs after the
+// authorization.
 func keyInfo(c *call) (task, error) {
+	// The owner is looked up now, because the permission is checked for that user.
 	owner, id := c.readKeyOwner()
 	return func() (any, error) {
 		if owner == nil {
+			// No user has the key. This is reported only here, so that unauthorized callers do not learn it.
 			return nil, noSuchKey(id)
 		}
 		shown := shownKey(owner, owner.AccessKeys[owner.AccessKeyIndex(id)])

@@ -71,6 +71,8 @@ func (c *call) setTargetUser(name string) { c.Form.Set("UserName", name) }
 func (c *call) allow(required need) error {
 	// IAM reads from c.Form which policy and which user the action applies to.
 	c.Form.Set("PolicyArn", required.policy)
+	// Most requests act on one user, whom the parser has already put into the form. Only a request about several
+	// users names a user in each of its needs.
 	if required.user != "" {
 		c.Form.Set("UserName", required.user)
 	}

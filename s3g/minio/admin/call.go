@@ -31,8 +31,8 @@ type call struct {
 // task executes an operation and returns the document of the response, a file, a download or a stream.
 type task func() (any, error)
 
-// file is a response that is a zip file.
-type file []byte
+// zipFile is a response that is a zip file.
+type zipFile []byte
 
 // execute parses, authorizes and runs an operation.
 func (c *call) execute(op *operation) (any, error) {
@@ -78,6 +78,8 @@ func (c *call) mayBeAuthorized(op *operation) bool {
 		return true
 	}
 	return slices.ContainsFunc(op.needsAnyOf, func(action string) bool {
+		// A policy can also grant the action under MinIO's name. Some actions have a fixed name in aliases. The others
+		// go by MinIO's name for the whole operation.
 		minioAction := cmp.Or(aliases[action], op.alias)
 		return c.iam.Possible(c.Request, action, minioAction)
 	})
@@ -96,19 +98,21 @@ func (c *call) withCallersSecret(crypt func(secret string, document []byte) ([]b
 	return crypt(c.Secret, document)
 }
 
-// readEncrypted decrypts and parses the document of the request.
+// readEncrypted decrypts the request's body and parses it into v. MinIO's clients encrypt sensitive bodies with
+// the secret key that signs the request.
 func (c *call) readEncrypted(v any) error {
 	if c.Secret == "" {
+		// With authentication turned off (open mode), the gateway does not know the caller's secret key.
 		return errOpenMode
 	}
-	text, err := c.withCallersSecret(api.Decrypt, c.Body)
+	plaintext, err := c.withCallersSecret(api.Decrypt, c.Body)
 	if errors.Is(err, api.ErrSecret) {
 		return s3err.InvalidRequest.Wrap(err).With("The body is not encrypted with the secret key of the caller.")
 	}
 	if err != nil {
 		return err
 	}
-	return parseDocument(text, v)
+	return parseDocument(plaintext, v)
 }
 
 func parseDocument(text []byte, v any) error {
@@ -118,14 +122,15 @@ func parseDocument(text []byte, v any) error {
 	return nil
 }
 
-// readName returns a parameter of the URL that names an entity, and sets it as a parameter of IAM.
-func (c *call) readName(parameter, ofIAM string) (string, error) {
-	v := c.Query.Get(parameter)
-	if v == "" {
-		return "", s3err.Argument(parameter, v, "The parameter "+parameter+" is missing.")
+// readName returns the name of a user, group or policy from a required parameter of the URL. It also copies the
+// name into c.Form under iamParameter, such as "UserName", where the permission check looks for its resource.
+func (c *call) readName(parameter, iamParameter string) (string, error) {
+	name := c.Query.Get(parameter)
+	if name == "" {
+		return "", s3err.Argument(parameter, name, "The parameter "+parameter+" is missing.")
 	}
-	c.Form.Set(ofIAM, v)
-	return v, nil
+	c.Form.Set(iamParameter, name)
+	return name, nil
 }
 
 // readState sets c.state to the current state of IAM.

@@ -35,6 +35,8 @@ func (c *call) minioError(err error) error {
 		return err
 	}
 	code := cmp.Or(codes[e.Code], e.Code)
+	// IAM has one code for all missing entities, whereas MinIO has one for each kind. If the request is about a group,
+	// assume that the group is what is missing.
 	if e.Code == "NoSuchEntity" && c.Form.Has("GroupName") {
 		code = "XMinioAdminNoSuchGroup"
 	}

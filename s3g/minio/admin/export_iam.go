@@ -47,7 +47,7 @@ func exportIAM(c *call) (task, error) {
 			return nil, err
 		}
 		zipped, err := export.Zip()
-		return file(zipped), err
+		return zipFile(zipped), err
 	}, nil
 }
 
@@ -114,13 +114,13 @@ func asMinIOPolicy(stored string) (document json.RawMessage, ok bool) {
 	if !followsMinIORules(stored) {
 		return nil, false
 	}
-	// Somebody may have edited the policy through the IAM API, which bypasses the validation in FromMinIO. So repeat
-	// it.
+	// A stored policy is MinIO's document with a private value in the Version field, so FromMinIO can validate it
+	// again. That is necessary because an edit through the IAM API bypasses this validation.
 	validated, err := authz.FromMinIO([]byte(stored))
 	if err != nil {
 		return nil, false
 	}
-	// The stored form has a private value in its Version field, which ForMinIO replaces with the standard one.
+	// Restore the standard Version. The ignored result says whether the policy is MinIO's, which was checked above.
 	document, _ = authz.ForMinIO(validated)
 	return document, true
 }
@@ -216,8 +216,11 @@ func (e *exporter) addUser(u *iam.Identity) error {
 	policies, complete := e.addAttachedPolicies(u)
 	for _, name := range u.Groups {
 		if g := e.Identity(iam.Group, name); g != nil {
+			// The user inherits the group's policies, so those must be exportable too.
 			_, groupComplete := e.addAttachedPolicies(g)
-			losesStatus := g.Disabled && !e.forMiniOzone // MinIO ignores the status of an imported group
+			// A disabled group denies its users everything. MinIO would lift that ban, because it ignores the status of
+			// an imported group.
+			losesStatus := g.Disabled && !e.forMiniOzone
 			if !groupComplete || losesStatus {
 				complete = false
 			}

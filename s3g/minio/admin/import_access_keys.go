@@ -14,6 +14,8 @@ func (i *importer) addKey(id string, exported api.Key) error {
 	currentOwner := i.state.AccessKeyOwner(id) // nil if this store has no such key
 	if reason := i.whyKeysUnsupported(exported.Parent); reason != "" {
 		i.unsupported(api.KeyEntity, id, "%s", reason)
+		// This store may have the key already. The key can stay, unless it belongs to root or to another user than on
+		// MinIO: it would then grant rights that it should not have.
 		if currentOwner != nil && i.isUnsafeOwner(currentOwner.Name, exported.Parent) {
 			i.suggestDeletingKey(id)
 		}
@@ -124,6 +126,7 @@ func (i *importer) hasAllRightsOnMinIO(user string) bool {
 		}
 		policies = append(policies, splitNames(i.GroupPolicies[name].Policies)...)
 	}
+	// A Deny in any other policy overrides consoleAdmin. The text of consoleAdmin itself is checked below.
 	for _, policy := range policies {
 		if policy != adminPolicy && i.policyOutcomes[policy].denies {
 			return false
@@ -144,12 +147,13 @@ func (i *importer) isUneditedInExport(builtInPolicy string) bool {
 // sessionPolicyOf returns the policy that limits the rights of an exported access key, or "" if the key has all the
 // rights of its user.
 func sessionPolicyOf(exported *api.Key) (string, error) {
-	if !noPolicy(exported.SessionPolicy) {
+	if !isBlankPolicy(exported.SessionPolicy) {
 		return exportedPolicy(exported.SessionPolicy)
 	}
 
-	// If the key claims to have a policy but the export omits it, importing the key could widen its rights. A blank
-	// policy that is written out, such as {"Version":"","Statement":null}, is different: on MinIO it means "no limit".
+	// A policy can be blank in two ways. If its fields are written out, as in {"Version":"","Statement":null}, MinIO
+	// means "no limit". If it is omitted although the key claims to have one, the limit is unknown, and importing the
+	// key could widen its rights.
 	claimsPolicy := exported.Claims["sa-policy"] == "embedded-policy"
 	policyOmitted := len(exported.SessionPolicy) <= len("null") // nothing, {} or null
 	if claimsPolicy && policyOmitted {

@@ -133,16 +133,19 @@ func (i *importer) addGroup(name string, group api.Group) error {
 	arns, lostDenies := i.usablePolicies(api.GroupEntity, name, i.GroupPolicies[name])
 	wanted := iam.Identity{Kind: iam.Group, Name: name, Attached: arns, Disabled: group.Status == api.Disabled}
 
-	imported, err := i.reconcileGroup(&wanted)
+	imported, err := i.reconcileGroup(&wanted) // imported is false after any error
 	if !imported {
 		i.groupOutcomes[name] = usersStayOut
-		// A disabled group denies its users everything.
+		// Outside the group, the users would escape its restrictions: a Deny in its policies, or its being disabled,
+		// which denies them everything.
 		if groupEnforcesDeny := wanted.Disabled || i.anyPolicyDenies(i.GroupPolicies[name]); groupEnforcesDeny {
 			i.groupOutcomes[name] = usersAreDisabled
 		}
 		return err
 	}
 
+	// The imported group enforces its own status and policies. Only a Deny that was lost still calls for disabling the
+	// users.
 	i.groupOutcomes[name] = usersJoin
 	if len(lostDenies) > 0 {
 		i.groupOutcomes[name] = usersAreDisabled
@@ -225,7 +228,7 @@ func (i *importer) reconcileUser(wanted *iam.Identity, currentSecret, wantedSecr
 	}
 	secretDiffers := currentSecret != wantedSecret
 	diff := compareRights(existing, wanted)
-	if existing != nil {
+	if existing != nil { // a missing user has no properties to compare
 		diff.differs["secret key"] = secretDiffers
 	}
 
@@ -243,8 +246,9 @@ func (i *importer) reconcileUser(wanted *iam.Identity, currentSecret, wantedSecr
 	// reconcile calls writeUser if the user is missing, or if it differs and the request allows overwriting.
 	matchesExport, err := i.reconcile(api.UserEntity, wanted.Name, diff, writeUser)
 
-	i.importedUsers[wanted.Name] = matchesExport // decides later whether the user's access keys are imported
-	if matchesExport {
+	// The outcome decides later whether the user's access keys are imported. It is false after an error.
+	i.importedUsers[wanted.Name] = matchesExport
+	if matchesExport { // "Added" includes the users that needed no change
 		i.result.Added.Users = append(i.result.Added.Users, wanted.Name)
 	}
 	return err

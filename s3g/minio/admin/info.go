@@ -146,6 +146,7 @@ func (c *call) buckets() ([]client.Bucket, error) {
 	return all, nil
 }
 
+// dataUsage returns the capacity of the store, and the number and size of its objects, in total and for each bucket.
 func dataUsage(c *call) (any, error) {
 	st, err := c.Store.Status(c.ctx)
 	if err != nil {
@@ -161,10 +162,13 @@ func dataUsage(c *call) (any, error) {
 	usages := map[string]any{}
 	for _, b := range buckets {
 		u, err := c.Store.Usage(c.ctx, client.UsageScope{Bucket: b.Ref()})
+		// A bucket that was deleted since the listing must not fail the report. Its usage is zero, so it shows as
+		// empty.
 		deletedMeanwhile := errors.Is(err, ozerr.BucketNotFound)
 		if err != nil && !deletedMeanwhile {
 			return nil, err
 		}
+		// MinIO counts objects and versions separately. Our one count stands in for both.
 		usages[b.Name] = map[string]uint64{"size": u.Bytes, "objectsCount": u.Objects, "versionsCount": u.Objects}
 	}
 	return map[string]any{

@@ -50,7 +50,8 @@ func (c *call) acquireImportMemory() (done func(), err error) {
 		return nil, s3err.InvalidRequest.Withf("The export is too large for the %d MiB of memory that this server "+
 			"has for an import. Give the server more memory (mini.memory), or split the export.", limit>>20)
 	case needed > c.LargeResponseMemory:
-		// The request was admitted with only that much. One request at a time may use memory beyond the budget.
+		// The gateway reserved c.LargeResponseMemory when it admitted this request, and the import needs more. The rest
+		// comes from outside the memory budget, which only one request at a time may exceed.
 		return c.acquireSpareMemory()
 	}
 	return func() {}, nil

@@ -156,7 +156,8 @@ func policyChangeNeeds(kind iam.Kind, attach bool, policyARNs []string) []need {
 func (c *call) groupPolicyNeeds(groupName string, attach bool) []need {
 	group := c.state.Identity(iam.Group, groupName)
 	if group == nil {
-		// A missing group counts as one without policies, so that the request still needs a permission.
+		// Treat a missing group as one without policies. The request is still checked, because policyChangeNeeds
+		// demands the attach or detach permission even for an empty list.
 		group = &iam.Identity{}
 	}
 	needs := policyChangeNeeds(iam.Group, attach, group.Attached)
@@ -188,7 +189,7 @@ func replacePolicies(c *call) (task, error) {
 		if lookupErr != nil { // held back, so that only an authorized caller learns that a policy does not exist
 			return nil, lookupErr
 		}
-		return nil, c.iam.Directory().AttachPolicies(c.ctx, target.kind, target.name, newPolicies...)
+		return nil, c.iam.Directory().SetAttachedPolicies(c.ctx, target.kind, target.name, newPolicies...)
 	}, nil
 }
 
@@ -278,8 +279,8 @@ func (c *call) detachAll(h holder, policyARNs []string) error {
 	})
 }
 
-// hiddenPolicies returns the ARNs of the built-in policies with these names that are attached to h, but can no longer
-// be found by name, because an import has created a policy with the same name.
+// hiddenPolicies returns the ARNs of the policies attached to h that have one of the given names, but that a lookup by
+// name no longer finds. This happens to a built-in policy when an import creates another policy with the same name.
 func (c *call) hiddenPolicies(h holder, names []string) []string {
 	i := c.state.Identity(h.kind, h.name)
 	if i == nil {
@@ -288,17 +289,20 @@ func (c *call) hiddenPolicies(h holder, names []string) []string {
 	return slices.DeleteFunc(slices.Clone(i.Attached), func(arn string) bool {
 		p := c.state.Policy(arn)
 		isHidden := p != nil && c.state.PolicyNamed(p.Name) != p
-		return !isHidden || !slices.Contains(names, p.Name)
+		keep := isHidden && slices.Contains(names, p.Name)
+		return !keep
 	})
 }
 
-// policyEntities returns the policies of the users and groups in the URL, and the users and groups
-// that have the policies in the URL. Without parameters it returns all.
+// policyEntities reports which policies are attached to which users and groups, in both directions.
+//
+// The query parameters "user", "group" and "policy" name the entities to report on. Without any of them, the report
+// covers every entity that has at least one attachment.
 func policyEntities(c *call) (any, error) {
-	all := len(c.Query["user"])+len(c.Query["group"])+len(c.Query["policy"]) == 0
-	selected := func(parameter, name string, relations int) bool {
-		if all {
-			return relations > 0
+	unfiltered := len(c.Query["user"])+len(c.Query["group"])+len(c.Query["policy"]) == 0
+	selected := func(parameter, name string, attachments int) bool {
+		if unfiltered {
+			return attachments > 0
 		}
 		return slices.Contains(c.Query[parameter], name)
 	}
@@ -307,10 +311,10 @@ func policyEntities(c *call) (any, error) {
 		held := policiesOf(c.state, u)
 		if selected("user", u.Name, len(held)) {
 			result.UserMappings = append(result.UserMappings,
-				api.UserPolicies{User: u.Name, Policies: held, MemberOf: ofGroups(c.state, u.Groups)})
+				api.UserPolicies{User: u.Name, Policies: held, MemberOf: policiesOfGroups(c.state, u.Groups)})
 		}
 	}
-	for _, g := range ofGroups(c.state, names(c.state.All(iam.Group))) {
+	for _, g := range policiesOfGroups(c.state, names(c.state.All(iam.Group))) {
 		if selected("group", g.Group, len(g.Policies)) {
 			result.GroupMappings = append(result.GroupMappings, g)
 		}
@@ -324,8 +328,8 @@ func policyEntities(c *call) (any, error) {
 	return result, nil
 }
 
-// ofGroups returns the policies of groups.
-func ofGroups(s *iam.State, names []string) []api.GroupPolicies {
+// policiesOfGroups returns the policies of groups.
+func policiesOfGroups(s *iam.State, names []string) []api.GroupPolicies {
 	var all []api.GroupPolicies
 	for _, name := range names {
 		if g := s.Identity(iam.Group, name); g != nil {

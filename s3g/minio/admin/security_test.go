@@ -108,7 +108,7 @@ func TestDelegatesStayDelegates(t *testing.T) {
 		if err := dir.CreateGroup(t.Context(), name); err != nil {
 			t.Fatal(err)
 		}
-		if err := dir.AttachPolicies(t.Context(), iam.Group, name, arn); err != nil {
+		if err := dir.SetAttachedPolicies(t.Context(), iam.Group, name, arn); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -172,7 +172,7 @@ func TestReadersOfKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := dir.AttachPolicies(t.Context(), iam.User, "reader", s.PolicyNamed("reader").ARN()); err != nil {
+	if err := dir.SetAttachedPolicies(t.Context(), iam.User, "reader", s.PolicyNamed("reader").ARN()); err != nil {
 		t.Fatal(err)
 	}
 	reader := conformance.Signer{AccessKey: "reader", Secret: cluster.Secret(t, "reader"), NoRegion: true}

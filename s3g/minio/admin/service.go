@@ -178,17 +178,20 @@ func (c *call) maxBody(opName string) (int64, error) {
 	return maxImport, nil
 }
 
-// respond sends the result of a task.
+// respond sends the result of a task in the format that the result's type calls for, by default JSON.
+//
+// Traces and downloads are streamed while they are produced. Any other response is built in memory, and can therefore
+// be encrypted as a whole if the operation demands it.
 func (c *call) respond(w http.ResponseWriter, op *operation, result any) (err error) {
 	var body []byte
 	contentType := "application/json"
 	switch result := result.(type) {
 	case nil: // the response has no document
-	case stream:
+	case traceStream:
 		return c.streamTrace(w, op)
 	case download:
 		return c.sendDownload(w, result)
-	case file:
+	case zipFile:
 		body = result
 		contentType = "application/zip"
 	default:

@@ -12,10 +12,10 @@ import (
 	"github.com/mini-ozone/mini-ozone/s3g/request"
 )
 
-// stream is the result of the operation trace: the caller may receive the stream of all requests.
-type stream struct{}
+// traceStream is the result of the operation trace: the caller may receive the stream of all requests.
+type traceStream struct{}
 
-func trace(*call) (any, error) { return stream{}, nil }
+func trace(*call) (any, error) { return traceStream{}, nil }
 
 // AddRequest sends a request that has ended to those who follow the requests.
 func (s *Service) AddRequest(o *request.Outcome) { s.followers.add(o) }

@@ -119,10 +119,12 @@ func ReadIAM(zipped []byte) (*IAM, error) {
 	return all, nil
 }
 
-// Zip returns the zip file.
+// Zip encodes the export as MinIO does: as a zip archive with one JSON file for each kind of entity.
 func (i *IAM) Zip() ([]byte, error) {
 	var all []Document
 	files := i.files()
+	// i.Own is a fuller export for Mini Ozone, with the policies that MinIO cannot express. It goes into an extra file,
+	// which MinIO ignores.
 	if i.Own != nil {
 		files = append(files, file{ownFile, i.Own})
 	}

@@ -166,6 +166,8 @@ func containerJSONOf(c *ompb.ContainerInfo) containerJSON {
 	}
 }
 
+// newContainerCloseCommand returns "ozone admin container close". Package cli checks the number of arguments against
+// Use, so RunE gets exactly one id.
 func newContainerCloseCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "close <id>",
@@ -179,7 +181,8 @@ written are complete. Writers continue in another container.
 			if err != nil {
 				return err
 			}
-			return s.WithCluster(cmd.Context(), "", func(ctx context.Context, c cli.Cluster) error {
+			const defaultHost = "" // the om from --om or from the configuration
+			return s.WithCluster(cmd.Context(), defaultHost, func(ctx context.Context, c cli.Cluster) error {
 				return c.CloseContainer(ctx, ids[0])
 			})
 		},

@@ -51,7 +51,8 @@ func runDecommissionStatus(ctx context.Context, c cli.Cluster, out io.Writer) er
 	if err != nil {
 		return err
 	}
-	inService := countInService(all, nil)
+	var excludeNone []client.NodeInfo
+	inService := countInService(all, excludeNone)
 	leaving := slices.DeleteFunc(all, func(n client.NodeInfo) bool { return n.OpState != opDecommissioning })
 	containersOn := map[string][]*ompb.ContainerInfo{}
 	err = containers(ctx, c).Each(func(info *ompb.ContainerInfo) error {
@@ -65,6 +66,7 @@ func runDecommissionStatus(ctx context.Context, c cli.Cluster, out io.Writer) er
 	}
 	fmt.Fprintf(out, "Decommission Status: %s - %d node(s)\n", opDecommissioning, len(leaving))
 	for _, n := range leaving {
+		// The format is that of Apache Ozone. This store has no pipelines, so their number is always 0.
 		if _, err := fmt.Fprintf(out, "\nDatanode: %s (%s/%s/%s/0 pipelines)\nContainers left: %d\n",
 			n.ID, rackOf(n), hostOf(n.Address), n.Host, len(containersOn[n.ID])); err != nil {
 			return err

@@ -233,7 +233,7 @@ func smallDiskWarning(folder string, oldUsable, newUsable uint64) string {
 // unfinishedWork says what goes on after a change of the disks, which the table of the disks does not show.
 // removed says that the command has removed or replaced a disk.
 func unfinishedWork(status client.ClusterStatus, removed bool) string {
-	// A leaving disk with an id still works, and its data are being moved.
+	// Data can be moved off a leaving disk only if the disk still works. The status shows no id for a lost disk.
 	isBeingEmptied := func(d client.StoreDisk) bool { return d.State == client.DiskLeaving && d.ID != "" }
 	if slices.ContainsFunc(status.Disks, isBeingEmptied) {
 		return "Keep a leaving disk until \"ozone admin disk list\" says that it was removed.\n" +
@@ -243,7 +243,9 @@ func unfinishedWork(status client.ClusterStatus, removed bool) string {
 		return "The data of a lost disk are rebuilt in the background. Keep the old disk, and take no other disk " +
 			"away,\nuntil \"ozone admin status --check\" succeeds.\n\n"
 	}
-	if status.Safety.IncompleteContainers > 0 { // also the third copies after a disk was added to a mirror
+	// Even adding a disk can leave copies missing: a store that grows from two disks to three starts to keep three
+	// copies.
+	if status.Safety.IncompleteContainers > 0 {
 		return "Missing copies are rebuilt in the background. Take no disk away, and keep any old disk,\n" +
 			"until \"ozone admin status --check\" succeeds.\n\n"
 	}

@@ -88,13 +88,15 @@ func checkNoLeader(ctx context.Context, s *cli.Session, clusterID string) error 
 		return err
 	}
 	if clusterID != "" {
-		// Oms that have lost their disks form a new, empty cluster, whose leader must not count. So bind the connection
-		// to our cluster.
+		// Oms that have lost their disks form a new, empty cluster, whose leader must not count. Join restricts the
+		// connection to the oms of our cluster.
 		conn.Join(clusterID)
 	}
 
 	hasLeader := anyIsLeader(ctx, conn.OMs())
-	hasPeers := len(conn.OMs()) > 1 // a sole om has no group that it could rejoin instead
+	// The refusal tells the operator to let this om rejoin the others. With only one om configured, there are no
+	// others.
+	hasPeers := len(conn.OMs()) > 1
 	if hasLeader && hasPeers {
 		err = ozerr.New(ozerr.InvalidRequest, "the metadata servers have a leader, so nothing is lost: "+
 			"start this metadata server, with an empty directory if it cannot use this one")

@@ -116,8 +116,9 @@ func (r *revocation) printDisabledCredentials() {
 	if len(r.plan.AlreadyDisabled) > 0 {
 		fmt.Fprintf(r.s.Out, "Disabled: %s.\n", cli.OneLine(strings.Join(r.plan.AlreadyDisabled, ", ")))
 	}
-	// Root cannot be disabled, so the operator replaces a stolen root password instead. We assume that the thief does
-	// not know the new password, and say so. The message identifies that password by its date.
+	// Root cannot be disabled, so the operator changes a stolen root password instead. That helps only if the change
+	// came after the compromise. Print the date of the change ("the root password of DATE"), so that the operator can
+	// check.
 	if replacedAt, ok := r.plan.RootPasswordReplaced(); ok {
 		fmt.Fprintf(r.s.Out, "The root password of %s is trusted. "+
 			"If the compromise was later, change the password again.\n", replacedAt.Format(time.DateTime))
@@ -177,9 +178,10 @@ func (r *revocation) disable(ctx context.Context) error {
 		waitedSinceLastChange = ticks.Sleep(ctx, gatewayWait) // false if ctx has cut the wait short
 	}
 
+	// Every pass has been used up. Either the thief is still active, or the server has refused to disable a role, which
+	// each pass then found again.
 	if len(r.refused) > 0 {
-		// Do not blame the thief. A role that the server refuses to disable also gives every pass something to do.
-		return nil // the caller reports r.refused as an error
+		return nil // the caller turns r.refused into the error for this case
 	}
 	return ozerr.New(ozerr.Unavailable, "the thief is still making changes: "+
 		"disable the listed users or change the root password, and repeat the command")

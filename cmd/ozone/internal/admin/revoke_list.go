@@ -23,7 +23,9 @@ func (r *revocation) collectFindings(ctx context.Context) ([]compromise.Finding,
 		return changes, err
 	}
 
-	wasUsed := r.credentialWasUsed(changes) // if not, the operator may have mistyped its name
+	// RemainingSignIns rejects an unknown name as a typo, unless the name was used. It omits what the store cannot
+	// verify if the operator has confirmed, with --locked-out, that the thief is locked out.
+	wasUsed := r.credentialWasUsed(changes)
 	signIns, err := r.plan.RemainingSignIns(wasUsed, r.lockoutConfirmed)
 	findings := append(signIns, changes...)
 	if err != nil {
@@ -76,44 +78,46 @@ func (r *revocation) search(ctx context.Context, plan *compromise.Plan, withLock
 }
 
 // lockFindings returns a finding for each stolen credential that has changed S3 object locks in a bucket.
+//
+// Only changes from the time when the thief had the credential count. The credentials fall into two groups by when that
+// time ended, and each group needs its own search.
 func (r *revocation) lockFindings(ctx context.Context, bucket client.Bucket) ([]compromise.Finding, error) {
-	// First search for the credentials that are still under suspicion.
-	var noEnd time.Time
-	found, err := r.locksOfSuspectsUntil(ctx, bucket, noEnd)
+	// The first group is still under suspicion, so all its changes up to now count.
+	var notClearedYet time.Time
+	found, err := r.locksOfSuspectsClearedAt(ctx, bucket, notClearedYet)
 	if err != nil {
 		return found, err
 	}
 
-	// If a stolen root password has been replaced, root is trusted again, so the first search has skipped root. Search
-	// for the suspects that the new password has cleared, and leave out their legitimate locks since then.
+	// The second group depended on a stolen root password, and was cleared when that password was replaced.
 	replacedAt, wasReplaced := r.plan.RootPasswordReplaced()
 	if !wasReplaced {
 		return found, nil
 	}
-	byRoot, err := r.locksOfSuspectsUntil(ctx, bucket, replacedAt)
+	byRoot, err := r.locksOfSuspectsClearedAt(ctx, bucket, replacedAt)
 	return append(found, byRoot...), err
 }
 
-// locksOfSuspectsUntil examines the credentials that were under suspicion from r.since until exactly end. A zero end
-// selects those that still are. It returns a finding for each credential that has changed S3 object locks in bucket
-// during that period.
-func (r *revocation) locksOfSuspectsUntil(ctx context.Context, bucket client.Bucket,
-	end time.Time) (found []compromise.Finding, _ error) {
+// locksOfSuspectsClearedAt returns a finding for each stolen credential that changed object locks in bucket between
+// r.since and clearedAt. It covers only the credentials that became trustworthy again at clearedAt. The zero time
+// selects those that are still under suspicion.
+func (r *revocation) locksOfSuspectsClearedAt(ctx context.Context, bucket client.Bucket,
+	clearedAt time.Time) (found []compromise.Finding, _ error) {
 	// These options name no credential, so ReleaseLocks changes nothing. It just reports who has changed locks.
-	reportOnly := client.ReleaseOptions{Since: r.since, Until: end, DeletedID: deletedID(bucket)}
+	reportOnly := client.ReleaseOptions{Since: r.since, Until: clearedAt, DeletedID: deletedID(bucket)}
 	report, err := r.c.ReleaseLocks(ctx, client.S3Bucket(bucket.Name), reportOnly)
 
 	for _, author := range report.Counts { // after an error, the report is partial
 		if !r.plan.IsSuspect(author.User, author.AccessKey) {
 			continue
 		}
-		if !r.plan.SuspectUntil(author.User, author.AccessKey).Equal(end) {
-			continue // this report covers the wrong period for the author, who is left to another call
+		if !r.plan.SuspectUntil(author.User, author.AccessKey).Equal(clearedAt) {
+			continue // lockFindings searches for this author separately, with the author's own period
 		}
 		found = append(found, compromise.Finding{
 			Class:    compromise.ToRevert,
 			Text:     "bucket " + bucket.Name + ": changed locks, which are final after a day",
-			Commands: []string{r.releaseCommand(author.User, author.AccessKey, end)},
+			Commands: []string{r.releaseCommand(author.User, author.AccessKey, clearedAt)},
 		})
 	}
 	return found, err
@@ -126,7 +130,9 @@ func (r *revocation) releaseCommand(user, accessKey string, end time.Time) strin
 	if r.plan.IsSuspectKey(accessKey) {
 		selector = cli.ShellQuote(accessKey)
 	} else {
-		// The thief had no key, or only a session that an innocent key began. That key's other locks must stay.
+		// The thief had no key, or only a session. A session's changes are recorded under the session's user, but with
+		// the key that began the session. Selecting by that key would also revert the changes of the key's innocent
+		// owner.
 		selector = "--user " + cli.ShellQuote(user)
 	}
 

@@ -87,7 +87,7 @@ func checkAllReplaced(ctx context.Context, c cli.Cluster, uses *ompb.KeyUses, ke
 		return err
 	}
 	if len(gateways) == 0 {
-		return nil // only a gateway can tell us which keys are in the file
+		return nil // only gateways know the file, so without one we cannot tell which keys are old
 	}
 	keysInFile := gateways[0].EncryptionKeys // any gateway will do: a rewrap needs the same keys on all
 
@@ -102,19 +102,22 @@ func checkAllReplaced(ctx context.Context, c cli.Cluster, uses *ompb.KeyUses, ke
 		return nil
 	}
 	// A rewrap leaves only objects with aws:kms behind. Their clients have asked for a key by its id, such as
-	// "billing", so these objects can move only to a newer key that is also called "billing".
+	// "billing". These objects can move only to another key called "billing", on an earlier line of the file.
 	return ozerr.New(ozerr.InvalidRequest, "objects with aws:kms still need their old keys: put a new key with the "+
 		"same id before each, or leave them in sse.key and add --keep %s", strings.Join(stillNeeded, ","))
 }
 
-// isOldKey tells from a key's position in the file sse.key whether it dates from before a key rotation. keysInFile has
-// the fingerprint "id:checksum" of each line.
+// isOldKey reports whether key is one of the keys that an operator would remove from the file sse.key after a key
+// rotation. keysInFile has the fingerprint "id:checksum" of each line.
 //
-// The operator puts a new key either at the top, or above the key with the same id that it replaces. So in the file
-// [a:2, a:1, b:2, b:1, c:1], the keys a:2 and b:2 are new, and the others are old.
+// The file has no dates, so only its order shows which keys are new. The operator adds a new key either at the top, or
+// above a key with the same id. Every other key must have been there before, whether or not it has a replacement.
 func isOldKey(key *ompb.KeyUse, keysInFile []string) bool {
 	position := slices.Index(keysInFile, key.Fingerprint())
-	if position <= 0 { // at the top, or not in the file at all
+	if position < 0 { // not in the file, so there is nothing to remove
+		return false
+	}
+	if position == 0 { // the top key is new
 		return false
 	}
 	hasSameID := func(fingerprint string) bool { return strings.HasPrefix(fingerprint, key.KeyId+":") }

@@ -15,9 +15,8 @@ import (
 
 // newWaitCommand returns "ozone backup wait".
 //
-// A restored store starts as a "trial": it serves its objects straight from the backup, and does not yet act in place
-// of the original store. A trial does not copy the objects to its disks by itself, so the command starts that copy
-// before it waits. Only "ozone backup resume" ends the trial.
+// The "trial" in its help is a freshly restored store that still serves its objects from the backup, and does not yet
+// act in place of the original store. To "fill its disks" is to copy those objects from the backup.
 func newWaitCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "wait",
@@ -43,6 +42,11 @@ func wait(ctx context.Context, s *cli.Session, c *client.Client) error {
 	return s.PrintIfOK(err, "All objects are on the disks. The backup is not read any more.\n")
 }
 
+// newResumeCommand returns "ozone backup resume", which lets a restored store take over from the original store and
+// copy the remaining objects from the backup ("fill its disks").
+//
+// The two stores must never both be active. A running original adds restore points at a regular interval, so two
+// intervals without a new restore point are taken as evidence that it has stopped.
 func newResumeCommand(s *cli.Session) *cobra.Command {
 	var overwrite, force bool
 	cmd := &cobra.Command{

@@ -12,6 +12,7 @@ import (
 	"github.com/mini-ozone/mini-ozone/cmd/ozone/internal/cli"
 )
 
+// newPasswordCommand returns "ozone backup password".
 func newPasswordCommand(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "password <repository>",
@@ -23,7 +24,7 @@ The data are not encrypted again. If an attacker has had the old password, begin
 
   ozone backup password /mnt/usb/store1 < new-password.txt`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			settings, err := s.OutgoingConfig()
+			settings, err := s.OutgoingConfig() // includes the CAs to trust if the repository is in another store
 			if err != nil {
 				return err
 			}
@@ -35,22 +36,27 @@ The data are not encrypted again. If an attacker has had the old password, begin
 			if !lines.Scan() || lines.Text() == cfg.Password {
 				return cli.Usagef("pass a new password on standard input")
 			}
-			repo, err := backend.Open(cmd.Context(), cfg.BackendOptions(args[0]), false)
+
+			const createIfEmpty = false
+			repo, err := backend.Open(cmd.Context(), cfg.BackendOptions(args[0]), createIfEmpty)
 			if err != nil {
 				return withErrorCode(err)
 			}
-			var oldRemains bool
+			var oldPasswordStillWorks bool
 			change := func() (err error) {
-				lockUntil := time.Now().Add(2 * cfg.Keep) // as for every new file of a backup
-				oldRemains, err = repo.ChangePassword(cmd.Context(), lines.Text(), lockUntil)
+				// The change writes a new key file. Like every new file of a backup, it gets an object lock for twice
+				// the retention period.
+				lockUntil := time.Now().Add(2 * cfg.Keep)
+				oldPasswordStillWorks, err = repo.ChangePassword(cmd.Context(), lines.Text(), lockUntil)
 				return err
 			}
 			if repo.OnDisk() {
+				// Write as the Unix user who owns the folder, so that the server can read the new file.
 				err = cli.AsOwner(args[0], change)
 			} else {
 				err = change()
 			}
-			if oldRemains {
+			if oldPasswordStillWorks {
 				fmt.Fprintln(s.Err, "Warning: the old password works too, until the locks of the old key files end.")
 			}
 			return s.PrintIfOK(withErrorCode(err), "The password is changed. Start the store with the new one.\n")

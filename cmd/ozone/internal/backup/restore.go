@@ -312,14 +312,15 @@ func (r *restoring) restoreMetadata(ctx context.Context, repo *backend.Backend, 
 	return restore.Restore(ctx, repo, point, r.Options)
 }
 
-// loadKeyrings returns the encryption keys that are available for restored objects: the keys that are stored in the
-// restore point, and the keys in the user's settings.
+// loadKeyrings returns the encryption keys that are available for restored objects: those stored in the restore point,
+// and those in the user's settings. It also saves the latter in r.configuredKeys.
 func (r *restoring) loadKeyrings(point *backup.Loaded, settings *conf.Config) []backup.Keyring {
 	// The configured key file often does not exist yet, so an error is only kept for a later warning. If an object
 	// needs a key from that file, the restore reports the key as missing.
 	r.configuredKeys, r.configuredKeysErr = backup.EncryptionKeys(settings)
 
-	// The new store's key file gets only the keys from the restore point. The user must pass on any others.
+	// The restored store's key file will hold only the keys from the restore point. If the settings have further keys,
+	// the user must configure the restored store with them by hand.
 	if hasExtraKeys(r.configuredKeys, point) {
 		warnOfExtraKeys(r.Session, point)
 	}
@@ -384,11 +385,11 @@ func (r *restoring) cleanUp(keyFilesByPath map[string][]byte) {
 	}
 }
 
-// makeEmptyFolders creates the folders, and fails if one already has anything but the ignored names. It returns how
-// many bytes each can take. Folders on the same file system share its free space equally.
+// makeEmptyFolders prepares the folders that a store is restored into, and returns the free bytes of each. It creates
+// missing folders. An existing folder may contain only the ignored names.
 func makeEmptyFolders(folders, ignored []string) (free []uint64, err error) {
 	var devices []uint64
-	sharers := map[uint64]uint64{}
+	foldersOnDevice := map[uint64]uint64{}
 	for _, dir := range folders {
 		entries, err := os.ReadDir(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -398,12 +399,16 @@ func makeEmptyFolders(folders, ignored []string) (free []uint64, err error) {
 		if i >= 0 {
 			return nil, fmt.Errorf("%s has %q: a store is restored only into empty folders", dir, entries[i].Name())
 		}
-		if err := disks.CheckMounted(dir, ""); err != nil {
+
+		// If the folder's disk is not mounted, the restore would fill the file system beneath the mount point.
+		const systemFstab = ""
+		if err := disks.CheckMounted(dir, systemFstab); err != nil {
 			return nil, fmt.Errorf("%s: %w", dir, err)
 		}
 		if err := atomicfile.MkdirAll(dir, 0o750); err != nil {
 			return nil, err
 		}
+
 		var stat syscall.Stat_t
 		if err := syscall.Stat(dir, &stat); err != nil {
 			return nil, err
@@ -412,13 +417,15 @@ func makeEmptyFolders(folders, ignored []string) (free []uint64, err error) {
 		if err != nil {
 			return nil, err
 		}
-		device := uint64(stat.Dev) //nolint:unconvert // other systems
+		device := uint64(stat.Dev) //nolint:unconvert // the type of Dev depends on the platform
 		free = append(free, usage.Free)
 		devices = append(devices, device)
-		sharers[device]++
+		foldersOnDevice[device]++
 	}
+
+	// Folders on the same file system have all reported the same free space. Give each an equal share.
 	for i, device := range devices {
-		free[i] /= sharers[device]
+		free[i] /= foldersOnDevice[device]
 	}
 	return free, nil
 }

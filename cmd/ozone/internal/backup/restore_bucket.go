@@ -210,14 +210,16 @@ func (r *restoring) importBucket(ctx context.Context, source s3import.Endpoint, 
 		return 0, err
 	}
 
-	differences := 0
+	failures := 0
 	report := func(d s3import.Difference) {
 		if d.Kind == s3import.Extra || d.Reason == s3import.WrittenByClient {
 			return // the running store may have objects of its own
 		}
 		fmt.Fprintln(r.Err, d)
+		// Notes are only informational, and accepted differences are those that waivedImportChecks allows. The user
+		// sees both, but they do not fail the restore.
 		if d.Kind != s3import.Note && !d.Accepted {
-			differences++
+			failures++
 		}
 	}
 
@@ -231,11 +233,12 @@ func (r *restoring) importBucket(ctx context.Context, source s3import.Endpoint, 
 		From: source, To: destination, Buckets: []string{r.bucket}, Threads: bucketThreads,
 		Restore: true, Policy: policy, Accept: waivedImportChecks(r.bucket), Report: report,
 	}, &progress)
-	// Incomplete may be due to differences that report has ignored, so our own count decides instead.
+	// Run returns the code Incomplete if differences remain, even those that report has ignored. So disregard that
+	// verdict, and go by our own count.
 	if err != nil && !errors.Is(err, s3import.Incomplete) {
 		return 0, err
 	}
-	if differences > 0 {
+	if failures > 0 {
 		return 0, ozerr.New(s3import.Incomplete, "the bucket differs from the restore point as listed above. "+
 			"To start again, delete the bucket and repeat the command")
 	}

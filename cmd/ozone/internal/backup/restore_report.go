@@ -79,9 +79,12 @@ func (r *restoring) startInstructions(repo *backend.Backend, point *backup.Loade
 		return r.howToStartCluster(variables, point)
 	}
 	// "ozone local run" is meant for a store without authentication in a single folder.
-	if !baseOf(point).Secure && len(r.folders) <= 1 {
+	hadAuthentication := baseOf(point).Secure // recorded in the full backup on which the point builds
+	if !hadAuthentication && len(r.folders) <= 1 {
 		return howToStart(variables, "local run --data-dir", folderArgs[:1])
 	}
+
+	// Any other store is started with "ozone server", which takes root's credentials from the environment.
 	return "Set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD again.\n" + howToStart(variables, "server", folderArgs)
 }
 

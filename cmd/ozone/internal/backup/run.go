@@ -89,8 +89,8 @@ func (o runOptions) backUp(ctx context.Context, s *cli.Session, settings *conf.C
 	return store.TryKeys(ctx)
 }
 
-// loadEncryptionKeys puts the keys of server-side encryption into store, so that they become part of the backup. The
-// flag --without-keys only makes them optional: keys that can be found are backed up in any case.
+// loadEncryptionKeys puts the keys of server-side encryption into store, so that they become part of the backup. It
+// then checks that they include every key that the running gateways use.
 func (o runOptions) loadEncryptionKeys(ctx context.Context, s *cli.Session, settings *conf.Config, store *backup.Store,
 	omAddress string) error {
 	keys, err := encryptionKeys(s, settings, omAddress)
@@ -98,6 +98,8 @@ func (o runOptions) loadEncryptionKeys(ctx context.Context, s *cli.Session, sett
 		return withErrorCode(err)
 	}
 	store.EncryptionKeys = keys
+	// With --without-keys, the check passes even if no keys were found or no gateway runs. Keys that were found are
+	// still backed up.
 	return checkKeysMatchGateways(ctx, store, o.withoutKeys)
 }
 
@@ -111,14 +113,16 @@ func (o runOptions) writeRestorePoint(ctx context.Context, s *cli.Session, setti
 	// The command often shares a container with the store, so it takes only part of the memory: as much as a gateway.
 	cfg.Memory = cfg.Memory.Gateway()
 
+	// Write as the Unix user who owns the repository. A server that runs as this user may continue the backup later,
+	// and must be able to open the new files.
 	err = asRepositoryOwner(repository, func() error {
 		repo, err := backup.OpenForWriting(ctx, cfg.BackendOptions(repository), o.create)
 		if err != nil {
 			return err
 		}
-		return run(ctx, s, store, repo, cfg)
+		return run(ctx, s, store, repo, cfg) // makes the actual backup
 	})
-	return withErrorCode(err)
+	return withErrorCode(err) // a failed command must print "CODE message"
 }
 
 // asRepositoryOwner calls write as the Unix user who owns the folder of a backup repository.
@@ -169,12 +173,12 @@ func withStore(ctx context.Context, s *cli.Session, use func(store backup.Store,
 	if err != nil {
 		return err
 	}
-	probeErr := closeProbe()
+	closeProbeErr := closeProbe() // reported below, together with any failure to create the client
 
 	// A backup must talk to each om individually, which an ordinary connection cannot do. So build our own client.
 	network := rpc.ClientOptions{Key: key}
 	om, err := omclient.New(addresses, omclient.Options{RPC: network})
-	if err := errors.Join(err, probeErr); err != nil {
+	if err := errors.Join(err, closeProbeErr); err != nil {
 		return err
 	}
 	datanodes := dnclient.NewPool(dnclient.Options{RPC: network})

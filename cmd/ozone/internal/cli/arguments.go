@@ -31,21 +31,21 @@ func (s *Session) DefineArguments(cmd *cobra.Command) {
 
 // asInUsage implements cobra.PositionalArgs. It checks the arguments against a usage such as "get <key-uri> [file]".
 func asInUsage(cmd *cobra.Command, args []string) error {
-	// Each match is one placeholder of the usage, and consumes one of args. Its groups are the flag before it, its
-	// opening bracket, its name, and "...".
-	for _, a := range argument.FindAllStringSubmatch(cmd.Use, -1) {
-		flag := a[1]
-		isRequired := a[2] == "<"
-		name := a[3]
-		isRepeatable := a[4] != ""
+	// Walk through the placeholders of the usage: <required>, [optional], <repeatable...> or --flag <value>.
+	for _, placeholder := range argument.FindAllStringSubmatch(cmd.Use, -1) {
+		flag := placeholder[1]
+		isRequired := placeholder[2] == "<"
+		name := placeholder[3]
+		isRepeatable := placeholder[4] != ""
 		switch {
-		case flag != "": // as in "--user <name>"; its value is not among args
+		case flag != "":
+			// A usage names a flag only if it is mandatory. cobra has already removed the flag and its value from args.
 			value := cmd.Flags().Lookup(strings.Trim(flag, "- ")).Value.String()
 			if value == "" {
 				return Usagef("missing option %s", strings.TrimSpace(flag))
 			}
 		case len(args) > 0 && isRepeatable:
-			return nil
+			return nil // the placeholder takes all remaining arguments
 		case len(args) > 0:
 			args = args[1:]
 		case isRequired:

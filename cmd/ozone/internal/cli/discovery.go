@@ -132,7 +132,8 @@ func (s *Session) runningStore(host string) discovery.Store {
 	// Resolve the store's address again. The command has done so before, and has printed any notes and errors then.
 	quiet := *s
 	quiet.Err = io.Discard
-	// Local stores are listed by their address on this machine. Ask for that address even if the store is a cluster.
+	// Each local store announces itself, with the address of its om, in one of the folders s.Running. To compare
+	// addresses, we need the om on this machine, even if the store is a cluster with several oms.
 	quiet.ThisMachine = true
 	addresses, _, err := quiet.OMs(host)
 	if err != nil {
@@ -197,7 +198,8 @@ func ForPeople(address string) string {
 	return prefix + net.JoinHostPort("localhost", port)
 }
 
-// Listeners describes the URLs or addresses on which a server listens, without empty and repeated ones.
+// Listeners describes the URLs or addresses on which a server listens. It leaves out an address that is empty or equal
+// to the previous one. It may modify the slice.
 func Listeners(addresses ...string) string {
 	var described []string
 	for _, address := range slices.Compact(addresses) {

@@ -12,15 +12,19 @@ import (
 // Cluster is the client that commands use. The folders below .snapshot/ show the past of a bucket, as they do in S3.
 type Cluster struct{ *client.Client }
 
-// GetObject returns an object, also one below .snapshot/.
+// GetObject is like Client.GetObject, but also accepts a key of the form .snapshot/NAME/KEY, which stands for KEY in
+// the snapshot NAME.
 func (c Cluster) GetObject(ctx context.Context, ref client.KeyRef, expectedOwner string) (client.Object, error) {
-	f, err := snapshotpath.Of(ctx, c.Client, ref.BucketRef, ref.Key)
+	snapshotFolder, err := snapshotpath.Of(ctx, c.Client, ref.BucketRef, ref.Key)
 	if err != nil {
 		return client.Object{}, err
 	}
-	o, err := c.Client.GetObject(ctx, f.Key(ref), expectedOwner)
-	o.Key = f.Prefix + o.Key
-	return o, err
+
+	// om knows the object as plain KEY, so strip the prefix .snapshot/NAME/ for the lookup, and put it back in the
+	// result. For an ordinary key, the prefix is empty.
+	object, err := c.Client.GetObject(ctx, snapshotFolder.Key(ref), expectedOwner)
+	object.Key = snapshotFolder.Prefix + object.Key
+	return object, err
 }
 
 // ListObjects lists objects, or the points in time in .snapshot/.

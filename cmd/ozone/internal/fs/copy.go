@@ -12,32 +12,35 @@ import (
 // last argument is the target, which may be overwritten only with force.
 func (f *files) transfer(ctx context.Context, args []string, force bool, do func(from, to client.KeyRef) error) error {
 	sources := args[:len(args)-1]
-	to := args[len(args)-1]
-	return f.eachSource(ctx, sources, func(found file, many bool) error {
-		if found.Key == "" {
-			return fmt.Errorf("`%s' is not in a bucket", found.location)
+	targetArg := args[len(args)-1]
+	return f.eachSource(ctx, sources, func(source file, hasSeveralSources bool) error {
+		if source.Key == "" {
+			return fmt.Errorf("`%s' is not in a bucket", source.location)
 		}
-		p, err := f.target(ctx, to, found.base(), many)
+		target, err := f.target(ctx, targetArg, source.base(), hasSeveralSources)
 		if err == nil && !force {
-			err = f.checkAbsent(ctx, p)
+			err = f.checkAbsent(ctx, target)
 		}
 		if err != nil {
 			return err
 		}
-		targetIsInSource := found.BucketRef() == p.BucketRef() && strings.HasPrefix(p.Key+"/", found.Key+"/")
-		if found.folder && targetIsInSource {
-			return fmt.Errorf("`%s' is in `%s'", p, found.location)
+
+		sameBucket := source.BucketRef() == target.BucketRef()
+		targetIsInSource := sameBucket && strings.HasPrefix(target.Key+"/", source.Key+"/")
+		if source.folder && targetIsInSource {
+			return fmt.Errorf("`%s' is in `%s'", target, source.location)
 		}
-		names, prefix, err := f.keysOf(ctx, found)
+
+		sourceKeys, prefix, err := f.keysOf(ctx, source)
 		if err != nil {
 			return err
 		}
-		for _, name := range names {
-			target := p.KeyRef()
-			if found.folder {
-				target.Key += "/" + strings.TrimPrefix(name, prefix)
+		for _, key := range sourceKeys {
+			newKey := target.KeyRef()
+			if source.folder {
+				newKey.Key += "/" + strings.TrimPrefix(key, prefix)
 			}
-			if err := do(client.KeyRef{BucketRef: found.BucketRef(), Key: name}, target); err != nil {
+			if err := do(client.KeyRef{BucketRef: source.BucketRef(), Key: key}, newKey); err != nil {
 				return err
 			}
 		}

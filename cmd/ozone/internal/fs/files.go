@@ -180,8 +180,9 @@ func (f *files) listInBucket(ctx context.Context, dir location, onUnnamed func()
 		}
 
 		child := dir.child(strings.TrimPrefix(key, prefix))
+		// dir.child drops the trailing slash of a subfolder's name. A key such as "/a" gives the bucket a subfolder
+		// "/", whose name is then empty, so that its path is that of the bucket itself.
 		if child.Key == dir.Key {
-			// The name has added nothing to the path. For example, the key "/a" lies in a subfolder named "".
 			onUnnamed()
 			return nil
 		}
@@ -269,15 +270,16 @@ func (f *files) glob(ctx context.Context, loc location) ([]file, error) {
 	dir := loc.parent()
 	pattern := loc.base()
 
-	// The listing has to skip entries with an empty name, such as an object "dir/" with content. Tell the user only if
-	// the pattern asks for such an entry, as * does.
-	onUnnamed := func() {
+	// A file's name is the part of its key after the last slash, so the S3 object "dir/" is a file without a name. No
+	// path can refer to such a file, and the listing calls reportUnnamed instead of returning it. That is a failure
+	// only if the pattern would have matched the file, as * does.
+	reportUnnamed := func() {
 		if matchesEmptyName, _ := path.Match(pattern, ""); matchesEmptyName {
 			f.reportFailure(pathError(dir, errNoFileName))
 		}
 	}
 	var matches []file
-	err := f.listNamed(ctx, dir, onUnnamed, func(entry file) error {
+	err := f.listNamed(ctx, dir, reportUnnamed, func(entry file) error {
 		isMatch, err := path.Match(pattern, entry.base())
 		if isMatch {
 			matches = append(matches, entry)

@@ -76,13 +76,15 @@ func (p location) at(name string) location {
 	return p
 }
 
-// withKeyOf returns the location with the key as the argument spells it, apart from slashes at the end.
-// For /vol/bucket/a//b that is a//b, where parse has a/b.
+// withKeyOf returns p, which was parsed from arg, with the key exactly as arg spells it, minus trailing slashes.
+//
+// Parsing cleans a path, so /vol/bucket/a//b yields the key a/b. In S3, however, a//b and a/b are different objects.
 func (p location) withKeyOf(arg string) location {
 	bucket := p
 	bucket.Key = ""
 	beforeKey := strings.TrimSuffix(bucket.String(), "/") + "/"
-	if key, ok := strings.CutPrefix(arg, beforeKey); ok && p.Key != "" {
+	isInsideBucket := p.Key != "" // a volume or a bucket has no key to respell
+	if key, ok := strings.CutPrefix(arg, beforeKey); ok && isInsideBucket {
 		p.Key = strings.TrimRight(key, "/")
 	}
 	return p

@@ -69,27 +69,27 @@ func (f *files) createFolder(ctx context.Context, p location) error {
 	return cli.PutKey(ctx, f.store, ref, strings.NewReader(""), client.PutOptions{})
 }
 
-// target returns where the copy of the file with this name goes. If the path "to" is a folder or ends with a slash, the
-// copy goes into it; otherwise "to" is the path of the copy. many says that the command has several sources.
-func (f *files) target(ctx context.Context, to, name string, many bool) (location, error) {
-	p, err := parse(to)
+// target returns the destination for a copy of the file called name. If targetArg is a folder or ends with a slash, the
+// copy goes into that folder. Otherwise targetArg is the path of the copy itself.
+func (f *files) target(ctx context.Context, targetArg, name string, severalSources bool) (location, error) {
+	dest, err := parse(targetArg)
 	if err != nil {
-		return p, err
+		return dest, err
 	}
-	found, err := f.stat(ctx, p)
+	found, err := f.stat(ctx, dest)
 	isFolder := err == nil && found.folder
 	switch {
-	case isFolder || strings.HasSuffix(to, "/"):
-		p = p.child(name)
+	case isFolder || strings.HasSuffix(targetArg, "/"): // a trailing slash decides, whatever stat has returned
+		dest = dest.child(name)
 	case err != nil && !errors.Is(err, errNotFound):
-		return p, err
-	case many: // several files need a folder
-		return p, pathError(p, errNotFound)
+		return dest, err
+	case severalSources: // they need a folder, and there is no folder of this name
+		return dest, pathError(dest, errNotFound)
 	}
-	if p.Key == "" {
-		return p, errTooHigh // a file needs a bucket above it
+	if dest.Key == "" {
+		return dest, errTooHigh // a file needs a bucket above it
 	}
-	return p, nil
+	return dest, nil
 }
 
 // checkAbsent returns an error if there is something at a location.

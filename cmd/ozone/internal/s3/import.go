@@ -138,6 +138,8 @@ func completeSourceKeys(s *cli.Session, o *s3import.Options) (err error) {
 
 // completeEndpoints adds what no flag gives: the keys for this store, and the certificate authorities.
 func completeEndpoints(s *cli.Session, o *s3import.Options) (err error) {
+	// Requests are signed even for a store without authentication, which accepts any credentials. Hence the
+	// placeholders "ozone" and "any".
 	o.To.AccessKey = cmp.Or(s.Variable("AWS_ACCESS_KEY_ID"), s.User, "ozone")
 	o.To.SecretKey = cmp.Or(s.Variable("AWS_SECRET_ACCESS_KEY"), "any")
 	o.To.SessionToken = s.Variable("AWS_SESSION_TOKEN")

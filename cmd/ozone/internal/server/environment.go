@@ -95,6 +95,8 @@ func (e *environment) get(names ...string) string {
 // secret returns the value of a variable that may also be supplied in a file. The variable itself takes precedence over
 // the file. If there is neither, the result is "".
 func (e *environment) secret(name string) (string, error) {
+	// Look up NAME_FILE even if NAME is set. The lookup marks the variable as read, and unread variables are reported
+	// as unsupported.
 	path := e.secretFile(name)
 	if value := e.get(name); value != "" {
 		return value, nil

@@ -37,7 +37,8 @@ func configureErasureCoding(c *conf.Config, env *environment, mostShards func(pa
 		return err
 	}
 
-	// Reduced redundancy becomes one more entry in a list of CLASS=scheme.
+	// Reduced redundancy is appended to the default list of CLASS=scheme entries. If the user has set that list,
+	// translate discards the result.
 	const classesKey = "mini.s3g.storage.classes"
 	return translate("MINIO_STORAGE_CLASS_RRS", classesKey, func(scheme string) string {
 		classes := append(c.Strings(classesKey), "REDUCED_REDUNDANCY="+scheme)

@@ -31,21 +31,25 @@ func (e *environment) notificationTargets() ([]string, error) {
 	var targets []string
 	for _, name := range slices.Sorted(maps.Keys(e.values)) {
 		// MINIO_NOTIFY_KAFKA_ENABLE_ORDERS has the kind "KAFKA" and the suffix "_ORDERS".
-		kind, suffix, ok := strings.Cut(strings.TrimPrefix(name, "MINIO_NOTIFY_"), "_ENABLE")
+		rest, isNotifyVariable := strings.CutPrefix(name, "MINIO_NOTIFY_")
+		kind, suffix, isEnableSwitch := strings.Cut(rest, "_ENABLE")
 		convert := targetKinds[kind]
-		enablesTarget := ok && strings.HasPrefix(name, "MINIO_NOTIFY_")
+		enablesTarget := isNotifyVariable && isEnableSwitch
 		if !enablesTarget || convert == nil {
 			continue
 		}
-		get := properties(func(p string) string { return e.get("MINIO_NOTIFY_" + kind + "_" + p + suffix) })
-		if !get.on("ENABLE") {
+		// props reads the variables of this target: TOPIC stands for MINIO_NOTIFY_KAFKA_TOPIC_ORDERS.
+		props := properties(func(p string) string { return e.get("MINIO_NOTIFY_" + kind + "_" + p + suffix) })
+		if !props.on("ENABLE") {
 			continue
 		}
-		target, err := convert(get)
+		target, err := convert(props)
 		if err != nil {
 			return nil, cli.Usagef("%s: %v", name, err)
 		}
-		get.ignore("QUEUE_DIR", "QUEUE_LIMIT", "COMMENT") // events always wait in om's log
+		// Accept these properties without a warning. No queue is needed, because events always wait in om's log.
+		props.ignore("QUEUE_DIR", "QUEUE_LIMIT", "COMMENT")
+
 		id := strings.TrimPrefix(suffix, "_")
 		if id == "" {
 			id = "_"
@@ -123,12 +127,17 @@ func amqp(get properties) (string, error) {
 			options.Set(option, value)
 		}
 	}
+
+	// The target creates the exchange only if it has a type, so durability matters only then. Our exchanges are durable
+	// by default, whereas MinIO's variable has to be switched on.
 	if get("EXCHANGE_TYPE") != "" && !get.on("DURABLE") {
 		options.Set("durable", "false")
 	}
 	if get.on("AUTO_DELETED") {
 		options.Set("auto_deleted", "true")
 	}
+
+	// Our messages are mandatory by default. An unset variable keeps that default, so look for an explicit "off".
 	if get("MANDATORY") == "off" || get("MANDATORY") == "false" {
 		options.Set("mandatory", "false")
 	}

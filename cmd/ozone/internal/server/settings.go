@@ -152,7 +152,8 @@ func applyFlags(c *conf.Config, settings map[string]string) error {
 	return nil
 }
 
-// apply sets the keys whose values are not empty. A key that is set in Ozone's way keeps its value, with a warning.
+// apply copies into c the non-empty settings that were translated from source, such as one of MinIO's variables. If the
+// user has also set a configuration key directly, that value wins, and apply records a warning.
 func (e *environment) apply(c *conf.Config, source string, settings map[string]string) error {
 	for key, value := range settings {
 		if value == "" {

@@ -96,16 +96,20 @@ func newBucketListCommand(s *cli.Session) *cobra.Command {
 
   ozone sh bucket list vol1
   ozone sh bucket list vol1 -p log- -s log-2025`,
-		RunE: s.OnURI(cli.ParseVolume, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
-			show := func(b client.Bucket) bucketJSON { return bucketJSONIn(a.Volume, b) }
+		RunE: s.OnURI(cli.ParseVolume, func(ctx context.Context, uri cli.URI, c cli.Cluster, _ []string) error {
+			// The output names the volume as the user has typed it. Requests use ref, the form that om expects.
+			ref := uri.BucketRef()
+			show := func(b client.Bucket) bucketJSON { return bucketJSONIn(uri.Volume, b) }
 			if !deleted {
-				return printPages(s, o, cli.Buckets(ctx, c, a.BucketRef().Volume, o.prefix), show)
+				return printPages(s, o, cli.Buckets(ctx, c, ref.Volume, o.prefix), show)
 			}
-			all, err := c.ListDeletedBuckets(ctx, a.BucketRef(), "")
+
+			const anyOwner = ""
+			all, err := c.ListDeletedBuckets(ctx, ref, anyOwner)
 			if err != nil {
 				return err
 			}
-			name := func(b client.Bucket) string { return b.NameIn(a.BucketRef().Volume) }
+			name := func(b client.Bucket) string { return b.NameIn(ref.Volume) }
 			return printSlice(s, o, all, name, show)
 		}),
 	}

@@ -22,13 +22,14 @@ versions and its unfinished uploads.
 
   ozone sh bucket delete vol1/bucket1
   ozone sh bucket delete -r -y vol1/bucket1`,
-		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
-			b, err := c.GetBucket(ctx, a.BucketRef(), "")
+		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, uri cli.URI, c cli.Cluster, _ []string) error {
+			b, err := c.GetBucket(ctx, uri.BucketRef(), "")
 			if err != nil {
 				return err
 			}
-			// In Ozone, deleting a link leaves the bucket. Here it would not, so the name of a link is refused.
-			if err = checkNoLink(ctx, c, a, b); err != nil {
+			// The URI may be a link, which is a bucket's second name in /s3v. A user who means to remove only that name
+			// must not lose the bucket.
+			if err = checkNoLink(ctx, c, uri, b); err != nil {
 				return err
 			}
 			if recursive {
@@ -36,19 +37,19 @@ versions and its unfinished uploads.
 					return err
 				}
 				if !yes {
-					err := cli.ConfirmBuckets(s, "the bucket "+a.Volume+"/"+a.Bucket+" with every key in it")
+					err := cli.ConfirmBuckets(s, "the bucket "+uri.Volume+"/"+uri.Bucket+" with every key in it")
 					if err != nil {
 						return err
 					}
 				}
 				bar := cli.NewCounter(s.Err, int64(b.Usage.Objects), "delete "+b.Name)
 				defer bar.Close()
-				if err := emptyBucket(ctx, a.BucketRef(), c, bar); err != nil {
+				if err := emptyBucket(ctx, uri.BucketRef(), c, bar); err != nil {
 					return err
 				}
 			}
-			err = c.DeleteBucket(ctx, a.BucketRef(), "")
-			return s.PrintIfOK(err, "Bucket %s is deleted\n", a.Bucket)
+			err = c.DeleteBucket(ctx, uri.BucketRef(), "")
+			return s.PrintIfOK(err, "Bucket %s is deleted\n", uri.Bucket)
 		}),
 	}
 	f := cmd.Flags()
@@ -67,13 +68,14 @@ func checkNoLink(ctx context.Context, c cli.Cluster, uri cli.URI, bucket client.
 		return nil // links exist only in /s3v
 	}
 
-	// Not every entry of /s3v is a link. A bucket that was created through S3 appears there under its own name.
-	createdByS3, err := holdsBucketsCreatedByS3(ctx, c, bucket.Volume)
+	// An entry of /s3v is a link if it leads to a volume other than those in which S3 creates buckets, or if it gives
+	// the bucket a different name. If neither is the case, the entry is the bucket itself.
+	isInS3Volume, err := holdsBucketsCreatedByS3(ctx, c, bucket.Volume)
 	if err != nil {
 		return err
 	}
 	hasOwnName := bucket.LinkSource == ""
-	if createdByS3 && hasOwnName {
+	if isInS3Volume && hasOwnName {
 		return nil
 	}
 

@@ -23,7 +23,7 @@ together with the bucket.
 
   ozone sh bucket link prod/logs /s3v/prod-logs`,
 		RunE: s.OnURI(cli.ParseBucket, func(ctx context.Context, from cli.URI, c cli.Cluster, args []string) error {
-			to, err := cli.ParseBucket(args[0])
+			to, err := cli.ParseBucket(args[0]) // OnURI has consumed the first argument, and passes it as from
 			if err != nil {
 				return err
 			}
@@ -31,13 +31,17 @@ together with the bucket.
 				return ozerr.New(ozerr.NotSupported,
 					"a link can only give a bucket of another volume a name in /%s", cli.S3Volume)
 			}
-			before, err := c.GetBucket(ctx, from.BucketRef(), "")
+
+			const anyOwner = ""
+			before, err := c.GetBucket(ctx, from.BucketRef(), anyOwner)
 			if err != nil {
 				return err
 			}
-			if _, err := c.SetBucket(ctx, from.BucketRef(), client.BucketChange{S3Name: to.Bucket}, ""); err != nil {
+			rename := client.BucketChange{S3Name: to.Bucket}
+			if _, err := c.SetBucket(ctx, from.BucketRef(), rename, anyOwner); err != nil {
 				return err
 			}
+			// If the bucket was already visible in S3, before.Name was its name there.
 			if before.S3 && before.Name != to.Bucket {
 				fmt.Fprintf(s.Err, "In S3 the bucket is now named %s instead of %s. "+
 					"Update the clients and the policies that use the old name.\n", to.Bucket, before.Name)

@@ -26,23 +26,24 @@ space is short.
 
   ozone sh bucket purge-history vol1/photos
   ozone sh bucket purge-history vol1/customers --prefix 4711/ --snapshots -y`,
-		RunE: s.OnURI(cli.ParsePrefix, func(ctx context.Context, a cli.URI, c cli.Cluster, _ []string) error {
-			buckets, err := purgedBuckets(ctx, c, a, deleted) // several only with --deleted
+		RunE: s.OnURI(cli.ParsePrefix, func(ctx context.Context, uri cli.URI, c cli.Cluster, _ []string) error {
+			// This is the one live bucket or, with --deleted, every deleted bucket that had the name.
+			buckets, err := purgedBuckets(ctx, c, uri, deleted)
 			if err != nil {
 				return err
 			}
-			o.Prefix = a.Key + o.Prefix
+			o.Prefix = uri.Key + o.Prefix
 			if !yes {
-				what := fmt.Sprintf("the history of /%s/%s/%s*", a.Volume, a.Bucket, o.Prefix)
+				what := fmt.Sprintf("the history of /%s/%s/%s*", uri.Volume, uri.Bucket, o.Prefix)
 				if err := cli.Confirm(s, what); err != nil {
 					return err
 				}
 			}
 			for _, b := range buckets {
 				if deleted {
-					o.DeletedID = b.ID
+					o.DeletedID = b.ID // the name alone would select the live bucket
 				}
-				if err := purge(ctx, s, c, a.BucketRef(), o); err != nil {
+				if err := purge(ctx, s, c, uri.BucketRef(), o); err != nil {
 					return err
 				}
 			}
@@ -50,9 +51,9 @@ space is short.
 				return err
 			}
 			if deleted {
-				return nil
+				return nil // printUnpurged inspects the live bucket, which was not purged and may not exist
 			}
-			return printUnpurged(ctx, s, c, a.BucketRef(), o.Prefix)
+			return printUnpurged(ctx, s, c, uri.BucketRef(), o.Prefix)
 		}),
 	}
 	f := cmd.Flags()
@@ -110,6 +111,7 @@ func purge(ctx context.Context, s *cli.Session, c cli.Cluster, ref client.Bucket
 // printBackupNote says how long a backup of the whole store keeps what was purged.
 func printBackupNote(ctx context.Context, s *cli.Session, c cli.Cluster) error {
 	status, err := c.Status(ctx)
+	// A failed call returns an empty status, which has no backup either.
 	if !status.HasBackup() {
 		return err // nil if Status succeeded and the store just has no backup
 	}

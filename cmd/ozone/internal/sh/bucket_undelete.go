@@ -70,16 +70,19 @@ func adviseIfBucketExists(ctx context.Context, c cli.Cluster, uri cli.URI, searc
 	return searchErr
 }
 
-// warnOfOlderVersions tells the user that merging a deleted bucket into the present bucket brings back only one version
-// of each key, and how to get the other versions.
+// warnOfOlderVersions is called before the objects of a deleted bucket are restored into a new bucket of the same name.
+// Only one version of each key comes back that way, so it tells the user how to get the others.
 func (u *undo) warnOfOlderVersions(deleted client.Bucket) {
-	// By default, the merge goes back to just before the bucket was emptied for its deletion.
+	// By default, the undo goes back to just before the bucket was emptied for its deletion. Objects that were lost
+	// before then need an undo of their own.
 	restoresLastContents := u.options.At.Emptied
 	if restoresLastContents {
 		// "ozone undo BUCKET" lists the earlier changes line by line, and lets the user choose one.
 		fmt.Fprintf(u.s.Out, "Each key gets its last version. For what was deleted or overwritten earlier, "+
 			"choose its line in \"ozone undo %s\".\n", bucketPath(u.bucket))
 	}
+
+	// A versioned bucket also had noncurrent versions. Those return only if the bucket itself is undeleted.
 	if deleted.Versioning != "" {
 		fmt.Fprintf(u.s.Out, "The present bucket gets no older versions. For those, use: %s\n", u.undeleteCommand())
 	}
@@ -132,6 +135,8 @@ func (u *undo) printUndeleted(ctx context.Context, oldName string) error {
 
 // refillUndeleted restores the keys of u.bucket, which has just been undeleted and is still empty. It goes back to the
 // time of --at or, by default, to just before the bucket was emptied for its deletion.
+//
+// deleted is the same bucket as it was listed before the undelete. That record says who had deleted the bucket.
 func (u *undo) refillUndeleted(ctx context.Context, deleted client.Bucket) error {
 	u.options.At = cmp.Or(u.options.At, u.bucket.History.BeforeEmptying)
 	u.options.DeletedBy = deleted.History.DeletedBy // lets om warn of keys that another user has deleted

@@ -182,14 +182,19 @@ func (u *undo) undoPeriod(ctx context.Context) error {
 	return undoErr
 }
 
-// checkSameBucket returns an error if the name has belonged to another bucket since --at. The undo has not
-// brought back the objects of that bucket.
+// checkSameBucket returns an error if an earlier bucket with the same name was deleted after --at. An undo covers only
+// the present bucket, so the error explains how to get the objects of the earlier one.
 func (u *undo) checkSameBucket(ctx context.Context, ref client.BucketRef) error {
 	at := u.options.At.Time
-	if at.IsZero() || at.After(u.bucket.Created) { // --at is no time, or the present bucket existed then
+	if at.IsZero() { // --at names a snapshot or a log position, so there is no time to compare
 		return nil
 	}
-	deleted, err := u.store.ListDeletedBuckets(ctx, ref, "")
+	if at.After(u.bucket.Created) { // the present bucket covers the whole period
+		return nil
+	}
+
+	const anyOwner = ""
+	deleted, err := u.store.ListDeletedBuckets(ctx, ref, anyOwner)
 	if err != nil {
 		return err
 	}

@@ -213,18 +213,25 @@ func (u *undo) printGapsAndSettingChanges(ctx context.Context) error {
 	return err
 }
 
-// undoInDeletedBucket brings back a deleted bucket, or adds its objects to the bucket that has its name now.
-func (u *undo) undoInDeletedBucket(ctx context.Context, in incident) error {
+// undoInDeletedBucket undoes an incident that concerns a deleted bucket. The user has just chosen the incident from a
+// numbered list, so the messages refer to it as "that line" and "that".
+func (u *undo) undoInDeletedBucket(ctx context.Context, chosen incident) error {
+	// Both ways below only add missing objects. Deleting newer objects (--exact) or reverting settings takes a second
+	// undo, in the live bucket.
 	if u.options.Exact || u.withSettings {
 		return cli.Usagef("that line is about a deleted bucket: undo it without --exact and --settings first")
 	}
-	u.options.At = in.At
+	u.options.At = chosen.At
+
+	// If a new bucket has taken the name, restore the objects into that bucket. --by still narrows the selection.
 	if u.bucketExists() {
 		fmt.Fprintln(u.s.Out, "The bucket exists again. It can get the missing objects, but keeps its settings.")
-		u.options.DeletedID = in.deleted.ID
-		u.warnOfOlderVersions(*in.deleted)
+		u.options.DeletedID = chosen.deleted.ID
+		u.warnOfOlderVersions(*chosen.deleted)
 		return u.confirmAndRestore(ctx)
 	}
+
+	// The name is free, so undelete the bucket itself.
 	fmt.Fprintln(u.s.Out, "This brings back the bucket with its settings, and the objects that it had before that.")
 	if u.dryRun {
 		return nil
@@ -232,19 +239,23 @@ func (u *undo) undoInDeletedBucket(ctx context.Context, in incident) error {
 	if err := u.confirm(); err != nil {
 		return err
 	}
-	u.options.By = "" // the objects come back, whoever has deleted them
+	u.options.By = "" // the bucket returns empty, and needs its objects no matter who has deleted them
 	const sameName = ""
-	return u.undelete(ctx, *in.deleted, sameName)
+	return u.undelete(ctx, *chosen.deleted, sameName)
 }
 
 // mentionEarlierChanges points out that the user named in --by also made changes before --at, if there are any. It
 // describes the latest set of such changes, and prints a command that would undo them too.
 func (u *undo) mentionEarlierChanges(ctx context.Context) error {
-	if u.options.By == "" || u.mergesDeletedBucket() {
+	if u.options.By == "" {
+		return nil
+	}
+	if u.mergesDeletedBucket() { // there is no command to print, because no flag selects a deleted bucket
 		return nil
 	}
 
-	// ListChangeSets ignores At. It searches the whole history up to Until, and returns the latest change set first.
+	// Search the history that ends where the undo's period begins. ListChangeSets returns everything up to Until,
+	// latest first, and ignores At.
 	query := u.options
 	query.Until = u.options.At
 	earlier, err := u.store.ListChangeSets(ctx, u.bucket.Ref(), query)

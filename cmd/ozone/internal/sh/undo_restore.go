@@ -66,14 +66,19 @@ func (o *outcome) count(step *client.UndoStep, err error) {
 	}
 }
 
-// countDeletion adds one of the three kinds of deletion that an undo performs to the totals.
+// countDeletion adds a step that deletes something to the totals. The keys of o.undone name the problem that a step has
+// corrected, not the action that it took.
 func (o *outcome) countDeletion(step *client.UndoStep) {
 	switch {
-	case step.Resends: // has sent a deletion to the replication targets that had missed it
+	case step.Resends:
+		// A deletion had never been sent to the replication targets, and the step has sent it.
 		o.undone["unsent"]++
-	case step.Noncurrent: // has deleted a single version, which replication had copied here from another store
+	case step.Noncurrent:
+		// The step has deleted one version instead of a key. An undo does that only to versions that replication has
+		// copied here from another store.
 		o.removedCopies++
-	default: // has deleted a key, to undo its creation
+	default:
+		// A key had been created during the period, and the step has deleted it.
 		o.undone["created"]++
 	}
 }
@@ -177,6 +182,7 @@ const incompleteText = "nothing more is left: versions may have left the undo wi
 // report prints the outcome of an undo or a preview, even one that failed halfway. It returns an error unless
 // everything was undone.
 func (u *undo) report(ctx context.Context, result *outcome) error {
+	// A full store may still manage a plain undo, which only restores objects. Suggest dropping --exact.
 	if errors.Is(result.fatalErr, ozerr.DiskFull) && u.options.Exact {
 		result.fatalErr = ozerr.Wrap(ozerr.DiskFull, result.fatalErr,
 			"there is no space for --exact; without it, the objects come back")
@@ -190,7 +196,7 @@ func (u *undo) report(ctx context.Context, result *outcome) error {
 
 	u.printOutcome(result)
 	if result.fatalErr == nil {
-		// The suggestions need further requests to om. If those fail, so does the command.
+		// The suggestions need further requests to om. Record a failure in result, where exitError looks for it.
 		result.fatalErr = u.suggestFurtherUndos(ctx, result)
 	}
 	return u.exitError(result)
@@ -268,15 +274,19 @@ func (u *undo) exitError(result *outcome) error {
 	return u.unrestoredKeysError(result)
 }
 
-// takenKeysError returns an error if objects of a deleted bucket were left out because the new bucket has other objects
-// under their keys. The error is printed below a warning that lists the objects, so it does not name them again.
+// takenKeysError returns an error if objects of a deleted bucket could not be restored, because the new bucket of the
+// same name has other objects under their keys.
 func (u *undo) takenKeysError(result *outcome) error {
 	if !result.warnings.Has(undowarning.KeyOccupied) {
 		return nil
 	}
-	if u.isUndelete() { // "undelete --merge" only promises to fill in the missing keys
+
+	// An undelete restores into an existing bucket only with --merge, which promises no more than the missing keys.
+	if u.isUndelete() {
 		return nil
 	}
+
+	// A warning just above this message has stated the problem and listed the objects. Only the remedy is left to say.
 	return ozerr.New(ozerr.InvalidBucketState, "this brings them back under another name: %s", u.undeleteCommand())
 }
 
@@ -287,9 +297,11 @@ func (u *undo) historyGapError(result *outcome) error {
 	switch {
 	case warnings.Has(undowarning.Incomplete) && isExactForAllUsers:
 		// --exact normally deletes new keys. With gaps in the history, an old key can look new, so none were deleted.
+		// --by confines the deletions to keys that the named user has written.
 		return ozerr.New(ozerr.HistoryExpired, "%s; so keys that seem to be newer were not deleted. "+
 			"Add --by USER to delete those of one user", incompleteText)
-	case len(result.staleTargets) > 0: // replication targets that have missed deletions
+	case len(result.staleTargets) > 0:
+		// These replication targets have missed deletions. The undo would send them now, but the history has lost them.
 		return ozerr.New(ozerr.HistoryExpired, "deletions that were not sent to %s were dropped from the history for "+
 			"lack of space", strings.Join(result.staleTargets, " and "))
 	case warnings.Has(undowarning.Incomplete), warnings.Has(undowarning.LostVersions),
@@ -299,28 +311,30 @@ func (u *undo) historyGapError(result *outcome) error {
 	return nil
 }
 
-// unrestoredKeysError returns an error if the undo had to leave keys in a state that the user does not expect.
+// unrestoredKeysError returns an error if the undo ran to its end, but left keys in a state that the user did not ask
+// for. It checks four independent causes, and reports the first that applies.
 func (u *undo) unrestoredKeysError(result *outcome) error {
-	// An undo skips keys that clients write while it runs. That is expected only when a deleted bucket is merged into
-	// its successor, which merely fills in the missing keys.
+	// Clients wrote keys while the undo was restoring them, so the undo skipped those keys. A preview restores nothing,
+	// and cannot lose such a race.
 	racedWithClients := result.raced > 0 && !result.preview
-	if racedWithClients && !u.mergesDeletedBucket() {
+	onlyFillsMissingKeys := u.mergesDeletedBucket() // a key that a client has written is no longer missing
+	if racedWithClients && !onlyFillsMissingKeys {
 		return ozerr.New(ozerr.PreconditionFailed, "clients have written keys during the undo, such as %s: if you "+
 			"need the earlier objects, stop those clients and repeat the undo", cli.OneLine(result.firstRaced))
 	}
 
-	// New objects normally just stay. But if the user has asked for that one object, the undo has achieved nothing.
+	// The user asked for a single object, but it was created after --at, so there is no content to go back to.
 	warnings := result.warnings
 	if warnings.Has(undowarning.CreatedInPeriod) && u.options.SingleKey {
 		return ozerr.New(ozerr.KeyNotFound, "the object did not exist then: leave out --at for its last content")
 	}
 
+	// Later changes, which this undo does not cover, have kept objects from coming back.
 	if warnings.Has(undowarning.ChangedSinceByOthers) || warnings.Has(undowarning.BlockedByLaterDeletion) {
 		return ozerr.New(ozerr.InvalidBucketState, "not all objects are back: see the advice above")
 	}
 
-	// --by asks to revert what one user has done. If that user has exposed deleted objects by erasing their delete
-	// markers, and the objects are still visible, the undo has fallen short.
+	// The user named in --by made deleted objects visible by erasing their delete markers, and they are still visible.
 	if warnings.Has(undowarning.DeleteMarkerErased) && u.options.By != "" {
 		return ozerr.New(ozerr.InvalidBucketState, "objects that had been deleted are visible: see the advice above")
 	}
@@ -344,6 +358,9 @@ func (u *undo) summarize(o *outcome) {
 	if !u.options.At.Time.IsZero() { // the store may be in another zone than the user thinks
 		fmt.Fprintf(out, "Changes after %s:\n", describePointInTime(u.options.At))
 	}
+
+	// o.undone counts keys by what had happened to them: they were "deleted", "overwritten" or "created", or their
+	// deletion was left "unsent" by replication.
 	fmt.Fprintf(out, "%s %s (%s): %s deleted, %s overwritten.\n", restored, keyCount(o.restored()),
 		humanize.IBytes(o.bytes), humanize.Comma(int64(o.undone["deleted"])),
 		humanize.Comma(int64(o.undone["overwritten"])))
@@ -362,9 +379,12 @@ func (u *undo) summarize(o *outcome) {
 	if o.raced > 0 {
 		fmt.Fprintf(out, "Skipped %s that changed during the undo.\n", keyCount(o.raced))
 	}
+
+	// Offer a way back, unless this undo is only a step of "ozone sh bucket undelete".
 	hasChanged := o.changes() > 0 && !o.preview
 	if hasChanged && !u.isUndelete() {
-		// The reversal is an exact undo of this undo's own changes, in the same scope.
+		// The way back is to undo this undo's own changes. That takes --exact, without which the restored keys would
+		// count as new objects and stay.
 		back := client.UndoOptions{At: o.before, Until: o.after, By: o.by, Exact: true}
 		back.Prefix = u.options.Prefix
 		back.SingleKey = u.options.SingleKey

@@ -63,8 +63,8 @@ func (u *undo) selectKeys(ctx context.Context, name string) (found bool, err err
 	prefixFlag := u.options.Prefix // the value of --prefix, which is relative to the folder
 	folder := strings.TrimSuffix(name, "/") + "/"
 
-	// Select the folder before any lookup can fail. The caller carries on after BucketNotFound, and would otherwise
-	// undo the whole bucket.
+	// Assume a folder until we find an object. This selection must be in place even if a lookup fails: after
+	// BucketNotFound, the caller goes on to search deleted buckets, and an empty prefix would select all their keys.
 	u.options.Prefix = folder + prefixFlag
 	folderExists, err := u.exists(ctx, client.UndoOptions{Prefix: folder})
 	mustBeFolder := strings.HasSuffix(name, "/") || prefixFlag != ""

@@ -23,9 +23,12 @@ func (u *undo) undoSettings(ctx context.Context, result *outcome) error {
 		// The objects of a deleted bucket go into a new bucket, which keeps its own settings. The user has to accept
 		// any differences.
 		return u.confirmSettingsForMerge(ctx)
-	case u.isUndelete(), u.options.At.Emptied:
-		// The deleted bucket itself is back, with its settings. This undo only refills it with the objects that it had
-		// before it was emptied.
+	case u.isUndelete():
+		// The deleted bucket itself is back, with its settings. This undo only refills it.
+		return nil
+	case u.options.At.Emptied:
+		// The undo goes back to just before the bucket was emptied for its deletion. So this too is the refill of an
+		// undeleted bucket, started by another command.
 		return nil
 	default:
 		return u.undoSettingChanges(ctx, result)
@@ -64,6 +67,8 @@ func (u *undo) undoSettingChanges(ctx context.Context, result *outcome) error {
 }
 
 // reportSettingSteps prints what the undo has done with each changed setting, and adds that to the totals in result.
+// dryRun says that om has only planned these steps. result.preview, which applies to the whole undo, selects the
+// wording.
 func (u *undo) reportSettingSteps(result *outcome, steps []*ompb.SettingsUndo_Step, dryRun bool) {
 	for _, step := range steps {
 		result.countSetting(step)
@@ -73,7 +78,7 @@ func (u *undo) reportSettingSteps(result *outcome, steps []*ompb.SettingsUndo_St
 
 		// While the wrong replication rules were in force, objects may have gone unreplicated. Reverting the rules
 		// does not send those objects.
-		wasReverted := !dryRun && isRevertible(step)
+		wasReverted := !dryRun && isRevertible(step) // outside a dry run, om reverts every setting that it can
 		if wasReverted && step.Setting == bucketsetting.Rules {
 			fmt.Fprintf(u.s.Out, "To send what was written under the other rules: ozone replicate resync %s\n",
 				u.bucket.Name)
@@ -90,14 +95,20 @@ func (u *undo) printSettingsAdvice(o *outcome, plan *ompb.SettingsUndo) {
 		fmt.Fprintf(u.s.Out, "What other callers have done under these settings stays; "+
 			"\"ozone undo %s\" lists it.\n", u.bucket.Name)
 	}
+
+	// Without --by, the undo reverts everybody's changes, including any repairs that the user has made since.
 	wouldRevert := o.preview && o.revertedSettings > 0
 	if wouldRevert && u.options.By == "" {
 		fmt.Fprintln(u.s.Out, "If you have corrected a setting yourself since then, use --by.")
 	}
+
+	// KnownFromNs is set if the history of the settings does not reach back far enough.
 	if plan.KnownFromNs != 0 && u.withSettings {
 		fmt.Fprintf(u.s.Out, "Changes of settings before %s are no longer known, and stay.\n",
 			dayAndTime(time.Unix(0, plan.KnownFromNs), time.Now()))
 	}
+
+	// After a real undo, the user may assume that the locks of objects were reverted too. They never are.
 	if u.bucket.ObjectLock != nil && !o.preview {
 		fmt.Fprintln(u.s.Out, locksHint)
 	}
@@ -229,14 +240,15 @@ func survivesDeletion(setting string) bool {
 func (u *undo) confirmLaterSettings(ctx context.Context) error {
 	restoresLastContents := u.options.At.Emptied // the default for --at: just before the bucket was emptied
 	if restoresLastContents {
-		return nil
+		return nil // the bucket's last objects belong with its last settings
 	}
 
 	changed, err := u.store.ChangedSettings(ctx, u.bucket.Ref(), u.options)
 	if err != nil {
 		return err
 	}
-	// Replication settings do not come back with the bucket, so changes to them do not matter.
+
+	// A change matters only if the setting has come back with the bucket. Replication settings, for example, have not.
 	if !slices.ContainsFunc(changed, survivesDeletion) {
 		return nil
 	}

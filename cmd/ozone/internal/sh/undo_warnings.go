@@ -42,8 +42,9 @@ func (u *undo) printNewerObjects(folders []undowarning.Folder) {
 			cli.OneLine(folder.Title()), u.commandWithPreview(exact))
 	}
 
-	// If the user has picked an incident from the interactive list instead of passing --at, the period begins at the
-	// incident's first deletion. The commands above would keep any files that the same job wrote before then.
+	// A period chosen from the interactive list begins at the first deletion. But a job such as a compaction writes its
+	// new files first, and deletes the old ones afterwards. Those new files predate the period, so the loop above
+	// neither warns of them nor offers a command that removes them.
 	if u.isFromList && len(folders) > 0 {
 		fmt.Fprintln(u.s.Out, "If a job wrote new files before it deleted the old ones, as a compaction does, "+
 			"use --exact with an --at from before that job.")
@@ -126,12 +127,14 @@ func (u *undo) adviceForChangedKeys(w undowarning.Warning) string {
 // with --all. The text is appended to a warning, so it begins with a space or a newline.
 func (u *undo) adviceForWorkFiles() string {
 	if u.mergesDeletedBucket() {
-		// The files are in a deleted bucket, which "ozone undo" can select only from its interactive list.
+		// The undo has copied objects from a deleted bucket into a new bucket of the same name. The files remain in the
+		// deleted bucket, which "ozone undo" can select only from its interactive list.
 		return fmt.Sprintf(` To bring them back, choose the line of the deleted bucket in "ozone undo %s --all".`,
 			bucketPath(u.bucket))
 	}
 	if u.hasUndeletedBucket() {
-		// The bucket exists again, so the undelete cannot be repeated. An ordinary undo does the job.
+		// This command has brought back the deleted bucket itself, which cannot be done twice. An ordinary undo in that
+		// bucket restores the files.
 		withAllFlag := client.UndoOptions{At: u.options.At, LockFiles: true} // LockFiles is the option behind --all
 		return "\nTo bring them back: " + u.commandLine(withAllFlag)
 	}

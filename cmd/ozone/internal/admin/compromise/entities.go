@@ -110,7 +110,8 @@ func (e entity) settings() map[settingID]string {
 		{kind: thumbprintSetting}: string(encode(thumbprints)),
 		{kind: boundarySetting}:   e.Boundary,
 		{kind: contentSetting}:    e.policy.Document(),
-		// This form of the trust policy refers to users by id. An attacker could give a trusted name to another user.
+		// This form of the trust policy refers to users by id. With names, the policy would look unchanged after an
+		// attacker had given a trusted name to another user.
 		{kind: trustSetting}: e.PermanentTrust(),
 	}
 	if e.MaxSession != 0 {
@@ -193,7 +194,8 @@ func (t *trace) noteChange(author *ompb.Author, change *ompb.IAMChange, byThief 
 		// Some users, such as root, exist before IAM stores a document for them. The thief has not created those.
 		hist.createdByThief = byThief && !after.existsOutsideIAM()
 	}
-	hist.noteAuthor(before, byThief) // also saves the state that the thief found, in case it must be recreated
+	// Keep the state that the thief first found, in case the entity must be recreated.
+	hist.trackTampering(before, byThief)
 
 	if wasDeleted := !after.exists(); wasDeleted {
 		hist.noteDeletion(byThief)
@@ -230,9 +232,9 @@ func (t *trace) historyOf(stableID string) *history {
 	return t.histories[stableID]
 }
 
-// noteAuthor records who has changed an entity: the thief of a credential, or a legitimate user. before is the entity
-// as the author found it.
-func (h *history) noteAuthor(before entity, byThief bool) {
+// trackTampering records who has changed an entity: the thief of a credential, or a legitimate user. before is the
+// entity as the author found it.
+func (h *history) trackTampering(before entity, byThief bool) {
 	if !byThief {
 		if h.changedByThief {
 			h.changedAfterThief = true

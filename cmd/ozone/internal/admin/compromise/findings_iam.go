@@ -16,13 +16,15 @@ import (
 // RemainingSignIns lists the ways in which the thief of a credential may still sign in after the plan has been carried
 // out. The operator must close these by hand.
 //
-// wasUsed says that changes were found under the name that the operator has reported as stolen. lockoutConfirmed is the
-// flag --locked-out, with which the operator vouches for whatever the store cannot verify.
+// wasUsed says that the credential has made changes. lockoutConfirmed is the flag --locked-out, with which the operator
+// vouches for whatever the store cannot verify.
 func (p *Plan) RemainingSignIns(wasUsed, lockoutConfirmed bool) ([]Finding, error) {
 	name := p.trace.stolenName
 	user := parse(p.present[userPrefix+name]) // the zero entity if no user has this name
 	if !wasUsed && !p.trace.isKnownName(user) {
-		return reportUnknownName(name, lockoutConfirmed) // probably a typo
+		// The name is probably a typo. That is an error, unless the name can belong to an external account, and the
+		// operator has confirmed its lockout.
+		return reportUnknownName(name, lockoutConfirmed)
 	}
 
 	var found []Finding
@@ -46,8 +48,9 @@ func (t *trace) isKnownName(user entity) bool {
 	return false
 }
 
-// unverifiableSignIns lists the thief's possible ways to sign in that only the operator can rule out. user is the IAM
-// user with the stolen name, or the zero entity.
+// unverifiableSignIns lists ways to sign in that the thief may still have, and that the store cannot check. Each
+// finding asks the operator to check by hand, and to confirm that with the flag --locked-out. user is the IAM user with
+// the stolen name, or the zero entity.
 func (t *trace) unverifiableSignIns(user entity) (found []Finding) {
 	// The name was taken for a user or a key, but the operator may have meant somebody who uses single sign-on.
 	for _, person := range t.namesakes {
@@ -62,7 +65,8 @@ func (t *trace) unverifiableSignIns(user entity) (found []Finding) {
 		return append(found, toResolve("%s: the thief may also have a key that can assume this role, or may have "+
 			"assumed other roles; revoke those or rule that out, and add --locked-out", t.stolenName))
 	}
-	// The credential is beyond our reach: an account at an identity provider, say, or root of a stopped gateway.
+	// The credential is beyond our reach. It may be an account at an identity provider, or the root login that is
+	// configured in a gateway which is not running now.
 	return append(found, toResolve("%s: this is no user, access key or root of a running gateway; lock it out, "+
 		"and add --locked-out", t.stolenName))
 }
@@ -70,19 +74,20 @@ func (t *trace) unverifiableSignIns(user entity) (found []Finding) {
 // canVerifyLockout reports whether the store can tell by itself that the stolen credential has stopped working. user is
 // the IAM user with the stolen name, or the zero entity.
 func (t *trace) canVerifyLockout(user entity) bool {
-	if t.rootIsStolen { // running gateways have this login name for root, and report when its password was set
+	// Root cannot be disabled, and is locked out by a new password. Only a running gateway that uses the stolen name
+	// for root can report such a change.
+	if isRootOfRunningGateway := t.rootIsStolen; isRootOfRunningGateway {
 		return true
 	}
 
-	// The revocation itself disables people from an identity provider and access keys.
+	// The revocation itself disables access keys, single sign-on accounts (persons) and ordinary users.
 	isAccessKey := t.keyOwners[t.stolenName] != ""
 	if t.stolenPerson != nil || isAccessKey {
 		return true
 	}
 
-	// It also disables users, except for root. If we get here with root, no running gateway uses this login name, so
-	// none can tell us about its password.
-	return user.exists() && !user.isRoot()
+	isOrdinaryUser := user.exists() && !user.isRoot()
+	return isOrdinaryUser
 }
 
 // reportUnknownName tells the operator that the store has no trace of the name that was reported as stolen.
@@ -168,7 +173,8 @@ func (t *trace) secretWarnings() (found []Finding) {
 // revert the changes.
 func (p *Plan) entityFindings(current entity, hist *history) (found []Finding) {
 	// The plan disables the users and roles that the thief has created. Providers and policies cannot be disabled, and
-	// must be deleted. Even a detached policy still grants rights if a single sign-on token names it.
+	// must be deleted. Detaching a policy would not be enough, because a single sign-on token can claim a policy by
+	// name.
 	cannotBeDisabled := current.Kind == providerKind || current.Kind == policyKind
 	if hist.createdByThief && cannotBeDisabled {
 		return []Finding{finding("created", current.deletionCommands()...)}
@@ -183,7 +189,7 @@ func (p *Plan) entityFindings(current entity, hist *history) (found []Finding) {
 		ledger := hist.ledgers[setting]
 		currentValue := currentValues[setting]
 		valueBeforeThief, stillDiffers := ledger.Earlier(currentValue)
-		if !stillDiffers {
+		if !stillDiffers { // nothing of the thief's change is left to revert
 			continue
 		}
 
@@ -218,10 +224,14 @@ func (p *Plan) hasEntity(kind iam.Kind, name string) bool {
 }
 
 // deletionFinding reports that an attacker has deleted an IAM entity. If possible, the finding has the commands that
-// recreate the entity. changedSince says that a legitimate user had edited the entity after the attacker first did.
-func (p *Plan) deletionFinding(original entity, changedSince bool) Finding {
-	text := original.title() + ": deleted" + changedSinceNote(changedSince)
+// recreate original, the entity as it was before the attack.
+//
+// hasLaterEdits adds a warning that legitimate users edited the entity during the attack. original lacks those edits.
+func (p *Plan) deletionFinding(original entity, hasLaterEdits bool) Finding {
+	text := original.title() + ": deleted" + changedSinceNote(hasLaterEdits)
 	if nameIsTaken := p.hasEntity(original.Kind, original.Name); nameIsTaken {
+		// The original cannot be recreated while its name is in use. Nor is the new entity a substitute, because it has
+		// not inherited the original's rights.
 		return finding(text + "; another one has the name now, but not its rights from policies and ACLs")
 	}
 	if original.existsOutsideIAM() { // such as root, which no "aws iam" command can create

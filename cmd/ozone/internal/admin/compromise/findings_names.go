@@ -14,26 +14,30 @@ type renaming struct {
 	text    string // of the finding
 }
 
-// renamingFindings returns the findings that restore the names of the entities of one kind.
+// renamingFindings reports the entities of one kind, such as users, that the thief has renamed, with commands that
+// restore their names.
+//
+// The order of the commands matters, because one entity may now hold the name that another must get back.
 func (p *Plan) renamingFindings(kind iam.Kind) []Finding {
-	names := nameHolders{}
+	takenNames := nameHolders{}
 	var pending []renaming
 	for _, current := range p.entities {
 		if current.Kind != kind {
 			continue
 		}
-		names.add(current)
+		takenNames.add(current)
 		hist := p.trace.histories[current.stableID]
 		if hist == nil { // nobody has changed the entity
 			continue
 		}
-		ledger := hist.ledgers[settingID{kind: nameSetting}]
-		if earlier, differs := ledger.Earlier(current.Name); differs {
-			text := current.title() + ": changed name" + changedSinceNote(ledger.ChangedSince)
-			pending = append(pending, renaming{current, earlier, text})
+		nameChanges := hist.ledgers[settingID{kind: nameSetting}]
+		if nameBeforeThief, differs := nameChanges.Earlier(current.Name); differs {
+			renamedAgainByOthers := nameChanges.ChangedSince
+			text := current.title() + ": changed name" + changedSinceNote(renamedAgainByOthers)
+			pending = append(pending, renaming{current, nameBeforeThief, text})
 		}
 	}
-	return orderRenamings(pending, names)
+	return orderRenamings(pending, takenNames)
 }
 
 // orderRenamings returns findings in an order in which each name is free when its command runs. A renaming gets no
@@ -42,17 +46,21 @@ func orderRenamings(pending []renaming, names nameHolders) (found []Finding) {
 	canRun := func(r renaming) bool { return names.isFreeFor(r.entity, r.earlier) }
 	isInCycle := func(r renaming) bool { return r.waitsForItself(pending) }
 	for {
+		// Prefer a renaming whose name is free. It releases the entity's current name, which may unblock another.
 		if i := slices.IndexFunc(pending, canRun); i >= 0 {
 			next := &pending[i]
 			found = append(found, finding(next.text, names.rename(&next.entity, next.earlier)...))
 			pending = slices.Delete(pending, i, i+1)
 			continue
 		}
+		// Every remaining renaming is blocked. Some may block each other, as when two users have swapped names.
 		i := slices.IndexFunc(pending, isInCycle)
 		if i < 0 {
 			break
 		}
 		next := &pending[i]
+		// Break the cycle by giving one entity a temporary name. rename updates the entity within pending, so the next
+		// iteration sees that its former name is free.
 		commands := names.rename(&next.entity, names.temporaryName(next.entity))
 		found = append(found, finding(next.text+"; it needs a temporary name first", commands...))
 	}

@@ -308,13 +308,15 @@ func (e *entity) disable() {
 	}
 }
 
-// content encodes an edited entity as the content of its IAM document.
+// content returns the IAM document to store for an edited entity. For a person who signs in through an identity
+// provider, storing the document also ends that person's sessions.
 func (e entity) content() []byte {
 	if e.Kind != personKind {
 		return encode(e.Identity)
 	}
 
-	// People who sign in through an identity provider are stored in another format, iam.Mark.
+	// IAM keeps no full identity for such a person, only a small record (a "mark") that gateways check sessions
+	// against.
 	person := e.mark
 	person.Disabled = e.Disabled
 	person.Time = time.Now() // gateways refuse the person's sessions that began before this time
@@ -328,20 +330,21 @@ func (e entity) content() []byte {
 func (p *Plan) endRoleSessions(revocationStart time.Time) {
 	cutoff := p.sessionCutoff()
 
-	// obtainableUntil is the last time at which the thief could begin a session, or zero if that was never possible. An
-	// earlier revocation may have ended such sessions already.
-	obtainableUntil, reason := p.trace.lastChanceOfSession(revocationStart)
-	mayHoldSession := !obtainableUntil.IsZero() && obtainableUntil.After(sessionsLastEnded(cutoff))
+	// The thief holds no session if there was never a chance to begin one, or if an earlier revocation has already
+	// ended all sessions up to the last chance.
+	thiefsLastChance, reason := p.trace.lastChanceOfSession(revocationStart)
+	mayHoldSession := !thiefsLastChance.IsZero() && thiefsLastChance.After(sessionsLastEnded(cutoff))
 	if !mayHoldSession && !p.disablesRole() {
 		return
 	}
 
-	end := time.Now()
-	if obtainableUntil.After(end) { // the server's clock, which dates the thief's changes, may be ahead of ours
-		end = obtainableUntil
+	// Advance the cutoff to the present, with two safety margins.
+	coverUntil := time.Now()
+	if thiefsLastChance.After(coverUntil) { // the server's clock, which dates the thief's changes, may be ahead of ours
+		coverUntil = thiefsLastChance
 	}
 	// Gateways keep issuing sessions until they have read our changes. The cutoff must cover those sessions too.
-	cutoff.Time = end.Add(GatewayLag)
+	cutoff.Time = coverUntil.Add(GatewayLag)
 	p.addStep("all roles: end the sessions, because the key %s", reason)
 	p.updates = append(p.updates, client.IAMDocument{Name: iam.RoleSessionsMark, Content: encode(cutoff)})
 }
@@ -363,16 +366,14 @@ func (p *Plan) disablesRole() bool {
 // that lay GatewayLag in the future.
 func sessionsLastEnded(cutoff iam.Mark) time.Time { return cutoff.Time.Add(-GatewayLag) }
 
-// lastChanceOfSession returns the last time at which the thief could gain a session of a role, or the zero time if
-// that was never possible. reason completes the message "end the sessions, because the key ...".
-//
-// There are two ways to gain a session, and the one that stayed open longer counts.
+// lastChanceOfSession returns the last time at which the thief could assume a role, or the zero time if that was never
+// possible. reason explains how, and completes the message "end the sessions, because the key ...".
 func (t *trace) lastChanceOfSession(revocationStart time.Time) (_ time.Time, reason string) {
-	// A stolen session of a role can begin further sessions, right until the operator steps in.
+	// The thief has up to two ways to assume a role. A stolen session can begin further sessions until revocationStart.
+	// A tampered role or provider admits the thief until t.trustTamperedUntil. If both apply, take the later time.
 	if t.roleIsStolen && t.trustTamperedUntil.Before(revocationStart) {
 		return revocationStart, "may have used one to begin others"
 	}
-	// The other way is to tamper with the rules on who may assume a role.
 	return t.trustTamperedUntil, "has changed a role or an identity provider"
 }
 

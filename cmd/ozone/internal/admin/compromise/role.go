@@ -16,9 +16,9 @@ type webAccess struct {
 	fromRoles    bool // sessions of roles could assume the stolen role
 }
 
-// addRole examines a past or present IAM document, to find out under which names a thief could act with a stolen
-// session of a role. It does nothing unless both the stolen name and the document refer to roles.
-func (t *trace) addRole(doc client.IAMDocument) {
+// traceStolenRole collects suspects in case the stolen credential is a session of a role. It is called for every past
+// and present IAM document, and ignores those that are not roles.
+func (t *trace) traceStolenRole(doc client.IAMDocument) {
 	if !strings.HasPrefix(t.stolenName, ompb.RolePrefix) || !strings.HasPrefix(doc.Name, ompb.RolePrefix) {
 		return
 	}
@@ -30,8 +30,9 @@ func (t *trace) addRole(doc client.IAMDocument) {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: doc.Name, FromNs: t.since.UnixNano()})
 	}
 
-	// The sessions of web identities (users of an identity provider) are not recorded under the role's name. So we must
-	// know whether they could reach the stolen role. Any other role could have been a stepping stone.
+	// The stolen session may belong to a user of an identity provider, whose changes the history records under the
+	// user's own name. addWebIdentities will suspect such users if they could assume the stolen role, directly or by
+	// way of another role. For that, it needs the trust policy of every role.
 	t.webAccess.addTrustPolicy(parse(doc).Trust, isStolenRole)
 }
 
@@ -67,8 +68,8 @@ func (t *trace) addWebIdentities() {
 // suspectEditedRole is called when the thief edits an IAM document. If the document is a role's, the thief may now be
 // able to assume that role, so its sessions become suspects from the time of the edit.
 func (t *trace) suspectEditedRole(documentName string, editedNs int64) {
-	// The history records which access key began each session. If the stolen credential is a key, that already reveals
-	// the thief in every role. But if it is a session of a role, we have only the names of roles to go by.
+	// A thief with a stolen access key needs no further suspect: the history attributes each session to the key that
+	// began it, whatever the role. A thief with a stolen session can be followed only by the names of roles.
 	if !t.roleIsStolen {
 		return
 	}
@@ -78,7 +79,8 @@ func (t *trace) suspectEditedRole(documentName string, editedNs int64) {
 
 	// The history records a role's session as a user with the name of the role's document, such as role/app.
 	sessionUser := documentName
-	isAlreadySuspect := t.suspects.Include(&ompb.Author{User: sessionUser, DateNs: editedNs})
+	sessionAtTimeOfEdit := &ompb.Author{User: sessionUser, DateNs: editedNs}
+	isAlreadySuspect := t.suspects.Include(sessionAtTimeOfEdit)
 	if !isAlreadySuspect {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: sessionUser, FromNs: editedNs})
 	}

@@ -36,7 +36,7 @@ type trace struct {
 	// repaired. It is zero if the thief has edited neither.
 	trustTamperedUntil time.Time
 
-	roleIsStolen bool      // see addRole
+	roleIsStolen bool      // see traceStolenRole
 	webAccess    webAccess // see addWebIdentities
 	stolenPerson *iam.Mark // see addPerson
 	rootIsStolen bool      // see suspectRootIfStolen
@@ -51,9 +51,10 @@ type trace struct {
 func newTrace(stolenName string, stolenAt time.Time) *trace {
 	stolen := &ompb.Suspect{FromNs: stolenAt.UnixNano()}
 	if isWebIdentity(stolenName) {
-		stolen.User = stolenName // the history records a web identity as the user of a change
+		stolen.User = stolenName // the history records an account at an identity provider as a user
 	} else {
-		// If the name turns out to belong to root, a role or a person, further suspects are added later.
+		// Treat any other name as an access key. That covers users too, because a user's name is the access key that
+		// goes with the password.
 		stolen.AccessKey = stolenName
 	}
 	return &trace{
@@ -82,7 +83,7 @@ func (t *trace) replayHistory(ctx context.Context, c *client.Client, present []c
 	_, err := c.VisitIAMHistory(ctx, t.since, func(author *ompb.Author, change *ompb.IAMChange) {
 		before := client.IAMDocumentFrom(change.Before)
 		t.addKeys(before)
-		t.addRole(before)
+		t.traceStolenRole(before)
 		t.addDeletion(author, change) // lets the second pass recognize a deletion plus a creation as a renaming
 	})
 	if err != nil {
@@ -90,7 +91,7 @@ func (t *trace) replayHistory(ctx context.Context, c *client.Client, present []c
 	}
 	for _, doc := range present {
 		t.addKeys(doc)
-		t.addRole(doc)
+		t.traceStolenRole(doc)
 	}
 	t.addWebIdentities()
 
@@ -119,9 +120,10 @@ func (t *trace) suspectRootIfStolen(ctx context.Context, c *client.Client, passw
 		t.rootPasswordEndNs = endOfOldRootPasswords(passwordRecord, gateways)
 	}
 
-	// Every trace starts with one suspect, the stolen name. The operator may have changed root's login name along with
-	// the password, so also suspect root under any other name, for the same period.
-	t.suspects[0].UntilNs = t.rootPasswordEndNs
+	underStolenName := t.suspects[0] // added by newTrace
+	underStolenName.UntilNs = t.rootPasswordEndNs
+
+	// That suspect matches only one login name. Also cover all other changes that are recorded as root's.
 	underAnyName := &ompb.Suspect{User: ompb.Root, FromNs: t.since.UnixNano(), UntilNs: t.rootPasswordEndNs}
 	t.suspects = append(t.suspects, underAnyName)
 	return nil
@@ -161,7 +163,7 @@ func (t *trace) endsWithRootPassword(suspect *ompb.Suspect) bool {
 // addPerson checks whether the stolen name belongs to a person who signs in through an identity provider. If so, it
 // makes that person a suspect. present holds the current IAM documents.
 func (t *trace) addPerson(ctx context.Context, c *client.Client, present []client.IAMDocument) error {
-	// The operator may have typed a short name, such as "ann" for "ann (id.example.com)".
+	// t.stolenName is what the operator has typed. Expand an abbreviation such as "ann" to "ann (id.example.com)".
 	fullName, err := cli.RecordedName(ctx, c, t.stolenName)
 	if err != nil {
 		return err
@@ -177,7 +179,7 @@ func (t *trace) addPerson(ctx context.Context, c *client.Client, present []clien
 		return err
 	}
 	if t.stolenPerson == nil {
-		return nil // IAM has no record of this person, so we know only the typed name, which is a suspect already
+		return nil // IAM has no record of this person, so t.stolenName remains the only suspect
 	}
 
 	// A person's changes are recorded under the provider's id until the store learns a readable name. Suspect both.
@@ -229,6 +231,8 @@ func (t *trace) addKeys(doc client.IAMDocument) {
 
 	if userName == t.stolenName {
 		t.stolenUserID = user.stableID // identifies the user even after a renaming
+
+		// The user's name has been a suspect since newTrace, so only the other keys need adding.
 		for _, key := range doc.Keys {
 			t.noteKnownToThief(key.ID, t.since.UnixNano())
 		}
@@ -304,10 +308,13 @@ func (t *trace) visit(author *ompb.Author, change *ompb.IAMChange) {
 // sessions under other names, so those names become suspects.
 func (t *trace) noteTrustEdit(documentName string, editedNs int64) {
 	// From the first such edit on, anybody who signs in through an identity provider could be the thief.
-	if isFirstEdit := t.trustTamperedUntil.IsZero(); isFirstEdit {
+	isFirstEdit := t.trustTamperedUntil.IsZero() // every edit sets this time, below
+	if isFirstEdit {
 		t.suspects = append(t.suspects, &ompb.Suspect{User: ompb.AnyWebIdentity, FromNs: editedNs})
 	}
 	t.suspectEditedRole(documentName, editedNs)
+
+	// Remember the latest edit. The plan uses its time to tell whether sessions of roles still have to be ended.
 	t.trustTamperedUntil = time.Unix(0, editedNs)
 }
 

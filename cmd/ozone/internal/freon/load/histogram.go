@@ -101,16 +101,19 @@ func bucketOf(d time.Duration) int {
 	return group*subBuckets + inGroup
 }
 
-// upperBound returns the largest duration of a bucket.
+// upperBound returns the largest duration that falls into a bucket of the histogram.
+//
+// Buckets come in groups of subBuckets (32). Group 0 covers 0-31 ns and group 1 covers 32-63 ns, both in steps of 1 ns.
+// From there on, the start and the step double with each group: 64-127 ns in steps of 2 ns, and so on.
 func upperBound(bucket int) time.Duration {
 	if bucket < subBuckets {
 		return time.Duration(bucket)
 	}
-	// Group 1 begins at subBuckets, with buckets of width 1. Each further group begins at twice the value, and its
-	// buckets are twice as wide.
 	group := bucket / subBuckets
 	inGroup := bucket % subBuckets
-	startOfNext := uint64(subBuckets+inGroup+1) << (group - 1)
+	step := uint64(1) << (group - 1)
+	groupStart := subBuckets * step
+	startOfNext := groupStart + uint64(inGroup+1)*step
 	return time.Duration(min(startOfNext-1, math.MaxInt64))
 }
 

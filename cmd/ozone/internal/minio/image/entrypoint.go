@@ -44,10 +44,13 @@ const healthTimeout = 4 * time.Second
 // Healthcheck is the health check of the container image. It returns the exit code: 0 for healthy, and 1 otherwise. A
 // container is healthy if its server is ready for requests. A container that only runs clients is always healthy.
 func Healthcheck(ctx context.Context) int {
-	cmdline, _ := os.ReadFile("/proc/1/cmdline") // if this fails, we assume the usual port
+	// The arguments of the container's main process say which server runs, and on which port. If they cannot be read,
+	// storeIsReady tries the default port.
+	cmdline, _ := os.ReadFile("/proc/1/cmdline")
 	mainArgs := words(string(cmdline))
 
-	// The separate servers have their own health checks. Their name is the first or second word: "om" or "ozone om".
+	// The container may run a single component of a cluster instead of a whole store. Each component has its own health
+	// check. Its name is the first or second word of the command, as in "om" or "ozone om".
 	for _, arg := range mainArgs[:min(2, len(mainArgs))] {
 		if name := filepath.Base(arg); slices.Contains(servers, name) {
 			execProgram([]string{name, "healthcheck"}) // replaces this process, and returns only if that fails

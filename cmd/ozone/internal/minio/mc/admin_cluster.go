@@ -49,7 +49,8 @@ func (s *session) newClusterCommand() *cobra.Command {
 func (s *session) newImportCommand(short, operation string,
 	failures func(response []byte) ([]string, error)) *cobra.Command {
 	return s.adminCommand("import ALIAS FILE", short, func(ctx context.Context, a *adminAPI, args []string) error {
-		zipped, err := os.ReadFile(args[0])
+		file := args[0] // adminCommand has consumed ALIAS
+		zipped, err := os.ReadFile(file)
 		if err != nil {
 			return err
 		}
@@ -63,9 +64,9 @@ func (s *session) newImportCommand(short, operation string,
 			fmt.Fprintln(s.out, "not imported:", f)
 		}
 		if len(failed) > 0 {
-			return fmt.Errorf("%s was imported only in part", args[0])
+			return fmt.Errorf("%s was imported only in part", file)
 		}
-		return s.printIfOK(err, "Imported %s\n", args[0])
+		return s.printIfOK(err, "Imported %s\n", file)
 	})
 }
 

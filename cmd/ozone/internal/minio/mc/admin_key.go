@@ -51,13 +51,14 @@ func (k *keyFlags) addFlags(f *pflag.FlagSet) {
 	})
 }
 
-// addLimits adds the policy and the expiry to a request, whose fields have these names.
-func (k *keyFlags) addLimits(request document, policy, expiry string) {
+// addLimits adds the access key's policy and expiry to request, if the user has given them. The requests of the admin
+// API differ in what they call these two fields, so the caller supplies the names.
+func (k *keyFlags) addLimits(request document, policyField, expiryField string) {
 	if k.policy != nil {
-		request[policy] = k.policy
+		request[policyField] = k.policy
 	}
 	if k.expiry != nil {
-		request[expiry] = k.expiry
+		request[expiryField] = k.expiry
 	}
 }
 

@@ -104,15 +104,17 @@ func (s *session) newAttachCommand(name string) *cobra.Command {
 func (s *session) newPolicySetCommand() *cobra.Command {
 	return s.adminCommand("set ALIAS POLICY user=NAME|group=NAME", "Replace all policies of a user or a group",
 		func(ctx context.Context, a *adminAPI, args []string) error {
-			kind, name, _ := strings.Cut(args[1], "=")
+			policy := args[0] // adminCommand has consumed ALIAS
+			holder := args[1]
+			kind, name, _ := strings.Cut(holder, "=")
 			isKnownKind := kind == "user" || kind == "group"
 			if name == "" || !isKnownKind {
-				return fmt.Errorf("%q is neither user=NAME nor group=NAME", args[1])
+				return fmt.Errorf("%q is neither user=NAME nor group=NAME", holder)
 			}
 			query := url.Values{
-				"policyName": {args[0]}, "userOrGroup": {name}, "isGroup": {fmt.Sprint(kind == "group")},
+				"policyName": {policy}, "userOrGroup": {name}, "isGroup": {fmt.Sprint(kind == "group")},
 			}
 			_, err := a.send(ctx, http.MethodPut, "set-user-or-group-policy", query, nil)
-			return s.printIfOK(err, "Policy `%s` is set on %s `%s`\n", args[0], kind, name)
+			return s.printIfOK(err, "Policy `%s` is set on %s `%s`\n", policy, kind, name)
 		})
 }

@@ -16,10 +16,12 @@ func (s *session) newUserCommand() *cobra.Command {
 	add := s.adminCommand("add ALIAS [ACCESSKEY [SECRETKEY]]",
 		"Create a user, or change the secret key; without one in the arguments it is read from standard input",
 		func(ctx context.Context, a *adminAPI, args []string) error {
+			// Complete args, which excludes ALIAS, to an access key and a secret key. readKeys always returns the first
+			// two lines of standard input, with "" for a missing line.
 			if len(args) == 0 {
 				args = s.readKeys()
 			} else if len(args) == 1 {
-				secretKey := s.readKeys()[0] // the only line of the input
+				secretKey := s.readKeys()[0] // here the input begins with the secret key
 				args = append(args, secretKey)
 			}
 			user := map[string]string{"secretKey": args[1], "status": "enabled"}

@@ -64,9 +64,9 @@ func accessApartFromSubfolders(ctx context.Context, t target, public api.PublicA
 	return access
 }
 
-// hasOnlyFolderGrants reports whether all anonymous access below t comes from plain grants in the bucket policy, each
-// of which lets anyone list, read or write a whole folder. Any other grant is called custom: one for only some keys of
-// a folder, for example. After an error, the answer is false.
+// hasOnlyFolderGrants reports whether public, the anonymous access to the path t and its subfolders, comes entirely
+// from folder grants. A folder grant is a part of the bucket policy that lets anyone list, read or write a whole
+// folder. Any other grant is called custom. After an error, the answer is false.
 func hasOnlyFolderGrants(ctx context.Context, t target, public api.PublicAccess) bool {
 	if public.ByACL || public.ByObjectACL {
 		return false
@@ -76,8 +76,8 @@ func hasOnlyFolderGrants(ctx context.Context, t target, public api.PublicAccess)
 		return false
 	}
 
-	// A plain grant for a/b/ covers only some keys of a/, so a check of a/ would mistake it for a custom grant. To
-	// avoid that, check a/b/ first, and then remove its grant from our copy of the policy.
+	// Check the deepest folders first, and remove each checked grant from a local copy of the policy. Otherwise the
+	// folder grant for a/b/ would look like a custom grant for a/, because it covers only some keys there.
 	remainingPolicy := []byte(content)
 	noRights := authz.Rights{}
 	childrenBeforeParents := slices.Backward(public.Folders) // the folders are sorted by name
@@ -190,8 +190,8 @@ func describeAccess(public authz.PublicAccess) string {
 		return "make certain requests"
 	}
 
-	// A custom grant is anything beyond the standard rights. If a right such as "delete" stands alone, it counts as a
-	// custom grant itself, and there may be no other requests to mention.
+	// hasCustomGrant says that the policy allows something beyond the standard rights, but not what.
+	// Without a standard right, the verbs above already describe such a grant, so we claim nothing further.
 	if hasCustomGrant(public) && hasStandardRight {
 		verbs = append(verbs, "make certain other requests")
 	}
@@ -236,16 +236,21 @@ const presignedFor = 15 * time.Minute
 
 // publicByPolicy computes what is public below a prefix from the bucket policy alone.
 func publicByPolicy(ctx context.Context, t target, prefix string) (public api.PublicAccess, err error) {
-	public.ObjectACLs = true // ACLs of objects may allow more, which the policy does not show
+	// The policy does not show whether ACLs of objects are in effect. Assume so, since they could make more public.
+	public.ObjectACLs = true
+
 	content, err := t.GetBucketPolicy(ctx, t.bucket)
 	if err != nil || content == "" {
 		return public, err
 	}
-	b := authz.Bucket{Name: t.bucket}
-	if b.Policy, err = authz.Parse([]byte(content), ""); err != nil {
+	bucket := authz.Bucket{Name: t.bucket}
+	const anyBucket = "" // do not check which bucket the policy's resources name
+	if bucket.Policy, err = authz.Parse([]byte(content), anyBucket); err != nil {
 		return public, fmt.Errorf("%w; \"mc anonymous get-json\" prints the policy", err)
 	}
-	public.PublicAccess = b.PublicAccess(prefix, nil)
-	public.Folders = b.PublicFolders(prefix, nil)
+
+	var defaultBudget *authz.Budget // limits the work spent on evaluating the policy
+	public.PublicAccess = bucket.PublicAccess(prefix, defaultBudget)
+	public.Folders = bucket.PublicFolders(prefix, defaultBudget)
 	return public, nil
 }

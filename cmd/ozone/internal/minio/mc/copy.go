@@ -216,30 +216,33 @@ func (s *session) copyFolder(ctx context.Context, source, to string, wanted func
 	})
 }
 
-// eachInFolder calls f for each file in a folder that is wanted, with its path in the target. Without a slash at
-// the end of the source, the folder itself is copied: docs gives TARGET/docs/a.txt, and docs/ gives TARGET/a.txt.
-func (s *session) eachInFolder(ctx context.Context, source, to string, wanted func(string, entry) bool,
-	f func(from folder, name string, target folder, newName string) error,
+// eachInFolder lists the folder sourcePath for a recursive copy. For each file that passes the filter wanted, it calls
+// visit with the file's name in the source and its new name in the target.
+//
+// Unless sourcePath ends with a slash, the folder itself is copied: docs gives TARGET/docs/a.txt, and docs/ gives
+// TARGET/a.txt.
+func (s *session) eachInFolder(ctx context.Context, sourcePath, targetPath string, wanted func(string, entry) bool,
+	visit func(source folder, name string, target folder, newName string) error,
 ) error {
-	from, err := s.source(source)
+	source, err := s.source(sourcePath)
 	if err != nil {
 		return err
 	}
-	target, err := s.folderAt(to)
+	target, err := s.folderAt(targetPath)
 	if err != nil {
 		return err
 	}
 	// prefix is the folder that the copies get in the target. A whole bucket, "." and ".." give them none.
-	prefix := path.Base(source) + "/"
-	b, remote := from.(bucketFolder)
+	prefix := path.Base(sourcePath) + "/"
+	b, remote := source.(bucketFolder)
 	isWholeBucket := remote && b.key == ""
 	isDots := prefix == "./" || prefix == "../"
 	hasNoName := isWholeBucket || isDots
-	if hasNoName || strings.HasSuffix(source, "/") {
+	if hasNoName || strings.HasSuffix(sourcePath, "/") {
 		prefix = ""
 	}
 	files := localFiles{}
-	return from.list(ctx, func(name string, e entry) error {
+	return source.list(ctx, func(name string, e entry) error {
 		if !wanted(name, e) {
 			return nil
 		}
@@ -247,7 +250,7 @@ func (s *session) eachInFolder(ctx context.Context, source, to string, wanted fu
 		if err := files.claim(target, prefix+name); err != nil {
 			return err
 		}
-		return f(from, name, target, prefix+name)
+		return visit(source, name, target, prefix+name)
 	})
 }
 
@@ -257,6 +260,7 @@ func (s *session) copy(ctx context.Context, from folder, name string, to folder,
 	options minio.PutObjectOptions) error {
 	source := strings.TrimRight(from.String(), "/") + "/" + name
 	target := strings.TrimRight(to.String(), "/") + "/" + newName
+	// Refuse to overwrite a copy that this same command has made, as "cp a/notes b/notes dir" would.
 	if err := s.claimTarget(to, source, target); err != nil {
 		return err
 	}

@@ -49,12 +49,14 @@ func (t target) download(ctx context.Context, key string) (*download, error) {
 	_ = options.SetMatchETag(info.ETag) // it fails only if there is no ETag
 	d.reopen = t.opener(ctx, key, options)
 
-	// The reader always needs the length, to know when it has reached the end. A proxy that alters the content also
-	// alters the length in the response, so that length is good enough only if a digest would expose the change.
+	// The reader needs the object's length. With a digest, the length in the response will do: if a proxy has altered
+	// the content, the digest exposes that.
 	hasLength := info.Size > 0 // otherwise the length is unknown, or the body is empty
 	if hasLength && d.digest != nil {
 		return d, nil
 	}
+
+	// Otherwise ask for the length with a HEAD request, whose response has no body for a proxy to alter.
 	if d.info.Size, err = t.storedSize(ctx, key, options); err != nil {
 		return nil, errors.Join(err, body.Close())
 	}
@@ -83,7 +85,6 @@ func (t target) storedSize(ctx context.Context, key string, options minio.StatOb
 
 // digestOf returns a hash function, and the digest that the whole content must have. It prefers a CRC, and otherwise
 // takes the ETag if that is an MD5. Without either, it returns nil.
-// It ignores composite checksums of multipart uploads: an imported object can have other parts than its ETag says.
 func digestOf(info minio.ObjectInfo) (hash.Hash, []byte) {
 	for algorithm, text := range map[minio.ChecksumType]string{
 		minio.ChecksumCRC64NVME: info.ChecksumCRC64NVME,
@@ -92,6 +93,8 @@ func digestOf(info minio.ObjectInfo) (hash.Hash, []byte) {
 	} {
 		sum, err := base64.StdEncoding.DecodeString(text)
 		isPresent := err == nil && len(sum) > 0
+		// The other mode is a checksum over the checksums of an upload's parts. To verify that, we would need the
+		// original part boundaries, which an imported object may no longer have.
 		if isPresent && info.ChecksumMode == "FULL_OBJECT" {
 			return algorithm.Hasher(), sum
 		}

@@ -135,7 +135,7 @@ func (s *session) runFind(ctx context.Context, startPaths []string, conditions *
 	if err != nil {
 		return err
 	}
-	ignored := wildcards(conditions.exclude...)
+	ignored := wildcards(conditions.exclude...) // the patterns of --ignore
 
 	visit := func(ctx context.Context, t target, object minio.ObjectInfo) error {
 		fullPath := t.alias + "/" + t.bucket + "/" + object.Key
@@ -143,7 +143,8 @@ func (s *session) runFind(ctx context.Context, startPaths []string, conditions *
 		if !meetsConditions(pathBelow(startPaths, fullPath), entry{object.Size, object.LastModified}) {
 			return nil
 		}
-		// A pattern of --ignore may also be written for the full path, which the test above has not seen.
+		// meetsConditions has applied --ignore only to that relative path. Users may also write a pattern for the full
+		// path, such as alias/bucket/tmp/*.
 		if matchesEitherPath(ignored, fullPath, startPaths) {
 			return nil
 		}
@@ -169,16 +170,17 @@ func pathBelow(args []string, name string) string {
 	return name
 }
 
-// matchesEitherPath reports whether a pattern matches the whole path, or its part below one of the folders. So --ignore
-// protects an object in both spellings.
-func matchesEitherPath(pattern *regexp.Regexp, name string, folders []string) bool {
-	for _, folder := range folders {
-		below := strings.TrimPrefix(name, strings.TrimSuffix(folder, "/")+"/")
-		if below != "" && pattern.MatchString(below) {
+// matchesEitherPath reports whether pattern matches an object's full path, or its path relative to one of the paths at
+// which the search started. In a search of alias/bucket, both tmp/* and alias/bucket/tmp/* match the key tmp/a.
+func matchesEitherPath(pattern *regexp.Regexp, fullPath string, startPaths []string) bool {
+	for _, start := range startPaths {
+		relative := strings.TrimPrefix(fullPath, strings.TrimSuffix(start, "/")+"/")
+		isStartItself := relative == ""
+		if !isStartItself && pattern.MatchString(relative) {
 			return true
 		}
 	}
-	return pattern.MatchString(name)
+	return pattern.MatchString(fullPath)
 }
 
 // otherPlaceholder matches what only MinIO's client replaces in --exec.

@@ -22,9 +22,9 @@ const (
 
 var errNotReady = errors.New("the store is not ready")
 
-// checkHealth sends a request to one of the health paths of a store and returns the time that it took.
-func (s *session) checkHealth(ctx context.Context, path, check string) (time.Duration, error) {
-	t, err := s.target(path)
+// checkHealth requests /minio/health/<check> from the store that alias names, and returns the response time.
+func (s *session) checkHealth(ctx context.Context, alias, check string) (time.Duration, error) {
+	t, err := s.target(alias)
 	if err != nil {
 		return 0, err
 	}

@@ -265,12 +265,16 @@ func (s *session) printUsage(ctx context.Context, t target, depth int, versions 
 	if err != nil {
 		return err
 	}
+
+	// Add each object to the totals of all folders that contain it.
 	top := strings.TrimRight(t.bucket+"/"+t.key, "/")
 	folders := map[string]usage{top: {}}
 	all := minio.ListObjectsOptions{Recursive: true, WithVersions: versions}
 	err = t.each(ctx, all, func(o minio.ObjectInfo) error {
-		// A key without a slash, such as notes, stands for that object and for notes/, but not for notes-old.
-		if t.lacksSlash() && !strings.HasPrefix(o.Key+"/", t.key+"/") {
+		// The path still lacks a slash if it names an object, or nothing at all. A listing of "notes" then also returns
+		// notes-old, but only notes itself and the keys in notes/ count.
+		isAtOrBelowPath := o.Key == t.key || strings.HasPrefix(o.Key, t.key+"/")
+		if t.lacksSlash() && !isAtOrBelowPath {
 			return nil
 		}
 		if o.IsDeleteMarker {
@@ -288,7 +292,8 @@ func (s *session) printUsage(ctx context.Context, t target, depth int, versions 
 	if t.lacksSlash() && folders[top].objects == 0 {
 		return errors.New("there is no folder or object with this name")
 	}
-	// With the highest byte at the end of each name, a/b sorts before a.
+
+	// Print the totals. Appending the highest byte sorts a folder after its subfolders: "a/b\xff" < "a\xff".
 	subfoldersFirst := func(a, b string) int { return strings.Compare(a+"\xff", b+"\xff") }
 	for _, name := range slices.SortedFunc(maps.Keys(folders), subfoldersFirst) {
 		u := folders[name]

@@ -87,6 +87,8 @@ func (s *session) removeTarget(ctx context.Context, t target, opts *removal,
 func (s *session) removeObject(ctx context.Context, t target, opts *removal) error {
 	// S3 reports success for deleting an object that does not exist. To tell the user, we must look it up first.
 	if _, err := t.StatObject(ctx, t.bucket, t.key, minio.StatObjectOptions{VersionID: t.version}); err != nil {
+		// The lookup is only a courtesy. In these two cases we go on whatever its error is, and let the deletion itself
+		// succeed or fail.
 		mayBeDeleteMarker := t.version != "" // such a version exists, although the lookup fails
 		missingIsFine := opts.force
 		if !mayBeDeleteMarker && !missingIsFine {

@@ -103,14 +103,17 @@ func (s *session) newHeadCommand() *cobra.Command {
 	var lines int
 	cmd := s.bucketCommand("head ALIAS/BUCKET/KEY...", "Print the first lines of objects",
 		func(ctx context.Context, t target) error {
-			o, err := t.download(ctx, t.key)
+			object, err := t.download(ctx, t.key)
 			if err != nil {
 				return err
 			}
-			err = copyLines(cli.Raw(s.out), bufio.NewReader(o), lines)
-			return errors.Join(err, o.Close())
+			err = copyLines(cli.Raw(s.out), bufio.NewReader(object), lines)
+			return errors.Join(err, object.Close())
 		})
 	cmd.Flags().IntVarP(&lines, "lines", "n", 10, "`number` of lines")
+
+	// Add the flags that select an older version, by id or by time (--rewind). head only reads, so --rewind applies
+	// to all its arguments.
 	return s.withRewind(s.withVersion(cmd), forAllPaths)
 }
 

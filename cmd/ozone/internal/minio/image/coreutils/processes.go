@@ -111,10 +111,13 @@ func parseDuration(s string) (time.Duration, error) {
 
 // The image has no names of users and groups, so id and chown know only numbers, and root.
 
+// id implements id(1), which prints the effective user and group ids.
 func id(f *pflag.FlagSet) func([]string) error {
 	user := f.BoolP("user", "u", false, "")
 	group := f.BoolP("group", "g", false, "")
-	return printingProgram(0, 0, func([]string) (string, error) {
+	const minArgs = 0
+	const maxArgs = 0
+	return printingProgram(minArgs, maxArgs, func([]string) (string, error) {
 		if *user {
 			return strconv.Itoa(os.Geteuid()), nil
 		} else if *group {

@@ -229,7 +229,7 @@ func wc(f *pflag.FlagSet) func([]string) error {
 // -c takes all bytes that are not in the first set. -s reduces each run of a byte of the last set to one byte.
 func tr(f *pflag.FlagSet) func([]string) error {
 	deletes := f.BoolP("delete", "d", false, "")
-	others := f.BoolP("complement", "c", false, "")
+	complement := f.BoolP("complement", "c", false, "")
 	squeezes := f.BoolP("squeeze-repeats", "s", false, "")
 	return func(sets []string) error {
 		minSets := 2
@@ -240,7 +240,8 @@ func tr(f *pflag.FlagSet) func([]string) error {
 		if isWrongCount || sets[len(sets)-1] == "" {
 			return errUsage
 		}
-		from, to := expandSets(sets, *others)
+
+		from, to := expandSets(sets, *complement) // with a single set, to equals from
 		in := bufio.NewReader(os.Stdin)
 		out := bufio.NewWriter(os.Stdout)
 		last := -1 // the previous byte of the output; none yet
@@ -251,6 +252,7 @@ func tr(f *pflag.FlagSet) func([]string) error {
 			} else if err != nil {
 				return errors.Join(err, out.Flush())
 			}
+			// If the first set repeats a byte, the last occurrence wins: "tr aa xy" turns a into y.
 			if i := bytes.LastIndexByte(from, c); i >= 0 {
 				if *deletes {
 					continue
@@ -281,12 +283,15 @@ func expandSets(sets []string, complement bool) (from, to []byte) {
 	return from, expandSet(sets[1])
 }
 
-// expandSet returns the bytes of a set of tr, which may have escapes, ranges, and classes such as [:upper:].
+// expandSet lists the bytes that an argument of the tr command stands for. The argument may contain escapes such as \n,
+// ranges such as a-z, and classes such as [:upper:].
 func expandSet(set string) (all []byte) {
 	set = strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\r`, "\r", `\t`, "\t", `\0`, "\x00").Replace(set)
 	classRangeOrCharacter := regexp.MustCompile(`(?s)\[:[a-z]+:\]|.-.|.`)
 	for _, item := range classRangeOrCharacter.FindAllString(set, -1) {
-		class, err := regexp.Compile("[" + item + "]") // regexp has the same classes, as [[:upper:]]
+		// Package regexp knows the same classes, written as [[:upper:]]. So an item is a valid class if it looks like
+		// one and compiles. For other items, the compiled expression is not used.
+		class, err := regexp.Compile("[" + item + "]")
 		isClass := strings.HasPrefix(item, "[:") && err == nil
 		isRange := len(item) == len("a-z") && item[1] == '-'
 		if isClass {

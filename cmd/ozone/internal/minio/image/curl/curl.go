@@ -226,9 +226,11 @@ func (o *options) write(resp *http.Response, out io.Writer) error {
 	}
 	if o.head || o.include {
 		fmt.Fprintf(out, "%s %s\r\n", resp.Proto, resp.Status)
-		_ = resp.Header.Write(out) // if out is broken, the copy of the body below reports it
+		_ = resp.Header.Write(out) // best effort, like the lines around it
 		fmt.Fprint(out, "\r\n")
 	}
+
+	// io.Copy does not say which side has failed, so any error counts as a failure to receive.
 	if _, err := io.Copy(out, resp.Body); err != nil {
 		return failure{exitReceive, err}
 	}
